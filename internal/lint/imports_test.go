@@ -58,6 +58,7 @@ var importRules = []importRule{
 	{"api/query", []string{"fsm"}, "filters, sorting and pages are pure functions"},
 	{"plugins", []string{"fsm", "internal/config"}, "a plugin's author must not need the server"},
 	{"plugins/*", []string{"plugins", "fsm", "api", "api/query", "internal/config", "internal/outbound", "internal/shares"}, "a plugin is one folder, and uses neither other plugins nor the cluster"},
+	{"internal/files", []string{"fsm"}, "files are bytes with names; the node says who the peers are, and which files the state names"},
 	{"internal/canon", nil, "every package may use canonical JSON, so it uses no other package"},
 	{"internal/jsonschema", nil, "JSON Schema only needs values"},
 	{"internal/config", nil, "settings are plain data, and do not depend on the parts that use them"},
