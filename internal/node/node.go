@@ -27,6 +27,7 @@ import (
 	"quinto/fsm"
 	"quinto/fsm/store"
 	"quinto/internal/config"
+	"quinto/internal/files"
 	"quinto/plugins"
 	"quinto/plugins/dispatch"
 )
@@ -59,6 +60,7 @@ type Node struct {
 	store      *store.Store
 	state      *fsm.FSM
 	cluster    *cluster.Node
+	files      *files.Store // nil without attachments
 	plugins    *plugins.Set
 	meter      *plugins.Meter
 	dispatcher *dispatch.Dispatcher
@@ -132,6 +134,9 @@ func (n *Node) open(ctx context.Context, o Options) error {
 		return err
 	}
 	if n.cluster, err = cluster.Open(n.clusterConfig(events), n.state, n.store); err != nil {
+		return err
+	}
+	if err := n.openFiles(); err != nil {
 		return err
 	}
 	var service *resource.Service

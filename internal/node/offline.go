@@ -64,6 +64,9 @@ func (n *Node) openAlone(ctx context.Context, mayFound bool) error {
 		slices.Sort(members)
 		return fmt.Errorf("no process serves data folder %q, and its node is %w (%s): run the command on a machine where a node runs", dir, ErrSeveral, strings.Join(members, ", "))
 	}
+	if err := n.openFiles(); err != nil {
+		return err
+	}
 	return n.startAlone(ctx)
 }
 
