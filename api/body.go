@@ -55,11 +55,11 @@ func (s *Server) receive(ctx *fasthttp.RequestCtx) ([]byte, *edgeError) {
 		case len(body) > most || len(body)+restOfChunk(source) > most:
 			return nil, errBodyTooLarge
 		case errors.Is(err, io.EOF) && len(body) < promised && promised <= most:
-			return nil, malformed("The body ends early.")
+			return nil, errEndsEarly
 		case errors.Is(err, io.EOF):
 			return body, nil
 		case err != nil:
-			return nil, s.readError(ctx, err)
+			return nil, readError(counted(ctx.Conn()), err)
 		case len(body) == cap(body) && len(body) < promised:
 			more := min((ahead-1)*cap(body), promised-cap(body))
 			if !counted(ctx.Conn()).takeMemory(s.bodies, s.sender(ctx), more) {
@@ -71,12 +71,12 @@ func (s *Server) receive(ctx *fasthttp.RequestCtx) ([]byte, *edgeError) {
 }
 
 // readError returns the answer for a body that cannot be read to its end.
-func (s *Server) readError(ctx *fasthttp.RequestCtx, err error) *edgeError {
+func readError(c *countedConn, err error) *edgeError {
 	var timeout net.Error
 	switch {
 	case errors.Is(err, errDecompressedSize):
 		return errBodyTooLarge
-	case counted(ctx.Conn()).cutOff.Load():
+	case c.cutOff.Load():
 		return busy(bodiesLimit)
 	case errors.As(err, &timeout) && timeout.Timeout():
 		return errSlow

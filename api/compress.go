@@ -119,7 +119,7 @@ func (s *Server) decompress(ctx *fasthttp.RequestCtx, packed io.Reader) (io.Read
 	}
 	r, err := gzip.NewReader(&limitedReader{packed, s.limits.BodyBytes})
 	if err != nil {
-		return nil, s.readError(ctx, err)
+		return nil, readError(counted(ctx.Conn()), err)
 	}
 	return r, nil
 }

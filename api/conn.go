@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"io"
+	"math"
 	"net"
 	"os"
 	"sync/atomic"
@@ -78,10 +79,17 @@ func (p *progress) moved(n int) {
 	p.last = shares.Nanos()
 }
 
+// resume says that the server turns to the client again. The time in which it was busy with a disk
+// or with other nodes is not the client's silence.
+func (p *progress) resume() {
+	p.bytes, p.last = max(p.bytes, 1), shares.Nanos()
+}
+
 // extension returns a new deadline for a client that has made progress. ok is false if it has not,
 // or is too slow.
 func (p *progress) extension() (time.Time, bool) {
-	left := time.Duration(min(p.last+int64(p.span), p.begun+int64(slowGrace+time.Duration(p.bytes)*time.Second/minBytesPerSecond)) - shares.Nanos())
+	earned := time.Duration(min(p.bytes, math.MaxInt32)) * time.Second / minBytesPerSecond // more bytes could overflow
+	left := time.Duration(min(p.last+int64(p.span), p.begun+int64(slowGrace+earned)) - shares.Nanos())
 	return time.Now().Add(left), p.bytes > 0 && left > 0
 }
 

@@ -104,3 +104,29 @@ func TestNoMoreTimeAtTheEnd(t *testing.T) {
 		}
 	})
 }
+
+func TestHugeTransfersStillGetTime(t *testing.T) {
+	var p progress
+	p.start(time.Now().Add(time.Hour))
+	for gib := range 2000 {
+		p.moved(1 << 30)
+		if _, ok := p.extension(); !ok {
+			t.Fatalf("no more time after %d GiB", gib+1)
+		}
+	}
+}
+
+func TestASlowDiskIsNotTheSilenceOfTheClient(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, client := pair(t)
+		defer drip(client, 1)()
+		time.Sleep(30 * time.Second)
+		body := &transfer{conn: c, body: c, length: 2}
+		if n, err := body.Read(make([]byte, 2)); n != 1 || err != nil {
+			t.Errorf("%d bytes, %v", n, err)
+		}
+		if _, err := body.Read(make([]byte, 2)); !errors.Is(err, errSlow.Error) {
+			t.Errorf("now the client is silent: %v", err)
+		}
+	})
+}

@@ -38,6 +38,8 @@ var (
 	errBodyTooLarge = &edgeError{protocol.TooLarge("The request body is too large." + limitIs + "quinto.limit_body_bytes."), true}
 	errURITooLong   = &edgeError{invalid(414, "The URL is too long."+limitIs+"quinto.limit_query_bytes."), true}
 	errEncoding     = &edgeError{invalid(415, "Content-Encoding is not supported: send the body as it is, or with gzip."), false}
+	errFileEncoding = &edgeError{invalid(415, "Content-Encoding is not supported for files: send the body as it is."), false}
+	errEndsEarly    = malformed("The body ends early.")
 	errHeaders      = &edgeError{invalid(431, "The request headers are too large."+limitIs+"quinto.limit_header_bytes."), true}
 	errLines        = &edgeError{invalid(431, fmt.Sprintf("More than %d header lines.", MaxHeaderLines)), true}
 	errInternal     = &edgeError{protocol.Internal(""), true}

@@ -58,8 +58,8 @@ func lowerName(name string) string {
 // them into Host.
 var defaultPorts = map[string]string{"http": ":80", "https": ":443"}
 
-// request returns a copy of what the service needs of a request. The path is empty if it is not
-// under this API version.
+// request returns a copy of what the service needs of the head of a request. The path is empty if it
+// is not under this API version.
 func (s *Server) request(ctx *fasthttp.RequestCtx) (*protocol.Request, *edgeError) {
 	target, e := originForm(string(ctx.Request.Header.RequestURI()))
 	if e != nil {
@@ -83,7 +83,6 @@ func (s *Server) request(ctx *fasthttp.RequestCtx) (*protocol.Request, *edgeErro
 		Method: string(ctx.Method()),
 		Query:  rawQuery,
 		Header: header,
-		Body:   ctx.Request.Body(), // from receive; Ctx.Body would decompress it without a limit
 		Scheme: "http",
 		Host:   string(ctx.Request.Header.Host()),
 		Prefix: prefix,

@@ -115,6 +115,8 @@ type Options struct {
 	// Live has the streams of the node. Shutdown closes it. If it is nil, there are no streams and
 	// no feeds.
 	Live *live.Hub
+	// Files answers uploads and downloads. If it is nil, there are none.
+	Files Files
 	// Logger gets the errors of this package. It can be nil.
 	Logger hclog.Logger
 }
@@ -219,6 +221,9 @@ func (s *Server) Places() []*shares.Places {
 	if s.options.Live != nil {
 		all = append(all, s.options.Live.Places()...)
 	}
+	if s.options.Files != nil {
+		all = append(all, s.options.Files.Places()...)
+	}
 	return all
 }
 
@@ -249,16 +254,13 @@ func (s *Server) Shutdown(ctx context.Context) error {
 func (s *Server) handle(ctx *fasthttp.RequestCtx) {
 	counted(ctx.Conn()).freeMemory() // the answer to the previous request is sent
 	defer s.begin(ctx)()
-	defer func() {
-		if p := recover(); p != nil { // fasthttp would end the process
-			s.logger.Error("request failed", "method", string(ctx.Method()), "path", string(ctx.Path()),
-				"panic", p, "stack", string(debug.Stack()))
-			ctx.Response.Reset()
-			s.fail(ctx, errInternal)
-		}
-	}()
+	defer s.survive(ctx)
 	if e := s.checkHead(&ctx.Request.Header); e != nil {
 		s.fail(ctx, e)
+		return
+	}
+	if endpoint := s.fileEndpoint(&ctx.Request.Header); endpoint != "" {
+		s.transfer(ctx, endpoint)
 		return
 	}
 	body, e := s.receive(ctx)
@@ -267,12 +269,8 @@ func (s *Server) handle(ctx *fasthttp.RequestCtx) {
 		return
 	}
 	ctx.Request.SetBodyRaw(body)
-	if s.alerts.over(time.Now()) && !clusterPath(ctx.Path()) {
-		s.fail(ctx, errGone)
-		return
-	}
-	if s.options.Config.ReadOnly && !ctx.IsGet() && !ctx.IsHead() && !ctx.IsOptions() && !isLogin(ctx) { // for all paths
-		s.fail(ctx, errMethod)
+	if e := s.barred(ctx); e != nil {
+		s.fail(ctx, e)
 		return
 	}
 	if knownToFiber(ctx.Method()) {
@@ -281,6 +279,27 @@ func (s *Server) handle(ctx *fasthttp.RequestCtx) {
 		s.route(ctx)
 	}
 	s.finish(ctx)
+}
+
+// survive, if deferred, answers a panic with a 500. fasthttp would end the process.
+func (s *Server) survive(ctx *fasthttp.RequestCtx) {
+	if p := recover(); p != nil {
+		s.logger.Error("request failed", "method", string(ctx.Method()), "path", string(ctx.Path()),
+			"panic", p, "stack", string(debug.Stack()))
+		ctx.Response.Reset()
+		s.fail(ctx, errInternal)
+	}
+}
+
+// barred returns the answer of a service that has ended or is read-only, if it refuses the request.
+func (s *Server) barred(ctx *fasthttp.RequestCtx) *edgeError {
+	if s.alerts.over(time.Now()) && !clusterPath(ctx.Path()) {
+		return errGone
+	}
+	if s.options.Config.ReadOnly && !ctx.IsGet() && !ctx.IsHead() && !ctx.IsOptions() && !isLogin(ctx) { // for all paths
+		return errMethod
+	}
+	return nil
 }
 
 // isLogin reports whether a request is about a session, or asks for a ticket. Users of a read-only
@@ -306,7 +325,8 @@ func (s *Server) route(ctx *fasthttp.RequestCtx) {
 		s.fail(ctx, e)
 		return
 	}
-	if r.Path == "" { // not under /v1
+	r.Body = ctx.Request.Body() // from receive; Ctx.Body would decompress it without a limit
+	if r.Path == "" {           // not under /v1
 		s.render(ctx, s.outside(ctx, r))
 		return
 	}
@@ -344,7 +364,7 @@ func (s *Server) route(ctx *fasthttp.RequestCtx) {
 // it is read, it pretends that the client has sent "Expect: 100-continue", so that fasthttp calls
 // expect.
 func (s *Server) received(h *fasthttp.RequestHeader) fasthttp.RequestConfig {
-	if h.ContentLength() > s.limits.BodyBytes {
+	if h.ContentLength() > s.limits.BodyBytes && s.fileEndpoint(h) == "" {
 		h.Set(fasthttp.HeaderExpect, "100-continue")
 	}
 	return fasthttp.RequestConfig{}
@@ -352,13 +372,29 @@ func (s *Server) received(h *fasthttp.RequestHeader) fasthttp.RequestConfig {
 
 // expect answers "Expect: 100-continue", before the client sends its body.
 func (s *Server) expect(ctx *fasthttp.RequestCtx) int {
-	e := s.checkHead(&ctx.Request.Header)
-	if e == nil && ctx.Request.Header.ContentLength() > s.limits.BodyBytes {
+	if !s.wantsBody(ctx) {
+		return ctx.Response.StatusCode()
+	}
+	if wait := s.options.Config.Timeouts.Write; wait > 0 { // fasthttp leaves the deadline of the previous answer
+		_ = ctx.Conn().SetWriteDeadline(time.Now().Add(wait)) // fails only if the connection is closed
+	}
+	return fasthttp.StatusContinue
+}
+
+// wantsBody decides by the head of a request. If it returns false, it has answered.
+func (s *Server) wantsBody(ctx *fasthttp.RequestCtx) bool {
+	h := &ctx.Request.Header
+	e := s.checkHead(h)
+	if endpoint := s.fileEndpoint(h); e == nil && endpoint != "" {
+		defer s.begin(ctx)()
+		defer s.survive(ctx)
+		return s.admit(ctx, endpoint) != nil
+	}
+	if e == nil && h.ContentLength() > s.limits.BodyBytes {
 		e = errBodyTooLarge
 	}
-	if e == nil {
-		return fasthttp.StatusContinue
+	if e != nil {
+		s.fail(ctx, e)
 	}
-	s.fail(ctx, e)
-	return e.Status
+	return e == nil
 }
