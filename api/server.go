@@ -117,6 +117,8 @@ type Options struct {
 	Live *live.Hub
 	// Files answers uploads and downloads. If it is nil, there are none.
 	Files Files
+	// FilesHealth returns why files cannot be stored, for the heartbeat. It can be nil.
+	FilesHealth func(context.Context) error
 	// Logger gets the errors of this package. It can be nil.
 	Logger hclog.Logger
 }

@@ -132,15 +132,16 @@ func (s *Server) version() []byte {
 // heartbeatBody has Kinto's keys, followed by ours. If one of the booleans is false, the answer is
 // a 503.
 type heartbeatBody struct {
-	Storage    bool         `json:"storage"`    // a read that the leader has confirmed
-	Permission bool         `json:"permission"` // part of the same state
-	Cache      bool         `json:"cache"`      // the state of this node can be read
-	Ready      bool         `json:"ready"`      // the node has caught up with the cluster
-	Writable   bool         `json:"writable"`   // the disk accepts writes
-	Leader     bool         `json:"leader"`     // there is a known leader
-	Revision   fsm.Revision `json:"revision"`   // of this node
-	Role       string       `json:"role"`       // leader, follower or nonvoter
-	Lag        uint64       `json:"lag"`        // revisions behind the leader
+	Storage     bool         `json:"storage"`               // a read that the leader has confirmed
+	Permission  bool         `json:"permission"`            // part of the same state
+	Cache       bool         `json:"cache"`                 // the state of this node can be read
+	Attachments *bool        `json:"attachments,omitempty"` // files can be stored; only with the plugin
+	Ready       bool         `json:"ready"`                 // the node has caught up with the cluster
+	Writable    bool         `json:"writable"`              // the disk accepts writes
+	Leader      bool         `json:"leader"`                // there is a known leader
+	Revision    fsm.Revision `json:"revision"`              // of this node
+	Role        string       `json:"role"`                  // leader, follower or nonvoter
+	Lag         uint64       `json:"lag"`                   // revisions behind the leader
 }
 
 // lbheartbeat tells a load balancer whether to use this node. If no node can serve, all nodes say
@@ -166,7 +167,11 @@ func (s *Server) heartbeat(ctx context.Context, _ *protocol.Request) *protocol.R
 	}
 	b.Role, b.Lag = s.options.Node.Standing()
 	b.Ready, b.Writable = s.options.Node.Ready() == nil, s.options.Node.WriteError() == nil
-	if b.Storage && b.Permission && b.Cache && b.Ready && b.Writable && b.Leader {
+	files := true
+	if health := s.options.FilesHealth; health != nil {
+		files, b.Attachments = s.options.Config.ReadOnly || health(ctx) == nil, &files
+	}
+	if files && b.Storage && b.Permission && b.Cache && b.Ready && b.Writable && b.Leader {
 		return jsonResponse(fasthttp.StatusOK, encode(b))
 	}
 	return jsonResponse(fasthttp.StatusServiceUnavailable, encode(b))

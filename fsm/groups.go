@@ -181,7 +181,7 @@ func (v *View) groups(principal string) ([]Path, error) {
 	err := v.each(prefix, prefixEnd(prefix), func(k, _ []byte) (bool, error) {
 		p, since := splitMembership(k[len(prefix):])
 		l, err := v.List(p.List())
-		if err == nil && l.keeps(since) {
+		if err == nil && l.ExistedAt(since) {
 			groups = append(groups, p)
 		}
 		looked++
@@ -191,9 +191,9 @@ func (v *View) groups(principal string) ([]Path, error) {
 	return groups, err
 }
 
-// keeps reports whether no cascade has ended a membership that began at since: a cascade
-// deletes the list too, and a new list at the same path is younger.
-func (l *ListInfo) keeps(since Revision) bool { return l.Revision != 0 && since >= l.begun }
+// ExistedAt reports whether no cascade has ended what began at since, such as a membership: a
+// cascade deletes the list too, and a new list at the same path is younger.
+func (l *ListInfo) ExistedAt(since Revision) bool { return l.Revision != 0 && since >= l.begun }
 
 // revisionMarker comes before the revision in a memberKey. A key without a revision has a path
 // there, and sorts first, because the path begins with a slash: a membership without a revision

@@ -41,7 +41,7 @@ func (s *sweeper) step(from []byte) (gone [][]byte, next []byte, err error) {
 				l, err = s.list(p.List())
 				lists[p.List()] = l
 			}
-			left = !l.keeps(since)
+			left = !l.ExistedAt(since)
 		case spaceMemberAt: // without the row, memberSince returns the same
 			var at uint64
 			at, err = decodeNumber(it.Value())

@@ -146,6 +146,9 @@ const (
 type Capability struct {
 	Name string // the key, for example "basicauth"
 	Body string // a JSON object: description, url and more
+	// BodyAt, if not nil, replaces Body. base is the URL of the version prefix for the client that
+	// asks, such as "http://host/v1".
+	BodyAt func(base string) string
 }
 
 // CapabilityProvider adds capabilities to the hello view. It is called for each hello view.

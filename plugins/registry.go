@@ -40,6 +40,9 @@ type Settings struct {
 	// Lookup finds any setting of [app:main] by its name without "kinto.", from the file or the
 	// environment. It is never nil in Provision. The methods Text, List, Flag and Number use it.
 	Lookup func(name string) (text string, ok bool)
+	// Names are the names of the settings that are given, sorted. Lookup may find more in the
+	// environment.
+	Names []string
 	// Principals are all principals to which a setting named …_principals gives rights.
 	Principals []string
 	// ReadOnly means that the server accepts no writes.

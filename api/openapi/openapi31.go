@@ -44,7 +44,7 @@ func upgradeOperation(op object) {
 	delete(op, "produces")
 	var kept []any
 	parameters, _ := op["parameters"].([]any)
-	for _, p := range parameters {
+	for _, p := range formAsBody(parameters) {
 		parameter := p.(object)
 		if parameter["in"] != "body" {
 			kept = append(kept, parameter)
@@ -71,6 +71,33 @@ func upgradeOperation(op object) {
 	if responses["default"] == nil { // such as limits, a missing leader, or invalid HTTP
 		responses["default"] = errorReference(textUnexpected)
 	}
+}
+
+// formAsBody replaces the parameters that are parts of a form by one for the body.
+func formAsBody(parameters []any) (others []any) {
+	parts, required := object{}, []any{}
+	for _, p := range parameters {
+		parameter := p.(object)
+		if parameter["in"] != "formData" {
+			others = append(others, p)
+			continue
+		}
+		name := parameter["name"].(string)
+		if parameter["required"] == true {
+			required = append(required, name)
+		}
+		if parameter["type"] == "file" {
+			parameter["type"], parameter["format"] = "string", "binary"
+		}
+		for _, key := range []string{"in", "name", "required"} {
+			delete(parameter, key)
+		}
+		parts[name] = parameter
+	}
+	if len(parts) == 0 {
+		return others
+	}
+	return append(others, object{"in": "body", "required": true, "schema": object{"type": "object", "properties": parts, "required": required}})
 }
 
 // upgradeParameters moves the type of each parameter into a schema.

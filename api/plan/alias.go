@@ -156,7 +156,7 @@ func (p *Plan) ensure(r *protocol.Request, who *identity.Identity, paths []fsm.P
 		if _, err := (&write{call: c}).store(canon.Value("{}")); err != nil {
 			return err
 		}
-		if err := c.stageAll(c.also); err != nil {
+		if err := c.stageRest(); err != nil {
 			return err
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"quinto/api/reply"
 	"quinto/fsm"
 	"quinto/internal/canon"
+	"quinto/internal/files/links"
 	"quinto/plugins"
 )
 
@@ -24,8 +25,13 @@ type call struct {
 	ifMatch, ifNoneMatch protocol.Condition
 	foreign              []protocol.Problem // an origin that is not allowed; reported before everything else
 
-	also []fsm.Op // what hooks write besides
+	also     []fsm.Op     // what hooks write besides
+	files    links.Change // what becomes of the files of records
+	attaches bool         // it stands for a request to the record's attachment
 }
+
+// stageRest stages what follows from the request's own operations.
+func (c *call) stageRest() error { return c.stageAll(append(c.also, c.files.Ops()...)) }
 
 // answer decides the request after prepare.
 func (c *call) answer() (*reply.Reply, error) {
@@ -186,7 +192,7 @@ func (c *call) missing() error { return protocol.NoObject(c.Kind.Name, c.last().
 
 // askHooks asks the hooks of plugins about a write, and takes over what they change.
 func (c *call) askHooks(action fsm.Action, old *fsm.Object, op *fsm.Op) error {
-	if len(c.hooks) == 0 {
+	if len(c.hooks) == 0 || c.dry {
 		return nil
 	}
 	change := &plugins.Change{Kind: c.Kind.Name, Action: action, Path: op.Path, UserID: c.who.User,

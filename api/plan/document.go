@@ -23,6 +23,27 @@ const batchAnswer = `{"title":"BatchResponseBodySchema","type":"object","require
 	`"type":"object","required":["status","path"],"properties":{"body":{"additionalProperties":{},"title":"Body","type":"object"},` +
 	`"headers":{"additionalProperties":{},"title":"Headers","type":"object"},"path":{"title":"Path","type":"string"},"status":{"title":"Status","type":"integer"}}}}}}`
 
+// formData is the media type of an upload.
+const formData = "multipart/form-data"
+
+// attachmentRoutes describes the endpoint of a record's attachment.
+func attachmentRoutes() []plugins.Route {
+	const path = "/buckets/:bucket_id/collections/:collection_id/records/:id/" + attachmentField
+	const file = `"schema":{"type":"object","required":["filename","location","hash","mimetype","size"],"properties":{"filename":{"type":"string"},` +
+		`"location":{"type":"string"},"hash":{"type":"string"},"mimetype":{"type":"string"},"size":{"type":"integer"}}}`
+	const refused = `"default":{"description":"The request was refused."}`
+	conditions := []string{`{"name":"If-Match","in":"header","type":"string"}`, `{"name":"If-None-Match","in":"header","type":"string"}`}
+	return []plugins.Route{
+		{Method: http.MethodPost, Path: path, Name: attachmentField, Doc: &plugins.Doc{Consumes: []string{formData},
+			Parameters: append([]string{`{"name":"attachment","in":"formData","type":"file","required":true}`,
+				`{"name":"data","in":"formData","type":"string","description":"Fields of the record, as JSON."}`,
+				`{"name":"permissions","in":"formData","type":"string","description":"Permissions of the record, as JSON."}`}, conditions...),
+			Responses: `{"200":{"description":"The record has the file.",` + file + `},"201":{"description":"The record was created with the file.",` + file + `},` + refused + `}`}},
+		{Method: http.MethodDelete, Path: path, Name: attachmentField, Doc: &plugins.Doc{Parameters: conditions,
+			Responses: `{"204":{"description":"The record has no file."},` + refused + `}`}},
+	}
+}
+
 // Document describes the API: the kinds, the batch, the hello view, and the endpoints of plugins
 // that have a description.
 func (p *Planner) Document() openapi.Document {

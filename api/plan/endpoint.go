@@ -24,6 +24,9 @@ func (p *Plan) endpoint(r *protocol.Request, at *routes.Endpoint) (*reply.Reply,
 	if route == nil {
 		return nil, protocol.MethodNotAllowed(p.cors.Allow(at.Methods()))
 	}
+	if at == p.attachments {
+		return p.attachment(r)
+	}
 	if err := p.CheckOrigin(r); err != nil {
 		return nil, err
 	}

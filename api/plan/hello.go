@@ -65,6 +65,9 @@ func (p *Plan) hello(r *protocol.Request) (*reply.Reply, error) {
 		return nil, err
 	}
 	for _, c := range all {
+		if c.BodyAt != nil {
+			c.Body = c.BodyAt(r.URL(""))
+		}
 		capabilities.Add(c.Name, canon.Value(c.Body))
 	}
 	b.Add("capabilities", capabilities.Value())

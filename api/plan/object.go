@@ -165,6 +165,9 @@ func (c *call) delete(problems []protocol.Problem) (*reply.Reply, error) {
 	if err := c.askHooks(fsm.ActionDelete, &c.current, &op); err != nil {
 		return nil, err
 	}
+	if err := c.dropFile(op.Path); err != nil {
+		return nil, err
+	}
 	i, err := c.stage(op)
 	if err != nil {
 		return nil, err

@@ -68,6 +68,13 @@ func (l *listing) delete(info *fsm.ListInfo) (*reply.Reply, error) {
 		}
 		nonces = append(nonces, fsm.Op{Type: fsm.OpSetSetting, Name: nonceSetting(l.q.Token.Nonce)})
 	}
+	hasFiles, err := l.hasFiles()
+	if err != nil {
+		return nil, err
+	}
+	if hasFiles {
+		l.q.Limit = min(l.q.Limit, MaxDeletedFiles)
+	}
 	objects, more, err := l.page(false)
 	if err != nil {
 		return nil, err
@@ -110,6 +117,9 @@ func (l *listing) deleteAll(objects []query.Object) (made reply.Ops, err error) 
 			if err := l.askHooks(fsm.ActionDelete, &old, &op); err != nil {
 				return made, err
 			}
+		}
+		if err := l.dropFile(op.Path); err != nil {
+			return made, err
 		}
 		if _, err := l.stage(op); err != nil {
 			return made, err

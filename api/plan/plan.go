@@ -32,6 +32,7 @@ type Plan struct {
 	made   map[fsm.Path]int // which of ops made an object as it is now
 	lists  []fsm.Path       // lists whose content or time the plan depends on
 	batch  bool             // the requests of a batch that may write share ops
+	dry    bool             // nothing will be proposed, so hooks are not asked
 	memo   map[string]any   // for hooks
 	drawn  int              // how many ids were made for POSTs
 	listed int              // bytes of the lists in the answer
@@ -247,7 +248,7 @@ func (p *Plan) dispatch(r *protocol.Request) (*reply.Reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	return out, p.stageAll(c.also)
+	return out, c.stageRest()
 }
 
 // utility answers a part of a batch that none of the planner's tables has, such as a heartbeat.

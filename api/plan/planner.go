@@ -43,6 +43,7 @@ type Options struct {
 	Users          []plugins.UserInfo // describe the user in the hello view
 	Endpoints      []plugins.Route    // answered besides the table of kinds, also in batches
 	Aliases        []plugins.Alias    // asked in order about each path
+	Attachments    AttachmentRules    // nil: records have no files
 	Version        string             // of the program, for the hello view
 	ConfigInfo     []byte             // JSON for the hello view's config; nil: null
 	Meter          *plugins.Meter     // of durations; nil: none
@@ -70,6 +71,10 @@ type Planner struct {
 	unshared   unsharedLists
 	meter      *plugins.Meter
 	log        hclog.Logger
+
+	// Both are nil if records have no files.
+	rules       AttachmentRules
+	attachments *routes.Endpoint
 
 	// For the hello view.
 	capabilities []plugins.Capability
@@ -110,6 +115,9 @@ func New(o Options) (*Planner, error) {
 	}
 	if p.endpoints, err = routes.New(append([]plugins.Route{p.explainRoute()}, o.Endpoints...)); err != nil {
 		return nil, err
+	}
+	if o.Attachments != nil {
+		p.rules, p.attachments = o.Attachments, p.endpoints.Add(attachmentRoutes())
 	}
 	if slices.ContainsFunc(o.Authenticators, func(a plugins.Authenticator) bool { return a.Name() == basicAuth.Name }) {
 		p.capabilities = append([]plugins.Capability{basicAuth}, p.capabilities...)

@@ -108,6 +108,8 @@ func (p *Plan) removePrincipal(r *protocol.Request, who *identity.Identity, at f
 		if rt.Kind.Members != nil {
 			op.Members = rt.Kind.Members(op.Data)
 		}
+	} else if err := c.dropFile(at); err != nil {
+		return err
 	}
 	if err := c.askHooks(action, &o, &op); err != nil {
 		return err
@@ -115,7 +117,7 @@ func (p *Plan) removePrincipal(r *protocol.Request, who *identity.Identity, at f
 	if _, err := c.stage(op); err != nil {
 		return err
 	}
-	return c.stageAll(c.also)
+	return c.stageRest()
 }
 
 // withoutPrincipal returns the operation that stores the object without a principal. Its time only

@@ -141,6 +141,9 @@ func (w *write) store(data canon.Value) (*reply.Reply, error) {
 			return nil, err
 		}
 	}
+	if err := w.checkAttachmentField(op.Data); err != nil {
+		return nil, err
+	}
 	action, status := fsm.ActionCreate, 201
 	if w.current.Exists() {
 		action, status = fsm.ActionUpdate, 200

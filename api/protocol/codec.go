@@ -27,6 +27,7 @@ const (
 	reqFieldClient protowire.Number = 10
 	reqFieldHop    protowire.Number = 11
 	reqFieldRetry  protowire.Number = 12
+	reqFieldUpload protowire.Number = 13
 
 	respFieldStatus  protowire.Number = 1
 	respFieldHeader  protowire.Number = 2
@@ -77,6 +78,9 @@ func EncodeRequest(r *Request) []byte {
 	if r.Retry {
 		b = wire.AppendUint(b, reqFieldRetry, 1)
 	}
+	if r.Upload != nil {
+		b = appendGiven(b, reqFieldUpload, r.Upload.Encode())
+	}
 	return b
 }
 
@@ -111,6 +115,9 @@ func DecodeRequest(b []byte) (*Request, error) {
 			r.Hop = uint8(min(n, 255))
 		case reqFieldRetry:
 			r.Retry = n != 0
+		case reqFieldUpload:
+			r.Upload = new(Upload)
+			return r.Upload.decode(data)
 		default:
 			if s := text[num]; s != nil {
 				*s = string(data)

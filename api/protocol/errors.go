@@ -15,6 +15,7 @@ import (
 const (
 	ErrnoMissingAuth       = 104
 	ErrnoInvalidParameters = 107
+	ErrnoInvalidPostedData = 109
 	ErrnoInvalidID         = 110 // the object is unknown
 	ErrnoMissingResource   = 111 // the URL is unknown, or the parent is missing
 	ErrnoTooLarge          = 113

@@ -29,6 +29,9 @@ type Request struct {
 	Client string // the client's address; from a proxy's header if the settings trust the proxy
 	Hop    uint8  // how often it was forwarded
 	Retry  bool   // an earlier attempt with this id may have succeeded
+	// Upload stands for the body of a POST to an attachment. Only nodes set it: no client can name a
+	// file of the store.
+	Upload *Upload
 }
 
 // Safe reports whether the method only reads.

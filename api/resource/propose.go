@@ -27,6 +27,13 @@ const (
 // decided again, from then on with the lock on the object that it lost to. It returns no answer if
 // slow work has to be done first.
 func (s *Service) decideLocked(ctx context.Context, w *write) (*protocol.Response, *plugins.Later) {
+	if w.Upload != nil {
+		release, resp := s.holdFile(ctx, w)
+		if resp != nil {
+			return resp, nil
+		}
+		defer release()
+	}
 	keys := s.lockKeys(w)
 	for try := 1; ; try++ {
 		// If the request was sent before, its first attempt may still be on its way, and has to end

@@ -28,13 +28,18 @@ func requestID(r *protocol.Request, user string) []byte {
 // requestHash returns a hash that tells requests with the same id apart. It is stored, so it leaves
 // out a body that may have a password: one could guess the password from the hash.
 func requestHash(r *protocol.Request) []byte {
+	media, body := r.Header["content-type"], r.Body
+	if u := r.Upload; u != nil { // each attempt has another boundary, and another name in the store
+		media = string((&protocol.Upload{Hash: u.Hash, Filename: u.Filename, Type: u.Type}).Encode())
+		body = (&protocol.Upload{Data: u.Data, Permissions: u.Permissions}).Encode()
+	}
 	h := sha256.New()
-	for _, part := range []string{r.Method, r.Path, r.Query, r.Header["content-type"]} {
+	for _, part := range []string{r.Method, r.Path, r.Query, media} {
 		_, _ = h.Write(binary.BigEndian.AppendUint32(nil, uint32(len(part))))
 		_, _ = h.Write([]byte(part))
 	}
-	if !bytes.Contains(r.Body, []byte("password")) {
-		_, _ = h.Write(r.Body)
+	if !bytes.Contains(body, []byte("password")) {
+		_, _ = h.Write(body)
 	}
 	return h.Sum(nil)
 }

@@ -69,6 +69,8 @@ type Service struct {
 	locks     admission.Locks
 	deletions deletionLog
 	maxWorks  int // see withSlowWork
+
+	confirmFile ConfirmFile // nil: no uploads
 }
 
 // Options say what the Service answers.

@@ -33,12 +33,20 @@ type write struct {
 	size  admission.Size // as far as earlier plans have shown it
 }
 
+// checkKey refuses an Idempotency-Key that is too long.
+func checkKey(r *protocol.Request) *protocol.Error {
+	if len(r.Header["idempotency-key"]) <= MaxIdempotencyKeyBytes {
+		return nil
+	}
+	return protocol.Invalid(protocol.Problem{Location: "header", Name: "Idempotency-Key",
+		Description: fmt.Sprintf("Longer than %d bytes", MaxIdempotencyKeyBytes)})
+}
+
 // submit answers a request that may write. The leader decides it: this node or another one. If it
 // fails, it is sent again with the same id while there is time, so it has an effect at most once.
 func (s *Service) submit(ctx context.Context, r *protocol.Request) *protocol.Response {
-	if key := r.Header["idempotency-key"]; len(key) > MaxIdempotencyKeyBytes {
-		return s.refuse(ctx, protocol.Invalid(protocol.Problem{Location: "header", Name: "Idempotency-Key",
-			Description: fmt.Sprintf("Longer than %d bytes", MaxIdempotencyKeyBytes)}))
+	if f := checkKey(r); f != nil {
+		return s.refuse(ctx, f)
 	}
 	attempt := *r
 	w := &write{Request: &attempt}

@@ -38,6 +38,14 @@ func New(routes []plugins.Route) (all Table, err error) {
 	return all, nil
 }
 
+// Add adds an endpoint that the caller answers itself. Its routes have the same path, and neither
+// Handle nor Plan.
+func (t *Table) Add(routes []plugins.Route) *Endpoint {
+	e := &Endpoint{Routes: routes, segments: strings.Split(routes[0].Path[1:], "/")}
+	*t = append(*t, e)
+	return e
+}
+
 // At returns the endpoint of a path; nil: there is none.
 func (t Table) At(path string) *Endpoint {
 	for _, e := range t {

@@ -89,6 +89,8 @@ type Config struct {
 	// "<resource>_<permission>", for example "bucket_create". Use Granted to read it.
 	Principals map[string][]string
 
+	// Names are the names of the settings that are given, sorted.
+	Names []string
 	// Favoured are all principals to which a setting named …_principals gives rights, sorted.
 	Favoured []string
 
@@ -131,6 +133,8 @@ type Config struct {
 	Store Store
 	// Backup says when and where archives are made.
 	Backup Backup
+	// Attachments are the limits of files on records.
+	Attachments Attachments
 
 	// ExposeRevision lets browsers read Quinto-Revision (Access-Control-Expose-Headers).
 	ExposeRevision bool

@@ -190,6 +190,7 @@ func (l *loader) sortOut(c *Config) {
 		if strings.HasPrefix(name, serverPrefix) {
 			continue
 		}
+		c.Names = append(c.Names, name)
 		switch known, effect := knows(name); {
 		case !known:
 			c.Unknown = append(c.Unknown, from.key)
@@ -202,6 +203,7 @@ func (l *loader) sortOut(c *Config) {
 			c.NoEffect = append(c.NoEffect, "includes "+plugin)
 		}
 	}
+	slices.Sort(c.Names)
 	slices.Sort(c.Unknown)
 	slices.Sort(c.NoEffect)
 }

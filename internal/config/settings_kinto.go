@@ -129,6 +129,8 @@ func kintoOfPlugins() []nameGroup {
 		{"quinto.admin_title quinto.admin_color", "the same: a name and a colour (`#c00`) at the top of the page, so that you can tell your servers apart"},
 		{"quinto.admin_dev", "the same: serve the page from this folder, while you [change it](../../CONTRIBUTING.md)"},
 		{"prometheus_* statsd_*", "`kinto.plugins.prometheus`, `kinto.plugins.statsd`: names, labels and destination of [metrics](metrics.md)"},
+		{"attachment.base_url attachment.extra.base_url attachment.folder attachment.randomize attachment.filename_pattern attachment.keep_old_files " +
+			"attachment.extensions attachment.mimetypes attachment.max_size_bytes attachment.max_size attachment.resources.*", "`kinto_attachment`: see [Attachments](plugins.md#attachments)"},
 		{"mail.*", "`kinto_emailer`: the SMTP server, with pyramid_mailer's names; see [Mail](plugins.md#mail)"},
 		{"history.auto_trim_max_count history.auto_trim_threshold history.auto_trim_user_ids", "`kinto.plugins.history`: how much history is kept"},
 	}

@@ -20,6 +20,7 @@ func quintoSettings() []Setting {
 	rows := append(append(clusterSettings(), wireSettings()...), limitSettings()...)
 	rows = append(rows, healthSettings()...)
 	rows = append(rows, timeoutSettings()...)
+	rows = append(rows, attachmentSettings()...)
 	return append(append(append(rows, raftSettings()...), storeSettings()...), backupSettings()...)
 }
 

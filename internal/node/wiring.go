@@ -54,7 +54,7 @@ func (n *Node) service() (*resource.Service, error) {
 	if err != nil {
 		return nil, err
 	}
-	return resource.New(n.cluster, resource.Options{
+	service, err := resource.New(n.cluster, resource.Options{
 		Config: n.withGrants(kinds), Kinds: kinds,
 		Authenticators: n.plugins.Authenticators,
 		Hooks:          n.meter.TimeHooks(n.plugins.BeforeCommit),
@@ -63,6 +63,7 @@ func (n *Node) service() (*resource.Service, error) {
 		Users:          n.plugins.Users,
 		Endpoints:      n.routes(),
 		Aliases:        n.plugins.Aliases,
+		Attachments:    n.attachmentRules(),
 		Version:        n.version.Version,
 		ConfigInfo:     configInfo(n.config.Path),
 		Logger:         n.log.Named("resource"),
@@ -70,6 +71,10 @@ func (n *Node) service() (*resource.Service, error) {
 			return n.server.BatchPart(ctx, r) // exists before the first request arrives
 		},
 	})
+	if err == nil && n.files != nil {
+		service.UseFiles(n.confirmFile)
+	}
+	return service, err
 }
 
 func (n *Node) pluginSettings() []plugins.Settings {
@@ -90,7 +95,7 @@ func (n *Node) pluginSettings() []plugins.Settings {
 
 // settings returns what every plugin gets.
 func (n *Node) settings(name, use string) plugins.Settings {
-	return plugins.Settings{Name: name, Use: use, Log: n.slog("plugins"), Lookup: n.config.Lookup, Principals: n.config.Favoured, ReadOnly: n.config.ReadOnly}
+	return plugins.Settings{Name: name, Use: use, Log: n.slog("plugins"), Lookup: n.config.Lookup, Names: n.config.Names, Principals: n.config.Favoured, ReadOnly: n.config.ReadOnly}
 }
 
 // requestLog returns the log of requests according to the settings, or nil.

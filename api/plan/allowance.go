@@ -1,0 +1,130 @@
+package plan
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"quinto/api/protocol"
+	"quinto/fsm"
+	"quinto/internal/files/links"
+)
+
+// MaxFilenameBytes bounds the name of a file, and its media type.
+const MaxFilenameBytes = 1024
+
+// Allowance says what a sender may upload to a record.
+type Allowance struct {
+	User   string   // "": anonymous
+	Record fsm.Path // with the real id of a default bucket
+	Bytes  int64    // the largest size that Check accepts
+
+	byRules  int64 // attachment.max_size_bytes; 0: no limit
+	byServer int64 // quinto.attachments_max_bytes
+	quotas   []quota
+}
+
+type quota struct {
+	setting string
+	account links.Account
+	left    int64 // bytes before the request; negative after the setting was lowered
+	room    int64 // bytes for the new file
+}
+
+// Check refuses a file of more than Bytes, with the error of the limit that it passes.
+func (a *Allowance) Check(size int64) *protocol.Error {
+	if a.byRules > 0 && size > a.byRules {
+		return badFile(fmt.Sprintf("File size (%d bytes) exceeds the limit (%d bytes).", size, a.byRules))
+	}
+	if size > a.byServer {
+		return protocol.TooLarge(fmt.Sprintf("The file is too large: the limit quinto.attachments_max_bytes is %d", a.byServer))
+	}
+	for _, q := range a.quotas {
+		if size > q.room {
+			return protocol.TooLarge(fmt.Sprintf("The file is too large: the quota %s leaves %d bytes", q.setting, q.room))
+		}
+	}
+	return nil
+}
+
+func badFile(description string) *protocol.Error {
+	return protocol.Invalid(protocol.Problem{Location: "body", NoName: true, Description: description})
+}
+
+// CheckFilename refuses a name that no file may have. It needs no state.
+func (p *Planner) CheckFilename(name string) *protocol.Error {
+	if !p.rules.Allows(name) {
+		return badFile("File extension is not allowed.")
+	}
+	return checkText("Filename", name)
+}
+
+// checkText refuses a text that could not be in a record, or in a header of a download.
+func checkText(what, text string) *protocol.Error {
+	if len(text) > MaxFilenameBytes || !utf8.ValidString(text) || strings.ContainsFunc(text, unicode.IsControl) {
+		return badFile(fmt.Sprintf("%s should be at most %d bytes of UTF-8, without control characters.", what, MaxFilenameBytes))
+	}
+	return nil
+}
+
+// allowance returns the limits for a new file, after unlink of the old one.
+func (c *call) allowance(withQuotas bool) (*Allowance, error) {
+	limits, record := &c.cfg.Attachments, c.last().Path
+	a := &Allowance{User: c.who.User, Record: record, byRules: c.rules.MaxBytes(record), byServer: limits.MaxBytes}
+	a.Bytes = min(cmp.Or(a.byRules, a.byServer), a.byServer)
+	for _, q := range []quota{
+		{setting: "quinto.attachments_user_bytes", account: links.User(a.User), left: limits.UserBytes},
+		{setting: "quinto.attachments_bucket_bytes", account: links.Bucket(record), left: limits.BucketBytes},
+	} {
+		if q.left == 0 || !withQuotas {
+			continue
+		}
+		used, err := q.account.Used(c.view)
+		if err != nil {
+			return nil, err
+		}
+		q.left -= used
+		q.room = max(q.left, 0) - c.files.Adds(q.account)
+		a.Bytes, a.quotas = min(a.Bytes, q.room), append(a.quotas, q)
+	}
+	return a, nil
+}
+
+// Allow decides the POST of an attachment as far as that is possible without its body. p has to be a
+// Writer, whose transaction must not be proposed. repeated says that the request may have been done:
+// then it is not refused for what may be its own effects. The error is like that of Decide.
+func (p *Plan) Allow(r *protocol.Request, repeated bool) (*Allowance, error) {
+	if at := p.endpoints.At(r.Path); at == nil || at != p.attachments {
+		return nil, protocol.NoRoute()
+	}
+	p.dry = true
+	if a := p.alias(r.Path); a != nil {
+		who, target, err := p.resolve(r, a)
+		if err == nil {
+			err = p.ensure(r, who, target.Ensure)
+		}
+		if err != nil {
+			return nil, err
+		}
+		r = p.meant(r, target)
+	}
+	c, err := p.attachmentCall(r)
+	if err != nil {
+		return nil, err
+	}
+	if repeated {
+		return c.allowance(false)
+	}
+	if err := c.checkNoPayload(c.readConditions()); err != nil {
+		return nil, err
+	}
+	if err := c.checkObject(); err != nil {
+		return nil, err
+	}
+	if _, err := c.unlink(c.last().Path); err != nil {
+		return nil, err
+	}
+	return c.allowance(true)
+}

@@ -1,0 +1,265 @@
+package plan
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"iter"
+	"maps"
+	"net/http"
+	"strconv"
+	"strings"
+
+	"quinto/api/kinds"
+	"quinto/api/protocol"
+	"quinto/api/reply"
+	"quinto/fsm"
+	"quinto/internal/canon"
+	"quinto/internal/files/links"
+	"quinto/plugins"
+)
+
+// POST and DELETE of a record's attachment are a PATCH of the record, or a PUT if there is none. The
+// same transaction changes the rows of package links.
+
+// AttachmentRules are the settings of kinto-attachment. The methods have no effects.
+type AttachmentRules interface {
+	// Allows reports whether a file may have this name.
+	Allows(filename string) bool
+	// MediaType returns the type of all files with such a name; "": the client says it.
+	MediaType(filename string) string
+	// MaxBytes bounds the file of a record; 0: no limit.
+	MaxBytes(record fsm.Path) int64
+	// KeepsOld reports whether the files that a record loses stay at their locations.
+	KeepsOld(record fsm.Path) bool
+	// Locations returns a bounded number of locations for a file, the best first. The last one
+	// contains uuid.
+	Locations(record fsm.Path, filename, uuid string, now fsm.Timestamp) iter.Seq[string]
+	// URL returns a location as records show it.
+	URL(location string) string
+}
+
+const (
+	// attachmentField is the field of a record, and the last segment of the endpoint.
+	attachmentField = "attachment"
+	// MaxDeletedFiles bounds the page of a DELETE of records in a collection with files, so that their
+	// rows fit into the transaction.
+	MaxDeletedFiles = 2500
+)
+
+// attachmentCall checks everything about a request to an attachment that does not depend on its
+// body. It returns the write of the record that the request stands for, without a body.
+func (p *Plan) attachmentCall(r *protocol.Request) (*call, error) {
+	meant := *r
+	meant.Method, meant.Path, meant.Body = http.MethodPut, strings.TrimSuffix(r.Path, "/"+attachmentField), nil
+	meant.Header = protocol.Header{}
+	maps.Copy(meant.Header, r.Header)
+	meant.Header["content-type"] = protocol.JSON
+	delete(meant.Header, "response-behavior")
+	rt, ok := p.table.Route(meant.Path)
+	if !ok {
+		return nil, protocol.NoRoute()
+	}
+	who, err := p.Identify(r)
+	if err != nil {
+		return nil, err
+	}
+	c := &call{access: newAccess(p, rt, who), r: &meant, attaches: true}
+	if !c.last().Path.IsObject() || c.checkID() != nil {
+		return nil, protocol.InvalidID()
+	}
+	if err := c.readCurrent(); err != nil {
+		return nil, err
+	}
+	if c.current.Exists() {
+		meant.Method = http.MethodPatch
+	}
+	if err := c.authorize(); err != nil {
+		return nil, err
+	}
+	if err := p.CheckOrigin(r); err != nil {
+		return nil, err
+	}
+	return c, c.checkParents()
+}
+
+// attachment answers a request to an attachment.
+func (p *Plan) attachment(r *protocol.Request) (*reply.Reply, error) {
+	c, err := p.attachmentCall(r)
+	switch {
+	case err != nil:
+		return nil, err
+	case r.Method == http.MethodDelete:
+		return c.detach()
+	case r.Upload != nil:
+		return c.attach(r.Upload)
+	case strings.Contains(r.Header["content-type"], formData): // a part of a batch
+		return nil, &protocol.Error{Status: 400, Errno: protocol.ErrnoInvalidPostedData, Message: "Attachment missing."}
+	}
+	return nil, &protocol.Error{Status: 400, Errno: protocol.ErrnoInvalidParameters, Message: "Content-Type should be " + formData}
+}
+
+// detach answers DELETE. As in Kinto, the field becomes null, even if that creates the record.
+func (c *call) detach() (*reply.Reply, error) {
+	if _, err := c.unlink(c.last().Path); err != nil {
+		return nil, err
+	}
+	out, err := c.setAttachment(canon.Value(`{"data":{}}`), canon.Value("null"))
+	if err == nil {
+		out.Status = http.StatusNoContent
+	}
+	return out, err
+}
+
+// attach answers POST.
+func (c *call) attach(u *protocol.Upload) (*reply.Reply, error) {
+	row := &links.Row{File: u.File, Size: u.Size, Type: cmp.Or(c.rules.MediaType(u.Filename), u.Type), Filename: u.Filename,
+		Record: c.last().Path, User: c.who.User}
+	freed, err := c.unlink(row.Record)
+	if err != nil {
+		return nil, err
+	}
+	allowed, err := c.allowance(true)
+	if err != nil {
+		return nil, err
+	}
+	if f := cmp.Or(allowed.Check(u.Size), c.CheckFilename(u.Filename), checkText("Content-Type", u.Type)); f != nil {
+		return nil, f
+	}
+	sent, err := c.formBody(u)
+	if err != nil {
+		return nil, err
+	}
+	if row.Location, err = c.freeLocation(u.Filename, freed); err != nil {
+		return nil, err
+	}
+	c.files.Link(row)
+	for _, q := range allowed.quotas {
+		if err := c.files.Guard(c.view, q.account, q.left); err != nil {
+			return nil, err
+		}
+	}
+	value := c.describeFile(row, u.Hash)
+	out, err := c.setAttachment(sent, value)
+	if err != nil {
+		return nil, err
+	}
+	out.Header = append(out.Header, protocol.ContentTypeJSON, protocol.Field("Location", c.r.URL(string(row.Record))))
+	out.Literal(value)
+	return out, nil
+}
+
+// describeFile returns the value of the record's field.
+func (p *Planner) describeFile(row *links.Row, hash string) canon.Value {
+	var b canon.ObjectBuilder
+	b.Add("filename", canon.AppendString(nil, row.Filename))
+	b.Add("location", canon.AppendString(nil, p.rules.URL(row.Location)))
+	b.Add("hash", canon.AppendString(nil, hash))
+	b.Add("mimetype", canon.AppendString(nil, cmp.Or(row.Type, "text/plain")))
+	b.Add("size", strconv.AppendInt(nil, row.Size, 10))
+	return b.Value()
+}
+
+// formBody makes the body of a write from the parts of a form.
+func (p *Planner) formBody(u *protocol.Upload) (canon.Value, error) {
+	sent := canon.Value(`{"data":{}}`)
+	for _, part := range []struct {
+		name string
+		text []byte
+	}{{"data", u.Data}, {"permissions", u.Permissions}} {
+		if part.text == nil {
+			continue
+		}
+		value, err := canon.Canonical(part.text, p.jsonLimits())
+		if err != nil {
+			return nil, &protocol.Error{Status: 400, Errno: protocol.ErrnoInvalidPostedData,
+				Message: fmt.Sprintf("body: %s is not valid JSON (%s)", part.name, strings.TrimPrefix(err.Error(), "Invalid JSON: "))}
+		}
+		sent = canon.Set(sent, part.name, value)
+	}
+	return sent, nil
+}
+
+// setAttachment writes the record with a body and a value for the field. The answer has no body yet.
+func (c *call) setAttachment(sent, value canon.Value) (*reply.Reply, error) {
+	if data, _ := sent.Get("data"); data.Kind() == canon.Object { // the write refuses anything else
+		sent = canon.Set(sent, "data", canon.Set(data, attachmentField, value))
+	}
+	c.r.Body = sent
+	written, err := c.answer()
+	if err != nil {
+		return nil, err
+	}
+	out := &reply.Reply{Status: written.Status, Stamp: written.Stamp}
+	if c.current.Exists() {
+		out.Header = []protocol.HeaderField{protocol.NoStore}
+	}
+	return out, c.stageRest()
+}
+
+// draw is what is left to chance in a location. A request that is decided again has the same one, for
+// the reason that makeID gives.
+type draw struct {
+	uuid string
+	now  fsm.Timestamp
+}
+
+// freeLocation finds the location for a new file. freed is one that the request gives up.
+func (c *call) freeLocation(filename, freed string) (string, error) {
+	d := draw{kinds.NewUUID(), c.now}
+	if earlier, ok := plugins.Recall(c.ctx, draw{}); ok {
+		d = earlier.(draw)
+	}
+	plugins.Remember(c.ctx, draw{}, d)
+	for location := range c.rules.Locations(c.last().Path, filename, d.uuid, d.now) {
+		if taken, err := links.At(c.state, location); taken == nil || location == freed {
+			return location, err
+		}
+	}
+	return "", &protocol.Error{Status: 409, Errno: protocol.ErrnoConstraint, Message: "No location is free for this file."}
+}
+
+// unlink takes the file from a record, and returns the location that becomes free; "": none.
+func (c *call) unlink(record fsm.Path) (freed string, err error) {
+	row, err := links.Of(c.state, record)
+	if row == nil {
+		return "", err
+	}
+	keep := c.rules.KeepsOld(record)
+	if c.files.Unlink(row, keep); keep {
+		return "", nil
+	}
+	return row.Location, nil
+}
+
+// hasFiles reports whether objects of the list may have files. The answer need not be compared,
+// because a record that gets a file changes too.
+func (c *call) hasFiles() (bool, error) {
+	if c.rules == nil || c.Kind.Name != "record" {
+		return false, nil
+	}
+	return links.AnyIn(c.view, c.List.List())
+}
+
+// dropFile takes the file from an object that is deleted. Those of a tree are left to links.Sweep.
+func (c *call) dropFile(at fsm.Path) error {
+	has, err := c.hasFiles()
+	if has {
+		_, err = c.unlink(at)
+	}
+	return err
+}
+
+// checkAttachmentField refuses new data for a record that describe its file differently. As in
+// Kinto, the field may be emptied, and set where it is empty: the file depends on the rows alone.
+func (c *call) checkAttachmentField(data canon.Value) error {
+	if c.rules == nil || c.attaches || c.Kind.Name != "record" || !bytes.Contains(c.current.Data, []byte(attachmentField)) {
+		return nil
+	}
+	before, had := canon.Value(c.current.Data).Get(attachmentField)
+	after, has := data.Get(attachmentField)
+	if !had || !has || canon.Falsy(before) || canon.Falsy(after) || canon.Equal(before, after) {
+		return nil
+	}
+	return &protocol.Error{Status: 400, Errno: protocol.ErrnoUndefined, Message: "Attachment metadata cannot be modified."}
+}

@@ -1,0 +1,51 @@
+package plan
+
+import (
+	"quinto/api/identity"
+	"quinto/api/protocol"
+	"quinto/internal/files/links"
+)
+
+// File returns the file at a location, if the sender of r may download it. With open, everybody may.
+// The error is like that of Decide.
+func (p *Plan) File(r *protocol.Request, location string, open bool) (*links.Row, error) {
+	row, err := links.At(p.view, location)
+	var state links.State
+	if row != nil {
+		state, err = row.State(p.view)
+	}
+	switch {
+	case err != nil:
+		return nil, err
+	case row == nil, p.rules == nil, state == links.Abandoned && !p.rules.KeepsOld(row.Record):
+		return nil, protocol.NoRoute()
+	case open:
+		return row, nil
+	}
+	who, err := p.Identify(r)
+	if err != nil {
+		return nil, err
+	}
+	may, err := p.mayDownload(who, row, state)
+	if err != nil {
+		return nil, err
+	}
+	if !may {
+		return nil, p.deny(who)
+	}
+	return row, nil
+}
+
+// mayDownload decides by the record's permissions. An old file is only for those who read the whole
+// collection, and after its end for administrators: a stranger may have taken the id since.
+func (p *Plan) mayDownload(who *identity.Identity, row *links.Row, state links.State) (bool, error) {
+	if state == links.Attached {
+		return p.May(who, "read", row.Record)
+	}
+	list, ok := p.table.Route(string(row.Record.List()))
+	if same, err := row.SameCollection(p.view); !same || !ok {
+		return p.isAdmin(who), err
+	}
+	some, err := p.ReadsList(who, list)
+	return some == nil, err
+}

@@ -1,0 +1,53 @@
+package config
+
+import (
+	"slices"
+	"time"
+)
+
+// AttachmentPlugin is the name in `includes` that turns attachments on.
+const AttachmentPlugin = "kinto_attachment"
+
+// Attachments are quinto's own settings for files on records. The plugin reads Kinto's.
+type Attachments struct {
+	// Access says who may download a file: "public" or "record".
+	Access string
+	// MaxBytes bounds one file.
+	MaxBytes int64
+	// UserBytes and BucketBytes bound all files of a user and of a bucket. 0: no limit.
+	UserBytes, BucketBytes int64
+	// Uploads and UserUploads bound the uploads that a node receives at a time: all, and one user's.
+	Uploads, UserUploads int
+	// CacheControl is the header of a download. Empty: the port chooses it.
+	CacheControl string
+	// GoneFor is how long a file that nothing names stays on the disk.
+	GoneFor time.Duration
+}
+
+// Public reports whether everybody who knows the location of a file may download it.
+func (a *Attachments) Public() bool { return a.Access == "public" }
+
+// HasAttachments reports whether attachments are on.
+func (c *Config) HasAttachments() bool { return slices.Contains(c.Includes, AttachmentPlugin) }
+
+func attachmentSettings() []Setting {
+	const tib = 1024 * gib
+	return []Setting{
+		{Name: "quinto.attachments_access", Default: "public", check: oneOf("public", "record"), Doc: "Who may download a file. `public`: everybody who knows its location. `record`: those who may read its record.",
+			field: func(c *Config) any { return &c.Attachments.Access }},
+		{Name: "quinto.attachments_max_bytes", Default: "1073741824", Min: 1, Max: tib, Doc: "Maximum size of a file; above that, 413.",
+			field: func(c *Config) any { return &c.Attachments.MaxBytes }},
+		{Name: "quinto.attachments_user_bytes", Default: "0", Max: 1024 * tib, Doc: "Maximum size of all files that one user has uploaded; above that, 413. Anonymous users count as one. 0: no limit.",
+			field: func(c *Config) any { return &c.Attachments.UserBytes }},
+		{Name: "quinto.attachments_bucket_bytes", Default: "0", Max: 1024 * tib, Doc: "Maximum size of all files in one bucket; above that, 413. 0: no limit.",
+			field: func(c *Config) any { return &c.Attachments.BucketBytes }},
+		{Name: "quinto.attachments_uploads", Default: "32", Min: 1, Max: 1024, Doc: "Maximum number of uploads that a node receives at a time.",
+			field: func(c *Config) any { return &c.Attachments.Uploads }},
+		{Name: "quinto.attachments_user_uploads", Default: "4", Min: 1, Max: 1024, Doc: "Maximum number of uploads that a node receives from one user at a time.",
+			field: func(c *Config) any { return &c.Attachments.UserUploads }},
+		{Name: "quinto.attachments_cache_control", Doc: "The `Cache-Control` header of downloads. Empty: caches have to ask each time.",
+			field: func(c *Config) any { return &c.Attachments.CacheControl }},
+		{Name: "quinto.attachments_gone_hours", Default: "24", Max: 366 * 24, Unit: time.Hour, Doc: "How long a file stays on the disk after a node has found that no record has it.",
+			field: func(c *Config) any { return &c.Attachments.GoneFor }},
+	}
+}

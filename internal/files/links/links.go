@@ -1,0 +1,171 @@
+// Package links has the rows that tie files to records (docs/adr/0020-rows-of-files.md). They are
+// entries below /files: they make no events, name no principal, and no URL leads to them.
+//
+//	/files/locations/entries/H(location)      the file at a location
+//	/files/H(collection)/attachments/H(id)    the file of a record: the same row again
+//	/files/usage/H(account)/…                 bytes that a user or a bucket has: see Account
+//
+// A file has to exist for as long as it has the first row. Without the second it is an old file
+// that is kept.
+package links
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"quinto/fsm"
+)
+
+const (
+	// Root is above all rows.
+	Root fsm.Path = "/files"
+	// Locations is the list with a row for each file. Rows are never changed, and a new one is later
+	// than all others.
+	Locations = Root + "/locations/entries"
+
+	// recordsList ends the lists with the rows of records. /__counters__ counts lists by this name.
+	recordsList = "attachments"
+)
+
+// Row describes a file. It is stored as JSON: the names are permanent.
+type Row struct {
+	Location string   `json:"location"` // without base_url, not escaped: "b/c/0957cbd5.jpg"
+	File     string   `json:"file"`     // its name in the store
+	Size     int64    `json:"size"`     // bytes
+	Type     string   `json:"type"`     // media type; "": the upload had none
+	Filename string   `json:"filename"` // as the client called it
+	Record   fsm.Path `json:"record"`
+	User     string   `json:"user"` // whose quota it counts for; "": anonymous users together
+
+	revision fsm.Revision // that stored it
+}
+
+// digest makes a segment of a path from any text.
+func digest(text string) string {
+	sum := sha256.Sum256([]byte(text))
+	return hex.EncodeToString(sum[:16])
+}
+
+func locationPath(location string) fsm.Path { return Locations.Child(digest(location)) }
+
+func listOf(collection fsm.Path) fsm.Path {
+	return Root.Child(digest(string(collection))).Child(recordsList)
+}
+
+func recordPath(record fsm.Path) fsm.Path { return listOf(record.Parent()).Child(digest(record.ID())) }
+
+func decode(o *fsm.Object) (*Row, error) {
+	row := &Row{revision: o.Revision}
+	if err := json.Unmarshal(o.Data, row); err != nil {
+		return nil, fmt.Errorf("%w: %s: %w", fsm.ErrCorrupt, o.Path, err)
+	}
+	return row, nil
+}
+
+func get(r fsm.Reader, p fsm.Path) (*Row, error) {
+	o, err := r.Get(p)
+	if err != nil || !o.Exists() {
+		return nil, err
+	}
+	return decode(&o)
+}
+
+// At returns the file at a location; nil: there is none. It may be Abandoned.
+func At(r fsm.Reader, location string) (*Row, error) { return get(r, locationPath(location)) }
+
+// Of returns the file of a record; nil: there is none. It may be Abandoned.
+func Of(r fsm.Reader, record fsm.Path) (*Row, error) { return get(r, recordPath(record)) }
+
+// AnyIn reports whether a record of a collection may have a file. It reads one cached row.
+func AnyIn(r fsm.Reader, collection fsm.Path) (bool, error) {
+	l, err := r.List(listOf(collection))
+	return l.Count > 0, err
+}
+
+// State says how a file is related to its record.
+type State int
+
+// The states of a file.
+const (
+	Attached  State = iota // it is the file of its record
+	Kept                   // it was replaced or removed, and stays because of keep_old_files
+	Abandoned              // its record was deleted with a tree, and Sweep has not come by yet
+)
+
+// State returns the state of a row that was read from r.
+func (row *Row) State(r fsm.Reader) (State, error) {
+	current, err := Of(r, row.Record)
+	if err != nil || current == nil || current.Location != row.Location {
+		return Kept, err
+	}
+	if same, err := row.SameCollection(r); !same {
+		return Abandoned, err
+	}
+	if o, err := r.Get(row.Record); err != nil || !o.Exists() {
+		return Abandoned, err
+	}
+	return Attached, nil
+}
+
+// SameCollection reports whether the collection that got the file still exists. One that was created
+// again with the same name is another one.
+func (row *Row) SameCollection(r fsm.Reader) (bool, error) {
+	l, err := r.List(row.Record.List())
+	return err == nil && l.ExistedAt(row.revision), err
+}
+
+// Each calls f for every file that has to exist, in any State, the oldest first, until f returns
+// false.
+func Each(r fsm.Reader, f func(*Row) bool) error {
+	_, err := Since(r, 0, f)
+	return err
+}
+
+// Since is Each for the files that were linked after a time of the list Locations. It returns the
+// time of the last one that f got, to go on from. After a flush, times begin again at the clock.
+func Since(r fsm.Reader, after fsm.Timestamp, f func(*Row) bool) (fsm.Timestamp, error) {
+	return scan(r, Locations, after, f)
+}
+
+func scan(r fsm.Reader, list fsm.Path, after fsm.Timestamp, f func(*Row) bool) (fsm.Timestamp, error) {
+	var bad error
+	err := r.Scan(list, fsm.ScanOptions{Start: &fsm.Position{LastModified: after + 1}, Borrow: true}, func(o *fsm.Object) bool {
+		var row *Row
+		if row, bad = decode(o); bad != nil {
+			return false
+		}
+		after = o.LastModified
+		return f(row)
+	})
+	return after, errors.Join(err, bad)
+}
+
+// Lists are the lists whose rows name files. A row gets its time from its list.
+var Lists = []fsm.Path{Locations}
+
+// Live returns the files that have to exist because of a row of one of Lists. The error is
+// fsm.ErrCorrupt.
+func Live(o *fsm.Object) ([]*Row, error) {
+	row, err := decode(o)
+	if err != nil {
+		return nil, err
+	}
+	return []*Row{row}, nil
+}
+
+// Named returns the files that a transaction links, if it is applied. The error is fsm.ErrCorrupt.
+func Named(t *fsm.Txn) (rows []*Row, err error) {
+	for i := range t.Ops {
+		if op := &t.Ops[i]; op.Type == fsm.OpPutEntry && op.Path.List() == Locations {
+			row, err := decode(&fsm.Object{Path: op.Path, Data: op.Data})
+			if err != nil {
+				return nil, err
+			}
+			rows = append(rows, row)
+		}
+	}
+	return rows, nil
+}
