@@ -2,6 +2,8 @@ package cluster
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -42,13 +44,29 @@ func (n *Node) promote(kept map[string]time.Time) {
 		if time.Since(kept[name]) < n.cfg.PromoteAfter {
 			continue
 		}
-		if err := n.raft.AddVoter(s.ID, s.Address, 0, callTimeout).Error(); err != nil {
+		if err := n.giveVote(s); err != nil {
 			n.log.Warn("cannot promote", "node", name, "error", err)
+			if errors.Is(err, ErrRefused) { // copying files takes time
+				delete(kept, name)
+			}
 			continue
 		}
 		n.log.Info("promoted to voter", "node", name)
 		delete(kept, name)
 	}
+}
+
+// giveVote promotes s, once it holds all files.
+func (n *Node) giveVote(s raft.Server) error {
+	ctx, cancel := context.WithTimeout(n.ctx, changeTimeout)
+	defer cancel()
+	name := string(s.ID)
+	return n.changeVoters(ctx, &Change{Action: ActionPromote, Name: name}, func() error {
+		if now, err := n.find(name); err != nil || now != s || n.demoted(name) {
+			return fmt.Errorf("%w: %q was changed in the meantime", ErrRefused, name)
+		}
+		return await(ctx, n.raft.AddVoter(s.ID, s.Address, 0, callTimeout))
+	})
 }
 
 // demoted reports whether an operator has taken away the vote of name.

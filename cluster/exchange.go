@@ -265,6 +265,11 @@ func (n *Node) alarms() []alarm {
 	if why := n.foreigners(); why != "" {
 		add(n.cfg.Name, "%s", why)
 	}
+	if n.keeper != nil {
+		for _, text := range n.keeper.Alarms() {
+			add(n.cfg.Name, "%s", text)
+		}
+	}
 	if n.lead.now.Load() == nil {
 		return out
 	}

@@ -159,6 +159,9 @@ func (n *Node) establish() error {
 			return err
 		}
 	}
+	if err := n.emptyGate(); err != nil {
+		return err
+	}
 	id, err := n.leaderClusterID()
 	if err != nil {
 		return err

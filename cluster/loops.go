@@ -27,7 +27,7 @@ func (n *Node) admitPeer(ch channel, h *hello) byte {
 		return refuseCluster
 	case n.removed(h.ID):
 		return refuseRemoved
-	case ch == channelRPC:
+	case ch == channelRPC, ch == channelFiles && n.keepsFiles(): // isPeer is asked for each request
 		return welcome
 	case ch != channelRaft:
 		return refuseVersion

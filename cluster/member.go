@@ -52,7 +52,7 @@ const (
 type Change struct {
 	Action Action `json:"action"`
 	Name   string `json:"name"`  // the node; can be empty with ActionTransfer
-	Force  bool   `json:"force"` // even if no majority of running nodes would be left, or the node does not keep up
+	Force  bool   `json:"force"` // even if no majority of running nodes would be left, the node does not keep up, or files are lacking
 }
 
 func (c *Change) encode() []byte {
@@ -318,11 +318,13 @@ func (n *Node) removeMember(ctx context.Context, c *Change) (string, error) {
 	} else {
 		ops = append(ops, setting(noVoteSetting+c.Name, ""), setting(lostSetting+c.Name, ""))
 	}
-	err = n.setSettings(ctx, ops...)
+	err = n.changeVoters(ctx, c, func() error {
+		if err := n.setSettings(ctx, ops...); err != nil {
+			return err
+		}
+		return n.dropServer(ctx, s.ID)
+	})
 	if err != nil {
-		return "", err
-	}
-	if err := n.dropServer(ctx, s.ID); err != nil {
 		return "", err
 	}
 	left := n.voters()
@@ -371,10 +373,13 @@ func (n *Node) promoteMember(ctx context.Context, c *Change) (string, error) {
 			return "", fmt.Errorf("%w: %q is still catching up and lacks %d entries", ErrRefused, c.Name, commit-st.Applied)
 		}
 	}
-	if err := n.setSettings(ctx, setting(noVoteSetting+c.Name, "")); err != nil {
-		return "", err
-	}
-	if err := await(ctx, n.raft.AddVoter(s.ID, s.Address, 0, callTimeout)); err != nil {
+	err = n.changeVoters(ctx, c, func() error {
+		if err := n.setSettings(ctx, setting(noVoteSetting+c.Name, "")); err != nil {
+			return err
+		}
+		return await(ctx, n.raft.AddVoter(s.ID, s.Address, 0, callTimeout))
+	})
+	if err != nil {
 		return "", err
 	}
 	return c.Name + " has a vote", nil
@@ -396,10 +401,13 @@ func (n *Node) demoteMember(ctx context.Context, c *Change) (string, error) {
 		}
 		return "", fmt.Errorf("%w: handed over, because it is to lose its vote", fsm.ErrNotLeader)
 	}
-	if err := n.setSettings(ctx, setting(noVoteSetting+c.Name, "1")); err != nil {
-		return "", err
-	}
-	if err := await(ctx, n.raft.DemoteVoter(s.ID, 0, callTimeout)); err != nil {
+	err = n.changeVoters(ctx, c, func() error {
+		if err := n.setSettings(ctx, setting(noVoteSetting+c.Name, "1")); err != nil {
+			return err
+		}
+		return await(ctx, n.raft.DemoteVoter(s.ID, 0, callTimeout))
+	})
+	if err != nil {
 		return "", err
 	}
 	return c.Name + " no longer has a vote", nil

@@ -35,8 +35,9 @@ const (
 type channel byte
 
 const (
-	channelRaft channel = 1
-	channelRPC  channel = 2
+	channelRaft  channel = 1
+	channelRPC   channel = 2
+	channelFiles channel = 3 // see blocks.go
 )
 
 // Answers to a preamble. The numbers are permanent.
@@ -142,6 +143,7 @@ type mux struct {
 	self  func(to string) *hello           // returns what this node says about itself
 	admit func(ch channel, h *hello) byte  // returns welcome or a refusal
 	serve func(conn net.Conn, peer *hello) // serves the rpc channel
+	files func(conn net.Conn, peer *hello) // serves the files channel
 	gone  func(peer string)                // called when a peer says that this node was removed; nil: ignored
 	// upgrading reports whether peers may be too old to prove the cluster's secret.
 	upgrading func() bool
@@ -303,6 +305,10 @@ func (m *mux) greet(c *muxConn) {
 	_ = c.SetDeadline(time.Time{})
 	if ch == channelRPC {
 		m.serve(c, h)
+		return
+	}
+	if ch == channelFiles {
+		m.files(c, h)
 		return
 	}
 	select {

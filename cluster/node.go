@@ -12,6 +12,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+	"golang.org/x/sync/semaphore"
 
 	"quinto/cluster/raftlog"
 	"quinto/fsm"
@@ -55,6 +56,9 @@ type Node struct {
 	candidacy   candidacy
 	handler     Handler
 	expert      Expert
+	keeper      Keeper              // nil: this node keeps no files
+	gate        *semaphore.Weighted // keeps uploads and changes of voters apart; taken after joinMu
+	lines       linePool
 	joinMu      sync.Mutex
 	refused     refusedJoin // under joinMu
 	differences differences
@@ -86,6 +90,7 @@ func Open(cfg Config, f *fsm.FSM, st *store.Store) (*Node, error) {
 	}
 	n := &Node{cfg: cfg, log: cfg.Logger.Named("cluster"), fsm: f, store: st, lead: newLeadership(), health: newHealth(), table: newPeerTable(), renewed: make(chan struct{}, 1)}
 	n.ctx, n.cancel = context.WithCancel(context.Background())
+	n.gate, n.lines.to = semaphore.NewWeighted(wholeGate), map[string]chan net.Conn{}
 	n.prop = newProposer(n)
 	n.reads.run, n.confirms.run = n.readRound, n.confirmRound
 	var err error
@@ -196,7 +201,7 @@ func (n *Node) Start() error {
 		callForward: n.serveForward, callReadIndex: n.serveReadIndex,
 		callJoin: n.serveJoin, callStatus: n.serveStatus, callTerm: n.serveTerm,
 		callPropose: n.servePropose, callSettings: n.serveSettings, callMember: n.serveChange, callMarks: n.serveMarks,
-		callEntries: n.serveEntries, callHash: n.serveHash, callQuestion: n.serveQuestion,
+		callEntries: n.serveEntries, callHash: n.serveHash, callQuestion: n.serveQuestion, callFiles: n.serveFiles, callSettle: n.serveSettle,
 	}}
 	n.client = newClient(func(ctx context.Context, name, addr string) (net.Conn, error) {
 		return n.mux.dial(ctx, channelRPC, name, addr)
@@ -215,6 +220,7 @@ func (n *Node) Start() error {
 	}
 	// Raft connects as soon as it is created.
 	n.mux.self, n.mux.admit, n.mux.serve, n.mux.gone, n.mux.upgrading = n.hello, n.admitPeer, n.server.serve, n.toldRemoved, n.upgrading
+	n.mux.files = n.serveBlocks
 	notify := make(chan bool, 16)
 	if err := n.startRaft(notify); err != nil {
 		return errors.Join(err, n.gossip.leave(), n.abandon())

@@ -23,11 +23,16 @@ func (n *Node) Ask(ctx context.Context, name string, question []byte) ([]byte, e
 	if name == n.cfg.Name {
 		return n.expert(ctx, question)
 	}
+	return n.askMember(ctx, name, callQuestion, question)
+}
+
+// askMember makes a call that another member answers with answerOf.
+func (n *Node) askMember(ctx context.Context, name string, kind callType, question []byte) ([]byte, error) {
 	s, err := n.find(name)
 	if err != nil {
 		return nil, err
 	}
-	f, err := n.client.call(ctx, name, n.peerAddr(name, string(s.Address)), callQuestion, question)
+	f, err := n.client.call(ctx, name, n.peerAddr(name, string(s.Address)), kind, question)
 	switch {
 	case errors.Is(err, errUnsent):
 		return nil, fmt.Errorf("%w: %q does not answer: %w", fsm.ErrNoLeader, name, err)
@@ -48,7 +53,10 @@ func (n *Node) serveQuestion(ctx context.Context, question []byte) (callStatusCo
 	if n.expert == nil {
 		return statusUnknown, nil
 	}
-	answer, err := n.expert(ctx, question)
+	return answerOf(n.expert(ctx, question))
+}
+
+func answerOf(answer []byte, err error) (callStatusCode, []byte) {
 	if err == nil && len(answer) > MaxCallBytes {
 		err = fmt.Errorf("%w: an answer of %d bytes", fsm.ErrTooLarge, len(answer))
 	}

@@ -48,6 +48,10 @@ func TestFormatsDoNotChange(t *testing.T) {
 		{"change", (&Change{Action: ActionRemove, Name: "n3", Force: true}).encode()},
 		{"entries", encodeEntries([]*raft.Log{{Index: 300, Term: 2, Type: raft.LogCommand, Data: []byte("x")}, {Index: 301, Term: 3, Type: raft.LogNoop}})},
 		{"identity", id},
+		{"block request", encodeBlockRequest([]byte("x"), 300)},
+		{"block", sealBlock([]byte("head:x"), true)},
+		{"no block", sealBlock([]byte("head:x"), false)},
+		{"numbers of files", []byte{byte(channelFiles), byte(callFiles), byte(callSettle)}},
 	}
 	var got strings.Builder
 	for _, e := range lines {

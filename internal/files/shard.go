@@ -21,6 +21,8 @@ type shard struct {
 	arrived atomic.Uint64 // counts the files that were moved into partHeld
 	rooted  atomic.Bool   // this process has synced the shard's folder, and its name
 
+	condemned atomic.Uint64 // counts the files that were moved into partDamaged
+
 	syncing sync.Mutex
 	synced  uint64 // arrived, as it was before the last sync
 }

@@ -1,0 +1,211 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/hashicorp/raft"
+
+	"quinto/fsm"
+)
+
+// Files are not in the log, so Raft does not keep them on a majority. The leader counts who holds a
+// file before it proposes its name, and makes sure that a change of voters keeps each count true
+// (docs/adr/0019-files-beside-the-log.md).
+
+// Keeper keeps the files of a node. Requests and answers are in its own encoding.
+type Keeper interface {
+	// Answer answers CallFiles.
+	Answer(ctx context.Context, request []byte) ([]byte, error)
+	// Block answers ReadBlock: it fills all of into, or reports that it does not have the bytes.
+	Block(request, into []byte) (found bool, err error)
+	// Complete returns nil if member holds all files that were committed before the call, except
+	// those that no node has. Otherwise it says why not, within seconds.
+	Complete(ctx context.Context, member string) error
+	// Alarms says what is wrong with this node's files. It does not block.
+	Alarms() []string
+}
+
+// wholeGate is all of Node.gate. Steady takes one part of it.
+const wholeGate = math.MaxInt32
+
+// KeepFiles sets the Keeper. Call it before Start, or never.
+func (n *Node) KeepFiles(k Keeper) { n.keeper = k }
+
+// Holders returns the names of the members with a vote and without, as this node knows them.
+func (n *Node) Holders() (voters, others []string) {
+	for _, s := range n.servers() {
+		if s.Suffrage == raft.Voter {
+			voters = append(voters, string(s.ID))
+		} else {
+			others = append(others, string(s.ID))
+		}
+	}
+	return voters, others
+}
+
+// stayingVoters returns the voters whose removal has not begun. Any leader finishes a removal
+// without asking again, so their copies must not count.
+func (n *Node) stayingVoters() []string {
+	voters, _ := n.Holders()
+	return slices.DeleteFunc(voters, func(name string) bool {
+		id, _ := n.knownID(name) // a state that cannot be read commits nothing
+		return n.removed(id)
+	})
+}
+
+// Steady returns the voters, on the leader. What is proposed before release is called is committed
+// with these voters, or not at all. Changes of voters and this node's next term wait for release,
+// so call it soon after lost is closed. Errors: fsm.ErrNotLeader, fsm.ErrTimeOver.
+func (n *Node) Steady(ctx context.Context) (voters []string, lost <-chan struct{}, release func(), err error) {
+	t, err := n.enterGate(ctx, 1)
+	if err != nil {
+		return nil, nil, nil, err
+	}
+	return n.stayingVoters(), t.lost, sync.OnceFunc(func() { n.gate.Release(1) }), nil
+}
+
+// enterGate takes parts of the gate, within one term as leader.
+func (n *Node) enterGate(ctx context.Context, parts int64) (*term, error) {
+	t := n.lead.now.Load()
+	if t == nil {
+		return nil, fsm.ErrNotLeader
+	}
+	if err := n.gate.Acquire(ctx, parts); err != nil {
+		return nil, fmt.Errorf("%w: %w", fsm.ErrTimeOver, err)
+	}
+	if n.lead.now.Load() != t {
+		n.gate.Release(parts)
+		return nil, fsm.ErrNotLeader
+	}
+	return t, nil
+}
+
+// emptyGate waits until nobody relies on what he counted in an earlier term: another leader may
+// have changed the voters since.
+func (n *Node) emptyGate() error {
+	ctx, cancel := context.WithTimeout(n.ctx, statusTimeout)
+	defer cancel()
+	if err := n.gate.Acquire(ctx, wholeGate); err != nil {
+		return fmt.Errorf("uploads of an earlier term have not ended: %w", err)
+	}
+	n.gate.Release(wholeGate)
+	return nil
+}
+
+// closeGate takes the whole gate, and waits for proposals whose callers have given up.
+func (n *Node) closeGate(ctx context.Context) error {
+	t, err := n.enterGate(ctx, wholeGate)
+	if err != nil {
+		return err
+	}
+	nothing := func(*fsm.View) (fsm.Txn, error) { return fsm.Txn{}, nil }
+	if _, err = n.prop.submit(ctx, &proposal{plan: nothing, done: make(chan struct{})}); err == nil {
+		err = n.Confirm(ctx, t.number)
+	}
+	if err != nil {
+		n.gate.Release(wholeGate)
+	}
+	return err
+}
+
+// Settle returns, on any node, when all that was begun under Steady before the call is committed
+// or never will be. Errors: fsm.ErrNoLeader, ErrRefused and those of Steady.
+func (n *Node) Settle(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	return n.askLeader(ctx, func(ctx context.Context, l leader) error {
+		if l.self {
+			return n.settle(ctx)
+		}
+		_, err := n.askMember(ctx, l.name, callSettle, nil)
+		return err
+	})
+}
+
+func (n *Node) settle(ctx context.Context) error {
+	err := n.closeGate(ctx)
+	if err == nil {
+		n.gate.Release(wholeGate)
+	}
+	return err
+}
+
+func (n *Node) serveSettle(ctx context.Context, _ []byte) (callStatusCode, []byte) {
+	return answerOf(nil, n.settle(ctx))
+}
+
+// CallFiles returns the answer of another member's Keeper. Errors are those of Ask.
+func (n *Node) CallFiles(ctx context.Context, member string, request []byte) ([]byte, error) {
+	return n.askMember(ctx, member, callFiles, request)
+}
+
+func (n *Node) serveFiles(ctx context.Context, request []byte) (callStatusCode, []byte) {
+	if !n.keepsFiles() {
+		return answerOf(nil, errors.New("it keeps no attachments"))
+	}
+	return answerOf(n.keeper.Answer(ctx, request))
+}
+
+// keepsFiles is false for an empty folder: it must not speak for the member whose name it has.
+func (n *Node) keepsFiles() bool { return n.keeper != nil && n.ident.get().Stage != stageNew }
+
+// changeVoters calls change, which gives c.Name a vote or takes it, while no upload is between its
+// count and its result. Unless forced, it returns ErrRefused if a file could then be on less than a
+// majority.
+func (n *Node) changeVoters(ctx context.Context, c *Change, change func() error) error {
+	if n.keeper == nil {
+		return change()
+	}
+	if err := n.checkFiles(ctx, c); err != nil { // uploads need not wait for a refusal
+		return err
+	}
+	if err := n.closeGate(ctx); err != nil {
+		return err
+	}
+	err := n.checkFiles(ctx, c)
+	if err == nil {
+		err = change()
+	}
+	if !errors.Is(err, fsm.ErrUnknownOutcome) {
+		n.gate.Release(wholeGate)
+		return err
+	}
+	n.goRun(func() { // the change may still be on its way
+		_ = await(n.ctx, n.raft.Barrier(0))
+		n.gate.Release(wholeGate)
+	})
+	return err
+}
+
+// checkFiles demands all files of a new voter, or of a majority of those that are left.
+func (n *Node) checkFiles(ctx context.Context, c *Change) error {
+	voters := n.stayingVoters()
+	asked := []string{c.Name}
+	switch gains := c.Action == ActionPromote; {
+	case c.Force || gains == slices.Contains(voters, c.Name):
+		return nil
+	case !gains:
+		asked = slices.DeleteFunc(voters, func(name string) bool { return name == c.Name })
+	}
+	ctx, cancel := context.WithTimeout(ctx, quorumPatience)
+	defer cancel()
+	answers := make(chan error, len(asked))
+	for _, name := range asked {
+		go func() { answers <- n.keeper.Complete(ctx, name) }()
+	}
+	var reasons []string
+	for i := range asked {
+		if err := <-answers; err != nil {
+			reasons = append(reasons, err.Error())
+		} else if i+1-len(reasons) > len(asked)/2 {
+			return nil
+		}
+	}
+	return fmt.Errorf("%w: attachments would be on less than a majority: %s", ErrRefused, strings.Join(reasons, "; "))
+}

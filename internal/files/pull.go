@@ -1,0 +1,177 @@
+package files
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"slices"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// maxCopies limits the files that this node gets from others at a time. Each needs one block of
+	// memory. Files above smallBytes leave a quarter of the places free.
+	maxCopies = 128
+	// shunFor is how long a member that did not answer is the last one to be asked for bytes.
+	shunFor = time.Minute
+)
+
+// peer is what this node knows about a member.
+type peer struct {
+	asking atomic.Int64              // requests to hold a file that wait for it
+	failed atomic.Pointer[time.Time] // when it last failed to send a block
+}
+
+func (s *Store) peer(member string) *peer {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.peers[member] == nil {
+		s.peers[member] = new(peer)
+	}
+	return s.peers[member]
+}
+
+// sources returns the other members in the order in which to ask them for a file.
+func (s *Store) sources(first string) []string {
+	voters, others := s.holders()
+	rand.Shuffle(len(voters), func(i, j int) { voters[i], voters[j] = voters[j], voters[i] })
+	var sources, shunned []string
+	for _, member := range slices.Concat(voters, others) {
+		switch failed := s.peer(member).failed.Load(); {
+		case member == s.name:
+		case member == first:
+			sources = slices.Insert(sources, 0, member)
+		case failed != nil && time.Since(*failed) < shunFor:
+			shunned = append(shunned, member)
+		default:
+			sources = append(sources, member)
+		}
+	}
+	return append(sources, shunned...)
+}
+
+// remote reads a part of a file from other members. If one fails, the next goes on.
+type remote struct {
+	store   *Store
+	ctx     context.Context
+	file    File
+	at, end int64
+	sources []string // that are left; the first is in use
+	used    []string // that have sent something
+	silence error    // of a member that may have the file
+}
+
+// Read implements io.Reader. Each call is a round trip.
+func (r *remote) Read(p []byte) (int, error) {
+	if r.at == r.end {
+		return 0, io.EOF
+	}
+	p = p[:min(int64(len(p)), blockBytes, r.end-r.at)]
+	request := message{verb: askBlock, file: r.file, at: r.at}.encode()
+	for ; len(r.sources) > 0; r.sources = r.sources[1:] {
+		member := r.sources[0]
+		found, err := r.store.o.Cluster.ReadBlock(r.ctx, member, request, p)
+		if err != nil {
+			// Only the text: an io.EOF of the connection is not the end of the file.
+			if r.silence = fmt.Errorf("%w: %s: %s", ErrUnavailable, member, err.Error()); r.ctx.Err() != nil {
+				break
+			}
+			r.store.peer(member).failed.Store(new(time.Now()))
+		} else if found {
+			r.used = slices.Compact(append(r.used, member))
+			r.at += int64(len(p))
+			return len(p), nil
+		}
+	}
+	return 0, cmp.Or(r.silence, fmt.Errorf("%w: %s", ErrLost, r.file.Name))
+}
+
+// complain tells the members that have sent bytes that some were wrong.
+func (r *remote) complain() {
+	for _, member := range r.used {
+		r.store.call(r.ctx, member, message{verb: askVerify, file: r.file})
+	}
+}
+
+// copying is a file on its way to this node.
+type copying struct {
+	arrived atomic.Int64 // bytes
+	done    chan struct{}
+	err     error // set before done is closed
+}
+
+// Write implements io.Writer: it counts.
+func (c *copying) Write(p []byte) (int, error) {
+	c.arrived.Add(int64(len(p)))
+	return len(p), nil
+}
+
+// copy begins to get the file of an askHold, unless that has begun. It goes on if the caller leaves.
+// nil: there is no place for it now.
+func (s *Store) copy(m message) *copying {
+	places := maxCopies
+	if m.file.Size > smallBytes {
+		places -= maxCopies / 4
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if c := s.copies[m.file.Name]; c != nil || len(s.copies) >= places || s.ctx.Err() != nil {
+		return c
+	}
+	c := &copying{done: make(chan struct{})}
+	s.copies[m.file.Name] = c
+	s.wg.Go(func() {
+		if c.err = s.pull(m, c); c.err == nil {
+			s.counts.copied.Add(1)
+			s.counts.copiedBytes.Add(m.file.Size)
+		}
+		s.mu.Lock()
+		delete(s.copies, m.file.Name)
+		s.mu.Unlock()
+		close(c.done)
+	})
+	return c
+}
+
+// pull stores the file of m, from m itself or from the first member that has the right bytes.
+func (s *Store) pull(m message, progress io.Writer) error {
+	if int64(len(m.data)) == m.file.Size {
+		return s.folder.PutAs(s.ctx, m.file, bytes.NewReader(m.data))
+	}
+	if err := s.folder.Room(m.file.Size); err != nil {
+		return err
+	}
+	r := &remote{store: s, ctx: s.ctx, file: m.file, end: m.file.Size, sources: s.sources(m.from)}
+	for {
+		err := s.folder.PutAs(s.ctx, m.file, io.TeeReader(r, progress))
+		if !errors.Is(err, ErrDamaged) || len(r.sources) == 0 {
+			return err
+		}
+		r.complain()
+		// The file is lost only once the senders agree that their copies are bad.
+		r.at, r.used, r.sources = 0, nil, r.sources[1:]
+		r.silence = fmt.Errorf("%w: %s", ErrUnavailable, err.Error())
+	}
+}
+
+// fetch returns when this node holds f. Errors: ErrLost, ErrUnavailable and those of Folder.PutAs.
+func (s *Store) fetch(ctx context.Context, f File) error {
+	if s.folder.hold(f, false) {
+		return nil
+	}
+	c := s.copy(message{file: f})
+	if c == nil {
+		return ErrUnavailable
+	}
+	select {
+	case <-c.done:
+		return c.err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
