@@ -67,7 +67,7 @@ func memberCommands() []*cobra.Command {
 		c.Flags().BoolVar(&f.asJSON, "json", false, "print JSON")
 	}
 	for _, c := range commands[1:5] {
-		c.Flags().BoolVar(&f.force, "force", false, "do it even if no majority of running nodes is left, or if the node has not caught up")
+		c.Flags().BoolVar(&f.force, "force", false, "do it even if no majority of running nodes is left, or if a node lacks entries or attachments")
 	}
 	return commands
 }

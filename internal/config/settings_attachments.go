@@ -22,6 +22,8 @@ type Attachments struct {
 	CacheControl string
 	// GoneFor is how long a file that nothing names stays on the disk.
 	GoneFor time.Duration
+	// SweepEvery is the time between searches for such files.
+	SweepEvery time.Duration
 }
 
 // Public reports whether everybody who knows the location of a file may download it.
@@ -47,6 +49,8 @@ func attachmentSettings() []Setting {
 			field: func(c *Config) any { return &c.Attachments.UserUploads }},
 		{Name: "quinto.attachments_cache_control", Doc: "The `Cache-Control` header of downloads. Empty: caches have to ask each time.",
 			field: func(c *Config) any { return &c.Attachments.CacheControl }},
+		{Name: "quinto.attachments_sweep_seconds", Default: "3600", Min: 1, Max: 7 * 24 * 3600, Unit: time.Second, Doc: "How often a node looks for files that no record has. It spares those that are younger than this.",
+			field: func(c *Config) any { return &c.Attachments.SweepEvery }},
 		{Name: "quinto.attachments_gone_hours", Default: "24", Max: 366 * 24, Unit: time.Hour, Doc: "How long a file stays on the disk after a node has found that no record has it.",
 			field: func(c *Config) any { return &c.Attachments.GoneFor }},
 	}

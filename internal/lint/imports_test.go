@@ -26,7 +26,7 @@ type importRule struct {
 // first rule that matches a package counts, and a package without a rule is refused.
 var importRules = []importRule{
 	{"cmd/quinto", []string{"cmd/command", "plugins/*"}, "main only calls cmd/command, so a binary with other plugins needs only ten lines"},
-	{"cmd/command", []string{"internal/node", "fsm", "fsm/store", "cluster", "api", "plugins", "plugins/*", "internal/config", "internal/certs", "internal/transfer", "internal/backup"}, "a command asks the running node, or uses the files of a stopped one"},
+	{"cmd/command", []string{"internal/node", "internal/files", "fsm", "fsm/store", "cluster", "api", "plugins", "plugins/*", "internal/config", "internal/certs", "internal/transfer", "internal/backup"}, "a command asks the running node, or uses the files of a stopped one"},
 	{"internal/node", []string{"internal/files/links", "internal/files", "internal/files/*", "fsm", "fsm/store", "cluster", "api", "api/*", "plugins", "plugins/*", "internal/config", "internal/certs", "internal/transfer", "internal/backup"}, "the node connects all parts, but does not depend on scripts and test tools"},
 	{"internal/node/nodetest", []string{"internal/node", "internal/config", "internal/freeport", "plugins"}, "tests open a node in the same way as the program"},
 	{"fsm/store", nil, "the store is below everything else: it only knows bytes"},

@@ -39,6 +39,7 @@ const (
 	CallFlushCache   = "flush-cache"     // no input, no answer
 	CallPurgeDeleted = "purge-deleted"   // PurgeRequest, PurgeAnswer
 	CallCreateUser   = "create-user"     // UserRequest, no answer
+	CallCheckFiles   = "check-files"     // FilesCheck, files.Report
 	CallKinds        = "kinds"           // no input, the plurals of all kinds
 	CallImport       = "import"          // transfer.Batch, transfer.Done
 	CallExport       = "export"          // ExportRequest, lines of JSON
@@ -63,7 +64,7 @@ type adminCall struct {
 
 // adminCalls returns all calls. To add one, add a row.
 func adminCalls() []adminCall {
-	return []adminCall{flushCacheCall, purgeDeletedCall, createUserCall, kindsCall, importCall, exportCall,
+	return []adminCall{flushCacheCall, purgeDeletedCall, createUserCall, checkFilesCall, kindsCall, importCall, exportCall,
 		clusterStatusCall, clusterHashCall, clusterMembersCall, clusterChangeCall, backupCall, backupStatusCall, hooksCall, profileCall, linkCall}
 }
 

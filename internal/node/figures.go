@@ -15,7 +15,7 @@ func (n *Node) figures() []plugins.Figure {
 	default:
 	}
 	all := append(n.raftFigures(), n.storeFigures()...)
-	all = append(all, n.wires.figures()...)
+	all = append(append(all, n.wires.figures()...), n.filesFigures()...)
 	all = append(append(all, n.placesFigures()...), n.turnsFigures()...)
 	return append(append(all, n.dispatchFigures()...), n.backupFigures()...)
 }

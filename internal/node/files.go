@@ -1,12 +1,18 @@
 package node
 
 import (
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
 	"path/filepath"
-	"slices"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"quinto/fsm"
 	"quinto/internal/files"
+	"quinto/internal/files/links"
+	"quinto/plugins"
 )
 
 // fileReserve times quinto.min_free_bytes is what files leave free. So they are refused long
@@ -15,7 +21,7 @@ const fileReserve = 4
 
 // openFiles opens the store of attachments, if the settings include their plugin.
 func (n *Node) openFiles() error {
-	if !slices.Contains(n.config.Includes, "kinto_attachment") {
+	if !n.config.HasAttachments() {
 		return nil
 	}
 	options := files.FolderOptions{Reserve: fileReserve * n.config.Health.MinFreeBytes}
@@ -27,6 +33,57 @@ func (n *Node) openFiles() error {
 	if err != nil {
 		return err
 	}
-	n.files = files.New(files.Options{Folder: folder})
+	n.files = files.New(files.Options{
+		Folder: folder, Cluster: n.cluster, Lists: links.Lists, Uses: usesOf, Log: n.slog("files"),
+		SweepEvery: n.config.Attachments.SweepEvery, GoneFor: n.config.Attachments.GoneFor,
+	})
+	n.cluster.KeepFiles(n.files)
 	return nil
+}
+
+func usesOf(o *fsm.Object) (uses []files.Use, err error) {
+	rows, err := links.Live(o)
+	for _, row := range rows {
+		uses = append(uses, files.Use{File: files.File{Name: row.File, Size: row.Size}, Record: row.Record})
+	}
+	return uses, err
+}
+
+// FilesCheck asks a node to check its attachments.
+type FilesCheck struct {
+	Quick bool `json:"quick"` // compare only the sizes
+}
+
+var checkFilesCall = adminCall{name: CallCheckFiles, run: func(ctx context.Context, n *Node, in io.Reader, out io.Writer) error {
+	var q FilesCheck
+	if err := readAdmin(in, &q); err != nil {
+		return err
+	}
+	if n.files == nil {
+		return errors.New("this node keeps no attachments")
+	}
+	report, err := n.files.Check(ctx, !q.Quick)
+	if err != nil {
+		return err
+	}
+	return json.NewEncoder(out).Encode(report)
+}}
+
+func (n *Node) filesFigures() []plugins.Figure {
+	if n.files == nil {
+		return nil
+	}
+	f := n.files.Figures()
+	return []plugins.Figure{
+		gauge("attachments.files", "Files in use, at the last sweep.", float64(f.Files)),
+		gauge("attachments.bytes", "Size of the files in use, at the last sweep.", float64(f.Bytes)),
+		gauge("attachments.gone_bytes", "Size of the files that the last sweep left aside.", float64(f.GoneBytes)),
+		gauge("attachments.missing", "Files that this node could not get yet.", float64(f.Missing)),
+		gauge("attachments.lost", "Files that no node has.", float64(f.Lost)),
+		counter("attachments.copied", "Files that came from other nodes.", float64(f.Copied)),
+		counter("attachments.copied_bytes", "Size of the files that came from other nodes.", float64(f.CopiedBytes)),
+		counter("attachments.verified", "Files that were read again and had their hash.", float64(f.Verified)),
+		counter("attachments.damaged", "Files that were found damaged on this node.", float64(f.Damaged)),
+		counter("attachments.deleted", "Files that sweeps have deleted for good.", float64(f.Deleted)),
+	}
 }

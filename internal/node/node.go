@@ -164,6 +164,9 @@ func (n *Node) open(ctx context.Context, o Options) error {
 		return err
 	}
 	n.dispatcher.Start()
+	if n.files != nil {
+		n.files.Start()
+	}
 	if !c.Memory {
 		if n.admin, err = serveAdmin(n, c.Cluster.DataDir, n.log.Named("admin")); err != nil { // the file system may not support sockets
 			n.log.Error("no admin channel: commands on this node will not work", "error", err)
@@ -312,6 +315,9 @@ func (n *Node) close() error {
 // release closes everything that is open, in the right order.
 func (n *Node) release() error {
 	var errs []error
+	if n.files != nil {
+		n.files.Close()
+	}
 	if n.cluster != nil {
 		ctx, cancel := context.WithTimeout(context.Background(), n.config.Timeouts.Shutdown)
 		defer cancel()
