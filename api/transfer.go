@@ -193,10 +193,10 @@ func (t *transfer) busy(limit string) error {
 
 // Close implements io.Closer. It can be called more than once, and never fails.
 func (t *transfer) Close() error {
-	t.cancel()
 	if t.place != nil {
 		t.place.Free()
 	}
+	t.cancel()
 	return nil
 }
 

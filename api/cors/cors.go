@@ -142,23 +142,29 @@ func (c *Policy) Unrouted(origin string) []protocol.HeaderField {
 // Endpoint answers a request to an endpoint with these methods. Preflights, other methods and
 // foreign origins it answers itself, everything else by answer. It adds the headers of CORS.
 func (c *Policy) Endpoint(r *protocol.Request, methods []string, answer func() *protocol.Response) *protocol.Response {
-	has := slices.Contains(methods, r.Method)
 	e := Nothing
-	if has {
+	if slices.Contains(methods, r.Method) {
 		e = Base
 	}
-	var resp *protocol.Response
-	switch bad := c.Refuse(r); {
-	case r.Method == http.MethodOptions && c.Enabled():
-		resp = c.Preflight(r, methods, Base)
-	case !has:
-		resp = protocol.MethodNotAllowed(c.Allow(methods)).Response()
-	case bad != nil:
-		resp = protocol.InvalidSchema(*bad).Response()
-	default:
+	resp := c.Intercept(r, methods)
+	if resp == nil {
 		resp = answer()
 	}
 	return &protocol.Response{Status: resp.Status, Body: resp.Body, Header: c.Append(slices.Clip(resp.Header), e, r.Header["origin"])}
+}
+
+// Intercept answers what an endpoint with these methods does not get: preflights, other methods and
+// foreign origins. Otherwise it returns nil. The caller adds the headers of CORS.
+func (c *Policy) Intercept(r *protocol.Request, methods []string) *protocol.Response {
+	switch bad := c.Refuse(r); {
+	case r.Method == http.MethodOptions && c.Enabled():
+		return c.Preflight(r, methods, Base)
+	case !slices.Contains(methods, r.Method):
+		return protocol.MethodNotAllowed(c.Allow(methods)).Response()
+	case bad != nil:
+		return protocol.InvalidSchema(*bad).Response()
+	}
+	return nil
 }
 
 // Allow returns the Allow header of an endpoint with these methods.

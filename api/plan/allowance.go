@@ -61,6 +61,12 @@ func (p *Planner) CheckFilename(name string) *protocol.Error {
 	return checkText("Filename", name)
 }
 
+// CheckForm refuses texts of a form that are not JSON. It needs no state.
+func (p *Planner) CheckForm(u *protocol.Upload) error {
+	_, err := p.formBody(u)
+	return err
+}
+
 // checkText refuses a text that could not be in a record, or in a header of a download.
 func checkText(what, text string) *protocol.Error {
 	if len(text) > MaxFilenameBytes || !utf8.ValidString(text) || strings.ContainsFunc(text, unicode.IsControl) {

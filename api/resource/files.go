@@ -56,6 +56,11 @@ func (s *Service) CheckUpload(ctx context.Context, r *protocol.Request) (allowed
 	return allowed, refusal
 }
 
+// Submit is Do for a request that has its Upload, without the headers of CORS.
+func (s *Service) Submit(ctx context.Context, r *protocol.Request) *protocol.Response {
+	return s.do(ctx, r)
+}
+
 // FindFile returns the file at a location for a download, or the refusal, without the headers of
 // CORS. signed says that the request has proved its right in another way. It is as fresh as any read,
 // but a file that needs no permission is also found while there is no leader.

@@ -34,7 +34,7 @@ var importRules = []importRule{
 	{"cluster/raftlog", []string{"fsm"}, "the log on the disk only knows records and checksums"},
 	{"cluster", []string{"cluster/raftlog", "fsm", "fsm/store", "internal/config", "internal/certs"}, "cluster replicates commands, serves views, and passes the store's snapshots to Raft; it uses api only through interfaces that the caller declares"},
 	{"api", []string{"api/*", "plugins", "fsm", "internal/config", "internal/shares"}, "api uses cluster only through small interfaces of its own, so that it can be tested without a cluster"},
-	{"api/attach", []string{"api/protocol", "internal/shares"}, "files pass between a connection and the store; what is allowed is decided by a plan"},
+	{"api/attach", []string{"api/plan", "api/cors", "plugins", "fsm", "internal/config", "internal/files", "internal/files/links", "api/protocol", "internal/shares"}, "files pass between a connection and the store; what is allowed is decided by a plan"},
 	{"api/live", []string{"api/watch", "api/cors", "api/protocol", "plugins", "fsm", "internal/shares"}, "streams decide what is visible and send it; the HTTP port passes them connections"},
 	{"api/resource", []string{"internal/files/links", "api/watch", "api/search", "api/plan", "api/reply", "api/batch", "api/session", "api/ticket", "api/identity", "api/admission", "api/query", "api/cors", "api/protocol", "plugins", "fsm", "internal/config", "internal/shares"}, "what Kinto's requests mean is in one place, without HTTP and without the cluster"},
 	{"api/watch", []string{"api/plan", "api/reply", "api/kinds", "api/session", "api/ticket", "api/identity", "api/query", "api/protocol", "plugins", "fsm"}, "who may see a change follows from who may GET the object"},

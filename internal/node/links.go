@@ -5,6 +5,8 @@ import (
 	"errors"
 	"time"
 
+	"quinto/api"
+	"quinto/api/attach"
 	"quinto/api/plan"
 	"quinto/fsm"
 	"quinto/internal/files"
@@ -28,6 +30,14 @@ func (n *Node) attachmentRules() plan.AttachmentRules {
 		}
 	}
 	return nil
+}
+
+// transfers returns what answers uploads and downloads, or nil.
+func (n *Node) transfers(service attach.Service) api.Files {
+	if n.files == nil {
+		return nil
+	}
+	return attach.New(service, n.files, n.config)
 }
 
 // confirmFile implements resource.ConfirmFile.

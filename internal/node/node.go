@@ -154,7 +154,7 @@ func (n *Node) open(ctx context.Context, o Options) error {
 	hub := live.New(live.Options{Service: service, State: n.state, Streams: c.Limits.Streams, PerUser: c.Limits.UserStreams, Log: n.log.Named("live")})
 	n.server = api.New(api.Options{Service: service, Node: n.cluster, State: n.state, Config: c, Name: n.name, Live: hub,
 		Version: n.version, Meter: n.meter, RequestLog: requestLog(&o), Logger: n.log.Named("api"),
-		TLS: n.wires.serverTLS(), SettingsDiffer: n.cluster.SettingsDiffer, FilesHealth: n.filesHealth()})
+		TLS: n.wires.serverTLS(), SettingsDiffer: n.cluster.SettingsDiffer, Files: n.transfers(service), FilesHealth: n.filesHealth()})
 	n.cluster.Handle(service.Serve)
 	n.cluster.HandleQuestions(n.answerBackups)
 	n.turns = service.Turns

@@ -1,0 +1,168 @@
+package attach
+
+import (
+	"bufio"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"mime"
+	"net/http"
+	"path"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"quinto/api/protocol"
+	"quinto/internal/files"
+	"quinto/internal/files/links"
+	"quinto/internal/shares"
+)
+
+const (
+	// filePolicy keeps a file that is opened as a page from doing anything in the server's name.
+	filePolicy = "default-src 'none'; sandbox"
+	anyBytes   = "application/octet-stream"
+)
+
+// shownTypes are what a browser may show instead of saving it, besides audio and video. SVG is not
+// among them, because it can have scripts.
+var shownTypes = []string{"image/png", "image/jpeg", "image/gif", "image/webp", "text/plain"}
+
+var errChanged = &protocol.Error{Status: http.StatusPreconditionFailed, Errno: protocol.ErrnoModifiedMeanwhile, Message: "Resource was modified meanwhile"}
+
+func (c *call) shareDownload(answer *protocol.Response) {
+	if answer.Status >= http.StatusBadRequest {
+		answer.Header = append(slices.Clip(answer.Header), protocol.NoStore)
+	}
+	c.share(answer, "ETag, Accept-Ranges, Content-Range, Content-Disposition")
+}
+
+// find returns the file at a location. With signed, the sender needs no permission.
+func (c *call) find(location string, signed bool) (*links.Row, error) {
+	ctx, cancel := c.brief()
+	defer cancel()
+	row, refusal := c.service.FindFile(ctx, c.r, location, signed)
+	if refusal != nil {
+		return nil, answeredError{refusal}
+	}
+	return row, nil
+}
+
+// download answers GET and HEAD of a file, with the conditions in the order of RFC 9110 §13.2.2.
+func (c *call) download() (*protocol.Response, error) {
+	row, err := c.findSigned(strings.TrimPrefix(c.r.Path, downloadPath))
+	if err != nil {
+		return nil, err
+	}
+	file, asked := files.File{Name: row.File, Size: row.Size}, c.r.Header
+	etag := `"` + file.Hash() + `"`
+	answer := &protocol.Response{Status: http.StatusOK, Header: []protocol.HeaderField{protocol.Field("ETag", etag),
+		protocol.Field("Cache-Control", c.cacheControl()), protocol.Field("Content-Security-Policy", filePolicy)}}
+	if asked["if-match"] != "" && !hasTag(asked["if-match"], "*", etag) {
+		return nil, errChanged
+	}
+	if hasTag(asked["if-none-match"], "*", etag, "W/"+etag) {
+		answer.Status = http.StatusNotModified
+		return answer, nil
+	}
+	offset, length := int64(0), file.Size
+	if first, end, ok := parseRange(asked["range"], file.Size); ok && c.r.Method == http.MethodGet && cmp.Or(asked["if-range"], etag) == etag {
+		if first >= end {
+			e := refuse(http.StatusRequestedRangeNotSatisfiable, "The range has no byte of the file.")
+			e.Header = []protocol.HeaderField{protocol.Field("Content-Range", fmt.Sprintf("bytes */%d", file.Size))}
+			return nil, e
+		}
+		offset, length, answer.Status = first, end-first, http.StatusPartialContent
+		answer.Header = append(answer.Header, protocol.Field("Content-Range", fmt.Sprintf("bytes %d-%d/%d", first, end-1, file.Size)))
+	}
+	media, disposition := presentation(row)
+	answer.Header = append(answer.Header, protocol.Field("Content-Type", media), protocol.Field("Content-Disposition", disposition),
+		protocol.Field("Accept-Ranges", "bytes"), number("Content-Length", length))
+	if c.r.Method == http.MethodHead || length == 0 {
+		return answer, nil
+	}
+	return answer, c.open(file, offset, length)
+}
+
+func number(name string, n int64) protocol.HeaderField {
+	return protocol.Field(name, strconv.FormatInt(n, 10))
+}
+
+// open makes a part of a file the body of the answer.
+func (c *call) open(file files.File, offset, length int64) error {
+	if err := c.client.Hold(c.downloads, shares.By(c.r.Client, c.r.Header["authorization"])); err != nil {
+		return err
+	}
+	content, err := c.store.Open(c.ctx, file, offset, length)
+	if err != nil {
+		return err
+	}
+	ahead := bufio.NewReader(content)
+	if _, err := ahead.Peek(1); err != nil { // while there can still be an answer that says why
+		return errors.Join(err, content.Close())
+	}
+	c.content = struct {
+		io.Reader
+		io.Closer
+	}{ahead, content}
+	return nil
+}
+
+// cacheControl never lets a shared cache keep a file that needs a permission.
+func (c *call) cacheControl() string {
+	if !c.config.Attachments.Public() {
+		return "private, no-cache, no-transform"
+	}
+	return cmp.Or(c.config.Attachments.CacheControl, "no-cache, no-transform")
+}
+
+// hasTag reports whether a list of entity tags has one of tags.
+func hasTag(list string, tags ...string) bool {
+	for tag := range strings.SplitSeq(list, ",") {
+		if slices.Contains(tags, strings.TrimSpace(tag)) {
+			return true
+		}
+	}
+	return false
+}
+
+// parseRange returns the bytes from first to before end that a Range header asks for; there may be
+// none. ok is false if the header is to be ignored: it is not exactly one range, or the file is empty.
+func parseRange(header string, size int64) (first, end int64, ok bool) {
+	unit, span, _ := strings.Cut(header, "=")
+	left, right, dash := strings.Cut(span, "-")
+	if !strings.EqualFold(unit, "bytes") || !dash || left+right == "" || strings.Trim(left+right, "0123456789") != "" || size == 0 {
+		return 0, 0, false
+	}
+	first, _ = strconv.ParseInt(left, 10, 64) // too many digits give the largest number
+	last, _ := strconv.ParseInt(right, 10, 64)
+	switch {
+	case left == "":
+		return max(size-last, 0), size, true
+	case right == "":
+		return first, size, true
+	}
+	return first, min(last, size-1) + 1, first <= last
+}
+
+// presentation returns Content-Type and Content-Disposition. Scripts and styles lose their type:
+// the admin page trusts those of its own origin, and a script could become a service worker.
+func presentation(row *links.Row) (media, disposition string) {
+	if media = mediaType(row.Type); media == "" {
+		media = mediaType(mime.TypeByExtension(path.Ext(row.Filename)))
+	}
+	if media == "" || media == "text/css" || scriptType.MatchString(media) {
+		media = anyBytes
+	}
+	disposition = "attachment"
+	plays := (strings.HasPrefix(media, "audio/") || strings.HasPrefix(media, "video/")) && !strings.HasSuffix(media, "xml")
+	if plays || slices.Contains(shownTypes, media) {
+		disposition = "inline"
+	}
+	return media, mime.FormatMediaType(disposition, map[string]string{"filename": row.Filename})
+}
+
+// scriptType finds all types that browsers run (WHATWG MIME Sniffing §4.6).
+var scriptType = regexp.MustCompile(`(java|ecma|j|live)script`)
