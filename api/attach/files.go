@@ -30,6 +30,8 @@ type Service interface {
 	Submit(ctx context.Context, r *protocol.Request) *protocol.Response
 	// FindFile returns the file at a location. With signed, the sender needs no permission.
 	FindFile(ctx context.Context, r *protocol.Request, location string, signed bool) (row *links.Row, refusal *protocol.Response)
+	// FindResumable returns an unfinished upload, or plan.ErrNoResumable.
+	FindResumable(ctx context.Context, allowed *plan.Allowance, id string, withPieces bool) (*links.Resumable, []links.Piece, error)
 	// AppendCORS adds the headers of CORS for one of the Service's own endpoints.
 	AppendCORS(r *protocol.Request, answer *protocol.Response)
 	// Error returns the answer for an error.
@@ -66,6 +68,7 @@ const (
 	formEndpoint     = "attachment"
 	downloadEndpoint = "attachment-file"
 	linkEndpoint     = "attachment-link"
+	tusEndpoint      = "attachment-upload"
 )
 
 // Files answers uploads and downloads. It is safe for concurrent use and need not be closed.
@@ -97,6 +100,8 @@ func (*Files) Endpoint(method, path string) string {
 		return linkEndpoint
 	case ok && len(rest) == 0 && method == http.MethodPost:
 		return formEndpoint
+	case (len(rest) == 1 || len(rest) == 2) && rest[0] == tusSegment:
+		return tusEndpoint
 	}
 	return ""
 }
@@ -134,6 +139,9 @@ func (f *Files) Begin(ctx context.Context, r *protocol.Request, client Client) (
 		next, err, decorate = c.download, c.checkMethod(http.MethodGet, http.MethodHead), c.shareDownload
 	case linkEndpoint:
 		next, err, decorate = c.link, c.checkMethod(http.MethodGet, http.MethodHead), c.shareDownload
+	case tusEndpoint:
+		next, err = c.beginTus()
+		decorate = c.shareTus
 	default:
 		next, err = c.beginForm()
 		decorate = func(answer *protocol.Response) { f.service.AppendCORS(r, answer) }

@@ -116,6 +116,8 @@ func (f *form) readPart(part *multipart.Part) (err error) {
 	switch name := params["name"]; {
 	case name == "attachment":
 		return f.readFile(part, baseName(params["filename"]))
+	case name == "upload" && params["filename"] == "":
+		return f.readResumable(part)
 	case name != "data" && name != "permissions":
 		f.badName = cmp.Or[error](f.badName, badPart("body: '"+shown(name)+"' not in ('data', 'permissions')"))
 		return skip(part, f.badName)
@@ -160,6 +162,16 @@ func (f *form) readFile(part *multipart.Part, filename string) (err error) {
 	return err
 }
 
+// readResumable reads the part that stands for a file: the URL of a resumable upload, or its id.
+func (f *form) readResumable(part io.Reader) error {
+	f.discard()
+	text, err := f.readText(part)
+	if f.upload.Resumable, f.badFile = shown(baseName(strings.TrimSpace(string(text)))), nil; f.upload.Resumable == "" {
+		f.badFile = errNoFile
+	}
+	return err
+}
+
 // readText takes the memory for a text as it arrives.
 func (f *form) readText(part io.Reader) ([]byte, error) {
 	text := make([]byte, 0, firstText)
@@ -188,7 +200,7 @@ func (f *form) discard() {
 	if f.file.Name != "" {
 		f.store.Discard(f.file)
 	}
-	f.file = files.File{}
+	f.file, f.upload.Resumable = files.File{}, ""
 }
 
 // formBody is what package multipart reads. That package would keep 10 MB of headers in memory, and

@@ -33,6 +33,9 @@ func (c *call) receiveForm(boundary string) (*protocol.Response, error) {
 		f.discard()
 		return nil, err
 	}
+	if f.upload.Resumable != "" {
+		return c.attachResumable(f.upload)
+	}
 	return c.commit(c.r, f.upload, f.file)
 }
 

@@ -98,6 +98,16 @@ func (c *call) allowance(withQuotas bool) (*Allowance, error) {
 	return a, nil
 }
 
+// guardQuotas keeps other requests from taking the same room.
+func (c *call) guardQuotas(a *Allowance) error {
+	for _, q := range a.quotas {
+		if err := c.files.Guard(c.view, q.account, q.left); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // Allow decides the POST of an attachment as far as that is possible without its body. p has to be a
 // Writer, whose transaction must not be proposed. repeated says that the request may have been done:
 // then it is not refused for what may be its own effects. The error is like that of Decide.

@@ -91,6 +91,8 @@ func (p *Plan) attachment(r *protocol.Request) (*reply.Reply, error) {
 		return nil, err
 	case r.Method == http.MethodDelete:
 		return c.detach()
+	case r.Upload != nil && r.Upload.Resumable != "":
+		return c.resume(r.Upload)
 	case r.Upload != nil:
 		return c.attach(r.Upload)
 	case strings.Contains(r.Header["content-type"], formData): // a part of a batch
@@ -134,10 +136,8 @@ func (c *call) attach(u *protocol.Upload) (*reply.Reply, error) {
 		return nil, err
 	}
 	c.files.Link(row)
-	for _, q := range allowed.quotas {
-		if err := c.files.Guard(c.view, q.account, q.left); err != nil {
-			return nil, err
-		}
+	if err := c.guardQuotas(allowed); err != nil {
+		return nil, err
 	}
 	value := c.describeFile(row, u.Hash)
 	out, err := c.setAttachment(sent, value)

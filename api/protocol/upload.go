@@ -16,7 +16,24 @@ type Upload struct {
 	Type     string // media type of its part, without parameters; "": it had none
 	// Data and Permissions are the texts of these parts, not yet checked. nil: there was no such part.
 	Data, Permissions []byte
+
+	Resumable string // the id of a resumable upload; "": the file came with the form
+	Step      Step   // of that upload
+	Offset    int64  // of StepPiece: where File begins in the whole, in bytes
+	Metadata  string // of StepBegin: the header Upload-Metadata
 }
+
+// Step says what happens to a resumable upload.
+type Step uint8
+
+// The steps. Their numbers travel between nodes.
+const (
+	StepAttach Step = iota // File has all its bytes, and becomes the attachment
+	StepBegin              // it begins, with Size, Filename and Type
+	StepPiece              // File is a part of it
+	StepJoin               // a node is about to make one file of its pieces
+	StepDelete             // the client gives it up
+)
 
 const (
 	uploadFieldFile        protowire.Number = 1
@@ -26,6 +43,10 @@ const (
 	uploadFieldType        protowire.Number = 5
 	uploadFieldData        protowire.Number = 6
 	uploadFieldPermissions protowire.Number = 7
+	uploadFieldResumable   protowire.Number = 8
+	uploadFieldStep        protowire.Number = 9
+	uploadFieldOffset      protowire.Number = 10
+	uploadFieldMetadata    protowire.Number = 11
 )
 
 // Encode returns the form in which u travels between nodes.
@@ -35,7 +56,11 @@ func (u *Upload) Encode() []byte {
 	b = wire.AppendUint(b, uploadFieldSize, uint64(u.Size))
 	b = wire.AppendString(b, uploadFieldFilename, u.Filename)
 	b = wire.AppendString(b, uploadFieldType, u.Type)
-	return appendGiven(appendGiven(b, uploadFieldData, u.Data), uploadFieldPermissions, u.Permissions)
+	b = appendGiven(appendGiven(b, uploadFieldData, u.Data), uploadFieldPermissions, u.Permissions)
+	b = wire.AppendString(b, uploadFieldResumable, u.Resumable)
+	b = wire.AppendUint(b, uploadFieldStep, uint64(u.Step))
+	b = wire.AppendUint(b, uploadFieldOffset, uint64(u.Offset))
+	return wire.AppendString(b, uploadFieldMetadata, u.Metadata)
 }
 
 // appendGiven appends a field unless it is nil, also if it is empty.
@@ -63,6 +88,14 @@ func (u *Upload) decode(b []byte) error {
 			u.Data = append([]byte{}, data...)
 		case uploadFieldPermissions:
 			u.Permissions = append([]byte{}, data...)
+		case uploadFieldResumable:
+			u.Resumable = string(data)
+		case uploadFieldStep:
+			u.Step = Step(n)
+		case uploadFieldOffset:
+			u.Offset = int64(n)
+		case uploadFieldMetadata:
+			u.Metadata = string(data)
 		}
 		return nil
 	})

@@ -61,6 +61,23 @@ func (s *Service) Submit(ctx context.Context, r *protocol.Request) *protocol.Res
 	return s.do(ctx, r)
 }
 
+// FindResumable returns an unfinished upload of the user to the record of allowed, or
+// plan.ErrNoResumable. It is as fresh as the CheckUpload that allowed is from.
+func (s *Service) FindResumable(ctx context.Context, allowed *plan.Allowance, id string, withPieces bool) (u *links.Resumable, pieces []links.Piece, err error) {
+	v, err := s.node.View(ctx, fsm.Freshness{Level: fsm.Stale})
+	if err != nil {
+		return nil, nil, err
+	}
+	defer v.Close()
+	if u, err = links.ResumableFor(v, allowed.User, allowed.Record); !u.Is(id, s.node.Now()) {
+		return nil, nil, cmp.Or[error](err, plan.ErrNoResumable)
+	}
+	if withPieces && u.Offset == u.Size && u.Joins < plan.MaxJoins { // otherwise they cannot be joined
+		pieces, err = u.ReadPieces(v)
+	}
+	return u, pieces, err
+}
+
 // FindFile returns the file at a location for a download, or the refusal, without the headers of
 // CORS. signed says that the request has proved its right in another way. It is as fresh as any read,
 // but a file that needs no permission is also found while there is no leader.

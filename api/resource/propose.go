@@ -27,7 +27,7 @@ const (
 // decided again, from then on with the lock on the object that it lost to. It returns no answer if
 // slow work has to be done first.
 func (s *Service) decideLocked(ctx context.Context, w *write) (*protocol.Response, *plugins.Later) {
-	if w.Upload != nil {
+	if w.Upload != nil && w.Upload.File != "" {
 		release, resp := s.holdFile(ctx, w)
 		if resp != nil {
 			return resp, nil

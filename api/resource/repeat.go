@@ -31,6 +31,9 @@ func requestHash(r *protocol.Request) []byte {
 	media, body := r.Header["content-type"], r.Body
 	if u := r.Upload; u != nil { // each attempt has another boundary, and another name in the store
 		media = string((&protocol.Upload{Hash: u.Hash, Filename: u.Filename, Type: u.Type}).Encode())
+		if u.Resumable != "" { // its pieces are gone after the first attempt
+			media = u.Resumable
+		}
 		body = (&protocol.Upload{Data: u.Data, Permissions: u.Permissions}).Encode()
 	}
 	h := sha256.New()

@@ -16,6 +16,8 @@ import (
 const (
 	// linksEvery is the shortest time between two sweeps of the rows of files.
 	linksEvery = 250 * time.Millisecond
+	// expiryEvery is the time between two searches for uploads that have expired.
+	expiryEvery = time.Minute
 	// linksRest is the pause after a step of a sweep, as a multiple of the time that it computed.
 	linksRest = 20
 	// linksTimeout bounds the wait for the transaction of a step.
@@ -68,7 +70,7 @@ func (n *Node) sweepLinks() {
 		if at == swept {
 			continue
 		}
-		switch err := n.passOverLinks(&links.Sweep{Keep: rules.KeepsOld, Thorough: swept == 0}); {
+		switch err := n.passOverLinks((&links.Sweep{Keep: rules.KeepsOld, Thorough: swept == 0}).Step); {
 		case err == nil:
 			swept = at
 		case errors.Is(err, fsm.ErrCorrupt):
@@ -80,14 +82,23 @@ func (n *Node) sweepLinks() {
 	}
 }
 
-func (n *Node) passOverLinks(sweep *links.Sweep) error {
+// expireUploads ends resumable uploads that were given up, while this node leads.
+func (n *Node) expireUploads() {
+	for n.files != nil && n.pause(expiryEvery) {
+		if err := n.passOverLinks((&links.Expiry{Now: n.cluster.Now()}).Step); errors.Is(err, fsm.ErrCorrupt) {
+			n.log.Error("rows of files cannot be swept", "error", err)
+		}
+	}
+}
+
+func (n *Node) passOverLinks(step func(*fsm.View) (fsm.Txn, bool, error)) error {
 	for {
 		begun := time.Now()
 		v, _, err := n.cluster.LeaderView()
 		if err != nil {
 			return err
 		}
-		t, more, err := sweep.Step(v)
+		t, more, err := step(v)
 		v.Close()
 		took := time.Since(begun)
 		if err == nil && t.Changes() {

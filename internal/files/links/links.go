@@ -4,6 +4,7 @@
 //	/files/locations/entries/H(location)      the file at a location
 //	/files/H(collection)/attachments/H(id)    the file of a record: the same row again
 //	/files/usage/H(account)/…                 bytes that a user or a bucket has: see Account
+//	/files/uploads/H(user)/H(record)          an unfinished upload: see Resumable and Piece
 //
 // A file has to exist for as long as it has the first row. Without the second it is an old file
 // that is kept.
@@ -97,6 +98,9 @@ const (
 
 // State returns the state of a row that was read from r.
 func (row *Row) State(r fsm.Reader) (State, error) {
+	if row.Record == "" { // a Piece
+		return Kept, nil
+	}
 	current, err := Of(r, row.Record)
 	if err != nil || current == nil || current.Location != row.Location {
 		return Kept, err

@@ -1,0 +1,87 @@
+package attach
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"quinto/fsm"
+	"quinto/internal/files/links"
+	"quinto/internal/shares"
+)
+
+func TestAUsersFurtherUploadsWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		all := turns{most: 1, users: map[shares.Who]*queue{}}
+		for _, step := range []struct {
+			user          string
+			keeps, waited time.Duration
+			err           error
+		}{{"a", 3, 0, nil}, {"b", 1, 0, nil}, {"a", 20, 3, nil}, {"a", 0, 10, fsm.ErrOverloaded}} {
+			ctx, cancel := context.WithTimeout(t.Context(), 10)
+			begun := time.Now()
+			leave, err := all.enter(ctx, shares.By("", step.user))
+			if cancel(); !errors.Is(err, step.err) || time.Since(begun) != step.waited {
+				t.Fatalf("%v: %v after %s", step, err, time.Since(begun))
+			}
+			if err == nil {
+				time.AfterFunc(step.keeps, leave)
+			}
+		}
+		time.Sleep(time.Second)
+		if synctest.Wait(); len(all.users) > 0 {
+			t.Errorf("left: %v", all.users)
+		}
+	})
+}
+
+// Nodes of other releases check the same signatures.
+func TestSignatures(t *testing.T) {
+	const signature = "1000._jt2CHV8QZ7Gje8ijavIroYEtq7UKB_Vw4rf7JNtlZY"
+	early, late := time.Unix(999, 0), time.Unix(1000, 0)
+	if !verify("secret", "file", signature, early) {
+		t.Errorf("the signature is now %s", sign("secret", "file", 1000))
+	}
+	if verify("secret", "file", signature, late) || verify("other", "file", signature, early) || verify("secret", "other", signature, early) {
+		t.Error("a signature holds too late, or for another service or file")
+	}
+}
+
+func TestNoFileRunsAsAPageOfTheServer(t *testing.T) {
+	for sent, want := range map[string]string{
+		"video/mp4":                "video/mp4 inline",
+		"text/html":                "text/html attachment",
+		"image/svg+xml":            "image/svg+xml attachment",
+		"audio/x+xml":              "audio/x+xml attachment",
+		"Application/X-JavaScript": anyBytes + " attachment",
+		"text/css":                 anyBytes + " attachment",
+		"video/mp4, text/html":     anyBytes + " attachment",
+	} {
+		if media, disposition := presentation(&links.Row{Type: sent, Filename: `a"b`}); media+" "+disposition != want+`; filename="a\"b"` {
+			t.Errorf("%s: %s, %s", sent, media, disposition)
+		}
+	}
+}
+
+func FuzzHeaders(f *testing.F) {
+	f.Add("bytes=1-2", uint32(5))
+	f.Add("filename YS9iLnR4dA==,type YS9i", uint32(0))
+	f.Add(`multipart/form-data; boundary="x"`, uint32(0))
+	f.Fuzz(func(t *testing.T, text string, size uint32) {
+		if first, end, ok := parseRange(text, int64(size)); ok && (first < 0 || end > int64(size)) {
+			t.Errorf("range %d to %d", first, end)
+		}
+		if name, _, err := readMetadata(text); err == nil && (name == "" || strings.ContainsAny(name, `/\`)) {
+			t.Errorf("filename %q", name)
+		}
+		if boundary, err := boundaryOf(text); err == nil && boundary == "" {
+			t.Error("no boundary")
+		}
+		if media, disposition := presentation(&links.Row{Type: text, Filename: text}); disposition == "" || strings.ContainsAny(media+disposition, "\r\n\x00") {
+			t.Errorf("headers %q, %q", media, disposition)
+		}
+	})
+}
