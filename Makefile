@@ -149,6 +149,11 @@ conformance-plugins: build #- the same beside kinto-changes, kinto-emailer and k
 conformance-plugins-small: PLUGINS_SAMPLE := --sample 9
 conformance-plugins-small: conformance-plugins #- the same with half of the scenarios, which differ by commit
 
+.PHONY: conformance-attachments
+conformance-attachments: build #- the same beside kinto-attachment, on three nodes (docs/results/conformance.md)
+	@venv="$$(scripts/lib/tools.sh attachment)"; set -x; \
+	  $(CONFORMANCE) --kinto-venv "$$venv" --scenarios scripts/conformance/attachments/scenarios --nodes 3
+
 .PHONY: demo
 demo: build demo-tools #- all cities of the world, three nodes, the official clients, and a killed leader (docs/results/demo.md)
 	$(call script,demo)

@@ -407,7 +407,7 @@ func fieldName(path string) string {
 // listOf returns the list that a path belongs to: /buckets/b and /buckets have the same clock.
 func listOf(target string) string {
 	path, _, _ := strings.Cut(target, "?")
-	parts := strings.Split(strings.Trim(path, "/"), "/")
+	parts := strings.Split(strings.Trim(strings.TrimSuffix(path, "/attachment"), "/"), "/")
 	if len(parts)%2 == 0 {
 		parts = parts[:len(parts)-1]
 	}

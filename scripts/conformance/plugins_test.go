@@ -10,11 +10,16 @@ import (
 // The files for the comparison of plugins are valid: each row has a scenario, and each deviation
 // a request.
 func TestPluginFiles(t *testing.T) {
-	script, err := LoadScript(filepath.Join("plugins", "scenarios"))
+	checkFiles(t, "plugins")
+	checkFiles(t, "attachments")
+}
+
+func checkFiles(t *testing.T, dir string) {
+	script, err := LoadScript(filepath.Join(dir, "scenarios"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	rows, err := LoadRows(filepath.Join("plugins", "rows.txt"))
+	rows, err := LoadRows(filepath.Join(dir, "rows.txt"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -39,7 +44,7 @@ func TestPluginFiles(t *testing.T) {
 			requests[sc.Name+"|"+r.Label], requests[sc.Name+"|*"] = true, true
 		}
 	}
-	deviations, err := LoadDeviations(filepath.Join("plugins", "deviations.txt"))
+	deviations, err := LoadDeviations(filepath.Join(dir, "deviations.txt"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -19,6 +19,7 @@ const timeWindow = int64(time.Hour / time.Millisecond)
 var (
 	millis     = regexp.MustCompile(`\d{13}`)
 	uuidForm   = regexp.MustCompile(`^[0-9a-f]{8}-[0-9a-f]{4}-4[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$`)
+	uuidInside = regexp.MustCompile(strings.Trim(uuidForm.String(), "^$"))
 	hashForm   = regexp.MustCompile(`^\$2b\$12\$[./A-Za-z0-9]{53}$`) // hash of a password, as Kinto's accounts store it
 	nameForm   = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9_-]{7}$`)
 	pythonSet  = regexp.MustCompile(`one of \['[^\]]*'\]`)
@@ -80,6 +81,9 @@ func (r *relations) learnIDs(side int, node any) {
 		for _, key := range sortedKeys(at) {
 			if id, ok := at[key].(string); ok && (key == "id" || key == "password" && hashForm.MatchString(id)) {
 				r.learnID(side, id)
+			}
+			if location, ok := at[key].(string); ok && key == "location" { // of a file
+				r.learnID(side, uuidInside.FindString(location))
 			}
 			r.learnIDs(side, at[key])
 		}

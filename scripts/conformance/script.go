@@ -158,6 +158,10 @@ func (p *parser) parseLine(line string) error {
 	if p.req == nil {
 		return p.parseMeta(line)
 	}
+	if part, ok := strings.CutPrefix(line, "@part "); ok {
+		p.req.addPart(part)
+		return nil
+	}
 	if p.req.Body != nil {
 		return p.errorf("%q after a body: headers and directives come before it", line)
 	}
@@ -170,6 +174,21 @@ func (p *parser) parseLine(line string) error {
 	}
 	p.req.Header = append(p.req.Header, [2]string{m[1], m[2]})
 	return nil
+}
+
+// addPart adds a part to a body that is a form: "NAME[;FILENAME[;TYPE]] = CONTENT".
+func (r *Request) addPart(line string) {
+	const end = "--boundary--\r\n"
+	if r.Body == nil {
+		r.Header = append(r.Header, [2]string{"Content-Type", "multipart/form-data; boundary=boundary"})
+	}
+	head, content, _ := strings.Cut(line, " =")
+	formats := []string{"--boundary\r\nContent-Disposition: form-data; name=%q", "; filename=%q", "\r\nContent-Type: %s"}
+	r.Body = bytes.TrimSuffix(r.Body, []byte(end))
+	for i, field := range strings.SplitN(head, ";", len(formats)) {
+		r.Body = fmt.Appendf(r.Body, formats[i], field)
+	}
+	r.Body = append(r.Body, "\r\n\r\n"+strings.TrimSpace(content)+"\r\n"+end...)
 }
 
 func (p *parser) startBlock(line string) error {
