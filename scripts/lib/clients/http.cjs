@@ -10,9 +10,8 @@ const Client = KintoHttp.default || KintoHttp;
 const [url, auth, name] = process.argv.slice(2);
 const headers = { Authorization: "Basic " + Buffer.from(auth).toString("base64") };
 
-// Attachments belong to servers with kinto-attachment; execute, paginatedOperation and
-// setHeaders have no result of their own and are used by all others.
-const FOREIGN = new Set(["constructor", "addAttachment", "removeAttachment"]);
+// execute, paginatedOperation and setHeaders have no result of their own and are used by all others.
+const FOREIGN = new Set(["constructor"]);
 const called = new Set();
 const public_ = new Set();
 
@@ -131,6 +130,20 @@ async function records(client, notes) {
   assert.equal((await notes.deleteRecords({ filters: { max_n: 30 } })).data.length, 29);
 }
 
+async function attachments(client, notes) {
+  const file = (text) => `data:text/plain;name=note.txt;base64,${Buffer.from(text).toString("base64")}`;
+  const { base_url: base } = (await client.fetchServerCapabilities()).attachments;
+  const download = (record) => fetch(base + record.attachment.location);
+  const { data: first } = await notes.addAttachment(file("one"), { n: 1 }, { safe: true });
+  assert.equal(await (await download(first)).text(), "one");
+  const { data: second } = await notes.addAttachment(file("two"), first, { safe: true });
+  assert.equal(await (await download(second)).text(), "two");
+  assert.equal((await download(first)).status, 404);
+  await notes.removeAttachment(first.id, { safe: true, last_modified: second.last_modified });
+  assert.equal((await notes.getRecord(first.id)).data.attachment, null);
+  assert.equal((await download(second)).status, 404);
+}
+
 async function main() {
   const client = new Client(url, { headers, retry: 2 });
   watch(client);
@@ -139,6 +152,7 @@ async function main() {
   await groups(bucket);
   const notes = await collections(bucket);
   await records(client, notes);
+  await attachments(client, notes);
   assert.ok((await bucket.listHistory({ filters: { resource_name: "record" } })).data.length > 60);
   const done = await client.batch((batch) => batch.bucket(name).collection("notes").createRecord({ n: 0 }), { aggregate: true });
   assert.equal(done.published.length, 1);

@@ -2,14 +2,16 @@
 
 import asyncio
 import inspect
+import os
+import pathlib
+import tempfile
 
 from kinto_http import AsyncClient, BucketNotFound, Client, KintoException
 from kinto_http.patch_type import JSONPatch, MergePatch
 
-# These are of servers with kinto-attachment and of Remote Settings, not of Kinto itself.
+# These are of Remote Settings, not of Kinto itself.
 # clone and batch are used without being called on the wrapped client alone.
 FOREIGN = {
-    "add_attachment", "download_attachment", "remove_attachment",
     "get_changeset", "request_review", "approve_changes", "decline_changes", "rollback_changes",
 }
 
@@ -65,6 +67,7 @@ async def scenario(c, user, bucket):
     await collections(c, bucket)
     await records(c, bucket)
     await history(c, bucket)
+    await attachments(c, bucket)
 
     entries = await c.get_permissions(exclude_resource_names=["record"])
     must(any(e["uri"] == f"/buckets/{bucket}" and "write" in e["permissions"] for e in entries), entries)
@@ -165,6 +168,22 @@ async def history(c, bucket):
     entries = await c.get_history(bucket=bucket, resource_name="record")
     must(entries[0]["action"] == "delete" and entries[0]["target"]["data"]["deleted"], entries[:1])
     must(len(await c.purge_history(bucket=bucket)) > 0 and await c.get_history(bucket=bucket) == [], "purge_history")
+
+
+async def attachments(c, bucket):
+    where = {"id": "photo", "bucket": bucket, "collection": "notes"}
+    with tempfile.TemporaryDirectory() as folder:
+        sent, back = pathlib.Path(folder, "été.png"), pathlib.Path(folder, "back")
+        sent.write_bytes(os.urandom(300_000))
+        made = await c.add_attachment(filepath=str(sent), data={"n": 1}, permissions={"read": ["account:x"]}, **where)
+        must((made["filename"], made["mimetype"], made["size"]) == (sent.name, "image/png", 300_000), made)
+        record = await c.get_record(**where)
+        must(record["data"]["attachment"] == made and record["data"]["n"] == 1 and record["permissions"]["read"] == ["account:x"], record)
+        await refused(400, c.add_attachment(filepath=str(sent), filename="a.exe", **where))
+        await c.download_attachment(record["data"], filepath=str(back))
+        must(back.read_bytes() == sent.read_bytes(), "download_attachment")
+    await c.remove_attachment(**where)
+    must((await c.get_record(**where))["data"]["attachment"] is None, "remove_attachment")
 
 
 def batches(client, bucket):
