@@ -70,6 +70,7 @@ kinto.includes = kinto.plugins.default_bucket
                  kinto.plugins.accounts
                  kinto.plugins.history
                  kinto.plugins.admin
+                 kinto_attachment
 
 # Storage: durable and replicated by default. There is no database to set up, and no separate
 # store for permissions and cache.
