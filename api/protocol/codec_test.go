@@ -33,6 +33,17 @@ func TestEncodingsAreGolden(t *testing.T) {
 	}
 }
 
+func TestUploadIsGolden(t *testing.T) {
+	r := &Request{Header: Header{}, Upload: &Upload{File: "f", Hash: "h", Size: 5, Filename: "n", Type: "t", Data: []byte{}, Permissions: []byte("p")}}
+	if got := hex.EncodeToString(EncodeRequest(r)); got != "016a130a0166120168180522016e2a017432003a0170" {
+		t.Errorf("the encoding changed: %s", got)
+	}
+	r.Upload.Permissions = nil // a part that is missing differs from an empty one
+	if back, err := DecodeRequest(EncodeRequest(r)); err != nil || !reflect.DeepEqual(back, r) {
+		t.Errorf("%v\n%+v", err, back)
+	}
+}
+
 func FuzzDecode(f *testing.F) {
 	f.Add(EncodeRequest(sampleRequest()))
 	f.Add(EncodeResponse(sampleResponse()))
