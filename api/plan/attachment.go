@@ -107,10 +107,13 @@ func (c *call) detach() (*reply.Reply, error) {
 		return nil, err
 	}
 	out, err := c.setAttachment(canon.Value(`{"data":{}}`), canon.Value("null"))
-	if err == nil {
-		out.Status = http.StatusNoContent
+	if err != nil {
+		return nil, err
 	}
-	return out, err
+	if out.Status = http.StatusNoContent; c.batch { // Kinto makes a body, which only HTTP drops
+		out.Literal([]byte("null"))
+	}
+	return out, nil
 }
 
 // attach answers POST.

@@ -38,6 +38,9 @@ func (p *Planner) exposure(r *protocol.Request, status int) cors.Exposure {
 		return baseIf(r.Method == http.MethodPost)
 	}
 	if at := p.endpoints.At(r.Path); at != nil {
+		if at == p.attachments && status == http.StatusUnauthorized && p.IsAlias(r.Path) { // see below
+			return cors.None
+		}
 		route := at.Route(r.Method)
 		if route != nil && route.Listing {
 			return cors.List

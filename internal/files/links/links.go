@@ -124,16 +124,11 @@ func (row *Row) SameCollection(r fsm.Reader) (bool, error) {
 // Each calls f for every file that has to exist, in any State, the oldest first, until f returns
 // false.
 func Each(r fsm.Reader, f func(*Row) bool) error {
-	_, err := Since(r, 0, f)
+	_, err := scan(r, Locations, 0, f)
 	return err
 }
 
-// Since is Each for the files that were linked after a time of the list Locations. It returns the
-// time of the last one that f got, to go on from. After a flush, times begin again at the clock.
-func Since(r fsm.Reader, after fsm.Timestamp, f func(*Row) bool) (fsm.Timestamp, error) {
-	return scan(r, Locations, after, f)
-}
-
+// scan calls f for the rows of a list after a time, and returns the time of the last one.
 func scan(r fsm.Reader, list fsm.Path, after fsm.Timestamp, f func(*Row) bool) (fsm.Timestamp, error) {
 	var bad error
 	err := r.Scan(list, fsm.ScanOptions{Start: &fsm.Position{LastModified: after + 1}, Borrow: true}, func(o *fsm.Object) bool {
