@@ -24,6 +24,7 @@ import (
 	"quinto/internal/freeport"
 	_ "quinto/plugins/accounts"
 	_ "quinto/plugins/admin"
+	_ "quinto/plugins/attachment"
 	_ "quinto/plugins/defaultbucket"
 	_ "quinto/plugins/history"
 )

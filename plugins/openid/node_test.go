@@ -25,6 +25,7 @@ import (
 	"quinto/internal/node/nodetest"
 	_ "quinto/plugins/accounts"
 	_ "quinto/plugins/admin"
+	_ "quinto/plugins/attachment"
 	_ "quinto/plugins/defaultbucket"
 	_ "quinto/plugins/flush"
 	_ "quinto/plugins/history"
