@@ -200,6 +200,9 @@ func (n *Node) hearArchived(st *nodeStatus, leads bool) {
 	}
 }
 
+// ArchiveHasPassed reports whether the archive of the log has the entry index, or has given it up.
+func (n *Node) ArchiveHasPassed(index uint64) bool { return n.neededByArchive() > index }
+
 // neededByArchive returns the first entry that the archive still needs, as far as entries are held
 // for it. Until the node learns how far the archive is, it assumes that the archive has nothing.
 func (n *Node) neededByArchive() uint64 {

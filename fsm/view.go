@@ -121,6 +121,17 @@ func (f *FSM) viewOf(h *store.Handle) *View {
 	return &View{sharedView: &sharedView{fsm: f, handle: h, shared: f.shared, snap: f.shared.snap, meta: f.meta, cache: f.cache, hot: f.hot}}
 }
 
+// ReadState calls read with the state in db, which no machine uses, such as that of a backup.
+// Errors are those of Inspect and of read.
+func ReadState(db *pebble.DB, read func(Reader) error) error {
+	m, err := readMeta(db)
+	if err != nil {
+		return err
+	}
+	v := &View{sharedView: &sharedView{snap: db.NewSnapshot(), meta: m, cache: newObjectCaches(), hot: newHot(&m)}}
+	return errors.Join(read(v), v.snap.Close())
+}
+
 // sharedSnapshot is the state between two commits. All Views that are taken in that time share
 // it, because closing a snapshot costs more than reading a record from memory.
 type sharedSnapshot struct {

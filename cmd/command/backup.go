@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -32,7 +33,7 @@ func backupCommand() *cobra.Command {
 		Long: "Write an archive of all data, as it is at one moment. The node can be running, and any node of a\n" +
 			"cluster will do. In a folder or in S3, the archive's name has the cluster, the time and the\n" +
 			"revision. At the end the archive is read back and checked. quinto restore makes a new cluster from\n" +
-			"it.",
+			"it. The files of attachments are inside the archive.",
 		RunE: func(c *cobra.Command, _ []string) error {
 			settings, err := f.load(c)
 			if err != nil {
@@ -92,7 +93,7 @@ func (f *backupFlags) write(ctx context.Context, c *cobra.Command, settings *con
 		if err == nil && !f.quiet {
 			fmt.Fprintf(f.stderr, "written: %s\n", sum)
 		}
-		return err
+		return cmp.Or(err, lacks(h))
 	}
 	place, name, err := openArchive(f.to, settings)
 	if err != nil {
@@ -110,7 +111,15 @@ func (f *backupFlags) write(ctx context.Context, c *cobra.Command, settings *con
 		return err
 	}
 	done()
-	return f.say(c, "%s\nverified: %s", strings.TrimSuffix(place.String(), "/")+"/"+name, sum)
+	return cmp.Or(f.say(c, "%s\nverified: %s", strings.TrimSuffix(place.String(), "/")+"/"+name, sum), lacks(h))
+}
+
+// lacks returns an error if files were lost before an archive was made.
+func lacks(h *backup.Head) error {
+	if h.Files.Lost == 0 {
+		return nil
+	}
+	return fmt.Errorf("the archive can be used, but lacks %d files of which no copy was found: see quinto attachments check", h.Files.Lost)
 }
 
 // bar shows a progress bar if stderr is a terminal. size is the expected number of bytes.
@@ -144,7 +153,8 @@ func verifyCommand() *cobra.Command {
 		Use: "verify FILE|-|s3://BUCKET/PREFIX", Short: "Check every byte of an archive", Args: cobra.ExactArgs(1),
 		Long: "Check every byte of an archive. For a folder, or a prefix in S3, this checks the newest archive\n" +
 			"and every segment of the log. If something is damaged, the message says where: the byte in the\n" +
-			"file, and the entry of the log or the file of the database.",
+			"file, and the entry of the log or the file of the database. The files of attachments are\n" +
+			"checked against their hashes.",
 		RunE: func(c *cobra.Command, args []string) error {
 			settings, err := f.load(c)
 			if err != nil {
@@ -162,7 +172,11 @@ func verifyCommand() *cobra.Command {
 			if err != nil {
 				return failure{err}
 			}
-			return f.say(c, "%s\nundamaged: %s%s", name, sum, log)
+			beside, err := verifyFiles(c.Context(), args[0], settings, sum)
+			if err = cmp.Or(err, lacks(&sum.Head)); err != nil {
+				return failure{err}
+			}
+			return f.say(c, "%s\nundamaged: %s%s%s", name, sum, beside, log)
 		},
 	}
 	f.add(c)

@@ -116,7 +116,7 @@ func (h *history) lastSeen(ctx context.Context, path fsm.Path) (there bool, gone
 		return false, nil, err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	s, err := h.unpack(ctx, dir)
+	s, err := h.unpack(ctx, dir, nil)
 	if err != nil {
 		return false, nil, err
 	}

@@ -10,6 +10,7 @@ import (
 
 	"quinto/internal/backup"
 	"quinto/internal/config"
+	"quinto/internal/files"
 )
 
 // listed is what `quinto backup list --json` prints. The format is stable.
@@ -72,6 +73,9 @@ func (l *listed) String() string {
 			continue
 		}
 		fmt.Fprintf(&b, "\n%s: revision %d, at %s; %d segments continue it to %s", r.Name, r.Revision, backup.TimeText(r.Clock), r.Segments, backup.TimeText(r.To))
+		if r.Files != (backup.Files{}) {
+			fmt.Fprintf(&b, "; %s", r.Files)
+		}
 	}
 	return b.String() + l.reach()
 }
@@ -118,4 +122,29 @@ func verifyLog(ctx context.Context, address string, settings *config.Config) (st
 		}
 	}
 	return fmt.Sprintf("\nundamaged: %d segments of the log with %d entries%s", count, entries, all.reach()), err
+}
+
+// verifyFiles checks the files beside an archive and, if address is a place, those that the segments
+// of its cluster name. It returns "" if there are none.
+func verifyFiles(ctx context.Context, address string, settings *config.Config, sum *backup.Summary) (string, error) {
+	list := sum.Beside
+	if address == "-" {
+		if len(list) > 0 {
+			return "", fmt.Errorf("the archive's %d files are beside it: name the archive in its place", len(list))
+		}
+		return "", nil
+	}
+	place, name, err := openArchive(address, settings)
+	if err != nil {
+		return "", err
+	}
+	shelf := backup.NewShelf(place, sum.Head.Cluster)
+	if name == "" {
+		err = shelf.OfSegments(ctx, func(f files.File) { list = append(list, f) })
+	}
+	if err != nil || len(list) == 0 {
+		return "", err
+	}
+	count, err := shelf.Verify(ctx, list)
+	return fmt.Sprintf("\nundamaged: %d files in %s", count, shelf), err
 }

@@ -34,6 +34,9 @@ type restoreFlags struct {
 	to        string
 	cluster   string
 	dry       bool
+	mayLack   bool
+
+	files *archivedFiles
 }
 
 func restoreCommand() *cobra.Command {
@@ -56,6 +59,9 @@ func restoreCommand() *cobra.Command {
 			}
 			if f.cluster != "" && f.to == "" {
 				return errors.New("--cluster works only with --to")
+			}
+			if f.files, err = f.openFiles(settings); err != nil {
+				return failure{err}
 			}
 			if len(f.buckets) > 0 {
 				return f.bucket(c.Context(), c, settings)
@@ -82,6 +88,7 @@ func restoreCommand() *cobra.Command {
 	flags.StringVar(&f.cluster, "cluster", "", "with --to: use the archives of the cluster with this `ID`, if there are several")
 	flags.BoolVar(&f.dry, "dry-run", false, "with --to or --bucket: check everything, but change nothing")
 	flags.BoolVar(&f.overwrite, "overwrite", false, "with --bucket: also replace objects that are newer in the cluster")
+	flags.BoolVar(&f.mayLack, "allow-missing-files", false, "restore even if files of attachments are missing or damaged")
 	_ = c.MarkFlagRequired("from") // the flag exists
 	f.add(c)
 	return c
@@ -117,8 +124,8 @@ func (f *restoreFlags) restoredText(dir, name string, done *restored) string {
 	if f.last {
 		lists = "lists keep their ETags"
 	}
-	return fmt.Sprintf("restored into %s: %s\nnode %s starts the new cluster %s; revisions continue from %d (the archive's last is %d); %s.\nStart this node. Other nodes can join it with empty folders.",
-		dir, name, done.node, done.now.ClusterID, done.now.Revision, done.was.Revision, lists)
+	return fmt.Sprintf("restored into %s: %s\nnode %s starts the new cluster %s; revisions continue from %d (the archive's last is %d); %s.%s\nStart this node. Other nodes can join it with empty folders.",
+		dir, name, done.node, done.now.ClusterID, done.now.Revision, done.was.Revision, lists, f.files)
 }
 
 // restored describes the result of a restore.
@@ -150,7 +157,10 @@ func (f *restoreFlags) found(ctx context.Context, settings *config.Config, in io
 		r.Raise = max(now, a.Head.Clock)
 	}
 	meta := cluster.RestoredMeta(done.node, cmp.Or(c.Cluster.Address, "127.0.0.1:0"))
-	s, err := unpackState(ctx, a, filepath.Join(c.Cluster.DataDir, node.StoreFolder), meta, func(db *pebble.DB) error {
+	s, err := unpackState(ctx, a, filepath.Join(c.Cluster.DataDir, node.StoreFolder), meta, f.files, func(db *pebble.DB) error {
+		if err := f.files.complete(ctx, db); err != nil {
+			return err
+		}
 		done.now, err = r.Apply(db)
 		return err
 	})
@@ -162,13 +172,14 @@ func (f *restoreFlags) found(ctx context.Context, settings *config.Config, in io
 }
 
 // unpackState creates a store in dir from an archive. Before adapt is called, and before anything
-// is stored, the whole archive is checked and every row of the state is read.
-func unpackState(ctx context.Context, a *backup.Reader, dir string, meta raft.SnapshotMeta, adapt func(*pebble.DB) error) (*store.Store, error) {
+// is stored, the whole archive is checked and every row of the state is read. The files inside
+// the archive go to keep, unless that is nil.
+func unpackState(ctx context.Context, a *backup.Reader, dir string, meta raft.SnapshotMeta, keep *archivedFiles, adapt func(*pebble.DB) error) (*store.Store, error) {
 	s, err := store.Open(store.Options{Dir: dir, Prepare: func(db *pebble.DB, kind store.Kind, _, _ uint64) error {
 		if kind != store.KindBackup {
 			return fmt.Errorf("%w: a stream of kind %d", backup.ErrDamaged, kind)
 		}
-		if err := a.Finish(); err != nil {
+		if err := keep.unpack(ctx, a, db); err != nil {
 			return err
 		}
 		if err := checkContent(&a.Head, db); err != nil {

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/spf13/cobra"
@@ -16,6 +17,7 @@ import (
 	"quinto/fsm/store"
 	"quinto/internal/backup"
 	"quinto/internal/config"
+	"quinto/internal/files"
 	"quinto/internal/node"
 	"quinto/internal/transfer"
 )
@@ -38,6 +40,7 @@ func (f *restoreFlags) bucket(ctx context.Context, c *cobra.Command, settings *c
 		return failure{err}
 	}
 	defer func() { _ = os.RemoveAll(dir) }() // a temporary folder that is left behind does no harm
+	f.files.dir = filepath.Join(dir, files.FolderName)
 	scratch, name, err := f.aside(ctx, c, settings, point, dir)
 	if err != nil {
 		return failure{err}
@@ -69,7 +72,7 @@ func (f *restoreFlags) aside(ctx context.Context, c *cobra.Command, settings *co
 	if err != nil {
 		return nil, "", err
 	}
-	s, err := openScratch(ctx, rc, dir)
+	s, err := openScratch(ctx, rc, dir, f.files)
 	if err = errors.Join(err, rc.Close()); err != nil {
 		return nil, "", fmt.Errorf("%s: %w", name, err)
 	}
@@ -82,14 +85,14 @@ type scratch struct {
 	state *fsm.FSM
 }
 
-func openScratch(ctx context.Context, in io.Reader, dir string) (*scratch, error) {
+func openScratch(ctx context.Context, in io.Reader, dir string, keep *archivedFiles) (*scratch, error) {
 	a, err := backup.NewReader(in)
 	if err != nil {
 		return nil, err
 	}
 	meta := cluster.RestoredMeta("scratch", "")
 	meta.Index, meta.Term = a.Head.Index, a.Head.Term
-	s, err := unpackState(ctx, a, dir, meta, func(*pebble.DB) error { return nil })
+	s, err := unpackState(ctx, a, filepath.Join(dir, node.StoreFolder), meta, keep, func(*pebble.DB) error { return nil })
 	if err != nil {
 		return nil, err
 	}
@@ -134,6 +137,9 @@ func (s *scratch) has(buckets []string) error {
 // bringBack imports the selected buckets from s.
 func (f *restoreFlags) bringBack(ctx context.Context, settings *config.Config, s *scratch, name string) (*transfer.Report, error) {
 	if err := s.has(f.buckets); err != nil {
+		return nil, err
+	}
+	if err := f.files.check(ctx, s); err != nil {
 		return nil, err
 	}
 	conn, err := f.connect(ctx, settings)

@@ -129,7 +129,8 @@ func (f *restoreFlags) rewind(ctx context.Context, settings *config.Config, h *h
 	}
 	defer func() { err = errors.Join(err, s.close()) }()
 	if f.dry {
-		return fmt.Sprintf("undamaged: %s\nnothing was restored", what), nil
+		err := f.files.check(ctx, s)
+		return fmt.Sprintf("undamaged: %s%s\nnothing was restored", what, f.files), err
 	}
 	done, err := f.foundFrom(ctx, settings, s)
 	if err != nil {
@@ -140,7 +141,7 @@ func (f *restoreFlags) rewind(ctx context.Context, settings *config.Config, h *h
 
 // stateAt opens in dir the state at the given point, and describes what it was made from.
 func (f *restoreFlags) stateAt(ctx context.Context, h *history, point backup.Point, dir string) (*scratch, string, error) {
-	s, err := h.unpack(ctx, dir)
+	s, err := h.unpack(ctx, dir, f.files)
 	if err != nil {
 		return nil, "", err
 	}
@@ -152,12 +153,12 @@ func (f *restoreFlags) stateAt(ctx context.Context, h *history, point backup.Poi
 }
 
 // unpack opens the state of the archive in dir, after it has checked every byte.
-func (h *history) unpack(ctx context.Context, dir string) (*scratch, error) {
+func (h *history) unpack(ctx context.Context, dir string, keep *archivedFiles) (*scratch, error) {
 	rc, err := h.place.Open(ctx, h.name)
 	if err != nil {
 		return nil, err
 	}
-	s, err := openScratch(ctx, rc, dir)
+	s, err := openScratch(ctx, rc, dir, keep)
 	if err = errors.Join(err, rc.Close()); err != nil {
 		return nil, fmt.Errorf("%s/%s: %w", h.place, h.name, err)
 	}
@@ -232,8 +233,8 @@ func (f *restoreFlags) replayBar(h *history) *progressbar.ProgressBar {
 // that every restore takes the same way.
 func (f *restoreFlags) foundFrom(ctx context.Context, settings *config.Config, s *scratch) (restored, error) {
 	var info fsm.StateInfo
-	size, rc, err := s.store.OpenBackupOf(func(r pebble.Reader) (err error) {
-		info, err = fsm.Inspect(r)
+	size, rc, err := s.store.OpenBackupOf(func(db *pebble.DB) (err error) {
+		info, err = fsm.Inspect(db)
 		return err
 	})
 	if err != nil {

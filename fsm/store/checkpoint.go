@@ -79,12 +79,12 @@ func (s *Store) openCheckpoint(kind Kind, prepare func(*Handle) error,
 // raft.Restore with that size in the metadata, or Install into a new directory. The caller must
 // close the reader.
 func (s *Store) OpenBackup() (int64, io.ReadCloser, error) {
-	return s.OpenBackupOf(func(pebble.Reader) error { return nil })
+	return s.OpenBackupOf(func(*pebble.DB) error { return nil })
 }
 
 // OpenBackupOf is OpenBackup, but first calls read with exactly the state that the stream
 // contains. That state may be newer than the one at the time of the call.
-func (s *Store) OpenBackupOf(read func(pebble.Reader) error) (int64, io.ReadCloser, error) {
+func (s *Store) OpenBackupOf(read func(*pebble.DB) error) (int64, io.ReadCloser, error) {
 	a, err := s.openCheckpoint(KindBackup,
 		func(h *Handle) error { return s.flush(h, 0) },
 		func() (raft.SnapshotMeta, error) { return raft.SnapshotMeta{Index: s.Applied()}, nil })
@@ -99,7 +99,7 @@ func (s *Store) OpenBackupOf(read func(pebble.Reader) error) (int64, io.ReadClos
 	return a.meta.Size, a, nil
 }
 
-func (s *Store) readCheckpoint(dir string, read func(pebble.Reader) error) error {
+func (s *Store) readCheckpoint(dir string, read func(*pebble.DB) error) error {
 	o := s.pebbleOptions(true)
 	o.ReadOnly = true
 	db, err := pebble.Open(dir, o)

@@ -56,8 +56,14 @@ func (f *Fault) Error() string {
 // Unwrap returns Kind.
 func (f *Fault) Unwrap() error { return f.Kind }
 
-// KindState is the only kind of content of an archive: a complete state.
-const KindState = "state"
+// The kinds of content of an archive.
+const (
+	// KindState is a complete state that names no files.
+	KindState = "state"
+	// KindStateAndFiles is a complete state with attachments. It is a kind of its own, so that a
+	// program that would leave the files behind refuses the archive.
+	KindStateAndFiles = "state and files"
+)
 
 // Head describes the content of an archive. New fields may be added, but none may be changed or
 // removed.
@@ -76,8 +82,10 @@ type Head struct {
 	Level uint32 `json:"level"`
 	// StateHash is the rolling hash of the state, in hexadecimal.
 	StateHash string `json:"state_hash,omitempty"`
-	// Size is the length of the content in bytes.
+	// Size is the length of the state in bytes.
 	Size int64 `json:"size"`
+	// Files is zero for KindState.
+	Files Files `json:"files,omitzero"`
 	// Node is the name of the node that made the archive, and Program is its version.
 	Node    string `json:"node"`
 	Program string `json:"program"`

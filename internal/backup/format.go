@@ -10,6 +10,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"quinto/fsm"
+	"quinto/internal/files"
 )
 
 // The archive, version 1; all numbers are big-endian:
@@ -17,6 +18,8 @@ import (
 //	head   magic[8] version[2] zero[2] length[4] JSON xxhash64 of all before[8]
 //	block  length[4] xxhash64 of (number[8] length[4] bytes)[8] bytes   (number counts from 0)
 //	end    zero[4] blocks[8] bytes of all blocks[8] xxhash64 of (QEND blocks bytes head's checksum)[8]
+//
+// The blocks contain the state. files.go says what KindStateAndFiles adds.
 const (
 	magic         = "QUINTOBK"
 	formatVersion = 1
@@ -75,14 +78,14 @@ func Size(h *Head) (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	return sizeWith(int64(len(b)), h.Size), nil
+	return sizeWith(int64(len(b)), h.contentBytes()), nil
 }
 
 func sizeWith(head, content int64) int64 {
 	return head + (content+BlockBytes-1)/BlockBytes*blockHead + content + endBytes
 }
 
-// Encode writes an archive with exactly h.Size bytes of content.
+// Encode writes an archive with exactly as much content as h announces.
 func Encode(w io.Writer, h *Head, content io.Reader) error {
 	head, err := encodeHead(h)
 	if err != nil {
@@ -94,11 +97,11 @@ func Encode(w io.Writer, h *Head, content io.Reader) error {
 	headSum := binary.BigEndian.Uint64(head[len(head)-sumBytes:])
 	buf := make([]byte, blockHead+BlockBytes)
 	var number uint64
-	for left := h.Size; left > 0; number++ {
+	for left := h.contentBytes(); left > 0; number++ {
 		n := int(min(left, BlockBytes))
 		data := buf[blockHead : blockHead+n]
 		if _, err := io.ReadFull(content, data); err != nil {
-			return fmt.Errorf("backup: read the state: %w", err)
+			return fmt.Errorf("backup: read the data: %w", err)
 		}
 		binary.BigEndian.PutUint32(buf, uint32(n))
 		binary.BigEndian.PutUint64(buf[4:], blockSum(number, data))
@@ -107,12 +110,13 @@ func Encode(w io.Writer, h *Head, content io.Reader) error {
 		}
 		left -= int64(n)
 	}
-	_, err = w.Write(encodeEnd(number, uint64(h.Size), headSum))
+	_, err = w.Write(encodeEnd(number, uint64(h.contentBytes()), headSum))
 	return err
 }
 
-// Reader reads an archive: first its head, and then, as an io.Reader, its content, which it
-// checks block by block. It returns io.EOF only if the end is correct.
+// Reader reads an archive: first its head, and then, as an io.Reader, its state, which it
+// checks block by block. Without files, it returns io.EOF only if the end is correct. Finish reads
+// the rest in any case.
 type Reader struct {
 	Head Head
 
@@ -124,6 +128,9 @@ type Reader struct {
 	buf     []byte
 	rest    []byte // of the current block
 	err     error
+
+	list  []files.File // see List
+	state io.Reader    // set when the list has been read
 }
 
 // NewReader reads the head. Its error is a *Fault, or an error of r.
@@ -195,12 +202,14 @@ func (a *Reader) head() error {
 		return a.fault("head", ErrDamaged, "%v", err)
 	}
 	switch h := &a.Head; {
-	case h.Kind != KindState:
+	case h.Kind != KindState && h.Kind != KindStateAndFiles:
 		return a.fault("head", ErrNewer, "content of kind %q", h.Kind)
 	case h.Level > fsm.FeatureCurrent:
 		return a.fault("head", ErrNewer, "it needs feature level %d, this program knows %d", h.Level, fsm.FeatureCurrent)
 	case h.Size < 0 || h.Size > maxContents:
 		return a.fault("head", ErrDamaged, "wrong content size: %d bytes", h.Size)
+	case !h.Files.possible() || (h.Kind == KindState) != (h.Files == Files{}):
+		return a.fault("head", ErrDamaged, "content of kind %q with %s", h.Kind, h.Files)
 	}
 	a.headLen, a.headSum = size, sum
 	a.at = a.headLen
@@ -208,10 +217,21 @@ func (a *Reader) head() error {
 }
 
 // size returns the length of the archive in bytes, according to its head.
-func (a *Reader) size() int64 { return sizeWith(a.headLen, a.Head.Size) }
+func (a *Reader) size() int64 { return sizeWith(a.headLen, a.Head.contentBytes()) }
 
-// Read implements io.Reader for the content.
+// Read implements io.Reader for the state.
 func (a *Reader) Read(p []byte) (int, error) {
+	if _, err := a.List(); err != nil {
+		return 0, err
+	}
+	return a.state.Read(p)
+}
+
+// blockReader reads the content of all blocks of an archive.
+type blockReader struct{ *Reader }
+
+// Read implements io.Reader.
+func (a blockReader) Read(p []byte) (int, error) {
 	for len(a.rest) == 0 {
 		if a.err == nil {
 			a.err = a.next()
@@ -228,7 +248,8 @@ func (a *Reader) Read(p []byte) (int, error) {
 // next reads one block. At the end it returns io.EOF.
 func (a *Reader) next() error {
 	part := fmt.Sprintf("block %d", a.blocks)
-	if a.read >= a.Head.Size {
+	total := a.Head.contentBytes()
+	if a.read >= total {
 		part = "end"
 	}
 	if a.buf == nil {
@@ -239,12 +260,12 @@ func (a *Reader) next() error {
 	}
 	size := int64(binary.BigEndian.Uint32(a.buf))
 	switch {
-	case part == "end" && size != 0 || size > BlockBytes || a.read+size > a.Head.Size:
-		return a.fault(part, ErrDamaged, "wrong length: %d bytes, but the content has %d left", size, a.Head.Size-a.read)
+	case part == "end" && size != 0 || size > BlockBytes || a.read+size > total:
+		return a.fault(part, ErrDamaged, "wrong length: %d bytes, but the content has %d left", size, total-a.read)
 	case part == "end":
 		return a.end()
 	case size == 0:
-		return a.fault(part, ErrDamaged, "the content ends after %d of %d bytes", a.read, a.Head.Size)
+		return a.fault(part, ErrDamaged, "the content ends after %d of %d bytes", a.read, total)
 	}
 	if err := a.full(part, 4, a.buf[4:blockHead+size]); err != nil {
 		return err

@@ -11,9 +11,12 @@ import (
 	"regexp"
 	"slices"
 	"time"
+
+	"quinto/internal/files"
 )
 
-// Place is where archives are stored, under the names that Name and SegmentName make.
+// Place is where archives are stored, under the names that Name and SegmentName make, and
+// those of files.
 type Place interface {
 	// Put stores an archive of exactly size bytes under a name, either completely or not at
 	// all.
@@ -25,7 +28,7 @@ type Place interface {
 	List(ctx context.Context) ([]string, error)
 	// Remove deletes an archive.
 	Remove(ctx context.Context, name string) error
-	// Below returns a folder in this place, for log segments.
+	// Below returns a folder in this place, for log segments or files.
 	Below(folder string) Place
 	// String is the name of the place in messages.
 	String() string
@@ -60,7 +63,9 @@ func OfCluster(name, cluster string) bool {
 	return m != nil && m[1] == cluster[:min(clusterPart, len(cluster))]
 }
 
-func isName(name string) bool { return nameForm.MatchString(name) || segmentForm.MatchString(name) }
+func isName(name string) bool {
+	return files.ValidName(name) || nameForm.MatchString(name) || segmentForm.MatchString(name)
+}
 
 // Folder is a Place on a file system.
 type Folder struct{ Dir string }

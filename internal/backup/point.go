@@ -74,6 +74,7 @@ type Row struct {
 	Clock    fsm.Timestamp `json:"clock"` // time of the newest write in the archive, ms
 	Made     fsm.Timestamp `json:"made"`
 	Bytes    int64         `json:"bytes"` // size of the archive
+	Files    Files         `json:"files,omitzero"`
 	// The archive and Segments segments together reach the entry ToIndex, whose time is To, in
 	// whole seconds.
 	Segments int           `json:"segments"`
@@ -110,7 +111,7 @@ func List(ctx context.Context, p Place) ([]Row, []Segment, error) {
 		if err != nil {
 			return nil, nil, err
 		}
-		r := Row{Name: name, Cluster: h.Cluster, Revision: h.Revision, Index: h.Index, Clock: h.Clock, Made: h.Made, Bytes: size, To: h.Clock, ToIndex: h.Index}
+		r := Row{Name: name, Cluster: h.Cluster, Revision: h.Revision, Index: h.Index, Clock: h.Clock, Made: h.Made, Bytes: size, Files: h.Files, To: h.Clock, ToIndex: h.Index}
 		row, gap := Follow(segments, h.Cluster, h.Revision.Life(), h.Index)
 		r.Segments, r.Gap = len(row), gap
 		for _, s := range row {

@@ -9,6 +9,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"quinto/fsm"
+	"quinto/internal/files"
 )
 
 // A segment of the log, version 1; all numbers are big-endian:
@@ -58,6 +59,8 @@ type SegmentHead struct {
 	// if more entries were waiting when the segment ended.
 	Revision  fsm.Revision `json:"revision,omitempty"`
 	StateHash string       `json:"state_hash,omitempty"`
+	// Files is the number of files that the entries name. They are on the Shelf.
+	Files int `json:"files,omitempty"`
 }
 
 // Entry is one entry of the log. Data is nil unless it is a Command.
@@ -74,6 +77,7 @@ type SegmentBuilder struct {
 	firstCmd, lastCmd   [2]int // where the data of the first and the last command are in frames
 	frames              []byte
 	sums                xxhash.Digest
+	files               []files.File
 }
 
 // entrySum also covers the index of the entry, so that exchanged entries are found.
@@ -93,6 +97,11 @@ func (b *SegmentBuilder) Add(e Entry) error {
 	if len(e.Data) > MaxEntryBytes {
 		return fmt.Errorf("backup: entry %d has %d bytes", e.Index, len(e.Data))
 	}
+	named, err := e.files()
+	if err != nil {
+		return err
+	}
+	b.files = append(b.files, named...)
 	b.last, b.lastTerm = e.Index, e.Term
 	kind, data := entryNothing, []byte(nil)
 	if e.Command {
@@ -119,6 +128,9 @@ func (b *SegmentBuilder) Add(e Entry) error {
 // Len returns the size of the entries in bytes.
 func (b *SegmentBuilder) Len() int { return len(b.frames) }
 
+// Files returns the files that the entries name.
+func (b *SegmentBuilder) Files() []files.File { return b.files }
+
 // Last returns the index of the last entry, or 0 if there is none.
 func (b *SegmentBuilder) Last() uint64 { return b.last }
 
@@ -127,6 +139,7 @@ func (b *SegmentBuilder) Last() uint64 { return b.last }
 // fsm.ErrUnknownType: a command cannot be decoded.
 func (b *SegmentBuilder) Segment(head SegmentHead) (*SegmentHead, []byte, error) {
 	head.Kind, head.First, head.Last, head.FirstTerm, head.LastTerm = KindLog, b.first, b.last, b.firstTerm, b.lastTerm
+	head.Files = len(b.files)
 	var err error
 	if b.firstCmd[1] != 0 {
 		if head.FirstTime, err = fsm.EntryClock(b.frames[b.firstCmd[0]:b.firstCmd[1]]); err != nil {

@@ -9,18 +9,25 @@ import (
 	"time"
 
 	"quinto/fsm/store"
+	"quinto/internal/files"
 )
 
 // Summary describes a verified archive.
 type Summary struct {
 	Head  Head
 	Bytes int64 // size of the archive
+	// Beside are the files that belong to the archive and are not inside it. Shelf.Verify checks them.
+	Beside []files.File
 }
 
 // String returns the summary in one line.
 func (s *Summary) String() string {
-	return fmt.Sprintf("%d bytes, cluster %s, revision %d, entry %d, made %s",
+	text := fmt.Sprintf("%d bytes, cluster %s, revision %d, entry %d, made %s",
 		s.Bytes, s.Head.Cluster, s.Head.Revision, s.Head.Index, time.UnixMilli(int64(s.Head.Made)).UTC().Format(time.RFC3339))
+	if s.Head.Kind == KindStateAndFiles {
+		text += "; " + s.Head.Files.String()
+	}
+	return text
 }
 
 // Verify reads an archive and checks every byte of it: the head, each block, the end, and the
@@ -48,16 +55,33 @@ func verify(r io.Reader, seen func(*Head, int64) error) (*Summary, error) {
 	if err := store.CheckArchive(a, a.Head.Size); err != nil {
 		return nil, err
 	}
-	if err := a.Finish(); err != nil {
+	if err := a.Finish(nil); err != nil {
 		return nil, err
 	}
-	return &Summary{Head: a.Head, Bytes: count.n}, nil
+	sum := &Summary{Head: a.Head, Bytes: count.n}
+	if !a.Head.Files.Inside {
+		sum.Beside = a.list
+	}
+	return sum, nil
 }
 
-// Finish reads the end of an archive after its content. It returns an error if the end is
-// wrong, or if some content was not read.
-func (a *Reader) Finish() error {
-	n, err := io.Copy(io.Discard, a)
+// Finish reads what follows the state: the files that are inside, and the end. Each file is checked
+// against its hash. take, unless nil, is called with its bytes, and need not read them. Finish also
+// returns an error if some of the state was not read.
+func (a *Reader) Finish(take func(files.File, io.Reader) error) error {
+	if err := nothingLeft(a); err != nil {
+		return err
+	}
+	if a.Head.Files.Inside {
+		if err := a.readFiles(take); err != nil {
+			return err
+		}
+	}
+	return nothingLeft(blockReader{a})
+}
+
+func nothingLeft(r io.Reader) error {
+	n, err := io.Copy(io.Discard, r)
 	if err == nil && n > 0 {
 		err = fmt.Errorf("%w: %d bytes of content are left over", ErrDamaged, n)
 	}

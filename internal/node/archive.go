@@ -312,8 +312,12 @@ func (a *archiver) ship(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := backup.StoreSegment(ctx, a.s.place, h, data); err != nil {
+	lost, err := a.s.shelf().StoreSegment(ctx, h, data, a.open.Files(), a.n.fileSource())
+	if err != nil {
 		return err
+	}
+	if len(lost) > 0 {
+		a.log.Error("a segment of the log lacks files of which no copy was found", "first", h.First, "files", len(lost), "names", backup.Names(lost))
 	}
 	a.open = new(backup.SegmentBuilder)
 	a.wait(time.Time{})

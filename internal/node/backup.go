@@ -4,7 +4,10 @@ import (
 	"context"
 	"encoding/hex"
 	"errors"
+	"fmt"
 	"io"
+	"path/filepath"
+	"sync"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -12,15 +15,76 @@ import (
 
 	"quinto/fsm"
 	"quinto/internal/backup"
+	"quinto/internal/files"
 )
 
 // backupBurst is how much of the state is read at once if the rate is limited.
 const backupBurst = 1 << 20
 
+// takenBackup is a state and its files, ready to be written as an archive.
+type takenBackup struct {
+	head  backup.Head
+	state io.ReadCloser
+	files []files.File
+	from  backup.Source
+	unpin func()
+}
+
+func (b *takenBackup) encode(ctx context.Context, w io.Writer) error {
+	return backup.EncodeWithFiles(ctx, w, &b.head, b.state, b.files, b.from)
+}
+
+func (b *takenBackup) close() error {
+	b.unpin()
+	return b.state.Close()
+}
+
 // openBackup returns an archive of this node's state. It includes everything that was
 // acknowledged before the call. If no leader can confirm that, it contains what this node has.
-func (n *Node) openBackup(ctx context.Context, bytesPerSecond int64) (*backup.Head, io.ReadCloser, error) {
-	h := backup.Head{Kind: backup.KindState, Node: n.name, Program: n.version.Version, Made: fsm.Timestamp(time.Now().UnixMilli())}
+// The files are copied to shelf first. If that is nil, they will be inside the archive.
+func (n *Node) openBackup(ctx context.Context, bytesPerSecond int64, shelf *backup.Shelf) (*takenBackup, error) {
+	b := &takenBackup{unpin: func() {}}
+	if n.files != nil {
+		b.unpin = n.files.Pin()
+	}
+	if err := n.takeState(ctx, b); err != nil {
+		b.unpin()
+		return nil, err
+	}
+	limit := rate.NewLimiter(rate.Inf, backupBurst)
+	if bytesPerSecond > 0 {
+		limit = rate.NewLimiter(rate.Limit(bytesPerSecond), backupBurst)
+	}
+	b.state = &slowReader{b.state, ctx, limit}
+	from := n.fileSource()
+	b.from = func(ctx context.Context, f files.File) (io.ReadCloser, error) {
+		rc, err := from(ctx, f)
+		if !b.head.Confirmed && errors.Is(err, files.ErrUnavailable) { // the others may never come back
+			err = fmt.Errorf("%w: %w", files.ErrLost, err)
+		}
+		if err != nil {
+			return nil, err
+		}
+		return &slowReader{rc, ctx, limit}, nil
+	}
+	var lost []files.File
+	var err error
+	if shelf != nil {
+		b.files, lost, err = shelf.Fill(ctx, b.files, b.from)
+	} else {
+		b.files, lost, err = backup.EachFile(ctx, b.files, b.from.Has, files.ErrLost)
+	}
+	if err != nil {
+		return nil, errors.Join(err, b.close())
+	}
+	b.head.SetFiles(b.files, len(lost), shelf == nil)
+	return b, nil
+}
+
+// takeState sets the head, the state and the files of b.
+func (n *Node) takeState(ctx context.Context, b *takenBackup) (err error) {
+	h := &b.head
+	*h = backup.Head{Kind: backup.KindState, Node: n.name, Program: n.version.Version, Made: fsm.Timestamp(time.Now().UnixMilli())}
 	if n.cluster != nil {
 		v, err := n.cluster.View(ctx, fsm.Freshness{Level: fsm.Linearizable})
 		switch {
@@ -28,26 +92,63 @@ func (n *Node) openBackup(ctx context.Context, bytesPerSecond int64) (*backup.He
 			v.Close()
 			h.Confirmed = true
 		case !errors.Is(err, fsm.ErrNoLeader):
-			return nil, nil, err
+			return err
 		}
 	}
 	var info fsm.StateInfo
-	size, rc, err := n.store.OpenBackupOf(func(r pebble.Reader) (err error) {
-		info, err = fsm.Inspect(r)
+	h.Size, b.state, err = n.store.OpenBackupOf(func(db *pebble.DB) (err error) {
+		if info, err = fsm.Inspect(db); err == nil {
+			b.files, err = backup.FilesOf(db, func(fsm.Path) bool { return true })
+		}
 		return err
 	})
 	if err != nil {
-		return nil, nil, err
+		return err
 	}
 	if info.ClusterID == "" {
-		return nil, nil, errors.Join(errors.New("this node has no state yet"), rc.Close())
+		return errors.Join(errors.New("this node has no state yet"), b.state.Close())
 	}
 	h.Cluster, h.Revision, h.Index, h.Term = info.ClusterID, info.Revision, info.Index, info.Term
-	h.Clock, h.Level, h.StateHash, h.Size = info.Clock, info.FeatureLevel, hex.EncodeToString(info.StateHash[:]), size
-	if bytesPerSecond > 0 {
-		rc = &slowReader{rc, ctx, rate.NewLimiter(rate.Limit(bytesPerSecond), backupBurst)}
+	h.Clock, h.Level, h.StateHash = info.Clock, info.FeatureLevel, hex.EncodeToString(info.StateHash[:])
+	return nil
+}
+
+// fileSource returns where this node reads files. The state can name some while there is no store:
+// on a stopped member, and after the plugin was taken out of the settings.
+func (n *Node) fileSource() backup.Source {
+	if n.files != nil {
+		return func(ctx context.Context, f files.File) (io.ReadCloser, error) { return n.files.Open(ctx, f, 0, -1) }
 	}
-	return &h, rc, nil
+	open := sync.OnceValues(func() (*files.Folder, error) {
+		return files.OpenFolder(filepath.Join(n.config.Cluster.DataDir, files.FolderName), files.FolderOptions{})
+	})
+	return func(_ context.Context, f files.File) (io.ReadCloser, error) {
+		folder, err := open()
+		if err != nil {
+			return nil, err
+		}
+		return folder.Open(f)
+	}
+}
+
+// archiveNeeds returns files.Options.Needed: a file stays until the archive of the log has passed
+// the entries that named it. That holds on every node, because each can be the next to archive.
+func (n *Node) archiveNeeds() func(goneAt time.Time) bool {
+	if !n.config.Backup.ArchiveLog {
+		return nil
+	}
+	var mu sync.Mutex
+	var safe, marked time.Time // what was applied at safe is archived
+	var mark uint64            // the entry that was applied at marked
+	return func(goneAt time.Time) bool {
+		mu.Lock()
+		defer mu.Unlock()
+		if n.cluster.ArchiveHasPassed(mark) {
+			safe, marked = marked, time.Now()
+			mark = n.state.Applied()
+		}
+		return goneAt.After(safe)
+	}
 }
 
 // slowReader limits how fast it reads.
@@ -76,9 +177,9 @@ var backupCall = adminCall{name: CallBackup, run: func(ctx context.Context, n *N
 	if err := readAdmin(in, &q); err != nil {
 		return err
 	}
-	h, rc, err := n.openBackup(ctx, q.Rate)
+	b, err := n.openBackup(ctx, q.Rate, nil)
 	if err != nil {
 		return err
 	}
-	return errors.Join(backup.Encode(out, h, rc), rc.Close())
+	return errors.Join(b.encode(ctx, out), b.close())
 }}

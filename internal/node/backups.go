@@ -207,7 +207,10 @@ func (s *scheduler) check(ctx context.Context) {
 	for {
 		select {
 		case name := <-s.toCheck:
-			_, err := backup.VerifyIn(ctx, s.place, name)
+			sum, err := backup.VerifyIn(ctx, s.place, name)
+			if err == nil {
+				_, err = backup.NewShelf(s.place, sum.Head.Cluster).Verify(ctx, sum.Beside)
+			}
 			if ctx.Err() != nil {
 				return
 			}

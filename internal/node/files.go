@@ -35,7 +35,7 @@ func (n *Node) openFiles() error {
 	}
 	n.files = files.New(files.Options{
 		Folder: folder, Cluster: n.cluster, Lists: links.Lists, Uses: usesOf, Log: n.slog("files"),
-		SweepEvery: n.config.Attachments.SweepEvery, GoneFor: n.config.Attachments.GoneFor,
+		SweepEvery: n.config.Attachments.SweepEvery, GoneFor: n.config.Attachments.GoneFor, Needed: n.archiveNeeds(),
 	})
 	n.cluster.KeepFiles(n.files)
 	return nil

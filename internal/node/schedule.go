@@ -43,6 +43,8 @@ type BackupState struct {
 	Failed   int64     `json:"failed"`
 	Removed  int64     `json:"removed"`
 	Error    string    `json:"error"` // error of the last attempt; empty if it succeeded
+	// Files are those of the last archive that this node made.
+	Files backup.Files `json:"files,omitzero"`
 	// Log is the state of the archive of the log. It is nil if the log is not archived.
 	Log *ArchiveState `json:"log,omitempty"`
 }
@@ -52,6 +54,7 @@ type scheduler struct {
 	n     *Node
 	c     config.Backup
 	place backup.Place
+	shelf func() *backup.Shelf // only to be called once the cluster has an id
 	log   hclog.Logger
 	now   func() time.Time
 
@@ -80,7 +83,8 @@ func newScheduler(n *Node, log hclog.Logger) (*scheduler, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &scheduler{n: n, c: c, place: place, log: log, now: time.Now, state: BackupState{To: place.String()}, cancel: func() {},
+	shelf := sync.OnceValue(func() *backup.Shelf { return backup.NewShelf(place, n.state.ClusterID()) })
+	return &scheduler{n: n, c: c, place: place, shelf: shelf, log: log, now: time.Now, state: BackupState{To: place.String()}, cancel: func() {},
 		toCheck: make(chan string, 1), checks: map[string]ArchiveCheck{}}, nil
 }
 
@@ -240,30 +244,42 @@ func (s *scheduler) setBusy(busy bool) {
 func (s *scheduler) make(ctx context.Context, cluster string) (*backup.Head, error) {
 	s.setBusy(true)
 	defer s.setBusy(false)
-	h, rc, err := s.n.openBackup(ctx, s.c.BytesPerSecond)
+	b, err := s.n.openBackup(ctx, s.c.BytesPerSecond, s.shelf())
 	if err != nil {
 		return nil, err
 	}
+	h := &b.head
 	name := backup.Name(h)
 	size, err := backup.Size(h)
 	var sum *backup.Summary
 	if err == nil {
 		pr, pw := io.Pipe()
-		go func() { _ = pw.CloseWithError(backup.Encode(pw, h, rc)) }() // never fails
+		go func() { _ = pw.CloseWithError(b.encode(ctx, pw)) }() // never fails
 		sum, err = backup.Store(ctx, s.place, name, pr, size)
 		_ = pr.CloseWithError(io.ErrClosedPipe) // ends the encoder if nobody reads the rest
 	}
-	if err = errors.Join(err, rc.Close()); err != nil {
+	if err = errors.Join(err, b.close()); err != nil {
 		return nil, err
 	}
 	made, _ := backup.MadeAt(name)
 	s.note(func(b *BackupState) {
 		b.Made++
+		b.Files = h.Files
 		b.Last, b.LastTime, b.Bytes, b.Next, b.Error = name, made, sum.Bytes, made.Add(s.c.Every), ""
 		s.checks[name] = checked(nil)
 	})
 	s.log.Info("archive made and verified", "name", name, "bytes", sum.Bytes, "revision", h.Revision)
-	return h, s.retain(ctx, cluster, name)
+	if h.Files.Lost > 0 {
+		s.log.Error("the archive lacks files of which no copy was found: see quinto attachments check", "name", name, "files", h.Files.Lost)
+	}
+	if err := s.retain(ctx, cluster, name); err != nil {
+		return nil, err
+	}
+	// This must not fail the new archive: the log waits for it, and a damaged segment can be why.
+	if _, err := s.shelf().Prune(ctx, s.mine); err != nil {
+		s.log.Error("files that no archive needs could not be removed", "error", s.fail(err))
+	}
+	return h, nil
 }
 
 // retain removes archives of this cluster that need not be kept.
@@ -297,6 +313,7 @@ func (n *Node) backupFigures() []plugins.Figure {
 		gauge("backup.mine", "1 while this node makes the archives.", truth(s.Mine)),
 		gauge("backup.last_time_seconds", "When the newest archive was made, in Unix time; 0: unknown.", last),
 		gauge("backup.bytes", "Size of the last archive that this node made.", float64(s.Bytes)),
+		gauge("backup.lost_files", "Files that it lacks, because no copy was found.", float64(s.Files.Lost)),
 		gauge("backup.failing", "1 while the last try failed.", truth(s.Error != "")),
 		counter("backup.made", "Archives that this node made since its start.", float64(s.Made)),
 		counter("backup.failures", "Tries that failed since the start.", float64(s.Failed)),

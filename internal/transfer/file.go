@@ -53,7 +53,7 @@ func Export(ctx context.Context, v *fsm.View, all []*kinds.Kind, selected Select
 	lists := map[fsm.Path]fsm.Timestamp{}
 	var order []fsm.Path
 	err := v.Lists(func(list fsm.Path, l fsm.ListInfo) bool {
-		if selected.wants(list) || list == "/buckets" {
+		if selected.Wants(list) || list == "/buckets" {
 			lists[list] = l.Timestamp
 			order = append(order, list)
 		}
@@ -64,7 +64,7 @@ func Export(ctx context.Context, v *fsm.View, all []*kinds.Kind, selected Select
 			return err
 		}
 		err = exportList(v, list, all, selected, write)
-		if err == nil && selected.wants(list) {
+		if err == nil && selected.Wants(list) {
 			err = write(&Item{Path: list, List: true, LastModified: lists[list]})
 		}
 	}
@@ -81,7 +81,7 @@ func exportList(v *fsm.View, list fsm.Path, all []*kinds.Kind, selected Selectio
 	var failed error
 	at := slices.IndexFunc(all, func(k *kinds.Kind) bool { return k.Plural == list.ID() && k.Show != nil })
 	err := v.Scan(list, fsm.ScanOptions{Tombstones: true}, func(o *fsm.Object) bool {
-		if !selected.wants(o.Path) {
+		if !selected.Wants(o.Path) {
 			return true
 		}
 		i := &Item{Path: o.Path, LastModified: o.LastModified, Deleted: o.Deleted}

@@ -117,8 +117,8 @@ func (d *Digest) addItem(i *Item, lim canon.Limits) bool {
 // Selection lists the buckets to import or export. Empty means everything, including accounts.
 type Selection []string
 
-// wants reports whether the object or list at path belongs to the selection.
-func (s Selection) wants(path fsm.Path) bool {
+// Wants reports whether the object or list at path belongs to the selection.
+func (s Selection) Wants(path fsm.Path) bool {
 	if len(s) == 0 {
 		return true
 	}

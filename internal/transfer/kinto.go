@@ -174,7 +174,7 @@ func (k *kintoSource) Items(ctx context.Context, resume func(fsm.Path) (position
 		return err
 	}
 	for _, b := range buckets {
-		if !k.selected.wants(b) {
+		if !k.selected.Wants(b) {
 			continue
 		}
 		if err := k.list(ctx, b.Child("groups"), resume, yield); err != nil {
@@ -253,7 +253,7 @@ func (k *kintoSource) page(ctx context.Context, list fsm.Path, page []json.RawMe
 			return fmt.Errorf("%s%s: an object without id", k.base, list)
 		}
 		items[i] = Item{Path: list.Child(head.ID), LastModified: head.LastModified, Deleted: head.Deleted}
-		if head.Deleted || !k.selected.wants(items[i].Path) {
+		if head.Deleted || !k.selected.Wants(items[i].Path) {
 			continue
 		}
 		slots <- struct{}{}

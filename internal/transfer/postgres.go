@@ -185,7 +185,7 @@ func (p *postgresSource) timestamps(ctx context.Context) (map[stampKey]fsm.Times
 func (p *postgresSource) list(ctx context.Context, l lister, parent string, stamps map[stampKey]fsm.Timestamp,
 	resume func(fsm.Path) (position, bool), yield func(*Item) error) error {
 	path := fsm.Path(parent).Child(l.plural)
-	if !p.selected.wants(path) && path != "/buckets" {
+	if !p.selected.Wants(path) && path != "/buckets" {
 		return nil
 	}
 	from, done := resume(path)

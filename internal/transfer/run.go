@@ -135,7 +135,7 @@ func (r *run) resume(list fsm.Path) (at position, whole bool) {
 }
 
 func (r *run) add(ctx context.Context, i *Item) error {
-	if !r.Selected.wants(i.Path) {
+	if !r.Selected.Wants(i.Path) {
 		return nil
 	}
 	if r.noHistory && i.list().ID() == historyPlural {
@@ -258,7 +258,7 @@ func (r *run) settle(i *Item, reason string) {
 // that the source does not have are no difference.
 func (r *run) compares(i *Item) bool {
 	if i.List || i.Path.Parent() != "" {
-		return r.Selected.wants(i.Path)
+		return r.Selected.Wants(i.Path)
 	}
 	return r.sourceRoots[i.Path]
 }

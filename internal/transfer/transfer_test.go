@@ -234,7 +234,7 @@ func TestDigestDoesNotDependOnTheOrder(t *testing.T) {
 func TestSelection(t *testing.T) {
 	s := Selection{"b"}
 	for path, want := range map[fsm.Path]bool{"/buckets/b": true, "/buckets/b/groups/g": true, "/buckets/bb": false, "/buckets": false, "/accounts/b": false} {
-		if s.wants(path) != want {
+		if s.Wants(path) != want {
 			t.Errorf("%s: %v", path, !want)
 		}
 	}
