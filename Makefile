@@ -320,12 +320,12 @@ slow: build #- 2,000 slow connections on each port, and what others notice (docs
 
 .PHONY: import
 import: build #- real Kinto with 100,000 records on PostgreSQL is imported and compared
-	@scripts/lib/tools.sh venv postgres >/dev/null
+	@scripts/lib/tools.sh venv attachment postgres >/dev/null
 	QUINTO_BIN=$(BIN) $(call script,import) --out docs/results/import.md
 
 .PHONY: import-small
 import-small: build #- the same with 2,000 records
-	@scripts/lib/tools.sh venv postgres >/dev/null
+	@scripts/lib/tools.sh venv attachment postgres >/dev/null
 	QUINTO_BIN=$(BIN) $(call script,import) --records 2000
 
 .PHONY: docs

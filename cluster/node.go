@@ -56,6 +56,7 @@ type Node struct {
 	candidacy   candidacy
 	handler     Handler
 	expert      Expert
+	guard       Guard
 	keeper      Keeper              // nil: this node keeps no files
 	gate        *semaphore.Weighted // keeps uploads and changes of voters apart; taken after joinMu
 	lines       linePool

@@ -35,8 +35,7 @@ func (n *Node) ProposeAnywhere(ctx context.Context, t fsm.Txn) (Outcome, error) 
 	var out Outcome
 	err = n.askLeader(ctx, func(ctx context.Context, l leader) error {
 		if l.self {
-			t.Now = n.Now()
-			r, err := n.Propose(ctx, t)
+			r, err := n.proposeGuarded(ctx, t)
 			out = Outcome{Revision: r.Revision, Conflict: r.Conflict != nil}
 			return err
 		}
@@ -63,14 +62,32 @@ func (n *Node) ProposeAnywhere(ctx context.Context, t fsm.Txn) (Outcome, error) 
 	return out, err
 }
 
+// Guard is called on the leader before it proposes a transaction of ProposeAnywhere. An error refuses
+// the transaction. Otherwise release is called when the proposal has returned.
+type Guard func(ctx context.Context, t *fsm.Txn) (release func(), err error)
+
+// GuardProposals sets the Guard of this node. Call it before Start.
+func (n *Node) GuardProposals(g Guard) { n.guard = g }
+
+func (n *Node) proposeGuarded(ctx context.Context, t fsm.Txn) (fsm.Result, error) {
+	if n.guard != nil {
+		release, err := n.guard(ctx, &t)
+		if err != nil {
+			return fsm.Result{}, err
+		}
+		defer release()
+	}
+	t.Now = n.Now()
+	return n.Propose(ctx, t)
+}
+
 // servePropose answers ProposeAnywhere.
 func (n *Node) servePropose(ctx context.Context, payload []byte) (callStatusCode, []byte) {
 	t, err := fsm.DecodeTxn(payload)
 	if err != nil {
 		return statusRefused, []byte(err.Error())
 	}
-	t.Now = n.Now()
-	r, err := n.Propose(ctx, t)
+	r, err := n.proposeGuarded(ctx, t)
 	var full *fsm.Overload
 	switch {
 	case err == nil:

@@ -159,8 +159,12 @@ func (f *restoreFlags) bringBack(ctx context.Context, settings *config.Config, s
 		}
 		return transfer.Export(ctx, v, kinds, selected, w)
 	})
+	target := &importTarget{conn: conn, mode: transfer.Mode{Revive: true, Overwrite: f.overwrite, Touch: !f.last}}
+	open := func(ctx context.Context, a *transfer.Attachment) (io.ReadCloser, error) {
+		return f.files.open(ctx, a.Stored())
+	}
 	report, err := transfer.Run(ctx, transfer.Options{
-		Source: source, Target: &importTarget{conn: conn, mode: transfer.Mode{Revive: true, Overwrite: f.overwrite, Touch: !f.last}},
+		Source: source, Target: target, Files: &transfer.Files{Open: open, Take: target.takeFile},
 		Dry: f.dry, Selected: selected, Limits: node.JSONLimits(settings),
 	})
 	return report, errors.Join(err, conn.Close())

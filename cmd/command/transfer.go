@@ -1,7 +1,6 @@
 package command
 
 import (
-	"bufio"
 	"context"
 	"encoding/json"
 	"errors"
@@ -16,6 +15,7 @@ import (
 	"github.com/schollz/progressbar/v3"
 	"github.com/spf13/cobra"
 
+	"quinto/internal/backup"
 	"quinto/internal/config"
 	"quinto/internal/node"
 	"quinto/internal/transfer"
@@ -37,6 +37,9 @@ type importFlags struct {
 	buckets []string
 	dry     bool
 	notify  bool
+
+	files              bool
+	filesFrom, baseURL string
 }
 
 func importCommand() *cobra.Command {
@@ -70,6 +73,9 @@ func importCommand() *cobra.Command {
 	flags.StringSliceVar(&f.buckets, "bucket", nil, "import only the bucket `ID`; can be repeated")
 	flags.BoolVar(&f.notify, "notify", false, "also send the imported changes to webhooks and other event listeners; by default only live streams get them")
 	flags.BoolVar(&f.dry, "dry-run", false, "read and check everything, but write nothing")
+	flags.BoolVar(&f.files, "attachments", false, "also import the files of attachments, and check their hashes")
+	flags.StringVar(&f.filesFrom, "attachments-from", "", "like --attachments, but read the files from this `URL|FOLDER` (default Kinto's base_url)")
+	flags.StringVar(&f.baseURL, "attachments-base-url", "", "like --attachments, for locations that begin with `URL` (default Kinto's base_url)")
 	_ = c.MarkFlagRequired("from") // the flag exists
 	f.add(c)
 	return c
@@ -99,8 +105,14 @@ func (f *importFlags) run(ctx context.Context, c *cobra.Command, settings *confi
 }
 
 func (f *importFlags) transfer(ctx context.Context, source transfer.Source, conn node.Conn, settings *config.Config) (report *transfer.Report, err error) {
-	o := transfer.Options{Source: source, Target: &importTarget{conn: conn, notify: f.notify}, Selected: f.buckets, Dry: f.dry, Limits: node.JSONLimits(settings)}
-	if !f.dry {
+	target := &importTarget{conn: conn, notify: f.notify}
+	o := transfer.Options{Source: source, Target: target, Selected: f.buckets, Dry: f.dry, Limits: node.JSONLimits(settings)}
+	if f.files || f.filesFrom != "" || f.baseURL != "" {
+		if o.Files, err = transfer.FilesFrom(source, f.filesFrom, f.baseURL); err != nil {
+			return nil, err
+		}
+		o.Files.Take = target.takeFile
+	} else if !f.dry {
 		job := strings.Join(append([]string{source.Name()}, f.buckets...), " ")
 		if o.Checkpoint, err = transfer.OpenCheckpoint(filepath.Join(settings.Cluster.DataDir, checkpointFile), job); err != nil {
 			return nil, err
@@ -151,7 +163,7 @@ func (t *importTarget) Export(ctx context.Context, selected transfer.Selection, 
 
 func exportCommand() *cobra.Command {
 	var f adminFlags
-	var path string
+	var path, folder string
 	var buckets []string
 	c := &cobra.Command{
 		Use: "export [--to FILE]", Short: "Export all data as JSON lines", Args: cobra.NoArgs,
@@ -167,13 +179,22 @@ func exportCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			var all []*transfer.Attachment
 			err = exportThrough(c.Context(), conn, buckets, func(in io.Reader) error {
-				if path == "" {
-					_, err := io.Copy(c.OutOrStdout(), in)
+				write := func(w io.Writer) (err error) {
+					all, err = transfer.FilesIn(io.TeeReader(in, w))
 					return err
 				}
-				return writeWhole(path, in)
+				if path == "" {
+					return write(c.OutOrStdout())
+				}
+				return backup.WriteFile(path, write)
 			})
+			if err == nil && folder != "" {
+				err = exportFiles(c.Context(), conn, all, folder)
+			} else if err == nil && len(all) > 0 {
+				fmt.Fprintf(f.stderr, "quinto: warning: the export names %d files of attachments, but lacks their bytes: add --attachments FOLDER\n", len(all))
+			}
 			if err = errors.Join(err, conn.Close()); err != nil {
 				return failure{err}
 			}
@@ -181,24 +202,10 @@ func exportCommand() *cobra.Command {
 		},
 	}
 	c.Flags().StringVar(&path, "to", "", "write `FILE`, which only its owner can read (default standard output)")
+	c.Flags().StringVar(&folder, "attachments", "", "write the files of attachments to their locations below `FOLDER`")
 	c.Flags().StringSliceVar(&buckets, "bucket", nil, "export only the bucket `ID`; can be repeated")
 	f.add(c)
 	return c
-}
-
-// writeWhole writes a file completely or not at all.
-func writeWhole(path string, in io.Reader) error {
-	temp, err := os.CreateTemp(filepath.Dir(path), ".export-*") // its mode is 0600
-	if err != nil {
-		return err
-	}
-	defer func() { _ = os.Remove(temp.Name()) }() // does nothing after the rename
-	out := bufio.NewWriterSize(temp, 1<<20)
-	_, err = io.Copy(out, in)
-	if err = errors.Join(err, out.Flush(), temp.Sync(), temp.Close()); err != nil {
-		return err
-	}
-	return os.Rename(temp.Name(), path)
 }
 
 func exportThrough(ctx context.Context, conn node.Conn, buckets []string, read func(io.Reader) error) error {

@@ -43,6 +43,8 @@ const (
 	CallKinds        = "kinds"           // no input, the plurals of all kinds
 	CallImport       = "import"          // transfer.Batch, transfer.Done
 	CallExport       = "export"          // ExportRequest, lines of JSON
+	CallImportFile   = "import-file"     // FileRequest and the bytes, transfer.FileDone
+	CallExportFile   = "export-file"     // files.File, its bytes
 	CallStatus       = "cluster-status"  // no input, api.ClusterStatus
 	CallHash         = "cluster-hash"    // no input, HashReport
 	CallMembers      = "cluster-members" // no input, MemberList
@@ -64,7 +66,7 @@ type adminCall struct {
 
 // adminCalls returns all calls. To add one, add a row.
 func adminCalls() []adminCall {
-	return []adminCall{flushCacheCall, purgeDeletedCall, createUserCall, checkFilesCall, kindsCall, importCall, exportCall,
+	return []adminCall{flushCacheCall, purgeDeletedCall, createUserCall, checkFilesCall, kindsCall, importCall, exportCall, importFileCall, exportFileCall,
 		clusterStatusCall, clusterHashCall, clusterMembersCall, clusterChangeCall, backupCall, backupStatusCall, hooksCall, profileCall, linkCall}
 }
 

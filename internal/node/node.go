@@ -158,6 +158,7 @@ func (n *Node) open(ctx context.Context, o Options) error {
 		TLS: n.wires.serverTLS(), SettingsDiffer: n.cluster.SettingsDiffer, Files: n.transfers(service), FilesHealth: n.filesHealth()})
 	n.cluster.Handle(service.Serve)
 	n.cluster.HandleQuestions(n.answerBackups)
+	n.cluster.GuardProposals(n.confirmFiles)
 	n.turns = service.Turns
 	if err := n.cluster.Start(); err != nil {
 		n.cluster = nil // it closes itself if it does not start

@@ -40,29 +40,19 @@ var importCall = adminCall{name: CallImport, run: func(ctx context.Context, n *N
 	if err != nil {
 		return err
 	}
-	p := transfer.Planner{Kinds: kinds, Limits: JSONLimits(n.config), RecordBytes: n.config.Limits.RecordBytes, Mode: b.Mode}
+	p := transfer.Planner{Kinds: kinds, Limits: JSONLimits(n.config), RecordBytes: n.config.Limits.RecordBytes, Mode: b.Mode, KeepsOld: n.keepsOld()}
 	redacted := transfer.Redact(b.Items, p.Limits, n.redactors)
 	var done transfer.Done
-	for attempt := 1; ; attempt++ {
-		_, err = n.adminPropose(ctx, !b.Notify, func(v *fsm.View) (ops []fsm.Op, err error) {
+	err = untilElected(ctx, func() error {
+		_, err := n.adminPropose(ctx, !b.Notify, func(v *fsm.View) (ops []fsm.Op, err error) {
 			ops, done, err = p.Plan(v, b.Items, b.Dry)
 			if b.Dry {
 				ops = nil
 			}
 			return ops, err
 		})
-		// Repeating it on a newer state does no harm, whether or not the first attempt
-		// succeeded.
-		again := errors.Is(err, fsm.ErrUnknownOutcome) || errors.Is(err, fsm.ErrNoLeader) || errors.Is(err, fsm.ErrOverloaded)
-		if !again || attempt == importAttempts {
-			break
-		}
-		select {
-		case <-time.After(importPause):
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
+		return err
+	})
 	if err != nil {
 		return err
 	}
@@ -86,6 +76,23 @@ const (
 	importAttempts = 20
 	importPause    = 500 * time.Millisecond
 )
+
+// untilElected repeats a write of an import. On a newer state that does no harm, whether or not the
+// first attempt succeeded.
+func untilElected(ctx context.Context, write func() error) error {
+	for attempt := 1; ; attempt++ {
+		err := write()
+		again := errors.Is(err, fsm.ErrUnknownOutcome) || errors.Is(err, fsm.ErrNoLeader) || errors.Is(err, fsm.ErrOverloaded)
+		if !again || attempt == importAttempts {
+			return err
+		}
+		select {
+		case <-time.After(importPause):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
 
 // ExportRequest chooses buckets by their ids. None: everything.
 type ExportRequest struct {

@@ -13,10 +13,15 @@ import (
 	"quinto/api/kinds"
 	"quinto/fsm"
 	"quinto/internal/canon"
+	"quinto/internal/files/links"
 )
 
-// FormatVersion is the version in the first line of an export. Other versions are refused.
-const FormatVersion = 1
+// The versions in the first line of an export. Others are refused.
+const (
+	FormatVersion = 1
+	// FormatWithFiles can have items with File, which an older program would take for records.
+	FormatWithFiles = 2
+)
 
 // maxLine bounds one line of a file, in bytes: the largest object with its permissions.
 const maxLine = 64 << 20
@@ -42,7 +47,12 @@ func Export(ctx context.Context, v *fsm.View, all []*kinds.Kind, selected Select
 	out := bufio.NewWriterSize(w, 64<<10)
 	enc := json.NewEncoder(out)
 	enc.SetEscapeHTML(false)
-	if err := enc.Encode(exportHead{FormatVersion, v.ClusterID(), v.Revision()}); err != nil {
+	head := exportHead{FormatVersion, v.ClusterID(), v.Revision()}
+	rows, err := v.List(links.Locations)
+	if rows.Count > 0 {
+		head.Format = FormatWithFiles
+	}
+	if err := errors.Join(err, enc.Encode(head)); err != nil {
 		return err
 	}
 	var items int64
@@ -52,8 +62,8 @@ func Export(ctx context.Context, v *fsm.View, all []*kinds.Kind, selected Select
 	}
 	lists := map[fsm.Path]fsm.Timestamp{}
 	var order []fsm.Path
-	err := v.Lists(func(list fsm.Path, l fsm.ListInfo) bool {
-		if selected.Wants(list) || list == "/buckets" {
+	err = v.Lists(func(list fsm.Path, l fsm.ListInfo) bool {
+		if selected.Wants(list) && !list.Under(links.Root) || list == "/buckets" {
 			lists[list] = l.Timestamp
 			order = append(order, list)
 		}
@@ -67,6 +77,9 @@ func Export(ctx context.Context, v *fsm.View, all []*kinds.Kind, selected Select
 		if err == nil && selected.Wants(list) {
 			err = write(&Item{Path: list, List: true, LastModified: lists[list]})
 		}
+	}
+	if err == nil {
+		err = exportFiles(v, selected, write)
 	}
 	if err == nil {
 		err = enc.Encode(exportEnd{true, items})
@@ -109,8 +122,8 @@ func readExport(r io.Reader, yield func(*Item) error) error {
 	if !lines.Scan() || json.Unmarshal(lines.Bytes(), &head) != nil || head.Format == 0 {
 		return errors.Join(errors.New("it is not a file from quinto export"), lines.Err())
 	}
-	if head.Format != FormatVersion {
-		return fmt.Errorf("its format is %d, this program knows %d", head.Format, FormatVersion)
+	if head.Format != FormatVersion && head.Format != FormatWithFiles {
+		return fmt.Errorf("its format is %d, this program knows %d", head.Format, FormatWithFiles)
 	}
 	var count int64
 	for lines.Scan() {
@@ -213,7 +226,7 @@ func (m *madeSource) Close(context.Context) error { return nil }
 func digests(r io.Reader, wanted func(*Item) bool, lim canon.Limits) (map[fsm.Path]*Digest, error) {
 	all := map[fsm.Path]*Digest{}
 	err := readExport(r, func(i *Item) error {
-		if !wanted(i) {
+		if i.File != nil || !wanted(i) {
 			return nil
 		}
 		d := all[i.list()]

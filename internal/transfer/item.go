@@ -21,7 +21,7 @@ import (
 )
 
 // Item is one line of an export: an object, a tombstone, or, with List, the timestamp of the
-// list at Path.
+// list at Path. With File it is a file of the record at Path. These come last.
 type Item struct {
 	Path         fsm.Path            `json:"path"`
 	LastModified fsm.Timestamp       `json:"last_modified"` // ms; for a list, 0 means that it has none yet
@@ -29,6 +29,7 @@ type Item struct {
 	Deleted      bool                `json:"deleted,omitempty"`
 	Data         json.RawMessage     `json:"data,omitempty"` // without id and last_modified
 	Permissions  map[string][]string `json:"permissions,omitempty"`
+	File         *Attachment         `json:"file,omitempty"`
 	// Refused says why a source could not read the object. It is only for the report.
 	Refused string `json:"-"`
 }

@@ -36,6 +36,7 @@ type kintoSource struct {
 	client     http.Client
 	leftOut    []string
 	noAccounts bool
+	filesURL   string // the base_url of its attachments, or empty
 }
 
 func openKinto(ctx context.Context, base, user string, selected Selection) (*kintoSource, error) {
@@ -66,6 +67,12 @@ func openKinto(ctx context.Context, base, user string, selected Selection) (*kin
 	if _, ok := hello.Capabilities["accounts"]; !ok {
 		k.noAccounts = true
 	}
+	var attachments struct {
+		BaseURL string `json:"base_url"`
+	}
+	if json.Unmarshal(hello.Capabilities["attachments"], &attachments) == nil {
+		k.filesURL = attachments.BaseURL
+	}
 	return k, nil
 }
 
@@ -95,25 +102,38 @@ type statusError struct {
 // Error returns the status and what the server said.
 func (e *statusError) Error() string { return fmt.Sprintf("answered %d: %s", e.status, e.text) }
 
-// get reads a path below the version, and returns the headers. If the network or the server
-// fails, it tries again after a pause.
-func (k *kintoSource) get(ctx context.Context, path string, v any) (http.Header, error) {
+// passing reports whether a later try may work.
+func (e *statusError) passing() bool {
+	return e.status >= 500 || e.status == http.StatusTooManyRequests
+}
+
+// get reads a path below the version, and returns the headers.
+func (k *kintoSource) get(ctx context.Context, path string, v any) (header http.Header, err error) {
+	err = retry(ctx, k.base+path, func() (err error) {
+		header, err = k.try(ctx, path, v)
+		return err
+	})
+	return header, err
+}
+
+// retry calls try. If the network or the server at address fails, it tries again after a pause.
+func retry(ctx context.Context, address string, try func() error) error {
 	pause := firstPause
 	for n := 1; ; n++ {
-		header, err := k.try(ctx, path, v)
+		err := try()
 		if err == nil {
-			return header, nil
+			return nil
 		}
 		wait := pause
 		var s *statusError
 		if errors.As(err, &s) {
-			if s.status < 500 && s.status != http.StatusTooManyRequests {
-				return nil, err
+			if !s.passing() {
+				return err
 			}
 			wait = max(wait, min(s.after, longestPause))
 		}
 		if n == attempts || ctx.Err() != nil {
-			return nil, fmt.Errorf("%s%s: %w (tried %d times)", k.base, path, err, n)
+			return fmt.Errorf("%s: %w (tried %d times)", address, err, n)
 		}
 		select {
 		case <-time.After(wait):
@@ -126,19 +146,8 @@ func (k *kintoSource) get(ctx context.Context, path string, v any) (http.Header,
 func (k *kintoSource) try(ctx context.Context, path string, v any) (http.Header, error) {
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
-	r, err := http.NewRequestWithContext(ctx, http.MethodGet, k.base+path, nil)
+	answer, err := send(ctx, &k.client, k.base+path, k.user)
 	if err != nil {
-		return nil, err
-	}
-	if name, password, ok := strings.Cut(k.user, ":"); ok {
-		r.SetBasicAuth(name, password)
-	}
-	answer, err := k.client.Do(r)
-	if err != nil {
-		var u *url.Error // its text repeats the URL
-		if errors.As(err, &u) {
-			err = u.Err
-		}
 		return nil, err
 	}
 	defer func() { _ = answer.Body.Close() }() // only read
@@ -146,11 +155,33 @@ func (k *kintoSource) try(ctx context.Context, path string, v any) (http.Header,
 	if err != nil {
 		return nil, err
 	}
-	if answer.StatusCode != http.StatusOK {
-		seconds, _ := strconv.Atoi(answer.Header.Get("Retry-After")) // 0 if absent
-		return nil, &statusError{answer.StatusCode, string(body[:min(len(body), 200)]), time.Duration(seconds) * time.Second}
-	}
 	return answer.Header, json.Unmarshal(body, v)
+}
+
+// send sends a GET. An answer other than 200 is a *statusError.
+func send(ctx context.Context, client *http.Client, address, user string) (*http.Response, error) {
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
+	if err != nil {
+		return nil, err
+	}
+	if name, password, ok := strings.Cut(user, ":"); ok {
+		r.SetBasicAuth(name, password)
+	}
+	answer, err := client.Do(r)
+	if err != nil {
+		var u *url.Error // its text repeats the URL
+		if errors.As(err, &u) {
+			err = u.Err
+		}
+		return nil, err
+	}
+	if answer.StatusCode == http.StatusOK {
+		return answer, nil
+	}
+	defer func() { _ = answer.Body.Close() }()                   // only read
+	text, _ := io.ReadAll(io.LimitReader(answer.Body, 200))      // the status says enough
+	seconds, _ := strconv.Atoi(answer.Header.Get("Retry-After")) // 0 if absent
+	return nil, &statusError{answer.StatusCode, string(text), time.Duration(seconds) * time.Second}
 }
 
 // Items implements Source.

@@ -18,6 +18,8 @@ type Planner struct {
 	Limits      canon.Limits
 	RecordBytes int // limit for the JSON of one object
 	Mode        Mode
+	// KeepsOld is the setting keep_old_files. It is nil on a node without attachments.
+	KeepsOld func(record fsm.Path) bool
 }
 
 // Mode says what to do with objects that are newer in the cluster.
@@ -82,7 +84,8 @@ func (p *Planner) Plan(r fsm.Reader, items []Item, anyParent bool) ([]fsm.Op, Do
 			made[items[i].Path] = true
 		}
 	}
-	return ops, done, nil
+	unlinks, err := p.unlinks(r, ops)
+	return append(ops, unlinks...), done, err
 }
 
 // item returns the operation for one item, or nil if the state already has it.

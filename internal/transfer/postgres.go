@@ -80,7 +80,8 @@ func (p *postgresSource) countOthers(ctx context.Context) error {
 	var name string
 	var count int64
 	_, err = pgx.ForEachRow(rows, []any{&name, &count}, func() error {
-		if !slices.ContainsFunc(listers, func(l lister) bool { return l.resource == name }) {
+		// Kinto's links between records and files are made again from the records.
+		if name != "attachments" && !slices.ContainsFunc(listers, func(l lister) bool { return l.resource == name }) {
 			p.leftOut = append(p.leftOut, fmt.Sprintf("%d objects of resource %q", count, name))
 		}
 		return nil

@@ -37,6 +37,7 @@ type Report struct {
 	Refused            []Refused
 	Written, Unchanged int64 // items, including timestamps of lists
 	LeftOut            []string
+	Notes              []string     // what the operator has to do
 	Equal              int          // lists
 	Differ             []Difference // lists
 	Moved              []fsm.Path   // lists that changed between an interrupted run and this one
@@ -44,6 +45,9 @@ type Report struct {
 
 func (r *Report) count(i *Item) *Counts {
 	kind := i.list().ID()
+	if i.File != nil {
+		kind = "files"
+	}
 	if r.Kinds[kind] == nil {
 		r.Kinds[kind] = &Counts{}
 	}
@@ -86,6 +90,9 @@ func (r *Report) Print(w io.Writer) error {
 	}
 	for _, what := range r.LeftOut {
 		fmt.Fprintf(w, "left out: %s\n", what)
+	}
+	for _, note := range r.Notes {
+		fmt.Fprintf(w, "note: %s\n", note)
 	}
 	for _, list := range r.Moved {
 		fmt.Fprintf(w, "changed between the two runs: %s: import again\n", list)

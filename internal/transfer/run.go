@@ -78,6 +78,9 @@ type Options struct {
 	Dry        bool
 	Limits     canon.Limits
 	Checkpoint *Checkpoint // nil: an interrupted import starts again
+	// Files is nil if files are left out. Otherwise there must be no Checkpoint, because the records
+	// that an earlier run has imported name files too.
+	Files *Files
 	// Progress is called with the number of objects and tombstones that were handled; it may be
 	// nil.
 	Progress func(n int)
@@ -95,6 +98,7 @@ type run struct {
 	historyEntries int               // entries of the history that were left out
 	sourceRoots    map[fsm.Path]bool // objects of root lists, such as buckets, that the source has
 
+	found    foundFiles
 	redacted int // objects from which the node has removed secrets
 }
 
@@ -103,6 +107,7 @@ type run struct {
 func Run(ctx context.Context, o Options) (*Report, error) {
 	r := &run{Options: o, sums: map[fsm.Path]*Digest{}, parents: map[fsm.Path]bool{}, sourceRoots: map[fsm.Path]bool{},
 		report: &Report{Source: o.Source.Name(), Dry: o.Dry, LeftOut: o.Source.LeftOut(), Kinds: map[string]*Counts{}}}
+	r.found.byKey = map[string]*Attachment{}
 	if o.Progress == nil {
 		r.Progress = func(int) {}
 	}
@@ -122,6 +127,9 @@ func Run(ctx context.Context, o Options) (*Report, error) {
 	if err == nil && !o.Dry {
 		err = r.verify(ctx)
 	}
+	if err == nil {
+		err = r.importFiles(ctx)
+	}
 	return r.report, err
 }
 
@@ -138,6 +146,11 @@ func (r *run) add(ctx context.Context, i *Item) error {
 	if !r.Selected.Wants(i.Path) {
 		return nil
 	}
+	if i.File != nil {
+		r.found.listed = append(r.found.listed, i)
+		return nil
+	}
+	r.claim(i)
 	if r.noHistory && i.list().ID() == historyPlural {
 		if !i.List {
 			r.historyEntries++

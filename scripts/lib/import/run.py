@@ -7,6 +7,7 @@ import platform
 import shutil
 import signal
 import subprocess
+import sys
 import tempfile
 import time
 
@@ -29,6 +30,10 @@ threads = 8
 use = egg:kinto
 kinto.includes = kinto.plugins.accounts
                  kinto.plugins.history
+                 kinto_attachment
+kinto.attachment.base_path = %(here)s/cdn
+kinto.attachment.base_url = {cdn}
+kinto.attachment.folder = {{bucket_id}}/{{collection_id}}
 multiauth.policies = account
 multiauth.policy.account.use = kinto.plugins.accounts.AccountsPolicy
 kinto.userid_hmac_secret = b4c96a8692291d88fe5a97dd91846eb4
@@ -128,9 +133,18 @@ class Run:
             script = script.replace(example, real)
         return servers.shell(script, self.folder, self.env, check)
 
+    def start_cdn(self):
+        """Kinto leaves it to a web server to serve its files."""
+        port = servers.free_port()
+        self.cdn = f"http://127.0.0.1:{port}/"
+        os.makedirs(os.path.join(self.folder, "cdn", "__lbheartbeat__"))  # for servers.answers
+        args = [sys.executable, "-m", "http.server", "-b", "127.0.0.1", "-d", "cdn", str(port)]
+        self.running.append(servers.Process("cdn", self.folder, args, lambda: servers.answers(self.cdn[:-1])))
+
     def start_kinto(self):
+        self.start_cdn()
         with open(os.path.join(self.folder, "kinto.ini"), "w", encoding="utf-8") as f:
-            f.write(KINTO_INI.format(dsn=self.pg.dsn))
+            f.write(KINTO_INI.format(dsn=self.pg.dsn, cdn=self.cdn))
         servers.shell("kinto migrate --ini kinto.ini -q", self.folder, self.env)
         servers.shell(f"kinto create-user --ini kinto.ini -q -u admin -p {json.dumps(seed.ADMIN[1])}", self.folder, self.env)
         port = servers.free_port()
@@ -157,6 +171,7 @@ class Run:
         self.clients_go_on(tokens)
         self.again()
         self.other_ways()
+        self.attachments()
         self.refusals()
 
     def synchronise(self):
@@ -252,6 +267,26 @@ class Run:
         one, two = ([line for line in open(os.path.join(self.folder, n + ".ndjson"), encoding="utf-8").readlines()[1:-1] if "/history" not in line.split(",")[0]]
                     for n in ("http", "sql"))
         self.proofs.check(one == two, "and gives the same as one from PostgreSQL")
+
+    def attachments(self):
+        admin, texts = compare.session(seed.ADMIN), {}
+        for path in ("/buckets/photos", "/buckets/photos/collections/c"):
+            admin.put(self.old + path).raise_for_status()
+        for size in (1, 70_000, 3_000_000):
+            text = os.urandom(size)
+            r = admin.post(f"{self.old}{path}/records/r{size}/attachment", files={"attachment": ("Été.jpg", text, "image/jpeg")})
+            texts[r.json()["location"].removeprefix(self.cdn)] = text
+        code, out = self.step("attachments")
+        got = {at: requests.get(f"{self.url}/attachments/{at}").content for at in texts}
+        self.proofs.check(got == texts and " 0 differ" in out, "the files of kinto-attachment come from its base_url, and are served at their locations")
+        first = next(iter(texts))
+        admin.delete(f"{self.url}{path}/records/r1")
+        self.proofs.check(requests.get(f"{self.url}/attachments/{first}").status_code == 404, "an imported file goes with its record")
+        os.remove(os.path.join(self.folder, "cdn", first))
+        code, out = servers.shell(f"quinto import --ini quinto.ini --data sql --bucket photos --from {self.pg.dsn} --attachments-from cdn --attachments-base-url {self.cdn}",
+                                  self.folder, self.env, check=False)
+        self.proofs.check(code == 1 and "r1: its file" in out and "files 2 0 1" in " ".join(out.split()) and "left out" not in out,
+                          "from PostgreSQL and Kinto's folder too, and a file that Kinto has lost is named")
 
     def refusals(self):
         names = seed.spoil(lambda text: self.pg.sql("kinto", text))

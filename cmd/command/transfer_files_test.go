@@ -1,0 +1,87 @@
+package command
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"quinto/internal/node/nodetest"
+)
+
+func TestExportAndImportFiles(t *testing.T) {
+	t.Parallel()
+	s, dir := newSite(t, "kinto.attachment.keep_old_files = true", "quinto.attachments_access = record").start(), t.TempDir()
+	orphan := s.attach("a", "of another collection with this name")
+	send(t, "DELETE", s.url+records+"/a", "")
+	send(t, "DELETE", s.url+"buckets/b/collections/c", "")
+	kept, now := s.attach("a", "kept"), s.attach("a", "now")
+	export, folder := filepath.Join(dir, "export"), filepath.Join(dir, "files")
+	if _, out, warning := run(t, "export", "--data", s.data); !strings.Contains(warning, "names 3 files") || strings.Contains(out, `"/files`) {
+		t.Error(out, warning)
+	}
+	s.do("", "export", "--to", export, "--attachments", folder)
+	to := newSite(t).start().do("left out: 3 files", "import", "--from", export).serves(now, noFile)
+	bad(t, ExitFailure, "--attachments-from", "import", "--from", export, "--attachments", "--data", to.data)
+	with := []string{"import", "--from", export, "--attachments-from", folder}
+	to.do("\n3 written", with...).do("\n0 written", with...).serves(kept, "kept", now, "now", orphan, "of another collection with this name")
+
+	// From a running server, through each node of three: a majority has the file when the command ends.
+	nodes := nodetest.Open(t, nodetest.Options{Nodes: 3, Dir: dir,
+		INI: "[app:main]\nkinto.includes = kinto_attachment\nmultiauth.policies = basicauth\nkinto.userid_hmac_secret = tests\n"})
+	for i := range nodes {
+		text := fmt.Sprint("through ", i)
+		location := s.attach("b", text)
+		good(t, "import", "--from", s.url, "--auth", "alice:secret", "--attachments", "--ini", filepath.Join(dir, iniName), "--data", filepath.Join(dir, fmt.Sprint("data", i)))
+		if copies, _ := filepath.Glob(fmt.Sprintf("%s/data?/files/??/%x-*", dir, sha256.Sum256([]byte(text)))); len(copies) < 2 {
+			t.Error(copies)
+		}
+		for _, n := range nodes {
+			(&site{t: t, program: &program{url: n.URL()}}).serves(location, text)
+		}
+	}
+
+	send(t, "DELETE", s.url+records+"/a", "") // an imported tombstone takes the file along
+	to.do("0 differ", "import", "--from", s.url, "--auth", "alice:secret").serves(now, noFile, kept, "kept")
+	if out := good(t, "export", "--data", to.data); strings.Count(out, "/(deleted)/") != 1 {
+		t.Error(out)
+	}
+}
+
+// In Kinto, users can write what they like into the field "attachment".
+func TestImportDistrustsLocations(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	public, long := filepath.Join(dir, "public"), strings.Repeat("long", 1<<18)
+	_ = os.MkdirAll(filepath.Join(public, "folder"), 0o700)
+	for path, text := range map[string]string{"secret": "text", "public/a b.txt": "text", "public/changed": long} {
+		_ = os.WriteFile(filepath.Join(dir, path), []byte(text), 0o600)
+	}
+	cdn := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if strings.Contains(r.URL.Path, "secret") || r.Header.Get("Authorization") != "" {
+			t.Error(r.URL, r.Header)
+		}
+		http.FileServer(http.Dir(dir)).ServeHTTP(w, r)
+	}))
+	defer cdn.Close()
+	base := cdn.URL + "/public/"
+	s := newSite(t, "kinto.attachment.base_url = "+base).start()
+	send(t, "PUT", s.url+"buckets/b", "")
+	send(t, "PUT", s.url+"buckets/b/collections/c", "")
+	for i, location := range []string{base + "a b.txt", "a b.txt", "changed", "absent", "folder", "../secret", base + "../secret", cdn.URL + "/secret", dir + "/secret"} {
+		send(t, "PUT", fmt.Sprint(s.url, records, "/r", i), fmt.Sprintf(`{"data":{"attachment":{"location":%q,"hash":"%x","size":4}}}`, location, sha256.Sum256([]byte("text"))))
+	}
+	for _, flag := range []string{"--attachments", "--attachments-from=" + public} {
+		to := newSite(t).start()
+		code, out, errs := run(t, "import", "--from", s.url, "--auth", "alice:secret", flag, "--data", to.data)
+		if code != ExitFailure || strings.Count(out, ": its file: ") != 7 || !strings.Contains(out, "begin with "+base) || len(storedFiles(to.data)) != 1 {
+			t.Error(code, out, errs)
+		}
+		send(t, "DELETE", to.url+records+"/r0", "") // either may be the copy
+		to.serves("a%20b.txt", "text")
+	}
+}
