@@ -14,6 +14,7 @@ import (
 
 	"quinto/internal/backup"
 	"quinto/internal/node"
+	"quinto/internal/node/nodetest"
 )
 
 // site is a data folder whose settings include attachments.
@@ -29,6 +30,11 @@ func newSite(t *testing.T, settings ...string) *site {
 	s.set(settings...)
 	return s
 }
+
+// threeINI has the settings of a site for nodetest.
+const threeINI = "[app:main]\nkinto.includes = kinto_attachment\nmultiauth.policies = basicauth\nkinto.userid_hmac_secret = tests\n"
+
+func siteOf(t *testing.T, n *node.Node) *site { return &site{t: t, program: &program{url: n.URL()}} }
 
 func (s *site) set(settings ...string) {
 	s.t.Helper()
@@ -195,11 +201,34 @@ func TestFilesBesideArchives(t *testing.T) {
 	s.do("undamaged: 1 files in", "backup", "verify", place)
 }
 
-func TestFilesBesideArchivesInS3(t *testing.T) {
+// The attachments are in S3, and so are their backups.
+func TestFilesInS3(t *testing.T) {
 	endpoint := os.Getenv("QUINTO_TEST_S3")
 	if endpoint == "" {
 		t.Skip("QUINTO_TEST_S3 is not set: make s3")
 	}
 	t.Parallel()
-	filesOfAMoment(t, fmt.Sprintf("s3://test/files-%d", time.Now().UnixNano()), "quinto.backup_s3_endpoint = "+endpoint)
+	place := fmt.Sprintf("s3://test/files-%d", time.Now().UnixNano())
+	settings := []string{"quinto.backup_s3_endpoint = " + endpoint, "quinto.attachments_s3_endpoint = " + endpoint, "quinto.attachments_store = " + place + "/live"}
+	if s := filesOfAMoment(t, place, settings...); len(storedFiles(s.data)) > 0 {
+		t.Error(storedFiles(s.data))
+	}
+
+	// From the folder to the bucket by the setting, and back by a restore.
+	s, long := newSite(t).start(), strings.Repeat("long", 100_000)
+	location := s.attach("a", long)
+	s.end(t)
+	s.set(settings...)
+	s.start().serves(location, long)
+	until(t, "the file to move", func() bool { return len(storedFiles(s.data)) == 0 })
+	s.serves(location, long).do("0 missing, 0 lost", "attachments", "check").do("1 files", "backup", "--to", place+"/back")
+	newSite(t, settings[0]).do("all 1 files", "restore", "--from", place+"/back").start().serves(location, long)
+
+	nodes := nodetest.Open(t, nodetest.Options{Nodes: 3, INI: threeINI + strings.Join(settings, "\n")})
+	for i, n := range nodes {
+		siteOf(t, nodes[(i+1)%3]).serves(siteOf(t, n).attach("a", long), long)
+		if status, body := send(t, "GET", n.URL()+"__heartbeat__", ""); status != 200 {
+			t.Error(body)
+		}
+	}
 }

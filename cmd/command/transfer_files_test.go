@@ -31,8 +31,7 @@ func TestExportAndImportFiles(t *testing.T) {
 	to.do("\n3 written", with...).do("\n0 written", with...).serves(kept, "kept", now, "now", orphan, "of another collection with this name")
 
 	// From a running server, through each node of three: a majority has the file when the command ends.
-	nodes := nodetest.Open(t, nodetest.Options{Nodes: 3, Dir: dir,
-		INI: "[app:main]\nkinto.includes = kinto_attachment\nmultiauth.policies = basicauth\nkinto.userid_hmac_secret = tests\n"})
+	nodes := nodetest.Open(t, nodetest.Options{Nodes: 3, Dir: dir, INI: threeINI})
 	for i := range nodes {
 		text := fmt.Sprint("through ", i)
 		location := s.attach("b", text)
@@ -41,7 +40,7 @@ func TestExportAndImportFiles(t *testing.T) {
 			t.Error(copies)
 		}
 		for _, n := range nodes {
-			(&site{t: t, program: &program{url: n.URL()}}).serves(location, text)
+			siteOf(t, n).serves(location, text)
 		}
 	}
 

@@ -81,14 +81,18 @@ func (s *S3) key(name string) string { return path.Join(s.prefix, name) }
 
 // Put implements Place. An object appears when its last part has arrived.
 func (s *S3) Put(ctx context.Context, name string, r io.Reader, size int64) error {
+	if _, err := s.client.PutObject(ctx, s.bucket, s.key(name), r, size, putOptions(size)); err != nil {
+		return fmt.Errorf("%s: %w", s, err)
+	}
+	return nil
+}
+
+func putOptions(size int64) minio.PutObjectOptions {
 	o := minio.PutObjectOptions{ContentType: "application/octet-stream"}
 	if size > partBytes {
 		o.PartSize = max(partBytes, uint64(size)/9_000)
 	}
-	if _, err := s.client.PutObject(ctx, s.bucket, s.key(name), r, size, o); err != nil {
-		return fmt.Errorf("%s: %w", s, err)
-	}
-	return nil
+	return o
 }
 
 // Open implements Place.

@@ -31,7 +31,8 @@ func (l *loader) answering() map[string]string {
 	knows := knowledge(l.opts.Effective)
 	all := map[string]string{}
 	add := func(name, text string) {
-		if strings.HasPrefix(name, "quinto.limit_") || name == "quinto.attachments_access" && Text(text) != "public" || !ofNode(name) {
+		if strings.HasPrefix(name, "quinto.limit_") || name == "quinto.attachments_access" && Text(text) != "public" ||
+			name == "quinto.attachments_store" && Text(text) != "" || !ofNode(name) {
 			all[name] = strings.Join(strings.Fields(Text(text)), " ")
 		}
 	}

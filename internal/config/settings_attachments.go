@@ -2,6 +2,7 @@ package config
 
 import (
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -20,6 +21,8 @@ type Attachments struct {
 	Uploads, UserUploads int
 	// CacheControl is the header of a download. Empty: the port chooses it.
 	CacheControl string
+	// Store is s3://BUCKET/PREFIX, at the server S3Endpoint in S3Region. Empty: the nodes keep the files.
+	Store, S3Endpoint, S3Region string
 	// GoneFor is how long a file that nothing names stays on the disk.
 	GoneFor time.Duration
 	// SweepEvery is the time between searches for such files.
@@ -31,6 +34,10 @@ func (a *Attachments) Public() bool { return a.Access == "public" }
 
 // HasAttachments reports whether attachments are on.
 func (c *Config) HasAttachments() bool { return slices.Contains(c.Includes, AttachmentPlugin) }
+
+func s3OrEmpty(text string) (string, bool) {
+	return "s3://BUCKET/PREFIX, or empty", text == "" || strings.HasPrefix(text, "s3://")
+}
 
 func attachmentSettings() []Setting {
 	const tib = 1024 * gib
@@ -51,6 +58,12 @@ func attachmentSettings() []Setting {
 			field: func(c *Config) any { return &c.Attachments.CacheControl }},
 		{Name: "quinto.attachments_sweep_seconds", Default: "3600", Min: 1, Max: 7 * 24 * 3600, Unit: time.Second, Doc: "How often a node looks for files that no record has. It spares those that are younger than this.",
 			field: func(c *Config) any { return &c.Attachments.SweepEvery }},
+		{Name: "quinto.attachments_store", check: s3OrEmpty, Doc: "`s3://BUCKET/PREFIX` keeps the files in S3. Empty: every node keeps all of them.",
+			field: func(c *Config) any { return &c.Attachments.Store }},
+		{Name: "quinto.attachments_s3_endpoint", Doc: "URL of an S3 server other than Amazon's, for that bucket.",
+			field: func(c *Config) any { return &c.Attachments.S3Endpoint }},
+		{Name: "quinto.attachments_s3_region", Doc: "Region of that bucket. Empty: the server is asked.",
+			field: func(c *Config) any { return &c.Attachments.S3Region }},
 		{Name: "quinto.attachments_gone_hours", Default: "24", Max: 366 * 24, Unit: time.Hour, Doc: "How long a file stays on the disk after a node has found that no record has it.",
 			field: func(c *Config) any { return &c.Attachments.GoneFor }},
 	}

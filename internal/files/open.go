@@ -26,12 +26,12 @@ func (s *Store) Open(ctx context.Context, f File, offset, length int64) (io.Read
 		return nil, fmt.Errorf("%w: %d bytes from %d of %d", fs.ErrInvalid, length, offset, f.Size)
 	}
 	if f.Size > smallBytes {
-		return s.stream(ctx, f, offset, length)
+		return s.streamAnywhere(ctx, f, offset, length)
 	}
 	var err error
 	for range maxRefusals { // each try removes a bad copy
 		var r io.ReadCloser
-		if r, err = s.stream(ctx, f, 0, f.Size); err != nil {
+		if r, err = s.streamAnywhere(ctx, f, 0, f.Size); err != nil {
 			break
 		}
 		var b []byte

@@ -197,6 +197,9 @@ var errBusy = errors.New("is still comparing or copying attachments")
 
 // complete answers askComplete with the result of a round that begins after the call.
 func (s *Store) complete(ctx context.Context) error {
+	if s.o.Bucket != nil {
+		return s.bucketComplete()
+	}
 	ctx, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()
 	result := make(chan error, 1)

@@ -86,6 +86,9 @@ type Problem struct {
 // Check looks for every file that the state names, and fetches those that this node lacks. With
 // read it compares their hashes, else only their sizes. Errors are the cluster's and that of ctx.
 func (s *Store) Check(ctx context.Context, read bool) (Report, error) {
+	if s.o.Bucket != nil {
+		return s.survey(ctx, read)
+	}
 	r := Report{Node: s.name, Problems: []Problem{}}
 	var mu sync.Mutex
 	check := func(u Use) {
@@ -104,8 +107,12 @@ func (s *Store) Check(ctx context.Context, read bool) (Report, error) {
 		r.add(u, good, err)
 	}
 	err := s.follow(ctx, cursors{}, func(uses []Use) { each(uses, check) })
-	slices.SortFunc(r.Problems, func(a, b Problem) int { return cmp.Compare(a.Record, b.Record) })
+	r.sort()
 	return r, err
+}
+
+func (r *Report) sort() {
+	slices.SortFunc(r.Problems, func(a, b Problem) int { return cmp.Compare(a.Record, b.Record) })
 }
 
 func (r *Report) add(u Use, good bool, err error) {

@@ -38,6 +38,9 @@ func (s *Store) holders() (voters, others []string) {
 // Spread asks all members to hold f, and returns when a majority of the voters has synced it. It
 // waits for as long as they make progress. Errors: ErrUnavailable, fsm.ErrNoSpace, ErrName.
 func (s *Store) Spread(ctx context.Context, f File) error {
+	if s.o.Bucket != nil {
+		return s.lift(ctx, f)
+	}
 	voters, others := s.holders()
 	m := message{verb: askHold, file: f, from: s.name}
 	if f.Size <= smallBytes && len(voters)+len(others) > 1 {
@@ -64,6 +67,9 @@ func (s *Store) Confirm(ctx context.Context, files ...File) (release func(), err
 		g.Go(func() error {
 			ctx, cancel := context.WithTimeout(ctx, callTime)
 			defer cancel()
+			if s.o.Bucket != nil {
+				return s.confirmInBucket(ctx, f)
+			}
 			return s.count(ctx, message{verb: askHold, file: f, from: s.name}, voters, nil, lost)
 		})
 	}

@@ -38,6 +38,8 @@ type Cluster interface {
 type Options struct {
 	// Folder has this node's copies. No other process may write to it.
 	Folder *Folder
+	// Bucket has the files in place of the nodes. nil: the nodes have them.
+	Bucket Bucket
 	// Cluster leads to the other copies. nil: there are none, and no state: the Store can only put,
 	// confirm and open files.
 	Cluster Cluster
@@ -67,6 +69,8 @@ type Store struct {
 	repair repair
 	counts counts
 	doubts chan File // files that a peer got with wrong bytes
+
+	bucketState
 
 	sweeping sync.Mutex
 
@@ -107,8 +111,12 @@ func New(o Options) *Store {
 // Start begins to fetch files that this node lacks, to sweep, and to read old files again. The
 // cluster has to be running.
 func (s *Store) Start() {
-	s.run(s.repairLoop)
 	s.run(s.sweepLoop)
+	if s.o.Bucket != nil {
+		s.run(s.surveyLoop)
+		return
+	}
+	s.run(s.repairLoop)
 	s.run(s.scrubLoop)
 }
 
@@ -186,6 +194,7 @@ func (s *Store) probe(ctx context.Context) {
 	} else if errors.Is(err, fsm.ErrNoSpace) {
 		err = nil
 	}
+	err = errors.Join(err, s.probeBucket(ctx))
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.probed, s.health = time.Now(), err

@@ -63,7 +63,7 @@ func (s *Store) Sweep(ctx context.Context) error {
 		}
 	}
 	defer func() { s.counts.goneBytes.Store(aside) }()
-	return s.eachUnnamed(ctx, partHeld, named, func(f File, since time.Time) error {
+	err = s.eachUnnamed(ctx, partHeld, named, func(f File, since time.Time) error {
 		if begin.Sub(since) < young {
 			return nil
 		}
@@ -73,6 +73,10 @@ func (s *Store) Sweep(ctx context.Context) error {
 		aside += f.Size
 		return d.move(d.path(partHeld, f.Name), partGone, f.Name)
 	})
+	if err != nil || s.o.Bucket == nil {
+		return err
+	}
+	return s.sweepBucket(ctx, begin, named)
 }
 
 // named returns a test of whether the state names a file. It needs 8 bytes for each: if two names

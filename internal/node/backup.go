@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"path/filepath"
 	"sync"
 	"time"
 
@@ -116,18 +115,22 @@ func (n *Node) takeState(ctx context.Context, b *takenBackup) (err error) {
 // fileSource returns where this node reads files. The state can name some while there is no store:
 // on a stopped member, and after the plugin was taken out of the settings.
 func (n *Node) fileSource() backup.Source {
-	if n.files != nil {
-		return func(ctx context.Context, f files.File) (io.ReadCloser, error) { return n.files.Open(ctx, f, 0, -1) }
-	}
-	open := sync.OnceValues(func() (*files.Folder, error) {
-		return files.OpenFolder(filepath.Join(n.config.Cluster.DataDir, files.FolderName), files.FolderOptions{})
-	})
-	return func(_ context.Context, f files.File) (io.ReadCloser, error) {
-		folder, err := open()
+	open := sync.OnceValues(func() (*files.Store, error) {
+		if n.files != nil {
+			return n.files, nil
+		}
+		folder, bucket, err := n.placesOfFiles()
 		if err != nil {
 			return nil, err
 		}
-		return folder.Open(f)
+		return files.New(files.Options{Folder: folder, Bucket: bucket}), nil // not started, so not to be closed
+	})
+	return func(ctx context.Context, f files.File) (io.ReadCloser, error) {
+		s, err := open()
+		if err != nil {
+			return nil, err
+		}
+		return s.Open(ctx, f, 0, -1)
 	}
 }
 

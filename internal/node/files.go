@@ -4,12 +4,14 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"path/filepath"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"quinto/fsm"
+	"quinto/internal/backup"
 	"quinto/internal/files"
 	"quinto/internal/files/links"
 	"quinto/plugins"
@@ -24,21 +26,35 @@ func (n *Node) openFiles() error {
 	if !n.config.HasAttachments() {
 		return nil
 	}
+	folder, bucket, err := n.placesOfFiles()
+	if err != nil {
+		return err
+	}
+	n.files = files.New(files.Options{
+		Folder: folder, Bucket: bucket, Cluster: n.cluster, Lists: links.Lists, Uses: usesOf, Log: n.slog("files"),
+		SweepEvery: n.config.Attachments.SweepEvery, GoneFor: n.config.Attachments.GoneFor, Needed: n.archiveNeeds(),
+	})
+	n.cluster.KeepFiles(n.files)
+	return nil
+}
+
+// placesOfFiles opens the folder, and the bucket if the settings name one.
+func (n *Node) placesOfFiles() (*files.Folder, files.Bucket, error) {
 	options := files.FolderOptions{Reserve: fileReserve * n.config.Health.MinFreeBytes}
 	dir := filepath.Join(n.config.Cluster.DataDir, files.FolderName)
 	if n.config.Memory {
 		options.FS, dir = vfs.NewMem(), "/"+files.FolderName
 	}
 	folder, err := files.OpenFolder(dir, options)
-	if err != nil {
-		return err
+	c := &n.config.Attachments
+	if err != nil || c.Store == "" {
+		return folder, nil, err
 	}
-	n.files = files.New(files.Options{
-		Folder: folder, Cluster: n.cluster, Lists: links.Lists, Uses: usesOf, Log: n.slog("files"),
-		SweepEvery: n.config.Attachments.SweepEvery, GoneFor: n.config.Attachments.GoneFor, Needed: n.archiveNeeds(),
-	})
-	n.cluster.KeepFiles(n.files)
-	return nil
+	s3, err := backup.OpenS3(c.Store, backup.S3Options{Endpoint: c.S3Endpoint, Region: c.S3Region})
+	if err != nil {
+		return nil, nil, fmt.Errorf("quinto.attachments_store: %w", err)
+	}
+	return folder, s3.Bucket(n.state.ClusterID), nil
 }
 
 func usesOf(o *fsm.Object) (uses []files.Use, err error) {
