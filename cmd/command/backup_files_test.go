@@ -15,6 +15,7 @@ import (
 	"quinto/internal/backup"
 	"quinto/internal/node"
 	"quinto/internal/node/nodetest"
+	_ "quinto/plugins/attachment"
 )
 
 // site is a data folder whose settings include attachments.
@@ -121,13 +122,14 @@ func TestArchiveHasFilesInside(t *testing.T) {
 	fresh.serves(newer, "newer").do("0 differ", append(bucket, "--overwrite")...).serves(all...).serves(newer, noFile)
 
 	// Lost files do not prevent a backup, but nobody can overlook them. An older archive heals them.
+	// The empty one cannot be lost.
 	for _, path := range storedFiles(fresh.data) {
 		_ = os.Remove(path)
 	}
-	bad(t, ExitFailure, "lacks 3 files", "backup", "--to", archive+"2", "--data", fresh.data)
-	bad(t, ExitFailure, "lacks 3 files", "backup", "verify", archive+"2")
+	bad(t, ExitFailure, "lacks 2 files", "backup", "--to", archive+"2", "--data", fresh.data)
+	bad(t, ExitFailure, "lacks 2 files", "backup", "verify", archive+"2")
 	bad(t, ExitFailure, "--allow-missing-files", "restore", "--from", archive+"2", "--data", newSite(t).data)
-	newSite(t).do("3 are missing", "restore", "--from", archive+"2", "--allow-missing-files")
+	newSite(t).do("2 are missing", "restore", "--from", archive+"2", "--allow-missing-files")
 	fresh.do("0 differ", bucket...).serves(all...)
 
 	old.end(t)
@@ -171,7 +173,7 @@ func filesOfAMoment(t *testing.T, place string, settings ...string) *site {
 
 	s.do("undamaged: 3 files in", "backup", "verify", place).do("1 files of 5 bytes beside", "backup", "list", place)
 	moment := []string{"restore", "--from", place, "--to", revision}
-	newSite(t, settings...).do("all 1 files", moment[:3]...).start().serves(first, "first").end(t)
+	newSite(t, settings...).do("all 1 files", "restore", "--from", place).start().serves(first, "first").end(t)
 	newSite(t, settings...).do("all 2 files", append(moment, "--dry-run")...).do("all 2 files", moment...).
 		start().serves(first, "first", brief, "brief", last, noFile).end(t)
 	newSite(t, settings...).do("0 differ", append(moment, "--bucket", "b")...).start().serves(first, "first", brief, "brief").end(t)
@@ -194,11 +196,36 @@ func TestFilesBesideArchives(t *testing.T) {
 	if err := checkEmpty(empty.data); err != nil {
 		t.Error(err)
 	}
+	bad(t, ExitFailure, "see the report", "restore", "--from", place, "--bucket", "b", "--allow-missing-files", "--data", empty.start().data)
 	s.set("quinto.backup_to = "+place, "quinto.backup_interval_seconds = 1", "quinto.backup_keep = 1")
 	s.start()
 	until(t, "files to go with their archive and segments", func() bool { return len(storedFiles(place)) == 1 })
 	s.end(t)
 	s.do("undamaged: 1 files in", "backup", "verify", place)
+}
+
+func TestSweepWaitsForTheArchive(t *testing.T) {
+	t.Parallel()
+	place := t.TempDir()
+	settings := []string{"quinto.backup_to = " + place, "quinto.archive_log = true", "quinto.attachments_sweep_seconds = 1", "quinto.attachments_gone_hours = 0"}
+	s := newSite(t, append(settings, "quinto.archive_segment_seconds = 3600")...).start()
+	until(t, "the first archive", func() bool { return strings.Contains(good(t, "backup", "list", place), "1 archives") })
+	aside := func(want int) {
+		t.Helper()
+		until(t, fmt.Sprint(want, " files aside"), func() bool {
+			all, _ := filepath.Glob(filepath.Join(s.data, "files", "gone", "*", "*"))
+			return len(all) == want
+		})
+	}
+	for i := range 3 { // the sweep that puts the second file aside would delete the first
+		s.attach("a", "text")
+		aside(i)
+	}
+	s.end(t)
+	s.set(append(settings, "quinto.archive_segment_seconds = 1")...)
+	archived(t, s.start().data)
+	aside(0)
+	s.do("undamaged: 3 files", "backup", "verify", place)
 }
 
 // The attachments are in S3, and so are their backups.

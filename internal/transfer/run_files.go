@@ -55,12 +55,14 @@ func (r *run) claim(i *Item) {
 		a.Location = a.Location[len(r.Files.BaseURL):]
 		r.found.absolute++
 	}
-	key := a.Hash + a.Location
+	key := fmt.Sprintln(a.Hash, a.Size, a.Location)
 	if first := r.found.byKey[key]; first != nil {
 		first.Kept = true // one record is a copy, and deleting it must not take the file from the other
 		return
 	}
-	r.found.byKey[key] = &a
+	if a.check() == nil { // a spoiled copy must not hide the original
+		r.found.byKey[key] = &a
+	}
 	r.found.claimed = append(r.found.claimed, &Item{Path: i.Path, LastModified: i.LastModified, File: &a})
 }
 
