@@ -130,7 +130,10 @@ async function records(client, notes) {
   assert.equal((await notes.deleteRecords({ filters: { max_n: 30 } })).data.length, 29);
 }
 
-async function attachments(client, notes) {
+async function attachments() {
+  // The client makes forms with the package form-data, which Node's own fetch cannot send.
+  const client = new Client(url, { headers, retry: 2, fetchFunc: require("node-fetch") });
+  const notes = client.bucket(name).collection("notes");
   const file = (text) => `data:text/plain;name=note.txt;base64,${Buffer.from(text).toString("base64")}`;
   const { base_url: base } = (await client.fetchServerCapabilities()).attachments;
   const download = (record) => fetch(base + record.attachment.location);
@@ -152,7 +155,7 @@ async function main() {
   await groups(bucket);
   const notes = await collections(bucket);
   await records(client, notes);
-  await attachments(client, notes);
+  await attachments();
   assert.ok((await bucket.listHistory({ filters: { resource_name: "record" } })).data.length > 60);
   const done = await client.batch((batch) => batch.bucket(name).collection("notes").createRecord({ n: 0 }), { aggregate: true });
   assert.equal(done.published.length, 1);
