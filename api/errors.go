@@ -101,11 +101,14 @@ func jsonResponse(status int, body []byte) *protocol.Response {
 // parseError is the hook of fasthttp for requests that it cannot read. The connection is closed
 // after the answer.
 func (s *Server) parseError(ctx *fasthttp.RequestCtx, err error) {
+	s.renewWrite(ctx)
 	var small *fasthttp.ErrSmallBuffer
 	var timeout net.Error
 	switch {
 	case errors.As(err, &small):
 		s.fail(ctx, errHeaders)
+	case counted(ctx.Conn()).cutOff.Load(): // an upload has lost its place before its first bytes
+		s.fail(ctx, errBusy)
 	case errors.As(err, &timeout) && timeout.Timeout():
 		s.fail(ctx, errSlow)
 	default:

@@ -377,10 +377,15 @@ func (s *Server) expect(ctx *fasthttp.RequestCtx) int {
 	if !s.wantsBody(ctx) {
 		return ctx.Response.StatusCode()
 	}
-	if wait := s.options.Config.Timeouts.Write; wait > 0 { // fasthttp leaves the deadline of the previous answer
+	s.renewWrite(ctx)
+	return fasthttp.StatusContinue
+}
+
+// renewWrite gives time for what fasthttp sends outside a handler. It would use an old deadline.
+func (s *Server) renewWrite(ctx *fasthttp.RequestCtx) {
+	if wait := s.options.Config.Timeouts.Write; wait > 0 {
 		_ = ctx.Conn().SetWriteDeadline(time.Now().Add(wait)) // fails only if the connection is closed
 	}
-	return fasthttp.StatusContinue
 }
 
 // wantsBody decides by the head of a request. If it returns false, it has answered.

@@ -8,6 +8,7 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
@@ -115,5 +116,28 @@ func TestFilesAreNotKeptInMemory(t *testing.T) {
 	runtime.ReadMemStats(&after)
 	if used := after.TotalAlloc - before.TotalAlloc; err != nil || n != size || used > size/2 {
 		t.Errorf("%d bytes came back, %d were allocated, %v", n, used, err)
+	}
+}
+
+func TestSlowUploadsKeepNobodyOut(t *testing.T) {
+	s := open(t, 1, "quinto.attachments_uploads = 4", "quinto.read_timeout_seconds = 60")
+	own, body := "buckets/default/collections/c/records/r/attachment", file("a.txt", "a")+lastLine
+	var slow []wire
+	for _, user := range []string{alice, alice, bob, "Authorization: Basic " + encode("carol:c")} {
+		slow = append(slow, s.announce("POST", own, len(body), formType, user).want(100))
+	}
+	for end := time.Now().Add(time.Minute); s.do("POST", own, body, formType, "Authorization: Basic "+encode("dave:d")).StatusCode != http.StatusCreated; {
+		if time.Now().After(end) {
+			t.Fatal("there is no place for dave")
+		}
+	}
+	slow[2].send(body).want(201)
+	slow[3].send(body).want(201)
+	ended := make(chan string, 2)
+	for _, w := range slow[:2] {
+		go func() { line, _ := w.answers.ReadString('\n'); ended <- line }()
+	}
+	if line := <-ended; !strings.Contains(line, " 503 ") {
+		t.Errorf("one of alice's uploads got %q", line)
 	}
 }
