@@ -44,6 +44,16 @@ func TestUploadIsGolden(t *testing.T) {
 	}
 }
 
+func TestStepsOfUploadsAreGolden(t *testing.T) {
+	u, back := Upload{Resumable: "r", Step: StepDelete, Offset: 5, Metadata: "m"}, Upload{}
+	if got := hex.EncodeToString(u.Encode()); got != "420172480450055a016d" || StepBegin != 1 || StepPiece != 2 || StepJoin != 3 {
+		t.Errorf("the encoding changed: %s", got)
+	}
+	if err := back.decode(u.Encode()); err != nil || !reflect.DeepEqual(back, u) {
+		t.Errorf("%v\n%+v", err, back)
+	}
+}
+
 func FuzzDecode(f *testing.F) {
 	f.Add(EncodeRequest(sampleRequest()))
 	f.Add(EncodeResponse(sampleResponse()))
