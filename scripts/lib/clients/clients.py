@@ -52,7 +52,7 @@ def javascript(script, url, node_path, bucket):
     done = subprocess.run(command, env={**os.environ, "NODE_PATH": node_path}, capture_output=True, text=True, timeout=LIMIT_SECONDS, check=False)
     if done.returncode != 0:
         raise AssertionError(f"{script}: {done.stderr[-3000:]}")
-    return json.loads(done.stdout)["methods"]
+    return done.stdout and json.loads(done.stdout)["methods"]
 
 
 def offline(url, node_path):
@@ -126,10 +126,11 @@ def three_nodes(args, folder, ending):
     ending.callback(proxy.stop)
 
     def behind(name, port):
-        def browser(url, bucket):
+        def clients(url, bucket):
             page.run(args.browser, args.node_path, "deleted.html", folder, remote=url, bucket=bucket, user=":".join(AUTH))
+            javascript("tus.cjs", url, args.tus, bucket)
 
-        return lambda: proxies.run(args.proxies, name, port, list(proxy.served), folder, AUTH, browser)
+        return lambda: proxies.run(args.proxies, name, port, list(proxy.served), folder, AUTH, clients)
 
     def end():
         cluster.stop()
@@ -147,6 +148,7 @@ def main():
     flags = argparse.ArgumentParser(description=__doc__)
     flags.add_argument("--quinto", required=True)
     flags.add_argument("--node-path", required=True)
+    flags.add_argument("--tus", required=True, help="node_modules with tus-js-client")
     flags.add_argument("--proxies", required=True, help="folder with the programs nginx, haproxy and caddy")
     flags.add_argument("--browser", required=True, help="Chromium")
     flags.add_argument("--url", help="use this server instead of three nodes, for example a real Kinto")

@@ -94,7 +94,7 @@ class Proxy:
 
 
 def run(programs, name, port, nodes, folder, auth, synchronise):
-    """synchronise(url, bucket) is kinto.js's part."""
+    """synchronise(url, bucket) is the part of kinto.js and tus-js-client."""
     proxy = Proxy(programs, name, port, nodes, folder)
     try:
         synchronise(proxy.url, name)
@@ -107,4 +107,4 @@ def run(programs, name, port, nodes, folder, auth, synchronise):
             raise AssertionError(f"a weak tag in If-None-Match: {again.status_code}")
     finally:
         proxy.stop()
-    return [f"{name}, which compresses: kinto.js in a browser hears of deleted records, and ETags stay strong"]
+    return [f"{name}, which compresses: kinto.js in a browser hears of deleted records, ETags stay strong, and uploads resume"]
