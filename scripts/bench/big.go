@@ -22,14 +22,21 @@ const (
 	bigConns = 16
 	bigFirst = 10_000 // records at the first measurement, for comparison
 	bigRest  = 10 * time.Minute
+	bigQuiet = 12 // seconds; the leader looks for events to trim every 10
 
 	bigStartAim  = 2 * time.Second
 	bigMemoryAim = 500 // MB
 	bigPaceAim   = 0.8 // share of the speed with few records
 )
 
-// bigWorkloads are the workloads whose speed must not drop.
-var bigWorkloads = []string{"create", "read", "since10"}
+// bigWorkloads are the workloads whose speed must not drop. The last one tells what the size of
+// the store costs from what it costs that few records fit into memory.
+var bigWorkloads = []workload{workloadNamed("create"), workloadNamed("read"), workloadNamed("since10"), {
+	name: "same", what: fmt.Sprintf("read one of the same %d records", bigFirst),
+	prepare: func(ctx context.Context, c *contender, _ int) (operation, error) {
+		return prepareRead(ctx, c, bigFirst)
+	},
+}}
 
 // measureBig fills one node, kills it while it writes, and measures how it recovers.
 func measureBig(ctx context.Context, o options, dir string) (_ *part, err error) {
@@ -41,8 +48,8 @@ func measureBig(ctx context.Context, o options, dir string) (_ *part, err error)
 	}
 	defer func() { err = errors.Join(err, c.stop()) }()
 	records := bigShare * o.records
-	p := &part{title: fmt.Sprintf("One node with %d records", records), how: "Records of 300 B, put through batches. The paces were measured once the node had used less than a tenth of a processor for a second. " +
-		"Later compactions, and the removal of old history, may fall into them."}
+	p := &part{title: fmt.Sprintf("One node with %d records", records), how: "Records of 300 B, put through batches. The paces were measured under the profiler, " +
+		fmt.Sprintf("once the node had used less than a tenth of a processor for %d seconds in a row.", bigQuiet)}
 	if err := c.put(ctx, 0, bigFirst, bigBatch, seedRecord); err != nil {
 		return nil, err
 	}
@@ -66,13 +73,15 @@ func measureBig(ctx context.Context, o options, dir string) (_ *part, err error)
 	}
 	p.say("- load: %s records/s in batches of %d over %d connections; %d MB on disk at the end", figure(pace), bigBatch, fillConns, folderBytes(c.Nodes[0].Dir)/1e6)
 	fmt.Fprintf(&p.text, "- kill -9 right after the last acknowledged batch, %d times; from process start to the first linearizable read: %s s, all records there\n", o.rounds, starts)
-	fmt.Fprintf(&p.text, "- memory after the last start: %s\n- memory after the workloads below, %s each: %s\n", idle, o.time, c.memory())
+	fmt.Fprintf(&p.text, "- memory after the last start: %s\n- memory after the workloads below: %s\n", idle, c.memory())
 	p.table(fmt.Sprintf("%d connections", bigConns), fmt.Sprintf("/s with %d records", bigFirst), "p50 / p99 ms", "/s with all", "p50 / p99 ms", "ratio")
-	for i, name := range bigWorkloads {
-		what, kept := workloadNamed(name).what, all[i].Rate/max(few[i].Rate, 1)
-		p.row(what, figure(few[i].Rate), latencies(few[i]), figure(all[i].Rate), latencies(all[i]), "**"+figure(kept)+"**")
+	for i, w := range bigWorkloads {
+		before, after := few[i].cell, all[i].cell
+		what, kept := w.what, after.Rate/max(before.Rate, 1)
+		p.row(what, figure(before.Rate), latencies(before), figure(after.Rate), latencies(after), "**"+figure(kept)+"**")
 		p.aim(kept >= bigPaceAim, figure(kept), "%s: ≥ %.1f of the pace at %d records", what, bigPaceAim, bigFirst)
 	}
+	p.profiles([]profiled{few[0], all[0], few[1], all[1]})
 	p.aim(starts.median <= bigStartAim.Seconds(), starts.String()+" s", "%d records: start after kill -9 to the first linearizable read ≤ %s", records, bigStartAim)
 	most := servers.Memory(c.Nodes[0].PID(), "VmRSS") / 1e6
 	p.aim(most <= bigMemoryAim && most > 0, fmt.Sprintf("%d MB", most), "%d records: memory ≤ %d MB", records, bigMemoryAim)
@@ -85,13 +94,16 @@ func (c *contender) memory() string {
 	return fmt.Sprintf("%d MB (%d MB of it anonymous, the rest pages of files; peak since start %d MB)", of("VmRSS"), of("RssAnon"), of("VmHWM"))
 }
 
-// rest waits for a second in which the servers do almost nothing. It does not wait for work that
-// starts later, such as trimming the history and the compactions after it.
+// rest waits for bigQuiet seconds in which the servers do almost nothing.
 func (c *contender) rest(ctx context.Context) error {
+	quiet := 0
 	for end := time.Now().Add(bigRest); time.Now().Before(end) && ctx.Err() == nil; {
 		before := c.cpuTime()
 		time.Sleep(time.Second)
-		if c.cpuTime()-before < time.Second/10 {
+		if quiet++; c.cpuTime()-before >= time.Second/10 {
+			quiet = 0
+		}
+		if quiet == bigQuiet {
 			return nil
 		}
 	}
@@ -99,14 +111,15 @@ func (c *contender) rest(ctx context.Context) error {
 }
 
 // paces measures the speed of bigWorkloads.
-func (c *contender) paces(ctx context.Context, o options, records int) ([]cell, error) {
-	var out []cell
-	for _, name := range bigWorkloads {
-		measured, err := c.measure(ctx, workloadNamed(name), bigConns, 2*o.time, records)
+func (c *contender) paces(ctx context.Context, o options, records int) ([]profiled, error) {
+	var out []profiled
+	for _, w := range bigWorkloads {
+		measured, err := c.profile(ctx, o, w, bigConns, records)
 		if err != nil {
 			return nil, err
 		}
-		progress("%d records, %s: %s/s", records, name, figure(measured.Rate))
+		measured.what += fmt.Sprintf(", %d records", records)
+		progress("%s: %s/s", measured.what, figure(measured.cell.Rate))
 		out = append(out, measured)
 	}
 	return out, nil

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -32,6 +31,7 @@ var duties = []struct {
 	{"garbage collection", []string{"runtime.gcBgMarkWorker", "runtime.gcAssist", "runtime.bgsweep", "runtime.bgscavenge", "runtime.(*mheap)"}},
 	{"flushes and compactions", []string{"github.com/cockroachdb/pebble/v2.(*DB).compact", "github.com/cockroachdb/pebble/v2.(*DB).flush", "github.com/cockroachdb/pebble/v2/sstable.(*RawColumnWriter).drainWriteQueue"}},
 	{"applying entries to the state", []string{"quinto/fsm.(*FSM).Apply"}},
+	{"reading from the store", []string{"github.com/cockroachdb/pebble/v2."}},
 	{"writing Raft's log", []string{"github.com/hashicorp/raft-wal."}},
 	{"Raft", []string{"github.com/hashicorp/raft.(*raftState)", "github.com/hashicorp/raft.(*Raft)", "github.com/hashicorp/raft.(*NetworkTransport)", "github.com/hashicorp/raft.(*netPipeline)"}},
 	{"deciding writes, on the leader", []string{"quinto/api/resource.(*Service).onLeader"}},
@@ -60,29 +60,40 @@ func measureProfile(ctx context.Context, o options, dir string) (_ *part, err er
 	var all []profiled
 	for _, conns := range rivalConns {
 		for _, name := range rivalWorkloads {
-			p := profiled{what: fmt.Sprintf("%s, %d connections", workloadNamed(name).what, conns)}
-			group, within := errgroup.WithContext(ctx)
-			group.Go(func() (err error) {
-				p.cell, err = c.measure(within, workloadNamed(name), conns, o.time+2*profileWarmUp, rivalRecords(o))
-				return err
-			})
-			files := make([]string, len(c.Nodes))
-			for i, n := range c.Nodes {
-				files[i] = filepath.Join(dir, fmt.Sprintf("%s%d-%d.pprof", name, conns, i))
-				group.Go(func() error {
-					time.Sleep(profileWarmUp)
-					_, err := servers.Run(exec.CommandContext(within, o.quinto, "profile", "cpu", "--data", n.Dir, "--ini", c.INI, "--time", o.time.String(), "--out", files[i]))
-					return err
-				})
-			}
-			if err := errors.Join(group.Wait(), p.read(files, o.time)); err != nil {
+			p, err := c.profile(ctx, o, workloadNamed(name), conns, rivalRecords(o))
+			if err != nil {
 				return nil, err
 			}
+			p.what += fmt.Sprintf(", %d connections", conns)
 			all = append(all, p)
 			progress("%s: %s/s", p.what, figure(p.cell.Rate))
 		}
 	}
-	return profilePart(all), nil
+	p := &part{title: "Where the processor time goes", how: "Microseconds of processor time for one operation, of all three nodes together, from profiles of each (`quinto profile`); in brackets what the kernel took of it. " +
+		"A profile misses some of the kernel's time: see \"as the system counts it\"."}
+	p.profiles(all)
+	return p, nil
+}
+
+// profile measures a workload, and records the processor time of all nodes meanwhile.
+func (c *contender) profile(ctx context.Context, o options, w workload, conns, records int) (profiled, error) {
+	p := profiled{what: w.what}
+	group, ctx := errgroup.WithContext(ctx)
+	group.Go(func() (err error) {
+		p.cell, err = c.measure(ctx, w, conns, o.time+2*profileWarmUp, records)
+		return err
+	})
+	files := make([]string, len(c.Nodes))
+	for i, n := range c.Nodes {
+		files[i] = fmt.Sprintf("%s-%s-%d-%d.pprof", n.Dir, w.name, conns, records)
+		group.Go(func() error {
+			time.Sleep(profileWarmUp)
+			_, err := servers.Run(exec.CommandContext(ctx, c.binary, "profile", "cpu", "--data", n.Dir, "--ini", c.INI, "--time", o.time.String(), "--out", files[i]))
+			return err
+		})
+	}
+	err := errors.Join(group.Wait(), p.read(files, o.time))
+	return p, err
 }
 
 // read adds up the profiles of the nodes.
@@ -129,10 +140,8 @@ func dutyOf(s *profile.Sample) (duty int, kernel bool) {
 	return len(duties) - 1, kernel
 }
 
-// profilePart returns a table with a column for each workload.
-func profilePart(all []profiled) *part {
-	p := &part{title: "Where the processor time goes", how: "Microseconds of processor time for one operation, of all three nodes together, from profiles of each (`quinto profile`); in brackets what the kernel took of it. " +
-		"A profile misses some of the kernel's time: see \"as the system counts it\"."}
+// profiles adds a table with a column for each workload.
+func (p *part) profiles(all []profiled) {
 	micros := func(d time.Duration) string { return figure(float64(d) / float64(time.Microsecond)) }
 	row := func(write func(cells ...any), name string, of func(profiled) string) {
 		cells := []any{name}
@@ -157,5 +166,4 @@ func profilePart(all []profiled) *part {
 		return micros(time.Duration(c.cell.ClientCPU / c.cell.Rate * float64(time.Second)))
 	})
 	row(p.row, "operations a second", func(c profiled) string { return figure(c.cell.Rate) })
-	return p
 }
