@@ -23,16 +23,16 @@ const (
 	maxMoves  = 1000 // per day
 )
 
-// world is one cluster: the load of each bucket, with a sum of 1, and the group of each bucket.
-type world struct {
+// placement is one cluster: the load of each bucket, with a sum of 1, and the group of each bucket.
+type placement struct {
 	load   []float64
 	at     []int
 	groups []float64
 }
 
-// newWorld gives the i-th bucket a load that falls with i to the power of skew.
-func newWorld(r *rand.Rand, groups int, skew float64) *world {
-	w := &world{load: make([]float64, buckets), at: make([]int, buckets), groups: make([]float64, groups)}
+// newPlacement gives the i-th bucket a load that falls with i to the power of skew.
+func newPlacement(r *rand.Rand, groups int, skew float64) *placement {
+	w := &placement{load: make([]float64, buckets), at: make([]int, buckets), groups: make([]float64, groups)}
 	sum := 0.0
 	for i := range w.load {
 		w.load[i] = math.Pow(float64(i+1), -skew)
@@ -46,7 +46,7 @@ func newWorld(r *rand.Rand, groups int, skew float64) *world {
 	return w
 }
 
-func (w *world) add() {
+func (w *placement) add() {
 	clear(w.groups)
 	for i, g := range w.at {
 		w.groups[g] += w.load[i]
@@ -54,11 +54,11 @@ func (w *world) add() {
 }
 
 // busiest returns the load of the busiest group as a multiple of the fair share.
-func (w *world) busiest() float64 { return slices.Max(w.groups) * float64(len(w.groups)) }
+func (w *placement) busiest() float64 { return slices.Max(w.groups) * float64(len(w.groups)) }
 
 // balance moves buckets from the busiest group to the least busy one, each time the largest that
 // fits, until no group has too much or no move helps. It returns the number of moves.
-func (w *world) balance() int {
+func (w *placement) balance() int {
 	for moves := range maxMoves {
 		from, to := slices.Index(w.groups, slices.Max(w.groups)), slices.Index(w.groups, slices.Min(w.groups))
 		if w.busiest() <= tolerated {
@@ -81,7 +81,7 @@ func (w *world) balance() int {
 }
 
 // change swaps the loads of some buckets.
-func (w *world) change(r *rand.Rand) {
+func (w *placement) change(r *rand.Rand) {
 	for range int(drift * buckets) {
 		i, j := r.IntN(buckets), r.IntN(buckets)
 		w.load[i], w.load[j] = w.load[j], w.load[i]
@@ -101,7 +101,7 @@ func main() {
 			r := rand.New(rand.NewPCG(*seed, uint64(groups)))
 			var hashed, balanced, first, daily, largest float64
 			for range trials {
-				w := newWorld(r, groups, skew)
+				w := newPlacement(r, groups, skew)
 				largest = slices.Max(w.load)
 				hashed += w.busiest()
 				first += float64(w.balance())
