@@ -130,6 +130,7 @@ var kinds = []kind{
 	{name: "history with filters", prepare: manyFields, act: func(a *attacker, _ int) {
 		a.get(owned + "/history?_limit=1&_sort=uri&like_user_id=*a*b*a*&like_uri=*z*")
 	}},
+	{name: "searches that find nothing", prepare: manyFields, act: func(a *attacker, _ int) { a.get("/__search__?q=abab+baba+ababababb") }},
 	{name: "live streams of a busy record", act: func(a *attacker, i int) {
 		if a.number > 0 {
 			a.hold(100, a.request("GET", records, "", "Accept: text/event-stream"))
