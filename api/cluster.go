@@ -27,15 +27,15 @@ const (
 	HashPath = "/__cluster__/hash"
 )
 
-// backupsPath begins the paths of the endpoints for backups.
-const backupsPath = "/__backups__"
+// operatorPaths begin the paths of the endpoints for operators.
+var operatorPaths = []string{ClusterPath, "/__backups__", "/__settings__", "/__log__"}
 
 // clusterPath reports whether path is that of an endpoint for operators. They also work after the
 // end of the service.
 func clusterPath(path []byte) bool {
 	rest, ok := strings.CutPrefix(string(path), prefix)
 	first, _, _ := strings.Cut(strings.TrimPrefix(rest, "/"), "/")
-	return ok && ("/"+first == ClusterPath || "/"+first == backupsPath)
+	return ok && slices.Contains(operatorPaths, "/"+first)
 }
 
 // ClusterStatus is what `quinto cluster status --json` prints. Its format is stable.

@@ -160,7 +160,7 @@ type Config struct {
 	// yet, sorted.
 	NoEffect []string
 
-	lookup  func(name string) (string, bool)
+	from    *loader           // nil unless Load has made this
 	answers map[string]string // settings that change answers, for Marks
 }
 
@@ -168,10 +168,10 @@ type Config struct {
 // usual precedence. ok is false if it is not set. It is for plugins, whose settings are not in
 // the table.
 func (c *Config) Lookup(name string) (text string, ok bool) {
-	if c.lookup == nil {
+	if c.from == nil {
 		return "", false
 	}
-	return c.lookup(name)
+	return c.from.lookup(name)
 }
 
 // HTTP is the public port.

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 )
 
 const (
@@ -46,12 +47,15 @@ type loader struct {
 	env     map[string]string
 	values  map[string]entry
 	logging Logging
+
+	mu       sync.Mutex
+	lookedUp map[string]entry // what plugins have found in the environment
 }
 
 // Load reads the file, the environment and the flags. The error is one line and
 // wraps ErrInvalid.
 func Load(opts Options) (*Config, error) {
-	l := &loader{opts: opts, env: environment(opts.Environ), values: map[string]entry{}}
+	l := &loader{opts: opts, env: environment(opts.Environ), values: map[string]entry{}, lookedUp: map[string]entry{}}
 	if err := l.readFile(); err != nil {
 		return nil, err
 	}
@@ -69,7 +73,7 @@ func Load(opts Options) (*Config, error) {
 	for name, text := range opts.Flags {
 		l.values[name] = entry{text: text, source: "command line", key: name}
 	}
-	c := &Config{Path: opts.Path, Principals: map[string][]string{}, lookup: l.lookup, Logging: l.logging,
+	c := &Config{Path: opts.Path, Principals: map[string][]string{}, from: l, Logging: l.logging,
 		CacheExpires: map[string]int64{}, Disabled: map[string]bool{}, IDGenerators: map[string]string{}}
 	for _, row := range rows {
 		if err := l.assign(c, row); err != nil {
@@ -141,6 +145,9 @@ func environment(environ []string) map[string]string {
 // lookup finds a setting that has no row.
 func (l *loader) lookup(name string) (string, bool) {
 	if from, ok := l.environ(name); ok {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.lookedUp[name] = from
 		return from.text, true
 	}
 	from, ok := l.values[name]

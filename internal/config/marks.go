@@ -31,8 +31,8 @@ func (l *loader) answering() map[string]string {
 	knows := knowledge(l.opts.Effective)
 	all := map[string]string{}
 	add := func(name, text string) {
-		if strings.HasPrefix(name, "quinto.limit_") || !ofNode(name) {
-			all[name] = strings.Join(strings.Fields(Text(text)), " ")
+		if changesAnswers(name) {
+			all[name] = entry{text: text}.line()
 		}
 	}
 	for _, row := range Settings() {
@@ -44,6 +44,10 @@ func (l *loader) answering() map[string]string {
 		}
 	}
 	return all
+}
+
+func changesAnswers(name string) bool {
+	return strings.HasPrefix(name, "quinto.limit_") || !ofNode(name)
 }
 
 func ofNode(name string) bool {

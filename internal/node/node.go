@@ -55,6 +55,7 @@ type Node struct {
 	known      *plugins.Registry
 	name       string
 	log        hclog.Logger
+	recent     *recentLog
 	listener   net.Listener
 	store      *store.Store
 	state      *fsm.FSM
@@ -107,7 +108,8 @@ func newNode(o Options) *Node {
 	if o.Simulation == nil {
 		o.Simulation = &noSimulation
 	}
-	return &Node{config: o.Config, below: o.Simulation, version: o.Version, known: o.Plugins, log: o.Logger, failed: make(chan struct{}), stopped: make(chan struct{})}
+	log, recent := keepLog(o.Logger)
+	return &Node{config: o.Config, below: o.Simulation, version: o.Version, known: o.Plugins, log: log, recent: recent, failed: make(chan struct{}), stopped: make(chan struct{})}
 }
 
 func (n *Node) open(ctx context.Context, o Options) error {
@@ -150,7 +152,7 @@ func (n *Node) open(ctx context.Context, o Options) error {
 		Version: n.version, Meter: n.meter, RequestLog: requestLog(&o), Logger: n.log.Named("api"),
 		TLS: n.wires.serverTLS(), SettingsDiffer: n.cluster.SettingsDiffer})
 	n.cluster.Handle(service.Serve)
-	n.cluster.HandleQuestions(n.answerBackups)
+	n.cluster.HandleQuestions(n.answer)
 	n.turns = service.Turns
 	if err := n.cluster.Start(); err != nil {
 		n.cluster = nil // it closes itself if it does not start

@@ -18,8 +18,10 @@ const (
 	takenDoc   = `{"202":{"description":"The node has begun. GET /__backups__ shows the result.","schema":{"type":"object","properties":{"node":{"type":"string"}}}},` + refusedDoc
 	refusedDoc = `"401":{"description":"Nobody is signed in."},"403":{"description":"The user is not in quinto.cluster_principals."},` +
 		`"404":{"description":"There is no such node or archive."},"409":{"description":"Refused. Nothing was done."}}`
-	membersDoc = `{"200":{"description":"The members, and the former members whose names are still taken.","schema":{"type":"object"}}}`
-	backupsDoc = `{"200":{"description":"The schedule, the archives, and the times that can be restored.","schema":{"type":"object"}}}`
+	membersDoc  = `{"200":{"description":"The members, and the former members whose names are still taken.","schema":{"type":"object"}}}`
+	settingsDoc = `{"200":{"description":"The settings of each node, without secrets.","schema":{"type":"object"}}}`
+	logDoc      = `{"200":{"description":"The newest lines of the log of each node.","schema":{"type":"object"}}}`
+	backupsDoc  = `{"200":{"description":"The schedule, the archives, and the times that can be restored.","schema":{"type":"object"}}}`
 )
 
 // operatorRoutes returns the endpoints with which the users in quinto.cluster_principals, and whoever
@@ -31,6 +33,8 @@ func (n *Node) operatorRoutes() []plugins.Route {
 		n.operatorRoute(http.MethodGet, "/__backups__", "backups", backupsDoc, http.StatusOK, n.backupsView),
 		n.operatorRoute(http.MethodPost, "/__backups__", "backup", takenDoc, http.StatusAccepted, n.backupOrder),
 		n.operatorRoute(http.MethodPost, "/__backups__/:name/verify", "backup_verify", takenDoc, http.StatusAccepted, n.verifyOrder),
+		n.operatorRoute(http.MethodGet, "/__settings__", "settings", settingsDoc, http.StatusOK, n.settingsView),
+		n.operatorRoute(http.MethodGet, "/__log__", "log", logDoc, http.StatusOK, n.logView),
 	}
 	for _, action := range []cluster.Action{cluster.ActionPromote, cluster.ActionDemote, cluster.ActionRemove, cluster.ActionForget} {
 		all = append(all, n.operatorRoute(http.MethodPost, "/__cluster__/members/:name/"+string(action), "member_"+string(action), doneDoc, http.StatusOK,

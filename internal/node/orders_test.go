@@ -107,7 +107,10 @@ func TestOrdersAreGuarded(t *testing.T) {
 		ask(t, n, 415, "POST", path, "a=b", nil, "Content-Type", "application/x-www-form-urlencoded")
 		ask(t, n, 400, "POST", path, `{"force": true}`, nil)
 	}
-	ask(t, n, 403, "GET", backups, "", nil, "Authorization", "Basic ZXZlOnNlY3JldA==")
+	for _, path := range []string{backups, "/__settings__", "/__log__"} {
+		ask(t, n, 401, "GET", path, "", nil, "Authorization", "")
+		ask(t, n, 403, "GET", path, "", nil, "Authorization", "Basic ZXZlOnNlY3JldA==")
+	}
 	ask(t, n, 403, "GET", api.ClusterPath, "", nil, "Authorization", "Basic ZXZlOnNlY3JldA==", "Origin", "https://evil.example")
 	ask(t, n, 200, "GET", api.ClusterPath, "", nil)
 	ask(t, n, 405, "GET", order, "", nil)

@@ -27,6 +27,8 @@ const screens = {
   "#/data/shown/empty": "No records yet",
   "#/cluster": "1 of 1 ready",
   "#/backups": "Last good backup",
+  "#/settings": "set, not shown",
+  "#/log": "entering leader state",
   "#/users": "New account",
   "#/users/-/sessions": "this one",
   "#/users/account%3Abob": "New password",

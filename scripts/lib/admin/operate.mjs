@@ -1,4 +1,4 @@
-// The sections Cluster and Backups, with three real nodes.
+// The sections Cluster, Backups, Settings and Log, with three real nodes.
 import { violations } from "./accessibility.mjs";
 import { Server } from "./server.mjs";
 import { User } from "./user.mjs";
@@ -77,6 +77,39 @@ export default [
     },
   },
   {
+    name: "settings and log of all nodes are shown, without secrets, also without a leader",
+    async run(user, { program }) {
+      const nodes = await Server.cluster(program, ["", "kinto.paginate_by = 77\nmail.password = hush-hush\n"]);
+      const { page } = user;
+      user.server = nodes[0];
+      try {
+        await statusWhen(user, "all nodes are ready", ({ members }) => members.filter(({ ready }) => ready).length === 3);
+        await user.visit();
+        await page.getByRole("link", { name: "Settings" }).click();
+        const setting = (name) => page.locator("dl > div").filter({ has: page.getByText(name, { exact: true }) });
+        await setting("paginate_by").getByText("n2: 77 from the file").waitFor();
+        await setting("paginate_by").getByText("Differs from the leader").waitFor();
+        await setting("mail.password").getByText("n2: set, not shown").waitFor();
+        if ((await nodes[0].text("/__settings__")).includes("hush")) throw new Error("a secret was sent");
+        await page.getByLabel("Find a setting").fill("batch max");
+        await user.sees("25 by default");
+
+        await page.getByRole("link", { name: "Log" }).click();
+        await user.sees("entering leader state");
+        await page.getByLabel("Level").selectOption("warn");
+        await page.getByText("entering leader state").first().waitFor({ state: "detached" });
+        await nodes[2].api("POST", "/__cluster__/members/nobody/remove", {}, { status: 404 });
+        const line = page.getByRole("listitem").filter({ hasText: "on=nobody" }).getByText("n3", { exact: true });
+        await line.waitFor();
+        for (const node of nodes.slice(1)) node.kill();
+        await user.sees("n3 does not answer, or");
+        await line.waitFor(); // the last words of a node stay
+      } finally {
+        for (const node of nodes) node.stop();
+      }
+    },
+  },
+  {
     name: "a backup is made and checked",
     async run(user) {
       await user.visit("#/backups");
@@ -101,7 +134,7 @@ export default [
         await user.visit();
         await user.sees("This server is empty");
         const sections = await user.page.locator(".sections a").allInnerTexts();
-        if (sections.some((name) => /Cluster|Backups/.test(name))) throw new Error(sections.join());
+        if (sections.some((name) => /Cluster|Backups|Settings|Log/.test(name))) throw new Error(sections.join());
       } finally {
         server.stop();
       }

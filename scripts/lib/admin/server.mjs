@@ -64,12 +64,12 @@ export class Server {
     return server;
   }
 
-  /** Starts three nodes that are one service: n1, n2 and n3. */
-  static async cluster(quinto) {
+  /** Starts three nodes that are one service: n1, n2 and n3. more has further settings for each of them. */
+  static async cluster(quinto, more = []) {
     const ports = await Promise.all(Array.from({ length: 6 }, freePort));
     const join = ports.slice(3).map((port) => `127.0.0.1:${port}`).join(",");
     const flags = (i) => ["--name", `n${i + 1}`, "--expect", "3", "--join", join, "--cluster", `127.0.0.1:${ports[i]}`, "--gossip", `127.0.0.1:${ports[3 + i]}`];
-    return Promise.all([0, 1, 2].map((i) => Server.start(quinto, { flags: flags(i) })));
+    return Promise.all([0, 1, 2].map((i) => Server.start(quinto, { flags: flags(i), ini: accounts + (more[i] ?? "") })));
   }
 
   /** Starts the process, or starts it again after kill. */

@@ -60,6 +60,8 @@ export const sections = {
   backups: 'Backups',
   users: 'Users',
   api: 'API',
+  settings: 'Settings',
+  log: 'Log',
   alarm: 'needs attention',
 };
 

@@ -44,6 +44,20 @@ export const sections = [
   },
   { name: 'users', label: text.users, icon: 'users', Screen: lazy(() => import('./more.js'), 'Users') },
   { name: 'api', label: text.api, icon: 'code', Screen: lazy(() => import('./more.js'), 'Console') },
+  {
+    name: 'settings',
+    label: text.settings,
+    icon: 'settings',
+    shown: () => steers.value,
+    Screen: lazy(() => import('./more.js'), 'NodeSettings'),
+  },
+  {
+    name: 'log',
+    label: text.log,
+    icon: 'list',
+    shown: () => steers.value,
+    Screen: lazy(() => import('./more.js'), 'NodeLog'),
+  },
 ];
 
 /** The section with this name. The overview belongs to the first one. */

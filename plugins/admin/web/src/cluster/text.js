@@ -27,6 +27,7 @@ const spare = (n) => {
 
 export const cluster = {
   title: 'Cluster',
+  nothingFrom: (name) => `${name} does not answer, or runs an older version.`,
   ready: (n, all) => `${n} of ${all} ready`,
   leader: (name, ms) => (ms ? `${name} has led for ${span(ms)}` : `${name} leads`),
   noLeader: 'No leader: nobody can write',
@@ -168,4 +169,37 @@ export const backups = {
   moment: 'Date and time',
   momentHelp: 'In your time zone. If you leave it empty, the latest state is restored.',
   command: 'The command',
+};
+
+export const nodeSettings = {
+  title: 'Settings',
+  help: (files) => `To change a setting, edit ${files.join(', ') || 'the settings file'} and restart the node.`,
+  find: 'Find a setting',
+  show: 'Show',
+  choices: { '': 'Those that are set', all: 'All, with defaults' },
+  none: 'No setting has these words.',
+  hidden: 'set, not shown',
+  empty: 'empty',
+  sources: {
+    default: 'by default',
+    file: 'from the file',
+    environment: 'from the environment',
+    'command line': 'from a flag',
+  },
+  differs: (names) => `Differs from the leader on ${names.join(', ')}. All nodes need the same value.`,
+  ignored: 'This has no effect: quinto does not know it, or does not need it.',
+};
+
+export const log = {
+  title: 'Log',
+  help: 'The newest 1,000 lines of each node since its start. New lines appear at the top.',
+  find: 'Find in the log',
+  level: 'Level',
+  levels: { '': 'All levels', warn: 'Warnings and errors', error: 'Errors' },
+  node: 'Node',
+  all: 'All nodes',
+  none: 'There are no such lines.',
+  older: 'Show older lines',
+  pause: 'Pause',
+  resume: 'Go on',
 };
