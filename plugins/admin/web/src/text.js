@@ -1,10 +1,8 @@
 // All texts that the page shows, by screen. Use short sentences and common words. A text that contains
 // a number or a name is a function.
 
-const number = new Intl.NumberFormat('en');
-
 /** 1,234 */
-export const count = (n) => number.format(n);
+export const count = (n) => Number(n).toLocaleString('en');
 
 /** 1 record, 2 records */
 export const some = (n, one, more = one + 's') => `${count(n)} ${n === 1 ? one : more}`;
@@ -574,4 +572,635 @@ export const api = {
   remove: 'Delete it, unless somebody has changed it',
   since: 'List what has changed in the collection since',
   follow: 'Follow its changes',
+};
+
+export const schema = {
+  unchecked: 'This server does not check records against their schema.',
+  howOn:
+    'Forms use the schema anyway. To make the server refuse records that do not fit, add this line to its settings:',
+  none: 'No schema yet',
+  noneText: 'A schema lists the fields of a record. Forms, columns and filters use it.',
+  begin: 'Start with one field',
+  make: 'Make it from the data',
+  made: (n) => `Made from ${some(n, 'record')}. Check it, then save.`,
+  json: 'Schema as JSON',
+  add: 'Add a field',
+  newName: 'field',
+  name: 'Name',
+  title: 'Label',
+  type: 'Type',
+  required: 'Required',
+  help: 'Help text',
+  more: 'Label, help, choices',
+  choices: 'Choices (empty: any text)',
+  up: (name) => `Move ${name} up`,
+  down: (name) => `Move ${name} down`,
+  remove: (name) => `Remove ${name}`,
+  types: {
+    text: 'Text',
+    long: 'Long text',
+    number: 'Number',
+    integer: 'Whole number',
+    boolean: 'Yes or no',
+    date: 'Date',
+    time: 'Date and time',
+    email: 'E-mail address',
+    url: 'URL',
+    list: 'List of texts',
+    object: 'Object',
+    other: 'Other (see JSON)',
+  },
+  compare: 'Check existing records',
+  misfits: (n) => `${some(n, 'existing record does', 'existing records do')} not fit this schema.`,
+  compared: (wrong, n) =>
+    wrong ? `Records checked: ${n}. ${count(wrong)} of them do not fit:` : `Records checked: ${n}. All of them fit.`,
+};
+
+export const history = {
+  off: 'The history is off',
+  howOn: 'To record who changes what, add this line to the settings of the server:',
+  setting: 'Setting',
+  none: 'No history',
+  why: 'Nothing has been recorded about this object, or you are not allowed to see it.',
+  actions: { create: 'Created', update: 'Changed', delete: 'Deleted' },
+  by: (name) => `by ${name}`,
+  nobody: 'an unknown user',
+  restore: 'Restore',
+  older: 'Show older versions',
+  cut: 'The previous version is not available.',
+  onlyDeleted: 'Only what was deleted',
+  noneDeleted: 'Nothing was deleted',
+  bringBack: 'Bring back',
+  back: 'It is back.',
+  show: 'Show',
+  thereAgain: 'A new object with this id already exists.',
+  noVersion: 'The history does not have the previous version.',
+  same: 'Nothing changed.',
+  access: 'Access',
+  given: (who, permission) => `${who} can ${permission}`,
+  taken: (who, permission) => `${who} can ${permission}`,
+  more: (n) => `and ${count(n)} more`,
+  changedSince: (who, fields) =>
+    fields.length
+      ? `Changed since by ${who}, so this stays: ${fields.join(', ')}.`
+      : `Changed since by ${who}, so it stays.`,
+  deletedSince: (who) => `Deleted since by ${who}.`,
+  holdsOthers: 'It can hold what others have made. If nobody needs it, delete it in its settings.',
+  tooManyChanges: (n) => `These are more than ${count(n)} changes. Choose a shorter time.`,
+  tooManyVersions: 'It has changed too often since then.',
+};
+
+export const undoing = {
+  open: 'Undo what somebody did…',
+  title: 'Undo what somebody did',
+  about: {
+    1: 'This takes back all changes of one person in this bucket.',
+    2: 'This takes back all changes of one person in this collection.',
+    3: 'This takes back all changes of one person to this record.',
+  },
+  kept: 'What others have changed since then stays as it is.',
+  who: 'Who',
+  from: 'From',
+  to: 'To',
+  toHelp: 'If this is empty: until now',
+  find: 'Preview',
+  searching: 'Looking for the changes…',
+  reading: (n, all) => `Comparing: ${count(n)} of ${count(all)}`,
+  none: (who) => `${who} has changed nothing here in this time.`,
+  found: (n) => (n ? `${count(n)} will be put back as before.` : 'There is nothing to undo.'),
+  skipped: (n) => `${count(n)} will keep changes, for these reasons:`,
+  run: (n) => `Put ${count(n)} back`,
+  comesBack: 'It was deleted, and will be created again.',
+  goesAway: 'It was created then, and will be deleted.',
+};
+
+export const past = {
+  open: 'As it was on…',
+  title: 'As it was on…',
+  help: 'Shows the records of a collection at an earlier time, and what has changed since. Nothing is written yet.',
+  collection: 'Collection',
+  date: 'As it was on',
+  show: 'Show',
+  views: 'Which records',
+  tabs: {
+    then: (n) => `As it was (${n})`,
+    changed: (n) => `Changed since (${n})`,
+    deleted: (n) => `Deleted since (${n})`,
+    added: (n) => `Added since (${n})`,
+  },
+  reading: (n) => `Reading: ${some(n, 'record')} so far…`,
+  since: 'Since then',
+  states: { same: 'not changed', changed: 'changed', deleted: 'deleted', added: 'added' },
+  label: (name, date) => `Records of ${name} on ${date}`,
+  none: {
+    then: 'There were no records then',
+    changed: 'No record has changed since then',
+    deleted: 'No record was deleted since then',
+    added: 'No record was added since then',
+  },
+  noneText: 'It can also be that the history does not go back so far.',
+  back: {
+    some: 'Bring back…',
+    all: 'Bring all back…',
+    title: 'Bring records back',
+    found: (n) => (n ? `${some(n, 'record')} will be as before.` : 'These records have not changed since then.'),
+  },
+  remove: {
+    some: 'Delete…',
+    all: 'Delete all…',
+    title: 'Delete records that were added since',
+    found: (n) => `${some(n, 'record')} will be deleted.`,
+  },
+  about: {
+    same: 'It has not changed since then.',
+    changed: 'This has changed since then:',
+    deleted: 'It was deleted since then. This was in it:',
+    added: 'It was added since then. This is in it now:',
+    absent: 'It did not exist then, or the history does not go back so far.',
+  },
+  tooLarge: 'The server is busy, or this collection had more than 48 MB then. That is too much for this view.',
+  unproven: 'The history does not say that it was created after that time.',
+  permissions: 'Deleted records come back with the permissions they had then. Those of other records stay as they are.',
+};
+
+const units = ['bytes', 'KB', 'MB', 'GB', 'TB'];
+
+/** 2.1 GB */
+export function size(bytes) {
+  let unit = 0;
+  for (; bytes >= 1000 && unit < units.length - 1; unit++) bytes /= 1000;
+  return `${bytes < 10 && unit ? bytes.toFixed(1) : Math.round(bytes)} ${units[unit]}`;
+}
+
+/** 4 days */
+export function span(ms) {
+  const minutes = ms / 60_000;
+  if (minutes < 1) return 'less than a minute';
+  if (minutes < 90) return time.minutes(Math.round(minutes));
+  return minutes < 2880 ? time.hours(Math.round(minutes / 60)) : time.days(Math.floor(minutes / 1440));
+}
+
+const are = (n) => (n === 1 ? 'is' : 'are');
+
+const spare = (n) => {
+  if (n < 0) return 'A majority is missing, so nobody can write.';
+  return n === 0 ? 'None of them may be away.' : `${n === 1 ? 'One' : count(n)} of them may be away.`;
+};
+
+export const cluster = {
+  title: 'Cluster',
+  nothingFrom: (name) => `${name} does not answer, or runs an older version.`,
+  ready: (n, all) => `${n} of ${all} ready`,
+  leader: (name, ms) => (ms ? `${name} has led for ${span(ms)}` : `${name} leads`),
+  noLeader: 'No leader: nobody can write',
+  revision: (n) => `revision ${count(n)}`,
+  term: (n) => `term ${n}`,
+  away: (n) => {
+    if (n < 0) return 'a majority is missing';
+    return n === 0 ? 'no node may be away' : `${n === 1 ? 'one node' : some(n, 'node')} may be away`;
+  },
+  nodes: 'Nodes',
+  columns: ['Node', 'Vote', 'Revision', 'Lag', 'Disk free', 'Data', 'Certificate', 'Version', 'Actions'],
+  role: { leader: 'leader', follower: 'follower' },
+  silent: 'no answer',
+  notReady: 'not ready',
+  yes: 'yes',
+  no: 'no',
+  ended: 'ended',
+  noCertificate: 'none',
+  alarms: 'Alarms',
+  meaning: 'What it means',
+  settings: (name, names) => `${name}: these settings differ from the leader’s: ${names.join(', ')}`,
+  settingsMeaning: 'These settings change what the server answers, so they must be the same on all nodes.',
+  charts: 'The last 15 minutes',
+  writes: 'Changes per second',
+  lag: 'Largest lag',
+  slow: 'Slowest 1 % of requests, this node',
+  chart: (name, now, most) => `${name}: now ${now}, at most ${most}`,
+  actions: (name) => `Actions for ${name}`,
+  handOver: 'Hand over',
+  transfer: 'Make it the leader',
+  promote: 'Give it a vote',
+  demote: 'Take its vote away',
+  remove: 'Remove it…',
+  busy: 'Working…',
+  former: 'Names of removed nodes',
+  formerText: 'A new node can only use one of these names after you have freed it.',
+  forget: (name) => `Free ${name}`,
+  ask: {
+    transfer: {
+      title: (name) => (name ? `Make ${name} the leader?` : 'Hand over leadership?'),
+      text: () => 'Writes wait for a moment. Reads go on.',
+      action: 'Hand over',
+    },
+    promote: {
+      title: (name) => `Give ${name} a vote?`,
+      text: (name) => `Then each write also waits for ${name}, if others are slower or away.`,
+      action: 'Give it a vote',
+    },
+    demote: {
+      title: (name) => `Take the vote of ${name} away?`,
+      text: (name) => `${name} still gets all data and answers reads. It gets no vote until you give it one.`,
+      action: 'Take it away',
+    },
+    remove: {
+      title: (name) => `Remove ${name} from the cluster?`,
+      text: (name) =>
+        `The process of ${name} ends, and its folder can never be used again. This cannot be undone. ` +
+        'To come back, the machine needs an empty folder.',
+      action: 'Remove',
+    },
+    forget: {
+      title: (name) => `Free the name ${name}?`,
+      text: () => 'Then a new node with an empty folder can use it.',
+      action: 'Free it',
+    },
+  },
+  votes: ({ votes, alive, spare: left }) =>
+    `Then there ${are(votes)} ${some(votes, 'vote')}, and ${count(alive)} of them ${alive === 1 ? 'answers' : 'answer'}. ${spare(left)}`,
+  refused: 'The cluster will refuse this, because no majority that answers would be left.',
+  here: 'Your browser is connected to this node. Open the page of another node afterwards.',
+  unclear: 'The answer was lost.',
+  leads: (name) => `${name} leads now.`,
+  same: (name) => `${name} still leads.`,
+};
+
+export const restart = {
+  open: 'Restart guide',
+  title: 'Restart all nodes, one at a time',
+  done: 'All nodes are restarted.',
+  wait: (name) => `Wait until ${name} is ready again.`,
+  unsafe: 'Do not restart a node now: all others are needed for a majority.',
+  alone: 'While its only node restarts, the service is away.',
+  next: (name) => `Restart ${name} now: stop it with SIGTERM, and start it with the same command.`,
+  leaderNext: (name) => `Only ${name} is left. It leads, and hands over by itself when it stops.`,
+  restarted: 'restarted',
+  ready: 'ready',
+};
+
+export const commands = {
+  title: 'For a shell',
+  about: 'These are not safe in a browser, or need the machine of a node. DATA is the folder of a node there.',
+  add: 'Add a node',
+  addText:
+    'Run this on the new machine, with the settings file of the others. The node gets a vote when it has all data.',
+  addFirst:
+    'This node has no gossip address, so others cannot join it yet. Set quinto.cluster and quinto.gossip first.',
+  compare: 'Compare the contents of all nodes',
+  compareText: 'Each node reads all of its data for this.',
+  rebuild: 'Get damaged data from the others',
+  rebuildText: 'Stop the node first. Its data is deleted, and comes back from the others when it starts.',
+  replace: 'Replace a node whose disk is lost',
+  replaceText: 'An empty node can then take its name.',
+  recover: 'Go on after most nodes are lost for good',
+  recoverText:
+    'Stop all survivors first. This only shows what each one has. ' +
+    'With --yes, one becomes the only member, and acknowledged writes can be lost.',
+};
+
+export const backups = {
+  title: 'Backups',
+  now: 'Back up now',
+  asked: 'A backup has begun.',
+  making: 'A backup is being made…',
+  last: 'Last good backup',
+  ago: (ms) => `${span(ms)} ago`,
+  none: 'None yet',
+  next: (ms) => (ms > 0 ? `The next one is due in ${span(ms)}.` : 'The next one is due now.'),
+  place: (to, node) => `${node} stores them in ${to}.`,
+  off: 'No backups are made',
+  offText: 'Add these lines to the settings of all nodes, and restart them one at a time:',
+  failing: (error) => `The last try failed: ${error}`,
+  logFailing: (error) => `The log cannot be archived: ${error}`,
+  gap: (gap) => `Moments are missing in the archived log: ${gap}`,
+  windows: 'What can be restored',
+  window: (from, to) => `Any moment from ${from} to ${to}`,
+  point: (at) => `Only the moment of the backup, ${at}`,
+  archives: 'Backups',
+  columns: ['Made', 'Size', 'Revision', 'Checked', 'Actions'],
+  sound: 'undamaged',
+  whenMade: 'when it was made',
+  damaged: (fault) => `damaged: ${fault}`,
+  check: 'Check',
+  checkOf: (when) => `Check the backup of ${when}`,
+  checking: 'Checking…',
+  restore: 'Restore',
+  restoreText:
+    'This makes a new cluster in an empty folder, on a machine that reaches the backups. ' +
+    'Try it with --dry-run first. To bring back one bucket only, see quinto restore --help.',
+  moment: 'Date and time',
+  momentHelp: 'In your time zone. If you leave it empty, the latest state is restored.',
+  command: 'The command',
+};
+
+export const nodeSettings = {
+  title: 'Settings',
+  help: (files) => `To change a setting, edit ${files.join(', ') || 'the settings file'} and restart the node.`,
+  find: 'Find a setting',
+  show: 'Show',
+  choices: { '': 'Those that are set', all: 'All, with defaults' },
+  none: 'No setting has these words.',
+  hidden: 'set, not shown',
+  empty: 'empty',
+  sources: {
+    default: 'by default',
+    file: 'from the file',
+    environment: 'from the environment',
+    'command line': 'from a flag',
+  },
+  differs: (names) => `Differs from the leader on ${names.join(', ')}. All nodes need the same value.`,
+  ignored: 'This has no effect: quinto does not know it, or does not need it.',
+};
+
+export const log = {
+  title: 'Log',
+  help: 'The newest 1,000 lines of each node since its start. New lines appear at the top.',
+  find: 'Find in the log',
+  level: 'Level',
+  levels: { '': 'All levels', warn: 'Warnings and errors', error: 'Errors' },
+  node: 'Node',
+  all: 'All nodes',
+  none: 'There are no such lines.',
+  older: 'Show older lines',
+  pause: 'Pause',
+  resume: 'Go on',
+};
+
+export const hooks = {
+  title: 'Hooks',
+  about: 'Webhooks and other listeners get each change. What a receiver does not take is sent again.',
+  add: 'Add a webhook',
+  listener: 'Listener',
+  columns: { lag: 'Behind', lanes: 'Waiting lists', failing: 'Failing', delivered: 'Delivered', dead: 'Given up' },
+  tips: {
+    lag: 'How many revisions of the service the slowest list is behind',
+    lanes: 'Collections with changes that are not delivered yet',
+    failing: 'Collections whose last delivery failed',
+    delivered: 'Since the current leader was elected',
+    dead: 'Changes that are no longer tried. You can send them again.',
+  },
+  actions: 'Actions',
+  none: 'No hooks yet',
+  noneText: 'A webhook tells another program about each change, such as a search index or a mailer.',
+  denied: 'You cannot see the event listeners. This line in the settings of all nodes gives you access:',
+  watcher: 'You can only look. The setting quinto.hooks_principals says who can pause, test and send again.',
+  trouble: (message) => `This may be out of date: ${message}`,
+  of: (name, object) => `${name} of ${object}`,
+  sentTo: (url) => `Sends to ${url}`,
+};
+
+export const condition = {
+  missing: 'Not in the settings of the leader, so nothing is delivered',
+  missingHelp: 'Add it to the settings of all nodes, or forget it if it is no longer needed.',
+  paused: (by, reason) => `Paused${by ? ` by ${by}` : ''}: “${reason}”`,
+  pausedHelp: 'Changes wait until you resume.',
+  resuming: 'Asked to resume',
+  failing: (n) => `${some(n, 'list')} not delivered`,
+  failingHelp: (time) => `No change is lost. When the receiver works again, press “Try now”. The next try is ${time}.`,
+  next: (time) => `Next try ${time}.`,
+  lost: (from, to) => `Missed the changes from revision ${count(from)} to ${count(to)}`,
+  lostHelp: 'They were deleted before they could be delivered. The receiver is told to read everything again.',
+  dead: (n) => `${some(n, 'change')} given up`,
+  deadHelp: 'They are no longer tried. Send them again below.',
+  busy: (n) => `Delivering: ${some(n, 'list waits', 'lists wait')}`,
+  starting: 'Starting',
+  fine: 'Everything is delivered',
+  asked: {
+    retry: 'Asked to try again now',
+    replay: 'Asked to send old changes again',
+    redeliver: 'Asked to send what was given up',
+  },
+};
+
+/** What an error of a receiver usually means. */
+export const meanings = [
+  [/refused/, 'Nothing answers at the address of the receiver. Is it running?'],
+  [/lookup|no such host/, 'The host name of the receiver is not known.'],
+  [/time ?out|deadline/i, 'The receiver takes too long to answer.'],
+  [/certificate|x509|tls/i, 'The encrypted connection fails. Check the certificate of the receiver.'],
+  [/answered 40[13]/, 'The receiver does not accept the sender. Does it have the same secret?'],
+  [/answered 40[45]/, 'The URL is wrong, or the receiver is not installed there.'],
+  [/answered 410/, 'The receiver wants no more changes.'],
+  [/answered 429/, 'The receiver gets too many requests.'],
+  [/answered 3/, 'The receiver has moved. Redirects are not followed, so change the URL.'],
+  [/answered 5/, 'The receiver has a problem of its own. Its log says more.'],
+];
+
+export const soon = {
+  now: 'now',
+  in: (amount) => `in ${amount}`,
+  seconds: (n) => `${n} s`,
+};
+
+export const orders = {
+  pause: 'Pause',
+  pauseTitle: (name) => `Pause ${name}?`,
+  pauseText: 'Changes wait until you resume, and nothing is lost.',
+  reason: 'Reason',
+  reasonHelp: 'Your colleagues see it next to the listener.',
+  paused: (name) => `${name} is paused.`,
+  resume: 'Resume',
+  resumed: (name) => `${name} continues.`,
+  test: 'Test',
+  testing: 'Testing…',
+  taken: (name) => `${name}: the receiver took the test.`,
+  refused: (name, error) => `${name}: the test failed: ${error}`,
+  lastTest: 'Test:',
+  testTaken: 'the receiver took it',
+  retry: 'Try now',
+  retried: (name) => `${name}: the waiting changes are sent now.`,
+  replay: 'Send old changes again…',
+  forget: 'Forget…',
+  forgetTitle: (name) => `Forget ${name}?`,
+  forgetText: 'This deletes its position and everything that was given up. It cannot be undone.',
+  forgetAction: 'Forget',
+  forgotten: (name) => `${name} is forgotten.`,
+  more: (name) => `More actions for ${name}`,
+};
+
+export const replay = {
+  title: (name) => `Send old changes to ${name} again`,
+  since: 'All changes since',
+  help: 'Choose a time shortly before the receiver lost data.',
+  counting: 'Counting…',
+  what: (n, more, lists) => `${more ? 'More than ' : ''}${some(n, 'change')} in ${some(lists, 'list')}`,
+  from: (revision) => `from revision ${count(revision)} on`,
+  none: 'There are no changes for this listener since then.',
+  oldest: (moment) => `Older changes are no longer kept. The first one is of ${moment}.`,
+  ids: 'They keep their order and their ids, so a receiver can recognise what it already has.',
+  tooMany: 'These are too many lists for one replay. Choose a later time.',
+  send: 'Send again',
+  asked: (name) => `${name} gets the changes again.`,
+};
+
+export const oneHook = {
+  failing: 'Failing',
+  dead: 'Given up',
+  deadHelp: 'These changes were not taken for days, or can never be taken as they are.',
+  deliveries: 'Newest deliveries',
+  noDeliveries: 'Nothing has been sent since the current leader was elected.',
+  list: 'List',
+  change: 'Change',
+  tries: 'Tries',
+  next: 'Next try',
+  error: 'Error',
+  when: 'When',
+  result: 'Result',
+  since: 'Given up',
+  taken: (n) => (n > 1 ? `taken, try ${n}` : 'taken'),
+  failed: (n, error) => `try ${n}: ${error}`,
+  actions: { create: 'created', update: 'changed', delete: 'deleted', flush: 'all data deleted' },
+  sendAgain: (n) => (n ? `Send ${count(n)} again` : 'Send all again'),
+  select: (revision) => `Select the change ${revision}`,
+  selectAll: 'Select all changes that were given up',
+  asked: 'asked',
+  open: 'Open record',
+  delivered: (n) => `${some(n, 'change was', 'changes were')} taken.`,
+  again: (n, error) => `${some(n, 'change')} failed again: ${error}`,
+  all: (n) => `Show all ${count(n)}`,
+};
+
+export const adding = {
+  title: 'Add a webhook',
+  where: 'Where',
+  places: { settings: 'In the settings, for all data', data: 'In a bucket or a collection, without a restart' },
+  name: 'Name',
+  nameHelp: 'Small letters, digits, - and _',
+  url: 'URL of the receiver',
+  bucket: 'Only changes in this bucket',
+  bucketHelp: 'If empty, it gets the changes of all buckets.',
+  lines: 'Lines for the settings',
+  how: 'Add these lines to [app:main] in the settings of all nodes, then restart one node at a time.',
+  known: (name) => `If there is already a line event_listeners, add ${name} to it instead.`,
+  secret: 'The receiver needs the secret to check signatures. It was made in this browser and is shown only here.',
+  object: 'Bucket or collection',
+  off: 'The server does not allow this yet. Add this to the line includes in the settings of all nodes:',
+  next: 'Continue',
+};
+
+export const declared = {
+  tab: 'Webhooks',
+  about: 'Each change here is sent to these URLs. What a receiver does not take is sent again.',
+  add: 'Add a webhook',
+  none: 'No webhooks yet',
+  noneText: 'A webhook tells another program about each change, such as a search index or a mailer.',
+  edit: 'Edit',
+  control: 'Control it',
+  silent: 'It waits for a secret. Edit it to make one.',
+  newTitle: 'New webhook',
+  editTitle: (name) => `Webhook ${name}`,
+  name: 'Name',
+  nameHelp: 'It cannot be changed later.',
+  nameWrong: 'Use letters, digits, dots, _ and -. The first character must be a letter or a digit.',
+  taken: 'There is already a webhook with this name.',
+  url: 'URL',
+  urlHelp: 'It must begin with https://. Everybody who can read here can see it, so put no password into it.',
+  actions: 'When something is',
+  actionNames: { create: 'created', update: 'changed', delete: 'deleted' },
+  resources: 'What',
+  resourceNames: { record: 'Records', collection: 'Collections', group: 'Groups', bucket: 'The bucket' },
+  choose: 'Choose at least one.',
+  filters: 'More conditions',
+  lists: {
+    collections: 'Only these collections',
+    ids: 'Only these ids',
+    fields: 'Only if one of these fields changes',
+  },
+  listHelp: {
+    collections: 'Separated by spaces. * stands for any characters.',
+    ids: 'Separated by spaces, such as draft-*',
+    fields: 'Separated by spaces, such as title author.name',
+  },
+  renew: 'Make a new secret',
+  renewHelp: 'The old one ends at once. What the receiver refuses until it has the new one is sent again.',
+  secretTitle: 'Copy the secret now',
+  secret: 'Secret',
+  secretText: 'The receiver needs it to check the signatures. It will not be shown again.',
+  done: 'Done',
+  saved: (name) => `The webhook ${name} is saved.`,
+  changedBefore: 'Somebody has just changed this webhook. Close this and open it again.',
+  deleteTitle: (name) => `Delete the webhook ${name}?`,
+  deleteText: 'Changes that still wait for it are not sent any more. This cannot be undone.',
+  deleted: (name) => `The webhook ${name} is deleted.`,
+};
+
+export const users = {
+  title: 'Users',
+  tabs: { accounts: 'Accounts', sessions: 'My sessions' },
+  label: 'Accounts',
+  name: 'Name',
+  changed: 'Changed',
+  find: 'Find an account',
+  none: 'No account found',
+  new: 'New account',
+  create: 'Create',
+  created: (name) => `The account ${name} is there.`,
+  taken: 'An account with this name already exists.',
+  wrongName: 'Use letters, digits and + . @ _ -. The first character must be a letter or a digit.',
+  password: 'Password',
+  passwordHelp: 'Copy it now: nobody can read it later.',
+  newPassword: 'New password',
+  setPassword: 'Change the password',
+  changedPassword: (name) => `${name} has a new password, and is signed out everywhere.`,
+  deleteTitle: (name) => `Delete the account ${name}?`,
+  deleteText: 'It cannot be undone. What this person may do, and what they wrote, stays until you remove it.',
+  deleted: (name) => `The account ${name} is deleted.`,
+  groups: 'Groups',
+  noGroups: 'In no group.',
+  reach: 'What this person can reach',
+  reachAbout: 'Permissions on buckets and collections that you can see. Single records can have more.',
+  look: 'Look it up',
+  looking: (n) => `Looked at ${some(n, 'bucket')}…`,
+  stop: 'Stop',
+  nothing: 'Nothing found.',
+  object: 'Object',
+  permission: 'Can',
+  as: 'Because',
+  self: 'given directly',
+  erase: 'Remove all data of this person',
+  eraseText:
+    'This deletes the account, and all else that only this person can change. Groups and permissions forget them. There is no undo.',
+  erasing: (n) => `Still removing (${some(n, 'request')} so far)…`,
+  erased: (name) => `All data of ${name} is removed.`,
+};
+
+export const sessions = {
+  about: 'Where you are signed in. A session ends by itself when it is not used for a while.',
+  label: 'My sessions',
+  name: 'Name',
+  unnamed: 'No name',
+  agent: 'Program',
+  renewed: 'Last active',
+  until: 'Ends at',
+  current: 'this one',
+  end: 'End',
+  endOne: (name) => `End the session ${name}`,
+  endOthers: 'End all others',
+  ended: 'The session has ended.',
+  endedOthers: (n) => `${some(n, 'session')} ended.`,
+};
+
+export const apiConsole = {
+  title: 'API',
+  about: 'Send any request of the HTTP API, as the user who is signed in.',
+  method: 'Method',
+  path: 'Path',
+  pathHelp: 'Below /v1, such as /buckets. Replace the names in braces.',
+  headers: 'Headers',
+  headersHelp: 'One in each line, such as If-None-Match: *',
+  badHeader: (line) => `This is not a header: ${line}`,
+  body: 'Body',
+  send: 'Send',
+  sending: 'Sending…',
+  answer: 'Answer',
+  took: (ms) => `${count(Math.round(ms))} ms`,
+  answerHeaders: (n) => some(n, 'header'),
+  empty: 'The answer has no body.',
+  cut: 'Only the first million characters are shown.',
+  copyAs: 'Copy as',
+  last: 'Last requests',
+  clear: 'Clear the list',
+  private: 'They are kept in this browser, without credentials and without bodies that contain a password.',
+  token: 'How to get $TOKEN',
+  tokenHelp: 'Copied requests have $TOKEN instead of your credentials. This sets it in a shell:',
 };

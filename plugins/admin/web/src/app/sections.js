@@ -19,44 +19,44 @@ import { lazy } from '../ui/lazy.jsx';
 /** @type {Section[]} */
 export const sections = [
   { name: 'data', label: text.data, icon: 'data', Screen: Data },
-  { name: 'search', label: text.search, icon: 'search', Screen: lazy(() => import('./more.js'), 'Search') },
+  { name: 'search', label: text.search, icon: 'search', Screen: lazy(() => import('../more.js'), 'Search') },
   {
     name: 'hooks',
     label: text.hooks,
     icon: 'hooks',
     shown: () => hooks.value !== null,
     alarm,
-    Screen: lazy(() => import('./more.js'), 'Hooks'),
+    Screen: lazy(() => import('../more.js'), 'Hooks'),
   },
   {
     name: 'cluster',
     label: text.cluster,
     icon: 'cluster',
     shown: () => sees.value,
-    Screen: lazy(() => import('./more.js'), 'Cluster'),
+    Screen: lazy(() => import('../more.js'), 'Cluster'),
   },
   {
     name: 'backups',
     label: text.backups,
     icon: 'backups',
     shown: () => steers.value,
-    Screen: lazy(() => import('./more.js'), 'Backups'),
+    Screen: lazy(() => import('../more.js'), 'Backups'),
   },
-  { name: 'users', label: text.users, icon: 'users', Screen: lazy(() => import('./more.js'), 'Users') },
-  { name: 'api', label: text.api, icon: 'code', Screen: lazy(() => import('./more.js'), 'Console') },
+  { name: 'users', label: text.users, icon: 'users', Screen: lazy(() => import('../more.js'), 'Users') },
+  { name: 'api', label: text.api, icon: 'code', Screen: lazy(() => import('../more.js'), 'Console') },
   {
     name: 'settings',
     label: text.settings,
     icon: 'settings',
     shown: () => steers.value,
-    Screen: lazy(() => import('./more.js'), 'NodeSettings'),
+    Screen: lazy(() => import('../more.js'), 'NodeSettings'),
   },
   {
     name: 'log',
     label: text.log,
     icon: 'list',
     shown: () => steers.value,
-    Screen: lazy(() => import('./more.js'), 'NodeLog'),
+    Screen: lazy(() => import('../more.js'), 'NodeLog'),
   },
 ];
 

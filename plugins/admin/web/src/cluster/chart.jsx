@@ -1,4 +1,4 @@
-import { cluster as text } from './text.js';
+import { cluster as text } from '../text.js';
 
 const width = 160;
 const height = 36;

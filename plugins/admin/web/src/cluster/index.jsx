@@ -2,7 +2,7 @@
 import { useEffect } from 'preact/hooks';
 import { readonly } from '../api/service.js';
 import { Head } from '../app/frame.jsx';
-import { count as number } from '../text.js';
+import { cluster as text, count as number } from '../text.js';
 import { Button } from '../ui/button.jsx';
 import { Failure, Loading } from '../ui/states.jsx';
 import { Alarms } from './alarms.jsx';
@@ -12,7 +12,6 @@ import { command, Nodes } from './nodes.jsx';
 import { RestartGuide } from './restart.jsx';
 import { steers } from './rights.js';
 import { failure, follow, former, loadFormer, samples, status } from './store.js';
-import { cluster as text } from './text.js';
 import { count } from './votes.js';
 
 export function Cluster() {

@@ -1,13 +1,12 @@
 // The table of nodes, and what can be done with each.
 import { useState } from 'preact/hooks';
 import { readonly } from '../api/service.js';
-import { count as number } from '../text.js';
+import { cluster as text, count as number, size, span } from '../text.js';
 import { Button } from '../ui/button.jsx';
 import { ask } from '../ui/dialog.jsx';
 import { Menu } from '../ui/menu.jsx';
 import { steers } from './rights.js';
 import { order } from './store.js';
-import { cluster as text, size, span } from './text.js';
 import { after, answers, count } from './votes.js';
 
 const day = 86_400_000;

@@ -1,4 +1,4 @@
-import { cluster as text } from './text.js';
+import { cluster as text } from '../text.js';
 import { Icon } from '../ui/icon.jsx';
 
 /** Names the nodes that have not sent their settings or their log. */

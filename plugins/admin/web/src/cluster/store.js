@@ -5,7 +5,7 @@ import { can, hello } from '../api/service.js';
 import { say } from '../ui/toast.jsx';
 import { durations, quantile } from './metrics.js';
 import { steers } from './rights.js';
-import { cluster as text } from './text.js';
+import { cluster as text } from '../text.js';
 
 const every = 2000; // ms
 const measureEvery = 10_000; // ms

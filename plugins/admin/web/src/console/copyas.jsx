@@ -2,7 +2,7 @@
 import { snippets } from '../api/snippets.js';
 import { copy, Line } from '../ui/copy.jsx';
 import { Menu } from '../ui/menu.jsx';
-import { text } from './text.js';
+import { apiConsole as text } from '../text.js';
 
 /** @param {{request: import('../api/snippets.js').Request}} props */
 export function CopyAs({ request, ...button }) {

@@ -13,7 +13,7 @@ import { Field } from '../ui/field.jsx';
 import { CopyAs } from './copyas.jsx';
 import { last, remember } from './last.js';
 import { apiPaths } from './paths.js';
-import { text } from './text.js';
+import { apiConsole as text } from '../text.js';
 import { readHeaders } from './typed.js';
 
 const methods = ['GET', 'HEAD', 'POST', 'PUT', 'PATCH', 'DELETE', 'OPTIONS'];

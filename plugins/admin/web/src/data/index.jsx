@@ -8,9 +8,9 @@ import { Make } from './make.jsx';
 import { Overview } from './overview/index.jsx';
 import { Tree } from './tree.jsx';
 
-const loadCollection = () => import('./collection/index.jsx');
-const Collection = lazy(loadCollection, 'Collection');
-const Bucket = lazy(() => import('./bucket/index.jsx'), 'Bucket');
+const loadScreens = () => import('./screens.js');
+const Collection = lazy(loadScreens, 'Collection');
+const Bucket = lazy(loadScreens, 'Bucket');
 
 export function Data() {
   const [, bucket, collection] = route.value.path;
@@ -18,7 +18,7 @@ export function Data() {
   const make = () => setMaking(true);
   // The user will probably open a collection next. Without buckets, there is none.
   const any = buckets.value?.length > 0;
-  useEffect(() => void (any && loadCollection().catch(() => {})), [any]);
+  useEffect(() => void (any && loadScreens().catch(() => {})), [any]);
   return (
     <div class={`data ${bucket ? 'inside' : ''}`}>
       <Tree onNew={readonly.value ? undefined : make} />

@@ -1,12 +1,11 @@
 // What happens with a listener, in words.
-import { time as amounts } from '../text.js';
+import { condition as text, hooks as words, meanings, soon as time, time as amounts } from '../text.js';
 import { parsePath } from '../api/paths.js';
 import { nameOf } from '../app/account.jsx';
 import { href } from '../app/router.js';
 import { Icon } from '../ui/icon.jsx';
 import { conditionOf, plainError, soonest } from './condition.js';
 import { hooks } from './state.js';
-import { condition as text, hooks as words, meanings, time } from './text.js';
 
 /** The name of a listener. Webhooks in metadata have the name that they have there. */
 export function titleOf({ name, declared }) {

@@ -3,13 +3,12 @@
 import { useEffect, useState } from 'preact/hooks';
 import { go, href } from '../app/router.js';
 import { buckets, loadBuckets } from '../data/buckets.js';
-import { common } from '../text.js';
+import { adding as text, common } from '../text.js';
 import { Button } from '../ui/button.jsx';
 import { Line } from '../ui/copy.jsx';
 import { Dialog } from '../ui/dialog.jsx';
 import { Field } from '../ui/field.jsx';
 import { newSecret } from './secret.js';
-import { adding as text } from './text.js';
 
 /** @param {{metadata: boolean, onClose: () => void}} props metadata: whether buckets may declare webhooks */
 export function Adding({ metadata, onClose }) {

@@ -6,7 +6,7 @@ import { same } from '../api/json.js';
 import { path } from '../api/paths.js';
 import { readonly } from '../api/service.js';
 import { go, href, route, withQuery } from '../app/router.js';
-import { common } from '../text.js';
+import { common, declared as text, hooks as words } from '../text.js';
 import { Button } from '../ui/button.jsx';
 import { Line } from '../ui/copy.jsx';
 import { ask, Dialog } from '../ui/dialog.jsx';
@@ -18,7 +18,6 @@ import { Letters } from './letters.jsx';
 import { Failing } from './one.jsx';
 import { useRepeated } from './repeated.js';
 import { hooks } from './state.js';
-import { declared as text, hooks as words } from './text.js';
 
 const webhooksOf = (data) => data.quinto?.webhooks ?? {};
 

@@ -1,11 +1,10 @@
 // The form of a webhook in metadata.
 import { useState } from 'preact/hooks';
-import { common } from '../text.js';
+import { common, declared as text } from '../text.js';
 import { Button } from '../ui/button.jsx';
 import { Dialog } from '../ui/dialog.jsx';
 import { Check, Field } from '../ui/field.jsx';
 import { newSecret } from './secret.js';
-import { declared as text } from './text.js';
 
 const choices = { actions: Object.keys(text.actionNames), resources: Object.keys(text.resourceNames) };
 const fitting = /^[A-Za-z0-9][A-Za-z0-9_.-]{0,63}$/;

@@ -10,7 +10,7 @@ import { List } from './list.jsx';
 import { One } from './one.jsx';
 import { useRepeated } from './repeated.js';
 import { failure, hooks, look } from './state.js';
-import { hooks as text } from './text.js';
+import { hooks as text } from '../text.js';
 
 const address = href(['hooks']);
 

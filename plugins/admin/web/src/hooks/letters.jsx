@@ -8,7 +8,7 @@ import { say } from '../ui/toast.jsx';
 import { Place } from './about.jsx';
 import { plainError } from './condition.js';
 import { order } from './orders.jsx';
-import { one as text } from './text.js';
+import { oneHook as text } from '../text.js';
 
 /**
  * Tells the user what became of the changes that were sent again. What the receiver has taken is no longer in the

@@ -2,13 +2,12 @@
 // keeps its place.
 import { useRef } from 'preact/hooks';
 import { href } from '../app/router.js';
-import { count } from '../text.js';
+import { count, hooks as text } from '../text.js';
 import { Icon } from '../ui/icon.jsx';
 import { Sentence, titleOf } from './about.jsx';
 import { byNeed, conditionOf } from './condition.js';
 import { Orders } from './orders.jsx';
 import { hooks } from './state.js';
-import { hooks as text } from './text.js';
 
 const columns = ['lag', 'lanes', 'failing', 'delivered', 'dead'];
 const wrong = ['failing', 'dead']; // unless they are 0

@@ -11,7 +11,7 @@ import { plainError } from './condition.js';
 import { Letters } from './letters.jsx';
 import { Orders, tests } from './orders.jsx';
 import { failure, hooks } from './state.js';
-import { hooks as common, one as text, orders } from './text.js';
+import { hooks as common, oneHook as text, orders } from '../text.js';
 
 const first = 20; // deliveries that are shown at once
 

@@ -3,7 +3,7 @@ import { signal } from '@preact/signals';
 import { useState } from 'preact/hooks';
 import { request } from '../api/client.js';
 import { go, href } from '../app/router.js';
-import { common } from '../text.js';
+import { common, orders as text } from '../text.js';
 import { Button } from '../ui/button.jsx';
 import { ask, Dialog } from '../ui/dialog.jsx';
 import { Field } from '../ui/field.jsx';
@@ -12,7 +12,6 @@ import { say } from '../ui/toast.jsx';
 import { conditionOf, plainError } from './condition.js';
 import { Replay } from './replay.jsx';
 import { look } from './state.js';
-import { orders as text } from './text.js';
 
 /** The result of the last test of each listener. */
 export const tests = signal({});

@@ -2,13 +2,12 @@
 import { useEffect, useState } from 'preact/hooks';
 import { get } from '../api/client.js';
 import { moment } from '../data/records/value.jsx';
-import { common } from '../text.js';
+import { common, replay as text } from '../text.js';
 import { Button } from '../ui/button.jsx';
 import { Dialog } from '../ui/dialog.jsx';
 import { Field } from '../ui/field.jsx';
 import { say } from '../ui/toast.jsx';
 import { order } from './orders.jsx';
-import { replay as text } from './text.js';
 
 const hour = 3_600_000; // ms
 const typing = 300; // ms without a key before the server counts

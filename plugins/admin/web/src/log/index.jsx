@@ -4,7 +4,7 @@ import { get } from '../api/client.js';
 import { Head } from '../app/frame.jsx';
 import { route } from '../app/router.js';
 import { Silent } from '../cluster/silent.jsx';
-import { log as text } from '../cluster/text.js';
+import { log as text } from '../text.js';
 import { CopyAs } from '../console/copyas.jsx';
 import { moment } from '../data/records/value.jsx';
 import { useRepeated } from '../hooks/repeated.js';

@@ -5,7 +5,7 @@ import { search as text } from '../text.js';
 import { Dialog } from '../ui/dialog.jsx';
 import { lazy } from '../ui/lazy.jsx';
 
-const Find = lazy(() => import('../app/more.js'), 'Find');
+const Find = lazy(() => import('../more.js'), 'Find');
 const shown = signal(false);
 
 export function Palette() {

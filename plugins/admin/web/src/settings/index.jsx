@@ -4,7 +4,7 @@ import { get } from '../api/client.js';
 import { Head } from '../app/frame.jsx';
 import { route } from '../app/router.js';
 import { Silent } from '../cluster/silent.jsx';
-import { nodeSettings as text } from '../cluster/text.js';
+import { nodeSettings as text } from '../text.js';
 import { CopyAs } from '../console/copyas.jsx';
 import { fits, Pick, Words } from '../ui/narrow.jsx';
 import { Empty, Failure, Loading } from '../ui/states.jsx';

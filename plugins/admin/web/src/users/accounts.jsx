@@ -8,7 +8,7 @@ import { Button } from '../ui/button.jsx';
 import { Empty, Failure, Loading } from '../ui/states.jsx';
 import { Table } from '../ui/table.jsx';
 import { NewAccount } from './password.jsx';
-import { users as text } from './text.js';
+import { users as text } from '../text.js';
 
 const page = 100;
 const ahead = 50; // rows to load before the user scrolls to them

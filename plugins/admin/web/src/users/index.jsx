@@ -5,7 +5,7 @@ import { href, route } from '../app/router.js';
 import { Accounts } from './accounts.jsx';
 import { Person } from './person.jsx';
 import { Sessions } from './sessions.jsx';
-import { users as text } from './text.js';
+import { users as text } from '../text.js';
 
 /** Addresses: /users, /users/-/sessions and /users/PRINCIPAL. */
 export function Users() {

@@ -3,13 +3,12 @@ import { useState } from 'preact/hooks';
 import { ifNew, request } from '../api/client.js';
 import { basic, session } from '../api/session.js';
 import { enter } from '../app/login.jsx';
-import { common } from '../text.js';
+import { common, users as text } from '../text.js';
 import { Button } from '../ui/button.jsx';
 import { copy } from '../ui/copy.jsx';
 import { Dialog } from '../ui/dialog.jsx';
 import { Field } from '../ui/field.jsx';
 import { say } from '../ui/toast.jsx';
-import { users as text } from './text.js';
 
 /** Whether an account can have this name. */
 const validName = (name) => /^[a-zA-Z0-9][+.@a-zA-Z0-9_-]*$/.test(name);

@@ -5,13 +5,12 @@ import { readonly } from '../api/service.js';
 import { nameOf } from '../app/account.jsx';
 import { Head } from '../app/frame.jsx';
 import { go, href } from '../app/router.js';
-import { access, common } from '../text.js';
+import { access, common, users as text } from '../text.js';
 import { Button } from '../ui/button.jsx';
 import { ask } from '../ui/dialog.jsx';
 import { say } from '../ui/toast.jsx';
 import { NewPassword } from './password.jsx';
 import { because, reach } from './reach.js';
-import { users as text } from './text.js';
 
 /** @param {{principal: string}} props such as account:bob */
 export function Person({ principal }) {

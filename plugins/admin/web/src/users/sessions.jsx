@@ -6,7 +6,7 @@ import { Ago, moment } from '../data/records/value.jsx';
 import { Button } from '../ui/button.jsx';
 import { Failure, Loading } from '../ui/states.jsx';
 import { say } from '../ui/toast.jsx';
-import { sessions as text } from './text.js';
+import { sessions as text } from '../text.js';
 
 export function Sessions() {
   const [all, setAll] = useState(null);

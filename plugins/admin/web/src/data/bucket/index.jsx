@@ -10,11 +10,11 @@ import { Make } from '../make.jsx';
 import { Collections } from './collections.jsx';
 import { Groups } from './groups.jsx';
 
-const Access = lazy(() => import('../more.js'), 'Access');
-const Log = lazy(() => import('../more.js'), 'Log');
-const Settings = lazy(() => import('../more.js'), 'Settings');
+const Access = lazy(() => import('../../more.js'), 'Access');
+const Log = lazy(() => import('../../more.js'), 'Log');
+const Settings = lazy(() => import('../../more.js'), 'Settings');
 
-const Webhooks = lazy(() => import('../more.js'), 'Webhooks');
+const Webhooks = lazy(() => import('../../more.js'), 'Webhooks');
 
 const views = ['collections', 'groups', 'access', 'history', 'webhooks', 'settings'];
 

@@ -3,7 +3,7 @@ import { useEffect } from 'preact/hooks';
 import { Head } from '../../app/frame.jsx';
 import { href, route } from '../../app/router.js';
 import { useWebhooks } from '../../hooks/visible.js';
-import { common, collection as text } from '../../text.js';
+import { collection as text, common } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
 import { lazy } from '../../ui/lazy.jsx';
 import { Failure, Loading } from '../../ui/states.jsx';
@@ -11,13 +11,13 @@ import { pins, togglePin, visited } from '../buckets.js';
 import { Records } from '../records/index.jsx';
 import { load, shown } from './store.js';
 
-const Access = lazy(() => import('../more.js'), 'Access');
-const Log = lazy(() => import('../more.js'), 'Log');
-const Past = lazy(() => import('../more.js'), 'Past');
-const Schema = lazy(() => import('../more.js'), 'Schema');
-const Settings = lazy(() => import('../more.js'), 'Settings');
+const Access = lazy(() => import('../../more.js'), 'Access');
+const Log = lazy(() => import('../../more.js'), 'Log');
+const Past = lazy(() => import('../../more.js'), 'Past');
+const Schema = lazy(() => import('../../more.js'), 'Schema');
+const Settings = lazy(() => import('../../more.js'), 'Settings');
 
-const Webhooks = lazy(() => import('../more.js'), 'Webhooks');
+const Webhooks = lazy(() => import('../../more.js'), 'Webhooks');
 
 const views = ['records', 'schema', 'access', 'history', 'webhooks', 'settings'];
 

@@ -2,14 +2,13 @@
 import { useState } from 'preact/hooks';
 import { readonly } from '../../api/service.js';
 import { go, href } from '../../app/router.js';
-import { common } from '../../text.js';
+import { common, past, undoing } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
 import { Dialog, show } from '../../ui/dialog.jsx';
 import { Field } from '../../ui/field.jsx';
 import { buckets } from '../buckets.js';
 import { Moment } from '../records/filterbar.jsx';
 import { openUndoing } from './undoing.jsx';
-import { past, undoing } from './text.js';
 
 const minute = 60_000;
 const hour = 60 * minute;

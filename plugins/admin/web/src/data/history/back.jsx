@@ -1,6 +1,6 @@
 // Brings records back as they were: first a preview, then the work.
 import { useEffect, useState } from 'preact/hooks';
-import { common } from '../../text.js';
+import { common, past as text, undoing } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
 import { Dialog, show } from '../../ui/dialog.jsx';
 import { Reasons } from '../bulk/reasons.jsx';
@@ -9,7 +9,6 @@ import { Value } from '../records/value.jsx';
 import { Differences } from './differences.jsx';
 import { First } from './preview.jsx';
 import { plain, planPast } from './reading.js';
-import { past as text, undoing } from './text.js';
 
 /**
  * Opens the preview.

@@ -3,11 +3,10 @@ import { batch, get, nextPage, service } from '../../api/client.js';
 import { stringify } from '../../api/json.js';
 import { list, parsePath, path } from '../../api/paths.js';
 import { nameOf } from '../../app/account.jsx';
-import { bulk } from '../../text.js';
+import { bulk, history as text } from '../../text.js';
 import { editable } from '../edit/save.js';
 import { planOf, stateOf } from './plan.js';
 import { Without } from './without.js';
-import { history as text } from './text.js';
 
 const mostChanges = 10_000; // of the user
 const mostVersions = 500; // of one object

@@ -1,5 +1,5 @@
 import { isObject, same, stringify } from '../../api/json.js';
-import { history as text } from './text.js';
+import { history as text } from '../../text.js';
 import { differences, words } from '../edit/merge.js';
 import { nameOfPrincipal } from '../access/principals.js';
 

@@ -4,7 +4,7 @@ import { get } from '../../api/client.js';
 import { list, path } from '../../api/paths.js';
 import { can } from '../../api/service.js';
 import { nameOf } from '../../app/account.jsx';
-import { history as text } from './text.js';
+import { history as text } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
 import { Empty, Failure, Loading } from '../../ui/states.jsx';
 import { editable } from '../edit/save.js';

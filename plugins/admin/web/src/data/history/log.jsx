@@ -5,7 +5,7 @@ import { list, parsePath } from '../../api/paths.js';
 import { can } from '../../api/service.js';
 import { nameOf } from '../../app/account.jsx';
 import { go, href, route, withQuery } from '../../app/router.js';
-import { history as text } from './text.js';
+import { history as text } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
 import { Check } from '../../ui/field.jsx';
 import { Empty, Failure, Loading } from '../../ui/states.jsx';

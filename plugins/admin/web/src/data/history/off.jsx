@@ -1,4 +1,4 @@
-import { history as text } from './text.js';
+import { history as text } from '../../text.js';
 import { Line } from '../../ui/copy.jsx';
 import { Empty } from '../../ui/states.jsx';
 

@@ -3,7 +3,7 @@ import { useEffect, useMemo, useState } from 'preact/hooks';
 import { readonly } from '../../api/service.js';
 import { Tabs } from '../../app/frame.jsx';
 import { go, href, route, withQuery } from '../../app/router.js';
-import { common, count, selected } from '../../text.js';
+import { common, count, past as text, selected } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
 import { Empty, Failure, Loading } from '../../ui/states.jsx';
 import { Table } from '../../ui/table.jsx';
@@ -14,7 +14,6 @@ import { useSelection } from '../records/selection.js';
 import { at as valueAt, moment, Value } from '../records/value.jsx';
 import { openBack, RowDialog } from './back.jsx';
 import { readPast } from './reading.js';
-import { past as text } from './text.js';
 
 const sampled = 30; // records that decide the columns
 const stateWidth = 110; // px

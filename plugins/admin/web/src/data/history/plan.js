@@ -2,7 +2,7 @@
 import { same } from '../../api/json.js';
 import { create, remove, replace } from '../bulk/writes.js';
 import { differences } from '../edit/merge.js';
-import { history as text } from './text.js';
+import { history as text } from '../../text.js';
 
 /** @typedef {import('./without.js').State} State */
 

@@ -1,8 +1,7 @@
 // Shows what bringing things back will do, before anything is written.
-import { bulk } from '../../text.js';
+import { bulk, undoing as text } from '../../text.js';
 import { Differences } from './differences.jsx';
 import { permissionsOf } from './plan.js';
-import { undoing as text } from './text.js';
 
 const shown = 5;
 

@@ -3,10 +3,9 @@ import { batch, get } from '../../api/client.js';
 import { stringify } from '../../api/json.js';
 import { objects } from '../../api/stream.js';
 import { list, path } from '../../api/paths.js';
-import { bulk } from '../../text.js';
+import { bulk, past as text } from '../../text.js';
 import { editable } from '../edit/save.js';
 import { compare, planBack } from './compare.js';
-import { past as text } from './text.js';
 
 const mostBytes = 200 * 1024 * 1024; // kept in memory
 

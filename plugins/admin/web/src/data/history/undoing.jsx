@@ -2,7 +2,7 @@
 import { useEffect, useId, useState } from 'preact/hooks';
 import { session } from '../../api/session.js';
 import { nameOf } from '../../app/account.jsx';
-import { common } from '../../text.js';
+import { common, undoing as text } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
 import { Dialog, show } from '../../ui/dialog.jsx';
 import { Field } from '../../ui/field.jsx';
@@ -12,7 +12,6 @@ import { start } from '../bulk/running.jsx';
 import { Moment } from '../records/filterbar.jsx';
 import { undoOf } from './changes.js';
 import { First } from './preview.jsx';
-import { undoing as text } from './text.js';
 
 /**
  * Asks whose changes to undo.

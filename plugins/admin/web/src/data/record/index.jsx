@@ -23,9 +23,9 @@ import { editable } from '../edit/save.js';
 import { useSaving } from '../edit/saving.js';
 import { RecordMenu } from './menu.jsx';
 
-const Access = lazy(() => import('../more.js'), 'Access');
-const History = lazy(() => import('../more.js'), 'History');
-const Api = lazy(() => import('../more.js'), 'Api');
+const Access = lazy(() => import('../../more.js'), 'Access');
+const History = lazy(() => import('../../more.js'), 'History');
+const Api = lazy(() => import('../../more.js'), 'Api');
 
 const followAfter = 400; // ms, so that moving through records with the arrow keys opens no streams
 

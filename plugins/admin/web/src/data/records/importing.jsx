@@ -2,7 +2,7 @@ import { importing as text } from '../../text.js';
 import { Dialog, show } from '../../ui/dialog.jsx';
 import { lazy } from '../../ui/lazy.jsx';
 
-const Import = lazy(() => import('../more.js'), 'Import');
+const Import = lazy(() => import('../../more.js'), 'Import');
 
 /** Opens the dialog that imports records into a collection. */
 export const openImport = (ids, onEnd) =>

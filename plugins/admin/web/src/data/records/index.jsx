@@ -11,6 +11,7 @@ import { Failure, Loading } from '../../ui/states.jsx';
 import { Table } from '../../ui/table.jsx';
 import { hasDraft } from '../edit/draft.js';
 import { schemaLike } from '../form/schema.js';
+import { Record } from '../record/index.jsx';
 import { chosenColumns, guessedFields, ownFields, widthsOf } from './columns.js';
 import { NoRecords } from './empty.jsx';
 import { openImport } from './importing.jsx';
@@ -20,10 +21,7 @@ import { tableColumns } from './tablecolumns.jsx';
 import { Toolbar } from './toolbar.jsx';
 import { useList } from './uselist.js';
 
-const Cell = lazy(() => import('../more.js'), 'Cell');
-// Forms are large, so they are loaded once the list is there.
-const loadRecord = () => import('../record/index.jsx');
-const Record = lazy(loadRecord, 'Record');
+const Cell = lazy(() => import('../../more.js'), 'Cell');
 
 const probe = 5; // records to read to find the fields of a collection without a schema
 const flash = 3000; // ms for which a changed row is highlighted
@@ -49,9 +47,6 @@ function useFields(ids, meta) {
 
 /** @param {{ids: string[], meta: any}} props bucket and collection, with its metadata */
 export function Records({ ids, meta }) {
-  useEffect(() => {
-    loadRecord().catch(() => {});
-  }, []);
   const { fields, learn } = useFields(ids, meta);
   return fields ? <Both ids={ids} meta={meta} fields={fields} learn={learn} /> : <Loading />;
 }

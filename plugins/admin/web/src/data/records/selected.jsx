@@ -8,8 +8,8 @@ import { lazy } from '../../ui/lazy.jsx';
 import { say } from '../../ui/toast.jsx';
 import { Export } from './lazyexport.js';
 
-const Edit = lazy(() => import('../more.js'), 'Edit');
-const Remove = lazy(() => import('../more.js'), 'Remove');
+const Edit = lazy(() => import('../../more.js'), 'Edit');
+const Remove = lazy(() => import('../../more.js'), 'Remove');
 
 const manyRecords = 25; // deleting more needs a confirmation
 
@@ -38,7 +38,7 @@ export function Selected({ ids, meta, like, list, selection, filter, fields }) {
       ));
     setBusy(true);
     try {
-      const { removeNow } = await import('../bulk/remove.jsx');
+      const { removeNow } = await import('../../more.js');
       await removeNow(source, onEnd);
     } catch (error) {
       say(error.message, { bad: true });

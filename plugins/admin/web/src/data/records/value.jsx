@@ -33,11 +33,16 @@ export function at(record, field) {
   return value;
 }
 
-const exactly = new Intl.DateTimeFormat(undefined, { dateStyle: 'medium', timeStyle: 'medium' });
-const day = new Intl.DateTimeFormat(undefined, { dateStyle: 'medium' });
+/** Makes the format when it is first used: the browser loads its locale then, which would delay the first page. */
+function format(options) {
+  let made;
+  return (ms) => (made ??= new Intl.DateTimeFormat(undefined, options)).format(ms);
+}
+
+const day = format({ dateStyle: 'medium' });
 
 /** Returns a date and time. */
-export const moment = (ms) => exactly.format(ms);
+export const moment = format({ dateStyle: 'medium', timeStyle: 'medium' });
 
 /** Returns how long ago something was, or the date after a week. */
 export function ago(ms, now = Date.now()) {
@@ -46,7 +51,7 @@ export function ago(ms, now = Date.now()) {
   if (seconds < 90 * 60) return text.minutes(Math.round(seconds / 60));
   if (seconds < 36 * 3600) return text.hours(Math.round(seconds / 3600));
   if (seconds < 7 * 86_400) return text.days(Math.round(seconds / 86_400));
-  return day.format(ms);
+  return day(ms);
 }
 
 const clock = signal(Date.now());

@@ -3,8 +3,7 @@ import { useEffect, useRef, useState } from 'preact/hooks';
 import { list, path } from '../../api/paths.js';
 import { snapshot } from '../../api/snapshot.js';
 import { href } from '../../app/router.js';
-import { count } from '../../text.js';
-import { schema as text } from './text.js';
+import { count, schema as text } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
 import { editable } from '../edit/save.js';
 

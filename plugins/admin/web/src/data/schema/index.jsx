@@ -5,7 +5,7 @@ import { isObject, put, same } from '../../api/json.js';
 import { list, path } from '../../api/paths.js';
 import { can, readonly } from '../../api/service.js';
 import { useKeys } from '../../app/keys.jsx';
-import { schema as text } from './text.js';
+import { schema as text } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
 import { Line } from '../../ui/copy.jsx';
 import { Empty, Failure, Loading } from '../../ui/states.jsx';

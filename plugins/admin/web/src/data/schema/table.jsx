@@ -1,7 +1,7 @@
 import { useEffect, useState } from 'preact/hooks';
 import { isObject, put } from '../../api/json.js';
 import { readonly } from '../../api/service.js';
-import { schema as text } from './text.js';
+import { schema as text } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
 import { Texts } from '../form/list.jsx';
 import { changeField, moveField, typeName, types, withRequired, withType } from './fields.js';

@@ -1,0 +1,23 @@
+// What is loaded when it is first used, in one file: many small ones would be larger together.
+export { Backups } from './backups/index.jsx';
+export { Cluster } from './cluster/index.jsx';
+export { Console } from './console/index.jsx';
+export { Access } from './data/access/index.jsx';
+export { Edit } from './data/bulk/edit.jsx';
+export { Remove, removeNow } from './data/bulk/remove.jsx';
+export { History } from './data/history/index.jsx';
+export { Log } from './data/history/log.jsx';
+export { Past } from './data/history/past.jsx';
+export { Import } from './data/import/index.jsx';
+export { Api } from './data/record/api.jsx';
+export { Cell } from './data/records/cell.jsx';
+export { Export } from './data/records/export.jsx';
+export { Schema } from './data/schema/index.jsx';
+export { Settings } from './data/settings/index.jsx';
+export { Webhooks } from './hooks/declared.jsx';
+export { Hooks } from './hooks/index.jsx';
+export { NodeLog } from './log/index.jsx';
+export { Find } from './search/find.jsx';
+export { Search } from './search/index.jsx';
+export { NodeSettings } from './settings/index.jsx';
+export { Users } from './users/index.jsx';
