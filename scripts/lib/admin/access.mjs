@@ -27,7 +27,7 @@ export default [
       await user.page.getByRole("button", { name: "Take read from group support" }).click();
       await user.sees("cannot read");
       await until(user, 403, "bob", "GET", `${records}/o0`);
-      await user.undo("group support can no longer read.");
+      await user.undo("The permission to read is taken from group support.");
       await until(user, 200, "bob", "GET", `${records}/o0`);
       await user.visit("#/data/shares/orders/-/access");
       await whom(user).selectOption("everybody");
@@ -57,6 +57,38 @@ export default [
       await share(user).click();
       await answer(user).getByRole("button", { name: "Share" }).click();
       await until(user, 200, "dora", "GET", "/buckets/reasons/collections/orders/records/o0");
+    },
+  },
+  {
+    name: "who loses write on a collection can also lose it on the records that he has changed",
+    async run(user, server) {
+      const records = await server.orders("leftovers", 2);
+      await server.api("PATCH", "/buckets/leftovers/collections/orders", { permissions: { write: ["account:carol"] } });
+      await server.api("PATCH", `${records}/o0`, { data: { total: 1 } }, { user: "carol" });
+      await server.api("PUT", `${records}/own`, { data: { number: "own" } }, { user: "carol" });
+      await user.visit("#/data/leftovers/orders/-/access");
+      await user.page.getByRole("button", { name: "Take write from carol" }).click();
+      await user.sees("carol can still write 2 records");
+      await answer(user).getByRole("button", { name: "Take that too" }).click();
+      for (const id of ["o0", "own"]) await until(user, 403, "carol", "GET", `${records}/${id}`);
+      await user.undo("2 records changed.");
+      await until(user, 200, "carol", "GET", `${records}/own`);
+    },
+  },
+  {
+    name: "sharing with a name that has no account asks first",
+    async run(user, { program }) {
+      const server = (user.server = await Server.start(program, { ini: `${accounts}quinto.admin_principals = account:root\nkinto.account_write_principals = account:root\n` }));
+      try {
+        await server.createUser("root");
+        await server.orders("typo");
+        await user.visit("#/data/typo/orders/-/access", "root");
+        await user.page.getByLabel("Name", { exact: true }).fill("bbo");
+        await share(user).click();
+        await answer(user).getByText("There is no account bbo.").waitFor();
+      } finally {
+        server.stop();
+      }
     },
   },
   {
@@ -95,7 +127,7 @@ export default [
       await server.api("PUT", `${records}/his`, { data: { number: "1" }, permissions: { read: ["account:carl"] } }, { user: "bob" });
       await user.visit("#/data/others/orders/his?tab=access");
       await user.page.getByRole("button", { name: "Take read from carl" }).click();
-      await user.message("carl can no longer read.").waitFor();
+      await user.message("The permission to read is taken from carl.").waitFor();
       await until(user, 403, "carl", "GET", `${records}/his`);
       await server.api("PATCH", `${records}/his`, { data: { number: "2" } }, { user: "bob" });
     },

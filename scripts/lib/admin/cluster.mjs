@@ -27,4 +27,28 @@ export default [
       }
     },
   },
+  {
+    name: "the leader is killed while a form is open: the save is done once, and the overview tells",
+    async run(user, { program }) {
+      const nodes = await Server.cluster(program);
+      try {
+        await user.until("there is a leader", () => nodes[0].orders("cluster", 1).then(() => true, () => false));
+        const { leader } = await nodes[0].json("/__cluster__");
+        const index = Number(leader.slice(1)) - 1;
+        user.server = nodes[(index + 1) % 3];
+        await user.visit("#/data/cluster/orders/o0");
+        await user.page.getByLabel("City").fill("Bergen");
+        nodes[index].kill();
+        await user.page.getByRole("button", { name: "Save", exact: true }).click();
+        await user.message("Saved.").waitFor();
+        const { data } = await user.server.json("/buckets/cluster/history?target.data.address.city=Bergen");
+        if (data.length !== 1) throw new Error(`${data.length} changes`);
+        await user.visit("#/");
+        await user.page.getByRole("link", { name: "Something is wrong in the cluster" }).click();
+        await user.sees("2 of 3 ready");
+      } finally {
+        for (const node of nodes) node.stop();
+      }
+    },
+  },
 ];

@@ -17,7 +17,10 @@ export default [
       await user.message("Saved.").waitFor();
       const { data } = await server.json(`${records}/o1`);
       if (data.total !== 99 || data.number !== "theirs") throw new Error(JSON.stringify(data));
-      await page.locator(".table tbody").getByText("new", { exact: true }).dblclick();
+      await user.until("a double click opens the editor", async () => {
+        await page.locator(".table tbody").getByText("new", { exact: true }).dblclick(); // on a busy machine, Firefox sees two clicks
+        return editor.waitFor({ timeout: 5000 }).then(() => true, () => false);
+      });
       await editor.getByLabel("Status").selectOption("shipped");
       await page.keyboard.press("Enter");
       await user.until("it is saved", async () => (await server.json(`${records}/o0`)).data.status === "shipped");
@@ -59,6 +62,19 @@ export default [
       await page.getByRole("button", { name: "Views" }).click();
       await page.getByRole("link", { name: "Paid ones" }).click();
       await user.sees("2 records");
+    },
+  },
+  {
+    name: "the address has the columns",
+    async run(user, server) {
+      await server.orders("linked", 1);
+      const page = await user.visit("#/data/linked/orders?cols=total,address.city");
+      await page.getByRole("columnheader", { name: "address.city" }).waitFor();
+      await page.getByRole("button", { name: "Columns" }).click();
+      await page.getByRole("dialog").getByLabel("Status", { exact: true }).click();
+      await page.getByRole("columnheader", { name: "Status" }).waitFor();
+      const hash = await page.evaluate(() => decodeURIComponent(location.hash));
+      if (!hash.endsWith("cols=total,address.city,status")) throw new Error(hash);
     },
   },
   {

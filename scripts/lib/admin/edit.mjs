@@ -58,6 +58,20 @@ export default [
     },
   },
   {
+    name: "a record of 1 MiB comes back as it was",
+    async run(user, server) {
+      const records = await server.orders("large");
+      const long = "Fifteen letters ".repeat(65_500);
+      await server.api("PUT", `${records}/r`, { data: { number: "SO-1", long } });
+      await user.visit("#/data/large/orders/r");
+      await user.page.getByLabel("Order number").fill("SO-2");
+      await save(user);
+      await user.message("Saved.").waitFor();
+      const { data } = await server.json(`${records}/r`);
+      if (data.number !== "SO-2" || data.long !== long) throw new Error(`${data.number}, ${data.long.length} characters`);
+    },
+  },
+  {
     name: "a record that is deleted while it is edited can be created again",
     async run(user, server) {
       const records = await server.orders("deleted", 1);

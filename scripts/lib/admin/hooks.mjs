@@ -68,7 +68,7 @@ export default [
       await user.until("the delivery has failed", async () => (await server.json("/__hooks__")).listeners.some(({ failing }) => failing));
       const page = await user.visit("#/");
       await page.getByRole("link", { name: /Hooks.*needs attention/ }).click();
-      await row(page, "mailer").getByText("1 list not delivered: receiver answered 500").waitFor();
+      await row(page, "mailer").getByText("1 collection not delivered: receiver answered 500").waitFor();
       await page.getByRole("link", { name: "mailer", exact: true }).click();
       await user.sees("The receiver has a problem of its own.");
       await page.getByRole("region", { name: "Failing" }).getByRole("link", { name: "night / orders" }).waitFor();
@@ -97,7 +97,7 @@ export default [
       await user.message("mailer: the receiver took the test.").waitFor();
       await row(page, "mailer").getByRole("button", { name: "More actions for mailer" }).click();
       await page.getByRole("menuitem", { name: "Send old changes again" }).click();
-      await page.getByRole("dialog").getByText("3 changes in 1 list").waitFor();
+      await page.getByRole("dialog").getByText("3 changes in 1 collection").waitFor();
       await page.getByRole("dialog").getByRole("button", { name: "Send again" }).click();
       await user.until("the changes have come again", () => mailer.about(`${records}/waits`).length === 2);
       const [first, second] = mailer.about(`${records}/waits`).map(({ headers }) => headers["webhook-id"]);
@@ -120,7 +120,7 @@ export default [
       await page.getByText(/1 change failed again:.*no paper/).waitFor();
       folder.broken = false;
       await send("orders / o0");
-      await user.message("1 change was taken.").waitFor();
+      await user.message("1 change was delivered.").waitFor();
       if (!folder.printed.includes(`${records}/o0`)) throw new Error(folder.printed);
       await letters.getByRole("link", { name: "Open record" }).click();
       await page.getByLabel("Order number").waitFor();

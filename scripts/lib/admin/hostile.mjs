@@ -2,6 +2,7 @@
 const attacks = [
   "<script>alert(1)</script>",
   '<img src=x onerror="alert(1)">',
+  "__proto__",
   "javascript:alert(1)",
   "\u202Egnp.exe",
   '"><svg onload=alert(1)>',
@@ -24,6 +25,26 @@ export default [
         await user.page.locator(".table td, .field, .field-row, .cm-line, .diff, pre").filter({ visible: true }).first().waitFor();
       }
       if (await user.page.locator("#app img, #app script").count()) throw new Error("a text became a part of the page");
+    },
+  },
+  {
+    name: "texts from right to left begin at the right, and the Enter of an input method saves nothing",
+    async run(user, server) {
+      const records = await server.orders("languages");
+      await server.api("PUT", `${records}/r`, { data: { number: "שלום 1!", address: { city: "東京" } } });
+      const page = await user.visit("#/data/languages/orders");
+      await page.getByText("שלום 1!").waitFor();
+      await page.locator(".table table").focus();
+      for (const key of ["ArrowDown", "e"]) await page.keyboard.press(key);
+      const field = page.getByRole("textbox", { name: "Order number" });
+      if (!(await field.evaluate((input) => input.matches(":dir(rtl)")))) throw new Error("the field is from left to right");
+      await field.fill("にほん");
+      for (const key of ["Enter", "Escape"]) await field.dispatchEvent("keydown", { key, isComposing: true });
+      await field.fill("日本 🙂");
+      await page.keyboard.press("Enter");
+      await user.message("Saved.").waitFor();
+      const { data } = await server.json(`/buckets/languages/history?uri=${records}/r`);
+      if (data.length !== 2 || data[0].target.data.number !== "日本 🙂") throw new Error(JSON.stringify(data));
     },
   },
 ];

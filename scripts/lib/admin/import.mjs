@@ -1,3 +1,5 @@
+import { Server } from "./server.mjs";
+
 async function open({ page }) {
   await page.getByRole("button", { name: "More actions for this list" }).click();
   await page.getByRole("menuitem", { name: "Import…" }).click();
@@ -56,6 +58,24 @@ export default [
       await again.getByLabel("File").setInputFiles(file);
       await again.getByRole("button", { name: "Check" }).click();
       await again.getByText("500 records are stored already").waitFor();
+    },
+  },
+  {
+    name: "an import checks the schema also if the server does not",
+    async run(user, { program }) {
+      const server = (user.server = await Server.start(program, { validates: false }));
+      try {
+        await server.orders("lax");
+        const page = await user.visit("#/data/lax/orders");
+        await page.getByRole("button", { name: "Import…" }).click();
+        await page.getByLabel("Or paste").fill("number,total\na,1\nb,about 20\n");
+        await page.getByRole("button", { name: "Check" }).click();
+        await user.sees("total: This must be a number.");
+        await page.getByLabel("Also import records that do not fit").check();
+        await user.sees("2 records will be created.");
+      } finally {
+        server.stop();
+      }
     },
   },
 ];

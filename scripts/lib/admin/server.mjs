@@ -11,7 +11,6 @@ host = 127.0.0.1
 [app:main]
 kinto.userid_hmac_secret = a
 kinto.default_bucket_hmac_secret = b
-kinto.experimental_collection_schema_validation = true
 kinto.experimental_permissions_endpoint = true
 `;
 
@@ -46,16 +45,16 @@ export const orderSchema = {
 
 export class Server {
   /**
-   * @param {{ini?: string, port?: number, flags?: string[], operators?: string}} [settings] ini: other policies than
+   * @param {{ini?: string, port?: number, flags?: string[], operators?: string, validates?: boolean}} [settings] ini: other policies than
    *   accounts; operators: who may steer the cluster
    */
-  static async start(quinto, { ini: more = accounts, port, flags = [], operators = "system.Authenticated" } = {}) {
+  static async start(quinto, { ini: more = accounts, port, flags = [], operators = "system.Authenticated", validates = true } = {}) {
     const server = new Server();
     server.program = quinto;
     server.folder = mkdtempSync(join(tmpdir(), "quinto-admin-"));
     const ini = join(server.folder, "quinto.ini");
     const own = `quinto.data_dir = ${server.folder}/data\nquinto.backup_to = ${server.folder}/backups\nquinto.cluster_principals = ${operators}\n`;
-    writeFileSync(ini, settings + own + more);
+    writeFileSync(ini, `${settings}${own}kinto.experimental_collection_schema_validation = ${validates}\n${more}`);
     server.port = port ?? (await freePort());
     server.url = `http://127.0.0.1:${server.port}`;
     server.command = ["start", "--ini", ini, "--http", `127.0.0.1:${server.port}`, ...flags];
@@ -111,7 +110,7 @@ export class Server {
   json = async (path) => (await this.api("GET", path)).json();
 
   /** Creates a bucket with a collection of orders, o0 to oN, and returns the path of the records. */
-  async orders(bucket, count = 0) {
+  async orders(bucket, count = 0, batch = 25) {
     await this.api("PUT", `/buckets/${bucket}`);
     await this.api("PUT", `/buckets/${bucket}/collections/orders`, { data: { schema: orderSchema } });
     const records = `/buckets/${bucket}/collections/orders/records`;
@@ -119,7 +118,7 @@ export class Server {
       path: `${records}/o${i}`,
       body: { data: { number: `SO-${i}`, status: ["new", "paid", "shipped"][i % 3], total: i + 0.5, address: { city: "Oslo" } } },
     }));
-    for (let i = 0; i < count; i += 25) await this.api("POST", "/batch", { defaults: { method: "PUT" }, requests: requests.slice(i, i + 25) });
+    for (let i = 0; i < count; i += batch) await this.api("POST", "/batch", { defaults: { method: "PUT" }, requests: requests.slice(i, i + batch) });
     return records;
   }
 }

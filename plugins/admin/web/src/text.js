@@ -50,6 +50,13 @@ export const common = {
   forbidden: 'You are not allowed to do this. Anybody who can write here can give you access.',
 };
 
+export const failed = {
+  status: (status) => `The server answered ${status}.`,
+  silent: 'The server does not answer.',
+  noJson: 'The answer is no JSON: a proxy may have made it.',
+  cut: 'The connection was lost before the end.',
+};
+
 export const sections = {
   data: 'Data',
   search: 'Search',
@@ -64,7 +71,8 @@ export const sections = {
 };
 
 export const login = {
-  title: 'Sign in',
+  title: (name) => `Sign in to ${name}`,
+  about: 'quinto stores the data of applications. Here you can see it, change it and share it.',
   name: 'Name',
   password: 'Password',
   submit: 'Sign in',
@@ -146,6 +154,10 @@ export const time = {
 };
 
 export const overview = {
+  alarms: {
+    cluster: 'Something is wrong in the cluster. See what.',
+    hooks: 'Some changes are not delivered. See why.',
+  },
   title: 'Overview',
   empty: 'This server is empty',
   emptyText: 'Records are in collections, and collections are in buckets. Start with a bucket.',
@@ -417,6 +429,7 @@ export const importing = {
   refused: (n) => `${some(n, 'record')} cannot be imported:`,
   line: (n) => `Line ${count(n)}`,
   run: (n) => `Import ${some(n, 'record')}`,
+  anyway: 'Also import records that do not fit the schema',
   noObject: 'This is not a record.',
   wrongId: 'The id has characters other than letters, digits, _ and -, or is too long.',
   twice: (line) => `Line ${count(line)} has the same id.`,
@@ -502,13 +515,35 @@ const wrong = {
   additionalProperties: 'is not in the schema',
 };
 
-export const check = { wrong: (keyword, message) => (wrong[keyword] ? `This ${wrong[keyword]}.` : message) };
+const expected = {
+  string: 'a text',
+  number: 'a number',
+  integer: 'a whole number',
+  boolean: 'yes or no',
+  array: 'a list',
+};
+
+export const check = {
+  wrong(keyword, message) {
+    const type = keyword === 'type' && expected[message.match(/Expected "(\w+)"\.$/)?.[1]];
+    if (type) return `This must be ${type}.`;
+    return wrong[keyword] ? `This ${wrong[keyword]}.` : message;
+  },
+};
 
 export const access = {
   hidden: 'You cannot see who has access here. Only people who can write here can see it.',
   onlyYou: 'You can only ask this about yourself here.',
   question: 'What can this person do?',
-  example: 'bob',
+  example: 'Type a name to find out',
+  nameHelp: 'Check the spelling: if nobody has this name yet, whoever takes it gets access.',
+  noAccount: (name) => `There is no account ${name}. Whoever creates it first gets this access.`,
+  copyLink: 'Copy link',
+  notInside: 'What is inside can have permissions of its own, which are not shown here.',
+  writersStay: 'Whoever creates or changes something gets write on it, and keeps that.',
+  left: (who, n, records) => `${who} can still write ${some(n, records ? 'record' : 'object')}`,
+  leftMore: (n) => `Only the newest ${count(n)} changes of this person were looked at.`,
+  takeToo: 'Take that too',
   can: (what) => `can ${what}`,
   cannot: (what) => `cannot ${what}`,
   unclear: (what) => `${what}: unknown`,
@@ -533,7 +568,7 @@ export const access = {
   members: (n) => `(${some(n, 'member')})`,
   settingsToo: 'The settings of the server can give access to others.',
   alsoFrom: (name) => `The permissions of the ${name} count too, but you cannot see them.`,
-  notAll: 'There are more. To find somebody, ask above.',
+  notAll: 'There are more. To find somebody, ask below.',
   permissions: {
     read: 'read',
     write: 'write',
@@ -555,7 +590,7 @@ export const access = {
   shared: (who, what) => `${who} can now ${what}.`,
   remove: (who, what) => `Take ${what} from ${who}`,
   removeTitle: (who) => `Remove ${who}?`,
-  taken: (who, what) => `${who} can no longer ${what}.`,
+  taken: (who, what) => `The permission to ${what} is taken from ${who}.`,
   removeOwn: 'Remove your own access?',
   removeOwnText: (object) =>
     `You will no longer be able to change the ${object}. Somebody else has to give you access again.`,
@@ -577,7 +612,8 @@ export const api = {
 export const schema = {
   unchecked: 'This server does not check records against their schema.',
   howOn:
-    'Forms use the schema anyway. To make the server refuse records that do not fit, add this line to its settings:',
+    'This page checks them anyway. To make the server refuse records that do not fit, add this line to ' +
+    '[app:main] in its file quinto.ini, and restart it:',
   none: 'No schema yet',
   noneText: 'A schema lists the fields of a record. Forms, columns and filters use it.',
   begin: 'Start with one field',
@@ -613,7 +649,9 @@ export const schema = {
   compare: 'Check existing records',
   misfits: (n) => `${some(n, 'existing record does', 'existing records do')} not fit this schema.`,
   compared: (wrong, n) =>
-    wrong ? `Records checked: ${n}. ${count(wrong)} of them do not fit:` : `Records checked: ${n}. All of them fit.`,
+    wrong
+      ? `Records checked: ${n}. ${some(wrong, 'of them does', 'of them do')} not fit:`
+      : `Records checked: ${n}. All of them fit.`,
 };
 
 export const history = {
@@ -626,6 +664,12 @@ export const history = {
   by: (name) => `by ${name}`,
   nobody: 'an unknown user',
   restore: 'Restore',
+  undoOne: 'Undo this change',
+  undone: 'The fields have their earlier values. Access stays as it is.',
+  overtaken: 'The same fields were changed again later. Undo that first, or restore a version.',
+  person: 'Person',
+  day: 'Day',
+  itself: (kind, id) => `the ${kind} ${id}`,
   older: 'Show older versions',
   cut: 'The previous version is not available.',
   onlyDeleted: 'Only what was deleted',
@@ -931,9 +975,15 @@ export const hooks = {
   about: 'Webhooks and other listeners get each change. What a receiver does not take is sent again.',
   add: 'Add a webhook',
   listener: 'Listener',
-  columns: { lag: 'Behind', lanes: 'Waiting lists', failing: 'Failing', delivered: 'Delivered', dead: 'Given up' },
+  columns: {
+    lag: 'Revisions behind',
+    lanes: 'Waiting collections',
+    failing: 'Failing',
+    delivered: 'Delivered',
+    dead: 'Given up',
+  },
   tips: {
-    lag: 'How many revisions of the service the slowest list is behind',
+    lag: 'How many revisions of the service the slowest collection is behind',
     lanes: 'Collections with changes that are not delivered yet',
     failing: 'Collections whose last delivery failed',
     delivered: 'Since the current leader was elected',
@@ -955,14 +1005,14 @@ export const condition = {
   paused: (by, reason) => `Paused${by ? ` by ${by}` : ''}: “${reason}”`,
   pausedHelp: 'Changes wait until you resume.',
   resuming: 'Asked to resume',
-  failing: (n) => `${some(n, 'list')} not delivered`,
+  failing: (n) => `Changes of ${some(n, 'collection')} not delivered`,
   failingHelp: (time) => `No change is lost. When the receiver works again, press “Try now”. The next try is ${time}.`,
   next: (time) => `Next try ${time}.`,
   lost: (from, to) => `Missed the changes from revision ${count(from)} to ${count(to)}`,
   lostHelp: 'They were deleted before they could be delivered. The receiver is told to read everything again.',
   dead: (n) => `${some(n, 'change')} given up`,
   deadHelp: 'They are no longer tried. Send them again below.',
-  busy: (n) => `Delivering: ${some(n, 'list waits', 'lists wait')}`,
+  busy: (n) => `Delivering: ${some(n, 'collection waits', 'collections wait')}`,
   starting: 'Starting',
   fine: 'Everything is delivered',
   asked: {
@@ -1023,12 +1073,12 @@ export const replay = {
   since: 'All changes since',
   help: 'Choose a time shortly before the receiver lost data.',
   counting: 'Counting…',
-  what: (n, more, lists) => `${more ? 'More than ' : ''}${some(n, 'change')} in ${some(lists, 'list')}`,
+  what: (n, more, lists) => `${more ? 'More than ' : ''}${some(n, 'change')} in ${some(lists, 'collection')}`,
   from: (revision) => `from revision ${count(revision)} on`,
   none: 'There are no changes for this listener since then.',
   oldest: (moment) => `Older changes are no longer kept. The first one is of ${moment}.`,
   ids: 'They keep their order and their ids, so a receiver can recognise what it already has.',
-  tooMany: 'These are too many lists for one replay. Choose a later time.',
+  tooMany: 'These are too many collections for one replay. Choose a later time.',
   send: 'Send again',
   asked: (name) => `${name} gets the changes again.`,
 };
@@ -1036,10 +1086,10 @@ export const replay = {
 export const oneHook = {
   failing: 'Failing',
   dead: 'Given up',
-  deadHelp: 'These changes were not taken for days, or can never be taken as they are.',
+  deadHelp: 'These changes failed for three days, or can never be delivered as they are.',
   deliveries: 'Newest deliveries',
   noDeliveries: 'Nothing has been sent since the current leader was elected.',
-  list: 'List',
+  list: 'Collection',
   change: 'Change',
   tries: 'Tries',
   next: 'Next try',
@@ -1047,7 +1097,7 @@ export const oneHook = {
   when: 'When',
   result: 'Result',
   since: 'Given up',
-  taken: (n) => (n > 1 ? `taken, try ${n}` : 'taken'),
+  taken: (n) => (n > 1 ? `delivered, try ${n}` : 'delivered'),
   failed: (n, error) => `try ${n}: ${error}`,
   actions: { create: 'created', update: 'changed', delete: 'deleted', flush: 'all data deleted' },
   sendAgain: (n) => (n ? `Send ${count(n)} again` : 'Send all again'),
@@ -1055,7 +1105,7 @@ export const oneHook = {
   selectAll: 'Select all changes that were given up',
   asked: 'asked',
   open: 'Open record',
-  delivered: (n) => `${some(n, 'change was', 'changes were')} taken.`,
+  delivered: (n) => `${some(n, 'change was', 'changes were')} delivered.`,
   again: (n, error) => `${some(n, 'change')} failed again: ${error}`,
   all: (n) => `Show all ${count(n)}`,
 };
@@ -1069,6 +1119,7 @@ export const adding = {
   url: 'URL of the receiver',
   bucket: 'Only changes in this bucket',
   bucketHelp: 'If empty, it gets the changes of all buckets.',
+  fillIn: 'Enter a name and a URL. The lines to copy into the settings then appear here.',
   lines: 'Lines for the settings',
   how: 'Add these lines to [app:main] in the settings of all nodes, then restart one node at a time.',
   known: (name) => `If there is already a line event_listeners, add ${name} to it instead.`,
@@ -1203,4 +1254,18 @@ export const apiConsole = {
   private: 'They are kept in this browser, without credentials and without bodies that contain a password.',
   token: 'How to get $TOKEN',
   tokenHelp: 'Copied requests have $TOKEN instead of your credentials. This sets it in a shell:',
+};
+
+export const exporting = {
+  title: 'Export',
+  titleSelected: (n) => `Export ${some(n, 'record')}`,
+  format: 'Format',
+  formats: { jsonl: 'JSON lines', json: 'JSON', csv: 'CSV, for a spreadsheet' },
+  allFields: 'Include fields that are not shown as columns',
+  filtered: 'Only records that match the filter are exported.',
+  progress: (n) => `${n} records so far…`,
+  stop: 'Stop',
+  run: 'Export',
+  tooLarge: 'This is more than 200 MB, too much for a browser. Use this line in a shell:',
+  shell: 'The same in a shell',
 };

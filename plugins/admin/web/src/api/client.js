@@ -1,5 +1,6 @@
 // All requests to the server. A request is repeated if its answer was lost, a write is done only once,
 // and if the login has expired, the user can sign in again without losing anything.
+import { failed } from '../text.js';
 import { parse, randomText, stringify } from './json.js';
 import { session, signedIn } from './session.js';
 import { answered, stale, wait } from './trouble.js';
@@ -22,7 +23,7 @@ let probed = 0;
  */
 export class Problem extends Error {
   constructor(status, body, method, path) {
-    super(body?.message || body?.error || (status ? `The server answered ${status}.` : 'The server does not answer.'));
+    super(body?.message || body?.error || (status ? failed.status(status) : failed.silent));
     Object.assign(this, {
       status,
       errno: body?.errno,
@@ -139,7 +140,7 @@ async function read(response, method, path) {
   try {
     json = text ? parse(text) : null;
   } catch {
-    throw new Problem(response.status, { message: 'The answer is no JSON: a proxy may have made it.' }, method, path);
+    throw new Problem(response.status, { message: failed.noJson }, method, path);
   }
   if (!response.ok && response.status !== 304) throw new Problem(response.status, json, method, path);
   const total = response.headers.get('Total-Objects');

@@ -58,3 +58,6 @@ export function Keys() {
     </Dialog>
   );
 }
+
+// While an input method composes a word, as in Japanese, Enter, Escape and the arrows belong to it.
+addEventListener('keydown', (event) => event.isComposing && event.stopImmediatePropagation(), { capture: true });

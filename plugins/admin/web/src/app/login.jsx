@@ -1,9 +1,9 @@
-import { useEffect, useState } from 'preact/hooks';
+import { useLayoutEffect, useState } from 'preact/hooks';
 import { base, get } from '../api/client.js';
 import { can, greet, hello } from '../api/service.js';
 import { basic, ended, linkStart, signIn } from '../api/session.js';
 import { openSession } from '../api/tokens.js';
-import { login as text } from '../text.js';
+import { common, login as text } from '../text.js';
 import { Button } from '../ui/button.jsx';
 import { Line } from '../ui/copy.jsx';
 import { Field } from '../ui/field.jsx';
@@ -49,7 +49,7 @@ export function Login() {
       setBusy(false);
     }
   };
-  useEffect(() => {
+  useLayoutEffect(() => {
     const answer = returned();
     const token = linked();
     greet('')
@@ -66,8 +66,8 @@ export function Login() {
     <main class="login">
       <div class="card">
         <Logo />
-        <h1>{text.title}</h1>
-        {text[ended.value] && <p class="dim">{text[ended.value]}</p>}
+        <h1>{text.title(document.documentElement.dataset.title || common.product)}</h1>
+        <p class="dim">{text[ended.value] ?? text.about}</p>
         {!hello.value && !error && <Loading rows={3} />}
         {(capabilities.accounts || capabilities.basicauth) && (
           <Password run={run} busy={busy} any={!capabilities.accounts} />

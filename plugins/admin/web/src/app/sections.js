@@ -1,6 +1,6 @@
 // The sections on the left. Each one is a folder of src with an index.jsx. All except the first are
 // loaded when they are first shown.
-import { sees, steers } from '../cluster/rights.js';
+import { sees, steers, troubled } from '../cluster/rights.js';
 import { Data } from '../data/index.jsx';
 import { alarm, hooks } from '../hooks/state.js';
 import { sections as text } from '../text.js';
@@ -33,6 +33,7 @@ export const sections = [
     label: text.cluster,
     icon: 'cluster',
     shown: () => sees.value,
+    alarm: () => troubled.value,
     Screen: lazy(() => import('../more.js'), 'Cluster'),
   },
   {

@@ -4,7 +4,7 @@ import { get, request } from '../api/client.js';
 import { can, hello } from '../api/service.js';
 import { say } from '../ui/toast.jsx';
 import { durations, quantile } from './metrics.js';
-import { steers } from './rights.js';
+import { judge, steers } from './rights.js';
 import { cluster as text } from '../text.js';
 
 const every = 2000; // ms
@@ -56,6 +56,7 @@ async function look(stop, last) {
     if (last && at - last.at < 5 * every && revision >= last.revision && revision - last.revision < 1e9)
       sample.writes = ((revision - last.revision) * 1000) / (at - last.at);
     add(sample);
+    judge(json);
     status.value = json;
     failure.value = null;
     return { at, revision };

@@ -6,6 +6,8 @@ import { splitDates } from '../api/dates.js';
 import { follow } from '../api/live.js';
 
 const pageSize = 100;
+const farFrom = 2000; // rows: who scrolls beyond them wants to go far, and gets larger pages
+const farPageSize = 500;
 const mostRows = 20_000; // in memory
 const sampled = 30; // rows
 const recountAfter = 3000; // ms
@@ -140,13 +142,14 @@ export class ObjectList {
     return this.#pages[low];
   }
 
-  /** Says is told which rows are visible, so that they are there, and the next ones too. */
+  /** Is told which rows are visible, so that they are there, and the next ones too. */
   see(first, last) {
     for (const page of this.#pages) {
       if (page.start <= last + ahead && page.start + page.size >= first - ahead && !page.rows) this.#load(page);
     }
     if (this.#next && last + ahead > this.count && !this.#pages.at(-1)?.loading) {
-      const page = { url: this.#next, rows: null, size: 0, start: this.count };
+      const url = this.count < farFrom ? this.#next : this.#next.replace(/(?<=[?&]_limit=)\d+/, farPageSize);
+      const page = { url, rows: null, size: 0, start: this.count };
       this.#pages.push(page);
       this.#load(page, true);
     }

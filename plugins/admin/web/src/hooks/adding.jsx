@@ -68,6 +68,7 @@ function Lines() {
       <Field label={text.bucket} help={text.bucketHelp}>
         {input('bucket')}
       </Field>
+      {!ready && <p class="dim">{text.fillIn}</p>}
       {ready && (
         <>
           <p>{text.how}</p>

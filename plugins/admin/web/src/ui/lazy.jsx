@@ -1,4 +1,4 @@
-import { useEffect, useState } from 'preact/hooks';
+import { useLayoutEffect, useState } from 'preact/hooks';
 import { common } from '../text.js';
 import { Button } from './button.jsx';
 import { Empty, Loading } from './states.jsx';
@@ -12,7 +12,7 @@ export function lazy(load, name) {
   let Loaded;
   return function Lazy(props) {
     const [state, setState] = useState(Loaded ? 'there' : 'loading');
-    useEffect(() => {
+    useLayoutEffect(() => {
       if (Loaded) return;
       load().then(
         (module) => {

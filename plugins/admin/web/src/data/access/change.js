@@ -35,6 +35,14 @@ const isAdmin = (all) =>
 /** Whether the server lets users take their own write permission away. Usually a change gives it back. */
 export const canLeave = (all) => !hello.value?.settings?.explicit_permissions || isAdmin(all);
 
+/** Whether there is no such account. Only those who may read all accounts are told. */
+const isUnknown = (principal) =>
+  principal.startsWith('account:') &&
+  get(`/accounts/${encodeURIComponent(principal.replace('account:', ''))}`).then(
+    () => false,
+    ({ status }) => status === 404,
+  );
+
 const shown = 5;
 
 /** Names the collections of a bucket. */
@@ -45,8 +53,8 @@ async function collectionsOf(bucket) {
 }
 
 /**
- * Asks for confirmation if a change concerns everybody or a whole bucket, or if the user would lose the
- * right to write.
+ * Asks for confirmation if a change concerns everybody, a whole bucket or an unknown name, or if the
+ * user would lose the right to write.
  * @param {{uri: string, kind: string}} place
  * @param {import('./principals.js').Explained[]} all
  */
@@ -56,10 +64,12 @@ export async function agreed(place, all, op, grant) {
   const principals = session.value?.principals ?? [];
   const lost = op === 'remove' && canLeave(all) && !isAdmin(all) && isLastWrite(all, grant, principals);
   const open = op === 'add' && [everyone, authenticated].includes(grant.as);
-  if (!lost && !open && place.kind !== 'bucket') return true;
+  const unknown = op === 'add' && (await isUnknown(grant.as));
+  if (!lost && !open && !unknown && place.kind !== 'bucket') return true;
   return ask({
     title: lost ? text.removeOwn : op === 'add' ? text.shareTitle(name) : text.removeTitle(name),
     text: [
+      unknown && text.noAccount(name),
       lost && text.removeOwnText(object),
       open &&
         text.shareAll(

@@ -3,12 +3,16 @@ import { useEffect, useState } from 'preact/hooks';
 import { get } from '../../api/client.js';
 import { groupPath, list } from '../../api/paths.js';
 import { readonly } from '../../api/service.js';
+import { session } from '../../api/session.js';
+import { href } from '../../app/router.js';
 import { access as text } from '../../text.js';
+import { copy } from '../../ui/copy.jsx';
 import { Failure, Loading } from '../../ui/states.jsx';
 import { say } from '../../ui/toast.jsx';
 import { agreed, patch } from './change.js';
 import { Explain } from './explain.jsx';
 import { Grants } from './grants.jsx';
+import { keepsWriters, takeLeftovers } from './leftovers.js';
 import { placeOf } from './place.js';
 import { explain, nameOfPrincipal } from './principals.js';
 import { Share } from './share.jsx';
@@ -51,7 +55,16 @@ export function Access({ ids, group }) {
       const done = op === 'add' ? text.shared : text.taken;
       say(done(nameOfPrincipal(grant.as), text.permissions[grant.permission]), {
         undo: () => apply(op === 'add' ? 'remove' : 'add', grant),
+        action: op === 'add' &&
+          !group && { label: text.copyLink, act: () => copy(new URL(href(['data', ...ids]), location).href) },
       });
+      if (
+        op === 'remove' &&
+        grant.permission === 'write' &&
+        keepsWriters(place) &&
+        !session.value.principals.includes(grant.as)
+      )
+        await takeLeftovers(grant.as, ids);
       return true;
     } catch (error) {
       say(error.message, { bad: true });
@@ -61,10 +74,15 @@ export function Access({ ids, group }) {
   return (
     <div class="access">
       {!all && <p class="notice">{text.hidden}</p>}
-      <Explain key={place.uri} place={place} groups={groups} all={all} />
       {all && <Grants uri={place.uri} all={all} groups={groups} onRemove={(grant) => change('remove', grant)} />}
       {all && !readonly.value && (
         <Share kind={place.kind} groups={groups} onShare={(as, permission) => change('add', { as, permission })} />
+      )}
+      <Explain key={place.uri} place={place} groups={groups} all={all} />
+      {all && keepsWriters(place) && (
+        <p class="dim">
+          {text.notInside} {text.writersStay}
+        </p>
       )}
     </div>
   );

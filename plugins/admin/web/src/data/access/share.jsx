@@ -43,7 +43,6 @@ export function Share({ kind, groups, onShare }) {
             <input
               {...props}
               class="input"
-              placeholder={text.example}
               value={name}
               required
               onInput={(event) => setName(event.target.value)}
@@ -66,6 +65,7 @@ export function Share({ kind, groups, onShare }) {
       <Button type="submit" kind="main" icon="share">
         {text.share}
       </Button>
+      {whom === 'person' && <p class="dim">{text.nameHelp}</p>}
     </form>
   );
 }

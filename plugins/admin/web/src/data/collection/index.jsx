@@ -1,5 +1,5 @@
 // A collection, with its views as tabs.
-import { useEffect } from 'preact/hooks';
+import { useLayoutEffect } from 'preact/hooks';
 import { Head } from '../../app/frame.jsx';
 import { href, route } from '../../app/router.js';
 import { useWebhooks } from '../../hooks/visible.js';
@@ -24,7 +24,7 @@ const views = ['records', 'schema', 'access', 'history', 'webhooks', 'settings']
 export function Collection({ bucket, id }) {
   const ids = [bucket, id];
   const name = ids.join('/');
-  useEffect(() => {
+  useLayoutEffect(() => {
     load(bucket, id).then(() => shown.value?.data && visited(bucket, id));
   }, []);
   const [, , , mark, part] = route.value.path;
@@ -61,7 +61,7 @@ export function Collection({ bucket, id }) {
       {view === 'history' && at > 0 && <Past ids={ids} at={at} />}
       {view === 'history' && !at && (
         <div class="page">
-          <Log bucket={bucket} collection={id} />
+          <Log meta={shown.value?.data} bucket={bucket} collection={id} />
         </div>
       )}
       {view === 'webhooks' && <Webhooks ids={ids} />}

@@ -18,6 +18,8 @@ export function Code({ label, value, broken = null, readonly = false, onChange, 
   const made = useRef();
   const shown = useRef();
   const [state, setState] = useState('loading');
+  const newest = useRef(); // the value can change while the editor is loading
+  newest.current = value;
   const change = useRef();
   change.current = (text) => {
     try {
@@ -32,8 +34,8 @@ export function Code({ label, value, broken = null, readonly = false, onChange, 
     import('./editor.js').then(
       ({ editor }) => {
         if (gone) return;
-        shown.current = value;
-        const text = broken ?? stringify(value, 2);
+        shown.current = newest.current;
+        const text = broken ?? stringify(newest.current, 2);
         made.current = editor(host.current, { text, label, readonly, onChange: (typed) => change.current(typed) });
         setState('there');
       },

@@ -26,6 +26,7 @@ export function Text({ schema, ui, value, onChange, field }) {
   const { readonly } = useContext(FormContext);
   const shared = {
     class: 'input',
+    dir: 'auto',
     value: value ?? '',
     readOnly: readonly || ui['ui:readonly'] || ui['ui:disabled'],
     placeholder: value === null ? 'null' : ui['ui:placeholder'],

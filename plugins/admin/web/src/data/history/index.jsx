@@ -1,13 +1,15 @@
 // The history of an object.
 import { useEffect, useState } from 'preact/hooks';
 import { get } from '../../api/client.js';
+import { same } from '../../api/json.js';
 import { list, path } from '../../api/paths.js';
-import { can } from '../../api/service.js';
+import { can, readonly } from '../../api/service.js';
 import { nameOf } from '../../app/account.jsx';
 import { history as text } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
 import { Empty, Failure, Loading } from '../../ui/states.jsx';
-import { editable } from '../edit/save.js';
+import { say } from '../../ui/toast.jsx';
+import { Conflicted, editable, revert } from '../edit/save.js';
 import { Ago } from '../records/value.jsx';
 import { Actions } from './actions.jsx';
 import { Differences } from './differences.jsx';
@@ -59,6 +61,7 @@ export function History({ ids, version, onRestore }) {
             key={entry.id}
             entry={entry}
             before={entries[i + 1]}
+            onChange={() => load(first)}
             oldest={i === entries.length - 1 && !next}
             onRestore={i > 0 && entry.action !== 'delete' ? onRestore : undefined}
           />
@@ -75,9 +78,23 @@ export function History({ ids, version, onRestore }) {
   );
 }
 
-function Version({ entry, before, oldest, onRestore }) {
+/** Takes one change of the data back, and keeps all later ones. */
+async function undoChange({ uri, target }, old, onChange) {
+  try {
+    const now = (await get(uri)).json.data;
+    const answer = await revert(uri, old, target);
+    say(text.undone, { undo: () => revert(uri, now, answer).then(onChange) });
+    onChange();
+  } catch (problem) {
+    say(problem instanceof Conflicted ? text.overtaken : problem.message, { bad: true });
+  }
+}
+
+function Version({ entry, before, oldest, onRestore, onChange }) {
   const { action, uri, user_id: user, last_modified: ms, target } = entry;
   const shown = before && before.action !== 'delete' && action !== 'delete';
+  const old = shown && before.target.data;
+  const undoable = old && !readonly.value && !same(editable(uri, old), editable(uri, target.data));
   return (
     <li>
       <header>
@@ -100,6 +117,11 @@ function Version({ entry, before, oldest, onRestore }) {
           fromAccess={before.target.permissions}
           toAccess={target.permissions}
         />
+      )}
+      {undoable && (
+        <Button kind="quiet small" icon="undo" onClick={() => undoChange(entry, old, onChange)}>
+          {text.undoOne}
+        </Button>
       )}
       {!before && !oldest && <p class="dim">{text.cut}</p>}
     </li>

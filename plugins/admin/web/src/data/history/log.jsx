@@ -1,16 +1,17 @@
 // The history of a collection or a bucket.
-import { useEffect, useState } from 'preact/hooks';
+import { useEffect, useRef, useState } from 'preact/hooks';
 import { get } from '../../api/client.js';
 import { list, parsePath } from '../../api/paths.js';
 import { can } from '../../api/service.js';
 import { nameOf } from '../../app/account.jsx';
 import { go, href, route, withQuery } from '../../app/router.js';
-import { history as text } from '../../text.js';
+import { common, history as text } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
 import { Check } from '../../ui/field.jsx';
 import { Empty, Failure, Loading } from '../../ui/states.jsx';
 import { say } from '../../ui/toast.jsx';
 import { create, editable } from '../edit/save.js';
+import { titleFields, titleIn } from '../records/columns.js';
 import { Ago } from '../records/value.jsx';
 import { Actions } from './actions.jsx';
 import { Off } from './off.jsx';
@@ -26,23 +27,34 @@ async function bringBack(uri, bucket) {
   await create(uri, editable(uri, data), permissions);
 }
 
-/** @param {{bucket: string, collection?: string}} props */
-export function Log({ bucket, collection }) {
+/** @param {{bucket: string, collection?: string, meta?: any}} props */
+export function Log({ bucket, collection, meta }) {
   const deleted = route.value.query.get('deleted') === 'true';
   const [entries, setEntries] = useState(null);
   const [next, setNext] = useState(null);
   const [failure, setFailure] = useState(null);
+  const titles = titleFields(meta);
+  const { by = '', day = '' } = Object.fromEntries(route.value.query);
   const query = new URLSearchParams({
     _limit: page,
-    _fields: 'action,uri,user_id,resource_name,collection_id,record_id,group_id',
+    _fields: ['action,uri,user_id', ...titles.map((field) => `target.data.${field}`)].join(),
   });
   if (collection) query.set('collection_id', collection);
   if (deleted) query.set('action', 'delete');
+  if (by) query.set('like_user_id', `*${by}*`);
+  const midnight = new Date(`${day}T00:00`);
+  if (midnight > 0) {
+    query.set('min_last_modified', midnight.getTime());
+    query.set('lt_last_modified', midnight.setHours(24));
+  }
   const first = `${list('history', bucket)}?${query}`;
+  const asked = useRef();
   const load = async (url, before = []) => {
     setFailure(null);
+    asked.current = url;
     try {
       const answer = await get(url);
+      if (asked.current !== url) return; // the filter has changed
       setEntries([...before, ...answer.json.data]);
       setNext(answer.next);
     } catch (error) {
@@ -69,16 +81,20 @@ export function Log({ bucket, collection }) {
   return (
     <div class="log">
       <Actions ids={collection ? [bucket, collection] : [bucket]} entries={entries ?? []} onChange={reload} />
-      <Check
-        label={text.onlyDeleted}
-        checked={deleted}
-        onChange={() => go(withQuery({ deleted: deleted ? undefined : 'true' }))}
-      />
+      <div class="row actions">
+        <Only name="by" type="search" label={text.person} />
+        <Only name="day" type="date" label={text.day} />
+        <Check
+          label={text.onlyDeleted}
+          checked={deleted}
+          onChange={() => go(withQuery({ deleted: deleted ? undefined : 'true' }))}
+        />
+      </div>
       {!entries && <Loading />}
       {entries?.length === 0 && <Empty icon="history" title={deleted ? text.noneDeleted : text.none} />}
       <ul class="changes">
         {entries?.map((entry) => (
-          <Entry key={entry.id} entry={entry} onRestore={restore} inBucket={!collection} />
+          <Entry key={entry.id} entry={entry} titles={titles} onRestore={restore} inBucket={!collection} />
         ))}
       </ul>
       {next && <Button onClick={() => load(next, entries)}>{text.older}</Button>}
@@ -86,9 +102,27 @@ export function Log({ bucket, collection }) {
   );
 }
 
-function Entry({ entry: { action, uri, user_id: user, last_modified: ms }, onRestore, inBucket }) {
+/** A filter. It counts once the user has finished it, because the server may have to read the whole history. */
+const Only = ({ name, type, label }) => (
+  <label class="row">
+    {label}
+    <input
+      class="input"
+      type={type}
+      defaultValue={route.value.query.get(name) ?? ''}
+      onChange={(event) => go(withQuery({ [name]: event.target.value.trim() }), { replace: true })}
+    />
+  </label>
+);
+
+function Entry({ titles, entry: { action, uri, target, user_id: user, last_modified: ms }, onRestore, inBucket }) {
   const { ids, kind, group } = parsePath(uri) ?? { ids: [] };
-  const name = group ?? ids.at(-1);
+  const name =
+    kind === 'record' ? (
+      <bdi>{titleIn(target?.data, titles) ?? ids[2]}</bdi>
+    ) : (
+      text.itself(common.kinds[kind], group ?? ids.at(-1))
+    );
   const to = kind === 'record' ? href(['data', ...ids], { tab: 'history' }) : href(['data', ...ids]);
   return (
     <li>

@@ -26,13 +26,13 @@ export const openUndoing = (ids, users, onEnd) =>
     </Dialog>
   ));
 
-/** Today at 0:00. */
-const today = () => String(new Date().setHours(0, 0, 0, 0));
+/** Yesterday at 0:00. */
+const yesterday = () => String(new Date().setHours(-24, 0, 0, 0));
 
 function Undoing({ ids, users, close, onEnd }) {
   const me = session.value?.user;
   const [who, setWho] = useState(nameOf(users.find((user) => user !== me) ?? users[0]));
-  const [from, setFrom] = useState(today);
+  const [from, setFrom] = useState(yesterday);
   const [to, setTo] = useState('');
   const [question, setQuestion] = useState(null);
   const list = useId();

@@ -4,6 +4,7 @@ import { path } from '../../api/paths.js';
 import { can } from '../../api/service.js';
 import { importing as text } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
+import { Check } from '../../ui/field.jsx';
 import { readIds } from '../bulk/read.js';
 import { Reasons } from '../bulk/reasons.jsx';
 import { start } from '../bulk/running.jsx';
@@ -12,9 +13,9 @@ import { named, planner, validId } from './plan.js';
 
 const atOnce = 500; // records to check before the page can react again
 
-/** Returns the server's check of a record, as far as the browser can do it. */
+/** Returns the check of a record against a schema. */
 async function checkOf(schema) {
-  if (!schema || !can('schema')) return () => ({});
+  if (!schema) return () => ({});
   const { checker } = await import('../edit/check.js');
   try {
     const check = checker(schema);
@@ -26,14 +27,18 @@ async function checkOf(schema) {
 }
 
 /** Compares the records with the stored ones. */
-async function compare({ ids, schema, source, way }, signal) {
+async function compare({ ids, schema, source, way, anyway }, signal) {
   const { texts, lines, rows, fields } = source;
   const shape = shaper(fields, schema, texts, rows);
   const made = named(lines.flatMap(({ line, record }) => (record ? { line, ...shape(record) } : [])));
   const wanted = new Set(made.map(({ id }) => id).filter(validId));
   const stored = new Map();
   for await (const records of readIds(ids, wanted, signal)) for (const record of records) stored.set(record.id, record);
-  const { plan, add } = planner(stored, { way, check: await checkOf(schema), path: (id) => path(...ids, id) });
+  const { plan, add } = planner(stored, {
+    way,
+    check: await checkOf(!anyway && schema),
+    path: (id) => path(...ids, id),
+  });
   for (let i = 0; i < made.length; i += atOnce) {
     made.slice(i, i + atOnce).forEach(add);
     await new Promise((resolve) => setTimeout(resolve));
@@ -57,11 +62,13 @@ async function compare({ ids, schema, source, way }, signal) {
 export function Checked({ back, close, onEnd, ...question }) {
   const [plan, setPlan] = useState(null);
   const [failure, setFailure] = useState(null);
+  const [anyway, setAnyway] = useState(false); // a server that does not validate takes all
   useEffect(() => {
+    setPlan(null);
     const stop = new AbortController();
-    compare(question, stop.signal).then(setPlan, (error) => stop.signal.aborted || setFailure(error));
+    compare({ ...question, anyway }, stop.signal).then(setPlan, (error) => stop.signal.aborted || setFailure(error));
     return () => stop.abort();
-  }, []);
+  }, [anyway]);
   const run = () => {
     close();
     start(plan.writes, 'import', { onEnd });
@@ -88,6 +95,9 @@ export function Checked({ back, close, onEnd, ...question }) {
         <Reasons
           items={plan.refused.map(({ line, id, message }) => ({ line: text.line(line), id, reason: message }))}
         />
+      )}
+      {question.schema && !can('schema') && (anyway || plan?.refused.length > 0) && (
+        <Check label={text.anyway} checked={anyway} onChange={() => setAnyway(!anyway)} />
       )}
       <footer>
         <Button onClick={back}>{text.back}</Button>

@@ -1,10 +1,12 @@
-// The first screen: the user's collections, the newest changes, and the first steps on an empty server.
+// The first screen: alarms, the user's collections, the newest changes, and the first steps on an empty server.
 import { useEffect, useState } from 'preact/hooks';
 import { get } from '../../api/client.js';
 import { curl } from '../../api/curl.js';
 import { parsePath } from '../../api/paths.js';
 import { Head } from '../../app/frame.jsx';
 import { href } from '../../app/router.js';
+import { sees, troubled } from '../../cluster/rights.js';
+import { alarm } from '../../hooks/state.js';
 import { common, overview as text } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
 import { Line } from '../../ui/copy.jsx';
@@ -35,6 +37,8 @@ export function Overview({ onNew }) {
   return (
     <>
       <Head title={text.title} />
+      {sees.value && troubled.value && <Alarm section="cluster" />}
+      {alarm() && <Alarm section="hooks" />}
       <div class="overview">
         {!buckets.value && <Loading />}
         {empty && <FirstSteps onNew={onNew} />}
@@ -61,6 +65,13 @@ export function Overview({ onNew }) {
     </>
   );
 }
+
+const Alarm = ({ section }) => (
+  <a class="notice" href={href([section])}>
+    <Icon name="warning" />
+    {text.alarms[section]}
+  </a>
+);
 
 function FirstSteps({ onNew }) {
   return (

@@ -1,5 +1,5 @@
 // One record next to the list: its form, JSON, history, access and requests.
-import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
+import { useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { follow } from '../../api/live.js';
 import { isObject } from '../../api/json.js';
 import { list, path } from '../../api/paths.js';
@@ -35,7 +35,7 @@ function useDraft(ids, onGone) {
     () => (ids.length < 3 ? newDraft(list('records', ...ids)) : draftOf(path(...ids))),
     [ids.join('/')],
   );
-  useEffect(() => {
+  useLayoutEffect(() => {
     if (ids.length < 3) return () => release(draft);
     const loaded = draft.load();
     let stop = () => {};

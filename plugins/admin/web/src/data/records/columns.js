@@ -24,6 +24,16 @@ export function ownFields(meta) {
   return Object.keys(schemaOf(meta)).slice(0, most);
 }
 
+/** Returns the fields by which people may know a record, the best first. */
+export const titleFields = (meta) => [...new Set([...ownFields(meta).slice(0, 1), 'title', 'name'].map(String))];
+
+/** Returns the first text in these fields of a record, or undefined. */
+export const titleIn = (record, fields) =>
+  fields
+    .map((field) => at(record ?? {}, field))
+    .filter((value) => value && typeof value === 'string')
+    .map(brief)[0];
+
 const schemaOf = (meta) => (isObject(meta?.schema?.properties) ? meta.schema.properties : {});
 
 /** Returns the fields of some records, the most frequent ones first. */

@@ -1,6 +1,7 @@
 // Lets the user choose and order the columns.
 import { put } from '../../api/json.js';
 import { readonly } from '../../api/service.js';
+import { go, withQuery } from '../../app/router.js';
 import { columns as text } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
 import { Check } from '../../ui/field.jsx';
@@ -11,7 +12,10 @@ import { allFields, chosenColumns, titleOf } from './columns.js';
 /** @param {{ids: string[], meta: any, fields: string[], rows: any[], sort: string}} props sort: chosen by the user */
 export function ColumnsMenu({ ids, meta, fields, rows, sort }) {
   const chosen = chosenColumns(...ids);
-  const set = (next) => (chosen.value = { ...chosen.value, fields: next });
+  const set = (next, rest = chosen.value) => {
+    chosen.value = { ...rest, fields: next };
+    go(withQuery({ cols: next?.join(',') }), { replace: true });
+  };
   const all = [...fields, ...allFields(meta, rows).filter((field) => !fields.includes(field))];
   const swap = (i, j) => set(fields.with(i, fields[j]).with(j, fields[i]));
 
@@ -55,7 +59,7 @@ export function ColumnsMenu({ ids, meta, fields, rows, sort }) {
             ))}
           </ul>
           <div class="row end">
-            <Button kind="quiet small" onClick={() => (chosen.value = {})}>
+            <Button kind="quiet small" onClick={() => set(undefined, {})}>
               {text.reset}
             </Button>
             {!readonly.value && (

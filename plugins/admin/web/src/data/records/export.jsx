@@ -3,12 +3,11 @@ import { useEffect, useState } from 'preact/hooks';
 import { curl } from '../../api/curl.js';
 import { list } from '../../api/paths.js';
 import { snapshot } from '../../api/snapshot.js';
-import { common, count } from '../../text.js';
+import { common, count, exporting as text } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
 import { Line } from '../../ui/copy.jsx';
 import { Dialog } from '../../ui/dialog.jsx';
 import { Check, Field } from '../../ui/field.jsx';
-import { exporting as text } from './exporting.js';
 import { download, formats } from './formats.js';
 
 const mostBytes = 200 * 1024 * 1024; // kept in memory

@@ -28,7 +28,8 @@ const flash = 3000; // ms for which a changed row is highlighted
 
 /** Returns the fields to show; null until they are known. */
 function useFields(ids, meta) {
-  const chosen = chosenColumns(...ids).value.fields;
+  const linked = route.value.query.get('cols');
+  const chosen = useMemo(() => linked?.split(','), [linked]) ?? chosenColumns(...ids).value.fields;
   const own = ownFields(meta);
   const [guessed, setGuessed] = useState(null);
   const known = chosen ?? (own.length ? own : guessed);

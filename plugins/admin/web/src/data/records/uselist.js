@@ -1,4 +1,4 @@
-import { useEffect, useMemo, useRef } from 'preact/hooks';
+import { useLayoutEffect, useMemo, useRef } from 'preact/hooks';
 import { list as listPath } from '../../api/paths.js';
 import { ObjectList } from '../objects.js';
 
@@ -12,7 +12,7 @@ export function useList(ids, { filter, sort, fields }) {
     [filter, sort, fields.join()],
   );
   const last = useRef(newest);
-  useEffect(() => {
+  useLayoutEffect(() => {
     newest.start();
     return () => newest.stop();
   }, [newest]);

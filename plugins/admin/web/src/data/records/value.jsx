@@ -17,6 +17,8 @@ export function brief(value) {
 /** A value in a cell. */
 export function Value({ value }) {
   if (value === null || typeof value === 'boolean') return <span class="dim">{String(value)}</span>;
+  if (Array.isArray(value) && value.length && value.every((item) => typeof item === 'string'))
+    return <bdi>{brief(value.join(', '))}</bdi>;
   if (value !== undefined && typeof value === 'object' && !(value instanceof Exact))
     return <code class="dim">{brief(value)}</code>;
   return <bdi>{brief(value)}</bdi>;

@@ -106,7 +106,7 @@ export function Schema({ ids }) {
           submit,
           busy: saving.busy || Boolean(result && !result.done),
           note: saving.note || (draft.changed.value && misfits ? text.misfits(misfits) : ''),
-          warned: misfits > 0,
+          warned: draft.changed.value && misfits > 0,
         }}
       />
       {saving.conflict && <Conflict conflict={saving.conflict} onChoose={saving.choose} onClose={saving.keep} />}

@@ -1,4 +1,4 @@
-import { useEffect, useState } from 'preact/hooks';
+import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { isObject, put } from '../../api/json.js';
 import { readonly } from '../../api/service.js';
 import { schema as text } from '../../text.js';
@@ -15,13 +15,21 @@ import { changeField, moveField, typeName, types, withRequired, withType } from 
 export function Fields({ schema, ui, onChange }) {
   const properties = isObject(schema.properties) ? schema.properties : {};
   const names = Object.keys(properties);
+  const box = useRef();
+  const [added, setAdded] = useState(0);
+  useLayoutEffect(() => {
+    const input = added > 0 ? box.current.querySelector('.field-row:last-of-type input') : null;
+    input?.focus();
+    input?.select();
+  }, [added]);
   const add = () => {
+    setAdded(added + 1);
     let name = text.newName;
     for (let n = 2; names.includes(name); n++) name = `${text.newName}${n}`;
     onChange({ type: 'object', ...schema, properties: { ...properties, [name]: { type: 'string' } } });
   };
   return (
-    <div class="fields">
+    <div class="fields" ref={box}>
       {names.map((name, i) => (
         <Row
           key={i}
@@ -109,8 +117,7 @@ function Row({ name, names, first, last, schema, ui, onChange }) {
       </div>
       <details>
         <summary>
-          {[property?.title, property?.description, property?.enum?.join(', ')].filter(Boolean).join(' · ') ||
-            text.more}
+          {[text.more, property?.title, property?.description, property?.enum?.join(', ')].filter(Boolean).join(' · ')}
         </summary>
         <div>
           <label>
