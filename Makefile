@@ -90,7 +90,7 @@ admin-watch: #- the same again after each change, until Ctrl-C
 	cd $(ADMIN)/build && go run . -watch
 
 .PHONY: admin-test
-admin-test: build #- all screens of the admin page in Chromium: flows, accessibility, sizes
+admin-test: build #- all screens of the admin page in Chromium, without a mouse, and in Firefox: flows, accessibility, sizes
 	QUINTO_BIN=$(BIN) scripts/admin-test
 
 .PHONY: admin-small
@@ -300,6 +300,10 @@ bench-hooks: build #- what a trivial hook costs: the part of bench about it alon
 .PHONY: bench-big
 bench-big: build #- one node with 10,000,000 records, a quarter of an hour: restart after kill -9, memory
 	$(BENCH) --only '^big$$'
+
+.PHONY: bench-admin
+bench-admin: build #- the admin page against its budgets: sizes, first paint, 1,000,000 records (docs/results/admin.md)
+	QUINTO_BIN=$(BIN) scripts/admin-bench $(if $(SMALL),--small,--out docs/results/admin.md)
 
 .PHONY: bench-live
 bench-live: build #- 10,000 live streams on one node: memory, time to reach all, cost for writers (docs/results/live.md)

@@ -1,5 +1,5 @@
 // Each screen with axe-core: light and dark, wide and on a phone.
-import { axePath } from "./packages.mjs";
+import { axeSource } from "./packages.mjs";
 import { User } from "./user.mjs";
 
 const rules = ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa"];
@@ -38,10 +38,10 @@ const few = { "#/data/shown/orders/o1": "Order number" };
 
 /** What axe finds on the page as it is. */
 export async function violations(page) {
-  await page.addScriptTag({ path: axePath }).catch(() => {});
+  if (!(await page.evaluate(() => "axe" in globalThis))) await page.evaluate(`${axeSource}; null`); // the page's policy refuses a script element
   const found = await page.evaluate(async (values) => {
     await Promise.all(document.getAnimations().map((animation) => animation.finished.catch(() => {})));
-    const { violations: all } = await globalThis.axe.run(document, { runOnly: { type: "tag", values } });
+    const { violations: all } = await globalThis.axe.run(document, { preload: false, runOnly: { type: "tag", values } });
     return all.map(({ id, nodes }) => `${id}: ${nodes.slice(0, 3).map(({ html, any }) => `${html.slice(0, 200)} ${any[0]?.message ?? ""}`).join("\n  ")}`);
   }, rules);
   return found;
@@ -56,8 +56,7 @@ async function prepare(server) {
 /** Checks some screens, with a text that each of them shows, with one theme and width. */
 export async function look(server, browser, patience, name, wanted) {
   const [colorScheme] = name.split(" ");
-  // The page's own policy would refuse axe.
-  const user = await User.open(browser, server, patience, { viewport: { width: looks[name], height: 800 }, colorScheme, bypassCSP: true });
+  const user = await User.open(browser, server, patience, { viewport: { width: looks[name], height: 800 }, colorScheme });
   const problems = [];
   try {
     await user.page.goto(`${server.url}/v1/admin/`);

@@ -20,12 +20,12 @@ async function setTotal({ page }, value) {
   return dialog;
 }
 
-/** Holds batches that change records until the returned function is called. */
+/** Holds batches until the returned function is called. */
 async function hold({ page }) {
   let release;
   const held = new Promise((resolve) => (release = resolve));
   await page.route("**/v1/batch", async (route) => {
-    if (route.request().postData().includes('"PATCH"')) await held;
+    await held;
     await route.continue();
   });
   return release;
@@ -115,7 +115,7 @@ export default [
     name: `the dialogs for many records are accessible, ${colorScheme}, ${width} px`,
     async run({ patience }, server, browser) {
       await server.orders("seen", 40);
-      const user = await User.open(browser, server, patience, { viewport: { width, height: 800 }, colorScheme, bypassCSP: true });
+      const user = await User.open(browser, server, patience, { viewport: { width, height: 800 }, colorScheme });
       const problems = [];
       const look = async (what) => problems.push(...(await violations(user.page)).map((problem) => `${what}: ${problem}`));
       try {

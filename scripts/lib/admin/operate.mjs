@@ -30,7 +30,7 @@ export default [
     name: "leadership is handed over, a removal without a majority is refused, and reads go on without a leader",
     async run(_, { program }, browser) {
       const nodes = await Server.cluster(program);
-      const user = await User.open(browser, nodes[0], 60_000, { bypassCSP: true }); // the page's policy would refuse axe
+      const user = await User.open(browser, nodes[0], 60_000);
       try {
         const { leader } = await statusWhen(user, "all nodes are ready", ({ leader, members }) => leader && members.length === 3 && members.every(({ ready }) => ready));
         await nodes[0].orders("kept", 1);

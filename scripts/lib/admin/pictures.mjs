@@ -1,6 +1,6 @@
 // Makes the pictures of the admin page in docs/images: see scripts/admin-pictures.
 import { parseArgs } from "node:util";
-import { chromium } from "./packages.mjs";
+import { startChromium } from "./browsers.mjs";
 import { Server } from "./server.mjs";
 import { User } from "./user.mjs";
 
@@ -41,7 +41,7 @@ async function cook(server) {
 
 const nodes = await Server.cluster(options.quinto);
 const [server] = nodes;
-const browser = await chromium.launch({ executablePath: options.browser, args: ["--no-sandbox"] });
+const browser = await startChromium(options.browser);
 const user = await User.open(browser, server, 60_000, { viewport: { width: 1200, height: 640 }, colorScheme: "light" });
 
 async function picture(name, hash, text) {

@@ -2,7 +2,8 @@
 // profile. It fails if the page has an error, or breaks its own Content-Security-Policy.
 import { mkdirSync } from "node:fs";
 import { parseArgs } from "node:util";
-import { chromium } from "./packages.mjs";
+import { startChromium, startFirefox } from "./browsers.mjs";
+import { withoutMouse } from "./keyboard.mjs";
 import { Server } from "./server.mjs";
 import { User } from "./user.mjs";
 import access from "./access.mjs";
@@ -30,13 +31,16 @@ const { values: options } = parseArgs({
   options: {
     quinto: { type: "string" },
     browser: { type: "string" },
+    firefox: { type: "string" },
+    with: { type: "string", multiple: true },
+    patience: { type: "string", default: "60" },
     only: { type: "string", default: "" },
     small: { type: "boolean", default: false },
     keep: { type: "boolean", default: false },
   },
 });
 // How long to wait for something, in ms. It is long because machines can be slow.
-const patience = 60_000;
+const patience = options.patience * 1000;
 
 /**
  * @typedef {object} Test
@@ -48,29 +52,47 @@ const patience = 60_000;
 /** @type {Test[]} */
 const tests = [sizes, login, create, edit, list, bulk, imports, columns, history, undo, access, schema, search, cluster, operate, hooks, users, requests, hostile, all]
   .flat()
-  .filter(({ name, small }) => (small || !options.small) && name.includes(options.only));
+  .filter(({ name, small }) => (small || !options.small) && new RegExp(options.only).test(name));
 
-const server = await Server.start(options.quinto);
-const browser = await chromium.launch({ executablePath: options.browser, args: ["--no-sandbox"] });
-let failed = 0;
-for (const { name, run } of tests) {
+/** The ways in which the tests are run. Each has a node of its own. */
+const ways = {
+  chromium: { tests, start: () => startChromium(options.browser) },
+  keyboard: { tests: tests.filter(({ name }) => !name.includes("accessible")), start: () => startChromium(options.browser), prepare: withoutMouse },
+  firefox: { tests, start: () => startFirefox(options.firefox) },
+};
+
+/** Runs a test, and returns whether it has passed. */
+async function passes(way, { name, run }, server, browser) {
   const begun = Date.now();
   const user = await User.open(browser, server, patience);
+  const restore = ways[way].prepare?.(user.page);
   try {
     await run(user, server, browser);
     user.mustBeQuiet();
-    console.log(`ok ${name} (${Date.now() - begun} ms)`);
+    console.log(`ok ${way}: ${name} (${Date.now() - begun} ms)`);
+    return true;
   } catch (error) {
-    failed++;
-    console.log(`FAILED ${name}\n${error.stack}`);
+    console.log(`FAILED ${way}: ${name}\n${error.stack}`);
     if (options.keep) {
       mkdirSync(".cache/admin", { recursive: true });
-      await user.page.screenshot({ path: `.cache/admin/${name.replaceAll(/\W+/g, "-")}.png` }).catch(() => {});
+      await user.page.screenshot({ path: `.cache/admin/${way}-${name.replaceAll(/\W+/g, "-")}.png` }).catch(() => {});
     }
+    return false;
+  } finally {
+    restore?.();
+    await user.close();
   }
-  await user.close();
 }
-await browser.close();
-server.stop();
-console.log(`admin: ${tests.length - failed} passed, ${failed} failed`);
+
+const results = [];
+for (const way of options.with ?? (options.small ? ["chromium"] : Object.keys(ways))) {
+  if (!ways[way]) throw new Error(`--with ${way}: not one of ${Object.keys(ways).join(", ")}`);
+  const server = await Server.start(options.quinto);
+  const browser = await ways[way].start();
+  for (const test of ways[way].tests) results.push(await passes(way, test, server, browser));
+  await browser.close();
+  server.stop();
+}
+const failed = results.filter((passed) => !passed).length;
+console.log(`admin: ${results.length - failed} passed, ${failed} failed`);
 process.exit(failed ? 1 : 0);

@@ -43,10 +43,10 @@ export default [
       await user.page.getByRole("button", { name: "Stop" }).click();
       await user.page.unroute(search);
       const asked = [];
-      await user.page.route(search, (route) => {
+      await user.page.route(search, async (route) => {
         const url = new URL(route.request().url());
         asked.push(url.searchParams.get("_token"));
-        if (asked.length > 1) return route.continue({ url: url.href.replace("&_token=abc", "") });
+        if (asked.length > 1) return route.fulfill({ contentType: "application/json", body: await server.text(`/__search__${url.search.replace("&_token=abc", "")}`) });
         return route.fulfill({ contentType: "application/json", body: '{"data":[\n\n],"searched":70000,"next":"abc"}\n' });
       });
       await user.page.getByRole("button", { name: "Go on" }).click();

@@ -1,19 +1,13 @@
 // How much a browser has to load, in bytes.
-const most = 250_000;
-const mostFirst = 60_000;
+export const most = 250_000;
+export const mostFirst = 60_000;
 
 export default [
   {
     name: "the page is small",
     small: true,
     async run(user, server) {
-      const sizes = new Map();
-      user.page.on("response", async (response) => {
-        if (response.url().includes("/admin/")) sizes.set(response.url(), Number((await response.allHeaders())["content-length"]));
-      });
-      await user.visit();
-      await user.sees("This server is empty");
-      const first = [...sizes.values()].reduce((sum, size) => sum + size, 0);
+      const first = await sizeOfFirst(user);
       if (!first || first > mostFirst) throw new Error(`the first page needs ${first} bytes of ${mostFirst}`);
       const all = await sizeOfAll(server);
       if (all > most) throw new Error(`all files have ${all} bytes of ${most}`);
@@ -21,8 +15,19 @@ export default [
   },
 ];
 
+/** The files for the login and the overview of an empty server. */
+export async function sizeOfFirst(user) {
+  const sizes = new Map();
+  user.page.on("response", async (response) => {
+    if (response.url().includes("/admin/")) sizes.set(response.url(), Number((await response.allHeaders())["content-length"]));
+  });
+  await user.visit();
+  await user.sees("This server is empty");
+  return [...sizes.values()].reduce((sum, size) => sum + size, 0);
+}
+
 /** All files that the page names, and those that they name. */
-async function sizeOfAll(server) {
+export async function sizeOfAll(server) {
   const seen = new Set();
   let bytes = 0;
   const load = async (name) => {

@@ -161,8 +161,7 @@ export default [
       await server.api("PATCH", `${records}/o1`, { data: { total: 9 } }, { user: "bob" });
       await server.api("PATCH", `${records}/o0`, { data: { total: 9 } }, { user: "bob" });
       await server.api("PATCH", `${records}/o0`, { data: { total: 8 } });
-      // The page's own policy would refuse axe.
-      const user = await User.open(browser, server, 60_000, { viewport: { width, height: 800 }, colorScheme, bypassCSP: true });
+      const user = await User.open(browser, server, 60_000, { viewport: { width, height: 800 }, colorScheme });
       const problems = [];
       const look = async (what) => {
         for (const problem of await violations(user.page)) problems.push(`${what}: ${problem}`);

@@ -1,9 +1,12 @@
 // A user with a browser.
+import { isFirefox } from "./browsers.mjs";
+
 export class User {
   static async open(browser, server, patience, options = {}) {
     const user = new User();
     user.server = server;
     user.context = await browser.newContext({ viewport: { width: 1280, height: 800 }, ...options });
+    if (options.colorScheme && isFirefox(browser)) await user.context.addInitScript((theme) => location.host && localStorage.setItem("quinto.theme", theme), options.colorScheme);
     user.patience = patience;
     user.errors = [];
     user.page = await user.newPage();
@@ -13,13 +16,17 @@ export class User {
   async newPage() {
     const page = await this.context.newPage();
     page.setDefaultTimeout(this.patience);
-    page.on("pageerror", (error) => this.errors.push(error.stack));
+    page.on("pageerror", (error) => {
+      // Firefox also reports each WebSocket that is refused, or closed before it is open, and
+      // the icon that it wants for answers of the API.
+      if (!/connection to (the server at )?ws:|\/favicon\.ico /.test(error.stack)) this.errors.push(error.stack);
+    });
     page.on("dialog", (dialog) => {
       if (dialog.type() !== "beforeunload") this.errors.push(`a script said ${dialog.message()}`);
       dialog.accept();
     });
     page.on("console", (message) => {
-      if (/Content Security Policy|Refused to|TrustedHTML/.test(message.text())) this.errors.push(message.text());
+      if (/Content.Security.Policy|Refused to|TrustedHTML/.test(message.text())) this.errors.push(message.text());
     });
     return page;
   }
