@@ -31,9 +31,8 @@ func (l *loader) answering() map[string]string {
 	knows := knowledge(l.opts.Effective)
 	all := map[string]string{}
 	add := func(name, text string) {
-		if strings.HasPrefix(name, "quinto.limit_") || name == "quinto.attachments_access" && Text(text) != "public" ||
-			name == "quinto.attachments_store" && Text(text) != "" || !ofNode(name) {
-			all[name] = strings.Join(strings.Fields(Text(text)), " ")
+		if changesAnswers(name, text) {
+			all[name] = entry{text: text}.line()
 		}
 	}
 	for _, row := range Settings() {
@@ -45,6 +44,11 @@ func (l *loader) answering() map[string]string {
 		}
 	}
 	return all
+}
+
+func changesAnswers(name, text string) bool {
+	return strings.HasPrefix(name, "quinto.limit_") || name == "quinto.attachments_access" && Text(text) != "public" ||
+		name == "quinto.attachments_store" && Text(text) != "" || !ofNode(name)
 }
 
 func ofNode(name string) bool {

@@ -1,6 +1,6 @@
 // The sections on the left. Each one is a folder of src with an index.jsx. All except the first are
 // loaded when they are first shown.
-import { sees, steers } from '../cluster/rights.js';
+import { sees, steers, troubled } from '../cluster/rights.js';
 import { Data } from '../data/index.jsx';
 import { alarm, hooks } from '../hooks/state.js';
 import { sections as text } from '../text.js';
@@ -19,31 +19,46 @@ import { lazy } from '../ui/lazy.jsx';
 /** @type {Section[]} */
 export const sections = [
   { name: 'data', label: text.data, icon: 'data', Screen: Data },
-  { name: 'search', label: text.search, icon: 'search', Screen: lazy(() => import('./more.js'), 'Search') },
+  { name: 'search', label: text.search, icon: 'search', Screen: lazy(() => import('../more.js'), 'Search') },
   {
     name: 'hooks',
     label: text.hooks,
     icon: 'hooks',
     shown: () => hooks.value !== null,
     alarm,
-    Screen: lazy(() => import('./more.js'), 'Hooks'),
+    Screen: lazy(() => import('../more.js'), 'Hooks'),
   },
   {
     name: 'cluster',
     label: text.cluster,
     icon: 'cluster',
     shown: () => sees.value,
-    Screen: lazy(() => import('./more.js'), 'Cluster'),
+    alarm: () => troubled.value,
+    Screen: lazy(() => import('../more.js'), 'Cluster'),
   },
   {
     name: 'backups',
     label: text.backups,
     icon: 'backups',
     shown: () => steers.value,
-    Screen: lazy(() => import('./more.js'), 'Backups'),
+    Screen: lazy(() => import('../more.js'), 'Backups'),
   },
-  { name: 'users', label: text.users, icon: 'users', Screen: lazy(() => import('./more.js'), 'Users') },
-  { name: 'api', label: text.api, icon: 'code', Screen: lazy(() => import('./more.js'), 'Console') },
+  { name: 'users', label: text.users, icon: 'users', Screen: lazy(() => import('../more.js'), 'Users') },
+  { name: 'api', label: text.api, icon: 'code', Screen: lazy(() => import('../more.js'), 'Console') },
+  {
+    name: 'settings',
+    label: text.settings,
+    icon: 'settings',
+    shown: () => steers.value,
+    Screen: lazy(() => import('../more.js'), 'NodeSettings'),
+  },
+  {
+    name: 'log',
+    label: text.log,
+    icon: 'list',
+    shown: () => steers.value,
+    Screen: lazy(() => import('../more.js'), 'NodeLog'),
+  },
 ];
 
 /** The section with this name. The overview belongs to the first one. */

@@ -1,9 +1,9 @@
 // A collection, with its views as tabs.
-import { useEffect } from 'preact/hooks';
+import { useLayoutEffect } from 'preact/hooks';
 import { Head } from '../../app/frame.jsx';
 import { href, route } from '../../app/router.js';
 import { useWebhooks } from '../../hooks/visible.js';
-import { common, collection as text } from '../../text.js';
+import { collection as text, common } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
 import { lazy } from '../../ui/lazy.jsx';
 import { Failure, Loading } from '../../ui/states.jsx';
@@ -11,20 +11,20 @@ import { pins, togglePin, visited } from '../buckets.js';
 import { Records } from '../records/index.jsx';
 import { load, shown } from './store.js';
 
-const Access = lazy(() => import('../more.js'), 'Access');
-const Log = lazy(() => import('../more.js'), 'Log');
-const Past = lazy(() => import('../more.js'), 'Past');
-const Schema = lazy(() => import('../more.js'), 'Schema');
-const Settings = lazy(() => import('../more.js'), 'Settings');
+const Access = lazy(() => import('../../more.js'), 'Access');
+const Log = lazy(() => import('../../more.js'), 'Log');
+const Past = lazy(() => import('../../more.js'), 'Past');
+const Schema = lazy(() => import('../../more.js'), 'Schema');
+const Settings = lazy(() => import('../../more.js'), 'Settings');
 
-const Webhooks = lazy(() => import('../more.js'), 'Webhooks');
+const Webhooks = lazy(() => import('../../more.js'), 'Webhooks');
 
 const views = ['records', 'schema', 'access', 'history', 'webhooks', 'settings'];
 
 export function Collection({ bucket, id }) {
   const ids = [bucket, id];
   const name = ids.join('/');
-  useEffect(() => {
+  useLayoutEffect(() => {
     load(bucket, id).then(() => shown.value?.data && visited(bucket, id));
   }, []);
   const [, , , mark, part] = route.value.path;
@@ -61,7 +61,7 @@ export function Collection({ bucket, id }) {
       {view === 'history' && at > 0 && <Past ids={ids} at={at} />}
       {view === 'history' && !at && (
         <div class="page">
-          <Log bucket={bucket} collection={id} />
+          <Log meta={shown.value?.data} bucket={bucket} collection={id} />
         </div>
       )}
       {view === 'webhooks' && <Webhooks ids={ids} />}

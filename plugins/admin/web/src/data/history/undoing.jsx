@@ -2,7 +2,7 @@
 import { useEffect, useId, useState } from 'preact/hooks';
 import { session } from '../../api/session.js';
 import { nameOf } from '../../app/account.jsx';
-import { common } from '../../text.js';
+import { common, undoing as text } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
 import { Dialog, show } from '../../ui/dialog.jsx';
 import { Field } from '../../ui/field.jsx';
@@ -12,7 +12,6 @@ import { start } from '../bulk/running.jsx';
 import { Moment } from '../records/filterbar.jsx';
 import { undoOf } from './changes.js';
 import { First } from './preview.jsx';
-import { undoing as text } from './text.js';
 
 /**
  * Asks whose changes to undo.
@@ -27,13 +26,13 @@ export const openUndoing = (ids, users, onEnd) =>
     </Dialog>
   ));
 
-/** Today at 0:00. */
-const today = () => String(new Date().setHours(0, 0, 0, 0));
+/** Yesterday at 0:00. */
+const yesterday = () => String(new Date().setHours(-24, 0, 0, 0));
 
 function Undoing({ ids, users, close, onEnd }) {
   const me = session.value?.user;
   const [who, setWho] = useState(nameOf(users.find((user) => user !== me) ?? users[0]));
-  const [from, setFrom] = useState(today);
+  const [from, setFrom] = useState(yesterday);
   const [to, setTo] = useState('');
   const [question, setQuestion] = useState(null);
   const list = useId();
