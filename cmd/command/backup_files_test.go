@@ -161,15 +161,13 @@ func filesOfAMoment(t *testing.T, place string, settings ...string) *site {
 	s := newSite(t, settings...).start()
 	first := s.attach("a", "first")
 	s.end(t)
-	s.set(append(settings, "quinto.backup_to = "+place, "quinto.archive_log = true")...)
+	s.set(append(settings, "quinto.backup_to = "+place, "quinto.archive_log = true", "quinto.archive_segment_seconds = 1")...)
 	archived(t, s.start().data)
 	brief := s.attach("b", "brief")
 	_, _, _, revision := listRecords(t, s.url)
 	send(t, "DELETE", s.url+records, "")
 	last := s.attach("c", "")
-	s.end(t)
-	s.set(append(settings, "quinto.backup_to = "+place, "quinto.archive_log = true", "quinto.archive_segment_seconds = 1")...)
-	archived(t, s.start().data)
+	archived(t, s.data)
 
 	s.do("undamaged: 3 files in", "backup", "verify", place).do("1 files of 5 bytes beside", "backup", "list", place)
 	moment := []string{"restore", "--from", place, "--to", revision}
