@@ -8,6 +8,7 @@ import { Server } from "./server.mjs";
 import { User } from "./user.mjs";
 import access from "./access.mjs";
 import all from "./accessibility.mjs";
+import attachments from "./attachments.mjs";
 import bulk from "./bulk.mjs";
 import cluster from "./cluster.mjs";
 import columns from "./columns.mjs";
@@ -50,7 +51,7 @@ const patience = options.patience * 1000;
  */
 
 /** @type {Test[]} */
-const tests = [sizes, login, create, edit, list, bulk, imports, columns, history, undo, access, schema, search, cluster, operate, hooks, users, requests, hostile, all]
+const tests = [sizes, login, create, edit, attachments, list, bulk, imports, columns, history, undo, access, schema, search, cluster, operate, hooks, users, requests, hostile, all]
   .flat()
   .filter(({ name, small }) => (small || !options.small) && new RegExp(options.only).test(name));
 

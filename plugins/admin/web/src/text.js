@@ -475,6 +475,32 @@ export const record = {
   restored: 'The form now has the old version. Save to restore it.',
 };
 
+export const attachment = {
+  title: 'Attachment',
+  choose: 'Attach a file…',
+  another: 'Replace…',
+  drop: 'or drop a file here',
+  replace: 'Replace',
+  remove: 'Remove',
+  sure: (action, name) => `${action} ${name}?`,
+  noUndo: 'This cannot be undone: the history keeps no files.',
+  sending: (name) => `Uploading ${name}`,
+  sent: (part) => (part < 1 ? `${Math.floor(part * 100)} % sent` : 'Storing…'),
+  stop: 'Stop',
+  stopped: 'The upload was stopped.',
+  attached: (name) => `${name} is attached.`,
+  removed: 'The file is removed.',
+  picture: (name) => `The picture ${name}`,
+  changed: 'Somebody else has just changed the file. Look at it, and try again.',
+  missing: 'The server does not have this file any more. Upload it again.',
+  needed: 'Choose a file first.',
+  loseTitle: (n) => `Also delete ${some(n, 'file')}?`,
+  lose: 'An attachment is deleted with its record. Undo brings back the record, but not the file.',
+  enabled: 'Records can have a file',
+  enabledHelp: 'If this was never set, records can have one, but the list has no column for it.',
+  required: 'Each new record needs one',
+};
+
 export const conflict = {
   title: 'Somebody else has changed the same fields',
   explanation: 'Choose which values to save. Nothing has been saved yet.',

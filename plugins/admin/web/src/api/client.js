@@ -4,6 +4,7 @@ import { failed } from '../text.js';
 import { parse, randomText, stringify } from './json.js';
 import { session, signedIn } from './session.js';
 import { answered, stale, wait } from './trouble.js';
+import { upload } from './upload.js';
 
 /** The path of the API, usually /v1. A proxy can put another path in front of it. */
 export const base = new URL('..', location.href.replace(/[?#].*/, '')).pathname.replace(/\/$/, '');
@@ -12,6 +13,7 @@ export const base = new URL('..', location.href.replace(/[?#].*/, '')).pathname.
 export const origin = location.origin + base;
 
 const patience = 8;
+const uploadPatience = 3; // each attempt sends the whole file
 /** After these answers the same request can succeed later: no leader, too much load, or a full disk. */
 const passing = [503, 507];
 const probeEvery = 5000; // ms between attempts to find out whether there is a leader again
@@ -37,7 +39,8 @@ export class Problem extends Error {
 
 /**
  * @typedef {object} Options
- * @property {any} [body] is sent as JSON
+ * @property {any} [body] is sent as JSON, unless it is a FormData
+ * @property {(part: number) => void} [onProgress] is told how much of a FormData was sent
  * @property {Record<string, string>} [headers]
  * @property {AbortSignal} [signal]
  * @property {string} [authorization] used instead of the session's; '' sends none
@@ -67,18 +70,19 @@ export class Problem extends Error {
 export async function request(method, path, options = {}) {
   const reads = method === 'GET' || method === 'HEAD';
   const headers = { Accept: 'application/json', ...options.headers };
-  if (options.body !== undefined) headers['Content-Type'] ??= 'application/json';
+  const form = options.body instanceof FormData;
+  if (options.body !== undefined && !form) headers['Content-Type'] ??= 'application/json';
   if (!reads) headers['Idempotency-Key'] ??= randomText();
   const init = { method, headers, signal: options.signal, credentials: 'omit', cache: 'no-store' };
   if (options.keepalive) init.keepalive = true;
-  if (options.body !== undefined) init.body = stringify(options.body);
+  if (options.body !== undefined) init.body = form ? options.body : stringify(options.body);
   if (reads && stale.value !== null && Date.now() - probed < probeEvery) headers[level] = 'stale';
 
   for (let attempt = 1; ; attempt++) {
     if (options.authorization === undefined && !session.value) await signedIn(options.signal);
     const authorization = options.authorization ?? session.value.authorization;
     if (authorization) headers.Authorization = authorization;
-    const response = await send(base + path, init);
+    const response = await (form ? upload(base + path, init, options.onProgress) : send(base + path, init));
     if (response && !passing.includes(response.status)) {
       answered(response.headers);
       if (response.status === 401 && options.authorization === undefined) {
@@ -87,7 +91,7 @@ export async function request(method, path, options = {}) {
       }
       return options.stream && response.ok ? response : read(response, method, path);
     }
-    if (options.once || attempt >= patience) return read(response, method, path);
+    if (options.once || attempt >= (form ? uploadPatience : patience)) return read(response, method, path);
     if (response?.status === 503 && reads && headers[level] !== 'stale') {
       headers[level] = 'stale'; // without a leader, this node can still answer from its own state
       if (Date.now() - probed >= probeEvery) setTimeout(() => get('/').catch(() => {}), probeEvery);

@@ -6,6 +6,7 @@ import { bulk as text, common, record } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
 import { Dialog, show } from '../../ui/dialog.jsx';
 import { say } from '../../ui/toast.jsx';
+import { mayLose } from '../attachment/requests.js';
 import { Reasons } from './reasons.jsx';
 import { Work } from './work.js';
 
@@ -32,8 +33,10 @@ watchUnsaved(() => active > 0);
  * @param {boolean} [options.whole] see Work
  * @param {(writes: any[]) => Promise<any>} [options.prepare] see Work
  */
-export const start = (writes, kind, { onEnd = () => {}, ...options } = {}) =>
-  run(new Work(writes, { send, size: service.batch, ...options }), kind, onEnd);
+export async function start(writes, kind, { onEnd = () => {}, ...options } = {}) {
+  if (await mayLose(writes.filter(({ losesFile }) => losesFile).length))
+    await run(new Work(writes, { send, size: service.batch, ...options }), kind, onEnd);
+}
 
 async function run(work, kind, onEnd) {
   if (work.total <= service.batch) {

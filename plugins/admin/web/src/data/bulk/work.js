@@ -8,6 +8,7 @@ const mostCharacters = 1_000_000; // in a batch, so that it stays below 4 MiB wh
  * @typedef {object} Write
  * @property {string} id of the record
  * @property {string} method
+ * @property {boolean} [losesFile] it deletes an attachment, which no undo brings back
  * @property {string} path
  * @property {Record<string, string>} [headers]
  * @property {any} [body]

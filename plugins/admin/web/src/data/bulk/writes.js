@@ -1,6 +1,7 @@
 // Makes the requests that change records, and those that undo them.
 import { isObject, put, same } from '../../api/json.js';
 import { ifMatch, ifNew } from '../../api/conditions.js';
+import { isFile } from '../attachment/file.js';
 import { merge, putAt } from '../edit/merge.js';
 
 /**
@@ -123,5 +124,6 @@ export const remove = (record, permissions = () => record.permissions) => ({
   path: record.path,
   method: 'DELETE',
   headers: ifMatch(record.modified),
+  losesFile: isFile(record.data.attachment),
   undo: () => create(record.id, record.path, record.data, permissions(record.id)),
 });

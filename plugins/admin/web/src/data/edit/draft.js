@@ -36,6 +36,10 @@ export class Draft {
   rounds = signal(0);
   /** The id that the user has typed for a new object. */
   id = signal('');
+  /** The file that the user has chosen for a new record. */
+  file = signal(null);
+  /** The upload that is under way: {name, part, stop}. */
+  sending = signal(null);
 
   /** @param {string} path of the object, or of the list for a new object */
   constructor(path) {
@@ -43,7 +47,7 @@ export class Draft {
   }
 
   changed = computed(() => {
-    if (this.broken.value !== null || this.invalid.value.size) return true;
+    if (this.broken.value !== null || this.invalid.value.size || this.file.value) return true;
     const base = this.base.value;
     return base !== undefined && !same(base ? editable(this.path, base) : {}, this.value.value);
   });
@@ -90,6 +94,18 @@ export class Draft {
     else this.take({ data });
   }
 
+  /** The user has written this version in another way. What was typed stays. */
+  rebase(data) {
+    const { merged, conflicts } = merge(
+      editable(this.path, this.base.value),
+      this.value.value,
+      editable(this.path, data),
+    );
+    if (conflicts.length || this.broken.value !== null) return this.follow(data);
+    this.take({ data });
+    this.value.value = merged;
+  }
+
   edit(value) {
     this.value.value = value;
     this.broken.value = null;
@@ -120,7 +136,8 @@ export function newDraft(list) {
 
 /** Removes a draft, unless it has changes. */
 export function release(draft, always = false) {
-  if ((always || !draft.changed.value) && drafts.get(draft.path) === draft) drafts.delete(draft.path);
+  if ((always || !(draft.changed.value || draft.sending.value)) && drafts.get(draft.path) === draft)
+    drafts.delete(draft.path);
 }
 
 /** Whether an object has unsaved changes. */
@@ -128,7 +145,7 @@ export const hasDraft = (path) => drafts.get(path)?.changed.value ?? false;
 
 const unsaved = () => [...drafts.values()].filter((draft) => draft.changed.value);
 
-watchUnsaved(() => unsaved().length > 0);
+watchUnsaved(() => [...drafts.values()].some((draft) => draft.changed.value || draft.sending.value));
 
 for (const { user, path, base, value, permissions } of parse(sessionStorage.getItem(key) ?? '[]')) {
   if (user !== session.value?.user) continue;

@@ -1,9 +1,10 @@
 // Saves a draft: checks it, writes it, lets the user resolve conflicts, and offers an undo.
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { stringify } from '../../api/json.js';
-import { common, record as text } from '../../text.js';
+import { attachment, common, record as text } from '../../text.js';
 import { ask } from '../../ui/dialog.jsx';
 import { say } from '../../ui/toast.jsx';
+import { createWithFile } from '../attachment/requests.js';
 import { release } from './draft.js';
 import { Conflicted, create, Gone, remove, revert, save } from './save.js';
 
@@ -21,9 +22,10 @@ function serverErrors(problem, known) {
  * @param {import('./draft.js').Draft} draft
  * @param {object} options
  * @param {any} [options.schema] that the data should fit
+ * @param {boolean} [options.needsFile] a new record must have an attachment
  * @param {(answer: any) => void} [options.onSaved]
  */
-export function useSaving(draft, { schema, onSaved = () => {} } = {}) {
+export function useSaving(draft, { schema, needsFile, onSaved = () => {} } = {}) {
   const [busy, setBusy] = useState(false);
   const [conflict, setConflict] = useState(null);
   const [note, setNote] = useState('');
@@ -40,13 +42,14 @@ export function useSaving(draft, { schema, onSaved = () => {} } = {}) {
     const known = stringify(value);
     if (!schema || warned.current === known) return {};
     const errors = (await loaded.current)?.check(schema, value) ?? {};
+    if (draft.file.value) delete errors.attachment; // the server adds it
     if (Object.keys(errors).length) warned.current = known;
     return errors;
   };
 
   const make = async (value) => {
     const path = draft.isNew && draft.id.value ? `${draft.path}/${encodeURIComponent(draft.id.value)}` : draft.path;
-    const answer = await create(path, value);
+    const answer = await (draft.file.value ? createWithFile(draft, value) : create(path, value));
     if (draft.isNew) release(draft, true);
     else draft.saved(answer, value);
     onSaved(answer);
@@ -93,6 +96,7 @@ export function useSaving(draft, { schema, onSaved = () => {} } = {}) {
     if (busy || !(draft.changed.value || draft.isNew)) return;
     if (draft.broken.value !== null) return setNote(text.noJson);
     if (draft.invalid.value.size) return setNote(text.invalid);
+    if (needsFile && draft.isNew && !draft.file.value) return setNote(attachment.needed);
     const value = draft.value.value;
     const errors = await check(value);
     draft.errors.value = errors;

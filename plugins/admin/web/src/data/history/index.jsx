@@ -9,6 +9,7 @@ import { history as text } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
 import { Empty, Failure, Loading } from '../../ui/states.jsx';
 import { say } from '../../ui/toast.jsx';
+import { withFileOf } from '../attachment/file.js';
 import { Conflicted, editable, revert } from '../edit/save.js';
 import { Ago } from '../records/value.jsx';
 import { Actions } from './actions.jsx';
@@ -93,7 +94,7 @@ async function undoChange({ uri, target }, old, onChange) {
 function Version({ entry, before, oldest, onRestore, onChange }) {
   const { action, uri, user_id: user, last_modified: ms, target } = entry;
   const shown = before && before.action !== 'delete' && action !== 'delete';
-  const old = shown && before.target.data;
+  const old = shown && (can('attachments') ? withFileOf(target.data, before.target.data) : before.target.data);
   const undoable = old && !readonly.value && !same(editable(uri, old), editable(uri, target.data));
   return (
     <li>

@@ -3,7 +3,7 @@ import { useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/ho
 import { follow } from '../../api/live.js';
 import { isObject } from '../../api/json.js';
 import { list, path } from '../../api/paths.js';
-import { readonly } from '../../api/service.js';
+import { can, readonly } from '../../api/service.js';
 import { useKeys } from '../../app/keys.jsx';
 import { Tabs } from '../../app/frame.jsx';
 import { go, route, withQuery } from '../../app/router.js';
@@ -13,6 +13,8 @@ import { Icon } from '../../ui/icon.jsx';
 import { lazy } from '../../ui/lazy.jsx';
 import { Failure, Loading } from '../../ui/states.jsx';
 import { say } from '../../ui/toast.jsx';
+import { withFileOf } from '../attachment/file.js';
+import { Attachment, hasAttachment, needsFile } from '../attachment/index.jsx';
 import { Code } from '../edit/code.jsx';
 import { Conflict } from '../edit/conflict.jsx';
 import { draftOf, newDraft, release } from '../edit/draft.js';
@@ -77,7 +79,7 @@ export function Record({ ids, meta, like, onSaved, onDeleted, onStep, onClose })
     onDeleted(ids[2]);
   });
   const schema = isObject(meta.schema) ? meta.schema : null;
-  const saving = useSaving(draft, { schema, onSaved });
+  const saving = useSaving(draft, { schema, needsFile: needsFile(meta), onSaved });
   const isNew = draft.isNew;
   const close = () => {
     if (draft.changed.value)
@@ -109,7 +111,7 @@ export function Record({ ids, meta, like, onSaved, onDeleted, onStep, onClose })
       </header>
       <Tabs items={tabs} label={text.views} />
       <Changed draft={draft} />
-      <Body draft={draft} tab={tab} schema={schema ?? (isNew ? like : null)} meta={meta} ids={ids} />
+      <Body draft={draft} tab={tab} schema={schema ?? (isNew ? like : null)} meta={meta} ids={ids} onSaved={onSaved} />
       {(tab === 'form' || tab === 'json') && (
         <Foot draft={draft} saving={saving} list={tab === 'json'}>
           {!isNew && (
@@ -144,7 +146,7 @@ function Changed({ draft }) {
   );
 }
 
-function Body({ draft, tab, schema, meta, ids }) {
+function Body({ draft, tab, schema, meta, ids, onSaved }) {
   const base = draft.base.value;
   const box = useRef();
   useEffect(() => {
@@ -153,13 +155,13 @@ function Body({ draft, tab, schema, meta, ids }) {
   if (draft.failure.value) return <Failure error={draft.failure.value} retry={() => draft.load()} />;
   if (base === undefined) return <Loading />;
   const restore = (data) => {
-    draft.edit(data);
+    draft.edit(can('attachments') ? withFileOf(base, data) : data);
     go(withQuery({ tab: undefined }));
     say(text.restored);
   };
   return (
     <div class={tab === 'json' ? 'body editor' : 'body'} ref={box}>
-      {tab === 'form' && <Form draft={draft} schema={schema} ui={meta.uiSchema} />}
+      {tab === 'form' && <Fields draft={draft} schema={schema} meta={meta} onSaved={onSaved} />}
       {tab === 'json' && (
         <Code
           label={text.json}
@@ -174,5 +176,16 @@ function Body({ draft, tab, schema, meta, ids }) {
       {tab === 'access' && <Access ids={ids} />}
       {tab === 'api' && <Api ids={ids} value={draft.value.value} record={base} />}
     </div>
+  );
+}
+
+function Fields({ draft, schema, meta, onSaved }) {
+  const attached = hasAttachment(meta, draft.value.value);
+  const ui = attached ? { ...meta.uiSchema, attachment: { 'ui:widget': 'hidden' } } : meta.uiSchema;
+  return (
+    <>
+      <Form draft={draft} schema={schema} ui={ui} />
+      {attached && <Attachment draft={draft} required={needsFile(meta)} onSaved={onSaved} />}
+    </>
   );
 }

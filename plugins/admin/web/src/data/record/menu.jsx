@@ -7,6 +7,8 @@ import { record as text } from '../../text.js';
 import { copy } from '../../ui/copy.jsx';
 import { Menu } from '../../ui/menu.jsx';
 import { say } from '../../ui/toast.jsx';
+import { isFile, withFileOf } from '../attachment/file.js';
+import { mayLose } from '../attachment/requests.js';
 import { newDraft, release } from '../edit/draft.js';
 import { editable, remove } from '../edit/save.js';
 
@@ -14,8 +16,10 @@ import { editable, remove } from '../edit/save.js';
 export function RecordMenu({ ids, draft, onDeleted }) {
   const [bucket, collection, id] = ids;
   const erase = async () => {
+    const data = draft.base.value;
+    if (isFile(data.attachment) && !(await mayLose(1))) return;
     try {
-      const undo = await remove(draft.path, { data: draft.base.value, permissions: draft.permissions.value });
+      const undo = await remove(draft.path, { data, permissions: draft.permissions.value });
       release(draft, true);
       onDeleted(id);
       say(text.deleted(id), { undo });
@@ -25,7 +29,7 @@ export function RecordMenu({ ids, draft, onDeleted }) {
   };
   const duplicate = () => {
     const made = newDraft(list('records', bucket, collection));
-    made.edit(editable(draft.path, draft.base.value));
+    made.edit(withFileOf(null, editable(draft.path, draft.base.value)));
     go(href(['data', bucket, collection, '-', 'new']));
   };
   return (

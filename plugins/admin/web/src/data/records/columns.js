@@ -21,7 +21,8 @@ export const chosenColumns = (bucket, collection) => kept(`columns.${bucket}/${c
 /** Returns the fields to show according to the metadata; [] if it has none. */
 export function ownFields(meta) {
   if (Array.isArray(meta?.displayFields) && meta.displayFields.length) return meta.displayFields;
-  return Object.keys(schemaOf(meta)).slice(0, most);
+  const fields = Object.keys(schemaOf(meta)).slice(0, most);
+  return fields.length && meta.attachment?.enabled ? [...new Set([...fields, 'attachment'])] : fields;
 }
 
 /** Returns the fields by which people may know a record, the best first. */

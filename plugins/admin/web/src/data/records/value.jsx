@@ -2,6 +2,7 @@
 import { signal } from '@preact/signals';
 import { Exact, isNumber, stringify } from '../../api/json.js';
 import { time as text } from '../../text.js';
+import { isFile } from '../attachment/file.js';
 
 const longest = 200; // characters
 
@@ -16,6 +17,7 @@ export function brief(value) {
 
 /** A value in a cell. */
 export function Value({ value }) {
+  if (isFile(value)) return <bdi>{brief(value.filename)}</bdi>;
   if (value === null || typeof value === 'boolean') return <span class="dim">{String(value)}</span>;
   if (Array.isArray(value) && value.length && value.every((item) => typeof item === 'string'))
     return <bdi>{brief(value.join(', '))}</bdi>;

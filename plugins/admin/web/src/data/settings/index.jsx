@@ -1,11 +1,11 @@
 // The metadata of a collection or a bucket, and deleting it.
 import { useEffect, useState } from 'preact/hooks';
 import { list, path } from '../../api/paths.js';
-import { readonly } from '../../api/service.js';
+import { can, readonly } from '../../api/service.js';
 import { request } from '../../api/client.js';
 import { useKeys } from '../../app/keys.jsx';
 import { go } from '../../app/router.js';
-import { common, settings as text } from '../../text.js';
+import { attachment, common, settings as text } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
 import { ask } from '../../ui/dialog.jsx';
 import { Failure, Loading } from '../../ui/states.jsx';
@@ -27,6 +27,14 @@ const schemas = {
       sort: { type: 'string', title: text.sort, description: text.sortHelp },
       displayFields: { type: 'array', title: text.columns, description: text.columnsHelp, items: { type: 'string' } },
       cache_expires: { type: 'integer', title: text.cache, description: text.cacheHelp },
+      attachment: {
+        type: 'object',
+        title: attachment.title,
+        properties: {
+          enabled: { type: 'boolean', title: attachment.enabled, description: attachment.enabledHelp },
+          required: { type: 'boolean', title: attachment.required },
+        },
+      },
     },
   },
 };
@@ -48,7 +56,7 @@ export function Settings({ ids }) {
   return (
     <>
       <div class="page">
-        <Form draft={draft} schema={schemas[kind]} ui={ui} />
+        <Form draft={draft} schema={schemas[kind]} ui={can('attachments') ? ui : { ...ui, attachment: hidden }} />
         {!readonly.value && <End ids={ids} kind={kind} draft={draft} />}
       </div>
       <Foot draft={draft} saving={saving} />
