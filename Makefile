@@ -310,6 +310,10 @@ bench-big: build #- one node with 10,000,000 records, a quarter of an hour: rest
 bench-admin: build #- the admin page against its budgets: sizes, first paint, 1,000,000 records (docs/results/admin.md)
 	QUINTO_BIN=$(BIN) scripts/admin-bench $(if $(SMALL),--small,--out docs/results/admin.md)
 
+.PHONY: bench-files
+bench-files: build #- attachments beside PocketBase and a plain copy: 2 GiB, small files, cost for others (docs/results/files.md)
+	$(BENCH) --only '^files$$'
+
 .PHONY: bench-live
 bench-live: build #- 10,000 live streams on one node: memory, time to reach all, cost for writers (docs/results/live.md)
 	$(BENCH) --only '^live$$' --rounds 6 --time 10s

@@ -1,6 +1,6 @@
 // Bench measures quinto in several parts, which the table below lists: compared with Kinto, etcd
-// and PocketBase, under a long load, with hooks, many records, live streams, webhooks and slow
-// connections.
+// and PocketBase, under a long load, with hooks, many records, files, live streams, webhooks and
+// slow connections.
 //
 //	go run ./scripts/bench                        the parts of docs/results/bench.md, but not `big`
 //	go run ./scripts/bench --only 'live|notify'   other parts, by name
@@ -42,6 +42,7 @@ var parts = []struct {
 	{"steady", "bench.md", measureSteady},
 	{"hooks", "bench.md", measureHooks},
 	{"big", "bench.md", measureBig},
+	{"files", "files.md", measureFiles},
 	{"live", "live.md", measureLive},
 	{"notify", "notify.md", measureNotify},
 	{"slow", "slow.md", measureSlow},

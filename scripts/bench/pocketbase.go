@@ -56,6 +56,7 @@ func startPocketBase(ctx context.Context, program, dir string) (*contender, erro
 	for _, made := range [][3]string{
 		{http.MethodPost, "/collections", `{"name":"seed","type":"base","fields":[{"name":"data","type":"json"}]}`},
 		{http.MethodPost, "/collections", `{"name":"load","type":"base","fields":[{"name":"data","type":"json"}]}`},
+		{http.MethodPost, "/collections", `{"name":"files","type":"base","fields":[{"name":"attachment","type":"file"}]}`},
 		{http.MethodPatch, "/settings", `{"batch":{"enabled":true,"maxRequests":500,"timeout":30}}`},
 	} {
 		if err == nil {

@@ -201,6 +201,7 @@ workload asks for counts as an error, and not as an operation.
 one operation. It says more than the rates if the machine has other work. A ratio compares two cells
 of one round; absolute figures are this machine's.
 `,
+	"files.md":  "# Attachments in figures\n\nThis page is written by `make bench-files`.\n",
 	"live.md":   "# Live streams\n\nThis page is written by `make bench-live`.\n",
 	"notify.md": "# Webhooks in figures\n\nThis page is written by `make bench-notify`.\n",
 	"slow.md":   "# Slow connections\n\nThis page is written by `make slow`.\n",
