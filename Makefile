@@ -184,11 +184,16 @@ demo-tools:
 	@scripts/lib/tools.sh venv npm >/dev/null
 
 .PHONY: faults
-faults: ## damage clusters in every way that this machine allows, and judge what their clients saw (docs/results/faults.md); as root, 40 minutes
+faults: ## damage clusters in every way that this machine allows, and judge what their clients saw (docs/results/faults.md); as root, 50 minutes
 	@failed=0; set -x; \
 	  go test -count=1 -timeout 60m $(CLUSTER_TESTS) || failed=1; \
 	  $(call script,faults) --out docs/results/faults.md || failed=1; \
+	  $(call script,faults) files --out docs/results/faults-files.md || failed=1; \
 	  exit $$failed
+
+.PHONY: faults-files
+faults-files: #- only the part with attachments: none may be lost, wrong or left over (docs/results/faults-files.md)
+	$(call script,faults) files --seed $(SEED) --out docs/results/faults-files.md
 
 .PHONY: faults-small
 faults-small: #- half of the tests of clusters in short form, and a few harms; they differ by commit, SEED=n repeats a run

@@ -21,6 +21,9 @@ func TestMutantsFitTheSource(t *testing.T) {
 		}
 		harmNamed(provocations[m.Name].harm)
 	}
+	for _, name := range fileHarms {
+		harmNamed(name)
+	}
 	for _, f := range failovers {
 		harmNamed(f.harm)
 	}

@@ -9,6 +9,7 @@
 //	go run ./scripts/faults mutants                    prove that the judge finds planted bugs
 //	go run ./scripts/faults failover                   how long nothing is acknowledged when the leader changes
 //	go run ./scripts/faults notify                     kill leaders before they note what they delivered
+//	go run ./scripts/faults files                      harms while attachments are uploaded, swept and backed up
 //	go run ./scripts/faults corruption                 damage the files of a node
 //	go run ./scripts/faults upgrade                    replace the last release by the present program
 //
@@ -50,6 +51,7 @@ type options struct {
 	before, hold, after time.Duration // the load before a harm, during it and after it
 
 	folder                        string // of everything that a run writes
+	attach                        bool   // the nodes keep attachments
 	begun                         time.Time
 	noNetwork, noDisks, noSkewing string // why there are no harms of this kind; empty: there are
 }
@@ -59,6 +61,7 @@ var parts = map[string]func(*options, context.Context) error{
 	"check":      (*options).runCheck,
 	"mutants":    (*options).runMutants,
 	"failover":   (*options).runFailover,
+	"files":      (*options).runFiles,
 	"notify":     (*options).runNotify,
 	"corruption": (*options).runCorruption,
 	"upgrade":    (*options).runUpgrade,

@@ -28,6 +28,7 @@ type run struct {
 	*world
 	harm  *harm
 	load  *clients.Load
+	files fileLoad // idle unless options.attach is set
 	hook  *hook
 	rec   *checker.Recorder
 	start time.Time
@@ -82,6 +83,9 @@ func (o *options) newRun(ctx context.Context, h *harm, size int, seed uint64) (*
 	}
 	r.furnish = r.prepare
 	settings := slices.Concat([]string{"quinto.snapshot_entries = 200", "quinto.trailing_entries = 50", "event_listeners = hook"}, r.hook.settings())
+	if o.attach {
+		settings = append(settings, r.fileSettings()...)
+	}
 	if err := r.open(ctx, testcluster.Options{Nodes: size, Settings: settings, Env: []string{clockVariable + "=" + r.clocks()}}); err != nil {
 		return r, err
 	}
@@ -120,6 +124,7 @@ func (r *run) use(nodes []*testcluster.Node) {
 		all = append(all, node{n})
 	}
 	r.load.Use(all)
+	r.files.nodes.Store(&nodes)
 }
 
 // outcome is what became of a run.
