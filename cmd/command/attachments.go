@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -50,10 +51,11 @@ func printFilesReport(out io.Writer, r *files.Report, asJSON bool) error {
 	}
 	var b strings.Builder
 	for _, p := range r.Problems {
+		owner := cmp.Or(string(p.Record), "(an unfinished upload)")
 		if p.Lost {
-			fmt.Fprintf(&b, "lost     %s  %s\n", p.Record, p.Name)
+			fmt.Fprintf(&b, "lost     %s  %s\n", owner, p.Name)
 		} else {
-			fmt.Fprintf(&b, "missing  %s  %s  %s\n", p.Record, p.Name, p.Error)
+			fmt.Fprintf(&b, "missing  %s  %s  %s\n", owner, p.Name, p.Error)
 		}
 	}
 	if more := r.Missing + r.Lost - int64(len(r.Problems)); more > 0 {
