@@ -120,7 +120,9 @@ func (d *Folder) write(ctx context.Context, r io.Reader, limit int64) (temp stri
 	if err != nil {
 		return "", 0, noSpace(err)
 	}
-	size, err = d.fill(ctx, w, r, limit)
+	if size, err = d.fill(ctx, w, r, limit); err == nil {
+		err = w.Sync() // without a block of memory: small files spend most of their time here
+	}
 	if closing := w.Close(); err == nil {
 		err = closing
 	}
@@ -145,7 +147,7 @@ func (d *Folder) fill(ctx context.Context, w vfs.File, r io.Reader, limit int64)
 			return 0, err
 		}
 		if end != nil {
-			return size, w.Sync()
+			return size, nil
 		}
 		if size%syncBytes == 0 {
 			if err := errors.Join(w.SyncData(), d.Room(0)); err != nil {

@@ -91,14 +91,20 @@ func (d *Folder) syncDir(path string) error {
 	return errors.Join(dir.Sync(), dir.Close())
 }
 
+// freshFor is the age below which it is not worth a write to renew it.
+const freshFor = 10 * time.Second
+
 // hold reports whether f is here and synced. It takes f back from partGone. With renew, the age of
 // f begins again.
 func (d *Folder) hold(f File, renew bool) bool {
 	s := d.shard(f.Name)
 	s.mu.Lock()
-	here := d.isIn(partHeld, f) || d.isIn(partGone, f) && d.move(d.path(partGone, f.Name), partHeld, f.Name) == nil
-	if here && renew {
-		_ = d.touch(d.path(partHeld, f.Name)) // no file's safety depends on its age
+	path := d.path(partHeld, f.Name)
+	info, err := d.fs.Stat(path)
+	held := err == nil && info.Size() == f.Size
+	here := held || d.isIn(partGone, f) && d.move(d.path(partGone, f.Name), partHeld, f.Name) == nil
+	if here && renew && (!held || time.Since(info.ModTime()) > freshFor) {
+		_ = d.touch(path) // no file's safety depends on its age
 	}
 	s.mu.Unlock()
 	return here && d.syncShard(f.Name) == nil
