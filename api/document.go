@@ -62,6 +62,9 @@ func (s *Server) describer() func(context.Context, *protocol.Request) *protocol.
 		if s.options.Live != nil {
 			d.Operations = append(d.Operations, feedOperations()...)
 		}
+		if s.options.Files != nil {
+			d.Operations = append(d.Operations, fileOperations(s.options.Config.Attachments.Public())...)
+		}
 		return d
 	})
 	swagger := sync.OnceValues(func() ([]byte, error) { d := describe(); return d.Swagger(schemeMark, hostMark) })

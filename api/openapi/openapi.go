@@ -4,6 +4,7 @@ package openapi
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -41,6 +42,8 @@ type Operation struct {
 	Open bool
 	// Consumes are the media types of the body; nil: there is no body.
 	Consumes []string
+	// Produces is the media type of answers that are no errors; "": JSON.
+	Produces string
 	// Parameters and Responses are in the format of Swagger 2.0. The parameters in the path are
 	// added.
 	Parameters []json.RawMessage
@@ -145,7 +148,7 @@ func pathParameters(path string) (all []any) {
 }
 
 func (o *Operation) render(security []any) object {
-	op := object{"operationId": o.ID, "produces": []any{"application/json"}, "security": security}
+	op := object{"operationId": o.ID, "produces": []any{cmp.Or(o.Produces, mediaJSON)}, "security": security}
 	if o.Open {
 		op["security"] = []any{}
 	}

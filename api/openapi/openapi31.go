@@ -40,6 +40,10 @@ func securityScheme(definition object) object {
 
 func upgradeOperation(op object) {
 	consumes, _ := op["consumes"].([]any)
+	produces := mediaJSON
+	if all, ok := op["produces"].([]any); ok {
+		produces = all[0].(string)
+	}
 	delete(op, "consumes")
 	delete(op, "produces")
 	var kept []any
@@ -66,7 +70,7 @@ func upgradeOperation(op object) {
 	}
 	responses := op["responses"].(object)
 	for status, r := range responses {
-		upgradeResponse(r.(object), strings.HasPrefix(status, "2"))
+		upgradeResponse(r.(object), strings.HasPrefix(status, "2"), produces)
 	}
 	if responses["default"] == nil { // such as limits, a missing leader, or invalid HTTP
 		responses["default"] = errorReference(textUnexpected)
@@ -121,7 +125,7 @@ func upgradeParameters(parameters []any) {
 	}
 }
 
-func upgradeResponse(r object, answer bool) {
+func upgradeResponse(r object, answer bool, media string) {
 	if headers, ok := r["headers"].(object); ok {
 		for name, h := range headers {
 			headers[name] = object{"schema": h}
@@ -133,11 +137,11 @@ func upgradeResponse(r object, answer bool) {
 		return
 	}
 	if schema["title"] == "ErrorSchema" {
-		schema = object{"$ref": "#/components/schemas/Error"}
+		schema, media = object{"$ref": "#/components/schemas/Error"}, mediaJSON
 	} else if answer {
 		dropRequired(schema)
 	}
-	r["content"] = object{mediaJSON: object{"schema": schema}}
+	r["content"] = object{media: object{"schema": schema}}
 }
 
 func errorReference(text string) object {

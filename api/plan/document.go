@@ -35,7 +35,8 @@ func attachmentRoutes() []plugins.Route {
 	conditions := []string{`{"name":"If-Match","in":"header","type":"string"}`, `{"name":"If-None-Match","in":"header","type":"string"}`}
 	return []plugins.Route{
 		{Method: http.MethodPost, Path: path, Name: attachmentField, Doc: &plugins.Doc{Consumes: []string{formData},
-			Parameters: append([]string{`{"name":"attachment","in":"formData","type":"file","required":true}`,
+			Parameters: append([]string{`{"name":"attachment","in":"formData","type":"file"}`,
+				`{"name":"upload","in":"formData","type":"string","description":"In place of attachment: the URL of a complete resumable upload."}`,
 				`{"name":"data","in":"formData","type":"string","description":"Fields of the record, as JSON."}`,
 				`{"name":"permissions","in":"formData","type":"string","description":"Permissions of the record, as JSON."}`}, conditions...),
 			Responses: `{"200":{"description":"The record has the file.",` + file + `},"201":{"description":"The record was created with the file.",` + file + `},` + refused + `}`}},

@@ -45,6 +45,8 @@ kinto.attachment.resources.b.randomize = false
 	shows("__heartbeat__", `"attachments":true`)
 	shows("__api__", `"in":"formData"`)
 	shows("__api__?openapi=3.1", `"multipart/form-data":{"schema":{"properties":{"attachment":{"format":"binary"`)
+	shows("__api__", `"operationId":"continue_upload"`)
+	shows("__api__?openapi=3.1", `"206":{"content":{"*/*":`)
 	for method, path := range map[string]string{"DELETE": "buckets/b", "POST": "__flush__"} {
 		do("PUT", "buckets/b", "")
 		do("PUT", "buckets/b/collections/c", "")
