@@ -42,7 +42,7 @@ func s3OrEmpty(text string) (string, bool) {
 func attachmentSettings() []Setting {
 	const tib = 1024 * gib
 	return []Setting{
-		{Name: "quinto.attachments_access", Default: "public", check: oneOf("public", "record"), Doc: "Who may download a file. `public`: everybody who knows its location. `record`: those who may read its record.",
+		{Name: "quinto.attachments_access", Default: "public", check: oneOf("public", "record"), Doc: "With `public`, everybody who knows the location of a file may download it. With `record`, a user must be allowed to read its record.",
 			field: func(c *Config) any { return &c.Attachments.Access }},
 		{Name: "quinto.attachments_max_bytes", Default: "1073741824", Min: 1, Max: tib, Doc: "Maximum size of a file; above that, 413.",
 			field: func(c *Config) any { return &c.Attachments.MaxBytes }},
