@@ -84,3 +84,18 @@ func TestImportDistrustsLocations(t *testing.T) {
 		to.serves("a%20b.txt", "text")
 	}
 }
+
+func TestImportGivesNoLocationToTheBeginningOfAFile(t *testing.T) {
+	t.Parallel()
+	s, to := newSite(t).start(), newSite(t).start()
+	location := s.attach("victim", "the whole")
+	for i, text := range []string{"", "the"} {
+		send(t, "PUT", fmt.Sprint(s.url, records, "/thief", i),
+			fmt.Sprintf(`{"data":{"attachment":{"location":%q,"hash":"%x","size":%d}}}`, location, sha256.Sum256([]byte(text)), len(text)))
+	}
+	_, out, errs := run(t, "import", "--from", s.url, "--auth", "alice:secret", "--attachments", "--data", to.data)
+	if strings.Count(out, ": its file: ") != 2 || len(storedFiles(to.data)) != 1 {
+		t.Error(out, errs)
+	}
+	to.serves(location, "the whole")
+}

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"encoding/json"
@@ -41,7 +42,7 @@ func (n *Node) importFile(ctx context.Context, q *FileRequest, content io.Reader
 	sum, err := hex.DecodeString(q.Item.File.Hash)
 	f := files.File{Name: files.NewName(sum), Size: q.Item.File.Size}
 	if err == nil && !q.Dry {
-		err = n.files.PutAs(ctx, f, content)
+		err = n.putWhole(ctx, f, content)
 	}
 	if errors.Is(err, files.ErrDamaged) {
 		return transfer.FileDone{Refused: "it has another size or hash than its record says"}, nil
@@ -66,6 +67,20 @@ func (n *Node) importFile(ctx context.Context, q *FileRequest, content io.Reader
 		return err
 	})
 	return done, err
+}
+
+// putWhole stores f, if content has no more than its bytes. Otherwise a record could describe the
+// beginning of a stranger's file, or none of it, and so take its location.
+func (n *Node) putWhole(ctx context.Context, f files.File, content io.Reader) error {
+	if err := n.files.PutAs(ctx, f, content); err != nil {
+		return err
+	}
+	_, err := io.CopyN(io.Discard, content, 1)
+	if errors.Is(err, io.EOF) {
+		return nil
+	}
+	n.files.Discard(f)
+	return cmp.Or(err, files.ErrDamaged)
 }
 
 // confirmFiles is a cluster.Guard: no command makes the state name a file that a majority lacks.

@@ -115,8 +115,8 @@ func (r *run) importFile(ctx context.Context, i *Item) (done FileDone, err error
 	if err != nil {
 		return done, err
 	}
-	defer func() { _ = rc.Close() }() // only read
-	return r.Files.Take(ctx, i, io.LimitReader(rc, i.File.Size))
+	defer func() { _ = rc.Close() }()                              // only read
+	return r.Files.Take(ctx, i, io.LimitReader(rc, i.File.Size+1)) // one more shows a longer file
 }
 
 func (r *Report) settleFile(i *Item, done FileDone) {
