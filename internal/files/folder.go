@@ -69,13 +69,33 @@ func OpenFolder(dir string, o FolderOptions) (*Folder, error) {
 
 func (d *Folder) path(part, name string) string { return filepath.Join(d.dir, part, name[:2], name) }
 
-// Room returns fsm.ErrNoSpace unless size more bytes leave the reserve free.
+// Room returns fsm.ErrNoSpace unless size more bytes leave the reserve free, and spare inodes.
 func (d *Folder) Room(size int64) error {
 	use, err := d.fs.GetDiskUsage(d.dir)
 	if err == nil && use.AvailBytes < uint64(d.reserve)+uint64(max(size, 0)) {
 		return fmt.Errorf("%w: %d bytes are free, and files leave %d", fsm.ErrNoSpace, use.AvailBytes, d.reserve)
 	}
+	var s syscall.Statfs_t
+	if d.reserve > 0 && vfs.Root(d.fs) == vfs.Default && syscall.Statfs(d.dir, &s) == nil {
+		return checkInodes(&s)
+	}
 	return nil // if the file system cannot say, writing will
+}
+
+// Files leave one of inodeShare inodes free, and at most spareInodes. Small files use them up long
+// before the bytes, and then the database could not write.
+const (
+	inodeShare  = 20
+	spareInodes = 100_000
+)
+
+// checkInodes returns fsm.ErrNoSpace if only the spare inodes are left. File systems that do not
+// count them say 0.
+func checkInodes(s *syscall.Statfs_t) error {
+	if spare := min(s.Files/inodeShare, spareInodes); s.Ffree > 0 && s.Ffree <= spare {
+		return fmt.Errorf("%w: %d inodes are free, and files leave %d", fsm.ErrNoSpace, s.Ffree, spare)
+	}
+	return nil
 }
 
 // Put stores what r has under a new name, and syncs it. After an error nothing is left. Errors:

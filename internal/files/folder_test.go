@@ -134,3 +134,10 @@ func FuzzRequests(f *testing.F) {
 		must(t, err)
 	})
 }
+
+func TestFilesLeaveInodesToTheDatabase(t *testing.T) {
+	is(t, checkInodes(&syscall.Statfs_t{Files: 2000, Ffree: 100}), fsm.ErrNoSpace)
+	for _, s := range []syscall.Statfs_t{{}, {Files: 2000}, {Files: 2000, Ffree: 101}, {Files: 1 << 40, Ffree: spareInodes + 1}} {
+		must(t, checkInodes(&s))
+	}
+}
