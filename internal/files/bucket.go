@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"hash/maphash"
 	"io"
+	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -213,6 +215,9 @@ func (s *Store) bucketComplete() error {
 
 // sweepBucket is the leader's part of a Sweep that began at begin. An object that had sweepAge then
 // was not confirmed since, so if the state does not name it after Settle, it never will.
+//
+// A copy of a data folder would mark the newer files of the original. So a mark has to stand for
+// markAge, and each sweep removes those of the files that it knows.
 func (s *Store) sweepBucket(ctx context.Context, begin time.Time, named func(string) bool) error {
 	_, _, release, err := s.o.Cluster.Steady(ctx)
 	if errors.Is(err, fsm.ErrNotLeader) {
@@ -221,6 +226,7 @@ func (s *Store) sweepBucket(ctx context.Context, begin time.Time, named func(str
 		return err
 	}
 	release()
+	markAge := max(s.o.GoneFor, sweepAge, 3*s.o.SweepEvery)
 	b, gone := s.o.Bucket, map[string]time.Time{}
 	if err := b.List(ctx, goneFolder, func(o Object) error { gone[o.Name] = o.Stored; return nil }); err != nil {
 		return err
@@ -232,13 +238,16 @@ func (s *Store) sweepBucket(ctx context.Context, begin time.Time, named func(str
 		switch since, ok := gone[o.Name]; {
 		case !ok:
 			return b.Put(ctx, goneFolder+o.Name, strings.NewReader(""), 0)
-		case begin.Sub(since) < s.o.GoneFor || s.pins.Load() > 0 || s.o.Needed != nil && s.o.Needed(since):
+		case begin.Sub(since) < markAge || s.pins.Load() > 0 || s.o.Needed != nil && s.o.Needed(since):
 			delete(gone, o.Name) // its mark stays
 			return nil
 		}
 		s.counts.deleted.Add(1)
 		return b.Remove(ctx, o.Name)
 	})
+	if slices.ContainsFunc(slices.Collect(maps.Keys(gone)), named) {
+		s.o.Log.Error("another cluster wants to delete attachments in the bucket: stop any copy of a data folder")
+	}
 	for name := range gone {
 		if err == nil && ValidName(name) {
 			err = b.Remove(ctx, goneFolder+name)

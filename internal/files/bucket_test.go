@@ -122,7 +122,7 @@ func TestSweepOfABucket(t *testing.T) {
 	left(a, confirmAge, 3)
 	left(a, sweepAge, 4) // with a mark
 	release := a.Pin()
-	left(a, 2*time.Hour, 4)
+	left(a, 2*sweepAge, 4)
 	release()
 	a.o.Needed = func(time.Time) bool { return true }
 	left(a, 0, 4)
@@ -161,4 +161,20 @@ func TestFilesMoveToTheBucket(t *testing.T) {
 	expect(t, len(b.Alarms()) == 1, "%v", b.Alarms())
 	o.data[0] ^= 1
 	check(b, true, [3]int64{})
+}
+
+func TestACopyDoesNotSweepTheFilesOfTheOriginal(t *testing.T) {
+	original, copied, bucket := withBucket(t)
+	copied.o.Lists = nil // its state is from before the file
+	f, _ := original.put(1)
+	must(t, original.Spread(t.Context(), f))
+	original.link(f)
+	for range 5 {
+		copied.sweep(1)
+		bucket.age(sweepAge - time.Hour)
+		copied.sweep(2)
+		original.sweep(1)
+	}
+	_, err := original.read(f)
+	must(t, err)
 }
