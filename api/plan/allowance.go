@@ -75,8 +75,9 @@ func checkText(what, text string) *protocol.Error {
 	return nil
 }
 
-// allowance returns the limits for a new file, after unlink of the old one.
-func (c *call) allowance(withQuotas bool) (*Allowance, error) {
+// allowance returns the limits for a new file, after unlink of the old one. Without withUsed, each
+// quota is taken to be unused.
+func (c *call) allowance(withUsed bool) (*Allowance, error) {
 	limits, record := &c.cfg.Attachments, c.last().Path
 	a := &Allowance{User: c.who.User, Record: record, byRules: c.rules.MaxBytes(record), byServer: limits.MaxBytes}
 	a.Bytes = min(cmp.Or(a.byRules, a.byServer), a.byServer)
@@ -84,14 +85,16 @@ func (c *call) allowance(withQuotas bool) (*Allowance, error) {
 		{setting: "quinto.attachments_user_bytes", account: links.User(a.User), left: limits.UserBytes},
 		{setting: "quinto.attachments_bucket_bytes", account: links.Bucket(record), left: limits.BucketBytes},
 	} {
-		if q.left == 0 || !withQuotas {
+		if q.left == 0 {
 			continue
 		}
 		used, err := q.account.Used(c.view)
 		if err != nil {
 			return nil, err
 		}
-		q.left -= used
+		if withUsed {
+			q.left -= used
+		}
 		q.room = max(q.left, 0) - c.files.Adds(q.account)
 		a.Bytes, a.quotas = min(a.Bytes, q.room), append(a.quotas, q)
 	}

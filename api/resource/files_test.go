@@ -336,6 +336,14 @@ func TestFileIsSentAgain(t *testing.T) {
 	c.send(400, "used for another request", again)
 }
 
+func TestAUsedKeyDoesNotLiftTheQuota(t *testing.T) {
+	c := newUploader(t, nil, "quinto.attachments_user_bytes=5")
+	c.send(201, "", upload("alice", "r", "a.txt", 1, "idempotency-key", "k"))
+	if a, refusal := c.s.CheckUpload(t.Context(), upload("alice", "r", "a.txt", 6, "idempotency-key", "k")); refusal != nil || a.Bytes != 5 {
+		t.Fatalf("%+v, %+v", a, refusal)
+	}
+}
+
 // slowOnce asks for slow work until it has seen the same data before, as a gatekeeper does.
 type slowOnce struct{ work func() }
 
