@@ -79,6 +79,7 @@ type Files struct {
 	cors               *cors.Policy
 	uploads, downloads *shares.Places
 	turns              turns
+	intake             intake
 }
 
 // New returns a Files. It does not change c.

@@ -141,3 +141,16 @@ func TestSlowUploadsKeepNobodyOut(t *testing.T) {
 		t.Errorf("one of alice's uploads got %q", line)
 	}
 }
+
+func TestOtherSitesCannotUseARememberedPassword(t *testing.T) {
+	const other, far, form = "Origin: https://other", "Sec-Fetch-Site: cross-site", "Sec-Fetch-Mode: navigate"
+	s, body := open(t, 1), file("a.txt", "a")
+	s.post(body, other, far, form).want(403, "another site")
+	s.post(body, other, far, "Sec-Fetch-Mode: no-cors").want(403)
+	s.post(body, other, far, "Sec-Fetch-Mode: cors", "Sec-Fetch-Storage-Access: active").want(403)
+	s.post(body, other, "Upgrade-Insecure-Requests: 1").want(403)
+	s.post(body, other, far, "Sec-Fetch-Mode: cors").want(201) // an application
+	s.post(body, other).want(200)
+	s.post(body, "Sec-Fetch-Site: same-origin", form).want(200)
+	s.post(body, other, far, form, nobody).want(401)
+}

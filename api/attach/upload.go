@@ -13,6 +13,9 @@ import (
 
 // beginForm refuses the POST of an attachment for everything that its head shows.
 func (c *call) beginForm() (step, error) {
+	if err := c.cors.CheckForm(c.r); err != nil {
+		return nil, err
+	}
 	if err := c.allow(c.r); err != nil {
 		return nil, err
 	}
@@ -56,6 +59,9 @@ func (c *call) makeRoom(bytes int64) error {
 	if err := c.store.Room(max(bytes, 0)); err != nil {
 		return err
 	}
+	if err := c.checkIntake(max(bytes, 0)); err != nil {
+		return err
+	}
 	user := shares.By("", c.allowed.User)
 	if c.allowed.User == "" {
 		user = shares.By(c.r.Client, "")
@@ -74,7 +80,7 @@ func (c *call) makeRoom(bytes int64) error {
 // refuses, the file is left to the sweep, because an earlier attempt may have succeeded.
 func (c *call) commit(r *protocol.Request, u protocol.Upload, file files.File) (*protocol.Response, error) {
 	if file.Name != "" {
-		if err := c.store.Spread(c.ctx, file); err != nil {
+		if err := c.spread(file); err != nil {
 			c.store.Discard(file)
 			return nil, err
 		}

@@ -1,0 +1,85 @@
+package attach
+
+import (
+	"sync"
+	"time"
+
+	"quinto/fsm"
+	"quinto/internal/files"
+	"quinto/internal/files/links"
+)
+
+// Files that were refused, replaced or deleted count for no quota, but stay on all disks until they
+// are swept. So a node counts what it takes in for an account. Beyond its quota, the rule is that of
+// package shares: an account gets only as much as is still free.
+
+const (
+	intakeLimit = "files that wait for the sweep"
+	// quotasFree is how many times its quota an account can always send. Resumable uploads store each
+	// byte twice.
+	quotasFree = 2
+	// leastBytes is what a small file takes of a disk.
+	leastBytes = 4 << 10
+	// maxAccounts bounds the accounts of a period. With more, it ends early.
+	maxAccounts = 50_000
+)
+
+// intake counts the bytes of each account, in this period and in the one before.
+type intake struct {
+	mu          sync.Mutex
+	begun       time.Time
+	now, before map[links.Account]int64
+}
+
+// add counts more bytes, and returns all of the account.
+func (i *intake) add(a links.Account, more int64, period time.Duration) int64 {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	if age := time.Since(i.begun); age >= period || len(i.now) >= maxAccounts {
+		if i.begun, i.before, i.now = time.Now(), i.now, map[links.Account]int64{}; age >= 2*period {
+			i.before = nil
+		}
+	}
+	if more != 0 {
+		i.now[a] += more
+	}
+	return i.now[a] + i.before[a]
+}
+
+// takeIn counts more bytes for the user, or for the bucket if users have no quota. It returns by how
+// many the account is beyond quotasFree. Without quotas, limited is false.
+func (c *call) takeIn(more int64) (excess int64, limited bool) {
+	limits := &c.config.Attachments
+	account, quota := links.User(c.allowed.User), limits.UserBytes
+	if quota == 0 {
+		account, quota = links.Bucket(c.allowed.Record), limits.BucketBytes
+	}
+	if quota == 0 {
+		return 0, false
+	}
+	stay := limits.GoneFor + 3*limits.SweepEvery // one sweep spares a file, one puts it aside, one deletes it
+	return c.intake.add(account, more, stay) - quotasFree*quota, true
+}
+
+// checkIntake returns an *fsm.Overload if so many more bytes would pass the share of the account.
+func (c *call) checkIntake(bytes int64) error {
+	if excess, limited := c.takeIn(0); limited && excess+bytes > 0 && c.store.Room(excess+bytes) != nil {
+		return &fsm.Overload{Limit: intakeLimit}
+	}
+	return nil
+}
+
+// spread counts a file and gives it to the other nodes. A failure is not the sender's fault, and does
+// not count.
+func (c *call) spread(file files.File) error {
+	bytes := max(file.Size, leastBytes)
+	c.takeIn(bytes) // first, so that uploads side by side see each other
+	err := c.checkIntake(0)
+	if err == nil {
+		err = c.store.Spread(c.ctx, file)
+	}
+	if err != nil {
+		c.takeIn(-bytes)
+	}
+	return err
+}
