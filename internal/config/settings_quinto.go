@@ -53,7 +53,7 @@ func clusterSettings() []Setting {
 			field: func(c *Config) any { return &c.Admins }},
 		{Name: "quinto.cluster_status_principals", Doc: "Who can read the status and hashes of the cluster (`/__cluster__`) and the state of event listeners (`/__hooks__`) over HTTP. Empty: nobody. `quinto cluster status` does not need this.",
 			field: func(c *Config) any { return &c.StatusPrincipals }},
-		{Name: "quinto.cluster_principals", Doc: "Who can read the status of the cluster, hand over leadership, change members, see, make and check backups, and read the settings and logs of all nodes, over HTTP and in the admin page. Empty: nobody. The commands do not need this.",
+		{Name: "quinto.cluster_principals", Doc: "Who can read the status of the cluster, hand over leadership, change members, and see, make and check backups over HTTP and in the admin page. They also see the settings and logs of all nodes. Empty: nobody. The commands do not need this.",
 			field: func(c *Config) any { return &c.ClusterPrincipals }},
 		{Name: "quinto.trusted_proxies", Default: "127.0.0.0/8 ::1", check: proxies, field: func(c *Config) any { return &c.HTTP.TrustedProxies },
 			Doc: "Addresses and networks (`10.0.0.0/8`) of your proxies. For requests from them, the client's address is taken from `X-Forwarded-For`. It decides who waits when there is much to do."},
