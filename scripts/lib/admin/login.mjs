@@ -27,7 +27,12 @@ export default [
       await server.api("PATCH", "/buckets/expired", { permissions: { write: ["account:eve"] } });
       await user.visit("#/data/expired/orders/o0", "eve");
       await user.page.getByLabel("City").fill("Bergen");
-      await server.api("PUT", "/accounts/eve", { data: { password: "other" } }, { user: "eve" });
+      // The login expires while the save is on its way. Any earlier, another request could find it out.
+      let expired;
+      await user.page.route(`**${records}/o0`, async (route) => {
+        if (route.request().method() === "PUT") await (expired ??= server.api("PUT", "/accounts/eve", { data: { password: "other" } }, { user: "eve" }));
+        await route.continue();
+      });
       await user.page.getByRole("button", { name: "Save", exact: true }).click();
       await user.sees("Your login has expired");
       await user.signIn("eve", "other");

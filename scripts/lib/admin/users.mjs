@@ -54,12 +54,12 @@ export default [
       if (!kept.includes("Bearer qs_") || /Basic|secret/.test(kept)) throw new Error(kept);
       const other = await user.newPage();
       await user.visit("#/", "sam", other);
+      await other.getByRole("button", { name: "New bucket" }).first().click();
+      await other.getByRole("dialog").getByLabel("Name").fill("late");
       await user.page.reload();
       await user.page.getByRole("row").nth(2).waitFor();
       await user.page.getByRole("button", { name: "End all others" }).click();
       await user.message("1 session ended.").waitFor();
-      await other.getByRole("button", { name: "New bucket" }).first().click();
-      await other.getByRole("dialog").getByLabel("Name").fill("late");
       await other.keyboard.press("Enter");
       await user.sees("Your login has expired", other);
       await server.api("GET", "/buckets/late", undefined, { user: "sam", status: 403 });
