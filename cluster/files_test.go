@@ -74,7 +74,7 @@ func TestFilesBetweenNodes(t *testing.T) {
 		t.Errorf("an unknown file: %v %v", found, err)
 	}
 	_, failing := b.ReadBlock(ctx, "a", []byte("??"), block)
-	_, large := b.ReadBlock(ctx, "a", []byte{1}, append(block, 0))
+	_, large := b.ReadBlock(ctx, "a", []byte{1}, make([]byte, len(block)+1))
 	_, old := a.ReadBlock(ctx, "b", []byte{1}, block)
 	_, call := a.CallFiles(ctx, "b", nil)
 	if all := []error{failing, large, old, call}; slices.Contains(all, nil) {

@@ -53,7 +53,8 @@ func (b *objects) Open(_ context.Context, key string, offset, length int64) (io.
 
 func (b *objects) List(_ context.Context, folder string, visit func(Object) error) (err error) {
 	for _, v := range b.all.Range {
-		o, ok := v.(*object).Object, false
+		var ok bool
+		o := v.(*object).Object
 		if o.Name, ok = strings.CutPrefix(o.Name, folder); ok && !strings.Contains(o.Name, "/") && err == nil {
 			err = visit(o)
 		}

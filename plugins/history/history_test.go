@@ -190,7 +190,7 @@ func TestSettings(t *testing.T) {
 		`"auto_trim_user_ids":["u","v"],"excluded_resources":[{"bucket":"a"},{"bucket":"b","collection":"c"},{"bucket":"b","group":"g"},` +
 		`{"bucket":"b","collection":"c","record":"r"}]}`
 	if got := h.Capabilities(); err != nil || got[0].Body != want {
-		t.Errorf("%v %s\nwant %s", err, got, want)
+		t.Errorf("%v %v\nwant %s", err, got, want)
 	}
 	for name, value := range map[string]string{"history.exclude_resources": "/buckets", "history.auto_trim_max_count": "many",
 		"history.auto_trim_threshold": "-1", "explicit_permissions": "maybe"} {
