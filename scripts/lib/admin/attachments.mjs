@@ -1,6 +1,7 @@
 // Files on records, on a node where only readers of a record get its file.
 import { readFileSync } from "node:fs";
 import { looks, violations } from "./accessibility.mjs";
+import { isFirefox } from "./browsers.mjs";
 import { accounts, Server } from "./server.mjs";
 import { User } from "./user.mjs";
 
@@ -27,6 +28,8 @@ const button = (within, name) => within.getByRole("button", { name, exact: true 
 const agree = (page, name) => button(page.getByRole("dialog"), name).click();
 
 async function choose(page, file) {
+  // Playwright leaves the dialog of Firefox open, so that no second one comes.
+  if (isFirefox(page.context().browser())) return page.locator(".attachment input").setInputFiles(file);
   const [chooser] = await Promise.all([page.waitForEvent("filechooser"), button(page, /^(Attach a file|Replace)…$/).click()]);
   await chooser.setFiles(file);
 }

@@ -62,7 +62,8 @@ export function Table(props) {
   const box = useRef();
   const name = useId();
   const [view, setView] = useState({ top: 0, height: 800 });
-  const [cursor, setCursor] = useState(-1);
+  const [reached, setCursor] = useState(-1);
+  const cursor = Math.min(reached, count - 1); // its row may have been deleted
   const [column, setColumn] = useState(-1); // -1: the whole row
   const touched = useRef(null); // the cell of a first click, because opening a row can move the cells
 
