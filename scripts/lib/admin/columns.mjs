@@ -1,4 +1,6 @@
 // What users do in the table itself: cells, columns, views, dates.
+import { isFirefox } from "./browsers.mjs";
+
 export default [
   {
     name: "a cell is edited in the table, with the keyboard and with a double click",
@@ -17,10 +19,11 @@ export default [
       await user.message("Saved.").waitFor();
       const { data } = await server.json(`${records}/o1`);
       if (data.total !== 99 || data.number !== "theirs") throw new Error(JSON.stringify(data));
-      await user.until("a double click opens the editor", async () => {
-        await page.locator(".table tbody").getByText("new", { exact: true }).dblclick(); // on a busy machine, Firefox sees two clicks
-        return editor.waitFor({ timeout: 5000 }).then(() => true, () => false);
-      });
+      const cell = page.locator(".table tbody").getByText("new", { exact: true });
+      if (isFirefox(page.context().browser())) {
+        await cell.click(); // Playwright's double click is two single ones there
+        await cell.dispatchEvent("dblclick");
+      } else await cell.dblclick();
       await editor.getByLabel("Status").selectOption("shipped");
       await page.keyboard.press("Enter");
       await user.until("it is saved", async () => (await server.json(`${records}/o0`)).data.status === "shipped");

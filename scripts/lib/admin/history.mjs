@@ -26,7 +26,8 @@ export default [
       const page = await user.visit("#/data/culprit/orders/-/history?day=2020-01-01");
       await user.sees("No history");
       await page.getByLabel("Day").fill(new Date(changed.last_modified).toLocaleDateString("sv"));
-      await page.getByLabel("Person").fill("carol");
+      await page.getByLabel("Person").click();
+      await page.keyboard.type("carol");
       await page.keyboard.press("Enter");
       await user.until("one change is left", async () => (await page.locator(".changes li").count()) === 1);
       await page.getByRole("link", { name: "SO-1" }).click();

@@ -144,6 +144,7 @@ export default [
           await page.getByRole("button", { name }).click();
           const status = (await answered).status();
           if (status !== 403) throw new Error(`the form "${name}" got ${status}`);
+          await page.waitForURL(orders);
         }
         await page.goto(url);
         await page.evaluate((to) => fetch(to, { method: "POST", mode: "no-cors", credentials: "include" }), orders);
