@@ -60,7 +60,8 @@ quinto.data_dir = {data}
 # kinto.batch_max_requests = 25
 # kinto.paginate_by =
 # kinto.storage_max_fetch_size = 10000
-# kinto.experimental_collection_schema_validation = false
+# If a collection has a schema, records that do not fit are refused.
+kinto.experimental_collection_schema_validation = true
 # /permissions lists what a user is allowed to do. The admin page needs it.
 kinto.experimental_permissions_endpoint = true
 
