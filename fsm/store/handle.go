@@ -14,7 +14,6 @@ import (
 type Handle struct {
 	s          *Store
 	db         *pebble.DB
-	paced      *pacedFS
 	n          uint64 // number of the database
 	refs       atomic.Int64
 	superseded atomic.Bool   // delete the files after the last Release
@@ -44,7 +43,6 @@ func (h *Handle) Release() {
 	case n < 0:
 		panic("store: handle released twice")
 	}
-	h.paced.db.Store(nil)
 	h.err = h.db.Close()
 	if h.superseded.Load() {
 		h.err = errors.Join(h.err, h.s.fs.RemoveAll(h.s.path(dbName(h.n))))
@@ -66,14 +64,11 @@ func (h *Handle) discard() {
 
 // openDB opens the n-th database of the directory, with one reference.
 func (s *Store) openDB(n uint64, mustExist bool) (*Handle, error) {
-	options, paced := s.pebbleOptions(mustExist), &pacedFS{FS: s.fs, used: &s.used}
-	options.FS = paced
-	db, err := pebble.Open(s.path(dbName(n)), options)
+	db, err := pebble.Open(s.path(dbName(n)), s.pebbleOptions(mustExist))
 	if err != nil {
 		return nil, fmt.Errorf("store: open database: %w", err)
 	}
-	paced.db.Store(db)
-	h := &Handle{s: s, db: db, paced: paced, n: n, done: make(chan struct{})}
+	h := &Handle{s: s, db: db, n: n, done: make(chan struct{})}
 	h.refs.Store(1)
 	s.mu.Lock()
 	s.handles[h] = struct{}{}
@@ -96,6 +91,5 @@ func (s *Store) AcquireWith(read func()) *Handle {
 		return nil
 	}
 	read()
-	s.used.Store(true)
 	return s.live.Retain()
 }
