@@ -30,7 +30,7 @@ CONFORMANCE = $(call script,conformance) --quinto $(BIN) --seed $(SEED)
 # the whole a target of its own: docs/explanation/architecture.md, "Tests".
 STEPS ?= lint vet vuln unit race-small \
   conformance conformance-plugins-small \
-  admin-small clients docs-run live restore s3 demo-small import-small \
+  admin-small app-small clients docs-run live restore s3 demo-small import-small \
   faults-small corruption-small faults-notify-small streams-small upgrade-small sim-small abuse-small \
   fuzz-small schemathesis-small
 # Where goroutines meet most: of these packages the samples take some tests at each commit.
@@ -76,10 +76,23 @@ rules: #- format, and the project's own rules
 	go test -count=1 ./internal/lint
 
 .PHONY: lint
-lint: rules prose ## format, golangci-lint, the project's own rules, shell syntax, language of the documentation, and that the admin page is built
+lint: rules prose ## format, golangci-lint, the project's own rules, shell syntax, language of the documentation, and that the admin page and clients/js are built
 	@for file in $$(grep -rlE '^#!.*\bbash' scripts .ci); do bash -n "$$file"; done
 	"$$(scripts/lib/tools.sh golangci)" run ./...
 	cd $(ADMIN)/build && go run . -check
+	tools="$$(scripts/lib/tools.sh client)"; node scripts/lib/app/build.mjs "$$tools" --check
+
+.PHONY: client
+client: ## build clients/js/dist, and check its types and sizes; commit the result
+	tools="$$(scripts/lib/tools.sh client)"; node scripts/lib/app/build.mjs "$$tools"
+
+.PHONY: app-test
+app-test: build #- clients/js and the example applications in Chromium, while tabs, nodes and the network come and go (docs/results/app.md)
+	QUINTO_BIN=$(BIN) scripts/app-test --seed $(SEED) --out docs/results/app.md
+
+.PHONY: app-small
+app-small: build #- the most important of them
+	QUINTO_BIN=$(BIN) scripts/app-test --seed $(SEED) --small
 
 .PHONY: admin
 admin: ## build the admin page from plugins/admin/web/src; commit the result

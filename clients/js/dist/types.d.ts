@@ -1,0 +1,161 @@
+import type { Refused } from "./refused.js";
+/**
+ * How a list stands.
+ * - `loading`: the local copy is being read.
+ * - `cached`: it shows the local copy, and the server has not answered yet.
+ * - `live`: changes arrive as they happen.
+ * - `offline`: no node answers. Edits wait.
+ * - `refused`: the user may not read it, or it does not exist.
+ * - `signed-out`: it needs a sign-in. Edits wait.
+ */
+export type State = "loading" | "cached" | "live" | "offline" | "refused" | "signed-out";
+/** What somebody may do. Who may write may also read and share. */
+export type Right = "read" | "write";
+/** A record. It is `pending` while it has edits that the server has not accepted. */
+export type Row<T> = T & {
+    id: string;
+    last_modified?: number;
+    pending?: true;
+};
+/** Fields to change, as in RFC 7396: `null` removes a field, and objects are merged. */
+export type Patch<T> = {
+    [Field in keyof T]?: T[Field] | Patch<T[Field]> | null;
+};
+/** Who is signed in. */
+export interface User {
+    /** The principal, such as `account:alice`. */
+    id: string;
+    name: string;
+    email?: string;
+    /** The id of the user's own bucket. Others know the list "tasks" as `${bucket}/tasks`. */
+    bucket: string;
+}
+/** A right on a list. */
+export interface Share {
+    path: string;
+    right: Right;
+}
+/** A signed-in browser, or an API key. Times are milliseconds since 1970. */
+export interface Session {
+    id: string;
+    name: string;
+    agent: string;
+    renewed: number;
+    until: number;
+    current: boolean;
+}
+/** The edits of a record that the server has refused. They stay until the user decides. */
+export interface Unsent<T> {
+    id: string;
+    /** The fields that were edited, or `null` for a removal. */
+    data: Partial<T> | null;
+    error: Refused;
+    /** Sends them again. After a conflict (412) this overwrites the other version. */
+    retry(): Promise<void>;
+    /** Forgets them, so that the list shows the server's version. */
+    discard(): Promise<void>;
+}
+/**
+ * Encrypts the records of a list; `quinto/crypto` makes one. `uri` is that of the record, with the
+ * real id of its bucket. Both functions must work offline: the local copy and the waiting edits are
+ * stored sealed, too.
+ */
+export interface Cipher {
+    /** Returns the fields to store for `data`, which has neither `id` nor `last_modified`. */
+    seal(uri: string, data: object): Promise<object>;
+    /** Reverses `seal`. If it rejects, the record is hidden until it or the list's state changes. */
+    open(uri: string, stored: object): Promise<object>;
+}
+/** The options of a list. */
+export interface ListOptions<T> {
+    /** Only records with these values. The server filters, unless the list is encrypted. */
+    where?: Partial<Record<keyof T & string, string | number | boolean>>;
+    /** Encrypts the records. */
+    keys?: Cipher;
+}
+/**
+ * The records of a collection. An edit shows at once, is on this device's disk when its promise
+ * resolves, and is sent when a node answers. It rejects if nobody has signed in (401) or the disk
+ * is full. The functions need no `this`.
+ */
+export interface List<T> {
+    /** Sorted by id, which is the order of creation unless you choose ids. Do not change them. */
+    readonly records: readonly Row<T>[];
+    readonly state: State;
+    /** How many records of the collection have edits on their way. `unsent` ones do not count. */
+    readonly pending: number;
+    readonly unsent: readonly Unsent<T>[];
+    /** Calls `changed` at once and at each change. Returns a function that ends this. */
+    subscribe(changed: () => void): () => void;
+    /** Adds a record and returns its id. If the id is taken, it becomes `unsent` with 412. */
+    create(data: T, id?: string): Promise<string>;
+    /** Changes only these fields. `ifUnmodified` is the `last_modified` that it must still have. */
+    update(id: string, fields: Patch<T>, options?: {
+        ifUnmodified?: number;
+    }): Promise<void>;
+    remove(id: string): Promise<void>;
+    /**
+     * Calls `found` with the records that the server lost when it was restored from a backup. Each is
+     * offered for 30 days, or until it is written on this device.
+     */
+    onRestored(found: (lost: Row<T>[]) => void): () => void;
+}
+/**
+ * A connection to a service. All tabs of a site share its user and its data. Promises reject with
+ * `Refused`. A path is "tasks" for a list of one's own, "family/tasks" for one in any bucket, or a
+ * URI such as "/buckets/family".
+ */
+export interface Quinto {
+    /** `null` before `ready`, after signing out, and when the session has ended. */
+    readonly user: User | null;
+    /** Resolves when the stored session has been read. It needs no network. */
+    readonly ready: Promise<void>;
+    /** The addresses of all known nodes. Each ends with `/v1`. */
+    readonly nodes: readonly string[];
+    /** Calls `changed` at once and when the user changes. Returns a function that ends this. */
+    subscribe(changed: () => void): () => void;
+    /** Creates an account and signs in. `null`: the address must be confirmed first. 412: taken. */
+    signUp(name: string, password: string, email?: string): Promise<User | null>;
+    /** 401: the name or the password is wrong. */
+    signIn(name: string, password: string): Promise<User>;
+    /** Signs in with the access token of an OpenID provider, or with the token of a session. */
+    signInWithToken(token: string, scheme?: string): Promise<User>;
+    /** Ends the session and deletes the local copy. 409 while edits wait, unless `discard`. */
+    signOut(options?: {
+        everywhere?: boolean;
+        discard?: boolean;
+    }): Promise<void>;
+    /** Asks for a mail with a link for `finish`. */
+    resetPassword(name: string): Promise<void>;
+    /**
+     * Uses the `location.hash` of a link; `null` if it is not one of quinto's. Call it from a button,
+     * because mail scanners open links. A reset needs the new password, and signs in.
+     */
+    finish(hash: string, password?: string): Promise<"validated" | "reset" | "invited" | null>;
+    sessions(): Promise<Session[]>;
+    endSession(id: string): Promise<void>;
+    /** Returns a token for a program, which is good only for `grants`. */
+    apiKey(name: string, grants: Share[], until?: Date): Promise<string>;
+    /** Finds somebody by the exact name, or by an address that its owner has made findable. */
+    find(nameOrAddress: string): Promise<{
+        id: string;
+        name: string;
+    } | null>;
+    /** Gives a right to a name, an address or a principal; `null` takes it away. 404: not found. */
+    share(path: string, who: string, right: Right | null): Promise<void>;
+    /** Invites somebody by mail. Without an address, it returns the link. */
+    invite(path: string, right: Right, email?: string): Promise<string | null>;
+    /** The lists outside the user's own bucket on which the user was given a right. */
+    shared(): Promise<Share[]>;
+    /** Returns a list: the same object for the same path, `where` and `keys`. */
+    list<T extends object = Record<string, any>>(path: string, options?: ListOptions<T>): List<T>;
+    /** Returns the URI of a path, such as "/buckets/family/collections/tasks". */
+    uri(path: string): string;
+    /**
+     * Sends a request as the user, and returns the body of the answer. `path` is what follows `/v1`,
+     * and `body` is JSON or a `FormData`. It tries several nodes, and a write is done at most once.
+     */
+    request<T = unknown>(method: string, path: string, body?: unknown, headers?: Record<string, string>): Promise<T>;
+    /** Stops all work of this tab. Waiting edits stay on the disk. */
+    close(): void;
+}

@@ -1,0 +1,2 @@
+export { Refused } from "./refused.js";
+export type * from "./types.js";

@@ -1,0 +1,77 @@
+// Builds clients/js/dist, which is committed, and checks the types and the sizes.
+//
+//   node scripts/lib/app/build.mjs TOOLS [--check]
+//
+// TOOLS is what `scripts/lib/tools.sh client` prints. With --check nothing is written, and it fails
+// if dist is out of date.
+import { spawnSync } from "node:child_process";
+import fs from "node:fs";
+import { createRequire } from "node:module";
+import { tmpdir } from "node:os";
+import { join, resolve } from "node:path";
+import { fileURLToPath } from "node:url";
+import { gzipSync } from "node:zlib";
+
+/** The entries of the package, and how many bytes each may have after gzip. */
+const budgets = {
+  index: 6144,
+};
+/** Sources that are not entries, but have public types. */
+const publicTypes = ["types", "refused"];
+
+const modules = resolve(process.argv[2], "node_modules");
+const esbuild = createRequire(`${modules}/`)("esbuild");
+const home = fileURLToPath(new URL("../../../clients/js", import.meta.url));
+
+function fail(message) {
+  console.error(`clients/js: ${message}`);
+  process.exitCode = 1;
+}
+
+// The work is done on a copy, so that the package needs no node_modules of its own.
+const work = fs.mkdtempSync(join(tmpdir(), "quinto-client-"));
+process.on("exit", () => fs.rmSync(work, { recursive: true }));
+for (const name of ["src", "package.json", "tsconfig.json"]) {
+  fs.cpSync(join(home, name), join(work, name), { recursive: true });
+}
+fs.symlinkSync(modules, join(work, "node_modules"));
+const run = (program, ...args) => spawnSync(program, args, { cwd: work, stdio: "inherit" }).status;
+if (run(join(modules, ".bin/tsc")) !== 0) fail("the types are wrong");
+
+/** Other entries import the core from its file, so that there is one class Refused. */
+const oneCore = {
+  name: "one core",
+  setup(build) {
+    const core = { path: "./quinto.min.js", external: true };
+    build.onResolve({ filter: /^\.\/index\.js$/ }, () => core);
+  },
+};
+
+for (const [entry, budget] of Object.entries(budgets)) {
+  const name = entry === "index" ? "quinto.min.js" : `${entry}.js`;
+  const outfile = join(work, "dist", name);
+  await esbuild.build({
+    entryPoints: [join(work, "src", `${entry}.ts`)],
+    outfile,
+    bundle: true,
+    minify: true,
+    format: "esm",
+    target: ["es2022", "safari16"],
+    external: ["react"],
+    plugins: [oneCore],
+  });
+  const size = gzipSync(fs.readFileSync(outfile), { level: 9 }).length;
+  console.log(`${name}: ${size} of ${budget} bytes after gzip`);
+  if (size > budget) fail(`${name} is too large`);
+}
+for (const name of [...Object.keys(budgets), ...publicTypes]) {
+  fs.copyFileSync(join(work, "types", `${name}.d.ts`), join(work, "dist", `${name}.d.ts`));
+}
+
+const dist = join(home, "dist");
+if (!process.argv.includes("--check")) {
+  fs.rmSync(dist, { recursive: true, force: true });
+  fs.cpSync(join(work, "dist"), dist, { recursive: true });
+} else if (run("diff", "-rq", "dist", dist) !== 0) {
+  fail("dist is out of date: run `make client`");
+}

@@ -1,0 +1,78 @@
+// What a test gets: nodes, devices and tabs. All that it starts is stopped after it.
+import { once } from "node:events";
+import { readFile } from "node:fs/promises";
+import { createServer } from "node:http";
+import { basename, join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { Cluster } from "./cluster.mjs";
+import { patience, until } from "./until.mjs";
+
+/** The folder of the built package. */
+export const dist = fileURLToPath(new URL("../../../clients/js/dist", import.meta.url));
+
+const server = createServer(async ({ url }, answer) => {
+  const script = await readFile(join(dist, basename(url))).catch(() => null);
+  answer.setHeader("Content-Type", script ? "text/javascript" : "text/html");
+  answer.end(script ?? "<!doctype html><title>Test</title>");
+}).listen(0, "127.0.0.1");
+await once(server, "listening");
+
+/** The address of an empty page, with the files of the package beside it. */
+export const site = `http://localhost:${server.address().port}`;
+
+let shared;
+
+/** It also has `browser`, `quinto` (the program), `small` and `seed`. */
+export class World {
+  /** Uncaught errors of pages. One is enough to fail the test. */
+  errors = [];
+  notes = [];
+  until = until;
+  #cleanups = [];
+
+  constructor(options) {
+    Object.assign(this, options);
+  }
+
+  /** Returns the three nodes that tests share, all running. With settings, it starts others. */
+  async cluster(settings, size) {
+    if (settings) {
+      const own = await Cluster.start(this.quinto, settings, size);
+      this.after(own.stop);
+      return own;
+    }
+    shared ??= await Cluster.start(this.quinto);
+    await shared.heal();
+    return shared;
+  }
+
+  /** Returns a new browser profile: a BrowserContext of Playwright. */
+  async device(options) {
+    const device = await this.browser.newContext(options);
+    device.setDefaultTimeout(patience.ms);
+    device.on("weberror", (event) => this.errors.push(event.error()));
+    this.after(() => device.close());
+    return device;
+  }
+
+  /** Opens the empty page, in which the global `q` is connected to `nodes`. */
+  async tab(device, nodes) {
+    const page = await device.newPage();
+    await page.goto(site);
+    await page.evaluate(async (nodes) => {
+      window.q = (await import("/quinto.min.js")).connect(nodes);
+      await q.ready;
+    }, nodes);
+    return page;
+  }
+
+  /** Adds a sentence with measured figures to the results. */
+  note = (text) => this.notes.push(text);
+
+  /** Calls a function when the test is over. */
+  after = (cleanup) => this.#cleanups.unshift(cleanup);
+
+  async close() {
+    for (const cleanup of this.#cleanups) await cleanup();
+  }
+}
