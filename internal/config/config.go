@@ -155,8 +155,11 @@ type Config struct {
 	// HooksPrincipals may read the state of event listeners and control them over HTTP.
 	HooksPrincipals []string
 
-	// SessionIdle is how long a session lasts that is not renewed.
+	// SessionIdle is how long a short session lasts that is not renewed.
 	SessionIdle time.Duration
+	Sessions    Sessions
+	Rates       Rates
+	UserQuota   Quota
 
 	// Unknown are the keys in the file that neither quinto nor Kinto has, sorted.
 	Unknown []string

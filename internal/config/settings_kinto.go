@@ -115,6 +115,7 @@ type nameGroup struct{ names, what string }
 // plugin is in includes, see plugins.Module.
 func kintoOfPlugins() []nameGroup {
 	return []nameGroup{
+		{"quotas.*", "quotas"},
 		{"default_bucket_hmac_secret", "`kinto.plugins.default_bucket`: secret from which the ids of personal buckets are made"},
 		{"history.exclude_resources history.exclude_user_ids", "`kinto.plugins.history`: URIs and users for which no history is kept"},
 		{"account_cache_ttl_seconds", "`kinto.plugins.accounts`: how long a node remembers a correct password"},
@@ -148,7 +149,7 @@ func kintoWithoutEffect() []nameGroup {
 		{"multiauth.authorization_policy multiauth.groupfinder", "authorization; quinto always uses Kinto's rules"},
 		{"id_generator *_id_generator", "ids of other resources; quinto always uses Kinto's generators"},
 		{"cornice.*", "CORS"},
-		{"attachment.* signer.* kinto-emailer.* quotas.* changes.* openid.*", "plugins"},
+		{"attachment.* signer.* kinto-emailer.* changes.* openid.*", "plugins"},
 		{"sentry_* newrelic_* profiler_enabled profiler_dir", "tracing of the Python server; see [Metrics](metrics.md)"},
 		{"settings_prefix http_api_version initialization_sequence json_renderer logging_renderer transaction_per_request tm.* retry.* pyramid.* " +
 			"debugtoolbar.* handle_exceptions available_languages swagger_file", "internals of the Python server"},

@@ -18,6 +18,7 @@ var nodeName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
 // quintoSettings are the settings that Kinto does not have.
 func quintoSettings() []Setting {
 	rows := append(append(clusterSettings(), wireSettings()...), limitSettings()...)
+	rows = append(rows, sessionSettings()...)
 	rows = append(rows, healthSettings()...)
 	rows = append(rows, timeoutSettings()...)
 	rows = append(rows, attachmentSettings()...)
@@ -61,7 +62,7 @@ func clusterSettings() []Setting {
 		{Name: "quinto.hooks_principals", Doc: "Who can control event listeners over HTTP (`POST /__hooks__/NAME/pause` and others), and read their state.",
 			field: func(c *Config) any { return &c.HooksPrincipals }},
 		{Name: "quinto.admin_session_minutes", Default: "30", Min: 1, Max: 480, Unit: time.Minute, field: func(c *Config) any { return &c.SessionIdle },
-			Doc: "Sign users of the [admin page](../how-to/use-the-admin-page.md) out after this time without use. Other [sessions](http-api.md#sessions) end if they are not renewed for so long."},
+			Doc: "Sign users of the [admin page](../how-to/use-the-admin-page.md) out after this time without use. Other short [sessions](http-api.md#sessions) end if they are not renewed for so long."},
 	}
 }
 

@@ -58,7 +58,7 @@ var importRules = []importRule{
 	{"api/auth", []string{"plugins", "fsm", "internal/config"}, "an authenticator needs credentials and views, but not routes"},
 	{"api/query", []string{"fsm"}, "filters, sorting and pages are pure functions"},
 	{"plugins", []string{"fsm", "internal/config"}, "a plugin's author must not need the server"},
-	{"plugins/*", []string{"plugins", "fsm", "api", "api/query", "internal/config", "internal/outbound", "internal/shares"}, "a plugin is one folder, and uses neither other plugins nor the cluster"},
+	{"plugins/*", []string{"plugins", "plugins/rate", "fsm", "api", "api/query", "internal/config", "internal/outbound", "internal/shares"}, "a plugin is one folder, and uses neither other plugins nor the cluster"},
 	{"internal/files", []string{"fsm"}, "files are bytes with names; the node says who the peers are, and which files the state names"},
 	{"internal/files/links", []string{"fsm"}, "which record has which file is part of the state, wherever the bytes are"},
 	{"internal/canon", nil, "every package may use canonical JSON, so it uses no other package"},

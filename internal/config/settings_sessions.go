@@ -1,0 +1,105 @@
+package config
+
+import (
+	"net/netip"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// Sessions has the settings of long sessions and of passkeys.
+type Sessions struct {
+	Idle, Lifetime time.Duration // without renewal, and in all
+	PasskeyOrigins []string      // empty: there are no passkeys
+	PasskeyDomain  string        // empty: the host of the first origin
+}
+
+// Rates has the rate limits, as texts for ParseRate.
+type Rates struct{ Login, Signup, Mail, People, User string }
+
+// Quota is what the buckets that one user has created may contain together. 0: no limit.
+type Quota struct{ Buckets, Items, Bytes int64 }
+
+// The settings of rate limits.
+const (
+	RateLogin  = "quinto.rate_login"
+	RateSignup = "quinto.rate_signup"
+	RateMail   = "quinto.rate_mail"
+	RatePeople = "quinto.rate_people"
+	RateUser   = "quinto.rate_user"
+)
+
+// Rate is how often something may happen. The zero value has no limit.
+type Rate struct {
+	Count int
+	Per   time.Duration
+}
+
+// RateForm says which texts ParseRate accepts.
+const RateForm = "COUNT/SECONDS, both from 1 to 1000000, or 0 for no limit"
+
+// ParseRate reads a rate such as "10/60".
+func ParseRate(text string) (r Rate, ok bool) {
+	const most = 1_000_000
+	first, second, _ := strings.Cut(text, "/")
+	count, _ := strconv.Atoi(first)
+	seconds, _ := strconv.Atoi(second)
+	if min(count, seconds) < 1 || max(count, seconds) > most {
+		return Rate{}, text == "0"
+	}
+	return Rate{count, time.Duration(seconds) * time.Second}, true
+}
+
+// DefaultRate returns the default of a rate limit's setting.
+func DefaultRate(name string) string {
+	return map[string]string{RateLogin: "10/60", RateSignup: "5/3600", RateMail: "3/3600", RatePeople: "30/60", RateUser: "0"}[name]
+}
+
+func sessionSettings() []Setting {
+	const tenYears = 10 * 365 * 24 * 3600
+	rate := func(name, doc string, field func(c *Config) any) Setting {
+		return Setting{Name: name, Default: DefaultRate(name), Doc: doc + ", as COUNT/SECONDS. 0: no limit.", field: field,
+			check: func(text string) (string, bool) {
+				_, ok := ParseRate(text)
+				return RateForm, ok
+			}}
+	}
+	return []Setting{
+		{Name: "quinto.session_seconds", Default: "2592000", Min: 60, Max: tenYears, Unit: time.Second, field: func(c *Config) any { return &c.Sessions.Idle },
+			Doc: "How long a [session](http-api.md#sessions) lasts if it is not renewed."},
+		{Name: "quinto.session_max_seconds", Default: "31536000", Min: 60, Max: tenYears, Unit: time.Second, field: func(c *Config) any { return &c.Sessions.Lifetime },
+			Doc: "How long a session or an API key can last in all."},
+		{Name: "quinto.passkey_origins", check: passkeyOrigins, field: func(c *Config) any { return &c.Sessions.PasskeyOrigins },
+			Doc: "Origins of the pages that use passkeys, such as `https://app.example.com`. Empty: no passkeys."},
+		{Name: "quinto.passkey_domain", field: func(c *Config) any { return &c.Sessions.PasskeyDomain },
+			Doc: "The domain that passkeys belong to. All origins must be in it. If you change it, no passkey works any more. Empty: the host of the first origin."},
+		{Name: "quinto.quota_user_buckets", Default: "0", Max: 1 << 50, field: func(c *Config) any { return &c.UserQuota.Buckets },
+			Doc: "How many buckets one user can create. 0: no limit."},
+		{Name: "quinto.quota_user_items", Default: "0", Max: 1 << 50, field: func(c *Config) any { return &c.UserQuota.Items },
+			Doc: "How many records all buckets that one user has created can contain. 0: no limit."},
+		{Name: "quinto.quota_user_bytes", Default: "0", Max: 1 << 50, field: func(c *Config) any { return &c.UserQuota.Bytes },
+			Doc: "How many bytes of JSON all buckets that one user has created can contain. 0: no limit."},
+		rate(RateLogin, "Wrong passwords for one name from one address", func(c *Config) any { return &c.Rates.Login }),
+		rate(RateSignup, "Sign-ups from one address", func(c *Config) any { return &c.Rates.Signup }),
+		rate(RateMail, "Mails to one account", func(c *Config) any { return &c.Rates.Mail }),
+		rate(RatePeople, "Searches for people by one user", func(c *Config) any { return &c.Rates.People }),
+		rate(RateUser, "Requests of one user", func(c *Config) any { return &c.Rates.User }),
+	}
+}
+
+// passkeyOrigins refuses origins on which no browser offers passkeys.
+func passkeyOrigins(text string) (allowed string, ok bool) {
+	allowed = "origins such as https://app.example.com or http://localhost:8888, with neither a path nor an IP address"
+	for _, origin := range List(text) {
+		u, err := url.Parse(origin)
+		if err != nil || u.Hostname() == "" || origin != u.Scheme+"://"+u.Host {
+			return allowed, false
+		}
+		local := u.Scheme == "http" && strings.HasSuffix("."+u.Hostname(), ".localhost")
+		if _, err := netip.ParseAddr(u.Hostname()); err == nil || u.Scheme != "https" && !local {
+			return allowed, false
+		}
+	}
+	return allowed, true
+}

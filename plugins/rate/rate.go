@@ -1,0 +1,174 @@
+// Package rate limits how often something may happen, for the server and for plugins.
+//
+// A Limit has a token bucket for each key, in the memory of one node. Counting writes nothing to the
+// log. So a client that uses all nodes of a cluster gets the rate from each of them.
+package rate
+
+import (
+	"context"
+	"fmt"
+	"hash/maphash"
+	"net/http"
+	"net/netip"
+	"strconv"
+	"sync"
+	"time"
+
+	"quinto/internal/config"
+	"quinto/plugins"
+)
+
+const (
+	// MaxKeys is how many keys a Limit remembers. Beyond that it forgets those that have used little.
+	MaxKeys = 100_000
+	// sample is how many keys are compared to find one to forget.
+	sample = 16
+	// sitePrefix is how many bits of an IPv6 address count. Whoever has one address of a site has all.
+	sitePrefix = 64
+	// errnoCapacity is Kinto's CLIENT_REACHED_CAPACITY.
+	errnoCapacity = 117
+)
+
+// seed is random, so that nobody can find a key that shares its bucket with somebody else's.
+var seed = maphash.MakeSeed()
+
+// Limit is one rate limit. It is safe for concurrent use. A nil Limit allows everything, and so does
+// the key "".
+type Limit struct {
+	name    string
+	rate    config.Rate
+	private bool // private addresses count
+	begun   time.Time
+
+	mu   sync.Mutex
+	full map[uint64]time.Duration // by hash of the key: how long after begun its bucket is full again
+}
+
+// New returns a Limit, or nil if the rate has none. Refusals contain the name.
+func New(name string, r config.Rate) *Limit {
+	if r.Count == 0 {
+		return nil
+	}
+	return &Limit{name: name, rate: r, begun: time.Now(), full: map[uint64]time.Duration{}}
+}
+
+// Open returns the Limit of a setting, such as config.RateLogin. The error is about its value.
+func Open(s *plugins.Settings, name string) (*Limit, error) {
+	text := s.Text(name, config.DefaultRate(name))
+	r, ok := config.ParseRate(text)
+	if !ok {
+		return nil, fmt.Errorf("%s: %q cannot be used (allowed: %s)", name, text, config.RateForm)
+	}
+	l := New(name, r)
+	if l != nil {
+		_, l.private = s.Lookup("quinto.trusted_proxies")
+	}
+	return l, nil
+}
+
+// Rate returns how much l allows.
+func (l *Limit) Rate() config.Rate {
+	if l == nil {
+		return config.Rate{}
+	}
+	return l.rate
+}
+
+// Times returns a new Limit that allows n times as much. n must be positive.
+func (l *Limit) Times(n int) *Limit {
+	if l == nil {
+		return nil
+	}
+	more := New(l.name, config.Rate{Count: n * l.rate.Count, Per: l.rate.Per})
+	more.private = l.private
+	return more
+}
+
+// Address returns the key for the address of a client. It is "" for an address that may be a
+// proxy's, because one client could then lock out all others: this machine, and private networks
+// until the operator has named the proxies.
+func (l *Limit) Address(client string) string {
+	ip, err := netip.ParseAddr(client)
+	if ip = ip.Unmap(); l == nil || err != nil || ip.IsLoopback() || ip.IsPrivate() && !l.private {
+		return ""
+	}
+	if ip.Is6() {
+		return netip.PrefixFrom(ip, sitePrefix).Masked().String()
+	}
+	return ip.String()
+}
+
+// taken is what a request remembers of a token.
+type taken struct {
+	limit     *Limit
+	key, what string
+}
+
+// Take takes a token of key, or returns a Refusal. A request can be decided several times, so it
+// pays only once for each value of what.
+func (l *Limit) Take(ctx context.Context, key, what string) error {
+	if l == nil || key == "" {
+		return nil
+	}
+	if _, paid := plugins.Recall(ctx, taken{l, key, what}); paid {
+		return nil
+	}
+	err := l.use(key, 1)
+	if err == nil {
+		plugins.Remember(ctx, taken{l, key, what}, true)
+	}
+	return err
+}
+
+// Check returns a Refusal if key has no token left. It takes none.
+func (l *Limit) Check(key string) error { return l.use(key, 0) }
+
+// Return gives a token back.
+func (l *Limit) Return(key string) { _ = l.use(key, -1) } // cannot be refused
+
+// use takes 1, 0 or -1 tokens.
+func (l *Limit) use(key string, tokens int64) error {
+	if l == nil || key == "" {
+		return nil
+	}
+	hash, each := maphash.String(seed, key), int64(l.rate.Per)/int64(l.rate.Count)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	now := time.Since(l.begun)
+	full := max(l.full[hash], now)
+	if wait := full + time.Duration(each) - now - l.rate.Per; wait > 0 && tokens >= 0 {
+		return l.Refusal(wait)
+	}
+	delete(l.full, hash)
+	if full += time.Duration(tokens * each); full > now {
+		if len(l.full) >= MaxKeys {
+			l.forgetOne()
+		}
+		l.full[hash] = full
+	}
+	return nil
+}
+
+// forgetOne forgets the fullest of some buckets. So a flood of new keys does not refill an empty one.
+func (l *Limit) forgetOne() {
+	var fullest uint64
+	seen := 0
+	for hash, full := range l.full {
+		if seen == 0 || full < l.full[fullest] {
+			fullest = hash
+		}
+		if seen++; seen == sample {
+			break
+		}
+	}
+	delete(l.full, fullest)
+}
+
+// Refusal returns the *plugins.Veto, a 429, for a client that has to wait. l must not be nil.
+func (l *Limit) Refusal(wait time.Duration) error {
+	seconds := strconv.FormatInt(int64(max(wait-1, 0)/time.Second)+1, 10)
+	return &plugins.Veto{Status: http.StatusTooManyRequests, Errno: errnoCapacity,
+		Message: fmt.Sprintf("Too many requests (%s). Try again in %s s.", l.name, seconds),
+		Header: map[string]string{"Retry-After": seconds, "RateLimit-Limit": strconv.Itoa(l.rate.Count),
+			"RateLimit-Remaining": "0", "RateLimit-Reset": seconds}}
+}
