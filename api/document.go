@@ -33,6 +33,7 @@ var utilityDocs = map[string]struct {
 		`"503":{"description":"One or more subsystems failing.","schema":{"additionalProperties":{},"title":"SchemaNode","type":"object"}}}`)},
 	"/__lbheartbeat__": {"__lbheartbeat__", json.RawMessage(`{"200":{"description":"Returned if server is reachable.","schema":{"title":"SchemaNode","type":"object"}}}`)},
 	"/__version__":     {"__version__", openapi.AnyObject("Return the running Instance version information.")},
+	NodesPath:          {"__nodes__", openapi.AnyObject("Return the URLs at which clients reach the nodes.")},
 	DocumentPath:       {"get_openapi_spec", openapi.AnyObject("Return an OpenAPI description of the running instance.")},
 	"/contribute.json": {"contribute", openapi.AnyObject("Return open source contributing information.")},
 }

@@ -55,7 +55,7 @@ func (s *Server) begin(ctx *fasthttp.RequestCtx) (end func()) {
 			parts = s.options.Service.Parts(x.request, x.answer)
 		}
 		if s.options.Meter != nil {
-			if x.request != nil && x.request.Path == "" && x.answer.Status < fasthttp.StatusBadRequest && string(ctx.Path()) != prefix {
+			if x.name == "" && x.request != nil && x.request.Path == "" && x.answer.Status < fasthttp.StatusBadRequest && string(ctx.Path()) != prefix {
 				x.name = "redirect_to_version"
 			}
 			s.measure(x, string(ctx.Method()), parts)
@@ -133,6 +133,9 @@ func (s *Server) countUser(user string) {
 func (s *Server) endpoint(path string) plan.Endpoint {
 	if u, ok := s.utility[path]; ok {
 		return plan.Endpoint{Name: u.name}
+	}
+	if path == LivePath {
+		return plan.Endpoint{Name: "live"}
 	}
 	return s.options.Service.Endpoint(path)
 }

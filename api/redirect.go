@@ -17,11 +17,7 @@ import (
 // outside answers requests for paths that are not under /v1. Like Kinto, it redirects paths without
 // a version and answers 404 for other versions.
 func (s *Server) outside(ctx *fasthttp.RequestCtx, r *protocol.Request) *protocol.Response {
-	raw, _, _ := strings.Cut(string(ctx.Request.Header.RequestURI()), "?")
-	if target, e := originForm(raw); e == nil {
-		raw = target
-	}
-	path := query.Unescape(raw)
+	path := wholePath(ctx)
 	redirects := s.options.Config.Redirects
 	switch {
 	case path == "/" && s.browsed(r):
@@ -40,6 +36,15 @@ func (s *Server) outside(ctx *fasthttp.RequestCtx, r *protocol.Request) *protoco
 	default:
 		return s.redirect(r, prefix+"/"+strings.TrimLeft(path, "/"), redirects.VersionSeconds)
 	}
+}
+
+// wholePath returns the decoded path of a request, with its version prefix if it has one.
+func wholePath(ctx *fasthttp.RequestCtx) string {
+	raw, _, _ := strings.Cut(string(ctx.Request.Header.RequestURI()), "?")
+	if target, e := originForm(raw); e == nil {
+		raw = target
+	}
+	return query.Unescape(raw)
 }
 
 // adminPage is the path of the web administration, if its plugin is loaded.

@@ -71,6 +71,8 @@ type Node interface {
 	Leader() (fsm.Member, bool)
 	// Members returns all nodes. Nodes that do not answer in time have revision 0.
 	Members(ctx context.Context) ([]fsm.Member, error)
+	// PublicURLs returns where clients reach the nodes that say so, without asking them.
+	PublicURLs() []string
 	// Term returns the current Raft term.
 	Term() uint64
 	// Ready returns why this node cannot serve linearizable reads now, or nil.
@@ -329,7 +331,9 @@ func (s *Server) route(ctx *fasthttp.RequestCtx) {
 	}
 	r.Body = ctx.Request.Body() // from receive; Ctx.Body would decompress it without a limit
 	if r.Path == "" {           // not under /v1
-		s.render(ctx, s.outside(ctx, r))
+		if !s.serveApp(ctx, r) {
+			s.render(ctx, s.outside(ctx, r))
+		}
 		return
 	}
 	if r.Path == "/" && s.browsed(r) {
@@ -345,6 +349,10 @@ func (s *Server) route(ctx *fasthttp.RequestCtx) {
 	}
 	if location, ok := slashRedirect(r); ok && s.options.Config.Redirects.Slash && !s.options.Service.Serves(r.Path) {
 		s.render(ctx, s.redirect(r, location, s.options.Config.Redirects.SlashSeconds))
+		return
+	}
+	if r.Path == LivePath && s.options.Live != nil {
+		s.mux(ctx, r)
 		return
 	}
 	if socket, ok := s.wantsStream(ctx, r); ok {

@@ -30,12 +30,16 @@ func (s *Server) wantsStream(ctx *fasthttp.RequestCtx, r *protocol.Request) (soc
 	if s.options.Live == nil || r.Method != fasthttp.MethodGet {
 		return false, false
 	}
-	socket = ctx.Request.Header.ConnectionUpgrade() && strings.EqualFold(string(ctx.Request.Header.Peek(fasthttp.HeaderUpgrade)), "websocket")
+	socket = wantsSocket(ctx)
 	media, _, _ := strings.Cut(r.Header["accept"], ";")
 	if !socket && !strings.EqualFold(strings.TrimSpace(media), eventStreamType) {
 		return false, false
 	}
 	return socket, s.options.Live.Watches(r.Path)
+}
+
+func wantsSocket(ctx *fasthttp.RequestCtx) bool {
+	return ctx.Request.Header.ConnectionUpgrade() && strings.EqualFold(string(ctx.Request.Header.Peek(fasthttp.HeaderUpgrade)), "websocket")
 }
 
 // stream answers a request with a stream, or with a refusal.
@@ -61,16 +65,22 @@ func (s *Server) startStream(ctx *fasthttp.RequestCtx, work context.Context, ask
 	if asked.Socket {
 		status = fasthttp.StatusSwitchingProtocols
 	}
-	ctx.SetStatusCode(status)
+	s.handOver(ctx, &protocol.Response{Status: status, UserID: st.User()}, head, st.Start)
+}
+
+// handOver gives the connection to start, which sends head. logged is the answer for the log and the
+// metrics.
+func (s *Server) handOver(ctx *fasthttp.RequestCtx, logged *protocol.Response, head []byte, start func(net.Conn, []byte)) {
+	ctx.SetStatusCode(logged.Status)
 	if x := s.exchange(ctx); x != nil {
-		x.answer = &protocol.Response{Status: status, UserID: st.User()}
+		x.answer = logged
 	}
 	ctx.HijackSetNoResponse(true)
 	ctx.Hijack(func(c net.Conn) { // the connection stays open, because of KeepHijackedConns
 		if whole, ok := c.(interface{ UnsafeConn() net.Conn }); ok {
 			c = whole.UnsafeConn() // without the buffer that fasthttp has used
 		}
-		st.Start(detach(c), head)
+		start(detach(c), head)
 	})
 }
 

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"os"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"sync"
 
@@ -74,6 +75,7 @@ func (s *Server) utilities() map[string]utility {
 		"/__version__":     {"version", s.versionView(version)},
 		"/contribute.json": {"contribute.json", fixed(func() []byte { return []byte(contribute) })},
 		DocumentPath:       {"openapi", s.describer()},
+		NodesPath:          {"nodes", s.nodes},
 		ClusterPath:        {"cluster", s.clusterStatus},
 		HashPath:           {"cluster_hash", s.clusterHash},
 	}
@@ -127,6 +129,29 @@ func (s *Server) version() []byte {
 		s.logger.Warn("version_json_path is not JSON", "path", path)
 	}
 	return encode(s.options.Version)
+}
+
+// NodesPath lists where clients reach the nodes, without the version prefix.
+const NodesPath = "/__nodes__"
+
+func (s *Server) nodes(_ context.Context, r *protocol.Request) *protocol.Response {
+	answer := jsonResponse(fasthttp.StatusOK, encode(map[string][]string{"data": s.nodeURLs(r)}))
+	answer.Header = append(answer.Header, protocol.Field("Cache-Control", "no-cache"))
+	return answer
+}
+
+// nodeURLs returns each quinto.public_url of the cluster. If there is none, it returns the URL that
+// r came by: the addresses on which nodes listen are often private.
+func (s *Server) nodeURLs(r *protocol.Request) []string {
+	var all []string
+	for _, address := range s.options.Node.PublicURLs() {
+		all = append(all, strings.TrimSuffix(strings.TrimSuffix(address, "/"), prefix)+prefix)
+	}
+	if len(all) == 0 {
+		return []string{r.URL("")}
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
 }
 
 // heartbeatBody has Kinto's keys, followed by ours. If one of the booleans is false, the answer is

@@ -70,6 +70,8 @@ type Config struct {
 	GossipAddr string
 	// HTTPAddr is host:port of the public API, as other nodes show it.
 	HTTPAddr string
+	// PublicURL is where clients reach this node. It can be empty.
+	PublicURL string
 	// Join lists the gossip addresses of nodes through which this node looks for the cluster.
 	Join []string
 	// Expect is how many empty nodes start a new cluster together. Without Expect and Join, the
@@ -294,8 +296,8 @@ func (c *Config) validate() error {
 			return err
 		}
 	}
-	if len(c.HTTPAddr) > MaxAddrBytes {
-		return fmt.Errorf("%w: address of %d bytes", ErrConfig, len(c.HTTPAddr))
+	if n := max(len(c.HTTPAddr), len(c.PublicURL)); n > MaxAddrBytes {
+		return fmt.Errorf("%w: address of %d bytes", ErrConfig, n)
 	}
 	return nil
 }

@@ -301,6 +301,17 @@ func (n *Node) member(ctx context.Context, s raft.Server, leaderID raft.ServerID
 	return st
 }
 
+// PublicURLs returns the Config.PublicURL of each member that has announced one, even if it is down
+// now. It does not ask other nodes.
+func (n *Node) PublicURLs() (all []string) {
+	for _, s := range n.servers() {
+		if url := n.gossip.publicURL(string(s.ID)); url != "" {
+			all = append(all, url)
+		}
+	}
+	return all
+}
+
 // Standing returns the role of this node ("leader", "follower", or "nonvoter" while it has no
 // vote), and how many revisions it is behind what the leader had a moment ago. It does not ask
 // other nodes.

@@ -108,7 +108,7 @@ func TestMessagesSurviveTheWire(t *testing.T) {
 
 func TestGossipMetadataFitsItsLimit(t *testing.T) {
 	long := func(n int) string { return strings.Repeat("x", n) }
-	p := peerMeta{ID: long(36), Addr: long(MaxAddrBytes), HTTP: long(MaxAddrBytes), Cluster: long(36), Expect: 1 << 40, Proposal: 1<<64 - 1}
+	p := peerMeta{ID: long(36), Addr: long(MaxAddrBytes), HTTP: long(MaxAddrBytes), URL: long(MaxAddrBytes), Cluster: long(36), Expect: 1 << 40, Proposal: 1<<64 - 1}
 	if n := len(p.encode()); n > 512 {
 		t.Errorf("%d bytes", n)
 	}

@@ -17,31 +17,22 @@ import (
 // catchUp writes head and all that the client has missed, and then joins the streams that the
 // reader serves. A reason says that the client has to start over.
 func (st *Stream) catchUp(head []byte, reason string) {
+	if st.isList() {
+		st.mux.catchUp(st, reason)
+		return
+	}
 	h := st.hub
 	st.writing.Lock()
 	defer st.writing.Unlock()
-	w := &catchUpWriter{st: st, until: time.Now().Add(catchUpTimeout)}
+	w := newCatchUpWriter(st)
 	w.add(head)
 	for _, f := range st.take() { // queued before a reset
 		w.add(f.b)
 		h.unqueue(f)
 	}
-	if turn, err := h.catchUps.Enter(h.base, st.who); err == nil { // otherwise the hub is closing, and each step below returns an error
-		defer turn.Leave()
-		w.turn = turn
-	}
-	at, err := st.writeStart(w, reason)
-	for err == nil {
-		var again bool
-		if at, again, err = st.replay(w, at); err != nil {
-			break
-		}
-		if err = w.flush(); err != nil || again {
-			continue
-		}
-		if again, err = st.join(at); err == nil && !again {
-			return
-		}
+	err := st.becomeLive(w, reason)
+	if err == nil {
+		return
 	}
 	var refused *endedError
 	switch {
@@ -56,6 +47,30 @@ func (st *Stream) catchUp(head []byte, reason string) {
 		h.log.Debug("a stream ended before it was live", "error", err)
 	}
 	st.close()
+}
+
+// becomeLive is the work of catchUp. Without an error, the stream has joined.
+func (st *Stream) becomeLive(w *catchUpWriter, reason string) error {
+	h := st.hub
+	if turn, err := h.catchUps.Enter(h.base, st.who); err == nil { // otherwise the hub is closing, and each step below returns an error
+		defer turn.Leave()
+		w.turn = turn
+	}
+	at, err := st.writeStart(w, reason)
+	for err == nil {
+		var again bool
+		if at, again, err = st.replay(w, at); err != nil {
+			break
+		}
+		if err = w.flush(); err != nil || again {
+			continue
+		}
+		if again, err = st.join(at); err == nil && !again {
+			return nil
+		}
+	}
+	w.turn = nil
+	return err
 }
 
 var errStopping = errors.New("live: the node stops")
@@ -249,7 +264,18 @@ type catchUpWriter struct {
 	st    *Stream
 	b     []byte
 	until time.Time
-	turn  *shares.Turn // the right to read the log; nil: the hub is closing
+	turn  *shares.Turn // the right to read the log; nil: the hub is closing, or the work is over
+}
+
+func newCatchUpWriter(st *Stream) *catchUpWriter {
+	return &catchUpWriter{st: st, until: time.Now().Add(catchUpTimeout)}
+}
+
+func (w *catchUpWriter) write() error {
+	if w.st.isList() {
+		return w.st.mux.write(w.st, w.b)
+	}
+	return w.st.writeAll(w.b)
 }
 
 func (w *catchUpWriter) add(b []byte) { w.b = append(w.b, b...) }
@@ -268,7 +294,7 @@ func (w *catchUpWriter) flush() error {
 	if time.Now().After(w.until) {
 		return &endedError{ending{reason: "slow"}}
 	}
-	err := w.st.writeAll(w.b)
+	err := w.write()
 	w.b = w.b[:0]
 	if err == nil && w.turn != nil {
 		err = w.turn.Yield(w.st.hub.base) // so that a client that reads slowly does not keep others waiting

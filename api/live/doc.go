@@ -15,6 +15,8 @@
 // client does not read, its queue grows until the stream is closed with a reason. Other clients do
 // not wait for it.
 //
+// A Mux is one WebSocket for many streams, which the client opens and drops by messages.
+//
 // # No event is lost or repeated
 //
 // The id of an event has its revision and a hash of the cluster's history. A stream that continues

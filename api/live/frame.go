@@ -21,8 +21,9 @@ const (
 	eventReady    = "ready"    // the snapshot is complete
 	eventChange   = "change"
 	eventBeat     = "heartbeat"
-	eventReset    = "reset" // start over: what the client knows may be wrong
-	eventEnd      = "end"   // the server ends the stream
+	eventReset    = "reset"   // start over: what the client knows may be wrong
+	eventEnd      = "end"     // the server ends the stream
+	eventRefused  = "refused" // a list of a Mux does not begin
 )
 
 // frame is a piece of output that any number of streams share.

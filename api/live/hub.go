@@ -28,7 +28,7 @@ const (
 	HeartbeatEvery      = 15 * time.Second
 	SilenceTimeout      = 3 * HeartbeatEvery // until a WebSocket is closed whose client answers no ping
 	ReauthenticateEvery = 5 * time.Second
-	MaxClientBytes      = 4 << 10         // of a frame from the client of a WebSocket
+	MaxClientBytes      = 4 << 10         // of a message from the client of a WebSocket
 	MaxWaits            = 1000            // feeds that wait for a change
 	maxCatchUps         = 32              // streams that read the log or a snapshot at the same time
 	catchUpTimeout      = 5 * time.Minute // for one stream
@@ -95,6 +95,7 @@ type Hub struct {
 	byScope  map[fsm.Path]map[*Stream]struct{}
 	byUser   map[string]map[*Stream]struct{}
 	byBeat   [beatCount]map[*Stream]struct{}
+	muxes    map[*Mux]struct{}
 	nextBeat int // for the next stream
 	count    int // of the streams and feeds that have joined
 
@@ -109,7 +110,7 @@ type Hub struct {
 // New returns a Hub and starts its goroutines. Close ends them.
 func New(o Options) *Hub {
 	h := &Hub{options: o, log: o.Log, firstStream: make(chan struct{}, 1), firstBeat: make(chan int, 1), poll: newPoller(), catchUps: shares.New(maxCatchUps), feeds: shares.NewPlaces("feeds that wait", MaxWaits, 0),
-		byScope: map[fsm.Path]map[*Stream]struct{}{}, byUser: map[string]map[*Stream]struct{}{}}
+		byScope: map[fsm.Path]map[*Stream]struct{}{}, byUser: map[string]map[*Stream]struct{}{}, muxes: map[*Mux]struct{}{}}
 	h.limits = newStreamLimits(o.Streams, o.PerUser)
 	if h.log == nil {
 		h.log = hclog.NewNullLogger()
@@ -128,6 +129,9 @@ func New(o Options) *Hub {
 func (h *Hub) Close(ctx context.Context) {
 	h.mu.Lock()
 	h.closed = true
+	for m := range h.muxes {
+		m.end(ending{reason: "shutdown"})
+	}
 	h.each(func(st *Stream) { st.end(ending{reason: "shutdown"}) })
 	h.mu.Unlock()
 	h.cancel()
@@ -141,6 +145,9 @@ func (h *Hub) Close(ctx context.Context) {
 	case <-ctx.Done():
 		h.mu.Lock()
 		h.each(func(st *Stream) { st.abort() })
+		for m := range h.muxes {
+			m.carrier.abort()
+		}
 		h.mu.Unlock()
 		<-done
 	}
@@ -395,10 +402,15 @@ func (h *Hub) sendBeat(n int, now time.Time) bool {
 				silent = append(silent, st)
 				continue
 			}
+			if st.mux != nil && !st.mux.inStep() {
+				_, bare := heartbeat("")
+				st.send(bare)
+				continue
+			}
 			st.send(st.choose(sse, ws))
 		}
 	}
-	size := h.count
+	size := h.count + len(h.muxes)
 	h.mu.Unlock()
 	for _, st := range silent {
 		st.close()

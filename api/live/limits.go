@@ -73,7 +73,7 @@ func (st *Stream) End() bool {
 	go func() { // because the caller must not wait for the hub's lock
 		st.hub.mu.Lock()
 		defer st.hub.mu.Unlock()
-		if st.joined {
+		if st.joined || st.isList() || st.mux != nil && st.reading {
 			st.end(ending{reason: "places"})
 			return
 		}

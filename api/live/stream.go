@@ -33,6 +33,9 @@ type Stream struct {
 	release  func()        // frees the place of the stream
 	wake     chan struct{} // of a feed that waits; nil: a stream
 
+	mux    *Mux  // that the stream is the carrier or a list of; nil: it has a connection to itself
+	number int32 // of a list in mux; otherwise 0
+
 	evicted atomic.Bool // a feed has lost its place to another client
 
 	// These are guarded by the hub's lock.
@@ -45,13 +48,14 @@ type Stream struct {
 
 	// These belong to the goroutine that reads from the client.
 	received  int          // bytes from a client of Server-Sent Events
+	fragments bool         // the client of a WebSocket has begun a message
 	lastHeard atomic.Int64 // from the client of a WebSocket, in nanoseconds since 1970
 
 	// writing is held while something is written to the connection.
 	writing sync.Mutex
 
 	mu       sync.Mutex
-	queue    []*frame
+	queue    []queued
 	bytes    int
 	draining bool // a goroutine writes the queue
 	ended    bool // nothing may be queued any more
@@ -78,13 +82,21 @@ func (h *Hub) Open(ctx context.Context, r *Request) (*Stream, *protocol.Response
 	v.Close()
 	st := &Stream{hub: h, watch: w, user: w.User(), socket: r.Socket, snapshot: r.Snapshot, since: r.Since, resumes: r.Resumes,
 		who: shares.By(r.Client, w.User()), opened: shares.Nanos()}
-	var limit string
-	if st.release, limit = h.limits.take(st.user, st.who, st); st.release == nil {
-		refusal := protocol.Unavailable(protocol.Overloaded(limit), 30).Response()
-		refusal.Header = append(refusal.Header, h.CORSHeader(r.Request)...)
+	if refusal := h.takePlace(st, r.Request); refusal != nil {
 		return nil, refusal
 	}
 	return st, nil
+}
+
+// takePlace takes a place for a stream, or returns the answer to r if there is none.
+func (h *Hub) takePlace(st *Stream, r *protocol.Request) *protocol.Response {
+	var limit string
+	if st.release, limit = h.limits.take(st.user, st.who, st); st.release == nil {
+		refusal := protocol.Unavailable(protocol.Overloaded(limit), 30).Response()
+		refusal.Header = append(refusal.Header, h.CORSHeader(r)...)
+		return refusal
+	}
+	return nil
 }
 
 // User returns the user of the stream; "": anonymous.
@@ -93,6 +105,10 @@ func (st *Stream) User() string { return st.user }
 // Start gives the stream its connection and sends head, the head of the HTTP answer. It returns at
 // once. The stream closes the connection at the end.
 func (st *Stream) Start(conn net.Conn, head []byte) {
+	st.start(conn, func() { st.catchUp(head, "") })
+}
+
+func (st *Stream) start(conn net.Conn, run func()) {
 	h := st.hub
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -101,7 +117,7 @@ func (st *Stream) Start(conn net.Conn, head []byte) {
 		go st.close()
 		return
 	}
-	h.wg.Go(func() { st.catchUp(head, "") })
+	h.wg.Go(run)
 }
 
 // join lets the reader serve the stream from now on, and sends what the reader has handled since
@@ -147,17 +163,27 @@ func (st *Stream) join(at fsm.Revision) (again bool, err error) {
 	st.skip = max(at, h.handled)
 	st.register()
 	if !st.reading && st.wake == nil {
-		st.reading = true
 		st.share()
-		st.lastHeard.Store(time.Now().UnixNano())
-		if h.poll.add(st) {
-			h.wg.Add(1) // until close
-		} else {
-			h.wg.Go(st.readLoop)
-		}
+		st.listen()
 	}
 	return false, nil
 }
+
+// listen begins to wait for what the client sends. The caller holds the hub's lock.
+func (st *Stream) listen() {
+	st.reading = true
+	st.lastHeard.Store(time.Now().UnixNano())
+	switch h := st.hub; {
+	case st.isList(): // its carrier does
+	case h.poll.add(st):
+		h.wg.Add(1) // until close
+	default:
+		h.wg.Go(st.readLoop)
+	}
+}
+
+// isList reports whether the stream is one of several in a WebSocket.
+func (st *Stream) isList() bool { return st.number != 0 }
 
 // missed returns what the stream shows of the events after from, up to to.
 func (st *Stream) missed(v *fsm.View, from, to fsm.Revision) (frames []*frame, err error) {
@@ -192,13 +218,8 @@ func (st *Stream) register() {
 		}
 		h.byUser[st.user][st] = struct{}{}
 	}
-	if st.wake == nil {
-		h.nextBeat = (h.nextBeat + beatCount - 1) % beatCount // backwards, so that a first stream is not due at once
-		st.beat = h.nextBeat
-		if h.byBeat[st.beat] == nil {
-			h.byBeat[st.beat] = map[*Stream]struct{}{}
-		}
-		h.byBeat[st.beat][st] = struct{}{}
+	if st.wake == nil && !st.isList() {
+		st.addBeat()
 	}
 	st.joined = true
 	h.count++
@@ -208,6 +229,24 @@ func (st *Stream) register() {
 		case h.firstStream <- struct{}{}:
 		default:
 		}
+	}
+	st.wakeBeats()
+}
+
+// addBeat gives the stream its turn for heartbeats. The caller holds the hub's lock.
+func (st *Stream) addBeat() {
+	h := st.hub
+	h.nextBeat = (h.nextBeat + beatCount - 1) % beatCount // backwards, so that a first stream is not due at once
+	st.beat = h.nextBeat
+	if h.byBeat[st.beat] == nil {
+		h.byBeat[st.beat] = map[*Stream]struct{}{}
+	}
+	h.byBeat[st.beat][st] = struct{}{}
+}
+
+// wakeBeats starts the heartbeats if the stream is the only one. The caller holds the hub's lock.
+func (st *Stream) wakeBeats() {
+	if h := st.hub; h.count+len(h.muxes) == 1 {
 		select {
 		case h.firstBeat <- st.beat:
 		default:
@@ -247,6 +286,12 @@ func (st *Stream) unregister() {
 			delete(h.byUser, st.user)
 		}
 	}
+	st.removeBeat()
+}
+
+// removeBeat undoes addBeat. The caller holds the hub's lock.
+func (st *Stream) removeBeat() {
+	h := st.hub
 	if delete(h.byBeat[st.beat], st); len(h.byBeat[st.beat]) == 0 {
 		h.byBeat[st.beat] = nil
 	}
@@ -290,6 +335,12 @@ func (st *Stream) end(e ending) {
 		st.wakeFeed()
 		return
 	}
+	if st.isList() {
+		if st.mux.drop(st) {
+			st.send(e.frame(true))
+		}
+		return
+	}
 	st.unregister()
 	st.mu.Lock()
 	defer st.mu.Unlock()
@@ -302,7 +353,7 @@ func (st *Stream) finish(e ending) {
 	if st.ended {
 		return
 	}
-	st.push(e.frame(st.socket))
+	st.push(queued{frame: e.frame(st.socket)})
 	st.ended = true
 }
 
@@ -325,7 +376,7 @@ func (st *Stream) onReadable() {
 }
 
 // readClient reads what the client sends, or returns an error if it has left. Only the control
-// frames of a WebSocket matter.
+// frames of a WebSocket matter, unless it is that of a Mux.
 func (st *Stream) readClient() error {
 	if st.socket {
 		st.lastHeard.Store(time.Now().UnixNano())
@@ -345,9 +396,13 @@ func (st *Stream) readFrame() error {
 	if err := st.conn.SetReadDeadline(time.Now().Add(SilenceTimeout)); err != nil {
 		return err
 	}
+	state := ws.StateServerSide
+	if st.fragments {
+		state |= ws.StateFragmented
+	}
 	header, err := ws.ReadHeader(st.conn)
 	if err == nil {
-		err = ws.CheckHeader(header, ws.StateServerSide)
+		err = ws.CheckHeader(header, state)
 	}
 	if err != nil {
 		return err
@@ -355,25 +410,27 @@ func (st *Stream) readFrame() error {
 	if header.Length > MaxClientBytes || !header.OpCode.IsControl() && header.OpCode.IsReserved() {
 		return errClientClosed
 	}
-	if !header.OpCode.IsControl() || header.OpCode == ws.OpPong {
-		_, err := io.CopyN(io.Discard, st.conn, header.Length)
-		return err
-	}
 	payload := make([]byte, header.Length)
 	if _, err := io.ReadFull(st.conn, payload); err != nil {
 		return err
 	}
 	ws.Cipher(payload, header.Mask, 0)
-	if header.OpCode == ws.OpClose {
+	switch header.OpCode {
+	case ws.OpPong:
+	case ws.OpPing:
+		st.send(&frame{b: frameBytes(ws.NewPongFrame(payload))})
+	case ws.OpClose: // close follows when the answer is written
 		st.mu.Lock()
 		defer st.mu.Unlock()
 		if !st.ended {
-			st.push(&frame{b: frameBytes(ws.NewCloseFrame(nil))})
+			st.push(queued{frame: &frame{b: frameBytes(ws.NewCloseFrame(nil))}})
 			st.ended = true
 		}
-		return nil // close follows when the frame is written
+	default:
+		if st.fragments = !header.Fin; st.mux != nil {
+			return st.mux.receive(header, payload)
+		}
 	}
-	st.send(&frame{b: frameBytes(ws.NewPongFrame(payload))})
 	return nil
 }
 
@@ -393,11 +450,14 @@ func (st *Stream) abort() {
 	}
 }
 
-// close ends the stream and frees all that it has.
+// close ends a stream that has a connection, and frees all that it has.
 func (st *Stream) close() {
 	st.closing.Do(func() {
 		st.hub.mu.Lock()
 		st.unregister()
+		if st.mux != nil {
+			st.mux.unregister()
+		}
 		st.closed = true
 		polled := st.polled != 0
 		st.hub.mu.Unlock()

@@ -17,9 +17,31 @@ func (st *Stream) choose(forSSE, forWS *frame) *frame {
 	return forSSE
 }
 
-// send queues a frame. If the client has not read the last ones and the queue gets too long, the
-// stream ends.
+// queued is a frame in a queue. In that of a Mux, list says whose it is.
+type queued struct {
+	*frame
+	list int32
+}
+
+// send queues a frame for the client.
 func (st *Stream) send(f *frame) {
+	if st.isList() {
+		st.mux.carrier.enqueue(queued{f, st.number})
+		return
+	}
+	st.enqueue(queued{frame: f})
+}
+
+// hasEnded reports whether nothing more may be sent.
+func (st *Stream) hasEnded() bool {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	return st.ended
+}
+
+// enqueue adds a frame to the stream's own queue. If the client has not read the last ones and the
+// queue gets too long, the stream ends.
+func (st *Stream) enqueue(f queued) {
 	st.mu.Lock()
 	defer st.mu.Unlock()
 	if st.ended {
@@ -46,7 +68,7 @@ func (st *Stream) isCrowding(n int) bool {
 
 // push adds a frame to the queue and starts a goroutine that writes it. The caller holds the lock
 // of the queue.
-func (st *Stream) push(f *frame) {
+func (st *Stream) push(f queued) {
 	if f.queues.Add(1) == 1 {
 		st.hub.queued.Add(int64(len(f.b)))
 	}
@@ -58,14 +80,14 @@ func (st *Stream) push(f *frame) {
 	}
 }
 
-func (h *Hub) unqueue(f *frame) {
+func (h *Hub) unqueue(f queued) {
 	if f.queues.Add(-1) == 0 {
 		h.queued.Add(int64(-len(f.b)))
 	}
 }
 
 // take empties the queue and returns its frames.
-func (st *Stream) take() []*frame {
+func (st *Stream) take() []queued {
 	st.mu.Lock()
 	defer st.mu.Unlock()
 	queue := st.queue
@@ -77,12 +99,8 @@ func (st *Stream) take() []*frame {
 func (st *Stream) drain() {
 	for {
 		st.writing.Lock()
-		queue := st.take()
-		err := st.write(queue)
+		err := st.writeQueue()
 		st.writing.Unlock()
-		for _, f := range queue {
-			st.hub.unqueue(f)
-		}
 		st.mu.Lock()
 		if err == nil && len(st.queue) > 0 {
 			st.mu.Unlock()
@@ -98,7 +116,20 @@ func (st *Stream) drain() {
 	}
 }
 
-func (st *Stream) write(queue []*frame) error {
+// writeQueue writes what is queued now. The caller holds the lock for writing.
+func (st *Stream) writeQueue() error {
+	queue := st.take()
+	err := st.write(queue)
+	for _, f := range queue {
+		st.hub.unqueue(f)
+	}
+	return err
+}
+
+func (st *Stream) write(queue []queued) error {
+	if st.mux != nil {
+		return st.mux.writeQueued(queue)
+	}
 	if len(queue) == 0 {
 		return nil
 	}

@@ -64,6 +64,9 @@ func (g *Get) Each(q *query.Query, f func(o *fsm.Object) error) error {
 // Table returns the table of kinds.
 func (p *Planner) Table() *kinds.Table { return p.table }
 
+// StreamsShowUsers reports whether streams and feeds say who made a change.
+func (p *Planner) StreamsShowUsers() bool { return p.cfg.HTTP.StreamUsers }
+
 // Visible returns an object as clients see it.
 func (p *Planner) Visible(o fsm.Object) fsm.Object { return p.visible(o) }
 

@@ -24,6 +24,11 @@ var basicAuth = plugins.Capability{Name: "basicauth", Body: `{"description":"Ver
 var schemaCapability = plugins.Capability{Name: "schema", Body: `{"description":"Validates collection records with JSON schemas.",` +
 	`"url":"https://kinto.readthedocs.io/en/latest/api/1.x/collections.html#collection-json-schema"}`}
 
+// nodesCapability exists if the node has a public URL.
+var nodesCapability = plugins.Capability{Name: "nodes", BodyAt: func(base string) string {
+	return `{"description":"Lists the URLs of all nodes.","url":` + string(canon.AppendString(nil, base+"/__nodes__")) + `}`
+}}
+
 var helloMethods = []string{http.MethodGet, http.MethodHead}
 
 // hello answers GET /.
@@ -109,6 +114,9 @@ func (p *Plan) describeUser(r *protocol.Request) (canon.Value, error) {
 
 func (p *Plan) allCapabilities() ([]plugins.Capability, error) {
 	all := slices.Clip(p.capabilities)
+	if p.cfg.HTTP.PublicURL != "" {
+		all = append(all, nodesCapability)
+	}
 	for _, provider := range p.providers {
 		if slow, ok := provider.(plugins.Preparer); ok {
 			if err := slow.Prepare(p.ctx); err != nil {

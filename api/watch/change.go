@@ -2,6 +2,8 @@ package watch
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"slices"
 	"strconv"
@@ -304,7 +306,24 @@ func (w *Watch) AppendChange(b []byte, c *Change, verdict Verdict) ([]byte, erro
 	default:
 		b = append(canon.AppendString(append(b, `{"id":`...), e.Path.ID()), '}')
 	}
-	return append(b, '}'), nil
+	return append(c.appendAuthor(b), '}'), nil
+}
+
+// requestBytes is how much of a request's id a change shows.
+const requestBytes = 8
+
+// appendAuthor appends where a change comes from. The id of a request with an Idempotency-Key is a
+// SHA-256 of the user and the key, so the writer can tell that the change is his. Other ids are
+// shorter, and no client knows them.
+func (c *Change) appendAuthor(b []byte) []byte {
+	e := c.Event
+	if len(e.RequestID) == sha256.Size {
+		b = append(hex.AppendEncode(append(b, `,"request":"`...), e.RequestID[:requestBytes]), '"')
+	}
+	if e.UserID != "" && c.planner.StreamsShowUsers() {
+		b = canon.AppendString(append(b, `,"by":`...), e.UserID)
+	}
+	return b
 }
 
 // appendName appends which object it is, up to the data.

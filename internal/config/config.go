@@ -192,6 +192,13 @@ type HTTP struct {
 	PublicScheme string
 	// PublicHost replaces host and port in URLs in answers. Empty: the request's.
 	PublicHost string
+	// PublicURL is where clients reach this very node. Empty: they are not told.
+	PublicURL string
+	// AppDir is a folder whose files are served outside /v1, and AppPolicy replaces their
+	// Content-Security-Policy. Both can be empty.
+	AppDir, AppPolicy string
+	// StreamUsers says that streams and feeds show who made a change.
+	StreamUsers bool
 	// TLSCert and TLSKey are PEM files. With them, the port only serves HTTPS.
 	TLSCert, TLSKey string
 	// TrustedProxies are believed when they say in X-Forwarded-For where a request comes from.

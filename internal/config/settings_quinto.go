@@ -19,6 +19,7 @@ var nodeName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
 func quintoSettings() []Setting {
 	rows := append(append(clusterSettings(), wireSettings()...), limitSettings()...)
 	rows = append(rows, sessionSettings()...)
+	rows = append(rows, siteSettings()...)
 	rows = append(rows, healthSettings()...)
 	rows = append(rows, timeoutSettings()...)
 	rows = append(rows, attachmentSettings()...)

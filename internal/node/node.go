@@ -124,6 +124,9 @@ func (n *Node) open(ctx context.Context, o Options) error {
 	if n.listener, err = n.below.Listen(address); err != nil {
 		return fmt.Errorf("HTTP address %s: %w", address, err)
 	}
+	if err = c.CheckAppDir(); err != nil {
+		return err
+	}
 	if n.name, err = NameOf(c); err != nil {
 		return err
 	}

@@ -22,7 +22,7 @@ func (n *Node) clusterConfig(events *cluster.StoreEvents) cluster.Config {
 	c := n.config
 	settings := cluster.Config{
 		Name: n.name, DataDir: c.Cluster.DataDir, Memory: c.Memory,
-		ClusterAddr: c.Cluster.Address, GossipAddr: c.Cluster.Gossip, HTTPAddr: n.httpAddr(),
+		ClusterAddr: c.Cluster.Address, GossipAddr: c.Cluster.Gossip, HTTPAddr: n.httpAddr(), PublicURL: c.HTTP.PublicURL,
 		Join: c.Cluster.Join, Expect: c.Cluster.Expect,
 		HeartbeatTimeout: c.Raft.HeartbeatTimeout, ElectionTimeout: c.Raft.ElectionTimeout,
 		LeaderLease: c.Raft.LeaseTimeout, CommitTimeout: c.Raft.CommitTimeout,

@@ -1,0 +1,304 @@
+package live
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/gobwas/ws"
+
+	"quinto/api/protocol"
+	"quinto/internal/shares"
+)
+
+// Limits of a WebSocket for many lists.
+const (
+	MaxLists     = 100             // that it follows at a time
+	HelloTimeout = 5 * time.Second // until the first message of its client
+)
+
+// Opener opens the stream of a target, which is a path with a query, by Hub.Open. authorization is
+// what the client has sent in place of the header. If the response is not nil, it is the refusal.
+type Opener func(ctx context.Context, authorization, target string) (*Stream, *protocol.Response)
+
+// Mux is a WebSocket that carries many streams, its lists. A list is a Stream without a connection
+// and without a queue. It uses those of the carrier, which is a Stream that follows nothing. So the
+// changes of all lists arrive in the order of the log, and a heartbeat overtakes none of them.
+type Mux struct {
+	carrier *Stream
+	open    Opener
+	hello   *time.Timer // ends the socket if the client says nothing
+
+	// catchingUp is held by the list that catches up. With one at a time, a client that reads slowly
+	// holds only one of the node's turns.
+	catchingUp sync.Mutex
+
+	lists map[int32]*Stream // by the client's numbers; guarded by the hub's lock
+
+	// These belong to the goroutine that reads from the client.
+	greeted       bool
+	authorization string
+	message       []byte // its fragments so far
+}
+
+// order is a message of the client.
+type order struct {
+	Authorization string `json:"authorization"`
+	N             int32  `json:"n"`
+	Get           string `json:"get"`
+	Drop          int32  `json:"drop"`
+}
+
+// badOrder ends a socket whose client has sent something that is no order.
+var badOrder = ending{reason: "protocol", status: http.StatusBadRequest}
+
+var errManyLists = &protocol.Error{Status: http.StatusBadRequest, Errno: protocol.ErrnoInvalidParameters,
+	Message: fmt.Sprintf("A WebSocket can follow %d lists at a time.", MaxLists)}
+
+// OpenMux takes the place of a stream for a WebSocket that will carry others. If the response is not
+// nil, it is the refusal. Otherwise the caller calls Start.
+func (h *Hub) OpenMux(r *protocol.Request, open Opener) (*Mux, *protocol.Response) {
+	m := &Mux{open: open, lists: map[int32]*Stream{}}
+	m.carrier = &Stream{hub: h, mux: m, socket: true, who: shares.By(r.Client, ""), opened: shares.Nanos()}
+	if refusal := h.takePlace(m.carrier, r); refusal != nil {
+		return nil, refusal
+	}
+	return m, nil
+}
+
+// Start is like Stream.Start.
+func (m *Mux) Start(conn net.Conn, head []byte) {
+	m.carrier.start(conn, func() {
+		if m.carrier.writeAll(head) != nil || !m.register() {
+			m.carrier.close()
+		}
+	})
+}
+
+// register begins to read from the client and to send heartbeats, unless it is too late.
+func (m *Mux) register() bool {
+	c, h := m.carrier, m.carrier.hub
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.closed || c.closed {
+		return false
+	}
+	m.hello = time.AfterFunc(HelloTimeout, func() { m.end(ending{reason: "protocol", status: http.StatusRequestTimeout}) })
+	h.muxes[m] = struct{}{}
+	c.addBeat()
+	c.wakeBeats()
+	c.listen()
+	return true
+}
+
+// unregister drops all lists of a socket that is closed. The caller holds the hub's lock.
+func (m *Mux) unregister() {
+	if m.hello != nil {
+		m.hello.Stop()
+	}
+	delete(m.carrier.hub.muxes, m)
+	m.carrier.removeBeat()
+	for _, st := range m.lists {
+		m.drop(st)
+	}
+}
+
+// end tells the client the reason and closes the socket.
+func (m *Mux) end(e ending) {
+	m.carrier.mu.Lock()
+	defer m.carrier.mu.Unlock()
+	m.carrier.finish(e)
+}
+
+// receive takes a fragment of a message. Orders are done one after the other, as the requests of a
+// connection are, so a client that sends many has to wait.
+func (m *Mux) receive(header ws.Header, payload []byte) error {
+	if m.message = append(m.message, payload...); len(m.message) > MaxClientBytes {
+		return errClientClosed
+	}
+	if !header.Fin {
+		return nil
+	}
+	var o order
+	err, first := json.Unmarshal(m.message, &o), !m.greeted
+	m.message, m.greeted = nil, true
+	if first {
+		m.hello.Stop()
+		m.authorization = o.Authorization
+	}
+	switch {
+	case m.carrier.hasEnded():
+	case err != nil, !first && o.Authorization != "":
+		m.end(badOrder)
+	case o.N > 0 && o.Get != "" && o.Drop == 0:
+		m.follow(o.N, o.Get)
+	case o.N == 0 && o.Get == "" && o.Drop > 0:
+		m.free(o.Drop)
+	case !first || o != order{Authorization: o.Authorization}:
+		m.end(badOrder)
+	}
+	return nil
+}
+
+// follow begins the list with a number, in place of the one that had it.
+func (m *Mux) follow(n int32, target string) {
+	h := m.carrier.hub
+	if m.free(n) >= MaxLists {
+		m.refuse(n, errManyLists.Response())
+		return
+	}
+	st, refusal := m.open(h.base, m.authorization, target)
+	if refusal != nil {
+		m.refuse(n, refusal)
+		return
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	st.mux, st.number = m, n
+	if h.closed || m.carrier.closed || st.closed { // the last: it has lost its place already
+		st.end(ending{reason: "places"})
+		st.release()
+		return
+	}
+	m.lists[n] = st
+	h.wg.Go(func() { st.catchUp(nil, "") })
+}
+
+func (m *Mux) refuse(n int32, refusal *protocol.Response) {
+	m.carrier.enqueue(queued{&frame{b: socketEvent(eventRefused, "", refusal.Body)}, n})
+}
+
+// free drops the list with a number, if there is one, and returns how many are left.
+func (m *Mux) free(n int32) (left int) {
+	h := m.carrier.hub
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if st := m.lists[n]; st != nil {
+		m.drop(st)
+	}
+	return len(m.lists)
+}
+
+// drop ends a list without telling the client, and reports whether it had not ended before. A list
+// that catches up keeps its place until that work has stopped. The caller holds the hub's lock.
+func (m *Mux) drop(st *Stream) bool {
+	if st.joined {
+		st.unregister()
+		st.release()
+	}
+	if m.lists[st.number] == st {
+		delete(m.lists, st.number)
+	}
+	st.closed = true
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	lasted := !st.ended
+	st.ended = true
+	return lasted
+}
+
+// catchUp is Stream.catchUp for a list. Whatever ends the list, the client is told: it does not see
+// a connection close.
+func (m *Mux) catchUp(st *Stream, reason string) {
+	m.catchingUp.Lock()
+	defer m.catchingUp.Unlock()
+	err := net.ErrClosed
+	if !st.hasEnded() {
+		if err = st.becomeLive(newCatchUpWriter(st), reason); err == nil {
+			return
+		}
+	}
+	e := ending{reason: "error", status: http.StatusServiceUnavailable}
+	var refused *endedError
+	if errors.As(err, &refused) {
+		e = refused.ending
+	}
+	st.hub.mu.Lock()
+	defer st.hub.mu.Unlock()
+	st.end(e)
+	st.release()
+}
+
+// write sends frames of a list that catches up, after all that is queued: the queue may have changes
+// of this list from before a reset.
+func (m *Mux) write(st *Stream, frames []byte) error {
+	c := m.carrier
+	c.writing.Lock()
+	defer c.writing.Unlock()
+	err := c.writeQueue()
+	if err == nil {
+		if c.hasEnded() || st.hasEnded() {
+			return net.ErrClosed
+		}
+		err = m.writeQueued([]queued{{&frame{b: frames}, st.number}})
+	}
+	if err != nil {
+		c.close()
+	}
+	return err
+}
+
+// writeQueued writes frames of the carrier's queue. Small ones are copied into one piece, and a
+// large one is not copied, so that clients that read slowly do not each hold a copy.
+func (m *Mux) writeQueued(queue []queued) error {
+	out := writers.Get().(*bufio.Writer)
+	out.Reset(connWriter{m.carrier})
+	defer writers.Put(out)
+	defer out.Reset(nil)
+	for _, f := range queue {
+		writeNumbered(out, f.list, f.b)
+	}
+	return out.Flush()
+}
+
+var writers = sync.Pool{New: func() any { return bufio.NewWriterSize(nil, catchUpBytes) }}
+
+// connWriter writes to the connection of a stream.
+type connWriter struct{ st *Stream }
+
+// Write implements io.Writer.
+func (w connWriter) Write(b []byte) (int, error) {
+	if err := w.st.writeAll(b); err != nil {
+		return 0, err
+	}
+	return len(b), nil
+}
+
+// inStep reports whether there are lists, and each is exactly as far as the reader. Only then can
+// one event id stand for all. The caller holds the hub's lock.
+func (m *Mux) inStep() bool {
+	for _, st := range m.lists {
+		if !st.joined || st.skip > st.hub.handled {
+			return false
+		}
+	}
+	return len(m.lists) > 0
+}
+
+// writeNumbered writes frames that were made for a WebSocket of their own, with each message as
+// [n,message]. Control frames are about the whole socket, so only number 0 has them. out keeps its
+// first error for Flush.
+func writeNumbered(out *bufio.Writer, n int32, frames []byte) {
+	in, prefix := bytes.NewBuffer(frames), fmt.Sprintf("[%d,", n)
+	for in.Len() > 0 {
+		header, _ := ws.ReadHeader(in) // the frames are ours, and complete
+		payload := in.Next(int(header.Length))
+		switch {
+		case !header.OpCode.IsControl():
+			header.Length += int64(len(prefix) + len("]"))
+			_ = ws.WriteHeader(out, header)
+			_, _ = out.WriteString(prefix)
+			_, _ = out.Write(payload)
+			_ = out.WriteByte(']')
+		case n == 0:
+			_ = ws.WriteFrame(out, ws.Frame{Header: header, Payload: payload})
+		}
+	}
+}
