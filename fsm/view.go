@@ -60,6 +60,9 @@ type ScanOptions struct {
 	Reverse    bool      // newest first
 	Tombstones bool      // also read tombstones
 	Borrow     bool      // the bytes of an object, too, are only valid during the call
+	// Keep, if set, may be asked with bytes that contain the data of an object. If it returns false,
+	// the object is skipped without being decoded. It only saves time: a Reader need not ask.
+	Keep func(row []byte) bool
 }
 
 // View is the state at one revision, from one snapshot of the store. So an object and the
@@ -328,6 +331,9 @@ func (v *View) Scan(list Path, o ScanOptions, f func(*Object) bool) error {
 	for ok := first(); ok; ok = next() {
 		if err := v.work.Spend(rowWork + len(it.Value())); err != nil {
 			return errors.Join(err, it.Close())
+		}
+		if o.Keep != nil && !o.Keep(it.Value()) {
+			continue
 		}
 		err := scanned(&obj, list, it, len(prefix), o.Borrow)
 		if err == nil {

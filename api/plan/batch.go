@@ -64,7 +64,7 @@ func (p *Planner) ReadBatch(r *protocol.Request) (*batch.Batch, error) {
 // decideBatch decides all parts, each on the state that the earlier ones leave. If a part ends in a
 // 5xx, nothing of the batch is done. In a transaction, the same holds for any error.
 func (p *Plan) decideBatch(outer *protocol.Request, b *batch.Batch) (*reply.Reply, error) {
-	p.batch = p.overlay != nil
+	p.batch, p.parts = p.overlay != nil, true
 	out := &reply.Reply{Status: 200, Header: []protocol.HeaderField{protocol.ContentTypeJSON}, Batch: []reply.Entry{}}
 	for i := range b.Parts {
 		r, echo, ok := b.Parts[i].Request(outer)
@@ -135,7 +135,7 @@ func failedTransaction(done []reply.Entry, b *batch.Batch, outer *protocol.Reque
 // the answer. The error can be a *plugins.Later. It is fsm.ErrTrimmed for what can no longer be
 // read.
 func (p *Plan) DecideLeftOut(out *reply.Reply, r *protocol.Request, b *batch.Batch) error {
-	p.batch = true
+	p.batch, p.parts = true, true
 	for i := range out.Batch {
 		if !out.Batch[i].Out.LeftOut() {
 			continue

@@ -16,11 +16,12 @@ import (
 // call is a request about an object or a list.
 type call struct {
 	*access
-	r       *protocol.Request
-	body    body
-	scope   plugins.Scope // what exists for the request, if the kind has a rule for that
-	current fsm.Object    // the object of the request; for POST the one that the body names
-	shared  *Sharing      // not nil: only what is shared with the sender exists
+	r        *protocol.Request
+	body     body
+	scope    plugins.Scope // what exists for the request, if the kind has a rule for that
+	current  fsm.Object    // the object of the request; for POST the one that the body names
+	shared   *Sharing      // not nil: only what is shared with the sender exists
+	grantees []string      // see findGrantees
 
 	ifMatch, ifNoneMatch protocol.Condition
 	foreign              []protocol.Problem // an origin that is not allowed; reported before everything else

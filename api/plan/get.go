@@ -53,8 +53,16 @@ func (g *Get) Object() (fsm.Object, *kinds.Kind) { return g.c.visible(g.c.curren
 // Each calls f for the objects of the list that match a query, the oldest first, until f returns an
 // error. The object is only valid during the call.
 func (g *Get) Each(q *query.Query, f func(o *fsm.Object) error) error {
+	l, bounds := &listing{call: g.c, q: q.Snapshot(g.c.spend)}, fsm.ScanOptions{Borrow: true}
+	from, err := l.choose(bounds, true)
+	if err == nil && !from.ordered && from.name != byIDs {
+		from, err = l.unindexed(bounds, false)
+	}
+	if err != nil {
+		return err
+	}
 	var failed error
-	err := (&listing{call: g.c, q: q}).scanShown(fsm.ScanOptions{Borrow: true}, func(o *fsm.Object, _ query.Object) bool {
+	err = l.scanShown(from, func(o *fsm.Object, _ query.Object) bool {
 		failed = f(o)
 		return failed == nil
 	})
@@ -70,8 +78,8 @@ func (p *Planner) StreamsShowUsers() bool { return p.cfg.HTTP.StreamUsers }
 // Visible returns an object as clients see it.
 func (p *Planner) Visible(o fsm.Object) fsm.Object { return p.visible(o) }
 
-// StreamQuery reads the query string of a stream of a list. The error is a refusal.
-func (p *Planner) StreamQuery(raw string, k *kinds.Kind, now fsm.Timestamp) (*query.Query, error) {
-	q, err := query.Parse(raw, query.Options{Now: int64(now), MaxFetch: p.cfg.Limits.FetchSize, KnownFields: k.Fields})
+// StreamQuery reads the query string of a stream of a list. The error can be a refusal.
+func (p *Plan) StreamQuery(raw string, list fsm.Path) (*query.Query, error) {
+	q, err := p.parseQuery(list, raw, query.Options{Now: int64(p.now), MaxFetch: p.cfg.Limits.FetchSize})
 	return q, QueryError(err)
 }

@@ -4,11 +4,9 @@ import (
 	"bytes"
 	"cmp"
 	"errors"
-	"math"
 	"net/http"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 
 	"quinto/api/admission"
@@ -23,6 +21,11 @@ type listing struct {
 	*call
 	q     *query.Query
 	began fsm.Timestamp // last_modified of the list when its first page was read; 0 where that is not its ETag
+
+	// For the header Quinto-Query.
+	how      string // the name of the source
+	rows     int    // that were read
+	building string // an index that would fit, and how far it is built
 }
 
 // QueryError returns the answer to an error of package query.
@@ -45,6 +48,16 @@ func queryProblems(e *query.Error) (problems []protocol.Problem) {
 	return problems
 }
 
+// parseQuery is query.Parse with the text index of the list.
+func (p *Plan) parseQuery(list fsm.Path, raw string, o query.Options) (q *query.Query, err error) {
+	if raw != "" {
+		if o.SearchName, o.SearchFields, err = p.TextIndex(list); err != nil {
+			return nil, err
+		}
+	}
+	return query.Parse(raw, o)
+}
+
 // list answers GET, HEAD and DELETE of a list.
 func (c *call) list(problems []protocol.Problem) (*reply.Reply, error) {
 	info, err := c.state.List(c.List)
@@ -55,7 +68,7 @@ func (c *call) list(problems []protocol.Problem) (*reply.Reply, error) {
 		return nil, err
 	}
 	limits := &c.cfg.Limits
-	q, err := query.Parse(c.r.Query, query.Options{Now: max(int64(c.now), int64(info.Timestamp)),
+	q, err := c.parseQuery(c.List, c.r.Query, query.Options{Groups: true, Now: max(int64(c.now), int64(info.Timestamp)),
 		PaginateBy: limits.PaginateBy, MaxFetch: limits.FetchSize, KnownFields: c.Kind.Fields,
 		TextFields: c.Kind.TextFields, Delete: c.r.Method == http.MethodDelete, Spend: c.spend})
 	var bad *query.Error
@@ -85,6 +98,8 @@ func (c *call) list(problems []protocol.Problem) (*reply.Reply, error) {
 		answer = l.delete
 	}
 	out, err := answer(&info)
+	l.showCost(out)
+	l.logSlowScan()
 	return l.withAlert(out), err
 }
 
@@ -118,10 +133,17 @@ func (l *listing) read(info *fsm.ListInfo) (*reply.Reply, error) {
 		showCount(out, n)
 		return out, err
 	}
-	if _, named := l.q.IDs(); !named && !l.batch && l.q.ScanRange().Ordered {
-		return out, l.stream(out, info)
+	if l.q.Group != nil {
+		return out, l.groups(out)
 	}
-	objects, more, err := l.page(l.q.IncludesTombstones())
+	from, err := l.pageSource(l.q.IncludesTombstones())
+	if err != nil {
+		return nil, err
+	}
+	if from.ordered && !l.batch && l.q.ScanRange().Ordered {
+		return out, l.stream(out, info, from)
+	}
+	objects, more, err := l.page(from)
 	if err != nil {
 		return nil, err
 	}
@@ -148,16 +170,13 @@ const maxBuffer = 256 << 10
 
 // stream makes the body of a GET in the order of the list: directly from the rows of the store,
 // without collecting a page.
-func (l *listing) stream(out *reply.Reply, info *fsm.ListInfo) error {
-	r := l.q.ScanRange()
-	bounds := fsm.ScanOptions{Reverse: r.Descending, Tombstones: l.q.IncludesTombstones(), Borrow: true}
-	setBounds(&bounds, r.Since, r.Before)
+func (l *listing) stream(out *reply.Reply, info *fsm.ListInfo, from *source) error {
 	buffer := buffers.Get().(*[]byte) // the pool makes nothing else
 	b, n, more, large := append((*buffer)[:0], `{"data":[`...), 0, false, false
 	var last query.Object
 	most := l.bytesLeft()
 	var noPlace error
-	err := l.scanShown(bounds, func(o *fsm.Object, v query.Object) bool {
+	err := l.scanShown(from, func(o *fsm.Object, v query.Object) bool {
 		if !l.q.After(v) {
 			return true
 		}
@@ -199,171 +218,34 @@ func (l *listing) stream(out *reply.Reply, info *fsm.ListInfo) error {
 	return l.addNextPage(out, last, n, newNonce())
 }
 
-// count returns how many objects match, on all pages together.
-func (l *listing) count(info *fsm.ListInfo) (n int64, err error) {
-	if l.shared == nil && !l.scoped() && unfiltered(l.r.Query) {
-		return info.Count, nil
-	}
-	bounds := fsm.ScanOptions{Borrow: true}
-	since, _ := l.q.SinceBound()
-	before, _ := l.q.BeforeBound()
-	setBounds(&bounds, since, before)
-	err = l.scanShown(bounds, func(o *fsm.Object, v query.Object) bool {
-		if !o.Deleted {
-			n++
-		}
-		return true
-	})
-	return n, err
-}
-
-// unfiltered reports whether a query string has no filter, so that all objects of the list match.
-func unfiltered(raw string) bool {
-	for piece := range strings.SplitSeq(raw, "&") {
-		name, _, _ := strings.Cut(piece, "=")
-		if piece != "" && (name == "" || name[0] != '_' || name == "_since" || name == "_before" || name == "_to") {
-			return false
-		}
-	}
-	return true
-}
-
-// setBounds sets the bounds of a scan from exclusive bounds of last_modified.
-func setBounds(o *fsm.ScanOptions, since, before int64) {
-	if since != math.MinInt64 {
-		if since == math.MaxInt64 {
-			since-- // no object is later, and the bound below excludes all others
-		}
-		o.Start = &fsm.Position{LastModified: fsm.Timestamp(since + 1)}
-	}
-	if before != math.MaxInt64 {
-		o.End = &fsm.Position{LastModified: fsm.Timestamp(before)}
-	}
-}
-
-// QueryObject returns an object in the form that package query reads.
-func QueryObject(o *fsm.Object) query.Object {
-	return query.Object{ID: o.Path.ID(), LastModified: int64(o.LastModified), Deleted: o.Deleted, Data: o.Data}
-}
-
-// scan calls f for the objects that may match and that the sender may see: those that the query
-// names by id, or those within bounds.
-func (l *listing) scan(bounds fsm.ScanOptions, f func(o *fsm.Object) bool) error {
-	check := func(o *fsm.Object) bool {
-		if !l.shared.Includes(o) {
-			return true
-		}
-		if len(l.Kind.Hidden) == 0 {
-			return f(o)
-		}
-		visible := l.visible(*o)
-		return f(&visible)
-	}
-	ids, named := l.q.IDs()
-	if l.scoped() {
-		if named && !slices.Contains(ids, l.scope.ID) {
-			return nil
-		}
-		ids, named = []string{l.scope.ID}, true
-	}
-	if !named {
-		if done, err := l.scanAbout(bounds, check); done || err != nil {
-			return err
-		}
-		return l.state.Scan(l.List, bounds, check)
-	}
-	for _, id := range ids {
-		if !l.Kind.ValidID(id) {
-			continue // an id with a slash would name another object
-		}
-		o, err := l.state.Get(l.List.Child(id))
-		if err != nil {
-			return err
-		}
-		if o.Revision != 0 && (!o.Deleted || bounds.Tombstones) && !check(&o) {
-			return nil
-		}
-	}
-	return nil
-}
-
-// scanAbout is scan for a query that only matches entries about one object, as of a history. done
-// is false if it is another query.
-func (l *listing) scanAbout(bounds fsm.ScanOptions, f func(o *fsm.Object) bool) (done bool, err error) {
-	v, isView := l.state.(*fsm.View)
-	if l.Kind.About == nil || !isView {
-		return false, nil
-	}
-	target := l.Kind.About(l.List, l.q.Text)
-	if target == "" {
-		return false, nil
-	}
-	return v.EntriesOf(l.List, target, bounds, f)
-}
-
-// scanShown calls f for the objects that match, with the data that clients see. If the kind makes
-// that data, the part of it that costs time is only made for matches, unless the query looks at it.
-func (l *listing) scanShown(bounds fsm.ScanOptions, f func(o *fsm.Object, v query.Object) bool) error {
-	show := l.Kind.Show
-	early := show != nil && l.q.Uses(l.Kind.Late)
-	var failed error
-	shown := func(o *fsm.Object, whole bool) (v query.Object) {
-		if v = QueryObject(o); show != nil && !o.Deleted && failed == nil {
-			v.Data, failed = show(l.state, o, whole)
-			l.spend(len(v.Data))
-		}
-		return v
-	}
-	err := l.scan(bounds, func(o *fsm.Object) bool {
-		v := shown(o, early)
-		if failed != nil || !l.q.Match(v) {
-			return failed == nil
-		}
-		if show != nil && !early {
-			v = shown(o, true)
-		}
-		return failed == nil && f(o, v)
-	})
-	return errors.Join(err, failed, l.view.Work().Spend(0)) // without time left, Match misses objects
-}
-
-// MaxPageBytes is the size in bytes at which a page of a list ends. The lists in the answer to a
-// batch share it. If the batch can write, they share a quarter, because the answer may travel
-// between nodes.
-const MaxPageBytes = 16 << 20
-
-// bytesLeft is the size at which the next page ends. A page has at least one object.
+// bytesLeft is the size at which the next page ends. A page has at least one object. The lists in
+// the answer to a batch share one limit. If the batch can write, they share a quarter, because the
+// answer may travel between nodes.
 func (p *Plan) bytesLeft() int {
-	most := p.pageBytes
+	most := p.cfg.Limits.PageBytes
 	if p.batch {
 		most /= 4
 	}
 	return max(1, most-p.listed)
 }
 
-// page returns the objects of the page. If the query has the order of the list, it reads no more
-// than these.
-func (l *listing) page(tombstones bool) (objects []query.Object, more bool, err error) {
-	r := l.q.ScanRange()
-	bounds := fsm.ScanOptions{Reverse: r.Descending, Tombstones: tombstones, Borrow: true}
-	setBounds(&bounds, r.Since, r.Before)
-	_, named := l.q.IDs()
-	ordered := r.Ordered && !named && !l.scoped()
+// page returns the objects of the page. Of an ordered source it reads no more than these.
+func (l *listing) page(from *source) (objects []query.Object, more bool, err error) {
 	most, deletes := l.bytesLeft(), l.r.Method == http.MethodDelete
 	if deletes {
-		most = l.pageBytes // of what the order depends on
+		most = l.cfg.Limits.PageBytes // of what the order depends on
 	}
 	page := l.q.NewPage(most)
 	var noPlace error
-	err = l.scanShown(bounds, func(o *fsm.Object, v query.Object) bool {
+	err = l.scanShown(from, func(o *fsm.Object, v query.Object) bool {
 		if v.Revision = uint64(o.Revision); deletes {
-			v.Data = l.q.SortData(v)
+			v = l.q.Lean(v)
 		}
 		if noPlace = admission.Grow(l.ctx, l.listed+page.Bytes()+len(v.Data)); noPlace != nil {
 			return false
 		}
 		page.Add(v)
-		return !ordered || !page.Full()
+		return !from.ordered || !page.Full()
 	})
 	objects, more = page.Objects()
 	return objects, more, errors.Join(err, noPlace)

@@ -75,7 +75,11 @@ func (l *listing) delete(info *fsm.ListInfo) (*reply.Reply, error) {
 	if hasFiles {
 		l.q.Limit = min(l.q.Limit, MaxDeletedFiles)
 	}
-	objects, more, err := l.page(false)
+	from, err := l.pageSource(false)
+	if err != nil {
+		return nil, err
+	}
+	objects, more, err := l.page(from)
 	if err != nil {
 		return nil, err
 	}

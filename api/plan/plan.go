@@ -32,6 +32,7 @@ type Plan struct {
 	made   map[fsm.Path]int // which of ops made an object as it is now
 	lists  []fsm.Path       // lists whose content or time the plan depends on
 	batch  bool             // the requests of a batch that may write share ops
+	parts  bool             // the requests are those of any batch
 	dry    bool             // nothing will be proposed, so hooks are not asked
 	memo   map[string]any   // for hooks
 	drawn  int              // how many ids were made for POSTs

@@ -48,8 +48,8 @@ type Options struct {
 	ConfigInfo     []byte             // JSON for the hello view's config; nil: null
 	Meter          *plugins.Meter     // of durations; nil: none
 	Logger         hclog.Logger       // of errors that clients only see as 500; nil: none
-	// PageBytes and MaxGranted replace MaxPageBytes and MaxGranted in tests; 0: they do not.
-	PageBytes, MaxGranted int
+	// MaxGranted replaces the constant in tests; 0: it does not.
+	MaxGranted int
 	// Other answers a part of a batch whose path leads to none of these, such as the utility
 	// endpoints. If it returns nil, the answer is a 404. It must not write.
 	Other func(ctx context.Context, r *protocol.Request) *protocol.Response
@@ -69,6 +69,7 @@ type Planner struct {
 	cors       *cors.Policy
 	schemas    schema.Cache
 	unshared   unsharedLists
+	slow       slowLists
 	meter      *plugins.Meter
 	log        hclog.Logger
 
@@ -84,7 +85,6 @@ type Planner struct {
 	configInfo   []byte
 
 	hasHidden  bool // some kind has hidden fields
-	pageBytes  int  // see MaxPageBytes
 	maxGranted int  // see MaxGranted
 }
 
@@ -93,7 +93,7 @@ func New(o Options) (*Planner, error) {
 	p := &Planner{cfg: o.Config, policies: o.Authenticators, sessions: o.Sessions, hooks: o.Hooks, aliases: o.Aliases, other: o.Other, cors: cors.New(o.Config),
 		schemas: schema.Cache{Backtrack: o.Config.SchemaBacktracking}, meter: o.Meter, log: o.Logger,
 		capabilities: o.Capabilities, providers: o.Providers, users: o.Users, version: o.Version, configInfo: o.ConfigInfo,
-		pageBytes: cmp.Or(o.PageBytes, MaxPageBytes), maxGranted: cmp.Or(o.MaxGranted, MaxGranted)}
+		maxGranted: cmp.Or(o.MaxGranted, MaxGranted)}
 	if p.configInfo == nil {
 		p.configInfo = []byte("null")
 	}

@@ -15,6 +15,9 @@ const RevisionHeader = "Quinto-Revision"
 // StalenessHeader says how old a stale answer can be: the ms since the last contact with the leader.
 const StalenessHeader = "Quinto-Staleness"
 
+// QueryHeader says how a list was read, and how many rows that took.
+const QueryHeader = "Quinto-Query"
+
 // A client says with one of these how fresh an answer has to be: linearizable, session or stale.
 const (
 	ConsistencyHeader = "Quinto-Consistency"

@@ -12,77 +12,104 @@ import (
 	"golang.org/x/text/language"
 
 	"quinto/internal/canon"
+	"quinto/internal/words"
 )
 
-// op is the operator of a filter.
-type op uint8
+// Op is the operator of a filter.
+type Op uint8
 
+// The operators. Those up to OpContainsAny are Kinto's.
 const (
-	opEq op = iota
-	opNot
-	opLt
-	opMax
-	opMin
-	opGt
-	opIn
-	opExclude
-	opLike
-	opHas
-	opContains
-	opContainsAny
+	OpEq Op = iota
+	OpNot
+	OpLt
+	OpMax
+	OpMin
+	OpGt
+	OpIn
+	OpExclude
+	OpLike
+	OpHas
+	OpContains
+	OpContainsAny
+	OpAny
+	OpNone
+	OpSearch
 )
 
 // operators are in the order in which Kinto tries their prefixes.
 var operators = []struct {
 	prefix string
-	op     op
+	op     Op
 }{
-	{"lt_", opLt}, {"min_", opMin}, {"max_", opMax}, {"not_", opNot}, {"eq_", opEq}, {"gt_", opGt}, {"in_", opIn},
-	{"exclude_", opExclude}, {"like_", opLike}, {"has_", opHas}, {"contains_any_", opContainsAny}, {"contains_", opContains},
+	{"lt_", OpLt}, {"min_", OpMin}, {"max_", OpMax}, {"not_", OpNot}, {"eq_", OpEq}, {"gt_", OpGt}, {"in_", OpIn},
+	{"exclude_", OpExclude}, {"like_", OpLike}, {"has_", OpHas}, {"contains_any_", OpContainsAny}, {"contains_", OpContains},
 }
 
-// filter is a condition on a field. Conditions on last_modified are bounds of the Query instead.
-type filter struct {
-	field  string
+// Filter is a condition on an object.
+type Filter struct {
+	Op       Op
+	Field    string // for OpSearch the name of the text index; "" for OpAny and OpNone
+	Value    canon.Value
+	List     []canon.Value // for OpIn, OpExclude and OpContainsAny, sorted
+	Branches [][]Filter    // for OpAny and OpNone; a branch holds if all its filters do
+	Words    *words.Query  // for OpSearch
+
+	name   string   // as the client wrote it
 	path   []string // the field split at its dots
-	op     op
-	value  canon.Value
-	list   []canon.Value // for in, exclude and contains_any, sorted
-	glob   []string      // for like: the lower-case texts between the stars
-	passes int           // over the data of an object: one for each level of the field, and some for the value to compare with
+	glob   []string // for like: the lower-case texts between the stars
+	passes int      // over the data of an object: one for each level of the field, and some for the value to compare with
 }
 
 // splitOperator splits a name such as min_age. A name without an operator is a field that must be
 // equal.
-func splitOperator(name string) (op, string) {
+func splitOperator(name string) (Op, string) {
 	for _, o := range operators {
 		if field, ok := strings.CutPrefix(name, o.prefix); ok && isFieldName(field) {
 			return o.op, field
 		}
 	}
-	return opEq, name
+	return OpEq, name
 }
 
 // filters reads all parameters that are filters.
-func (p *parse) filters() error {
-	count := 0
+func (p *parse) filters() (err error) {
 	for i := range p.q.params {
-		name, value := strings.TrimSpace(p.q.params[i].name), p.values[i]
-		if strings.HasPrefix(name, "_") && name != "_since" && name != "_to" && name != "_before" {
-			continue
-		}
-		if count++; count > MaxFilters {
-			return refuseUnnamed(fmt.Sprintf("More than %d filters", MaxFilters))
-		}
-		var err error
-		if name[:min(1, len(name))] == "_" {
-			err = p.bound(name, value)
-		} else {
-			err = p.filter(name, value)
-		}
-		if err != nil {
+		if p.q.filters, err = p.parameter(p.q.filters, &p.q.params[i], p.values[i]); err != nil {
 			return err
 		}
+	}
+	return nil
+}
+
+// parameter appends a parameter to filters if it is one.
+func (p *parse) parameter(filters []Filter, a *param, value canon.Value) ([]Filter, error) {
+	name := strings.TrimSpace(a.name)
+	bound := name == "_since" || name == "_to" || name == "_before"
+	tree := isWord(name) && slices.ContainsFunc(a.values, holdsFilters)
+	switch {
+	case strings.HasPrefix(name, "_") && !bound:
+		return filters, nil
+	case len(a.values) > 1 && (tree || p.searches(name)):
+		return nil, refuse(name, `Given more than once: put them into one "all"`)
+	case tree:
+		return p.tree(filters, name, value, 1)
+	}
+	switch err := p.count(); {
+	case err != nil:
+		return nil, err
+	case bound:
+		return filters, p.bound(name, value)
+	case p.searches(name):
+		return p.search(filters, name, a.values[0]) // not as JSON: quotes make a phrase
+	}
+	return p.filter(filters, name, value, 0)
+}
+
+// count counts a condition, and refuses one too many.
+func (p *parse) count() error {
+	if p.conditions++; p.conditions > MaxFilters {
+		return refuseUnnamed(fmt.Sprintf("More than %d filters", MaxFilters))
 	}
 	return nil
 }
@@ -99,62 +126,64 @@ func (p *parse) bound(name string, value canon.Value) error {
 	}
 	if name == "_since" {
 		p.q.seen = max(p.q.seen, int64(ts))
-		return p.modified(opGt, value)
+		return p.modified(OpGt, value)
 	}
-	return p.modified(opLt, value)
+	return p.modified(OpLt, value)
 }
 
-func (p *parse) filter(name string, value canon.Value) error {
+// filter reads a condition on a field, and appends it to filters. At level 0, which is the query
+// string, one on last_modified brings tombstones, and mostly becomes a bound of the Query.
+func (p *parse) filter(filters []Filter, name string, value canon.Value, level int) ([]Filter, error) {
 	o, field := splitOperator(name)
 	if !p.known(field) {
-		return refuse(name, fmt.Sprintf("Unknown filter field '%s'", name))
+		return nil, refuse(name, fmt.Sprintf("Unknown filter field '%s'", name))
 	}
 	if err := p.checkFilter(name, o, field, value); err != nil {
-		return err
+		return nil, err
 	}
 	if field == fieldModified && p.Key != "" {
-		return nil
+		return filters, nil
 	}
 	if field == fieldModified {
-		p.q.tombstones = true
-		if o != opNot && o != opLike && o != opHas {
-			return p.modified(o, value)
-		}
-		if o == opNot {
+		p.q.tombstones = p.q.tombstones || level == 0
+		switch {
+		case o == OpLike || o == OpHas:
+		case o == OpNot || level > 0:
 			value = timestampNumber(value)
+		default:
+			return filters, p.modified(o, value)
 		}
 	}
 	if slices.Contains(p.TextFields, field) && (value.IsInt() || value.Kind() == canon.Bool) {
 		value = stringValue(canon.Python(value))
 	}
-	f := filter{field: field, path: strings.Split(field, "."), op: o, value: value}
+	f := Filter{Op: o, Field: field, Value: value, name: name, path: strings.Split(field, ".")}
 	switch o {
-	case opIn, opExclude, opContainsAny:
-		value.Elements(func(v canon.Value) bool { f.list = append(f.list, v); return true })
-		slices.SortFunc(f.list, canon.Compare)
-	case opLike:
+	case OpIn, OpExclude, OpContainsAny:
+		value.Elements(func(v canon.Value) bool { f.List = append(f.List, v); return true })
+		slices.SortFunc(f.List, canon.Compare)
+	case OpLike:
 		text, _ := value.String()
 		f.glob = compileGlob(text)
-	case opHas:
+	case OpHas:
 	default:
 		if field == fieldID && (value.IsInt() || value.Kind() == canon.Bool) {
-			f.value = stringValue(canon.Python(value))
+			f.Value = stringValue(canon.Python(value))
 		}
 	}
 	f.passes = len(f.path) + bytes.Count(value, []byte{'['}) + bytes.Count(value, []byte{'{'})
-	if o == opContains || o == opContainsAny {
+	if o == OpContains || o == OpContainsAny {
 		f.passes += value.Len()
 	}
-	p.q.filters = append(p.q.filters, f)
-	return nil
+	return append(filters, f), nil
 }
 
 // checkFilter returns the same errors as Kinto, in the same order.
-func (p *parse) checkFilter(name string, o op, field string, value canon.Value) error {
-	if o == opLike && value.Kind() != canon.String {
+func (p *parse) checkFilter(name string, o Op, field string, value canon.Value) error {
+	if o == OpLike && value.Kind() != canon.String {
 		return refuseValue(name)
 	}
-	if (o == opIn || o == opExclude) && field == fieldID {
+	if (o == OpIn || o == OpExclude) && field == fieldID {
 		ok := true
 		value.Elements(func(v canon.Value) bool { ok = v.Kind() == canon.String; return ok })
 		if !ok {
@@ -170,7 +199,7 @@ func (p *parse) checkFilter(name string, o op, field string, value canon.Value) 
 			return refuseValue(name)
 		}
 	}
-	if field == fieldID && (o == opContains || o == opContainsAny) {
+	if field == fieldID && (o == OpContains || o == OpContainsAny) {
 		return refuse(name, "Field 'id' is not an array")
 	}
 	return nil
@@ -225,7 +254,7 @@ func timestampNumber(v canon.Value) canon.Value {
 }
 
 // modified narrows the bounds of last_modified. value is a valid timestamp.
-func (p *parse) modified(o op, value canon.Value) error {
+func (p *parse) modified(o Op, value canon.Value) error {
 	q := p.q
 	if p.Key != "" {
 		return nil
@@ -234,15 +263,15 @@ func (p *parse) modified(o op, value canon.Value) error {
 	f, _ := timestampNumber(value).Float()
 	floor, ceil := int64(math.Floor(f)), int64(math.Ceil(f))
 	switch o {
-	case opGt:
+	case OpGt:
 		q.since = max(q.since, floor)
-	case opMin:
+	case OpMin:
 		q.since = max(q.since, ceil-1)
-	case opLt:
+	case OpLt:
 		q.before = min(q.before, ceil)
-	case opMax:
+	case OpMax:
 		q.before = min(q.before, floor+1)
-	case opEq:
+	case OpEq:
 		// With a fraction, nothing is left between the bounds.
 		q.since, q.before = max(q.since, ceil-1), min(q.before, floor+1)
 	}
@@ -255,13 +284,32 @@ func (q *Query) Match(obj Object) bool {
 	if obj.Deleted && !q.tombstones || obj.LastModified <= q.since || obj.LastModified >= q.before {
 		return false
 	}
-	for i := range q.filters {
-		f := &q.filters[i]
-		if !q.spendPasses(&obj, f.passes) || !f.match(field(&obj, f.field, f.path)) {
+	// The last call also keeps "none" from matching because the time is over.
+	return q.allHold(q.filters, &obj) && q.spendPasses(&obj, q.passes)
+}
+
+func (q *Query) allHold(filters []Filter, obj *Object) bool {
+	for i := range filters {
+		if !q.holds(&filters[i], obj) {
 			return false
 		}
 	}
-	return q.passes == 0 || q.spendPasses(&obj, q.passes)
+	return true
+}
+
+func (q *Query) holds(f *Filter, obj *Object) bool {
+	switch f.Op {
+	case OpAny, OpNone:
+		for _, branch := range f.Branches {
+			if q.allHold(branch, obj) {
+				return f.Op == OpAny
+			}
+		}
+		return f.Op == OpNone
+	case OpSearch:
+		return !obj.Deleted && q.spendPasses(obj, f.passes) && f.Words.Match(q.text(obj))
+	}
+	return q.spendPasses(obj, f.passes) && f.match(field(obj, f.Field, f.path))
 }
 
 // spendPasses reports the cost of reading an object's data several times. It returns false if there
@@ -285,58 +333,39 @@ func field(obj *Object, name string, path []string) canon.Value {
 	if obj.Deleted {
 		data = tombstoneData
 	}
-	return nested(data, path)
-}
-
-// nested follows the path as PostgreSQL does. Where PostgreSQL finds nothing, it searches as
-// Kinto's memory backend does: there a key may contain dots, and longer keys are tried first.
-func nested(v canon.Value, path []string) canon.Value {
-	missing := false // nothing is at the plain path
-	for len(path) > 0 {
-		if !missing {
-			if found, ok := v.GetPath(path...); ok {
-				return found
-			}
-		}
-		next, steps := v.GetLongest(path)
-		if steps == 0 {
-			return nil
-		}
-		v, path, missing = next, path[steps:], steps == 1
-	}
-	return v
+	return data.Nested(path)
 }
 
 // match applies the operator. A missing value is greater than all others, which has the same effect
 // as Kinto's rules for it.
-func (f *filter) match(left canon.Value) bool {
-	switch f.op {
-	case opEq:
-		return canon.Equal(left, f.value)
-	case opNot:
-		return !canon.Equal(left, f.value)
-	case opLt:
-		return canon.Compare(left, f.value) < 0
-	case opMax:
-		return canon.Compare(left, f.value) <= 0
-	case opMin:
-		return canon.Compare(left, f.value) >= 0
-	case opGt:
-		return canon.Compare(left, f.value) > 0
-	case opIn, opExclude:
-		_, found := slices.BinarySearchFunc(f.list, left, canon.Compare)
-		return found == (f.op == opIn)
-	case opLike:
+func (f *Filter) match(left canon.Value) bool {
+	switch f.Op {
+	case OpEq:
+		return canon.Equal(left, f.Value)
+	case OpNot:
+		return !canon.Equal(left, f.Value)
+	case OpLt:
+		return canon.Compare(left, f.Value) < 0
+	case OpMax:
+		return canon.Compare(left, f.Value) <= 0
+	case OpMin:
+		return canon.Compare(left, f.Value) >= 0
+	case OpGt:
+		return canon.Compare(left, f.Value) > 0
+	case OpIn, OpExclude:
+		_, found := slices.BinarySearchFunc(f.List, left, canon.Compare)
+		return found == (f.Op == OpIn)
+	case OpLike:
 		text, ok := canon.Text(left)
 		return ok && matchGlob(f.glob, lower(text))
-	case opHas:
-		return (left != nil) == !canon.Falsy(f.value)
-	case opContains:
-		return left.Kind() == canon.Array && canon.Contains(left, f.value)
-	case opContainsAny:
+	case OpHas:
+		return (left != nil) == !canon.Falsy(f.Value)
+	case OpContains:
+		return left.Kind() == canon.Array && canon.Contains(left, f.Value)
+	case OpContainsAny:
 		found := false
 		left.Elements(func(e canon.Value) bool {
-			_, found = slices.BinarySearchFunc(f.list, e, canon.Compare)
+			_, found = slices.BinarySearchFunc(f.List, e, canon.Compare)
 			return !found
 		})
 		return found

@@ -16,12 +16,14 @@ import (
 	"strings"
 
 	"quinto/internal/canon"
+	"quinto/internal/words"
 )
 
 // Limits of a query string. Parse refuses more.
 const (
 	MaxQueryBytes = 8 << 10
-	MaxFilters    = 50
+	MaxFilters    = 50 // on all levels together
+	MaxLevels     = 5  // of any, all and none within each other
 	MaxInValues   = 1000
 	MaxSortFields = 20
 	// MaxContainsValues limits the values of contains_ and contains_any_, including nested ones,
@@ -57,6 +59,12 @@ type Options struct {
 	// field, and the entries are sorted by it in descending order, unless _sort says more.
 	// Parameters about last_modified have no effect. "": the entries have a time.
 	Key string
+	// SearchName is the name of the list's text index, and SearchFields are its fields; nil: there
+	// is none.
+	SearchName   string
+	SearchFields *words.Fields
+	// Groups says that the caller answers _group and _sum. Otherwise they are ignored.
+	Groups bool
 	// Delete says that the request is a DELETE, for which _fields is ignored.
 	Delete bool
 	// Spend is called with a number of bytes before a query reads them. If it returns false,
@@ -73,6 +81,11 @@ type Object struct {
 	Deleted      bool
 	Data         canon.Value
 	Revision     uint64 // for the caller; a Query ignores it
+	// Words keeps the words of Data once a search has needed them, for other queries and for the
+	// score. It has to be new, or Reset, for each object. It can be nil.
+	Words *words.Text
+
+	score canon.Value // nil: not computed
 }
 
 // Query is a parsed query. It does not change, and can be used by several goroutines.
@@ -85,11 +98,15 @@ type Query struct {
 	Token *Token
 	// Fields are the fields that the client asks for; nil: whole objects.
 	Fields *Fields
+	// Group asks for groups in place of objects; nil: it does not.
+	Group *Grouping
 	// DeprecatedTo says that the query has _to. Kinto then sends an Alert header.
 	DeprecatedTo bool
 
-	filters    []filter
-	since      int64 // exclusive bounds of last_modified
+	filters    []Filter
+	searchName string
+	searched   *words.Fields // nil: no filter is a search
+	since      int64         // exclusive bounds of last_modified
 	before     int64
 	seen       int64 // the latest timestamp that the client knows
 	tombstones bool
@@ -108,14 +125,14 @@ func Parse(rawQuery string, opt Options) (*Query, error) {
 	if opt.MaxFetch <= 0 {
 		opt.MaxFetch = DefaultMaxFetch
 	}
-	q := &Query{params: params, since: math.MinInt64, before: math.MaxInt64, seen: math.MinInt64, spend: opt.Spend}
+	q := &Query{params: params, since: math.MinInt64, before: math.MaxInt64, seen: math.MinInt64, spend: opt.Spend, searchName: opt.SearchName}
 	p := &parse{Options: opt, q: q}
 	if err := p.schema(); err != nil {
 		return nil, err
 	}
 	// Kinto takes the same steps in the same order. If there are several errors, that decides which
 	// one is reported.
-	for _, step := range []func() error{p.filters, p.limit, p.sort, p.fields, p.token} {
+	for _, step := range []func() error{p.filters, p.limit, p.sort, p.fields, p.token, p.group} {
 		if err := step(); err != nil {
 			var bad *Error
 			if errors.As(err, &bad) {
@@ -124,7 +141,7 @@ func Parse(rawQuery string, opt Options) (*Query, error) {
 			return nil, err
 		}
 	}
-	q.passes = q.Fields.depth()
+	q.passes = q.Fields.depth() + q.Group.passes()
 	for i := range q.Sort {
 		if s := &q.Sort[i]; s.Field != fieldID && s.Field != fieldModified {
 			q.passes += len(s.path)
@@ -140,6 +157,8 @@ type parse struct {
 	values []canon.Value // of q.params, with the same index
 	ints   map[string]int64
 	texts  map[string]string
+
+	conditions, words int // so far
 }
 
 func (p *parse) known(field string) bool {
@@ -174,6 +193,9 @@ func (p *parse) index(name string) int {
 // on last_modified.
 func (q *Query) IncludesTombstones() bool { return q.tombstones }
 
+// Unfiltered reports whether all objects match.
+func (q *Query) Unfiltered() bool { return len(q.filters) == 0 && !q.tombstones }
+
 // SinceBound returns the timestamp after which all matches are. ok is false if there is none.
 func (q *Query) SinceBound() (int64, bool) { return q.since, q.since != math.MinInt64 }
 
@@ -185,21 +207,22 @@ func (q *Query) BeforeBound() (int64, bool) { return q.before, q.before != math.
 // already seen.
 func (q *Query) SeenTimestamp() (int64, bool) { return q.seen, q.seen != math.MinInt64 }
 
-// Uses reports whether a filter or the sort order uses a field or something inside it.
+// Uses reports whether a filter, the order or a group uses a field or something inside it.
 func (q *Query) Uses(name string) bool {
 	within := func(field string) bool {
 		root, _, _ := strings.Cut(field, ".")
 		return root == name
 	}
-	return slices.ContainsFunc(q.filters, func(f filter) bool { return within(f.field) }) ||
+	return anywhere(q.filters, func(f *Filter) bool { return within(f.Field) }) ||
+		q.Group != nil && (within(q.Group.Sum) || slices.ContainsFunc(q.Group.Fields, within)) ||
 		slices.ContainsFunc(q.Sort, func(s Sort) bool { return within(s.Field) })
 }
 
 // Text returns the string that all matches have in a field. ok is false if there is no such filter.
 func (q *Query) Text(field string) (string, bool) {
 	for i := range q.filters {
-		if f := &q.filters[i]; f.field == field && f.op == opEq {
-			return f.value.String()
+		if f := &q.filters[i]; f.Field == field && f.Op == OpEq {
+			return f.Value.String()
 		}
 	}
 	return "", false
@@ -210,12 +233,12 @@ func (q *Query) Text(field string) (string, bool) {
 func (q *Query) IDs() ([]string, bool) {
 	for i := range q.filters {
 		f := &q.filters[i]
-		if f.field != fieldID || f.op != opEq && f.op != opIn {
+		if f.Field != fieldID || f.Op != OpEq && f.Op != OpIn {
 			continue
 		}
-		values := f.list
-		if f.op == opEq {
-			values = []canon.Value{f.value}
+		values := f.List
+		if f.Op == OpEq {
+			values = []canon.Value{f.Value}
 		}
 		ids := make([]string, 0, len(values))
 		for _, v := range values {

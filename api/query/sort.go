@@ -15,6 +15,7 @@ import (
 type Sort struct {
 	Field string
 	Desc  bool
+	Score bool // Field names the text index, and the order is that of how well the search fits
 
 	path []string
 }
@@ -49,7 +50,9 @@ func (p *parse) sort() error {
 			return refuseUnnamed(fmt.Sprintf("Unknown sort field '%s'", field))
 		}
 		if !slices.ContainsFunc(keys, func(s Sort) bool { return s.Field == field }) {
-			keys = append(keys, newSort(field, desc))
+			s := newSort(field, desc)
+			s.Score = p.q.searched != nil && p.searches(field)
+			keys = append(keys, s)
 		}
 	}
 	if p.Key != "" {
@@ -68,6 +71,13 @@ func (p *parse) sort() error {
 	}
 	p.q.Sort = keys
 	return nil
+}
+
+// Snapshot returns the same query with the oldest object first, and with spend as Options.Spend.
+func (q *Query) Snapshot(spend func(bytes int) bool) *Query {
+	c := *q
+	c.Sort, c.spend = []Sort{newSort(fieldModified, false), newSort(fieldID, false)}, spend
+	return &c
 }
 
 // Range is a part of a list in the order of last_modified.
@@ -109,7 +119,7 @@ func (q *Query) row(obj Object) row {
 	}
 	for i := range r.keys {
 		if s := &q.Sort[i]; s.Field != fieldID && s.Field != fieldModified {
-			r.keys[i] = field(&r.Object, s.Field, s.path)
+			r.keys[i] = q.sortValue(&r.Object, s)
 		}
 	}
 	return r
@@ -165,7 +175,7 @@ func (p *Page) Add(obj Object) {
 		p.more = true
 		return
 	}
-	obj.Data = slices.Clone(obj.Data)
+	obj.Data, obj.Words, obj.score = slices.Clone(obj.Data), nil, r.score
 	heap.Push(&p.heap, p.q.row(obj))
 	p.size += len(obj.Data)
 	for p.ends(len(p.heap.rows)-1, p.size-len(p.heap.rows[0].Data)) { // is the page complete without its last object?

@@ -33,9 +33,15 @@ type Token struct {
 	last         row
 }
 
+// Last returns the last object of the previous page: its values for Query.Sort, its time and its id.
+// A token of Kinto's has no id.
+func (t *Token) Last() (keys []canon.Value, lastModified int64, id string, hasID bool) {
+	return t.last.keys, t.lastModified, t.last.ID, t.hasID
+}
+
 // EncodeToken returns the token of the page after last. It returns ErrTokenTooLong.
 func (q *Query) EncodeToken(last Object, t Token) (string, error) {
-	out := append([]byte(`{"last_object":`), canon.Splice(nil, last.ID, last.LastModified, q.SortData(last))...)
+	out := append([]byte(`{"last_object":`), canon.Splice(nil, last.ID, last.LastModified, q.Lean(last).Data)...)
 	out = strconv.AppendInt(append(out, `,"offset":`...), t.Offset, 10)
 	out = canon.AppendString(append(out, `,"nonce":`...), t.Nonce)
 	out = strconv.AppendUint(append(out, `,"revision":`...), t.Revision, 10)
@@ -47,19 +53,20 @@ func (q *Query) EncodeToken(last Object, t Token) (string, error) {
 	return base64.StdEncoding.EncodeToString(out), nil
 }
 
-// SortData returns the part of an object's data that is needed to sort it and to make a token.
-func (q *Query) SortData(obj Object) canon.Value {
+// Lean returns an object with only the data that is needed to sort it and to make a token.
+func (q *Query) Lean(obj Object) Object {
 	data := canon.Value("{}")
 	for i := range q.Sort {
 		s := &q.Sort[i]
 		if s.Field == fieldID || s.Field == fieldModified {
 			continue
 		}
-		if value := field(&obj, s.Field, s.path); value != nil {
+		if value := q.sortValue(&obj, s); value != nil {
 			data = canon.Set(data, s.Field, value)
 		}
 	}
-	return data
+	obj.Data = data
+	return obj
 }
 
 // token reads _token. p.q.Sort must be set.

@@ -25,7 +25,7 @@ func (c *client) follow(line string) (pages []string) {
 // TestPagesEndByBytes checks that a client that follows Next-Page gets each record once and in
 // order, whatever the size of the records.
 func TestPagesEndByBytes(t *testing.T) {
-	c := &client{t, newServiceOf(t, newNode(t), Options{PageBytes: 2000})}
+	c, _ := newClient(t, map[string]string{"quinto.limit_page_bytes": "2000"})
 	c.withRecords(0)
 	var all []string
 	for i := range 40 {
@@ -80,7 +80,7 @@ func reversed(ids []string) []string {
 // TestListsOfABatchShareAPage checks that all lists in a batch share the limit of one page, so that
 // its answer cannot get too large.
 func TestListsOfABatchShareAPage(t *testing.T) {
-	c := &client{t, newServiceOf(t, newNode(t), Options{PageBytes: 4000})}
+	c, _ := newClient(t, map[string]string{"quinto.limit_page_bytes": "4000"})
 	c.withRecords(20)
 	read, short := fmt.Sprintf(`{"path":"/v1%s"}`, records), regexp.MustCompile(`\{"data":\[\{"n":20,[^{}]*\}\]\}`)
 	for _, last := range []string{read, `{"method":"PUT","path":"/v1/buckets/other"}`} {

@@ -43,7 +43,7 @@ type Search struct {
 	view    *fsm.View
 	planner *plan.Planner
 	who     *identity.Identity
-	words   words
+	words   wanted
 	limit   int
 	from    place
 	sealer  sealer

@@ -7,6 +7,7 @@ import (
 	"unicode/utf8"
 
 	"quinto/internal/canon"
+	"quinto/internal/words"
 )
 
 // Limits of a search, besides its time.
@@ -21,16 +22,16 @@ const (
 	before, after = 40, 120
 )
 
-// words are what a record must contain: each of them somewhere in its texts, its numbers or its id.
-type words struct {
+// wanted are the words that a record must contain: each of them somewhere in its texts, its numbers or its id.
+type wanted struct {
 	all     [][]byte // folded
 	scratch []byte
 }
 
 // newWords returns the words in a text.
-func newWords(text string) (w words) {
+func newWords(text string) (w wanted) {
 	for word := range strings.FieldsSeq(text) {
-		folded := appendText(nil, word)
+		folded := words.AppendFolded(nil, word)
 		if len(folded) > 0 && !slices.ContainsFunc(w.all, func(other []byte) bool { return bytes.Equal(other, folded) }) {
 			w.all = append(w.all, folded)
 		}
@@ -39,7 +40,7 @@ func newWords(text string) (w words) {
 }
 
 // match reports whether a record has all words.
-func (w *words) match(id string, data canon.Value) bool {
+func (w *wanted) match(id string, data canon.Value) bool {
 	if !w.possible(id, data) {
 		return false
 	}
@@ -53,11 +54,11 @@ func (w *words) match(id string, data canon.Value) bool {
 			}
 		}
 	}
-	w.scratch = appendText(w.scratch[:0], id)
+	w.scratch = words.AppendFolded(w.scratch[:0], id)
 	look(nil)
 	data.Leaves(func(_ canon.Place, leaf canon.Value) bool {
 		if text, ok := leaf.String(); ok {
-			w.scratch = appendText(w.scratch[:0], text)
+			w.scratch = words.AppendFolded(w.scratch[:0], text)
 		}
 		look(leaf)
 		return left > 0
@@ -68,7 +69,7 @@ func (w *words) match(id string, data canon.Value) bool {
 // contains reports whether a leaf has a word. The folded text of a string, or of the id if there is
 // no leaf, is in w.scratch. A number has to be the word: otherwise each short number would find all
 // records with a time.
-func (w *words) contains(leaf canon.Value, word []byte) bool {
+func (w *wanted) contains(leaf canon.Value, word []byte) bool {
 	switch leaf.Kind() {
 	case canon.String, canon.Missing:
 		return bytes.Contains(w.scratch, word)
@@ -80,11 +81,11 @@ func (w *words) contains(leaf canon.Value, word []byte) bool {
 
 // possible returns false for most records without all words. It looks at the JSON as it is stored,
 // which is many times faster than its single texts. JSON without a backslash is all ASCII.
-func (w *words) possible(id string, data canon.Value) bool {
+func (w *wanted) possible(id string, data canon.Value) bool {
 	if bytes.IndexByte(data, '\\') >= 0 {
 		return true
 	}
-	w.scratch = append(appendText(w.scratch[:0], id), ' ')
+	w.scratch = append(words.AppendFolded(w.scratch[:0], id), ' ')
 	for _, c := range data {
 		if c >= 'A' && c <= 'Z' {
 			c += 'a' - 'A'
@@ -95,7 +96,7 @@ func (w *words) possible(id string, data canon.Value) bool {
 }
 
 // appendMatches appends the fields of a matching record in which the words are, as a JSON array.
-func (w *words) appendMatches(b []byte, id string, data canon.Value) []byte {
+func (w *wanted) appendMatches(b []byte, id string, data canon.Value) []byte {
 	var has [MaxWords]bool
 	shown := 0
 	b = append(b, '[')
@@ -121,11 +122,11 @@ func (w *words) appendMatches(b []byte, id string, data canon.Value) []byte {
 		}
 		b = append(b, '}')
 	}
-	w.scratch = appendText(w.scratch[:0], id)
+	w.scratch = words.AppendFolded(w.scratch[:0], id)
 	show(func() string { return "id" }, id, nil)
 	data.Leaves(func(at canon.Place, leaf canon.Value) bool {
 		text, ok := leaf.String()
-		if w.scratch = appendText(w.scratch[:0], text); !ok {
+		if w.scratch = words.AppendFolded(w.scratch[:0], text); !ok {
 			text = string(leaf)
 		}
 		show(func() string { return at.Path(maxFieldBytes) }, text, leaf)
@@ -135,7 +136,7 @@ func (w *words) appendMatches(b []byte, id string, data canon.Value) []byte {
 }
 
 // excerpt returns the part of a text around the first word in it. The folded text is in w.scratch.
-func (w *words) excerpt(text string) string {
+func (w *wanted) excerpt(text string) string {
 	first := len(w.scratch)
 	for _, word := range w.all {
 		if i := bytes.Index(w.scratch, word); i >= 0 {
@@ -145,7 +146,7 @@ func (w *words) excerpt(text string) string {
 	at, folded := 0, 0
 	var letter [16]byte
 	for i, r := range text {
-		n := len(appendFolded(letter[:0], r))
+		n := len(words.AppendLetter(letter[:0], r))
 		if at = i; folded+n > first {
 			break
 		}
@@ -171,11 +172,11 @@ func (w *words) excerpt(text string) string {
 }
 
 // appendMarked appends a text in pieces, as a JSON array: every second one is a match.
-func (w *words) appendMarked(b []byte, text string) []byte {
+func (w *wanted) appendMarked(b []byte, text string) []byte {
 	var from []int // where in text each byte of the folded text comes from
 	w.scratch = w.scratch[:0]
 	for i, r := range text {
-		w.scratch = appendFolded(w.scratch, r)
+		w.scratch = words.AppendLetter(w.scratch, r)
 		for len(from) < len(w.scratch) {
 			from = append(from, i)
 		}

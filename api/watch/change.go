@@ -10,9 +10,11 @@ import (
 
 	"quinto/api/identity"
 	"quinto/api/plan"
+	"quinto/api/query"
 	"quinto/api/reply"
 	"quinto/fsm"
 	"quinto/internal/canon"
+	"quinto/internal/words"
 	"quinto/plugins"
 )
 
@@ -31,6 +33,14 @@ type Change struct {
 type once struct {
 	known  bool
 	object *fsm.Object
+	words  words.Text // found once, for all watches with a search
+}
+
+// matches reports whether the object, which has been read, matches q.
+func (o *once) matches(q *query.Query) bool {
+	v := plan.QueryObject(o.object)
+	v.Words = &o.words
+	return q.Match(v)
 }
 
 func (o *once) get(read func() (*fsm.Object, error)) (*fsm.Object, error) {
@@ -224,18 +234,17 @@ func (w *Watch) couldRead(ctx context.Context, c *Change, acl fsm.ACL, now bool)
 // matches reports whether the object matches the query before and after the change.
 func (w *Watch) matches(c *Change, before, after bool) (was, is bool, err error) {
 	if after {
-		o, err := c.New()
-		if err != nil {
+		if _, err := c.New(); err != nil {
 			return false, false, err
 		}
-		is = w.query.Match(plan.QueryObject(o))
+		is = c.new.matches(w.query)
 	}
 	if before && !is {
 		o, err := c.Old()
 		if err != nil {
 			return false, false, err
 		}
-		was = o == nil || w.query.Match(plan.QueryObject(o)) // if it is not known, once too often is better
+		was = o == nil || c.old.matches(w.query) // if it is not known, once too often is better
 	}
 	return was, is, nil
 }

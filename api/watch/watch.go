@@ -102,14 +102,14 @@ type Options struct {
 func New(ctx context.Context, v *fsm.View, r *protocol.Request, path string, who *identity.Identity, o Options) (*Watch, error) {
 	w := &Watch{o: o, opened: time.Now(), who: who, request: protocol.Request{Method: http.MethodGet, Path: path, Query: r.Query, Scheme: r.Scheme, Host: r.Host, Prefix: r.Prefix,
 		Header: protocol.Header{"authorization": strings.Clone(r.Header["authorization"])}}} // a clone does not keep the other headers in memory
-	if err := w.readQuery(); err != nil {
+	if err := w.readQuery(ctx, v); err != nil {
 		return nil, err
 	}
 	_, err := w.authorize(ctx, v)
 	return w, err
 }
 
-func (w *Watch) readQuery() error {
+func (w *Watch) readQuery(ctx context.Context, v *fsm.View) error {
 	values, _ := url.ParseQuery(w.request.Query)
 	refuse := func(name, why string) error {
 		return protocol.Invalid(protocol.Problem{Location: query.Location, Name: name, Description: why})
@@ -131,7 +131,7 @@ func (w *Watch) readQuery() error {
 	} else {
 		w.scope = rt.Links[len(rt.Links)-1].Path
 	}
-	for _, name := range []string{"_sort", "_limit", "_token", "_since", "_before", "_to"} {
+	for _, name := range []string{"_sort", "_limit", "_token", "_since", "_before", "_to", "_group", "_sum"} {
 		if values.Has(name) && (w.list || feed && name != "_limit") {
 			return refuse(name, "not for a stream or a feed of changes")
 		}
@@ -144,7 +144,7 @@ func (w *Watch) readQuery() error {
 		w.fields, err = query.ParseFields(w.request.Query, query.Options{})
 		return plan.QueryError(err)
 	}
-	q, err := w.o.Planner.StreamQuery(w.request.Query, rt.Kind, w.o.Now())
+	q, err := w.parse(ctx, v)
 	if err != nil {
 		return err
 	}
@@ -153,6 +153,25 @@ func (w *Watch) readQuery() error {
 	}
 	w.query, w.fields = q, q.Fields
 	return nil
+}
+
+// parse reads the query of a list. What a search in it means depends on the state.
+func (w *Watch) parse(ctx context.Context, v *fsm.View) (*query.Query, error) {
+	return w.o.Planner.Reader(ctx, v, w.o.Now()).StreamQuery(w.request.Query, w.scope)
+}
+
+// reparse reads the query again, and reports whether a change of the text index has given it
+// another meaning.
+func (w *Watch) reparse(ctx context.Context, v *fsm.View) (changed bool, err error) {
+	if !w.list || w.request.Query == "" {
+		return false, nil
+	}
+	q, err := w.parse(ctx, v)
+	if err != nil || q.SameSearch(w.query) {
+		return false, err
+	}
+	w.query = q
+	return true, nil
 }
 
 // authorize decides the GET. The result is nil for a feed, which everybody may read.
@@ -195,7 +214,7 @@ func (w *Watch) Share(o *Watch) {
 	if mine.Scheme == its.Scheme && mine.Host == its.Host && mine.Prefix == its.Prefix {
 		mine.Scheme, mine.Host, mine.Prefix = its.Scheme, its.Host, its.Prefix
 	}
-	if mine.Path == its.Path && mine.Query == its.Query {
+	if mine.Path == its.Path && mine.Query == its.Query && (!w.list || w.query.SameSearch(o.query)) {
 		mine.Path, mine.Query = its.Path, its.Query
 		w.scope, w.form, w.query, w.fields = o.scope, o.form, o.query, o.fields
 	}
@@ -232,14 +251,17 @@ func (w *Watch) Recheck(ctx context.Context, v *fsm.View) (changed bool, refusal
 			return false, nil, err
 		}
 	}
-	if _, err := w.authorize(ctx, v); err != nil {
+	if _, err = w.authorize(ctx, v); err == nil {
+		changed, err = w.reparse(ctx, v)
+	}
+	if err != nil {
 		f := w.o.Planner.Error(err)
 		if f.Status >= http.StatusInternalServerError {
 			return false, nil, err
 		}
 		return false, f, nil
 	}
-	return narrow != (w.shared != nil) || w.Narrow() && !before.Same(w.who), nil, nil
+	return changed || narrow != (w.shared != nil) || w.Narrow() && !before.Same(w.who), nil, nil
 }
 
 // Snapshot calls f for each object that the GET shows, the oldest first, and parents before

@@ -150,6 +150,26 @@ func (v Value) GetPath(path ...string) (Value, bool) {
 	return v, true
 }
 
+// Nested returns the field with a dotted name, split at its dots; nil: it is missing. It
+// follows the path as PostgreSQL does. Where PostgreSQL finds nothing, it searches as
+// Kinto's memory backend does: there a key may contain dots, and longer keys are tried first.
+func (v Value) Nested(path []string) Value {
+	missing := false // nothing is at the plain path
+	for len(path) > 0 {
+		if !missing {
+			if found, ok := v.GetPath(path...); ok || len(path) == 1 {
+				return found
+			}
+		}
+		next, steps := v.GetLongest(path)
+		if steps == 0 {
+			return nil
+		}
+		v, path, missing = next, path[steps:], steps == 1
+	}
+	return v
+}
+
 // GetLongest returns the member whose key has the most steps of a path, joined by dots, and the
 // number of these steps. For a, b, c the key may be "a.b.c", "a.b" or "a". With zero steps,
 // there is no such member.

@@ -287,6 +287,8 @@ type Limits struct {
 	PaginateBy int
 	// FetchSize is the maximum size of a page, whatever the client asks for.
 	FetchSize int
+	// PageBytes is the size at which a page ends, however few objects it has.
+	PageBytes int
 	// Connections limits the open client connections of one node.
 	Connections int
 	// Streams limits the live streams of the node, and UserStreams those of one user.

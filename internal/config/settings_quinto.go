@@ -80,6 +80,7 @@ func limitSettings() []Setting {
 		return Setting{Name: "quinto.limit_" + name, Default: initial, Min: least, Max: most, Doc: doc, field: field}
 	}
 	return []Setting{
+		limit("page_bytes", "16777216", kib, 16*mib, "Size at which a page of a list ends, however few objects it has.", func(c *Config) any { return &c.Limits.PageBytes }),
 		limit("body_bytes", "4194304", kib, 64*mib, "Maximum size of a request body, also after decompression.", func(c *Config) any { return &c.Limits.BodyBytes }),
 		limit("record_bytes", "1048576", kib, 4*mib, "Maximum size of an object, as compact JSON.", func(c *Config) any { return &c.Limits.RecordBytes }),
 		limit("query_bytes", "8192", 256, mib, "Maximum length of path and query.", func(c *Config) any { return &c.Limits.QueryBytes }),

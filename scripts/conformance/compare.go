@@ -20,6 +20,7 @@ var ignoredHeaders = map[string]string{
 	"Keep-Alive":        "between client and server only",
 	"Transfer-Encoding": "between client and server only",
 	"Quinto-Revision":   "the target's own; its presence is checked",
+	"Quinto-Query":      "the target's own",
 }
 
 var (

@@ -1,4 +1,4 @@
-package search
+package words
 
 import (
 	"sync"
@@ -46,8 +46,8 @@ const (
 	wide                = firstWide - '!'
 )
 
-// appendFolded appends the folded form of a letter, which can be empty.
-func appendFolded(dst []byte, r rune) []byte {
+// AppendLetter appends the folded form of a letter, which can be empty.
+func AppendLetter(dst []byte, r rune) []byte {
 	if r >= firstWide && r <= lastWide {
 		r -= wide
 	}
@@ -65,10 +65,10 @@ func appendFolded(dst []byte, r rune) []byte {
 	return utf8.AppendRune(dst, r)
 }
 
-// appendText appends the folded form of a text.
-func appendText(dst []byte, text string) []byte {
+// AppendFolded appends the folded form of a text.
+func AppendFolded(dst []byte, text string) []byte {
 	for _, r := range text {
-		dst = appendFolded(dst, r)
+		dst = AppendLetter(dst, r)
 	}
 	return dst
 }
