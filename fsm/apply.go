@@ -234,22 +234,19 @@ func (a *applier) evict() (done bool, err error) {
 	if !full && m.RequestNext-m.RequestFirst <= RequestCount {
 		return true, nil
 	}
-	if !full && a.seen.oldest == m.RequestFirst && a.seen.clock+RequestWindow > m.Clock {
+	if len(a.seen.oldest) == 0 {
+		if a.seen.oldest, err = readOldest(a.writes, m.RequestFirst); err != nil || len(a.seen.oldest) == 0 {
+			return true, err
+		}
+	}
+	r := a.seen.oldest[0]
+	if !full && r.clock+RequestWindow > m.Clock {
 		return true, nil
 	}
-	k := keyNumber(spaceRequests, m.RequestFirst)
-	v, found, err := a.get(k)
-	if err != nil || !found {
-		return true, err
-	}
-	clock, id, _, err := splitRemembered(v)
-	a.seen.oldest, a.seen.clock = m.RequestFirst, clock
-	if err != nil || !full && clock+RequestWindow > m.Clock {
-		return true, err
-	}
-	err = errors.Join(a.writes.delete(key(spaceRequest, string(id))), a.writes.delete(k))
+	err = errors.Join(a.writes.delete(r.idKey), a.writes.delete(keyNumber(spaceRequests, m.RequestFirst)))
+	a.seen.oldest = a.seen.oldest[1:]
 	m.RequestFirst++
-	m.RequestBytes -= min(m.RequestBytes, uint64(len(v)))
+	m.RequestBytes -= min(m.RequestBytes, r.bytes)
 	return false, err
 }
 

@@ -180,6 +180,11 @@ func TestRequestWindow(t *testing.T) {
 	if known(0) || !known(RequestCount) {
 		t.Fatalf("after the window: first known %v, recent known %v", known(0), known(RequestCount))
 	}
+	for id := range 3100 { // more than readOldest takes at a time
+		if known(id) != (id >= 3000) {
+			t.Fatalf("request %d: known %v, but exactly the first 3000 are beyond the window", id, known(id))
+		}
+	}
 }
 
 // After any trim, the old and the new body of each event that is kept can still be read.

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 
 	"github.com/cespare/xxhash/v2"
@@ -57,6 +58,38 @@ func readRequest(r getter, id []byte) (*StoredRequest, error) {
 	return stored, err
 }
 
+// oldRequest is what is needed to forget a request.
+type oldRequest struct {
+	clock Timestamp
+	idKey []byte // of its row in spaceRequest
+	bytes uint64 // of its row in spaceRequests
+}
+
+// Under a long load each write forgets one request. They are read many at a time, up to these
+// limits, because a lookup in all levels of the store costs as much as applying the write.
+const (
+	oldestCount = 1024
+	oldestBytes = 256 << 10
+)
+
+// readOldest returns some remembered requests, from the sequence number first on.
+func readOldest(w *writes, first uint64) (oldest []oldRequest, err error) {
+	it, err := w.newIter(keyNumber(spaceRequests, first), keyNumber(spaceRequests, first+oldestCount))
+	if err != nil {
+		return nil, err
+	}
+	for ok, read := it.First(), 0; ok && read < oldestBytes; ok = it.Next() {
+		row := it.Value()
+		clock, id, _, err := splitRemembered(row)
+		if err != nil {
+			return nil, errors.Join(err, it.Close())
+		}
+		oldest = append(oldest, oldRequest{clock, key(spaceRequest, string(id)), uint64(len(row))})
+		read += len(row)
+	}
+	return oldest, it.Close()
+}
+
 // seenIDs is the number of ids in one generation of the filter. An id takes 2 bytes of memory.
 // For each generation, fewer than one in 500 new ids are looked up in vain.
 const seenIDs = 1 << 18
@@ -71,9 +104,7 @@ type seen struct {
 	from uint64 // sequence number of the first id that is known
 	gens []seenGeneration
 
-	// The request that is to be forgotten next, and its clock, because each write needs them.
-	oldest uint64
-	clock  Timestamp
+	oldest []oldRequest // the next ones to be forgotten, from meta.RequestFirst on
 }
 
 // seenGeneration has the ids with sequence numbers below end.

@@ -144,11 +144,11 @@ func (a *applier) saveTrimmed(e *Event, trimmed *trimmedEvents) error {
 		version = version || held && !own
 	}
 	if version && !saves { // not if it is live: then its list has the body
-		at, _, err := a.index(e.Path)
+		live, err := a.isLive(e)
 		if err != nil {
 			return err
 		}
-		version = at.Revision != e.Revision
+		version = !live
 	}
 	if !version && !own {
 		return nil
@@ -169,6 +169,18 @@ func (a *applier) saveTrimmed(e *Event, trimmed *trimmedEvents) error {
 		err = errors.Join(err, a.set(heldKey(e.Path, e.Revision), body))
 	}
 	return err
+}
+
+// isLive reports whether the list still has the body that e wrote. It reads the row of the object,
+// not that of its id: objects are stored by time, like events, so a trim needs few blocks.
+func (a *applier) isLive(e *Event) (bool, error) {
+	row, found, err := a.get(objectKey(e.Path.List(), e.LastModified, e.Path.ID()))
+	if err != nil || !found {
+		return false, err
+	}
+	var o Object
+	err = decodeObject(row, &o)
+	return o.Revision == e.Revision, err
 }
 
 // trimOlder deletes the versions below the root of a cascade, or all versions after a flush,
