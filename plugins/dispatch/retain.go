@@ -33,7 +33,7 @@ func (d *Dispatcher) retain(ctx context.Context, term uint64) {
 				d.log.Warn("events could not be trimmed", "error", err)
 			}
 			if more {
-				d.rest(ctx, min(3*time.Since(start), maxTrimPause))
+				d.giveWay(ctx, time.Since(start))
 			}
 		}
 		select {
@@ -50,6 +50,30 @@ func (d *Dispatcher) retain(ctx context.Context, term uint64) {
 // step took, but not for longer than maxTrimPause. On a slow disk, most of the time of a step is
 // spent on the disk, and trimming must keep up with the writes.
 const maxTrimPause = 100 * time.Millisecond
+
+// trimRests is how many such pauses a trim makes at most while clients write.
+const trimRests = 6
+
+// giveWay pauses after a step of trimming that took so long. While clients write, it pauses until
+// they have made half as many events as a step trims. So a backlog shrinks, but not at their cost.
+func (d *Dispatcher) giveWay(ctx context.Context, took time.Duration) {
+	pause, begun := min(3*took, maxTrimPause), d.revision()
+	for rests := 1; d.rest(ctx, pause) && rests < trimRests && !d.o.Leader.LacksSpace(); rests++ {
+		if written := uint64(d.revision() - begun); written == 0 || written >= d.o.Retention.Step/2 {
+			return
+		}
+	}
+}
+
+// revision returns that of this node's state, or 0 once it is closed.
+func (d *Dispatcher) revision() fsm.Revision {
+	v, err := d.o.State.View()
+	if err != nil {
+		return 0
+	}
+	defer v.Close()
+	return v.Revision()
+}
 
 // rest waits for pause. It returns false if the dispatcher or its term ended first.
 func (d *Dispatcher) rest(ctx context.Context, pause time.Duration) bool {

@@ -24,9 +24,9 @@ const (
 	bigRest  = 10 * time.Minute
 	bigQuiet = 12 // seconds; the leader looks for events to trim every 10
 
-	bigStartAim  = 2 * time.Second
-	bigMemoryAim = 500 // MB
-	bigPaceAim   = 0.8 // share of the speed with few records
+	bigStartAim  = 3 * time.Second
+	bigMemoryAim = 1000 // MB
+	bigPaceAim   = 0.8  // share of the speed with few records
 )
 
 // bigWorkloads are the workloads whose speed must not drop. The last one tells what the size of
