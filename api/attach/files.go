@@ -5,12 +5,14 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"runtime"
 	"slices"
 	"strings"
 
 	"quinto/api/cors"
 	"quinto/api/plan"
 	"quinto/api/protocol"
+	"quinto/fsm"
 	"quinto/internal/config"
 	"quinto/internal/files"
 	"quinto/internal/files/links"
@@ -80,12 +82,14 @@ type Files struct {
 	uploads, downloads *shares.Places
 	turns              turns
 	intake             intake
+	brake              *brake
 }
 
-// New returns a Files. It does not change c.
-func New(service Service, store Store, c *config.Config) *Files {
+// New returns a Files. It does not change c. revision returns that of this node's state.
+func New(service Service, store Store, c *config.Config, revision func() fsm.Revision) *Files {
 	return &Files{service: service, store: store, config: c, cors: cors.New(c),
 		uploads: shares.NewPlaces(uploadsLimit, c.Attachments.Uploads, 0), downloads: shares.NewPlaces(downloadsLimit, MaxDownloads, 0),
+		brake: newBrake(revision, c.Attachments.BusyBytes, runtime.GOMAXPROCS(0)),
 		turns: turns{most: c.Attachments.UserUploads, users: map[shares.Who]*queue{}}}
 }
 

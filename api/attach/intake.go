@@ -1,6 +1,7 @@
 package attach
 
 import (
+	"cmp"
 	"sync"
 	"time"
 
@@ -46,24 +47,21 @@ func (i *intake) add(a links.Account, more int64, period time.Duration) int64 {
 	return i.now[a] + i.before[a]
 }
 
-// takeIn counts more bytes for the user, or for the bucket if users have no quota. It returns by how
-// many the account is beyond quotasFree. Without quotas, limited is false.
-func (c *call) takeIn(more int64) (excess int64, limited bool) {
+// takeIn counts more bytes for the user, or for the bucket if only buckets have a quota. It returns
+// by how many the account is beyond quotasFree. Without quotas, the largest file stands for one.
+func (c *call) takeIn(more int64) (excess int64) {
 	limits := &c.config.Attachments
-	account, quota := links.User(c.allowed.User), limits.UserBytes
-	if quota == 0 {
+	account, quota := links.User(c.allowed.User), cmp.Or(limits.UserBytes, limits.MaxBytes)
+	if limits.UserBytes == 0 && limits.BucketBytes != 0 {
 		account, quota = links.Bucket(c.allowed.Record), limits.BucketBytes
 	}
-	if quota == 0 {
-		return 0, false
-	}
 	stay := limits.GoneFor + 3*limits.SweepEvery // one sweep spares a file, one puts it aside, one deletes it
-	return c.intake.add(account, more, stay) - quotasFree*quota, true
+	return c.intake.add(account, more, stay) - quotasFree*quota
 }
 
 // checkIntake returns an *fsm.Overload if so many more bytes would pass the share of the account.
 func (c *call) checkIntake(bytes int64) error {
-	if excess, limited := c.takeIn(0); limited && excess+bytes > 0 && c.store.Room(excess+bytes) != nil {
+	if excess := c.takeIn(0); excess+bytes > 0 && c.store.Room(excess+bytes) != nil {
 		return &fsm.Overload{Limit: intakeLimit}
 	}
 	return nil

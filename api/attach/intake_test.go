@@ -33,7 +33,7 @@ func (d *smallDisk) Spread(_ context.Context, f files.File) error {
 
 func TestDeadFilesOfOneUserLeaveRoomForOthers(t *testing.T) {
 	const size = 1 << 20
-	for _, limits := range []config.Attachments{{UserBytes: size, GoneFor: time.Hour}, {BucketBytes: size, GoneFor: time.Hour}} {
+	for _, limits := range []config.Attachments{{UserBytes: size, GoneFor: time.Hour}, {BucketBytes: size, GoneFor: time.Hour}, {MaxBytes: size, GoneFor: time.Hour}} {
 		synctest.Test(t, func(t *testing.T) {
 			all := &Files{store: &smallDisk{free: 102 * size}, config: &config.Config{Attachments: limits}}
 			flood := func(user string, want int) {

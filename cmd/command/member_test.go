@@ -67,6 +67,7 @@ func TestMembersByCommand(t *testing.T) {
 	dir := t.TempDir()
 	ini := filepath.Join(dir, "k.ini")
 	plainINI(t, ini)
+	replaced(t, ini, "[app:main]\n", "[app:main]\nkinto.includes = kinto_attachment\n")
 	// Then a removed node that waited for its requests would not end during this test.
 	patient(t, ini)
 	gossip := []string{freePort(t), freePort(t), freePort(t)}
@@ -145,6 +146,7 @@ func TestMembersByCommand(t *testing.T) {
 		t.Error(out)
 	}
 	send(t, "PUT", programs[1].url+"buckets/c", "")
+	file := (&site{t: t, program: programs[2]}).attach("a", "before the loss")
 	// Of the two remaining nodes, n2 is permanently lost.
 	if _, errs := do(ExitFailure, 1, "recover", "--yes"); !strings.Contains(errs, "stop it first") {
 		t.Error(errs)
@@ -165,6 +167,8 @@ func TestMembersByCommand(t *testing.T) {
 	if code, body := send(t, "GET", programs[1].url+"buckets", ""); code != 200 || strings.Count(body, `"id"`) != 2 {
 		t.Errorf("%d %s", code, body)
 	}
+	survivor := &site{t: t, program: programs[1]}
+	survivor.serves(file, "before the loss", survivor.attach("b", "after it"), "after it")
 	if code, _, errs := run(t, append([]string{"start"}, args(2)...)...); code == ExitOK || !strings.Contains(errs, "removed from its cluster") {
 		t.Errorf("the old state: exit %d %s", code, errs)
 	}

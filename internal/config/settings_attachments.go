@@ -19,6 +19,8 @@ type Attachments struct {
 	UserBytes, BucketBytes int64
 	// Uploads and UserUploads bound the uploads that a node receives at a time: all, and one user's.
 	Uploads, UserUploads int
+	// BusyBytes bounds uploads while there are many writes: bytes a second for each processor. 0: no limit.
+	BusyBytes int64
 	// CacheControl is the header of a download. Empty: the port chooses it.
 	CacheControl string
 	// Store is s3://BUCKET/PREFIX, at the server S3Endpoint in S3Region. Empty: the nodes keep the files.
@@ -54,6 +56,8 @@ func attachmentSettings() []Setting {
 			field: func(c *Config) any { return &c.Attachments.Uploads }},
 		{Name: "quinto.attachments_user_uploads", Default: "16", Min: 1, Max: 1024, Doc: "Maximum number of uploads that a node receives from one user at a time. Further ones wait.",
 			field: func(c *Config) any { return &c.Attachments.UserUploads }},
+		{Name: "quinto.attachments_busy_bytes_per_second", Default: "524288", Max: 1 << 40, Doc: "How fast a node receives large files while it is busy with writes, for each of its processors. 0: uploads never wait for writes.",
+			field: func(c *Config) any { return &c.Attachments.BusyBytes }},
 		{Name: "quinto.attachments_cache_control", Doc: "The `Cache-Control` header of public downloads. Empty: caches have to ask each time.",
 			field: func(c *Config) any { return &c.Attachments.CacheControl }},
 		{Name: "quinto.attachments_sweep_seconds", Default: "3600", Min: 1, Max: 7 * 24 * 3600, Unit: time.Second, Doc: "How often a node looks for files that no record has. It spares those that are younger than this.",

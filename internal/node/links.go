@@ -39,7 +39,7 @@ func (n *Node) transfers(service attach.Service) api.Files {
 	if n.files == nil {
 		return nil
 	}
-	return attach.New(service, n.files, n.config)
+	return attach.New(service, n.files, n.config, n.state.Revision)
 }
 
 // confirmFile implements resource.ConfirmFile.

@@ -27,9 +27,7 @@ const (
 	smallFileBytes = 10_000
 	largeFileBytes = 2 << 30
 	fileConns      = 16
-	// besideRate is how many files of besideBytes are uploaded each second while somebody else
-	// writes records. That fills a link of 100 Mbit/s.
-	besideRate, besideBytes = 3, 4 << 20
+	besideBytes    = 1 << 20 // of the files that are uploaded while somebody else writes records
 
 	formType = "multipart/form-data; boundary=end-of-the-file"
 	formHead = "--end-of-the-file\r\nContent-Disposition: form-data; name=\"attachment\"; filename=\"a.jpg\"\r\n\r\n"
@@ -159,12 +157,13 @@ func (p *part) besideUploads(ctx context.Context, o options, c *contender) error
 		return err
 	}
 	creates := func() (cell, error) { return c.measure(ctx, workloadNamed("create"), fileConns, o.time, 0) }
-	files := load{on: &other, conns: nodes, time: o.time + o.time/warmUpShare, rate: besideRate, op: uploads(recordsOf(photos)+"/ID/attachment", besideBytes)}
-	var alone, beside []cell
+	files := load{on: &other, conns: nodes, time: o.time + o.time/warmUpShare, op: uploads(recordsOf(photos)+"/ID/attachment", besideBytes)}
+	var alone, beside, uploaded []cell
 	err := takeRounds(ctx, o.rounds, []step{{"creates alone", creates, &alone}, {"creates beside uploads", func() (cell, error) {
 		done := make(chan error, 1)
 		go func() {
 			sent, err := files.run(ctx)
+			uploaded = append(uploaded, sent)
 			done <- errors.Join(err, sent.clean())
 		}()
 		measured, err := creates()
@@ -175,7 +174,7 @@ func (p *part) besideUploads(ctx context.Context, o options, c *contender) error
 	}
 	p.table(fmt.Sprintf("create one record, %d connections", fileConns), "/s", "p50 / p99 ms", "errors")
 	p.row("alone", over(alone, rate), latencies(alone...), failures(alone))
-	p.row(fmt.Sprintf("while another user uploads %d files of %d MiB a second", besideRate, besideBytes>>20), over(beside, rate), latencies(beside...), failures(beside))
+	p.row(fmt.Sprintf("while another user uploads files of %d MiB to all nodes as fast as they take them: %s a second", besideBytes>>20, over(uploaded, rate)), over(beside, rate), latencies(beside...), failures(beside))
 	kept := ratio(beside, alone, rate)
 	p.aim(kept.median >= besideAim, kept, "others keep ≥ %.1f of their writes", besideAim)
 	return nil
