@@ -16,6 +16,7 @@
 #   scripts/lib/tools.sh firefox       Firefox, from Debian's package if it is missing
 #   scripts/lib/tools.sh redis         redis-server, from Debian's packages if it is missing
 #   scripts/lib/tools.sh proxies       nginx, HAProxy and Caddy, from Debian's packages
+#   scripts/lib/tools.sh prometheus    Prometheus and promtool, from Debian's packages
 #   scripts/lib/tools.sh postfix       Postfix, a complete mail server, from Debian's packages, not configured
 #   scripts/lib/tools.sh golangci      golangci-lint, built through the Go module proxy
 #   scripts/lib/tools.sh govulncheck   govulncheck, built through the Go module proxy
@@ -288,6 +289,14 @@ tools_redis() {
 tools_proxies() {
   tools_once proxies "${PROXY_PACKAGES[*]}" tools_install_proxies && echo "$TOOLS_CACHE/proxies"
 }
+# Since Debian 13, promtool has a package of its own.
+tools_install_prometheus() {
+  tools_unpack prometheus prometheus && { [[ -x $TOOLS_CACHE/prometheus/usr/bin/promtool ]] || tools_unpack prometheus prometheus promtool; }
+}
+# Prints the folder that has both programs.
+tools_prometheus() {
+  tools_once prometheus debian tools_install_prometheus && echo "$TOOLS_CACHE/prometheus/usr/bin"
+}
 tools_postfix() {
   tools_once postfix "${POSTFIX_PACKAGES[*]}" tools_install_postfix && echo "$TOOLS_CACHE/postfix"
 }
@@ -310,9 +319,9 @@ tools_main() {
   [[ $# -gt 0 ]] || { sed -n '2,/^$/s/^# \{0,1\}//p' "${BASH_SOURCE[0]}" >&2; return 2; }
   for name in "$@"; do
     case "$name" in
-      venv | schemathesis | s3 | plugins | attachment | npm | tus | client | postgres | browser | firefox | golangci | govulncheck | vale | advisories | redis | nats | etcd | pocketbase | smtp | postfix | proxies) "tools_$name" || return 1 ;;
-      all) tools_main venv schemathesis s3 plugins attachment npm tus client postgres browser firefox golangci govulncheck vale advisories redis nats etcd pocketbase smtp postfix proxies || return 1 ;;
-      *) tools_die "unknown tool '$name': venv, schemathesis, s3, plugins, attachment, npm, tus, client, postgres, browser, firefox, golangci, govulncheck, vale, advisories, redis, nats, etcd, pocketbase, smtp, postfix, proxies or all" || return 2 ;;
+      venv | schemathesis | s3 | plugins | attachment | npm | tus | client | postgres | browser | firefox | golangci | govulncheck | vale | advisories | redis | nats | etcd | pocketbase | smtp | postfix | prometheus | proxies) "tools_$name" || return 1 ;;
+      all) tools_main venv schemathesis s3 plugins attachment npm tus client postgres browser firefox golangci govulncheck vale advisories redis nats etcd pocketbase smtp postfix prometheus proxies || return 1 ;;
+      *) tools_die "unknown tool '$name': venv, schemathesis, s3, plugins, attachment, npm, tus, client, postgres, browser, firefox, golangci, govulncheck, vale, advisories, redis, nats, etcd, pocketbase, smtp, postfix, prometheus, proxies or all" || return 2 ;;
     esac
   done
 }
