@@ -151,6 +151,8 @@ func (a *applier) holds(c *Compare) (bool, error) {
 	case CompareList:
 		l, err := a.list(Path(c.Key))
 		return err == nil && l.Revision == c.Revision, err
+	case CompareBytes, CompareItems, CompareBuckets, CompareUsage:
+		return a.holdsUsage(c)
 	default:
 		r, err := a.memberSince(c.Key)
 		return r == c.Revision, err
@@ -189,6 +191,8 @@ func (a *applier) op(t *Txn, i int) (Object, error) {
 		return Object{}, nil
 	case OpSweep:
 		return Object{}, a.sweep(o)
+	case OpCountUsage:
+		return Object{}, a.beginUsage()
 	case OpBeginLife:
 		return Object{}, a.beginLife(t.Now)
 	case OpSetSetting:

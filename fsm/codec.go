@@ -260,7 +260,7 @@ func decodeCompare(b []byte) (Compare, error) {
 		switch num {
 		case cmpFieldKind:
 			c.Kind = CompareKind(n)
-			if n != uint64(CompareObject) && n != uint64(CompareList) && n != uint64(CompareMember) {
+			if n < uint64(CompareObject) || n > uint64(CompareUsage) {
 				return fmt.Errorf("%w: compare %d", ErrUnknownType, n)
 			}
 		case cmpFieldKey:
@@ -284,7 +284,7 @@ func checkCompare(c Compare) error {
 		return Path(c.Key).CheckObject()
 	case CompareList:
 		return Path(c.Key).CheckList()
-	case CompareMember:
+	case CompareMember, CompareBytes, CompareItems, CompareBuckets, CompareUsage:
 		return checkPrincipal(c.Key)
 	default:
 		return fmt.Errorf("%w: compare %d", ErrUnknownType, c.Kind)
@@ -366,6 +366,9 @@ func checkOp(o *Op) error {
 		if err := o.Path.CheckObject(); err != nil {
 			return err
 		}
+		if o.Type == OpPut && o.Name != "" && (o.Path.List() != "/buckets" || o.Name[0] == '/') {
+			return fmt.Errorf("%w: %q as the creator of %q", ErrCorrupt, o.Name, o.Path)
+		}
 		return checkPut(o)
 	case OpPurgeTombstones:
 		if !o.HasTime {
@@ -383,7 +386,7 @@ func checkOp(o *Op) error {
 		return o.Path.CheckList()
 	case OpSetListTimestamp:
 		return o.Path.CheckList()
-	case OpTrimEvents, OpBeginLife, OpSweep:
+	case OpTrimEvents, OpBeginLife, OpSweep, OpCountUsage:
 		return nil
 	case OpSetFeatureLevel:
 		if o.Level > FeatureCurrent { // this program is too old: it does not know the rules of that level

@@ -27,14 +27,20 @@ const (
 	// was done, but not what it wrote. From this level, nodes keep their Raft log in another
 	// format (moveLog in package cluster).
 	FeatureLevel6 uint32 = 6
+	// FeatureLevel7 adds what quotas need: OpCountUsage, the creator of a bucket, and the
+	// compares of usage. From this level, all members know long sessions and API keys.
+	FeatureLevel7 uint32 = 7
 	// FeatureCurrent is the highest level that this binary knows.
-	FeatureCurrent = FeatureLevel6
+	FeatureCurrent = FeatureLevel7
 )
 
 // level returns the lowest feature level at which o may be in the log. An operation that is not
 // listed belongs to a later release. If a later release adds a field to an operation, level
 // must return the new level for operations with that field.
 func (o *Op) level() uint32 {
+	if o.Type == OpCountUsage || o.Type == OpPut && o.Name != "" {
+		return FeatureLevel7
+	}
 	if o.Above {
 		return FeatureLevel5
 	}
@@ -63,6 +69,11 @@ func (o *Op) level() uint32 {
 // The leader calls it before it proposes t. Level 0 means a new state, and counts as 1.
 func (t *Txn) CheckLevel(level uint32) error {
 	level = max(level, FeatureLevel1)
+	for _, c := range t.Compares {
+		if c.Kind >= CompareBytes && level < FeatureLevel7 {
+			return fmt.Errorf("%w: compare %d needs level 7, the cluster is at %d", ErrFeatureLevel, c.Kind, level)
+		}
+	}
 	for i := range t.Ops {
 		if needs := t.Ops[i].level(); needs > level {
 			return fmt.Errorf("%w: operation %d needs level %d, the cluster is at %d", ErrFeatureLevel, t.Ops[i].Type, needs, level)

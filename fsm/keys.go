@@ -27,7 +27,8 @@ const (
 	spaceGrantList  byte = 0x10 // principal NUL list → nothing: objects in the list may name the principal
 	spaceHeld       byte = 0x11 // path NUL revision → as in spaceVersion: a body that entries refer to, once its event is trimmed
 	spaceEntryIndex byte = 0x12 // list NUL path NUL time id → nothing: entries of the list that refer to the object at path
-	spaceEnd        byte = 0x13
+	spaceUsage      byte = 0x13 // collection, bucket or user → what it contains, and the creator of a bucket
+	spaceEnd        byte = 0x14
 )
 
 func key(space byte, name string) []byte {

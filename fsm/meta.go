@@ -25,6 +25,7 @@ type meta struct {
 	HeldTo       string            // holds below this key have their bodies in versions or events, at feature levels 3 and 4
 	OwnTo        string            // holds below this key have bodies of their own, from feature level 5
 	EntryIndexTo string            // entries below this key have rows in spaceEntryIndex, from feature level 6
+	UsageTo      string            // objects below this key are counted in spaceUsage; "": nothing is counted
 	StateHash    [sha256.Size]byte // rolling: over every applied transaction and its result
 	Index        uint64            // of the last applied entry: differs between nodes, and is not in the hash
 	Term         uint64            // of that entry
@@ -48,6 +49,7 @@ const (
 	metaFieldHeld         protowire.Number = 13
 	metaFieldOwn          protowire.Number = 14
 	metaFieldEntryIndex   protowire.Number = 15
+	metaFieldUsage        protowire.Number = 16
 )
 
 func encodeMeta(m *meta) []byte {
@@ -76,6 +78,9 @@ func encodeMeta(m *meta) []byte {
 	}
 	if m.EntryIndexTo != "" {
 		b = appendString(b, metaFieldEntryIndex, m.EntryIndexTo)
+	}
+	if m.UsageTo != "" {
+		b = appendString(b, metaFieldUsage, m.UsageTo)
 	}
 	return b
 }
@@ -118,6 +123,8 @@ func decodeMeta(v []byte, m *meta) error {
 			m.OwnTo = string(b)
 		case metaFieldEntryIndex:
 			m.EntryIndexTo = string(b)
+		case metaFieldUsage:
+			m.UsageTo = string(b)
 		default:
 			return unknownField("meta row", num)
 		}

@@ -16,6 +16,9 @@ func (a *applier) put(t *Txn, i int) (Object, error) {
 	} else {
 		old, l, err = a.vacate(op.Path)
 	}
+	if err == nil && op.Name != "" {
+		err = a.setCreator(op.Path, op.Name)
+	}
 	if err != nil {
 		return Object{}, err
 	}
@@ -117,6 +120,9 @@ func (a *applier) vacate(p Path) (old Object, l *ListInfo, err error) {
 	if err == nil {
 		err = decodeObject(v, &old)
 	}
+	if err == nil {
+		err = a.countRow(&old, -1)
+	}
 	switch {
 	case err != nil:
 	case old.Of != nil:
@@ -131,6 +137,7 @@ func (a *applier) place(o *Object) error {
 	e := indexEntry{LastModified: o.LastModified, Revision: o.Revision, Deleted: o.Deleted}
 	a.known[o.Path] = e
 	return errors.Join(
+		a.countRow(o, 1),
 		a.set(objectKey(o.Path.List(), o.LastModified, o.Path.ID()), encodeObject(o)),
 		a.set(indexKey(o.Path), encodeIndex(e)))
 }
@@ -159,7 +166,7 @@ func (a *applier) event(t *Txn, i int, o, old *Object, e Event) error {
 func (a *applier) clearTree(root Path, r Revision) error {
 	a.rangesDeleted = true
 	err := a.leaveGroups(root, r)
-	err = errors.Join(err, a.clearHolds(root), a.touchTree(root))
+	err = errors.Join(err, a.clearHolds(root), a.clearUsage(root), a.touchTree(root))
 	for _, space := range []byte{spaceObject, spaceIndex, spaceList, spaceMembers, spaceGrant} {
 		start, end := treeSpan(space, root)
 		err = errors.Join(err, a.writes.deleteRange(start, end))

@@ -54,6 +54,9 @@ func (o *Overlay) Pins() []Path {
 	return out
 }
 
+// Pin adds a list to Pins, for a plan that depends on all its objects.
+func (o *Overlay) Pin(list Path) { o.pins[list] = struct{}{} }
+
 // Names returns Txn.Names for what was staged.
 func (o *Overlay) Names() int { return o.names }
 

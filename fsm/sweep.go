@@ -80,6 +80,8 @@ func (a *applier) sweep(op *Op) error {
 		return a.upgradeHolds(&a.meta.HeldTo, a.saveHeld)
 	case a.meta.FeatureLevel >= FeatureLevel6 && !a.meta.entriesIndexed():
 		return a.indexOldEntries()
+	case a.meta.uncounted():
+		return a.countOldRows()
 	}
 	s := sweeper{meta: &a.meta, iter: a.writes.newIter, list: func(p Path) (ListInfo, error) {
 		if l, ok := a.lists[p]; ok {
@@ -109,7 +111,7 @@ func (v *View) Sweep(from []byte) (at, next []byte, err error) {
 	if v.meta.FeatureLevel < FeatureLevel3 {
 		return nil, nil, nil
 	}
-	if first := []byte{spaceMember}; v.meta.GrantListsTo < grantsEnd || v.meta.oldHolds() || v.meta.FeatureLevel >= FeatureLevel6 && !v.meta.entriesIndexed() {
+	if first := []byte{spaceMember}; v.meta.GrantListsTo < grantsEnd || v.meta.oldHolds() || v.meta.uncounted() || v.meta.FeatureLevel >= FeatureLevel6 && !v.meta.entriesIndexed() {
 		return first, first, nil
 	}
 	s := sweeper{meta: &v.meta, list: v.List, iter: func(start, end []byte) (*pebble.Iterator, error) {

@@ -23,6 +23,13 @@ const (
 	// CompareMember: the group memberships of the principal Key last changed at Revision. Plans
 	// no longer use it, but older log entries contain it.
 	CompareMember CompareKind = 3
+	// CompareBytes, CompareItems and CompareBuckets, in the order of the measures: the scope Key
+	// contains at most Revision of them.
+	CompareBytes   CompareKind = 4
+	CompareItems   CompareKind = 5
+	CompareBuckets CompareKind = 6
+	// CompareUsage: the usage of the bucket or collection Key has changed Revision times.
+	CompareUsage CompareKind = 7
 )
 
 // Compare is one fact on which a transaction was decided. Apply refuses the transaction if it
@@ -55,6 +62,7 @@ const (
 	OpDropEntries      OpType = 15 // delete the entries of the list Path with the ids in Members, without tombstones
 	OpBeginLife        OpType = 16 // revisions go on at the next multiple of LifeStep; those between belong to a life that was lost
 	OpSweep            OpType = 17 // delete rows that cascades left, among SweepRows rows from the key Value on
+	OpCountUsage       OpType = 18 // count what scopes contain from now on: see Usage
 )
 
 // Op is one operation of a transaction. Its Type decides which fields count.
@@ -70,7 +78,7 @@ type Op struct {
 	Exact        bool     // OpPut: keep LastModified even if it equals the list's (import); OpTrimEvents: also delete what remembered requests refer to
 	IfAbsent     bool     // OpSetListTimestamp: only if the list has none
 	Inherited    []string // for the event, in older releases: principals that may read the object through its parents
-	Name         string
+	Name         string   // OpPut of a new bucket, from feature level 7: the user who creates it
 	Value        []byte
 	Revision     Revision
 	Level        uint32
