@@ -19,6 +19,7 @@ import (
 // member. So nobody can slow down a user by adding the user to many groups.
 type Identity struct {
 	User string   // with the prefix of the policy; "": anonymous
+	Key  []Grant  // not nil: the request has an API key with these grants
 	own  []string // principals in Kinto's order: the user, Everyone, Authenticated; from WithGroups also the groups
 	set  map[string]bool
 

@@ -293,7 +293,11 @@ func (h *Hub) recheckBelow(v *fsm.View, o *delivery) {
 	e := o.Event
 	switch plural := e.Path.List().ID(); {
 	case !strings.HasPrefix(string(e.Path), "/buckets/"):
-		h.eachOfUser(e.Path.ID(), func(st *Stream) { st.end(ending{reason: "credentials", status: 401}) })
+		h.eachOfUser(e.Path.ID(), func(st *Stream) {
+			if st.watch.LostAccount(v, st.user) {
+				st.end(ending{reason: "credentials", status: 401})
+			}
+		})
 	case plural == "groups":
 	case string(e.OldACL) != string(e.NewACL) || e.Action != fsm.ActionUpdate:
 		if e.Action == fsm.ActionDeleteTree { // if the object was created again since, a recheck would not notice
@@ -418,14 +422,14 @@ func (h *Hub) sendBeat(n int, now time.Time) bool {
 	return size > 0
 }
 
-// reauthenticate ends the streams whose credentials are no longer valid. Accounts and Basic
-// credentials do not expire, and a change of them is an event. Sessions end without one.
+// reauthenticate ends the streams whose credentials are no longer valid. Those of the policy
+// basicauth always are.
 func (h *Hub) reauthenticate() {
 	var some []*Stream
 	h.mu.Lock()
 	for user, set := range h.byUser {
 		policy, _, _ := strings.Cut(user, ":")
-		lasting := policy == "basicauth" || policy == "account"
+		lasting := policy == "basicauth"
 		for st := range set {
 			if !lasting || st.watch.HasSession() {
 				some = append(some, st)

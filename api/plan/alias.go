@@ -93,7 +93,7 @@ func (p *Plan) aliased(r *protocol.Request, a plugins.Alias) (*reply.Reply, erro
 		return out, err
 	}
 	f := p.Error(err)
-	if f.Status >= 500 {
+	if serverFailed(f) {
 		return nil, err
 	}
 	f.Returned = true // Kinto catches the error of the view here
@@ -149,6 +149,9 @@ func (p *Plan) ensure(r *protocol.Request, who *identity.Identity, paths []fsm.P
 		}
 		if c.current.Exists() {
 			continue
+		}
+		if p.checkKey(who, http.MethodPut, r.Path) != nil { // a key that only reads creates nothing
+			return c.missing()
 		}
 		if p.overlay == nil {
 			return ErrWrites

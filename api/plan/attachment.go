@@ -60,7 +60,7 @@ func (p *Plan) attachmentCall(r *protocol.Request) (*call, error) {
 	if !ok {
 		return nil, protocol.NoRoute()
 	}
-	who, err := p.Identify(r)
+	who, err := p.Identify(&meant)
 	if err != nil {
 		return nil, err
 	}

@@ -104,7 +104,7 @@ func (p *Plan) decidePart(r *protocol.Request, decodes bool) (*reply.Reply, erro
 		return nil, err
 	}
 	f := p.Error(err)
-	if f.Status >= 500 || len(p.ops) != before {
+	if serverFailed(f) || len(p.ops) != before {
 		return nil, err // otherwise half of this part would be done
 	}
 	return reply.OfError(f), nil

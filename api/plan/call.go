@@ -54,7 +54,11 @@ func (c *call) answer() (*reply.Reply, error) {
 	case http.MethodDelete:
 		return c.delete(problems)
 	}
-	return c.get(problems)
+	out, err := c.get(problems)
+	if err != nil {
+		return nil, err
+	}
+	return out, c.showQuota(out)
 }
 
 // prepare does what Kinto does before a view, in the same order. For a write these are the parents

@@ -1,6 +1,8 @@
 package plan
 
 import (
+	"net/http"
+
 	"quinto/api/identity"
 	"quinto/api/protocol"
 	"quinto/internal/files/links"
@@ -22,7 +24,9 @@ func (p *Plan) File(r *protocol.Request, location string, open bool) (*links.Row
 	case open:
 		return row, nil
 	}
-	who, err := p.Identify(r)
+	meant := *r // an API key needs a grant for the record
+	meant.Method, meant.Path = http.MethodGet, string(row.Record)
+	who, err := p.Identify(&meant)
 	if err != nil {
 		return nil, err
 	}

@@ -94,11 +94,15 @@ func (p *Plan) describeUser(r *protocol.Request) (canon.Value, error) {
 		return nil, err
 	}
 	var user canon.ObjectBuilder
+	user.Add("id", canon.AppendString(nil, who.User))
+	if who.Key != nil { // package api decides by these principals who sees the cluster
+		user.Add("principals", canon.Value("[]"))
+		return user.Value(), nil
+	}
 	var principals canon.ArrayBuilder
 	for _, principal := range who.All() {
 		principals.Add(canon.AppendString(nil, principal))
 	}
-	user.Add("id", canon.AppendString(nil, who.User))
 	user.Add("principals", principals.Value())
 	for _, source := range p.users {
 		info, err := source.UserInfo(p.ctx, who.User, p.state)

@@ -31,6 +31,7 @@ type Plan struct {
 	ops    []fsm.Op
 	made   map[fsm.Path]int // which of ops made an object as it is now
 	lists  []fsm.Path       // lists whose content or time the plan depends on
+	tally  *fsm.Tally       // what ops add to quotas; nil: there are none
 	batch  bool             // the requests of a batch that may write share ops
 	parts  bool             // the requests are those of any batch
 	dry    bool             // nothing will be proposed, so hooks are not asked
@@ -94,7 +95,9 @@ func (p *Plan) Transaction() (fsm.Txn, error) {
 			return fsm.Txn{}, err
 		}
 	}
-	return fsm.Txn{Now: p.now, Names: p.overlay.Names(), Compares: p.view.Reads(), Ops: p.ops}, nil
+	t := fsm.Txn{Now: p.now, Names: p.overlay.Names(), Compares: p.view.Reads(), Ops: p.ops}
+	p.addQuotas(&t)
+	return t, nil
 }
 
 // dependOn notes that the plan depends on the content or the time of a list.
@@ -112,15 +115,18 @@ func (p *Plan) User() string {
 	return p.sender.User
 }
 
-// Identify identifies the sender of r.
+// Identify identifies the sender of r. The error can be a refusal: see checkKey and CountRequest.
 func (p *Plan) Identify(r *protocol.Request) (*identity.Identity, error) {
 	header := r.Header["authorization"]
 	if p.sender.Identity != nil && header == p.sender.authorization && !p.identityChanged() {
-		return p.sender.Identity, nil
+		return p.sender.Identity, p.checkKey(p.sender.Identity, r.Method, r.Path)
 	}
 	who, err := p.IdentifyOn(p.ctx, r, p.state)
 	if err == nil {
 		who.SetWork(p.view.Work())
+		err = p.CountRequest(p.ctx, r, who.User)
+	}
+	if err == nil {
 		p.SetIdentity(who, header)
 	}
 	return who, err
@@ -133,11 +139,11 @@ func (p *Planner) IdentifyOn(ctx context.Context, r *protocol.Request, state fsm
 		return identity.Identify(ctx, p.policies, authorization, state, p.meter)
 	}
 	// No policy sees the token: some send unknown ones to other servers.
-	user, err := p.sessions.User(authorization, state)
-	if err != nil || user == "" {
-		return identity.Anonymous(), err
+	who, err := p.sessions.User(authorization, state)
+	if err != nil {
+		return nil, err
 	}
-	return identity.New(user, state), nil
+	return who, p.checkKey(who, r.Method, r.Path)
 }
 
 // SessionLasts reports whether the session of a ticket has not ended.
@@ -169,6 +175,9 @@ func (p *Plan) spend(bytes int) bool { return p.view.Work().Spend(bytes) == nil 
 
 // stage adds an operation and returns its index.
 func (p *Plan) stage(op fsm.Op) (int, error) {
+	if err := p.checkQuotas(&op); err != nil {
+		return 0, err
+	}
 	if _, err := p.overlay.Stage(op); err != nil {
 		return 0, err
 	}
@@ -218,6 +227,11 @@ func (p *Plan) dispatch(r *protocol.Request) (*reply.Reply, error) {
 	}
 	if err := cors.CheckSite(r); err != nil {
 		return nil, err
+	}
+	if session.IsToken(r.Header["authorization"]) { // the grants of an API key come before all else
+		if _, err := p.Identify(r); err != nil {
+			return nil, err
+		}
 	}
 	if r.Path == "/" {
 		return p.hello(r)

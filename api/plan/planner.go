@@ -29,6 +29,7 @@ import (
 	"quinto/internal/canon"
 	"quinto/internal/config"
 	"quinto/plugins"
+	"quinto/plugins/rate"
 )
 
 // Options of a Planner. Config is needed.
@@ -44,6 +45,7 @@ type Options struct {
 	Endpoints      []plugins.Route    // answered besides the table of kinds, also in batches
 	Aliases        []plugins.Alias    // asked in order about each path
 	Attachments    AttachmentRules    // nil: records have no files
+	Quotas         QuotaRules         // nil: buckets and collections have none
 	Version        string             // of the program, for the hello view
 	ConfigInfo     []byte             // JSON for the hello view's config; nil: null
 	Meter          *plugins.Meter     // of durations; nil: none
@@ -60,6 +62,8 @@ type Planner struct {
 	cfg        *config.Config
 	policies   []plugins.Authenticator
 	sessions   *session.Sessions
+	requests   *rate.Limit // by user
+	quotas     QuotaRules
 	challenges []protocol.HeaderField // of the policies, for a 401
 	hooks      []plugins.BeforeCommit
 	table      *kinds.Table
@@ -94,6 +98,8 @@ func New(o Options) (*Planner, error) {
 		schemas: schema.Cache{Backtrack: o.Config.SchemaBacktracking}, meter: o.Meter, log: o.Logger,
 		capabilities: o.Capabilities, providers: o.Providers, users: o.Users, version: o.Version, configInfo: o.ConfigInfo,
 		maxGranted: cmp.Or(o.MaxGranted, MaxGranted)}
+	perUser, _ := config.ParseRate(o.Config.Rates.User) // config.Load has checked it
+	p.requests, p.quotas = rate.New(config.RateUser, perUser), o.Quotas
 	if p.configInfo == nil {
 		p.configInfo = []byte("null")
 	}

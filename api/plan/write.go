@@ -147,6 +147,8 @@ func (w *write) store(data canon.Value) (*reply.Reply, error) {
 	action, status := fsm.ActionCreate, 201
 	if w.current.Exists() {
 		action, status = fsm.ActionUpdate, 200
+	} else if w.List == "/buckets" && w.view.FeatureLevel() >= fsm.FeatureLevel7 {
+		op.Name = w.who.Principal() // for quotas, also for those that are set later
 	}
 	op.ACL = w.newACL()
 	if err := w.askHooks(action, &w.current, &op); err != nil {

@@ -78,7 +78,15 @@ type Options = plan.Options
 
 // New returns a Service on a node. The error is about the Options.
 func New(node Node, o Options) (*Service, error) {
-	o.Sessions = session.New(o.Authenticators, o.Config.SessionIdle, node.Now)
+	o.Sessions = session.New(o.Authenticators, o.Config, node.Now)
+	if len(o.Config.Sessions.PasskeyOrigins) > 0 {
+		passkeys, err := session.NewPasskeys(o.Sessions, o.Config)
+		if err != nil {
+			return nil, err
+		}
+		o.Endpoints = append(passkeys.Routes(), o.Endpoints...)
+		o.Capabilities = append(slices.Clip(o.Capabilities), passkeys.Capability())
+	}
 	o.Endpoints = append(append(ticket.New().Routes(), o.Sessions.Routes()...), o.Endpoints...)
 	planner, err := plan.New(o)
 	if err != nil {

@@ -168,7 +168,7 @@ func TestBadSessionRequests(t *testing.T) {
 	c.want(401, "", "", "POST /sessions", "")
 	c.want(401, "", "", "GET /sessions", "")
 	c.want(401, "", "", "DELETE /sessions", "")
-	c.want(400, "a JSON object", "alice", "POST /sessions", `{"data":{"grants":[]}}`)
+	c.want(400, "a JSON object", "alice", "POST /sessions", `{"data":{"scopes":[]}}`)
 	c.want(400, "a JSON object", "alice", "POST /sessions", `[`)
 	c.want(400, "data.name", "alice", "POST /sessions", `{"data":{"name":"`+strings.Repeat("é", 101)+`"}}`)
 	c.want(201, "", "alice", "POST /sessions", `{"data":{"name":"`+strings.Repeat("é", 100)+`"}}`)

@@ -64,6 +64,9 @@ func (s *Service) watch(ctx context.Context, r *protocol.Request, owner string, 
 	}
 	var w *watch.Watch
 	who, err := s.identify(ctx, r, v, user)
+	if err == nil && session != "" {
+		err = s.CheckSession(session, path, v)
+	}
 	if err == nil {
 		w, err = watch.New(ctx, v, r, path, who, watch.Options{Planner: s.Planner, Now: s.node.Now, User: user, Session: session, Identify: s.userOf})
 	}
@@ -119,6 +122,9 @@ func (s *Service) identify(ctx context.Context, r *protocol.Request, v *fsm.View
 		who, err = s.IdentifyOn(ctx, r, v)
 		if work := plan.SlowWork(err); work != nil {
 			return nil, work
+		}
+		if err == nil {
+			err = s.CountRequest(ctx, r, who.User)
 		}
 		if err == nil && who.User != "" {
 			who, err = identity.WithGroups(who.User, v)

@@ -10,6 +10,7 @@ import (
 	"encoding/json"
 	"strings"
 
+	"quinto/api/identity"
 	"quinto/fsm"
 	"quinto/internal/canon"
 )
@@ -40,6 +41,9 @@ type row struct {
 	Renewed fsm.Timestamp `json:"renewed"`        //
 	Until   fsm.Timestamp `json:"until"`          //
 	Link    bool          `json:"link,omitempty"` // it can only open another session, once
+
+	End    fsm.Timestamp    `json:"end,omitempty"`    // of a long session, however often it is renewed; 0: it is short
+	Grants []identity.Grant `json:"grants,omitempty"` // of an API key
 }
 
 // digest returns the first bytes of a SHA-256 in hexadecimal.
@@ -114,13 +118,13 @@ func decode(o *fsm.Object) *row {
 	return s
 }
 
-// put returns the operation that stores the session.
-func (s *row) put() (fsm.Op, error) {
-	data, err := json.Marshal(s)
+// put returns the operation that stores a session or a passkey.
+func put(at fsm.Path, value any) (fsm.Op, error) {
+	data, err := json.Marshal(value)
 	if err == nil {
 		data, err = canon.Canonical(data, canon.Limits{})
 	}
-	return fsm.Op{Type: fsm.OpPutEntry, Path: s.at, Data: data}, err
+	return fsm.Op{Type: fsm.OpPutEntry, Path: at, Data: data}, err
 }
 
 // drop returns the operation that ends sessions of one list.

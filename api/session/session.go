@@ -2,16 +2,22 @@
 // credentials, and gets a token. The token then replaces the credentials on every node, until the
 // session ends. So a browser need not keep a password, and a node need not check one.
 //
-// A session ends after some time without use, after Lifetime in any case, when the user ends it, and
+// A session ends after some time without use, after a longer time in any case, when the user ends it, and
 // when the credentials change. "Without use" costs no writes: the client renews the session from time
 // to time, for as long as somebody uses it.
+//
+// Applications get long sessions, and the admin page short ones. An API key is a long session with
+// grants, which needs no renewal. A passkey is one more way to open a session.
 package session
 
 import (
+	"errors"
 	"strings"
 	"time"
 
+	"quinto/api/identity"
 	"quinto/fsm"
+	"quinto/internal/config"
 	"quinto/internal/shares"
 	"quinto/plugins"
 )
@@ -19,12 +25,14 @@ import (
 const (
 	// Path is the list of the sender's sessions, below the version prefix.
 	Path = "/sessions"
-	// Lifetime is how long a session can last, however often it is renewed.
+	// Lifetime is how long a short session can last, however often it is renewed.
 	Lifetime = 8 * time.Hour
 	// LinkTime is how long a link of Link can be used.
 	LinkTime = 10 * time.Minute
+	// FreshTime is how long a new session may create API keys and passkeys.
+	FreshTime = 10 * time.Minute
 	// PerUser is how many sessions a user can have. A new one then ends the one that was not renewed
-	// for longest.
+	// for longest. He can have as many API keys besides.
 	PerUser = 100
 
 	// perHour limits the new sessions of everybody, and nobody gets more than half of them. It counts
@@ -35,29 +43,48 @@ const (
 // Sessions knows who has which session. It is safe for concurrent use.
 type Sessions struct {
 	policies []plugins.Authenticator
-	idle     time.Duration
+	idle     time.Duration // of short sessions
+	long     config.Sessions
 	now      func() fsm.Timestamp
 	places   *shares.Places
 }
 
-// New returns the sessions of users whom policies authenticate. A session that is not renewed ends
-// after idle. now is the clock.
-func New(policies []plugins.Authenticator, idle time.Duration, now func() fsm.Timestamp) *Sessions {
-	return &Sessions{policies: policies, idle: idle, now: now, places: shares.NewPlaces("new sessions", perHour, 0)}
+// New returns the sessions of users whom policies authenticate. now is the clock.
+func New(policies []plugins.Authenticator, c *config.Config, now func() fsm.Timestamp) *Sessions {
+	return &Sessions{policies: policies, idle: c.SessionIdle, long: c.Sessions, now: now, places: shares.NewPlaces("new sessions", perHour, 0)}
 }
 
-// User returns the user whose session's token is in an Authorization header, or "" if there is no
-// such session any more.
-func (s *Sessions) User(authorization string, r fsm.Reader) (string, error) {
+func ms(d time.Duration) fsm.Timestamp { return fsm.Timestamp(d.Milliseconds()) }
+
+// User returns the user whose session's token is in an Authorization header. He is anonymous if there
+// is no such session any more.
+func (s *Sessions) User(authorization string, r fsm.Reader) (*identity.Identity, error) {
 	found, err := find(authorization, r)
-	if err != nil || found == nil || found.Link {
-		return "", err
+	if err != nil {
+		return nil, err
 	}
-	lasts, err := s.lasts(found, r)
-	if err != nil || !lasts {
-		return "", err
+	return s.userOf(found, r)
+}
+
+// Owner is like User, for a name from Of.
+func (s *Sessions) Owner(name string, r fsm.Reader) (*identity.Identity, error) {
+	found, err := load(fsm.Path(name), r)
+	if err != nil {
+		return nil, err
 	}
-	return found.User, nil
+	return s.userOf(found, r)
+}
+
+func (s *Sessions) userOf(one *row, r fsm.Reader) (*identity.Identity, error) {
+	if one == nil || one.Link {
+		return identity.Anonymous(), nil
+	}
+	if lasts, err := s.lasts(one, r); !lasts {
+		return identity.Anonymous(), err
+	}
+	who := identity.New(one.User, r)
+	who.Key = one.Grants
+	return who, nil
 }
 
 // Of returns a name for the session whose token is in a header, which Lasts understands. It is ""
@@ -87,11 +114,27 @@ func (s *Sessions) lasts(one *row, r fsm.Reader) (bool, error) {
 	return basis != "" && basis == one.Basis, err
 }
 
+// The bases of users without an account. They never change.
+const (
+	basisLocal = "local"
+	basisAny   = "any"
+)
+
+// Credentials returns a text that changes when a user gets another password. It is "" if the user has
+// no account, or cannot sign in.
+func (s *Sessions) Credentials(user string, r fsm.Reader) (string, error) {
+	basis, err := s.basis(user, r)
+	if basis == basisLocal || basis == basisAny {
+		basis = ""
+	}
+	return basis, err
+}
+
 // basis returns a text that changes when all sessions of a user have to end. It is "" for somebody
 // who cannot sign in.
 func (s *Sessions) basis(user string, r fsm.Reader) (string, error) {
 	if user == plugins.LocalAdministrator {
-		return "local", nil
+		return basisLocal, nil
 	}
 	policy, id, _ := strings.Cut(user, ":")
 	for _, p := range s.policies {
@@ -100,7 +143,7 @@ func (s *Sessions) basis(user string, r fsm.Reader) (string, error) {
 		}
 		depends, ok := p.(plugins.SessionBasis)
 		if !ok {
-			return "any", nil
+			return basisAny, nil
 		}
 		text, err := depends.SessionBasis(id, r)
 		if err != nil || text == "" {
@@ -114,8 +157,22 @@ func (s *Sessions) basis(user string, r fsm.Reader) (string, error) {
 // Link returns the token with which user can open one session, within LinkTime, and the operation
 // that stores it.
 func Link(user string, now fsm.Timestamp) (token string, op fsm.Op, err error) {
-	one := &row{User: user, Created: now, Renewed: now, Until: now + fsm.Timestamp(LinkTime.Milliseconds()), Link: true}
+	one := &row{User: user, Created: now, Renewed: now, Until: now + ms(LinkTime), Link: true}
 	token = one.newToken()
-	op, err = one.put()
+	op, err = put(one.at, one)
 	return token, op, err
+}
+
+// Forget returns the operations that delete all sessions, API keys, passkeys and push subscriptions
+// of a user.
+func Forget(user string, r fsm.Reader) ([]fsm.Op, error) {
+	all, err := of(user, r)
+	ops := remove(all...)
+	for _, list := range []fsm.Path{passkeysOf(user), listOf(user).List().Child("push")} {
+		err = errors.Join(err, r.Scan(list, fsm.ScanOptions{}, func(o *fsm.Object) bool {
+			ops = append(ops, drop(list, o.Path.ID()))
+			return true
+		}))
+	}
+	return ops, err
 }

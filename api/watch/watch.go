@@ -76,6 +76,9 @@ type Watch struct {
 	opened  time.Time
 	who     *identity.Identity
 
+	credentials string       // see plan.Planner.Credentials
+	revision    fsm.Revision // at which the user had them
+
 	scope  fsm.Path
 	list   bool          // the scope is a list
 	feed   bool          // it is a feed
@@ -106,6 +109,10 @@ func New(ctx context.Context, v *fsm.View, r *protocol.Request, path string, who
 		return nil, err
 	}
 	_, err := w.authorize(ctx, v)
+	if err == nil {
+		w.revision = v.Revision()
+		w.credentials, err = o.Planner.Credentials(who.User, v)
+	}
 	return w, err
 }
 
@@ -225,12 +232,25 @@ func (w *Watch) HasSession() bool {
 	return w.o.Session != "" || session.IsToken(w.request.Header["authorization"])
 }
 
+// LostAccount reports whether the account of user was deleted, or got another password, since the
+// watch began. It may run at the same time as another method.
+func (w *Watch) LostAccount(v *fsm.View, user string) bool {
+	if w.credentials == "" || v.Revision() <= w.revision {
+		return false
+	}
+	now, err := w.o.Planner.Credentials(user, v)
+	return err == nil && now != w.credentials
+}
+
 // Reauthenticate reports whether the credentials still belong to user: some expire without a change
 // of any object. It may run at the same time as another method. A ticket does not know when
 // credentials expire, so its watch ends after ticket.StreamTime.
 func (w *Watch) Reauthenticate(ctx context.Context, v *fsm.View, user string) (bool, error) {
 	if w.o.Session != "" {
 		return w.o.Planner.SessionLasts(w.o.Session, v)
+	}
+	if w.credentials != "" && !w.HasSession() {
+		return !w.LostAccount(v, user), nil
 	}
 	if w.o.User != "" {
 		return time.Since(w.opened) < ticket.StreamTime, nil

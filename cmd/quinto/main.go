@@ -21,6 +21,7 @@ import (
 	_ "quinto/plugins/openid"
 	_ "quinto/plugins/prometheus"
 	_ "quinto/plugins/queue"
+	_ "quinto/plugins/quotas"
 	_ "quinto/plugins/statsd"
 )
 

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"quinto/api"
+	"quinto/api/plan"
 	"quinto/api/protocol"
 	"quinto/api/resource"
 	"quinto/cluster"
@@ -64,6 +65,7 @@ func (n *Node) service() (*resource.Service, error) {
 		Endpoints:      n.routes(),
 		Aliases:        n.plugins.Aliases,
 		Attachments:    n.attachmentRules(),
+		Quotas:         n.quotaRules(),
 		Version:        n.version.Version,
 		ConfigInfo:     configInfo(n.config.Path),
 		Logger:         n.log.Named("resource"),
@@ -75,6 +77,16 @@ func (n *Node) service() (*resource.Service, error) {
 		service.UseFiles(n.confirmFile)
 	}
 	return service, err
+}
+
+// quotaRules returns the plugin for quotas, or nil.
+func (n *Node) quotaRules() plan.QuotaRules {
+	for _, p := range n.plugins.Capabilities {
+		if rules, ok := p.(plan.QuotaRules); ok {
+			return rules
+		}
+	}
+	return nil
 }
 
 func (n *Node) pluginSettings() []plugins.Settings {

@@ -8,7 +8,9 @@ import (
 
 	"quinto/fsm"
 	"quinto/internal/canon"
+	"quinto/internal/config"
 	"quinto/plugins"
+	"quinto/plugins/rate"
 )
 
 // maxCacheSeconds bounds account_cache_ttl_seconds: a day.
@@ -42,6 +44,9 @@ func (p *Policy) Provision(_ context.Context, s plugins.Settings) error {
 		return err
 	}
 	p.verifier = newVerifier(time.Duration(seconds) * time.Second)
+	if p.verifier.guesses, err = rate.Open(&s, config.RateLogin); err != nil {
+		return err
+	}
 	p.favoured = s.Principals
 	p.firstUse, err = s.Flag(onFirstUse, false)
 	return err
@@ -74,6 +79,9 @@ func (p *Policy) Authenticate(ctx context.Context, authorization string, r fsm.R
 	if made, _ := plugins.Recall(ctx, tried{user, password}); exists && made == true { // created by this request
 		p.verifier.learn(pair, true)
 		return user, true, nil
+	}
+	if err := p.verifier.mayGuess(ctx, pair, user); err != nil {
+		return "", false, err
 	}
 	match, known := p.verifier.known(ctx, pair)
 	if known {

@@ -6,7 +6,7 @@ const quote = (text) => `'${text.replaceAll("'", `'\\''`)}'`;
 
 /** The command that sets TOKEN for the others. curl asks for the password. */
 export const tokenLine = (account = 'NAME') =>
-  `TOKEN=$(curl -s -u ${quote(account)} -X POST ${quote(`${origin}/sessions`)} | sed 's/.*"token":"\\([^"]*\\)".*/\\1/')`;
+  `TOKEN=$(curl -s -u ${quote(account)} -X POST ${quote(`${origin}/sessions?short=true`)} | sed 's/.*"token":"\\([^"]*\\)".*/\\1/')`;
 
 /**
  * @param {string} method

@@ -9,7 +9,7 @@ import { farewells, lastUse, minutes, session } from './session.js';
  * @returns {Promise<string>} its Authorization header
  */
 export async function openSession(authorization) {
-  const { json } = await request('POST', '/sessions', {
+  const { json } = await request('POST', '/sessions?short=true', {
     authorization,
     once: true,
     body: { data: { name: text.sessionName } },

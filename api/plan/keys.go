@@ -1,0 +1,79 @@
+package plan
+
+import (
+	"context"
+	"net/http"
+
+	"quinto/api/identity"
+	"quinto/api/protocol"
+	"quinto/api/ticket"
+	"quinto/fsm"
+	"quinto/plugins"
+)
+
+var errNotGranted = &protocol.Error{Status: http.StatusForbidden, Errno: protocol.ErrnoForbidden, Message: "This API key has no grant for that."}
+
+// checkKey refuses what an API key has no grant for. It is part of identifying a sender. So no
+// endpoint, not even one of a plugin, learns the user of a key that may not reach it.
+func (p *Planner) checkKey(who *identity.Identity, method, path string) error {
+	// The parts of a batch, and the stream of a ticket, are checked by themselves.
+	if who.Key == nil || path == "/" || path == batchPath || path == ticket.Path {
+		return nil
+	}
+	at, err := p.meaning(who.User, path)
+	if err != nil {
+		return err
+	}
+	reads := method == http.MethodGet || method == http.MethodHead
+	for _, g := range who.Key {
+		granted, err := p.meaning(who.User, string(g.URI))
+		if err != nil || (at == granted || at.Under(granted)) && (reads || g.Right == "write") {
+			return err
+		}
+	}
+	return errNotGranted
+}
+
+// meaning returns what a path means for a user.
+func (p *Planner) meaning(user, path string) (fsm.Path, error) {
+	a := p.alias(path)
+	if a == nil {
+		return fsm.Path(path), nil
+	}
+	target, err := a.Resolve(&plugins.AliasRequest{Method: http.MethodGet, Path: path, UserID: user})
+	if err != nil {
+		return "", err
+	}
+	return fsm.Path(target.Path), nil
+}
+
+// CheckSession refuses the GET of a path for a ticket whose session has ended, or whose API key has
+// no grant for it.
+func (p *Planner) CheckSession(name, path string, state fsm.Reader) error {
+	who, err := p.sessions.Owner(name, state)
+	if err != nil {
+		return err
+	}
+	if who.User == "" {
+		return p.deny(who)
+	}
+	return p.checkKey(who, http.MethodGet, path)
+}
+
+// Credentials returns a text that changes when a user gets another password. It is "" if the user has
+// no account.
+func (p *Planner) Credentials(user string, state fsm.Reader) (string, error) {
+	if p.sessions == nil {
+		return "", nil
+	}
+	return p.sessions.Credentials(user, state)
+}
+
+// CountRequest refuses a request beyond quinto.rate_user.
+func (p *Planner) CountRequest(ctx context.Context, r *protocol.Request, user string) error {
+	// These were counted before. And a 429 would tell the client that a retried write was not done.
+	if r.Retry || r.Upload != nil {
+		return nil
+	}
+	return p.requests.Take(ctx, user, "")
+}

@@ -1,0 +1,126 @@
+package resource
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+
+	"quinto/api/plan"
+	"quinto/plugins"
+	"quinto/plugins/quotas"
+)
+
+// withQuotas returns a client of n. Settings are written "name=value".
+func withQuotas(t *testing.T, n *loneNode, settings ...string) *client {
+	flags := map[string]string{}
+	for _, s := range settings {
+		name, value, _ := strings.Cut(s, "=")
+		flags[name] = value
+	}
+	cfg := testConfig(t, flags)
+	p, err := plugins.Registered().Load(t.Context(), plugins.Settings{Use: quotas.Name, Lookup: cfg.Lookup, Names: cfg.Names})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &client{t, newServiceOf(t, n, Options{Config: cfg, Quotas: p.(plan.QuotaRules)})}
+}
+
+func (c *client) uses(user, path, want string) {
+	c.t.Helper()
+	if got := c.want(200, "", user, "GET "+path+"?_quota=true", "").Get("Quinto-Quota"); !strings.HasSuffix(got, want) {
+		c.t.Errorf("%s uses %q, not %q", path, got, want)
+	}
+}
+
+// batchOf sends requests without bodies as a batch of alice, and checks their statuses.
+func (c *client) batchOf(want string, lines ...string) {
+	c.t.Helper()
+	for i, line := range lines {
+		method, path, _ := strings.Cut(line, " ")
+		lines[i] = fmt.Sprintf(`{"method":%q,"path":%q}`, method, path)
+	}
+	var got struct{ Responses []struct{ Status int } }
+	json.Unmarshal(c.want(200, "", "alice", "POST /batch", `{"requests":[`+strings.Join(lines, ",")+`]}`).Body, &got)
+	if text := strings.NewReplacer("{", "", "}", "").Replace(fmt.Sprint(got.Responses)); text != "["+want+"]" {
+		c.t.Errorf("%s, not %s", text, want)
+	}
+}
+
+func TestEachQuota(t *testing.T) {
+	// The bucket and the collection have 40 bytes, r1 has 47, and r2 has 48.
+	for settings, message := range map[string]string{
+		"quotas.bucket_max_bytes=174":                                                 "Bucket maximum total size exceeded (175 > 174 Bytes).",
+		"quotas.bucket_max_items=0 quotas.bucket_b_max_items=1":                       "Bucket maximum number of objects exceeded (2 > 1 objects).",
+		"quotas.collection_b_max_bytes=134":                                           "Collection maximum size exceeded (135 > 134 Bytes).",
+		"quotas.collection_b_max_items=9 quotas.collection_b_c_max_items=1":           "Collection maximum number of objects exceeded (2 > 1 objects).",
+		"quotas.bucket_max_bytes_per_item=40 quotas.collection_max_bytes_per_item=47": "Maximum bytes per object exceeded (48 > 47 Bytes).",
+		"quinto.quota_user_bytes=127":                                                 "User maximum total size exceeded (175 > 127 Bytes).",
+		"quinto.quota_user_items=1":                                                   "User maximum number of objects exceeded (2 > 1 objects).",
+	} {
+		n := newNode(t)
+		n.upgrade(t)
+		c := withQuotas(t, n, strings.Fields(settings)...)
+		c.withRecords(1)
+		c.want(507, message, "alice", "PUT "+records+"/r2", `{"data":{"n":22}}`)
+		c.want(200, "", "alice", "PUT "+records+"/r1", `{"data":{"n":2}}`)
+	}
+}
+
+func TestQuotasInBatchesAndCascades(t *testing.T) {
+	n := newNode(t)
+	n.upgrade(t)
+	c := withQuotas(t, n, "quotas.bucket_max_items=2", "quinto.quota_user_buckets=1")
+	put := "PUT " + records
+	c.batchOf("201 201 201 201 507 507", "PUT /buckets/b", "PUT "+collection, put+"/1", put+"/2", put+"/3", "PUT /buckets/b2")
+	c.batchOf("200 201 507", "DELETE "+records+"/1", put+"/3", put+"/4")
+	c.batchOf("200 201 201 201 507", "DELETE "+collection, "PUT "+collection, put+"/1", put+"/2", put+"/3")
+	c.batchOf("200 201 201 201", "DELETE /buckets/b", "PUT /buckets/b", "PUT "+collection, put+"/1")
+	c.uses("alice", "/buckets/b", "bytes=120, items=1;max=2, user-bytes=120, user-items=1, user-buckets=1;max=1")
+	c.uses("alice", collection, "bytes=80, items=1")
+
+	// A bucket counts for its creator, whoever has sent the batch or may write it now.
+	c.want(200, `"status":201`, "", "POST /batch", fmt.Sprintf(`{"requests":[{"method":"PUT","path":"/buckets/o","headers":{"Authorization":%q},`+
+		`"body":{"permissions":{"write":["system.Authenticated"]}}}]}`, request("bob", "GET /", "").Header["authorization"]))
+	c.want(200, "", "alice", "PUT /buckets/o", `{"permissions":{"write":[]}}`)
+	c.uses("alice", "/buckets/o", "bytes=40, items=0;max=2")
+	c.want(507, `"errno":121`, "bob", "PUT /buckets/o2", "")
+}
+
+func TestQuotasWithConcurrentWrites(t *testing.T) {
+	n := newNode(t)
+	n.upgrade(t)
+	c := withQuotas(t, n, "quinto.quota_user_items=20")
+	c.withRecords(0)
+	meanwhile := func(f func()) { n.beforePropose = func() { n.beforePropose = nil; f() } }
+	other, before := withQuotas(t, n, "quinto.quota_user_items=20"), n.proposed
+	meanwhile(func() { other.want(201, "", "alice", "PUT "+records+"/1", "") })
+	if c.want(201, "", "alice", "PUT "+records+"/2", ""); n.proposed != before+2 {
+		t.Error("writes conflict although both fit")
+	}
+	var wg sync.WaitGroup
+	for range 40 {
+		wg.Go(func() { c.do("alice", "POST "+records, "{}") })
+	}
+	wg.Wait()
+	c.uses("alice", collection, "items=20")
+
+	c.want(200, "", "alice", "DELETE "+records+"/1", "")
+	c.want(201, "", "alice", "PUT "+collection+"2", "")
+	meanwhile(func() { other.want(201, "", "alice", "PUT "+collection+"2/records/1", "") })
+	c.want(507, "", "alice", "PUT "+records+"/1", "")
+	// The room of a deleted tree is not used twice.
+	meanwhile(func() { other.batchOf("200 201", "DELETE "+collection+"2/records/1", "PUT "+records+"/3") })
+	c.batchOf("200 507", "DELETE "+collection+"2", "PUT "+records+"/1")
+}
+
+func TestQuotasAfterAnUpgrade(t *testing.T) {
+	n := newNode(t)
+	c := withQuotas(t, n, "quinto.quota_user_items=1")
+	c.withRecords(3) // older nodes could not count
+	n.upgrade(t)
+	c.batchOf("200", "DELETE "+records+"/r1")
+	c.uses("alice", "/buckets/b", "user-items=2;max=1, user-buckets=1")
+	c.batchOf("507 200 200", "PUT "+records+"/r4", "PUT "+records+"/r2", "DELETE "+records+"/r3")
+}

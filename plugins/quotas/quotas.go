@@ -1,0 +1,91 @@
+// Package quotas is kinto.plugins.quotas, which Kinto had until 19.6. It only reads the settings.
+// Package fsm counts what is stored, and package plan refuses what does not fit.
+package quotas
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"strings"
+
+	"quinto/fsm"
+	"quinto/plugins"
+)
+
+// Name is the name of the plugin in `includes`.
+const Name = "kinto.plugins.quotas"
+
+var settingName = regexp.MustCompile(`^quotas\.(bucket|collection)_(.+_)?max_(bytes|items|bytes_per_item)$`)
+
+func init() {
+	plugins.Register(plugins.Module{Name: Name, Settings: "quotas.*", New: func() any { return new(plugin) }})
+}
+
+// plugin looks settings up for each write, because the environment may have one for any bucket.
+type plugin struct{ settings plugins.Settings }
+
+// Provision refuses wrong names and values.
+func (p *plugin) Provision(_ context.Context, s plugins.Settings) error {
+	p.settings = s
+	for _, name := range s.Names {
+		if !strings.HasPrefix(name, "quotas.") {
+			continue
+		}
+		if !settingName.MatchString(name) {
+			return fmt.Errorf("%s: there is no such quota", name)
+		}
+		if _, err := p.first([]string{""}, name); err != nil {
+			return err
+		}
+	}
+	for _, general := range []string{"quotas.bucket_", "quotas.collection_"} { // they may be in the environment
+		for _, name := range []string{"max_bytes", "max_items", "max_bytes_per_item"} {
+			if _, err := p.first([]string{general}, name); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// Capabilities implements plugins.CapabilityProvider, with Kinto's text.
+func (*plugin) Capabilities() []plugins.Capability {
+	return []plugins.Capability{{Name: "quotas", Body: `{"description":"Quotas Management on buckets and collections.","url":"https://kinto.readthedocs.io"}`}}
+}
+
+// Quota implements plan.QuotaRules.
+func (p *plugin) Quota(scope fsm.Path) (fsm.Usage, error) {
+	all := prefixes(scope)
+	bytes, err := p.first(all, "max_bytes")
+	items, failed := p.first(all, "max_items")
+	return fsm.Usage{fsm.Bytes: bytes, fsm.Items: items, fsm.Buckets: fsm.NoLimit}, errors.Join(err, failed)
+}
+
+// ItemQuota implements plan.QuotaRules. The setting of a collection wins over that of its bucket.
+func (p *plugin) ItemQuota(at fsm.Path) (int64, error) {
+	bucket, collection := fsm.Scopes(at)
+	return p.first(append(prefixes(collection), prefixes(bucket)...), "max_bytes_per_item")
+}
+
+// prefixes returns how the settings of a scope begin, the most specific first.
+func prefixes(scope fsm.Path) []string {
+	switch bucket, collection := fsm.Scopes(scope); {
+	case collection != "":
+		inBucket := "quotas.collection_" + bucket.ID() + "_"
+		return []string{inBucket + collection.ID() + "_", inBucket, "quotas.collection_"}
+	case bucket != "":
+		return []string{"quotas.bucket_" + bucket.ID() + "_", "quotas.bucket_"}
+	}
+	return nil
+}
+
+// first returns the first of some settings that is set, or fsm.NoLimit.
+func (p *plugin) first(prefixes []string, name string) (int64, error) {
+	for _, prefix := range prefixes {
+		if limit, err := p.settings.Number(prefix+name, fsm.NoLimit, 0, 1<<50); err != nil || limit != fsm.NoLimit {
+			return limit, err
+		}
+	}
+	return fsm.NoLimit, nil
+}
