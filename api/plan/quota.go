@@ -54,17 +54,8 @@ func (p *Plan) checkQuotas(op *fsm.Op) error {
 	if !p.hasQuotas() {
 		return nil
 	}
-	if op.Type == fsm.OpPut && p.quotas != nil {
-		limit, err := p.quotas.ItemQuota(op.Path)
-		if err != nil {
-			return err
-		}
-		if size := fsm.Size(op.Path, op.Data); limit != fsm.NoLimit && size > limit {
-			return overQuota("Maximum bytes per object exceeded (%d > %d Bytes).", size, limit)
-		}
-	}
-	if p.view.FeatureLevel() < fsm.FeatureLevel7 {
-		return nil
+	if err := p.checkItemQuota(op); err != nil || p.view.FeatureLevel() < fsm.FeatureLevel7 {
+		return err
 	}
 	if p.tally == nil {
 		p.tally = fsm.NewTally(p.view, p.overlay, p.quotaOf)
@@ -74,6 +65,23 @@ func (p *Plan) checkQuotas(op *fsm.Op) error {
 		return overQuota(excessFormat(excess), excess.Used, excess.Limit)
 	}
 	return err
+}
+
+// checkItemQuota refuses an object that is too large. One from before the quota may keep its size, so
+// that permissions on it can still be taken away.
+func (p *Plan) checkItemQuota(op *fsm.Op) error {
+	if op.Type != fsm.OpPut || p.quotas == nil {
+		return nil
+	}
+	size := fsm.Size(op.Path, op.Data)
+	limit, err := p.quotas.ItemQuota(op.Path)
+	if err != nil || limit == fsm.NoLimit || size <= limit {
+		return err
+	}
+	if old, err := p.state.Get(op.Path); err != nil || len(op.Data) <= len(old.Data) {
+		return err
+	}
+	return overQuota("Maximum bytes per object exceeded (%d > %d Bytes).", size, limit)
 }
 
 // excessFormat returns the message for a limit. Those of buckets and collections are Kinto's.

@@ -124,3 +124,11 @@ func TestQuotasAfterAnUpgrade(t *testing.T) {
 	c.uses("alice", "/buckets/b", "user-items=2;max=1, user-buckets=1")
 	c.batchOf("507 200 200", "PUT "+records+"/r4", "PUT "+records+"/r2", "DELETE "+records+"/r3")
 }
+
+func TestQuotasLetPermissionsOfLargeObjectsChange(t *testing.T) {
+	c, n := newClient(t, nil)
+	c.withRecords(1)
+	c = withQuotas(t, n, "quotas.bucket_max_bytes_per_item=1")
+	c.want(200, "", "alice", "PATCH "+records+"/r1", `{"permissions":{"read":["account:bob"]}}`)
+	c.want(507, "per object", "alice", "PATCH "+records+"/r1", `{"data":{"n":11}}`)
+}
