@@ -9,6 +9,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"quinto/api/protocol"
+	"quinto/api/session"
 )
 
 // Kinto sends these headers with every answer (kinto.core.initialization).
@@ -48,6 +49,11 @@ func (s *Server) render(ctx *fasthttp.RequestCtx, r *protocol.Response) {
 	}
 	if len(h.Peek(protocol.RevisionHeader)) == 0 { // the answer is not from the service
 		h.Set(protocol.RevisionHeader, strconv.FormatUint(uint64(s.options.State.Revision()), 10))
+	}
+	if len(ctx.Request.Header.Peek(fasthttp.HeaderOrigin)) > 0 &&
+		session.IsToken(string(ctx.Request.Header.Peek(fasthttp.HeaderAuthorization))) {
+		// clients/js orders answers and events by it. Kinto has no sessions, so its clients see no change.
+		h.Add(fasthttp.HeaderAccessControlExposeHeaders, protocol.RevisionHeader)
 	}
 	if c := s.options.Config; c.Backoff > 0 && rand.IntN(100) < c.BackoffPercentage {
 		h.Set(backoffHeader, strconv.Itoa(c.Backoff))

@@ -113,6 +113,8 @@ export interface List<T> {
 export interface Quinto {
   /** `null` before `ready`, after signing out, and when the session has ended. */
   readonly user: User | null;
+  /** The token of the session, for other libraries: `Authorization: Bearer ${token}`. */
+  readonly token: string | undefined;
   /** Resolves when the stored session has been read. It needs no network. */
   readonly ready: Promise<void>;
   /** The addresses of all known nodes. Each ends with `/v1`. */
@@ -136,14 +138,17 @@ export interface Quinto {
   finish(hash: string, password?: string): Promise<"validated" | "reset" | "invited" | null>;
   sessions(): Promise<Session[]>;
   endSession(id: string): Promise<void>;
-  /** Returns a token for a program, which is good only for `grants`. */
-  apiKey(name: string, grants: Share[], until?: Date): Promise<string>;
+  /**
+   * Returns a token for a program, which is good only for `grants`. Later than ten minutes after
+   * signing in, it needs the password (403).
+   */
+  apiKey(name: string, grants: Share[], until?: Date, password?: string): Promise<string>;
   /** Finds somebody by the exact name, or by an address that its owner has made findable. */
   find(nameOrAddress: string): Promise<{ id: string; name: string } | null>;
   /** Gives a right to a name, an address or a principal; `null` takes it away. 404: not found. */
   share(path: string, who: string, right: Right | null): Promise<void>;
-  /** Invites somebody by mail. Without an address, it returns the link. */
-  invite(path: string, right: Right, email?: string): Promise<string | null>;
+  /** Invites somebody by mail. Without an address, it returns a link. "member" is for a group. */
+  invite(path: string, right: Right | "member", email?: string): Promise<string | null>;
   /** The lists outside the user's own bucket on which the user was given a right. */
   shared(): Promise<Share[]>;
   /** Returns a list: the same object for the same path, `where` and `keys`. */

@@ -14,7 +14,12 @@ import { gzipSync } from "node:zlib";
 
 /** The entries of the package, and how many bytes each may have after gzip. */
 const budgets = {
-  index: 6144,
+  index: 9216,
+  react: 614,
+  kinto: 1536,
+  files: 1024,
+  account: 1024,
+  passkeys: 1024,
 };
 /** Sources that are not entries, but have public types. */
 const publicTypes = ["types", "refused"];

@@ -82,6 +82,7 @@ export class Cluster {
       const ini = join(folder, "quinto.ini");
       const lines = Object.entries({
         ...defaults,
+        "quinto.public_url": `${url}/v1`,
         "quinto.data_dir": join(folder, "data"),
         "quinto.backup_to": join(folder, "backups"),
         ...(typeof settings === "function" ? settings(cluster.urls) : settings),

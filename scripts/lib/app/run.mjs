@@ -1,5 +1,6 @@
 // Runs the tests of applications; scripts/app-test says how. Each file *.test.mjs in this folder
-// exports a list of {name, small, run(world)}. CI runs those that are `small`.
+// exports a list of {name, small, run(world)}. CI runs those that are `small`, which can be a
+// function of the seed.
 import fs from "node:fs";
 import { resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -29,7 +30,8 @@ for (const file of fs.readdirSync(new URL(".", import.meta.url)).sort()) {
   if (!file.endsWith(".test.mjs")) continue;
   for (const test of (await import(`./${file}`)).default) {
     const name = `${file.split(".")[0]}: ${test.name}`;
-    if ((test.small || !options.small) && name.match(options.only)) tests.push({ ...test, name });
+    const small = typeof test.small === "function" ? test.small(Number(options.seed)) : test.small;
+    if ((small || !options.small) && name.match(options.only)) tests.push({ ...test, name });
   }
 }
 
@@ -37,8 +39,8 @@ const browser = await startChromium(options.browser);
 
 async function attempt({ name, run }) {
   const begun = Date.now();
-  const { quinto, small, seed } = options;
-  const world = new World({ browser, quinto: resolve(quinto), small, seed: Number(seed) });
+  const { quinto, small, seed, browser: chromium } = options;
+  const world = new World({ browser, chromium, quinto: resolve(quinto), small, seed: +seed });
   let passed = false;
   try {
     const hangs = sleep(10 * patience.ms).then(() => Promise.reject(new Error("the test hangs")));

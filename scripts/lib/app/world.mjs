@@ -22,7 +22,7 @@ export const site = `http://localhost:${server.address().port}`;
 
 let shared;
 
-/** It also has `browser`, `quinto` (the program), `small` and `seed`. */
+/** It also has `browser`, the programs `chromium` and `quinto`, `small` and `seed`. */
 export class World {
   /** Uncaught errors of pages. One is enough to fail the test. */
   errors = [];

@@ -1,0 +1,143 @@
+// Signing in and out, and sharing.
+import { basic, bearer } from "./credentials.js";
+import { aliased, uriOf } from "./http.js";
+import { Refused } from "./refused.js";
+import type { Tab } from "./tab.js";
+import { ignore } from "./tasks.js";
+import type { Quinto, User } from "./types.js";
+
+type Fields = Record<string, string>;
+
+const account = (name: string) => `/accounts/${encodeURIComponent(name)}`;
+
+/** Returns `Quinto.request`. */
+export const requester =
+  (tab: Tab) => async (method: string, path: string, body?: unknown, headers?: Fields) => {
+    await tab.ready;
+    const { head, http } = tab;
+    headers = { ...bearer(head.token), ...headers };
+    return http.request(method, aliased(path, head), body, headers).catch((error) => {
+      if (error.status === 401) tab.renew();
+      throw error;
+    });
+  };
+
+/** Opens a session, and returns its token. */
+async function newToken(tab: Tab, credentials?: Fields, data = {}): Promise<string> {
+  // The server keeps no token, so its answer to a repeated request has none.
+  for (let tries = 0; tries < 3; tries++) {
+    const { token } = (await requester(tab)("POST", "/sessions", { data }, credentials)).data;
+    if (token) return token;
+  }
+  throw new Refused(0);
+}
+
+/** Makes a session that of all tabs. */
+async function adopt(tab: Tab, token: string) {
+  const get = (path: string) => tab.http.request("GET", path, undefined, bearer(token));
+  // In this order, because the root is answered without waiting for the node to catch up.
+  const profile = await get("/people/me").catch(() => get("/sessions"));
+  const { id, bucket } = (await get("/")).user ?? {};
+  if (!id) throw new Refused(401);
+  const user: User = { id, bucket, name: id.replace(/.*?:/, ""), email: profile.data.email };
+  await tab.disk.write(({ head }) => Object.assign(head, { user, token, renewed: Date.now() }));
+  await tab.look();
+  return user;
+}
+
+export function accounts(tab: Tab) {
+  const { http } = tab;
+  const request = requester(tab);
+  const signIn = async (name: string, password: string) =>
+    adopt(tab, await newToken(tab, basic(name, password)));
+  return {
+    signIn,
+    async signUp(name, password, email) {
+      const body = { data: { password, email: email || undefined } };
+      const { data } = await http.request("PUT", account(name), body, { "If-None-Match": "*" });
+      return data.validated === false ? null : signIn(name, password);
+    },
+    async signInWithToken(token, scheme = "Bearer") {
+      const credentials = { Authorization: `${scheme} ${token}` };
+      return adopt(tab, token.startsWith("qs_") ? token : await newToken(tab, credentials));
+    },
+    async signOut({ everywhere, discard } = {}) {
+      if (everywhere) await request("DELETE", "/sessions");
+      await tab.lastEdit;
+      const token = await tab.disk.write(async ({ head, waiting, erase }) => {
+        if (!discard && (await waiting(1))[0]) {
+          throw new Refused(409, { message: "Some edits are not sent yet" });
+        }
+        const { token } = head;
+        head.user = head.token = undefined;
+        erase();
+        return token;
+      });
+      await tab.look();
+      await http.request("DELETE", "/sessions/current", undefined, bearer(token)).catch(ignore);
+    },
+    resetPassword: (name) => http.request("POST", `${account(name)}/reset-password`).then(ignore),
+    async finish(hash, password = "") {
+      // Anybody can write a link, so no part of it may lead to another path.
+      const [, purpose, name, key] = /#quinto=(\w+):(\w[\w+@.-]*):([\w-]+)$/.exec(hash) ?? [];
+      if (purpose === "validate") {
+        await http.request("POST", `${account(name)}/validate/${key}`);
+        return "validated";
+      }
+      if (purpose === "reset") {
+        await http.request("PATCH", account(name), { data: { password } }, basic(name, key));
+        await signIn(name, password);
+        return "reset";
+      }
+      if (purpose !== "invite") return null;
+      await request("POST", `/invitations/${name}/accept`, { key });
+      return "invited";
+    },
+    sessions: async () => (await request("GET", "/sessions")).data,
+    endSession: (id) => request("DELETE", `/sessions/${id}`).then(tab.renew),
+    apiKey(name, shares, until, password) {
+      const grants = shares.map(({ path, right }) => ({ uri: uriOf(path, tab.head), right }));
+      const credentials = password ? basic(tab.head.user!.name, password) : {};
+      return newToken(tab, credentials, { name, grants, until: until?.getTime() });
+    },
+  } satisfies Partial<Quinto>;
+}
+
+export function sharing(tab: Tab) {
+  const request = requester(tab);
+  async function find(who: string) {
+    const by = /^[^:]*@/.test(who) ? "email" : "id";
+    return (await request("GET", `/people?${by}=${encodeURIComponent(who)}`)).data[0] ?? null;
+  }
+  return {
+    find,
+    async share(path, who, right) {
+      const id = /:|^\/|^system\.[A-Z]/.test(who) ? who : (await find(who))?.id;
+      if (!id) throw new Refused(404, { message: `Nobody is called ${who}` });
+      // A JSON Patch leaves the others alone. Only what is there can be removed, so it is added.
+      const patch = ["read", "write"].flatMap((name) =>
+        (name === right ? ["add"] : ["add", "remove"]).map((op) => ({
+          op,
+          path: `/permissions/${name}/${id}`,
+        })),
+      );
+      const headers = { "Content-Type": "application/json-patch+json" };
+      await request("PATCH", uriOf(path, tab.head), patch, headers);
+    },
+    async invite(path, right, email) {
+      await request("GET", uriOf(path, tab.head)); // creates a list of one's own
+      const body = { data: { uri: uriOf(path, tab.head), right, email: email || undefined } };
+      const { url } = (await request("POST", "/invitations", body)).data;
+      return email ? null : new URL(new URL(url).hash, location.href).href;
+    },
+    async shared() {
+      const { data } = await request("GET", "/permissions?resource_name=collection");
+      return (data as { id: string; bucket_id: string; permissions: string[] }[])
+        .filter(({ bucket_id }) => bucket_id !== tab.head.user?.bucket)
+        .map(({ id, bucket_id, permissions }) => ({
+          path: `${bucket_id}/${id}`,
+          right: permissions.includes("write") ? "write" : "read",
+        }));
+    },
+  } satisfies Partial<Quinto>;
+}
