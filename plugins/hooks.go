@@ -64,6 +64,13 @@ type Change struct {
 	// decided. They need it because View does not include operations of Also until the request
 	// is complete. Keys must begin with the name of the plugin.
 	Memo map[string]any
+	// BySession says that the sender showed a session's token, and not the user's own credentials.
+	BySession bool
+	// Scope is what the kind's Scope returned. It is zero if the server itself makes the change.
+	Scope Scope
+	// Discard can be set by a hook if Scope.Blind is. The object is then not stored, but the answer
+	// says that it was.
+	Discard bool
 }
 
 // BeforeCommit is called on the leader for each write, while it is decided. It may refuse the

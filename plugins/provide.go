@@ -69,6 +69,9 @@ type Kind struct {
 	// Hidden fields are stored but never shown: no answer contains them, no filter finds them,
 	// and no notifier gets them. Hooks, observers and the log have them.
 	Hidden []string
+	// User returns the user that an object stands for. A DELETE with ?data=true then deletes the
+	// data of that user first. Nil: the objects are not users.
+	User func(id string) string
 }
 
 // ScopeRequest is the input of a Kind's Scope.
@@ -78,6 +81,11 @@ type ScopeRequest struct {
 	Is     Is
 	Named  bool   // the URL, or data.id of a POST, names an object
 	ID     string // of that object
+
+	Authorization string // the header
+	Patch         []byte // the body of a PATCH as canonical JSON; nil if it is not JSON
+	View          fsm.Reader
+	Now           fsm.Timestamp // the clock, ms
 }
 
 // Scope says which objects exist for a request.
@@ -85,6 +93,11 @@ type Scope struct {
 	All       bool   // all objects
 	ID        string // otherwise only this object
 	Principal string // gets write permission on the objects that the request creates; empty: the user
+	// As is the sender of this one request, if the kind has checked credentials of its own.
+	As string
+	// Blind makes a PUT or POST a creation whose answer does not tell whether the object exists. If
+	// it does, a hook of the kind must set Change.Discard.
+	Blind bool
 }
 
 // Draft is data that is about to be stored.
@@ -220,6 +233,22 @@ type RouteRequest struct {
 	// sender one of permissions. A group counts if the sender belongs to it and it already
 	// existed then.
 	Named func(o *fsm.Object, permissions ...string) (bool, error)
+	// BySession says that the sender showed a session's token, and not the user's own credentials.
+	BySession bool
+	// As returns an Actor for a user. It is nil in Handle.
+	As func(userID string) Actor
+}
+
+// Actor acts for a user in the Plan of a Route. What it writes comes before RoutePlan.Ops, and
+// hooks are asked about it. It checks no permissions by itself. Plan must return its errors.
+type Actor interface {
+	// May is like RouteRequest.May.
+	May(permission string, at fsm.Path) (bool, error)
+	// Update replaces the data and the permissions of an object that exists.
+	Update(old *fsm.Object, data []byte, acl fsm.ACL) error
+	// Erase deletes the user's data, like DELETE /__user_data__. Unless it is done, another request
+	// has to go on.
+	Erase() (done bool, err error)
 }
 
 // RouteResponse is a complete answer. Header names are sent as written. Content-Type is

@@ -4,9 +4,11 @@ import (
 	"net/http"
 	"slices"
 
+	"quinto/api/identity"
 	"quinto/api/kinds"
 	"quinto/api/protocol"
 	"quinto/api/reply"
+	"quinto/api/session"
 	"quinto/fsm"
 	"quinto/internal/canon"
 	"quinto/internal/files/links"
@@ -29,6 +31,7 @@ type call struct {
 	also     []fsm.Op     // what hooks write besides
 	files    links.Change // what becomes of the files of records
 	attaches bool         // it stands for a request to the record's attachment
+	discard  bool         // see plugins.Change.Discard
 }
 
 // stageRest stages what follows from the request's own operations.
@@ -82,6 +85,9 @@ func (c *call) prepare() (err error) {
 	}
 	if c.who, err = c.Identify(c.r); err != nil {
 		return err
+	}
+	if c.scope.As != "" {
+		c.who = identity.New(c.scope.As, c.state)
 	}
 	if err := c.authorize(); err != nil {
 		return err
@@ -140,7 +146,7 @@ func (c *call) loadCurrent() error {
 // readCurrent reads the last object in the path, if it exists for the request.
 func (c *call) readCurrent() error {
 	o, err := c.load(len(c.path) - 1)
-	if err == nil && (!c.scoped() || o.Path.ID() == c.scope.ID) {
+	if err == nil && !c.scope.Blind && (!c.scoped() || o.Path.ID() == c.scope.ID) {
 		c.current = *o
 	}
 	return err
@@ -202,6 +208,7 @@ func (c *call) askHooks(action fsm.Action, old *fsm.Object, op *fsm.Op) error {
 	}
 	change := &plugins.Change{Kind: c.Kind.Name, Action: action, Path: op.Path, UserID: c.who.User,
 		Is: c.who.Is, Principals: c.who.All, View: c.state, Now: c.now, Header: c.r.Header,
+		BySession: session.IsToken(c.r.Header["authorization"]), Scope: c.scope,
 		Memo: c.memo, Also: func(op fsm.Op) { c.also = append(c.also, op) }}
 	if old.Exists() {
 		change.Old = old
@@ -212,7 +219,7 @@ func (c *call) askHooks(action fsm.Action, old *fsm.Object, op *fsm.Op) error {
 	if err := plugins.RunBefore(c.ctx, c.hooks, change); err != nil {
 		return err
 	}
-	if change.New == nil {
+	if c.discard = change.Discard; change.New == nil {
 		return nil
 	}
 	data, err := canon.Canonical(change.New.Data, c.jsonLimits())

@@ -11,6 +11,7 @@ import (
 	"quinto/api/protocol"
 	"quinto/api/reply"
 	"quinto/api/routes"
+	"quinto/api/session"
 	"quinto/fsm"
 	"quinto/plugins"
 )
@@ -36,7 +37,8 @@ func (p *Plan) endpoint(r *protocol.Request, at *routes.Endpoint) (*reply.Reply,
 	}
 	asked := &plugins.RouteRequest{Method: r.Method, Path: r.Path, Query: r.Query, Base: r.URL(""), Params: at.Params(r.Path), Header: r.Header,
 		Body: r.Body, UserID: who.User, Is: who.Is, Principals: who.All, View: p.state, Now: p.now, Client: r.Client,
-		May: func(permission string, at fsm.Path) (bool, error) { return p.May(who, permission, at) },
+		BySession: session.IsToken(r.Header["authorization"]),
+		May:       func(permission string, at fsm.Path) (bool, error) { return p.May(who, permission, at) },
 		Could: func(permission string, at fsm.Path, r fsm.Revision) (bool, error) {
 			return p.couldHave(who, permission, at, r)
 		},
@@ -47,6 +49,7 @@ func (p *Plan) endpoint(r *protocol.Request, at *routes.Endpoint) (*reply.Reply,
 		answer := route.Handle(p.ctx, asked)
 		return replyOf(answer, r), p.routeError(answer.Err, who)
 	}
+	asked.As = func(user string) plugins.Actor { return &actor{p, r, identity.New(user, p.state)} }
 	planned, err := route.Plan(p.ctx, asked)
 	if err == nil {
 		err = planned.Response.Err

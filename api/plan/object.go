@@ -165,6 +165,9 @@ func (c *call) delete(problems []protocol.Problem) (*reply.Reply, error) {
 	if err := c.askHooks(fsm.ActionDelete, &c.current, &op); err != nil {
 		return nil, err
 	}
+	if more, err := c.deleteUser(); more != nil || err != nil {
+		return more, err
+	}
 	if err := c.dropFile(op.Path); err != nil {
 		return nil, err
 	}

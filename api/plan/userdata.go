@@ -1,15 +1,18 @@
 package plan
 
 import (
+	"errors"
 	"net/http"
+	"net/url"
 	"slices"
 
-	"quinto/api/identity"
 	"quinto/api/kinds"
 	"quinto/api/protocol"
 	"quinto/api/reply"
+	"quinto/api/session"
 	"quinto/fsm"
 	"quinto/internal/canon"
+	"quinto/internal/persons"
 	"quinto/plugins"
 )
 
@@ -22,6 +25,9 @@ const userDataName = "user-data"
 // MaxUserData bounds the objects that one such request changes. If there are more, the answer is a
 // 202, and the client has to repeat the request until it gets a 200.
 const MaxUserData = 5000
+
+// maxUserDataBytes bounds the size of these objects in the same way.
+const maxUserDataBytes = 2 << 20
 
 // userDataKind is the row for the endpoint in the table of kinds.
 func userDataKind() *kinds.Kind {
@@ -46,25 +52,91 @@ func (p *Plan) deleteUserData(r *protocol.Request, rt kinds.Route) (*reply.Reply
 		return nil, err
 	}
 	principal := rt.Links[0].ID
-	paths, groups, err := p.objectsNaming(principal)
-	if err != nil {
-		return nil, err
-	}
-	before := len(p.ops)
-	for _, at := range paths {
-		if len(p.ops)-before >= MaxUserData {
-			break
-		}
-		if err := p.removePrincipal(r, c.who, at, principal, groups[at]); err != nil {
-			return nil, err
-		}
-	}
+	done, err := (&actor{p, r, c.who}).erase(principal, "")
+	return erased(principal, done), err
+}
+
+// erased returns the answer to a deletion of a user's data.
+func erased(principal string, done bool) *reply.Reply {
 	out := &reply.Reply{Status: http.StatusOK, Header: []protocol.HeaderField{protocol.ContentTypeJSON}}
-	if len(p.ops)-before >= MaxUserData || len(groups) >= fsm.MaxGroups {
+	if !done {
 		out.Status = http.StatusAccepted
 	}
 	out.Literal(append(canon.AppendString([]byte(`{"data":{"principal":`), principal), `}}`...))
-	return out, nil
+	return out
+}
+
+// deleteUser does what comes before the deletion of an object that stands for a user. With
+// ?data=true it deletes the user's data. While some are left it returns an answer, and the object
+// has to stay, so that the user can ask again.
+func (c *call) deleteUser() (*reply.Reply, error) {
+	if c.Kind.User == nil {
+		return nil, nil
+	}
+	user := c.Kind.User(c.last().ID)
+	values, _ := url.ParseQuery(c.r.Query) // what cannot be parsed is no parameter
+	switch values.Get("data") {
+	case "", "false":
+		return nil, c.forget(user)
+	case "true":
+	default: // after a deletion without the data, the user could not try again
+		return nil, protocol.Invalid(protocol.Problem{Location: "querystring", Name: "data", Description: "true or false is needed"})
+	}
+	if user != c.who.User && !newAccess(c.Plan, kinds.Route{Kind: userDataKind()}, c.who).bySettings("delete") {
+		return nil, c.deny(c.who)
+	}
+	done, err := (&actor{c.Plan, c.r, c.who}).erase(user, c.current.Path)
+	if done || err != nil {
+		return nil, err
+	}
+	c.also = nil // it belongs to the deletion of the object
+	return erased(user, false), nil
+}
+
+// erase deletes as much of a principal's data as fits into a transaction. It leaves the object keep.
+func (a *actor) erase(principal string, keep fsm.Path) (done bool, err error) {
+	paths, groups, err := a.plan.objectsNaming(principal)
+	if err != nil {
+		return false, err
+	}
+	before, bytes := len(a.plan.ops), 0
+	for _, at := range paths {
+		rt, ok := a.plan.table.Route(string(at))
+		if !ok || !rt.Object || at == keep { // without a route, it belongs to a plugin that is not loaded
+			continue
+		}
+		o, err := a.plan.state.Get(at)
+		if err != nil {
+			return false, err
+		}
+		if !o.Exists() { // it was deleted with its parent
+			continue
+		}
+		// Others can name the principal in large objects. That must not make the request too large.
+		bytes += len(o.Path) + len(o.Data) + len(o.ACL)
+		names := a.plan.overlay.Names() + len(o.Members)
+		o.ACL.Each(func(_, _ []byte) bool { names += 2; return true }) // as an old and as a new name
+		if ops := len(a.plan.ops) - before; ops >= MaxUserData || ops > 0 && (bytes > maxUserDataBytes || names > fsm.MaxNames) {
+			return false, nil
+		}
+		if err := a.removePrincipal(rt, &o, principal, groups[at]); err != nil {
+			return false, err
+		}
+	}
+	if len(groups) >= fsm.MaxGroups {
+		return false, nil
+	}
+	return true, a.plan.forget(principal)
+}
+
+// forget deletes the rows that the server keeps about a user.
+func (p *Plan) forget(user string) error {
+	ops, err := persons.Forget(user, p.state)
+	sessions, failed := session.Forget(user, p.state)
+	if err = errors.Join(err, failed); err != nil {
+		return err
+	}
+	return p.stageAll(append(ops, sessions...))
 }
 
 // objectsNaming returns the objects that name a principal in their permissions, and the groups that
@@ -91,33 +163,15 @@ func (p *Plan) objectsNaming(principal string) (paths []fsm.Path, groups map[fsm
 
 // removePrincipal removes a principal from one object, or deletes the object if only he can write
 // it.
-func (p *Plan) removePrincipal(r *protocol.Request, who *identity.Identity, at fsm.Path, principal string, member bool) error {
-	rt, ok := p.table.Route(string(at))
-	if !ok || !rt.Object {
-		return nil // it belongs to a plugin that is not loaded
-	}
-	o, err := p.state.Get(at)
-	if err != nil || !o.Exists() {
-		return err // it was deleted with its parent
-	}
-	c := &call{access: newAccess(p, rt, who), r: r, current: o}
-	acl := o.ACL.Map()
-	op, action := c.removal(at), fsm.ActionDelete
+func (a *actor) removePrincipal(rt kinds.Route, o *fsm.Object, principal string, member bool) error {
+	c, acl := a.call(rt, o), o.ACL.Map()
 	if writers := acl["write"]; len(writers) != 1 || writers[0] != principal {
-		op, action = withoutPrincipal(&o, acl, principal, member), fsm.ActionUpdate
-		if rt.Kind.Members != nil {
-			op.Members = rt.Kind.Members(op.Data)
-		}
-	} else if err := c.dropFile(at); err != nil {
+		return c.stageChange(fsm.ActionUpdate, withoutPrincipal(o, acl, principal, member))
+	}
+	if err := c.dropFile(o.Path); err != nil {
 		return err
 	}
-	if err := c.askHooks(action, &o, &op); err != nil {
-		return err
-	}
-	if _, err := c.stage(op); err != nil {
-		return err
-	}
-	return c.stageRest()
+	return c.stageChange(fsm.ActionDelete, c.removal(o.Path))
 }
 
 // withoutPrincipal returns the operation that stores the object without a principal. Its time only

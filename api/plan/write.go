@@ -160,6 +160,9 @@ func (w *write) store(data canon.Value) (*reply.Reply, error) {
 	if w.Kind.Members != nil {
 		op.Members = w.Kind.Members(op.Data)
 	}
+	if w.scope.Blind {
+		return w.storeBlind(op)
+	}
 	i, err := w.stage(op)
 	if err != nil {
 		return nil, err

@@ -72,6 +72,7 @@ kinto.includes = kinto.plugins.default_bucket
                  kinto.plugins.history
                  kinto.plugins.admin
                  kinto_attachment
+                 quinto.people
 
 # Storage: durable and replicated by default. There is no database to set up, and no separate
 # store for permissions and cache.
@@ -92,6 +93,15 @@ kinto.account_write_principals = account:admin
 # With this line, a login with a new name creates the account. Remove it before strangers can
 # reach the server.
 {first_use}
+
+# Mails to users: confirmed addresses, forgotten passwords, invitations. Their links lead to your
+# application. See docs/how-to/let-people-sign-up.md.
+#
+# quinto.app_urls = https://app.example.com/
+# kinto.mail.default_sender = My application <hello@example.com>
+# kinto.mail.host = smtp.example.com
+# With this line, nobody can sign in before the address is confirmed.
+# kinto.account_validation = true
 
 # Permissions
 #

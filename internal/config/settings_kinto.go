@@ -121,6 +121,10 @@ func kintoOfPlugins() []nameGroup {
 		{"account_cache_ttl_seconds", "`kinto.plugins.accounts`: how long a node remembers a correct password"},
 		{"quinto.accounts_on_first_use", "`kinto.plugins.accounts`, only in quinto: `true` creates an account when somebody logs in with a new name, with the password that they send"},
 		{"quinto.accounts_as_kinto", "`kinto.plugins.accounts`, only in quinto: `true` lets anybody create an account with any free name, even the name of a deleted account, or one that settings give rights to"},
+		{"quinto.app_urls", "the addresses of your application; `*` stands for any text. Links in [mails to users](people.md#mails) lead to the first"},
+		{"quinto.mail_templates", "folder with your own [texts for these mails](people.md#templates)"},
+		{"account_validation", "`kinto.plugins.accounts`: with `true`, nobody can sign in before the address is confirmed"},
+		{"account_validation.*", "sender, texts and times of mails to users, with Kinto's names; see [People](people.md#settings)"},
 		{"quinto.hide_password_hashes", "`kinto.plugins.accounts`, only in quinto: `true` removes password hashes from answers"},
 		{"multiauth.policy.*.issuer multiauth.policy.*.client_id multiauth.policy.*.client_secret multiauth.policy.*.audience multiauth.policy.*.userid_field " +
 			"multiauth.policy.*.header_type multiauth.policy.*.realm multiauth.policy.*.verification_ttl_seconds multiauth.policy.*.state_ttl_seconds " +
@@ -132,7 +136,7 @@ func kintoOfPlugins() []nameGroup {
 		{"prometheus_* statsd_*", "`kinto.plugins.prometheus`, `kinto.plugins.statsd`: names, labels and destination of [metrics](metrics.md)"},
 		{"attachment.base_url attachment.extra.base_url attachment.folder attachment.randomize attachment.filename_pattern attachment.keep_old_files " +
 			"attachment.extensions attachment.mimetypes attachment.max_size_bytes attachment.max_size attachment.resources.*", "`kinto_attachment`: see [Attachments](plugins.md#attachments)"},
-		{"mail.*", "`kinto_emailer`: the SMTP server, with pyramid_mailer's names; see [Mail](plugins.md#mail)"},
+		{"mail.*", "`kinto_emailer` and mails to users: the SMTP server, with pyramid_mailer's names; see [Mail](plugins.md#mail)"},
 		{"history.auto_trim_max_count history.auto_trim_threshold history.auto_trim_user_ids", "`kinto.plugins.history`: how much history is kept"},
 	}
 }
@@ -144,7 +148,7 @@ func kintoWithoutEffect() []nameGroup {
 	return []nameGroup{
 		{"storage_url permission_url cache_url *_pool_size *_max_overflow *_pool_recycle *_pool_timeout *_max_backlog *_poolclass " +
 			"*_max_size_bytes cache_prefix cache_hosts sqlalchemy.*", "Kinto's databases"},
-		{"account_validation* account_password_*", "accounts"},
+		{"account_password_*", "accounts"},
 		{"*_principals", "permissions on other resources"},
 		{"multiauth.authorization_policy multiauth.groupfinder", "authorization; quinto always uses Kinto's rules"},
 		{"id_generator *_id_generator", "ids of other resources; quinto always uses Kinto's generators"},

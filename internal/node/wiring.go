@@ -16,7 +16,9 @@ import (
 	"quinto/api/resource"
 	"quinto/cluster"
 	"quinto/plugins"
+	"quinto/plugins/accounts"
 	"quinto/plugins/dispatch"
+	_ "quinto/plugins/people" // the first settings include it
 )
 
 func (n *Node) clusterConfig(events *cluster.StoreEvents) cluster.Config {
@@ -95,6 +97,9 @@ func (n *Node) pluginSettings() []plugins.Settings {
 		if slices.Contains(n.known.Plugins(), name) {
 			all = append(all, n.settings(name, name))
 		}
+	}
+	if s := n.settings(accounts.LettersModule, accounts.LettersModule); accounts.SendsLetters(&s) && !slices.Contains(n.config.Includes, s.Use) {
+		all = append(all, s)
 	}
 	for _, l := range n.config.Listeners {
 		s := n.settings(l.Name, l.Use)

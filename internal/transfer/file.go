@@ -63,7 +63,7 @@ func Export(ctx context.Context, v *fsm.View, all []*kinds.Kind, selected Select
 	lists := map[fsm.Path]fsm.Timestamp{}
 	var order []fsm.Path
 	err = v.Lists(func(list fsm.Path, l fsm.ListInfo) bool {
-		if selected.Wants(list) && !list.Under(links.Root) || list == "/buckets" {
+		if selected.Wants(list) && exported(list) || list == "/buckets" {
 			lists[list] = l.Timestamp
 			order = append(order, list)
 		}
@@ -85,6 +85,12 @@ func Export(ctx context.Context, v *fsm.View, all []*kinds.Kind, selected Select
 		err = enc.Encode(exportEnd{true, items})
 	}
 	return errors.Join(err, out.Flush())
+}
+
+// exported reports whether a list belongs into an export. Files have their own lines. Sessions, mails
+// and invitations only make sense on the server that made them.
+func exported(list fsm.Path) bool {
+	return !slices.ContainsFunc([]fsm.Path{links.Root, "/sessions", "/letters"}, list.Under) && list != "/letters" && list.ID() != "invitations"
 }
 
 // historyPlural is the list of entries in a bucket, which only some nodes have.

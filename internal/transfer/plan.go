@@ -10,6 +10,7 @@ import (
 	"quinto/api/kinds"
 	"quinto/fsm"
 	"quinto/internal/canon"
+	"quinto/internal/persons"
 )
 
 // Planner decides on a node how to store items.
@@ -119,7 +120,7 @@ var errNoParent = refusal{"its parent does not exist"}
 
 func hasParent(r fsm.Reader, i *Item, made map[fsm.Path]bool, anyParent bool) error {
 	parent := i.list().List()
-	if parent == "" || made[parent] || anyParent {
+	if parent == "" || ofPersons(i.list()) || made[parent] || anyParent {
 		return nil
 	}
 	o, err := r.Get(parent)
@@ -150,6 +151,9 @@ func (p *Planner) object(kind *kinds.Kind, old *fsm.Object, i *Item) (*fsm.Op, e
 		}
 	}
 	op := &fsm.Op{Type: fsm.OpPut, Path: i.Path, Data: data, ACL: fsm.NewACL(i.Permissions), LastModified: i.LastModified, HasTime: true, Exact: true}
+	if ofPersons(i.list()) {
+		op.Type = fsm.OpPutEntry
+	}
 	if kind.Members != nil {
 		op.Members = kind.Members(data)
 	}
@@ -182,10 +186,17 @@ func (p *Planner) list(r fsm.Reader, i *Item, made map[fsm.Path]bool, anyParent 
 	return op, i.Path.CheckList()
 }
 
+// ofPersons reports whether a list has the profiles or the confirmed addresses of users. These rows
+// have no kind and no parent.
+func ofPersons(list fsm.Path) bool { return list == persons.Profiles || list == persons.Addresses }
+
 // kindOf returns the kind of the object at path, and checks its ids.
 func (p *Planner) kindOf(path fsm.Path) (*kinds.Kind, error) {
 	if path.CheckObject() != nil {
 		return nil, refusef("the path is longer than %d bytes, or no path", fsm.MaxPathBytes)
+	}
+	if ofPersons(path.List()) {
+		return &kinds.Kind{}, nil
 	}
 	var kind *kinds.Kind
 	parts := strings.Split(string(path[1:]), "/")

@@ -1,6 +1,6 @@
 // Package accounts is Kinto's built-in plugin of the same name. It stores users with names and
 // passwords as objects under /accounts (conformance row 6.3), and has the policy that
-// authenticates them.
+// authenticates them. If the server sends mails, it also confirms addresses and resets passwords.
 package accounts
 
 import (
@@ -10,11 +10,15 @@ import (
 	"log/slog"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 
 	"quinto/fsm"
 	"quinto/internal/canon"
+	"quinto/internal/config"
+	"quinto/internal/letters"
 	"quinto/plugins"
+	"quinto/plugins/rate"
 )
 
 const (
@@ -49,6 +53,8 @@ type Accounts struct {
 	admins   []string // account_write_principals, and the administrators of all data
 	hide     bool
 	anyName  bool // asKinto
+	office   *letters.Office
+	signUps  *rate.Limit
 }
 
 var (
@@ -64,6 +70,12 @@ func (a *Accounts) Provision(_ context.Context, s plugins.Settings) (err error) 
 	a.settings, a.admins = s, append(s.List("account_write_principals"), s.Admins()...)
 	if a.settings.Log == nil {
 		a.settings.Log = slog.New(slog.DiscardHandler)
+	}
+	if a.office, err = letters.Open(&s); err != nil {
+		return err
+	}
+	if a.signUps, err = rate.Open(&s, config.RateSignup); err != nil {
+		return err
 	}
 	if a.anyName, err = AnyName(&s); err == nil {
 		a.hide, err = s.Flag("quinto.hide_password_hashes", false)
@@ -102,16 +114,16 @@ func (a *Accounts) Validate() error {
 }
 
 // Capabilities implements plugins.CapabilityProvider, with Kinto's texts.
-func (*Accounts) Capabilities() []plugins.Capability {
+func (a *Accounts) Capabilities() []plugins.Capability {
 	return []plugins.Capability{{Name: "accounts", Body: `{"description":"Manage user accounts.",` +
-		`"url":"https://kinto.readthedocs.io/en/latest/api/1.x/accounts.html","validation_enabled":false}`}}
+		`"url":"https://kinto.readthedocs.io/en/latest/api/1.x/accounts.html","validation_enabled":` + strconv.FormatBool(a.office.Required) + "}"}}
 }
 
 // Kinds implements plugins.KindProvider.
 func (a *Accounts) Kinds() []plugins.Kind {
 	kind := plugins.Kind{Name: kindName, Plural: "accounts", Permissions: []string{"read", "write"}, ValidID: validID,
 		Doc:       plugins.KindDoc{Properties: `{"password":{"title":"Password","type":"string"}}`, Required: []string{passwordField}},
-		NeedsData: true, Check: check, Scope: a.scope, Complete: a.complete}
+		NeedsData: true, Check: check, Scope: a.scope, Complete: a.complete, User: userOf}
 	if a.hide {
 		kind.Hidden = []string{passwordField}
 	}
@@ -163,6 +175,9 @@ func empty(v canon.Value) bool {
 // scope isolates the accounts of users as Kinto does: an admin reaches all accounts, another
 // user only their own, and an anonymous client only the one that the request names.
 func (a *Accounts) scope(r *plugins.ScopeRequest) (plugins.Scope, error) {
+	if resets, err := a.resets(r); resets || err != nil {
+		return plugins.Scope{ID: r.ID, As: userOf(r.ID)}, err
+	}
 	admin := slices.ContainsFunc(a.admins, r.Is)
 	if !admin && r.UserID != "" {
 		_, own, _ := strings.Cut(r.UserID, ":")
@@ -174,8 +189,10 @@ func (a *Accounts) scope(r *plugins.ScopeRequest) (plugins.Scope, error) {
 	if !r.Named && !admin {
 		return plugins.Scope{}, &plugins.Veto{Status: http.StatusUnauthorized, Errno: errnoUndefined, Title: "Cannot read accounts."}
 	}
+	// That a name is taken must not be told if the name is an address.
+	blind := a.office.Required && !admin && strings.Contains(r.ID, "@") && (r.Method == http.MethodPut || r.Method == http.MethodPost)
 	// An account that is created by an admin or an anonymous client belongs to its user.
-	return plugins.Scope{All: admin, ID: r.ID, Principal: policyName + ":" + r.ID}, nil
+	return plugins.Scope{All: admin, ID: r.ID, Principal: userOf(r.ID), Blind: blind}, nil
 }
 
 // errnoUndefined is Kinto's errno for an error that has none of its own.

@@ -1,8 +1,6 @@
 package accounts
 
 import (
-	"context"
-	"net/http"
 	"slices"
 	"strings"
 
@@ -41,18 +39,8 @@ func Exists(r fsm.Reader, name string) (bool, error) {
 // AnyName reports whether the settings let anybody take any free name.
 func AnyName(s *plugins.Settings) (bool, error) { return s.Flag(asKinto, false) }
 
-// BeforeCommit implements plugins.BeforeCommit: only an administrator can create an account with
-// a reserved name.
-func (a *Accounts) BeforeCommit(_ context.Context, c *plugins.Change) error {
-	if a.anyName || c.Kind != kindName || c.Action != fsm.ActionCreate || slices.ContainsFunc(a.admins, c.Is) {
-		return nil
-	}
-	why, err := notFree(c.View, a.settings.Principals, c.Path.ID())
-	if err != nil || why == "" {
-		return err
-	}
-	return &plugins.Veto{Status: http.StatusForbidden, Message: why}
-}
+// userOf returns the user id of an account.
+func userOf(name string) string { return policyName + ":" + name }
 
 // notFree says why strangers cannot have a name, or returns "" if they can.
 func notFree(r fsm.Reader, favoured []string, name string) (string, error) {

@@ -9,6 +9,8 @@ import (
 	"quinto/fsm"
 	"quinto/internal/canon"
 	"quinto/internal/config"
+	"quinto/internal/letters"
+	"quinto/internal/persons"
 	"quinto/plugins"
 	"quinto/plugins/rate"
 )
@@ -19,9 +21,10 @@ const maxCacheSeconds = 24 * 3600
 // Policy authenticates users by the name and password of an account, sent as HTTP Basic
 // (conformance row 6.3). Wrong credentials are not an error: the next policy is asked.
 type Policy struct {
-	verifier *verifier
-	firstUse bool // a free name gets an account when it is first used
-	favoured []string
+	verifier   *verifier
+	firstUse   bool // a free name gets an account when it is first used
+	favoured   []string
+	validation bool // an account cannot be used before its address is confirmed
 }
 
 // onFirstUse is the setting of Policy.firstUse.
@@ -48,6 +51,9 @@ func (p *Policy) Provision(_ context.Context, s plugins.Settings) error {
 		return err
 	}
 	p.favoured = s.Principals
+	if p.validation, err = s.Flag(letters.RequiredSetting, false); err != nil || p.validation {
+		return err // a login has no address, so it cannot create an account
+	}
 	p.firstUse, err = s.Flag(onFirstUse, false)
 	return err
 }
@@ -67,7 +73,7 @@ func (p *Policy) Authenticate(ctx context.Context, authorization string, r fsm.R
 	if !ok || user == "" {
 		return "", false, nil
 	}
-	hash, err := storedHash(user, r)
+	hash, err := p.storedHash(user, r)
 	if err != nil {
 		return "", false, err
 	}
@@ -101,7 +107,9 @@ func (p *Policy) Authenticate(ctx context.Context, authorization string, r fsm.R
 }
 
 // SessionBasis implements plugins.SessionBasis: a new password and a deletion end all sessions.
-func (*Policy) SessionBasis(user string, r fsm.Reader) (string, error) { return storedHash(user, r) }
+func (p *Policy) SessionBasis(user string, r fsm.Reader) (string, error) {
+	return p.storedHash(user, r)
+}
 
 // free reports whether a free name gets an account now. A request tries this once.
 func (p *Policy) free(ctx context.Context, user, password string, r fsm.Reader) (bool, error) {
@@ -123,16 +131,26 @@ func create(ctx context.Context, user, password string) error {
 	return nil
 }
 
-// storedHash returns the hash of an account, or "".
-func storedHash(user string, r fsm.Reader) (string, error) {
-	if !validID(user) {
-		return "", nil
-	}
-	o, err := r.Get(root.Child(user))
-	if err != nil || !o.Exists() {
+// storedHash returns the hash of an account, or "" if there is none that can be used.
+func (p *Policy) storedHash(user string, r fsm.Reader) (string, error) {
+	o, err := load(user, r)
+	if err != nil || p.validation && persons.Waits(o.Data) {
 		return "", err
 	}
-	password, _ := canon.Value(o.Data).Get(passwordField)
-	hash, _ := password.String()
-	return hash, nil
+	return field(o.Data, passwordField), nil
+}
+
+// load returns the account with any name that a client sent. It has no data if it does not exist.
+func load(name string, r fsm.Reader) (fsm.Object, error) {
+	if !validID(name) {
+		return fsm.Object{}, nil
+	}
+	return r.Get(root.Child(name))
+}
+
+// field returns a member of an object, or "" if it is not a string.
+func field(data canon.Value, name string) string {
+	value, _ := data.Get(name)
+	text, _ := value.String()
+	return text
 }

@@ -2,16 +2,15 @@ package mail
 
 import (
 	"fmt"
-	"net/mail"
 	"regexp"
 	"strings"
 	"time"
-	"unicode"
 
 	"github.com/dlclark/regexp2"
 
 	"quinto/fsm"
 	"quinto/internal/canon"
+	"quinto/internal/mailer"
 )
 
 // metadata is the member of a collection or bucket that has the hooks.
@@ -97,7 +96,7 @@ func readHook(v canon.Value, bucket string) (h hook, why string) {
 		h.filters[name] = text
 	}
 	if h.sender != "" {
-		if _, err := parseAddress(h.sender); err != nil {
+		if _, err := mailer.ParseAddress(h.sender); err != nil {
 			return h, "Invalid sender " + h.sender
 		}
 	}
@@ -120,7 +119,7 @@ func (h *hook) readRecipients(v canon.Value, bucket string) (why string) {
 					foreign = append(foreign, text)
 				}
 			default:
-				if _, err := parseAddress(text); err != nil || !emailPattern.MatchString(text) {
+				if _, err := mailer.ParseAddress(text); err != nil || !emailPattern.MatchString(text) {
 					invalid = append(invalid, text)
 				}
 			}
@@ -141,27 +140,6 @@ func (h *hook) readRecipients(v canon.Value, bucket string) (why string) {
 		return "Invalid bucket for groups " + strings.Join(foreign, ", ")
 	}
 	return ""
-}
-
-// parseAddress parses `a@b` or `Name <a@b>`, even if the name is not quoted as RFC 5322
-// requires. It refuses everything that could end a header or a command.
-func parseAddress(text string) (*mail.Address, error) {
-	if len(text) > MaxLineBytes || strings.IndexFunc(text, unicode.IsControl) >= 0 {
-		return nil, fmt.Errorf("%q is not an address", text)
-	}
-	if a, err := mail.ParseAddress(text); err == nil {
-		return a, nil
-	}
-	name, address, ok := strings.Cut(text, "<")
-	if !ok || !strings.HasSuffix(address, ">") {
-		return nil, fmt.Errorf("%q is not an address", text)
-	}
-	a, err := mail.ParseAddress("<" + address)
-	if err != nil {
-		return nil, err
-	}
-	a.Name = strings.TrimSpace(name)
-	return a, nil
 }
 
 // readable reports whether a filter is valid: a plain text or a pattern.
@@ -214,7 +192,7 @@ func (h *hook) matches(values map[string]canon.Value) (bool, error) {
 func (m *Mail) expand(r fsm.Reader, h *hook, values map[string]canon.Value, bucket string) (to []string, err error) {
 	seen := map[string]bool{}
 	add := func(address string) {
-		if _, err := parseAddress(address); err == nil && emailPattern.MatchString(address) && !seen[address] {
+		if _, err := mailer.ParseAddress(address); err == nil && emailPattern.MatchString(address) && !seen[address] {
 			seen[address] = true
 			to = append(to, address)
 		}
@@ -224,7 +202,7 @@ func (m *Mail) expand(r fsm.Reader, h *hook, values map[string]canon.Value, buck
 			add(text)
 			continue
 		}
-		uri := format(text, values, MaxLineBytes)
+		uri := mailer.Format(text, values, MaxLineBytes)
 		if !groupPattern.MatchString(uri) || !strings.HasPrefix(uri, "/buckets/"+bucket+"/") {
 			continue
 		}

@@ -9,6 +9,7 @@ import (
 
 	"quinto/fsm"
 	"quinto/internal/canon"
+	"quinto/internal/mailer"
 	"quinto/plugins"
 )
 
@@ -98,7 +99,7 @@ func TestInheritance(t *testing.T) {
 	bucket := hooks(`{"template":"bucket","recipients":["a@b.c"]}`)
 	for collection, want := range map[string]int{`{}`: 1, hooks(``): 0, hooks(`{"template":"1","recipients":["a@b.c"]},{"template":"2","recipients":["a@b.c"]}`): 2} {
 		got := look(t, m, state{objects: map[fsm.Path]string{"/buckets/b": bucket, "/buckets/b/collections/c": collection}}, recordCreated())
-		if len(got) != want || (len(got) == 2 && got[0].id == got[1].id) {
+		if len(got) != want || (len(got) == 2 && got[0].ID == got[1].ID) {
 			t.Errorf("%s: %+v", collection, got)
 		}
 	}
@@ -138,11 +139,11 @@ func TestFormat(t *testing.T) {
 		"": "", "{a}": "x", "{{a}}": "{a}", "{{{a}}}": "{x}", "{n}": "None", "{l[1][b]} {l[0]}": "y 1", "{l}": "[1, {'b': 'y'}]",
 		"{l[2]} {l[x]} {a[0]} {b} {a.b} {a[} {l[0]x}": "{l[2]} {l[x]} {a[0]} {b} {a.b} {a[} {l[0]x}", "{": "{", "}": "}", "{a": "{a", "a}b": "a}b", "{a[}": "{a[}",
 	} {
-		if got := format(text, values, 1000); got != want {
+		if got := mailer.Format(text, values, 1000); got != want {
 			t.Errorf("%s: %q, want %q", text, got, want)
 		}
 	}
-	if got := format(strings.Repeat("é", 100), values, 5); got != "éé" {
+	if got := mailer.Format(strings.Repeat("é", 100), values, 5); got != "éé" {
 		t.Errorf("bounded: %q", got)
 	}
 }

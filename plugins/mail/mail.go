@@ -20,6 +20,7 @@ import (
 
 	"quinto/fsm"
 	"quinto/internal/canon"
+	"quinto/internal/mailer"
 	"quinto/plugins"
 )
 
@@ -28,15 +29,15 @@ const Name = "kinto_emailer"
 
 // Limits of mail.
 const (
-	MaxHooks         = 100      // in the metadata of one object
-	MaxAddresses     = 100      // in one hook
-	MaxRecipients    = 500      // of one mail, after expanding groups
-	MaxTemplateBytes = 64 << 10 // of a template; a subject can have MaxLineBytes
-	MaxMailBytes     = 4 << 20  // of a body, after filling in the placeholders
-	MaxLineBytes     = 900      // of an address, a subject, a filter
-	MaxConnections   = 8        // to the SMTP server
-	patternAttempts  = 3        // with a pattern that takes too long, which can happen on a busy machine
-	maxRemembered    = 10_000   // recipients that got a mail whose delivery to others failed
+	MaxHooks         = 100                 // in the metadata of one object
+	MaxAddresses     = 100                 // in one hook
+	MaxRecipients    = 500                 // of one mail, after expanding groups
+	MaxTemplateBytes = 64 << 10            // of a template; a subject can have MaxLineBytes
+	MaxMailBytes     = 4 << 20             // of a body, after filling in the placeholders
+	MaxLineBytes     = mailer.MaxLineBytes // of an address, a subject, a filter
+	MaxConnections   = 8                   // to the SMTP server
+	patternAttempts  = 3                   // with a pattern that takes too long, which can happen on a busy machine
+	maxRemembered    = 10_000              // recipients that got a mail whose delivery to others failed
 )
 
 func init() {
@@ -46,7 +47,7 @@ func init() {
 // Mail is the plugin.
 type Mail struct {
 	log      *slog.Logger
-	server   server
+	server   mailer.Server
 	context  map[string]canon.Value // placeholders from the settings
 	sender   string                 // for hooks without a sender
 	lostTo   []string               // recipients of the message that mails are lost
@@ -59,17 +60,17 @@ type Mail struct {
 // Provision reads the settings mail.*. Errors never contain the password.
 func (m *Mail) Provision(_ context.Context, s plugins.Settings) (err error) {
 	m.log, m.served, m.capacity = s.Log, map[string]bool{}, make(chan struct{}, MaxConnections)
-	if m.server, err = newServer(&s); err != nil {
+	if m.server, err = mailer.NewServer(&s); err != nil {
 		return err
 	}
 	if m.sender = s.Text("mail.default_sender", ""); m.sender != "" {
-		if _, err := parseAddress(m.sender); err != nil {
+		if _, err := mailer.ParseAddress(m.sender); err != nil {
 			return fmt.Errorf("mail.default_sender: %q is not an address", m.sender)
 		}
 	}
 	m.lostTo = s.List("mail.lost_to")
 	for _, text := range m.lostTo {
-		if _, err := parseAddress(text); err != nil {
+		if _, err := mailer.ParseAddress(text); err != nil {
 			return fmt.Errorf("mail.lost_to: %q is not an address", text)
 		}
 	}
@@ -122,15 +123,15 @@ func (m *Mail) Look(r fsm.Reader, d *plugins.Delivery) (any, error) {
 			all.slow = errors.Join(all.slow, slow)
 			continue
 		}
-		l := letter{id: fmt.Sprintf("%s.%d", d.ID, i), time: d.Event.Time, from: h.sender,
-			subject: oneLine(format(h.subject, values, MaxLineBytes)), body: format(h.template, values, MaxMailBytes)}
-		if l.from == "" {
-			l.from = m.sender
+		l := mailer.Message{ID: fmt.Sprintf("%s.%d", d.ID, i), Time: d.Event.Time, From: h.sender,
+			Subject: mailer.OneLine(mailer.Format(h.subject, values, MaxLineBytes)), Body: mailer.Format(h.template, values, MaxMailBytes)}
+		if l.From == "" {
+			l.From = m.sender
 		}
-		if l.to, err = m.expand(r, h, values, bucketOf(d.Event.Path)); err != nil {
+		if l.To, err = m.expand(r, h, values, bucketOf(d.Event.Path)); err != nil {
 			return nil, err
 		}
-		if l.all = l.to; len(l.to) > 0 {
+		if l.All = l.To; len(l.To) > 0 {
 			all.letters = append(all.letters, l)
 		}
 	}
@@ -139,7 +140,7 @@ func (m *Mail) Look(r fsm.Reader, d *plugins.Delivery) (any, error) {
 
 // mails are the mails for one change.
 type mails struct {
-	letters []letter
+	letters []mailer.Message
 	slow    error // set if it is not known whether some hooks match the change
 }
 
@@ -202,12 +203,12 @@ func (m *Mail) Deliver(ctx context.Context, d plugins.Delivery) error {
 	}
 	for i := range letters {
 		l := &letters[i]
-		l.to = m.unserved(l)
-		if len(l.to) == 0 {
+		l.To = m.unserved(l)
+		if len(l.To) == 0 {
 			continue
 		}
-		taken, err := m.server.send(ctx, l)
-		m.remember(l.id, taken)
+		taken, err := m.server.Send(ctx, l)
+		m.remember(l.ID, taken)
 		switch {
 		case plugins.IsPermanent(err):
 			never = append(never, err)
@@ -231,8 +232,8 @@ func (m *Mail) Lost(ctx context.Context, l plugins.Loss) error {
 	if len(m.lostTo) == 0 {
 		return nil
 	}
-	_, err := m.server.send(ctx, &letter{id: l.ID, time: l.Time, from: m.sender, to: m.lostTo, all: m.lostTo, subject: "Mails were lost",
-		body: fmt.Sprintf("The mail server could not be reached for so long that changes were given up:\nthose with revisions above %d, up to %d, may never be mailed.\n", l.After, l.UpTo)})
+	_, err := m.server.Send(ctx, &mailer.Message{ID: l.ID, Time: l.Time, From: m.sender, To: m.lostTo, All: m.lostTo, Subject: "Mails were lost",
+		Body: fmt.Sprintf("The mail server could not be reached for so long that changes were given up:\nthose with revisions above %d, up to %d, may never be mailed.\n", l.After, l.UpTo)})
 	if plugins.IsPermanent(err) {
 		m.log.Error("nobody could be told that mails are lost", "error", err)
 		return nil
@@ -244,23 +245,18 @@ func (m *Mail) Lost(ctx context.Context, l plugins.Loss) error {
 // it connects to the server, including TLS and authentication.
 func (m *Mail) Test(ctx context.Context, id string) error {
 	if len(m.lostTo) > 0 {
-		_, err := m.server.send(ctx, &letter{id: id, time: fsm.Timestamp(time.Now().UnixMilli()), from: m.sender, to: m.lostTo, all: m.lostTo,
-			subject: "A test", body: "The mail server takes mails.\n"})
+		_, err := m.server.Send(ctx, &mailer.Message{ID: id, Time: fsm.Timestamp(time.Now().UnixMilli()), From: m.sender, To: m.lostTo, All: m.lostTo,
+			Subject: "A test", Body: "The mail server takes mails.\n"})
 		return err
 	}
-	c, end, err := m.server.open(ctx)
-	if err != nil {
-		return err
-	}
-	defer end()
-	return c.Quit()
+	return m.server.Test(ctx)
 }
 
-func (m *Mail) unserved(l *letter) (to []string) {
+func (m *Mail) unserved(l *mailer.Message) (to []string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for _, r := range l.to {
-		if !m.served[l.id+" "+r] {
+	for _, r := range l.To {
+		if !m.served[l.ID+" "+r] {
 			to = append(to, r)
 		}
 	}
@@ -279,12 +275,12 @@ func (m *Mail) remember(id string, recipients []string) {
 }
 
 // forget removes what is remembered about a finished delivery.
-func (m *Mail) forget(letters []letter) {
+func (m *Mail) forget(letters []mailer.Message) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, l := range letters {
-		for _, r := range l.all {
-			delete(m.served, l.id+" "+r)
+		for _, r := range l.All {
+			delete(m.served, l.ID+" "+r)
 		}
 	}
 }

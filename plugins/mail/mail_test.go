@@ -1,111 +1,27 @@
 package mail
 
 import (
-	"bufio"
 	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/x509"
 	"crypto/x509/pkix"
-	"encoding/json"
 	"encoding/pem"
 	"fmt"
 	"math/big"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"quinto/fsm"
-	"quinto/internal/freeport"
-	"quinto/internal/servers"
+	"quinto/internal/mailer"
+	"quinto/internal/mailer/mailtest"
 	"quinto/plugins"
 )
-
-// received is one mail as the server stores it.
-type received struct {
-	From    string      `json:"from"`
-	To      []string    `json:"to"`
-	TLS     bool        `json:"tls"`
-	User    any         `json:"user"`
-	Headers [][2]string `json:"headers"`
-	Body    string      `json:"body"`
-}
-
-func (r *received) header(name string) (values []string) {
-	for _, h := range r.Headers {
-		if strings.EqualFold(h[0], name) {
-			values = append(values, h[1])
-		}
-	}
-	return values
-}
-
-// smtpServer is aiosmtpd in its own process.
-type smtpServer struct {
-	*servers.Process
-	t         testing.TB
-	port, out string
-	args      []string
-}
-
-func startSMTP(t testing.TB, args ...string) *smtpServer {
-	t.Helper()
-	cache := os.Getenv("QUINTO_CACHE")
-	if cache == "" {
-		cache = filepath.Join("..", "..", ".cache")
-	}
-	python := filepath.Join(cache, "smtp", "bin", "python")
-	if _, err := os.Stat(python); err != nil {
-		t.Skip("aiosmtpd is not installed: scripts/lib/tools.sh smtp")
-	}
-	s := &smtpServer{t: t, out: filepath.Join(t.TempDir(), "mails")}
-	port, err := freeport.Get()
-	if err != nil {
-		t.Fatal(err)
-	}
-	s.port = fmt.Sprint(port)
-	s.args = append([]string{python, "-B", filepath.Join("..", "..", "scripts", "lib", "smtp", "server.py"), "--port", s.port, "--out", s.out}, args...)
-	t.Cleanup(s.stop)
-	s.start()
-	return s
-}
-
-func (s *smtpServer) start() {
-	s.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-	defer cancel()
-	var err error
-	if s.Process, err = servers.Start(s.out+".log", exec.Command(s.args[0], s.args[1:]...)); err == nil {
-		err = s.Wait(ctx, servers.Listens("127.0.0.1:"+s.port))
-	}
-	if err != nil {
-		s.t.Fatal(err)
-	}
-}
-
-func (s *smtpServer) stop() { _ = s.Kill() }
-
-func (s *smtpServer) mails() (all []received) {
-	s.t.Helper()
-	f, err := os.Open(s.out)
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	defer f.Close()
-	for lines := bufio.NewScanner(f); lines.Scan(); {
-		var r received
-		if err := json.Unmarshal(lines.Bytes(), &r); err != nil {
-			s.t.Fatal(err)
-		}
-		all = append(all, r)
-	}
-	return all
-}
 
 func load(t testing.TB, settings map[string]string) *Mail {
 	t.Helper()
@@ -144,7 +60,7 @@ func recordCreated() *plugins.Delivery {
 		New:   &fsm.Object{Path: path, Revision: 7, LastModified: 1500, Data: []byte(`{"title":"x\r\nBcc: evil@example.com","n":[1,2.5,null]}`)}}
 }
 
-func look(t testing.TB, m *Mail, s state, d *plugins.Delivery) []letter {
+func look(t testing.TB, m *Mail, s state, d *plugins.Delivery) []mailer.Message {
 	t.Helper()
 	seen, err := m.Look(s, d)
 	if err != nil {
@@ -164,8 +80,8 @@ func send(t testing.TB, m *Mail, s state, d *plugins.Delivery) error {
 // A mail has the text of its template, and goes to addresses and members of groups, once to
 // each. Its id stays the same. A record cannot add headers.
 func TestMail(t *testing.T) {
-	s := startSMTP(t)
-	m := load(t, map[string]string{"mail.host": "127.0.0.1", "mail.port": s.port, "mail.default_sender": "Kinto Ü <kinto@example.com>", "project_name": "P"})
+	s := mailtest.Open(t)
+	m := load(t, map[string]string{"mail.host": "127.0.0.1", "mail.Port": s.Port, "mail.default_sender": "Kinto Ü <kinto@example.com>", "project_name": "P"})
 	st := state{objects: map[fsm.Path]string{
 		"/buckets/b":                  hooks(`{"template":"bucket","recipients":["x@example.com"]}`),
 		"/buckets/b/collections/c":    hooks(`{"template":"{user_id} {action}d {id}: {impacted_objects[0][new][title]} {{{settings[project_name]}}} {nothing}\n.\nend","subject":"New {impacted_objects[0][new][title]}","recipients":["Ann Ö. <ann@example.com>","/buckets/b/groups/{collection_id}-readers","/buckets/other/groups/g"]}`),
@@ -181,7 +97,7 @@ func TestMail(t *testing.T) {
 	if err := send(t, m, st, recordCreated()); err != nil {
 		t.Fatal(err)
 	}
-	got := s.mails()
+	got := s.Mails()
 	if len(got) != 1 {
 		t.Fatalf("%d mails", len(got))
 	}
@@ -193,14 +109,14 @@ func TestMail(t *testing.T) {
 		t.Errorf("body %q", r.Body)
 	}
 	for name, want := range map[string]string{"Subject": "New x  Bcc: evil@example.com", "Message-ID": "<msg_1.0@example.com>", "Auto-Submitted": "auto-generated"} {
-		if h := r.header(name); len(h) != 1 || h[0] != want {
+		if h := r.Header(name); len(h) != 1 || h[0] != want {
 			t.Errorf("%s: %q", name, h)
 		}
 	}
-	if h := r.header("Bcc"); len(h) > 0 {
+	if h := r.Header("Bcc"); len(h) > 0 {
 		t.Errorf("a header was injected: %q", h)
 	}
-	if h := r.header("From"); len(h) != 1 || !strings.Contains(h[0], "Ü") {
+	if h := r.Header("From"); len(h) != 1 || !strings.Contains(h[0], "Ü") {
 		t.Errorf("From %q", h)
 	}
 }
@@ -208,19 +124,19 @@ func TestMail(t *testing.T) {
 // A recipient that is refused temporarily is tried again with the same id, and the others get no
 // second mail. A permanent refusal is reported after all other recipients are done.
 func TestRefusals(t *testing.T) {
-	s := startSMTP(t)
-	m := load(t, map[string]string{"mail.host": "127.0.0.1", "mail.port": s.port, "mail.default_sender": "kinto@example.com"})
+	s := mailtest.Open(t)
+	m := load(t, map[string]string{"mail.host": "127.0.0.1", "mail.Port": s.Port, "mail.default_sender": "kinto@example.com"})
 	st := state{objects: map[fsm.Path]string{"/buckets/b/collections/c": hooks(`{"template":"x","recipients":["ann@example.com","refused@example.com","later@example.com"]}`)}}
 	err := send(t, m, st, recordCreated())
 	if err == nil || plugins.IsPermanent(err) {
 		t.Errorf("first attempt: %v", err)
 	}
-	s.stop()
+	s.Stop()
 	if err := send(t, m, st, recordCreated()); err == nil || plugins.IsPermanent(err) {
 		t.Errorf("without a server: %v", err)
 	}
 	s.args = append(s.args, "--fail-every", "2")
-	s.start()
+	s.Start()
 	for range 3 {
 		if err = send(t, m, st, recordCreated()); plugins.IsPermanent(err) {
 			break
@@ -230,8 +146,8 @@ func TestRefusals(t *testing.T) {
 		t.Errorf("at the end: %v", err)
 	}
 	served := map[string]int{}
-	for _, r := range s.mails() {
-		if id := r.header("Message-ID"); len(id) != 1 || id[0] != "<msg_1.0@example.com>" {
+	for _, r := range s.Mails() {
+		if id := r.Header("Message-ID"); len(id) != 1 || id[0] != "<msg_1.0@example.com>" {
 			t.Errorf("id %q", id)
 		}
 		for _, to := range r.To {
@@ -278,8 +194,8 @@ func TestTLSAndAuthentication(t *testing.T) {
 		if kind == "mail.ssl" {
 			args = append(args, "--implicit")
 		}
-		s := startSMTP(t, args...)
-		settings := map[string]string{"mail.host": "127.0.0.1", "mail.port": s.port, "mail.default_sender": "kinto@example.com",
+		s := mailtest.Open(t, args...)
+		settings := map[string]string{"mail.host": "127.0.0.1", "mail.Port": s.Port, "mail.default_sender": "kinto@example.com",
 			kind: "true", "mail.username": "kinto", "mail.password": "geheim", "mail.cafile": cert}
 		if err := send(t, load(t, settings), st, recordCreated()); err != nil {
 			t.Errorf("%s: %v", kind, err)
@@ -287,7 +203,7 @@ func TestTLSAndAuthentication(t *testing.T) {
 		if err := load(t, settings).Test(context.Background(), "test_1"); err != nil {
 			t.Errorf("test, %s: %v", kind, err)
 		}
-		if got := s.mails(); len(got) != 1 || (!got[0].TLS && kind == "mail.tls") {
+		if got := s.Mails(); len(got) != 1 || (!got[0].TLS && kind == "mail.tls") {
 			t.Errorf("%s: %+v", kind, got)
 		}
 		for name, change := range map[string][2]string{"wrong password": {"mail.password", "geheimnis"}, "unknown authority": {"mail.cafile", ""}} {
@@ -313,7 +229,7 @@ func TestSilentServer(t *testing.T) {
 	}
 	defer l.Close()
 	_, port, _ := net.SplitHostPort(l.Addr().String())
-	m := load(t, map[string]string{"mail.host": "127.0.0.1", "mail.port": port, "mail.default_sender": "kinto@example.com"})
+	m := load(t, map[string]string{"mail.host": "127.0.0.1", "mail.Port": port, "mail.default_sender": "kinto@example.com"})
 	d := recordCreated()
 	look(t, m, state{objects: map[fsm.Path]string{"/buckets/b/collections/c": hooks(`{"template":"x","recipients":["a@b.c"]}`)}}, d)
 	ctx, cancel := context.WithTimeout(context.Background(), 100*time.Millisecond)
@@ -326,19 +242,19 @@ func TestSilentServer(t *testing.T) {
 
 // The addresses in the settings get a mail that says that mails are lost.
 func TestLoss(t *testing.T) {
-	s := startSMTP(t)
-	m := load(t, map[string]string{"mail.host": "127.0.0.1", "mail.port": s.port, "mail.default_sender": "kinto@example.com", "mail.lost_to": "ops@example.com"})
+	s := mailtest.Open(t)
+	m := load(t, map[string]string{"mail.host": "127.0.0.1", "mail.Port": s.Port, "mail.default_sender": "kinto@example.com", "mail.lost_to": "ops@example.com"})
 	if err := m.Lost(context.Background(), plugins.Loss{ID: "msg_lost", After: 12, UpTo: 40, Time: 1500}); err != nil {
 		t.Fatal(err)
 	}
-	got := s.mails()
-	if len(got) != 1 || strings.Join(got[0].To, " ") != "ops@example.com" || !strings.Contains(got[0].Body, "above 12, up to 40") || got[0].header("Message-ID")[0] != "<msg_lost@example.com>" {
+	got := s.Mails()
+	if len(got) != 1 || strings.Join(got[0].To, " ") != "ops@example.com" || !strings.Contains(got[0].Body, "above 12, up to 40") || got[0].Header("Message-ID")[0] != "<msg_lost@example.com>" {
 		t.Errorf("%+v", got)
 	}
 	if err := m.Test(context.Background(), "test_1"); err != nil {
 		t.Error(err)
 	}
-	if got = s.mails(); len(got) != 2 || strings.Join(got[1].To, " ") != "ops@example.com" || got[1].header("Subject")[0] != "A test" {
+	if got = s.Mails(); len(got) != 2 || strings.Join(got[1].To, " ") != "ops@example.com" || got[1].Header("Subject")[0] != "A test" {
 		t.Errorf("%+v", got)
 	}
 	if _, err := tryLoad(map[string]string{"mail.lost_to": "nobody"}); err == nil {

@@ -9,6 +9,7 @@ import (
 
 	"quinto/fsm"
 	"quinto/internal/canon"
+	"quinto/internal/trusted"
 	"quinto/plugins"
 )
 
@@ -153,7 +154,7 @@ func (o *OpenID) checkPolicy(p *provider, base, callback string, scopes []string
 	case len(foreign) > 0:
 		slices.Sort(foreign)
 		return refuse(plugins.Problem{Location: "body", Name: "scope", Description: "Scopes not allowed: " + strings.Join(slices.Compact(foreign), ", ")})
-	case !trusted(callback, patterns):
+	case !trusted.URL(callback, patterns):
 		return refuse(plugins.Problem{Location: "body", Name: "callback", Description: "Untrusted callback URL"})
 	case p.userIDField == "email" && !slices.Contains(scopes, "email"):
 		return refuse(plugins.Problem{Location: "body", Name: "scope", Description: "Provider " + p.name + " requires 'email' scope"})

@@ -1,4 +1,5 @@
-package mail
+// Package mailer fills in templates and sends mails to the SMTP server of the settings mail.*.
+package mailer
 
 import (
 	"context"
@@ -21,17 +22,17 @@ import (
 	"quinto/plugins"
 )
 
-// letter is one mail.
-type letter struct {
-	id                  string // its Message-ID without the sender's domain; the same in each attempt
-	time                fsm.Timestamp
-	from, subject, body string
-	to                  []string // recipients of this attempt
-	all                 []string // recipients in its header
+// Message is one mail.
+type Message struct {
+	ID                  string // its Message-ID without the sender's domain; the same in each attempt
+	Time                fsm.Timestamp
+	From, Subject, Body string
+	To                  []string // recipients of this attempt
+	All                 []string // recipients in its header
 }
 
-// server is the mail server, from the settings of pyramid_mailer.
-type server struct {
+// Server is the mail server, from the settings of pyramid_mailer.
+type Server struct {
 	host, port, user, password string
 	starttls, implicit         bool
 	tls                        *tls.Config
@@ -40,7 +41,8 @@ type server struct {
 // AttemptTimeout limits one connection to the SMTP server.
 const AttemptTimeout = 20 * time.Second
 
-func newServer(s *plugins.Settings) (out server, err error) {
+// NewServer reads the settings. Errors never contain the password.
+func NewServer(s *plugins.Settings) (out Server, err error) {
 	for _, name := range []string{"mail.debug_mailer", "mail.queue_path", "mail.sendmail_app", "mail.sendmail_template"} {
 		if value := s.Text(name, ""); value != "" && !(name == "mail.debug_mailer" && strings.EqualFold(value, "false")) {
 			return out, fmt.Errorf("%s is not supported: mail is sent to mail.host, and unsent mail is kept in the log of the cluster", name)
@@ -50,7 +52,7 @@ func newServer(s *plugins.Settings) (out server, err error) {
 	if err != nil {
 		return out, err
 	}
-	out = server{host: s.Text("mail.host", "localhost"), port: strconv.FormatInt(port, 10), user: s.Text("mail.username", ""), password: s.Text("mail.password", "")}
+	out = Server{host: s.Text("mail.host", "localhost"), port: strconv.FormatInt(port, 10), user: s.Text("mail.username", ""), password: s.Text("mail.password", "")}
 	if out.starttls, err = s.Flag("mail.tls", false); err != nil {
 		return out, err
 	}
@@ -78,9 +80,9 @@ func newServer(s *plugins.Settings) (out server, err error) {
 	return out, nil
 }
 
-// send returns the recipients for which the server accepted the mail. A plugins.Permanent error
+// Send returns the recipients for which the server accepted the mail. A plugins.Permanent error
 // means that it will never accept the mail for the others. After other errors, try again.
-func (s *server) send(ctx context.Context, l *letter) (taken []string, err error) {
+func (s *Server) Send(ctx context.Context, l *Message) (taken []string, err error) {
 	message, from, to, err := l.message()
 	if err != nil {
 		return nil, plugins.Permanent(err)
@@ -99,7 +101,7 @@ func (s *server) send(ctx context.Context, l *letter) (taken []string, err error
 			refused = append(refused, lasting(fmt.Errorf("%s: %w", r.Address, err)))
 			continue
 		}
-		taken = append(taken, l.to[i])
+		taken = append(taken, l.To[i])
 	}
 	if len(taken) > 0 {
 		if err := data(c, message); err != nil {
@@ -115,8 +117,18 @@ func (s *server) send(ctx context.Context, l *letter) (taken []string, err error
 	return taken, errors.Join(refused...)
 }
 
+// Test connects to the server, including TLS and authentication, and sends nothing.
+func (s *Server) Test(ctx context.Context) error {
+	c, end, err := s.open(ctx)
+	if err != nil {
+		return err
+	}
+	defer end()
+	return c.Quit()
+}
+
 // open connects and greets the server. end closes the connection.
-func (s *server) open(ctx context.Context) (c *smtp.Client, end func(), err error) {
+func (s *Server) open(ctx context.Context) (c *smtp.Client, end func(), err error) {
 	ctx, cancel := context.WithTimeout(ctx, AttemptTimeout)
 	conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", net.JoinHostPort(s.host, s.port))
 	if err != nil {
@@ -141,7 +153,7 @@ func (s *server) open(ctx context.Context) (c *smtp.Client, end func(), err erro
 }
 
 // greet starts the conversation, with TLS and authentication according to the settings.
-func (s *server) greet(conn net.Conn) (*smtp.Client, error) {
+func (s *Server) greet(conn net.Conn) (*smtp.Client, error) {
 	c, err := smtp.NewClient(conn, s.host)
 	if err != nil {
 		return nil, err
@@ -197,33 +209,33 @@ func lasting(err error) error {
 }
 
 // message returns the mail in the form in which it is sent.
-func (l *letter) message() (m *gomail.Msg, from *mail.Address, to []*mail.Address, err error) {
-	if l.from == "" {
+func (l *Message) message() (m *gomail.Msg, from *mail.Address, to []*mail.Address, err error) {
+	if l.From == "" {
 		return nil, nil, nil, errors.New("no sender: set one in the hook or in mail.default_sender")
 	}
-	if from, err = parseAddress(l.from); err != nil {
+	if from, err = ParseAddress(l.From); err != nil {
 		return nil, nil, nil, err
 	}
 	m = gomail.NewMsg(gomail.WithNoDefaultUserAgent())
 	m.FromMailAddress(from)
-	for _, r := range l.all {
-		a, err := parseAddress(r)
+	for _, r := range l.All {
+		a, err := ParseAddress(r)
 		if err != nil {
 			return nil, nil, nil, err
 		}
 		m.AddToMailAddress(a)
 	}
-	for _, r := range l.to {
-		a, err := parseAddress(r)
+	for _, r := range l.To {
+		a, err := ParseAddress(r)
 		if err != nil {
 			return nil, nil, nil, err
 		}
 		to = append(to, a)
 	}
-	m.Subject(l.subject)
-	m.SetMessageIDWithValue(l.id + "@" + from.Address[strings.LastIndexByte(from.Address, '@')+1:])
-	m.SetDateWithValue(time.UnixMilli(int64(l.time)).UTC())
+	m.Subject(l.Subject)
+	m.SetMessageIDWithValue(l.ID + "@" + from.Address[strings.LastIndexByte(from.Address, '@')+1:])
+	m.SetDateWithValue(time.UnixMilli(int64(l.Time)).UTC())
 	m.SetGenHeader("Auto-Submitted", "auto-generated")
-	m.SetBodyString(gomail.TypeTextPlain, l.body)
+	m.SetBodyString(gomail.TypeTextPlain, l.Body)
 	return m, from, to, nil
 }

@@ -1,11 +1,12 @@
-package openid
+package trusted
 
 import "testing"
 
 // The results are those of Kinto 26.5.0 (is_trusted_callback), except that characters beyond
 // ASCII and text after a bracket are never trusted here.
 func TestTrusted(t *testing.T) {
-	local := append([]string{"https://kinto.example/v1/admin/*", "https://*.trusted.com/cb*", "http://[::1]:*/*", "https://app.example/a?x=[1]*"}, localCallbacks...)
+	local := []string{"https://kinto.example/v1/admin/*", "https://*.trusted.com/cb*", "http://[::1]:*/*", "https://app.example/a?x=[1]*",
+		"http://localhost:*/*", "http://127.0.0.1:*/*"}
 	for url, want := range map[string]bool{
 		"http://localhost:3000/":                      true,
 		"http://localhost:3000":                       true,
@@ -45,7 +46,7 @@ func TestTrusted(t *testing.T) {
 		"https:///cb":                                 false,
 		"":                                            false,
 	} {
-		if got := trusted(url, local); got != want {
+		if got := URL(url, local); got != want {
 			t.Errorf("%q: %v", url, got)
 		}
 	}

@@ -1,0 +1,129 @@
+// Package letters has the mails that the server sends to its users: to confirm an address, to reset
+// a password, to invite somebody.
+//
+// A request puts a Letter into the log, and the Postman on the leader mails it, at least once. A
+// letter contains no secret: the node that sends a key and the node that checks it both compute it.
+// docs/adr/0025-letters-and-people.md has the reasons.
+package letters
+
+import (
+	"crypto/hkdf"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"net/http"
+	"regexp"
+	"strings"
+
+	"quinto/fsm"
+	"quinto/internal/config"
+	"quinto/internal/mailer"
+	"quinto/internal/trusted"
+	"quinto/plugins"
+	"quinto/plugins/rate"
+)
+
+const (
+	// RequiredSetting is the setting of Office.Required.
+	RequiredSetting = "account_validation"
+	// Settings are the patterns of the settings that this package reads.
+	Settings = RequiredSetting + " " + kinto + "* mail.* " + urlsSetting + " " + templatesSetting
+	// Day is a day in milliseconds.
+	Day = fsm.Timestamp(daySeconds * 1000)
+
+	kinto            = RequiredSetting + "." // begins the names of Kinto's settings
+	urlsSetting      = "quinto.app_urls"
+	templatesSetting = "quinto.mail_templates"
+	kintoPattern     = `^[a-zA-Z0-9_.+-]+@[a-zA-Z0-9-]+\.[a-zA-Z0-9-.]+$`
+
+	daySeconds      = 24 * 3600
+	maxAddressBytes = 254 // RFC 5321, 4.5.3.1.3
+	// senderShare multiplies quinto.rate_mail for the mails that one user or one client asks for.
+	senderShare = 10
+)
+
+// ErrNoSecret says that keys cannot be made.
+var ErrNoSecret = errors.New("userid_hmac_secret is empty, but the keys in mails and invitations are made from it")
+
+// Office has the rules for letters. It is safe for concurrent use.
+type Office struct {
+	// Mails says that the server sends mails. Otherwise no letter may be posted.
+	Mails bool
+	// Required says that an account cannot be used before its address is confirmed.
+	Required bool
+
+	secret  []byte
+	urls    []string // patterns
+	home    string   // the first of them as a URL
+	pattern *regexp.Regexp
+	lasts   map[Purpose]fsm.Timestamp // ms
+	mailbox *rate.Limit               // only its rate and its refusal: the count is in the state
+	senders *rate.Limit
+}
+
+// Wanted reports whether the settings turn mails to users on.
+func Wanted(s *plugins.Settings) bool {
+	required, _ := s.Flag(RequiredSetting, false) // Open reports the error
+	return required || len(s.List(urlsSetting)) > 0 && sender(s) != ""
+}
+
+func sender(s *plugins.Settings) string {
+	return s.Text(kinto+"email_sender", s.Text("mail.default_sender", ""))
+}
+
+// Open reads the settings. The error names the one that is wrong.
+func Open(s *plugins.Settings) (o *Office, err error) {
+	o = &Office{Mails: Wanted(s), urls: s.List(urlsSetting)}
+	if o.Required, err = s.Flag(RequiredSetting, false); err != nil {
+		return nil, err
+	}
+	secret := s.Text("userid_hmac_secret", "")
+	if secret == "" && o.Mails {
+		return nil, ErrNoSecret
+	}
+	if o.secret, err = hkdf.Key(sha256.New, []byte(secret), nil, "letters", sha256.Size); err != nil {
+		return nil, err
+	}
+	for _, pattern := range o.urls {
+		if !trusted.URL(pattern, []string{pattern}) {
+			return nil, fmt.Errorf("%s: %q is not a URL like https://app.example.com/", urlsSetting, pattern)
+		}
+	}
+	if len(o.urls) > 0 {
+		if o.home = strings.TrimSuffix(o.urls[0], "*"); strings.ContainsAny(o.home, "*#") {
+			return nil, fmt.Errorf("%s: links lead to the first URL, so it can have no #, and * only at its end", urlsSetting)
+		}
+	}
+	// Like Python's re.match, the pattern has to match at the beginning.
+	if o.pattern, err = regexp.Compile("^(?:" + s.Text(kinto+"email_regexp", kintoPattern) + ")"); err != nil {
+		return nil, fmt.Errorf("%semail_regexp: %w", kinto, err)
+	}
+	if o.mailbox, err = rate.Open(s, config.RateMail); err != nil {
+		return nil, err
+	}
+	o.senders = o.mailbox.Times(senderShare)
+	validate, err := s.Number(kinto+"validation_key_cache_ttl_seconds", 7*daySeconds, 1, 365*daySeconds)
+	reset, failed := s.Number(kinto+"reset_password_cache_ttl_seconds", 3600, 1, 365*daySeconds)
+	o.lasts = map[Purpose]fsm.Timestamp{Validate: fsm.Timestamp(validate * 1000), Reset: fsm.Timestamp(reset * 1000)}
+	return o, errors.Join(err, failed)
+}
+
+// CheckAddress returns a *plugins.Veto about a field of the body, unless a text is one plain address
+// that the settings allow.
+func (o *Office) CheckAddress(field, text string) error {
+	if !o.Mails {
+		return Invalid(field, "This server sends no mails")
+	}
+	// Only ASCII: other letters can have the same lower case as those of somebody else's address.
+	if len(text) <= maxAddressBytes && !strings.ContainsFunc(text, func(r rune) bool { return r > '~' }) && o.pattern.MatchString(text) {
+		if parsed, err := mailer.ParseAddress(text); err == nil && parsed.Address == text {
+			return nil
+		}
+	}
+	return Invalid(field, "An e-mail address that this server accepts is needed")
+}
+
+// Invalid returns the *plugins.Veto for a wrong field of a request's body.
+func Invalid(field, why string) error {
+	return &plugins.Veto{Status: http.StatusBadRequest, Location: "body", Name: field, Message: why}
+}

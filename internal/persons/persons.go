@@ -1,0 +1,152 @@
+// Package persons has what the server knows about a user of any policy: the confirmed address, and
+// what the user shows to others. These are replicated rows that cause no events. No client can write
+// them directly, so they can be trusted, unlike the data of an account.
+package persons
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"strings"
+
+	"quinto/fsm"
+	"quinto/internal/canon"
+)
+
+// The lists of the rows.
+const (
+	Root      = fsm.Path("/people")
+	Profiles  = Root + "/all/profiles"  // by the Digest of the user
+	Addresses = Root + "/all/addresses" // by the Digest of the address in lower case
+)
+
+// DigestLength is the length of a Digest.
+const DigestLength = 32
+
+// Person is the row of one user.
+type Person struct {
+	User     string          `json:"id"` // with the prefix of the policy
+	Name     string          `json:"name"`
+	Findable bool            `json:"findable"`                // others can find the user by the address
+	Key      json.RawMessage `json:"key,omitempty"`           // a public JWK (RFC 7517)
+	Email    string          `json:"email,omitempty"`         // confirmed
+	Pending  string          `json:"email_pending,omitempty"` // not confirmed yet; an account has it in its data
+}
+
+// profile is a Person as it is stored: the data of a row cannot have a member "id".
+type profile struct {
+	Person Person `json:"person"`
+}
+
+// owner is a row of Addresses.
+type owner struct {
+	User string `json:"user"`
+}
+
+// Digest returns the id of a row for any text.
+func Digest(text string) string {
+	sum := sha256.Sum256([]byte(text))
+	return hex.EncodeToString(sum[:DigestLength/2])
+}
+
+// IsDigest reports whether a text has the form of a Digest.
+func IsDigest(text string) bool {
+	return len(text) == DigestLength && strings.Trim(text, "0123456789abcdef") == ""
+}
+
+// Invitations returns the list of the open invitations of the user with this Digest.
+func Invitations(digest string) fsm.Path { return Root.Child(digest).Child("invitations") }
+
+// Waits reports whether the data of an account say that its first address is not confirmed yet.
+func Waits(account canon.Value) bool {
+	validated, _ := account.Get("validated")
+	return string(validated) == "false"
+}
+
+// Read decodes the row at a path into v, which stays as it is if there is none.
+func Read(r fsm.Reader, at fsm.Path, v any) (found bool, err error) {
+	o, err := r.Get(at)
+	if err != nil || !o.Exists() {
+		return false, err
+	}
+	return true, json.Unmarshal(o.Data, v)
+}
+
+// Put returns the operation that stores v as the row at a path.
+func Put(at fsm.Path, v any) (fsm.Op, error) {
+	data, err := json.Marshal(v)
+	if err == nil {
+		data, err = canon.Canonical(data, canon.Limits{})
+	}
+	return fsm.Op{Type: fsm.OpPutEntry, Path: at, Data: data}, err
+}
+
+// Drop returns the operation that deletes the row at a path.
+func Drop(at fsm.Path) fsm.Op {
+	return fsm.Op{Type: fsm.OpDropEntries, Path: at.List(), Members: []string{at.ID()}}
+}
+
+// ByDigest returns the row of the user with this Digest. It is zero if there is none.
+func ByDigest(digest string, r fsm.Reader) (Person, error) {
+	var row profile
+	_, err := Read(r, Profiles.Child(digest), &row)
+	return row.Person, err
+}
+
+// Load returns the row of a user, or a new one.
+func Load(user string, r fsm.Reader) (Person, error) {
+	p, err := ByDigest(Digest(user), r)
+	p.User = user
+	return p, err
+}
+
+func rowOf(address string) fsm.Path { return Addresses.Child(Digest(strings.ToLower(address))) }
+
+// Owner returns the user who has confirmed an address, or "".
+func Owner(address string, r fsm.Reader) (string, error) {
+	var row owner
+	_, err := Read(r, rowOf(address), &row)
+	return row.User, err
+}
+
+// Save returns the operations that store p with a confirmed address, which may be empty. No other
+// user may be its Owner.
+func (p *Person) Save(address string) ([]fsm.Op, error) {
+	was := p.Email
+	p.Email = address
+	op, err := Put(Profiles.Child(Digest(p.User)), profile{*p})
+	ops := []fsm.Op{op}
+	if was != address && was != "" {
+		ops = append(ops, Drop(rowOf(was)))
+	}
+	if was != address && address != "" {
+		op, failed := Put(rowOf(address), owner{p.User})
+		ops, err = append(ops, op), errors.Join(err, failed)
+	}
+	return ops, err
+}
+
+// Forget returns the operations that delete all rows of a user.
+func Forget(user string, r fsm.Reader) (ops []fsm.Op, err error) {
+	digest := Digest(user)
+	p, err := ByDigest(digest, r)
+	if err != nil {
+		return nil, err
+	}
+	if p.User != "" {
+		ops = append(ops, Drop(Profiles.Child(digest)))
+	}
+	if p.Email != "" {
+		ops = append(ops, Drop(rowOf(p.Email)))
+	}
+	// A scan is slow in a transaction that deletes thousands of accounts.
+	if l, err := r.List(Invitations(digest)); err != nil || l.Count == 0 {
+		return ops, err
+	}
+	err = r.Scan(Invitations(digest), fsm.ScanOptions{}, func(o *fsm.Object) bool {
+		ops = append(ops, Drop(o.Path))
+		return true
+	})
+	return ops, err
+}

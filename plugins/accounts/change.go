@@ -1,0 +1,228 @@
+package accounts
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"net/http"
+	"slices"
+	"strings"
+
+	"quinto/fsm"
+	"quinto/internal/canon"
+	"quinto/internal/letters"
+	"quinto/internal/persons"
+	"quinto/plugins"
+)
+
+// If the server sends mails, it owns these fields of an account.
+const (
+	emailField     = "email"
+	pendingField   = "email_pending"
+	validatedField = "validated"
+)
+
+// errNeedsPassword keeps somebody who has stolen a session from taking the account.
+var errNeedsPassword = &plugins.Veto{Status: http.StatusForbidden,
+	Message: "A session cannot delete its account, or change its password, address or permissions: send the password itself."}
+
+// change is one write of an account.
+type change struct {
+	*Accounts
+	*plugins.Change
+	name  string
+	admin bool
+}
+
+// BeforeCommit implements plugins.BeforeCommit. It guards names, passwords and addresses, and sends
+// the mails about them.
+func (a *Accounts) BeforeCommit(ctx context.Context, asked *plugins.Change) error {
+	if asked.Kind != kindName {
+		return nil
+	}
+	own := asked.Scope == plugins.Scope{} // the server's
+	c := &change{Accounts: a, Change: asked, name: asked.Path.ID(), admin: own || slices.ContainsFunc(a.admins, asked.Is)}
+	switch {
+	case c.Old != nil && c.BySession && !c.admin && c.needsPassword():
+		return errNeedsPassword
+	case c.New == nil:
+		return c.add(persons.Forget(userOf(c.name), c.View))
+	case c.Old == nil:
+		return c.create(ctx)
+	case own || !a.office.Mails:
+		return nil
+	case c.Scope.As != "":
+		return c.reset()
+	}
+	return c.update(ctx)
+}
+
+func (c *change) needsPassword() bool {
+	return c.New == nil || c.changes(passwordField) || !bytes.Equal(c.Old.ACL, c.New.ACL) || c.office.Mails && c.changes(emailField)
+}
+
+func (c *change) changes(name string) bool { return field(c.Old.Data, name) != field(c.New.Data, name) }
+
+// add adds operations to the transaction.
+func (c *change) add(ops []fsm.Op, err error) error {
+	for _, op := range ops {
+		c.Also(op)
+	}
+	return err
+}
+
+// keep undoes what the request did to a field.
+func (c *change) keep(name string) {
+	c.New.Data = canon.Delete(c.New.Data, name)
+	if c.Old == nil {
+		return
+	}
+	if old, ok := canon.Value(c.Old.Data).Get(name); ok {
+		c.New.Data = canon.Set(c.New.Data, name, old)
+	}
+}
+
+// takeAddress restores the fields that the server owns, and returns the address in the request. It is
+// "" for null. Administrators can set "validated".
+func (c *change) takeAddress() (address string, given bool, err error) {
+	value, given := canon.Value(c.New.Data).Get(emailField)
+	address, isText := value.String()
+	if given && !isText && value.Kind() != canon.Null {
+		return "", true, letters.Invalid("data."+emailField, "A text or null is needed")
+	}
+	c.keep(emailField)
+	c.keep(pendingField)
+	if _, set := canon.Value(c.New.Data).Get(validatedField); !set || !c.admin {
+		c.keep(validatedField)
+	}
+	return address, given, nil
+}
+
+// create checks a new account. Only an administrator can create one with a reserved name.
+func (c *change) create(ctx context.Context) error {
+	if !c.anyName && !c.admin {
+		why, err := notFree(c.View, c.settings.Principals, c.name)
+		if err != nil {
+			return err
+		}
+		if c.Discard = why != ""; c.Discard && !c.Scope.Blind {
+			return &plugins.Veto{Status: http.StatusForbidden, Message: why}
+		}
+	}
+	if c.Scope.Blind {
+		taken, err := Exists(c.View, c.name)
+		if err != nil {
+			return err
+		}
+		c.Discard = c.Discard || taken
+	}
+	if c.office.Mails {
+		if err := c.firstAddress(ctx); err != nil {
+			return err
+		}
+	}
+	if c.admin {
+		return nil
+	}
+	return c.signUps.Take(ctx, c.signUps.Address(plugins.Client(ctx)), c.name)
+}
+
+// firstAddress asks a new user to confirm the address.
+func (c *change) firstAddress(ctx context.Context) error {
+	address, _, err := c.takeAddress()
+	if err != nil {
+		return err
+	}
+	validated, _ := canon.Value(c.New.Data).Get(validatedField)
+	if c.office.Required && string(validated) != "true" {
+		if strings.Contains(c.name, "@") { // others will take the name for the user's address
+			if address != "" && !strings.EqualFold(address, c.name) {
+				return letters.Invalid("data."+emailField, "The name is an address, so both must be the same")
+			}
+			address = c.name
+		}
+		// Whoever signs up with somebody else's address must not keep a way in.
+		c.New.Data, c.New.ACL = canon.Set(c.New.Data, validatedField, canon.Value("false")), onlyOwner(c.name)
+		return c.askToConfirm(ctx, address)
+	}
+	if address == "" && c.office.CheckAddress("", c.name) != nil {
+		return nil
+	}
+	return c.askToConfirm(ctx, cmp.Or(address, c.name))
+}
+
+func onlyOwner(name string) fsm.ACL { return fsm.NewACL(map[string][]string{"write": {userOf(name)}}) }
+
+// askToConfirm makes an address the pending one, and mails a key to it.
+func (c *change) askToConfirm(ctx context.Context, address string) error {
+	if err := c.office.CheckAddress("data."+emailField, address); err != nil {
+		return err
+	}
+	c.New.Data = canon.Set(c.New.Data, pendingField, canon.AppendString(nil, address))
+	l := letterTo(address, letters.Validate, c.name, c.New.Data)
+	var err error
+	if l.Context, err = contextOf(c.office, c.New.Data); err == nil && !c.admin {
+		err = c.office.Allow(ctx, c.UserID, address)
+	}
+	if err != nil {
+		return err
+	}
+	if c.Discard {
+		l.Purpose = letters.Exists
+	}
+	return c.add(c.office.AskToConfirm(c.View, c.Now, l))
+}
+
+// notify sends a notice to the confirmed address.
+func (c *change) notify(p *persons.Person, purpose letters.Purpose) error {
+	return c.add(c.office.Notify(c.View, c.Now, p, purpose, storedContext(c.office, c.Old.Data)))
+}
+
+// update handles a new password and a new address.
+func (c *change) update(ctx context.Context) error {
+	p, err := persons.Load(userOf(c.name), c.View)
+	if err != nil {
+		return err
+	}
+	changed := c.changes(emailField)
+	address, given, err := c.takeAddress()
+	if err == nil && c.changes(passwordField) {
+		err = c.notify(&p, letters.Changed)
+	}
+	// An address from the time before the server sent mails is not confirmed yet.
+	old := p.Email == "" && !c.BySession && field(c.Old.Data, pendingField) == "" && c.office.CheckAddress("", address) == nil
+	switch {
+	case err != nil || !given || !changed && !old:
+		return err
+	case address != "" || c.office.Required:
+		if err := c.askToConfirm(ctx, address); err != nil {
+			return err
+		}
+		return c.notify(&p, letters.Address)
+	}
+	c.New.Data = canon.Delete(canon.Delete(c.New.Data, emailField), pendingField)
+	if err := c.notify(&p, letters.Address); err != nil {
+		return err
+	}
+	return c.add(p.Save(""))
+}
+
+// reset completes a new password that was set with a key. The key proves the address. Whoever knew the
+// old password loses the permissions on the account, and the pending address.
+func (c *change) reset() error {
+	l, p, err := resetLetter(c.office, c.name, c.View)
+	if err != nil {
+		return err
+	}
+	c.New.Data, c.New.ACL = confirmed(c.New.Data, l.To), onlyOwner(c.name)
+	if err := c.add(p.Save(l.To)); err != nil {
+		return err
+	}
+	return c.notify(&p, letters.Changed)
+}
+
+// confirmed returns the data of an account with a confirmed address.
+func confirmed(data canon.Value, address string) canon.Value {
+	data = canon.Set(canon.Delete(data, pendingField), emailField, canon.AppendString(nil, address))
+	return canon.Set(data, validatedField, canon.Value("true"))
+}

@@ -1,0 +1,221 @@
+package accounts
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"strings"
+
+	"quinto/fsm"
+	"quinto/internal/canon"
+	"quinto/internal/letters"
+	"quinto/internal/persons"
+	"quinto/plugins"
+)
+
+// LettersModule sends the mails to users, and has the endpoints for their keys. It needs no line in
+// `includes`: the node loads it if SendsLetters says so.
+const LettersModule = letters.Name
+
+// maxResetBytes limits the body of a request for a new password.
+const maxResetBytes = 16 << 10
+
+// errWrongKey is Kinto's answer, whatever is wrong.
+var errWrongKey = &plugins.Veto{Status: http.StatusForbidden, Message: "Account ID and activation key do not match"}
+
+func init() {
+	plugins.Register(plugins.Module{Name: LettersModule, Settings: letters.Settings, New: func() any { return new(mails) }})
+}
+
+// SendsLetters reports whether the settings turn mails to users on.
+func SendsLetters(s *plugins.Settings) bool { return letters.Wanted(s) }
+
+// mails is the plugin LettersModule.
+type mails struct {
+	*letters.Postman
+	office *letters.Office
+}
+
+// Provision reads the settings.
+func (m *mails) Provision(_ context.Context, s plugins.Settings) (err error) {
+	if m.office, err = letters.Open(&s); err == nil {
+		m.Postman, err = letters.NewPostman(m.office, &s)
+	}
+	return err
+}
+
+// Routes implements plugins.RouteProvider, with the URLs of Kinto 19. No GET takes a key, because mail
+// scanners open links.
+func (m *mails) Routes() []plugins.Route {
+	doc := func(id, answer string, names ...string) *plugins.Doc {
+		d := &plugins.Doc{ID: id, Tag: "Accounts", Open: true, Responses: `{"200":{"description":"` + answer + `","schema":{"type":"object"}}}`}
+		for _, name := range names {
+			d.Parameters = append(d.Parameters, `{"in":"path","name":"`+name+`","required":true,"type":"string"}`)
+		}
+		return d
+	}
+	return []plugins.Route{
+		{Method: http.MethodPost, Path: "/accounts/:id/validate/:key", Name: "account-validation", Plan: m.validate,
+			Doc: doc("validate_account", "The address is confirmed.", "id", "key")},
+		{Method: http.MethodPost, Path: "/accounts/:id/reset-password", Name: "reset-password", Plan: m.askReset,
+			Doc: doc("reset_password", "If the account has an address, a mail is on its way.", "id")},
+	}
+}
+
+// letterTo returns a letter about an account. Its key stops working when the password changes.
+func letterTo(address string, purpose letters.Purpose, name string, data canon.Value) letters.Letter {
+	return letters.Letter{Purpose: purpose, To: address, User: userOf(name), Name: name, Basis: persons.Digest(field(data, passwordField))}
+}
+
+// contextOf returns the placeholders in the data of a request.
+func contextOf(o *letters.Office, data canon.Value) (map[string]string, error) {
+	given, _ := data.Get(letters.ContextField)
+	return o.Context(given)
+}
+
+// storedContext returns the placeholders of an account, unless they are not allowed.
+func storedContext(o *letters.Office, data canon.Value) map[string]string {
+	if values, err := contextOf(o, data); err == nil {
+		return values
+	}
+	return nil
+}
+
+// validate confirms the pending address of an account, or of a user of another policy.
+func (m *mails) validate(_ context.Context, r *plugins.RouteRequest) (*plugins.RoutePlan, error) {
+	name := r.Params["id"]
+	if digest, ok := strings.CutPrefix(name, letters.PersonPrefix); ok && persons.IsDigest(digest) {
+		return m.validatePerson(r, digest)
+	}
+	account, err := load(name, r.View)
+	p, failed := persons.Load(userOf(name), r.View)
+	if err = errors.Join(err, failed); err != nil {
+		return nil, err
+	}
+	l := letterTo(field(account.Data, pendingField), letters.Validate, name, account.Data)
+	l.Context = storedContext(m.office, account.Data)
+	out, err := m.confirm(r, &p, l)
+	if err != nil {
+		return nil, err
+	}
+	data := confirmed(account.Data, l.To)
+	// The address may have been mistyped, so its owner does not get the other fields.
+	out.Response.Body = canon.Set(confirmed(canon.Value("{}"), l.To), "id", canon.AppendString(nil, name))
+	return out, r.As(p.User).Update(&account, data, account.ACL)
+}
+
+func (m *mails) validatePerson(r *plugins.RouteRequest, digest string) (*plugins.RoutePlan, error) {
+	p, err := persons.ByDigest(digest, r.View)
+	if err != nil {
+		return nil, err
+	}
+	out, err := m.confirm(r, &p, letters.ToPerson(&p))
+	if err == nil {
+		out.Response.Body, err = json.Marshal(map[string]any{"id": p.User, emailField: p.Email, validatedField: true})
+	}
+	return out, err
+}
+
+// confirm gives p the address of a letter, if the request has its key.
+func (m *mails) confirm(r *plugins.RouteRequest, p *persons.Person, l letters.Letter) (*plugins.RoutePlan, error) {
+	if !m.office.Fits(r.Params["key"], l, r.Now) || l.To == "" {
+		return nil, errWrongKey
+	}
+	owner, err := persons.Owner(l.To, r.View)
+	if err != nil {
+		return nil, err
+	}
+	if owner != "" && owner != p.User {
+		return nil, errWrongKey
+	}
+	purpose := letters.Changed
+	if p.Pending = ""; p.Email == "" {
+		purpose = letters.Validated
+	}
+	ops, err := p.Save(l.To)
+	notice, failed := m.office.Notify(r.View, r.Now, p, purpose, l.Context)
+	return &plugins.RoutePlan{Ops: append(ops, notice...), Response: plugins.RouteResponse{Status: http.StatusOK}}, errors.Join(err, failed)
+}
+
+// askReset mails a key for a new password. The account can be named by its confirmed address. The work
+// and the answer are the same if there is none.
+func (m *mails) askReset(ctx context.Context, r *plugins.RouteRequest) (*plugins.RoutePlan, error) {
+	values, err := m.sentContext(r.Body)
+	if err != nil {
+		return nil, err
+	}
+	name := r.Params["id"]
+	if err := m.office.Allow(ctx, "", name); err != nil {
+		return nil, err
+	}
+	owner, err := persons.Owner(name, r.View)
+	if err != nil {
+		return nil, err
+	}
+	if own, ok := strings.CutPrefix(owner, userOf("")); ok {
+		name = own
+	} else if !validID(name) {
+		name = ""
+	}
+	l, _, err := resetLetter(m.office, name, r.View)
+	if err != nil {
+		return nil, err
+	}
+	if values != nil {
+		l.Context = values
+	}
+	ops, err := m.office.Post(r.View, r.Now, l)
+	return &plugins.RoutePlan{Ops: ops, Response: plugins.RouteResponse{Status: http.StatusOK,
+		Body: []byte(`{"message":"A temporary reset password has been sent by mail"}`)}}, err
+}
+
+// sentContext returns the placeholders in a body, which may be empty.
+func (m *mails) sentContext(body []byte) (map[string]string, error) {
+	if len(body) == 0 {
+		return nil, nil
+	}
+	value, err := canon.Canonical(body[:min(len(body), maxResetBytes)], canon.Limits{})
+	if err != nil {
+		return nil, letters.Invalid("", "JSON of at most 16 KiB is needed, or no body")
+	}
+	data, _ := canon.Value(value).Get("data")
+	return contextOf(m.office, data)
+}
+
+// resetLetter returns the letter with the key for a new password, and the user. It has no recipient
+// if there is no address that can be trusted with the account.
+func resetLetter(o *letters.Office, name string, r fsm.Reader) (letters.Letter, persons.Person, error) {
+	account, err := load(name, r)
+	p, failed := persons.Load(userOf(name), r)
+	l := letterTo("", letters.Reset, name, account.Data)
+	l.Context, l.Known = storedContext(o, account.Data), !persons.Waits(account.Data)
+	switch {
+	case !account.Exists():
+	case p.Email != "":
+		l.To = p.Email
+	case !o.Required:
+	case persons.Waits(account.Data): // nobody has used it yet, and its first mail may be lost
+		l.To = cmp.Or(field(account.Data, pendingField), name)
+	case cmp.Or(field(account.Data, emailField), name) == name: // as in Kinto, where the name is the address
+		l.To = name
+	}
+	owner, unread := persons.Owner(l.To, r)
+	if p.Email == "" && (owner != "" || o.CheckAddress("", l.To) != nil) {
+		l.To = ""
+	}
+	return l, p, errors.Join(err, failed, unread)
+}
+
+// resets reports whether a request sets a new password and nothing else, with a key from a mail in
+// place of the old one. No other request accepts that key.
+func (a *Accounts) resets(r *plugins.ScopeRequest) (bool, error) {
+	name, key, _ := plugins.Credentials(r.Authorization)
+	data, _ := canon.Value(r.Patch).Get("data")
+	if !a.office.Mails || name != r.ID || canon.Value(r.Patch).Len() != 1 || data.Len() != 1 || field(data, passwordField) == "" {
+		return false, nil
+	}
+	l, _, err := resetLetter(a.office, name, r.View)
+	return a.office.Fits(key, l, r.Now) && l.To != "", err
+}

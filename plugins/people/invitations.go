@@ -1,0 +1,258 @@
+package people
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"quinto/fsm"
+	"quinto/internal/canon"
+	"quinto/internal/letters"
+	"quinto/internal/persons"
+	"quinto/plugins"
+)
+
+const (
+	// MaxInvitations is how many open invitations a user can have.
+	MaxInvitations = 100
+	invitationTime = 7 * letters.Day
+	// ownLength is the length of the random part of an id. The Digest of the user comes before it.
+	ownLength = 16
+	// member is the right to be in a group.
+	member = "member"
+)
+
+var errNoInvitation = &plugins.Veto{Status: http.StatusForbidden, Message: "This invitation is wrong, was used or withdrawn, or has ended."}
+
+// offer is what an invitation gives.
+type offer struct {
+	URI   fsm.Path `json:"uri"`
+	Right string   `json:"right"`
+}
+
+// invitation is a row in the list of the user who invites.
+type invitation struct {
+	at fsm.Path
+	offer
+	By    string        `json:"by"`
+	Email string        `json:"email,omitempty"`
+	Until fsm.Timestamp `json:"until"` // ms
+	Mark  string        `json:"mark"`  // of the bucket
+}
+
+// mark is a row with a random text in a bucket. It is deleted with the bucket, so invitations do not
+// work for a later bucket of the same name.
+type mark struct {
+	Mark string `json:"mark"`
+}
+
+func (o *offer) markAt() fsm.Path {
+	bucket := o.URI
+	for bucket.Depth() > 2 {
+		bucket = bucket.Parent()
+	}
+	return bucket + "/invitations/mark"
+}
+
+func (i *invitation) letter() letters.Letter {
+	return letters.Letter{Purpose: letters.Invite, To: i.Email, User: i.By, Name: i.at.Parent().ID() + i.at.ID(), Until: i.Until}
+}
+
+// shown is an invitation as its author sees it.
+type shown struct {
+	ID string `json:"id"`
+	offer
+	Until fsm.Timestamp `json:"until"`
+	Email string        `json:"email,omitempty"`
+	Key   string        `json:"key,omitempty"`
+	URL   string        `json:"url,omitempty"`
+}
+
+// shown returns an invitation with its link, unless that was mailed or must stay out of the log.
+func (p *plugin) shown(r *plugins.RouteRequest, i *invitation, logged bool) shown {
+	l := i.letter()
+	out := shown{ID: l.Name, offer: i.offer, Until: i.Until, Email: i.Email}
+	if i.Email == "" && !logged {
+		out.Key, out.URL = p.office.Key(&l), p.office.URL(&l, r.Base[:strings.LastIndexByte(r.Base, '/')+1])
+	}
+	return out
+}
+
+// mine returns the sender's open invitations, and the operations that remove those that have ended.
+func mine(r *plugins.RouteRequest) (open []invitation, ended []fsm.Op, err error) {
+	var failed error
+	err = r.View.Scan(persons.Invitations(persons.Digest(r.UserID)), fsm.ScanOptions{}, func(o *fsm.Object) bool {
+		i := invitation{at: o.Path}
+		if failed = json.Unmarshal(o.Data, &i); i.Until > r.Now {
+			open = append(open, i)
+		} else {
+			ended = append(ended, persons.Drop(i.at))
+		}
+		return failed == nil
+	})
+	return open, ended, errors.Join(err, failed)
+}
+
+func (p *plugin) list(_ context.Context, r *plugins.RouteRequest) (*plugins.RoutePlan, error) {
+	open, _, err := mine(r)
+	_, writes := r.View.(*fsm.Overlay) // the answer to a batch that writes can be in the log
+	all := []shown{}
+	for _, i := range slices.Backward(open) {
+		all = append(all, p.shown(r, &i, writes))
+	}
+	return answer(http.StatusOK, all), err
+}
+
+// readOffer returns what the sender wants to give, if the sender may.
+func readOffer(r *plugins.RouteRequest, data map[string]canon.Value) (o offer, err error) {
+	uri, _ := data["uri"].String()
+	o.URI = fsm.Path(uri)
+	o.Right, _ = data["right"].String()
+	switch {
+	case !o.URI.IsObject() || !o.URI.Under("/buckets"):
+		return o, letters.Invalid("data.uri", "The URI of a bucket, group, collection or record is needed")
+	case o.Right != "read" && o.Right != "write" && (o.Right != member || plugins.KindName(o.URI) != "group"):
+		return o, letters.Invalid("data.right", "read or write is needed, or member for a group")
+	}
+	may, err := r.May("write", o.URI)
+	target, failed := r.View.Get(o.URI)
+	switch {
+	case err != nil || failed != nil:
+		return o, errors.Join(err, failed)
+	case !may:
+		return o, plugins.ErrDenied
+	case !target.Exists():
+		return o, letters.Invalid("data.uri", "There is no such object")
+	}
+	return o, nil
+}
+
+// invite makes an invitation. It never looks whether the address has an account.
+func (p *plugin) invite(ctx context.Context, r *plugins.RouteRequest) (*plugins.RoutePlan, error) {
+	data, err := readData(r, "uri", "right", "email", letters.ContextField)
+	if err != nil {
+		return nil, err
+	}
+	i := &invitation{at: persons.Invitations(persons.Digest(r.UserID)).Child(strings.ToLower(rand.Text()[:ownLength])),
+		By: r.UserID, Until: r.Now + invitationTime}
+	i.Email, _ = data["email"].String()
+	if i.offer, err = readOffer(r, data); err != nil {
+		return nil, err
+	}
+	ops, err := i.add(r)
+	if err != nil {
+		return nil, err
+	}
+	if kind := data["email"].Kind(); kind != canon.Missing && kind != canon.Null {
+		l := i.letter()
+		if err := p.prepare(ctx, r, &l, data); err != nil {
+			return nil, err
+		}
+		mail, err := p.office.Post(r.View, r.Now, l)
+		if err != nil {
+			return nil, err
+		}
+		ops = append(ops, mail...)
+	}
+	out := answer(http.StatusCreated, p.shown(r, i, true), ops...)
+	out.Unstored = &answer(http.StatusCreated, p.shown(r, i, false)).Response
+	return out, nil
+}
+
+// add returns the operations that store a new invitation.
+func (i *invitation) add(r *plugins.RouteRequest) ([]fsm.Op, error) {
+	open, ops, err := mine(r)
+	if err != nil {
+		return nil, err
+	}
+	if len(open) >= MaxInvitations {
+		return nil, &plugins.Veto{Status: http.StatusForbidden, Message: fmt.Sprintf("You have %d open invitations. Withdraw one first.", len(open))}
+	}
+	m := mark{rand.Text()}
+	found, err := persons.Read(r.View, i.markAt(), &m)
+	if !found {
+		op, failed := persons.Put(i.markAt(), m)
+		ops, err = append(ops, op), errors.Join(err, failed)
+	}
+	i.Mark = m.Mark
+	op, failed := persons.Put(i.at, i)
+	return append(ops, op), errors.Join(err, failed)
+}
+
+// named returns the invitation in the path of a request. By is empty if there is none.
+func named(r *plugins.RouteRequest) (i invitation, err error) {
+	id := r.Params["id"]
+	if len(id) == persons.DigestLength+ownLength {
+		if i.at = persons.Invitations(id[:persons.DigestLength]).Child(id[persons.DigestLength:]); i.at.IsObject() {
+			_, err = persons.Read(r.View, i.at, &i)
+		}
+	}
+	return i, err
+}
+
+func withdraw(_ context.Context, r *plugins.RouteRequest) (*plugins.RoutePlan, error) {
+	i, err := named(r)
+	if err == nil && i.By != r.UserID {
+		err = &plugins.Veto{Status: http.StatusNotFound, Message: "You have no such invitation."}
+	}
+	return answer(http.StatusOK, map[string]string{"id": r.Params["id"]}, persons.Drop(i.at)), err
+}
+
+// accept gives the sender what an invitation offers, if its author could still give it.
+func (p *plugin) accept(_ context.Context, r *plugins.RouteRequest) (*plugins.RoutePlan, error) {
+	body, err := readBody(r)
+	if err != nil {
+		return nil, err
+	}
+	sent, _ := body.Get("key")
+	key, ok := sent.String()
+	if !ok {
+		return nil, letters.Invalid("key", "Required")
+	}
+	i, err := named(r)
+	if err != nil {
+		return nil, err
+	}
+	if !p.office.Fits(key, i.letter(), r.Now) || i.By == "" {
+		return nil, errNoInvitation
+	}
+	var m mark
+	author := r.As(i.By)
+	may, err := author.May("write", i.URI)
+	target, failed := r.View.Get(i.URI)
+	_, unread := persons.Read(r.View, i.markAt(), &m)
+	switch err = errors.Join(err, failed, unread); {
+	case err != nil:
+		return nil, err
+	case !may || !target.Exists() || m.Mark != i.Mark:
+		return nil, errNoInvitation
+	case i.By == r.UserID: // people try their own links
+		return answer(http.StatusOK, i.offer), nil
+	}
+	data, acl := i.given(&target, r.UserID)
+	return answer(http.StatusOK, i.offer, persons.Drop(i.at)), author.Update(&target, data, acl)
+}
+
+// given returns the data and the permissions of the object, once a user has the right.
+func (o *offer) given(target *fsm.Object, user string) ([]byte, fsm.ACL) {
+	if o.Right != member {
+		acl := target.ACL.Map()
+		acl[o.Right] = append(acl[o.Right], user)
+		return target.Data, fsm.NewACL(acl)
+	}
+	var members canon.ArrayBuilder
+	old, _ := canon.Value(target.Data).Get("members")
+	old.Elements(func(one canon.Value) bool {
+		members.Add(one)
+		return true
+	})
+	if !slices.Contains(target.Members, user) {
+		members.Add(canon.AppendString(nil, user))
+	}
+	return canon.Set(target.Data, "members", members.Value()), target.ACL
+}

@@ -1,0 +1,156 @@
+// Package people is the plugin quinto.people. With it, the users of an application find each other
+// by name or address, publish a key for encryption, and invite others to what they own. It works for
+// the users of every policy.
+package people
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"quinto/fsm"
+	"quinto/internal/canon"
+	"quinto/internal/config"
+	"quinto/internal/letters"
+	"quinto/plugins"
+	"quinto/plugins/rate"
+)
+
+// Name is the name of the plugin in `includes`.
+const Name = "quinto.people"
+
+// maxBodyBytes limits the body of a request.
+const maxBodyBytes = 16 << 10
+
+func init() {
+	plugins.Register(plugins.Module{Name: Name, Settings: letters.Settings, New: func() any { return new(plugin) }})
+}
+
+type plugin struct {
+	office   *letters.Office
+	searches *rate.Limit
+}
+
+// Provision reads the settings.
+func (p *plugin) Provision(_ context.Context, s plugins.Settings) (err error) {
+	if s.Text("userid_hmac_secret", "") == "" {
+		return letters.ErrNoSecret
+	}
+	if p.office, err = letters.Open(&s); err == nil {
+		p.searches, err = rate.Open(&s, config.RatePeople)
+	}
+	return err
+}
+
+// Capabilities implements plugins.CapabilityProvider.
+func (p *plugin) Capabilities() []plugins.Capability {
+	return []plugins.Capability{{Name: "people", BodyAt: func(base string) string {
+		return fmt.Sprintf(`{"description":"Find people, and invite them.","url":%s,"mail":%t}`, canon.AppendString(nil, base+"/__api__"), p.office.Mails)
+	}}}
+}
+
+// Routes implements plugins.RouteProvider.
+func (p *plugin) Routes() []plugins.Route {
+	const (
+		id   = `{"in":"path","name":"id","required":true,"type":"string"}`
+		text = `{"type":"string"}`
+	)
+	query := func(name string) string {
+		return `{"in":"query","name":"` + name + `","required":false,"type":"string"}`
+	}
+	object := func(properties string) string { return `{"type":"object","properties":{` + properties + `}}` }
+	body := func(properties string) string {
+		return `{"in":"body","name":"body","required":true,"schema":` + object(properties) + `}`
+	}
+	return []plugins.Route{
+		route("GET /people", p.find, "get_people", "200 The user with exactly this id or address, or nobody.", query("id"), query("email")),
+		route("GET /people/me", p.show, "get_profile", "200 The sender's profile."),
+		route("PATCH /people/me", p.publish, "patch_profile", "200 The new profile.",
+			body(`"data":`+object(`"name":`+text+`,"email":`+text+`,"findable":{"type":"boolean"},"key":{"type":"object"}`))),
+		route("DELETE /people/me", erase, "delete_profile", "200 All data of the sender are deleted.|202 Some are left: ask again."),
+		route("GET /invitations", p.list, "get_invitations", "200 The sender's open invitations."),
+		route("POST /invitations", p.invite, "create_invitation", "201 The invitation.",
+			body(`"data":`+object(`"uri":`+text+`,"email":`+text+`,"right":{"type":"string","enum":["read","write","member"]}`))),
+		route("DELETE /invitations/:id", withdraw, "delete_invitation", "200 The invitation is withdrawn.", id),
+		route("POST /invitations/:id/accept", p.accept, "accept_invitation", "200 The sender has the right.", id, body(`"key":`+text)),
+	}
+}
+
+// handler decides the request of a user who is signed in.
+type handler func(context.Context, *plugins.RouteRequest) (*plugins.RoutePlan, error)
+
+// route makes a route for users. answers are separated by "|", and each begins with its status.
+func route(request string, h handler, id, answers string, parameters ...string) plugins.Route {
+	method, path, _ := strings.Cut(request, " ")
+	var responses canon.ObjectBuilder
+	for one := range strings.SplitSeq(answers, "|") {
+		status, text, _ := strings.Cut(one, " ")
+		responses.Add(status, canon.Value(`{"description":"`+text+`","schema":{"type":"object"}}`))
+	}
+	out := plugins.Route{Method: method, Path: path, Name: strings.Split(path, "/")[1],
+		Doc: &plugins.Doc{ID: id, Tag: "People", Parameters: parameters, Responses: string(responses.Value())}}
+	if method == http.MethodPost || method == http.MethodPatch {
+		out.Doc.Consumes = []string{"application/json"}
+	}
+	if method == http.MethodGet {
+		out.Handle = h.read
+	} else {
+		out.Plan = h.plan
+	}
+	return out
+}
+
+func (h handler) plan(ctx context.Context, r *plugins.RouteRequest) (*plugins.RoutePlan, error) {
+	if r.UserID == "" {
+		return nil, plugins.ErrDenied
+	}
+	return h(ctx, r)
+}
+
+func (h handler) read(ctx context.Context, r *plugins.RouteRequest) *plugins.RouteResponse {
+	out, err := h.plan(ctx, r)
+	if err != nil {
+		return &plugins.RouteResponse{Err: err}
+	}
+	return &out.Response
+}
+
+// answer returns an answer that is only for the sender.
+func answer(status int, data any, ops ...fsm.Op) *plugins.RoutePlan {
+	body, err := json.Marshal(map[string]any{"data": data})
+	return &plugins.RoutePlan{Ops: ops, Response: plugins.RouteResponse{Status: status, Header: map[string]string{"Cache-Control": "no-store"}, Body: body, Err: err}}
+}
+
+// readBody returns the body. Any web page can make a browser send text, so it has to be JSON.
+func readBody(r *plugins.RouteRequest) (canon.Value, error) {
+	media, _, _ := strings.Cut(strings.ToLower(r.Header["content-type"]), ";")
+	if media = strings.TrimSpace(media); media != "application/json" && media != "application/merge-patch+json" {
+		return nil, &plugins.Veto{Status: http.StatusUnsupportedMediaType, Message: "The Content-Type must be application/json."}
+	}
+	body, err := canon.Canonical(r.Body[:min(len(r.Body), maxBodyBytes)], canon.Limits{})
+	if err != nil {
+		return nil, letters.Invalid("", "JSON of at most 16 KiB is needed")
+	}
+	return body, nil
+}
+
+// readData returns the members of the body's data. It refuses those that are not allowed.
+func readData(r *plugins.RouteRequest, allowed ...string) (map[string]canon.Value, error) {
+	body, err := readBody(r)
+	if err != nil {
+		return nil, err
+	}
+	data, _ := body.Get("data")
+	known := data.Kind() == canon.Object
+	data.Each(func(name string, _ canon.Value) bool {
+		known = slices.Contains(allowed, name)
+		return known
+	})
+	if !known {
+		return nil, letters.Invalid("data", "An object is needed, with nothing but "+strings.Join(allowed, ", "))
+	}
+	return data.Members(), nil
+}

@@ -1,0 +1,225 @@
+package people
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"quinto/fsm"
+	"quinto/internal/canon"
+	"quinto/internal/letters"
+	"quinto/internal/persons"
+	"quinto/plugins"
+)
+
+const (
+	accountPrefix = "account:"
+	maxName       = 100 // characters
+	maxKeyBytes   = 4 << 10
+)
+
+var (
+	errHasAccount = &plugins.Veto{Status: http.StatusForbidden, Message: "You have an account: change its address, or delete it, at /accounts."}
+	errBySession  = &plugins.Veto{Status: http.StatusForbidden, Message: "A session cannot do this: send the user's own credentials."}
+)
+
+// public is what other users see of a person.
+type public struct {
+	ID   string          `json:"id"`
+	Name string          `json:"name"`
+	Key  json.RawMessage `json:"key,omitempty"`
+}
+
+// nameOf returns the name that a user has chosen, or the id without its prefix.
+func nameOf(p *persons.Person) string {
+	_, id, _ := strings.Cut(p.User, ":")
+	return cmp.Or(p.Name, id)
+}
+
+// accountOf returns the account of a user. It does not exist for users of other policies.
+func accountOf(user string, r fsm.Reader) (fsm.Object, error) {
+	name, ok := strings.CutPrefix(user, accountPrefix)
+	at := fsm.Path("/accounts").Child(name)
+	if !ok || at.Depth() != 2 || !at.IsObject() {
+		return fsm.Object{}, nil
+	}
+	return r.Get(at)
+}
+
+// find answers with the one user who has exactly this id or address.
+func (p *plugin) find(ctx context.Context, r *plugins.RouteRequest) (*plugins.RoutePlan, error) {
+	query, err := url.ParseQuery(r.Query)
+	user, address := query.Get("id"), query.Get("email")
+	if err != nil || (user == "") == (address == "") {
+		return nil, &plugins.Veto{Status: http.StatusBadRequest, Location: "querystring", Message: "Either id or email is needed"}
+	}
+	if err := p.searches.Take(ctx, r.UserID, r.Query); err != nil {
+		return nil, err
+	}
+	if address != "" {
+		if user, err = persons.Owner(address, r.View); err != nil {
+			return nil, err
+		}
+	}
+	if !strings.Contains(user, ":") { // for an unknown address too, so that it takes the same work
+		user = accountPrefix + cmp.Or(user, "-")
+	}
+	person, err := persons.ByDigest(persons.Digest(user), r.View)
+	account, failed := accountOf(user, r.View)
+	exists := person.User != ""
+	if person.User = user; strings.HasPrefix(user, accountPrefix) {
+		exists = account.Exists() && !(p.office.Required && persons.Waits(account.Data))
+	}
+	// An id can be an address.
+	secret := (address != "" || strings.Contains(user, "@")) && !person.Findable
+	found := []public{}
+	if exists && !secret || user == r.UserID {
+		found = append(found, public{user, nameOf(&person), person.Key})
+	}
+	return answer(http.StatusOK, found), errors.Join(err, failed)
+}
+
+// show answers with the sender's profile.
+func (p *plugin) show(_ context.Context, r *plugins.RouteRequest) (*plugins.RoutePlan, error) {
+	person, err := persons.Load(r.UserID, r.View)
+	if err != nil {
+		return nil, err
+	}
+	return p.profile(r, person)
+}
+
+func (p *plugin) profile(r *plugins.RouteRequest, person persons.Person, ops ...fsm.Op) (*plugins.RoutePlan, error) {
+	account, err := accountOf(r.UserID, r.View)
+	if pending, ok := canon.Value(account.Data).Get("email_pending"); ok && p.office.Mails {
+		person.Pending, _ = pending.String()
+	}
+	person.Name = nameOf(&person)
+	return answer(http.StatusOK, person, ops...), err
+}
+
+// publish changes the fields of the sender's profile that the request has.
+func (p *plugin) publish(ctx context.Context, r *plugins.RouteRequest) (*plugins.RoutePlan, error) {
+	data, err := readData(r, "name", "findable", "key", "email", letters.ContextField)
+	if err != nil {
+		return nil, err
+	}
+	person, err := persons.Load(r.UserID, r.View)
+	if err == nil {
+		err = setFields(&person, data)
+	}
+	if err != nil {
+		return nil, err
+	}
+	var mails []fsm.Op
+	address := person.Email
+	if sent, ok := data["email"]; ok {
+		if mails, err = p.changeAddress(ctx, r, &person, data); err != nil {
+			return nil, err
+		}
+		if sent.Kind() == canon.Null {
+			address = ""
+		}
+	}
+	ops, err := person.Save(address)
+	if err != nil {
+		return nil, err
+	}
+	return p.profile(r, person, append(ops, mails...)...)
+}
+
+// setFields sets what a user can publish without a mail.
+func setFields(p *persons.Person, data map[string]canon.Value) error {
+	if v, ok := data["name"]; ok {
+		p.Name, ok = v.String()
+		if !ok && v.Kind() != canon.Null || utf8.RuneCountInString(p.Name) > maxName || strings.ContainsFunc(p.Name, unicode.IsControl) {
+			return letters.Invalid("data.name", fmt.Sprintf("One line of up to %d characters is needed", maxName))
+		}
+	}
+	if v, ok := data["findable"]; ok {
+		if p.Findable, ok = v.Bool(); !ok {
+			return letters.Invalid("data.findable", "true or false is needed")
+		}
+	}
+	key := data["key"]
+	_, private := key.Get("d") // RFC 7518, 6.2.2 and 6.3.2
+	_, symmetric := key.Get("k")
+	switch {
+	case key.Kind() == canon.Missing:
+	case key.Kind() == canon.Null:
+		p.Key = nil
+	case key.Kind() != canon.Object || len(key) > maxKeyBytes || private || symmetric || tooDeep(key):
+		return letters.Invalid("data.key", fmt.Sprintf("A public JSON Web Key of up to %d bytes is needed", maxKeyBytes))
+	default:
+		p.Key = json.RawMessage(key)
+	}
+	return nil
+}
+
+// tooDeep reports whether a value is nested more deeply than any key.
+func tooDeep(key canon.Value) bool {
+	_, err := canon.Canonical(key, canon.Limits{Depth: 4})
+	return err != nil
+}
+
+// needsCredentials refuses sessions, and users who have to use their account instead.
+func needsCredentials(r *plugins.RouteRequest) error {
+	switch {
+	case strings.HasPrefix(r.UserID, accountPrefix):
+		return errHasAccount
+	case r.BySession:
+		return errBySession
+	}
+	return nil
+}
+
+// changeAddress sets the pending address of a user without an account, and returns the mails.
+func (p *plugin) changeAddress(ctx context.Context, r *plugins.RouteRequest, person *persons.Person, data map[string]canon.Value) ([]fsm.Op, error) {
+	if err := needsCredentials(r); err != nil {
+		return nil, err
+	}
+	if person.Pending, _ = data["email"].String(); person.Pending == person.Email && person.Email != "" {
+		person.Pending = ""
+		return nil, nil
+	}
+	notice, err := p.office.Notify(r.View, r.Now, person, letters.Address, nil)
+	if err != nil || data["email"].Kind() == canon.Null {
+		return notice, err
+	}
+	l := letters.ToPerson(person)
+	if err := p.prepare(ctx, r, &l, data); err != nil {
+		return nil, err
+	}
+	ops, err := p.office.AskToConfirm(r.View, r.Now, l)
+	return append(notice, ops...), err
+}
+
+// prepare checks that the sender may have a letter sent, and adds the placeholders in data.
+func (p *plugin) prepare(ctx context.Context, r *plugins.RouteRequest, l *letters.Letter, data map[string]canon.Value) (err error) {
+	if err := p.office.CheckAddress("data.email", l.To); err != nil {
+		return err
+	}
+	if l.Context, err = p.office.Context(data[letters.ContextField]); err != nil {
+		return err
+	}
+	return p.office.Allow(ctx, r.UserID, l.To)
+}
+
+// erase deletes the data of a user without an account.
+func erase(_ context.Context, r *plugins.RouteRequest) (*plugins.RoutePlan, error) {
+	if err := needsCredentials(r); err != nil {
+		return nil, err
+	}
+	done, err := r.As(r.UserID).Erase()
+	status := http.StatusOK
+	if !done {
+		status = http.StatusAccepted
+	}
+	return answer(status, map[string]string{"principal": r.UserID}), err
+}
