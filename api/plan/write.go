@@ -150,7 +150,9 @@ func (w *write) store(data canon.Value) (*reply.Reply, error) {
 	} else if w.List == "/buckets" && w.view.FeatureLevel() >= fsm.FeatureLevel7 {
 		op.Name = w.who.Principal() // for quotas, also for those that are set later
 	}
-	op.ACL = w.newACL()
+	if op.ACL, err = w.newACL(); err != nil {
+		return nil, err
+	}
 	if err := w.askHooks(action, &w.current, &op); err != nil {
 		return nil, err
 	}
@@ -221,7 +223,7 @@ func (w *write) sentTime() (t fsm.Timestamp, ok bool, err error) {
 // changes those that it names. The sender gets the write permission (conformance rows 4.3, 4.4,
 // 5.2), unless he is an administrator: he needs none, and would stay in the permissions of whatever
 // he helped with.
-func (w *write) newACL() fsm.ACL {
+func (w *write) newACL() (fsm.ACL, error) {
 	acl := map[string][]string{}
 	if w.current.Exists() {
 		acl = w.current.ACL.Map()
@@ -232,7 +234,8 @@ func (w *write) newACL() fsm.ACL {
 	for permission, principals := range w.sent.permissions {
 		acl[permission] = principals
 	}
-	if w.cfg.ExplicitPermissions {
+	inherits, err := w.inherits()
+	if w.cfg.ExplicitPermissions && !inherits {
 		writer := w.scope.Principal
 		if writer == "" && !w.isAdmin(w.who) {
 			writer = w.who.Principal()
@@ -241,7 +244,20 @@ func (w *write) newACL() fsm.ACL {
 			acl["write"] = append(slices.Clip(acl["write"]), writer)
 		}
 	}
-	return fsm.NewACL(acl)
+	return fsm.NewACL(acl), err
+}
+
+// inherits reports whether the sender wants no permission of his own on a record, and needs none
+// because he may write the collection. He then loses the record when he loses the collection.
+func (w *write) inherits() (bool, error) {
+	value, sent := w.r.Header["quinto-permissions"]
+	if !sent || w.Kind.Name != "record" {
+		return false, nil
+	}
+	if value != "inherit" {
+		return false, protocol.Invalid(protocol.Problem{Location: "header", Name: "Quinto-Permissions", Description: "The value should be inherit."})
+	}
+	return w.allowed(w.onList("write"), "write")
 }
 
 // maxAhead is how far, in milliseconds, many writes can move the time of a list ahead of the clock.
