@@ -116,6 +116,13 @@ func (s *Service) do(ctx context.Context, r *protocol.Request) *protocol.Respons
 	if f := s.Refuse(r); f != nil {
 		return s.refuse(ctx, f)
 	}
+	if get := ticket.Stream(r); get != nil { // a browser does not tell a page why a stream was refused
+		_, v, err := s.watch(ctx, get, "", 0)
+		if err != nil {
+			return s.refuse(ctx, err)
+		}
+		v.Close()
+	}
 	var b *batch.Batch
 	if plan.IsBatch(r) && !namesWrite(r.Body) {
 		var err error

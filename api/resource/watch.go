@@ -155,7 +155,12 @@ func (s *Service) userOf(ctx context.Context, r *protocol.Request, v *fsm.View) 
 // ClaimTicket uses a ticket for r and returns its owner. refusal is the answer if that fails;
 // otherwise nil.
 func (s *Service) ClaimTicket(ctx context.Context, r *protocol.Request, t string) (owner string, refusal *protocol.Response) {
-	resp := s.do(ctx, ticket.Claim(r, t))
+	var resp *protocol.Response
+	if err := ticket.CheckURI(r, t); err != nil {
+		resp = s.refuse(ctx, err)
+	} else {
+		resp = s.do(ctx, ticket.Claim(r, t))
+	}
 	if owner, ok := ticket.Owner(resp); ok {
 		return owner, nil
 	}

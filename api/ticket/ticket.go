@@ -16,6 +16,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"net/http"
+	"net/url"
 	"strings"
 	"time"
 
@@ -56,7 +57,9 @@ func New() *Tickets { return &Tickets{shares.NewPlaces("tickets", slots/2, 0)} }
 func (t *Tickets) Routes() []plugins.Route {
 	return []plugins.Route{
 		{Method: http.MethodPost, Path: Path, Name: "stream-tickets", Plan: t.give,
-			Doc: &plugins.Doc{ID: "create_stream_ticket", Tag: "Streams",
+			Doc: &plugins.Doc{ID: "create_stream_ticket", Tag: "Streams", Consumes: []string{protocol.JSON},
+				Parameters: []string{`{"in":"body","name":"stream","required":false,"schema":{"type":"object","additionalProperties":false,` +
+					`"properties":{"uri":{"type":"string","description":"The path and query of the only stream that the ticket opens."}}}}`},
 				Responses: `{"201":{"description":"A ticket that works once, for a few seconds, in the parameter ` + Param + ` of a stream.","schema":{"type":"object"}}}`}},
 		{Method: http.MethodDelete, Path: Path + "/:place", Name: "stream-ticket", Plan: use},
 	}
@@ -76,12 +79,16 @@ func (t *Tickets) give(_ context.Context, r *plugins.RouteRequest) (*plugins.Rou
 	if r.UserID == "" {
 		return nil, plugins.ErrDenied
 	}
+	uri, err := readURI(r.Body)
+	if err != nil {
+		return nil, err
+	}
 	place := t.places.Take(shares.By(r.Client, r.UserID), 1, given(r.Now))
 	if place == nil {
 		return nil, &fsm.Overload{Limit: t.places.Limit()}
 	}
 	time.AfterFunc(Lifetime, place.Free)
-	ticket, hash, err := draw(r)
+	ticket, hash, err := draw(r, uri)
 	if err != nil {
 		return nil, err
 	}
@@ -111,13 +118,16 @@ func (g given) Idle() int64 { return int64(g) }
 func (given) End() bool { return true }
 
 // draw makes a ticket. It looks for a setting without a valid ticket, and gives up after some
-// attempts.
-func draw(r *plugins.RouteRequest) (ticket string, hash [sha256.Size]byte, err error) {
+// attempts. With a nil uri, the ticket is for any stream.
+func draw(r *plugins.RouteRequest, uri *url.URL) (ticket string, hash [sha256.Size]byte, err error) {
 	settings, ok := r.View.(fsm.SettingReader)
 	for range attempts {
 		secret := make([]byte, secretBytes)
 		rand.Read(secret) // never fails: crypto/rand ends the program instead
 		ticket = base64.RawURLEncoding.EncodeToString(secret)
+		if uri != nil {
+			ticket += ending(uri.Path, uri.RawQuery)
+		}
 		hash = sha256.Sum256([]byte(ticket))
 		if !ok {
 			break
