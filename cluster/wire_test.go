@@ -114,6 +114,16 @@ func TestGossipMetadataFitsItsLimit(t *testing.T) {
 	}
 }
 
+func TestPublicURLsSpreadAndOutliveTheirNode(t *testing.T) {
+	nodes := trio(t, func(c *Config) { c.PublicURL = "https://" + c.Name })
+	waitFor(t, "all URLs", func() bool { return len(nodes[0].PublicURLs()) == len(nodes) })
+	nodes[2].stop(t)
+	waitFor(t, "gossip to miss the node", func() bool { return len(nodes[0].gossip.peers()) < 2 })
+	if all := strings.Join(nodes[0].PublicURLs(), " "); !strings.Contains(all, "https://"+nodes[2].gossip.name) {
+		t.Error(all)
+	}
+}
+
 func TestStrangersOnTheClusterPortDoNoHarm(t *testing.T) {
 	n := startNode(t, testConfig(t, "solo"))
 	ready(t, n)

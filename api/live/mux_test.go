@@ -170,7 +170,7 @@ func TestMuxEndsAtWhatIsNoOrder(t *testing.T) {
 // covered it: a client that resumed there would have lost it.
 func TestHeartbeatOfAMuxOvertakesNoChange(t *testing.T) {
 	n, h := begin(t)
-	const lists, writes = 20, 400
+	const lists, writes = 20, 180 // all frames fit into the queue
 	c := dialMux(t, h)
 	c.get(1, list)
 	var writer sync.WaitGroup
