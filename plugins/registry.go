@@ -151,6 +151,7 @@ type Set struct {
 	Aliases        []Alias
 	Metrics        []Metrics
 	Redactors      []RedactorProvider
+	Residents      []Resident
 	all            []any
 }
 
@@ -189,6 +190,7 @@ func (s *Set) Add(p any) bool {
 	found = appendIf(&s.Aliases, p) || found
 	found = appendIf(&s.Metrics, p) || found
 	found = appendIf(&s.Redactors, p) || found
+	found = appendIf(&s.Residents, p) || found
 	if found {
 		s.all = append(s.all, p)
 	}

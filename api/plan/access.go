@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"context"
 	"errors"
 	"net/http"
 	"slices"
@@ -217,6 +218,16 @@ func (p *Plan) InPast(who *identity.Identity, r fsm.Revision) (*Plan, *identity.
 	past := identity.Past{View: p.view, At: r}
 	was, err := who.In(past)
 	return &Plan{Planner: p.Planner, ctx: p.ctx, view: p.view, state: past, now: p.now}, was, err
+}
+
+// CouldRead implements the method of plugins.Host.
+func (p *Planner) CouldRead(ctx context.Context, v *fsm.View, user string, at fsm.Path, r fsm.Revision) (bool, error) {
+	who := identity.New(user, v)
+	if r < v.Revision() {
+		return p.Within(ctx, v).couldHave(who, "read", at, r)
+	}
+	may, err := p.Within(ctx, v).May(who, "read", at)
+	return may, errors.Join(err, who.Err())
 }
 
 // couldHave is May as of an earlier revision, or the oldest one that is known. An object that was

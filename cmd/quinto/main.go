@@ -20,6 +20,7 @@ import (
 	_ "quinto/plugins/mail"
 	_ "quinto/plugins/openid"
 	_ "quinto/plugins/prometheus"
+	_ "quinto/plugins/push"
 	_ "quinto/plugins/queue"
 	_ "quinto/plugins/quotas"
 	_ "quinto/plugins/statsd"

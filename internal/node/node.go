@@ -94,6 +94,9 @@ func Open(ctx context.Context, o Options) (*Node, error) {
 	n.wg.Go(n.watch)
 	n.wg.Go(n.sweepLinks)
 	n.wg.Go(n.expireUploads)
+	for _, p := range n.plugins.Residents {
+		n.wg.Go(func() { n.keepResident(p) })
+	}
 	n.wg.Go(func() {
 		if err := n.server.Serve(n.wires.gated(n.listener)); err != nil {
 			n.fail(fmt.Errorf("HTTP port: %w", err))

@@ -75,10 +75,16 @@ func (n *Node) service() (*resource.Service, error) {
 			return n.server.BatchPart(ctx, r) // exists before the first request arrives
 		},
 	})
-	if err == nil && n.files != nil {
+	if err != nil {
+		return nil, err
+	}
+	if n.files != nil {
 		service.UseFiles(n.confirmFile)
 	}
-	return service, err
+	for _, p := range n.plugins.Residents {
+		p.Attach(host{service.Planner, n})
+	}
+	return service, nil
 }
 
 // quotaRules returns the plugin for quotas, or nil.

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"strconv"
 	"time"
 )
 
@@ -129,4 +130,16 @@ func Read(body io.Reader, limit int64) ([]byte, error) {
 		err = fmt.Errorf("%w: more than %d bytes", ErrTooLong, limit)
 	}
 	return b, err
+}
+
+// RetryAfter parses the header of RFC 9110, 10.2.3: seconds or a date. It returns 0 if the
+// header is missing or invalid.
+func RetryAfter(text string, now time.Time) time.Duration {
+	if seconds, err := strconv.ParseUint(text, 10, 32); err == nil {
+		return time.Duration(seconds) * time.Second
+	}
+	if at, err := http.ParseTime(text); err == nil {
+		return max(0, at.Sub(now))
+	}
+	return 0
 }

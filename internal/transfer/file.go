@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"slices"
+	"strings"
 
 	"quinto/api/kinds"
 	"quinto/fsm"
@@ -87,10 +88,11 @@ func Export(ctx context.Context, v *fsm.View, all []*kinds.Kind, selected Select
 	return errors.Join(err, out.Flush())
 }
 
-// exported reports whether a list belongs into an export. Files have their own lines. Sessions, mails
-// and invitations only make sense on the server that made them.
+// exported reports whether a list belongs into an export. Files have their own lines. Sessions, mails,
+// invitations and push subscriptions only make sense on the server that made them.
 func exported(list fsm.Path) bool {
-	return !slices.ContainsFunc([]fsm.Path{links.Root, "/sessions", "/letters"}, list.Under) && list != "/letters" && list.ID() != "invitations"
+	return !slices.ContainsFunc([]fsm.Path{links.Root, "/sessions", "/letters", "/push"}, list.Under) && list != "/letters" && list.ID() != "invitations" &&
+		!strings.HasPrefix(list.ID(), "push-")
 }
 
 // historyPlural is the list of entries in a bucket, which only some nodes have.

@@ -8,7 +8,6 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"strconv"
 	"time"
 
 	"quinto/internal/outbound"
@@ -44,7 +43,7 @@ func (p poster) post(ctx context.Context, to *url.URL, signers outbound.Signers,
 		return nil
 	}
 	err = fmt.Errorf("webhook: receiver answered %d", res.StatusCode)
-	after := retryAfter(res.Header.Get("Retry-After"), time.Now())
+	after := outbound.RetryAfter(res.Header.Get("Retry-After"), time.Now())
 	if res.StatusCode == http.StatusGone {
 		after, err = max(after, GonePause), plugins.Gone(err)
 	}
@@ -62,16 +61,4 @@ func request(ctx context.Context, to *url.URL, signers outbound.Signers, id stri
 	req.Header.Set("Content-Type", "application/json")
 	req.Header.Set("User-Agent", userAgent)
 	return req, signers.Sign(req.Header, id, now, body)
-}
-
-// retryAfter parses the header of RFC 9110, 10.2.3: seconds or a date. It returns 0 if the
-// header is missing or invalid.
-func retryAfter(text string, now time.Time) time.Duration {
-	if seconds, err := strconv.ParseUint(text, 10, 32); err == nil {
-		return time.Duration(seconds) * time.Second
-	}
-	if at, err := http.ParseTime(text); err == nil {
-		return max(0, at.Sub(now))
-	}
-	return 0
 }

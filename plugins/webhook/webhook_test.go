@@ -171,10 +171,10 @@ func TestAnswers(t *testing.T) {
 
 func TestRetryAfterDate(t *testing.T) {
 	now := time.Now()
-	if got := retryAfter(now.Add(90*time.Second).UTC().Format(http.TimeFormat), now); got < 88*time.Second || got > 90*time.Second {
+	if got := outbound.RetryAfter(now.Add(90*time.Second).UTC().Format(http.TimeFormat), now); got < 88*time.Second || got > 90*time.Second {
 		t.Errorf("date: %v", got)
 	}
-	if got := retryAfter(now.Add(-time.Hour).UTC().Format(http.TimeFormat), now); got != 0 {
+	if got := outbound.RetryAfter(now.Add(-time.Hour).UTC().Format(http.TimeFormat), now); got != 0 {
 		t.Errorf("past: %v", got)
 	}
 }

@@ -1,0 +1,36 @@
+package plugins
+
+import (
+	"context"
+
+	"quinto/fsm"
+)
+
+// Resident is a plugin with rows of its own in the state, on which it works in the background.
+type Resident interface {
+	// Attach is called once, before the first request and the first delivery.
+	Attach(h Host)
+	// Lead is called each time this node becomes the leader. It must return soon after ctx ends,
+	// which is when the node no longer leads, or stops. The next leader may have begun by then.
+	Lead(ctx context.Context)
+}
+
+// Host is the node of a Resident. Several goroutines may use it at once.
+type Host interface {
+	// Now returns the leader's clock, in ms.
+	Now() fsm.Timestamp
+	// Read calls f with the current state, which f must not keep. On other nodes than the leader it
+	// returns fsm.ErrNotLeader.
+	Read(f func(v *fsm.View) error) error
+	// Write logs the operations that f returns for the current state. No hook is asked about them.
+	// If an object that f has got changes first, f is called again.
+	Write(ctx context.Context, f func(v *fsm.View) ([]fsm.Op, error)) error
+	// Session returns a name for the session whose token is in an Authorization header; "": the
+	// header has other credentials.
+	Session(authorization string, r fsm.Reader) (string, error)
+	// SessionLasts reports whether the session with this name has not ended.
+	SessionLasts(name string, r fsm.Reader) (bool, error)
+	// CouldRead reports whether a user was allowed to read the object at a path at a revision, or
+	// at the oldest one that is known. The object need not exist.
+	CouldRead(ctx context.Context, v *fsm.View, user string, at fsm.Path, r fsm.Revision) (bool, error)
+}

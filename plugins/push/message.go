@@ -1,0 +1,126 @@
+package push
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+
+	"quinto/fsm"
+	"quinto/internal/canon"
+	"quinto/internal/mailer"
+	"quinto/plugins"
+)
+
+// metadata is the member of a collection that has its templates.
+const metadata = "push"
+
+// The parts of a message are cut to these bytes. JSON doubles them at most, so a message stays
+// below 3,000 bytes, which every push service takes.
+const (
+	maxTitle = 200
+	maxBody  = 900
+	maxURL   = 300
+)
+
+// message is what a service worker gets.
+type message struct {
+	Title string `json:"title"`
+	Body  string `json:"body,omitempty"`
+	URL   string `json:"url"`
+	Tag   string `json:"tag"` // the same for all of a collection
+}
+
+func (m message) encode() []byte {
+	var b bytes.Buffer
+	e := json.NewEncoder(&b)
+	e.SetEscapeHTML(false)
+	_ = e.Encode(m) // strings always have a JSON form
+	return bytes.TrimSpace(b.Bytes())
+}
+
+// templates say what is sent about a collection.
+type templates struct {
+	Title, Body, URL string
+	Actions          []string
+}
+
+var defaults = templates{Title: "{collection_id}", Body: "Something new", URL: "/", Actions: []string{"create", "update"}}
+
+// templatesOf reads the metadata of a collection. With a refusal it returns the defaults.
+func templatesOf(collection canon.Value) (templates, error) {
+	text, ok := collection.Get(metadata)
+	if !ok {
+		return defaults, nil
+	}
+	var t templates
+	d := json.NewDecoder(bytes.NewReader(text))
+	d.DisallowUnknownFields()
+	if len(text) > maxBodyBytes || d.Decode(&t) != nil || max(len(t.Title), len(t.Body), len(t.URL)) > MaxTemplateBytes {
+		return defaults, invalid("data."+metadata, fmt.Sprintf("allowed are title, body and url of up to %d bytes each, and a list of actions", MaxTemplateBytes))
+	}
+	if slices.ContainsFunc(t.Actions, func(a string) bool { return a != "create" && a != "update" && a != "delete" }) {
+		return defaults, invalid("data."+metadata+".actions", "allowed are create, update and delete")
+	}
+	if !staysHere(t.URL) {
+		return defaults, invalid("data."+metadata+".url", "a path of the application is needed, such as /tasks")
+	}
+	if t.Actions == nil {
+		t.Actions = defaults.Actions
+	}
+	t.Title, t.Body, t.URL = cmp.Or(t.Title, defaults.Title), cmp.Or(t.Body, defaults.Body), cmp.Or(t.URL, defaults.URL)
+	return t, nil
+}
+
+// BeforeCommit refuses templates that cannot be used. What a collection had before the plugin was
+// loaded may stay.
+func (p *Push) BeforeCommit(_ context.Context, c *plugins.Change) error {
+	if c.Kind != "collection" || c.New == nil {
+		return nil
+	}
+	if c.Old != nil {
+		before, _ := canon.Value(c.Old.Data).Get(metadata)
+		if after, _ := canon.Value(c.New.Data).Get(metadata); bytes.Equal(before, after) {
+			return nil
+		}
+	}
+	_, err := templatesOf(c.New.Data)
+	return err
+}
+
+// staysHere reports whether a link cannot lead to another site. Users write it, and people trust a
+// notification as they trust the application. Browsers read a backslash as a slash.
+func staysHere(link string) bool {
+	u, err := url.Parse(link)
+	return err == nil && u.Scheme == "" && !strings.HasPrefix(link, "//") && !strings.Contains(link, `\`)
+}
+
+func (t templates) wants(e *fsm.Event) bool { return slices.Contains(t.Actions, e.Action.String()) }
+
+// fill returns the message about a change of a record.
+func (t templates) fill(d *plugins.Delivery) message {
+	values := map[string]canon.Value{}
+	canon.Value(plugins.ShortPayload(d)).Each(func(name string, v canon.Value) bool {
+		values[name] = v
+		return true
+	})
+	if record := cmp.Or(d.New, d.Old); record != nil {
+		if _, encrypted := canon.Value(record.Data).Get("jwe"); encrypted {
+			t.Title, t.Body = defaults.Title, defaults.Body
+		} else {
+			values["data"] = record.Data
+		}
+	}
+	text := func(template string, most int) string {
+		return mailer.OneLine(strings.ToValidUTF8(mailer.Format(template, values, most), ""))
+	}
+	m := message{text(t.Title, maxTitle), text(t.Body, maxBody), text(t.URL, maxURL), newsOf(d.Event.Path.Parent()).ID()}
+	if !staysHere(m.URL) {
+		m.URL = defaults.URL
+	}
+	return m
+}
