@@ -110,10 +110,10 @@ def play(cluster, browser, kills):
     threading.Thread(target=pages.serve_forever, daemon=True).start()
     query = urllib.parse.urlencode({"nodes": ",".join(f"http://{node.http}" for node in cluster.nodes), "collection": COLLECTION, "user": ":".join(AUTH)})
     url = f"http://127.0.0.1:{pages.server_port}/test.html?{query}"
+    first = cluster.nodes[0]
+    for path in ("/buckets/live", COLLECTION):
+        requests.put(first.url + path, auth=AUTH, timeout=30).raise_for_status()
     with chromium.showing(browser, url, cluster.folder):
-        first = cluster.nodes[0]
-        for path in ("/buckets/live", COLLECTION):
-            requests.put(first.url + path, auth=AUTH, timeout=30).raise_for_status()
         requests.put(f"{first.url}{COLLECTION}/records/early", json={"data": {"n": 0}}, auth=AUTH, timeout=30).raise_for_status()
         wait("the first record in the browser", lambda: equal(first))
         writer = Writer(cluster)
