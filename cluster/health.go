@@ -7,9 +7,9 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/raft"
 
 	"quinto/fsm"
@@ -321,11 +321,8 @@ func FreeBytes(dir string) (uint64, error) {
 }
 
 func diskSpace(dir string) (free, size uint64, err error) {
-	var s syscall.Statfs_t
-	if err := syscall.Statfs(filepath.Clean(dir), &s); err != nil {
-		return 0, 0, err
-	}
-	return s.Bavail * uint64(s.Bsize), s.Blocks * uint64(s.Bsize), nil
+	use, err := vfs.Default.GetDiskUsage(filepath.Clean(dir))
+	return use.AvailBytes, use.TotalBytes, err
 }
 
 // Disk says how much space a node has, and how much of it its data takes, in bytes.

@@ -14,6 +14,7 @@ import (
 	"sync"
 
 	"github.com/cespare/xxhash/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/google/uuid"
 
 	"quinto/cluster/raftlog"
@@ -241,7 +242,7 @@ func (id *identity) write(d identityData) error {
 
 // syncDir makes sure that the names of the files in a directory are on the disk.
 func syncDir(path string) error {
-	dir, err := os.Open(path)
+	dir, err := vfs.Default.OpenDir(path)
 	if err != nil {
 		return err
 	}

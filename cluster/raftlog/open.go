@@ -142,7 +142,7 @@ func openWAL(o *Options) (*Log, *Stable, error) {
 		}
 		endVote = vote.Close
 	}
-	disk := &disk{VFS: walfs.New(), BoltMetaDB: &metadb.BoltMetaDB{}}
+	disk := &disk{VFS: segmentFiles(walfs.New()), BoltMetaDB: &metadb.BoltMetaDB{}}
 	w, filer, err := openSegments(dir, disk, o.Logger)
 	if err != nil {
 		return nil, nil, errors.Join(err, endVote())

@@ -12,6 +12,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+
 	"quinto/internal/files"
 )
 
@@ -105,7 +107,7 @@ func WriteFile(path string, write func(io.Writer) error) error {
 	if err := os.Rename(temp.Name(), path); err != nil {
 		return err
 	}
-	d, err := os.Open(dir)
+	d, err := vfs.Default.OpenDir(dir)
 	if err != nil {
 		return err
 	}

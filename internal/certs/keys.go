@@ -155,7 +155,7 @@ func OpenKeys(path string, poll time.Duration, log Logger) (*KeyStore, error) {
 	if s.keys, err = ReadKeys(path); err != nil {
 		return nil, fmt.Errorf("gossip keys: %w", err)
 	}
-	if info := s.seen.info; info != nil && info.Mode().Perm()&othersMayRead != 0 {
+	if public(s.seen.info) {
 		log.Warn("everybody on this machine may read the gossip keys", "file", path)
 	}
 	s.wg.Go(func() { s.poll(poll) })

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -114,7 +115,7 @@ func Open(files Files, o Options) (*Store, error) {
 	}
 	s.now.Store(m)
 	s.looked.Store(o.Now().UnixNano())
-	if info := s.seen[2].info; info != nil && info.Mode().Perm()&othersMayRead != 0 {
+	if public(s.seen[2].info) {
 		o.Log.Warn("everybody on this machine may read the private key", "what", o.What, "file", files.Key)
 	}
 	s.mu.Lock()
@@ -304,4 +305,9 @@ func (s *Store) ServerConfig() *tls.Config {
 		NextProtos:     []string{"http/1.1"},
 		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return s.Current().Certificate, nil },
 	}
+}
+
+// public reports whether everybody may read a file. On Windows its mode does not tell.
+func public(info os.FileInfo) bool {
+	return info != nil && info.Mode().Perm()&othersMayRead != 0 && runtime.GOOS != "windows"
 }

@@ -75,9 +75,8 @@ func (d *Folder) Room(size int64) error {
 	if err == nil && use.AvailBytes < uint64(d.reserve)+uint64(max(size, 0)) {
 		return fmt.Errorf("%w: %d bytes are free, and files leave %d", fsm.ErrNoSpace, use.AvailBytes, d.reserve)
 	}
-	var s syscall.Statfs_t
-	if d.reserve > 0 && vfs.Root(d.fs) == vfs.Default && syscall.Statfs(d.dir, &s) == nil {
-		return checkInodes(&s)
+	if d.reserve > 0 && vfs.Root(d.fs) == vfs.Default {
+		return checkInodes(inodes(d.dir))
 	}
 	return nil // if the file system cannot say, writing will
 }
@@ -91,9 +90,9 @@ const (
 
 // checkInodes returns fsm.ErrNoSpace if only the spare inodes are left. File systems that do not
 // count them say 0.
-func checkInodes(s *syscall.Statfs_t) error {
-	if spare := min(s.Files/inodeShare, spareInodes); s.Ffree > 0 && s.Ffree <= spare {
-		return fmt.Errorf("%w: %d inodes are free, and files leave %d", fsm.ErrNoSpace, s.Ffree, spare)
+func checkInodes(all, free uint64) error {
+	if spare := min(all/inodeShare, spareInodes); free > 0 && free <= spare {
+		return fmt.Errorf("%w: %d inodes are free, and files leave %d", fsm.ErrNoSpace, free, spare)
 	}
 	return nil
 }

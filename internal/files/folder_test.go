@@ -136,8 +136,8 @@ func FuzzRequests(f *testing.F) {
 }
 
 func TestFilesLeaveInodesToTheDatabase(t *testing.T) {
-	is(t, checkInodes(&syscall.Statfs_t{Files: 2000, Ffree: 100}), fsm.ErrNoSpace)
-	for _, s := range []syscall.Statfs_t{{}, {Files: 2000}, {Files: 2000, Ffree: 101}, {Files: 1 << 40, Ffree: spareInodes + 1}} {
-		must(t, checkInodes(&s))
+	is(t, checkInodes(2000, 100), fsm.ErrNoSpace)
+	for _, s := range [][2]uint64{{}, {2000, 0}, {2000, 101}, {1 << 40, spareInodes + 1}} {
+		must(t, checkInodes(s[0], s[1]))
 	}
 }

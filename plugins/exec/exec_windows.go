@@ -1,0 +1,2 @@
+// Package exec registers nothing on Windows, because it needs the process groups of Unix.
+package exec
