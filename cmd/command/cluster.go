@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -72,7 +73,7 @@ func clusterCommand() *cobra.Command {
 			return r.run(c, func(ctx context.Context, out io.Writer) error { return r.hash(ctx, out, settings) })
 		},
 	}
-	for _, sub := range []*cobra.Command{status, hash} {
+	for _, sub := range []*cobra.Command{status, hash, r.waitCommand()} {
 		sub.Flags().StringVar(&r.rootFlag, "http", "http://127.0.0.1:8888", "ask the node at `URL`; any node will do")
 		sub.Flags().StringVar(&r.user, "auth", "", "log in as `USER:PASSWORD`")
 		sub.Flags().StringVar(&r.ca, "ca", "", "for https, trust the certificate authorities in `FILE`")
@@ -115,7 +116,7 @@ func (r *remote) run(c *cobra.Command, f func(context.Context, io.Writer) error)
 	if err != nil {
 		return err
 	}
-	r.base = base
+	r.base, r.stderr = base, c.ErrOrStderr()
 	if r.client, err = clientTrusting(r.ca); err != nil {
 		return err
 	}
@@ -174,9 +175,8 @@ func (r *remote) get(ctx context.Context, base, path string, timeout time.Durati
 	return nil
 }
 
-// status asks the node with these settings, or the one at base if settings is nil.
-func (r *remote) status(ctx context.Context, out io.Writer, settings *config.Config) (err error) {
-	var s api.ClusterStatus
+// fetchStatus asks the node with these settings, or the one at base if settings is nil.
+func (r *remote) fetchStatus(ctx context.Context, settings *config.Config) (s api.ClusterStatus, err error) {
 	if settings == nil {
 		err = r.get(ctx, r.base, api.ClusterPath, statusTimeout, &s)
 	} else {
@@ -184,6 +184,11 @@ func (r *remote) status(ctx context.Context, out io.Writer, settings *config.Con
 		defer cancel()
 		err = r.ask(ctx, settings, node.CallStatus, struct{}{}, &s)
 	}
+	return s, err
+}
+
+func (r *remote) status(ctx context.Context, out io.Writer, settings *config.Config) error {
+	s, err := r.fetchStatus(ctx, settings)
 	if err != nil {
 		return err
 	}
@@ -200,13 +205,13 @@ func (r *remote) printStatus(out io.Writer, s api.ClusterStatus) error {
 	}
 	fmt.Fprintf(out, "leader %s, term %d, revision %d\n\n", leader, s.Term, s.Revision)
 	t := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(t, "NAME\tROLE\tSUFFRAGE\tHTTP\tCLUSTER\tREVISION\tLAG\tREADY")
+	fmt.Fprintln(t, "NAME\tROLE\tSUFFRAGE\tHTTP\tCLUSTER\tREVISION\tLAG\tREADY\tVERSION")
 	for _, m := range s.Members {
 		ready := "no"
 		if m.Ready {
 			ready = "yes"
 		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%d\t%d\t%s\n", m.Name, m.Role, m.Suffrage, m.HTTP, m.Cluster, m.Revision, m.Lag, ready)
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%d\t%d\t%s\t%s\n", m.Name, m.Role, m.Suffrage, m.HTTP, m.Cluster, m.Revision, m.Lag, ready, cmp.Or(m.Version, "?"))
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.SettingsDiffer)) {
 		fmt.Fprintf(t, "\nsettings of %s differ from the leader's: %s\n", name, strings.Join(s.SettingsDiffer[name], ", "))

@@ -11,6 +11,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"runtime"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -81,7 +82,7 @@ func rootCommand() *cobra.Command {
 		SilenceUsage:  true,
 	}
 	root.AddCommand(startCommand(), clusterCommand(), versionCommand(), initCommand(), migrateCommand(), createUserCommand(), flushCacheCommand(),
-		purgeDeletedCommand(), importCommand(), exportCommand(), certsCommand(), backupCommand(), restoreCommand(), hooksCommand(), profileCommand(), adminCommand(), attachmentsCommand())
+		purgeDeletedCommand(), importCommand(), exportCommand(), certsCommand(), backupCommand(), restoreCommand(), hooksCommand(), profileCommand(), adminCommand(), attachmentsCommand(), healthCommand())
 	refuseUnknown(root)
 	return root
 }
@@ -107,7 +108,7 @@ func versionCommand() *cobra.Command {
 			if v.Commit == "" {
 				v.Commit = "unknown"
 			}
-			_, err := fmt.Fprintf(c.OutOrStdout(), "%s %s (commit %s)\n", v.Name, v.Version, v.Commit)
+			_, err := fmt.Fprintf(c.OutOrStdout(), "%s %s (commit %s, %s, %s/%s)\n", v.Name, v.Version, v.Commit, runtime.Version(), runtime.GOOS, runtime.GOARCH)
 			return err
 		},
 	}

@@ -15,8 +15,8 @@ import (
 
 // initFlags are the flags of Kinto's init, with the backends that quinto has.
 type initFlags struct {
-	ini, host, backend, cacheBackend string
-	quiet, verbose                   bool
+	ini, data, host, backend, cacheBackend string
+	quiet, verbose                         bool
 }
 
 func initCommand() *cobra.Command {
@@ -29,6 +29,7 @@ func initCommand() *cobra.Command {
 	}
 	flags := c.Flags()
 	flags.StringVar(&f.ini, "ini", "", "write `FILE` (default $KINTO_INI, otherwise "+kintoINI+")")
+	flags.StringVar(&f.data, "data", "", "keep everything in the folder `DIR` (default \"data\" beside the file)")
 	flags.StringVar(&f.host, "host", "127.0.0.1", "listen on `ADDRESS`")
 	flags.StringVar(&f.backend, "backend", "durable", "`BACKEND` is durable, or memory for a single node that loses all data when its process ends")
 	flags.StringVar(&f.cacheBackend, "cache-backend", "", "accepted for Kinto's scripts: `BACKEND` can only be memory, and has no effect")
@@ -37,7 +38,7 @@ func initCommand() *cobra.Command {
 }
 
 func (f *initFlags) run(c *cobra.Command) error {
-	o := config.InitOptions{Host: f.host}
+	o := config.InitOptions{Host: f.host, Data: f.data}
 	switch f.backend {
 	case "durable", "":
 	case "memory":

@@ -120,6 +120,9 @@ func (f *startFlags) run(ctx context.Context, given func(string) bool, environ [
 	if err != nil {
 		return err
 	}
+	if !c.Cluster.Alone() {
+		tellSystemd(stateWaiting)
+	}
 	return serve(ctx, n, func() {
 		if missing := n.MissingAccounts(ctx); len(missing) > 0 && !f.quiet && !first {
 			fmt.Fprintf(stderr, "quinto: warning: the settings give permissions to accounts that do not exist yet (%s): create each with quinto create-user -u NAME\n",
@@ -148,6 +151,7 @@ func serve(ctx context.Context, n *node.Node, ready func()) error {
 	defer cancel()
 	go func() {
 		if n.WaitReady(serving) == nil {
+			tellSystemd(stateReady)
 			ready()
 		}
 	}()
@@ -158,6 +162,7 @@ func serve(ctx context.Context, n *node.Node, ready func()) error {
 		failed = n.Err()
 	}
 	cancel()
+	tellSystemd(stateStopping)
 	closed := make(chan error, 1)
 	go func() { closed <- n.Close() }()
 	if failed == nil {

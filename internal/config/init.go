@@ -9,6 +9,8 @@ import (
 type InitOptions struct {
 	// Host is the address to listen on.
 	Host string
+	// Data is the data folder. Empty: see WriteInit.
+	Data string
 	// Memory keeps all data in memory.
 	Memory bool
 }
@@ -20,6 +22,13 @@ func WriteInit(path string, o InitOptions) error {
 	data := "%(here)s/data"
 	if absolute, err := filepath.Abs(path); err == nil && filepath.Base(filepath.Dir(absolute)) == "config" {
 		data = "%(here)s/../data"
+	}
+	if o.Data != "" {
+		absolute, err := filepath.Abs(o.Data)
+		if err != nil {
+			return err
+		}
+		data = strings.ReplaceAll(absolute, "%", "%%")
 	}
 	return writeINI(path, data, "account:admin", "# quinto.accounts_on_first_use = true", o)
 }

@@ -45,6 +45,7 @@ const (
 	CallExport       = "export"          // ExportRequest, lines of JSON
 	CallImportFile   = "import-file"     // FileRequest and the bytes, transfer.FileDone
 	CallExportFile   = "export-file"     // files.File, its bytes
+	CallReady        = "ready"           // no input, no output; it fails unless the node is ready
 	CallStatus       = "cluster-status"  // no input, api.ClusterStatus
 	CallHash         = "cluster-hash"    // no input, HashReport
 	CallMembers      = "cluster-members" // no input, MemberList
@@ -67,7 +68,7 @@ type adminCall struct {
 // adminCalls returns all calls. To add one, add a row.
 func adminCalls() []adminCall {
 	return []adminCall{flushCacheCall, purgeDeletedCall, createUserCall, checkFilesCall, kindsCall, importCall, exportCall, importFileCall, exportFileCall,
-		clusterStatusCall, clusterHashCall, clusterMembersCall, clusterChangeCall, backupCall, backupStatusCall, hooksCall, profileCall, linkCall}
+		readyCall, clusterStatusCall, clusterHashCall, clusterMembersCall, clusterChangeCall, backupCall, backupStatusCall, hooksCall, profileCall, linkCall}
 }
 
 func findAdminCall(name string) (adminCall, bool) {

@@ -48,6 +48,10 @@ func changeCode(err error) int {
 	}
 }
 
+var readyCall = adminCall{name: CallReady, run: func(_ context.Context, n *Node, _ io.Reader, _ io.Writer) error {
+	return n.cluster.Ready()
+}}
+
 var clusterStatusCall = adminCall{name: CallStatus, run: func(ctx context.Context, n *Node, _ io.Reader, out io.Writer) error {
 	status, err := api.StatusOf(ctx, n.cluster, n.state, n.cluster.SettingsDiffer)
 	if err != nil {

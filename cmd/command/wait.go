@@ -1,0 +1,122 @@
+package command
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"quinto/api"
+	"quinto/fsm"
+	"quinto/internal/config"
+	"quinto/internal/node"
+)
+
+const waitPause = 200 * time.Millisecond
+
+// awaited is what `quinto cluster wait` waits for.
+type awaited struct {
+	name        string // "": all members
+	withoutVote bool
+	timeout     time.Duration
+	// revision is the cluster's when it was first seen with a leader. While clients write, a
+	// follower may never be seen without lag.
+	revision fsm.Revision
+}
+
+func (r *remote) waitCommand() *cobra.Command {
+	var w awaited
+	c := &cobra.Command{
+		Use: "wait", Short: "Wait until a member, or every member, is ready", Args: cobra.NoArgs,
+		Long: "Wait until the cluster has a leader, and every member is ready, has a vote and has caught up.\n" +
+			"Then it is safe to stop one. With --ready, only that member counts. The node that is asked may\n" +
+			"still be starting." + askedLong,
+		RunE: func(c *cobra.Command, _ []string) error {
+			settings, err := r.local(c)
+			if err != nil {
+				return err
+			}
+			return r.run(c, func(ctx context.Context, out io.Writer) error { return r.wait(ctx, out, settings, &w) })
+		},
+	}
+	c.Flags().StringVar(&w.name, "ready", "", "wait only for the member `NAME`")
+	c.Flags().BoolVar(&w.withoutVote, "without-vote", false, "do not wait for votes, because a member was demoted")
+	c.Flags().DurationVar(&w.timeout, "timeout", 5*time.Minute, "fail after this `TIME`")
+	return c
+}
+
+func (r *remote) wait(ctx context.Context, out io.Writer, settings *config.Config, w *awaited) error {
+	ctx, cancel := context.WithTimeout(ctx, w.timeout)
+	defer cancel()
+	for said := ""; ; {
+		s, err := r.fetchStatus(ctx, settings)
+		if err == nil {
+			err = w.check(&s)
+		}
+		switch {
+		case err == nil:
+			return r.printStatus(out, s)
+		case ctx.Err() != nil:
+			return fmt.Errorf("gave up waiting: %s", cmp.Or(said, err.Error()))
+		case err.Error() != said:
+			if said = err.Error(); !r.quiet {
+				fmt.Fprintln(r.stderr, "quinto: waiting:", said)
+			}
+		}
+		select {
+		case <-time.After(waitPause):
+		case <-ctx.Done():
+		}
+	}
+}
+
+// check returns what is still missing, or nil.
+func (w *awaited) check(s *api.ClusterStatus) error {
+	if s.Leader == "" {
+		return errors.New("there is no leader")
+	}
+	w.revision = cmp.Or(w.revision, s.Revision)
+	if w.name != "" && !slices.ContainsFunc(s.Members, func(m fsm.Member) bool { return m.Name == w.name }) {
+		return fmt.Errorf("%s is not a member", w.name)
+	}
+	for _, m := range s.Members {
+		switch {
+		case w.name != "" && m.Name != w.name:
+		case !m.Ready:
+			return fmt.Errorf("%s is not ready", m.Name)
+		case m.Revision < w.revision:
+			return fmt.Errorf("%s has not caught up", m.Name)
+		case m.Suffrage != "voter" && !w.withoutVote:
+			return fmt.Errorf("%s has no vote", m.Name)
+		}
+	}
+	return nil
+}
+
+func healthCommand() *cobra.Command {
+	var f adminFlags
+	c := &cobra.Command{
+		Use: "health", Short: "Check that the node of a data folder is ready", Args: cobra.NoArgs,
+		Long: "Exit with 0 if the node of the data folder runs and is ready for requests, and otherwise with 1.\n" +
+			"This is the health check of the container image, which has no curl.",
+		RunE: func(c *cobra.Command, _ []string) error {
+			settings, err := f.load(c)
+			if err != nil {
+				return err
+			}
+			ctx, cancel := context.WithTimeout(c.Context(), statusTimeout)
+			defer cancel()
+			if err := f.ask(ctx, settings, node.CallReady, struct{}{}, nil); err != nil {
+				return err
+			}
+			return f.say(c, "ready")
+		},
+	}
+	f.add(c)
+	return c
+}
