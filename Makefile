@@ -365,3 +365,11 @@ tools: #- install the linter, Kinto and its clients, PostgreSQL into .cache
 .PHONY: clean
 clean: ## remove what was built; data and installed tools stay
 	rm -rf bin
+
+.PHONY: release
+release: ## programs, packages and images of this commit in dist/; TARGETS=linux/amd64 for one system, KEY=FILE signs
+	cd scripts/release && go run . $(if $(TARGETS),-targets '$(TARGETS)') $(if $(KEY),-key '$(abspath $(KEY))')
+
+.PHONY: release-test
+release-test: #- install and run a release: the deb with systemd, the image as three containers (docs/results/release.md); as root
+	scripts/release-test docs/results/release.md

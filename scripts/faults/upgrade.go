@@ -75,7 +75,7 @@ func buildReference(ctx context.Context, dir string) (name, binary string, err e
 		text, err := exec.CommandContext(ctx, "git", args...).Output()
 		return strings.TrimSpace(string(text)), err
 	}
-	if name, err = git("describe", "--tags", "--abbrev=0"); err != nil { // no tag yet
+	if name, err = git("describe", "--tags", "--abbrev=0", "--match=v[0-9]*", "HEAD^"); err != nil { // no earlier release
 		text, err := os.ReadFile(referenceFile)
 		if err != nil {
 			return "", "", err
