@@ -8,7 +8,6 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
-	"fmt"
 	"math/big"
 	"net"
 	"os"
@@ -81,7 +80,7 @@ func send(t testing.TB, m *Mail, s state, d *plugins.Delivery) error {
 // each. Its id stays the same. A record cannot add headers.
 func TestMail(t *testing.T) {
 	s := mailtest.Open(t)
-	m := load(t, map[string]string{"mail.host": "127.0.0.1", "mail.Port": s.Port, "mail.default_sender": "Kinto Ü <kinto@example.com>", "project_name": "P"})
+	m := load(t, map[string]string{"mail.host": "127.0.0.1", "mail.port": s.Port, "mail.default_sender": "Kinto Ü <kinto@example.com>", "project_name": "P"})
 	st := state{objects: map[fsm.Path]string{
 		"/buckets/b":                  hooks(`{"template":"bucket","recipients":["x@example.com"]}`),
 		"/buckets/b/collections/c":    hooks(`{"template":"{user_id} {action}d {id}: {impacted_objects[0][new][title]} {{{settings[project_name]}}} {nothing}\n.\nend","subject":"New {impacted_objects[0][new][title]}","recipients":["Ann Ö. <ann@example.com>","/buckets/b/groups/{collection_id}-readers","/buckets/other/groups/g"]}`),
@@ -125,7 +124,7 @@ func TestMail(t *testing.T) {
 // second mail. A permanent refusal is reported after all other recipients are done.
 func TestRefusals(t *testing.T) {
 	s := mailtest.Open(t)
-	m := load(t, map[string]string{"mail.host": "127.0.0.1", "mail.Port": s.Port, "mail.default_sender": "kinto@example.com"})
+	m := load(t, map[string]string{"mail.host": "127.0.0.1", "mail.port": s.Port, "mail.default_sender": "kinto@example.com"})
 	st := state{objects: map[fsm.Path]string{"/buckets/b/collections/c": hooks(`{"template":"x","recipients":["ann@example.com","refused@example.com","later@example.com"]}`)}}
 	err := send(t, m, st, recordCreated())
 	if err == nil || plugins.IsPermanent(err) {
@@ -135,7 +134,7 @@ func TestRefusals(t *testing.T) {
 	if err := send(t, m, st, recordCreated()); err == nil || plugins.IsPermanent(err) {
 		t.Errorf("without a server: %v", err)
 	}
-	s.args = append(s.args, "--fail-every", "2")
+	s.Args = append(s.Args, "--fail-every", "2")
 	s.Start()
 	for range 3 {
 		if err = send(t, m, st, recordCreated()); plugins.IsPermanent(err) {
@@ -195,7 +194,7 @@ func TestTLSAndAuthentication(t *testing.T) {
 			args = append(args, "--implicit")
 		}
 		s := mailtest.Open(t, args...)
-		settings := map[string]string{"mail.host": "127.0.0.1", "mail.Port": s.Port, "mail.default_sender": "kinto@example.com",
+		settings := map[string]string{"mail.host": "127.0.0.1", "mail.port": s.Port, "mail.default_sender": "kinto@example.com",
 			kind: "true", "mail.username": "kinto", "mail.password": "geheim", "mail.cafile": cert}
 		if err := send(t, load(t, settings), st, recordCreated()); err != nil {
 			t.Errorf("%s: %v", kind, err)
@@ -229,7 +228,7 @@ func TestSilentServer(t *testing.T) {
 	}
 	defer l.Close()
 	_, port, _ := net.SplitHostPort(l.Addr().String())
-	m := load(t, map[string]string{"mail.host": "127.0.0.1", "mail.Port": port, "mail.default_sender": "kinto@example.com"})
+	m := load(t, map[string]string{"mail.host": "127.0.0.1", "mail.port": port, "mail.default_sender": "kinto@example.com"})
 	d := recordCreated()
 	look(t, m, state{objects: map[fsm.Path]string{"/buckets/b/collections/c": hooks(`{"template":"x","recipients":["a@b.c"]}`)}}, d)
 	ctx, cancel := context.WithTimeout(context.Background(), 100*time.Millisecond)
@@ -243,7 +242,7 @@ func TestSilentServer(t *testing.T) {
 // The addresses in the settings get a mail that says that mails are lost.
 func TestLoss(t *testing.T) {
 	s := mailtest.Open(t)
-	m := load(t, map[string]string{"mail.host": "127.0.0.1", "mail.Port": s.Port, "mail.default_sender": "kinto@example.com", "mail.lost_to": "ops@example.com"})
+	m := load(t, map[string]string{"mail.host": "127.0.0.1", "mail.port": s.Port, "mail.default_sender": "kinto@example.com", "mail.lost_to": "ops@example.com"})
 	if err := m.Lost(context.Background(), plugins.Loss{ID: "msg_lost", After: 12, UpTo: 40, Time: 1500}); err != nil {
 		t.Fatal(err)
 	}

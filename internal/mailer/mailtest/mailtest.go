@@ -43,7 +43,7 @@ type Server struct {
 	*servers.Process
 	t         testing.TB
 	Port, out string
-	args      []string
+	Args      []string // the command
 }
 
 // Open starts a server that ends with the test, or skips the test if it is not installed. args are
@@ -64,7 +64,7 @@ func Open(t testing.TB, args ...string) *Server {
 		t.Fatal(err)
 	}
 	s.Port = fmt.Sprint(port)
-	s.args = append([]string{python, "-B", filepath.Join("..", "..", "scripts", "lib", "smtp", "server.py"), "--port", s.Port, "--out", s.out}, args...)
+	s.Args = append([]string{python, "-B", filepath.Join("..", "..", "scripts", "lib", "smtp", "server.py"), "--port", s.Port, "--out", s.out}, args...)
 	t.Cleanup(s.Stop)
 	s.Start()
 	return s
@@ -76,7 +76,7 @@ func (s *Server) Start() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	var err error
-	if s.Process, err = servers.Start(s.out+".log", exec.Command(s.args[0], s.args[1:]...)); err == nil {
+	if s.Process, err = servers.Start(s.out+".log", exec.Command(s.Args[0], s.Args[1:]...)); err == nil {
 		err = s.Wait(ctx, servers.Listens("127.0.0.1:"+s.Port))
 	}
 	if err != nil {
