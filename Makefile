@@ -249,6 +249,11 @@ streams-small: build #- one run of them, another one at each commit
 privacy: #- 1,000 random histories on one node and through three: what was private stays private (docs/results/privacy.md)
 	$(call script,privacy) --seed $(SEED) --out docs/results/privacy.md
 
+.PHONY: timing
+timing: #- the time of an answer must not tell who has an account (docs/results/timing.md); three minutes on a quiet machine
+	@scripts/lib/tools.sh smtp >/dev/null
+	go test -count=1 -v ./plugins/people -run TestTiming -rounds 200 -page $(CURDIR)/docs/results/timing.md
+
 .PHONY: mutants
 mutants: #- plant bugs that the judge of `make faults` must find (docs/results/mutants.md)
 	$(call script,faults) mutants --out docs/results/mutants.md

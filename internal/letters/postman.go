@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"net/textproto"
 	"strconv"
 	"strings"
@@ -23,6 +24,8 @@ const Name = "quinto.letters"
 const (
 	// maxConnections limits the connections to the SMTP server.
 	maxConnections = 8
+	// maxDelay limits the random time between a request and its mail.
+	maxDelay = 250 * time.Millisecond
 	// mailboxAttempts is how often a letter is tried whose mailbox is not available. Anybody can make
 	// such letters, so they must not pile up.
 	mailboxAttempts = 10
@@ -88,6 +91,10 @@ func (p *Postman) Test(ctx context.Context, _ string) error { return p.server.Te
 
 // Deliver implements plugins.Notifier. A mail that is sent twice has the same Message-ID and key.
 func (p *Postman) Deliver(ctx context.Context, d plugins.Delivery) error {
+	// The work of sending must not slow the answer to the request, which would tell that there is a mail.
+	if err := sleep(ctx, rand.N(maxDelay)-max(0, time.Since(time.UnixMilli(int64(d.Event.Time))))); err != nil {
+		return err
+	}
 	var l Letter
 	if err := json.Unmarshal(d.New.Data, &l); err != nil {
 		return plugins.Permanent(err)

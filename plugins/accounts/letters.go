@@ -150,16 +150,7 @@ func (m *mails) askReset(ctx context.Context, r *plugins.RouteRequest) (*plugins
 	if err := m.office.Allow(ctx, "", name); err != nil {
 		return nil, err
 	}
-	owner, err := persons.Owner(name, r.View)
-	if err != nil {
-		return nil, err
-	}
-	if own, ok := strings.CutPrefix(owner, userOf("")); ok {
-		name = own
-	} else if !validID(name) {
-		name = ""
-	}
-	l, _, err := resetLetter(m.office, name, r.View)
+	l, err := letters.Evenly(ctx, r, func() (letters.Letter, error) { return m.findReset(name, r.View) })
 	if err != nil {
 		return nil, err
 	}
@@ -169,6 +160,21 @@ func (m *mails) askReset(ctx context.Context, r *plugins.RouteRequest) (*plugins
 	ops, err := m.office.Post(r.View, r.Now, l)
 	return &plugins.RoutePlan{Ops: ops, Response: plugins.RouteResponse{Status: http.StatusOK,
 		Body: []byte(`{"message":"A temporary reset password has been sent by mail"}`)}}, err
+}
+
+// findReset returns the resetLetter for a name or a confirmed address.
+func (m *mails) findReset(name string, r fsm.Reader) (letters.Letter, error) {
+	owner, err := persons.Owner(name, r)
+	if err != nil {
+		return letters.Letter{}, err
+	}
+	if own, ok := strings.CutPrefix(owner, userOf("")); ok {
+		name = own
+	} else if !validID(name) {
+		name = ""
+	}
+	l, _, err := resetLetter(m.office, name, r)
+	return l, err
 }
 
 // sentContext returns the placeholders in a body, which may be empty.

@@ -20,6 +20,7 @@ func TestProfile(t *testing.T) {
 	bob.do(200, search, "").has(`"name":"Ann","key":{"kty":"EC","x":"1"}}`)
 	bob.do(200, search[:len(search)-1], "").has(nobody)
 	bob.do(429, search, "").has(`"errno":117`)
+	ann.do(200, "POST batch", `{"requests":[{"method":"GET","path":"/people?id=x"},{"method":"GET","path":"/people?id=`+ann.id()+`"}]}`).has(nobody).has(`"Ann"`)
 	ann.do(200, "GET people?id=a/%00", "").has(nobody)
 	for _, wrong := range []string{`"key":{"d":"private"}`, `"key":1`, `"key":{"a":[[[[[]]]]]}`, `"name":1`, `"name":"a\nb"`, `"findable":"yes"`, `"id":"x"`,
 		`"email":"bob@example.com"`, `"name":"` + strings.Repeat("x", 20_000) + `"`} {
@@ -129,6 +130,7 @@ func TestEraseInSteps(t *testing.T) {
 	session.do(403, "DELETE people/me", "")
 	ann.do(202, "DELETE people/me", "")
 	ann.do(200, "DELETE people/me", "")
+	session.do(401, "GET people/me", "")
 	eve.do(403, "GET buckets/own", "")
 	eve.do(200, "GET people?id="+id, "").has(nobody)
 	ann.do(200, "GET buckets", "").has(nobody)

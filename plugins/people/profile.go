@@ -63,13 +63,19 @@ func (p *plugin) find(ctx context.Context, r *plugins.RouteRequest) (*plugins.Ro
 	if err := p.searches.Take(ctx, r.UserID, r.Query); err != nil {
 		return nil, err
 	}
+	found, err := letters.Evenly(ctx, r, func() ([]public, error) { return p.lookUp(r, user, address) })
+	return answer(http.StatusOK, found), err
+}
+
+// lookUp returns the user with an id or an address, if the sender may know.
+func (p *plugin) lookUp(r *plugins.RouteRequest, user, address string) (_ []public, err error) {
 	if address != "" {
 		if user, err = persons.Owner(address, r.View); err != nil {
 			return nil, err
 		}
 	}
-	if !strings.Contains(user, ":") { // for an unknown address too, so that it takes the same work
-		user = accountPrefix + cmp.Or(user, "-")
+	if !strings.Contains(user, ":") {
+		user = accountPrefix + user
 	}
 	person, err := persons.ByDigest(persons.Digest(user), r.View)
 	account, failed := accountOf(user, r.View)
@@ -83,7 +89,7 @@ func (p *plugin) find(ctx context.Context, r *plugins.RouteRequest) (*plugins.Ro
 	if exists && !secret || user == r.UserID {
 		found = append(found, public{user, nameOf(&person), person.Key})
 	}
-	return answer(http.StatusOK, found), errors.Join(err, failed)
+	return found, errors.Join(err, failed)
 }
 
 // show answers with the sender's profile.
