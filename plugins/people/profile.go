@@ -227,5 +227,5 @@ func erase(_ context.Context, r *plugins.RouteRequest) (*plugins.RoutePlan, erro
 	if !done {
 		status = http.StatusAccepted
 	}
-	return answer(status, map[string]string{"principal": r.UserID}), err
+	return answer(status, map[string]any{"principal": r.UserID, "deleted": done}), err
 }
