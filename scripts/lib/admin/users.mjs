@@ -134,7 +134,8 @@ export default [
       const { page } = user;
       await user.visit("#/users/account%3Awim", "wim");
       await page.getByRole("button", { name: "New password" }).click();
-      const password = await page.getByRole("dialog").getByLabel("Password").inputValue();
+      const password = await page.getByRole("dialog").getByLabel("Password", { exact: true }).inputValue();
+      await page.getByLabel("Your current password").fill("secret");
       await page.getByRole("button", { name: "Change the password" }).click();
       await user.message("wim has a new password").waitFor();
       await page.goto(`${user.server.url}/v1/admin/#/users`);
@@ -145,6 +146,11 @@ export default [
       await other.goto(`${user.server.url}/v1/admin/`);
       await user.signIn("wim", password, other);
       await other.getByRole("button", { name: "Signed in as wim" }).waitFor();
+      await other.goto(`${user.server.url}/v1/admin/#/users/account%3Awim`);
+      await other.getByRole("button", { name: "Delete", exact: true }).click();
+      await other.getByLabel("Your current password").fill(password);
+      await other.getByRole("dialog").getByRole("button", { name: "Delete" }).click();
+      await other.getByRole("button", { name: "Sign in", exact: true }).waitFor();
     },
   },
 ];

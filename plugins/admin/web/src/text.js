@@ -1217,6 +1217,8 @@ export const users = {
   password: 'Password',
   passwordHelp: 'Copy it now: nobody can read it later.',
   newPassword: 'New password',
+  current: 'Your current password',
+  wrongCurrent: 'That is not your current password.',
   setPassword: 'Change the password',
   changedPassword: (name) => `${name} has a new password, and is signed out everywhere.`,
   deleteTitle: (name) => `Delete the account ${name}?`,

@@ -1,4 +1,4 @@
-// Dialogs that create an account, or give it another password.
+// Dialogs that create an account, give it another password, or delete it.
 import { useState } from 'preact/hooks';
 import { ifNew, request } from '../api/client.js';
 import { basic, session } from '../api/session.js';
@@ -26,9 +26,8 @@ function randomPassword() {
   return password;
 }
 
-/** A dialog with a password, which whoever reads it can pass on. */
-function PasswordDialog({ title, action, save, onClose, children }) {
-  const [password, setPassword] = useState(randomPassword);
+/** A dialog that stays open and shows the error if saving fails. */
+function FormDialog({ title, action, kind = 'main', save, onClose, children }) {
   const [error, setError] = useState('');
   const [busy, setBusy] = useState(false);
   const submit = async (event) => {
@@ -36,7 +35,7 @@ function PasswordDialog({ title, action, save, onClose, children }) {
     setBusy(true);
     setError('');
     try {
-      await save(password);
+      await save();
       onClose();
     } catch (problem) {
       setError(problem.message);
@@ -47,24 +46,6 @@ function PasswordDialog({ title, action, save, onClose, children }) {
     <Dialog title={title} onClose={onClose}>
       <form class="form" onSubmit={submit}>
         {children}
-        <Field label={text.password} help={text.passwordHelp}>
-          {(props) => (
-            <div class="row">
-              <input
-                {...props}
-                class="input mono"
-                value={password}
-                onInput={(event) => setPassword(event.target.value)}
-                autocomplete="off"
-                spellcheck={false}
-                required
-              />
-              <Button icon="copy" only onClick={() => copy(password)}>
-                {common.copy}
-              </Button>
-            </div>
-          )}
-        </Field>
         {error && (
           <p class="bad" role="alert">
             {error}
@@ -72,12 +53,40 @@ function PasswordDialog({ title, action, save, onClose, children }) {
         )}
         <footer>
           <Button onClick={onClose}>{common.cancel}</Button>
-          <Button type="submit" kind="main" disabled={busy}>
+          <Button type="submit" kind={kind} disabled={busy}>
             {action}
           </Button>
         </footer>
       </form>
     </Dialog>
+  );
+}
+
+/** A dialog with a password, which whoever reads it can pass on. */
+function PasswordDialog({ save, children, ...dialog }) {
+  const [password, setPassword] = useState(randomPassword);
+  return (
+    <FormDialog {...dialog} save={() => save(password)}>
+      {children}
+      <Field label={text.password} help={text.passwordHelp}>
+        {(props) => (
+          <div class="row">
+            <input
+              {...props}
+              class="input mono"
+              value={password}
+              onInput={(event) => setPassword(event.target.value)}
+              autocomplete="off"
+              spellcheck={false}
+              required
+            />
+            <Button icon="copy" only onClick={() => copy(password)}>
+              {common.copy}
+            </Button>
+          </div>
+        )}
+      </Field>
+    </FormDialog>
   );
 }
 
@@ -117,13 +126,66 @@ export function NewAccount({ onClose, onMade }) {
   );
 }
 
+/** Whether this is the account of the user who is signed in. */
+export const isOwn = (name) => session.value?.user === `account:${name}`;
+
+/** Changes the user's own account. The server needs the password for that: a session is not enough. */
+async function changeOwn(method, name, password, body) {
+  try {
+    await request(method, accountPath(name), { body, authorization: basic(name, password) });
+  } catch (problem) {
+    throw problem.status === 401 ? new Error(text.wrongCurrent) : problem;
+  }
+}
+
+function CurrentPassword({ value, onChange }) {
+  return (
+    <Field label={text.current}>
+      {(props) => (
+        <input
+          {...props}
+          class="input"
+          type="password"
+          value={value}
+          onInput={(event) => onChange(event.target.value)}
+          autocomplete="current-password"
+          required
+          autofocus
+        />
+      )}
+    </Field>
+  );
+}
+
 /** @param {{name: string, onClose: () => void}} props */
 export function NewPassword({ name, onClose }) {
+  const [current, setCurrent] = useState('');
   const save = async (password) => {
-    await request('PATCH', accountPath(name), { body: { data: { password } } });
-    // The new password ends all sessions of the account, also this one.
-    if (session.value.user === `account:${name}`) await enter(basic(name, password), { account: name });
+    const body = { data: { password } };
+    if (isOwn(name)) {
+      await changeOwn('PATCH', name, current, body);
+      // The new password ends all sessions of the account, also this one.
+      await enter(basic(name, password), { account: name });
+    } else {
+      await request('PATCH', accountPath(name), { body });
+    }
     say(text.changedPassword(name));
   };
-  return <PasswordDialog title={text.newPassword} action={text.setPassword} save={save} onClose={onClose} />;
+  return (
+    <PasswordDialog title={text.newPassword} action={text.setPassword} save={save} onClose={onClose}>
+      {isOwn(name) && <CurrentPassword value={current} onChange={setCurrent} />}
+    </PasswordDialog>
+  );
+}
+
+/** @param {{name: string, onClose: () => void, onDeleted: () => void}} props */
+export function DeleteOwn({ name, onClose, onDeleted }) {
+  const [current, setCurrent] = useState('');
+  const save = () => changeOwn('DELETE', name, current).then(onDeleted);
+  return (
+    <FormDialog title={text.deleteTitle(name)} action={common.remove} kind="danger" save={save} onClose={onClose}>
+      <p>{text.deleteText}</p>
+      <CurrentPassword value={current} onChange={setCurrent} />
+    </FormDialog>
+  );
 }

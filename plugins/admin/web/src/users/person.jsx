@@ -9,12 +9,13 @@ import { access, common, users as text } from '../text.js';
 import { Button } from '../ui/button.jsx';
 import { ask } from '../ui/dialog.jsx';
 import { say } from '../ui/toast.jsx';
-import { NewPassword } from './password.jsx';
+import { DeleteOwn, isOwn, NewPassword } from './password.jsx';
 import { because, reach } from './reach.js';
 
 /** @param {{principal: string}} props such as account:bob */
 export function Person({ principal }) {
   const [changing, setChanging] = useState(false);
+  const [leaving, setLeaving] = useState(false);
   const name = nameOf(principal);
   const account = principal.startsWith('account:') ? principal.slice('account:'.length) : null;
   return (
@@ -27,7 +28,7 @@ export function Person({ principal }) {
             <Button icon="lock" onClick={() => setChanging(true)}>
               {text.newPassword}
             </Button>
-            <Button icon="trash" kind="danger" onClick={() => remove(account)}>
+            <Button icon="trash" kind="danger" onClick={() => (isOwn(account) ? setLeaving(true) : remove(account))}>
               {common.remove}
             </Button>
           </div>
@@ -36,8 +37,14 @@ export function Person({ principal }) {
         {!readonly.value && <Erase principal={principal} name={name} />}
       </div>
       {changing && <NewPassword name={account} onClose={() => setChanging(false)} />}
+      {leaving && <DeleteOwn name={account} onClose={() => setLeaving(false)} onDeleted={() => deleted(account)} />}
     </main>
   );
+}
+
+function deleted(name) {
+  say(text.deleted(name));
+  go(href(['users']));
 }
 
 async function remove(name) {
@@ -45,8 +52,7 @@ async function remove(name) {
   if (!(await ask({ ...question, typed: name }))) return;
   try {
     await request('DELETE', `/accounts/${encodeURIComponent(name)}`);
-    say(text.deleted(name));
-    go(href(['users']));
+    deleted(name);
   } catch (error) {
     say(error.message, { bad: true });
   }
