@@ -114,7 +114,7 @@ admin-small: build #- the most important of them
 prose: #- long sentences, clumsy words and spelling in the documentation
 	@vale="$$(scripts/lib/tools.sh vale)" || { echo "lint: without vale, the language of the documentation is not checked"; exit 0; }; \
 	  "$$vale" test --coverage scripts/lib/vale; \
-	  "$$vale" --no-global --output line $(filter-out docs/results/%,$(wildcard *.md docs/*.md docs/*/*.md))
+	  "$$vale" --no-global --output line $(filter-out docs/results/%,$(wildcard *.md docs/*.md docs/*/*.md clients/js/*.md))
 
 .PHONY: fmt
 fmt: ## format all Go files

@@ -154,7 +154,11 @@ export class LiveList implements List<Fields> {
     });
     const items = await Promise.all(entries.map((entry) => this.#item(entry, head)));
     if (anew) this.#items.clear();
-    entries.forEach(({ id }, i) => this.#items.set(id, items[i]));
+    for (const [i, item] of items.entries()) {
+      const shows = item.record && matches(item.record, this.#where);
+      if (shows || item.waits || item.unsent || item.lost) this.#items.set(entries[i].id, item);
+      else this.#items.delete(entries[i].id);
+    }
     this.#head = head;
     const drafts = this.#drafts;
     this.#drafts = drafts.filter(({ at = Infinity }) => at > head.clock);

@@ -142,7 +142,9 @@ export class Outbox {
     const whole = await this.#tab.http.send("POST", "/batch", { requests }, headers);
     const answers: Answer[] = whole.body?.responses ?? [whole];
     const signedOut = answers.some(({ status }) => status === 401);
-    const unanswered = whole.status < 300 ? !whole.body?.responses : mustWait(whole);
+    // The page of a proxy or of a hotel's network says nothing about the edits.
+    const genuine = whole.body?.responses || whole.body?.errno || whole.status === 413;
+    const unanswered = !genuine || mustWait(whole);
     if (signedOut) this.#tab.renew();
     if (signedOut || unanswered || answers.some(mustWait)) {
       const asked = Number(whole.headers?.get("Retry-After")) * 1000;

@@ -1,6 +1,6 @@
 // What lists promise besides the seven rules.
 import assert from "node:assert/strict";
-import { mkdtempSync, rmSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import { join as joinPath } from "node:path";
@@ -64,17 +64,36 @@ async function withoutStream(world) {
 }
 
 async function limits(world) {
-  const settings = { "kinto.batch_max_requests": 4, "quinto.limit_body_bytes": 100_000 };
+  const settings = { "kinto.batch_max_requests": 4 };
   const { join, stored } = await family(world, await world.cluster(settings, 1));
   const tab = await join("alice");
   await tab.context().setOffline(true);
   await tab.evaluate(async () => {
-    for (let i = 0; i < 20; i++) await list.create({ text: "x".repeat(i === 9 ? 5e6 : 1) }, `r${i}`);
+    for (let i = 0; i < 20; i++) await list.create({ text: "x".repeat(i === 9 ? 2e7 : 1) }, `r${i}`);
   });
   await tab.context().setOffline(false);
   await settled(tab);
   assert.equal(Object.keys(await stored()).length, 19);
   assert.deepEqual(await tab.evaluate(() => list.unsent.map((u) => u.error.status)), [413]);
+}
+
+async function proxyPage(world) {
+  const { join, put, stored } = await family(world);
+  await put("a", {});
+  const tab = await join("alice");
+  await tab.route("**/batch", (route) => route.fulfill({ status: 404, body: "Gone" }), { times: 2 });
+  await tab.evaluate(() => list.remove("a"));
+  await settled(tab);
+  assert.deepEqual(await stored(), {});
+}
+
+async function readme(world) {
+  const { url } = await world.cluster();
+  const tab = await world.tab(await world.device(), url);
+  const code = readFileSync(joinPath(dist, "../README.md"), "utf8").match(/```js\n(.*?)```/s)[1];
+  const content = code.replace('"quinto"', '"/quinto.min.js"').replace("http://127.0.0.1:8888", url);
+  await tab.addScriptTag({ type: "module", content });
+  await sees(tab, () => q.list("tasks").records.some(({ done, pending }) => done && !pending));
 }
 
 async function crash(world) {
@@ -160,6 +179,8 @@ export default [
   { name: "an answer shows without a stream, on another origin", small: true, run: withoutStream },
   { name: "React's hooks keep the letters and the cursor of an input", small: true, run: react },
   { name: "a record that is too large does not hold up the others", run: limits },
+  { name: "a proxy's 404 does not count as a removal", run: proxyPage },
+  { name: "the example of the package's README", run: readme },
   { name: "an edit outlives kill -9 of the browser", run: crash },
   { name: "10,000 records", run: large },
 ];
