@@ -61,7 +61,10 @@ export async function unseal(uri: string, row: Fields | undefined, edits: Edit[]
   if (keys) {
     row &&= await keys.open(uri, row);
     edits = await Promise.all(
-      edits.map(async (edit) => ({ ...edit, data: edit.data && (await keys.open(uri, edit.data)) })),
+      edits.map(async (edit) => ({
+        ...edit,
+        data: edit.data && (await keys.open(uri, edit.data)),
+      })),
     );
   }
   return [row, edits] as const;

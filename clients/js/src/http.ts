@@ -30,7 +30,9 @@ export function uriOf(path: string, { user }: Head) {
 
 /** Calls the user's own bucket "default", so that the server creates its lists on first use. */
 export const aliased = (uri: string, { user }: Head) =>
-  uri.replace(/^\/buckets\/([^/?]+)/, (all, id) => (id === user?.bucket ? "/buckets/default" : all));
+  uri.replace(/^\/buckets\/([^/?]+)/, (all, id) =>
+    id === user?.bucket ? "/buckets/default" : all,
+  );
 
 export class Http {
   nodes: string[];
@@ -93,7 +95,8 @@ export class Http {
       const answer = await this.send(method, path, content, fields);
       const { status, body } = answer;
       if (status && status < 300) return body;
-      if (!temporary(answer) || tries === TRIES || !navigator.onLine) throw new Refused(status, body);
+      if (!temporary(answer) || tries === TRIES || !navigator.onLine)
+        throw new Refused(status, body);
       await new Promise((resolve) => setTimeout(resolve, backoff(tries - 1)));
     }
   }

@@ -35,7 +35,12 @@ export function connect(node: string | string[], options?: { name?: string }): Q
     list(path, { where = {}, keys } = {}) {
       if (!lists.has(keys)) lists.set(keys, {});
       const filter = JSON.stringify(where, Object.keys(where).sort());
-      return (lists.get(keys)![path + filter] ??= new LiveList(tab, path, JSON.parse(filter), keys));
+      return (lists.get(keys)![path + filter] ??= new LiveList(
+        tab,
+        path,
+        JSON.parse(filter),
+        keys,
+      ));
     },
     uri: (path) => uriOf(path, tab.head),
     request: requester(tab),

@@ -24,7 +24,13 @@ const RETRY = 5000;
 
 const text = (value: unknown) =>
   JSON.stringify(value, (_, part) =>
-    isObject(part) ? Object.fromEntries(Object.keys(part).sort().map((k) => [k, part[k]])) : part,
+    isObject(part)
+      ? Object.fromEntries(
+          Object.keys(part)
+            .sort()
+            .map((k) => [k, part[k]]),
+        )
+      : part,
   );
 const same = (a: unknown, b: unknown) => text(a) === text(b);
 

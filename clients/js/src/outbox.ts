@@ -4,12 +4,18 @@ import { bearer } from "./credentials.js";
 import { type Entry, type Head, recordURI, type Transaction } from "./disk.js";
 import { apply, combine, unseal } from "./edits.js";
 import { aliased, type Answer, temporary } from "./http.js";
+import { Refused } from "./refused.js";
 import type { Tab } from "./tab.js";
 import { backoff, serial } from "./tasks.js";
 import type { Cipher } from "./types.js";
 
 /** The default of the server's `batch_max_requests`. */
 const BATCH = 25;
+/**
+ * Just below the default of `quinto.limit_body_bytes`. The server hangs up on a larger request, and
+ * a browser that is still sending then sees no 413. Such a batch would block the queue forever.
+ */
+const BATCH_BYTES = 4_000_000;
 
 /** The request for one record. */
 interface Part {
@@ -118,18 +124,25 @@ export class Outbox {
     });
   });
 
-  /** Makes the parts of a batch. An edit that cannot be encrypted is parked. */
+  /** Makes the parts of a batch. Edits that are too large, or cannot be encrypted, are parked. */
   async #pack(entries: Entry[], head: Head) {
-    const made = await Promise.allSettled(entries.map((entry) => prepare(entry, head, this.#keys)));
+    let parts: Part[] | undefined;
+    const failed: [Entry, Partial<Refused>][] = [];
+    let total = 0;
+    for (const entry of entries) {
+      try {
+        const part = await prepare(entry, head, this.#keys);
+        const bytes = new TextEncoder().encode(JSON.stringify(part.request)).length;
+        if (bytes > BATCH_BYTES) throw new Refused(413, { message: "The record is too large" });
+        if ((total += bytes) > BATCH_BYTES) break;
+        (parts ??= []).push(part);
+      } catch (error) {
+        failed.push([entry, error as Error]);
+      }
+    }
     return async (tx: Transaction) => {
-      let parts: Part[] | undefined;
-      for (const [i, part] of made.entries()) {
-        if (part.status === "fulfilled") {
-          (parts ??= []).push(part.value);
-        } else {
-          const entry = await tx.entry(entries[i].uri, entries[i].id);
-          tx.save({ ...entry, error: [0, { message: `${part.reason}` }] });
-        }
+      for (const [{ uri, id }, { status = 0, message }] of failed) {
+        tx.save({ ...(await tx.entry(uri, id)), error: [status, { message }] });
       }
       return parts;
     };

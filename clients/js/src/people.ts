@@ -35,11 +35,11 @@ async function newToken(tab: Tab, credentials?: Fields, data = {}): Promise<stri
 /** Makes a session that of all tabs. */
 async function adopt(tab: Tab, token: string) {
   const get = (path: string) => tab.http.request("GET", path, undefined, bearer(token));
-  // In this order, because the root is answered without waiting for the node to catch up.
-  const profile = await get("/people/me").catch(() => get("/sessions"));
-  const { id, bucket } = (await get("/")).user ?? {};
-  if (!id) throw new Refused(401);
-  const user: User = { id, bucket, name: id.replace(/.*?:/, ""), email: profile.data.email };
+  await get("/sessions"); // refuses a wrong token, which the root does not
+  const root = await get("/");
+  const { id, bucket } = root.user;
+  const email = root.capabilities.people && (await get("/people/me")).data.email;
+  const user: User = { id, bucket, name: id.replace(/.*?:/, ""), email };
   await tab.disk.write(({ head }) => Object.assign(head, { user, token, renewed: Date.now() }));
   await tab.look();
   return user;
@@ -118,7 +118,7 @@ export function sharing(tab: Tab) {
       const patch = ["read", "write"].flatMap((name) =>
         (name === right ? ["add"] : ["add", "remove"]).map((op) => ({
           op,
-          path: `/permissions/${name}/${id}`,
+          path: `/permissions/${name}/${id.replaceAll("~", "~0").replaceAll("/", "~1")}`,
         })),
       );
       const headers = { "Content-Type": "application/json-patch+json" };

@@ -66,7 +66,8 @@ const harms = {
   "leader killed": (run) => run.cluster.killLeader(),
   "oldest tab closed": (run, device) => replaceTabs(run, device, 1),
   "all tabs closed": (run, device) => replaceTabs(run, device, 2),
-  "network off or on": (run, device) => device.context.setOffline((device.offline = !device.offline)),
+  "network off or on": (run, device) =>
+    device.context.setOffline((device.offline = !device.offline)),
   async "tab frozen"(run, device) {
     const wake = await freeze(device.tabs[0]);
     await sleep(run.draw(5) || run.small ? 300 : 7000); // long enough to lose the lead
@@ -74,9 +75,12 @@ const harms = {
   },
   async "answers lost"(run, device) {
     for (const tab of device.tabs) {
-      await tab.evaluate((left) => {
-        window.beforeAnswer = () => left-- > 0 && Promise.reject(new TypeError("lost"));
-      }, 1 + run.draw(3));
+      await tab.evaluate(
+        (left) => {
+          window.beforeAnswer = () => left-- > 0 && Promise.reject(new TypeError("lost"));
+        },
+        1 + run.draw(3),
+      );
     }
   },
 };
@@ -97,10 +101,16 @@ async function prepare(world) {
     run.devices.push(device);
   }
   const shared = Array.from({ length: SHARED }, (_, i) => `shared${i}`);
-  for (const [list, ids] of [["list", [...shared, ...run.doomed]], ["sealed", shared]]) {
+  for (const [list, ids] of [
+    ["list", [...shared, ...run.doomed]],
+    ["sealed", shared],
+  ]) {
     const [tab] = run.devices[0].tabs;
     for (const id of ids) run.expected[list][id] = {};
-    await type(tab, ids.map((id) => [list, "create", {}, id]));
+    await type(
+      tab,
+      ids.map((id) => [list, "create", {}, id]),
+    );
     await shows(tab, run.expected[list], list);
   }
   return run;
@@ -131,11 +141,12 @@ async function marathon(world) {
   const run = await prepare(world);
   const { devices, draw } = run;
   const counts = {};
-  for (let left = []; run.made < run.total; ) {
+  for (let left = []; run.made < run.total;) {
     if (!left.length) left = Object.keys(harms);
     const [harm] = left.splice(draw(left.length), 1);
     counts[harm] = (counts[harm] ?? 0) + 1;
-    for (const device of devices) device.typing = type(device.tabs[draw(2)], drawEdits(run, device));
+    for (const device of devices)
+      device.typing = type(device.tabs[draw(2)], drawEdits(run, device));
     await Promise.all([harms[harm](run, devices[draw(3)]), ...devices.map(({ typing }) => typing)]);
   }
   for (const { context } of devices) await context.setOffline(false);
@@ -145,5 +156,9 @@ async function marathon(world) {
 }
 
 export default [
-  { name: "none is lost while tabs, nodes and the network come and go", small: true, run: marathon },
+  {
+    name: "none is lost while tabs, nodes and the network come and go",
+    small: true,
+    run: marathon,
+  },
 ];

@@ -5,7 +5,10 @@ import { until } from "./until.mjs";
 
 /** Returns the token of a new session. */
 export const newToken = (cluster, name) =>
-  until("a session is open", async () => (await cluster.api("POST", "/sessions", {}, name)).data.token);
+  until(
+    "a session is open",
+    async () => (await cluster.api("POST", "/sessions", {}, name)).data.token,
+  );
 
 /** Passwords are slow, so each user of a cluster signs in only once. */
 async function tokenOf(cluster, name) {

@@ -63,7 +63,10 @@ async function twoFields(world) {
     [true, "client_wins", { x: 2, y: 2 }, { x: 2, y: 2 }],
     [true, "manual", { x: 2 }, { x: 1, y: 0 }, 1],
   ];
-  for (const [guarded, strategy, fields, want, conflicts = 0] of cases.slice(0, world.small ? 2 : 7)) {
+  for (const [guarded, strategy, fields, want, conflicts = 0] of cases.slice(
+    0,
+    world.small ? 2 : 7,
+  )) {
     const [id, count] = await tab.evaluate(edit, [guarded, strategy, fields]);
     assert.deepEqual([(await stored())[id], count], [want, conflicts]);
   }
@@ -74,7 +77,9 @@ async function automatic(world) {
   const first = await withKinto(await join("alice"));
   const second = await withKinto(await open(first.context()));
   for (const tab of [first, second]) {
-    await tab.evaluate(() => void (window.c = guard(collection("shared"), q, { strategy: "manual" })));
+    await tab.evaluate(
+      () => void (window.c = guard(collection("shared"), q, { strategy: "manual" })),
+    );
   }
   const has = (records) =>
     world.until("the server has it", async () => !assert.deepEqual(await stored(), records));

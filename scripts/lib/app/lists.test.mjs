@@ -27,7 +27,10 @@ async function conflicts(world) {
   await tab.context().setOffline(false);
   await settled(tab);
   const unsent = await tab.evaluate(() => list.unsent.map((u) => [u.id, u.error.status, u.data]));
-  assert.deepEqual(unsent.sort(), [["deleted", 404, { text: "kept" }], ["guarded", 412, { at: 1 }]]);
+  assert.deepEqual(unsent.sort(), [
+    ["deleted", 404, { text: "kept" }],
+    ["guarded", 412, { at: 1 }],
+  ]);
   await tab.evaluate(() => list.unsent.find(({ id }) => id === "guarded").retry());
   const [fields, guarded, typed] = [{ x: 1, y: 2 }, 1, { a: 2, b: 1 }].map((at) => ({ at }));
   await shows(tab, { fields, guarded, typed });
@@ -41,7 +44,11 @@ async function filters(world) {
     [window.one, window.two] = ["1", "2"].map((column) => q.list(path, { where: { column } }));
   });
   await sees(tab, () => one.state === "live" && two.state === "live" && said.some((m) => m.drop));
-  for (const [column, has, lacks] of [["1", "one", "two"], ["2", "two", "one"], ["1", "one", "two"]]) {
+  for (const [column, has, lacks] of [
+    ["1", "one", "two"],
+    ["2", "two", "one"],
+    ["1", "one", "two"],
+  ]) {
     await put("a", { column });
     await shows(tab, { a: { column } }, has);
     await shows(tab, {}, lacks);
@@ -69,7 +76,8 @@ async function limits(world) {
   const tab = await join("alice");
   await tab.context().setOffline(true);
   await tab.evaluate(async () => {
-    for (let i = 0; i < 20; i++) await list.create({ text: "x".repeat(i === 9 ? 2e7 : 1) }, `r${i}`);
+    for (let i = 0; i < 20; i++)
+      await list.create({ text: "x".repeat(i === 9 ? 5e6 : 1) }, `r${i}`);
   });
   await tab.context().setOffline(false);
   await settled(tab);
@@ -81,7 +89,9 @@ async function proxyPage(world) {
   const { join, put, stored } = await family(world);
   await put("a", {});
   const tab = await join("alice");
-  await tab.route("**/batch", (route) => route.fulfill({ status: 404, body: "Gone" }), { times: 2 });
+  await tab.route("**/batch", (route) => route.fulfill({ status: 404, body: "Gone" }), {
+    times: 2,
+  });
   await tab.evaluate(() => list.remove("a"));
   await settled(tab);
   assert.deepEqual(await stored(), {});
@@ -91,7 +101,9 @@ async function readme(world) {
   const { url } = await world.cluster();
   const tab = await world.tab(await world.device(), url);
   const code = readFileSync(joinPath(dist, "../README.md"), "utf8").match(/```js\n(.*?)```/s)[1];
-  const content = code.replace('"quinto"', '"/quinto.min.js"').replace("http://127.0.0.1:8888", url);
+  const content = code
+    .replace('"quinto"', '"/quinto.min.js"')
+    .replace("http://127.0.0.1:8888", url);
   await tab.addScriptTag({ type: "module", content });
   await sees(tab, () => q.list("tasks").records.some(({ done, pending }) => done && !pending));
 }

@@ -20,7 +20,11 @@ async function open(world, url, device) {
     for (const entry of ["account", "files", "passkeys"]) {
       Object.assign(window, await import(`/${entry}.js`));
     }
-    const refusal = (promise) => promise.then(() => "done", (error) => error.status ?? `${error}`);
+    const refusal = (promise) =>
+      promise.then(
+        () => "done",
+        (error) => error.status ?? `${error}`,
+      );
     Object.assign(window, { password, refusal, list: q.list("tasks") });
   }, password);
   return tab;
@@ -144,7 +148,10 @@ async function openID(world) {
   world.after(provider.stop);
   const { port, ini } = provider.settings;
   const includes = "includes = kinto.plugins.default_bucket quinto.people";
-  const server = await Server.start(world.quinto, { port, ini: ini.replace("includes =", includes) });
+  const server = await Server.start(world.quinto, {
+    port,
+    ini: ini.replace("includes =", includes),
+  });
   world.after(server.stop);
   const page = await (await world.device()).newPage();
   const query = new URLSearchParams({ scope: "openid email", callback: `${site}/#tokens=` });

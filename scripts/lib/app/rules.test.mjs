@@ -66,7 +66,10 @@ async function rowsWithPoint(world) {
   await put("b", { n: 2 });
   await put("c", { n: 3 });
   await sees(first, () => window.full);
-  await assert.rejects(first.evaluate(() => list.create({}, "b")), /full/);
+  await assert.rejects(
+    first.evaluate(() => list.create({}, "b")),
+    /full/,
+  );
   await shows(first, { a: { n: 1 } });
   await first.close();
   await cluster.killLeader();
@@ -129,7 +132,8 @@ async function restore(world) {
   const { cluster, join, put, stored } = await family(world, await world.cluster({}, 1));
   const [node] = cluster.nodes;
   const [data, archive] = ["data", "a.backup"].map((name) => joinPath(node.folder, name));
-  const quinto = (...args) => execFileSync(world.quinto, [...args, "--data", data], { stdio: "pipe" });
+  const quinto = (...args) =>
+    execFileSync(world.quinto, [...args, "--data", data], { stdio: "pipe" });
   await put("same", { n: 1 });
   await put("changed", { n: 1 });
   quinto("backup", "--to", archive);
@@ -143,7 +147,12 @@ async function restore(world) {
   await node.start();
   assert.deepEqual(byID(await sees(tab, () => window.lost)), { changed: { n: 2 }, new: { n: 3 } });
   await shows(tab, { same: { n: 1 }, changed: { n: 1 } });
-  await tab.evaluate(() => list.create(lost.find(({ id }) => id === "new"), "new"));
+  await tab.evaluate(() =>
+    list.create(
+      lost.find(({ id }) => id === "new"),
+      "new",
+    ),
+  );
   await settled(tab);
   assert.deepEqual(await stored(), { same: { n: 1 }, changed: { n: 1 }, new: { n: 3 } });
 }
@@ -157,7 +166,10 @@ async function pendingShows(world) {
   await tab.evaluate(() => list.create({ n: 1 }, "a"));
   await sees(tab, () => window.asked && list.state === "offline" && list.pending === 1);
   await shows(tab, { a: { n: 1, pending: true } });
-  await assert.rejects(tab.evaluate(() => q.signOut()), /not sent/);
+  await assert.rejects(
+    tab.evaluate(() => q.signOut()),
+    /not sent/,
+  );
   await tab.context().setOffline(false);
   await shows(tab, { a: { n: 1 } });
 }
