@@ -48,6 +48,7 @@ func Bump(list, now, requested Timestamp, hasRequested, exact bool) (object, new
 // the index of the last entry.
 type applier struct {
 	writes    *writes
+	deriver   Deriver // nil: none
 	meta      meta
 	lists     map[Path]*ListInfo  // read or changed in this batch; finish writes them
 	known     map[Path]indexEntry // index rows as the batch leaves them; the transactions of an entry often compare the same ones

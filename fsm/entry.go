@@ -107,7 +107,7 @@ func (a *applier) putEntry(t *Txn, i int) (Object, error) {
 	if !old.Exists() {
 		l.Count++
 	}
-	return o, errors.Join(a.place(&o), a.holdAll(&o))
+	return o, errors.Join(a.place(&o), a.derive(o.Path, &old, &o), a.holdAll(&o))
 }
 
 // ref returns what an entry stores about the object at p, if e is the object's index row.
@@ -153,14 +153,14 @@ func (a *applier) dropEntries(op *Op) error {
 		if other {
 			continue
 		}
-		_, l, err := a.vacate(p)
+		old, l, err := a.vacate(p)
 		if err != nil {
 			return err
 		}
 		l.Count--
 		gone = true
 		a.known[p] = indexEntry{}
-		if err := a.writes.delete(indexKey(p)); err != nil {
+		if err := errors.Join(a.writes.delete(indexKey(p)), a.derive(p, &old, &Object{})); err != nil {
 			return err
 		}
 	}

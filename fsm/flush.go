@@ -20,7 +20,7 @@ func (a *applier) flush(t *Txn, i int) error {
 	a.rangesDeleted = true
 	a.forgetGrantLists()
 	*a.untouched = untouched{}
-	err = a.leaveGroups("", r)
+	err = errors.Join(a.clearDerived(""), a.leaveGroups("", r))
 	for _, space := range []byte{spaceObject, spaceIndex, spaceList, spaceMember, spaceMembers, spaceHold, spaceHeld, spaceGrant, spaceGrantList, spaceEntryIndex, spaceUsage} {
 		err = errors.Join(err, a.writes.deleteRange([]byte{space}, []byte{space + 1}))
 	}

@@ -19,7 +19,11 @@ import (
 type FSM struct {
 	store *store.Store
 	cache objectCaches
-	// Only Apply and Restore use these.
+
+	deriver Deriver // nil: none
+	// writing is the lock of Apply, Restore and Derive, for the fields below. It is a channel,
+	// because that serves in order: a builder that calls Derive in a loop never overtakes Apply.
+	writing   chan struct{}
 	seen      *seen
 	untouched *untouched
 	writes    *writes
@@ -52,7 +56,7 @@ var _ raft.BatchingFSM = (*FSM)(nil)
 // Open returns the state machine of an open store. ErrCorrupt or ErrUnknownType: the state is
 // damaged, or a newer binary wrote it. ErrClosed: the store is closed.
 func Open(s *store.Store) (*FSM, error) {
-	f := &FSM{store: s, cache: newObjectCaches(), writes: newWrites(), halted: make(chan struct{})}
+	f := &FSM{store: s, cache: newObjectCaches(), writing: make(chan struct{}, 1), writes: newWrites(), halted: make(chan struct{})}
 	h := s.Acquire()
 	if h == nil {
 		return nil, ErrClosed
@@ -118,6 +122,8 @@ func (f *FSM) Apply(l *raft.Log) any { return f.ApplyBatch([]*raft.Log{l})[0] }
 // an entry that cannot be decoded, that belongs to another cluster, or that the store cannot
 // apply, because the node would then differ from the others.
 func (f *FSM) ApplyBatch(logs []*raft.Log) []any {
+	f.writing <- struct{}{}
+	defer func() { <-f.writing }()
 	out := make([]any, len(logs))
 	h := f.store.Acquire()
 	if h == nil {
@@ -132,6 +138,7 @@ func (f *FSM) ApplyBatch(logs []*raft.Log) []any {
 	}
 	a := newApplier(f.writes.begin(h.DB()), m, f.hot, f.seen, f.untouched)
 	defer a.writes.close()
+	a.deriver = f.deriver
 	for i, l := range logs {
 		if err := f.entry(a, l, &out[i]); err != nil {
 			halt = fmt.Errorf("%w: entry %d: %w", ErrHalted, l.Index, err)
@@ -178,7 +185,7 @@ func (f *FSM) entry(a *applier, l *raft.Log, out *any) error {
 }
 
 func (f *FSM) commit(a *applier) error {
-	if err := a.finish(f.store.AppliedKey()); err != nil {
+	if err := errors.Join(a.finish(f.store.AppliedKey()), a.finishDerived()); err != nil {
 		return err
 	}
 	f.stateMu.Lock()
@@ -347,6 +354,8 @@ func (s *snapshot) Release() { s.handle.Release() }
 // Restore replaces the state by a received snapshot. The new state is built and checked beside
 // the old one, and then replaces it together with everything that is cached in memory.
 func (f *FSM) Restore(rc io.ReadCloser) error {
+	f.writing <- struct{}{}
+	defer func() { <-f.writing }()
 	err := f.store.Install(rc, func(h *store.Handle) error {
 		m, err := readMeta(h.DB())
 		if err != nil {
@@ -358,6 +367,9 @@ func (f *FSM) Restore(rc io.ReadCloser) error {
 			return fmt.Errorf("%w: snapshot of cluster %q into the state of %q", ErrCorrupt, m.ClusterID, id)
 		}
 		f.mu.Unlock()
+		if err := f.adopt(h.DB(), &m); err != nil {
+			return err
+		}
 		f.stateMu.Lock()
 		defer f.stateMu.Unlock()
 		f.db, f.hot, f.seen, f.untouched = h.DB(), newHot(&m), newSeen(&m), &untouched{}

@@ -33,6 +33,7 @@ func (a *applier) put(t *Txn, i int) (Object, error) {
 	err = errors.Join(
 		a.grants(o.Path, &old, &o),
 		a.place(&o),
+		a.derive(o.Path, &old, &o),
 		a.members(o.Path, old.Members, o.Members, o.Revision),
 		a.event(t, i, &o, &old, e))
 	return o, err
@@ -58,7 +59,7 @@ func (a *applier) remove(t *Txn, i int) (Object, error) {
 	o.LastModified, l.Timestamp = Bump(l.Timestamp, t.Now, op.LastModified, op.HasTime, imported || op.Exact)
 	o.Revision = a.next(l)
 	l.Tombstones++
-	if err := errors.Join(a.place(&o), a.members(o.Path, old.Members, nil, o.Revision), a.grants(o.Path, &old, &o)); err != nil {
+	if err := errors.Join(a.place(&o), a.derive(o.Path, &old, &o), a.members(o.Path, old.Members, nil, o.Revision), a.grants(o.Path, &old, &o)); err != nil {
 		return o, err
 	}
 	if !old.Exists() {
@@ -165,7 +166,7 @@ func (a *applier) event(t *Txn, i int, o, old *Object, e Event) error {
 // clearTree deletes everything below root, of any size, as ranges of keys.
 func (a *applier) clearTree(root Path, r Revision) error {
 	a.rangesDeleted = true
-	err := a.leaveGroups(root, r)
+	err := errors.Join(a.clearDerived(root), a.leaveGroups(root, r))
 	err = errors.Join(err, a.clearHolds(root), a.clearUsage(root), a.touchTree(root))
 	for _, space := range []byte{spaceObject, spaceIndex, spaceList, spaceMembers, spaceGrant} {
 		start, end := treeSpan(space, root)

@@ -35,6 +35,9 @@ func (p *Plan) endpoint(r *protocol.Request, at *routes.Endpoint) (*reply.Reply,
 	if err != nil {
 		return nil, err
 	}
+	if at == p.indexes {
+		return p.showIndexes(r, who)
+	}
 	asked := &plugins.RouteRequest{Method: r.Method, Path: r.Path, Query: r.Query, Base: r.URL(""), Params: at.Params(r.Path), Header: r.Header,
 		Body: r.Body, UserID: who.User, Is: who.Is, Principals: who.All, View: p.state, Now: p.now, Client: r.Client,
 		BySession: session.IsToken(r.Header["authorization"]),

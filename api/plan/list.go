@@ -19,8 +19,9 @@ import (
 // listing is a GET, HEAD or DELETE of a list.
 type listing struct {
 	*call
-	q     *query.Query
-	began fsm.Timestamp // last_modified of the list when its first page was read; 0 where that is not its ETag
+	q       *query.Query
+	began   fsm.Timestamp // last_modified of the list when its first page was read; 0 where that is not its ETag
+	filling *query.Page   // while page runs; an index stops when it is complete
 
 	// For the header Quinto-Query.
 	how      string // the name of the source
@@ -236,6 +237,7 @@ func (l *listing) page(from *source) (objects []query.Object, more bool, err err
 		most = l.cfg.Limits.PageBytes // of what the order depends on
 	}
 	page := l.q.NewPage(most)
+	l.filling = page
 	var noPlace error
 	err = l.scanShown(from, func(o *fsm.Object, v query.Object) bool {
 		if v.Revision = uint64(o.Revision); deletes {

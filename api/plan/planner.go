@@ -68,6 +68,7 @@ type Planner struct {
 	hooks      []plugins.BeforeCommit
 	table      *kinds.Table
 	endpoints  routes.Table
+	indexes    *routes.Endpoint // one of them
 	aliases    []plugins.Alias
 	other      func(context.Context, *protocol.Request) *protocol.Response
 	cors       *cors.Policy
@@ -122,6 +123,7 @@ func New(o Options) (*Planner, error) {
 	if p.endpoints, err = routes.New(append([]plugins.Route{p.explainRoute()}, o.Endpoints...)); err != nil {
 		return nil, err
 	}
+	p.indexes = p.endpoints.Add([]plugins.Route{indexesRoute()})
 	if o.Attachments != nil {
 		p.rules, p.attachments = o.Attachments, p.endpoints.Add(attachmentRoutes())
 	}

@@ -141,6 +141,9 @@ func (w *write) store(data canon.Value) (*reply.Reply, error) {
 			return nil, err
 		}
 	}
+	if err := w.checkIndexes(op.Data); err != nil {
+		return nil, err
+	}
 	if err := w.checkAttachmentField(op.Data); err != nil {
 		return nil, err
 	}

@@ -156,6 +156,8 @@ type Page struct {
 	size int  // of the data in heap, in bytes
 	most int  // the object that reaches this size is the last one
 	more bool // there was an object that belongs after the page
+
+	refused int
 }
 
 // NewPage returns an empty page. The object with which its data reaches this many bytes is the last
@@ -173,6 +175,7 @@ func (p *Page) Add(obj Object) {
 	}
 	if p.ends(len(p.heap.rows), p.size) && p.q.compare(&r, &p.heap.rows[0]) > 0 {
 		p.more = true
+		p.refused++
 		return
 	}
 	obj.Data, obj.Words, obj.score = slices.Clone(obj.Data), nil, r.score
@@ -193,6 +196,13 @@ func (p *Page) Bytes() int { return p.size }
 
 // Full reports whether no further object of an ordered scan can belong to the page.
 func (p *Page) Full() bool { return p.more }
+
+// Refused counts the matches that came after all objects of a complete page. Whatever comes after
+// one of them in the order of the query cannot belong to the page either.
+func (p *Page) Refused() int { return p.refused }
+
+// Reset empties the page.
+func (p *Page) Reset() { *p = *p.q.NewPage(p.most) }
 
 // Objects returns the objects of the page in order. more says whether another page follows. Call it
 // once, at the end.

@@ -293,6 +293,8 @@ type Limits struct {
 	Connections int
 	// Streams limits the live streams of the node, and UserStreams those of one user.
 	Streams, UserStreams int
+	// Indexes limits the indexes that a collection can declare.
+	Indexes int
 	// PendingWrites limits the writes that wait for the log on the leader. Above it, writes get
 	// 503.
 	PendingWrites int

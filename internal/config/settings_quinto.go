@@ -90,6 +90,7 @@ func limitSettings() []Setting {
 		limit("key_bytes", "1024", 64, mib, "Maximum length of a key in an object.", func(c *Config) any { return &c.Limits.JSONKeyBytes }),
 		limit("connections", "10000", 1, 1_000_000, "Maximum number of client connections of a node. When it is reached, idle ones are closed for new ones.", func(c *Config) any { return &c.Limits.Connections }),
 		limit("streams", "10000", 0, 1_000_000, "Maximum number of live streams of a node. They do not count as connections.", func(c *Config) any { return &c.Limits.Streams }),
+		limit("indexes", "10", 0, 10, "Maximum number of indexes that a collection can declare. Those that exist stay.", func(c *Config) any { return &c.Limits.Indexes }),
 		limit("user_streams", "1000", 0, 1_000_000, "Maximum number of live streams of one user on a node.", func(c *Config) any { return &c.Limits.UserStreams }),
 		limit("pending_writes", "8192", 1, 1_000_000, "Maximum number of writes that wait for the log on the leader.", func(c *Config) any { return &c.Limits.PendingWrites }),
 		limit("listeners", "64", 1, 256, "Maximum number of event listeners in the settings.", func(c *Config) any { return &c.Limits.Listeners }),

@@ -7,12 +7,14 @@
 package index
 
 import (
+	"bytes"
 	"fmt"
 	"regexp"
 	"slices"
 	"strings"
 
 	"quinto/internal/canon"
+	"quinto/internal/words"
 )
 
 // Limits of the declarations of a collection.
@@ -20,7 +22,6 @@ const (
 	MaxIndexes    = 10
 	MaxEach       = 2 // indexes with Each
 	MaxFields     = 3
-	MaxTextFields = 8
 	MaxFieldBytes = 128 // of the name of a field
 	MaxFieldDepth = 5   // parts of a name with dots
 )
@@ -42,6 +43,9 @@ type Flaw struct {
 
 // Declarations returns the part of a collection's data that declares indexes, or nil.
 func Declarations(collection canon.Value) canon.Value {
+	if !bytes.Contains(collection, []byte(`indexes":`)) { // much faster than parsing a large schema
+		return nil
+	}
 	all, _ := collection.GetPath("quinto", "indexes")
 	return all
 }
@@ -103,7 +107,7 @@ func (d *Def) parse(place string, v canon.Value) (flaw *Flaw) {
 		case "fields":
 			d.Fields, problem = parseFields(v, MaxFields)
 		case "text":
-			d.Text, problem = parseFields(v, MaxTextFields)
+			d.Text, problem = parseFields(v, words.MaxFields)
 		case "each":
 			d.Each, problem = parseFlag(v)
 		case "count":

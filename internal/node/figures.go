@@ -14,7 +14,7 @@ func (n *Node) figures() []plugins.Figure {
 		return nil
 	default:
 	}
-	all := append(n.raftFigures(), n.storeFigures()...)
+	all := slices.Concat(n.raftFigures(), n.storeFigures(), n.indexFigures())
 	all = append(append(all, n.wires.figures()...), n.filesFigures()...)
 	all = append(append(all, n.placesFigures()...), n.turnsFigures()...)
 	return append(append(all, n.dispatchFigures()...), n.backupFigures()...)

@@ -28,6 +28,7 @@ import (
 	"quinto/fsm/store"
 	"quinto/internal/config"
 	"quinto/internal/files"
+	"quinto/internal/index"
 	"quinto/plugins"
 	"quinto/plugins/dispatch"
 )
@@ -60,6 +61,7 @@ type Node struct {
 	listener   net.Listener
 	store      *store.Store
 	state      *fsm.FSM
+	indexes    *index.Keeper
 	cluster    *cluster.Node
 	files      *files.Store // nil without attachments
 	plugins    *plugins.Set
@@ -91,6 +93,7 @@ func Open(ctx context.Context, o Options) (*Node, error) {
 		}
 		return nil, errors.Join(err, n.release())
 	}
+	n.indexes.Start()
 	n.wg.Go(n.watch)
 	n.wg.Go(n.sweepLinks)
 	n.wg.Go(n.expireUploads)
@@ -241,7 +244,10 @@ func (n *Node) openState(events *cluster.StoreEvents) error {
 	if n.store, err = store.Open(options); err != nil {
 		return fmt.Errorf("data folder %q: %w", n.config.Cluster.DataDir, err)
 	}
-	n.state, err = fsm.Open(n.store)
+	if n.state, err = fsm.Open(n.store); err != nil {
+		return err
+	}
+	n.indexes, err = index.Open(n.state, index.Options{Log: n.log.Named("index"), HasRoom: n.hasRoomForIndexes})
 	return err
 }
 
@@ -318,6 +324,7 @@ func (n *Node) close() error {
 	if err != nil {
 		n.log.Warn("some requests were cut off", "error", err)
 	}
+	n.indexes.Close(ctx)
 	n.wg.Wait()
 	return errors.Join(closing, n.release())
 }

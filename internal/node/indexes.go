@@ -1,0 +1,19 @@
+package node
+
+import "quinto/plugins"
+
+// hasRoomForIndexes reports whether indexes may be built. They stop well before writes do.
+func (n *Node) hasRoomForIndexes() bool {
+	disk, err := n.store.DiskUsage()
+	return err != nil || disk.AvailBytes >= 2*uint64(n.config.Health.MinFreeBytes)
+}
+
+func (n *Node) indexFigures() []plugins.Figure {
+	s := n.indexes.Stats()
+	return []plugins.Figure{
+		counter("index.faults", "Indexes that differed from their records, and were built again.", float64(s.Faults)),
+		counter("index.overloads", "Indexes that would have delayed a large write, and were built again.", float64(s.Overloads)),
+		counter("index.built_objects", "Objects that were read to build indexes.", float64(s.Built)),
+		gauge("index.waiting_lists", "Lists that wait for work on their indexes.", float64(s.Waiting)),
+	}
+}
