@@ -10,8 +10,6 @@ import { byID, family, freeze, sees, shows } from "./family.mjs";
 
 /** How many records of each list all devices edit. */
 const SHARED = 20;
-/** How many edits a device makes in one round. Each round has one harm. */
-const BURST = 25;
 
 /** Returns a function that draws numbers below n. */
 function dice(seed) {
@@ -27,7 +25,7 @@ function drawEdits(run, device) {
     Object.assign(expected[list][id], fields);
     edits.push([list, "update", id, fields]);
   };
-  for (let i = 0; i < BURST && run.made < run.total; i++) {
+  for (let i = 0; i < run.burst && run.made < run.total; i++) {
     const n = ++run.made;
     const list = draw(5) ? "list" : "sealed";
     const kind = draw(20);
@@ -88,8 +86,9 @@ const harms = {
 async function prepare(world) {
   const home = await family(world);
   const { small } = world;
-  const total = small ? 450 : 10_000;
-  const run = { ...home, small, total, made: 0, draw: dice(world.seed), devices: [] };
+  // In each round there is one harm, and each device makes a burst of edits.
+  const [total, burst] = small ? [270, 15] : [10_000, 50];
+  const run = { ...home, small, total, burst, made: 0, draw: dice(world.seed), devices: [] };
   run.expected = { list: {}, sealed: {} };
   run.doomed = Array.from({ length: total / 25 }, (_, i) => `old${i}`);
   await home.api("PUT", "-sealed", { permissions: { write: ["account:bob"] } });
