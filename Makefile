@@ -258,6 +258,12 @@ timing: #- the time of an answer must not tell who has an account (docs/results/
 mutants: #- plant bugs that the judge of `make faults` must find (docs/results/mutants.md)
 	$(call script,faults) mutants --out docs/results/mutants.md
 
+HISTORIES ?= 200
+
+.PHONY: indexes
+indexes: #- answers from indexes must equal those of a scan, and planted bugs must be found (docs/results/indexes.md)
+	scripts/lib/indexes.sh $(SEED) $(HISTORIES)
+
 .PHONY: failover
 failover: #- measure how long no write is acknowledged when the leader is killed, is stopped, or has a disk that hangs (docs/results/failover.md)
 	$(call script,faults) failover --count $(KILLS) --out docs/results/failover.md

@@ -22,13 +22,16 @@ import (
 	"quinto/internal/words"
 )
 
-var seeds = flag.Uint64("seeds", 4, "number of histories for TestAnswersEqualAScan, from $SEED on")
+var seeds = flag.Uint64("seeds", 3, "number of histories for TestAnswersEqualAScan, from $SEED on")
 
 // TestAnswersEqualAScan sends the same requests to a node without indexes and to two nodes with
 // them. These build at random moments, a step at a time. They also lag, crash, get snapshots, and
 // run as a release without indexes for a while.
 func TestAnswersEqualAScan(t *testing.T) {
 	first, _ := strconv.ParseUint(os.Getenv("SEED"), 10, 64)
+	if testing.Short() {
+		*seeds = 1
+	}
 	seen := map[string]int{}
 	for seed := first; seed < first+*seeds && !t.Failed(); seed++ {
 		t.Run(fmt.Sprint("SEED=", seed), func(t *testing.T) {

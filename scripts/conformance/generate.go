@@ -62,7 +62,7 @@ var (
 func generate(seed uint64, backend string) sequence {
 	m := &maker{r: rand.New(rand.NewPCG(seed, 26)), backend: backend, spoke: map[string][]int{}, made: map[string]bool{}}
 	m.drawn = m.r.IntN(3) == 0
-	m.begin()
+	m.begin(seed%2 == 1)
 	for n := minSteps + m.r.IntN(maxSteps-minSteps); len(m.steps) < n; {
 		m.add(m.any())
 	}
@@ -80,21 +80,38 @@ func pick[T any](m *maker, values []T) T { return values[m.r.IntN(len(values))] 
 func (m *maker) chance(n int) bool { return m.r.IntN(n) == 0 }
 
 // begin creates a bucket, a collection and some records, which are needed to test nearly all of
-// Kinto's rules.
-func (m *maker) begin() {
+// Kinto's rules. The collection may get indexes, which to Kinto are just data.
+func (m *maker) begin(indexed bool) {
 	bucket := step{method: "PUT", path: "/buckets/{b}", user: "alice"}
 	if m.chance(2) {
 		bucket.body = m.body("bucket", m.data("bucket"), m.permissions("bucket"))
 	}
 	m.add(bucket)
 	coll := step{method: "PUT", path: "/buckets/{b}/collections/c", user: "alice"}
-	if m.chance(2) {
-		coll.body = m.body("collection", nil, m.permissions("collection"))
+	var data, permissions any
+	if indexed {
+		data = map[string]any{"quinto": map[string]any{"indexes": indexes()}}
+	}
+	shared := m.chance(2)
+	if shared {
+		permissions = m.permissions("collection")
+	}
+	if indexed || shared {
+		coll.body = m.body("collection", data, permissions)
 	}
 	m.add(coll)
 	for _, id := range records[:m.r.IntN(4)] {
 		m.add(step{method: "PUT", path: "/buckets/{b}/collections/c/records/" + id, user: pick(m, users), body: m.body("record", m.data("record"), m.permissions("record"))})
 	}
+}
+
+// indexes declares an index for each field that queries use.
+func indexes() map[string]any {
+	all := map[string]any{"items": map[string]any{"fields": []any{"l"}, "each": true}}
+	for i, fields := range [][]any{{"n"}, {"s", "n"}, {"o.k"}, {"v"}, {"l"}, {"id"}, {"o"}, {"missing", "s"}, {"deleted"}} {
+		all[fmt.Sprint("by", i)] = map[string]any{"fields": fields, "count": i%2 == 0}
+	}
+	return all
 }
 
 // add numbers a step, and remembers what later ones can refer to.
