@@ -20,6 +20,8 @@ const budgets = {
   files: 1024,
   account: 1024,
   passkeys: 1024,
+  crypto: 3072,
+  push: 1024,
 };
 /** Sources that are not entries, but have public types. */
 const publicTypes = ["types", "refused"];

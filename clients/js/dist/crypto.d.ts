@@ -1,0 +1,39 @@
+import { type Cipher, type Quinto, type Right } from "./index.js";
+/** The keys of a list. Give them to `list` as the option `keys`. */
+export interface Keys extends Cipher {
+    /**
+     * Stands for the list's keys, its members and their public keys, and changes with them. If all
+     * members see the same one, the server has replaced none of these.
+     */
+    readonly fingerprint: string;
+    /** The ids of the users who have the newest key. */
+    readonly members: string[];
+    /**
+     * Gives a name or a user id all keys and a right, by default "write". `null` takes the right
+     * away, and makes a new key for the others. 404: this user has never called `unlock`.
+     */
+    share(user: string, right?: Right | null): Promise<void>;
+    /** Makes a new key for what is written from now on. */
+    rotate(): Promise<void>;
+}
+/**
+ * Returns the keys of a list as they are now, in the same object each time. It makes them if the
+ * list has none. 403: they are not shared with this user. 409: they do not continue the keys that
+ * this device knows; `trust` accepts them all the same.
+ */
+export interface KeysOf {
+    (path: string, options?: {
+        trust?: boolean;
+    }): Promise<Keys>;
+    /** Whether the user had a recovery code at the time of `unlock`. */
+    readonly recoverable: boolean;
+}
+/**
+ * Opens the user's private key with the passphrase or the recovery code. The first call makes the
+ * key. 403: the passphrase is wrong. It works offline if it has worked on this device before.
+ */
+export declare function unlock(q: Quinto, passphrase: string): Promise<KeysOf>;
+/** Returns a new code that `unlock` takes instead of the passphrase. It replaces the last one. */
+export declare function recoveryCode(q: Quinto): Promise<string>;
+/** Replaces the passphrase, after `unlock`. The private key and the recovery code stay. */
+export declare const changePassphrase: (q: Quinto, passphrase: string) => Promise<void>;
