@@ -180,7 +180,8 @@ clients: build demo-tools ## the official clients on three nodes, each through i
 	QUINTO_BIN=$(BIN) scripts/clients
 
 # `make import` runs from-kinto.md, the tests of ./plugins run write-a-plugin.md, and programs write the results.
-PAGES ?= $(filter-out docs/tutorials/from-kinto.md docs/how-to/write-a-plugin.md docs/results/%,$(wildcard *.md docs/*.md docs/*/*.md))
+# `make app-test` runs first-application.md and docs/app.
+PAGES ?= $(filter-out docs/app/% docs/tutorials/first-application.md docs/tutorials/from-kinto.md docs/how-to/write-a-plugin.md docs/results/%,$(wildcard *.md docs/*.md docs/*/*.md))
 
 .PHONY: docs-run
 docs-run: build demo-tools #- every command in the documentation, and what it must print; PAGES=docs/how-to/backup.md runs one page

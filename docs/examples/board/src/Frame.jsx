@@ -1,0 +1,1 @@
+../../react/src/Frame.jsx

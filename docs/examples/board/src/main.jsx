@@ -1,0 +1,1 @@
+../../react/src/main.jsx
