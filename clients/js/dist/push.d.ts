@@ -2,7 +2,8 @@ import { type Quinto } from "./index.js";
 /**
  * Asks for notifications when others change these lists, which replace the ones before. Call it
  * from a click. `worker` is the service worker that shows them; its scope must include the page.
- * Returns false if the user or the browser refuses. 501: the server does not send any.
+ * Returns false if the user or the browser refuses. 501: the server does not send any. 403: a list
+ * does not exist yet, or the user cannot read it; the other lists are on.
  */
 export declare function enablePush(q: Quinto, lists: string[], worker?: string): Promise<boolean>;
 /**

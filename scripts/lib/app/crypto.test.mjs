@@ -86,7 +86,8 @@ const PHRASE = "seven herons cross the lake";
 
 /** Returns tabs of new users, with `keysOf`. The first has `keys` of its list at `uri`. */
 async function unlocked(world, count) {
-  const cluster = await world.cluster();
+  const plugins = "kinto.plugins.accounts kinto.plugins.default_bucket quinto.people";
+  const cluster = await world.cluster({ "kinto.includes": plugins }, count);
   const tabs = await Promise.all(Array.from({ length: count }, async (_, i) => {
     const tab = await world.tab(await world.device(), cluster.urls[i]);
     tab.id = await tab.evaluate(async ([password, phrase]) => {

@@ -16,10 +16,8 @@ export const root = fileURLToPath(new URL("../../..", import.meta.url));
 export const exec = promisify(execFile);
 export const tool = createRequire(`${process.env.CLIENT_TOOLS}/`);
 
-const seed = process.argv.includes("--seed") ? process.argv[process.argv.indexOf("--seed") + 1] : 1;
-
 /** Whether it is the turn of one among `count` tests to run in CI. */
-export const sampled = (index, count) => Number(seed) % count === index;
+export const sampled = (index, count) => (seed) => seed % count === index;
 
 /** Returns a folder that is deleted after the test. */
 export function scratch(world) {
