@@ -48,6 +48,7 @@ async function openBook(trust = false) {
     if (error.status === 403) location.hash = ""; // no longer shared
     throw error;
   });
+  if (path !== (location.hash.slice(1) || own)) return; // the user has moved on
   book?.unsubscribe();
   $("notes").replaceChildren();
   $("heading").textContent = nameOf(path);

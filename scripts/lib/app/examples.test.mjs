@@ -32,7 +32,7 @@ async function workTogether(cluster, alice, bob) {
   if (cluster.nodes[0].running) await cluster.heal();
   await cluster.nodes[0].kill();
   await add(bob, "Written in a tunnel");
-  await bob.field("Buy milk").click();
+  await bob.field("Buy milk").press("Space");
   await bob.stored(2);
   await bob.page.reload();
   await bob.state("offline, 2 to send");
@@ -133,7 +133,7 @@ async function board(world) {
   }));
   const all = (step) => Promise.all([ann, ben, cleo, dan, eva].map(step));
   const card = ({ page }, name) => page.getByRole("article", { name });
-  const unfold = (person, name) => card(person, name).locator("summary").click();
+  const unfold = (person, name) => card(person, name).locator("summary").press("Enter");
 
   const titles = ["Hut by the lake", "Rent bicycles", "Pick a date"];
   const [hut, bicycles, date] = titles;
@@ -195,6 +195,14 @@ async function oneCommand(world) {
       await alice.press("I have written it down");
     }
     await alice.state("live");
+    if (name === "react") {
+      const port = await freePort();
+      terminal(world, `npm run dev -- --port ${port}`, `${root}/docs/examples/react`, { QUINTO_URL: url });
+      await until("Vite runs", () => fetch(`http://localhost:${port}`));
+      await alice.page.goto(`http://localhost:${port}`);
+      await alice.join("alice", "Sign in");
+      await alice.state("live");
+    }
     await alice.device.close();
     await stop();
   }

@@ -121,7 +121,8 @@ export class Person {
 
   field = (name, within = this.page) => within.getByLabel(name, { exact: true });
   button = (name, within = this.page) => within.getByRole("button", { name, exact: true });
-  press = (name, within) => this.button(name, within).click();
+  // By keyboard, because changes of others can move a button from under the mouse.
+  press = (name, within) => this.button(name, within).press("Enter");
   sees = (text) => this.page.getByText(text).filter({ visible: true }).first().waitFor();
   state = (text) => this.sees(new RegExp(`^${text}$`));
 

@@ -46,7 +46,7 @@ async function tutorial(world) {
   await alice.enter("Share with", "bob");
   await alice.sees("Shared.");
   await bob.page.reload();
-  await bob.field("Milk").click();
+  await bob.field("Milk").press("Space");
   await until("Alice sees the tick", () => alice.field("Milk").isChecked());
   await bob.inspect("tutorial");
   if (world.small) await alice.installed();
