@@ -215,6 +215,11 @@ func show(ctx context.Context, s Service, w *watch.Watch, v *fsm.View, e *fsm.Ev
 		return nil, &resetError{"flushed"}
 	case e.Action == fsm.ActionDeleteTree && scope.Under(e.Path):
 		return nil, &resetError{"deleted"}
+	case e.Action == fsm.ActionUpdate && scope == e.Path.Child("records"):
+		if other, err := w.Redefines(s.Change(v, e)); err != nil || !other {
+			return nil, err
+		}
+		return nil, &resetError{"permissions"}
 	case !covers(scope, e.Path):
 		return nil, nil
 	}

@@ -17,6 +17,7 @@ func toOpenAPI31(doc object) object {
 			if method == "parameters" {
 				upgradeParameters(entry.([]any))
 			} else {
+				addQueries(entry.(object))
 				upgradeOperation(entry.(object))
 			}
 		}

@@ -271,18 +271,21 @@ func TestParseFields(t *testing.T) {
 }
 
 func FuzzParse(f *testing.F) {
-	for _, qs := range []string{"", "_limit=1&_sort=-a,b&_token=e30=", "in_a=1,%22x%22&like_b=*x*", "_since=%221%22&contains_a=[1]", "a.b=1&%FF", "_fields=a.b,c"} {
+	for _, qs := range []string{"", "_limit=1&_sort=-a,b&_token=e30=", "in_a=1,%22x%22&like_b=*x*", "_since=%221%22&contains_a=[1]", "a.b=1&%FF", "_fields=a.b,c",
+		`any=[{"a":1},{"none":[{"in_b":[1,2],"search":"x"}]}]`, `all=[{"contains_a":{}},{"min_last_modified":"1"}]`,
+		`search="a b" c* 東京&_sort=-search&_limit=1`, "_group=a,b.c&_sum=a"} {
 		f.Add(qs)
 	}
 	objects := randomObjects(f, rand.New(rand.NewPCG(1, 1)), 20)
 	f.Fuzz(func(t *testing.T, qs string) {
-		q, err := Parse(qs, testOptions)
+		q, err := Parse(qs, fullOptions())
 		if err != nil {
 			if err.Error() == "" {
 				t.Fatal("empty error")
 			}
 			return
 		}
+		checkShortcuts(t, q, objects)
 		page, more := pageOf(q, objects)
 		if len(page) > q.Limit {
 			t.Fatalf("%d objects, limit %d", len(page), q.Limit)
@@ -297,7 +300,7 @@ func FuzzParse(f *testing.F) {
 			if err != nil {
 				return
 			}
-			if next, err := Parse(q.NextPage(token), testOptions); err == nil && next.After(page[len(page)-1]) {
+			if next, err := Parse(q.NextPage(token), fullOptions()); err == nil && next.After(page[len(page)-1]) {
 				t.Fatalf("the token of %q gives its object again", qs)
 			}
 		}

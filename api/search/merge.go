@@ -10,6 +10,7 @@ import (
 	"quinto/api/identity"
 	"quinto/api/plan"
 	"quinto/fsm"
+	"quinto/internal/words"
 )
 
 const (
@@ -38,6 +39,7 @@ type merge struct {
 	shown    int
 	bytes    int
 	searched int
+	text     words.Text // only saves allocations
 
 	named      map[fsm.Path]bool // lists that may have records for the user alone
 	namedKnown bool              // named is complete
@@ -51,8 +53,9 @@ type source struct {
 	at     fsm.Timestamp
 	id     string
 	shared *plan.Sharing
-	rows   int  // to read in the next step
-	read   bool // at and id are those of a record
+	fields *words.Fields // of the text index; nil: there is none
+	rows   int           // to read in the next step
+	read   bool          // at and id are those of a record
 }
 
 // hit is a record that was found.
@@ -132,7 +135,11 @@ func (m *merge) source(list fsm.Path) (*source, error) {
 			return nil, err
 		}
 	}
-	return &source{list: list, shared: shared, rows: min(minRows, m.mostRows)}, nil
+	s := &source{list: list, shared: shared, rows: min(minRows, m.mostRows)}
+	if m.indexed != nil {
+		_, s.fields, err = m.plan.TextIndex(list)
+	}
+	return s, err
 }
 
 // mayShare reports whether a list may have records that name the user in their own permissions.
@@ -221,7 +228,7 @@ func (m *merge) step(s *source) (more bool, err error) {
 		end.LastModified++
 	}
 	rows, bytes := 0, 0
-	err = m.view.Scan(s.list, fsm.ScanOptions{End: &end, Reverse: true, Tombstones: true, Borrow: true}, func(o *fsm.Object) bool {
+	err = m.scan(s, fsm.ScanOptions{End: &end, Reverse: true, Tombstones: true, Borrow: true}, func(o *fsm.Object) bool {
 		if more = rows >= s.rows || bytes >= maxStepBytes; more {
 			return false
 		}
@@ -230,7 +237,7 @@ func (m *merge) step(s *source) (more bool, err error) {
 		s.at, s.id, s.read = o.LastModified, o.Path.ID(), true
 		if !o.Deleted && s.shared.Includes(o) {
 			m.searched++
-			m.look(s.list, o)
+			m.look(s, o)
 		}
 		return m.view.Work().Spend(matchWork*len(o.Data)) == nil
 	})
@@ -238,17 +245,40 @@ func (m *merge) step(s *source) (more bool, err error) {
 	return more, errors.Join(err, m.view.Work().Spend(0), m.who.Err())
 }
 
+// scan reads the records of a list that may have the words.
+func (m *merge) scan(s *source, bounds fsm.ScanOptions, f func(*fsm.Object) bool) error {
+	if s.fields != nil {
+		if ok, err := m.plan.ScanWords(s.list, m.indexed, bounds, f); ok || err != nil {
+			return err
+		}
+	}
+	return m.view.Scan(s.list, bounds, f)
+}
+
+// match reports whether a record has the words, and which words to show in it. That depends on
+// whether an index is declared, not on whether it is built: all nodes find the same.
+func (m *merge) match(s *source, o *fsm.Object) (*wanted, bool) {
+	if s.fields == nil {
+		return &m.words, m.words.match(o.Path.ID(), o.Data)
+	}
+	_ = m.view.Work().Spend(s.fields.Passes() * len(o.Data)) // step asks for the error
+	m.text.Reset()
+	m.text.Read(s.fields, o.Data)
+	return &m.terms, m.indexed.Match(&m.text)
+}
+
 // look adds a record to the hits if it has the words. No more hits are kept than the answer can have.
-func (m *merge) look(list fsm.Path, o *fsm.Object) {
-	if !m.words.match(o.Path.ID(), o.Data) {
+func (m *merge) look(s *source, o *fsm.Object) {
+	found, ok := m.match(s, o)
+	if !ok {
 		return
 	}
-	h := hit{at: o.LastModified, list: list, id: o.Path.ID()}
+	h := hit{at: o.LastModified, list: s.list, id: o.Path.ID()}
 	i, _ := slices.BinarySearchFunc(m.hits, &h, func(one hit, h *hit) int { return one.compare(h) })
 	if i >= m.limit-m.shown {
 		return
 	}
-	h.json = m.appendHit(nil, o)
+	h.json = found.appendHit(nil, o)
 	m.hits = slices.Insert(m.hits, i, h)
 	m.hits = m.hits[:min(len(m.hits), m.limit-m.shown)]
 }

@@ -1,7 +1,9 @@
 // Package search finds records by words in them, in all collections that a user may read.
 //
-// There is no index: the records are read, the newest first. So a search takes as long as there are
-// records, and can stop at any place, from where the next request goes on.
+// The records are read, the newest first. So a search can stop at any place, from where the next
+// request goes on. In a collection with a text index, it looks for the beginnings of words in the
+// fields of the index, and only reads records that have them. Elsewhere it reads all, and finds the
+// words anywhere.
 package search
 
 import (
@@ -20,6 +22,7 @@ import (
 	"quinto/api/query"
 	"quinto/fsm"
 	"quinto/internal/canon"
+	"quinto/internal/words"
 )
 
 // Path is the endpoint, below the version prefix.
@@ -44,6 +47,9 @@ type Search struct {
 	planner *plan.Planner
 	who     *identity.Identity
 	words   wanted
+	// For collections with a text index: the query (nil: it is no use there), and its words.
+	indexed *words.Query
+	terms   wanted
 	limit   int
 	from    place
 	sealer  sealer
@@ -74,6 +80,12 @@ func New(r *protocol.Request, p *plan.Planner, v *fsm.View, who *identity.Identi
 		return refuse("q", "a word to search for is needed")
 	case len(s.words.all) > MaxWords:
 		return refuse("q", fmt.Sprintf("more than %d words", MaxWords))
+	}
+	if q, err := words.ParsePrefixes(text); err == nil && q.Len() > 0 {
+		s.indexed = q
+		for _, term := range q.Terms() {
+			s.terms.all = append(s.terms.all, []byte(term.Text))
+		}
 	}
 	if limit := values.Get("_limit"); limit != "" {
 		if s.limit, err = strconv.Atoi(limit); err != nil || s.limit < 1 {
@@ -147,13 +159,13 @@ func (s *Search) Run(ctx context.Context, stop func() bool, found func(hit []byt
 }
 
 // appendHit appends what is shown of a record: where it is, and where the words are in it.
-func (s *Search) appendHit(b []byte, o *fsm.Object) []byte {
+func (w *wanted) appendHit(b []byte, o *fsm.Object) []byte {
 	segments := strings.Split(string(o.Path), "/") // "", buckets, b, collections, c, records, r
 	b = canon.AppendString(append(b, `{"id":`...), o.Path.ID())
 	b = strconv.AppendInt(append(b, `,"last_modified":`...), int64(o.LastModified), 10)
 	b = canon.AppendString(append(b, `,"bucket_id":`...), segments[2])
 	b = canon.AppendString(append(b, `,"collection_id":`...), segments[4])
 	b = canon.AppendString(append(b, `,"uri":`...), string(o.Path))
-	b = s.words.appendMatches(append(b, `,"matches":`...), o.Path.ID(), o.Data)
+	b = w.appendMatches(append(b, `,"matches":`...), o.Path.ID(), o.Data)
 	return append(b, '}')
 }

@@ -13,8 +13,8 @@ import (
 // Limits of a search, besides its time.
 const (
 	// MaxWords is how many words a search can have, and MaxTextBytes how long all of them are.
-	MaxWords     = 10
-	MaxTextBytes = 500
+	MaxWords     = words.MaxWords
+	MaxTextBytes = words.MaxQueryBytes
 	// maxFields is how many fields a hit shows, maxFieldBytes how much of a field's name, and before
 	// and after how many letters around a match.
 	maxFields     = 3

@@ -162,25 +162,6 @@ func (w *Watch) readQuery(ctx context.Context, v *fsm.View) error {
 	return nil
 }
 
-// parse reads the query of a list. What a search in it means depends on the state.
-func (w *Watch) parse(ctx context.Context, v *fsm.View) (*query.Query, error) {
-	return w.o.Planner.Reader(ctx, v, w.o.Now()).StreamQuery(w.request.Query, w.scope)
-}
-
-// reparse reads the query again, and reports whether a change of the text index has given it
-// another meaning.
-func (w *Watch) reparse(ctx context.Context, v *fsm.View) (changed bool, err error) {
-	if !w.list || w.request.Query == "" {
-		return false, nil
-	}
-	q, err := w.parse(ctx, v)
-	if err != nil || q.SameSearch(w.query) {
-		return false, err
-	}
-	w.query = q
-	return true, nil
-}
-
 // authorize decides the GET. The result is nil for a feed, which everybody may read.
 func (w *Watch) authorize(ctx context.Context, v *fsm.View) (*plan.Get, error) {
 	if w.feed {

@@ -57,15 +57,6 @@ func (f *Fields) Passes() int {
 	return n
 }
 
-// Terms returns the words of a record, sorted, each once. None has a byte below '0'.
-func (f *Fields) Terms(data canon.Value) []string {
-	var t Text
-	t.Read(f, data)
-	terms := strings.Fields(string(t.words))
-	slices.Sort(terms)
-	return slices.Compact(terms)
-}
-
 // Text is the words of one record. The zero value is ready for Read. It is for one goroutine.
 type Text struct {
 	of *Fields // nil: nothing was read

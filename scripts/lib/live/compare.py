@@ -18,6 +18,7 @@ import random
 import sys
 import threading
 import time
+import urllib.parse
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, ".."))
@@ -31,7 +32,8 @@ BUCKET = "/buckets/b"
 GROUPS = BUCKET + "/groups"
 COLLECTIONS = BUCKET + "/collections"
 C1, C2 = f"{COLLECTIONS}/c1", f"{COLLECTIONS}/c2"
-LISTS = (f"{C1}/records", f"{C2}/records", f"{C1}/records?kind=1", COLLECTIONS, GROUPS)
+ANY = urllib.parse.quote('[{"kind":1},{"none":[{"in_id":["r1","r2","r3"]}]}]')
+LISTS = (f"{C1}/records", f"{C2}/records", f"{C1}/records?kind=1", f"{C2}/records?any={ANY}", COLLECTIONS, GROUPS)
 
 PAGE = """# Live streams beside GETs
 

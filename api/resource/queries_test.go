@@ -1,0 +1,158 @@
+package resource
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+
+	"quinto/api/protocol"
+	"quinto/api/watch"
+	"quinto/fsm"
+)
+
+// finds checks which records a user gets for a query, and returns the header Quinto-Query.
+func (c *client) finds(user, query, want string) string {
+	c.t.Helper()
+	r := c.want(200, "", user, "GET "+records+"?"+query, "")
+	if got := ids(c.t, r.Body); got != want {
+		c.t.Errorf("%s, %s: %q, want %q", user, query, got, want)
+	}
+	return r.Get(protocol.QueryHeader)
+}
+
+func TestFiltersThatHoldFilters(t *testing.T) {
+	c, _ := newClient(t, nil)
+	c.withRecords(5)
+	const ends = `any=[{"id":"r1"},{"min_n":4}]`
+	if pages := c.follow("GET " + records + "?_limit=2&" + ends); strings.Join(pages, "|") != "r5 r4|r1" {
+		t.Errorf("%q", pages)
+	}
+	for _, refused := range []string{`any=[{}]`, `none=[{"n":1}`, "_group=n", "_sum=n"} {
+		c.want(400, `"errno":107`, "alice", "DELETE "+records+"?"+refused, "")
+	}
+	c.want(200, "", "alice", "DELETE "+records+`?none=[{"n":5}]&`+ends, "")
+	c.finds("alice", "", "r5 r3 r2")
+}
+
+func TestAnswersSayHowTheyWereRead(t *testing.T) {
+	c, _ := newClient(t, nil)
+	c.withRecords(5)
+	for _, one := range [][3]string{{"_limit=1", "r5", "scan read=2"}, {"n=2", "r2", "scan read=5"}, {"n=text", "", "scan read=5"}, {"id=r1", "r1", "ids read=1"}} {
+		if got := c.finds("alice", one[0], one[1]); got != one[2] {
+			t.Errorf("%s: %q, want %q", one[0], got, one[2])
+		}
+	}
+}
+
+func TestQueriesAreAnnouncedOnceAllNodesKnowThem(t *testing.T) {
+	c, n := newClient(t, nil)
+	if hello := c.do("", "GET /", "").Body; strings.Contains(string(hello), `"queries"`) {
+		t.Errorf("%s", hello)
+	}
+	n.apply(fsm.Txn{Now: 1, Ops: []fsm.Op{{Type: fsm.OpSetFeatureLevel, Level: fsm.FeatureLevel7}}})
+	c.want(200, `"queries":{`, "", "GET /", "")
+}
+
+func TestSharedRecordsNeedNoScan(t *testing.T) {
+	c, _ := newClient(t, nil)
+	c.withRecords(5)
+	for i := range 30 { // each of them makes a scan ask for the time
+		c.want(201, "", "alice", fmt.Sprintf("PUT %s/long%d", records, i), `{"data":{"x":"`+strings.Repeat("x", 70<<10)+`"}}`)
+	}
+	bob := userOf(t, c, "bob")
+	cheap := func(status int) {
+		t.Helper()
+		if r := c.s.Do(&brief{context.Background(), 10}, request("bob", "GET "+records, "")); r.Status != status {
+			t.Errorf("%d, want %d", r.Status, status)
+		}
+	}
+	cheap(403)
+	c.want(201, "", "alice", "PUT /buckets/b/groups/g", fmt.Sprintf(`{"data":{"members":[%q]}}`, bob))
+	for i, readers := range []string{bob + `","/buckets/b/groups/g`, "/buckets/b/groups/g", "system.Authenticated", "system.Everyone"} {
+		c.want(200, "", "alice", fmt.Sprintf("PATCH %s/r%d", records, i+1), `{"permissions":{"read":["`+readers+`"]}}`)
+	}
+	c.want(200, "", "alice", "PATCH "+records+"/r1", `{"data":{"later":true}}`)
+	cheap(200)
+	if cost := c.finds("bob", "", "r1 r4 r3 r2"); cost != "" {
+		t.Errorf("bob learns %q", cost)
+	}
+	c.finds("bob", "_sort=last_modified&_limit=2", "r2 r3")
+	c.finds("bob", "_sort=-n&max_n=3", "r3 r2 r1")
+	c.finds("", "", "r4")
+	etag := c.want(200, `"count":4,"sum":10,`, "bob", "GET "+records+"?_sum=n", "").Get("ETag")
+	c.want(304, "", "bob", "GET "+records+"?_sum=n", "", "if-none-match", etag)
+	c.want(200, "", "alice", "DELETE /buckets/b/groups/g", "")
+	c.want(200, "", "alice", "DELETE "+records+"/r3", "")
+	c.finds("bob", "_since=1", "r1 r4")
+}
+
+// searchIn declares a text index.
+func (c *client) searchIn(fields string) {
+	c.t.Helper()
+	c.want(200, "", "alice", "PATCH /buckets/b/collections/c", `{"data":{"quinto":{"indexes":{"search":{"text":[`+fields+`]}}}}}`)
+}
+
+func withFoxes(t *testing.T) (*client, *loneNode) {
+	c, n := newClient(t, nil)
+	c.withRecords(0)
+	c.searchIn(`"title","body"`)
+	for i, data := range []string{`"title":"Brown fox"`, `"body":"the fox is brown, and was so in 2020"`, `"body":"fox"`, `"title":"forest","other":"fox"`} {
+		c.want(201, "", "alice", fmt.Sprintf("PUT %s/r%d", records, i+1), `{"data":{`+data+`}}`)
+	}
+	return c, n
+}
+
+func TestTextSearch(t *testing.T) {
+	c, _ := withFoxes(t)
+	for query, want := range map[string]string{"search=brown+fox": "r2 r1", `search="brown fox"`: "r1", "search=fo*": "r4 r3 r2 r1", "search=": "",
+		"search=2020": "r2", `search=fox&none=[{"search":"brown"}]`: "r3", `any=[{"search":"forest"},{"id":"r1"}]`: "r4 r1"} {
+		c.finds("alice", query, want)
+	}
+	if got := c.search("alice", "bro+202"); got != "b/collections/c/records/r2" {
+		t.Errorf("in everything: %q", got)
+	}
+	for _, method := range []string{"GET ", "DELETE "} {
+		if pages := c.follow(method + records + "?search=fox&_sort=-search&_limit=1"); strings.Join(pages, "|") != "r1|r3|r2" {
+			t.Errorf("%s: %q", method, pages)
+		}
+	}
+}
+
+func TestStreamsSearch(t *testing.T) {
+	c, n := withFoxes(t)
+	ctx := context.Background()
+	if _, _, refusal := c.s.Watch(ctx, request("alice", "GET "+records+"?_group=n", ""), "", 0); refusal == nil || refusal.Status != 400 {
+		t.Errorf("a stream of groups: %v", refusal)
+	}
+	w, v, refusal := c.s.Watch(ctx, request("alice", "GET "+records+"?search=brown", ""), "", 0)
+	if refusal != nil {
+		t.Fatalf("%s", refusal.Body)
+	}
+	from := v.Revision()
+	v.Close()
+	for _, change := range [][2]string{{"r1", "red"}, {"r3", "brown"}, {"r4", "green"}} {
+		c.want(200, "", "alice", "PATCH "+records+"/"+change[0], `{"data":{"title":"`+change[1]+`"}}`)
+	}
+	c.want(200, "", "alice", "PATCH /buckets/b/collections/c", `{"data":{"note":1}}`)
+	c.searchIn(`"title"`)
+	v, _ = n.View(ctx, fsm.Freshness{})
+	defer v.Close()
+	var got []any
+	v.Events(from, func(e *fsm.Event) bool {
+		if e.Path.List() == records {
+			verdict, _ := w.Judge(ctx, c.s.Change(v, e))
+			got = append(got, verdict)
+		} else {
+			redefines, _ := w.Redefines(c.s.Change(v, e))
+			got = append(got, redefines)
+		}
+		return true
+	})
+	if fmt.Sprint(got...) != fmt.Sprint(watch.Left, watch.Show, watch.Ignore, false, true) {
+		t.Errorf("%v", got)
+	}
+	if changed, _, err := w.Recheck(ctx, v); !changed || err != nil {
+		t.Errorf("the search has other fields, and the stream goes on: %v", err)
+	}
+}
