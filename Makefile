@@ -336,6 +336,10 @@ bench-hooks: build #- what a trivial hook costs: the part of bench about it alon
 bench-big: build #- one node with 10,000,000 records, a quarter of an hour: restart after kill -9, memory
 	$(BENCH) --only '^big$$'
 
+.PHONY: bench-queries
+bench-queries: build #- filters, counts and searches beside PocketBase and Kinto, at 1 and 10 million records; MILLIONS=1 or 10: one size (docs/results/queries.md)
+	$(BENCH) --only '^queries-($(or $(MILLIONS),1|10))$$'
+
 .PHONY: bench-admin
 bench-admin: build #- the admin page against its budgets: sizes, first paint, 1,000,000 records (docs/results/admin.md)
 	QUINTO_BIN=$(BIN) scripts/admin-bench $(if $(SMALL),--small,--out docs/results/admin.md)

@@ -174,6 +174,11 @@ func (c *contender) has(ctx context.Context, records int) error {
 // put writes the records [from, to) through the API, in batches of size. pathOf returns their
 // paths.
 func (c *contender) put(ctx context.Context, from, to, size int, pathOf func(i int) string) error {
+	return c.putBatches(ctx, from, to, size, func(begin, end int) []byte { return batchOf(begin, end, pathOf) })
+}
+
+// putBatches is put for any records. batch returns the request body for some of them.
+func (c *contender) putBatches(ctx context.Context, from, to, size int, batch func(begin, end int) []byte) error {
 	group, ctx := errgroup.WithContext(ctx)
 	var next atomic.Int64
 	next.Store(int64(from))
@@ -181,7 +186,7 @@ func (c *contender) put(ctx context.Context, from, to, size int, pathOf func(i i
 		group.Go(func() error {
 			var begin, end int
 			s := c.session(i, fillConns, func(_ *rand.Rand, req *fasthttp.Request) check {
-				post(req, "http://bench/v1/batch", batchOf(begin, end, pathOf))
+				post(req, "http://bench/v1/batch", batch(begin, end))
 				return checkBatch(end - begin)
 			})
 			defer s.close()

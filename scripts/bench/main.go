@@ -2,7 +2,7 @@
 // and PocketBase, under a long load, with hooks, many records, files, live streams, webhooks and
 // slow connections.
 //
-//	go run ./scripts/bench                        the parts of docs/results/bench.md, but not `big`
+//	go run ./scripts/bench                        the parts of docs/results/bench.md, but not `big`; and queries-1
 //	go run ./scripts/bench --only 'live|notify'   other parts, by name
 //	go run ./scripts/bench --small                little of everything: seconds, and no figures to rely on
 //	go run ./scripts/bench --out docs/results     write the pages too
@@ -42,6 +42,8 @@ var parts = []struct {
 	{"steady", "bench.md", measureSteady},
 	{"hooks", "bench.md", measureHooks},
 	{"big", "bench.md", measureBig},
+	{"queries-1", "queries.md", measureQueries(10, 0)},
+	{"queries-10", "queries.md", measureQueries(100, 1)},
 	{"files", "files.md", measureFiles},
 	{"live", "live.md", measureLive},
 	{"notify", "notify.md", measureNotify},
@@ -78,7 +80,7 @@ func main() {
 }
 
 func parseFlags(args []string) (options, error) {
-	o := options{only: regexp.MustCompile("^(versus|rivals|profile|steady|hooks)$"), workloads: regexp.MustCompile("")}
+	o := options{only: regexp.MustCompile("^(versus|rivals|profile|steady|hooks|queries-1)$"), workloads: regexp.MustCompile("")}
 	f := flag.NewFlagSet("bench", flag.ContinueOnError)
 	f.IntVar(&o.rounds, "rounds", 3, "how often each cell is measured, alternating with the others")
 	f.DurationVar(&o.time, "time", 5*time.Second, "duration of one cell, after its warm-up")

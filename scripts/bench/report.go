@@ -201,6 +201,23 @@ workload asks for counts as an error, and not as an operation.
 one operation. It says more than the rates if the machine has other work. A ratio compares two cells
 of one round; absolute figures are this machine's.
 `,
+	"queries.md": `# Queries in figures
+
+This page is written by ` + "`make bench-queries`" + `. All three servers have the same records of 300 B,
+and run on one machine. One client sends a request after the other over HTTP, and checks each answer.
+Where a query has a value, it is mostly that of a random record.
+
+- quinto: one node, with indexes on the email, the status (with counts) and the price, and a text
+  index on the title, which has three to five words. It is filled through its API.
+- PocketBase 0.36.8: a column for each field, and indexes on the same three. The client is the
+  superuser, so no rules are checked. It only counts where the total is asked for.
+- Kinto on PostgreSQL: with the GIN index that its documentation recommends, which covers equality
+  in every field. Only the shared records have permissions of their own.
+
+The last two are filled by SQL. They have no text search, so they look for a part of the title.
+Ids rise with time on all three, which makes the load faster than with random ids. A dash means
+that the server was not asked, because it has no such query.
+`,
 	"files.md":  "# Attachments in figures\n\nThis page is written by `make bench-files`.\n",
 	"live.md":   "# Live streams\n\nThis page is written by `make bench-live`.\n",
 	"notify.md": "# Webhooks in figures\n\nThis page is written by `make bench-notify`.\n",

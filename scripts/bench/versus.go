@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -46,8 +45,14 @@ var postgresSettings = []string{
 	"shared_buffers=512MB", "max_wal_size=2GB", "max_connections=100",
 }
 
+// kintoSetup is what a part needs of Kinto.
+type kintoSetup struct {
+	kinto, postgres []string // further settings
+	fill            func(*contender, *servers.Postgres) error
+}
+
 // startKinto starts Kinto on granian and PostgreSQL, and fills it.
-func startKinto(ctx context.Context, dir string, records int) (_ *contender, versions string, err error) {
+func startKinto(ctx context.Context, dir string, setup kintoSetup) (_ *contender, versions string, err error) {
 	venv, err := servers.Tool(ctx, ".", "venv")
 	if err != nil {
 		return nil, "", err
@@ -56,7 +61,7 @@ func startKinto(ctx context.Context, dir string, records int) (_ *contender, ver
 	if err != nil {
 		return nil, "", err
 	}
-	pg, err := servers.StartPostgres(ctx, bin, filepath.Join(dir, "pg"), postgresSettings...)
+	pg, err := servers.StartPostgres(ctx, bin, filepath.Join(dir, "pg"), slices.Concat(postgresSettings, setup.postgres)...)
 	if err != nil {
 		return nil, "", err
 	}
@@ -73,14 +78,14 @@ func startKinto(ctx context.Context, dir string, records int) (_ *contender, ver
 		return nil, "", err
 	}
 	k, err := servers.StartKinto(ctx, servers.KintoOptions{
-		Venv: venv, Dir: dir, Name: "kinto", INI: servers.INI("basicauth", servers.OnPostgres(pg.URL("bench"))...), Granian: granianSettings,
+		Venv: venv, Dir: dir, Name: "kinto", INI: servers.INI("basicauth", append(servers.OnPostgres(pg.URL("bench")), setup.kinto...)...), Granian: granianSettings,
 	})
 	if err != nil {
 		return nil, "", err
 	}
 	c.Addrs, c.processes = []string{k.Addr}, []interface{ PID() int }{k, pg}
 	c.stop = func() error { return errors.Join(k.Kill(), pg.Stop()) }
-	if err := errors.Join(c.make(ctx, bucketPath, seedPath, loadPath), c.fillBySQL(ctx, pg, records)); err != nil {
+	if err := errors.Join(c.make(ctx, bucketPath, seedPath, loadPath), setup.fill(c, pg)); err != nil {
 		return nil, "", err
 	}
 	const script = `import platform, importlib.metadata as m
@@ -102,9 +107,7 @@ func (c *contender) fillBySQL(ctx context.Context, pg *servers.Postgres, records
 	if err = errors.Join(err, json.Unmarshal(body, &hello)); err != nil {
 		return err
 	}
-	r, to := io.Pipe()
-	go func() {
-		w := bufio.NewWriter(to)
+	r := piped(func(w io.Writer) {
 		// Without the trigger that would set the timestamp of each row.
 		fmt.Fprintln(w, "SET session_replication_role = replica;")
 		fmt.Fprintln(w, "COPY objects (id, parent_id, resource_name, last_modified, data, deleted) FROM STDIN;")
@@ -120,8 +123,7 @@ func (c *contender) fillBySQL(ctx context.Context, pg *servers.Postgres, records
 		}
 		fmt.Fprintln(w, `\.`)
 		fmt.Fprintln(w, "VACUUM ANALYZE; CHECKPOINT;")
-		to.CloseWithError(w.Flush())
-	}()
+	})
 	return errors.Join(pg.SQL(ctx, "bench", r), r.Close())
 }
 
@@ -136,7 +138,7 @@ type row struct {
 
 // measureVersus compares quinto with Kinto.
 func measureVersus(ctx context.Context, o options, dir string) (_ *part, err error) {
-	k, versions, err := startKinto(ctx, dir, o.records)
+	k, versions, err := startKinto(ctx, dir, kintoSetup{fill: func(c *contender, pg *servers.Postgres) error { return c.fillBySQL(ctx, pg, o.records) }})
 	if err != nil {
 		return nil, err
 	}
