@@ -23,6 +23,7 @@ const screens = {
   "#/data/shown/orders/o1?tab=api": "curl",
   "#/data/shown/orders/-/new": "If you leave this empty",
   "#/data/shown/orders/-/schema": "Make it from the data",
+  "#/data/shown/orders/-/indexes": "Text search",
   "#/data/shown/orders/-/settings": "Delete this collection",
   "#/data/shown/empty": "No records yet",
   "#/cluster": "1 of 1 ready",
@@ -49,6 +50,7 @@ export async function violations(page) {
 
 async function prepare(server) {
   await server.orders("shown", 12);
+  await server.api("PATCH", "/buckets/shown/collections/orders", { data: { quinto: { indexes: { search: { text: ["number", "address.city"] } } } } });
   await server.api("PUT", "/buckets/shown/collections/empty");
   await server.api("PUT", "/buckets/shown/groups/helpers", { data: { members: ["account:bob"] } });
 }

@@ -19,6 +19,7 @@ import history from "./history.mjs";
 import hooks from "./hooks.mjs";
 import hostile from "./hostile.mjs";
 import imports from "./import.mjs";
+import indexes from "./indexes.mjs";
 import list from "./list.mjs";
 import login from "./login.mjs";
 import operate from "./operate.mjs";
@@ -51,7 +52,7 @@ const patience = options.patience * 1000;
  */
 
 /** @type {Test[]} */
-const tests = [sizes, login, create, edit, attachments, list, bulk, imports, columns, history, undo, access, schema, search, cluster, operate, hooks, users, requests, hostile, all]
+const tests = [sizes, login, create, edit, attachments, list, bulk, imports, columns, history, undo, access, schema, indexes, search, cluster, operate, hooks, users, requests, hostile, all]
   .flat()
   .filter(({ name, small }) => (small || !options.small) && new RegExp(options.only).test(name));
 

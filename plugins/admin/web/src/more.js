@@ -9,6 +9,7 @@ export { History } from './data/history/index.jsx';
 export { Log } from './data/history/log.jsx';
 export { Past } from './data/history/past.jsx';
 export { Import } from './data/import/index.jsx';
+export { Indexes } from './data/indexes/index.jsx';
 export { Api } from './data/record/api.jsx';
 export { Cell } from './data/records/cell.jsx';
 export { Export } from './data/records/export.jsx';

@@ -33,6 +33,7 @@ export const common = {
     collections: 'Collections',
     groups: 'Groups',
     schema: 'Schema',
+    indexes: 'Indexes',
     access: 'Access',
     history: 'History',
     webhooks: 'Webhooks',
@@ -261,7 +262,7 @@ export const search = {
 export const records = {
   label: (name) => `Records of ${name}`,
   changed: 'Changed',
-  slowSort: 'Sorting takes a moment, because the server has to read the whole list.',
+  slowSort: 'Without an index, sorting takes a moment, because the server has to read the whole list.',
   new: 'New record',
   menu: 'More actions for this list',
   export: 'Export…',
@@ -281,6 +282,33 @@ export const records = {
   orCurl: 'Or add one from a shell:',
   noMatch: 'No record matches this filter',
   lessFilter: 'Remove the last condition',
+};
+
+export const indexes = {
+  about: 'An index makes filters, sorting or a text search fast. It costs disk space, and a little time in each write.',
+  none: 'No indexes yet',
+  add: 'Add an index',
+  slow: (n, fields) => `The server read ${count(n)} records for this list. An index on ${fields} makes it faster.`,
+  accept: 'Create the index',
+  search: 'Search these records',
+  name: 'Name',
+  nameHelp: 'Letters, digits and _. A text search is a filter with this name.',
+  taken: 'There is an index with this name.',
+  kind: 'For',
+  kinds: { values: 'Filters and sorting', each: 'Items of a list', text: 'Text search' },
+  fields: 'Fields',
+  fieldsHelp: {
+    values: 'Up to 3, with commas: first those that must be equal, then the one to sort by.',
+    each: 'The field with the list, such as tags.',
+    text: 'Up to 8, with commas, the most important first.',
+  },
+  count: 'Keep a count for each value',
+  counted: 'with counts',
+  states: { ready: () => 'Ready', building: (done) => `Building: ${done} %` },
+  uses: (n) => `${n ? `Used ${some(n, 'time')}` : 'Not used'} since this node started.`,
+  times: (n) => some(n, 'time'),
+  added: (name) => `The index ${name} is being built.`,
+  deleted: (name) => `The index ${name} is deleted.`,
 };
 
 export const filter = {

@@ -57,6 +57,7 @@ export class Problem extends Error {
  * @property {string | null} etag
  * @property {number} status
  * @property {string | null} revision of the service, which a stream can go on from
+ * @property {string | null} cost how a list was read: 'scan read=5000'
  * @property {number} date the clock of the server, in ms
  */
 
@@ -155,6 +156,7 @@ async function read(response, method, path) {
     total: total === null ? null : Number(total),
     etag: response.headers.get('ETag'),
     revision: response.headers.get('Quinto-Revision'),
+    cost: response.headers.get('Quinto-Query'),
     date: Date.parse(response.headers.get('Date')),
   };
 }

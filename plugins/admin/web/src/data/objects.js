@@ -13,6 +13,8 @@ const sampled = 30; // rows
 const recountAfter = 3000; // ms
 const ahead = 150; // rows to load before the user scrolls to them
 
+const scannedBy = (cost) => Number(/^scan read=(\d+)$/.exec(cost)?.[1] ?? 0);
+
 /**
  * @typedef {object} Page
  * @property {string} url
@@ -30,6 +32,8 @@ export class ObjectList {
   total = signal(null);
   /** Objects that others have created since the list was read. */
   fresh = signal([]);
+  /** How many objects the server has read without an index, for the first page or for the total. */
+  scanned = signal(0);
   failure = signal(null);
   /** 'connecting', 'live', 'paused' or 'ended' */
   state = signal('connecting');
@@ -76,7 +80,8 @@ export class ObjectList {
 
   async start() {
     try {
-      const { json, next, revision } = await get(this.first, { signal: this.#stop.signal });
+      const { json, next, revision, cost } = await get(this.first, { signal: this.#stop.signal });
+      this.scanned.value = scannedBy(cost);
       this.#pages = [{ url: this.first, rows: json.data, size: json.data.length, start: 0, firstId: json.data[0]?.id }];
       this.#next = next;
       this.#draw();
@@ -94,8 +99,9 @@ export class ObjectList {
   }
 
   async #countAll() {
-    const { total } = await head(this.url, { signal: this.#stop.signal });
+    const { total, cost } = await head(this.url, { signal: this.#stop.signal });
     this.total.value = total;
+    this.scanned.value = Math.max(this.scanned.value, scannedBy(cost));
   }
 
   #recount() {

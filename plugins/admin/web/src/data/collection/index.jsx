@@ -12,6 +12,7 @@ import { Records } from '../records/index.jsx';
 import { load, shown } from './store.js';
 
 const Access = lazy(() => import('../../more.js'), 'Access');
+const Indexes = lazy(() => import('../../more.js'), 'Indexes');
 const Log = lazy(() => import('../../more.js'), 'Log');
 const Past = lazy(() => import('../../more.js'), 'Past');
 const Schema = lazy(() => import('../../more.js'), 'Schema');
@@ -19,7 +20,7 @@ const Settings = lazy(() => import('../../more.js'), 'Settings');
 
 const Webhooks = lazy(() => import('../../more.js'), 'Webhooks');
 
-const views = ['records', 'schema', 'access', 'history', 'webhooks', 'settings'];
+const views = ['records', 'schema', 'indexes', 'access', 'history', 'webhooks', 'settings'];
 
 export function Collection({ bucket, id }) {
   const ids = [bucket, id];
@@ -53,6 +54,7 @@ export function Collection({ bucket, id }) {
       </Head>
       {view === 'records' && <Shown ids={ids} name={name} />}
       {view === 'schema' && <Schema ids={ids} />}
+      {view === 'indexes' && <Indexes ids={ids} />}
       {view === 'access' && (
         <div class="page">
           <Access ids={ids} />

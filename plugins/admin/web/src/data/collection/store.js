@@ -33,21 +33,23 @@ export async function load(bucket, collection, anew = false) {
 /**
  * Changes the metadata of a collection for everybody, and offers an undo.
  * @param {string[]} ids bucket and collection
- * @param {(data: any) => any} change gets the newest data, and returns the data to store
+ * @param {(data: any) => any} edit gets the newest data, and returns the data to store
  * @param {string} said the message when it is done
  */
-export async function share(ids, change, said) {
+export async function change(ids, edit, said) {
   const at = path(...ids);
-  try {
-    const before = (await get(at)).json.data;
-    const { answer } = await save(at, before, change(editable(at, before)));
+  const before = (await get(at)).json.data;
+  const { answer } = await save(at, before, edit(editable(at, before)));
+  await load(...ids, true);
+  const undo = async () => {
+    await revert(at, before, answer);
     await load(...ids, true);
-    const undo = async () => {
-      await revert(at, before, answer);
-      await load(...ids, true);
-    };
-    say(said, { undo });
-  } catch (error) {
-    say(error.status === 403 ? common.forbidden : error.message || conflict.title, { bad: true });
-  }
+  };
+  say(said, { undo });
 }
+
+/** Like change, but it shows an error as a message. */
+export const share = (ids, edit, said) =>
+  change(ids, edit, said).catch((error) =>
+    say(error.status === 403 ? common.forbidden : error.message || conflict.title, { bad: true }),
+  );

@@ -11,6 +11,8 @@ import { Failure, Loading } from '../../ui/states.jsx';
 import { Table } from '../../ui/table.jsx';
 import { hasDraft } from '../edit/draft.js';
 import { schemaLike } from '../form/schema.js';
+import { searchIn } from '../indexes/advice.js';
+import { Offer } from '../indexes/offer.jsx';
 import { Record } from '../record/index.jsx';
 import { chosenColumns, guessedFields, ownFields, widthsOf } from './columns.js';
 import { NoRecords } from './empty.jsx';
@@ -55,7 +57,8 @@ export function Records({ ids, meta }) {
 function Both({ ids, meta, fields, learn }) {
   const { path: parts, query } = route.value;
   const filter = query.get('q') ?? '';
-  const sort = query.get('sort') || meta.sort || '';
+  const search = searchIn(meta, filter);
+  const sort = query.get('sort') || (search.words ? `-${search.name}` : meta.sort) || '';
   const { list, old } = useList(ids, { filter, sort, fields });
   const isNew = parts[3] === '-';
   const open = isNew ? undefined : parts[3];
@@ -95,6 +98,7 @@ function Both({ ids, meta, fields, learn }) {
           sort={query.get('sort')}
           onNew={make}
         />
+        {!old && <Offer ids={ids} meta={meta} filter={filter} sort={sort} scanned={list.scanned.value} />}
         <Rows
           ids={ids}
           meta={meta}

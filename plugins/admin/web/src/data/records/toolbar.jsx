@@ -6,6 +6,7 @@ import { count, importing, records as text } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
 import { copy } from '../../ui/copy.jsx';
 import { Menu } from '../../ui/menu.jsx';
+import { SearchBox } from '../indexes/searchbox.jsx';
 import { ColumnsMenu } from './columnsmenu.jsx';
 import { Export } from './lazyexport.js';
 import { FilterBar } from './filterbar.jsx';
@@ -20,6 +21,7 @@ export function Toolbar({ ids, meta, fields, list, filter, sort, onNew }) {
   const state = list.state.value;
   return (
     <div class="toolbar">
+      <SearchBox meta={meta} filter={filter} />
       <FilterBar query={filter} meta={meta} rows={rows} />
       <Views ids={ids} meta={meta} filter={filter} sort={sort} />
       <span class="fill" />
