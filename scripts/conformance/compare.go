@@ -335,7 +335,8 @@ func (c *comparison) object(path string, a, b map[string]any) {
 // allowedExtra reports whether the request allows the target to have this key in addition to
 // Kinto's.
 func (c *comparison) allowedExtra(path, key string, value any) bool {
-	if strings.HasSuffix(path, "body.capabilities") && key == "queries" { // the target's own, and always on
+	capabilities := strings.HasSuffix(path, "body.capabilities") || path == "body" && slices.Equal(c.req.Only, []string{"capabilities"})
+	if capabilities && key == "queries" { // the target's own, and always on
 		c.longer = true
 		return true
 	}
