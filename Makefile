@@ -30,7 +30,7 @@ CONFORMANCE = $(call script,conformance) --quinto $(BIN) --seed $(SEED)
 # the whole a target of its own: docs/explanation/architecture.md, "Tests".
 STEPS ?= lint vet vuln unit race-small \
   conformance conformance-plugins-small \
-  admin-small app-small clients docs-run live restore s3 demo-small import-small \
+  admin-small app-small clients docs-run alerts-small live restore s3 demo-small import-small \
   faults-small corruption-small faults-notify-small streams-small upgrade-small sim-small abuse-small \
   fuzz-small schemathesis-small
 # Where goroutines meet most: of these packages the samples take some tests at each commit.
@@ -284,6 +284,20 @@ upgrade: build #- upgrade a cluster of the last release node by node under load 
 .PHONY: upgrade-small
 upgrade-small: build #- the same without the way back; skipped if the clone does not have the last release
 	$(call script,faults) upgrade --quinto $(BIN) --small
+
+.PHONY: alerts
+alerts: #- record the metrics of real faults: each alert must fire for its own, and none for a restart (docs/results/alerts.md)
+	go build -tags faults -o $(BIN)-faults ./cmd/quinto
+	@venv="$$(scripts/lib/tools.sh venv)"; prometheus="$$(scripts/lib/tools.sh prometheus)"; \
+	  unshare --map-root-user --mount "$$venv/bin/python" -B scripts/lib/alerts/run.py --quinto $(BIN)-faults --prometheus "$$prometheus" --only '$(ONLY)' --out docs/results/alerts.md
+
+.PHONY: alerts-small
+alerts-small: #- the alert rules against those recordings
+	prometheus="$$(scripts/lib/tools.sh prometheus)"; "$$prometheus/promtool" test rules scripts/lib/alerts/recorded/*.yml
+
+.PHONY: acme
+acme: #- get and renew certificates from Pebble, the test server of Let's Encrypt
+	go test -count=1 -tags acme ./internal/acme
 
 .PHONY: fuzz
 fuzz: #- every fuzz target for FUZZTIME (2m)

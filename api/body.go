@@ -31,7 +31,7 @@ const (
 // receive reads the whole body of a request into memory of its own. It takes the memory as the data
 // arrives, so a large Content-Length alone costs nothing.
 func (s *Server) receive(ctx *fasthttp.RequestCtx) ([]byte, *edgeError) {
-	stream, promised, most := ctx.RequestBodyStream(), ctx.Request.Header.ContentLength(), s.limits.BodyBytes
+	stream, promised, most := ctx.RequestBodyStream(), ctx.Request.Header.ContentLength(), s.limits().BodyBytes
 	if stream == nil || promised == 0 {
 		return nil, nil
 	}

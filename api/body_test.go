@@ -17,8 +17,8 @@ import (
 // Connections that announce a large body and send nothing take no memory from others.
 func TestAnnouncedBodiesTakeNoMemory(t *testing.T) {
 	s := start(t, nil)
-	heads := []string{post("/v1/b", fmt.Sprintf("Content-Length: %d\r\n", s.limits.BodyBytes), ""), post("/v1/b", "Transfer-Encoding: chunked\r\n", ""),
-		post("/v1/b", fmt.Sprintf("Expect: 100-continue\r\nContent-Length: %d\r\n", s.limits.BodyBytes), "")}
+	heads := []string{post("/v1/b", fmt.Sprintf("Content-Length: %d\r\n", s.limits().BodyBytes), ""), post("/v1/b", "Transfer-Encoding: chunked\r\n", ""),
+		post("/v1/b", fmt.Sprintf("Expect: 100-continue\r\nContent-Length: %d\r\n", s.limits().BodyBytes), "")}
 	for i := range 3 * bodiesInFlight {
 		c, err := net.Dial("tcp", s.addr)
 		if err != nil {
@@ -30,7 +30,7 @@ func TestAnnouncedBodiesTakeNoMemory(t *testing.T) {
 		}
 	}
 	for range 3 {
-		if a := s.send(t, "POST", "/v1/b", nil, filled(s.limits.BodyBytes, 'a')); a.StatusCode != http.StatusOK {
+		if a := s.send(t, "POST", "/v1/b", nil, filled(s.limits().BodyBytes, 'a')); a.StatusCode != http.StatusOK {
 			t.Errorf("%d: %s", a.StatusCode, a.body)
 		}
 	}

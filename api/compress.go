@@ -117,7 +117,7 @@ func (s *Server) decompress(ctx *fasthttp.RequestCtx, packed io.Reader) (io.Read
 	if !counted(ctx.Conn()).takeMemory(s.bodies, s.sender(ctx), decompressBytes) {
 		return nil, busy(bodiesLimit)
 	}
-	r, err := gzip.NewReader(&limitedReader{packed, s.limits.BodyBytes})
+	r, err := gzip.NewReader(&limitedReader{packed, s.limits().BodyBytes})
 	if err != nil {
 		return nil, readError(counted(ctx.Conn()), err)
 	}

@@ -107,7 +107,7 @@ func TestCompressedBodies(t *testing.T) {
 	// With small gzip members, the limit falls between two of them, which once looked like the end
 	// of the body.
 	member := gzipped(t, "1 ")
-	many := strings.Repeat(member, s.limits.BodyBytes/len(member)+2)
+	many := strings.Repeat(member, s.limits().BodyBytes/len(member)+2)
 	got := s.raw(t, post("/v1/b", "Content-Encoding: gzip\r\nTransfer-Encoding: chunked\r\n", fmt.Sprintf("%x\r\n%s\r\n0\r\n\r\n", len(many), many)), true)
 	checkError(t, got[0], 413, 113)
 
@@ -122,7 +122,7 @@ func TestCompressedBodies(t *testing.T) {
 		checkError(t, sent(encoding, double), 415, 107)
 	}
 	runtime.ReadMemStats(&after)
-	if grown := after.TotalAlloc - before.TotalAlloc; grown > 5*uint64(s.limits.BodyBytes) {
+	if grown := after.TotalAlloc - before.TotalAlloc; grown > 5*uint64(s.limits().BodyBytes) {
 		t.Errorf("%d bytes were allocated for %d bytes of body", grown, len(bomb))
 	}
 }

@@ -76,7 +76,7 @@ func (s *Server) fail(ctx *fasthttp.RequestCtx, e *edgeError) {
 	if e.close {
 		ctx.SetConnectionClose()
 		if e != errSlow { // a slow client sends nothing more
-			counted(ctx.Conn()).lingerFor(lingerBodies * s.limits.BodyBytes)
+			counted(ctx.Conn()).lingerFor(lingerBodies * s.limits().BodyBytes)
 		}
 	}
 }

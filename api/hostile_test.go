@@ -122,7 +122,7 @@ func TestLimitsOfARequest(t *testing.T) {
 }
 
 func limitsOfARequest(t *testing.T, s *testServer) {
-	limit := s.limits.BodyBytes
+	limit := s.limits().BodyBytes
 	lines := func(n int, line string) string { return strings.Repeat(line+"\r\n", n) }
 	refused(t, s, []refusedRequest{
 		{"header of 1 MB", post("/v1/b", "X-A: "+filled(1<<20, 'a')+"\r\n", ""), 431, 0},
@@ -143,11 +143,11 @@ func limitsOfARequest(t *testing.T, s *testServer) {
 func TestRefusalsNameTheSetting(t *testing.T) {
 	s := start(t, func(o *Options) { o.Config.Timeouts.Read = 300 * time.Millisecond })
 	for sent, setting := range map[string]string{
-		post("/v1/b", fmt.Sprintf("Content-Length: %d\r\n", s.limits.BodyBytes+1), ""): "quinto.limit_body_bytes",
-		"GET /v1/" + filled(9<<10, 'a') + " HTTP/1.1\r\nHost: h\r\n\r\n":               "quinto.limit_query_bytes",
-		post("/v1/b", "X-A: "+filled(17<<10, 'a')+"\r\n", ""):                          "quinto.limit_header_bytes",
-		post("/v1/b", strings.Repeat("a:b\r\n", MaxHeaderLines+1), ""):                 "256 header lines",
-		post("/v1/b", "Content-Length: 10\r\n", "abc"):                                 "quinto.read_timeout_seconds",
+		post("/v1/b", fmt.Sprintf("Content-Length: %d\r\n", s.limits().BodyBytes+1), ""): "quinto.limit_body_bytes",
+		"GET /v1/" + filled(9<<10, 'a') + " HTTP/1.1\r\nHost: h\r\n\r\n":                 "quinto.limit_query_bytes",
+		post("/v1/b", "X-A: "+filled(17<<10, 'a')+"\r\n", ""):                            "quinto.limit_header_bytes",
+		post("/v1/b", strings.Repeat("a:b\r\n", MaxHeaderLines+1), ""):                   "256 header lines",
+		post("/v1/b", "Content-Length: 10\r\n", "abc"):                                   "quinto.read_timeout_seconds",
 	} {
 		if got := s.raw(t, sent, false); len(got) != 1 || !strings.Contains(string(got[0].body), setting) {
 			t.Errorf("%.60q: %v, want the name %s", sent, got, setting)

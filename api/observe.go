@@ -2,6 +2,7 @@ package api
 
 import (
 	"bytes"
+	"context"
 	"strconv"
 	"strings"
 	"time"
@@ -10,24 +11,28 @@ import (
 
 	"quinto/api/plan"
 	"quinto/api/protocol"
+	"quinto/internal/trace"
 	"quinto/plugins"
 )
 
-// exchange is a request with its answer, for the log and the metrics. It only exists if one of them
-// is on.
+// exchange is a request with its answer, for the log, the metrics and traces. It only exists if
+// one of them is on.
 type exchange struct {
 	begun   time.Time
 	took    time.Duration
 	request *protocol.Request  // nil: the request could not be parsed
 	answer  *protocol.Response // the answer that was sent
 	name    string             // of the endpoint, if it does not follow from the path
+	span    *trace.Span        // nil: the request has no trace
 }
 
 // exchangeKey is the key of the exchange in the values of a fasthttp request.
 type exchangeKey struct{}
 
-// observes reports whether requests are measured or logged.
-func (s *Server) observes() bool { return s.options.Meter != nil || s.options.RequestLog != nil }
+// observes reports whether requests are measured, logged or traced.
+func (s *Server) observes() bool {
+	return s.options.Meter != nil || s.options.RequestLog != nil || s.options.Tracer != nil
+}
 
 // exchange returns the exchange of a request; nil: requests are not observed.
 func (s *Server) exchange(ctx *fasthttp.RequestCtx) *exchange {
@@ -44,12 +49,17 @@ func (s *Server) begin(ctx *fasthttp.RequestCtx) (end func()) {
 		return func() {}
 	}
 	x := &exchange{begun: time.Now()}
+	if head := s.exchange(ctx); head != nil && head.took == 0 { // an upload, after "100 Continue"
+		x.span = head.span
+	} else if s.options.Tracer != nil {
+		x.span = s.options.Tracer.Request(ctx.Request.Header.Peek("Traceparent"))
+	}
 	ctx.SetUserValue(exchangeKey{}, x)
 	return func() {
 		if x.answer == nil {
 			return
 		}
-		x.took = time.Since(x.begun)
+		x.took = max(1, time.Since(x.begun))
 		var parts []plan.Part
 		if x.request != nil {
 			parts = s.options.Service.Parts(x.request, x.answer)
@@ -63,8 +73,35 @@ func (s *Server) begin(ctx *fasthttp.RequestCtx) (end func()) {
 		if s.options.RequestLog != nil {
 			s.options.RequestLog.write(x, string(ctx.Method()), string(ctx.Path()), parts)
 		}
+		if x.span != nil {
+			s.endSpan(x, ctx.Method())
+		}
 		x.request, x.answer = nil, nil // they would stay in memory while the client reads the answer
 	}
+}
+
+// traced returns the context from which the work on a request starts.
+func (s *Server) traced(ctx *fasthttp.RequestCtx) context.Context {
+	if x := s.exchange(ctx); x != nil {
+		return x.span.In(s.base)
+	}
+	return s.base
+}
+
+// endSpan describes a request without ids or data, and ends its span.
+func (s *Server) endSpan(x *exchange, method []byte) {
+	if !knownToFiber(method) {
+		method = []byte("_OTHER")
+	}
+	endpoint := x.name
+	if endpoint == "" && x.request != nil {
+		endpoint = s.endpoint(x.request.Path).Name
+	}
+	x.span.Rename(strings.TrimSpace(string(method) + " " + endpoint))
+	x.span.Text("http.request.method", string(method))
+	x.span.Text("http.route", endpoint)
+	x.span.Number("http.response.status_code", int64(x.answer.Status))
+	x.span.End(x.answer.Status >= fasthttp.StatusInternalServerError)
 }
 
 // errno returns the errno in the body of an error, or 0 for other answers.

@@ -151,11 +151,11 @@ func originForm(target string) (string, *edgeError) {
 // differently: that is how requests are smuggled past a proxy. fasthttp accepts a Content-Length
 // besides chunks, chunks in HTTP/1.0, folded lines, and lines that end with LF alone.
 func (s *Server) checkHead(h *fasthttp.RequestHeader) *edgeError {
-	if len(h.RequestURI()) > s.limits.QueryBytes {
+	if len(h.RequestURI()) > s.limits().QueryBytes {
 		return errURITooLong
 	}
 	raw := h.RawHeaders()
-	if len(raw) > s.limits.HeaderBytes {
+	if len(raw) > s.limits().HeaderBytes {
 		return errHeaders
 	}
 	lengths, encodings, hosts, lines := 0, 0, 0, 0

@@ -63,7 +63,7 @@ func (l *RequestLog) write(x *exchange, method, path string, parts []plan.Part) 
 		header, query = x.request.Header, x.request.Query
 	}
 	shared := []field{{name: "agent", text: header["user-agent"]}, {name: "lang", text: header["accept-language"]}, {name: "rid", text: rid(header)},
-		{name: "querystring", text: query, kind: 'q'}}
+		{name: "querystring", text: query, kind: 'q'}, {name: "trace_id", text: x.span.TraceID()}}
 	if policy, id, known := strings.Cut(x.answer.UserID, ":"); known {
 		shared = append(shared, field{name: "uid", text: id}, field{name: "authn_type", text: policy})
 	}

@@ -55,7 +55,7 @@ func (s *Server) render(ctx *fasthttp.RequestCtx, r *protocol.Response) {
 		// clients/js orders answers and events by it. Kinto has no sessions, so its clients see no change.
 		h.Add(fasthttp.HeaderAccessControlExposeHeaders, protocol.RevisionHeader)
 	}
-	if c := s.options.Config; c.Backoff > 0 && rand.IntN(100) < c.BackoffPercentage {
+	if c := s.options.Config.Current(); c.Backoff > 0 && rand.IntN(100) < c.BackoffPercentage {
 		h.Set(backoffHeader, strconv.Itoa(c.Backoff))
 	}
 	if text := s.alerts.header(time.Now()); text != "" {

@@ -39,6 +39,7 @@ import (
 	"quinto/fsm"
 	"quinto/internal/config"
 	"quinto/internal/shares"
+	"quinto/internal/trace"
 	"quinto/plugins"
 )
 
@@ -107,6 +108,8 @@ type Options struct {
 	Version Version
 	// Meter records the metrics of requests. It can be nil.
 	Meter *plugins.Meter
+	// Tracer records traces of requests. It can be nil.
+	Tracer *trace.Tracer
 	// TLS makes the port use HTTPS. It can be nil.
 	TLS *tls.Config
 	// SettingsDiffer returns the names of the settings that differ from the leader's, by node. It
@@ -128,7 +131,6 @@ type Options struct {
 // Server is the HTTP port of a node.
 type Server struct {
 	options         Options
-	limits          config.Limits
 	app             *fiber.App
 	routed          fasthttp.RequestHandler // the handler of Fiber
 	connections     *shares.Places
@@ -153,7 +155,7 @@ const spareBuffer = 8 << 10
 
 // New returns a Server. Serve starts it.
 func New(o Options) *Server {
-	s := &Server{options: o, limits: o.Config.Limits, logger: o.Logger,
+	s := &Server{options: o, logger: o.Logger,
 		bodies: shares.NewPlaces(bodiesLimit, bodiesInFlight*o.Config.Limits.BodyBytes, idleLimit), answers: shares.NewPlaces(answersLimit, answerBytes, idleAnswerLimit),
 		searches:    shares.NewPlaces(searchesLimit, MaxSearches, 0),
 		compressing: shares.New(max(1, runtime.GOMAXPROCS(0)/2)),
@@ -173,9 +175,9 @@ func New(o Options) *Server {
 		DisableDefaultContentType:    true,
 		DisablePreParseMultipartForm: true,
 		EnableTrustedProxyCheck:      true, // because no proxy is trusted
-		BodyLimit:                    s.limits.BodyBytes,
-		ReadBufferSize:               s.limits.QueryBytes + s.limits.HeaderBytes + spareBuffer,
-		Concurrency:                  2*s.limits.Connections + 16, // the limit of the listener is lower
+		BodyLimit:                    s.limits().BodyBytes,
+		ReadBufferSize:               s.limits().QueryBytes + s.limits().HeaderBytes + spareBuffer,
+		Concurrency:                  2 * config.MaxConnections, // the limit of the listener is lower
 		ReadTimeout:                  o.Config.Timeouts.Read,
 		WriteTimeout:                 o.Config.Timeouts.Write,
 		IdleTimeout:                  o.Config.Timeouts.Idle,
@@ -217,6 +219,18 @@ func (s *Server) Serve(ln net.Listener) error {
 		return nil
 	}
 	return err
+}
+
+func (s *Server) limits() *config.Limits { return &s.options.Config.Current().Limits }
+
+// Resize applies the limits in force to connections, bodies and streams. Call it after a reload.
+func (s *Server) Resize() {
+	limits := s.limits()
+	s.connections.Resize(limits.Connections)
+	s.bodies.Resize(bodiesInFlight * limits.BodyBytes)
+	if s.options.Live != nil {
+		s.options.Live.Resize(limits.Streams, limits.UserStreams)
+	}
 }
 
 // Places returns the limits of this port, for the metrics.
@@ -340,7 +354,7 @@ func (s *Server) route(ctx *fasthttp.RequestCtx) {
 		s.render(ctx, s.home(adminPage[1:]))
 		return
 	}
-	work, cancel := context.WithTimeout(s.base, s.options.Config.Timeouts.Request)
+	work, cancel := context.WithTimeout(s.traced(ctx), s.options.Config.Timeouts.Request)
 	defer cancel()
 	work = withClient(work, cancel, counted(ctx.Conn()).Conn)
 	if answer, ok := s.utility[r.Path]; ok {
@@ -374,7 +388,7 @@ func (s *Server) route(ctx *fasthttp.RequestCtx) {
 // it is read, it pretends that the client has sent "Expect: 100-continue", so that fasthttp calls
 // expect.
 func (s *Server) received(h *fasthttp.RequestHeader) fasthttp.RequestConfig {
-	if h.ContentLength() > s.limits.BodyBytes && s.fileEndpoint(h) == "" {
+	if h.ContentLength() > s.limits().BodyBytes && s.fileEndpoint(h) == "" {
 		h.Set(fasthttp.HeaderExpect, "100-continue")
 	}
 	return fasthttp.RequestConfig{}
@@ -405,7 +419,7 @@ func (s *Server) wantsBody(ctx *fasthttp.RequestCtx) bool {
 		defer s.survive(ctx)
 		return s.admit(ctx, endpoint) != nil
 	}
-	if e == nil && h.ContentLength() > s.limits.BodyBytes {
+	if e == nil && h.ContentLength() > s.limits().BodyBytes {
 		e = errBodyTooLarge
 	}
 	if e != nil {

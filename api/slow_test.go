@@ -14,7 +14,7 @@ func TestSlowConnectionsHoldUpNobody(t *testing.T) { onBothPorts(t, slowConnecti
 
 func slowConnections(t *testing.T, s *testServer) {
 	heads := []string{"", "GET /v1/b HTTP/1.1\r\nHost: h\r\nX-A: ", post("/v1/b", "Content-Length: 5000\r\n", "a"),
-		post("/v1/b", fmt.Sprintf("Content-Length: %d\r\n", s.limits.BodyBytes), "a"), post("/v1/b", "Transfer-Encoding: chunked\r\n", "5\r\na")}
+		post("/v1/b", fmt.Sprintf("Content-Length: %d\r\n", s.limits().BodyBytes), "a"), post("/v1/b", "Transfer-Encoding: chunked\r\n", "5\r\na")}
 	for i := range 400 {
 		c, err := s.slow(i)
 		if err != nil {

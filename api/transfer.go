@@ -91,7 +91,7 @@ func (s *Server) admit(ctx *fasthttp.RequestCtx, endpoint string) *transfer {
 		t.closeUnread(ctx)
 		return nil
 	}
-	work, cancel := context.WithCancel(s.base)
+	work, cancel := context.WithCancel(s.traced(ctx))
 	t.cancel = cancel
 	ctx.SetUserValue(transferKey{}, t)
 	var answer *protocol.Response
@@ -137,7 +137,7 @@ func (t *transfer) answer(ctx *fasthttp.RequestCtx, endpoint string, answer *pro
 func (t *transfer) closeUnread(ctx *fasthttp.RequestCtx) {
 	if t.length != 0 && !errors.Is(t.err, io.EOF) {
 		ctx.SetConnectionClose()
-		t.conn.lingerFor(lingerBodies * t.server.limits.BodyBytes)
+		t.conn.lingerFor(lingerBodies * t.server.limits().BodyBytes)
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"quinto/cluster/raftlog"
 	"quinto/fsm"
 	"quinto/internal/certs"
+	"quinto/internal/trace"
 )
 
 // Limits on what a node keeps or accepts. Beyond a limit the caller gets an error that names it, so
@@ -88,6 +89,8 @@ type Config struct {
 	GossipKeys *certs.KeyStore
 	// GossipLabel keeps the gossip of different clusters apart. It is the same on all nodes.
 	GossipLabel string
+	// Tracer gets the steps of proposals whose context has a trace. It can be nil.
+	Tracer *trace.Tracer
 	// SettingMarks returns a keyed hash of each setting that changes answers, by name. The key is
 	// the cluster id. With TLS, the hashes are compared with the leader's. nil: nothing is
 	// compared.

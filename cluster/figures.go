@@ -1,6 +1,11 @@
 package cluster
 
-import "time"
+import (
+	"errors"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
 
 // Figures has this node's numbers for the metrics.
 type Figures struct {
@@ -11,6 +16,7 @@ type Figures struct {
 	Applied     uint64 // index of the last applied entry
 	Leads       bool
 	LeaderKnown bool
+	MayLead     bool   // a voter in service, with room on its disk and a right clock
 	TermsLed    uint64 // since the node started
 	Elections   uint64 // new leaders that it has seen, including itself
 	LogBytes    int64  // written to the log since the node started
@@ -25,6 +31,7 @@ type Figures struct {
 	PendingWrites  int           // transactions that wait for the log
 	ServedCalls    int64         // calls from other nodes in progress
 	FreeBytes      uint64        // on the disk; 0: unknown
+	DiskBytes      uint64        // size of the disk; 0: unknown
 }
 
 // Figures returns this node's numbers. It does not ask other nodes and does not block.
@@ -36,6 +43,8 @@ func (n *Node) Figures() Figures {
 	}
 	f.LogEntries, f.LogBytes = n.logs.Appended()
 	n.exchangeFigures(&f)
+	self, err := n.find(n.cfg.Name)
+	f.MayLead = err == nil && self.Suffrage == raft.Voter && errors.Join(n.Err(), n.WriteError(), n.clockError()) == nil
 	_, f.LeaderKnown = n.currentLeader()
 	f.FirstIndex, _ = n.logs.FirstIndex() // 0 if the log cannot be read
 	return f
@@ -45,6 +54,9 @@ func (n *Node) exchangeFigures(f *Figures) {
 	f.Behind, f.PendingWrites, f.ServedCalls = n.behind(), len(n.prop.queue), n.server.calls.Load()
 	if free, err := n.freeBytes(); err == nil && !n.cfg.Memory {
 		f.FreeBytes = free
+	}
+	if disk := n.disk.Load(); disk != nil {
+		f.DiskBytes = disk.Size
 	}
 	n.table.mu.Lock()
 	defer n.table.mu.Unlock()

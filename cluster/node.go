@@ -32,6 +32,7 @@ type Node struct {
 	cfg   Config
 	log   hclog.Logger
 	fsm   *fsm.FSM
+	timed *timedFSM // nil without traces
 	store *store.Store
 	ident *identity
 	addr  string // of the cluster port, as others can reach it
@@ -275,7 +276,7 @@ func (n *Node) startRaft(notify chan<- bool) error {
 	if n.ident.get().Rebuilding {
 		n.goRun(n.endRebuild)
 	}
-	r, err := raft.NewRaft(c, n.fsm, n.logs, n.stable, n.store.Snapshots(), n.trans)
+	r, err := raft.NewRaft(c, n.stateMachine(), n.logs, n.stable, n.store.Snapshots(), n.trans)
 	if err != nil {
 		return errors.Join(fmt.Errorf("cluster: raft: %w", err), n.trans.Close())
 	}

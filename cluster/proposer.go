@@ -23,6 +23,10 @@ type proposal struct {
 	done   chan struct{}
 	result fsm.Result
 	err    error
+
+	// For traces: when its entry was given to Raft, and its index.
+	sent  time.Time
+	index uint64
 }
 
 func (p *proposal) finish(r fsm.Result, err error) {
@@ -141,6 +145,17 @@ func encodeTxn(t *fsm.Txn, level uint32) ([]byte, error) {
 }
 
 func (q *proposer) submit(ctx context.Context, p *proposal) (fsm.Result, error) {
+	span := q.n.cfg.Tracer.Of(ctx).Child("propose")
+	result, err := q.await(ctx, p)
+	if span != nil && err == nil {
+		q.n.timed.describe(span, p)
+	}
+	span.End(err != nil)
+	return result, err
+}
+
+// await queues p and waits for its result.
+func (q *proposer) await(ctx context.Context, p *proposal) (fsm.Result, error) {
 	ctx, cancel := context.WithTimeout(ctx, q.n.cfg.ApplyTimeout)
 	defer cancel()
 	size := int64(len(p.data))
@@ -244,6 +259,12 @@ func (q *proposer) gather(group []*proposal, size, weight int) (_ []*proposal, h
 // propose sends one entry and starts a goroutine that waits for the result. The entry keeps its
 // slot until Raft has answered.
 func (q *proposer) propose(group []*proposal) {
+	if q.n.cfg.Tracer != nil {
+		now := time.Now()
+		for _, p := range group {
+			p.sent = now
+		}
+	}
 	f, err := q.apply(group)
 	if err != nil {
 		<-q.slots
@@ -261,6 +282,7 @@ func (q *proposer) propose(group []*proposal) {
 			return
 		}
 		for i, p := range group {
+			p.index = f.Index()
 			p.finish(results[i], nil)
 		}
 	})

@@ -178,7 +178,7 @@ func (f *form) readText(part io.Reader) ([]byte, error) {
 	for {
 		n, err := part.Read(text[len(text):cap(text)])
 		text, f.texts = text[:len(text)+n], f.texts+n
-		switch left := f.config.Limits.BodyBytes - f.texts; {
+		switch left := f.config.Current().Limits.BodyBytes - f.texts; {
 		case left < 0:
 			return nil, errTexts
 		case errors.Is(err, io.EOF):

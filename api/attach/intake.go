@@ -50,7 +50,7 @@ func (i *intake) add(a links.Account, more int64, period time.Duration) int64 {
 // takeIn counts more bytes for the user, or for the bucket if only buckets have a quota. It returns
 // by how many the account is beyond quotasFree. Without quotas, the largest file stands for one.
 func (c *call) takeIn(more int64) (excess int64) {
-	limits := &c.config.Attachments
+	limits := &c.config.Current().Attachments
 	account, quota := links.User(c.allowed.User), cmp.Or(limits.UserBytes, limits.MaxBytes)
 	if limits.UserBytes == 0 && limits.BucketBytes != 0 {
 		account, quota = links.Bucket(c.allowed.Record), limits.BucketBytes

@@ -24,7 +24,7 @@ func (c *call) beginForm() (step, error) {
 		return nil, err
 	}
 	length := c.client.Length()
-	if length > c.allowed.Bytes+int64(c.config.Limits.BodyBytes)+maxParts*maxPartHead {
+	if length > c.allowed.Bytes+int64(c.config.Current().Limits.BodyBytes)+maxParts*maxPartHead {
 		return nil, c.allowed.Check(length) // nearly the size of the file
 	}
 	return func() (*protocol.Response, error) { return c.receiveForm(boundary) }, c.makeRoom(length)

@@ -82,3 +82,11 @@ func (st *Stream) End() bool {
 	}()
 	return true
 }
+
+// Resize changes Options.Streams and Options.PerUser for the streams to come.
+func (h *Hub) Resize(streams, perUser int) {
+	h.limits.total.Resize(streams)
+	h.limits.mu.Lock()
+	defer h.limits.mu.Unlock()
+	h.limits.perUser = perUser
+}

@@ -78,7 +78,7 @@ func checkText(what, text string) *protocol.Error {
 // allowance returns the limits for a new file, after unlink of the old one. Without withUsed, each
 // quota is taken to be unused.
 func (c *call) allowance(withUsed bool) (*Allowance, error) {
-	limits, record := &c.cfg.Attachments, c.last().Path
+	limits, record := &c.cfg.Current().Attachments, c.last().Path
 	a := &Allowance{User: c.who.User, Record: record, byRules: c.rules.MaxBytes(record), byServer: limits.MaxBytes}
 	a.Bytes = min(cmp.Or(a.byRules, a.byServer), a.byServer)
 	for _, q := range []quota{

@@ -46,7 +46,7 @@ func (p *Planner) ReadBatch(r *protocol.Request) (*batch.Batch, error) {
 	case text.empty:
 		text.value = canon.Value("{}")
 	}
-	b, flaws, err := batch.Parse(text.value, p.cfg.Limits.BatchRequests, p.cfg.Limits.BodyBytes)
+	b, flaws, err := batch.Parse(text.value, p.cfg.Current().Limits.BatchRequests, p.cfg.Current().Limits.BodyBytes)
 	if err != nil {
 		return nil, err
 	}
@@ -72,8 +72,8 @@ func (p *Plan) decideBatch(outer *protocol.Request, b *batch.Batch) (*reply.Repl
 		if err != nil {
 			return nil, err
 		}
-		if p.cfg.Backoff > 0 && !part.Raised && rand.IntN(100) < p.cfg.BackoffPercentage {
-			part.Header = append(slices.Clip(part.Header), protocol.Field("Backoff", strconv.Itoa(p.cfg.Backoff)))
+		if p.cfg.Current().Backoff > 0 && !part.Raised && rand.IntN(100) < p.cfg.Current().BackoffPercentage {
+			part.Header = append(slices.Clip(part.Header), protocol.Field("Backoff", strconv.Itoa(p.cfg.Current().Backoff)))
 		}
 		e := reply.Entry{Path: echo, Head: r.Method == http.MethodHead, Out: part}
 		p.share(&e, r)

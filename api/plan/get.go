@@ -80,6 +80,6 @@ func (p *Planner) Visible(o fsm.Object) fsm.Object { return p.visible(o) }
 
 // StreamQuery reads the query string of a stream of a list. The error can be a refusal.
 func (p *Plan) StreamQuery(raw string, list fsm.Path) (*query.Query, error) {
-	q, err := p.parseQuery(list, raw, query.Options{Now: int64(p.now), MaxFetch: p.cfg.Limits.FetchSize})
+	q, err := p.parseQuery(list, raw, query.Options{Now: int64(p.now), MaxFetch: p.cfg.Current().Limits.FetchSize})
 	return q, QueryError(err)
 }

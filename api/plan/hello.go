@@ -59,7 +59,7 @@ func (p *Plan) hello(r *protocol.Request) (*reply.Reply, error) {
 	if p.cfg.EOS.Date != "" {
 		text("eos", p.cfg.EOS.Date)
 	}
-	settings.Add("batch_max_requests", strconv.AppendInt(nil, int64(p.cfg.Limits.BatchRequests), 10))
+	settings.Add("batch_max_requests", strconv.AppendInt(nil, int64(p.cfg.Current().Limits.BatchRequests), 10))
 	settings.Add("readonly", strconv.AppendBool(nil, p.cfg.ReadOnly))
 	settings.Add("explicit_permissions", strconv.AppendBool(nil, p.cfg.ExplicitPermissions))
 	b.Add("settings", settings.Value())

@@ -68,7 +68,7 @@ func (c *call) list(problems []protocol.Problem) (*reply.Reply, error) {
 	if info.Timestamp, err = c.scopedTime(info.Timestamp); err != nil {
 		return nil, err
 	}
-	limits := &c.cfg.Limits
+	limits := &c.cfg.Current().Limits
 	q, err := c.parseQuery(c.List, c.r.Query, query.Options{Groups: true, Now: max(int64(c.now), int64(info.Timestamp)),
 		PaginateBy: limits.PaginateBy, MaxFetch: limits.FetchSize, KnownFields: c.Kind.Fields,
 		TextFields: c.Kind.TextFields, Delete: c.r.Method == http.MethodDelete, Spend: c.spend})
@@ -223,7 +223,7 @@ func (l *listing) stream(out *reply.Reply, info *fsm.ListInfo, from *source) err
 // the answer to a batch share one limit. If the batch can write, they share a quarter, because the
 // answer may travel between nodes.
 func (p *Plan) bytesLeft() int {
-	most := p.cfg.Limits.PageBytes
+	most := p.cfg.Current().Limits.PageBytes
 	if p.batch {
 		most /= 4
 	}
@@ -234,7 +234,7 @@ func (p *Plan) bytesLeft() int {
 func (l *listing) page(from *source) (objects []query.Object, more bool, err error) {
 	most, deletes := l.bytesLeft(), l.r.Method == http.MethodDelete
 	if deletes {
-		most = l.cfg.Limits.PageBytes // of what the order depends on
+		most = l.cfg.Current().Limits.PageBytes // of what the order depends on
 	}
 	page := l.q.NewPage(most)
 	l.filling = page

@@ -201,7 +201,7 @@ func (c *call) givenTime() (fsm.Timestamp, error) {
 // checkFuture refuses a time that is too far in the future: by more than
 // quinto.last_modified_ahead_hours after now, and after the time of the list.
 func (c *call) checkFuture(location, name string, t fsm.Timestamp) error {
-	ahead := c.cfg.Limits.Ahead
+	ahead := c.cfg.Current().Limits.Ahead
 	if t < c.now+fsm.Timestamp(ahead.Milliseconds()) {
 		return nil
 	}

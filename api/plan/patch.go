@@ -179,9 +179,9 @@ func (w *write) applyJSONPatch(patch jsonpatch.Patch) (canon.Value, error) {
 // applyWithin applies a patch. No operation may make the document larger than the limit for an
 // object, or for a body.
 func (w *write) applyWithin(patch jsonpatch.Patch, doc canon.Value) (canon.Value, error) {
-	limit := w.cfg.Limits.RecordBytes
+	limit := w.cfg.Current().Limits.RecordBytes
 	if limit <= 0 {
-		limit = w.cfg.Limits.BodyBytes
+		limit = w.cfg.Current().Limits.BodyBytes
 	}
 	if limit > 0 {
 		limit += len(doc)

@@ -99,8 +99,7 @@ func New(o Options) (*Planner, error) {
 		schemas: schema.Cache{Backtrack: o.Config.SchemaBacktracking}, meter: o.Meter, log: o.Logger,
 		capabilities: o.Capabilities, providers: o.Providers, users: o.Users, version: o.Version, configInfo: o.ConfigInfo,
 		maxGranted: cmp.Or(o.MaxGranted, MaxGranted)}
-	perUser, _ := config.ParseRate(o.Config.Rates.User) // config.Load has checked it
-	p.requests, p.quotas = rate.New(config.RateUser, perUser), o.Quotas
+	p.requests, p.quotas = rate.Follow(config.RateUser, func() string { return o.Config.Current().Rates.User }), o.Quotas
 	if p.configInfo == nil {
 		p.configInfo = []byte("null")
 	}
@@ -194,6 +193,6 @@ func (p *Planner) ReadsUntracked(method, path string) bool { return p.endpoints.
 func (p *Planner) Local(path string) bool { return p.endpoints.Local(path) }
 
 func (p *Planner) jsonLimits() canon.Limits {
-	l := &p.cfg.Limits
+	l := &p.cfg.Current().Limits
 	return canon.Limits{Depth: l.JSONDepth, Members: l.JSONMembers, KeyBytes: l.JSONKeyBytes}
 }

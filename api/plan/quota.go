@@ -29,7 +29,9 @@ const (
 
 var measureNames = [...]string{fsm.Bytes: "bytes", fsm.Items: "items", fsm.Buckets: "buckets"}
 
-func (p *Planner) hasQuotas() bool { return p.quotas != nil || p.cfg.UserQuota != config.Quota{} }
+func (p *Planner) hasQuotas() bool {
+	return p.quotas != nil || p.cfg.Current().UserQuota != config.Quota{}
+}
 
 // quotaOf returns the limits of a bucket, a collection or a user.
 func (p *Planner) quotaOf(scope string) (fsm.Usage, error) {
@@ -40,7 +42,7 @@ func (p *Planner) quotaOf(scope string) (fsm.Usage, error) {
 	case isPath || scope == plugins.LocalAdministrator || slices.Contains(p.cfg.Admins, scope):
 		return limits, nil
 	}
-	q := p.cfg.UserQuota
+	q := p.cfg.Current().UserQuota
 	for m, limit := range (fsm.Usage{fsm.Bytes: q.Bytes, fsm.Items: q.Items, fsm.Buckets: q.Buckets}) {
 		if limit > 0 {
 			limits[m] = limit

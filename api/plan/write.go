@@ -159,7 +159,7 @@ func (w *write) store(data canon.Value) (*reply.Reply, error) {
 	if err := w.askHooks(action, &w.current, &op); err != nil {
 		return nil, err
 	}
-	if limit := w.cfg.Limits.RecordBytes; limit > 0 && len(op.Data) > limit {
+	if limit := w.cfg.Current().Limits.RecordBytes; limit > 0 && len(op.Data) > limit {
 		return nil, protocol.TooLarge(fmt.Sprintf("Object of %d bytes: the limit quinto.limit_record_bytes is %d", len(op.Data), limit))
 	}
 	if w.Kind.Members != nil {

@@ -76,7 +76,9 @@ func (s *Service) read(ctx context.Context, r *protocol.Request, b *batch.Batch)
 // answer.
 func (s *Service) readOnce(ctx context.Context, r *protocol.Request, b *batch.Batch, fresh fsm.Freshness, stale bool) (*protocol.Response, *plugins.Later) {
 	begun := s.meter.Now()
+	span := s.tracer.Of(ctx).Child("view")
 	v, err := s.view(ctx, r, b, fresh)
+	span.End(err != nil)
 	if err != nil && r.Path == "/" { // the hello view needs no leader
 		fresh.Level = fsm.Stale
 		v, err = s.node.View(ctx, fresh)
@@ -93,6 +95,7 @@ func (s *Service) readOnce(ctx context.Context, r *protocol.Request, b *batch.Ba
 	var p *plan.Plan
 	var out *reply.Reply
 	if late := s.Compute(ctx, r, func(ctx context.Context) {
+		defer s.tracer.Of(ctx).Child("read").End(false)
 		p = s.Reader(ctx, v, s.node.Now())
 		out, err = p.Decide(r, b)
 	}); late != nil {

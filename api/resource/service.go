@@ -25,6 +25,7 @@ import (
 	"quinto/fsm"
 	"quinto/internal/config"
 	"quinto/internal/shares"
+	"quinto/internal/trace"
 	"quinto/plugins"
 )
 
@@ -68,7 +69,8 @@ type Service struct {
 	admission *admission.Control
 	locks     admission.Locks
 	deletions deletionLog
-	maxWorks  int // see withSlowWork
+	hookWorks int // see withSlowWork
+	tracer    *trace.Tracer
 
 	confirmFile ConfirmFile // nil: no uploads
 }
@@ -93,12 +95,15 @@ func New(node Node, o Options) (*Service, error) {
 		return nil, err
 	}
 	s := &Service{Planner: planner, node: node, cfg: o.Config, meter: o.Meter, log: o.Logger, admission: admission.New(o.Meter),
-		maxWorks: 2*(o.Config.Limits.BatchRequests+1) + len(o.Hooks)*plugins.MaxWorks}
+		hookWorks: len(o.Hooks) * plugins.MaxWorks}
 	if s.log == nil {
 		s.log = hclog.NewNullLogger()
 	}
 	return s, nil
 }
+
+// UseTracer makes s add its steps to the traces of requests. Call it before the first request.
+func (s *Service) UseTracer(t *trace.Tracer) { s.tracer = t }
 
 // Do answers any request for a resource, for an endpoint of a plugin, for /batch and for /. Errors
 // are answers too.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -24,6 +25,8 @@ const (
 	outcomeWaits = 3
 	// retryPause is the shortest pause before a node is asked again. The longest is twice as long.
 	retryPause = 25 * time.Millisecond
+	// traceHeader takes a trace to the leader. The public port drops it, so no client can send it.
+	traceHeader = "quinto-trace"
 )
 
 // write is a request that may write.
@@ -84,7 +87,13 @@ func (s *Service) writeOnce(ctx context.Context, w *write) *protocol.Response {
 	}
 	forwarded := *w.Request
 	forwarded.Hop++
+	span := s.tracer.Of(ctx).Child("forward")
+	if span != nil {
+		forwarded.Header = maps.Clone(w.Header)
+		forwarded.Header[traceHeader] = span.Header()
+	}
 	answer, err := s.node.Forward(ctx, protocol.EncodeRequest(&forwarded))
+	span.End(err != nil)
 	if err != nil {
 		return s.failed(ctx, w, err, fsm.ErrOverloaded, fsm.ErrTooLarge)
 	}
@@ -128,7 +137,10 @@ func (s *Service) Serve(ctx context.Context, request []byte) []byte {
 		return protocol.EncodeResponse(s.answer(nil, err, 0))
 	}
 	r.Hop = max(r.Hop, protocol.MaxHops)
-	return protocol.EncodeResponse(s.onLeader(ctx, &write{Request: r}))
+	span := s.tracer.Continue(r.Header[traceHeader], "forwarded write")
+	resp := s.onLeader(span.In(ctx), &write{Request: r})
+	span.End(resp.Outcome != protocol.Done)
+	return protocol.EncodeResponse(resp)
 }
 
 // onLeader decides a request on the leader, and proposes what it writes.

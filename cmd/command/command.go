@@ -49,7 +49,8 @@ func Main(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 }
 
 func mainWith(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.Writer) int {
-	ctx, cancel := withSignals(ctx, stderr)
+	notes := &console{stderr: stderr}
+	ctx, cancel := withSignals(context.WithValue(ctx, consoleKey{}, notes), notes)
 	defer cancel()
 	root := rootCommand()
 	root.SetArgs(args)
@@ -60,7 +61,7 @@ func mainWith(ctx context.Context, args []string, stdin io.Reader, stdout, stder
 	if err == nil {
 		return ExitOK
 	}
-	fmt.Fprintln(stderr, "quinto:", node.OneLine(err))
+	notes.fail(node.OneLine(err))
 	var e exit
 	if errors.As(err, &e) {
 		return e.code
@@ -81,7 +82,7 @@ func rootCommand() *cobra.Command {
 		SilenceErrors: true,
 		SilenceUsage:  true,
 	}
-	root.AddCommand(startCommand(), clusterCommand(), versionCommand(), initCommand(), migrateCommand(), createUserCommand(), flushCacheCommand(),
+	root.AddCommand(startCommand(), reloadCommand(), clusterCommand(), versionCommand(), initCommand(), migrateCommand(), createUserCommand(), flushCacheCommand(),
 		purgeDeletedCommand(), importCommand(), exportCommand(), certsCommand(), backupCommand(), restoreCommand(), hooksCommand(), profileCommand(), adminCommand(), attachmentsCommand(), healthCommand())
 	refuseUnknown(root)
 	return root

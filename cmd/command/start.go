@@ -9,9 +9,11 @@ import (
 	"maps"
 	"net"
 	"os"
+	"os/signal"
 	"path/filepath"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -61,7 +63,7 @@ func startCommand() *cobra.Command {
 	flags.StringVar(&f.name, "name", "", "permanent `NAME` of the node in its cluster")
 	flags.StringSliceVar(&f.join, "join", nil, "join the cluster of the nodes with these gossip addresses, `HOST:PORT[,…]`")
 	flags.IntVar(&f.expect, "expect", 0, "start a new cluster as soon as `N` empty nodes have found each other")
-	flags.BoolVar(&f.reload, "reload", false, "accepted for Kinto's scripts, without effect: a node reads its settings only when it starts")
+	flags.BoolVar(&f.reload, "reload", false, "accepted for Kinto's scripts, without effect: see quinto reload")
 	f.wires.add(flags)
 	addVerbosity(c, &f.quiet, &f.verbose)
 	c.MarkFlagsMutuallyExclusive("port", "http")
@@ -81,6 +83,9 @@ func (f *startFlags) settings(given func(string) bool) (map[string]string, error
 		}
 	}
 	f.wires.settings(given, s)
+	if f.quiet || f.verbose {
+		s[config.LogLevelKey] = logLevel(f.quiet, f.verbose).String()
+	}
 	if given("http") {
 		host, port, err := net.SplitHostPort(f.http)
 		if err != nil {
@@ -96,6 +101,9 @@ func (f *startFlags) settings(given func(string) bool) (map[string]string, error
 
 // run loads the settings and serves until ctx ends.
 func (f *startFlags) run(ctx context.Context, given func(string) bool, environ []string, stdout, stderr io.Writer) error {
+	hangups := make(chan os.Signal, 1) // from now on, or an early SIGHUP would end the process
+	signal.Notify(hangups, syscall.SIGHUP)
+	defer signal.Stop(hangups)
 	settings, err := f.settings(given)
 	if err != nil {
 		return err
@@ -106,15 +114,17 @@ func (f *startFlags) run(ctx context.Context, given func(string) bool, environ [
 	if err != nil {
 		return err
 	}
+	notes := consoleOf(ctx, stderr)
+	notes.json.Store(c.LogFormat == "json")
 	if first {
-		fmt.Fprintf(stderr, "quinto: wrote %s with a random secret\n", c.Path)
+		fmt.Fprintf(notes, "quinto: wrote %s with a random secret\n", c.Path)
 	}
 	if !f.quiet {
 		for _, line := range f.warnings(c) {
-			fmt.Fprintln(stderr, "quinto: warning:", line)
+			fmt.Fprintln(notes, "quinto: warning:", line)
 		}
 	}
-	log := hclog.New(&hclog.LoggerOptions{Name: "quinto", Level: logLevel(f.quiet, f.verbose), Output: stderr})
+	log := notes.logger(hclog.LevelFromString(c.LogLevel))
 	tuneCollector()
 	n, err := node.Open(ctx, node.Options{Config: c, Version: api.BuildVersion(Release), Stdout: stdout, Stderr: stderr, Logger: log})
 	if err != nil {
@@ -123,14 +133,15 @@ func (f *startFlags) run(ctx context.Context, given func(string) bool, environ [
 	if !c.Cluster.Alone() {
 		tellSystemd(stateWaiting)
 	}
+	go reloadOn(ctx, hangups, n, notes)
 	return serve(ctx, n, func() {
 		if missing := n.MissingAccounts(ctx); len(missing) > 0 && !f.quiet && !first {
-			fmt.Fprintf(stderr, "quinto: warning: the settings give permissions to accounts that do not exist yet (%s): create each with quinto create-user -u NAME\n",
+			fmt.Fprintf(notes, "quinto: warning: the settings give permissions to accounts that do not exist yet (%s): create each with quinto create-user -u NAME\n",
 				strings.Join(missing, ", "))
 		}
-		fmt.Fprintf(stderr, "quinto: node %s is ready: %s\n", n.Name(), n.URL())
-		if first {
-			fmt.Fprintf(stderr, "quinto: for a link that signs you in as administrator, run: %s admin --data %s\n", os.Args[0], c.Cluster.DataDir)
+		fmt.Fprintf(notes, "quinto: node %s is ready: %s\n", n.Name(), n.URL())
+		if first && !notes.json.Load() {
+			fmt.Fprintf(notes, "quinto: for a link that signs you in as administrator, run: %s admin --data %s\n", os.Args[0], c.Cluster.DataDir)
 			fmt.Fprintf(stdout, "Open it in a browser, or try it:\n  curl -u alice:secret -X PUT %sbuckets/first\n", n.URL())
 		}
 	})
@@ -139,7 +150,7 @@ func (f *startFlags) run(ctx context.Context, given func(string) bool, environ [
 func (f *startFlags) warnings(c *config.Config) []string {
 	lines := c.Warnings()
 	if f.reload {
-		lines = append(lines, "--reload has no effect: restart the node after you change its settings")
+		lines = append(lines, "--reload has no effect: run quinto reload after you change the settings")
 	}
 	return lines
 }

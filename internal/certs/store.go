@@ -1,6 +1,7 @@
 package certs
 
 import (
+	"bytes"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -186,14 +187,39 @@ func (s *Store) look() {
 			s.seen = stamps
 			s.opts.Log.Warn("new certificate files cannot be used; the old ones stay in force", "what", s.opts.What, "error", err)
 		default:
-			s.seen = stamps
-			s.now.Store(m)
-			s.warned = time.Time{}
-			s.opts.Log.Info("certificates read again", "what", s.opts.What, "serial", m.Leaf.SerialNumber.Text(16), "until", m.Leaf.NotAfter.Format(time.RFC3339))
-			s.notify()
+			s.use(m, stamps)
 		}
 	}
 	s.warn()
+}
+
+// use puts credentials in force. The caller holds s.mu.
+func (s *Store) use(m *Material, stamps []fileState) {
+	s.seen = stamps
+	s.now.Store(m)
+	s.warned = time.Time{}
+	s.opts.Log.Info("certificates read again", "what", s.opts.What, "serial", m.Leaf.SerialNumber.Text(16), "until", m.Leaf.NotAfter.Format(time.RFC3339))
+	s.notify()
+}
+
+// Prepare reads and checks files, which may be others than before. use puts them in force, and the
+// Store watches them from then on. Errors are those of Open.
+func (s *Store) Prepare(files Files) (use func(), err error) {
+	trial := &Store{files: files, opts: s.opts}
+	stamps := trial.fileStates()
+	m, err := trial.load()
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", s.opts.What, err)
+	}
+	return func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.files = files
+		old := s.now.Load()
+		if !slices.EqualFunc(old.Certificate.Certificate, m.Certificate.Certificate, bytes.Equal) || !old.Authorities.Equal(m.Authorities) {
+			s.use(m, stamps)
+		}
+	}, nil
 }
 
 // notify reports a change in new goroutines, so that the current handshake does not wait. The

@@ -9,7 +9,7 @@
 // docs/reference/settings.md all use it.
 //
 // The package imports nothing else from the project. A Config is plain data that is created at
-// the start and only read afterwards.
+// the start and only read afterwards. A reload makes a new one: see Config.Current.
 package config
 
 import (
@@ -144,6 +144,14 @@ type Config struct {
 	MetricsIDs bool
 	// Logging says whether and how requests are logged.
 	Logging Logging
+	// LogLevel is "error", "warn", "info" or "debug", and LogFormat "text" or "json".
+	LogLevel, LogFormat string
+	// MetricsAddress is HOST:PORT for metrics and health. Empty: there is no such port.
+	MetricsAddress string
+	// TracesURL takes traces by OTLP/HTTP. Empty: there are none.
+	TracesURL string
+	// TracesOneIn says that one in so many requests gets a trace without asking. 0: none.
+	TracesOneIn int
 
 	// Admins are the principals that may do everything with all data.
 	Admins []string
@@ -178,7 +186,7 @@ func (c *Config) Lookup(name string) (text string, ok bool) {
 	if c.from == nil {
 		return "", false
 	}
-	return c.from.lookup(name)
+	return c.Current().from.lookup(name)
 }
 
 // HTTP is the public port.
@@ -201,6 +209,8 @@ type HTTP struct {
 	StreamUsers bool
 	// TLSCert and TLSKey are PEM files. With them, the port only serves HTTPS.
 	TLSCert, TLSKey string
+	// ACME gets certificates instead of these files.
+	ACME ACME
 	// TrustedProxies are believed when they say in X-Forwarded-For where a request comes from.
 	TrustedProxies []netip.Prefix
 	// CompressFrom is the length from which answers are compressed. 0: never.

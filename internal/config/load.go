@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 )
 
 const (
@@ -48,6 +49,9 @@ type loader struct {
 	values  map[string]entry
 	logging Logging
 
+	adopted       atomic.Pointer[Config] // see Config.Current
+	formerSecrets []string               // from before reloads; kept lines of the log may have them
+
 	mu       sync.Mutex
 	lookedUp map[string]entry // what plugins have found in the environment
 }
@@ -59,8 +63,7 @@ func Load(opts Options) (*Config, error) {
 	if err := l.readFile(); err != nil {
 		return nil, err
 	}
-	rows := Settings()
-	for _, row := range rows {
+	for _, row := range Settings() {
 		if !strings.HasPrefix(row.Name, serverPrefix) {
 			l.fromEnv(row.Name)
 		}
@@ -73,14 +76,20 @@ func Load(opts Options) (*Config, error) {
 	for name, text := range opts.Flags {
 		l.values[name] = entry{text: text, source: "command line", key: name}
 	}
-	c := &Config{Path: opts.Path, Principals: map[string][]string{}, from: l, Logging: l.logging,
+	return l.build()
+}
+
+// build checks the collected values, and makes a Config of them.
+func (l *loader) build() (*Config, error) {
+	c := &Config{Path: l.opts.Path, Principals: map[string][]string{}, from: l, Logging: l.logging,
 		CacheExpires: map[string]int64{}, Disabled: map[string]bool{}, IDGenerators: map[string]string{}}
-	for _, row := range rows {
+	for _, row := range Settings() {
 		if err := l.assign(c, row); err != nil {
 			return nil, err
 		}
 	}
 	c.Memory = Text(l.values["storage_backend"].text) == memoryStorage
+	c.Logging.JSON = c.Logging.JSON || c.LogFormat == "json"
 	c.EOS.At, _ = parseDate(c.EOS.Date) // checked by its row
 	if err := l.edgeFamilies(c); err != nil {
 		return nil, err
@@ -161,8 +170,10 @@ func (l *loader) fromEnv(name string) {
 	}
 }
 
+var underscores = strings.NewReplacer(".", "_", "-", "_")
+
 func (l *loader) environ(name string) (entry, bool) {
-	variable := strings.ToUpper(strings.NewReplacer(".", "_", "-", "_").Replace(name))
+	variable := strings.ToUpper(underscores.Replace(name))
 	for _, variable := range []string{"KINTO_" + variable, variable} {
 		if text, ok := l.env[variable]; ok {
 			return entry{text: text, source: "environment", key: variable}, true
@@ -238,6 +249,10 @@ func (l *loader) crossChecks(c *Config) error {
 		return l.values[name].fail("a node whose storage backend is memory cannot be one of several", "a single node, or the durable storage backend")
 	case many && !l.opts.Beside && (c.Cluster.Address == "" || c.Cluster.Gossip == ""):
 		return l.values[name].fail("quinto.cluster or quinto.gossip is missing", "HOST:PORT for both")
+	case len(c.HTTP.ACME.Domains) > 0 && (!c.Cluster.Alone() || c.Cluster.Gossip != ""):
+		return l.value("quinto.acme_domains").fail("the authority's challenge could reach another node", "a single node without quinto.gossip; for several, quinto.http_tls_cert or a proxy")
+	case len(c.HTTP.ACME.Domains) > 0 && c.HTTP.TLSCert != "":
+		return l.value("quinto.acme_domains").fail("is given together with quinto.http_tls_cert", "one of the two")
 	case c.Raft.ElectionTimeout < c.Raft.HeartbeatTimeout:
 		return l.value("quinto.election_timeout_ms").fail("is less than quinto.heartbeat_timeout_ms", "at least that")
 	case c.Raft.LeaseTimeout > c.Raft.HeartbeatTimeout:

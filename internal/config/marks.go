@@ -16,6 +16,7 @@ var ofOneNode = []string{serverPrefix, "quinto.", "statsd", "prometheus", "heart
 // in one, they answer the same request differently. Nobody can read the values, which include
 // secrets, from an HMAC without the key. Still, only other nodes should see it.
 func (c *Config) Marks(key []byte) map[string][]byte {
+	c = c.Current()
 	marks := make(map[string][]byte, len(c.answers))
 	for name, text := range c.answers {
 		h := hmac.New(sha256.New, key)

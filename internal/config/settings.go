@@ -121,7 +121,8 @@ The settings file has Kinto's INI format: ~[server:main]~ has the host and the p
 - A flag wins over the environment, the environment over the file, and the file over the default.
 - Unknown names are ignored. One warning lists them.
 
-[Limits](limits.md) says what happens when a limit is reached.
+[Limits](limits.md) says what happens when a limit is reached. Some settings can
+[change without a restart](../how-to/change-settings.md).
 
 `
 	docsFamilies = `Some settings have a name in them:

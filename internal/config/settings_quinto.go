@@ -21,6 +21,7 @@ func quintoSettings() []Setting {
 	rows = append(rows, sessionSettings()...)
 	rows = append(rows, siteSettings()...)
 	rows = append(rows, healthSettings()...)
+	rows = append(rows, monitorSettings()...)
 	rows = append(rows, timeoutSettings()...)
 	rows = append(rows, attachmentSettings()...)
 	return append(append(append(rows, raftSettings()...), storeSettings()...), backupSettings()...)
@@ -75,6 +76,9 @@ func notStrangers(text string) (string, bool) {
 	return "users and groups, such as account:admin", !slices.Contains(List(text), "system.Everyone")
 }
 
+// MaxConnections is the highest value of quinto.limit_connections.
+const MaxConnections = 1_000_000
+
 func limitSettings() []Setting {
 	limit := func(name, initial string, least, most int64, doc string, field func(c *Config) any) Setting {
 		return Setting{Name: "quinto.limit_" + name, Default: initial, Min: least, Max: most, Doc: doc, field: field}
@@ -88,7 +92,7 @@ func limitSettings() []Setting {
 		limit("depth", "500", 8, 10000, "Maximum nesting of arrays and objects in a body.", func(c *Config) any { return &c.Limits.JSONDepth }),
 		limit("members", "100000", 100, 10_000_000, "Maximum number of members and elements of all objects and arrays in a body.", func(c *Config) any { return &c.Limits.JSONMembers }),
 		limit("key_bytes", "1024", 64, mib, "Maximum length of a key in an object.", func(c *Config) any { return &c.Limits.JSONKeyBytes }),
-		limit("connections", "10000", 1, 1_000_000, "Maximum number of client connections of a node. When it is reached, idle ones are closed for new ones.", func(c *Config) any { return &c.Limits.Connections }),
+		limit("connections", "10000", 1, MaxConnections, "Maximum number of client connections of a node. When it is reached, idle ones are closed for new ones.", func(c *Config) any { return &c.Limits.Connections }),
 		limit("streams", "10000", 0, 1_000_000, "Maximum number of live streams of a node. They do not count as connections.", func(c *Config) any { return &c.Limits.Streams }),
 		limit("indexes", "10", 0, 10, "Maximum number of indexes that a collection can declare. Those that exist stay.", func(c *Config) any { return &c.Limits.Indexes }),
 		limit("user_streams", "1000", 0, 1_000_000, "Maximum number of live streams of one user on a node.", func(c *Config) any { return &c.Limits.UserStreams }),

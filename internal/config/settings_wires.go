@@ -3,6 +3,8 @@ package config
 import (
 	"fmt"
 	"net"
+	"regexp"
+	"slices"
 )
 
 // Wires says how the traffic between nodes is protected.
@@ -18,6 +20,20 @@ type Wires struct {
 	// InsecurePlaintext allows cluster and gossip addresses outside this machine without
 	// certificates and keys.
 	InsecurePlaintext bool
+}
+
+// ACME says where the public port gets its certificates from.
+type ACME struct {
+	Domains   []string // empty: it gets none
+	Email     string   // for the authority; can be empty
+	Directory string   // URL of the authority
+	CA        string   // PEM file to trust for that URL; empty: the system's authorities
+}
+
+var domainName = regexp.MustCompile(`^([a-z0-9][a-z0-9-]*\.)*[a-z][a-z0-9-]*$`)
+
+func domainNames(text string) (string, bool) {
+	return "names in lower case, such as data.example.com; no wildcards", !slices.ContainsFunc(List(text), func(name string) bool { return !domainName.MatchString(name) })
 }
 
 const insecureWarning = "--insecure-plaintext-cluster: anybody who can reach the cluster or gossip port can read and change all data"
@@ -42,6 +58,12 @@ func wireSettings() []Setting {
 			field: func(c *Config) any { return &c.HTTP.TLSCert }},
 		{Name: "quinto.http_tls_key", Doc: "PEM file with the private key for this certificate.",
 			field: func(c *Config) any { return &c.HTTP.TLSKey }},
+		{Name: "quinto.acme_domains", check: domainNames, field: func(c *Config) any { return &c.HTTP.ACME.Domains },
+			Doc: "Names for which a single node [gets and renews certificates](../how-to/automatic-https.md). It turns on HTTPS, and accepts the terms of the authority."},
+		{Name: "quinto.acme_email", field: func(c *Config) any { return &c.HTTP.ACME.Email }, Doc: "Your address, for the authority."},
+		{Name: "quinto.acme_directory", check: urlWith("https"), field: func(c *Config) any { return &c.HTTP.ACME.Directory },
+			Doc: "URL of the authority's ACME directory. Empty: Let's Encrypt."},
+		{Name: "quinto.acme_ca", field: func(c *Config) any { return &c.HTTP.ACME.CA }, Doc: "PEM file with the certificates to trust for that URL, if the authority is your own."},
 	}
 }
 

@@ -46,7 +46,7 @@ func (c *Config) Shown() []Shown {
 	if c.from == nil {
 		return nil
 	}
-	given, knows := c.from.given(), knowledge(c.from.opts.Effective)
+	given, knows := c.Current().from.given(), knowledge(c.from.opts.Effective)
 	var all []Shown
 	for _, row := range Settings() {
 		from, ok := given[row.Name]
@@ -83,19 +83,24 @@ func (c *Config) Shown() []Shown {
 func (c *Config) Censor() func(text string) string {
 	var pairs []string
 	if c.from != nil {
-		for name, from := range c.from.given() {
-			if !secretName.MatchString(name) || harmless.MatchString(name) {
-				continue
-			}
-			for _, secret := range append([]string{Text(from.text)}, List(from.text)...) {
-				if len(secret) >= shortestSecret {
-					pairs = append(pairs, secret, "…")
-				}
-			}
+		for _, secret := range c.Current().from.secrets() {
+			pairs = append(pairs, secret, "…")
 		}
 	}
 	secrets := strings.NewReplacer(pairs...)
 	return func(text string) string { return cutURLs(secrets.Replace(text), false) }
+}
+
+// secrets returns the secret values that the settings have or had, the longest first.
+func (l *loader) secrets() []string {
+	all := slices.Clone(l.formerSecrets)
+	for name, from := range l.given() {
+		if secretName.MatchString(name) && !harmless.MatchString(name) {
+			all = append(append(all, Text(from.text)), List(from.text)...)
+		}
+	}
+	slices.SortFunc(all, func(a, b string) int { return cmp.Or(len(b)-len(a), cmp.Compare(a, b)) })
+	return slices.DeleteFunc(slices.Compact(all), func(s string) bool { return len(s) < shortestSecret })
 }
 
 // cutURLs removes credentials and queries from the URLs in text. Paths go too unless keepPath is

@@ -55,6 +55,7 @@ const (
 	CallHooks        = "hooks"           // dispatch.Order, dispatch.Answer
 	CallProfile      = "profile"         // ProfileOrder, the bytes of the profile
 	CallLink         = "admin"           // no input, Link
+	CallReload       = "reload"          // no input, config.Changes
 )
 
 // adminCall is one call that a command can make. run reads the input and writes the answer. An
@@ -68,7 +69,7 @@ type adminCall struct {
 // adminCalls returns all calls. To add one, add a row.
 func adminCalls() []adminCall {
 	return []adminCall{flushCacheCall, purgeDeletedCall, createUserCall, checkFilesCall, kindsCall, importCall, exportCall, importFileCall, exportFileCall,
-		readyCall, clusterStatusCall, clusterHashCall, clusterMembersCall, clusterChangeCall, backupCall, backupStatusCall, hooksCall, profileCall, linkCall}
+		readyCall, clusterStatusCall, clusterHashCall, clusterMembersCall, clusterChangeCall, backupCall, backupStatusCall, hooksCall, profileCall, linkCall, reloadCall}
 }
 
 func findAdminCall(name string) (adminCall, bool) {

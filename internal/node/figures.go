@@ -2,19 +2,19 @@ package node
 
 import (
 	"maps"
+	"runtime"
 	"slices"
 
 	"quinto/plugins"
+	"quinto/plugins/dispatch"
 )
 
 // figures reads this node's own figures for the metrics plugins.
 func (n *Node) figures() []plugins.Figure {
-	select {
-	case <-n.stopped:
+	if n.stopping() {
 		return nil
-	default:
 	}
-	all := slices.Concat(n.raftFigures(), n.storeFigures(), n.indexFigures())
+	all := slices.Concat(n.nodeFigures(), n.raftFigures(), n.storeFigures(), n.indexFigures())
 	all = append(append(all, n.wires.figures()...), n.filesFigures()...)
 	all = append(append(all, n.placesFigures()...), n.turnsFigures()...)
 	return append(append(all, n.dispatchFigures()...), n.backupFigures()...)
@@ -35,12 +35,30 @@ func truth(b bool) float64 {
 	return 0
 }
 
+func (n *Node) nodeFigures() []plugins.Figure {
+	sent, dropped := n.tracer.Counts()
+	return []plugins.Figure{
+		gauge("build_info", "Always 1. The labels say which program the node runs.", 1, plugins.Label{Name: "name", Value: n.name},
+			plugins.Label{Name: "version", Value: n.version.Version}, plugins.Label{Name: "commit", Value: n.version.Commit},
+			plugins.Label{Name: "goversion", Value: runtime.Version()}),
+		gauge("feature_level", "Feature level of the cluster.", float64(n.state.FeatureLevel())),
+		gauge("ready", "1 while this node has caught up and hears a leader.", truth(n.cluster.Ready() == nil)),
+		gauge("writable", "1 while this node's disk takes writes.", truth(n.cluster.WriteError() == nil)),
+		gauge("streams", "Live streams that are open.", float64(n.hub.Streams())),
+		gauge("settings.reload_failed", "1 if the last reload was refused.", truth(n.reloads.failed.Load())),
+		gauge("settings.need_restart", "Changed settings that the last reload could not apply.", float64(n.reloads.waiting.Load())),
+		counter("traces.sent_spans", "Spans that the collector has taken.", float64(sent)),
+		counter("traces.dropped_spans", "Spans that did not reach the collector.", float64(dropped)),
+	}
+}
+
 func (n *Node) raftFigures() []plugins.Figure {
 	f := n.cluster.Figures()
 	return []plugins.Figure{
 		gauge("raft.term", "Raft's current term.", float64(f.Term)),
 		gauge("raft.leader", "1 while this node leads.", truth(f.Leads)),
 		gauge("raft.leader_known", "1 while this node knows a leader.", truth(f.LeaderKnown)),
+		gauge("raft.may_lead", "1 while this node has a vote, room on its disk and a right clock.", truth(f.MayLead)),
 		gauge("raft.voters", "Nodes with a vote.", float64(f.Voters)),
 		gauge("raft.first_index", "First index of the log that is kept.", float64(f.FirstIndex)),
 		gauge("raft.last_index", "Last index of the log.", float64(f.LastIndex)),
@@ -58,6 +76,7 @@ func (n *Node) raftFigures() []plugins.Figure {
 		gauge("cluster.stuck_followers", "Followers that answer and get no entries, on the leader.", float64(f.StuckFollowers)),
 		gauge("cluster.silent_members", "Members that have not answered this node of late.", float64(f.Silent)),
 		gauge("cluster.free_bytes", "Free space on the disk of the data folder; 0: not known.", float64(f.FreeBytes)),
+		gauge("cluster.disk_bytes", "Size of the disk of the data folder; 0: not known.", float64(f.DiskBytes)),
 	}
 }
 
@@ -83,6 +102,7 @@ func (n *Node) placesFigures() (all []plugins.Figure) {
 	for _, p := range n.server.Places() {
 		taken, refused := p.Counts()
 		all = append(all, gauge("places_taken", "Places that are held, of each limit that is shared out.", float64(taken), plugins.Label{Name: "of", Value: p.Limit()}),
+			gauge("places", "Places that there are, of each limit that is shared out.", float64(p.Size()), plugins.Label{Name: "of", Value: p.Limit()}),
 			refusedBy(p.Limit(), float64(refused)))
 	}
 	return all
@@ -108,12 +128,12 @@ func refusedBy(limit string, n float64) plugins.Figure {
 // new leader starts to count from 0.
 func (n *Node) dispatchFigures() (all []plugins.Figure) {
 	revision := n.state.Revision()
-	for _, s := range n.dispatcher.Status() {
+	for _, s := range sumDeclared(n.dispatcher.Status()) {
 		of := plugins.Label{Name: "notifier", Value: s.Name}
 		if s.Cursor > 0 || s.Frontier > 0 {
 			all = append(all,
-				gauge("dispatch.cursor", "Revision up to which everything is delivered.", float64(s.Cursor), of),
-				gauge("dispatch.lag", "Revisions behind the state.", float64(max(revision, s.Cursor)-s.Cursor), of))
+				gauge("dispatch.cursor", "Revision up to which everything is delivered, except in lanes that lag.", float64(s.Cursor), of),
+				gauge("dispatch.lag", "Revisions that the slowest lane is behind.", float64(max(revision, s.Slowest)-s.Slowest), of))
 		}
 		all = append(all,
 			gauge("dispatch.lanes", "Lanes with undelivered changes.", float64(s.Lanes), of),
@@ -124,4 +144,29 @@ func (n *Node) dispatchFigures() (all []plugins.Figure) {
 			counter("dispatch.lost", "Changes that were trimmed before their delivery.", float64(s.Lost), of))
 	}
 	return all
+}
+
+// declaredLabel stands for all webhooks in metadata. No notifier can have this name.
+const declaredLabel = "(metadata)"
+
+// sumDeclared joins the notifiers that objects declare. Users decide how many there are, and their
+// names contain ids.
+func sumDeclared(all []dispatch.Status) (out []dispatch.Status) {
+	sum := dispatch.Status{Name: declaredLabel}
+	for _, s := range all {
+		if !s.Declared {
+			out = append(out, s)
+			continue
+		}
+		sum.Lanes += s.Lanes
+		sum.Failing += s.Failing
+		sum.Delivered += s.Delivered
+		sum.Failed += s.Failed
+		sum.Dead += s.Dead
+		sum.Lost += s.Lost
+	}
+	if len(out) < len(all) {
+		out = append(out, sum)
+	}
+	return out
 }

@@ -46,11 +46,13 @@ type Inspected struct {
 	Differ []string `json:"differ,omitempty"`
 	// Lines are the newest lines of the log, the oldest first.
 	Lines []LogLine `json:"lines,omitempty"`
+	// NewestBackup is the Unix time of the newest archive that the node knows of.
+	NewestBackup int64 `json:"newest_backup,omitempty"`
 }
 
 // inspectQuestion asks a member for an Inspected. New fields can be added.
 type inspectQuestion struct {
-	Do    string `json:"do"` // askSettings or askLog
+	Do    string `json:"do"` // one of the constants below
 	Since int64  `json:"since,omitempty"`
 	Level string `json:"level,omitempty"`
 }
@@ -58,6 +60,7 @@ type inspectQuestion struct {
 const (
 	askSettings = "settings"
 	askLog      = "log"
+	askNewest   = "newest backup"
 )
 
 // answer answers the questions of other members. Secrets are removed here, before they travel.
@@ -69,6 +72,8 @@ func (n *Node) answer(ctx context.Context, question []byte) ([]byte, error) {
 	switch q.Do {
 	case askSettings:
 		return json.Marshal(Inspected{File: n.config.Path, Settings: n.config.Shown()})
+	case askNewest:
+		return json.Marshal(Inspected{NewestBackup: n.backups.newest()})
 	case askLog:
 		lines, censor := n.recent.after(q.Since, hclog.LevelFromString(q.Level)), n.config.Censor()
 		for i := range lines {

@@ -61,10 +61,9 @@ func (n *Node) withGrants(kinds []*kinds.Kind) *config.Config {
 // Kinds returns the rows of the table of resources for a node with these settings.
 func Kinds(ctx context.Context, c *config.Config) ([]*kinds.Kind, error) {
 	n := newNode(Options{Config: c})
-	var err error
-	if n.plugins, err = n.known.Open(ctx, n.pluginSettings()); err != nil {
-		return nil, err
+	if err := n.loadPlugins(ctx); err != nil {
+		return nil, errors.Join(err, n.closePlugins())
 	}
 	kinds, err := n.kinds()
-	return kinds, errors.Join(err, n.plugins.Close())
+	return kinds, errors.Join(err, n.closePlugins())
 }

@@ -52,7 +52,7 @@ func (n *Node) publicURL() string {
 	scheme := c.PublicScheme
 	if scheme == "" {
 		scheme = "http"
-		if n.wires.public != nil {
+		if n.wires.public != nil || n.wires.acme != nil {
 			scheme = "https"
 		}
 	}

@@ -29,6 +29,7 @@ import (
 	"quinto/internal/config"
 	"quinto/internal/files"
 	"quinto/internal/index"
+	"quinto/internal/trace"
 	"quinto/plugins"
 	"quinto/plugins/dispatch"
 )
@@ -65,7 +66,12 @@ type Node struct {
 	cluster    *cluster.Node
 	files      *files.Store // nil without attachments
 	plugins    *plugins.Set
+	listeners  eventListeners
+	reloads    reloads
 	meter      *plugins.Meter
+	monitor    *monitor      // nil without quinto.metrics_address
+	tracer     *trace.Tracer // nil without traces
+	hub        *live.Hub
 	dispatcher *dispatch.Dispatcher
 	server     *api.Server
 	turns      func() (waiting, refused map[string]int)
@@ -95,6 +101,7 @@ func Open(ctx context.Context, o Options) (*Node, error) {
 	}
 	n.indexes.Start()
 	n.wg.Go(n.watch)
+	n.wg.Go(n.serveMonitor)
 	n.wg.Go(n.sweepLinks)
 	n.wg.Go(n.expireUploads)
 	for _, p := range n.plugins.Residents {
@@ -105,6 +112,11 @@ func Open(ctx context.Context, o Options) (*Node, error) {
 			n.fail(fmt.Errorf("HTTP port: %w", err))
 		}
 	})
+	if n.wires.acme != nil { // last, because the authority will call the port
+		if err := n.wires.acme.Start(); err != nil {
+			return nil, errors.Join(err, n.Close())
+		}
+	}
 	return n, nil
 }
 
@@ -136,12 +148,13 @@ func (n *Node) open(ctx context.Context, o Options) error {
 	if n.name, err = NameOf(c); err != nil {
 		return err
 	}
-	if n.wires, err = openWires(c, n.name, n.log); err != nil {
+	if n.wires, err = openWires(c, n.name, n.listener.Addr(), n.log); err != nil {
 		return err
 	}
 	if err := n.openPlugins(ctx); err != nil {
 		return err
 	}
+	n.tracer = trace.Open(trace.Options{URL: c.TracesURL, OneIn: c.TracesOneIn, Node: n.name, Version: n.version.Version, Log: n.log.Named("traces")})
 	events := new(cluster.StoreEvents)
 	if err := n.openState(events); err != nil {
 		return err
@@ -163,8 +176,9 @@ func (n *Node) open(ctx context.Context, o Options) error {
 	if err != nil { // not because of a setting: openPlugins has checked them
 		return errors.Join(err, n.cluster.Start())
 	}
-	hub := live.New(live.Options{Service: service, State: n.state, Streams: c.Limits.Streams, PerUser: c.Limits.UserStreams, Log: n.log.Named("live")})
-	n.server = api.New(api.Options{Service: service, Node: n.cluster, State: n.state, Config: c, Name: n.name, Live: hub,
+	service.UseTracer(n.tracer)
+	n.hub = live.New(live.Options{Service: service, State: n.state, Streams: c.Limits.Streams, PerUser: c.Limits.UserStreams, Log: n.log.Named("live")})
+	n.server = api.New(api.Options{Service: service, Node: n.cluster, State: n.state, Config: c, Name: n.name, Live: n.hub, Tracer: n.tracer,
 		Version: n.version, Meter: n.meter, RequestLog: requestLog(&o), Logger: n.log.Named("api"),
 		TLS: n.wires.serverTLS(), SettingsDiffer: n.cluster.SettingsDiffer, Files: n.transfers(service), FilesHealth: n.filesHealth()})
 	n.cluster.Handle(service.Serve)
@@ -173,7 +187,7 @@ func (n *Node) open(ctx context.Context, o Options) error {
 	n.turns = service.Turns
 	if err := n.cluster.Start(); err != nil {
 		n.cluster = nil // it closes itself if it does not start
-		hub.Close(ctx)
+		n.hub.Close(ctx)
 		return err
 	}
 	n.dispatcher.Start()
@@ -194,8 +208,10 @@ func (n *Node) open(ctx context.Context, o Options) error {
 // openPlugins loads the plugins in the settings, and checks everything that depends on nothing
 // else, so that an invalid setting is found before anything is written.
 func (n *Node) openPlugins(ctx context.Context) error {
-	var err error
-	if n.plugins, err = n.known.Open(ctx, n.pluginSettings()); err != nil {
+	if err := n.loadPlugins(ctx); err != nil {
+		return err
+	}
+	if err := n.openMonitor(ctx); err != nil {
 		return err
 	}
 	n.meter = plugins.NewMeter(n.plugins.Metrics)
@@ -205,7 +221,7 @@ func (n *Node) openPlugins(ctx context.Context) error {
 	if _, err := n.kinds(); err != nil {
 		return err
 	}
-	_, err = n.newDispatcher()
+	_, err := n.newDispatcher()
 	return err
 }
 
@@ -280,6 +296,10 @@ func (n *Node) Name() string { return n.name }
 
 // URL returns the root of the API for clients on this machine.
 func (n *Node) URL() string {
+	if domains := n.config.HTTP.ACME.Domains; len(domains) > 0 { // the certificate fits no other name
+		_, port, _ := net.SplitHostPort(n.listener.Addr().String())
+		return "https://" + strings.TrimSuffix(net.JoinHostPort(domains[0], port), ":443") + "/v1/"
+	}
 	scheme := "http://"
 	if n.wires.public != nil {
 		scheme = "https://"
@@ -325,6 +345,7 @@ func (n *Node) close() error {
 		n.log.Warn("some requests were cut off", "error", err)
 	}
 	n.indexes.Close(ctx)
+	n.monitor.close()
 	n.wg.Wait()
 	return errors.Join(closing, n.release())
 }
@@ -332,6 +353,7 @@ func (n *Node) close() error {
 // release closes everything that is open, in the right order.
 func (n *Node) release() error {
 	var errs []error
+	n.monitor.close()
 	if n.files != nil {
 		n.files.Close()
 	}
@@ -340,9 +362,8 @@ func (n *Node) release() error {
 		defer cancel()
 		errs = append(errs, n.cluster.Shutdown(ctx))
 	}
-	if n.plugins != nil {
-		errs = append(errs, n.plugins.Close())
-	}
+	n.tracer.Close()
+	errs = append(errs, n.closePlugins())
 	if n.store != nil {
 		select {
 		case <-n.failed: // the reason may be a disk that is full or hangs

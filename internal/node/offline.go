@@ -49,8 +49,7 @@ func (n *Node) openAlone(ctx context.Context, mayFound bool) error {
 	if _, err := os.Stat(filepath.Join(dir, StoreFolder)); errors.Is(err, fs.ErrNotExist) && !mayFound {
 		return fmt.Errorf("data folder %q is empty, and according to its settings it belongs to a cluster of several nodes: start the node first", dir)
 	}
-	var err error
-	if n.plugins, err = n.known.Open(ctx, n.pluginSettings()); err != nil {
+	if err := n.loadPlugins(ctx); err != nil {
 		return err
 	}
 	if err := n.openStored(false); err != nil {

@@ -23,6 +23,7 @@ const (
 	scheduleTick  = time.Second      // how often a node checks whether it must make the archives
 	scheduleRetry = 30 * time.Second // pause after the first failure; doubled after each further one
 	scheduleMost  = 30 * time.Minute // longest pause
+	compareEvery  = 5 * time.Second  // how often a node with metrics asks the others for the newest archive
 	// placeGrace is how long a stopping node waits for the place of its archives.
 	placeGrace = archiveRest + 2*time.Second
 	// clockSlack is how far in the future the time of an archive may be. If it is later, the
@@ -60,8 +61,9 @@ type scheduler struct {
 
 	making sync.Mutex // held from checking whether an archive is due until it is made
 
-	asked   atomic.Bool // an operator wants an archive now
-	toCheck chan string // archives to check
+	asked   atomic.Bool  // an operator wants an archive now
+	heard   atomic.Int64 // Unix time of the newest archive that other nodes know
+	toCheck chan string  // archives to check
 
 	mu       sync.Mutex
 	state    BackupState
@@ -96,6 +98,41 @@ func (s *scheduler) start() {
 	s.cancel = cancel
 	s.wg.Go(func() { s.run(ctx, s.once) })
 	s.wg.Go(func() { s.check(ctx) })
+	if s.n.meter != nil {
+		s.wg.Go(func() { s.compare(ctx) })
+	}
+}
+
+// compare learns of the newest archive from the other members. This node may not reach the place,
+// and the one that made the archive may be down.
+func (s *scheduler) compare(ctx context.Context) {
+	if s.n.cluster.WaitReady(ctx) != nil {
+		return
+	}
+	for {
+		if all, err := s.n.inspect(ctx, func(string) inspectQuestion { return inspectQuestion{Do: askNewest} }); err == nil {
+			newest := int64(0)
+			for _, one := range all.Nodes { // this node is among them
+				if one.NewestBackup <= s.now().Add(clockSlack).Unix() {
+					newest = max(newest, one.NewestBackup)
+				}
+			}
+			s.heard.Store(newest)
+		}
+		select {
+		case <-time.After(compareEvery):
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// newest returns the Unix time of the newest verified archive of the cluster, or 0.
+func (s *scheduler) newest() int64 {
+	if s == nil {
+		return 0
+	}
+	return max(s.heard.Load(), s.status().LastTime.Unix())
 }
 
 func (s *scheduler) close() {
@@ -192,7 +229,12 @@ func (s *scheduler) once(ctx context.Context) error {
 		return s.fail(err)
 	}
 	if err == nil && !asked && now.Before(made.Add(s.c.Every)) {
-		s.note(func(b *BackupState) { b.Last, b.LastTime, b.Next = last, made, made.Add(s.c.Every) })
+		s.note(func(b *BackupState) {
+			if last != b.Last { // another node has succeeded since
+				b.Error = ""
+			}
+			b.Last, b.LastTime, b.Next = last, made, made.Add(s.c.Every)
+		})
 		return nil
 	}
 	if _, err := s.make(ctx, cluster); err != nil {
@@ -305,16 +347,13 @@ func (n *Node) backupFigures() []plugins.Figure {
 		return nil
 	}
 	s := n.backups.status()
-	last := 0.0
-	if !s.LastTime.IsZero() {
-		last = float64(s.LastTime.Unix())
-	}
 	return append([]plugins.Figure{
 		gauge("backup.mine", "1 while this node makes the archives.", truth(s.Mine)),
-		gauge("backup.last_time_seconds", "When the newest archive was made, in Unix time; 0: unknown.", last),
+		gauge("backup.last_time_seconds", "When any node made the newest verified archive, in Unix time; 0: unknown.", float64(n.backups.newest())),
+		gauge("backup.interval_seconds", "Time between two archives, by the settings.", n.backups.c.Every.Seconds()),
 		gauge("backup.bytes", "Size of the last archive that this node made.", float64(s.Bytes)),
 		gauge("backup.lost_files", "Files that it lacks, because no copy was found.", float64(s.Files.Lost)),
-		gauge("backup.failing", "1 while the last try failed.", truth(s.Error != "")),
+		gauge("backup.failing", "1 while this node makes the archives, and its last try failed.", truth(s.Mine && s.Error != "")),
 		counter("backup.made", "Archives that this node made since its start.", float64(s.Made)),
 		counter("backup.failures", "Tries that failed since the start.", float64(s.Failed)),
 		counter("backup.removed", "Archives that retention removed since the start.", float64(s.Removed)),

@@ -40,7 +40,7 @@ var importCall = adminCall{name: CallImport, run: func(ctx context.Context, n *N
 	if err != nil {
 		return err
 	}
-	p := transfer.Planner{Kinds: kinds, Limits: JSONLimits(n.config), RecordBytes: n.config.Limits.RecordBytes, Mode: b.Mode, KeepsOld: n.keepsOld()}
+	p := transfer.Planner{Kinds: kinds, Limits: JSONLimits(n.config.Current()), RecordBytes: n.config.Current().Limits.RecordBytes, Mode: b.Mode, KeepsOld: n.keepsOld()}
 	redacted := transfer.Redact(b.Items, p.Limits, n.redactors)
 	var done transfer.Done
 	err = untilElected(ctx, func() error {

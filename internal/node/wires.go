@@ -4,13 +4,16 @@ import (
 	"crypto/hmac"
 	"crypto/sha256"
 	"crypto/tls"
+	"encoding/hex"
 	"errors"
 	"net"
+	"path/filepath"
 	"strconv"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 
+	"quinto/internal/acme"
 	"quinto/internal/certs"
 	"quinto/internal/config"
 	"quinto/plugins"
@@ -21,11 +24,15 @@ type wires struct {
 	cluster, public *certs.Store
 	gate            *certs.Gate // limits the handshakes on the public port
 	gossip          *certs.KeyStore
+	acme            *acme.Manager // instead of public
 }
+
+// acmeFolder is in the data folder.
+const acmeFolder = "acme"
 
 // openWires reads the files in the settings, and starts to watch them for changes. After an
 // error, nothing is left open.
-func openWires(c *config.Config, name string, log hclog.Logger) (w wires, err error) {
+func openWires(c *config.Config, name string, public net.Addr, log hclog.Logger) (w wires, err error) {
 	log = log.Named("certs")
 	defer func() {
 		if err != nil {
@@ -33,14 +40,20 @@ func openWires(c *config.Config, name string, log hclog.Logger) (w wires, err er
 			w = wires{}
 		}
 	}()
-	if f := c.Cluster.Wires; f.CA != "" {
-		w.cluster, err = certs.Open(certs.Files{CA: f.CA, Cert: f.Cert, Key: f.Key}, certs.Options{Name: name, What: "cluster port", Log: log})
+	if c.Cluster.Wires.CA != "" {
+		w.cluster, err = certs.Open(clusterFiles(c), certs.Options{Name: name, What: "cluster port", Log: log})
 		if err != nil {
 			return w, err
 		}
 	}
 	if c.HTTP.TLSCert != "" {
-		w.public, err = certs.Open(certs.Files{Cert: c.HTTP.TLSCert, Key: c.HTTP.TLSKey}, certs.Options{What: "public port", Log: log})
+		w.public, err = certs.Open(publicFiles(c), certs.Options{What: "public port", Log: log})
+		if err != nil {
+			return w, err
+		}
+	}
+	if tcp, ok := public.(*net.TCPAddr); ok && len(c.HTTP.ACME.Domains) > 0 {
+		w.acme, err = acme.Open(acme.Options{ACME: c.HTTP.ACME, Dir: filepath.Join(c.Cluster.DataDir, acmeFolder), Public: tcp, Log: log})
 		if err != nil {
 			return w, err
 		}
@@ -51,7 +64,33 @@ func openWires(c *config.Config, name string, log hclog.Logger) (w wires, err er
 	return w, err
 }
 
+func clusterFiles(c *config.Config) certs.Files {
+	return certs.Files{CA: c.Cluster.Wires.CA, Cert: c.Cluster.Wires.Cert, Key: c.Cluster.Wires.Key}
+}
+
+func publicFiles(c *config.Config) certs.Files {
+	return certs.Files{Cert: c.HTTP.TLSCert, Key: c.HTTP.TLSKey}
+}
+
+// prepare reads the certificates that c names, and returns the functions that put them in force.
+func (w wires) prepare(c *config.Config) (switches []func(), err error) {
+	for s, files := range map[*certs.Store]certs.Files{w.cluster: clusterFiles(c), w.public: publicFiles(c)} {
+		if s == nil {
+			continue
+		}
+		use, err := s.Prepare(files)
+		if err != nil {
+			return nil, err
+		}
+		switches = append(switches, use)
+	}
+	return switches, nil
+}
+
 func (w wires) close() error {
+	if w.acme != nil {
+		w.acme.Close()
+	}
 	var errs []error
 	for _, s := range []*certs.Store{w.cluster, w.public} {
 		if s != nil {
@@ -83,10 +122,13 @@ func (w *wires) gated(ln net.Listener) net.Listener {
 
 // serverTLS returns the TLS configuration of the public port. nil: plain HTTP.
 func (w *wires) serverTLS() *tls.Config {
-	if w.public == nil {
+	if w.public == nil && w.acme == nil {
 		return nil
 	}
 	w.gate = certs.NewGate()
+	if w.acme != nil {
+		return w.gate.Config(w.acme.ServerConfig())
+	}
 	return w.gate.Config(w.public.ServerConfig())
 }
 
@@ -101,10 +143,24 @@ func (w wires) expires() (first time.Time) {
 }
 
 func (w wires) figures() (all []plugins.Figure) {
-	for what, s := range map[string]*certs.Store{"cluster": w.cluster, "public": w.public} {
-		if s != nil {
-			all = append(all, gauge("tls.certificate_expiry_seconds", "When the port's certificate ends, in seconds since 1970.",
-				float64(s.Expires().Unix()), plugins.Label{Name: "port", Value: what}))
+	expiry := func(port string, at time.Time) {
+		all = append(all, gauge("tls.certificate_expiry_seconds", "When the port's certificate ends, in seconds since 1970; 0: it has none yet.",
+			float64(max(0, at.Unix())), plugins.Label{Name: "port", Value: port}))
+	}
+	if w.cluster != nil {
+		expiry("cluster", w.cluster.Expires())
+	}
+	if w.public != nil {
+		expiry("public", w.public.Expires())
+	}
+	if w.acme != nil {
+		expiry("public", w.acme.Expires())
+	}
+	if w.gossip != nil {
+		for i, key := range w.gossip.Keys() {
+			sum := sha256.Sum256(key)
+			all = append(all, gauge("gossip.key", "1 for the key that encrypts gossip, 0 for others that are accepted.",
+				truth(i == 0), plugins.Label{Name: "fingerprint", Value: hex.EncodeToString(sum[:4])}))
 		}
 	}
 	return all

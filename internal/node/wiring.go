@@ -19,6 +19,7 @@ import (
 	"quinto/plugins/accounts"
 	"quinto/plugins/dispatch"
 	_ "quinto/plugins/people" // the first settings include it
+	"quinto/plugins/prometheus"
 )
 
 func (n *Node) clusterConfig(events *cluster.StoreEvents) cluster.Config {
@@ -33,7 +34,7 @@ func (n *Node) clusterConfig(events *cluster.StoreEvents) cluster.Config {
 		SnapshotEntries: uint64(c.Raft.SnapshotEntries), TrailingEntries: uint64(c.Raft.TrailingEntries),
 		PendingWrites: c.Limits.PendingWrites, Events: events, Logger: n.log, Now: nodeClock(n.name),
 		TLS: n.wires.cluster, GossipKeys: n.wires.gossip, GossipLabel: c.Cluster.Wires.Label,
-		InsecurePlaintext: c.Cluster.Wires.InsecurePlaintext, SettingMarks: c.Marks,
+		InsecurePlaintext: c.Cluster.Wires.InsecurePlaintext, SettingMarks: c.Marks, Tracer: n.tracer,
 		StallTimeout: c.Health.StallTimeout, StallExit: c.Health.StallExit, StuckAfter: c.Health.StuckAfter,
 		ClockWarn: c.Health.ClockWarn, ClockMax: c.Health.ClockMax, MinFreeBytes: c.Health.MinFreeBytes,
 		RemoveDead: c.Health.RemoveDead, DeadAfter: c.Health.DeadAfter, MinVoters: c.Health.MinVoters, LostAfter: c.Health.LostAfter,
@@ -100,17 +101,12 @@ func (n *Node) quotaRules() plan.QuotaRules {
 func (n *Node) pluginSettings() []plugins.Settings {
 	var all []plugins.Settings
 	for _, name := range n.config.Includes {
-		if slices.Contains(n.known.Plugins(), name) {
+		private := name == prometheus.Name && n.config.MetricsAddress != "" // openMonitor loads it
+		if slices.Contains(n.known.Plugins(), name) && !private {
 			all = append(all, n.settings(name, name))
 		}
 	}
 	if s := n.settings(accounts.LettersModule, accounts.LettersModule); accounts.SendsLetters(&s) && !slices.Contains(n.config.Includes, s.Use) {
-		all = append(all, s)
-	}
-	for _, l := range n.config.Listeners {
-		s := n.settings(l.Name, l.Use)
-		s.Actions, s.Resources, s.URL, s.Secret, s.Params = l.Actions, l.Resources, l.URL, l.Secret, l.Params
-		s.Log = s.Log.With("listener", l.Name)
 		all = append(all, s)
 	}
 	return all
@@ -153,7 +149,7 @@ func (n *Node) newDispatcher() (*dispatch.Dispatcher, error) {
 	options := dispatch.Options{
 		Testers: testers, Watchers: n.config.StatusPrincipals, Operators: n.config.HooksPrincipals,
 		Hidden: hidden,
-		Leader: n.cluster, State: n.state, Notifiers: n.plugins.Notifiers, Declarers: n.plugins.Declarers, Observers: n.plugins.Observers,
+		Leader: n.cluster, State: n.state, Notifiers: n.notifiers(n.listeners), Declarers: n.plugins.Declarers, Observers: n.plugins.Observers,
 		Log: n.slog("dispatch"), Meter: n.meter,
 		Retention: dispatch.Retention{Keep: uint64(s.EventsRetained), HardCap: uint64(s.EventsMaximum), Age: s.EventsAge},
 		HandOver:  func(reason string) error { return n.cluster.TransferLeadership(reason) },

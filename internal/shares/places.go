@@ -14,10 +14,10 @@ import (
 // may call the methods at once.
 type Places struct {
 	limit string
-	most  int
 	renew time.Duration
 
 	mu      sync.Mutex
+	most    int
 	taken   int
 	sites   map[Who]*site
 	refused uint64
@@ -123,6 +123,20 @@ func (pl *Place) Free() {
 	defer pl.of.mu.Unlock()
 	pl.of.leave(pl)
 	pl.of.forget(pl)
+}
+
+// Resize changes the number of places. Uses beyond it stay until others need their places.
+func (p *Places) Resize(most int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.most = most
+}
+
+// Size returns the number of places.
+func (p *Places) Size() int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.most
 }
 
 // Limit returns the name of the limit.

@@ -161,7 +161,7 @@ func (d *Dispatcher) Forget(v *fsm.View, name string) ([]fsm.Op, error) {
 	if n := declared[name]; n != nil {
 		return nil, fmt.Errorf("%q: %w", name, ErrDeclared)
 	}
-	if slices.ContainsFunc(d.o.Notifiers, func(n plugins.Notifier) bool { return n.Name() == name }) {
+	if slices.ContainsFunc(d.notifiers(), func(n plugins.Notifier) bool { return n.Name() == name }) {
 		return nil, fmt.Errorf("%q: %w", name, ErrConfigured)
 	}
 	if _, err := order(v, name, pausedPrefix+name, nil); err != nil {

@@ -131,7 +131,7 @@ func (d *Dispatcher) follow(ctx context.Context, term uint64, cluster string) {
 		select {
 		case <-changed:
 		case <-retry.C:
-		case <-d.closing:
+		case <-d.ending:
 			return
 		case <-ctx.Done():
 			return

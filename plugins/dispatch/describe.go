@@ -217,8 +217,9 @@ func testID() string { return "test_" + rand.Text() }
 
 // find returns a notifier that is configured on this node, or declared in its state.
 func (d *Dispatcher) find(name string) (plugins.Notifier, error) {
-	if i := slices.IndexFunc(d.o.Notifiers, func(n plugins.Notifier) bool { return n.Name() == name }); i >= 0 {
-		return d.o.Notifiers[i], nil
+	configured := d.notifiers()
+	if i := slices.IndexFunc(configured, func(n plugins.Notifier) bool { return n.Name() == name }); i >= 0 {
+		return configured[i], nil
 	}
 	if d.declares(name) {
 		v, err := d.o.State.View()

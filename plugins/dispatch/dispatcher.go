@@ -29,6 +29,11 @@ type Dispatcher struct {
 	started atomic.Bool
 	handed  string // missing names for which leadership was handed over
 
+	swaps chan *swap
+	// ending is closed when deliveries are to end in order, for Close or Replace. Each lead makes
+	// a new one before it starts its goroutines.
+	ending chan struct{}
+
 	marks sync.Mutex // guards the marks about lost events, from reading to writing one
 
 	mu      sync.Mutex
@@ -40,22 +45,60 @@ type Dispatcher struct {
 // New returns a dispatcher. ErrBadNotifier: a name is empty, too long or used twice, or has
 // characters other than letters, digits, dot, dash and underscore.
 func New(o Options) (*Dispatcher, error) {
-	if len(o.Notifiers) > MaxNotifiers {
-		return nil, fmt.Errorf("%w: %d of them, at most %d", ErrBadNotifier, len(o.Notifiers), MaxNotifiers)
+	o = o.withDefaults()
+	d := &Dispatcher{o: o, log: o.Log, closing: make(chan struct{}), done: make(chan struct{}), swaps: make(chan *swap)}
+	if err := d.checkNames(o.Notifiers); err != nil {
+		return nil, err
+	}
+	return d, nil
+}
+
+func (d *Dispatcher) checkNames(all []plugins.Notifier) error {
+	if len(all) > MaxNotifiers {
+		return fmt.Errorf("%w: %d of them, at most %d", ErrBadNotifier, len(all), MaxNotifiers)
 	}
 	seen := map[string]bool{}
-	for _, n := range o.Notifiers {
+	for _, n := range all {
 		name := n.Name()
 		if name == "" || len(name) > MaxNameBytes || strings.Trim(strings.ToLower(name), "abcdefghijklmnopqrstuvwxyz0123456789._-") != "" {
-			return nil, fmt.Errorf("%w: name %q", ErrBadNotifier, name)
+			return fmt.Errorf("%w: name %q", ErrBadNotifier, name)
 		}
-		if seen[name] || (&Dispatcher{o: o}).declares(name) {
-			return nil, fmt.Errorf("%w: %q is used twice", ErrBadNotifier, name)
+		if seen[name] || d.declares(name) {
+			return fmt.Errorf("%w: %q is used twice", ErrBadNotifier, name)
 		}
 		seen[name] = true
 	}
-	o = o.withDefaults()
-	return &Dispatcher{o: o, log: o.Log, closing: make(chan struct{}), done: make(chan struct{})}, nil
+	return nil
+}
+
+// swap asks run to use other notifiers.
+type swap struct {
+	to   []plugins.Notifier
+	done chan struct{}
+}
+
+// Replace changes Options.Notifiers after Start. A leader ends its deliveries as for Close, and goes
+// on from the cursors as in a new term. When Replace returns, the old notifiers can be closed. After
+// ErrBadNotifier and fsm.ErrClosed, nothing has changed.
+func (d *Dispatcher) Replace(all []plugins.Notifier) error {
+	if err := d.checkNames(all); err != nil {
+		return err
+	}
+	s := &swap{all, make(chan struct{})}
+	select {
+	case d.swaps <- s:
+		<-s.done
+		return nil
+	case <-d.closing:
+		return fsm.ErrClosed
+	}
+}
+
+// notifiers returns Options.Notifiers, for other goroutines than that of run.
+func (d *Dispatcher) notifiers() []plugins.Notifier {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.o.Notifiers
 }
 
 // Start begins to follow leadership and to inform the observers. Call it once. Close ends it.
@@ -114,28 +157,43 @@ func (d *Dispatcher) run() {
 	defer observing.Wait()
 	for {
 		changed := d.o.Leader.LeadershipChanged()
+		var next *swap
 		if term, lost, ok := d.o.Leader.Leading(); ok {
-			d.lead(term, lost)
+			next = d.lead(term, lost)
 		}
-		select {
-		case <-changed:
-		case <-d.closing:
-			return
+		if next == nil {
+			select {
+			case next = <-d.swaps:
+			case <-changed:
+				continue
+			case <-d.closing:
+				return
+			}
 		}
+		d.mu.Lock()
+		d.o.Notifiers = next.to
+		d.mu.Unlock()
+		d.missing.Store(nil)
+		if term, _, ok := d.o.Leader.Leading(); ok { // so that a new notifier gets every write after Replace
+			_, _, _ = d.register(context.Background(), term) // lead tries again, and logs the error
+		}
+		close(next.done)
 	}
 }
 
-// lead delivers for one term. It returns when the term ends or the dispatcher closes.
-func (d *Dispatcher) lead(term uint64, lost <-chan struct{}) {
+// lead delivers for one term. It returns when the term ends, when the dispatcher closes, or with
+// a swap that was asked for.
+func (d *Dispatcher) lead(term uint64, lost <-chan struct{}) (next *swap) {
+	d.ending = make(chan struct{})
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	var wg sync.WaitGroup
-	wg.Go(func() { d.guard(ctx, cancel, lost) })
+	wg.Go(func() { next = d.guard(ctx, cancel, lost) })
 	registered, cluster, err := d.prepare(ctx, term)
 	if err != nil {
 		cancel()
 		wg.Wait()
-		return
+		return next
 	}
 	runners := make([]*runner, 0, len(d.o.Notifiers))
 	for _, n := range d.o.Notifiers {
@@ -157,24 +215,27 @@ func (d *Dispatcher) lead(term uint64, lost <-chan struct{}) {
 	if len(runners) == 0 && len(d.o.Declarers) == 0 {
 		select {
 		case <-ctx.Done():
-		case <-d.closing:
+		case <-d.ending:
 		}
 	}
 	cancel()
 	wg.Wait()
+	return next
 }
 
-// guard ends the term's context when leadership is lost, or when the time that Close grants is
-// over.
-func (d *Dispatcher) guard(ctx context.Context, cancel context.CancelFunc, lost <-chan struct{}) {
+// guard ends the term's context when leadership is lost, or when the time that Close and Replace
+// grant is over.
+func (d *Dispatcher) guard(ctx context.Context, cancel context.CancelFunc, lost <-chan struct{}) (next *swap) {
 	defer cancel()
 	select {
 	case <-lost:
-		return
+		return nil
 	case <-ctx.Done():
-		return
+		return nil
 	case <-d.closing:
+	case next = <-d.swaps:
 	}
+	close(d.ending)
 	grace := time.NewTimer(d.o.Grace)
 	defer grace.Stop()
 	select {
@@ -182,6 +243,7 @@ func (d *Dispatcher) guard(ctx context.Context, cancel context.CancelFunc, lost 
 	case <-ctx.Done():
 	case <-grace.C:
 	}
+	return next
 }
 
 func (d *Dispatcher) setRunners(r []*runner) {
@@ -220,7 +282,7 @@ func (d *Dispatcher) prepare(ctx context.Context, term uint64) (map[string]fsm.N
 		select {
 		case <-ctx.Done():
 			return nil, "", ctx.Err()
-		case <-d.closing:
+		case <-d.ending:
 			return nil, "", fsm.ErrClosed
 		case <-time.After(pause):
 		}

@@ -38,7 +38,7 @@ func (d *Dispatcher) retain(ctx context.Context, term uint64) {
 		}
 		select {
 		case <-tick.C:
-		case <-d.closing:
+		case <-d.ending:
 			return
 		case <-ctx.Done():
 			return
@@ -80,7 +80,7 @@ func (d *Dispatcher) rest(ctx context.Context, pause time.Duration) bool {
 	select {
 	case <-time.After(pause):
 		return true
-	case <-d.closing:
+	case <-d.ending:
 	case <-ctx.Done():
 	}
 	return false

@@ -176,7 +176,7 @@ func (r *runner) take() {
 // await waits until there is something to do. With more, it only checks and does not wait. It
 // returns false when the runner must end.
 func (r *runner) await(ctx, side context.Context, tick, alarm <-chan time.Time, more bool) bool {
-	closing, goOn := r.d.closing, (<-chan struct{})(nil)
+	closing, goOn := r.d.ending, (<-chan struct{})(nil)
 	if r.stopped {
 		closing = nil
 	}

@@ -29,6 +29,8 @@ type Status struct {
 	Dead      uint64       `json:"dead"` // given up and recorded
 	Lost      uint64       `json:"lost"` // trimmed before delivery
 	Worst     []LaneStatus `json:"worst,omitempty"`
+	Declared  bool         `json:"-"` // by an object, not by the settings
+	Slowest   fsm.Revision `json:"-"` // like Cursor, but of the lane that lags most
 }
 
 // LaneStatus describes a failing lane.
@@ -51,14 +53,18 @@ func (d *Dispatcher) Status() []Status {
 		out = append(out, *r.status.Load())
 	}
 	if len(runners) == 0 {
-		for _, n := range d.o.Notifiers {
+		for _, n := range d.notifiers() {
 			out = append(out, Status{Name: n.Name(), State: StateStandby})
 		}
 	}
 	if missing := d.missing.Load(); missing != nil {
-		if _, _, leads := d.o.Leader.Leading(); leads {
+		if term, _, leads := d.o.Leader.Leading(); leads && len(*missing) > 0 {
+			known, _, err := d.registered(term)
 			for _, n := range *missing {
-				out = append(out, Status{Name: n.Name, State: StateMissing, Cursor: n.Cursor, Frontier: n.Cursor})
+				if _, ok := known[n.Name]; !ok && err == nil { // it was forgotten since
+					continue
+				}
+				out = append(out, Status{Name: n.Name, State: StateMissing, Cursor: n.Cursor, Frontier: n.Cursor, Slowest: slowest(n)})
 			}
 		}
 	}
@@ -68,9 +74,11 @@ func (d *Dispatcher) Status() []Status {
 
 // publish makes the runner's state available to Status.
 func (r *runner) publish() {
-	s := &Status{Name: r.name, State: StateDelivering, Cursor: r.logged.cursor, Frontier: r.frontier, Lanes: len(r.lanes),
+	s := &Status{Name: r.name, Declared: r.d.declares(r.name), State: StateDelivering, Cursor: r.logged.cursor, Frontier: r.frontier, Lanes: len(r.lanes),
 		Delivered: r.counts.delivered, Failed: r.counts.failed, Dead: r.counts.dead, Lost: r.counts.lost}
+	s.Slowest = r.frontier
 	for _, l := range r.lanes {
+		s.Slowest = min(s.Slowest, l.position(r.frontier))
 		if l.failures == 0 || len(l.queue) == 0 {
 			continue
 		}

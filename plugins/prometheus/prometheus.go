@@ -21,8 +21,11 @@ import (
 )
 
 func init() {
-	plugins.Register(plugins.Module{Name: "kinto.plugins.prometheus", Settings: "prometheus_*", New: func() any { return new(Prometheus) }})
+	plugins.Register(plugins.Module{Name: Name, Settings: "prometheus_*", New: func() any { return new(Prometheus) }})
 }
+
+// Name is the name of the plugin in includes.
+const Name = "kinto.plugins.prometheus"
 
 // Path is the endpoint, below the version prefix.
 const Path = "/__metrics__"
@@ -171,6 +174,17 @@ func (p *Prometheus) Routes() []plugins.Route {
 			}
 			return &plugins.RouteResponse{Status: http.StatusOK, Header: map[string]string{"Content-Type": contentType}, Body: text}
 		}}}
+}
+
+// ServeHTTP answers with all measurements, for a port of their own.
+func (p *Prometheus) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
+	text, err := p.text()
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusInternalServerError)
+		return
+	}
+	w.Header().Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
+	_, _ = w.Write(text) // the client may be gone
 }
 
 var (

@@ -36,11 +36,12 @@ var seed = maphash.MakeSeed()
 // the key "".
 type Limit struct {
 	name    string
-	rate    config.Rate
-	private bool // private addresses count
+	rate    func() config.Rate // a reload can change it
+	private bool               // private addresses count
 	begun   time.Time
 
 	mu   sync.Mutex
+	used config.Rate              // that full was counted with
 	full map[uint64]time.Duration // by hash of the key: how long after begun its bucket is full again
 }
 
@@ -49,20 +50,33 @@ func New(name string, r config.Rate) *Limit {
 	if r.Count == 0 {
 		return nil
 	}
-	return &Limit{name: name, rate: r, begun: time.Now(), full: map[uint64]time.Duration{}}
+	return newLimit(name, func() config.Rate { return r })
+}
+
+// Follow returns a Limit that asks for its rate at each use, as a text for config.ParseRate. When
+// the rate changes, all keys begin anew.
+func Follow(name string, text func() string) *Limit {
+	return newLimit(name, func() (r config.Rate) {
+		if now := text(); now != "0" { // most requests come here, so do not parse that
+			r, _ = config.ParseRate(now)
+		}
+		return r
+	})
+}
+
+func newLimit(name string, rate func() config.Rate) *Limit {
+	return &Limit{name: name, rate: rate, begun: time.Now(), full: map[uint64]time.Duration{}}
 }
 
 // Open returns the Limit of a setting, such as config.RateLogin. The error is about its value.
 func Open(s *plugins.Settings, name string) (*Limit, error) {
-	text := s.Text(name, config.DefaultRate(name))
-	r, ok := config.ParseRate(text)
-	if !ok {
-		return nil, fmt.Errorf("%s: %q cannot be used (allowed: %s)", name, text, config.RateForm)
+	otherwise := config.DefaultRate(name)
+	text := func() string { return s.Text(name, otherwise) }
+	if _, ok := config.ParseRate(text()); !ok {
+		return nil, fmt.Errorf("%s: %q cannot be used (allowed: %s)", name, text(), config.RateForm)
 	}
-	l := New(name, r)
-	if l != nil {
-		_, l.private = s.Lookup("quinto.trusted_proxies")
-	}
+	l := Follow(name, text)
+	_, l.private = s.Lookup("quinto.trusted_proxies")
 	return l, nil
 }
 
@@ -71,7 +85,7 @@ func (l *Limit) Rate() config.Rate {
 	if l == nil {
 		return config.Rate{}
 	}
-	return l.rate
+	return l.rate()
 }
 
 // Times returns a new Limit that allows n times as much. n must be positive.
@@ -79,7 +93,11 @@ func (l *Limit) Times(n int) *Limit {
 	if l == nil {
 		return nil
 	}
-	more := New(l.name, config.Rate{Count: n * l.rate.Count, Per: l.rate.Per})
+	more := newLimit(l.name, func() config.Rate {
+		r := l.rate()
+		r.Count *= n
+		return r
+	})
 	more.private = l.private
 	return more
 }
@@ -107,7 +125,7 @@ type taken struct {
 // Take takes a token of key, or returns a Refusal. A request can be decided several times, so it
 // pays only once for each value of what.
 func (l *Limit) Take(ctx context.Context, key, what string) error {
-	if l == nil || key == "" {
+	if key == "" || l.Rate().Count == 0 {
 		return nil
 	}
 	if _, paid := plugins.Recall(ctx, taken{l, key, what}); paid {
@@ -128,15 +146,20 @@ func (l *Limit) Return(key string) { _ = l.use(key, -1) } // cannot be refused
 
 // use takes 1, 0 or -1 tokens.
 func (l *Limit) use(key string, tokens int64) error {
-	if l == nil || key == "" {
+	r := l.Rate()
+	if key == "" || r.Count == 0 {
 		return nil
 	}
-	hash, each := maphash.String(seed, key), int64(l.rate.Per)/int64(l.rate.Count)
+	hash, each := maphash.String(seed, key), int64(r.Per)/int64(r.Count)
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if r != l.used {
+		l.used = r
+		clear(l.full)
+	}
 	now := time.Since(l.begun)
 	full := max(l.full[hash], now)
-	if wait := full + time.Duration(each) - now - l.rate.Per; wait > 0 && tokens >= 0 {
+	if wait := full + time.Duration(each) - now - r.Per; wait > 0 && tokens >= 0 {
 		return l.Refusal(wait)
 	}
 	delete(l.full, hash)
@@ -169,6 +192,6 @@ func (l *Limit) Refusal(wait time.Duration) error {
 	seconds := strconv.FormatInt(int64(max(wait-1, 0)/time.Second)+1, 10)
 	return &plugins.Veto{Status: http.StatusTooManyRequests, Errno: errnoCapacity,
 		Message: fmt.Sprintf("Too many requests (%s). Try again in %s s.", l.name, seconds),
-		Header: map[string]string{"Retry-After": seconds, "RateLimit-Limit": strconv.Itoa(l.rate.Count),
+		Header: map[string]string{"Retry-After": seconds, "RateLimit-Limit": strconv.Itoa(l.rate().Count),
 			"RateLimit-Remaining": "0", "RateLimit-Reset": seconds}}
 }

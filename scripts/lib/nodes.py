@@ -81,15 +81,20 @@ class Cluster:
             ini.write("\n".join(["[server:main]", "host = 127.0.0.1", "[app:main]", "use = egg:kinto", *settings, ""]))
         self.nodes = [Node(name, folder) for name in ("n1", "n2", "n3")]
 
+    def launch(self, node, environment=None):
+        """Starts a node, and does not wait."""
+        others = ",".join(n.gossip for n in self.nodes if n is not node)
+        args = [self.binary, "start", "--ini", self.ini, "--data", node.data, "--name", node.name, "--http", node.http,
+                "--cluster", node.cluster, "--gossip", node.gossip, "--join", others, "--expect", str(len(self.nodes))]
+        with open(node.log, "ab") as log:
+            # In a session of its own, so that Ctrl-C only reaches this program.
+            node.process = subprocess.Popen(args, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True,
+                                            env={**os.environ, **(environment or {})})
+
     def start(self, *nodes):
         """Starts nodes, and waits until each of them answers a read that the leader has to confirm."""
         for node in nodes:
-            others = ",".join(n.gossip for n in self.nodes if n is not node)
-            args = [self.binary, "start", "--ini", self.ini, "--data", node.data, "--name", node.name, "--http", node.http,
-                    "--cluster", node.cluster, "--gossip", node.gossip, "--join", others, "--expect", str(len(self.nodes))]
-            with open(node.log, "ab") as log:
-                # In a session of its own, so that Ctrl-C only reaches this program.
-                node.process = subprocess.Popen(args, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True)
+            self.launch(node)
         deadline = time.monotonic() + START_SECONDS
         for node in nodes:
             while not self.ready(node):

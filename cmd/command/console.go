@@ -1,0 +1,56 @@
+package command
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strings"
+	"sync/atomic"
+
+	"github.com/hashicorp/go-hclog"
+)
+
+// console takes the lines that the program prints at any log level, such as "quinto: node n1 is
+// ready". With quinto.log_format = json it writes them as JSON too, so that every line can be parsed.
+type console struct {
+	stderr io.Writer
+	json   atomic.Bool
+}
+
+type consoleKey struct{}
+
+// consoleOf returns the console that Main has put into ctx, or a new one.
+func consoleOf(ctx context.Context, stderr io.Writer) *console {
+	if c, ok := ctx.Value(consoleKey{}).(*console); ok {
+		return c
+	}
+	return &console{stderr: stderr}
+}
+
+// logger returns a logger with the format of the console.
+func (c *console) logger(level hclog.Level) hclog.Logger {
+	return hclog.New(&hclog.LoggerOptions{Name: "quinto", Level: level, Output: c.stderr, JSONFormat: c.json.Load()})
+}
+
+// Write implements io.Writer. It gets one line.
+func (c *console) Write(p []byte) (int, error) {
+	if !c.json.Load() {
+		return c.stderr.Write(p)
+	}
+	level := hclog.Info
+	text, warning := strings.CutPrefix(strings.TrimPrefix(string(p), "quinto: "), "warning: ")
+	if warning {
+		level = hclog.Warn
+	}
+	c.logger(level).Log(level, strings.TrimSpace(text))
+	return len(p), nil
+}
+
+// fail prints why the program ends.
+func (c *console) fail(why string) {
+	if c.json.Load() {
+		c.logger(hclog.Error).Error(why)
+		return
+	}
+	fmt.Fprintln(c.stderr, "quinto:", why)
+}

@@ -1,0 +1,133 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+	"golang.org/x/net/netutil"
+
+	"quinto/api/protocol"
+	"quinto/plugins/prometheus"
+)
+
+// Limits of the port for metrics and health.
+const (
+	monitorConnections = 128
+	monitorHeadBytes   = 16 << 10
+	monitorRead        = 5 * time.Second
+	monitorWrite       = 30 * time.Second
+)
+
+// ownDefaults replace Kinto's defaults, unless includes names Kinto's plugin. The dashboard and the
+// alerts need a fixed prefix, and most requests are faster than Kinto's first bucket.
+var ownDefaults = map[string]string{
+	"prometheus_prefix":                  "kinto",
+	"prometheus_created_metrics_enabled": "false",
+	"prometheus_histogram_buckets":       "0.001 0.0025 0.005 0.01 0.025 0.05 0.1 0.25 0.5 1 3 6",
+}
+
+// monitor is the port for metrics and health. It shares no limit with the public port, so it also
+// answers while that one is flooded.
+type monitor struct {
+	listener net.Listener
+	server   *http.Server
+}
+
+// openMonitor opens quinto.metrics_address, if it is set, and adds its metrics to the plugins.
+func (n *Node) openMonitor(ctx context.Context) error {
+	address := n.config.MetricsAddress
+	if address == "" {
+		return nil
+	}
+	s := n.settings(prometheus.Name, prometheus.Name)
+	if !slices.Contains(n.config.Includes, prometheus.Name) {
+		s.Lookup = func(name string) (text string, ok bool) {
+			if text, ok = n.config.Lookup(name); !ok {
+				text, ok = ownDefaults[name]
+			}
+			return text, ok
+		}
+	}
+	metrics := new(prometheus.Prometheus)
+	if err := errors.Join(metrics.Provision(ctx, s), metrics.Validate()); err != nil {
+		return err
+	}
+	n.plugins.Metrics = append(n.plugins.Metrics, metrics) // but not its route
+	ln, err := n.below.Listen(address)
+	if err != nil {
+		return fmt.Errorf("quinto.metrics_address %s: %w", address, err)
+	}
+	mux := http.NewServeMux()
+	mux.Handle("GET /metrics", metrics)
+	mux.HandleFunc("GET /live", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "live") })
+	mux.HandleFunc("GET /ready", n.serveReady)
+	mux.HandleFunc("GET /health", n.serveHealth)
+	server := &http.Server{Handler: mux, ReadTimeout: monitorRead, WriteTimeout: monitorWrite, MaxHeaderBytes: monitorHeadBytes,
+		ErrorLog: n.log.Named("metrics").StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Warn})}
+	server.SetKeepAlivesEnabled(false) // idle connections would hold the few places
+	n.monitor = &monitor{netutil.LimitListener(ln, monitorConnections), server}
+	return nil
+}
+
+// MetricsURL returns the root of the port for metrics and health, or "" if there is none.
+func (n *Node) MetricsURL() string {
+	if n.monitor == nil {
+		return ""
+	}
+	return "http://" + reachable(n.monitor.listener.Addr()) + "/"
+}
+
+func (n *Node) serveMonitor() {
+	if m := n.monitor; m != nil {
+		if err := m.server.Serve(m.listener); !errors.Is(err, http.ErrServerClosed) {
+			n.fail(fmt.Errorf("quinto.metrics_address: %w", err))
+		}
+	}
+}
+
+// close waits for running requests, but only briefly. It may be called more than once.
+func (m *monitor) close() {
+	if m == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), failedGrace)
+	defer cancel()
+	// They fail only for requests that take too long, and for what is closed already.
+	_, _, _ = m.server.Shutdown(ctx), m.server.Close(), m.listener.Close()
+}
+
+// serveReady says whether this node should get requests.
+func (n *Node) serveReady(w http.ResponseWriter, _ *http.Request) {
+	switch err := n.cluster.Spare(); {
+	case n.stopping():
+		http.Error(w, "stopping", http.StatusServiceUnavailable)
+	case n.state.ClusterID() == "":
+		http.Error(w, "not a member of a cluster yet", http.StatusServiceUnavailable)
+	case err != nil:
+		http.Error(w, OneLine(err), http.StatusServiceUnavailable)
+	default:
+		fmt.Fprintln(w, "ready")
+	}
+}
+
+func (n *Node) serveHealth(w http.ResponseWriter, r *http.Request) {
+	answer := n.server.BatchPart(r.Context(), &protocol.Request{Method: http.MethodGet, Path: "/__heartbeat__"})
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(answer.Status)
+	_, _ = w.Write(answer.Body) // the client may be gone
+}
+
+func (n *Node) stopping() bool {
+	select {
+	case <-n.stopped:
+		return true
+	default:
+		return false
+	}
+}

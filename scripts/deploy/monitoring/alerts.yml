@@ -1,0 +1,200 @@
+# Alert rules for Prometheus. Scrape each cluster with a job of its own that has "quinto" in its name,
+# every 30 seconds or more often. `make alerts` tests these rules against real faults.
+groups:
+  - name: quinto
+    rules:
+      - alert: QuintoClusterDown
+        expr: |
+          max by (namespace, job) (up{job=~".*quinto.*"}) == 0
+        for: 3m
+        labels:
+          severity: critical
+        annotations:
+          summary: "No node of {{ $labels.job }} answers."
+          runbook: docs/alerts/cluster-down.md
+
+      - alert: QuintoNoLeader
+        expr: |
+          max by (namespace, job) (kinto_raft_leader_known) == 0
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.job }} has no leader and takes no writes."
+          runbook: docs/alerts/no-leader.md
+
+      - alert: QuintoNodeDown
+        expr: |
+          up{job=~".*quinto.*"} == 0 and on (namespace, job) max by (namespace, job) (up) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} does not answer."
+          runbook: docs/alerts/node-down.md
+
+      - alert: QuintoMemberSilent
+        expr: |
+          (kinto_cluster_silent_members > 0 and kinto_raft_leader == 1)
+          unless on (namespace, job) up == 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The leader of {{ $labels.job }} does not hear all members."
+          runbook: docs/alerts/member-silent.md
+
+      - alert: QuintoNodeNotReady
+        expr: |
+          kinto_ready == 0 and on (namespace, job) max by (namespace, job) (kinto_raft_leader) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} runs but cannot serve."
+          runbook: docs/alerts/node-not-ready.md
+
+      - alert: QuintoLeaderUnstable
+        expr: |
+          max by (namespace, job) (increase(kinto_raft_elections_total[15m])) > 8
+        labels:
+          severity: warning
+        annotations:
+          summary: "The leader of {{ $labels.job }} changes again and again."
+          runbook: docs/alerts/leader-unstable.md
+
+      - alert: QuintoClocksDiffer
+        expr: |
+          max by (namespace, job) (kinto_cluster_clock_skew_seconds) > 5
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The clocks of {{ $labels.job }} differ."
+          runbook: docs/alerts/clocks-differ.md
+
+      - alert: QuintoDiskLow
+        expr: |
+          kinto_cluster_free_bytes / kinto_cluster_disk_bytes < 0.1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The disk of {{ $labels.instance }} is nearly full."
+          runbook: docs/alerts/disk-low.md
+
+      - alert: QuintoWritesRefused
+        expr: |
+          kinto_writable == 0
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} has no room for writes."
+          runbook: docs/alerts/writes-refused.md
+
+      - alert: QuintoServerErrors
+        expr: |
+          sum by (namespace, job) (rate(kinto_request_summary_total{job=~".*quinto.*", endpoint!~"heartbeat|lbheartbeat|prometheus_metrics", status=~"50[0-4]"}[2m]))
+          / sum by (namespace, job) (rate(kinto_request_summary_total{job=~".*quinto.*", endpoint!~"heartbeat|lbheartbeat|prometheus_metrics"}[2m])) > 0.05
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: "More than 5% of the requests to {{ $labels.job }} fail."
+          runbook: docs/alerts/server-errors.md
+
+      - alert: QuintoWritesSlow
+        expr: |
+          histogram_quantile(0.9, sum by (namespace, job, le) (rate(kinto_request_duration_seconds_bucket{
+            job=~".*quinto.*", method=~"post|put|patch|delete", endpoint=~"(bucket|collection|group|record)-(object|plural)"
+          }[2m]))) > 1
+          and on (namespace, job) kinto_raft_leader == 1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Writes to {{ $labels.job }} are slow."
+          runbook: docs/alerts/writes-slow.md
+
+      - alert: QuintoLimitReached
+        expr: |
+          sum by (namespace, job, limit) (rate(kinto_refused_total[2m])) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.job }} refuses clients because of {{ $labels.limit }}."
+          runbook: docs/alerts/limit-reached.md
+
+      - alert: QuintoListenerFailing
+        expr: |
+          max by (namespace, job, notifier) (kinto_dispatch_failing_lanes{notifier!="(metadata)"}) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Deliveries to {{ $labels.notifier }} fail."
+          runbook: docs/alerts/listener-failing.md
+
+      - alert: QuintoListenerBehind
+        expr: |
+          max by (namespace, job, notifier) (kinto_dispatch_lag) > 10000
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.notifier }} is far behind."
+          runbook: docs/alerts/listener-behind.md
+
+      - alert: QuintoBackupFailing
+        expr: |
+          max by (namespace, job) (kinto_backup_failing) == 1
+          or max by (namespace, job) (kinto_archive_failing * kinto_archive_mine) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "Backups of {{ $labels.job }} fail."
+          runbook: docs/alerts/backup-failing.md
+
+      - alert: QuintoBackupOld
+        expr: |
+          time() - max by (namespace, job) (kinto_backup_last_time_seconds)
+          > 2 * max by (namespace, job) (kinto_backup_interval_seconds)
+        for: 15m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.job }} has no recent backup."
+          runbook: docs/alerts/backup-old.md
+
+      - alert: QuintoAttachmentsLost
+        expr: |
+          max by (namespace, job) (kinto_attachments_lost) > 0
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.job }} has lost attachments."
+          runbook: docs/alerts/attachments-lost.md
+
+      - alert: QuintoCertificateExpiring
+        expr: |
+          kinto_tls_certificate_expiry_seconds - time() < 10 * 86400
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The {{ $labels.port }} certificate of {{ $labels.instance }} expires."
+          runbook: docs/alerts/certificate-expiring.md
+
+      - alert: QuintoReloadFailed
+        expr: |
+          kinto_settings_reload_failed == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} has refused its new settings."
+          runbook: docs/alerts/reload-failed.md

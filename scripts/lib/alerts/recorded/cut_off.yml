@@ -1,0 +1,191 @@
+# A node is cut off: it comes back with the certificate of another authority. Written by `make alerts`.
+rule_files: [../../../deploy/monitoring/alerts.yml]
+evaluation_interval: 15s
+tests:
+  - interval: 15s
+    promql_expr_test:
+      - expr: max by (alertname) (max_over_time(ALERTS{alertstate="firing"}[1d]))
+        eval_time: 600s
+        exp_samples: [{"labels": "{alertname=\"QuintoMemberSilent\"}", "value": 1}, {"labels": "{alertname=\"QuintoNodeNotReady\"}", "value": 1}]
+    input_series:
+      - {series: 'kinto_archive_failing{job="quinto",instance="n1"}', values: '0+0x40'}
+      - {series: 'kinto_archive_mine{job="quinto",instance="n1"}', values: '1+0x40'}
+      - {series: 'kinto_attachments_lost{job="quinto",instance="n1"}', values: '0+0x40'}
+      - {series: 'kinto_backup_failing{job="quinto",instance="n1"}', values: '0+0x40'}
+      - {series: 'kinto_backup_interval_seconds{job="quinto",instance="n1"}', values: '150+0x40'}
+      - {series: 'kinto_backup_last_time_seconds{job="quinto",instance="n1"}', values: '-5+0x10 145+0x9 295+0x9 445+0x9'}
+      - {series: 'kinto_cluster_clock_skew_seconds{job="quinto",instance="n1"}', values: '0+0x40'}
+      - {series: 'kinto_cluster_disk_bytes{job="quinto",instance="n1"}', values: '1572864000+0x40'}
+      - {series: 'kinto_cluster_free_bytes{job="quinto",instance="n1"}', values: '1522253824+0x4 1522241536+0x1 1522237440+0x1 1522229248+0x1 1522184192+0x1 1522180096 1522171904+0x1 1522167808+0x1 1522159616+0x2 1522098176 1522089984+0x1 1522085888+0x2 1522077696+0x1 1522073600+0x1 1522077696 1522069504 1522065408+0x2 1522053120+0x4'}
+      - {series: 'kinto_cluster_silent_members{job="quinto",instance="n1"}', values: '0+0x9 1+0x30'}
+      - {series: 'kinto_dispatch_failing_lanes{job="quinto",instance="n1",notifier="hook"}', values: '0+0x40'}
+      - {series: 'kinto_dispatch_lag{job="quinto",instance="n1",notifier="hook"}', values: 'stale 1 2+0x4 3+0x2 2+0x3 3+0x1 2+0x3 3 2+0x3 3+0x1 2+0x4 3+0x1 2+0x2 3+0x2 2'}
+      - {series: 'kinto_raft_elections_total{job="quinto",instance="n1"}', values: '1+0x40'}
+      - {series: 'kinto_raft_leader{job="quinto",instance="n1"}', values: '1+0x40'}
+      - {series: 'kinto_raft_leader_known{job="quinto",instance="n1"}', values: '1+0x40'}
+      - {series: 'kinto_ready{job="quinto",instance="n1"}', values: '1+0x40'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="answers in memory"}', values: '0+0x40'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="bodies in memory"}', values: '0+0x40'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="downloads"}', values: '0+0x40'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="feeds that wait"}', values: '0+0x40'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="quinto.attachments_uploads"}', values: '0+0x40'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="quinto.limit_connections"}', values: '0+0x40'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="quinto.limit_streams"}', values: '0+0x40'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="searches"}', values: '0+0x40'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="+Inf"}', values: '1+0x40'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.001"}', values: '0+0x40'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.0025"}', values: '0+0x40'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.005"}', values: '0+0x40'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.01"}', values: '0+0x40'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.025"}', values: '0+0x40'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.05"}', values: '0+0x40'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.1"}', values: '0+0x40'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.25"}', values: '0+0x40'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.5"}', values: '0+0x40'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="1.0"}', values: '0+0x40'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="3.0"}', values: '1+0x40'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="6.0"}', values: '1+0x40'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="+Inf"}', values: '1+0x40'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.001"}', values: '0+0x40'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.0025"}', values: '1+0x40'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.005"}', values: '1+0x40'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.01"}', values: '1+0x40'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.025"}', values: '1+0x40'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.05"}', values: '1+0x40'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.1"}', values: '1+0x40'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.25"}', values: '1+0x40'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.5"}', values: '1+0x40'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="1.0"}', values: '1+0x40'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="3.0"}', values: '1+0x40'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="6.0"}', values: '1+0x40'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="+Inf"}', values: '1+0x40'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.001"}', values: '0+0x40'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.0025"}', values: '1+0x40'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.005"}', values: '1+0x40'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.01"}', values: '1+0x40'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.025"}', values: '1+0x40'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.05"}', values: '1+0x40'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.1"}', values: '1+0x40'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.25"}', values: '1+0x40'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.5"}', values: '1+0x40'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="1.0"}', values: '1+0x40'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="3.0"}', values: '1+0x40'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="6.0"}', values: '1+0x40'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="+Inf"}', values: 'stale 1 3 5 7 9 11 13 15 17 18 20 22 24 26 28 29 31 33 35 37 38 40 42 44 46 48 49 51 53 55 57 59 61 62 64 66 68 70 72 73'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.001"}', values: 'stale 0 2 4 6 7 8 9+0x3 10 11+0x1 12+0x5 14 15 16 17 18+0x1 19+0x3 20 21+0x1 22 23 24+0x1 25+0x1 26 27'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.0025"}', values: 'stale 1 3 5 7 9 11 13 15 16 17 18 20 21 22 23+0x2 25 26 28 29 31 32 34+0x1 36 37 38 40 41 42 44 46 47 48 50 52 54 56 57'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.005"}', values: 'stale 1 3 5 7 9 11 13 15 17 18 20 22 24 26 28+0x1 29 31 33 35 36 38 40 42 44 46 47 49 51 53 55 57 59 60 62 64 66 68 70 71'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.01"}', values: 'stale 1 3 5 7 9 11 13 15 17 18 20 22 24 26 28 29 31 33 35 37 38 40 42 44 46 48 49 51 53 55 57 59 61 62 64 66 68 70 72 73'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.025"}', values: 'stale 1 3 5 7 9 11 13 15 17 18 20 22 24 26 28 29 31 33 35 37 38 40 42 44 46 48 49 51 53 55 57 59 61 62 64 66 68 70 72 73'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.05"}', values: 'stale 1 3 5 7 9 11 13 15 17 18 20 22 24 26 28 29 31 33 35 37 38 40 42 44 46 48 49 51 53 55 57 59 61 62 64 66 68 70 72 73'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.1"}', values: 'stale 1 3 5 7 9 11 13 15 17 18 20 22 24 26 28 29 31 33 35 37 38 40 42 44 46 48 49 51 53 55 57 59 61 62 64 66 68 70 72 73'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.25"}', values: 'stale 1 3 5 7 9 11 13 15 17 18 20 22 24 26 28 29 31 33 35 37 38 40 42 44 46 48 49 51 53 55 57 59 61 62 64 66 68 70 72 73'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.5"}', values: 'stale 1 3 5 7 9 11 13 15 17 18 20 22 24 26 28 29 31 33 35 37 38 40 42 44 46 48 49 51 53 55 57 59 61 62 64 66 68 70 72 73'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="1.0"}', values: 'stale 1 3 5 7 9 11 13 15 17 18 20 22 24 26 28 29 31 33 35 37 38 40 42 44 46 48 49 51 53 55 57 59 61 62 64 66 68 70 72 73'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="3.0"}', values: 'stale 1 3 5 7 9 11 13 15 17 18 20 22 24 26 28 29 31 33 35 37 38 40 42 44 46 48 49 51 53 55 57 59 61 62 64 66 68 70 72 73'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="6.0"}', values: 'stale 1 3 5 7 9 11 13 15 17 18 20 22 24 26 28 29 31 33 35 37 38 40 42 44 46 48 49 51 53 55 57 59 61 62 64 66 68 70 72 73'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="+Inf"}', values: 'stale 1 3 5 7 9 11 13 15 17 18 20 22 24 26 28 29 31 33 35 37 38 40 42 44 46 48 49 51 53 55 57 59 61 62 64 66 68 70 72 73'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.001"}', values: 'stale 0 1 2 3+0x1 5 7+0x1 8+0x3 9 10 11+0x3 12+0x1 13 14 15 16+0x1 17 18 20 21+0x2 23+0x2 24 25+0x2 26 27'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.0025"}', values: 'stale 1 3 5 7 8 10 12 14 15+0x2 16 17 18 19+0x1 21 22 23+0x1 24 26 27 29 30 32 33 35 37+0x1 39 41 42 43 44 45 46+0x1 47 48'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.005"}', values: 'stale 1 3 5 7 9 11 13 15 16 17 18 20 22 24 26 27 29 31 33+0x1 34 36 38 40 42 44 45 47 49+0x1 51 53 54 55 57 59 61 63 65 66'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.01"}', values: 'stale 1 3 5 7 9 11 13 15 17 18 20 22 24 26 28 29 31 33 35 37 38 40 42 44 46 48 49 51 53 55 57 59 61 62 64 66 68 70 72 73'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.025"}', values: 'stale 1 3 5 7 9 11 13 15 17 18 20 22 24 26 28 29 31 33 35 37 38 40 42 44 46 48 49 51 53 55 57 59 61 62 64 66 68 70 72 73'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.05"}', values: 'stale 1 3 5 7 9 11 13 15 17 18 20 22 24 26 28 29 31 33 35 37 38 40 42 44 46 48 49 51 53 55 57 59 61 62 64 66 68 70 72 73'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.1"}', values: 'stale 1 3 5 7 9 11 13 15 17 18 20 22 24 26 28 29 31 33 35 37 38 40 42 44 46 48 49 51 53 55 57 59 61 62 64 66 68 70 72 73'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.25"}', values: 'stale 1 3 5 7 9 11 13 15 17 18 20 22 24 26 28 29 31 33 35 37 38 40 42 44 46 48 49 51 53 55 57 59 61 62 64 66 68 70 72 73'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.5"}', values: 'stale 1 3 5 7 9 11 13 15 17 18 20 22 24 26 28 29 31 33 35 37 38 40 42 44 46 48 49 51 53 55 57 59 61 62 64 66 68 70 72 73'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="1.0"}', values: 'stale 1 3 5 7 9 11 13 15 17 18 20 22 24 26 28 29 31 33 35 37 38 40 42 44 46 48 49 51 53 55 57 59 61 62 64 66 68 70 72 73'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="3.0"}', values: 'stale 1 3 5 7 9 11 13 15 17 18 20 22 24 26 28 29 31 33 35 37 38 40 42 44 46 48 49 51 53 55 57 59 61 62 64 66 68 70 72 73'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="6.0"}', values: 'stale 1 3 5 7 9 11 13 15 17 18 20 22 24 26 28 29 31 33 35 37 38 40 42 44 46 48 49 51 53 55 57 59 61 62 64 66 68 70 72 73'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n1",endpoint="bucket-object",method="head",status="403"}', values: '1+0x40'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n1",endpoint="bucket-object",method="put",status="201"}', values: '1+0x40'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n1",endpoint="collection-object",method="put",status="201"}', values: '1+0x40'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n1",endpoint="record-object",method="get",status="200"}', values: 'stale 1 3 5 7 9 11 13 15 17 18 20 22 24 26 28 29 31 33 35 37 38 40 42 44 46 48 49 51 53 55 57 59 61 62 64 66 68 70 72 73'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n1",endpoint="record-object",method="put",status="200"}', values: 'stale _x1 2 4 6 8 10 12 14 16 17 19 21 23 25 27 28 30 32 34 36 37 39 41 43 45 47 48 50 52 54 56 58 60 61 63 65 67 69 71 72'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n1",endpoint="record-object",method="put",status="201"}', values: 'stale 1+0x39'}
+      - {series: 'kinto_settings_reload_failed{job="quinto",instance="n1"}', values: '0+0x40'}
+      - {series: 'kinto_tls_certificate_expiry_seconds{job="quinto",instance="n1",port="cluster"}', values: '31535998+0x40'}
+      - {series: 'kinto_writable{job="quinto",instance="n1"}', values: '1+0x40'}
+      - {series: 'up{job="quinto",instance="n1"}', values: '1+0x40'}
+      - {series: 'kinto_archive_failing{job="quinto",instance="n2"}', values: '0+0x40'}
+      - {series: 'kinto_archive_mine{job="quinto",instance="n2"}', values: '0+0x40'}
+      - {series: 'kinto_attachments_lost{job="quinto",instance="n2"}', values: '0+0x40'}
+      - {series: 'kinto_backup_failing{job="quinto",instance="n2"}', values: '0+0x40'}
+      - {series: 'kinto_backup_interval_seconds{job="quinto",instance="n2"}', values: '150+0x40'}
+      - {series: 'kinto_backup_last_time_seconds{job="quinto",instance="n2"}', values: '-5+0x14 145+0x9 295+0x9 445+0x5'}
+      - {series: 'kinto_cluster_clock_skew_seconds{job="quinto",instance="n2"}', values: '0+0x40'}
+      - {series: 'kinto_cluster_disk_bytes{job="quinto",instance="n2"}', values: '1572864000+0x40'}
+      - {series: 'kinto_cluster_free_bytes{job="quinto",instance="n2"}', values: '1522253824+0x4 1522241536+0x1 1522237440+0x1 1522229248+0x1 1522184192+0x1 1522180096 1522171904+0x1 1522167808+0x1 1522159616+0x2 1522098176 1522089984+0x1 1522085888+0x2 1522077696+0x1 1522073600+0x1 1522077696 1522069504 1522065408+0x2 1522053120+0x4'}
+      - {series: 'kinto_cluster_silent_members{job="quinto",instance="n2"}', values: '0+0x9 1+0x30'}
+      - {series: 'kinto_dispatch_failing_lanes{job="quinto",instance="n2",notifier="hook"}', values: '0+0x40'}
+      - {series: 'kinto_raft_elections_total{job="quinto",instance="n2"}', values: '1+0x40'}
+      - {series: 'kinto_raft_leader{job="quinto",instance="n2"}', values: '0+0x40'}
+      - {series: 'kinto_raft_leader_known{job="quinto",instance="n2"}', values: '1+0x40'}
+      - {series: 'kinto_ready{job="quinto",instance="n2"}', values: '1+0x40'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n2",limit="answers in memory"}', values: '0+0x40'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n2",limit="bodies in memory"}', values: '0+0x40'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n2",limit="downloads"}', values: '0+0x40'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n2",limit="feeds that wait"}', values: '0+0x40'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n2",limit="quinto.attachments_uploads"}', values: '0+0x40'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n2",limit="quinto.limit_connections"}', values: '0+0x40'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n2",limit="quinto.limit_streams"}', values: '0+0x40'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n2",limit="searches"}', values: '0+0x40'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="bucket-object",method="head",le="+Inf"}', values: '1+0x40'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="bucket-object",method="head",le="0.001"}', values: '0+0x40'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="bucket-object",method="head",le="0.0025"}', values: '0+0x40'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="bucket-object",method="head",le="0.005"}', values: '0+0x40'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="bucket-object",method="head",le="0.01"}', values: '0+0x40'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="bucket-object",method="head",le="0.025"}', values: '0+0x40'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="bucket-object",method="head",le="0.05"}', values: '0+0x40'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="bucket-object",method="head",le="0.1"}', values: '0+0x40'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="bucket-object",method="head",le="0.25"}', values: '1+0x40'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="bucket-object",method="head",le="0.5"}', values: '1+0x40'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="bucket-object",method="head",le="1.0"}', values: '1+0x40'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="bucket-object",method="head",le="3.0"}', values: '1+0x40'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="bucket-object",method="head",le="6.0"}', values: '1+0x40'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n2",endpoint="bucket-object",method="head",status="403"}', values: '1+0x40'}
+      - {series: 'kinto_settings_reload_failed{job="quinto",instance="n2"}', values: '0+0x40'}
+      - {series: 'kinto_tls_certificate_expiry_seconds{job="quinto",instance="n2",port="cluster"}', values: '31535998+0x40'}
+      - {series: 'kinto_writable{job="quinto",instance="n2"}', values: '1+0x40'}
+      - {series: 'up{job="quinto",instance="n2"}', values: '1+0x40'}
+      - {series: 'kinto_archive_failing{job="quinto",instance="n3"}', values: '0+0x3 stale 0+0x35'}
+      - {series: 'kinto_archive_mine{job="quinto",instance="n3"}', values: '0+0x3 stale 0+0x35'}
+      - {series: 'kinto_attachments_lost{job="quinto",instance="n3"}', values: '0+0x3 stale 0+0x35'}
+      - {series: 'kinto_backup_failing{job="quinto",instance="n3"}', values: '0+0x3 stale 0+0x35'}
+      - {series: 'kinto_backup_interval_seconds{job="quinto",instance="n3"}', values: '150+0x3 stale 150+0x35'}
+      - {series: 'kinto_backup_last_time_seconds{job="quinto",instance="n3"}', values: '-26972756015+0x3 stale -26972756015+0x35'}
+      - {series: 'kinto_cluster_clock_skew_seconds{job="quinto",instance="n3"}', values: '0+0x3 stale 0+0x35'}
+      - {series: 'kinto_cluster_disk_bytes{job="quinto",instance="n3"}', values: '1572864000+0x3 stale 1572864000+0x35'}
+      - {series: 'kinto_cluster_free_bytes{job="quinto",instance="n3"}', values: '1522253824+0x3 stale 1522241536+0x1 1522237440+0x1 1522229248+0x1 1522184192+0x1 1522180096 1522171904 1522167808+0x2 1522159616+0x1 1522155520 1522098176 1522089984+0x1 1522085888+0x2 1522077696+0x1 1522073600+0x1 1522077696 1522069504 1522065408+0x2 1522053120+0x4'}
+      - {series: 'kinto_cluster_silent_members{job="quinto",instance="n3"}', values: '0+0x3 stale 0+0x6 2+0x28'}
+      - {series: 'kinto_dispatch_failing_lanes{job="quinto",instance="n3",notifier="hook"}', values: '0+0x3 stale 0+0x35'}
+      - {series: 'kinto_raft_elections_total{job="quinto",instance="n3"}', values: '1+0x3 stale 0+0x35'}
+      - {series: 'kinto_raft_leader{job="quinto",instance="n3"}', values: '0+0x3 stale 0+0x35'}
+      - {series: 'kinto_raft_leader_known{job="quinto",instance="n3"}', values: '1+0x3 stale 0+0x35'}
+      - {series: 'kinto_ready{job="quinto",instance="n3"}', values: '1+0x3 stale 0+0x35'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n3",limit="answers in memory"}', values: '0+0x3 stale 0+0x35'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n3",limit="bodies in memory"}', values: '0+0x3 stale 0+0x35'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n3",limit="downloads"}', values: '0+0x3 stale 0+0x35'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n3",limit="feeds that wait"}', values: '0+0x3 stale 0+0x35'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n3",limit="quinto.attachments_uploads"}', values: '0+0x3 stale 0+0x35'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n3",limit="quinto.limit_connections"}', values: '0+0x3 stale 0+0x35'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n3",limit="quinto.limit_streams"}', values: '0+0x3 stale 0+0x35'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n3",limit="searches"}', values: '0+0x3 stale 0+0x35'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n3",endpoint="bucket-object",method="head",le="+Inf"}', values: '1+0x3 stale _x36'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n3",endpoint="bucket-object",method="head",le="0.001"}', values: '1+0x3 stale _x36'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n3",endpoint="bucket-object",method="head",le="0.0025"}', values: '1+0x3 stale _x36'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n3",endpoint="bucket-object",method="head",le="0.005"}', values: '1+0x3 stale _x36'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n3",endpoint="bucket-object",method="head",le="0.01"}', values: '1+0x3 stale _x36'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n3",endpoint="bucket-object",method="head",le="0.025"}', values: '1+0x3 stale _x36'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n3",endpoint="bucket-object",method="head",le="0.05"}', values: '1+0x3 stale _x36'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n3",endpoint="bucket-object",method="head",le="0.1"}', values: '1+0x3 stale _x36'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n3",endpoint="bucket-object",method="head",le="0.25"}', values: '1+0x3 stale _x36'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n3",endpoint="bucket-object",method="head",le="0.5"}', values: '1+0x3 stale _x36'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n3",endpoint="bucket-object",method="head",le="1.0"}', values: '1+0x3 stale _x36'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n3",endpoint="bucket-object",method="head",le="3.0"}', values: '1+0x3 stale _x36'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n3",endpoint="bucket-object",method="head",le="6.0"}', values: '1+0x3 stale _x36'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n3",endpoint="bucket-object",method="head",status="403"}', values: '1+0x3 stale _x36'}
+      - {series: 'kinto_settings_reload_failed{job="quinto",instance="n3"}', values: '0+0x3 stale 0+0x35'}
+      - {series: 'kinto_tls_certificate_expiry_seconds{job="quinto",instance="n3",port="cluster"}', values: '31535998+0x3 stale 31535998+0x35'}
+      - {series: 'kinto_writable{job="quinto",instance="n3"}', values: '1+0x3 stale 1+0x35'}
+      - {series: 'up{job="quinto",instance="n3"}', values: '1+0x3 0 1+0x35'}

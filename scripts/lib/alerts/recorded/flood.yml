@@ -1,0 +1,124 @@
+# One user keeps opening more streams than the node takes. Written by `make alerts`.
+rule_files: [../../../deploy/monitoring/alerts.yml]
+evaluation_interval: 15s
+tests:
+  - interval: 15s
+    promql_expr_test:
+      - expr: max by (alertname) (max_over_time(ALERTS{alertstate="firing"}[1d]))
+        eval_time: 645s
+        exp_samples: [{"labels": "{alertname=\"QuintoLimitReached\"}", "value": 1}]
+    input_series:
+      - {series: 'kinto_archive_failing{job="quinto",instance="n1"}', values: '0+0x43'}
+      - {series: 'kinto_archive_mine{job="quinto",instance="n1"}', values: '0 1+0x42'}
+      - {series: 'kinto_attachments_lost{job="quinto",instance="n1"}', values: '0+0x43'}
+      - {series: 'kinto_backup_failing{job="quinto",instance="n1"}', values: '0+0x43'}
+      - {series: 'kinto_backup_interval_seconds{job="quinto",instance="n1"}', values: '150+0x43'}
+      - {series: 'kinto_backup_last_time_seconds{job="quinto",instance="n1"}', values: '-26972756631 -6+0x8 144+0x9 294+0x9 444+0x9 594+0x3'}
+      - {series: 'kinto_cluster_clock_skew_seconds{job="quinto",instance="n1"}', values: '0+0x43'}
+      - {series: 'kinto_cluster_disk_bytes{job="quinto",instance="n1"}', values: '524288000+0x43'}
+      - {series: 'kinto_cluster_free_bytes{job="quinto",instance="n1"}', values: '507408384 507396096+0x3 507387904+0x4 507334656+0x4 507326464+0x3 507318272 507260928+0x3 507252736+0x3 507244544+0x1 507248640+0x2 507240448+0x4 507232256+0x1 507179008+0x1 507170816+0x1'}
+      - {series: 'kinto_cluster_silent_members{job="quinto",instance="n1"}', values: '0+0x43'}
+      - {series: 'kinto_dispatch_failing_lanes{job="quinto",instance="n1",notifier="hook"}', values: '0+0x43'}
+      - {series: 'kinto_dispatch_lag{job="quinto",instance="n1",notifier="hook"}', values: 'stale 1 2+0x18 1 2+0x21'}
+      - {series: 'kinto_raft_elections_total{job="quinto",instance="n1"}', values: '1+0x43'}
+      - {series: 'kinto_raft_leader{job="quinto",instance="n1"}', values: '1+0x43'}
+      - {series: 'kinto_raft_leader_known{job="quinto",instance="n1"}', values: '1+0x43'}
+      - {series: 'kinto_ready{job="quinto",instance="n1"}', values: '1+0x43'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="answers in memory"}', values: '0+0x43'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="bodies in memory"}', values: '0+0x43'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="downloads"}', values: '0+0x43'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="feeds that wait"}', values: '0+0x43'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="quinto.attachments_uploads"}', values: '0+0x43'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="quinto.limit_connections"}', values: '0+0x43'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="quinto.limit_streams"}', values: '0+0x6 1+0x1 2 3 4 5 6+0x1 7 8+0x1 9 10 11 12 13+0x1 14 15 16 17 18+0x1 19 20 21 22 23+0x1 24 25 26 27 28+0x1 29 30'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="searches"}', values: '0+0x43'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="+Inf"}', values: '1+0x43'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.001"}', values: '1+0x43'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.0025"}', values: '1+0x43'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.005"}', values: '1+0x43'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.01"}', values: '1+0x43'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.025"}', values: '1+0x43'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.05"}', values: '1+0x43'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.1"}', values: '1+0x43'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.25"}', values: '1+0x43'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.5"}', values: '1+0x43'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="1.0"}', values: '1+0x43'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="3.0"}', values: '1+0x43'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="6.0"}', values: '1+0x43'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="+Inf"}', values: '1+0x43'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.001"}', values: '0+0x43'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.0025"}', values: '1+0x43'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.005"}', values: '1+0x43'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.01"}', values: '1+0x43'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.025"}', values: '1+0x43'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.05"}', values: '1+0x43'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.1"}', values: '1+0x43'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.25"}', values: '1+0x43'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.5"}', values: '1+0x43'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="1.0"}', values: '1+0x43'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="3.0"}', values: '1+0x43'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="6.0"}', values: '1+0x43'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="+Inf"}', values: '1+0x43'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.001"}', values: '1+0x43'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.0025"}', values: '1+0x43'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.005"}', values: '1+0x43'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.01"}', values: '1+0x43'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.025"}', values: '1+0x43'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.05"}', values: '1+0x43'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.1"}', values: '1+0x43'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.25"}', values: '1+0x43'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.5"}', values: '1+0x43'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="1.0"}', values: '1+0x43'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="3.0"}', values: '1+0x43'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="6.0"}', values: '1+0x43'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="+Inf"}', values: 'stale 1 3 5 7 9 11 13 15 17 19 21 22 24 26 28 30 32 34 36 38 39 41 43 45 47 49 51 53 55 57 59 61 63 65 67 68 70 72 74 76 78 80 82'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.001"}', values: 'stale 1 3 5 7 9 11 13 15 17 19 21 22 24 26 28 30 32 34 36 38 39 41 43 45 47 49 51 53 55 57 59 61 63 65 67 68 70 72 74 76 78 80 82'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.0025"}', values: 'stale 1 3 5 7 9 11 13 15 17 19 21 22 24 26 28 30 32 34 36 38 39 41 43 45 47 49 51 53 55 57 59 61 63 65 67 68 70 72 74 76 78 80 82'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.005"}', values: 'stale 1 3 5 7 9 11 13 15 17 19 21 22 24 26 28 30 32 34 36 38 39 41 43 45 47 49 51 53 55 57 59 61 63 65 67 68 70 72 74 76 78 80 82'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.01"}', values: 'stale 1 3 5 7 9 11 13 15 17 19 21 22 24 26 28 30 32 34 36 38 39 41 43 45 47 49 51 53 55 57 59 61 63 65 67 68 70 72 74 76 78 80 82'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.025"}', values: 'stale 1 3 5 7 9 11 13 15 17 19 21 22 24 26 28 30 32 34 36 38 39 41 43 45 47 49 51 53 55 57 59 61 63 65 67 68 70 72 74 76 78 80 82'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.05"}', values: 'stale 1 3 5 7 9 11 13 15 17 19 21 22 24 26 28 30 32 34 36 38 39 41 43 45 47 49 51 53 55 57 59 61 63 65 67 68 70 72 74 76 78 80 82'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.1"}', values: 'stale 1 3 5 7 9 11 13 15 17 19 21 22 24 26 28 30 32 34 36 38 39 41 43 45 47 49 51 53 55 57 59 61 63 65 67 68 70 72 74 76 78 80 82'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.25"}', values: 'stale 1 3 5 7 9 11 13 15 17 19 21 22 24 26 28 30 32 34 36 38 39 41 43 45 47 49 51 53 55 57 59 61 63 65 67 68 70 72 74 76 78 80 82'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.5"}', values: 'stale 1 3 5 7 9 11 13 15 17 19 21 22 24 26 28 30 32 34 36 38 39 41 43 45 47 49 51 53 55 57 59 61 63 65 67 68 70 72 74 76 78 80 82'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="1.0"}', values: 'stale 1 3 5 7 9 11 13 15 17 19 21 22 24 26 28 30 32 34 36 38 39 41 43 45 47 49 51 53 55 57 59 61 63 65 67 68 70 72 74 76 78 80 82'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="3.0"}', values: 'stale 1 3 5 7 9 11 13 15 17 19 21 22 24 26 28 30 32 34 36 38 39 41 43 45 47 49 51 53 55 57 59 61 63 65 67 68 70 72 74 76 78 80 82'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="6.0"}', values: 'stale 1 3 5 7 9 11 13 15 17 19 21 22 24 26 28 30 32 34 36 38 39 41 43 45 47 49 51 53 55 57 59 61 63 65 67 68 70 72 74 76 78 80 82'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="+Inf"}', values: 'stale 1 3 5 7 9 11 13 15 17 19 21 23 24 26 28 30 32 34 36 38 39 41 43 45 47 49 51 53 55 57 59 61 63 65 67 69 70 72 74 76 78 80 82'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.001"}', values: 'stale 1 3 5 7 9 11 13 15 17 18 19 21 22 23 25 27 29 31 33 35 36 38 40 42 44 46 48 50 52 54 55 57 59 61 63 65 66 68 70 72 74 75 76'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.0025"}', values: 'stale 1 3 5 7 9 11 13 15 17 18 19 21 22 24 26 28 30 32 34 36 37 39 41 43 45 47 49 51 53 55 57 59 61 63 65 67 68 70 72 74 76 78 80'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.005"}', values: 'stale 1 3 5 7 9 11 13 15 17 18 20 22 23 25 27 29 31 33 35 37 38 40 42 44 46 48 50 52 54 56 58 60 62 64 66 68 69 71 73 75 77 79 81'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.01"}', values: 'stale 1 3 5 7 9 11 13 15 17 19 21 23 24 26 28 30 32 34 36 38 39 41 43 45 47 49 51 53 55 57 59 61 63 65 67 69 70 72 74 76 78 80 82'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.025"}', values: 'stale 1 3 5 7 9 11 13 15 17 19 21 23 24 26 28 30 32 34 36 38 39 41 43 45 47 49 51 53 55 57 59 61 63 65 67 69 70 72 74 76 78 80 82'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.05"}', values: 'stale 1 3 5 7 9 11 13 15 17 19 21 23 24 26 28 30 32 34 36 38 39 41 43 45 47 49 51 53 55 57 59 61 63 65 67 69 70 72 74 76 78 80 82'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.1"}', values: 'stale 1 3 5 7 9 11 13 15 17 19 21 23 24 26 28 30 32 34 36 38 39 41 43 45 47 49 51 53 55 57 59 61 63 65 67 69 70 72 74 76 78 80 82'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.25"}', values: 'stale 1 3 5 7 9 11 13 15 17 19 21 23 24 26 28 30 32 34 36 38 39 41 43 45 47 49 51 53 55 57 59 61 63 65 67 69 70 72 74 76 78 80 82'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.5"}', values: 'stale 1 3 5 7 9 11 13 15 17 19 21 23 24 26 28 30 32 34 36 38 39 41 43 45 47 49 51 53 55 57 59 61 63 65 67 69 70 72 74 76 78 80 82'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="1.0"}', values: 'stale 1 3 5 7 9 11 13 15 17 19 21 23 24 26 28 30 32 34 36 38 39 41 43 45 47 49 51 53 55 57 59 61 63 65 67 69 70 72 74 76 78 80 82'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="3.0"}', values: 'stale 1 3 5 7 9 11 13 15 17 19 21 23 24 26 28 30 32 34 36 38 39 41 43 45 47 49 51 53 55 57 59 61 63 65 67 69 70 72 74 76 78 80 82'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="6.0"}', values: 'stale 1 3 5 7 9 11 13 15 17 19 21 23 24 26 28 30 32 34 36 38 39 41 43 45 47 49 51 53 55 57 59 61 63 65 67 69 70 72 74 76 78 80 82'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-plural",method="get",le="+Inf"}', values: 'stale _x4 31 62 81 93 124 155 186 217 219 248 279 300 310 341 372 403 434 465+0x1 496 527 558 589 612 620 651 682 713 744 772 775 806 837 868 899 906 930 961 992'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-plural",method="get",le="0.001"}', values: 'stale _x4 31 62 81 93 120 151 179 210 212 240 269 290 300 331 362 391 422 453+0x1 484 514 545 576 598 606 637 666 697 728 756 757 788 819 850 881 888 911 942 973'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-plural",method="get",le="0.0025"}', values: 'stale _x4 31 62 81 93 124 155 185 216 218 247 278 299 309 340 371 402 433 464+0x1 495 526 557 588 611 619 650 681 712 743 771 773 804 835 866 897 904 928 959 990'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-plural",method="get",le="0.005"}', values: 'stale _x4 31 62 81 93 124 155 186 217 219 248 279 300 310 341 372 403 434 465+0x1 496 527 558 589 612 620 651 682 713 744 772 775 806 837 868 899 906 930 961 992'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-plural",method="get",le="0.01"}', values: 'stale _x4 31 62 81 93 124 155 186 217 219 248 279 300 310 341 372 403 434 465+0x1 496 527 558 589 612 620 651 682 713 744 772 775 806 837 868 899 906 930 961 992'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-plural",method="get",le="0.025"}', values: 'stale _x4 31 62 81 93 124 155 186 217 219 248 279 300 310 341 372 403 434 465+0x1 496 527 558 589 612 620 651 682 713 744 772 775 806 837 868 899 906 930 961 992'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-plural",method="get",le="0.05"}', values: 'stale _x4 31 62 81 93 124 155 186 217 219 248 279 300 310 341 372 403 434 465+0x1 496 527 558 589 612 620 651 682 713 744 772 775 806 837 868 899 906 930 961 992'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-plural",method="get",le="0.1"}', values: 'stale _x4 31 62 81 93 124 155 186 217 219 248 279 300 310 341 372 403 434 465+0x1 496 527 558 589 612 620 651 682 713 744 772 775 806 837 868 899 906 930 961 992'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-plural",method="get",le="0.25"}', values: 'stale _x4 31 62 81 93 124 155 186 217 219 248 279 300 310 341 372 403 434 465+0x1 496 527 558 589 612 620 651 682 713 744 772 775 806 837 868 899 906 930 961 992'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-plural",method="get",le="0.5"}', values: 'stale _x4 31 62 81 93 124 155 186 217 219 248 279 300 310 341 372 403 434 465+0x1 496 527 558 589 612 620 651 682 713 744 772 775 806 837 868 899 906 930 961 992'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-plural",method="get",le="1.0"}', values: 'stale _x4 31 62 81 93 124 155 186 217 219 248 279 300 310 341 372 403 434 465+0x1 496 527 558 589 612 620 651 682 713 744 772 775 806 837 868 899 906 930 961 992'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-plural",method="get",le="3.0"}', values: 'stale _x4 31 62 81 93 124 155 186 217 219 248 279 300 310 341 372 403 434 465+0x1 496 527 558 589 612 620 651 682 713 744 772 775 806 837 868 899 906 930 961 992'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-plural",method="get",le="6.0"}', values: 'stale _x4 31 62 81 93 124 155 186 217 219 248 279 300 310 341 372 403 434 465+0x1 496 527 558 589 612 620 651 682 713 744 772 775 806 837 868 899 906 930 961 992'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n1",endpoint="bucket-object",method="head",status="403"}', values: '1+0x43'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n1",endpoint="bucket-object",method="put",status="201"}', values: '1+0x43'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n1",endpoint="collection-object",method="put",status="201"}', values: '1+0x43'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n1",endpoint="record-object",method="get",status="200"}', values: 'stale 1 3 5 7 9 11 13 15 17 19 21 22 24 26 28 30 32 34 36 38 39 41 43 45 47 49 51 53 55 57 59 61 63 65 67 68 70 72 74 76 78 80 82'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n1",endpoint="record-object",method="put",status="200"}', values: 'stale _x1 2 4 6 8 10 12 14 16 18 20 22 23 25 27 29 31 33 35 37 38 40 42 44 46 48 50 52 54 56 58 60 62 64 66 68 69 71 73 75 77 79 81'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n1",endpoint="record-object",method="put",status="201"}', values: 'stale 1+0x42'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n1",endpoint="record-plural",method="get",status="200"}', values: 'stale _x4 31 62 80 92 122 152 182 212 213 242 272 292 302 332 362 392 422 452+0x1 482 512 542 572 594 602 632 662 692 722 749 752 782 812 842 872 878 902 932 962'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n1",endpoint="record-plural",method="get",status="503"}', values: 'stale _x6 1+0x1 2 3 4 5 6+0x1 7 8+0x1 9 10 11 12 13+0x1 14 15 16 17 18+0x1 19 20 21 22 23+0x1 24 25 26 27 28+0x1 29 30'}
+      - {series: 'kinto_settings_reload_failed{job="quinto",instance="n1"}', values: '0+0x43'}
+      - {series: 'kinto_tls_certificate_expiry_seconds{job="quinto",instance="n1",port="cluster"}', values: '31536000+0x43'}
+      - {series: 'kinto_writable{job="quinto",instance="n1"}', values: '1+0x43'}
+      - {series: 'up{job="quinto",instance="n1"}', values: '1+0x43'}

@@ -1,0 +1,193 @@
+# Leadership is handed over twelve times. Written by `make alerts`.
+rule_files: [../../../deploy/monitoring/alerts.yml]
+evaluation_interval: 15s
+tests:
+  - interval: 15s
+    promql_expr_test:
+      - expr: max by (alertname) (max_over_time(ALERTS{alertstate="firing"}[1d]))
+        eval_time: 450s
+        exp_samples: [{"labels": "{alertname=\"QuintoLeaderUnstable\"}", "value": 1}]
+    input_series:
+      - {series: 'kinto_archive_failing{job="quinto",instance="n1"}', values: '0+0x30'}
+      - {series: 'kinto_archive_mine{job="quinto",instance="n1"}', values: '0+0x4 1+0x1 0+0x3 1+0x2 0+0x3 1+0x1 0+0x4 1+0x1 0+0x3'}
+      - {series: 'kinto_attachments_lost{job="quinto",instance="n1"}', values: '0+0x30'}
+      - {series: 'kinto_backup_failing{job="quinto",instance="n1"}', values: '0+0x30'}
+      - {series: 'kinto_backup_interval_seconds{job="quinto",instance="n1"}', values: '150+0x30'}
+      - {series: 'kinto_backup_last_time_seconds{job="quinto",instance="n1"}', values: '-12+0x9 138+0x9 288+0x9 438'}
+      - {series: 'kinto_cluster_clock_skew_seconds{job="quinto",instance="n1"}', values: '0+0x30'}
+      - {series: 'kinto_cluster_disk_bytes{job="quinto",instance="n1"}', values: '1572864000+0x30'}
+      - {series: 'kinto_cluster_free_bytes{job="quinto",instance="n1"}', values: '1522253824+0x9 1522208768+0x9 1522139136+0x9 1522053120'}
+      - {series: 'kinto_cluster_silent_members{job="quinto",instance="n1"}', values: '0+0x30'}
+      - {series: 'kinto_dispatch_failing_lanes{job="quinto",instance="n1",notifier="hook"}', values: '0+0x30'}
+      - {series: 'kinto_dispatch_lag{job="quinto",instance="n1",notifier="hook"}', values: 'stale _x4 2 3 stale _x3 1 2 stale _x4 1 2 stale _x4 2 3 stale _x3'}
+      - {series: 'kinto_raft_elections_total{job="quinto",instance="n1"}', values: '1+0x4 2+0x1 3+0x1 4+0x1 5+0x1 6+0x2 7+0x1 8+0x1 9+0x1 10+0x2 11+0x1 12+0x1 13+0x1'}
+      - {series: 'kinto_raft_leader{job="quinto",instance="n1"}', values: '0+0x4 1+0x1 0+0x3 1+0x1 0+0x4 1+0x1 0+0x4 1+0x1 0+0x3'}
+      - {series: 'kinto_raft_leader_known{job="quinto",instance="n1"}', values: '1+0x30'}
+      - {series: 'kinto_ready{job="quinto",instance="n1"}', values: '1+0x30'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="answers in memory"}', values: '0+0x30'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="bodies in memory"}', values: '0+0x30'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="downloads"}', values: '0+0x30'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="feeds that wait"}', values: '0+0x30'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="quinto.attachments_uploads"}', values: '0+0x30'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="quinto.limit_connections"}', values: '0+0x30'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="quinto.limit_streams"}', values: '0+0x30'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="searches"}', values: '0+0x30'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="+Inf"}', values: '1+0x30'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.001"}', values: '0+0x30'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.0025"}', values: '0+0x30'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.005"}', values: '0+0x30'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.01"}', values: '0+0x30'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.025"}', values: '0+0x30'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.05"}', values: '0+0x30'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.1"}', values: '0+0x30'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.25"}', values: '0+0x30'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.5"}', values: '0+0x30'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="1.0"}', values: '0+0x30'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="3.0"}', values: '1+0x30'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="6.0"}', values: '1+0x30'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="+Inf"}', values: '1+0x30'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.001"}', values: '0+0x30'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.0025"}', values: '1+0x30'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.005"}', values: '1+0x30'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.01"}', values: '1+0x30'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.025"}', values: '1+0x30'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.05"}', values: '1+0x30'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.1"}', values: '1+0x30'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.25"}', values: '1+0x30'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.5"}', values: '1+0x30'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="1.0"}', values: '1+0x30'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="3.0"}', values: '1+0x30'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="6.0"}', values: '1+0x30'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="+Inf"}', values: '1+0x30'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.001"}', values: '0+0x30'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.0025"}', values: '1+0x30'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.005"}', values: '1+0x30'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.01"}', values: '1+0x30'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.025"}', values: '1+0x30'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.05"}', values: '1+0x30'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.1"}', values: '1+0x30'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.25"}', values: '1+0x30'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.5"}', values: '1+0x30'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="1.0"}', values: '1+0x30'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="3.0"}', values: '1+0x30'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="6.0"}', values: '1+0x30'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="+Inf"}', values: 'stale 1 3 5 7 9 11 12 14 16 18 20 22 24 25 27 29 30 32 34 36 38 40 42 43 45 47 49 51 52 54'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.001"}', values: 'stale 1 3 4 6 7 8+0x1 9 10 12 13 14 16+0x1 17 19+0x1 20 21 23 25 27 29 30 31+0x1 33 34 35 36'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.0025"}', values: 'stale 1 3 5 7 9 11 12 13 14 16 17 19 21 22 23 25 26 28 29 31 33 35 37 38 39 41 43 45 46 48'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.005"}', values: 'stale 1 3 5 7 9 11 12 14 16 18 20 22 24 25 26 28 29 31 33 35 37 39 41 42 44 46 48 50 51 53'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.01"}', values: 'stale 1 3 5 7 9 11 12 14 16 18 20 22 24 25 27 29 30 32 34 36 38 40 42 43 45 47 49 51 52 54'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.025"}', values: 'stale 1 3 5 7 9 11 12 14 16 18 20 22 24 25 27 29 30 32 34 36 38 40 42 43 45 47 49 51 52 54'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.05"}', values: 'stale 1 3 5 7 9 11 12 14 16 18 20 22 24 25 27 29 30 32 34 36 38 40 42 43 45 47 49 51 52 54'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.1"}', values: 'stale 1 3 5 7 9 11 12 14 16 18 20 22 24 25 27 29 30 32 34 36 38 40 42 43 45 47 49 51 52 54'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.25"}', values: 'stale 1 3 5 7 9 11 12 14 16 18 20 22 24 25 27 29 30 32 34 36 38 40 42 43 45 47 49 51 52 54'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.5"}', values: 'stale 1 3 5 7 9 11 12 14 16 18 20 22 24 25 27 29 30 32 34 36 38 40 42 43 45 47 49 51 52 54'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="1.0"}', values: 'stale 1 3 5 7 9 11 12 14 16 18 20 22 24 25 27 29 30 32 34 36 38 40 42 43 45 47 49 51 52 54'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="3.0"}', values: 'stale 1 3 5 7 9 11 12 14 16 18 20 22 24 25 27 29 30 32 34 36 38 40 42 43 45 47 49 51 52 54'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="6.0"}', values: 'stale 1 3 5 7 9 11 12 14 16 18 20 22 24 25 27 29 30 32 34 36 38 40 42 43 45 47 49 51 52 54'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="+Inf"}', values: 'stale 1 3 5 7 9 11 12 14 16 18 20 22 24 25 27 29 30 32 34 36 38 40 42 43 45 47 49 51 52 54'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.001"}', values: 'stale 0+0x16 1 3+0x11'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.0025"}', values: 'stale 1 3 5 6 7 8+0x1 9 10+0x1 11 12 14 15 16 18 19 21 23 25 26 28 30 31 32+0x1 33 35+0x1 36'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.005"}', values: 'stale 1 3 5 7 9 10+0x1 12 14 16 17 18 20 21 23 25 26 28 30 32 34 36 38 39 40 42 44 46 47 48'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.01"}', values: 'stale 1 3 5 7 9 11 12 14 16 18 19 21 23 24 26 28 29 31 33 35 37 39 41 42 44 46 48 50 51 53'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.025"}', values: 'stale 1 3 5 7 9 11 12 14 16 18 20 22 24 25 27 29 30 32 34 36 38 40 42 43 45 47 49 51 52 54'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.05"}', values: 'stale 1 3 5 7 9 11 12 14 16 18 20 22 24 25 27 29 30 32 34 36 38 40 42 43 45 47 49 51 52 54'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.1"}', values: 'stale 1 3 5 7 9 11 12 14 16 18 20 22 24 25 27 29 30 32 34 36 38 40 42 43 45 47 49 51 52 54'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.25"}', values: 'stale 1 3 5 7 9 11 12 14 16 18 20 22 24 25 27 29 30 32 34 36 38 40 42 43 45 47 49 51 52 54'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.5"}', values: 'stale 1 3 5 7 9 11 12 14 16 18 20 22 24 25 27 29 30 32 34 36 38 40 42 43 45 47 49 51 52 54'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="1.0"}', values: 'stale 1 3 5 7 9 11 12 14 16 18 20 22 24 25 27 29 30 32 34 36 38 40 42 43 45 47 49 51 52 54'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="3.0"}', values: 'stale 1 3 5 7 9 11 12 14 16 18 20 22 24 25 27 29 30 32 34 36 38 40 42 43 45 47 49 51 52 54'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="6.0"}', values: 'stale 1 3 5 7 9 11 12 14 16 18 20 22 24 25 27 29 30 32 34 36 38 40 42 43 45 47 49 51 52 54'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n1",endpoint="bucket-object",method="head",status="403"}', values: '1+0x30'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n1",endpoint="bucket-object",method="put",status="201"}', values: '1+0x30'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n1",endpoint="collection-object",method="put",status="201"}', values: '1+0x30'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n1",endpoint="record-object",method="get",status="200"}', values: 'stale 1 3 5 7 9 11 12 14 16 18 20 22 24 25 27 29 30 32 34 36 38 40 42 43 45 47 49 51 52 54'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n1",endpoint="record-object",method="put",status="200"}', values: 'stale _x1 2 4 6 8 10 11 13 15 17 19 21 23 24 26 28 29 31 33 35 37 39 41 42 44 46 48 50 51 53'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n1",endpoint="record-object",method="put",status="201"}', values: 'stale 1+0x29'}
+      - {series: 'kinto_settings_reload_failed{job="quinto",instance="n1"}', values: '0+0x30'}
+      - {series: 'kinto_tls_certificate_expiry_seconds{job="quinto",instance="n1",port="cluster"}', values: '31535997+0x30'}
+      - {series: 'kinto_writable{job="quinto",instance="n1"}', values: '1+0x30'}
+      - {series: 'up{job="quinto",instance="n1"}', values: '1+0x30'}
+      - {series: 'kinto_archive_failing{job="quinto",instance="n2"}', values: '0+0x30'}
+      - {series: 'kinto_archive_mine{job="quinto",instance="n2"}', values: '0+0x6 1+0x1 0+0x3 1+0x2 0+0x3 1+0x1 0+0x4 1+0x1 0+0x1'}
+      - {series: 'kinto_attachments_lost{job="quinto",instance="n2"}', values: '0+0x30'}
+      - {series: 'kinto_backup_failing{job="quinto",instance="n2"}', values: '0+0x30'}
+      - {series: 'kinto_backup_interval_seconds{job="quinto",instance="n2"}', values: '150+0x30'}
+      - {series: 'kinto_backup_last_time_seconds{job="quinto",instance="n2"}', values: '-12+0x9 138+0x9 288+0x9 438'}
+      - {series: 'kinto_cluster_clock_skew_seconds{job="quinto",instance="n2"}', values: '0+0x30'}
+      - {series: 'kinto_cluster_disk_bytes{job="quinto",instance="n2"}', values: '1572864000+0x30'}
+      - {series: 'kinto_cluster_free_bytes{job="quinto",instance="n2"}', values: '1522253824+0x9 1522208768+0x9 1522139136+0x9 1522053120'}
+      - {series: 'kinto_cluster_silent_members{job="quinto",instance="n2"}', values: '0+0x30'}
+      - {series: 'kinto_dispatch_failing_lanes{job="quinto",instance="n2",notifier="hook"}', values: '0+0x30'}
+      - {series: 'kinto_dispatch_lag{job="quinto",instance="n2",notifier="hook"}', values: 'stale _x6 2+0x1 stale _x3 1+0x1 2 stale _x3 1 2 stale _x4 2 3 stale _x1'}
+      - {series: 'kinto_raft_elections_total{job="quinto",instance="n2"}', values: '1+0x4 2+0x1 3+0x1 4+0x1 5+0x1 6+0x2 7+0x1 8+0x1 9+0x1 10+0x2 11+0x1 12+0x1 13+0x1'}
+      - {series: 'kinto_raft_leader{job="quinto",instance="n2"}', values: '0+0x6 1+0x1 0+0x3 1+0x2 0+0x3 1+0x1 0+0x4 1+0x1 0+0x1'}
+      - {series: 'kinto_raft_leader_known{job="quinto",instance="n2"}', values: '1+0x30'}
+      - {series: 'kinto_ready{job="quinto",instance="n2"}', values: '1+0x30'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n2",limit="answers in memory"}', values: '0+0x30'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n2",limit="bodies in memory"}', values: '0+0x30'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n2",limit="downloads"}', values: '0+0x30'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n2",limit="feeds that wait"}', values: '0+0x30'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n2",limit="quinto.attachments_uploads"}', values: '0+0x30'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n2",limit="quinto.limit_connections"}', values: '0+0x30'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n2",limit="quinto.limit_streams"}', values: '0+0x30'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n2",limit="searches"}', values: '0+0x30'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="bucket-object",method="head",le="+Inf"}', values: '1+0x30'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="bucket-object",method="head",le="0.001"}', values: '0+0x30'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="bucket-object",method="head",le="0.0025"}', values: '0+0x30'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="bucket-object",method="head",le="0.005"}', values: '0+0x30'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="bucket-object",method="head",le="0.01"}', values: '0+0x30'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="bucket-object",method="head",le="0.025"}', values: '0+0x30'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="bucket-object",method="head",le="0.05"}', values: '0+0x30'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="bucket-object",method="head",le="0.1"}', values: '0+0x30'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="bucket-object",method="head",le="0.25"}', values: '1+0x30'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="bucket-object",method="head",le="0.5"}', values: '1+0x30'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="bucket-object",method="head",le="1.0"}', values: '1+0x30'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="bucket-object",method="head",le="3.0"}', values: '1+0x30'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="bucket-object",method="head",le="6.0"}', values: '1+0x30'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n2",endpoint="bucket-object",method="head",status="403"}', values: '1+0x30'}
+      - {series: 'kinto_settings_reload_failed{job="quinto",instance="n2"}', values: '0+0x30'}
+      - {series: 'kinto_tls_certificate_expiry_seconds{job="quinto",instance="n2",port="cluster"}', values: '31535998+0x30'}
+      - {series: 'kinto_writable{job="quinto",instance="n2"}', values: '1+0x30'}
+      - {series: 'up{job="quinto",instance="n2"}', values: '1+0x30'}
+      - {series: 'kinto_archive_failing{job="quinto",instance="n3"}', values: '0+0x30'}
+      - {series: 'kinto_archive_mine{job="quinto",instance="n3"}', values: '1+0x4 0+0x3 1+0x1 0+0x4 1+0x1 0+0x3 1+0x2 0+0x3 1+0x1'}
+      - {series: 'kinto_attachments_lost{job="quinto",instance="n3"}', values: '0+0x30'}
+      - {series: 'kinto_backup_failing{job="quinto",instance="n3"}', values: '0+0x30'}
+      - {series: 'kinto_backup_interval_seconds{job="quinto",instance="n3"}', values: '150+0x30'}
+      - {series: 'kinto_backup_last_time_seconds{job="quinto",instance="n3"}', values: '-12+0x9 138+0x12 288+0x6 438'}
+      - {series: 'kinto_cluster_clock_skew_seconds{job="quinto",instance="n3"}', values: '0+0x30'}
+      - {series: 'kinto_cluster_disk_bytes{job="quinto",instance="n3"}', values: '1572864000+0x30'}
+      - {series: 'kinto_cluster_free_bytes{job="quinto",instance="n3"}', values: '1522253824+0x9 1522208768+0x9 1522139136+0x9 1522053120'}
+      - {series: 'kinto_cluster_silent_members{job="quinto",instance="n3"}', values: '0+0x30'}
+      - {series: 'kinto_dispatch_failing_lanes{job="quinto",instance="n3",notifier="hook"}', values: '0+0x30'}
+      - {series: 'kinto_dispatch_lag{job="quinto",instance="n3",notifier="hook"}', values: 'stale 1 2+0x2 stale _x3 1 2 stale _x4 2+0x1 stale _x3 1 2 3 stale _x3 2+0x1'}
+      - {series: 'kinto_raft_elections_total{job="quinto",instance="n3"}', values: '1+0x4 2+0x1 3+0x1 4+0x1 5+0x1 6+0x2 7+0x1 8+0x1 9+0x1 10+0x2 11+0x1 12+0x1 13+0x1'}
+      - {series: 'kinto_raft_leader{job="quinto",instance="n3"}', values: '1+0x4 0+0x3 1+0x1 0+0x4 1+0x1 0+0x3 1+0x2 0+0x3 1+0x1'}
+      - {series: 'kinto_raft_leader_known{job="quinto",instance="n3"}', values: '1+0x30'}
+      - {series: 'kinto_ready{job="quinto",instance="n3"}', values: '1+0x30'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n3",limit="answers in memory"}', values: '0+0x30'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n3",limit="bodies in memory"}', values: '0+0x30'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n3",limit="downloads"}', values: '0+0x30'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n3",limit="feeds that wait"}', values: '0+0x30'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n3",limit="quinto.attachments_uploads"}', values: '0+0x30'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n3",limit="quinto.limit_connections"}', values: '0+0x30'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n3",limit="quinto.limit_streams"}', values: '0+0x30'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n3",limit="searches"}', values: '0+0x30'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n3",endpoint="bucket-object",method="head",le="+Inf"}', values: '1+0x30'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n3",endpoint="bucket-object",method="head",le="0.001"}', values: '1+0x30'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n3",endpoint="bucket-object",method="head",le="0.0025"}', values: '1+0x30'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n3",endpoint="bucket-object",method="head",le="0.005"}', values: '1+0x30'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n3",endpoint="bucket-object",method="head",le="0.01"}', values: '1+0x30'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n3",endpoint="bucket-object",method="head",le="0.025"}', values: '1+0x30'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n3",endpoint="bucket-object",method="head",le="0.05"}', values: '1+0x30'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n3",endpoint="bucket-object",method="head",le="0.1"}', values: '1+0x30'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n3",endpoint="bucket-object",method="head",le="0.25"}', values: '1+0x30'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n3",endpoint="bucket-object",method="head",le="0.5"}', values: '1+0x30'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n3",endpoint="bucket-object",method="head",le="1.0"}', values: '1+0x30'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n3",endpoint="bucket-object",method="head",le="3.0"}', values: '1+0x30'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n3",endpoint="bucket-object",method="head",le="6.0"}', values: '1+0x30'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n3",endpoint="bucket-object",method="head",status="403"}', values: '1+0x30'}
+      - {series: 'kinto_settings_reload_failed{job="quinto",instance="n3"}', values: '0+0x30'}
+      - {series: 'kinto_tls_certificate_expiry_seconds{job="quinto",instance="n3",port="cluster"}', values: '31535998+0x30'}
+      - {series: 'kinto_writable{job="quinto",instance="n3"}', values: '1+0x30'}
+      - {series: 'up{job="quinto",instance="n3"}', values: '1+0x30'}

@@ -1,0 +1,137 @@
+# A webhook stays paused during 11,000 writes. Written by `make alerts`.
+rule_files: [../../../deploy/monitoring/alerts.yml]
+evaluation_interval: 15s
+tests:
+  - interval: 15s
+    promql_expr_test:
+      - expr: max by (alertname) (max_over_time(ALERTS{alertstate="firing"}[1d]))
+        eval_time: 870s
+        exp_samples: [{"labels": "{alertname=\"QuintoListenerBehind\"}", "value": 1}]
+    input_series:
+      - {series: 'kinto_archive_failing{job="quinto",instance="n1"}', values: '0+0x58'}
+      - {series: 'kinto_archive_mine{job="quinto",instance="n1"}', values: '0 1+0x57'}
+      - {series: 'kinto_attachments_lost{job="quinto",instance="n1"}', values: '0+0x58'}
+      - {series: 'kinto_backup_failing{job="quinto",instance="n1"}', values: '0+0x58'}
+      - {series: 'kinto_backup_interval_seconds{job="quinto",instance="n1"}', values: '150+0x58'}
+      - {series: 'kinto_backup_last_time_seconds{job="quinto",instance="n1"}', values: '-26972760420 0+0x10 150+0x9 300+0x9 450+0x8 600+0x9 750+0x7'}
+      - {series: 'kinto_cluster_clock_skew_seconds{job="quinto",instance="n1"}', values: '0+0x58'}
+      - {series: 'kinto_cluster_disk_bytes{job="quinto",instance="n1"}', values: '524288000+0x58'}
+      - {series: 'kinto_cluster_free_bytes{job="quinto",instance="n1"}', values: '507408384 507396096+0x3 507387904+0x4 505626624 500244480 486449152+0x1 483909632+0x4 483901440+0x1 478822400 474275840 474267648+0x3 474259456+0x3 469278720 470487040+0x3 470478848+0x3 470470656 466673664+0x3 466665472+0x4 466657280 462843904+0x2 462835712+0x4'}
+      - {series: 'kinto_cluster_silent_members{job="quinto",instance="n1"}', values: '0+0x58'}
+      - {series: 'kinto_dispatch_failing_lanes{job="quinto",instance="n1",notifier="hook"}', values: '0+0x58'}
+      - {series: 'kinto_dispatch_lag{job="quinto",instance="n1",notifier="hook"}', values: 'stale 0+0x4 2 4 6 4007 8009 11011 11013 11015 11017 11019 11021 11023 11024 11026 11028 11030 11032 11034 11036 11038 11040 11042 11044 11046 11048 11049 11051 11053 11055 11057 11059 11061 11063 11064 11066 11068 11070 11072 11074 11076 11078 11080 11082 11084 11086 11087 11089 11091 11093 11095 11097 11099 11101'}
+      - {series: 'kinto_raft_elections_total{job="quinto",instance="n1"}', values: '1+0x58'}
+      - {series: 'kinto_raft_leader{job="quinto",instance="n1"}', values: '1+0x58'}
+      - {series: 'kinto_raft_leader_known{job="quinto",instance="n1"}', values: '1+0x58'}
+      - {series: 'kinto_ready{job="quinto",instance="n1"}', values: '1+0x58'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="answers in memory"}', values: '0+0x58'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="bodies in memory"}', values: '0+0x58'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="downloads"}', values: '0+0x58'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="feeds that wait"}', values: '0+0x58'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="quinto.attachments_uploads"}', values: '0+0x58'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="quinto.limit_connections"}', values: '0+0x58'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="quinto.limit_streams"}', values: '0+0x58'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="searches"}', values: '0+0x58'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="batch",method="post",le="+Inf"}', values: 'stale _x8 8 15 22+0x47'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="batch",method="post",le="0.001"}', values: 'stale _x8 0+0x49'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="batch",method="post",le="0.0025"}', values: 'stale _x8 0+0x49'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="batch",method="post",le="0.005"}', values: 'stale _x8 0+0x49'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="batch",method="post",le="0.01"}', values: 'stale _x8 0+0x49'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="batch",method="post",le="0.025"}', values: 'stale _x8 0+0x49'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="batch",method="post",le="0.05"}', values: 'stale _x8 1+0x1 3+0x47'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="batch",method="post",le="0.1"}', values: 'stale _x8 7 11 18+0x47'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="batch",method="post",le="0.25"}', values: 'stale _x8 8 15 22+0x47'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="batch",method="post",le="0.5"}', values: 'stale _x8 8 15 22+0x47'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="batch",method="post",le="1.0"}', values: 'stale _x8 8 15 22+0x47'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="batch",method="post",le="3.0"}', values: 'stale _x8 8 15 22+0x47'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="batch",method="post",le="6.0"}', values: 'stale _x8 8 15 22+0x47'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="+Inf"}', values: '1+0x58'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.001"}', values: '0+0x58'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.0025"}', values: '0+0x58'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.005"}', values: '0+0x58'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.01"}', values: '0+0x58'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.025"}', values: '1+0x58'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.05"}', values: '1+0x58'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.1"}', values: '1+0x58'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.25"}', values: '1+0x58'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.5"}', values: '1+0x58'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="1.0"}', values: '1+0x58'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="3.0"}', values: '1+0x58'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="6.0"}', values: '1+0x58'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="+Inf"}', values: '1+0x58'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.001"}', values: '1+0x58'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.0025"}', values: '1+0x58'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.005"}', values: '1+0x58'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.01"}', values: '1+0x58'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.025"}', values: '1+0x58'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.05"}', values: '1+0x58'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.1"}', values: '1+0x58'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.25"}', values: '1+0x58'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.5"}', values: '1+0x58'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="1.0"}', values: '1+0x58'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="3.0"}', values: '1+0x58'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="6.0"}', values: '1+0x58'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="+Inf"}', values: '1+0x58'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.001"}', values: '1+0x58'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.0025"}', values: '1+0x58'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.005"}', values: '1+0x58'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.01"}', values: '1+0x58'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.025"}', values: '1+0x58'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.05"}', values: '1+0x58'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.1"}', values: '1+0x58'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.25"}', values: '1+0x58'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.5"}', values: '1+0x58'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="1.0"}', values: '1+0x58'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="3.0"}', values: '1+0x58'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="6.0"}', values: '1+0x58'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="+Inf"}', values: 'stale 1 3 5 7 9 11 13 15 16 18 20 22 24 26 28 30 32 33 35 37 39 41 43 45 47 49 51 53 55 57 58 60 62 64 66 68 70 72 73 75 77 79 81 83 85 87 89 91 93 95 96 98 100 102 104 106 108 110'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.001"}', values: 'stale 1 3 5 6 8 10 12 14 15 16 18 20 22 24 26 28 30 31 33 35 37 39 41 43 45 47 49 51 53 55 56 58 60 62 64 66 68 70+0x1 72 74 76 78 80 82 84 86 87 89 90 91 93 95 97 99 101 103 105'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.0025"}', values: 'stale 1 3 5 6 8 10 12 14 15 16 18 20 22 24 26 28 30 31 33 35 37 39 41 43 45 47 49 51 53 55 56 58 60 62 64 66 68 70+0x1 72 74 76 78 80 82 84 86 87 89 91 92 94 96 98 100 102 104 106'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.005"}', values: 'stale 1 3 5 7 9 11 13 15 16 18 20 22 24 26 28 30 32 33 35 37 39 41 43 45 47 49 51 53 55 57 58 60 62 64 66 68 70 72 73 75 77 79 81 83 85 87 89 91 93 95 96 98 100 102 104 106 108 110'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.01"}', values: 'stale 1 3 5 7 9 11 13 15 16 18 20 22 24 26 28 30 32 33 35 37 39 41 43 45 47 49 51 53 55 57 58 60 62 64 66 68 70 72 73 75 77 79 81 83 85 87 89 91 93 95 96 98 100 102 104 106 108 110'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.025"}', values: 'stale 1 3 5 7 9 11 13 15 16 18 20 22 24 26 28 30 32 33 35 37 39 41 43 45 47 49 51 53 55 57 58 60 62 64 66 68 70 72 73 75 77 79 81 83 85 87 89 91 93 95 96 98 100 102 104 106 108 110'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.05"}', values: 'stale 1 3 5 7 9 11 13 15 16 18 20 22 24 26 28 30 32 33 35 37 39 41 43 45 47 49 51 53 55 57 58 60 62 64 66 68 70 72 73 75 77 79 81 83 85 87 89 91 93 95 96 98 100 102 104 106 108 110'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.1"}', values: 'stale 1 3 5 7 9 11 13 15 16 18 20 22 24 26 28 30 32 33 35 37 39 41 43 45 47 49 51 53 55 57 58 60 62 64 66 68 70 72 73 75 77 79 81 83 85 87 89 91 93 95 96 98 100 102 104 106 108 110'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.25"}', values: 'stale 1 3 5 7 9 11 13 15 16 18 20 22 24 26 28 30 32 33 35 37 39 41 43 45 47 49 51 53 55 57 58 60 62 64 66 68 70 72 73 75 77 79 81 83 85 87 89 91 93 95 96 98 100 102 104 106 108 110'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.5"}', values: 'stale 1 3 5 7 9 11 13 15 16 18 20 22 24 26 28 30 32 33 35 37 39 41 43 45 47 49 51 53 55 57 58 60 62 64 66 68 70 72 73 75 77 79 81 83 85 87 89 91 93 95 96 98 100 102 104 106 108 110'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="1.0"}', values: 'stale 1 3 5 7 9 11 13 15 16 18 20 22 24 26 28 30 32 33 35 37 39 41 43 45 47 49 51 53 55 57 58 60 62 64 66 68 70 72 73 75 77 79 81 83 85 87 89 91 93 95 96 98 100 102 104 106 108 110'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="3.0"}', values: 'stale 1 3 5 7 9 11 13 15 16 18 20 22 24 26 28 30 32 33 35 37 39 41 43 45 47 49 51 53 55 57 58 60 62 64 66 68 70 72 73 75 77 79 81 83 85 87 89 91 93 95 96 98 100 102 104 106 108 110'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="6.0"}', values: 'stale 1 3 5 7 9 11 13 15 16 18 20 22 24 26 28 30 32 33 35 37 39 41 43 45 47 49 51 53 55 57 58 60 62 64 66 68 70 72 73 75 77 79 81 83 85 87 89 91 93 95 96 98 100 102 104 106 108 110'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="+Inf"}', values: 'stale 1 3 5 7 9 11 13 15 16 18 20 22 24 26 28 30 32 33 35 37 39 41 43 45 47 49 51 53 55 57 58 60 62 64 66 68 70 72 73 75 77 79 81 83 85 87 89 91 93 95 96 98 100 102 104 106 108 110'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.001"}', values: 'stale 1 3 5 6 8 10 12 14+0x2 15 17 19 21 23 25 27 28 30 32 34 36 38 40 42 44 46 48 50 52 53 54 56 58 60 62 64 65 66 68 70 72 74 76 78 80 82 84 86 88 89 90 92 94 96 98 100 101'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.0025"}', values: 'stale 1 3 5 7 9 11 13 15+0x1 16 17 19 21 23 25 27 29 30 32 34 36 38 40 42 44 46 48 50 52 54 55 56 58 60 62 64 66 67 68 70 72 74 76 78 80 82 84 86 88 90 91 92 94 96 98 100 102 104'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.005"}', values: 'stale 1 3 5 7 9 11 13 15 16 17 18 20 22 24 26 28 30 31 33 35 37 39 41 43 45 47 49 51 53 55 56 57 59 61 63 65 67 69 70 72 74 76 78 80 82 84 86 88 90 92 93 95 97 99 101 103 105 107'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.01"}', values: 'stale 1 3 5 7 9 11 13 15 16 18 19 21 23 25 27 29 31 32 34 36 38 40 42 44 46 48 50 52 54 56 57 58 60 62 64 66 68 70 71 73 75 77 79 81 83 85 87 89 91 93 94 96 98 100 102 104 106 108'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.025"}', values: 'stale 1 3 5 7 9 11 13 15 16 18 20 22 24 26 28 30 32 33 35 37 39 41 43 45 47 49 51 53 55 57 58 59 61 63 65 67 69 71 72 74 76 78 80 82 84 86 88 90 92 94 95 97 99 101 103 105 107 109'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.05"}', values: 'stale 1 3 5 7 9 11 13 15 16 18 20 22 24 26 28 30 32 33 35 37 39 41 43 45 47 49 51 53 55 57 58 60 62 64 66 68 70 72 73 75 77 79 81 83 85 87 89 91 93 95 96 98 100 102 104 106 108 110'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.1"}', values: 'stale 1 3 5 7 9 11 13 15 16 18 20 22 24 26 28 30 32 33 35 37 39 41 43 45 47 49 51 53 55 57 58 60 62 64 66 68 70 72 73 75 77 79 81 83 85 87 89 91 93 95 96 98 100 102 104 106 108 110'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.25"}', values: 'stale 1 3 5 7 9 11 13 15 16 18 20 22 24 26 28 30 32 33 35 37 39 41 43 45 47 49 51 53 55 57 58 60 62 64 66 68 70 72 73 75 77 79 81 83 85 87 89 91 93 95 96 98 100 102 104 106 108 110'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.5"}', values: 'stale 1 3 5 7 9 11 13 15 16 18 20 22 24 26 28 30 32 33 35 37 39 41 43 45 47 49 51 53 55 57 58 60 62 64 66 68 70 72 73 75 77 79 81 83 85 87 89 91 93 95 96 98 100 102 104 106 108 110'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="1.0"}', values: 'stale 1 3 5 7 9 11 13 15 16 18 20 22 24 26 28 30 32 33 35 37 39 41 43 45 47 49 51 53 55 57 58 60 62 64 66 68 70 72 73 75 77 79 81 83 85 87 89 91 93 95 96 98 100 102 104 106 108 110'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="3.0"}', values: 'stale 1 3 5 7 9 11 13 15 16 18 20 22 24 26 28 30 32 33 35 37 39 41 43 45 47 49 51 53 55 57 58 60 62 64 66 68 70 72 73 75 77 79 81 83 85 87 89 91 93 95 96 98 100 102 104 106 108 110'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="6.0"}', values: 'stale 1 3 5 7 9 11 13 15 16 18 20 22 24 26 28 30 32 33 35 37 39 41 43 45 47 49 51 53 55 57 58 60 62 64 66 68 70 72 73 75 77 79 81 83 85 87 89 91 93 95 96 98 100 102 104 106 108 110'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-plural",method="post",le="+Inf"}', values: 'stale _x8 4000 7500 11000+0x47'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-plural",method="post",le="0.001"}', values: 'stale _x8 4000 7500 11000+0x47'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-plural",method="post",le="0.0025"}', values: 'stale _x8 4000 7500 11000+0x47'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-plural",method="post",le="0.005"}', values: 'stale _x8 4000 7500 11000+0x47'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-plural",method="post",le="0.01"}', values: 'stale _x8 4000 7500 11000+0x47'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-plural",method="post",le="0.025"}', values: 'stale _x8 4000 7500 11000+0x47'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-plural",method="post",le="0.05"}', values: 'stale _x8 4000 7500 11000+0x47'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-plural",method="post",le="0.1"}', values: 'stale _x8 4000 7500 11000+0x47'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-plural",method="post",le="0.25"}', values: 'stale _x8 4000 7500 11000+0x47'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-plural",method="post",le="0.5"}', values: 'stale _x8 4000 7500 11000+0x47'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-plural",method="post",le="1.0"}', values: 'stale _x8 4000 7500 11000+0x47'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-plural",method="post",le="3.0"}', values: 'stale _x8 4000 7500 11000+0x47'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-plural",method="post",le="6.0"}', values: 'stale _x8 4000 7500 11000+0x47'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n1",endpoint="batch",method="post",status="200"}', values: 'stale _x8 8 15 22+0x47'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n1",endpoint="bucket-object",method="head",status="403"}', values: '1+0x58'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n1",endpoint="bucket-object",method="put",status="201"}', values: '1+0x58'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n1",endpoint="collection-object",method="put",status="201"}', values: '1+0x58'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n1",endpoint="record-object",method="get",status="200"}', values: 'stale 1 3 5 7 9 11 13 15 16 18 20 22 24 26 28 30 32 33 35 37 39 41 43 45 47 49 51 53 55 57 58 60 62 64 66 68 70 72 73 75 77 79 81 83 85 87 89 91 93 95 96 98 100 102 104 106 108 110'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n1",endpoint="record-object",method="put",status="200"}', values: 'stale _x1 2 4 6 8 10 12 14 15 17 19 21 23 25 27 29 31 32 34 36 38 40 42 44 46 48 50 52 54 56 57 59 61 63 65 67 69 71 72 74 76 78 80 82 84 86 88 90 92 94 95 97 99 101 103 105 107 109'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n1",endpoint="record-object",method="put",status="201"}', values: 'stale 1+0x57'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n1",endpoint="record-plural",method="post",status="201"}', values: 'stale _x8 4000 7500 11000+0x47'}
+      - {series: 'kinto_settings_reload_failed{job="quinto",instance="n1"}', values: '0+0x58'}
+      - {series: 'kinto_tls_certificate_expiry_seconds{job="quinto",instance="n1",port="cluster"}', values: '31535999+0x58'}
+      - {series: 'kinto_writable{job="quinto",instance="n1"}', values: '1+0x58'}
+      - {series: 'up{job="quinto",instance="n1"}', values: '1+0x58'}

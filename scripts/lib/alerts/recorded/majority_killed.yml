@@ -1,0 +1,193 @@
+# Two of three nodes are killed. Written by `make alerts`.
+rule_files: [../../../deploy/monitoring/alerts.yml]
+evaluation_interval: 15s
+tests:
+  - interval: 15s
+    promql_expr_test:
+      - expr: max by (alertname) (max_over_time(ALERTS{alertstate="firing"}[1d]))
+        eval_time: 825s
+        exp_samples: [{"labels": "{alertname=\"QuintoNoLeader\"}", "value": 1}, {"labels": "{alertname=\"QuintoNodeDown\"}", "value": 1}, {"labels": "{alertname=\"QuintoServerErrors\"}", "value": 1}]
+    input_series:
+      - {series: 'kinto_archive_failing{job="quinto",instance="n1"}', values: '0+0x55'}
+      - {series: 'kinto_archive_mine{job="quinto",instance="n1"}', values: '0+0x55'}
+      - {series: 'kinto_attachments_lost{job="quinto",instance="n1"}', values: '0+0x55'}
+      - {series: 'kinto_backup_failing{job="quinto",instance="n1"}', values: '0+0x55'}
+      - {series: 'kinto_backup_interval_seconds{job="quinto",instance="n1"}', values: '150+0x55'}
+      - {series: 'kinto_backup_last_time_seconds{job="quinto",instance="n1"}', values: '-26972755294+0x55'}
+      - {series: 'kinto_cluster_clock_skew_seconds{job="quinto",instance="n1"}', values: '0+0x55'}
+      - {series: 'kinto_cluster_disk_bytes{job="quinto",instance="n1"}', values: '1572864000+0x55'}
+      - {series: 'kinto_cluster_free_bytes{job="quinto",instance="n1"}', values: '1522266112 1522253824+0x13 1522249728+0x9 1522245632+0x10 1522241536+0x8 1522237440+0x10'}
+      - {series: 'kinto_cluster_silent_members{job="quinto",instance="n1"}', values: '0+0x9 2+0x45'}
+      - {series: 'kinto_dispatch_failing_lanes{job="quinto",instance="n1",notifier="hook"}', values: '0+0x55'}
+      - {series: 'kinto_raft_elections_total{job="quinto",instance="n1"}', values: '1+0x55'}
+      - {series: 'kinto_raft_leader{job="quinto",instance="n1"}', values: '0+0x55'}
+      - {series: 'kinto_raft_leader_known{job="quinto",instance="n1"}', values: '1+0x4 0+0x50'}
+      - {series: 'kinto_ready{job="quinto",instance="n1"}', values: '1+0x4 0+0x50'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="answers in memory"}', values: '0+0x55'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="bodies in memory"}', values: '0+0x55'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="downloads"}', values: '0+0x55'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="feeds that wait"}', values: '0+0x55'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="quinto.attachments_uploads"}', values: '0+0x55'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="quinto.limit_connections"}', values: '0+0x55'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="quinto.limit_streams"}', values: '0+0x55'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="searches"}', values: '0+0x55'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="+Inf"}', values: '1+0x55'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.001"}', values: '0+0x55'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.0025"}', values: '0+0x55'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.005"}', values: '0+0x55'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.01"}', values: '0+0x55'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.025"}', values: '0+0x55'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.05"}', values: '0+0x55'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.1"}', values: '0+0x55'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.25"}', values: '0+0x55'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.5"}', values: '0+0x55'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="1.0"}', values: '0+0x55'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="3.0"}', values: '1+0x55'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="6.0"}', values: '1+0x55'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="+Inf"}', values: '1+0x55'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.001"}', values: '0+0x55'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.0025"}', values: '0+0x55'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.005"}', values: '1+0x55'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.01"}', values: '1+0x55'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.025"}', values: '1+0x55'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.05"}', values: '1+0x55'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.1"}', values: '1+0x55'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.25"}', values: '1+0x55'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.5"}', values: '1+0x55'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="1.0"}', values: '1+0x55'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="3.0"}', values: '1+0x55'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="6.0"}', values: '1+0x55'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="+Inf"}', values: '1+0x55'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.001"}', values: '0+0x55'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.0025"}', values: '0+0x55'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.005"}', values: '1+0x55'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.01"}', values: '1+0x55'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.025"}', values: '1+0x55'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.05"}', values: '1+0x55'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.1"}', values: '1+0x55'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.25"}', values: '1+0x55'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.5"}', values: '1+0x55'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="1.0"}', values: '1+0x55'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="3.0"}', values: '1+0x55'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="6.0"}', values: '1+0x55'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="+Inf"}', values: 'stale 1 3 5 7+0x4 8+0x4 9+0x3 10+0x4 11+0x4 12+0x3 13+0x4 14+0x3 15+0x4 16+0x3 17+0x4 18'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.001"}', values: 'stale 0 2 3 4+0x51'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.0025"}', values: 'stale 1 3 4 6+0x51'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.005"}', values: 'stale 1 3 5 7+0x51'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.01"}', values: 'stale 1 3 5 7+0x51'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.025"}', values: 'stale 1 3 5 7+0x51'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.05"}', values: 'stale 1 3 5 7+0x51'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.1"}', values: 'stale 1 3 5 7+0x51'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.25"}', values: 'stale 1 3 5 7+0x51'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.5"}', values: 'stale 1 3 5 7+0x51'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="1.0"}', values: 'stale 1 3 5 7+0x51'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="3.0"}', values: 'stale 1 3 5 7+0x4 8+0x4 9+0x3 10+0x4 11+0x4 12+0x3 13+0x4 14+0x3 15+0x4 16+0x3 17+0x4 18'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="6.0"}', values: 'stale 1 3 5 7+0x4 8+0x4 9+0x3 10+0x4 11+0x4 12+0x3 13+0x4 14+0x3 15+0x4 16+0x3 17+0x4 18'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="+Inf"}', values: 'stale 1 3 5 7+0x2 8+0x4 9+0x3 10+0x4 11+0x4 12+0x3 13+0x4 14+0x3 15+0x4 16+0x3 17+0x4 18+0x2'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.001"}', values: 'stale 0+0x54'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.0025"}', values: 'stale 0 2 4 6+0x51'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.005"}', values: 'stale 1 3 5 7+0x51'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.01"}', values: 'stale 1 3 5 7+0x51'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.025"}', values: 'stale 1 3 5 7+0x51'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.05"}', values: 'stale 1 3 5 7+0x51'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.1"}', values: 'stale 1 3 5 7+0x51'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.25"}', values: 'stale 1 3 5 7+0x51'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.5"}', values: 'stale 1 3 5 7+0x51'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="1.0"}', values: 'stale 1 3 5 7+0x51'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="3.0"}', values: 'stale 1 3 5 7+0x2 8+0x4 9+0x3 10+0x4 11+0x4 12+0x3 13+0x4 14+0x3 15+0x4 16+0x3 17+0x4 18+0x2'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="6.0"}', values: 'stale 1 3 5 7+0x2 8+0x4 9+0x3 10+0x4 11+0x4 12+0x3 13+0x4 14+0x3 15+0x4 16+0x3 17+0x4 18+0x2'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n1",endpoint="bucket-object",method="head",status="403"}', values: '1+0x55'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n1",endpoint="bucket-object",method="put",status="201"}', values: '1+0x55'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n1",endpoint="collection-object",method="put",status="201"}', values: '1+0x55'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n1",endpoint="record-object",method="get",status="200"}', values: 'stale 1 3 5 7+0x51'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n1",endpoint="record-object",method="get",status="503"}', values: 'stale _x8 1+0x4 2+0x3 3+0x4 4+0x4 5+0x3 6+0x4 7+0x3 8+0x4 9+0x3 10+0x4 11'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n1",endpoint="record-object",method="put",status="200"}', values: 'stale _x1 2 4 6+0x51'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n1",endpoint="record-object",method="put",status="201"}', values: 'stale 1+0x54'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n1",endpoint="record-object",method="put",status="503"}', values: 'stale _x6 1+0x4 2+0x3 3+0x4 4+0x4 5+0x3 6+0x4 7+0x3 8+0x4 9+0x3 10+0x4 11+0x2'}
+      - {series: 'kinto_settings_reload_failed{job="quinto",instance="n1"}', values: '0+0x55'}
+      - {series: 'kinto_tls_certificate_expiry_seconds{job="quinto",instance="n1",port="cluster"}', values: '31535997+0x55'}
+      - {series: 'kinto_writable{job="quinto",instance="n1"}', values: '1+0x55'}
+      - {series: 'up{job="quinto",instance="n1"}', values: '1+0x55'}
+      - {series: 'kinto_archive_failing{job="quinto",instance="n2"}', values: '0+0x3 stale _x51'}
+      - {series: 'kinto_archive_mine{job="quinto",instance="n2"}', values: '0 1+0x2 stale _x51'}
+      - {series: 'kinto_attachments_lost{job="quinto",instance="n2"}', values: '0+0x3 stale _x51'}
+      - {series: 'kinto_backup_failing{job="quinto",instance="n2"}', values: '0+0x3 stale _x51'}
+      - {series: 'kinto_backup_interval_seconds{job="quinto",instance="n2"}', values: '150+0x3 stale _x51'}
+      - {series: 'kinto_backup_last_time_seconds{job="quinto",instance="n2"}', values: '-26972755294 -4+0x2 stale _x51'}
+      - {series: 'kinto_cluster_clock_skew_seconds{job="quinto",instance="n2"}', values: '0+0x3 stale _x51'}
+      - {series: 'kinto_cluster_disk_bytes{job="quinto",instance="n2"}', values: '1572864000+0x3 stale _x51'}
+      - {series: 'kinto_cluster_free_bytes{job="quinto",instance="n2"}', values: '1522266112 1522253824+0x2 stale _x51'}
+      - {series: 'kinto_cluster_silent_members{job="quinto",instance="n2"}', values: '0+0x3 stale _x51'}
+      - {series: 'kinto_dispatch_failing_lanes{job="quinto",instance="n2",notifier="hook"}', values: '0+0x3 stale _x51'}
+      - {series: 'kinto_dispatch_lag{job="quinto",instance="n2",notifier="hook"}', values: 'stale 1 2+0x1 stale _x51'}
+      - {series: 'kinto_raft_elections_total{job="quinto",instance="n2"}', values: '1+0x3 stale _x51'}
+      - {series: 'kinto_raft_leader{job="quinto",instance="n2"}', values: '1+0x3 stale _x51'}
+      - {series: 'kinto_raft_leader_known{job="quinto",instance="n2"}', values: '1+0x3 stale _x51'}
+      - {series: 'kinto_ready{job="quinto",instance="n2"}', values: '1+0x3 stale _x51'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n2",limit="answers in memory"}', values: '0+0x3 stale _x51'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n2",limit="bodies in memory"}', values: '0+0x3 stale _x51'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n2",limit="downloads"}', values: '0+0x3 stale _x51'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n2",limit="feeds that wait"}', values: '0+0x3 stale _x51'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n2",limit="quinto.attachments_uploads"}', values: '0+0x3 stale _x51'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n2",limit="quinto.limit_connections"}', values: '0+0x3 stale _x51'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n2",limit="quinto.limit_streams"}', values: '0+0x3 stale _x51'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n2",limit="searches"}', values: '0+0x3 stale _x51'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="bucket-object",method="head",le="+Inf"}', values: '1+0x3 stale _x51'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="bucket-object",method="head",le="0.001"}', values: '1+0x3 stale _x51'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="bucket-object",method="head",le="0.0025"}', values: '1+0x3 stale _x51'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="bucket-object",method="head",le="0.005"}', values: '1+0x3 stale _x51'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="bucket-object",method="head",le="0.01"}', values: '1+0x3 stale _x51'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="bucket-object",method="head",le="0.025"}', values: '1+0x3 stale _x51'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="bucket-object",method="head",le="0.05"}', values: '1+0x3 stale _x51'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="bucket-object",method="head",le="0.1"}', values: '1+0x3 stale _x51'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="bucket-object",method="head",le="0.25"}', values: '1+0x3 stale _x51'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="bucket-object",method="head",le="0.5"}', values: '1+0x3 stale _x51'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="bucket-object",method="head",le="1.0"}', values: '1+0x3 stale _x51'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="bucket-object",method="head",le="3.0"}', values: '1+0x3 stale _x51'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="bucket-object",method="head",le="6.0"}', values: '1+0x3 stale _x51'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n2",endpoint="bucket-object",method="head",status="403"}', values: '1+0x3 stale _x51'}
+      - {series: 'kinto_settings_reload_failed{job="quinto",instance="n2"}', values: '0+0x3 stale _x51'}
+      - {series: 'kinto_tls_certificate_expiry_seconds{job="quinto",instance="n2",port="cluster"}', values: '31535997+0x3 stale _x51'}
+      - {series: 'kinto_writable{job="quinto",instance="n2"}', values: '1+0x3 stale _x51'}
+      - {series: 'up{job="quinto",instance="n2"}', values: '1+0x3 0+0x51'}
+      - {series: 'kinto_archive_failing{job="quinto",instance="n3"}', values: '0+0x3 stale _x51'}
+      - {series: 'kinto_archive_mine{job="quinto",instance="n3"}', values: '0+0x3 stale _x51'}
+      - {series: 'kinto_attachments_lost{job="quinto",instance="n3"}', values: '0+0x3 stale _x51'}
+      - {series: 'kinto_backup_failing{job="quinto",instance="n3"}', values: '0+0x3 stale _x51'}
+      - {series: 'kinto_backup_interval_seconds{job="quinto",instance="n3"}', values: '150+0x3 stale _x51'}
+      - {series: 'kinto_backup_last_time_seconds{job="quinto",instance="n3"}', values: '-26972755294+0x3 stale _x51'}
+      - {series: 'kinto_cluster_clock_skew_seconds{job="quinto",instance="n3"}', values: '0+0x3 stale _x51'}
+      - {series: 'kinto_cluster_disk_bytes{job="quinto",instance="n3"}', values: '1572864000+0x3 stale _x51'}
+      - {series: 'kinto_cluster_free_bytes{job="quinto",instance="n3"}', values: '1522253824+0x3 stale _x51'}
+      - {series: 'kinto_cluster_silent_members{job="quinto",instance="n3"}', values: '0+0x3 stale _x51'}
+      - {series: 'kinto_dispatch_failing_lanes{job="quinto",instance="n3",notifier="hook"}', values: '0+0x3 stale _x51'}
+      - {series: 'kinto_raft_elections_total{job="quinto",instance="n3"}', values: '1+0x3 stale _x51'}
+      - {series: 'kinto_raft_leader{job="quinto",instance="n3"}', values: '0+0x3 stale _x51'}
+      - {series: 'kinto_raft_leader_known{job="quinto",instance="n3"}', values: '1+0x3 stale _x51'}
+      - {series: 'kinto_ready{job="quinto",instance="n3"}', values: '1+0x3 stale _x51'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n3",limit="answers in memory"}', values: '0+0x3 stale _x51'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n3",limit="bodies in memory"}', values: '0+0x3 stale _x51'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n3",limit="downloads"}', values: '0+0x3 stale _x51'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n3",limit="feeds that wait"}', values: '0+0x3 stale _x51'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n3",limit="quinto.attachments_uploads"}', values: '0+0x3 stale _x51'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n3",limit="quinto.limit_connections"}', values: '0+0x3 stale _x51'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n3",limit="quinto.limit_streams"}', values: '0+0x3 stale _x51'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n3",limit="searches"}', values: '0+0x3 stale _x51'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n3",endpoint="bucket-object",method="head",le="+Inf"}', values: '1+0x3 stale _x51'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n3",endpoint="bucket-object",method="head",le="0.001"}', values: '0+0x3 stale _x51'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n3",endpoint="bucket-object",method="head",le="0.0025"}', values: '0+0x3 stale _x51'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n3",endpoint="bucket-object",method="head",le="0.005"}', values: '0+0x3 stale _x51'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n3",endpoint="bucket-object",method="head",le="0.01"}', values: '1+0x3 stale _x51'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n3",endpoint="bucket-object",method="head",le="0.025"}', values: '1+0x3 stale _x51'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n3",endpoint="bucket-object",method="head",le="0.05"}', values: '1+0x3 stale _x51'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n3",endpoint="bucket-object",method="head",le="0.1"}', values: '1+0x3 stale _x51'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n3",endpoint="bucket-object",method="head",le="0.25"}', values: '1+0x3 stale _x51'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n3",endpoint="bucket-object",method="head",le="0.5"}', values: '1+0x3 stale _x51'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n3",endpoint="bucket-object",method="head",le="1.0"}', values: '1+0x3 stale _x51'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n3",endpoint="bucket-object",method="head",le="3.0"}', values: '1+0x3 stale _x51'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n3",endpoint="bucket-object",method="head",le="6.0"}', values: '1+0x3 stale _x51'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n3",endpoint="bucket-object",method="head",status="403"}', values: '1+0x3 stale _x51'}
+      - {series: 'kinto_settings_reload_failed{job="quinto",instance="n3"}', values: '0+0x3 stale _x51'}
+      - {series: 'kinto_tls_certificate_expiry_seconds{job="quinto",instance="n3",port="cluster"}', values: '31535998+0x3 stale _x51'}
+      - {series: 'kinto_writable{job="quinto",instance="n3"}', values: '1+0x3 stale _x51'}
+      - {series: 'up{job="quinto",instance="n3"}', values: '1+0x3 0+0x51'}

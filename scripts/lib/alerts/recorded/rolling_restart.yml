@@ -1,0 +1,220 @@
+# The nodes are restarted one after another, each while it leads. Written by `make alerts`.
+rule_files: [../../../deploy/monitoring/alerts.yml]
+evaluation_interval: 15s
+tests:
+  - interval: 15s
+    promql_expr_test:
+      - expr: max by (alertname) (max_over_time(ALERTS{alertstate="firing"}[1d]))
+        eval_time: 1290s
+        exp_samples: []
+    input_series:
+      - {series: 'kinto_archive_failing{job="quinto",instance="n1"}', values: '0+0x4 stale _x3 0+0x77'}
+      - {series: 'kinto_archive_mine{job="quinto",instance="n1"}', values: '0+0x4 stale _x3 0+0x7 1+0x69'}
+      - {series: 'kinto_attachments_lost{job="quinto",instance="n1"}', values: '0+0x4 stale _x3 0+0x77'}
+      - {series: 'kinto_backup_failing{job="quinto",instance="n1"}', values: '0+0x4 stale _x3 0+0x77'}
+      - {series: 'kinto_backup_interval_seconds{job="quinto",instance="n1"}', values: '150+0x4 stale _x3 150+0x77'}
+      - {series: 'kinto_backup_last_time_seconds{job="quinto",instance="n1"}', values: '-11+0x4 stale _x3 -26972755001+0x1 139+0x8 289+0x9 439+0x9 589+0x9 739+0x9 889+0x9 1039+0x9 1189+0x6'}
+      - {series: 'kinto_cluster_clock_skew_seconds{job="quinto",instance="n1"}', values: '0+0x4 stale _x3 0+0x77'}
+      - {series: 'kinto_cluster_disk_bytes{job="quinto",instance="n1"}', values: '1572864000+0x4 stale _x3 1572864000+0x77'}
+      - {series: 'kinto_cluster_free_bytes{job="quinto",instance="n1"}', values: '1522253824+0x4 stale _x3 1522216960 1522180096 1522155520+0x2 1522147328+0x2 1522122752+0x2 1522069504 1522065408 1522057216+0x3 1522049024+0x3 1521979392 1521971200+0x3 1521963008+0x3 1521954816 1521913856+0x3 1521905664+0x4 1521897472 1521840128+0x2 1521831936+0x3 1521823744+0x2 1521750016+0x1 1521741824+0x3 1521733632+0x3 1521668096 1521659904+0x3 1521651712+0x4 1521672192+0x3 1521664000+0x2'}
+      - {series: 'kinto_cluster_silent_members{job="quinto",instance="n1"}', values: '0+0x4 stale _x3 0+0x77'}
+      - {series: 'kinto_dispatch_failing_lanes{job="quinto",instance="n1",notifier="hook"}', values: '0+0x4 stale _x3 0+0x77'}
+      - {series: 'kinto_dispatch_lag{job="quinto",instance="n1",notifier="hook"}', values: 'stale _x16 0 1 2+0x1 3 2+0x5 3+0x1 2+0x7 3+0x1 2+0x6 3+0x1 2+0x9 3+0x2 2+0x9 3+0x1 2+0x5 3+0x1 2+0x4'}
+      - {series: 'kinto_raft_elections_total{job="quinto",instance="n1"}', values: '1+0x4 stale _x3 1+0x1 3+0x5 4+0x69'}
+      - {series: 'kinto_raft_leader{job="quinto",instance="n1"}', values: '0+0x4 stale _x3 0+0x7 1+0x69'}
+      - {series: 'kinto_raft_leader_known{job="quinto",instance="n1"}', values: '1+0x4 stale _x3 1+0x77'}
+      - {series: 'kinto_ready{job="quinto",instance="n1"}', values: '1+0x4 stale _x3 0+0x1 1+0x75'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="answers in memory"}', values: '0+0x4 stale _x3 0+0x77'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="bodies in memory"}', values: '0+0x4 stale _x3 0+0x77'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="downloads"}', values: '0+0x4 stale _x3 0+0x77'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="feeds that wait"}', values: '0+0x4 stale _x3 0+0x77'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="quinto.attachments_uploads"}', values: '0+0x4 stale _x3 0+0x77'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="quinto.limit_connections"}', values: '0+0x4 stale _x3 0+0x77'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="quinto.limit_streams"}', values: '0+0x4 stale _x3 0+0x77'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="searches"}', values: '0+0x4 stale _x3 0+0x77'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="+Inf"}', values: '1+0x4 stale _x5 1+0x75'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.001"}', values: '0+0x4 stale _x5 0+0x75'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.0025"}', values: '0+0x4 stale _x5 0+0x75'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.005"}', values: '0+0x4 stale _x5 0+0x75'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.01"}', values: '0+0x4 stale _x5 0+0x75'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.025"}', values: '0+0x4 stale _x5 0+0x75'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.05"}', values: '0+0x4 stale _x5 0+0x75'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.1"}', values: '0+0x4 stale _x5 0+0x75'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.25"}', values: '0+0x4 stale _x5 0+0x75'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.5"}', values: '0+0x4 stale _x5 0+0x75'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="1.0"}', values: '1+0x4 stale _x5 0+0x75'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="3.0"}', values: '1+0x4 stale _x5 1+0x75'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="6.0"}', values: '1+0x4 stale _x5 1+0x75'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="+Inf"}', values: '1+0x4 stale _x81'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.001"}', values: '0+0x4 stale _x81'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.0025"}', values: '0+0x4 stale _x81'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.005"}', values: '1+0x4 stale _x81'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.01"}', values: '1+0x4 stale _x81'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.025"}', values: '1+0x4 stale _x81'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.05"}', values: '1+0x4 stale _x81'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.1"}', values: '1+0x4 stale _x81'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.25"}', values: '1+0x4 stale _x81'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.5"}', values: '1+0x4 stale _x81'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="1.0"}', values: '1+0x4 stale _x81'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="3.0"}', values: '1+0x4 stale _x81'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="6.0"}', values: '1+0x4 stale _x81'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="+Inf"}', values: '1+0x4 stale _x81'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.001"}', values: '0+0x4 stale _x81'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.0025"}', values: '0+0x4 stale _x81'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.005"}', values: '0+0x4 stale _x81'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.01"}', values: '1+0x4 stale _x81'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.025"}', values: '1+0x4 stale _x81'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.05"}', values: '1+0x4 stale _x81'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.1"}', values: '1+0x4 stale _x81'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.25"}', values: '1+0x4 stale _x81'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.5"}', values: '1+0x4 stale _x81'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="1.0"}', values: '1+0x4 stale _x81'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="3.0"}', values: '1+0x4 stale _x81'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="6.0"}', values: '1+0x4 stale _x81'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="+Inf"}', values: 'stale 1 3 5 7 stale _x5 2 3 5 7 9 10 12 14 16 18 19 21 23 25 27 29 31 33 34 36 38 40 42 44 46 48 50 52 54 55 57 59 61 63 65 67 69 71 72 74 76 78 80 82 84 86 88 90 92 94 96 97 99 101 103 105 107 109 111 113 115 117 119 120 122 124 126 128 130 132 134 135 137 139 141 143'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.001"}', values: 'stale 0+0x1 1+0x1 stale _x5 1+0x1 2 3 5+0x1 6 8+0x1 9 10+0x1 12 13 15 17 18 20 21 22 23 25 27 29 31 33 35 37 39 40 42 43 45+0x1 47 48 50 52 53 55 57 59 61 62 63 64+0x1 65 67 69 70+0x1 71 73 75 77 79 81 82 84 85 87 88 89 91 93 95 96 98 99 100 101 103 105 106 107'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.0025"}', values: 'stale 1 3 5 7 stale _x5 1 2 4 5 7 8 10 12 13 15 16+0x1 18 20 22 24 25 27 28 29 31 33 35 37 39 41 43 45 47 48 50 52 54 55 57 59 61 63 64 66 68 70 72 74 75 77 78 80 82 84 85 86 88 90 92 94 96 98 100 102 103 105 107 108 110 112 114 116 118 119 120 121 123 125 127 129'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.005"}', values: 'stale 1 3 5 7 stale _x5 1 2 4 6 8 9 11 13 14 16 17 18 20 22 24 26 28 30 31 33 35 37 39 41 43 45 47 49 51 52 54 56 58 59 61 63 65 67 68 70 72 74 76 78 80 82 84 86 88 90 92 93 95 97 99 101 103 105 107 109 111 113 115 116 118 120 122 124 126 128 130 131 133 135 137 139'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.01"}', values: 'stale 1 3 5 7 stale _x5 1 2 4 6 8 9 11 13 15 17 18 20 22 24 26 28 30 32 33 35 37 39 41 43 45 47 49 51 53 54 56 58 60 62 64 66 68 70 71 73 75 77 79 81 83 85 87 89 91 93 95 96 98 100 102 104 106 108 110 112 114 116 118 119 121 123 125 127 129 131 133 134 136 138 140 142'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.025"}', values: 'stale 1 3 5 7 stale _x5 1 2 4 6 8 9 11 13 15 17 18 20 22 24 26 28 30 32 33 35 37 39 41 43 45 47 49 51 53 54 56 58 60 62 64 66 68 70 71 73 75 77 79 81 83 85 87 89 91 93 95 96 98 100 102 104 106 108 110 112 114 116 118 119 121 123 125 127 129 131 133 134 136 138 140 142'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.05"}', values: 'stale 1 3 5 7 stale _x5 1 2 4 6 8 9 11 13 15 17 18 20 22 24 26 28 30 32 33 35 37 39 41 43 45 47 49 51 53 54 56 58 60 62 64 66 68 70 71 73 75 77 79 81 83 85 87 89 91 93 95 96 98 100 102 104 106 108 110 112 114 116 118 119 121 123 125 127 129 131 133 134 136 138 140 142'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.1"}', values: 'stale 1 3 5 7 stale _x5 1 2 4 6 8 9 11 13 15 17 18 20 22 24 26 28 30 32 33 35 37 39 41 43 45 47 49 51 53 54 56 58 60 62 64 66 68 70 71 73 75 77 79 81 83 85 87 89 91 93 95 96 98 100 102 104 106 108 110 112 114 116 118 119 121 123 125 127 129 131 133 134 136 138 140 142'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.25"}', values: 'stale 1 3 5 7 stale _x5 1 2 4 6 8 9 11 13 15 17 18 20 22 24 26 28 30 32 33 35 37 39 41 43 45 47 49 51 53 54 56 58 60 62 64 66 68 70 71 73 75 77 79 81 83 85 87 89 91 93 95 96 98 100 102 104 106 108 110 112 114 116 118 119 121 123 125 127 129 131 133 134 136 138 140 142'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.5"}', values: 'stale 1 3 5 7 stale _x5 1 2 4 6 8 9 11 13 15 17 18 20 22 24 26 28 30 32 33 35 37 39 41 43 45 47 49 51 53 54 56 58 60 62 64 66 68 70 71 73 75 77 79 81 83 85 87 89 91 93 95 96 98 100 102 104 106 108 110 112 114 116 118 119 121 123 125 127 129 131 133 134 136 138 140 142'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="1.0"}', values: 'stale 1 3 5 7 stale _x5 1 2 4 6 8 9 11 13 15 17 18 20 22 24 26 28 30 32 33 35 37 39 41 43 45 47 49 51 53 54 56 58 60 62 64 66 68 70 71 73 75 77 79 81 83 85 87 89 91 93 95 96 98 100 102 104 106 108 110 112 114 116 118 119 121 123 125 127 129 131 133 134 136 138 140 142'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="3.0"}', values: 'stale 1 3 5 7 stale _x5 2 3 5 7 9 10 12 14 16 18 19 21 23 25 27 29 31 33 34 36 38 40 42 44 46 48 50 52 54 55 57 59 61 63 65 67 69 71 72 74 76 78 80 82 84 86 88 90 92 94 96 97 99 101 103 105 107 109 111 113 115 117 119 120 122 124 126 128 130 132 134 135 137 139 141 143'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="6.0"}', values: 'stale 1 3 5 7 stale _x5 2 3 5 7 9 10 12 14 16 18 19 21 23 25 27 29 31 33 34 36 38 40 42 44 46 48 50 52 54 55 57 59 61 63 65 67 69 71 72 74 76 78 80 82 84 86 88 90 92 94 96 97 99 101 103 105 107 109 111 113 115 117 119 120 122 124 126 128 130 132 134 135 137 139 141 143'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="+Inf"}', values: 'stale 1 3 5 7 stale _x3 1+0x1 2 3 5 7 9 10 12 14 16 18 20 21 23 25 27 29 31 33 35 36 38 40 42 44 46 48 50 52 54 55 57 59 61 63 65 67 69 71 72 74 76 78 80 82 84 86 88 90 92 94 96 97 99 101 103 105 107 109 111 113 115 117 119 120 122 124 126 128 130 132 134 135 137 139 141 143'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.001"}', values: 'stale 0+0x3 stale _x3 0+0x3 1+0x8 2 4+0x2 5+0x7 7 8+0x1 9 10+0x9 11+0x10 12 13+0x2 14 15 17 18+0x1 19+0x1 20 22 24 26 27+0x2 29 31+0x2 32+0x5'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.0025"}', values: 'stale 1 3 5 6 stale _x3 0+0x1 1 2 4 5 7 8 9 10 11+0x1 13 14 16 17 19 21 23 24 26 27 29 30 32 34 36 38 40 41 42+0x1 44 46 48 49 51 53 54 55 56 58 60 62 63 64 65 67 69 71 73 75 76 77 79 81 83 85 87 89 90 91 93 95 97 98 99 101 103 105 107+0x1 109 110 111 112+0x1 114'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.005"}', values: 'stale 1 3 5 7 stale _x3 0+0x1 1 2 4 5 7 8 10 11 13 15 17 18 20 22 24 26 28 29 31 32 34 35 37 39 41 43 45 47 48 49 51 53 55 57 59 61 63 65 66 68 70 72 74 75 77 79 81 83 85 87 89 90 92 94 96 98 100 102 104 105 107 109 111 112 113 115 117 119 121 123 125 126 128 130 131 133'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.01"}', values: 'stale 1 3 5 7 stale _x3 0+0x1 1 2 4 6 8 9 11 13 15 17 19 20 22 24 26 28 30 32 34 35 37 39 41 43 45 47 49 51 53 54 56 58 60 62 64 66 68 70 71 73 75 77 79 81 83 85 87 89 91 93 95 96 98 100 102 104 106 108 110 112 114 116 118 119 121 123 125 127 129 131 133 134 136 138 140 142'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.025"}', values: 'stale 1 3 5 7 stale _x3 0+0x1 1 2 4 6 8 9 11 13 15 17 19 20 22 24 26 28 30 32 34 35 37 39 41 43 45 47 49 51 53 54 56 58 60 62 64 66 68 70 71 73 75 77 79 81 83 85 87 89 91 93 95 96 98 100 102 104 106 108 110 112 114 116 118 119 121 123 125 127 129 131 133 134 136 138 140 142'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.05"}', values: 'stale 1 3 5 7 stale _x3 0+0x1 1 2 4 6 8 9 11 13 15 17 19 20 22 24 26 28 30 32 34 35 37 39 41 43 45 47 49 51 53 54 56 58 60 62 64 66 68 70 71 73 75 77 79 81 83 85 87 89 91 93 95 96 98 100 102 104 106 108 110 112 114 116 118 119 121 123 125 127 129 131 133 134 136 138 140 142'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.1"}', values: 'stale 1 3 5 7 stale _x3 1+0x1 2 3 5 7 9 10 12 14 16 18 20 21 23 25 27 29 31 33 35 36 38 40 42 44 46 48 50 52 54 55 57 59 61 63 65 67 69 71 72 74 76 78 80 82 84 86 88 90 92 94 96 97 99 101 103 105 107 109 111 113 115 117 119 120 122 124 126 128 130 132 134 135 137 139 141 143'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.25"}', values: 'stale 1 3 5 7 stale _x3 1+0x1 2 3 5 7 9 10 12 14 16 18 20 21 23 25 27 29 31 33 35 36 38 40 42 44 46 48 50 52 54 55 57 59 61 63 65 67 69 71 72 74 76 78 80 82 84 86 88 90 92 94 96 97 99 101 103 105 107 109 111 113 115 117 119 120 122 124 126 128 130 132 134 135 137 139 141 143'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.5"}', values: 'stale 1 3 5 7 stale _x3 1+0x1 2 3 5 7 9 10 12 14 16 18 20 21 23 25 27 29 31 33 35 36 38 40 42 44 46 48 50 52 54 55 57 59 61 63 65 67 69 71 72 74 76 78 80 82 84 86 88 90 92 94 96 97 99 101 103 105 107 109 111 113 115 117 119 120 122 124 126 128 130 132 134 135 137 139 141 143'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="1.0"}', values: 'stale 1 3 5 7 stale _x3 1+0x1 2 3 5 7 9 10 12 14 16 18 20 21 23 25 27 29 31 33 35 36 38 40 42 44 46 48 50 52 54 55 57 59 61 63 65 67 69 71 72 74 76 78 80 82 84 86 88 90 92 94 96 97 99 101 103 105 107 109 111 113 115 117 119 120 122 124 126 128 130 132 134 135 137 139 141 143'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="3.0"}', values: 'stale 1 3 5 7 stale _x3 1+0x1 2 3 5 7 9 10 12 14 16 18 20 21 23 25 27 29 31 33 35 36 38 40 42 44 46 48 50 52 54 55 57 59 61 63 65 67 69 71 72 74 76 78 80 82 84 86 88 90 92 94 96 97 99 101 103 105 107 109 111 113 115 117 119 120 122 124 126 128 130 132 134 135 137 139 141 143'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="6.0"}', values: 'stale 1 3 5 7 stale _x3 1+0x1 2 3 5 7 9 10 12 14 16 18 20 21 23 25 27 29 31 33 35 36 38 40 42 44 46 48 50 52 54 55 57 59 61 63 65 67 69 71 72 74 76 78 80 82 84 86 88 90 92 94 96 97 99 101 103 105 107 109 111 113 115 117 119 120 122 124 126 128 130 132 134 135 137 139 141 143'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n1",endpoint="bucket-object",method="head",status="403"}', values: '1+0x4 stale _x5 1+0x75'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n1",endpoint="bucket-object",method="put",status="201"}', values: '1+0x4 stale _x81'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n1",endpoint="collection-object",method="put",status="201"}', values: '1+0x4 stale _x81'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n1",endpoint="record-object",method="get",status="200"}', values: 'stale 1 3 5 7 stale _x5 2 3 5 7 9 10 12 14 16 18 19 21 23 25 27 29 31 33 34 36 38 40 42 44 46 48 50 52 54 55 57 59 61 63 65 67 69 71 72 74 76 78 80 82 84 86 88 90 92 94 96 97 99 101 103 105 107 109 111 113 115 117 119 120 122 124 126 128 130 132 134 135 137 139 141 143'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n1",endpoint="record-object",method="put",status="200"}', values: 'stale _x1 2 4 6 stale _x3 1+0x1 2 3 5 7 9 10 12 14 16 18 20 21 23 25 27 29 31 33 35 36 38 40 42 44 46 48 50 52 54 55 57 59 61 63 65 67 69 71 72 74 76 78 80 82 84 86 88 90 92 94 96 97 99 101 103 105 107 109 111 113 115 117 119 120 122 124 126 128 130 132 134 135 137 139 141 143'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n1",endpoint="record-object",method="put",status="201"}', values: 'stale 1+0x3 stale _x81'}
+      - {series: 'kinto_settings_reload_failed{job="quinto",instance="n1"}', values: '0+0x4 stale _x3 0+0x77'}
+      - {series: 'kinto_tls_certificate_expiry_seconds{job="quinto",instance="n1",port="cluster"}', values: '31535995+0x4 stale _x3 31535995+0x77'}
+      - {series: 'kinto_writable{job="quinto",instance="n1"}', values: '1+0x4 stale _x3 1+0x77'}
+      - {series: 'up{job="quinto",instance="n1"}', values: '1+0x4 0+0x3 1+0x77'}
+      - {series: 'kinto_archive_failing{job="quinto",instance="n2"}', values: '0+0x10 stale _x3 0+0x71'}
+      - {series: 'kinto_archive_mine{job="quinto",instance="n2"}', values: '0+0x10 stale _x3 0+0x71'}
+      - {series: 'kinto_attachments_lost{job="quinto",instance="n2"}', values: '0+0x10 stale _x3 0+0x71'}
+      - {series: 'kinto_backup_failing{job="quinto",instance="n2"}', values: '0+0x10 stale _x3 0+0x71'}
+      - {series: 'kinto_backup_interval_seconds{job="quinto",instance="n2"}', values: '150+0x10 stale _x3 150+0x71'}
+      - {series: 'kinto_backup_last_time_seconds{job="quinto",instance="n2"}', values: '-26972755001+0x4 -11+0x5 stale _x3 -26972755001+0x1 139+0x4 289+0x9 439+0x9 589+0x9 739+0x9 889+0x9 1039+0x9 1189+0x4'}
+      - {series: 'kinto_cluster_clock_skew_seconds{job="quinto",instance="n2"}', values: '0+0x10 stale _x3 0+0x71'}
+      - {series: 'kinto_cluster_disk_bytes{job="quinto",instance="n2"}', values: '1572864000+0x10 stale _x3 1572864000+0x71'}
+      - {series: 'kinto_cluster_free_bytes{job="quinto",instance="n2"}', values: '1522253824+0x3 1522245632 1522229248+0x2 1522225152 1522216960 1522180096 stale _x3 1522147328+0x1 1522122752+0x2 1522069504 1522065408 1522057216+0x3 1522049024+0x3 1521979392 1521971200+0x3 1521963008+0x3 1521954816 1521913856+0x3 1521905664+0x4 1521897472 1521840128+0x2 1521831936+0x3 1521823744+0x2 1521750016+0x1 1521741824+0x3 1521733632+0x3 1521668096 1521659904+0x3 1521651712+0x4 1521672192+0x3 1521664000+0x2'}
+      - {series: 'kinto_cluster_silent_members{job="quinto",instance="n2"}', values: '0+0x10 stale _x3 0+0x71'}
+      - {series: 'kinto_dispatch_failing_lanes{job="quinto",instance="n2",notifier="hook"}', values: '0+0x10 stale _x3 0+0x71'}
+      - {series: 'kinto_raft_elections_total{job="quinto",instance="n2"}', values: '1+0x4 3+0x5 stale _x3 0 1 2+0x69'}
+      - {series: 'kinto_raft_leader{job="quinto",instance="n2"}', values: '0+0x10 stale _x3 0+0x71'}
+      - {series: 'kinto_raft_leader_known{job="quinto",instance="n2"}', values: '1+0x10 stale _x3 0 1+0x70'}
+      - {series: 'kinto_ready{job="quinto",instance="n2"}', values: '1+0x10 stale _x3 0+0x1 1+0x69'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n2",limit="answers in memory"}', values: '0+0x10 stale _x3 0+0x71'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n2",limit="bodies in memory"}', values: '0+0x10 stale _x3 0+0x71'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n2",limit="downloads"}', values: '0+0x10 stale _x3 0+0x71'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n2",limit="feeds that wait"}', values: '0+0x10 stale _x3 0+0x71'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n2",limit="quinto.attachments_uploads"}', values: '0+0x10 stale _x3 0+0x71'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n2",limit="quinto.limit_connections"}', values: '0+0x10 stale _x3 0+0x71'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n2",limit="quinto.limit_streams"}', values: '0+0x10 stale _x3 0+0x71'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n2",limit="searches"}', values: '0+0x10 stale _x3 0+0x71'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="bucket-object",method="head",le="+Inf"}', values: '1+0x10 stale _x5 1+0x69'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="bucket-object",method="head",le="0.001"}', values: '0+0x10 stale _x5 0+0x69'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="bucket-object",method="head",le="0.0025"}', values: '0+0x10 stale _x5 0+0x69'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="bucket-object",method="head",le="0.005"}', values: '1+0x10 stale _x5 0+0x69'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="bucket-object",method="head",le="0.01"}', values: '1+0x10 stale _x5 0+0x69'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="bucket-object",method="head",le="0.025"}', values: '1+0x10 stale _x5 0+0x69'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="bucket-object",method="head",le="0.05"}', values: '1+0x10 stale _x5 0+0x69'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="bucket-object",method="head",le="0.1"}', values: '1+0x10 stale _x5 0+0x69'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="bucket-object",method="head",le="0.25"}', values: '1+0x10 stale _x5 0+0x69'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="bucket-object",method="head",le="0.5"}', values: '1+0x10 stale _x5 0+0x69'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="bucket-object",method="head",le="1.0"}', values: '1+0x10 stale _x5 0+0x69'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="bucket-object",method="head",le="3.0"}', values: '1+0x10 stale _x5 1+0x69'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="bucket-object",method="head",le="6.0"}', values: '1+0x10 stale _x5 1+0x69'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="record-object",method="get",le="+Inf"}', values: 'stale _x4 1 2 4 6+0x2 stale _x75'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="record-object",method="get",le="0.001"}', values: 'stale _x4 1+0x1 2+0x3 stale _x75'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="record-object",method="get",le="0.0025"}', values: 'stale _x4 1+0x1 3 5+0x2 stale _x75'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="record-object",method="get",le="0.005"}', values: 'stale _x4 1 2 4 6+0x2 stale _x75'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="record-object",method="get",le="0.01"}', values: 'stale _x4 1 2 4 6+0x2 stale _x75'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="record-object",method="get",le="0.025"}', values: 'stale _x4 1 2 4 6+0x2 stale _x75'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="record-object",method="get",le="0.05"}', values: 'stale _x4 1 2 4 6+0x2 stale _x75'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="record-object",method="get",le="0.1"}', values: 'stale _x4 1 2 4 6+0x2 stale _x75'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="record-object",method="get",le="0.25"}', values: 'stale _x4 1 2 4 6+0x2 stale _x75'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="record-object",method="get",le="0.5"}', values: 'stale _x4 1 2 4 6+0x2 stale _x75'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="record-object",method="get",le="1.0"}', values: 'stale _x4 1 2 4 6+0x2 stale _x75'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="record-object",method="get",le="3.0"}', values: 'stale _x4 1 2 4 6+0x2 stale _x75'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="record-object",method="get",le="6.0"}', values: 'stale _x4 1 2 4 6+0x2 stale _x75'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="record-object",method="put",le="+Inf"}', values: 'stale _x4 1 2 4 6+0x2 stale _x75'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="record-object",method="put",le="0.001"}', values: 'stale _x4 0+0x5 stale _x75'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="record-object",method="put",le="0.0025"}', values: 'stale _x4 0+0x2 1+0x2 stale _x75'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="record-object",method="put",le="0.005"}', values: 'stale _x4 0+0x2 2+0x2 stale _x75'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="record-object",method="put",le="0.01"}', values: 'stale _x4 1 2 3 5+0x2 stale _x75'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="record-object",method="put",le="0.025"}', values: 'stale _x4 1 2 4 6+0x2 stale _x75'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="record-object",method="put",le="0.05"}', values: 'stale _x4 1 2 4 6+0x2 stale _x75'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="record-object",method="put",le="0.1"}', values: 'stale _x4 1 2 4 6+0x2 stale _x75'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="record-object",method="put",le="0.25"}', values: 'stale _x4 1 2 4 6+0x2 stale _x75'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="record-object",method="put",le="0.5"}', values: 'stale _x4 1 2 4 6+0x2 stale _x75'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="record-object",method="put",le="1.0"}', values: 'stale _x4 1 2 4 6+0x2 stale _x75'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="record-object",method="put",le="3.0"}', values: 'stale _x4 1 2 4 6+0x2 stale _x75'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="record-object",method="put",le="6.0"}', values: 'stale _x4 1 2 4 6+0x2 stale _x75'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n2",endpoint="bucket-object",method="head",status="403"}', values: '1+0x10 stale _x5 1+0x69'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n2",endpoint="record-object",method="get",status="200"}', values: 'stale _x4 1 2 4 6+0x2 stale _x75'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n2",endpoint="record-object",method="put",status="200"}', values: 'stale _x4 1 2 4 6+0x2 stale _x75'}
+      - {series: 'kinto_settings_reload_failed{job="quinto",instance="n2"}', values: '0+0x10 stale _x3 0+0x71'}
+      - {series: 'kinto_tls_certificate_expiry_seconds{job="quinto",instance="n2",port="cluster"}', values: '31535996+0x10 stale _x3 31535996+0x71'}
+      - {series: 'kinto_writable{job="quinto",instance="n2"}', values: '1+0x10 stale _x3 1+0x71'}
+      - {series: 'up{job="quinto",instance="n2"}', values: '1+0x10 0+0x3 1+0x71'}
+      - {series: 'kinto_archive_failing{job="quinto",instance="n3"}', values: '0+0x16 stale _x3 0+0x65'}
+      - {series: 'kinto_archive_mine{job="quinto",instance="n3"}', values: '1+0x16 stale _x3 0+0x65'}
+      - {series: 'kinto_attachments_lost{job="quinto",instance="n3"}', values: '0+0x16 stale _x3 0+0x65'}
+      - {series: 'kinto_backup_failing{job="quinto",instance="n3"}', values: '0+0x16 stale _x3 0+0x65'}
+      - {series: 'kinto_backup_interval_seconds{job="quinto",instance="n3"}', values: '150+0x16 stale _x3 150+0x65'}
+      - {series: 'kinto_backup_last_time_seconds{job="quinto",instance="n3"}', values: '-11+0x9 139+0x6 stale _x3 -26972755001+0x1 289+0x9 439+0x9 589+0x9 739+0x9 889+0x9 1039+0x9 1189+0x3'}
+      - {series: 'kinto_cluster_clock_skew_seconds{job="quinto",instance="n3"}', values: '0+0x16 stale _x3 0+0x65'}
+      - {series: 'kinto_cluster_disk_bytes{job="quinto",instance="n3"}', values: '1572864000+0x16 stale _x3 1572864000+0x65'}
+      - {series: 'kinto_cluster_free_bytes{job="quinto",instance="n3"}', values: '1522253824+0x3 1522245632 1522229248+0x2 1522225152 1522216960 1522180096 1522155520+0x2 1522147328+0x2 stale _x3 1522065408 1522057216+0x3 1522049024+0x3 1521979392 1521971200+0x3 1521963008+0x3 1521954816 1521913856+0x3 1521905664+0x4 1521897472 1521840128+0x2 1521831936+0x3 1521823744+0x2 1521750016+0x1 1521741824+0x3 1521733632+0x3 1521668096 1521659904+0x3 1521651712+0x4 1521672192+0x3 1521664000+0x2'}
+      - {series: 'kinto_cluster_silent_members{job="quinto",instance="n3"}', values: '0+0x16 stale _x3 0+0x65'}
+      - {series: 'kinto_dispatch_failing_lanes{job="quinto",instance="n3",notifier="hook"}', values: '0+0x16 stale _x3 0+0x65'}
+      - {series: 'kinto_dispatch_lag{job="quinto",instance="n3",notifier="hook"}', values: 'stale 1 2+0x2 1+0x2 3+0x1 1+0x1 2+0x2 3+0x1 stale _x69'}
+      - {series: 'kinto_raft_elections_total{job="quinto",instance="n3"}', values: '1+0x4 3+0x5 5+0x5 stale _x3 0 1+0x64'}
+      - {series: 'kinto_raft_leader{job="quinto",instance="n3"}', values: '1+0x16 stale _x3 0+0x65'}
+      - {series: 'kinto_raft_leader_known{job="quinto",instance="n3"}', values: '1+0x16 stale _x3 0 1+0x64'}
+      - {series: 'kinto_ready{job="quinto",instance="n3"}', values: '1+0x16 stale _x3 0+0x1 1+0x63'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n3",limit="answers in memory"}', values: '0+0x16 stale _x3 0+0x65'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n3",limit="bodies in memory"}', values: '0+0x16 stale _x3 0+0x65'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n3",limit="downloads"}', values: '0+0x16 stale _x3 0+0x65'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n3",limit="feeds that wait"}', values: '0+0x16 stale _x3 0+0x65'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n3",limit="quinto.attachments_uploads"}', values: '0+0x16 stale _x3 0+0x65'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n3",limit="quinto.limit_connections"}', values: '0+0x16 stale _x3 0+0x65'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n3",limit="quinto.limit_streams"}', values: '0+0x16 stale _x3 0+0x65'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n3",limit="searches"}', values: '0+0x16 stale _x3 0+0x65'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n3",endpoint="bucket-object",method="head",le="+Inf"}', values: '1+0x16 stale _x5 1+0x63'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n3",endpoint="bucket-object",method="head",le="0.001"}', values: '0+0x16 stale _x5 0+0x63'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n3",endpoint="bucket-object",method="head",le="0.0025"}', values: '0+0x16 stale _x5 0+0x63'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n3",endpoint="bucket-object",method="head",le="0.005"}', values: '0+0x16 stale _x5 0+0x63'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n3",endpoint="bucket-object",method="head",le="0.01"}', values: '1+0x16 stale _x5 0+0x63'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n3",endpoint="bucket-object",method="head",le="0.025"}', values: '1+0x16 stale _x5 0+0x63'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n3",endpoint="bucket-object",method="head",le="0.05"}', values: '1+0x16 stale _x5 0+0x63'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n3",endpoint="bucket-object",method="head",le="0.1"}', values: '1+0x16 stale _x5 0+0x63'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n3",endpoint="bucket-object",method="head",le="0.25"}', values: '1+0x16 stale _x5 0+0x63'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n3",endpoint="bucket-object",method="head",le="0.5"}', values: '1+0x16 stale _x5 0+0x63'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n3",endpoint="bucket-object",method="head",le="1.0"}', values: '1+0x16 stale _x5 0+0x63'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n3",endpoint="bucket-object",method="head",le="3.0"}', values: '1+0x16 stale _x5 1+0x63'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n3",endpoint="bucket-object",method="head",le="6.0"}', values: '1+0x16 stale _x5 1+0x63'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n3",endpoint="bucket-object",method="head",status="403"}', values: '1+0x16 stale _x5 1+0x63'}
+      - {series: 'kinto_settings_reload_failed{job="quinto",instance="n3"}', values: '0+0x16 stale _x3 0+0x65'}
+      - {series: 'kinto_tls_certificate_expiry_seconds{job="quinto",instance="n3",port="cluster"}', values: '31535996+0x16 stale _x3 31535996+0x65'}
+      - {series: 'kinto_writable{job="quinto",instance="n3"}', values: '1+0x16 stale _x3 1+0x65'}
+      - {series: 'up{job="quinto",instance="n3"}', values: '1+0x16 0+0x3 1+0x65'}

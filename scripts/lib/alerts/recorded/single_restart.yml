@@ -1,0 +1,109 @@
+# A single node is restarted. Written by `make alerts`.
+rule_files: [../../../deploy/monitoring/alerts.yml]
+evaluation_interval: 15s
+tests:
+  - interval: 15s
+    promql_expr_test:
+      - expr: max by (alertname) (max_over_time(ALERTS{alertstate="firing"}[1d]))
+        eval_time: 1080s
+        exp_samples: []
+    input_series:
+      - {series: 'kinto_archive_failing{job="quinto",instance="n1"}', values: '0+0x4 stale _x3 0+0x63'}
+      - {series: 'kinto_archive_mine{job="quinto",instance="n1"}', values: '1+0x4 stale _x3 1+0x63'}
+      - {series: 'kinto_attachments_lost{job="quinto",instance="n1"}', values: '0+0x4 stale _x3 0+0x63'}
+      - {series: 'kinto_backup_failing{job="quinto",instance="n1"}', values: '0+0x4 stale _x3 0+0x63'}
+      - {series: 'kinto_backup_interval_seconds{job="quinto",instance="n1"}', values: '150+0x4 stale _x3 150+0x63'}
+      - {series: 'kinto_backup_last_time_seconds{job="quinto",instance="n1"}', values: '-26972754962 -2+0x3 stale _x3 -26972754962 -2 148+0x9 298+0x9 448+0x9 598+0x9 748+0x9 898+0x9 1048+0x1'}
+      - {series: 'kinto_cluster_clock_skew_seconds{job="quinto",instance="n1"}', values: '0+0x4 stale _x3 0+0x63'}
+      - {series: 'kinto_cluster_disk_bytes{job="quinto",instance="n1"}', values: '524288000+0x4 stale _x3 524288000+0x63'}
+      - {series: 'kinto_cluster_free_bytes{job="quinto",instance="n1"}', values: '507396096+0x4 stale _x3 507375616+0x1 507351040+0x1 507342848+0x4 507334656+0x2 507305984+0x1 507297792+0x3 507289600+0x3 507244544 507236352+0x3 507228160+0x3 507219968 507158528+0x3 507150336+0x3 507142144+0x1 507064320+0x2 507056128+0x3 507047936+0x2 507043840+0x1 507035648+0x3 507027456+0x3 506970112+0x1'}
+      - {series: 'kinto_cluster_silent_members{job="quinto",instance="n1"}', values: '0+0x4 stale _x3 0+0x63'}
+      - {series: 'kinto_dispatch_failing_lanes{job="quinto",instance="n1",notifier="hook"}', values: '0+0x4 stale _x3 0+0x63'}
+      - {series: 'kinto_dispatch_lag{job="quinto",instance="n1",notifier="hook"}', values: 'stale 1 2+0x2 stale _x3 1 2+0x1 3+0x1 2 3+0x2 2 3+0x2 2 3+0x5 2 3+0x7 2 3+0x8 2 3+0x8 2+0x1 3+0x9 2 3+0x1'}
+      - {series: 'kinto_raft_elections_total{job="quinto",instance="n1"}', values: '1+0x4 stale _x3 1+0x63'}
+      - {series: 'kinto_raft_leader{job="quinto",instance="n1"}', values: '1+0x4 stale _x3 1+0x63'}
+      - {series: 'kinto_raft_leader_known{job="quinto",instance="n1"}', values: '1+0x4 stale _x3 1+0x63'}
+      - {series: 'kinto_ready{job="quinto",instance="n1"}', values: '1+0x4 stale _x3 1+0x63'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="answers in memory"}', values: '0+0x4 stale _x3 0+0x63'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="bodies in memory"}', values: '0+0x4 stale _x3 0+0x63'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="downloads"}', values: '0+0x4 stale _x3 0+0x63'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="feeds that wait"}', values: '0+0x4 stale _x3 0+0x63'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="quinto.attachments_uploads"}', values: '0+0x4 stale _x3 0+0x63'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="quinto.limit_connections"}', values: '0+0x4 stale _x3 0+0x63'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="quinto.limit_streams"}', values: '0+0x4 stale _x3 0+0x63'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="searches"}', values: '0+0x4 stale _x3 0+0x63'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="+Inf"}', values: '1+0x4 stale _x3 1+0x63'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.001"}', values: '0+0x4 stale _x3 0+0x63'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.0025"}', values: '0+0x4 stale _x3 0+0x63'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.005"}', values: '0+0x4 stale _x3 0+0x63'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.01"}', values: '0+0x4 stale _x3 0+0x63'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.025"}', values: '0+0x4 stale _x3 1+0x63'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.05"}', values: '1+0x4 stale _x3 1+0x63'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.1"}', values: '1+0x4 stale _x3 1+0x63'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.25"}', values: '1+0x4 stale _x3 1+0x63'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.5"}', values: '1+0x4 stale _x3 1+0x63'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="1.0"}', values: '1+0x4 stale _x3 1+0x63'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="3.0"}', values: '1+0x4 stale _x3 1+0x63'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="6.0"}', values: '1+0x4 stale _x3 1+0x63'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="+Inf"}', values: '1+0x4 stale _x67'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.001"}', values: '1+0x4 stale _x67'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.0025"}', values: '1+0x4 stale _x67'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.005"}', values: '1+0x4 stale _x67'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.01"}', values: '1+0x4 stale _x67'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.025"}', values: '1+0x4 stale _x67'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.05"}', values: '1+0x4 stale _x67'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.1"}', values: '1+0x4 stale _x67'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.25"}', values: '1+0x4 stale _x67'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.5"}', values: '1+0x4 stale _x67'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="1.0"}', values: '1+0x4 stale _x67'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="3.0"}', values: '1+0x4 stale _x67'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="6.0"}', values: '1+0x4 stale _x67'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="+Inf"}', values: '1+0x4 stale _x67'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.001"}', values: '1+0x4 stale _x67'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.0025"}', values: '1+0x4 stale _x67'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.005"}', values: '1+0x4 stale _x67'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.01"}', values: '1+0x4 stale _x67'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.025"}', values: '1+0x4 stale _x67'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.05"}', values: '1+0x4 stale _x67'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.1"}', values: '1+0x4 stale _x67'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.25"}', values: '1+0x4 stale _x67'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.5"}', values: '1+0x4 stale _x67'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="1.0"}', values: '1+0x4 stale _x67'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="3.0"}', values: '1+0x4 stale _x67'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="6.0"}', values: '1+0x4 stale _x67'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="+Inf"}', values: 'stale 1 3 5 6 stale _x3 1 3 4 6 8 9 11 13 15 16 18 20 22 23 25 27 29 31 33 35 36 38 40 42 44 46 48 50 52 53 55 57 59 61 63 65 67 69 71 72 74 76 78 80 82 84 86 88 90 91 93 95 97 99 101 103 105 107 109 111 113 114 116 118'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.001"}', values: 'stale 1 3 5 6 stale _x3 1 3 4 6 8 9 11 13 15 16 18 20 22 23 24 26 28 30 32 34 35 37 39 41 43 45 47 49 51+0x1 53 55 57 59 61 63 64 66 68 69 71 73 75 77 78 80 82 84 86 87 89+0x1 90 92 94 96 98 100 102 104 106 107 109 111'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.0025"}', values: 'stale 1 3 5 6 stale _x3 1 3 4 6 8 9 11 13 15 16 18 20 22 23 25 27 29 31 33 35 36 38 40 42 44 46 48 50 52 53 55 57 59 61 63 65 67 69 71 72 74 76 78 80 81 83 85 87 89 90 92 93 95 97 99 101 103 105 107 109 111 112 114 116'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.005"}', values: 'stale 1 3 5 6 stale _x3 1 3 4 6 8 9 11 13 15 16 18 20 22 23 25 27 29 31 33 35 36 38 40 42 44 46 48 50 52 53 55 57 59 61 63 65 67 69 71 72 74 76 78 80 82 84 86 88 90 91 93 95 97 99 101 103 105 107 109 111 113 114 116 118'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.01"}', values: 'stale 1 3 5 6 stale _x3 1 3 4 6 8 9 11 13 15 16 18 20 22 23 25 27 29 31 33 35 36 38 40 42 44 46 48 50 52 53 55 57 59 61 63 65 67 69 71 72 74 76 78 80 82 84 86 88 90 91 93 95 97 99 101 103 105 107 109 111 113 114 116 118'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.025"}', values: 'stale 1 3 5 6 stale _x3 1 3 4 6 8 9 11 13 15 16 18 20 22 23 25 27 29 31 33 35 36 38 40 42 44 46 48 50 52 53 55 57 59 61 63 65 67 69 71 72 74 76 78 80 82 84 86 88 90 91 93 95 97 99 101 103 105 107 109 111 113 114 116 118'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.05"}', values: 'stale 1 3 5 6 stale _x3 1 3 4 6 8 9 11 13 15 16 18 20 22 23 25 27 29 31 33 35 36 38 40 42 44 46 48 50 52 53 55 57 59 61 63 65 67 69 71 72 74 76 78 80 82 84 86 88 90 91 93 95 97 99 101 103 105 107 109 111 113 114 116 118'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.1"}', values: 'stale 1 3 5 6 stale _x3 1 3 4 6 8 9 11 13 15 16 18 20 22 23 25 27 29 31 33 35 36 38 40 42 44 46 48 50 52 53 55 57 59 61 63 65 67 69 71 72 74 76 78 80 82 84 86 88 90 91 93 95 97 99 101 103 105 107 109 111 113 114 116 118'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.25"}', values: 'stale 1 3 5 6 stale _x3 1 3 4 6 8 9 11 13 15 16 18 20 22 23 25 27 29 31 33 35 36 38 40 42 44 46 48 50 52 53 55 57 59 61 63 65 67 69 71 72 74 76 78 80 82 84 86 88 90 91 93 95 97 99 101 103 105 107 109 111 113 114 116 118'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.5"}', values: 'stale 1 3 5 6 stale _x3 1 3 4 6 8 9 11 13 15 16 18 20 22 23 25 27 29 31 33 35 36 38 40 42 44 46 48 50 52 53 55 57 59 61 63 65 67 69 71 72 74 76 78 80 82 84 86 88 90 91 93 95 97 99 101 103 105 107 109 111 113 114 116 118'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="1.0"}', values: 'stale 1 3 5 6 stale _x3 1 3 4 6 8 9 11 13 15 16 18 20 22 23 25 27 29 31 33 35 36 38 40 42 44 46 48 50 52 53 55 57 59 61 63 65 67 69 71 72 74 76 78 80 82 84 86 88 90 91 93 95 97 99 101 103 105 107 109 111 113 114 116 118'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="3.0"}', values: 'stale 1 3 5 6 stale _x3 1 3 4 6 8 9 11 13 15 16 18 20 22 23 25 27 29 31 33 35 36 38 40 42 44 46 48 50 52 53 55 57 59 61 63 65 67 69 71 72 74 76 78 80 82 84 86 88 90 91 93 95 97 99 101 103 105 107 109 111 113 114 116 118'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="6.0"}', values: 'stale 1 3 5 6 stale _x3 1 3 4 6 8 9 11 13 15 16 18 20 22 23 25 27 29 31 33 35 36 38 40 42 44 46 48 50 52 53 55 57 59 61 63 65 67 69 71 72 74 76 78 80 82 84 86 88 90 91 93 95 97 99 101 103 105 107 109 111 113 114 116 118'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="+Inf"}', values: 'stale 1 3 5 6 stale _x3 1 3 4 6 8 9 11 13 15 16 18 20 22 23 25 27 29 31 33 35 36 38 40 42 44 46 48 50 52 53 55 57 59 61 63 65 67 69 71 72 74 76 78 80 82 84 86 88 90 91 93 95 97 99 101 103 105 107 109 111 113 114 116 118'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.001"}', values: 'stale 0 2 4 5 stale _x3 1 3 4 6 7 8 10 12 14 15 17 19 20 21 23 25 26 28 29 30 31 33 35 37 39 41 43 45 47 48 49 51 53 55 56 58 60+0x1 61 62+0x2 63 64 66 68 70 72+0x2 74 76 77 79 81 83 84 86 88 90 92+0x1 94 96'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.0025"}', values: 'stale 0 2 4 5 stale _x3 1 3 4 6 7 8 10 12 14 15 17 19 21 22 24 26 28 30 32 34 35 37 39 41 43 45 47 49 51 52 53 55 57 59 61 63 65 66 68 69 71 73 74 76 78 80 82 84 85 86 88 90 92 94 96 98 100 102 104 106 108 109 111 113'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.005"}', values: 'stale 1 3 5 6 stale _x3 1 3 4 6 8 9 11 13 15 16 18 20 22 23 25 27 29 31 33 35 36 38 40 42 44 46 48 50 52 53 55 57 59 61 63 65 67 69 71 72 74 76 78 80 82 84 86 88 90 91 93 95 97 99 101 103 105 107 109 111 113 114 116 118'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.01"}', values: 'stale 1 3 5 6 stale _x3 1 3 4 6 8 9 11 13 15 16 18 20 22 23 25 27 29 31 33 35 36 38 40 42 44 46 48 50 52 53 55 57 59 61 63 65 67 69 71 72 74 76 78 80 82 84 86 88 90 91 93 95 97 99 101 103 105 107 109 111 113 114 116 118'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.025"}', values: 'stale 1 3 5 6 stale _x3 1 3 4 6 8 9 11 13 15 16 18 20 22 23 25 27 29 31 33 35 36 38 40 42 44 46 48 50 52 53 55 57 59 61 63 65 67 69 71 72 74 76 78 80 82 84 86 88 90 91 93 95 97 99 101 103 105 107 109 111 113 114 116 118'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.05"}', values: 'stale 1 3 5 6 stale _x3 1 3 4 6 8 9 11 13 15 16 18 20 22 23 25 27 29 31 33 35 36 38 40 42 44 46 48 50 52 53 55 57 59 61 63 65 67 69 71 72 74 76 78 80 82 84 86 88 90 91 93 95 97 99 101 103 105 107 109 111 113 114 116 118'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.1"}', values: 'stale 1 3 5 6 stale _x3 1 3 4 6 8 9 11 13 15 16 18 20 22 23 25 27 29 31 33 35 36 38 40 42 44 46 48 50 52 53 55 57 59 61 63 65 67 69 71 72 74 76 78 80 82 84 86 88 90 91 93 95 97 99 101 103 105 107 109 111 113 114 116 118'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.25"}', values: 'stale 1 3 5 6 stale _x3 1 3 4 6 8 9 11 13 15 16 18 20 22 23 25 27 29 31 33 35 36 38 40 42 44 46 48 50 52 53 55 57 59 61 63 65 67 69 71 72 74 76 78 80 82 84 86 88 90 91 93 95 97 99 101 103 105 107 109 111 113 114 116 118'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.5"}', values: 'stale 1 3 5 6 stale _x3 1 3 4 6 8 9 11 13 15 16 18 20 22 23 25 27 29 31 33 35 36 38 40 42 44 46 48 50 52 53 55 57 59 61 63 65 67 69 71 72 74 76 78 80 82 84 86 88 90 91 93 95 97 99 101 103 105 107 109 111 113 114 116 118'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="1.0"}', values: 'stale 1 3 5 6 stale _x3 1 3 4 6 8 9 11 13 15 16 18 20 22 23 25 27 29 31 33 35 36 38 40 42 44 46 48 50 52 53 55 57 59 61 63 65 67 69 71 72 74 76 78 80 82 84 86 88 90 91 93 95 97 99 101 103 105 107 109 111 113 114 116 118'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="3.0"}', values: 'stale 1 3 5 6 stale _x3 1 3 4 6 8 9 11 13 15 16 18 20 22 23 25 27 29 31 33 35 36 38 40 42 44 46 48 50 52 53 55 57 59 61 63 65 67 69 71 72 74 76 78 80 82 84 86 88 90 91 93 95 97 99 101 103 105 107 109 111 113 114 116 118'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="6.0"}', values: 'stale 1 3 5 6 stale _x3 1 3 4 6 8 9 11 13 15 16 18 20 22 23 25 27 29 31 33 35 36 38 40 42 44 46 48 50 52 53 55 57 59 61 63 65 67 69 71 72 74 76 78 80 82 84 86 88 90 91 93 95 97 99 101 103 105 107 109 111 113 114 116 118'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n1",endpoint="bucket-object",method="head",status="403"}', values: '1+0x4 stale _x3 1+0x63'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n1",endpoint="bucket-object",method="put",status="201"}', values: '1+0x4 stale _x67'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n1",endpoint="collection-object",method="put",status="201"}', values: '1+0x4 stale _x67'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n1",endpoint="record-object",method="get",status="200"}', values: 'stale 1 3 5 6 stale _x3 1 3 4 6 8 9 11 13 15 16 18 20 22 23 25 27 29 31 33 35 36 38 40 42 44 46 48 50 52 53 55 57 59 61 63 65 67 69 71 72 74 76 78 80 82 84 86 88 90 91 93 95 97 99 101 103 105 107 109 111 113 114 116 118'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n1",endpoint="record-object",method="put",status="200"}', values: 'stale _x1 2 4 5 stale _x3 1 3 4 6 8 9 11 13 15 16 18 20 22 23 25 27 29 31 33 35 36 38 40 42 44 46 48 50 52 53 55 57 59 61 63 65 67 69 71 72 74 76 78 80 82 84 86 88 90 91 93 95 97 99 101 103 105 107 109 111 113 114 116 118'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n1",endpoint="record-object",method="put",status="201"}', values: 'stale 1+0x3 stale _x67'}
+      - {series: 'kinto_settings_reload_failed{job="quinto",instance="n1"}', values: '0+0x4 stale _x3 0+0x63'}
+      - {series: 'kinto_tls_certificate_expiry_seconds{job="quinto",instance="n1",port="cluster"}', values: '31535998+0x4 stale _x3 31535998+0x63'}
+      - {series: 'kinto_writable{job="quinto",instance="n1"}', values: '1+0x4 stale _x3 1+0x63'}
+      - {series: 'up{job="quinto",instance="n1"}', values: '1+0x4 0+0x3 1+0x63'}

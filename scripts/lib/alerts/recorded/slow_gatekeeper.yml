@@ -1,0 +1,107 @@
+# A gatekeeper takes 1.5 s for each write. Written by `make alerts`.
+rule_files: [../../../deploy/monitoring/alerts.yml]
+evaluation_interval: 15s
+tests:
+  - interval: 15s
+    promql_expr_test:
+      - expr: max by (alertname) (max_over_time(ALERTS{alertstate="firing"}[1d]))
+        eval_time: 885s
+        exp_samples: [{"labels": "{alertname=\"QuintoWritesSlow\"}", "value": 1}]
+    input_series:
+      - {series: 'kinto_archive_failing{job="quinto",instance="n1"}', values: '0+0x59'}
+      - {series: 'kinto_archive_mine{job="quinto",instance="n1"}', values: '0 1+0x58'}
+      - {series: 'kinto_attachments_lost{job="quinto",instance="n1"}', values: '0+0x59'}
+      - {series: 'kinto_backup_failing{job="quinto",instance="n1"}', values: '0+0x59'}
+      - {series: 'kinto_backup_interval_seconds{job="quinto",instance="n1"}', values: '150+0x59'}
+      - {series: 'kinto_backup_last_time_seconds{job="quinto",instance="n1"}', values: '-26972756550 0+0x9 150+0x9 300+0x9 450+0x9 600+0x9 750+0x8'}
+      - {series: 'kinto_cluster_clock_skew_seconds{job="quinto",instance="n1"}', values: '0+0x59'}
+      - {series: 'kinto_cluster_disk_bytes{job="quinto",instance="n1"}', values: '524288000+0x59'}
+      - {series: 'kinto_cluster_free_bytes{job="quinto",instance="n1"}', values: '507408384 507396096+0x3 507387904+0x4 507383808 507351040+0x4 507346944+0x3 507342848 507310080+0x4 507305984+0x4 507310080+0x1 507305984+0x5 507301888+0x1 507277312+0x3 507273216+0x5 507236352+0x5 507232256+0x2'}
+      - {series: 'kinto_cluster_silent_members{job="quinto",instance="n1"}', values: '0+0x59'}
+      - {series: 'kinto_raft_elections_total{job="quinto",instance="n1"}', values: '1+0x59'}
+      - {series: 'kinto_raft_leader{job="quinto",instance="n1"}', values: '1+0x59'}
+      - {series: 'kinto_raft_leader_known{job="quinto",instance="n1"}', values: '1+0x59'}
+      - {series: 'kinto_ready{job="quinto",instance="n1"}', values: '1+0x59'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="answers in memory"}', values: '0+0x59'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="bodies in memory"}', values: '0+0x59'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="downloads"}', values: '0+0x59'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="feeds that wait"}', values: '0+0x59'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="quinto.attachments_uploads"}', values: '0+0x59'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="quinto.limit_connections"}', values: '0+0x59'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="quinto.limit_streams"}', values: '0+0x59'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="searches"}', values: '0+0x59'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="+Inf"}', values: '1+0x59'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.001"}', values: '0+0x59'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.0025"}', values: '0+0x59'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.005"}', values: '1+0x59'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.01"}', values: '1+0x59'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.025"}', values: '1+0x59'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.05"}', values: '1+0x59'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.1"}', values: '1+0x59'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.25"}', values: '1+0x59'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.5"}', values: '1+0x59'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="1.0"}', values: '1+0x59'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="3.0"}', values: '1+0x59'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="6.0"}', values: '1+0x59'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="+Inf"}', values: '1+0x59'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.001"}', values: '1+0x59'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.0025"}', values: '1+0x59'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.005"}', values: '1+0x59'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.01"}', values: '1+0x59'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.025"}', values: '1+0x59'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.05"}', values: '1+0x59'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.1"}', values: '1+0x59'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.25"}', values: '1+0x59'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.5"}', values: '1+0x59'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="1.0"}', values: '1+0x59'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="3.0"}', values: '1+0x59'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="6.0"}', values: '1+0x59'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="+Inf"}', values: '1+0x59'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.001"}', values: '0+0x59'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.0025"}', values: '1+0x59'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.005"}', values: '1+0x59'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.01"}', values: '1+0x59'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.025"}', values: '1+0x59'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.05"}', values: '1+0x59'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.1"}', values: '1+0x59'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.25"}', values: '1+0x59'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.5"}', values: '1+0x59'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="1.0"}', values: '1+0x59'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="3.0"}', values: '1+0x59'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="6.0"}', values: '1+0x59'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="+Inf"}', values: 'stale 1 3 5 7+0x1 8+0x1 9+0x1 10+0x1 11+0x1 12+0x1 13+0x1 14+0x1 15+0x1 16+0x1 17+0x1 18+0x1 19+0x1 20+0x2 21+0x1 22+0x1 23+0x1 24+0x1 25+0x1 26+0x1 27+0x1 28+0x1 29+0x1 30+0x1 31+0x1 32+0x1 33+0x1 34'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.001"}', values: 'stale 1 3 5 7+0x1 8+0x1 9+0x1 10+0x1 11+0x1 12+0x1 13+0x1 14+0x1 15+0x1 16+0x1 17+0x1 18+0x1 19+0x1 20+0x2 21+0x1 22+0x1 23+0x1 24+0x1 25+0x1 26+0x1 27+0x1 28+0x1 29+0x1 30+0x1 31+0x1 32+0x1 33+0x1 34'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.0025"}', values: 'stale 1 3 5 7+0x1 8+0x1 9+0x1 10+0x1 11+0x1 12+0x1 13+0x1 14+0x1 15+0x1 16+0x1 17+0x1 18+0x1 19+0x1 20+0x2 21+0x1 22+0x1 23+0x1 24+0x1 25+0x1 26+0x1 27+0x1 28+0x1 29+0x1 30+0x1 31+0x1 32+0x1 33+0x1 34'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.005"}', values: 'stale 1 3 5 7+0x1 8+0x1 9+0x1 10+0x1 11+0x1 12+0x1 13+0x1 14+0x1 15+0x1 16+0x1 17+0x1 18+0x1 19+0x1 20+0x2 21+0x1 22+0x1 23+0x1 24+0x1 25+0x1 26+0x1 27+0x1 28+0x1 29+0x1 30+0x1 31+0x1 32+0x1 33+0x1 34'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.01"}', values: 'stale 1 3 5 7+0x1 8+0x1 9+0x1 10+0x1 11+0x1 12+0x1 13+0x1 14+0x1 15+0x1 16+0x1 17+0x1 18+0x1 19+0x1 20+0x2 21+0x1 22+0x1 23+0x1 24+0x1 25+0x1 26+0x1 27+0x1 28+0x1 29+0x1 30+0x1 31+0x1 32+0x1 33+0x1 34'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.025"}', values: 'stale 1 3 5 7+0x1 8+0x1 9+0x1 10+0x1 11+0x1 12+0x1 13+0x1 14+0x1 15+0x1 16+0x1 17+0x1 18+0x1 19+0x1 20+0x2 21+0x1 22+0x1 23+0x1 24+0x1 25+0x1 26+0x1 27+0x1 28+0x1 29+0x1 30+0x1 31+0x1 32+0x1 33+0x1 34'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.05"}', values: 'stale 1 3 5 7+0x1 8+0x1 9+0x1 10+0x1 11+0x1 12+0x1 13+0x1 14+0x1 15+0x1 16+0x1 17+0x1 18+0x1 19+0x1 20+0x2 21+0x1 22+0x1 23+0x1 24+0x1 25+0x1 26+0x1 27+0x1 28+0x1 29+0x1 30+0x1 31+0x1 32+0x1 33+0x1 34'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.1"}', values: 'stale 1 3 5 7+0x1 8+0x1 9+0x1 10+0x1 11+0x1 12+0x1 13+0x1 14+0x1 15+0x1 16+0x1 17+0x1 18+0x1 19+0x1 20+0x2 21+0x1 22+0x1 23+0x1 24+0x1 25+0x1 26+0x1 27+0x1 28+0x1 29+0x1 30+0x1 31+0x1 32+0x1 33+0x1 34'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.25"}', values: 'stale 1 3 5 7+0x1 8+0x1 9+0x1 10+0x1 11+0x1 12+0x1 13+0x1 14+0x1 15+0x1 16+0x1 17+0x1 18+0x1 19+0x1 20+0x2 21+0x1 22+0x1 23+0x1 24+0x1 25+0x1 26+0x1 27+0x1 28+0x1 29+0x1 30+0x1 31+0x1 32+0x1 33+0x1 34'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.5"}', values: 'stale 1 3 5 7+0x1 8+0x1 9+0x1 10+0x1 11+0x1 12+0x1 13+0x1 14+0x1 15+0x1 16+0x1 17+0x1 18+0x1 19+0x1 20+0x2 21+0x1 22+0x1 23+0x1 24+0x1 25+0x1 26+0x1 27+0x1 28+0x1 29+0x1 30+0x1 31+0x1 32+0x1 33+0x1 34'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="1.0"}', values: 'stale 1 3 5 7+0x1 8+0x1 9+0x1 10+0x1 11+0x1 12+0x1 13+0x1 14+0x1 15+0x1 16+0x1 17+0x1 18+0x1 19+0x1 20+0x2 21+0x1 22+0x1 23+0x1 24+0x1 25+0x1 26+0x1 27+0x1 28+0x1 29+0x1 30+0x1 31+0x1 32+0x1 33+0x1 34'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="3.0"}', values: 'stale 1 3 5 7+0x1 8+0x1 9+0x1 10+0x1 11+0x1 12+0x1 13+0x1 14+0x1 15+0x1 16+0x1 17+0x1 18+0x1 19+0x1 20+0x2 21+0x1 22+0x1 23+0x1 24+0x1 25+0x1 26+0x1 27+0x1 28+0x1 29+0x1 30+0x1 31+0x1 32+0x1 33+0x1 34'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="6.0"}', values: 'stale 1 3 5 7+0x1 8+0x1 9+0x1 10+0x1 11+0x1 12+0x1 13+0x1 14+0x1 15+0x1 16+0x1 17+0x1 18+0x1 19+0x1 20+0x2 21+0x1 22+0x1 23+0x1 24+0x1 25+0x1 26+0x1 27+0x1 28+0x1 29+0x1 30+0x1 31+0x1 32+0x1 33+0x1 34'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="+Inf"}', values: 'stale 1 3 5 7+0x1 8+0x1 9+0x1 10+0x1 11+0x1 12+0x1 13+0x1 14+0x1 15+0x1 16+0x1 17+0x1 18+0x1 19+0x1 20+0x2 21+0x1 22+0x1 23+0x1 24+0x1 25+0x1 26+0x1 27+0x1 28+0x1 29+0x1 30+0x1 31+0x1 32+0x1 33+0x1 34'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.001"}', values: 'stale 0+0x58'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.0025"}', values: 'stale 0 1+0x1 2+0x55'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.005"}', values: 'stale 0 2 4 6+0x55'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.01"}', values: 'stale 1 3 5 7+0x55'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.025"}', values: 'stale 1 3 5 7+0x55'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.05"}', values: 'stale 1 3 5 7+0x55'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.1"}', values: 'stale 1 3 5 7+0x55'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.25"}', values: 'stale 1 3 5 7+0x55'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.5"}', values: 'stale 1 3 5 7+0x55'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="1.0"}', values: 'stale 1 3 5 7+0x55'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="3.0"}', values: 'stale 1 3 5 7+0x1 8+0x1 9+0x1 10+0x1 11+0x1 12+0x1 13+0x1 14+0x1 15+0x1 16+0x1 17+0x1 18+0x1 19+0x1 20+0x2 21+0x1 22+0x1 23+0x1 24+0x1 25+0x1 26+0x1 27+0x1 28+0x1 29+0x1 30+0x1 31+0x1 32+0x1 33+0x1 34'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="6.0"}', values: 'stale 1 3 5 7+0x1 8+0x1 9+0x1 10+0x1 11+0x1 12+0x1 13+0x1 14+0x1 15+0x1 16+0x1 17+0x1 18+0x1 19+0x1 20+0x2 21+0x1 22+0x1 23+0x1 24+0x1 25+0x1 26+0x1 27+0x1 28+0x1 29+0x1 30+0x1 31+0x1 32+0x1 33+0x1 34'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n1",endpoint="bucket-object",method="head",status="403"}', values: '1+0x59'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n1",endpoint="bucket-object",method="put",status="201"}', values: '1+0x59'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n1",endpoint="collection-object",method="put",status="201"}', values: '1+0x59'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n1",endpoint="record-object",method="get",status="200"}', values: 'stale 1 3 5 7+0x1 8+0x1 9+0x1 10+0x1 11+0x1 12+0x1 13+0x1 14+0x1 15+0x1 16+0x1 17+0x1 18+0x1 19+0x1 20+0x2 21+0x1 22+0x1 23+0x1 24+0x1 25+0x1 26+0x1 27+0x1 28+0x1 29+0x1 30+0x1 31+0x1 32+0x1 33+0x1 34'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n1",endpoint="record-object",method="put",status="200"}', values: 'stale _x1 2 4 6+0x1 7+0x1 8+0x1 9+0x1 10+0x1 11+0x1 12+0x1 13+0x1 14+0x1 15+0x1 16+0x1 17+0x1 18+0x1 19+0x2 20+0x1 21+0x1 22+0x1 23+0x1 24+0x1 25+0x1 26+0x1 27+0x1 28+0x1 29+0x1 30+0x1 31+0x1 32+0x1 33'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n1",endpoint="record-object",method="put",status="201"}', values: 'stale 1+0x58'}
+      - {series: 'kinto_settings_reload_failed{job="quinto",instance="n1"}', values: '0+0x59'}
+      - {series: 'kinto_tls_certificate_expiry_seconds{job="quinto",instance="n1",port="cluster"}', values: '31535999+0x59'}
+      - {series: 'kinto_writable{job="quinto",instance="n1"}', values: '1+0x59'}
+      - {series: 'up{job="quinto",instance="n1"}', values: '1+0x59'}
