@@ -37,7 +37,7 @@ func TestSettingsOfThePages(t *testing.T) {
 	}
 	t.Chdir(t.TempDir()) // for folders that they name
 	key := base64.StdEncoding.EncodeToString(make([]byte, 32))
-	elsewhere := strings.NewReplacer("whsec_…", "whsec_"+key, "…", key,
+	elsewhere := strings.NewReplacer("whsec_…", "whsec_"+key, "…", key, "/srv/app", t.TempDir(), "10.0.0.1:9888", "127.0.0.1:0",
 		"/usr/local/bin/index", "/bin/true", "example.shout", "quinto.exec", ".path = /tmp/shout", ".command = /bin/true") // what the reader has, and this machine has not
 	known := plugins.Registered()
 	for _, b := range blocks {
