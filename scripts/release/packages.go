@@ -41,6 +41,8 @@ func (p *program) packageInfo() *nfpm.Info {
 		file(filepath.Join(p.dir, notices), "/usr/share/doc/quinto/"+notices, 0o644, files.TypeFile),
 		file("LICENSE", "/usr/share/doc/quinto/copyright", 0o644, files.TypeFile),
 		file("docs/reference/settings.md", "/usr/share/doc/quinto/settings.md", 0o644, files.TypeFile),
+		file("scripts/deploy/monitoring/alerts.yml", "/usr/share/quinto/alerts.yml", 0o644, files.TypeFile),
+		file("scripts/deploy/monitoring/dashboard.json", "/usr/share/quinto/dashboard.json", 0o644, files.TypeFile),
 		file(linuxFiles+"quinto.service", "/usr/lib/systemd/system/quinto.service", 0o644, files.TypeFile),
 		file(linuxFiles+"tmpfiles.conf", "/usr/lib/tmpfiles.d/quinto.conf", 0o644, files.TypeFile),
 		file(linuxFiles+"quinto.env", "/etc/quinto/quinto.env", 0o644, files.TypeConfigNoReplace),
