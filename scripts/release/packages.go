@@ -3,6 +3,7 @@ package main
 import (
 	"io"
 	"io/fs"
+	"os"
 	"path/filepath"
 
 	"github.com/goreleaser/nfpm/v2"
@@ -21,6 +22,11 @@ func (p *program) writePackages() error {
 	}
 	for ending, packager := range map[string]nfpm.Packager{"deb": deb.Default, "rpm": rpm.DefaultRPM, "apk": apk.Default} {
 		info := p.packageInfo()
+		for _, script := range []string{info.Scripts.PostInstall, info.Scripts.PreRemove} { // an apk keeps their times
+			if err := os.Chtimes(script, p.time, p.time); err != nil {
+				return err
+			}
+		}
 		info.Depends = map[string][]string{"deb": {"passwd"}, "rpm": {"/usr/sbin/useradd"}}[ending]
 		if err := create(p.path(ending), func(w io.Writer) error { return packager.Package(info, w) }); err != nil {
 			return err
