@@ -299,6 +299,10 @@ alerts-small: #- the alert rules against those recordings
 acme: #- get and renew certificates from Pebble, the test server of Let's Encrypt
 	go test -count=1 -tags acme ./internal/acme
 
+.PHONY: production
+production: #- bad days of the cluster of docs/how-to/production.md, with HAProxy and Prometheus (docs/results/production.md); as root, five minutes
+	$(call script,faults) production --out docs/results/production.md
+
 .PHONY: fuzz
 fuzz: #- every fuzz target for FUZZTIME (2m)
 	scripts/lib/fuzz.sh $(FUZZTIME)

@@ -4,6 +4,7 @@ package testcluster
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"os"
@@ -28,6 +29,8 @@ type Options struct {
 	Env      []string // further environment, as NAME=value
 	Network  *Network // a namespace for each node; nil: all on loopback
 	HTTPS    bool     // set it if Flags or NodeFlags make the public port HTTPS
+	// TLS is for the clients of nodes on a Network. nil: the defaults.
+	TLS *tls.Config
 	// NodeFlags returns further flags for one node. nil: none.
 	NodeFlags func(n *Node) []string
 }

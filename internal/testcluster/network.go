@@ -2,6 +2,7 @@ package testcluster
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -55,9 +56,10 @@ type host interface {
 }
 
 // newClient returns a client whose connections come from the node's own host.
-func newClient(h host) *http.Client {
+func newClient(h host, config *tls.Config) *http.Client {
 	d := net.Dialer{Timeout: 5 * time.Second, FallbackDelay: -1}
 	return &http.Client{Transport: &http.Transport{
+		TLSClientConfig:     config,
 		MaxIdleConnsPerHost: 64,
 		IdleConnTimeout:     30 * time.Second,
 		DialContext: func(ctx context.Context, network, addr string) (c net.Conn, err error) {
@@ -69,6 +71,29 @@ func newClient(h host) *http.Client {
 		},
 	}}
 }
+
+// Machine is a host on a Network for other programs than nodes, such as a load balancer.
+type Machine struct{ host host }
+
+// AddMachine adds a Machine. It ends with the network.
+func (w *Network) AddMachine() (*Machine, error) {
+	h, err := w.add()
+	return &Machine{h}, err
+}
+
+// IP returns the address at which nodes reach the machine.
+func (m *Machine) IP() string { return m.host.addr(RaftPlane) }
+
+// Run calls f, and returns its error. The sockets that f opens are on the machine.
+func (m *Machine) Run(f func() error) error { return m.host.run(f) }
+
+// Start starts cmd on the machine, and appends its output to the file log.
+func (m *Machine) Start(log string, cmd *exec.Cmd) (*servers.Process, error) {
+	return servers.StartIn(log, cmd, m.host.enter)
+}
+
+// NewClient returns a client whose connections come from the machine.
+func (m *Machine) NewClient(config *tls.Config) *http.Client { return newClient(m.host, config) }
 
 // place is where clients reach a node. It is replaced as a whole when the node moves, while
 // clients continue.
@@ -111,7 +136,7 @@ func (n *Node) settle() error {
 		n.HTTP = fmt.Sprintf("%s:%d", h.addr(RaftPlane), hostHTTP)
 		n.Peer = fmt.Sprintf("%s:%d", h.addr(RaftPlane), hostPeer)
 		n.Gossip = fmt.Sprintf("%s:%d", h.addr(GossipPlane), hostGossip)
-		n.place.Store(&place{n.HTTP, newClient(h)})
+		n.place.Store(&place{n.HTTP, newClient(h, n.cluster.opt.TLS)})
 		return nil
 	}
 	for _, addr := range []*string{&n.HTTP, &n.Peer, &n.Gossip} {

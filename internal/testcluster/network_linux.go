@@ -234,6 +234,23 @@ func (w *Network) Set(p Plane, from, to *Node, l Link) {
 	w.links[route{p, a.number, b.number}] = l
 }
 
+// Unplug drops all packets from and to the present host of a node, also those of later hosts,
+// until Heal. Unlike after a kill, nobody is told that a connection has ended.
+func (w *Network) Unplug(n *Node) {
+	h, ok := n.host.(*netHost)
+	if !ok {
+		return
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for p := range Plane(planes) {
+		for other := 1; other <= maxHosts; other++ {
+			w.links[route{p, h.number, other}] = Link{Down: true}
+			w.links[route{p, other, h.number}] = Link{Down: true}
+		}
+	}
+}
+
 // Heal removes all faults.
 func (w *Network) Heal() {
 	w.mu.Lock()

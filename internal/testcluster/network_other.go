@@ -13,6 +13,9 @@ func (*Network) add() (host, error) { return nil, ErrNoNetwork }
 // Set does nothing here.
 func (*Network) Set(Plane, *Node, *Node, Link) {}
 
+// Unplug does nothing here.
+func (*Network) Unplug(*Node) {}
+
 // Heal does nothing here.
 func (*Network) Heal() {}
 

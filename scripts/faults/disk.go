@@ -40,7 +40,7 @@ func newDisk(dir string, n *testcluster.Node) (*disk, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := errors.Join(f.Truncate(diskBytes), f.Close(), tool("mkfs.ext4", "-q", "-F", "-m", "0", d.image)); err != nil {
+	if err := errors.Join(f.Truncate(diskBytes), f.Close(), d.format()); err != nil {
 		return nil, err
 	}
 	return d, d.mount()
@@ -50,6 +50,11 @@ func tool(name string, args ...string) error {
 	_, err := servers.Run(exec.Command(name, args...))
 	return err
 }
+
+func (d *disk) format() error { return tool("mkfs.ext4", "-q", "-F", "-m", "0", d.image) }
+
+// wipe replaces the disk by an empty one. The node has to be dead.
+func (d *disk) wipe() error { return errors.Join(d.unmount(), d.format(), d.mount()) }
 
 func (d *disk) mount() error { return tool("mount", "-o", "loop", d.image, d.node.Dir) }
 
@@ -156,8 +161,8 @@ func tryDisk(dir string) error {
 }
 
 // disk returns the disk of a node. In a harm that needs disks, each node has one.
-func (r *run) disk(n *testcluster.Node) *disk {
-	return r.disks[slices.IndexFunc(r.disks, func(d *disk) bool { return d.node == n })]
+func (w *world) disk(n *testcluster.Node) *disk {
+	return w.disks[slices.IndexFunc(w.disks, func(d *disk) bool { return d.node == n })]
 }
 
 func diskHarms() []*harm {

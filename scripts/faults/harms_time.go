@@ -17,12 +17,12 @@ import (
 // node's name, says by how much the node's clock is wrong.
 const clockVariable = "QUINTO_FAULTS_CLOCK"
 
-func (r *run) clocks() string { return filepath.Join(r.dir, "clocks") }
+func (w *world) clocks() string { return filepath.Join(w.dir, "clocks") }
 
 // skew makes a node's clock wrong by d.
-func (r *run) skew(n *testcluster.Node, d time.Duration) error {
-	file := filepath.Join(r.clocks(), n.Name)
-	return errors.Join(os.MkdirAll(r.clocks(), 0o700), os.WriteFile(file+".new", []byte(d.String()), 0o600), os.Rename(file+".new", file))
+func (w *world) skew(n *testcluster.Node, d time.Duration) error {
+	file := filepath.Join(w.clocks(), n.Name)
+	return errors.Join(os.MkdirAll(w.clocks(), 0o700), os.WriteFile(file+".new", []byte(d.String()), 0o600), os.Rename(file+".new", file))
 }
 
 func clockHarms() []*harm {

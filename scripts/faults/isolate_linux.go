@@ -12,8 +12,6 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-const isolated = "QUINTO_FAULTS_ISOLATED"
-
 // isolate runs this program again as the first process in new mount and process namespaces, so
 // that no mount and no process is left behind, however the program ends. It returns false in the
 // new process, and on machines without namespaces.

@@ -12,6 +12,7 @@
 //	go run ./scripts/faults files                      harms while attachments are uploaded, swept and backed up
 //	go run ./scripts/faults corruption                 damage the files of a node
 //	go run ./scripts/faults upgrade                    replace the last release by the present program
+//	go run ./scripts/faults production                 bad days behind a load balancer, with alerts
 //
 // All harms are possible as root on Linux, where each node has its own network namespace.
 // Elsewhere the output says which harms are skipped, and why. A failed run keeps its folder
@@ -37,6 +38,9 @@ import (
 
 	"quinto/internal/testcluster"
 )
+
+// isolated is set in the environment when this program has its own mounts and processes.
+const isolated = "QUINTO_FAULTS_ISOLATED"
 
 // options are the flags, and what this machine cannot do.
 type options struct {
@@ -65,6 +69,7 @@ var parts = map[string]func(*options, context.Context) error{
 	"notify":     (*options).runNotify,
 	"corruption": (*options).runCorruption,
 	"upgrade":    (*options).runUpgrade,
+	"production": (*options).runProduction,
 }
 
 func main() {
@@ -103,7 +108,7 @@ func parseFlags(args []string) (*options, error) {
 	f := flag.NewFlagSet("faults", flag.ExitOnError)
 	f.StringVar(&o.quinto, "quinto", "", "the program to test (default: built with -tags faults)")
 	f.StringVar(&o.out, "out", "", "write the result to this Markdown `file`")
-	only := f.String("only", "", "regular expression for the names of harms, mutants or kinds of files")
+	only := f.String("only", "", "regular expression for the names of harms, days, mutants or kinds of files")
 	sizes := f.String("nodes", "3,5", "sizes of the clusters that are harmed")
 	f.Uint64Var(&o.seed, "seed", 1, "decides all random choices")
 	f.IntVar(&o.count, "count", 0, "number of harms with --small, of killed leaders, or of mutations for each kind of file")

@@ -71,33 +71,40 @@ func (o *options) runUpgrade(ctx context.Context) error {
 
 // buildReference builds the last release, or the commit in referenceFile, into dir.
 func buildReference(ctx context.Context, dir string) (name, binary string, err error) {
-	git := func(args ...string) (string, error) {
-		text, err := exec.CommandContext(ctx, "git", args...).Output()
-		return strings.TrimSpace(string(text)), err
-	}
-	if name, err = git("describe", "--tags", "--abbrev=0", "--match=v[0-9]*", "HEAD^"); err != nil { // no earlier release
+	if name, err = git(ctx, "describe", "--tags", "--abbrev=0", "--match=v[0-9]*", "HEAD^"); err != nil { // no earlier release
 		text, err := os.ReadFile(referenceFile)
 		if err != nil {
 			return "", "", err
 		}
 		name = strings.TrimSpace(string(text))
 	}
-	if _, err := git("cat-file", "-e", name+"^{commit}"); err != nil {
-		return "", "", fmt.Errorf("the reference %s: %w (is it shallow?)", name, errNoReference)
+	binary, err = buildCommit(ctx, dir, name)
+	return name[:min(len(name), 12)], binary, err
+}
+
+func git(ctx context.Context, args ...string) (string, error) {
+	text, err := exec.CommandContext(ctx, "git", args...).Output()
+	return strings.TrimSpace(string(text)), err
+}
+
+// buildCommit builds the program of a commit into dir.
+func buildCommit(ctx context.Context, dir, name string) (binary string, err error) {
+	if _, err := git(ctx, "cat-file", "-e", name+"^{commit}"); err != nil {
+		return "", fmt.Errorf("the reference %s: %w (is it shallow?)", name, errNoReference)
 	}
 	tree := filepath.Join(dir, "reference")
-	if _, err := git("worktree", "add", "--force", "--detach", tree, name); err != nil {
-		return "", "", fmt.Errorf("the reference %s: %w", name, err)
+	if _, err := git(ctx, "worktree", "add", "--force", "--detach", tree, name); err != nil {
+		return "", fmt.Errorf("the reference %s: %w", name, err)
 	}
 	defer func() {
-		_, removed := git("worktree", "remove", "--force", tree)
+		_, removed := git(ctx, "worktree", "remove", "--force", tree)
 		err = errors.Join(err, removed)
 	}()
 	binary = filepath.Join(dir, "quinto-old")
 	build := exec.CommandContext(ctx, "go", "build", "-buildvcs=false", "-trimpath", "-o", binary, "./cmd/quinto")
 	build.Dir = tree
 	_, err = servers.Run(build)
-	return name[:min(len(name), 12)], binary, err
+	return binary, err
 }
 
 func (u *upgrade) play(ctx context.Context, old string) error {
