@@ -167,3 +167,14 @@ func TestReplacedReplicaGetsNoVote(t *testing.T) {
 		t.Errorf("ready with %d voters", l.voters())
 	}
 }
+
+// While a node that had lost its disk waited for its place, a load balancer sent it a third of the
+// requests, and they hung.
+func TestEmptyNodeGetsNoRequestsBeforeItJoins(t *testing.T) {
+	t.Parallel()
+	c := testConfig(t, "empty")
+	c.GossipAddr, c.Join = freeAddr(t), []string{freeAddr(t)}
+	if startNode(t, c).Spare() == nil {
+		t.Error("it asks for requests")
+	}
+}

@@ -146,7 +146,7 @@ func (n *Node) askStatus(ctx context.Context, name, addr string) (*nodeStatus, e
 // Spare returns why a load balancer should send no requests to this node, or nil. There are two
 // reasons: this node cannot serve and another one can, or this node has heard no other node for
 // longer than an election takes. Two nodes that hear each other but have no majority both stay in
-// use.
+// use. A node that waits to join a cluster has heard nobody.
 func (n *Node) Spare() error {
 	why := n.Ready()
 	election := n.cfg.HeartbeatTimeout + n.cfg.ElectionTimeout
@@ -154,7 +154,7 @@ func (n *Node) Spare() error {
 		return nil
 	}
 	servers := n.servers()
-	if len(servers) < 2 {
+	if len(servers) == 1 && string(servers[0].ID) == n.cfg.Name {
 		return nil
 	}
 	heard := false
