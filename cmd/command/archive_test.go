@@ -297,3 +297,23 @@ func TestPointInTimeFromS3(t *testing.T) {
 		t.Errorf("%q", out)
 	}
 }
+
+// `backup find` named a time. After a leader's clock had been ahead, a restore to that time failed,
+// or stopped at the first write with the wrong clock.
+func TestFindNamesTheRevisionBeforeTheDeletion(t *testing.T) {
+	dir := t.TempDir()
+	place, data, ini := filepath.Join(dir, "archives"), filepath.Join(dir, "data"), filepath.Join(dir, "k.ini")
+	archiving(t, place)
+	plainINI(t, ini)
+	t.Setenv("KINTO_INI", ini)
+	p := startProgram(t, "--data", data, "--port", "0")
+	archived(t, data)
+	send(t, "PUT", p.url+"buckets/b", "")
+	send(t, "PUT", p.url+"buckets/b/collections/c", "")
+	_, _, _, revision := listRecords(t, p.url)
+	send(t, "DELETE", p.url+"buckets/b", "")
+	p.end(t)
+	if out := good(t, "backup", "find", place, "b"); !strings.HasSuffix(out, " --to "+revision+"\n") {
+		t.Errorf("%swant revision %s", out, revision)
+	}
+}

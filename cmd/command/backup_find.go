@@ -33,6 +33,9 @@ type found struct {
 type deletion struct {
 	Time fsm.Timestamp `json:"time"` // ms
 	User string        `json:"user"` // empty: unknown
+	// before is the last revision that has the bucket. A time would not do: a clock may have been
+	// wrong, and several writes can share a millisecond.
+	before fsm.Revision
 }
 
 func backupFindCommand() *cobra.Command {
@@ -79,7 +82,9 @@ func findBucket(ctx context.Context, address, bucket string, settings *config.Co
 		return nil, err
 	}
 	rows = slices.DeleteFunc(rows, func(r backup.Row) bool { return r.Problem != "" })
-	slices.SortStableFunc(rows, func(a, b backup.Row) int { return cmp.Compare(b.Clock, a.Clock) })
+	slices.SortStableFunc(rows, func(a, b backup.Row) int {
+		return cmp.Or(cmp.Compare(b.Clock, a.Clock), cmp.Compare(b.Revision, a.Revision))
+	})
 	all := &found{Bucket: bucket}
 	for _, r := range rows {
 		h := history{place: place, name: r.Name}
@@ -99,7 +104,7 @@ func findBucket(ctx context.Context, address, bucket string, settings *config.Co
 		if len(h.segments) > 0 {
 			to := backup.Latest
 			if gone != nil {
-				to = backup.TimeText(gone.Time - 1)
+				to = fmt.Sprint(uint64(gone.before))
 			}
 			all.Restore += " --to " + to
 		}
@@ -132,11 +137,7 @@ func (h *history) lastSeen(ctx context.Context, path fsm.Path) (there bool, gone
 			if !e.Command {
 				return nil
 			}
-			data := bytes.Clone(e.Data)
-			if _, err := s.state.Replay(&raft.Log{Index: e.Index, Term: e.Term, Type: raft.LogCommand, Data: data}, fsm.Bound{}); err != nil {
-				return err
-			}
-			t, err := touches(data, path)
+			t, err := s.applyWatching(e, path)
 			if t == nil || err != nil {
 				return err
 			}
@@ -144,7 +145,7 @@ func (h *history) lastSeen(ctx context.Context, path fsm.Path) (there bool, gone
 			if now, err = s.exists(path); now {
 				there, gone = true, nil
 			} else if was {
-				gone = &deletion{Time: t.Now, User: t.UserID}
+				gone = t
 			}
 			return err
 		}, nil)
@@ -155,16 +156,30 @@ func (h *history) lastSeen(ctx context.Context, path fsm.Path) (there bool, gone
 	return there, gone, nil
 }
 
-// touches returns the last transaction of an entry that may create or delete the bucket at path, or
-// nil.
-func touches(entry []byte, path fsm.Path) (last *fsm.Txn, err error) {
-	g, err := fsm.DecodeGroup(entry)
-	for i := range g.Txns {
-		if slices.ContainsFunc(g.Txns[i].Ops, func(op fsm.Op) bool { return op.Path == path || op.Type == fsm.OpFlush }) {
-			last = &g.Txns[i]
-		}
+// applyWatching applies an entry. It describes the last transaction in it that may have created or
+// deleted the bucket at path, or returns nil.
+func (s *scratch) applyWatching(e backup.Entry, path fsm.Path) (last *deletion, err error) {
+	data := bytes.Clone(e.Data)
+	g, err := fsm.DecodeGroup(data)
+	if err != nil {
+		return nil, err
 	}
-	return last, err
+	before := s.state.Position().Revision
+	applied := s.state.Apply(&raft.Log{Index: e.Index, Term: e.Term, Type: raft.LogCommand, Data: data})
+	if err, failed := applied.(error); failed {
+		return nil, err
+	}
+	results, _ := applied.([]fsm.Result)
+	for i, r := range results {
+		if r.Revision <= before {
+			continue // it changed nothing
+		}
+		if t := &g.Txns[i]; slices.ContainsFunc(t.Ops, func(op fsm.Op) bool { return op.Path == path || op.Type == fsm.OpFlush }) {
+			last = &deletion{Time: t.Now, User: t.UserID, before: before}
+		}
+		before = r.Revision
+	}
+	return last, nil
 }
 
 // String returns the report as text.
