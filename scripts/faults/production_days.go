@@ -36,7 +36,7 @@ var badDays = []badDay{
 	{name: "lost machine", do: (*site).loseMachine,
 		story: "The leader's machine goes silent. After the alert, an empty one starts with its name and settings at another address, as a cloud would do it."},
 	{name: "changed addresses", do: (*site).changeAddresses,
-		story: "All three machines lose power at once, and start at new addresses. Only DNS changes."},
+		story: "All three nodes are unplugged and killed at once, and start at new addresses. Only DNS changes."},
 	{name: "expired certificates", do: (*site).expireCertificates,
 		story: "The alert is ignored, and the certificates of all nodes expire together. They are renewed 10 s later."},
 	{name: "full disk", do: (*site).fillDisk,
@@ -182,10 +182,12 @@ func (s *site) deleteBucket(ctx context.Context, leader *testcluster.Node) error
 	if err != nil {
 		return err
 	}
-	if out, err := s.command(ctx, leader, strings.Fields(advice)...); err != nil {
-		return fmt.Errorf("%w%s", err, out)
+	out, err := s.command(ctx, leader, strings.Fields(advice)...)
+	if strings.Contains(string(out), "differs: "+shopRecords) && strings.Contains(string(out), ", 1 differ") { // countLost checks this list
+		s.note("Clients wrote during the restore, so it reported their list as different, with exit code 1.")
+		err = nil
 	}
-	return nil
+	return err
 }
 
 func (s *site) flood(ctx context.Context, _ *testcluster.Node) error {
