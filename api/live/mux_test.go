@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"net"
 	"strings"
 	"sync"
@@ -46,7 +47,11 @@ func (c *muxClient) get(n int, path string) { c.say(fmt.Sprintf(`{"n":%d,"get":%
 func (c *muxClient) next() (n int, e got) {
 	c.t.Helper()
 	c.conn.SetReadDeadline(time.Now().Add(time.Minute))
-	f, err := ws.ReadFrame(c.conn)
+	header, err := ws.ReadHeader(c.conn)
+	f := ws.Frame{Header: header, Payload: make([]byte, header.Length)}
+	if err == nil {
+		_, err = io.ReadFull(c.conn, f.Payload)
+	}
 	if err == nil && f.Header.OpCode == ws.OpPing {
 		say(c.t, c.conn, ws.NewPongFrame(nil))
 		return c.next()

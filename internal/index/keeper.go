@@ -125,7 +125,7 @@ const (
 
 // restFactor is, for each role, how many times as long as a step a worker rests while there are
 // writers. Without writers it does not rest.
-var restFactor = [workers]time.Duration{bulk: 9, fresh: 2}
+var restFactor = [workers]int{bulk: 9, fresh: 2}
 
 const (
 	quietAfter = 50 * time.Millisecond // without a write
@@ -177,7 +177,7 @@ func sleep(ctx context.Context, d time.Duration) {
 type pace struct {
 	ctx     context.Context
 	batches *atomic.Uint64
-	factor  time.Duration
+	factor  int
 
 	began   time.Time // of the step
 	owed    time.Duration
@@ -191,7 +191,7 @@ func (p *pace) rest() (idle bool, err error) {
 		p.seen, p.written = n, now
 	}
 	if idle = now.Sub(p.written) > quietAfter; !idle {
-		p.owed += p.factor * now.Sub(p.began)
+		p.owed += time.Duration(p.factor) * now.Sub(p.began)
 	}
 	if p.owed >= time.Millisecond { // no sleep is shorter
 		sleep(p.ctx, min(p.owed, maxRest))

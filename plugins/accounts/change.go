@@ -145,10 +145,10 @@ func (c *change) firstAddress(ctx context.Context) error {
 		c.New.Data, c.New.ACL = canon.Set(c.New.Data, validatedField, canon.Value("false")), onlyOwner(c.name)
 		return c.askToConfirm(ctx, address)
 	}
-	if address == "" && c.office.CheckAddress("", c.name) != nil {
-		return nil
+	if address != "" || c.office.CheckAddress("", c.name) == nil {
+		return c.askToConfirm(ctx, cmp.Or(address, c.name))
 	}
-	return c.askToConfirm(ctx, cmp.Or(address, c.name))
+	return nil
 }
 
 func onlyOwner(name string) fsm.ACL { return fsm.NewACL(map[string][]string{"write": {userOf(name)}}) }
