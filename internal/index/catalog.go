@@ -74,6 +74,14 @@ func (x *index) is(d Def) bool {
 
 func (x *index) isText() bool { return x.Text != nil }
 
+// passes returns about how often the data of an object is read to find its values.
+func (x *index) passes() (n int) {
+	for _, path := range x.paths {
+		n += len(path)
+	}
+	return n
+}
+
 // key returns a key in a part of the index, or the beginning of some.
 func (x *index) key(part byte, pieces ...[]byte) []byte {
 	size := len(x.prefix) + 1

@@ -202,6 +202,28 @@ func TestAnIndexCannotHoldUpApply(t *testing.T) {
 	}
 }
 
+func TestManyOrdinaryRecordsCannotHoldUpApply(t *testing.T) {
+	var all []string
+	for i := range index.MaxIndexes {
+		all = append(all, fmt.Sprintf(`"i%d":{"fields":["a.a.a.a.a","a.a.a.a.b","a.a.a.a.c"]}`, i))
+	}
+	n := newShop(t, "{"+strings.Join(all, ",")+"}", 0)
+	n.settle()
+	data := []byte(`{"a":{"a":{"a":{"a":{"a":1,"b":1,"c":1}}}},"z":"` + strings.Repeat("z", 4000) + `"}`)
+	for i := range 500 {
+		if n.append(fsm.Op{Type: fsm.OpPut, Path: article(i).Path, Data: data}); i%100 == 99 {
+			n.catchUp()
+		}
+	}
+	before := n.keeper.Stats().Overloads
+	n.want(200, "", "alice", "DELETE "+records+"?not_id=r0", "")
+	if got := n.keeper.Stats().Overloads; before != 0 || got != index.MaxIndexes {
+		t.Errorf("%d overloads before the DELETE, and %d after it", before, got)
+	}
+	n.settle()
+	n.wantCost("GET "+records+"?a.a.a.a.a=1", "index=i0", 1)
+}
+
 func TestTextIndexDoesNotGrowWithUpdates(t *testing.T) {
 	n := newShop(t, `{"search":{"text":["title"]}}`, 0)
 	for range 20 {

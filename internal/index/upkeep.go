@@ -20,6 +20,7 @@ type upkeep struct {
 	catalogs map[fsm.Path]catalog // a cache
 	counts   map[string]change    // by key; the batch has yet to write them
 	excess   map[fsm.Path]int     // see sizes.excess; of the batch
+	searched map[fsm.Path]int64   // see maxSearchedBytes; of the batch; "": all lists
 }
 
 // change is what to add to a count.
@@ -36,6 +37,10 @@ const (
 	dataBytesPerRow = 4096
 	// ordinaryRows is the work for one index and one write that is never too much.
 	ordinaryRows = 16
+	// One DELETE can take thousands of ordinary records, and a batch can have many lists. Once it
+	// has searched maxSearchedBytes of data for fields, no list gets more than fairSearchedBytes.
+	maxSearchedBytes  = 256 << 20
+	fairSearchedBytes = 16 << 20
 )
 
 var _ fsm.Deriver = (*Keeper)(nil)
@@ -52,7 +57,8 @@ func (k *Keeper) Adopt(b fsm.Batch, stateHash [sha256.Size]byte) error {
 	k.uses.clear()
 	k.survey()
 	was, found, err := b.Row([]byte{spaceStamp})
-	k.upkeep = upkeep{catalogs: map[fsm.Path]catalog{}, counts: map[string]change{}, excess: map[fsm.Path]int{}}
+	k.upkeep = upkeep{catalogs: map[fsm.Path]catalog{}, counts: map[string]change{}, excess: map[fsm.Path]int{},
+		searched: map[fsm.Path]int64{}}
 	if err != nil || !found {
 		return err
 	}
@@ -92,6 +98,13 @@ func (k *Keeper) Changed(b fsm.Batch, p fsm.Path, was, now fsm.Object) error {
 // moveRows replaces the rows of was by those of now. All collections share Apply, so an index that
 // takes too much of a batch is dropped, and built again in the background.
 func (k *Keeper) moveRows(b fsm.Batch, x *index, was, now *fsm.Object) error {
+	size := int64(x.passes()) * int64(len(was.Data)+len(now.Data))
+	if k.searched[""]+size > maxSearchedBytes && k.searched[x.list]+size > fairSearchedBytes {
+		k.overloads.Add(1)
+		return k.drop(b, x)
+	}
+	k.searched[""] += size
+	k.searched[x.list] += size
 	out, errOut := k.writeRows(b, x, was, -1)
 	in, errIn := k.writeRows(b, x, now, +1)
 	if err := errors.Join(errOut, errIn); err != nil || out+in <= ordinaryRows {
@@ -212,6 +225,7 @@ func (k *Keeper) Cleared(b fsm.Batch, root fsm.Path) error {
 func (k *Keeper) Finish(b fsm.Batch, stateHash [sha256.Size]byte) error {
 	k.batches.Add(1)
 	clear(k.excess)
+	clear(k.searched)
 	if !k.stamped {
 		return nil
 	}
