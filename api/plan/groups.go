@@ -53,6 +53,9 @@ func (l *listing) groups(out *reply.Reply) (err error) {
 	if err != nil {
 		return QueryError(err)
 	}
+	if err := l.view.Work().Spend(0); err != nil { // without time left, they are not in order
+		return err
+	}
 	l.listed += len(rows)
 	out.Literal(slices.Concat([]byte(`{"data":`), rows, []byte{'}'}))
 	return nil

@@ -250,7 +250,7 @@ func (l *listing) page(from *source) (objects []query.Object, more bool, err err
 		return !from.ordered || !page.Full()
 	})
 	objects, more = page.Objects()
-	return objects, more, errors.Join(err, noPlace)
+	return objects, more, errors.Join(err, noPlace, l.view.Work().Spend(0)) // sorting needs time too
 }
 
 // show makes the body of a GET.

@@ -93,6 +93,9 @@ func (l *listing) readPermissions() (*reply.Reply, error) {
 		return out, nil
 	}
 	entries, more := page.Objects()
+	if err := l.view.Work().Spend(0); err != nil { // without time left, they are not in order
+		return nil, err
+	}
 	if more {
 		if err := l.addNextPage(out, entries[len(entries)-1], len(entries), newNonce()); err != nil {
 			return nil, err

@@ -85,6 +85,7 @@ func (g *Grouping) passes() int {
 // Groups counts matches by their values. The result does not depend on their order. It is for one
 // goroutine.
 type Groups struct {
+	q    *Query
 	by   *Grouping
 	all  map[string]*group // by id
 	size int               // of the answer, in bytes, roughly
@@ -107,7 +108,7 @@ const groupBytes = 64
 
 // NewGroups returns empty groups for a query with Group. They may have about so many bytes.
 func (q *Query) NewGroups(bytes int) *Groups {
-	g := &Groups{by: q.Group, all: map[string]*group{}, most: bytes}
+	g := &Groups{q: q, by: q.Group, all: map[string]*group{}, most: bytes}
 	if len(g.by.Fields) == 0 {
 		g.find(nil) // a total exists even if nothing matches
 	}
@@ -176,7 +177,7 @@ func (g *Groups) Rows() (canon.Value, error) {
 		return nil, g.err
 	}
 	var rows canon.ArrayBuilder
-	byValues := func(a, b *group) int { return slices.CompareFunc(a.values, b.values, canon.Compare) }
+	byValues := func(a, b *group) int { return slices.CompareFunc(a.values, b.values, g.q.compareValues) }
 	for _, one := range slices.SortedFunc(maps.Values(g.all), byValues) {
 		var row, values canon.ObjectBuilder
 		for i, v := range one.values {

@@ -68,8 +68,8 @@ type Options struct {
 	// Delete says that the request is a DELETE, for which _fields is ignored.
 	Delete bool
 	// Spend is called with a number of bytes before a query reads them. If it returns false,
-	// nothing matches any more, and the caller has to find out why. With Spend, a Query is for one
-	// goroutine. It can be nil.
+	// nothing matches or is sorted any more, and the caller has to find out why. With Spend, a Query
+	// is for one goroutine. It can be nil.
 	Spend func(bytes int) bool
 }
 

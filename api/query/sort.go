@@ -137,7 +137,7 @@ func (q *Query) compare(a, b *row) int {
 		case fieldModified:
 			c = cmp.Compare(a.LastModified, b.LastModified)
 		default:
-			c = canon.Compare(a.keys[i], b.keys[i])
+			c = q.compareValues(a.keys[i], b.keys[i])
 		}
 		if c != 0 {
 			if s.Desc {
@@ -147,6 +147,15 @@ func (q *Query) compare(a, b *row) int {
 		}
 	}
 	return 0
+}
+
+// compareValues is canon.Compare for sorting. Nested values are read once for each level, so a page
+// of them can take very long. Once Options.Spend has returned false, the order is of no use.
+func (q *Query) compareValues(a, b canon.Value) int {
+	if q.spend != nil && !q.spend(len(a)+len(b)) {
+		return 0
+	}
+	return canon.Compare(a, b)
 }
 
 // Page collects the matches of a page, and never keeps more than a page. It is for one goroutine.

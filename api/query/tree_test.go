@@ -184,3 +184,34 @@ func TestGroupsAndSums(t *testing.T) {
 		checkShortcuts(t, q, objects)
 	}
 }
+
+func TestAMistakeInsideNoneDoesNotMatchEverything(t *testing.T) {
+	for _, member := range []string{`"any":[null,{"keep":true}]`, `"any":{"keep":true}`, `"all":[]`} {
+		if _, err := Parse("none="+escape("[{"+member+"}]"), fullOptions()); err == nil {
+			t.Errorf("%s is accepted", member)
+		}
+	}
+}
+
+func TestSortingAsksForTime(t *testing.T) {
+	o, spent := fullOptions(), 0
+	o.Spend = func(n int) bool { spent += n; return true }
+	q, err := Parse("_group=a&_sort=a", o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	groups, page := q.NewGroups(1<<20), q.NewPage(0)
+	for i := range 3 {
+		obj := Object{Data: fmt.Appendf(nil, `{"a":[[%d]]}`, i)}
+		groups.Add(obj)
+		page.Add(obj)
+	}
+	spent = 0
+	if _, err := groups.Rows(); err != nil || spent == 0 {
+		t.Errorf("groups: spent %d, error %v", spent, err)
+	}
+	spent = 0
+	if page.Objects(); spent == 0 {
+		t.Error("a page is sorted without asking for time")
+	}
+}
