@@ -3,6 +3,7 @@ package letters
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -36,7 +37,7 @@ func (o *Office) Context(given canon.Value) (values map[string]string, err error
 		text, ok := v.String()
 		switch {
 		case name == formURL:
-			if len(text) > maxURLBytes || strings.Count(text, "//") > 1 || strings.ContainsAny(text, `<>"(),;*\`) || !trusted.URL(text, o.urls) {
+			if len(text) > maxURLBytes || strings.Count(text, "//") > 1 || strings.ContainsAny(text, `<>"(),;*\`) || !o.trusts(text) {
 				err = Invalid(field+"."+formURL, "It must match "+urlsSetting)
 			}
 		case !ok || !harmless(name) || !harmless(text):
@@ -46,6 +47,21 @@ func (o *Office) Context(given canon.Value) (values map[string]string, err error
 		return err == nil
 	})
 	return values, err
+}
+
+// trusts reports whether a URL is the application's. Links lead to its page, so that has to match too.
+func (o *Office) trusts(url string) bool {
+	return slices.ContainsFunc(o.urls, func(pattern string) bool {
+		return trusted.URL(url, []string{pattern}) && trusted.URL(pageOf(url), []string{pageOf(pattern)})
+	})
+}
+
+// pageOf returns a URL without its query and its fragment.
+func pageOf(url string) string {
+	if at := strings.IndexAny(url, "?#"); at >= 0 {
+		return url[:at]
+	}
+	return url
 }
 
 func harmless(text string) bool {

@@ -6,7 +6,6 @@ import (
 	"crypto/sha256"
 	"encoding/base32"
 	"encoding/binary"
-	"strings"
 
 	"quinto/fsm"
 )
@@ -83,10 +82,7 @@ func (l *Letter) hasKey() bool {
 // URL returns the link of a letter. It leads to the application, or to otherwise if the settings
 // name none. The key is behind a #, so that it is in no log and no Referer.
 func (o *Office) URL(l *Letter, otherwise string) string {
-	page := l.Context[formURL]
-	if at := strings.IndexAny(page, "?#"); at >= 0 { // a query could make the page redirect, with the key
-		page = page[:at]
-	}
+	page := pageOf(l.Context[formURL]) // a query could make the page redirect, with the key
 	if page = cmp.Or(page, o.home, otherwise); !l.hasKey() {
 		return page
 	}

@@ -91,6 +91,16 @@ func TestNoPhishing(t *testing.T) {
 	}
 }
 
+// The link has no query and no fragment of form-url, so these must not be what matches the pattern.
+func TestKeysOnlyGoToTrustedPages(t *testing.T) {
+	p := mustOpen(t, urlsSetting, "https://app.example/ https://app.example/*/reset.html https://app.example/old#/reset/*")
+	for page, want := range map[string]bool{"en/reset.html": true, "old#/reset/": true, "eve.html?/reset.html": false, "eve.html#/reset.html": false} {
+		if _, err := p.office.Context(canon.Value(`{"form-url":"https://app.example/` + page + `"}`)); (err == nil) != want {
+			t.Errorf("%s: %v", page, err)
+		}
+	}
+}
+
 func TestSettings(t *testing.T) {
 	folder := t.TempDir()
 	if err := os.WriteFile(filepath.Join(folder, "reset.txt"), []byte("Own\r\n\r\n{url}"), 0o600); err != nil {
