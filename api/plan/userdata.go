@@ -119,7 +119,11 @@ func (a *actor) erase(principal string, keep fsm.Path) (done bool, err error) {
 		if ops := len(a.plan.ops) - before; ops >= MaxUserData || ops > 0 && (bytes > maxUserDataBytes || names > fsm.MaxNames) {
 			return false, nil
 		}
+		staged := len(a.plan.ops)
 		if err := a.removePrincipal(rt, &o, principal, groups[at]); err != nil {
+			if staged > before && staged == len(a.plan.ops) && tooManyForHook(err) {
+				return false, nil
+			}
 			return false, err
 		}
 	}
@@ -127,6 +131,12 @@ func (a *actor) erase(principal string, keep fsm.Path) (done bool, err error) {
 		return false, nil
 	}
 	return true, a.plan.forget(principal)
+}
+
+// tooManyForHook reports whether a hook takes no more objects in this request.
+func tooManyForHook(err error) bool {
+	var veto *plugins.Veto
+	return errors.As(err, &veto) && veto.Status == http.StatusRequestEntityTooLarge
 }
 
 // forget deletes the rows that the server keeps about a user.

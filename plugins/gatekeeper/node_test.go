@@ -72,6 +72,7 @@ use = egg:kinto
 kinto.userid_hmac_secret = s3cr3t
 kinto.multiauth.policies = basicauth
 kinto.bucket_create_principals = system.Authenticated
+kinto.user-data_delete_principals = system.Authenticated
 kinto.storage_backend = kinto.core.storage.memory
 kinto.event_listeners = gate
 kinto.event_listeners.gate.use = quinto.gatekeeper
@@ -263,6 +264,24 @@ func TestRefusalWithoutMessage(t *testing.T) {
 			if got != status || !strings.Contains(answer, `"error":"`+title+`"`) || !strings.Contains(answer, `refused by gatekeeper \"gate\"`) {
 				t.Errorf("%d %q: %d %s", status, said, got, answer)
 			}
+		}
+	}
+}
+
+// A stranger who names a user in many records must not keep that user's data from being deleted.
+func TestUserDataIsDeletedInSteps(t *testing.T) {
+	g := newGate(t)
+	ask := start(t, g, "open")
+	g.does(says(204, ""))
+	part := `{"method":"POST","path":"` + list + `","body":{"permissions":{"read":["account:ann"]}}}`
+	for range 4 {
+		if status, answer, _ := ask("POST", "/batch", `{"requests":[`+strings.Repeat(part+",", 24)+part+`]}`); status != 200 {
+			t.Fatalf("%d %.300s", status, answer)
+		}
+	}
+	for _, want := range []int{202, 200} {
+		if status, answer, _ := ask("DELETE", "/__user_data__/account:ann", ""); status != want {
+			t.Fatalf("%d, want %d: %.300s", status, want, answer)
 		}
 	}
 }
