@@ -57,7 +57,7 @@ func run(root string, targets []string, key string) error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(os.RemoveAll(dist), os.Mkdir(dist, 0o755), r.writeNotes()); err != nil {
+	if err := errors.Join(os.RemoveAll(dist), os.Mkdir(dist, 0o755), r.writeNotes(), r.writeChart()); err != nil {
 		return err
 	}
 	work, err := os.MkdirTemp("", "quinto-release-")
