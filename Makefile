@@ -404,6 +404,11 @@ clean: ## remove what was built; data and installed tools stay
 release: ## programs, packages and images of this commit in dist/; TARGETS=linux/amd64 for one system, KEY=FILE signs
 	cd scripts/release && go run . $(if $(TARGETS),-targets '$(TARGETS)') $(if $(KEY),-key '$(abspath $(KEY))')
 
+.PHONY: deploy-test
+deploy-test: #- the Helm chart on a real Kubernetes, four proxies, and the Compose file (docs/results/deploy.md); as root
+	$(MAKE) release TARGETS=linux/$$(go env GOARCH)
+	scripts/deploy-test docs/results/deploy.md
+
 .PHONY: release-test
 release-test: #- install and run a release: the deb with systemd, the image as three containers (docs/results/release.md); as root
 	scripts/release-test docs/results/release.md

@@ -24,6 +24,7 @@
 #   scripts/lib/tools.sh nats          nats-server, built through the Go module proxy
 #   scripts/lib/tools.sh etcd          etcd, built through the Go module proxy
 #   scripts/lib/tools.sh pocketbase    PocketBase, built through the Go module proxy
+#   scripts/lib/tools.sh helm          Helm, built through the Go module proxy if it is missing
 #   scripts/lib/tools.sh advisories    the newest list of Go's known vulnerabilities
 #   scripts/lib/tools.sh all           all of them
 #
@@ -40,6 +41,7 @@ GOVULNCHECK_VERSION="v1.11.0"
 VALE_VERSION="v3.26.0"
 ATTACHMENT_VERSION="9.0.1"
 NATS_VERSION="v2.15.2"
+HELM_VERSION="v4.3.2"
 ETCD_VERSION="v3.7.4"
 POCKETBASE_VERSION="v0.36.8" # the last version that Go 1.26 can build
 REDIS_PACKAGES=(redis-tools libjemalloc2 liblzf1 liblua5.1-0 lua-bitop lua-cjson libatomic1)
@@ -223,6 +225,11 @@ tools_install_nats() {
     GOBIN="$TOOLS_CACHE/bin" GOFLAGS=-buildvcs=false go install "github.com/nats-io/nats-server/v2@$NATS_VERSION"
 }
 
+tools_install_helm() {
+  mkdir -p "$TOOLS_CACHE/bin" &&
+    GOBIN="$TOOLS_CACHE/bin" GOFLAGS=-buildvcs=false go install "helm.sh/helm/v4/cmd/helm@$HELM_VERSION"
+}
+
 # `go install` refuses etcd, because its module refers to other modules by their folders.
 tools_install_etcd() {
   local folder="$TOOLS_CACHE/etcd"
@@ -307,6 +314,9 @@ tools_vale() {
 tools_nats() {
   tools_once nats "$NATS_VERSION $(go env GOVERSION)" tools_install_nats && echo "$TOOLS_CACHE/bin/nats-server"
 }
+tools_helm() {
+  command -v helm || { tools_once helm "$HELM_VERSION" tools_install_helm && echo "$TOOLS_CACHE/bin/helm"; }
+}
 tools_etcd() {
   tools_once etcd "$ETCD_VERSION $(go env GOVERSION)" tools_install_etcd && echo "$TOOLS_CACHE/bin/etcd"
 }
@@ -319,9 +329,9 @@ tools_main() {
   [[ $# -gt 0 ]] || { sed -n '2,/^$/s/^# \{0,1\}//p' "${BASH_SOURCE[0]}" >&2; return 2; }
   for name in "$@"; do
     case "$name" in
-      venv | schemathesis | s3 | plugins | attachment | npm | tus | client | postgres | browser | firefox | golangci | govulncheck | vale | advisories | redis | nats | etcd | pocketbase | smtp | postfix | prometheus | proxies) "tools_$name" || return 1 ;;
-      all) tools_main venv schemathesis s3 plugins attachment npm tus client postgres browser firefox golangci govulncheck vale advisories redis nats etcd pocketbase smtp postfix prometheus proxies || return 1 ;;
-      *) tools_die "unknown tool '$name': venv, schemathesis, s3, plugins, attachment, npm, tus, client, postgres, browser, firefox, golangci, govulncheck, vale, advisories, redis, nats, etcd, pocketbase, smtp, postfix, prometheus, proxies or all" || return 2 ;;
+      venv | schemathesis | s3 | plugins | attachment | npm | tus | client | postgres | browser | firefox | golangci | govulncheck | vale | advisories | redis | nats | etcd | helm | pocketbase | smtp | postfix | prometheus | proxies) "tools_$name" || return 1 ;;
+      all) tools_main venv schemathesis s3 plugins attachment npm tus client postgres browser firefox golangci govulncheck vale advisories redis nats etcd helm pocketbase smtp postfix prometheus proxies || return 1 ;;
+      *) tools_die "unknown tool '$name': venv, schemathesis, s3, plugins, attachment, npm, tus, client, postgres, browser, firefox, golangci, govulncheck, vale, advisories, redis, nats, etcd, helm, pocketbase, smtp, postfix, prometheus, proxies or all" || return 2 ;;
     esac
   done
 }

@@ -32,17 +32,9 @@ http {
   BLOCK
 }
 """,
-    "haproxy": """defaults
-  mode http
-  timeout connect 5s
-  timeout client 60s
-  timeout server 60s
+    "haproxy": """BLOCK
   compression algo gzip
   compression type application/json
-frontend all
-  bind 127.0.0.1:PORT
-  default_backend quinto
-BLOCK
 """,
     "caddy": """{
   admin off
@@ -57,8 +49,8 @@ def settings(name, port, nodes, folder):
     with open(PAGE, encoding="utf-8") as page:
         block = re.search(rf"^```{name}\w*\n(.*?)^```$", page.read(), re.M | re.S)[1]
     here = {f"10.0.0.1{i}:8888": node for i, node in enumerate(nodes, 1)}
-    here |= {"listen 80;": f"listen 127.0.0.1:{port};", ":80 {": f"http://127.0.0.1:{port} {{\n  encode gzip"}
-    text = AROUND[name].replace("BLOCK", block).replace("FOLDER", folder).replace("PORT", str(port))
+    here |= {"listen 80;": f"listen 127.0.0.1:{port};", "bind :80": f"bind 127.0.0.1:{port}", ":80 {": f"http://127.0.0.1:{port} {{\n  encode gzip"}
+    text = AROUND[name].replace("BLOCK", block).replace("FOLDER", folder)
     for old, new in here.items():
         text = text.replace(old, new)
     return text
