@@ -207,6 +207,9 @@ type Route struct {
 	// the decision. A *Veto refuses the request. A *Later has slow work done before Plan is
 	// called again.
 	Plan func(ctx context.Context, r *RouteRequest) (*RoutePlan, error)
+	// Concurrent means that Plan does not rely on being the only one for its path. Otherwise the
+	// path is locked, and a Plan that takes more than 100 ms is thrown away and called again.
+	Concurrent bool
 }
 
 // RouteRequest is the input of a Route. It owns its bytes.

@@ -186,8 +186,10 @@ func (p *Planner) Reads(r *protocol.Request, b *batch.Batch) bool {
 
 // ReadsUntracked reports whether a plan for this request can read what its transaction does not
 // compare: then it may only be proposed while its locks are held. The plans of plugins' endpoints
-// do.
-func (p *Planner) ReadsUntracked(method, path string) bool { return p.endpoints.Plans(method, path) }
+// do, unless they are Concurrent.
+func (p *Planner) ReadsUntracked(method, path string) bool {
+	return p.endpoints.PlansAlone(method, path)
+}
 
 // Local reports whether a path is answered from the node's own state, however old it is.
 func (p *Planner) Local(path string) bool { return p.endpoints.Local(path) }

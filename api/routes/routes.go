@@ -66,6 +66,11 @@ func (t Table) Plans(method, path string) bool {
 	return r != nil && r.Plan != nil
 }
 
+// PlansAlone reports whether such a request relies on being the only one for its path.
+func (t Table) PlansAlone(method, path string) bool {
+	return t.Plans(method, path) && !t.At(path).Route(method).Concurrent
+}
+
 // Local reports whether a path is answered from the node's own state.
 func (t Table) Local(path string) bool {
 	e := t.At(path)

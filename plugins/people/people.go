@@ -65,12 +65,14 @@ func (p *plugin) Routes() []plugins.Route {
 	body := func(properties string) string {
 		return `{"in":"body","name":"body","required":true,"schema":` + object(properties) + `}`
 	}
+	erasure := route("DELETE /people/me", erase, "delete_profile", "200 All data of the sender are deleted.|202 Some are left: ask again.")
+	erasure.Concurrent = true // thousands of objects take longer than a lock lasts
 	return []plugins.Route{
 		route("GET /people", p.find, "get_people", "200 The user with exactly this id or address, or nobody.", query("id"), query("email")),
 		route("GET /people/me", p.show, "get_profile", "200 The sender's profile."),
 		route("PATCH /people/me", p.publish, "patch_profile", "200 The new profile.",
 			body(`"data":`+object(`"name":`+text+`,"email":`+text+`,"findable":{"type":"boolean"},"key":{"type":"object"}`))),
-		route("DELETE /people/me", erase, "delete_profile", "200 All data of the sender are deleted.|202 Some are left: ask again."),
+		erasure,
 		route("GET /invitations", p.list, "get_invitations", "200 The sender's open invitations."),
 		route("POST /invitations", p.invite, "create_invitation", "201 The invitation.",
 			body(`"data":`+object(`"uri":`+text+`,"email":`+text+`,"right":{"type":"string","enum":["read","write","member"]}`))),
