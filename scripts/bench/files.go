@@ -158,12 +158,11 @@ func (p *part) besideUploads(ctx context.Context, o options, c *contender) error
 	}
 	creates := func() (cell, error) { return c.measure(ctx, workloadNamed("create"), fileConns, o.time, 0) }
 	files := load{on: &other, conns: nodes, time: o.time + o.time/warmUpShare, op: uploads(recordsOf(photos)+"/ID/attachment", besideBytes)}
-	var alone, beside, uploaded []cell
+	var alone, beside []cell
 	err := takeRounds(ctx, o.rounds, []step{{"creates alone", creates, &alone}, {"creates beside uploads", func() (cell, error) {
 		done := make(chan error, 1)
 		go func() {
 			sent, err := files.run(ctx)
-			uploaded = append(uploaded, sent)
 			done <- errors.Join(err, sent.clean())
 		}()
 		measured, err := creates()
@@ -174,7 +173,7 @@ func (p *part) besideUploads(ctx context.Context, o options, c *contender) error
 	}
 	p.table(fmt.Sprintf("create one record, %d connections", fileConns), "/s", "p50 / p99 ms", "errors")
 	p.row("alone", over(alone, rate), latencies(alone...), failures(alone))
-	p.row(fmt.Sprintf("while another user uploads files of %d MiB to all nodes as fast as they take them: %s a second", besideBytes>>20, over(uploaded, rate)), over(beside, rate), latencies(beside...), failures(beside))
+	p.row(fmt.Sprintf("while another user uploads files of %d MiB to all nodes as fast as they take them", besideBytes>>20), over(beside, rate), latencies(beside...), failures(beside))
 	kept := ratio(beside, alone, rate)
 	p.aim(kept.median >= besideAim, kept, "others keep ≥ %.1f of their writes", besideAim)
 	return nil
