@@ -19,6 +19,9 @@ const (
 	busyWrites = 400
 	// busyWindow is the shortest time over which changes are counted.
 	busyWindow = 100 * time.Millisecond
+	// busyFor is how long a node stays busy after such a window. Without it, one slow sync would
+	// release the uploads, and they would keep the writes below busyWrites from then on.
+	busyFor = time.Second
 	// brakeStep is how many bytes are read between two waits. Smaller files never wait.
 	brakeStep = 128 << 10
 )
@@ -32,7 +35,7 @@ type brake struct {
 	mu      sync.Mutex
 	counted time.Time
 	seen    fsm.Revision // at that time
-	holds   bool
+	until   time.Time    // it holds
 }
 
 // newBrake allows so many bytes a second for each processor while the node is busy; 0: all.
@@ -49,10 +52,12 @@ func (b *brake) busy() bool {
 	defer b.mu.Unlock()
 	if age := time.Since(b.counted); age >= busyWindow {
 		at := b.revision()
-		b.holds = !b.counted.IsZero() && float64(at-b.seen) >= b.writes*age.Seconds()
+		if !b.counted.IsZero() && float64(at-b.seen) >= b.writes*age.Seconds() {
+			b.until = time.Now().Add(busyFor)
+		}
 		b.counted, b.seen = time.Now(), at
 	}
-	return b.holds
+	return time.Now().Before(b.until)
 }
 
 // on returns a reader of r that waits while the node is busy, but not beyond the end of ctx.

@@ -39,3 +39,20 @@ func TestUploadsGiveWayToManyWrites(t *testing.T) {
 		})
 	}
 }
+
+func TestShortStallOfWritesDoesNotReleaseUploads(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var at fsm.Revision
+		b := newBrake(func() fsm.Revision { return at }, 1<<20, 1)
+		for i, step := range []struct {
+			writes fsm.Revision
+			in     time.Duration
+			busy   bool
+		}{{0, 0, false}, {busyWrites, busyWindow, true}, {0, 2 * busyWindow, true}, {0, busyFor, false}} {
+			time.Sleep(step.in)
+			if at += step.writes; b.busy() != step.busy {
+				t.Errorf("step %d: busy is not %v", i, step.busy)
+			}
+		}
+	})
+}
