@@ -28,6 +28,7 @@ var (
 
 const (
 	idleSteps    = 8  // a step is so many times longer without writers
+	bulkSteps    = 4  // and so many times shorter with them, for work that can wait
 	stepsPerTurn = 64 // then it is the turn of the next list
 )
 
@@ -58,6 +59,9 @@ func (w *worker) round() error {
 func (w *worker) budget() int {
 	if w.idle {
 		return idleSteps * w.sizes.step
+	}
+	if w.role == bulk {
+		return max(1, w.sizes.step/bulkSteps)
 	}
 	return w.sizes.step
 }
