@@ -181,3 +181,36 @@ func TestFullDiskShortensRetention(t *testing.T) {
 		t.Errorf("what it wrote: %v", err)
 	}
 }
+
+// busyNode has clients that write during each pause of a trim, which ends with a look at the disk.
+type busyNode struct {
+	*node
+	writes, pauses int
+}
+
+func (n *busyNode) LacksSpace() bool {
+	n.pauses++
+	for i := range n.writes {
+		n.write(put(record(n.pauses, i), `{}`))
+	}
+	return n.node.LacksSpace()
+}
+
+func TestTrimsGiveWayToWrites(t *testing.T) {
+	for name, want := range map[string]struct {
+		writes, pauses int
+		full           bool
+	}{
+		"nobody writes":        {writes: 0, pauses: 1},
+		"until half of a step": {writes: 4, pauses: 3},
+		"but not for ever":     {writes: 1, pauses: trimRests - 1}, // no look follows the last one
+		"the disk is full":     {writes: 1, pauses: 1, full: true},
+	} {
+		n := &busyNode{node: &node{newCluster(t)}, writes: want.writes}
+		n.full = want.full
+		d := &Dispatcher{o: Options{Leader: n, State: n.fsm, Retention: Retention{Step: 20}}}
+		if d.giveWay(t.Context(), 0); n.pauses != want.pauses {
+			t.Errorf("%s: %d pauses, want %d", name, n.pauses, want.pauses)
+		}
+	}
+}
