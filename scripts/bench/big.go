@@ -29,14 +29,15 @@ const (
 	bigPaceAim   = 0.8  // share of the speed with few records
 )
 
-// bigWorkloads are the workloads whose speed must not drop. The last one tells what the size of
-// the store costs from what it costs that few records fit into memory.
-var bigWorkloads = []workload{workloadNamed("create"), workloadNamed("read"), workloadNamed("since10"), {
+// bigWorkloads are the workloads whose speed must not drop. "same" tells what the size of the
+// store costs from what it costs that few records fit into memory. Creates come last, so that their
+// compactions do not count as the cost of reading.
+var bigWorkloads = []workload{workloadNamed("read"), workloadNamed("since10"), {
 	name: "same", what: fmt.Sprintf("read one of the same %d records", bigFirst),
 	prepare: func(ctx context.Context, c *contender, _ int) (operation, error) {
 		return prepareRead(ctx, c, bigFirst)
 	},
-}}
+}, workloadNamed("create")}
 
 // measureBig fills one node, kills it while it writes, and measures how it recovers.
 func measureBig(ctx context.Context, o options, dir string) (_ *part, err error) {
@@ -81,7 +82,7 @@ func measureBig(ctx context.Context, o options, dir string) (_ *part, err error)
 		p.row(what, figure(before.Rate), latencies(before), figure(after.Rate), latencies(after), "**"+figure(kept)+"**")
 		p.aim(kept >= bigPaceAim, figure(kept), "%s: ≥ %.1f of the pace at %d records", what, bigPaceAim, bigFirst)
 	}
-	p.profiles([]profiled{few[0], all[0], few[1], all[1]})
+	p.profiles([]profiled{few[0], all[0], few[len(few)-1], all[len(all)-1]})
 	p.aim(starts.median <= bigStartAim.Seconds(), starts.String()+" s", "%d records: start after kill -9 to the first linearizable read ≤ %s", records, bigStartAim)
 	most := servers.Memory(c.Nodes[0].PID(), "VmRSS") / 1e6
 	p.aim(most <= bigMemoryAim && most > 0, fmt.Sprintf("%d MB", most), "%d records: memory ≤ %d MB", records, bigMemoryAim)

@@ -28,6 +28,7 @@ const (
 	largeFileBytes = 2 << 30
 	fileConns      = 16
 	besideBytes    = 1 << 20 // of the files that are uploaded while somebody else writes records
+	closeRounds    = 3       // times as many rounds where the difference is no larger than the noise
 
 	formType = "multipart/form-data; boundary=end-of-the-file"
 	formHead = "--end-of-the-file\r\nContent-Disposition: form-data; name=\"attachment\"; filename=\"a.jpg\"\r\n\r\n"
@@ -158,11 +159,12 @@ func (p *part) besideUploads(ctx context.Context, o options, c *contender) error
 	}
 	creates := func() (cell, error) { return c.measure(ctx, workloadNamed("create"), fileConns, o.time, 0) }
 	files := load{on: &other, conns: nodes, time: o.time + o.time/warmUpShare, op: uploads(recordsOf(photos)+"/ID/attachment", besideBytes)}
-	var alone, beside []cell
-	err := takeRounds(ctx, o.rounds, []step{{"creates alone", creates, &alone}, {"creates beside uploads", func() (cell, error) {
+	var alone, beside, uploaded []cell
+	err := takeRounds(ctx, closeRounds*o.rounds, []step{{"creates alone", creates, &alone}, {"creates beside uploads", func() (cell, error) {
 		done := make(chan error, 1)
 		go func() {
 			sent, err := files.run(ctx)
+			uploaded = append(uploaded, sent)
 			done <- errors.Join(err, sent.clean())
 		}()
 		measured, err := creates()
@@ -171,9 +173,10 @@ func (p *part) besideUploads(ctx context.Context, o options, c *contender) error
 	if err != nil {
 		return err
 	}
-	p.table(fmt.Sprintf("create one record, %d connections", fileConns), "/s", "p50 / p99 ms", "errors")
+	p.table(fmt.Sprintf("create one record, %d connections, %d rounds", fileConns, len(alone)), "/s", "p50 / p99 ms", "errors")
 	p.row("alone", over(alone, rate), latencies(alone...), failures(alone))
 	p.row(fmt.Sprintf("while another user uploads files of %d MiB to all nodes as fast as they take them", besideBytes>>20), over(beside, rate), latencies(beside...), failures(beside))
+	p.row("these uploads", over(uploaded, rate), latencies(uploaded...), failures(uploaded))
 	kept := ratio(beside, alone, rate)
 	p.aim(kept.median >= besideAim, kept, "others keep ≥ %.1f of their writes", besideAim)
 	return nil

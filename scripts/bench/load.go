@@ -143,10 +143,13 @@ func (ld load) run(ctx context.Context) (cell, error) {
 	return c, nil
 }
 
+// warmUp returns how long a load runs before a cell of this length is measured.
+func warmUp(span time.Duration) time.Duration { return min(maxWarmUp, span/warmUpShare) }
+
 // asFastAsTheyCan returns the end of the warm-up, and a function that says when a connection's
 // next operation starts: at once, until the time is over.
 func (ld load) asFastAsTheyCan(ctx context.Context) (start time.Time, next func(done int) (time.Time, bool)) {
-	start = time.Now().Add(min(maxWarmUp, ld.time/warmUpShare))
+	start = time.Now().Add(warmUp(ld.time))
 	var all atomic.Int64
 	return start, func(done int) (time.Time, bool) {
 		now, enough := time.Now(), all.Add(int64(done)) >= minOperations

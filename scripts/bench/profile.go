@@ -48,6 +48,7 @@ type profiled struct {
 	cell   cell
 	spent  []time.Duration // for one operation, by duty
 	kernel []time.Duration // the part of it in the kernel
+	disk   float64         // bytes that one operation read from the disk, not from the system's cache
 }
 
 // measureProfile records the processor time of all nodes while each workload runs.
@@ -80,7 +81,9 @@ func (c *contender) profile(ctx context.Context, o options, w workload, conns, r
 	p := profiled{what: w.what}
 	group, ctx := errgroup.WithContext(ctx)
 	group.Go(func() (err error) {
+		before, begun := c.diskBytes("read_bytes"), time.Now()
 		p.cell, err = c.measure(ctx, w, conns, o.time+2*profileWarmUp, records)
+		p.disk = (c.diskBytes("read_bytes") - before) / time.Since(begun).Seconds() / max(p.cell.Rate, 1)
 		return err
 	})
 	files := make([]string, len(c.Nodes))
@@ -165,5 +168,6 @@ func (p *part) profiles(all []profiled) {
 	row(p.row, "the client", func(c profiled) string {
 		return micros(time.Duration(c.cell.ClientCPU / c.cell.Rate * float64(time.Second)))
 	})
+	row(p.row, "KB read from the disk", func(c profiled) string { return figure(c.disk / 1000) })
 	row(p.row, "operations a second", func(c profiled) string { return figure(c.cell.Rate) })
 }

@@ -147,11 +147,12 @@ func (n orders) creates(c *contender, collection string, span time.Duration, rat
 	}}
 }
 
-// builder measures writers of the large collection before and while it gets another index.
+// builder measures writers of the large collection while it gets another index, and without that.
 func (p *part) builder(ctx context.Context, o options, c *contender, n orders) error {
 	writers := n.creates(c, seedPath, o.time, writerRate)
 	var without, with []cell
-	if err := takeRounds(ctx, o.rounds, []step{{"writers", func() (cell, error) { return writers.run(ctx) }, &without}}); err != nil {
+	alone := []step{{"writers", func() (cell, error) { return writers.run(ctx) }, &without}}
+	if err := takeRounds(ctx, o.rounds, alone); err != nil {
 		return err
 	}
 	if err := c.declare(ctx, seedPath, allIndexes+`,"by_reference":{"fields":["reference"]}`); err != nil {
@@ -172,12 +173,15 @@ func (p *part) builder(ctx context.Context, o options, c *contender, n orders) e
 	}
 	p.say("%d creates a second in the large collection, in cells of %s. The new index was %s %.0f s.", writerRate, o.time,
 		map[bool]string{true: "ready within", false: "not yet ready after"}[ready], time.Since(begun).Seconds())
+	if err := errors.Join(c.declare(ctx, seedPath, allIndexes), takeRounds(ctx, o.rounds, alone)); err != nil {
+		return err
+	}
 	p.table("writers", "cells", "p50 ms", "p99 ms", "errors")
-	p.row("before", len(without), over(without, p50), over(without, p99), failures(without))
+	p.row("before and after", len(without), over(without, p50), over(without, p99), failures(without))
 	p.row("while an index is built", len(with), over(with, p50), over(with, p99), failures(with))
 	times := over(with, p99).median / over(without, p99).median
 	p.aim(times <= builderAim && failures(with) == "0", figure(times), "p99 of writers while an index is built: ≤ %v times that without", builderAim)
-	return c.declare(ctx, seedPath, allIndexes)
+	return nil
 }
 
 // indexCost compares creates in two new collections, with and without indexes.

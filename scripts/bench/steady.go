@@ -13,6 +13,7 @@ import (
 const (
 	steadyConns = 16  // connections that create, and as many that read
 	steadyCells = 180 // multiple of the time of other cells
+	slowSeconds = 8   // that are listed
 	// steadyAim is the maximum ratio of the time for an operation in the worst second to that in
 	// the median second.
 	steadyAim = 2.0
@@ -41,6 +42,7 @@ func measureSteady(ctx context.Context, o options, dir string) (_ *part, err err
 			return err
 		})
 	}
+	machine := c.watch(ctx, span)
 	if err := group.Wait(); err != nil {
 		return nil, err
 	}
@@ -51,7 +53,29 @@ func measureSteady(ctx context.Context, o options, dir string) (_ *part, err err
 		times := float64(middle) / float64(max(worst, 1))
 		p.aim(times <= steadyAim, figure(times)+" times", "%s: the worst second of %.0f takes ≤ %.0f times as long for each as the middle one", what, span.Seconds(), steadyAim)
 	}
+	p.explain(cells[0].Seconds, cells[1].Seconds, machine)
 	return p, nil
+}
+
+// explain shows what the machine did in the slowest seconds, and in the middle one.
+func (p *part) explain(creates, reads []int, machine []usage) {
+	order := make([]int, min(len(creates), len(machine)))
+	for i := range order {
+		order[i] = i
+	}
+	if len(order) == 0 {
+		return
+	}
+	slices.SortFunc(order, func(a, b int) int { return creates[a] - creates[b] })
+	p.table("second", "creates", "reads", "processors: nodes, ms", "idle or waiting for the disk", "taken by the host", "disk: MB written", "read")
+	row := func(name any, i int) {
+		u := machine[i]
+		p.row(name, creates[i], reads[i], figure(u.nodes), figure(u.idle), figure(u.stolen), figure(u.written/1e6), figure(u.read/1e6))
+	}
+	row("the middle one", order[len(order)/2])
+	for _, i := range order[:min(len(order), slowSeconds)] {
+		row(i, i)
+	}
 }
 
 // tenths returns the mean rate in each tenth of the time, which shows whether a server gets
@@ -71,7 +95,7 @@ func tenths(seconds []int) string {
 // slowest returns the seconds with the fewest operations, in their order, with the number of
 // operations.
 func slowest(seconds []int) string {
-	limit := slices.Sorted(slices.Values(seconds))[min(len(seconds), 8)-1]
+	limit := slices.Sorted(slices.Values(seconds))[min(len(seconds), slowSeconds)-1]
 	var out []string
 	for i, n := range seconds {
 		if n <= limit {
