@@ -13,7 +13,6 @@ import (
 
 	"quinto/api"
 	"quinto/fsm"
-	"quinto/internal/config"
 	"quinto/internal/node"
 )
 
@@ -41,7 +40,13 @@ func (r *remote) waitCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return r.run(c, func(ctx context.Context, out io.Writer) error { return r.wait(ctx, out, settings, &w) })
+			status := func(ctx context.Context) (api.ClusterStatus, error) {
+				if settings == nil { // the node of the default folder may have started meanwhile
+					settings, _ = r.local(c) // fails only with flags that give settings
+				}
+				return r.fetchStatus(ctx, settings)
+			}
+			return r.run(c, func(ctx context.Context, out io.Writer) error { return r.wait(ctx, out, status, &w) })
 		},
 	}
 	c.Flags().StringVar(&w.name, "ready", "", "wait only for the member `NAME`")
@@ -50,11 +55,11 @@ func (r *remote) waitCommand() *cobra.Command {
 	return c
 }
 
-func (r *remote) wait(ctx context.Context, out io.Writer, settings *config.Config, w *awaited) error {
+func (r *remote) wait(ctx context.Context, out io.Writer, status func(context.Context) (api.ClusterStatus, error), w *awaited) error {
 	ctx, cancel := context.WithTimeout(ctx, w.timeout)
 	defer cancel()
 	for said := ""; ; {
-		s, err := r.fetchStatus(ctx, settings)
+		s, err := status(ctx)
 		if err == nil {
 			err = w.check(&s)
 		}

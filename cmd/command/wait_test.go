@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -44,4 +45,20 @@ func TestServiceManagersLearnOfStartAndStop(t *testing.T) {
 	}
 	bad(t, ExitFailure, "no process serves", "health", "--data", s.data)
 	bad(t, ExitFailure, "gave up waiting", "cluster", "wait", "-q", "--timeout", "10ms", "--data", s.data)
+}
+
+// In a container, and on the page "Production", only the environment names the node.
+func TestWaitFindsANodeThatStartsLater(t *testing.T) {
+	s := newSite(t)
+	t.Setenv("QUINTO_DATA_DIR", s.data)
+	var out, errs output
+	code := make(chan int, 1)
+	go func() { code <- Main(t.Context(), []string{"cluster", "wait", "--timeout", "1m"}, &out, &errs) }()
+	for len(code) == 0 && !strings.Contains(errs.String(), "waiting") {
+		time.Sleep(10 * time.Millisecond)
+	}
+	defer s.start().end(t)
+	if <-code != ExitOK {
+		t.Error(errs.String())
+	}
 }
