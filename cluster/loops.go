@@ -74,7 +74,11 @@ func (n *Node) join(stage string) {
 		return
 	}
 	n.electAtOnce()
-	for n.ctx.Err() == nil {
+	for warned := false; n.ctx.Err() == nil; {
+		if !warned && n.cfg.alone() && len(n.servers()) > 1 {
+			warned = true
+			n.log.Warn("with an empty folder, this node would found a second cluster: give it --join with the other members")
+		}
 		if n.checkOwnEntry() {
 			pause(n.ctx, rejoinInterval)
 		} else {

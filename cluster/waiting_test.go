@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -71,4 +72,29 @@ func TestNodeThatFindsNoClusterSaysWhy(t *testing.T) {
 			waitFor(t, "the end of the alarm", func() bool { return n.waits.Load() == nil })
 		}
 	})
+}
+
+// signalOn is a log that sets seen at the first line with text.
+type signalOn struct {
+	text string
+	seen atomic.Bool
+}
+
+func (s *signalOn) Write(line []byte) (int, error) {
+	s.seen.CompareAndSwap(false, bytes.Contains(line, []byte(s.text)))
+	return len(line), nil
+}
+
+func TestMemberWithoutJoinWarnsOfASecondCluster(t *testing.T) {
+	t.Parallel()
+	log := &signalOn{text: "would found a second cluster"}
+	first, second := testConfig(t, "a"), testConfig(t, "b")
+	first.GossipAddr, first.Logger = freeAddr(t), hclog.New(&hclog.LoggerOptions{Output: log})
+	second.GossipAddr, second.Join = freeAddr(t), []string{first.GossipAddr}
+	ready(t, startNode(t, first))
+	if log.seen.Load() {
+		t.Error("a single node warns")
+	}
+	ready(t, startNode(t, second))
+	waitFor(t, "the warning", log.seen.Load)
 }
