@@ -5,6 +5,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/hashicorp/go-hclog"
 	otlp "go.opentelemetry.io/proto/slim/otlp/trace/v1"
 	"golang.org/x/time/rate"
 )
@@ -43,4 +44,14 @@ func TestFloodIsBounded(t *testing.T) {
 			t.Errorf("%d are dropped, or others get no trace", dropped)
 		}
 	})
+}
+
+func TestLogHasNoSecretOfTheCollector(t *testing.T) {
+	var log strings.Builder
+	tracer := Open(Options{URL: "http://secret@127.0.0.1:1/secret?key=secret", OneIn: 1, Log: hclog.New(&hclog.LoggerOptions{Output: &log})})
+	tracer.Request(nil).End(false)
+	tracer.Close()
+	if got := log.String(); !strings.Contains(got, "dropped") || strings.Contains(got, "secret") {
+		t.Error(got)
+	}
 }

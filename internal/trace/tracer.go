@@ -138,7 +138,7 @@ func (t *Tracer) send(ctx context.Context, spans []*otlp.Span) error {
 	r.Header.Set("Content-Type", "application/x-protobuf")
 	answer, err := t.client.Do(r)
 	if err != nil {
-		return err
+		return errors.Unwrap(err) // always a url.Error, whose text repeats the URL with its secrets
 	}
 	defer answer.Body.Close()
 	_, _ = io.CopyN(io.Discard, answer.Body, answerBytes) // the status says it all
