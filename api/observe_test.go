@@ -11,6 +11,7 @@ import (
 	"sync"
 	"testing"
 
+	"quinto/api/plan"
 	"quinto/api/protocol"
 	"quinto/internal/config"
 	"quinto/plugins"
@@ -157,6 +158,23 @@ func checkJSON(t *testing.T, line string) {
 	want := `map[agent:ag"ent authn_type:basicauth code:404 errno:110 lang:de method:PATCH path:/v1/buckets/gone querystring:map[_limit:1 a:` + "\n" + `] rid:r1 uid:a:b]`
 	if fmt.Sprint(f) != want {
 		t.Errorf("%v, want\n%s", f, want)
+	}
+}
+
+// A request that is refused leaves its ticket, key or code valid.
+func TestRequestLogHasNoCredentialsOfURLs(t *testing.T) {
+	for _, target := range []string{"/buckets?_ticket=secret&code=kept", "/buckets?a=kept&%5Fticket=secret",
+		"/accounts/kept/validate/secret", "/openid/kept/token?code=secret&state=secret"} {
+		for _, asJSON := range []bool{false, true} {
+			var out bytes.Buffer
+			path, query, _ := strings.Cut(target, "?")
+			log := NewRequestLog(&config.Config{Logging: config.Logging{Requests: true, Subrequests: true, JSON: asJSON}}, &out)
+			log.host = ""
+			log.write(&exchange{request: &protocol.Request{Query: query}, answer: &protocol.Response{}}, "GET", prefix+path, []plan.Part{{Path: path}})
+			if got := out.String(); strings.Contains(got, "secret") || strings.Count(got, "kept") != 2 {
+				t.Error(got)
+			}
+		}
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"quinto/api/plan"
 	"quinto/api/protocol"
+	"quinto/api/ticket"
 	"quinto/internal/canon"
 	"quinto/internal/config"
 )
@@ -60,7 +61,7 @@ func (l *RequestLog) write(x *exchange, method, path string, parts []plan.Part) 
 	var header protocol.Header
 	var query string
 	if x.request != nil {
-		header, query = x.request.Header, x.request.Query
+		header, query = x.request.Header, loggedQuery(path, x.request.Query)
 	}
 	shared := []field{{name: "agent", text: header["user-agent"]}, {name: "lang", text: header["accept-language"]}, {name: "rid", text: rid(header)},
 		{name: "querystring", text: query, kind: 'q'}, {name: "trace_id", text: x.span.TraceID()}}
@@ -75,13 +76,13 @@ func (l *RequestLog) write(x *exchange, method, path string, parts []plan.Part) 
 	if l.logging.Subrequests {
 		for i := range parts {
 			p := &parts[i]
-			fields := append(slices.Clip(shared), field{name: "method", text: p.Method}, field{name: "path", text: prefix + p.Path},
+			fields := append(slices.Clip(shared), field{name: "method", text: p.Method}, field{name: "path", text: loggedPath(prefix + p.Path)},
 				number("code", p.Status), number("errno", p.Errno))
 			lines = l.append(lines, "subrequest.summary", now, fields)
 		}
 	}
 	if l.logging.Requests {
-		fields := append(shared, field{name: "method", text: method}, field{name: "path", text: path},
+		fields := append(shared, field{name: "method", text: method}, field{name: "path", text: loggedPath(path)},
 			field{name: "time", text: now.Format("2006-01-02T15:04:05.000000")}, number("code", x.answer.Status),
 			number("errno", errno(x.answer)), number("t", int(x.took.Milliseconds())))
 		lines = l.append(lines, "request.summary", now, fields)
@@ -89,6 +90,30 @@ func (l *RequestLog) write(x *exchange, method, path string, parts []plan.Part) 
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	_, _ = l.w.Write(lines) // a request must not fail because of the log
+}
+
+// loggedPath hides the key that confirms the address of an account.
+func loggedPath(path string) string {
+	const before = "/validate/"
+	if at := strings.Index(path, before); at >= 0 && strings.HasPrefix(strings.TrimPrefix(path, prefix), "/accounts/") {
+		return path[:at] + before + hiddenSecret
+	}
+	return path
+}
+
+// loggedQuery hides tickets, and what completes a login by OpenID. If the request was refused, they
+// are still valid.
+func loggedQuery(path, query string) string {
+	login := strings.HasPrefix(strings.TrimPrefix(path, prefix), "/openid/")
+	pairs := strings.Split(query[:min(len(query), maxLoggedText+1)], "&")
+	for i, pair := range pairs {
+		raw, _, _ := strings.Cut(pair, "=")
+		name, _ := url.QueryUnescape(raw) // an invalid name is none of these
+		if name == ticket.Param || login && (name == "code" || name == "state") {
+			pairs[i] = name + "=" + hiddenSecret
+		}
+	}
+	return strings.Join(pairs, "&")
 }
 
 func number(name string, n int) field { return field{name: name, number: int64(n), kind: 'n'} }

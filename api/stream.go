@@ -20,8 +20,8 @@ import (
 const (
 	eventStreamType = "text/event-stream"
 	lastEventHeader = "last-event-id"
-	// hiddenTicket replaces tickets in logs.
-	hiddenTicket = "hidden"
+	// hiddenSecret replaces tickets and keys in logs.
+	hiddenSecret = "hidden"
 )
 
 // wantsStream reports whether a request asks for a stream: for Server-Sent Events, by an Accept
@@ -110,7 +110,7 @@ func (s *Server) streamRequest(ctx context.Context, r *protocol.Request, socket 
 		asked.Resumes = true
 	}
 	if t := values.Get(ticket.Param); t != "" {
-		values.Set(ticket.Param, hiddenTicket)
+		values.Set(ticket.Param, hiddenSecret)
 		r.Query = values.Encode()
 		var refusal *protocol.Response
 		if asked.Owner, refusal = s.options.Live.ClaimTicket(ctx, r, t); refusal != nil {
