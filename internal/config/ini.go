@@ -39,6 +39,7 @@ func readFile(path string, vars map[string]string) (*file, error) {
 	if err != nil {
 		return nil, &SettingError{Source: path, Problem: "cannot be read: " + err.Error()}
 	}
+	whole := string(data)
 	data = significantLines(data)
 	parsed, err := ini.LoadSources(ini.LoadOptions{
 		AllowPythonMultilineValues: true,
@@ -51,7 +52,7 @@ func readFile(path string, vars map[string]string) (*file, error) {
 		ReaderBufferSize: len(data) + 1,
 	}, data)
 	if err != nil {
-		return nil, &SettingError{Source: path, Problem: "is not an INI file: " + err.Error()}
+		return nil, &SettingError{Source: path, Problem: "is not an INI file: " + syntaxProblem(err, whole)}
 	}
 	if !parsed.HasSection(appSection) {
 		return nil, &SettingError{Source: path, Problem: "has no section [" + appSection + "]"}
@@ -171,4 +172,17 @@ func lookUp(name string, scope []map[string]string) (string, bool) {
 		}
 	}
 	return "", false
+}
+
+// syntaxProblem describes an error of the library without the text that it quotes, which can be a
+// secret.
+func syntaxProblem(err error, file string) string {
+	problem, quoted, _ := strings.Cut(err.Error(), ": ")
+	problem, _, _ = strings.Cut(problem, ` from "`)
+	for i, line := range strings.Split(file, "\n") {
+		if quoted != "" && strings.TrimSpace(line) == strings.TrimSpace(quoted) {
+			return fmt.Sprintf("%s in line %d", problem, i+1)
+		}
+	}
+	return problem
 }

@@ -44,3 +44,13 @@ func TestReloadKeepsFlagsAndOldSecrets(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+// After a reload the error is in the log, and Censor does not know a new secret yet.
+func TestBrokenLineIsNamedByItsNumber(t *testing.T) {
+	for _, line := range []string{"userid_hmac_secret hunter2", "hunter2", "= hunter2", "[hunter2", "a = `hunter2"} {
+		_, err := Load(Options{Path: write(t, "[app:main]\n# "+line+"\n"+line+"\n")})
+		if err == nil || strings.Contains(err.Error(), "hunter2") || line[0] != 'a' && !strings.Contains(err.Error(), "line 3") {
+			t.Errorf("%s: %v", line, err)
+		}
+	}
+}
