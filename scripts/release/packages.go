@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/goreleaser/nfpm/v2"
 	"github.com/goreleaser/nfpm/v2/apk"
@@ -21,7 +22,7 @@ func (p *program) writePackages() error {
 		return nil
 	}
 	for ending, packager := range map[string]nfpm.Packager{"deb": deb.Default, "rpm": rpm.DefaultRPM, "apk": apk.Default} {
-		info := p.packageInfo()
+		info := p.packageInfo(ending)
 		for _, script := range []string{info.Scripts.PostInstall, info.Scripts.PreRemove} { // an apk keeps their times
 			if err := os.Chtimes(script, p.time, p.time); err != nil {
 				return err
@@ -35,7 +36,7 @@ func (p *program) writePackages() error {
 	return nil
 }
 
-func (p *program) packageInfo() *nfpm.Info {
+func (p *program) packageInfo(ending string) *nfpm.Info {
 	file := func(from, to string, mode fs.FileMode, kind string) *files.Content {
 		return &files.Content{Source: from, Destination: to, Type: kind, FileInfo: &files.ContentFileInfo{Mode: mode, MTime: p.time}}
 	}
@@ -51,9 +52,13 @@ func (p *program) packageInfo() *nfpm.Info {
 		file("scripts/deploy/monitoring/dashboard.json", "/usr/share/quinto/dashboard.json", 0o644, files.TypeFile),
 		file(linuxFiles+"quinto.service", "/usr/lib/systemd/system/quinto.service", 0o644, files.TypeFile),
 		file(linuxFiles+"tmpfiles.conf", "/usr/lib/tmpfiles.d/quinto.conf", 0o644, files.TypeFile),
-		file(linuxFiles+"quinto.env", "/etc/quinto/quinto.env", 0o644, files.TypeConfigNoReplace),
+		file(linuxFiles+"quinto.env", "/etc/quinto/quinto.env", 0o640, files.TypeConfigNoReplace),
 	}
 	info.Scripts = nfpm.Scripts{PostInstall: linuxFiles + "installed.sh", PreRemove: linuxFiles + "removing.sh"}
 	info.RPM.BuildHost = "localhost"
-	return nfpm.WithDefaults(info)
+	info = nfpm.WithDefaults(info)
+	if ending == "apk" { // it knows only a few words there, and no dot
+		info.Prerelease = strings.NewReplacer("dev", "pre", ".", "").Replace(info.Prerelease)
+	}
+	return info
 }
