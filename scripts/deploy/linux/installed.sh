@@ -5,14 +5,18 @@ set -e
 
 if ! id quinto >/dev/null 2>&1; then
   if command -v useradd >/dev/null; then
-    useradd --system --user-group --home-dir /var/lib/quinto --no-create-home --shell /sbin/nologin quinto
+    group=--user-group
+    if grep -q '^quinto:' /etc/group; then group=--gid=quinto; fi
+    useradd --system "$group" --home-dir /var/lib/quinto --no-create-home --shell /sbin/nologin quinto
   else # Alpine
-    addgroup -S quinto
+    grep -q '^quinto:' /etc/group || addgroup -S quinto
     adduser -S -H -G quinto -h /var/lib/quinto -s /sbin/nologin quinto
   fi
 fi
 install -d -m 0750 -g quinto /etc/quinto
-install -d -m 0700 -o quinto -g quinto /var/lib/quinto /var/backups/quinto
+install -d -m 0700 -o quinto -g quinto /var/lib/quinto
+# It can be a shared folder, which root may not change.
+install -d -m 0700 -o quinto -g quinto /var/backups/quinto || [ -d /var/backups/quinto ]
 if [ -d /run/systemd/system ]; then
   systemctl daemon-reload
 fi
