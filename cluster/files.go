@@ -53,10 +53,25 @@ func (n *Node) Holders() (voters, others []string) {
 // without asking again, so their copies must not count.
 func (n *Node) stayingVoters() []string {
 	voters, _ := n.Holders()
+	if n.neverRemoved() { // each upload asks, and this is one read in place of two for each voter
+		return voters
+	}
 	return slices.DeleteFunc(voters, func(name string) bool {
 		id, _ := n.knownID(name) // a state that cannot be read commits nothing
 		return n.removed(id)
 	})
+}
+
+// neverRemoved reports whether the state certainly knows of no removal.
+func (n *Node) neverRemoved() bool {
+	v, err := n.fsm.View()
+	if err != nil {
+		return false
+	}
+	defer v.Close()
+	none := true
+	err = v.Settings(removedSetting, func(string, []byte) bool { none = false; return false })
+	return err == nil && none
 }
 
 // Steady returns the voters, on the leader. What is proposed before release is called is committed

@@ -135,7 +135,7 @@ func (d *Folder) write(ctx context.Context, r io.Reader, limit int64) (temp stri
 		return "", 0, err
 	}
 	temp = filepath.Join(d.dir, partTemp, randomHex())
-	w, err := d.fs.Create(temp, vfs.WriteCategoryUnspecified)
+	w, err := d.create(temp)
 	if err != nil {
 		return "", 0, noSpace(err)
 	}
@@ -151,7 +151,7 @@ func (d *Folder) write(ctx context.Context, r io.Reader, limit int64) (temp stri
 	return temp, size, noSpace(err)
 }
 
-func (d *Folder) fill(ctx context.Context, w vfs.File, r io.Reader, limit int64) (int64, error) {
+func (d *Folder) fill(ctx context.Context, w handle, r io.Reader, limit int64) (int64, error) {
 	block := blocks.Get().(*[blockBytes]byte)
 	defer blocks.Put(block)
 	for size := int64(0); ctx.Err() == nil; {
@@ -169,7 +169,7 @@ func (d *Folder) fill(ctx context.Context, w vfs.File, r io.Reader, limit int64)
 			return size, nil
 		}
 		if size%syncBytes == 0 {
-			if err := errors.Join(w.SyncData(), d.Room(0)); err != nil {
+			if err := errors.Join(w.Sync(), d.Room(0)); err != nil {
 				return 0, err
 			}
 		}
@@ -198,7 +198,7 @@ func noSpace(err error) error {
 func (d *Folder) Has(f File) bool { return f.check() == nil && d.isIn(partHeld, f) }
 
 func (d *Folder) isIn(part string, f File) bool {
-	info, err := d.fs.Stat(d.path(part, f.Name))
+	info, err := d.stat(d.path(part, f.Name))
 	return err == nil && info.Size() == f.Size
 }
 

@@ -45,6 +45,20 @@ func TestFormatsDoNotChange(t *testing.T) {
 	expect(t, verbs == [...]verb{1, 2, 3, 4, 16, 17, 18, 19}, "verbs %v", verbs)
 }
 
+// The tests in memory do not take the direct way.
+func TestEachNameOnARealDiskIsSynced(t *testing.T) {
+	d, err := OpenFolder(t.TempDir(), FolderOptions{})
+	must(t, err)
+	s := New(Options{Folder: d})
+	defer s.Close()
+	for i := range uint64(2) { // the first one makes the folder of the shard
+		f, err := d.Put(t.Context(), strings.NewReader("abc"), -1)
+		must(t, err)
+		b, err := s.readSmall(f)
+		expect(t, string(b) == "abc" && d.shard(f.Name).synced == i+1, "file %d: %q, %v", i, b, err)
+	}
+}
+
 // filling is a reader during which the disk becomes full.
 type filling struct{ *disk }
 

@@ -68,11 +68,14 @@ func (s *Store) stream(ctx context.Context, f File, offset, length int64) (io.Re
 
 // readSmall returns the verified bytes of this node's copy of f.
 func (s *Store) readSmall(f File) ([]byte, error) {
-	r, err := s.folder.Open(f)
+	if err := f.check(); err != nil {
+		return nil, err
+	}
+	r, err := s.folder.openToRead(s.folder.path(partHeld, f.Name))
 	if err != nil {
 		return nil, err
 	}
-	return readAll(r, f)
+	return readAll(readCloser{Verify(f, r), r}, f)
 }
 
 func readAll(r io.ReadCloser, f File) ([]byte, error) {

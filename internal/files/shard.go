@@ -35,17 +35,19 @@ func (d *Folder) shard(name string) *shard {
 // move makes the file at the path from the file name in part. The caller has locked the shard.
 func (d *Folder) move(from, part, name string) error {
 	s, to := d.shard(name), d.path(part, name)
+	if part == partHeld {
+		defer s.arrived.Add(1) // afterwards, so that no earlier sync counts for it
+	}
+	if d.renamed(from, to) {
+		return nil
+	}
 	if _, err := d.fs.Stat(filepath.Dir(to)); errors.Is(err, fs.ErrNotExist) {
 		if err := d.fs.MkdirAll(filepath.Dir(to), 0o700); err != nil {
 			return err
 		}
 		s.rooted.Store(false)
 	}
-	err := d.fs.Rename(from, to)
-	if part == partHeld {
-		s.arrived.Add(1)
-	}
-	return err
+	return d.fs.Rename(from, to)
 }
 
 // install gives a temporary file its name, and syncs the name.
@@ -84,7 +86,7 @@ func (d *Folder) syncShard(name string) error {
 }
 
 func (d *Folder) syncDir(path string) error {
-	dir, err := d.fs.OpenDir(path)
+	dir, err := d.openDir(path)
 	if err != nil {
 		return err
 	}
@@ -100,7 +102,7 @@ func (d *Folder) hold(f File, renew bool) bool {
 	s := d.shard(f.Name)
 	s.mu.Lock()
 	path := d.path(partHeld, f.Name)
-	info, err := d.fs.Stat(path)
+	info, err := d.stat(path)
 	held := err == nil && info.Size() == f.Size
 	here := held || d.isIn(partGone, f) && d.move(d.path(partGone, f.Name), partHeld, f.Name) == nil
 	if here && renew && (!held || time.Since(info.ModTime()) > freshFor) {
