@@ -52,6 +52,8 @@ type Answer struct {
 	ETag     int64
 	Revision uint64
 	Next     string // path of the next page
+	Location string // path of what was created
+	Offset   int    // bytes that a resumable upload has
 	Body     []byte
 	Sent     bool // the request may have reached the node
 	Err      error
@@ -63,12 +65,16 @@ func NewAnswer(status int, header func(name string) string, body []byte) Answer 
 	a := Answer{Status: status, Body: body, Sent: true}
 	a.ETag = number(strings.Trim(header("ETag"), `"`))
 	a.Revision = uint64(number(header("Quinto-Revision")))
-	if next := header("Next-Page"); next != "" {
-		if _, path, ok := strings.Cut(next, "/v1/"); ok {
-			a.Next = "/" + path
-		}
-	}
+	a.Next, a.Location = pathIn(header("Next-Page")), pathIn(header("Location"))
+	a.Offset = int(number(header("Upload-Offset")))
 	return a
+}
+
+func pathIn(url string) string {
+	if _, path, ok := strings.Cut(url, "/v1/"); ok {
+		return "/" + path
+	}
+	return ""
 }
 
 func number(s string) int64 {

@@ -60,14 +60,14 @@ func (o *options) runFiles(ctx context.Context) error {
 			verdict, failed = "FAILED: "+oneLine(err), errHarmed
 		}
 		o.say("%s: %+v: %s", h.name, c, verdict)
-		rows = append(rows, []any{h.name, c.acked, c.unknown, c.kept, c.backups, c.lost, c.wrong, c.leftOver, verdict})
+		rows = append(rows, []any{h.name, c.acked, c.resumed, c.unknown, c.kept, c.backups, c.lost, c.wrong, c.leftOver, verdict})
 	}
 	p := &page{"# Faults with files"}
 	p.text("Made by `make faults-files` on %d nodes. %d clients upload, replace, delete and download files of up\n"+
 		"to 600 kB through all nodes. Each node sweeps every second and deletes at the next sweep, and the leader makes a backup every 4 s. Afterwards each record\n"+
 		"must have the file of its last acknowledged write, or of one with an unknown outcome. Each node's folder must have exactly these files, each is downloaded\n"+
-		"from each node and hashed, and each backup is verified.", o.sizes[0], uploaders)
-	p.table("fault | acknowledged | unknown or refused | files at the end | backups | lost | wrong | left over | verdict", rows)
+		"from each node and hashed, and each backup is verified. %d more clients send files in pieces (tus), and go on after each fault.", o.sizes[0], uploaders, resumers)
+	p.table("fault | acknowledged | of these in pieces | unknown or refused | files at the end | backups | lost | wrong | left over | verdict", rows)
 	return errors.Join(o.write(p), failed, ctx.Err())
 }
 
@@ -104,7 +104,7 @@ func (r *run) fileSettings() []string {
 }
 
 // fileCounts say what became of the files of a run.
-type fileCounts struct{ acked, unknown, kept, backups, lost, wrong, leftOver int }
+type fileCounts struct{ acked, resumed, unknown, kept, backups, lost, wrong, leftOver int }
 
 // fileLoad is the clients that upload, and what they were told.
 type fileLoad struct {
@@ -132,10 +132,14 @@ func (r *run) startFiles(ctx context.Context) error {
 	}
 	l := &r.files
 	l.may = map[string][]string{}
-	for client := range uploaders {
+	for client := range uploaders + resumers {
 		source := rand.NewChaCha8(sha256.Sum256(fmt.Append(nil, r.rand.Uint64())))
 		l.wg.Go(func() {
 			for i := 0; !l.ended.Load() && pause(ctx, uploadPause) == nil; i++ {
+				if client >= uploaders {
+					l.resume(ctx, fmt.Sprint("r", client, "-", i), source)
+					continue
+				}
 				// The newest few records are written again, and the older ones stay as they are.
 				l.write(ctx, fmt.Sprint("r", client, "-", i/3+int(source.Uint64()%3)), source)
 			}
@@ -144,9 +148,9 @@ func (r *run) startFiles(ctx context.Context) error {
 	return nil
 }
 
-// write changes the file of a record through one node, and downloads it through another.
+// write replaces or deletes the file of a record.
 func (l *fileLoad) write(ctx context.Context, id string, source *rand.ChaCha8) {
-	chance, nodes := rand.New(source), *l.nodes.Load()
+	chance := rand.New(source)
 	q, hash := &clients.Request{Method: http.MethodDelete, Path: filesPath + "/records/" + id, User: clients.Owner}, noFile
 	kind := chance.IntN(12)
 	if kind > 0 {
@@ -155,15 +159,31 @@ func (l *fileLoad) write(ctx context.Context, id string, source *rand.ChaCha8) {
 	if kind > 1 {
 		data := make([]byte, 16+chance.IntN([]int{100, 10_000, 100_000, 600_000}[kind%4]))
 		_, _ = source.Read(data) // it never fails
-		q.Method, q.Header, hash = http.MethodPost, map[string]string{"Content-Type": "multipart/form-data; boundary=boundary"}, hashOf(data)
-		q.Body = fmt.Appendf(nil, "--boundary\r\nContent-Disposition: form-data; name=\"attachment\"; filename=\"a.jpg\"\r\n\r\n%s\r\n--boundary--\r\n", data)
+		q, hash = form(q.Path, `name="attachment"; filename="a.jpg"`, data), hashOf(data)
 	}
-	a := send(ctx, nodes[chance.IntN(len(nodes))], q, tryLimit)
+	l.change(ctx, id, hash, q, chance)
+}
+
+// form returns the POST of a form with one part.
+func form(path, disposition string, content []byte) *clients.Request {
+	return &clients.Request{Method: http.MethodPost, Path: path, User: clients.Owner,
+		Header: map[string]string{"Content-Type": "multipart/form-data; boundary=boundary"},
+		Body:   fmt.Appendf(nil, "--boundary\r\nContent-Disposition: form-data; %s\r\n\r\n%s\r\n--boundary--\r\n", disposition, content)}
+}
+
+func (l *fileLoad) anyNode(chance *rand.Rand) *testcluster.Node {
+	nodes := *l.nodes.Load()
+	return nodes[chance.IntN(len(nodes))]
+}
+
+// change sends q, which gives a record the file with a hash, and downloads that through any node.
+func (l *fileLoad) change(ctx context.Context, id, hash string, q *clients.Request, chance *rand.Rand) clients.Answer {
+	a := send(ctx, l.anyNode(chance), q, tryLimit)
 	acked := a.Decided() && a.Status < 300
 	var got clients.Answer
 	if file := (attachment{}); acked && hash != noFile && json.Unmarshal(a.Body, &file) == nil {
 		l.uploads.Add(1)
-		got = download(ctx, nodes[chance.IntN(len(nodes))], file, time.Second)
+		got = download(ctx, l.anyNode(chance), file, time.Second)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -178,6 +198,7 @@ func (l *fileLoad) write(ctx context.Context, id string, source *rand.ChaCha8) {
 	if got.Decided() && hashOf(got.Body) != hash && (got.Status != http.StatusNotFound || len(l.may[id]) == 1) {
 		l.wrong++
 	}
+	return a
 }
 
 func download(ctx context.Context, n *testcluster.Node, file attachment, limit time.Duration) clients.Answer {
@@ -190,8 +211,10 @@ func (l *fileLoad) end(ctx context.Context) error {
 	defer l.ended.Store(true)
 	before := l.uploads.Load()
 	return until(ctx, func() error {
-		if l.uploads.Load() == before {
-			return errors.New("no upload is acknowledged after the harm")
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		if l.uploads.Load() == before || l.resumed == 0 {
+			return errors.New("no upload is acknowledged after the harm, or none in pieces")
 		}
 		return nil
 	})
