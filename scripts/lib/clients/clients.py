@@ -35,7 +35,7 @@ AUTH = ("clients", "secret")
 SETTINGS = [
     "kinto.project_name = clients",
     "kinto.userid_hmac_secret = a secret of these clients",
-    "kinto.includes = kinto.plugins.default_bucket kinto.plugins.history kinto.plugins.accounts kinto.plugins.openid kinto_attachment",
+    "kinto.includes = kinto.plugins.default_bucket kinto.plugins.history kinto.plugins.accounts kinto.plugins.openid kinto.plugins.admin kinto_attachment",
     "kinto.default_bucket_hmac_secret = another",
     "kinto.experimental_permissions_endpoint = true",
     f"kinto.multiauth.policies = account basicauth {' '.join(openid.POLICIES)}",
@@ -47,8 +47,8 @@ SETTINGS = [
 ]
 
 
-def javascript(script, url, node_path, bucket):
-    command = ["node", os.path.join(HERE, script), url, ":".join(AUTH), bucket]
+def javascript(script, url, node_path, bucket, *more):
+    command = ["node", os.path.join(HERE, script), url, ":".join(AUTH), bucket, *more]
     done = subprocess.run(command, env={**os.environ, "NODE_PATH": node_path}, capture_output=True, text=True, timeout=LIMIT_SECONDS, check=False)
     if done.returncode != 0:
         raise AssertionError(f"{script}: {done.stderr[-3000:]}")
@@ -59,6 +59,11 @@ def offline(url, node_path):
     for path in ("/buckets/offline", "/buckets/offline/collections/notes", "/buckets/offline/collections/dump"):
         requests.put(url + path, auth=AUTH, timeout=LIMIT_SECONDS).raise_for_status()
     return [f"kinto.js: all {javascript('offline.cjs', url, node_path, 'offline')} methods of its collections"]
+
+
+def admin(url, node_path, browser):
+    javascript("admin.cjs", url, node_path, "admin", browser)
+    return ["kinto-admin: attaches a picture, shows, replaces and deletes it"]
 
 
 def wizards(url, folder):
@@ -121,7 +126,8 @@ def three_nodes(args, folder, ending):
     provider = openid.Provider(provider_port, args.node_path, [f"http://{host}/v1/openid/{policy}/token" for policy in openid.POLICIES])
     ending.callback(provider.stop)
     receiver = Receiver(receiver_port)
-    cluster = ending.enter_context(nodes.serving(args.quinto, SETTINGS + openid.settings(provider_port) + receiver.settings("devices", killed.BUCKET)))
+    settings = [f"kinto.admin_assets_path = {args.admin}", *SETTINGS, *openid.settings(provider_port), *receiver.settings("devices", killed.BUCKET)]
+    cluster = ending.enter_context(nodes.serving(args.quinto, settings))
     proxy = RoundRobin(port, [node.http for node in cluster.nodes])
     ending.callback(proxy.stop)
 
@@ -138,6 +144,7 @@ def three_nodes(args, folder, ending):
 
     return prove([
         *anywhere(proxy.url, args.node_path, folder),
+        lambda: admin(proxy.url, args.node_path, args.browser),
         lambda: openid.run(host, [node.url for node in cluster.nodes], provider),
         *map(behind, ("nginx", "haproxy", "caddy"), proxy_ports),
         lambda: readme.run(args.quinto, first_port, folder, lambda url: javascript("readme.cjs", url, args.node_path, "readme")),
@@ -149,6 +156,7 @@ def main():
     flags.add_argument("--quinto", required=True)
     flags.add_argument("--node-path", required=True)
     flags.add_argument("--tus", required=True, help="node_modules with tus-js-client")
+    flags.add_argument("--admin", required=True, help="folder with a built kinto-admin")
     flags.add_argument("--proxies", required=True, help="folder with the programs nginx, haproxy and caddy")
     flags.add_argument("--browser", required=True, help="Chromium")
     flags.add_argument("--url", help="use this server instead of three nodes, for example a real Kinto")
