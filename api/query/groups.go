@@ -63,6 +63,8 @@ func (p *parse) fieldNames(param string, most int) ([]string, error) {
 		return nil, refuse(param, "Not allowed with DELETE")
 	case len(names) == 0:
 		return nil, refuse(param, "A field is needed")
+	case strings.HasPrefix(names[0], `["`): // kinto-http.py sends a list as JSON
+		return nil, refuse(param, "Name the fields with commas between them, not as a JSON list")
 	case len(names) > most:
 		return nil, refuse(param, fmt.Sprintf("Too many fields: the limit is %d", most))
 	}

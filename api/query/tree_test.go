@@ -125,6 +125,7 @@ func TestErrorsSayWhere(t *testing.T) {
 		`search=a b c d e f&none=[{"search":"g h i j k"}]`: "none[0].search",
 		`search=a&search=b`:                                "search",
 		`_group=a,b,c,d`:                                   "_group",
+		`_group=["a","b"]`:                                 "_group",
 		`_group=a,a`:                                       "_group",
 		`_sum=`:                                            "_sum",
 		deep(MaxLevels + 1):                                strings.Repeat("any[0].", MaxLevels) + "any",
