@@ -256,8 +256,9 @@ timing: #- the time of an answer must not tell who has an account (docs/results/
 	go test -count=1 -v ./plugins/people -run TestTiming -rounds 200 -page $(CURDIR)/docs/results/timing.md
 
 .PHONY: mutants
-mutants: #- plant bugs that the judge of `make faults` must find (docs/results/mutants.md)
+mutants: #- plant bugs that the judge of `make faults` must find (docs/results/mutants.md), and others for the tests of files
 	$(call script,faults) mutants --out docs/results/mutants.md
+	go test -count=1 -v ./internal/files -run TestPlantedBugsAreFound -plant
 
 HISTORIES ?= 200
 

@@ -2,12 +2,8 @@ package index_test
 
 import (
 	"flag"
-	"fmt"
-	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
-	"strings"
 	"testing"
 
 	"quinto/internal/mutants"
@@ -15,8 +11,7 @@ import (
 
 var plant = flag.Bool("plant", false, "run TestAnswersEqualAScan with each planted bug")
 
-// bugs are planted all at once, so that one build is enough. BUG is true for the one that is on.
-var bugs = []struct{ what, file, old, new string }{
+var bugs = []mutants.Bug{
 	{"a deleted record leaves its rows behind", "upkeep.go", "out, errOut :=", "if BUG && now.Deleted { return nil }; out, errOut :="},
 	{"Apply leaves out the record at the cursor", "upkeep.go", "if !x.covers(place) {", "if !x.covers(place) || BUG && by < 0 && bytes.Equal(place, x.Cursor) {"},
 	{"the builder skips records with the cursor's time", "build.go", "\t}\n\tleft, before :=", "if BUG { bounds.Start.ID = `~` } }; left, before :="},
@@ -35,38 +30,20 @@ var bugs = []struct{ what, file, old, new string }{
 
 // Without -plant, this only checks that the bugs still fit the source.
 func TestPlantedBugsAreFound(t *testing.T) {
-	const folder = "internal/index/"
-	all := mutants.Mutant{Edits: []mutants.Edit{
-		{File: folder + "keys.go", Old: `"slices"`, New: `"os"; "slices"`},
-		{File: folder + "keys.go", Old: "const format", New: `var planted = os.Getenv("PLANTED"); const format`},
-	}}
-	for _, b := range bugs {
-		all.Edits = append(all.Edits, mutants.Edit{File: folder + b.file, Old: b.old, New: strings.ReplaceAll(b.new, "BUG", fmt.Sprintf("(planted == %q)", b.what))})
-	}
-	root, err := mutants.Root()
-	if err != nil {
-		t.Fatal(err)
-	}
-	flags, err := all.Plant(root, t.TempDir())
-	if err != nil {
-		t.Fatal(err)
+	found := regexp.MustCompile(`(?s)(?:differs from a scan|wrong index|belongs to nothing).*\| histories \| (\d+)`)
+	try := func(b mutants.Bug, tests *exec.Cmd) {
+		tests.Args = append(tests.Args, "-test.run=TestAnswersEqualAScan", "-test.v", "-seeds=100")
+		out, _ := tests.CombinedOutput()
+		if m := found.FindSubmatch(out); m != nil {
+			t.Logf("| %s | %s |", b.What, m[1])
+		} else {
+			t.Errorf("not found: %s\n%.3000s", b.What, out)
+		}
 	}
 	if !*plant {
-		return
+		try = nil
 	}
-	binary := filepath.Join(t.TempDir(), "planted")
-	if out, err := exec.Command("go", append([]string{"test", "-c", "-vet=off", "-o", binary}, flags...)...).CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
-	found := regexp.MustCompile(`(?s)(?:differs from a scan|wrong index|belongs to nothing).*\| histories \| (\d+)`)
-	for _, b := range bugs {
-		cmd := exec.Command(binary, "-test.run=TestAnswersEqualAScan", "-test.v", "-seeds=100")
-		cmd.Env = append(os.Environ(), "PLANTED="+b.what)
-		out, _ := cmd.CombinedOutput()
-		if m := found.FindSubmatch(out); m != nil {
-			t.Logf("| %s | %s |", b.what, m[1])
-		} else {
-			t.Errorf("not found: %s\n%.3000s", b.what, out)
-		}
+	if err := mutants.Bugs("internal/index", t.TempDir(), bugs, try); err != nil {
+		t.Fatal(err)
 	}
 }
