@@ -33,8 +33,8 @@ func (r *remote) waitCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "wait", Short: "Wait until a member, or every member, is ready", Args: cobra.NoArgs,
 		Long: "Wait until the cluster has a leader, and every member is ready, has a vote and has caught up.\n" +
-			"Then it is safe to stop one. With --ready, only that member counts. The node that is asked may\n" +
-			"still be starting." + askedLong,
+			"Then one of three or more can be stopped, unless the status shows an alarm. With --ready, only\n" +
+			"that member counts. The node that is asked may still be starting." + askedLong,
 		RunE: func(c *cobra.Command, _ []string) error {
 			settings, err := r.local(c)
 			if err != nil {

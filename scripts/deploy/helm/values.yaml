@@ -85,6 +85,8 @@ monitoring:
 # Only the nodes can reach the ports of the cluster. The public port stays open.
 networkPolicy:
   enabled: true
+  # Name only your Prometheus here if you do not trust every pod: the probes use this port too, so
+  # whoever takes all its connections can have a node restarted.
   metricsFrom:
     - namespaceSelector: {}
 
