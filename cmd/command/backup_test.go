@@ -100,7 +100,7 @@ func TestBackupBecomesACluster(t *testing.T) {
 	dir := t.TempDir()
 	ini := filepath.Join(dir, "k.ini")
 	plainINI(t, ini)
-	replaced(t, ini, "[app:main]\n", "[app:main]\nquinto.cluster_status_principals = system.Everyone\n")
+	replaced(t, ini, "[app:main]\n", "[app:main]\nkinto.includes = kinto_attachment\nquinto.cluster_status_principals = system.Everyone\n")
 	at := func(name string) string { return filepath.Join(dir, name) }
 	archive := at("all.backup")
 	p := startProgram(t, "--ini", ini, "--data", at("old"), "--port", "0")
@@ -149,7 +149,8 @@ func TestBackupBecomesACluster(t *testing.T) {
 			}
 		}
 	}
-	writeRecords(t, programs[1].url, "new", 100)
+	writeRecords(t, programs[1].url, "new", 99)
+	location := (&site{t: t, program: programs[2]}).attach("photo", "bytes")
 	for _, q := range programs {
 		q.end(t)
 	}
@@ -190,6 +191,7 @@ func TestBackupBecomesACluster(t *testing.T) {
 	if _, count, _, _ := listRecords(t, programs[2].url, "Quinto-Consistency", "stale"); count != 250 {
 		t.Errorf("%d records on the rebuilt node", count)
 	}
+	(&site{t: t, program: programs[2]}).serves(location, "bytes")
 }
 
 // If a restore is killed at any point, the folder does not start, not even as an empty node.
