@@ -216,7 +216,8 @@ Where a query has a value, it is mostly that of a random record.
 
 The last two are filled by SQL. They have no text search, so they look for a part of the title.
 Ids rise with time on all three, which makes the load faster than with random ids. A dash means
-that the server was not asked, because it has no such query.
+that the server was not asked, because it has no such query. "(of 3)" is the number of requests
+behind a median, if there were fewer than ten.
 `,
 	"files.md":  "# Attachments in figures\n\nThis page is written by `make bench-files`.\n",
 	"live.md":   "# Live streams\n\nThis page is written by `make bench-live`.\n",
