@@ -14,6 +14,7 @@ import (
 type Handle struct {
 	s          *Store
 	db         *pebble.DB
+	paced      *pacedFS
 	n          uint64 // number of the database
 	refs       atomic.Int64
 	superseded atomic.Bool   // delete the files after the last Release
@@ -43,6 +44,7 @@ func (h *Handle) Release() {
 	case n < 0:
 		panic("store: handle released twice")
 	}
+	h.paced.db.Store(nil)
 	h.err = h.db.Close()
 	if h.superseded.Load() {
 		h.err = errors.Join(h.err, h.s.fs.RemoveAll(h.s.path(dbName(h.n))))
@@ -64,11 +66,14 @@ func (h *Handle) discard() {
 
 // openDB opens the n-th database of the directory, with one reference.
 func (s *Store) openDB(n uint64, mustExist bool) (*Handle, error) {
-	db, err := pebble.Open(s.path(dbName(n)), s.pebbleOptions(mustExist))
+	options, paced := s.pebbleOptions(mustExist), &pacedFS{FS: s.fs, used: &s.used}
+	options.FS = paced
+	db, err := pebble.Open(s.path(dbName(n)), options)
 	if err != nil {
 		return nil, fmt.Errorf("store: open database: %w", err)
 	}
-	h := &Handle{s: s, db: db, n: n, done: make(chan struct{})}
+	paced.db.Store(db)
+	h := &Handle{s: s, db: db, paced: paced, n: n, done: make(chan struct{})}
 	h.refs.Store(1)
 	s.mu.Lock()
 	s.handles[h] = struct{}{}
@@ -91,5 +96,6 @@ func (s *Store) AcquireWith(read func()) *Handle {
 		return nil
 	}
 	read()
+	s.used.Store(true)
 	return s.live.Retain()
 }

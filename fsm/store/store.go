@@ -28,6 +28,7 @@ type Store struct {
 	closing  chan struct{} // closed by Close
 	stop     sync.Once     // closes closing
 	broken   atomic.Bool   // see ErrBroken
+	used     atomic.Bool   // see pacedFS
 	received atomic.Uint64 // bytes of snapshots from other nodes
 
 	// Order of the locks: installMu, commitMu, mu.
@@ -155,6 +156,7 @@ func (s *Store) ReceivedUpTo() (uint64, error) {
 // NoteApplied tells the store that a batch with this applied index was committed. Only the
 // goroutine that applies entries may call it.
 func (s *Store) NoteApplied(index uint64) {
+	s.used.Store(true)
 	if index > s.applied.Load() {
 		s.applied.Store(index)
 	}

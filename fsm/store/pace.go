@@ -1,0 +1,76 @@
+package store
+
+import (
+	"runtime"
+	"sync/atomic"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+// Pebble compacts as fast as it can. That takes a whole core for seconds, and on all nodes at
+// about the same time, because they store the same writes. So compactions pause between short
+// pieces of work, as long as they keep up and the store is in use.
+const (
+	paceCores    = 8                      // a compaction gets one core in this many
+	paceWork     = 2 * time.Millisecond   // between two pauses
+	paceMaxWork  = 100 * time.Millisecond // a longer piece waited for the disk, which needs no pause
+	paceFullAtL0 = 8                      // levels of L0 from which the pauses get shorter
+	paceNoneAtL0 = 16                     // levels of L0 from which there are none
+
+	compactionFiles vfs.DiskWriteCategory = "pebble-compaction"
+)
+
+// pauseFactor returns how many times as long as it has worked a compaction pauses. l0 is the
+// number of levels in L0, and debt the bytes that compactions still have to process.
+func pauseFactor(cores, l0 int, debt uint64) float64 {
+	slack := min(1, float64(paceNoneAtL0-l0)/(paceNoneAtL0-paceFullAtL0))
+	if slack <= 0 || cores >= paceCores || debt >= secondAtDebt {
+		return 0
+	}
+	return slack * (paceCores/float64(cores) - 1)
+}
+
+// pacedFS slows compactions down where they write their files. Flushes are never slowed down,
+// because writes wait for them.
+type pacedFS struct {
+	vfs.FS
+	// db is nil while the database opens or closes. Both wait for compactions.
+	db atomic.Pointer[pebble.DB]
+	// used says that somebody has read or written since the last pause.
+	used *atomic.Bool
+}
+
+// Unwrap implements vfs.FS.
+func (fs *pacedFS) Unwrap() vfs.FS { return fs.FS }
+
+// Create implements vfs.FS.
+func (fs *pacedFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	file, err := fs.FS.Create(name, category)
+	db := fs.db.Load()
+	if err != nil || category != compactionFiles || db == nil {
+		return file, err
+	}
+	m := db.Metrics() // a compaction holds no lock while it writes, and Close waits for it
+	factor := pauseFactor(runtime.GOMAXPROCS(0), int(m.Levels[0].Sublevels), m.Compact.EstimatedDebt)
+	return &pacedFile{File: file, fs: fs, factor: factor, since: time.Now()}, nil
+}
+
+type pacedFile struct {
+	vfs.File
+	fs     *pacedFS
+	factor float64
+	since  time.Time // the end of the last pause
+}
+
+// Write implements io.Writer.
+func (f *pacedFile) Write(p []byte) (int, error) {
+	if worked := time.Since(f.since); worked >= paceWork {
+		if f.fs.db.Load() != nil && f.fs.used.Swap(false) {
+			time.Sleep(time.Duration(f.factor * float64(min(worked, paceMaxWork))))
+		}
+		f.since = time.Now()
+	}
+	return f.File.Write(p)
+}
