@@ -136,7 +136,7 @@ func ReadState(db *pebble.DB, read func(Reader) error) error {
 }
 
 // sharedSnapshot is the state between two commits. All Views that are taken in that time share
-// it, because closing a snapshot costs more than reading a record from memory.
+// it, because each snapshot has to be closed, which is slow.
 type sharedSnapshot struct {
 	snap  *pebble.Snapshot
 	db    *pebble.DB
@@ -154,7 +154,7 @@ func (v *View) Close() {
 	}
 	v.fsm.mu.Unlock()
 	if last {
-		_ = v.snap.Close()
+		v.handle.Retire(v.snap)
 	}
 	v.handle.Release()
 }

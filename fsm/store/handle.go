@@ -15,6 +15,7 @@ type Handle struct {
 	s          *Store
 	db         *pebble.DB
 	paced      *pacedFS
+	retired    retired
 	n          uint64 // number of the database
 	refs       atomic.Int64
 	superseded atomic.Bool   // delete the files after the last Release
@@ -34,6 +35,16 @@ func (h *Handle) Retain() *Handle {
 	return h
 }
 
+// tryRetain adds a reference, unless the last one is gone.
+func (h *Handle) tryRetain() bool {
+	for n := h.refs.Load(); n > 0; n = h.refs.Load() {
+		if h.refs.CompareAndSwap(n, n+1) {
+			return true
+		}
+	}
+	return false
+}
+
 // Release gives back one reference. Every Acquire and every Retain needs exactly one Release.
 // Close iterators, snapshots and batches of the database before. The last Release closes the
 // database, and deletes it if it was replaced.
@@ -45,6 +56,7 @@ func (h *Handle) Release() {
 		panic("store: handle released twice")
 	}
 	h.paced.db.Store(nil)
+	h.retired.close()
 	h.err = h.db.Close()
 	if h.superseded.Load() {
 		h.err = errors.Join(h.err, h.s.fs.RemoveAll(h.s.path(dbName(h.n))))
