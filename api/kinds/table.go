@@ -130,9 +130,11 @@ const maxSegments = 16
 
 // Route finds what a path leads to; ok is false if it leads nowhere.
 func (t *Table) Route(path string) (rt Route, ok bool) {
-	if len(path) < 2 || path[0] != '/' || strings.Count(path, "/") > maxSegments {
+	segments := strings.Count(path, "/")
+	if len(path) < 2 || path[0] != '/' || segments > maxSegments {
 		return rt, false
 	}
+	rt.Links = slices.Grow(rt.Links, (segments+1)/2) // a POST adds the link of its new object
 	parent, rest, at := "", path[1:], 0
 	for {
 		plural, tail, more := strings.Cut(rest, "/")

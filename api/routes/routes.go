@@ -48,13 +48,17 @@ func (t *Table) Add(routes []plugins.Route) *Endpoint {
 
 // At returns the endpoint of a path; nil: there is none.
 func (t Table) At(path string) *Endpoint {
+	// Each request asks several times, so most patterns are ruled out by their length.
+	length := strings.Count(strings.TrimPrefix(path, "/"), "/") + 1
 	for _, e := range t {
-		if e.match(path, nil) {
+		if (len(e.segments) == length || e.takesRest()) && e.match(path, nil) {
 			return e
 		}
 	}
 	return nil
 }
+
+func (e *Endpoint) takesRest() bool { return strings.HasPrefix(e.segments[len(e.segments)-1], "*") }
 
 // Plans reports whether a request is decided on the leader.
 func (t Table) Plans(method, path string) bool {

@@ -214,3 +214,13 @@ func BenchmarkCanonical(b *testing.B) {
 		}
 	}
 }
+
+func TestOnlyAQuoteThatIsNotEscapedEndsAString(t *testing.T) {
+	for _, text := range []string{`""`, `"\""`, `"\\"`, `"\\\""`, `"a\\\\"`, `"\"\\\",\"b\":"`} {
+		v := Value(`{"a":` + text + `,"b":1}`)
+		a, _ := v.Get("a")
+		if b, _ := v.Get("b"); string(a) != text || string(b) != "1" {
+			t.Errorf("%s has a = %s and b = %s", v, a, b)
+		}
+	}
+}

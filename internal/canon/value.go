@@ -248,16 +248,23 @@ func skip(b []byte, i int) int {
 	return min(max(i, 0), len(b))
 }
 
+// skipString jumps from quote to quote, because texts are most of the bytes of most records. A quote
+// ends the string if an even number of backslashes is before it.
 func skipString(b []byte, i int) int {
-	for i++; i < len(b); i++ {
-		switch b[i] {
-		case '\\':
-			i++
-		case '"':
+	for i++; ; i++ {
+		next := bytes.IndexByte(b[i:], '"')
+		if next < 0 {
+			return len(b)
+		}
+		i += next
+		plain := i - 1
+		for b[plain] == '\\' { // the opening quote ends this
+			plain--
+		}
+		if (i-plain)%2 == 1 {
 			return i + 1
 		}
 	}
-	return len(b)
 }
 
 // skipWord skips a number or a literal.
