@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
+	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -83,6 +84,7 @@ func DecodeGroup(b []byte) (Group, error) {
 	if crc32.Checksum(body, castagnoli) != sum {
 		return g, fmt.Errorf("%w: checksum of an entry", ErrCorrupt)
 	}
+	g.Txns = slices.Grow(g.Txns, min(countFields(body[2:], groupFieldTxn), MaxGroupTxns))
 	err := EachField(body[2:], func(num protowire.Number, v []byte, _ uint64) error {
 		switch num {
 		case groupFieldCluster:
@@ -128,7 +130,7 @@ func EncodeTxn(t *Txn) []byte {
 		b = appendBytes(b, txnFieldCompare, e)
 	}
 	for i := range t.Ops {
-		b = appendBytes(b, txnFieldOp, encodeOp(&t.Ops[i]))
+		b = AppendNested(b, txnFieldOp, t.Ops[i].append)
 	}
 	if len(t.Reply) > 0 {
 		b = appendBytes(b, txnFieldReply, t.Reply)
@@ -145,8 +147,8 @@ func (o *Op) room() int {
 	return n
 }
 
-func encodeOp(o *Op) []byte {
-	b := appendUint(make([]byte, 0, o.room()), opFieldType, uint64(o.Type))
+func (o *Op) append(b []byte) []byte {
+	b = appendUint(b, opFieldType, uint64(o.Type))
 	if o.Path != "" {
 		b = appendString(b, opFieldPath, string(o.Path))
 	}
@@ -220,6 +222,8 @@ func appendFlag(b []byte, num protowire.Number, set bool) []byte {
 // ErrBadPath.
 func DecodeTxn(b []byte) (Txn, error) {
 	var t Txn
+	t.Ops = slices.Grow(t.Ops, min(countFields(b, txnFieldOp), MaxOps))
+	t.Compares = slices.Grow(t.Compares, min(countFields(b, txnFieldCompare), MaxCompares))
 	err := EachField(b, func(num protowire.Number, v []byte, n uint64) error {
 		switch num {
 		case txnFieldRequestID:

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"bytes"
 	"errors"
 	"reflect"
 	"slices"
@@ -93,7 +94,7 @@ func TestReleasedEncodings(t *testing.T) {
 	goldenFile(t, "index.hex", encodeIndex(indexEntry{1795308102077, 9, true}))
 	goldenFile(t, "list.hex", encodeList(&ListInfo{Timestamp: -1, Revision: 2, Count: 3, Tombstones: 4, Floor: 5}))
 	goldenFile(t, "event.hex", encodeEvent(&Event{Action: ActionUpdate, Path: "/buckets/b", Position: 2, RequestID: []byte("id"), UserID: "u", Time: 1, LastModified: 2, OldRevision: 3, OldLastModified: 4, OldACL: o.ACL, NewACL: o.ACL, Inherited: []string{"p"}}))
-	goldenFile(t, "request.hex", encodeRequest(&StoredRequest{Hash: []byte("h"), Revision: 5, Now: 6, Reply: []byte("r"), Refs: []Ref{{"/buckets/b", 5, 7, true}}}))
+	goldenFile(t, "request.hex", appendRequest(nil, &StoredRequest{Hash: []byte("h"), Revision: 5, Now: 6, Reply: []byte("r"), Refs: []Ref{{"/buckets/b", 5, 7, true}}}))
 	goldenFile(t, "event_body.hex", encodeEventBody(&Event{Action: ActionCreate, Path: o.Path, Time: 1, LastModified: o.LastModified, NewACL: o.ACL}, &o))
 	goldenFile(t, "remembered.hex", encodeRemembered(7, []byte("id"), &StoredRequest{Hash: []byte("h"), Revision: 5}))
 	goldenFile(t, "notifier.hex", encodeNotifier(&Notifier{Hash: []byte("h"), Start: 1, Cursor: 2, Lanes: []Lane{{"l", 1}}}))
@@ -213,4 +214,15 @@ func FuzzApply(f *testing.F) {
 			t.Fatalf("%s, %s", g, w)
 		}
 	})
+}
+
+// The length of a field takes one more byte at each of these sizes.
+func TestNestedFieldsAreEncodedLikeOthers(t *testing.T) {
+	for _, size := range []int{0, 1, 127, 128, 16383, 16384, 1 << 21} {
+		content := bytes.Repeat([]byte("abc"), size)[:size]
+		got := AppendNested([]byte("before"), 17, func(b []byte) []byte { return append(b, content...) })
+		if !bytes.Equal(got, appendBytes([]byte("before"), 17, content)) {
+			t.Errorf("%d bytes are encoded differently", size)
+		}
+	}
 }

@@ -21,7 +21,8 @@ func grantKey(p Path, principal string, r Revision) []byte {
 }
 
 func grantPrefix(list Path, principal string) []byte {
-	return append(append(listPrefix(spaceGrant, list), principal...), 0)
+	b := append(make([]byte, 0, len(list)+len(principal)+64), spaceGrant) // with room for grantKey
+	return append(append(append(append(b, list...), 0), principal...), 0)
 }
 
 // grantee is a principal with the names of its permissions on one object, joined by NULs as in

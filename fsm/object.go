@@ -156,13 +156,13 @@ func appendObject(b []byte, o *Object) []byte {
 		b = appendString(b, objFieldMember, m)
 	}
 	if o.Of != nil {
-		b = appendBytes(b, objFieldOf, encodeRef(o.Of))
+		b = AppendNested(b, objFieldOf, o.Of.append)
 	}
 	if o.grantsAt != 0 {
 		b = appendUint(b, objFieldGrantsAt, uint64(o.grantsAt))
 	}
 	for i := range o.above {
-		b = appendBytes(b, objFieldAbove, encodeRef(&o.above[i]))
+		b = AppendNested(b, objFieldAbove, o.above[i].append)
 	}
 	return b
 }

@@ -14,9 +14,12 @@ import (
 const rememberedHead = 8 + 1
 
 func encodeRemembered(clock Timestamp, id []byte, r *StoredRequest) []byte {
-	stored := encodeRequest(r)
-	b := binary.BigEndian.AppendUint64(make([]byte, 0, rememberedHead+len(id)+len(stored)), uint64(clock))
-	return append(append(append(b, byte(len(id))), id...), stored...)
+	size := rememberedHead + len(id) + len(r.Hash) + len(r.Reply) + 32
+	for i := range r.Refs {
+		size += len(r.Refs[i].Path) + 24
+	}
+	b := binary.BigEndian.AppendUint64(make([]byte, 0, size), uint64(clock))
+	return appendRequest(append(append(b, byte(len(id))), id...), r)
 }
 
 func splitRemembered(v []byte) (clock Timestamp, id, stored []byte, err error) {

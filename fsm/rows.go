@@ -167,23 +167,23 @@ const (
 	refFieldDeleted      protowire.Number = 4
 )
 
-func encodeRequest(r *StoredRequest) []byte {
-	b := append(make([]byte, 0, 128+len(r.Reply)), rowFormat)
+func appendRequest(b []byte, r *StoredRequest) []byte {
+	b = append(b, rowFormat)
 	b = appendBytes(b, reqFieldHash, r.Hash)
 	b = appendUint(b, reqFieldRevision, uint64(r.Revision))
 	b = appendUint(b, reqFieldNow, protowire.EncodeZigZag(int64(r.Now)))
 	b = appendBytes(b, reqFieldReply, r.Reply)
-	for _, ref := range r.Refs {
-		b = appendBytes(b, reqFieldRef, encodeRef(&ref))
+	for i := range r.Refs {
+		b = AppendNested(b, reqFieldRef, r.Refs[i].append)
 	}
 	return b
 }
 
-func encodeRef(ref *Ref) []byte {
-	e := appendString(make([]byte, 0, len(ref.Path)+24), refFieldPath, string(ref.Path))
-	e = appendUint(e, refFieldRevision, uint64(ref.Revision))
-	e = appendUint(e, refFieldLastModified, protowire.EncodeZigZag(int64(ref.LastModified)))
-	return appendFlag(e, refFieldDeleted, ref.Deleted)
+func (ref *Ref) append(b []byte) []byte {
+	b = appendString(b, refFieldPath, string(ref.Path))
+	b = appendUint(b, refFieldRevision, uint64(ref.Revision))
+	b = appendUint(b, refFieldLastModified, protowire.EncodeZigZag(int64(ref.LastModified)))
+	return appendFlag(b, refFieldDeleted, ref.Deleted)
 }
 
 func decodeRequest(v []byte, r *StoredRequest) error {

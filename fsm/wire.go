@@ -1,9 +1,11 @@
 package fsm
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"slices"
 
 	"google.golang.org/protobuf/encoding/protowire"
 )
@@ -26,6 +28,28 @@ func appendBytes(b []byte, num protowire.Number, v []byte) []byte {
 
 func appendString(b []byte, num protowire.Number, v string) []byte {
 	return protowire.AppendString(protowire.AppendTag(b, num, protowire.BytesType), v)
+}
+
+// AppendNested appends a field with the bytes that content appends, also if there are none. It
+// saves the buffer and the copy that encoding them first would need.
+func AppendNested(b []byte, num protowire.Number, content func([]byte) []byte) []byte {
+	b = append(protowire.AppendTag(b, num, protowire.BytesType), 0) // room for a short length
+	start := len(b)
+	b = content(b)
+	size := uint64(len(b) - start)
+	var room [binary.MaxVarintLen64]byte
+	return slices.Replace(b, start-1, start, protowire.AppendVarint(room[:0], size)...)
+}
+
+// countFields returns how many fields of b have the number num, as far as b can be read.
+func countFields(b []byte, num protowire.Number) (count int) {
+	_ = EachField(b, func(other protowire.Number, _ []byte, _ uint64) error { // the caller reads b again
+		if other == num {
+			count++
+		}
+		return nil
+	})
+	return count
 }
 
 // EachField calls f for each field of b, in protobuf's wire format, with the bytes of a

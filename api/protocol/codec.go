@@ -41,8 +41,9 @@ const (
 
 // AppendHeaderField appends a header line as a field, also if it is empty.
 func AppendHeaderField(b []byte, num protowire.Number, f HeaderField) []byte {
-	pair := wire.AppendString(wire.AppendString(nil, pairFieldName, f.Name), pairFieldValue, f.Value)
-	return protowire.AppendBytes(protowire.AppendTag(b, num, protowire.BytesType), pair)
+	return fsm.AppendNested(b, num, func(b []byte) []byte {
+		return wire.AppendString(wire.AppendString(b, pairFieldName, f.Name), pairFieldValue, f.Value)
+	})
 }
 
 // DecodeHeaderField reads what AppendHeaderField wrote.

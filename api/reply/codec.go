@@ -55,15 +55,20 @@ const (
 	maxStoredError = 512
 )
 
+// usualBytes is enough for the stored answer to most writes.
+const usualBytes = 256
+
 // Encode returns the form in which an answer is stored (fsm.Txn.Reply).
-func (o *Reply) Encode() []byte { return o.append([]byte{wire.Format}) }
+func (o *Reply) Encode() []byte {
+	return o.append(append(make([]byte, 0, usualBytes*max(1, len(o.Batch))), wire.Format))
+}
 
 // EncodeShort is like Encode, but shortens a long answer to a batch: it leaves out the answers to
 // parts that only read, which can be made again, and the details of errors. reads reports whether a
 // part only reads.
 func (o *Reply) EncodeShort(reads func(part int) bool) []byte {
 	whole := o.Encode()
-	if len(whole) <= MaxStored || o.Batch == nil {
+	if len(whole) <= MaxStored || !slices.ContainsFunc(o.Batch, func(e Entry) bool { return !e.Out.shows() }) {
 		return whole
 	}
 	short := *o
@@ -104,28 +109,32 @@ func (o *Reply) append(b []byte) []byte {
 	for _, f := range o.Header {
 		b = protocol.AppendHeaderField(b, replyFieldHeader, f)
 	}
-	b = wire.AppendBytes(b, replyFieldStamp, encodeRange(o.Stamp))
+	b = wire.AppendNested(b, replyFieldStamp, o.Stamp.append)
 	if o.Raised {
 		b = wire.AppendUint(b, replyFieldRaised, 1)
 	}
 	for i := range o.Parts {
-		b = wire.AppendBytes(b, replyFieldPart, o.Parts[i].encode())
+		b = wire.AppendNested(b, replyFieldPart, o.Parts[i].append)
 	}
-	for _, e := range o.Batch {
-		enc := wire.AppendString(nil, entryFieldPath, e.Path)
-		if e.Head {
-			enc = wire.AppendUint(enc, entryFieldHead, 1)
-		}
-		enc = wire.AppendBytes(enc, entryFieldOut, e.Out.append(nil))
-		enc = wire.AppendUint(enc, entryFieldExposed, uint64(e.Exposed))
-		b = wire.AppendBytes(b, replyFieldEntry, wire.AppendString(enc, entryFieldOrigin, e.Origin))
+	for i := range o.Batch {
+		b = wire.AppendNested(b, replyFieldEntry, o.Batch[i].append)
 	}
 	return b
 }
 
-func (p *Part) encode() []byte {
-	b := wire.AppendBytes(nil, partFieldLiteral, p.Literal)
-	b = wire.AppendBytes(b, partFieldOps, encodeRange(p.Ops))
+func (e *Entry) append(b []byte) []byte {
+	b = wire.AppendString(b, entryFieldPath, e.Path)
+	if e.Head {
+		b = wire.AppendUint(b, entryFieldHead, 1)
+	}
+	b = wire.AppendNested(b, entryFieldOut, e.Out.append)
+	b = wire.AppendUint(b, entryFieldExposed, uint64(e.Exposed))
+	return wire.AppendString(b, entryFieldOrigin, e.Origin)
+}
+
+func (p *Part) append(b []byte) []byte {
+	b = wire.AppendBytes(b, partFieldLiteral, p.Literal)
+	b = wire.AppendNested(b, partFieldOps, p.Ops.append)
 	if p.Time {
 		b = wire.AppendUint(b, partFieldTime, 1)
 	}
@@ -246,8 +255,8 @@ func decodeStored(b []byte) (*fsm.Object, error) {
 	})
 }
 
-func encodeRange(r Ops) []byte {
-	return wire.AppendUint(wire.AppendUint(nil, rangeFieldFrom, uint64(r.From)), rangeFieldTo, uint64(r.To))
+func (r Ops) append(b []byte) []byte {
+	return wire.AppendUint(wire.AppendUint(b, rangeFieldFrom, uint64(r.From)), rangeFieldTo, uint64(r.To))
 }
 
 func decodeRange(b []byte) (r Ops, err error) {

@@ -203,7 +203,7 @@ var securityHeader = []protocol.HeaderField{
 }
 
 func renderBatch(entries []Entry, from Source) ([]byte, error) {
-	b := append(make([]byte, 0, 512*len(entries)+16), `{"responses":[`...)
+	b := append(make([]byte, 0, 1024*len(entries)+16), `{"responses":[`...)
 	for i := range entries {
 		e := &entries[i]
 		r, err := e.Out.Render(from)

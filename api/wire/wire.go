@@ -45,6 +45,15 @@ func AppendString(b []byte, num protowire.Number, v string) []byte {
 	return protowire.AppendString(protowire.AppendTag(b, num, protowire.BytesType), v)
 }
 
+// AppendNested appends a field with the bytes that content appends; an empty one is left out.
+func AppendNested(b []byte, num protowire.Number, content func([]byte) []byte) []byte {
+	with := fsm.AppendNested(b, num, content)
+	if len(with) == len(b)+protowire.SizeTag(num)+protowire.SizeBytes(0) {
+		return with[:len(b)]
+	}
+	return with
+}
+
 // AppendUint appends a field; 0 is left out.
 func AppendUint(b []byte, num protowire.Number, v uint64) []byte {
 	if v == 0 {
