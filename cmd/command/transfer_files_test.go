@@ -77,7 +77,8 @@ func TestImportDistrustsLocations(t *testing.T) {
 	for _, flag := range []string{"--attachments", "--attachments-from=" + public} {
 		to := newSite(t).start()
 		code, out, errs := run(t, "import", "--from", s.url, "--auth", "alice:secret", flag, "--data", to.data)
-		if code != ExitFailure || strings.Count(out, ": its file: ") != 7 || !strings.Contains(out, "begin with "+base) || len(storedFiles(to.data)) != 1 {
+		if code != ExitFailure || strings.Count(out, ": its file: ") != 7 || !strings.Contains(out, "begin with "+base) ||
+			!strings.Contains(out, "/r1 has the same file as /buckets/b/collections/c/records/r0") || len(storedFiles(to.data)) != 1 {
 			t.Error(code, out, errs)
 		}
 		send(t, "DELETE", to.url+records+"/r0", "") // either may be the copy
@@ -98,4 +99,18 @@ func TestImportGivesNoLocationToTheBeginningOfAFile(t *testing.T) {
 		t.Error(out, errs)
 	}
 	to.serves(location, "the whole")
+}
+
+func TestImportOfOneBucketTakesNoFileOfAnother(t *testing.T) {
+	t.Parallel()
+	s, to, dir := newSite(t).start(), newSite(t).start(), t.TempDir()
+	location := s.attach("victim", "text")
+	send(t, "PUT", s.url+"buckets/thief", "")
+	send(t, "PUT", s.url+"buckets/thief/collections/c", "")
+	send(t, "PUT", s.url+"buckets/thief/collections/c/records/copy",
+		fmt.Sprintf(`{"data":{"attachment":{"location":%q,"hash":"%x","size":4}}}`, location, sha256.Sum256([]byte("text"))))
+	export, folder := filepath.Join(dir, "export"), filepath.Join(dir, "files")
+	s.do("", "export", "--to", export, "--attachments", folder)
+	to.do("0 differ", "import", "--from", export, "--attachments-from", folder, "--bucket", "thief").serves(location, noFile)
+	to.do("0 differ", "import", "--from", export, "--attachments-from", folder, "--bucket", "b").serves(location, "text")
 }

@@ -122,12 +122,11 @@ func exportList(v *fsm.View, list fsm.Path, all []*kinds.Kind, selected Selectio
 	return errors.Join(err, failed)
 }
 
-// readExport passes the items of an export to yield, in their order.
-func readExport(r io.Reader, yield func(*Item) error) error {
+// readExport fills head, and passes the items of an export to yield, in their order.
+func readExport(r io.Reader, head *exportHead, yield func(*Item) error) error {
 	lines := bufio.NewScanner(r)
 	lines.Buffer(make([]byte, 64<<10), maxLine)
-	var head exportHead
-	if !lines.Scan() || json.Unmarshal(lines.Bytes(), &head) != nil || head.Format == 0 {
+	if !lines.Scan() || json.Unmarshal(lines.Bytes(), head) != nil || head.Format == 0 {
 		return errors.Join(errors.New("it is not a file from quinto export"), lines.Err())
 	}
 	if head.Format != FormatVersion && head.Format != FormatWithFiles {
@@ -160,7 +159,10 @@ func readExport(r io.Reader, yield func(*Item) error) error {
 }
 
 // fileSource is a file with an export. "-" is standard input.
-type fileSource struct{ path string }
+type fileSource struct {
+	path string
+	head exportHead // once Items has begun
+}
 
 // Name implements Source.
 func (f *fileSource) Name() string { return f.path }
@@ -178,7 +180,7 @@ func (f *fileSource) Items(ctx context.Context, _ func(fsm.Path) (position, bool
 		}
 		defer func() { _ = in.Close() }() // only read
 	}
-	err := readExport(in, func(i *Item) error { return errors.Join(ctx.Err(), yield(i)) })
+	err := readExport(in, &f.head, func(i *Item) error { return errors.Join(ctx.Err(), yield(i)) })
 	if err != nil {
 		return fmt.Errorf("%s: %w", f.path, err)
 	}
@@ -215,7 +217,7 @@ func (m *madeSource) Items(ctx context.Context, _ func(fsm.Path) (position, bool
 		defer close(done)
 		_ = w.CloseWithError(m.make(w)) // never fails
 	}()
-	err := readExport(r, func(i *Item) error { return errors.Join(ctx.Err(), yield(i)) })
+	err := readExport(r, new(exportHead), func(i *Item) error { return errors.Join(ctx.Err(), yield(i)) })
 	_ = r.CloseWithError(io.ErrClosedPipe) // stops a writer whose output is no longer read
 	<-done
 	if err != nil {
@@ -233,7 +235,7 @@ func (m *madeSource) Close(context.Context) error { return nil }
 // digests returns a Digest for each list of an export, of the items that are wanted.
 func digests(r io.Reader, wanted func(*Item) bool, lim canon.Limits) (map[fsm.Path]*Digest, error) {
 	all := map[fsm.Path]*Digest{}
-	err := readExport(r, func(i *Item) error {
+	err := readExport(r, new(exportHead), func(i *Item) error {
 		if i.File != nil || !wanted(i) {
 			return nil
 		}

@@ -51,7 +51,7 @@ func Open(ctx context.Context, f From) (Source, error) {
 	scheme, _, ok := strings.Cut(f.Address, "://")
 	switch {
 	case !ok:
-		return &fileSource{f.Address}, nil
+		return &fileSource{path: f.Address}, nil
 	case strings.HasPrefix(scheme, "postgres"):
 		return openPostgres(ctx, f.Address, f.Permissions, f.Selected)
 	case scheme == "http" || scheme == "https":
@@ -107,7 +107,7 @@ type run struct {
 func Run(ctx context.Context, o Options) (*Report, error) {
 	r := &run{Options: o, sums: map[fsm.Path]*Digest{}, parents: map[fsm.Path]bool{}, sourceRoots: map[fsm.Path]bool{},
 		report: &Report{Source: o.Source.Name(), Dry: o.Dry, LeftOut: o.Source.LeftOut(), Kinds: map[string]*Counts{}}}
-	r.found.byKey = map[string]*Attachment{}
+	r.found.byKey = map[string]*Item{}
 	if o.Progress == nil {
 		r.Progress = func(int) {}
 	}

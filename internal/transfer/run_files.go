@@ -31,9 +31,14 @@ type Files struct {
 type foundFiles struct {
 	listed   []*Item // by an export, which knows best
 	claimed  []*Item // by the field "attachment" of records
-	byKey    map[string]*Attachment
-	absolute int // records whose location begins with BaseURL
+	byKey    map[string]*Item
+	shared   []string // notes about the first files that several records claim
+	copies   int      // records that claim the file of another one
+	absolute int      // records whose location begins with BaseURL
 }
+
+// maxSharedNotes bounds the records that the report names because they share a file.
+const maxSharedNotes = 100
 
 // importedUser has the quota for files from Kinto, which does not say who uploaded them. Nobody can
 // have this id, because it names no policy.
@@ -57,19 +62,44 @@ func (r *run) claim(i *Item) {
 	}
 	key := fmt.Sprintln(a.Hash, a.Size, a.Location)
 	if first := r.found.byKey[key]; first != nil {
-		first.Kept = true // one record is a copy, and deleting it must not take the file from the other
+		first.File.Kept = true // one record is a copy, and deleting it must not take the file from the other
+		if r.found.copies++; r.found.copies <= maxSharedNotes {
+			r.found.shared = append(r.found.shared, fmt.Sprintf("%s has the same file as %s", i.Path, first.Path))
+		}
 		return
 	}
+	file := &Item{Path: i.Path, LastModified: i.LastModified, File: &a}
 	if a.check() == nil { // a spoiled copy must not hide the original
-		r.found.byKey[key] = &a
+		r.found.byKey[key] = file
 	}
-	r.found.claimed = append(r.found.claimed, &Item{Path: i.Path, LastModified: i.LastModified, File: &a})
+	r.found.claimed = append(r.found.claimed, file)
+}
+
+// listsFiles reports whether the source says whose files are. Then no record's claim counts, also if
+// the selected buckets have no files: it could be for the file of another bucket.
+func (r *run) listsFiles() bool {
+	if f, ok := r.Source.(*fileSource); ok {
+		return f.head.Format == FormatWithFiles
+	}
+	_, own := r.Source.(*madeSource)
+	return own
+}
+
+// noteClaims tells the operator what the records' claims have left open.
+func (r *run) noteClaims() {
+	if n := r.found.absolute; n > 0 {
+		r.report.Notes = append(r.report.Notes, fmt.Sprintf("the locations in %d records begin with %s: let that lead to /v1/attachments/ of this cluster", n, r.Files.BaseURL))
+	}
+	if n := r.found.copies; n > 0 && !r.listsFiles() {
+		r.report.Notes = append(append(r.report.Notes, fmt.Sprintf("%d records have the same file as another one. If files are private, "+
+			"only those who can read the whole collection of that other record get it", n)), r.found.shared...)
+	}
 }
 
 // importFiles imports the files that were found, several at once.
 func (r *run) importFiles(ctx context.Context) error {
 	all := r.found.listed
-	if _, own := r.Source.(*madeSource); len(all) == 0 && !own {
+	if !r.listsFiles() {
 		all = r.found.claimed
 	}
 	if r.Files == nil {
@@ -78,9 +108,7 @@ func (r *run) importFiles(ctx context.Context) error {
 		}
 		return nil
 	}
-	if n := r.found.absolute; n > 0 {
-		r.report.Notes = append(r.report.Notes, fmt.Sprintf("the locations in %d records begin with %s: let that lead to /v1/attachments/ of this cluster", n, r.Files.BaseURL))
-	}
+	r.noteClaims()
 	var mu sync.Mutex
 	g, running := errgroup.WithContext(ctx)
 	g.SetLimit(readers)
@@ -134,7 +162,7 @@ func (r *Report) settleFile(i *Item, done FileDone) {
 
 // FilesIn reads an export to its end, and returns its files. The error says what is wrong with it.
 func FilesIn(export io.Reader) (all []*Attachment, err error) {
-	err = readExport(export, func(i *Item) error {
+	err = readExport(export, new(exportHead), func(i *Item) error {
 		if i.File == nil {
 			return nil
 		}

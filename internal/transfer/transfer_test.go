@@ -205,7 +205,7 @@ func TestFilesThatAreNotExports(t *testing.T) {
 		"wrong sum": `{"quinto_export":1}` + "\n" + `{"end":true,"items":3}` + "\n",
 		"garbage":   `{"quinto_export":1}` + "\nx\n",
 	} {
-		if err := readExport(strings.NewReader(text), func(*Item) error { return nil }); err == nil {
+		if err := readExport(strings.NewReader(text), new(exportHead), func(*Item) error { return nil }); err == nil {
 			t.Errorf("%s: no error", name)
 		}
 	}
