@@ -151,6 +151,24 @@ func TestUnfinishedUploadsCountAndExpire(t *testing.T) {
 	s.create(other(0), 2, "a.txt").want(201)
 }
 
+func TestUploadsEndWithTheirCollection(t *testing.T) {
+	s := open(t, 1, "quinto.attachments_bucket_bytes = 10")
+	kept := s.create("buckets/default/collections/new/records/r/attachment", 1, "a.txt").upload()
+	for _, deleted := range []string{"buckets/b", "buckets/b/collections/c"} {
+		s.create(attachment, 10, "a.txt").want(201)
+		s.do("DELETE", deleted, "").want(200)
+		if deleted == "buckets/b" {
+			s.do("PUT", deleted, "").want(201)
+		} else {
+			s.expire(0)
+		}
+		s.do("PUT", "buckets/b/collections/c", "").want(201)
+		s.expire(0)
+		s.do("DELETE", s.create(records+"other/attachment", 10, "a.txt").upload(), "", tus).want(204)
+	}
+	s.do("HEAD", kept, "", tus).want(200)
+}
+
 // expire does what the leader will do some ms later.
 func (s *site) expire(later fsm.Timestamp) {
 	pass := links.Expiry{Now: s.nodes[0].Cluster().Now() + later}

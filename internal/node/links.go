@@ -82,7 +82,8 @@ func (n *Node) sweepLinks() {
 	}
 }
 
-// expireUploads ends resumable uploads that were given up, while this node leads.
+// expireUploads ends resumable uploads that were given up or have lost their collection, while
+// this node leads.
 func (n *Node) expireUploads() {
 	for n.files != nil && n.pause(expiryEvery) {
 		if err := n.passOverLinks((&links.Expiry{Now: n.cluster.Now()}).Step); errors.Is(err, fsm.ErrCorrupt) {

@@ -124,7 +124,8 @@ func load[T any](r fsm.Reader, p fsm.Path) (*T, error) {
 	return row, nil
 }
 
-// Expiry is one pass over the Resumables, in steps. It ends those that have expired at Now.
+// Expiry is one pass over the Resumables, in steps. It ends those that have expired at Now, and those
+// whose collection is gone: nobody can end them, and they would count for the next bucket of that name.
 type Expiry struct {
 	Now  fsm.Timestamp
 	list fsm.Path // where to go on
@@ -132,33 +133,43 @@ type Expiry struct {
 
 // Step is like Sweep.Step. It ends at most one Resumable, because that may have thousands of pieces.
 func (e *Expiry) Step(v *fsm.View) (t fsm.Txn, more bool, err error) {
-	var oldest *Resumable
+	var over *Resumable
 	var failed error
 	left := SweepRows
-	expired := func() bool { return oldest != nil && oldest.Until <= e.Now }
 	err = v.ListsFrom(max(e.list, resumables+"/"), func(list fsm.Path, l fsm.ListInfo) bool {
 		if !list.Under(resumables) {
 			return false
 		}
-		if e.list, left = list, left-1; l.Count > 0 {
-			oldest, failed = firstResumable(v, list)
+		if e.list, left = list, left-1-int(l.Count); l.Count > 0 { // a user has far fewer than SweepRows
+			over, failed = e.firstOver(v, list)
 		}
-		return failed == nil && left > 0 && !expired()
+		return failed == nil && left > 0 && over == nil
 	})
-	if err = errors.Join(err, failed); err != nil || !expired() {
-		return t, left == 0, err
+	if err = errors.Join(err, failed); err != nil || over == nil {
+		return t, left <= 0, err
 	}
 	v.Record()
-	_, err = v.Get(oldest.path())
+	_, err = v.Get(over.path())
 	var c Change
-	c.End(oldest)
+	c.End(over)
 	return fsm.Txn{Ops: c.Ops(), Compares: v.Reads()}, true, err
 }
 
-func firstResumable(v *fsm.View, list fsm.Path) (*Resumable, error) {
-	var at fsm.Path
-	if err := v.Scan(list, fsm.ScanOptions{}, func(o *fsm.Object) bool { at = o.Path; return false }); err != nil || at == "" {
-		return nil, err
-	}
-	return load[Resumable](v, at)
+// firstOver returns the first Resumable in a list that has to end; nil: none.
+func (e *Expiry) firstOver(v *fsm.View, list fsm.Path) (over *Resumable, err error) {
+	var failed error
+	err = v.Scan(list, fsm.ScanOptions{}, func(o *fsm.Object) bool {
+		var u *Resumable
+		if u, failed = load[Resumable](v, o.Path); failed != nil {
+			return false
+		}
+		collection, err1 := v.Get(u.Record.Parent())
+		siblings, err2 := v.List(u.Record.Parent().List()) // it is younger if the bucket was made again
+		if u.Until <= e.Now || !collection.Exists() || !siblings.ExistedAt(o.Revision) {
+			over = u
+		}
+		failed = errors.Join(err1, err2)
+		return failed == nil && over == nil
+	})
+	return over, errors.Join(err, failed)
 }
