@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"quinto/fsm"
 	"quinto/plugins"
 )
 
@@ -42,6 +43,20 @@ func TestLocations(t *testing.T) {
 		if p.URL(all[0]) != tc[2] || !strings.Contains(all[len(all)-1], "-U") {
 			t.Errorf("%q: from %s to %s", tc, all[0], all[len(all)-1])
 		}
+	}
+}
+
+func TestEveryLocationCanBeExportedAsAPath(t *testing.T) {
+	p, err := load(t, "randomize=false,folder={id},filename_pattern={rid}-{filename}")
+	if err != nil {
+		t.Fatal(err)
+	}
+	long, seen := strings.Repeat("x", 300), map[string]bool{}
+	for location := range p.Locations(fsm.Path("/buckets/b/collections/c/records/"+long), long+".txt", "U", 0) {
+		if folder, name, _ := strings.Cut(location, "/"); len(folder) > maxName || len(name) > maxName || seen[location] {
+			t.Fatal(location)
+		}
+		seen[location] = true
 	}
 }
 

@@ -91,8 +91,17 @@ func readPattern(s *plugins.Settings, name, otherwise string, placeholders ...st
 	return pattern, nil
 }
 
-// maxName bounds the part of a location that comes from the name of the file, in bytes. Its end stays.
+// maxName bounds each segment of a location, in bytes, because an export makes it the name of a file
+// or a folder. Its end stays.
 const maxName = 255
+
+func shortened(location string) string {
+	segments := strings.Split(location, "/")
+	for i, s := range segments {
+		segments[i] = s[max(0, len(s)-maxName):]
+	}
+	return strings.Join(segments, "/")
+}
 
 // plainName is Kinto's secure_filename: what a URL can have of a name. It may be empty.
 func plainName(name string) string {
@@ -121,12 +130,12 @@ func (p *plugin) Locations(record fsm.Path, filename, uuid string, now fsm.Times
 	}
 	stem := strings.TrimSuffix(name, ext) + "-"
 	return func(yield func(string) bool) {
-		more := yield(name)
+		more := yield(shortened(name))
 		for n := 1; more && n <= maxNumber; n++ {
-			more = yield(stem + strconv.Itoa(n) + ext)
+			more = yield(shortened(stem + strconv.Itoa(n) + ext))
 		}
 		if more {
-			yield(stem + uuid + ext)
+			yield(shortened(stem + uuid + ext))
 		}
 	}
 }
