@@ -164,7 +164,7 @@ func checkJSON(t *testing.T, line string) {
 // A request that is refused leaves its ticket, key or code valid.
 func TestRequestLogHasNoCredentialsOfURLs(t *testing.T) {
 	for _, target := range []string{"/buckets?_ticket=secret&code=kept", "/buckets?a=kept&%5Fticket=secret",
-		"/accounts/kept/validate/secret", "/openid/kept/token?code=secret&state=secret"} {
+		"/attachments/kept?_signature=secret", "/accounts/kept/validate/secret", "/openid/kept/token?code=secret&state=secret"} {
 		for _, asJSON := range []bool{false, true} {
 			var out bytes.Buffer
 			path, query, _ := strings.Cut(target, "?")

@@ -101,15 +101,15 @@ func loggedPath(path string) string {
 	return path
 }
 
-// loggedQuery hides tickets, and what completes a login by OpenID. If the request was refused, they
-// are still valid.
+// loggedQuery hides tickets, the signatures of links, and what completes a login by OpenID. If the
+// request was refused, they are still valid.
 func loggedQuery(path, query string) string {
 	login := strings.HasPrefix(strings.TrimPrefix(path, prefix), "/openid/")
 	pairs := strings.Split(query[:min(len(query), maxLoggedText+1)], "&")
 	for i, pair := range pairs {
 		raw, _, _ := strings.Cut(pair, "=")
 		name, _ := url.QueryUnescape(raw) // an invalid name is none of these
-		if name == ticket.Param || login && (name == "code" || name == "state") {
+		if name == ticket.Param || name == protocol.SignatureParam || login && (name == "code" || name == "state") {
 			pairs[i] = name + "=" + hiddenSecret
 		}
 	}

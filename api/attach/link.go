@@ -17,8 +17,6 @@ import (
 )
 
 const (
-	// signatureParam has the end of a link, in seconds since 1970, a dot, and its signature.
-	signatureParam = "_signature"
 	// A link works for at least linkTime. It stays the same for linkStep, so that browsers find it in
 	// their caches.
 	linkTime = 10 * time.Minute
@@ -35,7 +33,7 @@ func (c *call) link() (*protocol.Response, error) {
 	}
 	now := time.Now()
 	until := now.Truncate(linkStep).Add(linkStep + linkTime).Unix()
-	link := c.url(downloadPath+row.Location) + "?" + signatureParam + "=" + sign(c.config.Auth.UserIDSecret, row.File, until)
+	link := c.url(downloadPath+row.Location) + "?" + protocol.SignatureParam + "=" + sign(c.config.Auth.UserIDSecret, row.File, until)
 	return &protocol.Response{Status: http.StatusOK, Header: []protocol.HeaderField{protocol.ContentTypeJSON, protocol.NoStore},
 		Body: fmt.Appendf(nil, `{"url":%s,"expires_in":%d}`, canon.AppendString(nil, link), until-now.Unix())}, nil
 }
@@ -43,16 +41,13 @@ func (c *call) link() (*protocol.Response, error) {
 // url returns the URL of a path that is not escaped yet.
 func (c *call) url(path string) string { return c.r.URL((&url.URL{Path: path}).EscapedPath()) }
 
-// findSigned returns the file at a location, by the signature of the request if it has one. It hides
-// the signature from the log.
+// findSigned returns the file at a location, by the signature of the request if it has one.
 func (c *call) findSigned(location string) (*links.Row, error) {
 	values, _ := url.ParseQuery(c.r.Query) // invalid pairs are ignored
-	signature := values.Get(signatureParam)
+	signature := values.Get(protocol.SignatureParam)
 	if signature == "" {
 		return c.find(location, false)
 	}
-	values.Set(signatureParam, "hidden")
-	c.r.Query = values.Encode()
 	row, err := c.find(location, true)
 	if err == nil && !c.config.Attachments.Public() && !verify(c.config.Auth.UserIDSecret, row.File, signature, time.Now()) {
 		return nil, errLink
@@ -60,7 +55,7 @@ func (c *call) findSigned(location string) (*links.Row, error) {
 	return row, err
 }
 
-// sign returns the value of signatureParam. The key is the secret that all nodes share, together with
+// sign returns the value of protocol.SignatureParam. The key is the secret that all nodes share, together with
 // the name of the file in the store. No client learns the random part of that name, so links are safe
 // on a single node without a secret too, and none outlives its file.
 func sign(secret, file string, until int64) string {

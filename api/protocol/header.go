@@ -24,6 +24,10 @@ const (
 	ConsistencyParam  = "_consistency"
 )
 
+// SignatureParam makes the URL of a file a signed link. It has the end of the link, in seconds since
+// 1970, a dot, and the signature.
+const SignatureParam = "_signature"
+
 // ContentTypeJSON is the Content-Type of almost all answers.
 var ContentTypeJSON = HeaderField{"Content-Type", JSON}
 
