@@ -1,11 +1,15 @@
 package main
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"debug/buildinfo"
 	"errors"
 	"fmt"
+	"net/http"
 	"path/filepath"
+	"time"
 
 	"quinto/internal/servers"
 	"quinto/internal/testcluster"
@@ -16,6 +20,13 @@ import (
 var (
 	rivalWorkloads = []string{"create", "mixed", "read", "batch"}
 	rivalConns     = []int{1, 64}
+	// rivalAims are the ratios to etcd, by workload and then by connections.
+	rivalAims = []float64{1.3, 2.5, 3, 3, 3, 4, 2, 2}
+)
+
+const (
+	ownWrites   = 100 // for each node, in each round
+	ownWriteAim = 1.0 // ms that a follower may take longer than the leader
 )
 
 func rivalRecords(o options) int { return o.records / 10 }
@@ -86,6 +97,8 @@ func measureRivals(ctx context.Context, o options, dir string) (_ *part, err err
 	p.table("workload", "connections", "quinto /s", "p99 ms", "etcd /s", "p99 ms", "ratio", "PocketBase /s", "p99 ms", "ratio")
 	for i, row := range rows {
 		line := []any{workloadNamed(rivalWorkloads[i/len(rivalConns)]).what, rivalConns[i%len(rivalConns)]}
+		times := ratio(row[0], row[1], rate)
+		p.aim(times.median >= rivalAims[i], times, "%s, at %d: ≥ %v times etcd", line[0], line[1], rivalAims[i])
 		for n, cells := range row {
 			line = append(line, over(cells, rate), figure(over(cells, p99).median))
 			if n > 0 {
@@ -94,7 +107,37 @@ func measureRivals(ctx context.Context, o options, dir string) (_ *part, err err
 		}
 		p.row(line...)
 	}
-	return p, nil
+	return p, p.ownWrites(ctx, quinto, o.rounds*ownWrites)
+}
+
+// ownWrites measures how long each node takes for a read right after the reader's own write.
+func (p *part) ownWrites(ctx context.Context, c *contender, times int) error {
+	leader, err := c.Leader(ctx)
+	if err != nil {
+		return err
+	}
+	took := map[bool][]time.Duration{} // by whether the node leads
+	for i := range times * len(c.Nodes) {
+		node, data := c.Nodes[i%len(c.Nodes)], fmt.Appendf(nil, `"n":%d`, i)
+		through := *c
+		through.Addrs = []string{node.HTTP}
+		if _, _, err := through.call(ctx, http.MethodPut, loadPath+"/records/own", fmt.Appendf(nil, `{"data":{%s}}`, data)); err != nil {
+			return err
+		}
+		begun := time.Now()
+		_, body, err := through.call(ctx, http.MethodGet, loadPath+"/records/own", nil)
+		if err != nil || !bytes.Contains(body, data) {
+			return cmp.Or(err, wrong(http.StatusOK, body))
+		}
+		took[node == leader] = append(took[node == leader], time.Since(begun))
+	}
+	leads, follows := cellOf(took[true]), cellOf(took[false])
+	p.table("a read behind one's own write", "p50 / p99 ms")
+	p.row("on the leader", latencies(leads))
+	p.row("on a follower", latencies(follows))
+	more := p50(follows) - p50(leads)
+	p.aim(more <= ownWriteAim, figure(more)+" ms", "a read behind one's own write: a follower takes ≤ %v ms more than the leader", ownWriteAim)
+	return nil
 }
 
 // moduleVersion returns the version of a module in a Go program.

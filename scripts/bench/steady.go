@@ -67,10 +67,10 @@ func (p *part) explain(creates, reads []int, machine []usage) {
 		return
 	}
 	slices.SortFunc(order, func(a, b int) int { return creates[a] - creates[b] })
-	p.table("second", "creates", "reads", "processors: nodes, ms", "idle or waiting for the disk", "taken by the host", "disk: MB written", "read")
+	p.table("second", "creates", "reads", "processors: nodes, ms", "idle or waiting for the disk", "taken by the host", "other programs", "disk: MB written", "read")
 	row := func(name any, i int) {
 		u := machine[i]
-		p.row(name, creates[i], reads[i], figure(u.nodes), figure(u.idle), figure(u.stolen), figure(u.written/1e6), figure(u.read/1e6))
+		p.row(name, creates[i], reads[i], figure(u.nodes), figure(u.idle), figure(u.stolen), figure(u.others), figure(u.written/1e6), figure(u.read/1e6))
 	}
 	row("the middle one", order[len(order)/2])
 	for _, i := range order[:min(len(order), slowSeconds)] {
