@@ -19,7 +19,8 @@ func reloadCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "reload", Short: "Make a running node read its settings again", Args: cobra.NoArgs,
 		Long: "Make a running node read its settings and certificates again, as SIGHUP does. It prints which\n" +
-			"settings were applied, and which need a restart. If the file has a mistake, nothing changes.",
+			"settings were applied, and which need a restart. If the file has a mistake, nothing changes.\n" +
+			"The node reads the file that it was started with; --ini only helps to find the node.",
 		RunE: func(c *cobra.Command, _ []string) error {
 			settings, err := f.load(c)
 			if err != nil {

@@ -45,7 +45,7 @@ func (n *Node) nodeFigures() []plugins.Figure {
 		gauge("ready", "1 while this node has caught up and hears a leader.", truth(n.cluster.Ready() == nil)),
 		gauge("writable", "1 while this node's disk takes writes.", truth(n.cluster.WriteError() == nil)),
 		gauge("streams", "Live streams that are open.", float64(n.hub.Streams())),
-		gauge("settings.reload_failed", "1 if the last reload was refused.", truth(n.reloads.failed.Load())),
+		gauge("settings.reload_failed", "1 if the node refused the last reload. A mistake that `quinto reload` finds itself never reaches the node.", truth(n.reloads.failed.Load())),
 		gauge("settings.need_restart", "Changed settings that the last reload could not apply.", float64(n.reloads.waiting.Load())),
 		counter("traces.sent_spans", "Spans that the collector has taken.", float64(sent)),
 		counter("traces.dropped_spans", "Spans that did not reach the collector.", float64(dropped)),
