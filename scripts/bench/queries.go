@@ -192,7 +192,7 @@ func (p *part) indexCost(ctx context.Context, o options, c *contender, n orders)
 		return step{"creates in " + collection, func() (cell, error) { return n.creates(c, collection, o.time, 0).run(ctx) }, cells}
 	}
 	err := errors.Join(c.declare(ctx, indexedPath, valueIndexes), c.awaitIndexes(ctx, indexedPath),
-		takeRounds(ctx, o.rounds, []step{into(loadPath, &without), into(indexedPath, &with)}))
+		takeRounds(ctx, closeRounds*o.rounds, []step{into(loadPath, &without), into(indexedPath, &with)}))
 	p.table("creates in a new collection", "/s", "CPU µs", "errors")
 	micros := func(c cell) float64 { return 1000 * processor(c) }
 	p.row("without indexes", over(without, rate), over(without, micros), failures(without))
