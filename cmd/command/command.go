@@ -5,6 +5,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -79,9 +80,12 @@ func rootCommand() *cobra.Command {
 		Use:           "quinto",
 		Short:         "A JSON storage server with Kinto's API that runs as a cluster of nodes",
 		Long:          "A JSON storage server with Kinto's API that runs as a cluster of nodes.\n\nTo start a first node, run: quinto start",
+		Version:       versionLine(),
 		SilenceErrors: true,
 		SilenceUsage:  true,
 	}
+	root.SetVersionTemplate("{{.Version}}\n")
+	root.Flags().Bool("version", false, "print the version of this program") // cobra's own would take -v
 	root.AddCommand(startCommand(), reloadCommand(), clusterCommand(), versionCommand(), initCommand(), migrateCommand(), createUserCommand(), flushCacheCommand(),
 		purgeDeletedCommand(), importCommand(), exportCommand(), certsCommand(), backupCommand(), restoreCommand(), hooksCommand(), profileCommand(), adminCommand(), attachmentsCommand(), healthCommand())
 	refuseUnknown(root)
@@ -105,14 +109,15 @@ func versionCommand() *cobra.Command {
 		Short: "Print the version of this program",
 		Args:  cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			v := api.BuildVersion(Release)
-			if v.Commit == "" {
-				v.Commit = "unknown"
-			}
-			_, err := fmt.Fprintf(c.OutOrStdout(), "%s %s (commit %s, %s, %s/%s)\n", v.Name, v.Version, v.Commit, runtime.Version(), runtime.GOOS, runtime.GOARCH)
+			_, err := fmt.Fprintln(c.OutOrStdout(), versionLine())
 			return err
 		},
 	}
+}
+
+func versionLine() string {
+	v := api.BuildVersion(Release)
+	return fmt.Sprintf("%s %s (commit %s, %s, %s/%s)", v.Name, v.Version, cmp.Or(v.Commit, "unknown"), runtime.Version(), runtime.GOOS, runtime.GOARCH)
 }
 
 // withSignals returns a context that ends at the first signal. The second signal ends the process.

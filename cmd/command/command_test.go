@@ -328,6 +328,9 @@ func TestDataFolderHasOneProcess(t *testing.T) {
 
 func TestVersion(t *testing.T) {
 	code, stdout, _ := run(t, "version")
+	if flag := good(t, "--version"); flag != stdout {
+		t.Errorf("--version prints %q", flag)
+	}
 	if code != ExitOK || !strings.HasPrefix(stdout, "quinto ") {
 		t.Errorf("%d %q", code, stdout)
 	}

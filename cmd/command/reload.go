@@ -42,7 +42,7 @@ func reloadCommand() *cobra.Command {
 }
 
 func changeLines(c config.Changes) []string {
-	lines := []string{"reloaded: " + cmp.Or(strings.Join(c.Applied, ", "), "no setting has changed")}
+	lines := []string{"reloaded: " + cmp.Or(strings.Join(c.Applied, ", "), "no setting was applied")}
 	if len(c.Restart) > 0 {
 		lines = append(lines, "warning: these need a restart: "+strings.Join(c.Restart, ", "))
 	}

@@ -117,6 +117,15 @@ kinto.account_write_principals = account:admin
 # Who can create buckets.
 kinto.bucket_create_principals = {creators}
 
+# Files are public to all who know their URL. With this line, they need the right to read the record.
+# quinto.attachments_access = record
+
+# Logs and metrics: see docs/how-to/monitor.md.
+#
+# quinto.log_level = info
+# quinto.log_format = json
+# quinto.metrics_address = 127.0.0.1:9888
+
 # Notifications: webhooks, signed as Standard Webhooks.
 #
 # kinto.event_listeners = hook
