@@ -24,6 +24,14 @@ const (
 	evictPerTxn             = 4
 )
 
+// From feature level 8, a request can evict one more for each evictBytes of its own row, which is less
+// than any row of a client. Otherwise large requests that follow small ones add more than they evict,
+// and pass RequestBytes by gigabytes. maxEvictMore bounds the work of Apply.
+const (
+	evictBytes   = 128
+	maxEvictMore = 8192
+)
+
 // Bump is Kinto's rule for the last_modified of a write into a list with the timestamp list
 // (kinto/core/storage/memory.py, bump_timestamp). Without a requested time it is max(now,
 // list+1). If the requested time equals the list's timestamp, it is raised by one. If it is
@@ -223,7 +231,11 @@ func (a *applier) remember(t *Txn, r *Result) error {
 	a.seen.add(&a.meta, t.RequestID)
 	a.meta.RequestNext++
 	a.meta.RequestBytes += uint64(len(v))
-	for n := 0; n < evictPerTxn; n++ {
+	most := evictPerTxn
+	if a.meta.FeatureLevel >= FeatureLevel8 {
+		most += min(len(v)/evictBytes, maxEvictMore)
+	}
+	for range most {
 		if done, err := a.evict(); done || err != nil {
 			return err
 		}

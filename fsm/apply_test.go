@@ -187,6 +187,31 @@ func TestRequestWindow(t *testing.T) {
 	}
 }
 
+// An import behind ordinary writes kept 2.7 GB of answers, and all its events with them.
+func TestLargeRequestsAfterSmallOnesKeepToRequestBytes(t *testing.T) {
+	const small, large = 1000, 5
+	for level, within := range map[uint32]bool{FeatureLevel7: false, FeatureLevel8: true} {
+		n := newNode(t)
+		n.apply(Txn{Ops: []Op{{Type: OpSetFeatureLevel, Level: level}}})
+		write := func(id, bytes int) {
+			n.apply(Txn{RequestID: []byte(fmt.Sprint(id)), Reply: make([]byte, bytes), Ops: []Op{{Type: OpSetSetting, Name: "x"}}})
+		}
+		for id := range small {
+			write(id, 200)
+		}
+		n.meta.RequestBytes = RequestBytes // as if there were a million of them
+		for id := range large {
+			write(small+id, 20_000)
+		}
+		if got := n.meta.RequestBytes <= RequestBytes; got != within {
+			t.Errorf("level %d: %d bytes", level, n.meta.RequestBytes)
+		}
+		if kept := n.meta.RequestNext - n.meta.RequestFirst; kept < small/2 || !within && kept != small+large-large*evictPerTxn {
+			t.Errorf("level %d: %d requests are left", level, kept)
+		}
+	}
+}
+
 // After any trim, the old and the new body of each event that is kept can still be read.
 func TestTrimKeepsWhatEventsReferTo(t *testing.T) {
 	r := rand.New(rand.NewSource(7))

@@ -30,8 +30,10 @@ const (
 	// FeatureLevel7 adds what quotas need: OpCountUsage, the creator of a bucket, and the
 	// compares of usage. From this level, all members know long sessions and API keys.
 	FeatureLevel7 uint32 = 7
+	// FeatureLevel8 lets a large request evict as many bytes of remembered requests as it adds.
+	FeatureLevel8 uint32 = 8
 	// FeatureCurrent is the highest level that this binary knows.
-	FeatureCurrent = FeatureLevel7
+	FeatureCurrent = FeatureLevel8
 )
 
 // level returns the lowest feature level at which o may be in the log. An operation that is not
