@@ -83,7 +83,7 @@ func measureBig(ctx context.Context, o options, dir string) (_ *part, err error)
 		p.aim(kept >= bigPaceAim, figure(kept), "%s: ≥ %.1f of the pace at %d records", what, bigPaceAim, bigFirst)
 	}
 	p.profiles([]profiled{few[0], all[0], few[len(few)-1], all[len(all)-1]})
-	p.aim(starts.median <= bigStartAim.Seconds(), starts.String()+" s", "%d records: start after kill -9 to the first linearizable read ≤ %s", records, bigStartAim)
+	p.aim(starts.most <= bigStartAim.Seconds(), starts.String()+" s", "%d records: each start after kill -9 to the first linearizable read ≤ %s", records, bigStartAim)
 	most := servers.Memory(c.Nodes[0].PID(), "VmRSS") / 1e6
 	p.aim(most <= bigMemoryAim && most > 0, fmt.Sprintf("%d MB", most), "%d records: memory ≤ %d MB", records, bigMemoryAim)
 	return p, nil
