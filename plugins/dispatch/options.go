@@ -175,7 +175,7 @@ type Retention struct {
 	HardCap uint64        // never more, even if they are not delivered: 1,000,000, at least twice Keep
 	Age     time.Duration // delivered events are removed at this age, even if there are fewer than Keep; 0: never
 	Every   time.Duration // between two checks: 10 s
-	Step    uint64        // revisions trimmed by one entry: 500
+	Step    uint64        // revisions trimmed by one entry, unless clients write more meanwhile: 500
 }
 
 func (r Retention) withDefaults() Retention {

@@ -26,14 +26,16 @@ func (d *Dispatcher) retain(ctx context.Context, term uint64) {
 	tick := time.NewTicker(d.o.Retention.Every)
 	defer tick.Stop()
 	for {
+		step := d.o.Retention.Step
 		for more := true; more && ctx.Err() == nil; {
-			start := time.Now()
+			start, before := time.Now(), d.revision()
 			var err error
-			if more, err = d.trim(ctx, term); err != nil && ctx.Err() == nil && !errors.Is(err, fsm.ErrNotLeader) {
+			if more, err = d.trim(ctx, term, step); err != nil && ctx.Err() == nil && !errors.Is(err, fsm.ErrNotLeader) {
 				d.log.Warn("events could not be trimmed", "error", err)
 			}
 			if more {
 				d.giveWay(ctx, time.Since(start))
+				step = d.stepAfter(uint64(d.revision() - before))
 			}
 		}
 		select {
@@ -65,6 +67,16 @@ func (d *Dispatcher) giveWay(ctx context.Context, took time.Duration) {
 	}
 }
 
+// maxSteps is how many times Retention.Step one step can trim.
+const maxSteps = 20
+
+// stepAfter returns how many revisions the next step trims, if clients have written so many during
+// the last one and its pause. In a bulk load, each step waits in the log behind thousands of writes.
+// Steps of the usual size would never catch up.
+func (d *Dispatcher) stepAfter(written uint64) uint64 {
+	return min(max(2*written, d.o.Retention.Step), maxSteps*d.o.Retention.Step)
+}
+
 // revision returns that of this node's state, or 0 once it is closed.
 func (d *Dispatcher) revision() fsm.Revision {
 	v, err := d.o.State.View()
@@ -90,9 +102,9 @@ func (d *Dispatcher) rest(ctx context.Context, pause time.Duration) bool {
 // written again. A single event may be larger.
 const trimBytes = 4 << 20
 
-// trim logs one step of trimming if there is enough to trim, and reports whether there may be
-// more.
-func (d *Dispatcher) trim(ctx context.Context, term uint64) (more bool, err error) {
+// trim logs one step of up to so many revisions if there is enough to trim, and reports whether there
+// may be more.
+func (d *Dispatcher) trim(ctx context.Context, term, step uint64) (more bool, err error) {
 	d.marks.Lock()
 	defer d.marks.Unlock()
 	v, err := d.view(term)
@@ -109,8 +121,8 @@ func (d *Dispatcher) trim(ctx context.Context, term uint64) (more bool, err erro
 	if err != nil {
 		return false, err
 	}
-	floor, step := v.EventFloor(), d.o.Retention.Step
-	least := max(1, min(step, d.o.Retention.Keep/100))
+	floor := v.EventFloor()
+	least := max(1, min(d.o.Retention.Step, d.o.Retention.Keep/100))
 	if tight {
 		least = 1
 	}

@@ -1,6 +1,7 @@
 package dispatch
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"sync"
@@ -213,4 +214,32 @@ func TestTrimsGiveWayToWrites(t *testing.T) {
 			t.Errorf("%s: %d pauses, want %d", name, n.pauses, want.pauses)
 		}
 	}
+}
+
+// loadedNode has a log in which each proposal waits behind 30 writes.
+type loadedNode struct{ *node }
+
+func (n loadedNode) Propose(ctx context.Context, t fsm.Txn) (fsm.Result, error) {
+	for i := range 30 {
+		n.write(put(record(0, i), `{}`))
+	}
+	return n.node.Propose(ctx, t)
+}
+
+// A load of ten million records left 5 GB of events.
+func TestTrimsCatchUpWithABulkLoad(t *testing.T) {
+	c := newCluster(t)
+	for i := range 300 {
+		c.write(put(record(0, i), `{}`))
+	}
+	n := &node{c}
+	c.lead(n)
+	o := quick(n)
+	o.Leader, o.Retention = loadedNode{n}, Retention{Keep: 20, Every: 10 * time.Millisecond, Step: 10}
+	start(t, o)
+	until(t, "a short backlog", func() bool {
+		v := c.view()
+		defer v.Close()
+		return v.EventCount() <= 100
+	})
 }
