@@ -85,6 +85,13 @@ func (f *fake) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	answer(w, r)
 }
 
+// RoundTrip answers without a network, which a test under synctest cannot wait for.
+func (f *fake) RoundTrip(r *http.Request) (*http.Response, error) {
+	w := httptest.NewRecorder()
+	f.ServeHTTP(w, r.Clone(r.Context()))
+	return w.Result(), nil
+}
+
 func (f *fake) set(path string, answer http.HandlerFunc) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/coreos/go-oidc/v3/oidc"
@@ -213,19 +214,30 @@ func TestExpiryIsKept(t *testing.T) {
 // Keys are fetched again for a token with an unknown key, but not for every such token.
 func TestKeyRotation(t *testing.T) {
 	f := newFake(t)
+	synctest.Test(t, func(t *testing.T) { rotateKeys(t, f) })
+}
+
+func rotateKeys(t *testing.T, f *fake) {
 	p, c := newPolicy(t, f, map[string]string{"audience": "api", "ask_userinfo": "false"})
+	p.provider.client.Transport, p.provider.keys.Transport.(*paused).next = f, f
+	// go-oidc hands out the result of a fetch before it marks the fetch as done. A token that
+	// arrives in between shares that result, so each step waits until the library is idle.
+	user := func(token string) string {
+		defer synctest.Wait()
+		return who(t, p, "Bearer "+token)
+	}
 	old := f.sign(t, "k1", nil)
-	if who(t, p, "Bearer "+old) != "alice" || f.called("/jwks") != 1 {
+	if user(old) != "alice" || f.called("/jwks") != 1 {
 		t.Error("not accepted, or not after the first fetch")
 	}
 	f.rotate(t, "k2")
 	fresh := f.sign(t, "k2", map[string]any{"sub": "bob"})
-	if who(t, p, "Bearer "+fresh) != "bob" || f.called("/jwks") != 2 {
+	if user(fresh) != "bob" || f.called("/jwks") != 2 {
 		t.Error("the new key is not known")
 	}
 	gone := f.sign(t, "k2", map[string]any{"jti": "other"})
 	f.rotate(t, "k3")
-	if who(t, p, "Bearer "+f.sign(t, "k3", nil)) != "alice" || who(t, p, "Bearer "+gone) != "" {
+	if user(f.sign(t, "k3", nil)) != "alice" || user(gone) != "" {
 		t.Error("a withdrawn key is still trusted")
 	}
 	before := f.called("/jwks")
@@ -234,17 +246,17 @@ func TestKeyRotation(t *testing.T) {
 		t.Fatal(err)
 	}
 	for i := range 20 {
-		who(t, p, "Bearer "+oidctest.SignIDToken(foreign, fmt.Sprint("x", i), oidc.RS256, `{}`))
+		user(oidctest.SignIDToken(foreign, fmt.Sprint("x", i), oidc.RS256, `{}`))
 	}
 	if n := f.called("/jwks") - before; n > keysBurst {
 		t.Errorf("%d fetches for 20 unknown keys", n)
 	}
 	f.rotate(t, "k4")
-	if who(t, p, "Bearer "+f.sign(t, "k4", nil)) != "" {
+	if user(f.sign(t, "k4", nil)) != "" {
 		t.Error("the fetches are not bounded")
 	}
 	c.advance(keysPause)
-	if who(t, p, "Bearer "+f.sign(t, "k4", nil)) != "alice" {
+	if user(f.sign(t, "k4", nil)) != "alice" {
 		t.Error("keys are not fetched after a pause")
 	}
 }
