@@ -489,9 +489,8 @@ func TestGossipHealsThroughTheClusterPort(t *testing.T) {
 		delete(o.gossip.seen, f.cfg.Name)
 		delete(o.gossip.alive, f.cfg.Name)
 		o.gossip.mu.Unlock()
-		o.Node.cfg.Join = nil
 	}
-	c := f.cfg
+	c := f.cfg // with a new address, so the seeds of the others do not lead to it
 	c.Join, c.GossipAddr, c.Expect = []string{freeAddr(t)}, freeAddr(t), 0
 	n := startNode(t, c)
 	ready(t, n)
