@@ -40,15 +40,16 @@ func TestNodeThatFindsNoClusterSaysWhy(t *testing.T) {
 		c.GossipAddr, c.Join = freeAddr(t), []string{nowhere}
 		n := startNode(t, c)
 		tellsOf(t, n, "not a member of a cluster yet", "no node answers", nowhere, "refused")
-		n.log = hclog.New(&hclog.LoggerOptions{Level: hclog.Warn, Output: &log})
+		// The running node uses its own logger at any time, so that one cannot be replaced.
+		twin := &Node{cfg: c, gossip: n.gossip, log: hclog.New(&hclog.LoggerOptions{Level: hclog.Warn, Output: &log})}
 		w := waiting{}
-		w.tell(n.Node, nil)
+		w.tell(twin, nil)
 		if log.Len() > 0 {
 			t.Errorf("logged too early, while other nodes may still be starting: %s", &log)
 		}
 		w.next = time.Now().Add(-time.Millisecond)
-		w.tell(n.Node, errors.New("1 of 3 expected nodes seen"))
-		w.tell(n.Node, nil)
+		w.tell(twin, errors.New("1 of 3 expected nodes seen"))
+		w.tell(twin, nil)
 		if text := log.String(); strings.Count(text, "[WARN]") != 1 || !strings.Contains(text, "1 of 3 expected nodes seen; no node answers") {
 			t.Errorf("log %s", text)
 		}
