@@ -3,6 +3,7 @@ package store
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -84,6 +85,9 @@ func (s *Store) openDB(n uint64, mustExist bool) (*Handle, error) {
 	if err != nil {
 		return nil, fmt.Errorf("store: open database: %w", err)
 	}
+	if err := checkSequence(db); err != nil {
+		return nil, fmt.Errorf("store: open database: %w", errors.Join(err, db.Close()))
+	}
 	paced.db.Store(db)
 	h := &Handle{s: s, db: db, paced: paced, n: n, done: make(chan struct{})}
 	h.refs.Store(1)
@@ -91,6 +95,24 @@ func (s *Store) openDB(n uint64, mustExist bool) (*Handle, error) {
 	s.handles[h] = struct{}{}
 	s.mu.Unlock()
 	return h, nil
+}
+
+// checkSequence refuses a database whose tables have sequence numbers that it would use again.
+// Pebble accepts a manifest that is cut short, but its first record lists the tables, and only the
+// second has the last sequence number. Without it, rows are hidden, and come back one by one.
+func checkSequence(db *pebble.DB) error {
+	snap := db.NewSnapshot() // the only way to learn the next sequence number
+	next := db.Metrics().Snapshots.EarliestSeqNum
+	levels, err := db.SSTables()
+	if err := errors.Join(err, snap.Close()); err != nil {
+		return err
+	}
+	for _, table := range slices.Concat(levels...) {
+		if table.LargestSeqNum >= next {
+			return fmt.Errorf("the manifest is cut short: table %s is newer than its end", table.FileNum)
+		}
+	}
+	return nil
 }
 
 // Acquire returns the live database, or nil once the store is closed. The caller must Release
