@@ -12,7 +12,6 @@ import (
 	"github.com/hashicorp/memberlist"
 	"github.com/hashicorp/raft"
 
-	"quinto/cluster/raftlog"
 	"quinto/fsm"
 	"quinto/internal/certs"
 	"quinto/internal/trace"
@@ -50,7 +49,6 @@ const (
 	formTick        = 150 * time.Millisecond // between attempts to bootstrap or join
 	rejoinInterval  = 5 * time.Second        // between joins of the gossip seeds: memberlist does not heal a partition by itself
 	leaveTimeout    = 500 * time.Millisecond
-	spaceInterval   = time.Second      // between checks of free disk space
 	diskInterval    = 2 * time.Second  // between measurements of the disk for the status
 	changeTimeout   = 30 * time.Second // for a change of membership, including a handover before it
 )
@@ -180,8 +178,8 @@ type Config struct {
 	// GossipTransport carries gossip in a simulation. nil: the network.
 	GossipTransport memberlist.Transport
 
-	inner   bool         // there is no cluster port
-	logForm raftlog.Form // how DataDir keeps the log: what the identity says, or raftlog.Split for a new one
+	inner bool // there is no cluster port
+
 }
 
 func orDuration(v *time.Duration, d time.Duration) {
@@ -225,7 +223,6 @@ func (c Config) withDefaults() Config {
 	if c.MinFreeBytes == 0 {
 		c.MinFreeBytes = 64 << 20
 	}
-	c.logForm = cmp.Or(c.logForm, raftlog.Split)
 	if c.FeatureLevel == 0 || c.FeatureLevel > fsm.FeatureCurrent {
 		c.FeatureLevel = fsm.FeatureCurrent
 	}

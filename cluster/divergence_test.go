@@ -137,7 +137,7 @@ func TestNodeWithAWrongStateStopsAndIsRebuilt(t *testing.T) {
 	if _, err := tryNode(t, victim.cfg); !errors.Is(err, ErrDamaged) {
 		t.Fatalf("it starts again: %v", err)
 	}
-	before, err := StoredName(victim.cfg.DataDir)
+	before, err := NameOf(victim.cfg.DataDir)
 	if err != nil || before != victim.cfg.Name {
 		t.Fatal(before, err)
 	}
@@ -171,17 +171,11 @@ func TestRebuildAfterACrash(t *testing.T) {
 	term := n.Term()
 	n.stop(t)
 	state := filepath.Join(n.cfg.DataDir, "state")
-	path := n.cfg.logPath()
-	for range 2 {
-		if err := Rebuild(n.cfg, state); err != nil {
+	for range 3 {
+		half := filepath.Join(n.cfg.DataDir, rebuildFolder, raftlog.FileName) // what a crash leaves
+		if err := errors.Join(os.MkdirAll(filepath.Dir(half), 0o700), os.WriteFile(half, []byte("half"), 0o600), Rebuild(n.cfg, state)); err != nil {
 			t.Fatal(err)
 		}
-		if err := os.Rename(path, path+".old"); err != nil { // a crash during the swap
-			t.Fatal(err)
-		}
-	}
-	if err := Rebuild(n.cfg, state); err != nil {
-		t.Fatal(err)
 	}
 	c := n.cfg.withDefaults()
 	logs, stable, err := c.openLog()

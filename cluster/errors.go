@@ -17,6 +17,8 @@ var (
 	// although others prove that they existed. The node must not start, because it may have
 	// forgotten a vote or an acknowledged entry.
 	ErrDamaged = raftlog.ErrDamaged
+	// ErrFormat means that the data directory is whole, but that another version of quinto wrote it.
+	ErrFormat = errors.New("this quinto cannot read the format of the data folder")
 	// ErrOtherNode means that the data directory belongs to a node with another name.
 	ErrOtherNode = errors.New("data directory belongs to another node")
 	// ErrForeignCluster means that the two sides belong to different clusters.

@@ -137,7 +137,7 @@ func (n *Node) watch() {
 	defer tick.Stop()
 	hang := hang{looked: time.Now(), since: time.Now()}
 	var space error
-	var looked, handed time.Time
+	var handed time.Time
 	for {
 		select {
 		case <-tick.C:
@@ -153,9 +153,7 @@ func (n *Node) watch() {
 			n.halt(err)
 			return
 		}
-		if time.Since(looked) >= spaceInterval {
-			looked, space = time.Now(), n.checkSpace(space)
-		}
+		space = n.checkSpace(space) // at each tick, because a bulk load can use up the reserve in a second
 		refusal := space
 		if refusal == nil {
 			refusal = n.cfg.Events.trouble()

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -16,8 +15,6 @@ import (
 	"github.com/cespare/xxhash/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/google/uuid"
-
-	"quinto/cluster/raftlog"
 )
 
 // The stages of a node's life, as the identity file records them.
@@ -29,8 +26,9 @@ const (
 )
 
 const (
-	identityFile   = "node"
-	identityFormat = 1
+	identityFile = "node"
+	// identityFormat is the format of the whole data directory. Format 1 was never released.
+	identityFormat = 2
 )
 
 // founder is one node of a bootstrap configuration.
@@ -54,16 +52,12 @@ func foundersHash(founders []founder) uint64 {
 
 // identityData is the content of the identity file.
 type identityData struct {
-	Format    int          `json:"format"`
-	Name      string       `json:"name"`
-	ID        string       `json:"id"` // of this data directory: created once, at random
-	Cluster   string       `json:"cluster,omitempty"`
-	Stage     string       `json:"stage"`
-	Bootstrap []founder    `json:"bootstrap,omitempty"`
-	LogStore  raftlog.Form `json:"log_store,omitempty"` // empty: raftlog.Bolt
-	// MoveLog means that the node has stopped at a feature level at which its log can be moved,
-	// whatever level the state on the disk has.
-	MoveLog bool `json:"move_log,omitempty"`
+	Format    int       `json:"format"`
+	Name      string    `json:"name"`
+	ID        string    `json:"id"` // of this data directory: created once, at random
+	Cluster   string    `json:"cluster,omitempty"`
+	Stage     string    `json:"stage"`
+	Bootstrap []founder `json:"bootstrap,omitempty"`
 	// Recovering means that this node became the only voter, but that its former peers are not yet
 	// recorded as removed.
 	Recovering bool `json:"recovering,omitempty"`
@@ -92,9 +86,8 @@ type identity struct {
 	data identityData
 }
 
-// openIdentity reads the identity of c's data directory or creates one, and sets how c keeps the
-// log. It returns ErrOtherNode when the directory belongs to a node with another name, and
-// ErrDamaged when the file cannot be decoded.
+// openIdentity reads the identity of c's data directory or creates one. It returns ErrOtherNode when
+// the directory belongs to a node with another name, and the errors of NameOf.
 func openIdentity(c *Config) (*identity, error) {
 	dir, name := c.DataDir, c.Name
 	fresh := identityData{Format: identityFormat, Name: name, ID: uuid.NewString(), Stage: stageNew, Proving: c.Secret != nil}
@@ -107,8 +100,6 @@ func openIdentity(c *Config) (*identity, error) {
 	id := &identity{path: filepath.Join(dir, identityFile)}
 	raw, err := os.ReadFile(id.path)
 	if errors.Is(err, fs.ErrNotExist) {
-		c.findLog()
-		fresh.setLogForm(c.logForm)
 		id.data = fresh
 		return id, id.write(fresh)
 	}
@@ -121,33 +112,12 @@ func openIdentity(c *Config) (*identity, error) {
 	if id.data.Name != name {
 		return nil, fmt.Errorf("cluster: %w: it is %q, started as %q", ErrOtherNode, id.data.Name, name)
 	}
-	c.logForm = cmp.Or(id.data.LogStore, raftlog.Bolt)
 	return id, nil
 }
 
-// findLog is called when there is no identity. It looks for a log that exists anyway, so that the
-// log is opened and then refused.
-func (c *Config) findLog() {
-	for _, form := range []raftlog.Form{raftlog.Bolt, raftlog.WAL, raftlog.Split} {
-		if exists(form.Path(c.DataDir)) {
-			c.logForm = form
-		}
-	}
-}
-
-func exists(path string) bool {
-	_, err := os.Lstat(path)
-	return err == nil
-}
-
-func (d *identityData) setLogForm(form raftlog.Form) {
-	if d.LogStore = form; form == raftlog.Bolt {
-		d.LogStore = ""
-	}
-}
-
 // NameOf returns the name of the node that the data directory dir belongs to, or "" when it has no
-// identity yet. It returns ErrDamaged when the identity cannot be decoded.
+// identity yet. It only reads. It returns ErrFormat when this program cannot use the directory,
+// and ErrDamaged when the identity cannot be decoded.
 func NameOf(dir string) (string, error) {
 	path := filepath.Join(dir, identityFile)
 	raw, err := os.ReadFile(path)
@@ -185,11 +155,13 @@ func decodeIdentity(raw []byte) (identityData, error) {
 	if err := json.Unmarshal([]byte(line), &d); err != nil {
 		return d, fmt.Errorf("%w: identity: %w", ErrDamaged, err)
 	}
-	if d.Format != identityFormat || d.ID == "" || d.Name == "" {
-		return d, fmt.Errorf("%w: identity of format %d", ErrDamaged, d.Format)
-	}
-	if !cmp.Or(d.LogStore, raftlog.Bolt).Known() {
-		return d, fmt.Errorf("%w: its Raft log has the form %q, which only a newer quinto can read", ErrDamaged, d.LogStore)
+	switch {
+	case d.Format < identityFormat:
+		return d, fmt.Errorf("%w: it is from a version before the first release; export its data with that version, and import it into an empty folder", ErrFormat)
+	case d.Format > identityFormat:
+		return d, fmt.Errorf("%w: it is from a newer quinto; start that one", ErrFormat)
+	case d.ID == "" || d.Name == "":
+		return d, fmt.Errorf("%w: an identity without a name or an id", ErrDamaged)
 	}
 	return d, nil
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -84,7 +85,8 @@ type Node struct {
 
 // Open opens the data directory, checks that it is complete, and listens on the cluster port.
 // Nothing runs before Start. The caller still owns the state machine and its store, and closes them
-// after Shutdown. Errors: ErrConfig, ErrPlaintext, ErrOtherNode, ErrDamaged, or the system's.
+// after Shutdown. Errors: ErrConfig, ErrPlaintext, ErrOtherNode, ErrFormat, ErrDamaged, or the
+// system's.
 func Open(cfg Config, f *fsm.FSM, st *store.Store) (*Node, error) {
 	cfg = cfg.withDefaults()
 	if err := cfg.validate(); err != nil {
@@ -110,6 +112,39 @@ func Open(cfg Config, f *fsm.FSM, st *store.Store) (*Node, error) {
 		n.addr = cfg.ClusterAddr // it may be a host name, which stays valid when the IP address changes
 	}
 	return n, nil
+}
+
+// logPath returns the file of the Raft log.
+func (c *Config) logPath() string { return filepath.Join(c.DataDir, raftlog.FileName) }
+
+func (c *Config) logOptions() raftlog.Options {
+	return raftlog.Options{Dir: c.DataDir, Memory: c.Memory, Open: c.OpenLog, Wrap: c.WrapLog}
+}
+
+// openLog opens the Raft log of a node that does not run.
+func (c *Config) openLog() (*raftlog.Log, *raftlog.Stable, error) {
+	logs, stable, err := raftlog.Open(c.logOptions())
+	if err != nil {
+		return nil, nil, fmt.Errorf("cluster: %w", err)
+	}
+	return logs, stable, nil
+}
+
+// openLogs opens the Raft log and checks it together with the rest of the directory.
+func (n *Node) openLogs() (err error) {
+	o := n.cfg.logOptions()
+	o.Snapshot = n.store.SnapshotMeta
+	o.NoVote = func() uint64 { return n.ident.get().NoVote }
+	if n.cfg.ArchiveHoldBytes > 0 {
+		o.Needed, o.HeldBytes = n.neededByArchive, n.cfg.ArchiveHoldBytes
+	}
+	if n.logs, n.stable, err = raftlog.Open(o); err != nil {
+		return fmt.Errorf("cluster: %w", err)
+	}
+	if err := n.checkState(); err != nil {
+		return errors.Join(err, n.logs.Close())
+	}
+	return nil
 }
 
 // checkState refuses a directory whose parts do not belong together. Each part can be lost or
@@ -234,7 +269,7 @@ func (n *Node) Start() error {
 	n.followFiles()
 	n.watchLeadership(notify)
 	for _, loop := range []func(){
-		n.prop.run, n.observeLeader, n.leaderChores, n.snapshotLoop, n.watch, n.gossipLoop, n.identityLoop, n.catchUp, n.compareSettings,
+		n.prop.run, n.observeLeader, n.leaderChores, n.snapshotLoop, n.reclaimLoop, n.watch, n.gossipLoop, n.identityLoop, n.catchUp, n.compareSettings,
 		n.exchangeLoop, n.watchHeartbeats, n.compareLoop, n.measureDisk,
 		func() { n.join(d.Stage) },
 	} {
@@ -431,7 +466,7 @@ func (n *Node) shutdown(ctx context.Context) error {
 		errs := []error{n.raft.Shutdown().Error(), n.mux.close()}
 		n.server.wg.Wait()
 		n.trans.refuseHeartbeats()
-		stopped <- errors.Join(append(errs, n.logs.Close(), n.noteMove())...)
+		stopped <- errors.Join(append(errs, n.logs.Close())...)
 	})
 	select {
 	case err := <-stopped:

@@ -296,27 +296,7 @@ func TestLostDiskUnderAKnownNameIsRefused(t *testing.T) {
 }
 
 func TestDamagedDirectoriesAreRefused(t *testing.T) {
-	for _, kind := range []raftlog.Form{raftlog.Split, raftlog.Bolt} {
-		t.Run(string(kind), func(t *testing.T) { damageLog(t, kind) })
-	}
-}
-
-// logPath returns the file in dir that has the newest entries.
-func logPath(t *testing.T, dir string, kind raftlog.Form) string {
-	t.Helper()
-	if kind == raftlog.Bolt {
-		return kind.Path(dir)
-	}
-	segments, err := filepath.Glob(filepath.Join(kind.Path(dir), "*.wal"))
-	if err != nil || len(segments) == 0 {
-		t.Fatalf("no segments: %v", err)
-	}
-	return segments[len(segments)-1]
-}
-
-func damageLog(t *testing.T, kind raftlog.Form) {
 	c := testConfig(t, "solo")
-	c.logForm = kind
 	n, err := tryNode(t, c)
 	if err != nil {
 		t.Fatal(err)
@@ -334,10 +314,10 @@ func damageLog(t *testing.T, kind raftlog.Form) {
 		want   error
 	}{
 		{"another name", func(string) error { return nil }, ErrOtherNode},
-		{"log gone", func(d string) error { return os.Remove(logPath(t, d, kind)) }, ErrDamaged},
+		{"log gone", func(d string) error { return os.Remove(filepath.Join(d, raftlog.FileName)) }, ErrDamaged},
 		{"identity gone", func(d string) error { return os.Remove(filepath.Join(d, identityFile)) }, ErrDamaged},
 		{"identity altered", func(d string) error { return flip(filepath.Join(d, identityFile), `"stage":"member"`, 'X') }, ErrDamaged},
-		{"record altered", func(d string) error { return flip(logPath(t, d, kind), `{"x":1}`, 'y') }, ErrDamaged},
+		{"record altered", func(d string) error { return flip(filepath.Join(d, raftlog.FileName), `{"x":1}`, 'y') }, ErrDamaged},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			d := c

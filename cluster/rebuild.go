@@ -3,7 +3,6 @@ package cluster
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 
@@ -30,15 +29,12 @@ func Rebuild(cfg Config, stateDir string) error {
 	if d := id.get(); d.Stage != stageMember {
 		return fmt.Errorf("cluster: %w: the directory does not belong to a member", ErrDamaged)
 	}
-	path := cfg.logPath()
-	if err := finishSwap(path); err != nil {
+	fresh := cfg
+	fresh.DataDir = filepath.Join(cfg.DataDir, rebuildFolder)
+	if err := errors.Join(os.RemoveAll(fresh.DataDir), os.MkdirAll(fresh.DataDir, 0o700)); err != nil {
 		return err
 	}
-	fresh, err := cfg.beside(cfg.logForm)
-	if err != nil {
-		return err
-	}
-	if err := copyVote(&cfg, fresh); err != nil {
+	if err := copyVote(&cfg, &fresh); err != nil {
 		return err
 	}
 	// From here on, the directory must not be started in its old state.
@@ -48,17 +44,10 @@ func Rebuild(cfg Config, stateDir string) error {
 	if err := store.Discard(stateDir); err != nil {
 		return err
 	}
-	if err := swapLog(fresh.logPath(), path); err != nil {
+	if err := os.Rename(fresh.logPath(), cfg.logPath()); err != nil {
 		return err
 	}
 	return errors.Join(os.RemoveAll(fresh.DataDir), id.update(func(d *identityData) { d.Damaged = "" }))
-}
-
-// beside returns a copy of c with a new, empty folder in DataDir, for a log that is being created.
-func (c *Config) beside(form raftlog.Form) (*Config, error) {
-	made := *c
-	made.DataDir, made.logForm = filepath.Join(c.DataDir, rebuildFolder), form
-	return &made, errors.Join(os.RemoveAll(made.DataDir), os.MkdirAll(made.DataDir, 0o700))
 }
 
 // copyVote creates an empty log with the term and the vote of another one.
@@ -72,28 +61,6 @@ func copyVote(from, to *Config) error {
 		return errors.Join(err, old.Close())
 	}
 	return errors.Join(raftlog.CopyVote(oldVote, vote), made.Close(), old.Close())
-}
-
-// swapLog replaces the log at path with the one at made. Both can be files or folders.
-func swapLog(made, path string) error {
-	if err := os.Rename(path, path+".old"); err != nil {
-		return err
-	}
-	if err := os.Rename(made, path); err != nil {
-		return err
-	}
-	return finishSwap(path)
-}
-
-// finishSwap finishes a swap that a crash has interrupted. If there is no new log, it restores the
-// old one.
-func finishSwap(path string) error {
-	if _, err := os.Lstat(path); errors.Is(err, fs.ErrNotExist) {
-		if _, err := os.Lstat(path + ".old"); err == nil {
-			return os.Rename(path+".old", path)
-		}
-	}
-	return os.RemoveAll(path + ".old")
 }
 
 // endRebuild lets the node vote again as soon as it has caught up.

@@ -3,9 +3,6 @@ package cluster
 import (
 	"errors"
 	"fmt"
-	"io/fs"
-	"os"
-	"path/filepath"
 
 	"github.com/hashicorp/raft"
 
@@ -61,20 +58,6 @@ func FoundRestored(cfg Config, cluster, origin string, st *store.Store) error {
 		return err
 	}
 	return id.update(func(d *identityData) { d.Stage, d.Cluster, d.Origin = stageMember, cluster, origin })
-}
-
-// StoredName returns the name of the node that a data directory belongs to, or "" when it does not
-// belong to a node yet. It returns ErrDamaged when the identity cannot be decoded.
-func StoredName(dir string) (string, error) {
-	raw, err := os.ReadFile(filepath.Join(dir, identityFile))
-	if errors.Is(err, fs.ErrNotExist) {
-		return "", nil
-	}
-	if err != nil {
-		return "", fmt.Errorf("cluster: identity: %w", err)
-	}
-	d, err := decodeIdentity(raw)
-	return d.Name, err
 }
 
 // checkOrigin prevents a restored copy from running beside the original cluster with the same

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"strings"
@@ -246,4 +247,41 @@ func TestSnapshotFromASilentLeaderIsGivenUp(t *testing.T) {
 	time.Sleep(50 * time.Millisecond) // so that the snapshot is on its way, most of the time
 	mustPut(t, leaderOf(t, nodes...), "b")
 	sameState(t, nodes...)
+}
+
+// A leader that is cut off appends entries that never commit. The next leader replaces them. The
+// log must open after that, with all that was acknowledged and nothing else.
+func TestLeaderLosesUncommittedEntriesAndRestarts(t *testing.T) {
+	t.Parallel()
+	nodes := trio(t, nil)
+	mustPut(t, leaderOf(t, nodes...), "before")
+	var old *testNode
+	var lost raft.Log
+	waitFor(t, "a leader with an entry of its own", func() bool {
+		old = leaderOf(t, nodes...)
+		isolate(old, others(old, nodes), true)
+		_, err := old.Propose(t.Context(), put("lost"))
+		if err == nil {
+			t.Fatal("a leader committed alone")
+		}
+		if old.logs.GetLog(old.raft.LastIndex(), &lost) == nil && bytes.Contains(lost.Data, []byte("/buckets/lost")) {
+			return true
+		}
+		isolate(old, others(old, nodes), false) // it had stepped down already
+		return false
+	})
+	rest := others(old, nodes)
+	mustPut(t, leaderOf(t, rest...), "after")
+	isolate(old, rest, false)
+	waitFor(t, "its entry to be replaced", func() bool {
+		var l raft.Log
+		return old.logs.GetLog(lost.Index, &l) == nil && l.Term > lost.Term
+	})
+	old.crash(t)
+	again := startNode(t, old.cfg)
+	ready(t, again)
+	if !has(t, again, "before") || !has(t, again, "after") || has(t, again, "lost") {
+		t.Error("the node does not have exactly the acknowledged writes")
+	}
+	sameState(t, append(rest, again)...)
 }

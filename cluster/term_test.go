@@ -3,15 +3,14 @@ package cluster
 import (
 	"errors"
 	"os"
-	"path/filepath"
 	"testing"
 )
 
 // If the Raft log of a member is lost, and its snapshot covers everything in its state, only the
 // missing term shows that its votes and the end of its log are gone.
 func TestMemberWithoutTermIsRefused(t *testing.T) {
-	for _, lost := range []string{"", "vote.db"} {
-		t.Run("lost: "+lost, func(t *testing.T) {
+	for name, lose := range map[string]func(string) error{"deleted": os.Remove, "emptied": func(path string) error { return os.Truncate(path, 0) }} {
+		t.Run(name, func(t *testing.T) {
 			c := testConfig(t, "solo")
 			n, err := tryNode(t, c)
 			if err != nil {
@@ -23,7 +22,7 @@ func TestMemberWithoutTermIsRefused(t *testing.T) {
 				t.Error(err)
 			}
 			n.stop(t)
-			if err := os.RemoveAll(filepath.Join(n.cfg.logPath(), lost)); err != nil {
+			if err := lose(n.cfg.logPath()); err != nil {
 				t.Fatal(err)
 			}
 			if n, err = tryNode(t, c); err == nil {

@@ -24,7 +24,7 @@ import (
 // The formats of messages and files. If a line here has to change, the format has changed and needs
 // a new version.
 func TestFormatsDoNotChange(t *testing.T) {
-	id, err := encodeIdentity(identityData{Format: 1, Name: "n1", ID: "u1", Cluster: "c1", Stage: stageMember, Bootstrap: []founder{{"n1", "u1", "a1"}}})
+	id, err := encodeIdentity(identityData{Format: identityFormat, Name: "n1", ID: "u1", Cluster: "c1", Stage: stageMember, Bootstrap: []founder{{"n1", "u1", "a1"}}})
 	if err != nil {
 		t.Fatal(err)
 	}

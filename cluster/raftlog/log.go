@@ -18,16 +18,19 @@ import (
 
 const checksumSize = 8
 
-// Log is Raft's log, with a checksum for each record and a limited cache of its newest entries. The
-// libraries below have no checksums, or do not check them when they read, so a flipped bit would be
-// read, applied and replicated.
+// truncateStep is how many entries one transaction removes from the beginning of the log. bolt has
+// one writer at a time, so an append waits for a whole step.
+const truncateStep = 512
+
+// Log is Raft's log, with a checksum for each record and a limited cache of its newest entries. bolt
+// has no checksums for its values, so a flipped bit would be read, applied and replicated.
 //
 // The checksum is stored at the end of the entry's Extensions and removed when the entry is read.
 // Entries share their Data with the cache, so it must not be changed.
 type Log struct {
 	inner    raft.LogStore
 	end      func() error // closes inner and the stable store
-	mark     *mark        // only with the WAL
+	file     *file        // is below inner; nil: the log is not in a file
 	cache    cache
 	sizes    sizes
 	needed   func() uint64
@@ -69,7 +72,7 @@ func (s *Log) HeldFrom() uint64 { return s.sizes.first() }
 // the log.
 func (s *Log) Stop() { close(s.closing) }
 
-// Close records where the log ends, and closes the log and the stable store.
+// Close closes the log and the stable store.
 func (s *Log) Close() error { return s.end() }
 
 // FirstIndex is part of raft.LogStore.
@@ -79,8 +82,8 @@ func (s *Log) FirstIndex() (uint64, error) { return s.inner.FirstIndex() }
 func (s *Log) LastIndex() (uint64, error) { return s.inner.LastIndex() }
 
 // IsMonotonic is part of raft.MonotonicLogStore. It returns true, so that Raft deletes the whole
-// log when it installs a snapshot. The WAL cannot have gaps. And entries before a gap may never
-// have been acknowledged by a majority; Raft would still send them to other nodes.
+// log when it installs a snapshot. Entries before a gap may never have been acknowledged by a
+// majority; Raft would still send them to other nodes.
 func (s *Log) IsMonotonic() bool { return true }
 
 // GetLog is part of raft.LogStore. It returns fsm.ErrCorrupt when the checksum of the entry is
@@ -93,13 +96,6 @@ func (s *Log) GetLog(index uint64, l *raft.Log) error {
 }
 
 func (s *Log) read(index uint64, l *raft.Log) error {
-	if s.mark != nil { // the WAL still returns deleted entries if they are in its newest segment
-		if first, err := s.inner.FirstIndex(); err != nil {
-			return err
-		} else if index < first {
-			return raft.ErrLogNotFound // Raft compares this error, so it must not be wrapped
-		}
-	}
 	*l = raft.Log{} // the decoder does not reset fields that it does not find
 	if err := s.inner.GetLog(index, l); err != nil {
 		return err
@@ -149,14 +145,7 @@ func (s *Log) StoreLogs(logs []*raft.Log) error {
 	}
 	s.storing.Store(time.Now().UnixNano())
 	defer s.storing.Store(0)
-	var closing chan struct{}
-	if s.headless {
-		// Raft still remembers the old end of the log when the append after a deletion fails. It
-		// would then accept no more entries, and would tell a leader with the same old end that it
-		// has entries which are gone. So this append is repeated until it succeeds.
-		closing = s.closing
-	}
-	if err := insist(closing, func() error { return s.inner.StoreLogs(stored) }); err != nil {
+	if err := s.append(stored); err != nil {
 		return fmt.Errorf("append to the Raft log: %w", err)
 	}
 	s.headless = false
@@ -166,32 +155,39 @@ func (s *Log) StoreLogs(logs []*raft.Log) error {
 		s.sizes.add(l)
 	}
 	s.cache.add(logs)
-	// The entries are stored, so this must not return an error: Raft would append them again.
-	return insist(s.closing, func() error { return s.mark.stored(logs[len(logs)-1].Index) })
+	return nil
 }
 
-// insistPause is the time between two attempts of a write that must not fail.
-const insistPause = 20 * time.Millisecond
+// retryPause is the time between two attempts of an append that must not fail.
+const retryPause = 20 * time.Millisecond
 
-// insist repeats a write that must not fail until it succeeds or the node closes. If closing is
-// nil, it tries only once. While it repeats the write, the watchdog sees a disk that hangs.
-func insist(closing <-chan struct{}, write func() error) error {
-	err := write()
-	for err != nil && closing != nil {
+// append stores entries. After an error, Raft assumes that the log ends where it did before. If
+// that is not true, the append is repeated until it succeeds or the node closes, and the watchdog
+// sees a disk that hangs. There are two such cases:
+//
+//   - The end was deleted just before. Raft would accept no more entries, and would tell a leader
+//     with the same old end that it has entries which are gone.
+//   - bolt's last sync failed, and the entries are in the file all the same. They would stay behind
+//     those of a later term.
+func (s *Log) append(logs []*raft.Log) error {
+	for {
+		err := s.inner.StoreLogs(logs)
+		if err == nil {
+			return nil
+		}
+		if last, unknown := s.inner.LastIndex(); !s.headless && unknown == nil && last < logs[0].Index {
+			return err
+		}
 		select {
-		case <-time.After(insistPause):
-			err = write()
-		case <-closing:
+		case <-time.After(retryPause):
+		case <-s.closing:
 			return err
 		}
 	}
-	return err
 }
 
-// DeleteRange is part of raft.LogStore. When the log is truncated behind a snapshot, it keeps
-// entries that are still needed. Raft copes with that, because it always asks the log where it
-// begins. The number of entries that Raft is told to keep cannot be used for this, because Raft
-// counts from the end that the log has when it is truncated.
+// DeleteRange is part of raft.LogStore. The beginning of the log is left to Truncate. Any other
+// range is deleted in one transaction, so that a crash cannot leave a part of it.
 func (s *Log) DeleteRange(from, to uint64) error {
 	first, err := s.inner.FirstIndex()
 	if err != nil {
@@ -201,14 +197,8 @@ func (s *Log) DeleteRange(from, to uint64) error {
 	if err != nil {
 		return err
 	}
-	if to < last {
-		if s.needed != nil && from <= first {
-			to = min(to, s.needed()-1)
-		}
-		if to < from {
-			return nil
-		}
-		return s.remove(from, to)
+	if from <= first && to < last {
+		return s.Truncate(to)
 	}
 	if s.snapshot != nil {
 		if snap, ok := s.snapshot(); ok && from <= snap.Index {
@@ -222,11 +212,42 @@ func (s *Log) DeleteRange(from, to uint64) error {
 	return nil
 }
 
-func (s *Log) remove(from, to uint64) error {
-	s.cache.drop(to)
-	if err := s.mark.deleting(s.inner, from, to); err != nil {
+// Truncate removes the entries up to the index to, which a snapshot must cover. It keeps the last
+// entry, and those that are still needed (Options.Needed). Raft copes with that, because it always
+// asks the log where it begins. The number of entries that Raft is told to keep cannot be used for
+// this, because Raft counts from the end that the log has when it is truncated.
+func (s *Log) Truncate(to uint64) error {
+	first, err := s.inner.FirstIndex()
+	if err != nil {
 		return err
 	}
+	last, err := s.inner.LastIndex()
+	if err != nil || first == 0 || last == 0 {
+		return err
+	}
+	if to = min(to, last-1); s.needed != nil {
+		to = min(to, s.needed()-1)
+	}
+	for ; first <= to; first += truncateStep {
+		if err := s.remove(first, min(to, first+truncateStep-1)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Shrink gives the space of removed entries back to the file system, which bolt never does. room is
+// the free space of the disk, in bytes. Shrink does nothing if there is little to gain, or too much
+// to copy. Appends wait for it. After any error but ErrLost, the log works as before.
+func (s *Log) Shrink(room int64) error {
+	if s.file == nil {
+		return nil
+	}
+	return s.file.shrink(room)
+}
+
+func (s *Log) remove(from, to uint64) error {
+	s.cache.drop(to)
 	return s.inner.DeleteRange(from, to)
 }
 
@@ -240,9 +261,6 @@ func (s *Log) Verify(floor uint64) error {
 	}
 	last, err := s.LastIndex()
 	if err != nil {
-		return err
-	}
-	if err := s.mark.check(last); err != nil {
 		return err
 	}
 	if first > floor+1 {
@@ -259,7 +277,7 @@ func (s *Log) Verify(floor uint64) error {
 		}
 		s.sizes.add(&l)
 	}
-	return s.mark.verified(last)
+	return nil
 }
 
 // DropStale removes the rest of a log that a snapshot from another node has replaced: entries that

@@ -12,13 +12,11 @@ import (
 )
 
 type memStable struct {
-	raft.StableStore
 	v []byte
 }
 
-func (m *memStable) Set(_, v []byte) error          { m.v = v; return nil }
-func (m *memStable) Get(_ []byte) ([]byte, error)   { return m.v, nil }
-func (m *memStable) SetUint64([]byte, uint64) error { return errors.New("not used") }
+func (m *memStable) Set(_, v []byte) error        { m.v = v; return nil }
+func (m *memStable) Get(_ []byte) ([]byte, error) { return m.v, nil }
 
 func TestChecksumsDetectEveryChange(t *testing.T) {
 	inner := raft.NewInmemStore()
@@ -170,8 +168,5 @@ func TestFormatsDoNotChange(t *testing.T) {
 	}
 	if got := hex.EncodeToString(stable.v); got != "0000000000000005fd3b138e7258d465" {
 		t.Errorf("a stable value: %s", got)
-	}
-	if Split != "wal+bolt" || Bolt != "bolt" || WAL != "wal" {
-		t.Error("the identities of existing nodes use the old names of these forms")
 	}
 }

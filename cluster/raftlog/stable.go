@@ -6,7 +6,6 @@ import (
 	"fmt"
 
 	"github.com/cespare/xxhash/v2"
-	"github.com/hashicorp/raft"
 
 	"quinto/fsm"
 )
@@ -22,9 +21,15 @@ const (
 // ErrNotSet is the error for a key that was never set. Raft recognises it by its text.
 var ErrNotSet = errors.New("not found")
 
+// keyValues is the part of raft.StableStore that Stable builds on.
+type keyValues interface {
+	Set(key, val []byte) error
+	Get(key []byte) ([]byte, error)
+}
+
 // Stable stores Raft's term and vote, with a checksum for each key.
 type Stable struct {
-	inner raft.StableStore
+	inner keyValues
 	// noVote returns the last term in which this node must not vote. nil: it can always vote.
 	noVote func() uint64
 }
@@ -37,7 +42,7 @@ func (s *Stable) Set(key, val []byte) error {
 // Get is part of raft.StableStore. For a missing key it returns ErrNotSet.
 func (s *Stable) Get(key []byte) ([]byte, error) {
 	v, err := s.inner.Get(key)
-	if err == nil && v == nil || err != nil && err.Error() == ErrNotSet.Error() { // the WAL reports a missing key in the first way, bolt in the second
+	if err != nil && err.Error() == ErrNotSet.Error() {
 		return nil, ErrNotSet
 	}
 	if err != nil {
@@ -95,4 +100,19 @@ func (s *Stable) voted() error {
 		return err
 	}
 	return errVoted
+}
+
+// CopyVote copies the term and the vote from old to made, because a node that has forgotten its
+// vote could vote twice. It returns ErrDamaged when old has no term.
+func CopyVote(old, made *Stable) (err error) {
+	for _, key := range stableKeys {
+		v, getErr := old.Get([]byte(key))
+		switch {
+		case getErr == nil:
+			err = errors.Join(err, made.Set([]byte(key), v))
+		case !errors.Is(getErr, ErrNotSet) || key == TermKey:
+			err = errors.Join(err, fmt.Errorf("%w: %s: %w", ErrDamaged, key, getErr))
+		}
+	}
+	return err
 }

@@ -77,7 +77,7 @@ func (f *adminFlags) load(c *cobra.Command) (*config.Config, error) {
 		return nil, err
 	}
 	o.Path = path
-	return config.Load(o)
+	return loadChecked(o)
 }
 
 // options returns the options for a node that this process opens itself.

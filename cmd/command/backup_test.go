@@ -209,7 +209,7 @@ func TestKilledRestoreCanBeRepeated(t *testing.T) {
 	good(t, "backup", "--ini", ini, "--data", filepath.Join(dir, "old"), "--to", archive)
 	restore := []string{"restore", "--ini", ini, "--data", data, "--from", archive}
 	good(t, restore...)
-	for _, kept := range [][]string{{}, {"db"}, {"db", "raft"}, {"db", "raft", "node", "name"}} {
+	for _, kept := range [][]string{{}, {"db"}, {"db", "raft.db"}, {"db", "raft.db", "node", "name"}} {
 		all, err := os.ReadDir(data)
 		if err != nil {
 			t.Fatal(err)

@@ -299,7 +299,7 @@ func TestBadStart(t *testing.T) {
 			t.Log(stderr)
 		})
 	}
-	if begun, err := filepath.Glob(filepath.Join(data, "*", "raft")); err != nil || len(begun) > 0 {
+	if begun, err := filepath.Glob(filepath.Join(data, "*", "raft.db")); err != nil || len(begun) > 0 {
 		t.Errorf("a refused start created a log: %v %v", begun, err)
 	}
 }

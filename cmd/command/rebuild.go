@@ -54,7 +54,7 @@ func rebuildCommand() *cobra.Command {
 // deletes it.
 func (r *remote) rebuild(ctx context.Context, c *config.Config) (string, error) {
 	dir := c.Cluster.DataDir
-	name, err := cluster.StoredName(dir)
+	name, err := cluster.NameOf(dir)
 	if err == nil && name == "" {
 		err = fmt.Errorf("data folder %q does not belong to a node", dir)
 	}

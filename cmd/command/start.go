@@ -20,6 +20,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"quinto/api"
+	"quinto/cluster"
 	"quinto/internal/config"
 	"quinto/internal/node"
 	"quinto/plugins"
@@ -236,6 +237,19 @@ func settingsFile(o *config.Options, dataGiven bool) (string, error) {
 	return "", nil
 }
 
+// loadChecked loads the settings, and refuses a data folder of another format. Every command begins
+// with it, so that nothing is written to such a folder.
+func loadChecked(o config.Options) (*config.Config, error) {
+	c, err := config.Load(o)
+	if err != nil || c.Memory {
+		return c, err
+	}
+	if _, err := cluster.NameOf(c.Cluster.DataDir); errors.Is(err, cluster.ErrFormat) {
+		return nil, err
+	}
+	return c, nil
+}
+
 // loadConfig loads the file that settingsFile finds. If there is none, this is a first start, and
 // it writes one to the data folder.
 func loadConfig(o config.Options) (c *config.Config, first bool, err error) {
@@ -243,7 +257,7 @@ func loadConfig(o config.Options) (c *config.Config, first bool, err error) {
 	if o.Path, err = settingsFile(&o, dataGiven); err != nil {
 		return nil, false, err
 	}
-	if c, err = config.Load(o); err != nil || o.Path != "" {
+	if c, err = loadChecked(o); err != nil || o.Path != "" {
 		return c, false, err
 	}
 	if !c.Cluster.Alone() && c.Auth.UserIDSecret == "" {

@@ -25,16 +25,13 @@ type Edit struct {
 	Module, File, Old, New string
 }
 
-const (
-	raftModule    = "github.com/hashicorp/raft"
-	raftWALModule = "github.com/hashicorp/raft-wal"
-)
+const raftModule = "github.com/hashicorp/raft"
 
 // All returns the faults that every test of clusters must find.
 func All() []*Mutant {
 	return []*Mutant{
 		{Name: "fsync-skipped", What: "the Raft log is not synced to disk", Edits: []Edit{
-			{Module: raftWALModule, File: "fs/file.go", Old: "if err := f.File.Sync(); err != nil {", New: "if err := error(nil); err != nil {"},
+			{File: "cluster/raftlog/file.go", Old: "raftboltdb.Options{Path: f.path,", New: "raftboltdb.Options{NoSync: true, Path: f.path,"},
 		}},
 		{Name: "acknowledged-before-commit", What: "an entry counts as committed when the leader alone has it", Edits: []Edit{
 			{Module: raftModule, File: "commitment.go", Old: "matched[(len(matched)-1)/2]", New: "matched[len(matched)-1]"},

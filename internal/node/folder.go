@@ -57,9 +57,6 @@ func NameOf(c *config.Config) (string, error) {
 	if !errors.Is(err, fs.ErrNotExist) {
 		return "", fmt.Errorf("data folder: %w", err)
 	}
-	if name, err := cluster.StoredName(c.Cluster.DataDir); err != nil || name != "" {
-		return name, err // the command line set it
-	}
 	random := make([]byte, 4)
 	rand.Read(random) // never fails: crypto/rand would end the program
 	name := "node-" + hex.EncodeToString(random)

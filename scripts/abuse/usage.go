@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"quinto/cluster/raftlog"
 	"quinto/internal/servers"
 	"quinto/internal/testcluster"
 )
@@ -39,7 +40,7 @@ func measureNode(n *testcluster.Node) (u usage) {
 		}
 		if info, err := e.Info(); err == nil {
 			u.disk += info.Size()
-			if filepath.Base(filepath.Dir(path)) == "raft" {
+			if e.Name() == raftlog.FileName {
 				u.log += info.Size()
 			}
 		}

@@ -32,7 +32,7 @@ var duties = []struct {
 	{"flushes and compactions", []string{"github.com/cockroachdb/pebble/v2.(*DB).compact", "github.com/cockroachdb/pebble/v2.(*DB).flush", "github.com/cockroachdb/pebble/v2/sstable.(*RawColumnWriter).drainWriteQueue"}},
 	{"applying entries to the state", []string{"quinto/fsm.(*FSM).Apply"}},
 	{"reading from the store", []string{"github.com/cockroachdb/pebble/v2."}},
-	{"writing Raft's log", []string{"github.com/hashicorp/raft-wal."}},
+	{"writing Raft's log", []string{"github.com/hashicorp/raft-boltdb/v2."}},
 	{"Raft", []string{"github.com/hashicorp/raft.(*raftState)", "github.com/hashicorp/raft.(*Raft)", "github.com/hashicorp/raft.(*NetworkTransport)", "github.com/hashicorp/raft.(*netPipeline)"}},
 	{"deciding writes, on the leader", []string{"quinto/api/resource.(*Service).onLeader"}},
 	{"between the nodes", []string{"quinto/cluster."}},

@@ -35,7 +35,7 @@ const (
 // dataFiles and certFiles are all kinds of persistent files of a node.
 var (
 	dataFiles = map[string]string{
-		"wal segment": "raft/*.wal", "wal-meta.db": "raft/wal-meta.db", "raft/vote.db": "raft/vote.db", "node": "node", "db/CURRENT": "db/CURRENT",
+		"raft.db": "raft.db", "node": "node", "db/CURRENT": "db/CURRENT",
 		"MANIFEST": "db/*/MANIFEST-*", "OPTIONS": "db/*/OPTIONS-*", "marker": "db/*/marker.*", "sst": "db/*/*.sst",
 	}
 	certFiles = map[string]string{"ca.pem": "ca.pem", "certificate": "n*.pem", "private key": "n*.key", "gossip.key": "gossip.key"}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -174,6 +175,7 @@ func spoil(r *rand.Rand, path string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	used := max(len(bytes.TrimRight(data, "\x00")), 1) // bolt grows its file by 16 MiB at a time
 	what := r.IntN(100)
 	switch {
 	case len(data) == 0 || what < 6:
@@ -181,12 +183,12 @@ func spoil(r *rand.Rand, path string) (string, error) {
 	case what < 10:
 		return "emptied", os.Truncate(path, 0)
 	case what < 20:
-		n := r.IntN(len(data))
+		n := r.IntN(used)
 		return fmt.Sprintf("cut at %d of %d", n, len(data)), os.Truncate(path, int64(n))
 	}
 	at := 0
-	for range 50 { // mostly where something is: files are preallocated
-		if at = r.IntN(len(data)); data[at] != 0 {
+	for range 50 { // mostly where something is
+		if at = r.IntN(used); data[at] != 0 {
 			break
 		}
 	}

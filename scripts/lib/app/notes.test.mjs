@@ -37,8 +37,8 @@ async function places(world, cluster) {
   for (const node of cluster.nodes) await node.kill();
   for (const { name, folder } of cluster.nodes) {
     const files = filesIn(join(folder, "data"));
-    all[`Raft log of ${name}`] = files.filter((path) => path.includes("/raft/"));
-    all[`data of ${name}`] = files.filter((path) => !path.includes("/raft/"));
+    all[`Raft log of ${name}`] = files.filter((path) => path.endsWith("/raft.db"));
+    all[`data of ${name}`] = files.filter((path) => !path.endsWith("/raft.db"));
     all[`messages of ${name}`] = [join(folder, "log")];
   }
   return all;

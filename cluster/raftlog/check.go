@@ -40,29 +40,26 @@ type boltMeta struct {
 	free, txid uint64 // page of the list of free pages, or boltNoFreelist
 }
 
-// boltLogBuckets and walMetaBuckets are the buckets of the two files, with the keys that each may
-// have. nil allows any key. A bucket or key whose name was damaged would otherwise look as if it
-// had never been written: an empty log, or no vote.
+// boltBuckets are the buckets of raft-boltdb, with the keys that each may have. nil allows any key.
+// A bucket or key whose name was damaged would otherwise look as if it had never been written: an
+// empty log, or no vote.
 var (
-	boltLogBuckets = map[string][]string{"logs": nil, "conf": stableKeys}
-	walMetaBuckets = map[string][]string{"wal-meta": {"m"}, "stable": stableKeys}
-	stableKeys     = []string{TermKey, LastVoteKey, votedForKey, markKey}
+	boltBuckets = map[string][]string{"logs": nil, "conf": stableKeys}
+	stableKeys  = []string{TermKey, LastVoteKey, votedForKey}
 )
 
 // boltChecker walks through a file. seen detects loops and pages that are used twice.
 type boltChecker struct {
-	file    io.ReaderAt
-	meta    boltMeta
-	buckets map[string][]string
-	seen    map[uint64]bool
-	found   int // number of buckets
+	file  io.ReaderAt
+	meta  boltMeta
+	seen  map[uint64]bool
+	found int // number of buckets
 }
 
 // checkBolt returns ErrDamaged if the bolt file at path is damaged. A missing file is fine, because
-// it will be created. If fresh is true, a file that is empty or has no buckets is fine too, because
-// a crash may leave it like that. Free pages are not checked, as they have no effect. The caller
-// has to check the values.
-func checkBolt(path string, buckets map[string][]string, fresh bool) error {
+// it will be created. So is a file that is empty or has no buckets, because a crash may leave it
+// like that. Free pages are not checked, as they have no effect. The caller has to check the values.
+func checkBolt(path string) error {
 	f, err := os.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -72,13 +69,13 @@ func checkBolt(path string, buckets map[string][]string, fresh bool) error {
 	}
 	defer f.Close()
 	info, err := f.Stat()
-	if err != nil || fresh && info.Size() == 0 {
+	if err != nil || info.Size() == 0 {
 		return err
 	}
-	c := &boltChecker{file: f, buckets: buckets, seen: map[uint64]bool{}}
+	c := &boltChecker{file: f, seen: map[uint64]bool{}}
 	err = c.check(info.Size())
-	if err == nil && c.found != len(buckets) && (c.found > 0 || !fresh) {
-		err = fmt.Errorf("it has %d of %d buckets", c.found, len(buckets))
+	if err == nil && c.found > 0 && c.found != len(boltBuckets) {
+		err = fmt.Errorf("it has %d of %d buckets", c.found, len(boltBuckets))
 	}
 	if err != nil {
 		return fmt.Errorf("%w: %q: %w", ErrDamaged, path, err)
@@ -86,7 +83,19 @@ func checkBolt(path string, buckets map[string][]string, fresh bool) error {
 	return nil
 }
 
-func (c *boltChecker) check(size int64) error {
+// boltBytes returns how much of the bolt file at path has ever been used, free pages included.
+func boltBytes(path string) (int64, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return 0, err
+	}
+	defer f.Close()
+	c := &boltChecker{file: f}
+	err = c.readNewestMeta()
+	return int64(c.meta.high) * c.meta.pageSize, err
+}
+
+func (c *boltChecker) readNewestMeta() error {
 	m0, err := c.readMeta(0, 0)
 	if err != nil {
 		return err
@@ -102,6 +111,13 @@ func (c *boltChecker) check(size int64) error {
 	}
 	if c.meta = m0; m1.txid > m0.txid {
 		c.meta = m1
+	}
+	return nil
+}
+
+func (c *boltChecker) check(size int64) error {
+	if err := c.readNewestMeta(); err != nil {
+		return err
 	}
 	if size < int64(c.meta.high)*c.meta.pageSize {
 		return fmt.Errorf("%d bytes are too few for %d pages", size, c.meta.high)
@@ -257,7 +273,7 @@ func (c *boltChecker) leaf(id uint64, flags uint32, key, value []byte, bucket *b
 		}
 		return nil
 	}
-	keys, known := c.buckets[string(key)]
+	keys, known := boltBuckets[string(key)]
 	if flags != 1 || !known || len(value) < boltBucketHead {
 		return fmt.Errorf("bad bucket %q in page %d", key, id)
 	}

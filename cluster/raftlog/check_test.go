@@ -53,15 +53,11 @@ func content(t *testing.T, o Options) (string, error) {
 	return b.String(), nil
 }
 
-// madeLog creates a log with some history. It returns the log's options, the path of one of its
-// bolt files, and the log's content. file is the name of the bolt file. If it is empty, the log has
-// the form of older programs.
-func madeLog(t *testing.T, file string) (Options, string, string) {
+// madeLog creates a log with some history. It returns the log's options, the path of its file, and
+// its content. The file ends with its last page.
+func madeLog(t *testing.T) (Options, string, string) {
 	t.Helper()
-	o := Options{Dir: t.TempDir(), Form: Split}
-	if file == "" {
-		o.Form = Bolt
-	}
+	o := Options{Dir: t.TempDir()}
 	logs, stable, err := Open(o)
 	if err != nil {
 		t.Fatal(err)
@@ -83,78 +79,66 @@ func madeLog(t *testing.T, file string) (Options, string, string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return o, filepath.Join(o.Form.Path(o.Dir), file), all
+	path := filepath.Join(o.Dir, FileName)
+	used, err := boltBytes(path)
+	if err = errors.Join(err, os.Truncate(path, used)); err != nil {
+		t.Fatal(err)
+	}
+	return o, path, all
 }
 
-// Whatever is damaged in a bolt file: either the log is refused as damaged, or it returns exactly
-// what was stored. bolt must not crash, and no entry and no vote may be lost. If the process dies
-// in this test, it dies in bolt. vote.db is opened in the same way as the file of older programs.
+// Whatever is damaged in the file: either the log is refused as damaged, or it returns exactly what
+// was stored. bolt must not crash, and no entry and no vote may be lost. If the process dies in
+// this test, it dies in bolt.
 func TestDamagedBoltFileIsRefused(t *testing.T) {
 	t.Parallel()
-	for file, times := range map[string]int{"": 200, walMetaFile: 60} {
-		t.Run(file, func(t *testing.T) {
-			o, path, want := madeLog(t, file)
-			whole, err := os.ReadFile(path)
-			if err != nil {
-				t.Fatal(err)
+	o, path, want := madeLog(t)
+	whole, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := rand.New(rand.NewPCG(5, 5))
+	refused := 0
+	for n := range 400 {
+		bad := bytes.Clone(whole)
+		var how string
+		at := 1 + r.IntN(len(bad)-1) // an empty file looks new, and the node refuses it
+		switch n % 10 {
+		case 0:
+			bad, how = bad[:at], fmt.Sprintf("cut at %d", at)
+		case 1:
+			at = at / 4096 * 4096
+			clear(bad[at:min(at+4096, len(bad))])
+			how = fmt.Sprintf("zeroes at %d", at)
+		default:
+			if n%2 == 0 { // where a page says what it is
+				at = at/4096*4096 + r.IntN(128)
 			}
-			r := rand.New(rand.NewPCG(5, 5))
-			refused := 0
-			for n := range times {
-				bad := bytes.Clone(whole)
-				var how string
-				at := r.IntN(len(bad))
-				switch n % 10 {
-				case 0:
-					bad, how = bad[:at], fmt.Sprintf("cut at %d", at)
-				case 1:
-					at = at / 4096 * 4096
-					clear(bad[at:min(at+4096, len(bad))])
-					how = fmt.Sprintf("zeroes at %d", at)
-				default:
-					if n%2 == 0 { // where a page says what it is
-						at = at/4096*4096 + r.IntN(128)
-					}
-					bad[at] ^= 1 << r.IntN(8)
-					how = fmt.Sprintf("a bit at %d", at)
-				}
-				if n == 0 {
-					bad, how = nil, "empty"
-				}
-				if len(bad) == 0 && file != walMetaFile { // the log looks new, and the node refuses it
-					continue
-				}
-				// Use a new folder each time, because the WAL keeps a file locked after it has
-				// refused it.
-				again := o
-				again.Dir = filepath.Join(t.TempDir(), "again")
-				rel, err := filepath.Rel(o.Dir, path)
-				err = errors.Join(err, os.CopyFS(again.Dir, os.DirFS(o.Dir)), os.WriteFile(filepath.Join(again.Dir, rel), bad, 0o600))
-				if err != nil {
-					t.Fatal(err)
-				}
-				got, err := content(t, again)
-				if err := os.RemoveAll(again.Dir); err != nil {
-					t.Fatal(err)
-				}
-				if err != nil {
-					refused++
-				} else if got != want {
-					t.Fatalf("%s: the log was opened, but its content is different: %d bytes, want %d", how, len(got), len(want))
-				}
-			}
-			if t.Logf("%d refused", refused); refused < 5 {
-				t.Errorf("only %d were refused", refused)
-			}
-		})
+			bad[at] ^= 1 << r.IntN(8)
+			how = fmt.Sprintf("a bit at %d", at)
+		}
+		if err := os.WriteFile(path, bad, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		switch got, err := content(t, o); {
+		case errors.Is(err, ErrDamaged) || errors.Is(err, fsm.ErrCorrupt):
+			refused++
+		case err != nil:
+			t.Fatalf("%s: the error does not speak of damage: %v", how, err)
+		case got != want:
+			t.Fatalf("%s: the log was opened, but its content is different: %d bytes, want %d", how, len(got), len(want))
+		}
+	}
+	if t.Logf("%d refused", refused); refused < 100 {
+		t.Errorf("only %d were refused", refused)
 	}
 }
 
 // The check finds every flipped bit in the headers and the elements of reachable pages, and accepts
 // a file without damage.
 func TestBoltCheckKnowsEveryStructure(t *testing.T) {
-	_, path, _ := madeLog(t, "")
-	if err := checkBolt(path, boltLogBuckets, true); err != nil {
+	_, path, _ := madeLog(t)
+	if err := checkBolt(path); err != nil {
 		t.Fatal(err)
 	}
 	whole, err := os.ReadFile(path)
@@ -166,7 +150,7 @@ func TestBoltCheckKnowsEveryStructure(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer f.Close()
-	c := &boltChecker{file: f, buckets: boltLogBuckets, seen: map[uint64]bool{}}
+	c := &boltChecker{file: f, seen: map[uint64]bool{}}
 	if err := c.check(int64(len(whole))); err != nil {
 		t.Fatal(err)
 	}
@@ -174,7 +158,7 @@ func TestBoltCheckKnowsEveryStructure(t *testing.T) {
 		for bit := range 8 * (boltHeader + boltElement) {
 			bad := bytes.Clone(whole)
 			bad[int64(id)*c.meta.pageSize+int64(bit/8)] ^= 1 << (bit % 8)
-			d := &boltChecker{file: bytes.NewReader(bad), buckets: boltLogBuckets, seen: map[uint64]bool{}}
+			d := &boltChecker{file: bytes.NewReader(bad), seen: map[uint64]bool{}}
 			// A page that also claims the free page behind it loses nothing.
 			if err := d.check(int64(len(bad))); err == nil && (bit/8 < 12 || bit/8 >= 16) {
 				t.Fatalf("bit %d of page %d was not noticed", bit, id)
@@ -188,7 +172,7 @@ func TestBoltCheckKnowsEveryStructure(t *testing.T) {
 // and the checksum would still match.
 func TestEntryDoesNotKeepFieldsOfThePreviousOne(t *testing.T) {
 	t.Parallel()
-	o, path, _ := madeLog(t, "")
+	o, path, _ := madeLog(t)
 	data, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)

@@ -1,0 +1,181 @@
+package raftlog
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/hashicorp/raft"
+	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
+	"go.etcd.io/bbolt"
+	bolterrors "go.etcd.io/bbolt/errors"
+)
+
+const (
+	lockWait = time.Second // how long to wait for a file that another process has locked
+
+	// mappedBytes is the address space that is mapped from the start. Each time that bolt outgrows
+	// its mapping, appends wait for all readers and copy what they hold.
+	mappedBytes = 1 << 30
+
+	// A rewrite must gain minGainBytes. It copies at most maxCopiedBytes, because appends wait.
+	minGainBytes   = 1 << 20
+	maxCopiedBytes = 32 << 20
+
+	copySuffix = ".new" // of the file that a rewrite is filling
+)
+
+// ErrLost means that the log could not be opened again after Shrink. Nothing in it has changed, but
+// it is closed, so the node has to stop.
+var ErrLost = errors.New("the Raft log cannot be opened again")
+
+// file is the store of raft-boltdb, in a file that can be replaced by a smaller copy while Raft
+// uses it.
+type file struct {
+	path string
+
+	mu sync.RWMutex // is held exclusively while db is replaced or closed
+	db *raftboltdb.BoltStore
+	// named says that the name of the file is on the disk. bolt syncs only its content.
+	named atomic.Bool
+}
+
+func boltOptions() *bbolt.Options {
+	// With a synced list of free pages, each commit writes the whole list, and is seven times
+	// slower after a truncation.
+	o := &bbolt.Options{NoFreelistSync: true, FreelistType: bbolt.FreelistMapType, Timeout: lockWait}
+	if runtime.GOOS != "windows" && strconv.IntSize == 64 { // Windows grows a file to its mapping
+		o.InitialMmapSize = mappedBytes
+	}
+	return o
+}
+
+func (f *file) open() error {
+	if err := checkBolt(f.path); err != nil {
+		return err
+	}
+	db, err := raftboltdb.New(raftboltdb.Options{Path: f.path, BoltOptions: boltOptions()})
+	if errors.Is(err, bolterrors.ErrTimeout) {
+		err = errors.New("in use by another process")
+	}
+	if err != nil {
+		return fmt.Errorf("%q: %w", f.path, err)
+	}
+	f.db = db
+	f.named.Store(false)
+	_ = os.Remove(f.path + copySuffix) // of a rewrite that failed or crashed; it only takes space
+	return nil
+}
+
+func (f *file) close() error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.db.Close()
+}
+
+// shrink replaces the file by a copy without its free pages, if the copy takes at most half of room
+// bytes. A crash leaves the old file or the new one, which have the same content.
+func (f *file) shrink(room int64) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	free := int64(f.db.Stats().FreeAlloc)
+	if free < minGainBytes {
+		return nil
+	}
+	if all, err := boltBytes(f.path); err != nil || all-free > min(room/2, maxCopiedBytes) {
+		return err
+	}
+	err := f.db.Close()
+	if err == nil {
+		err = compact(f.path, f.path+copySuffix)
+	}
+	if err == nil {
+		err = os.Rename(f.path+copySuffix, f.path)
+	}
+	if again := f.open(); again != nil {
+		return errors.Join(err, fmt.Errorf("%w: %w", ErrLost, again))
+	}
+	return err
+}
+
+func compact(from, to string) error {
+	src, err := bbolt.Open(from, 0o600, &bbolt.Options{ReadOnly: true, Timeout: lockWait})
+	if err != nil {
+		return err
+	}
+	dst, err := bbolt.Open(to, 0o600, boltOptions())
+	if err != nil {
+		return errors.Join(err, src.Close())
+	}
+	return errors.Join(bbolt.Compact(dst, src, 0), dst.Close(), src.Close())
+}
+
+// write runs a change. Nothing is promised in a file whose name a loss of power could take back.
+func (f *file) write(change func() error) error {
+	f.mu.RLock()
+	defer f.mu.RUnlock()
+	if !f.named.Load() {
+		dir, err := vfs.Default.OpenDir(filepath.Dir(f.path))
+		if err != nil {
+			return err
+		}
+		if err := errors.Join(dir.Sync(), dir.Close()); err != nil {
+			return err
+		}
+		f.named.Store(true)
+	}
+	return change()
+}
+
+// FirstIndex is part of raft.LogStore.
+func (f *file) FirstIndex() (uint64, error) {
+	f.mu.RLock()
+	defer f.mu.RUnlock()
+	return f.db.FirstIndex()
+}
+
+// LastIndex is part of raft.LogStore.
+func (f *file) LastIndex() (uint64, error) {
+	f.mu.RLock()
+	defer f.mu.RUnlock()
+	return f.db.LastIndex()
+}
+
+// GetLog is part of raft.LogStore.
+func (f *file) GetLog(index uint64, l *raft.Log) error {
+	f.mu.RLock()
+	defer f.mu.RUnlock()
+	return f.db.GetLog(index, l)
+}
+
+// StoreLog is part of raft.LogStore.
+func (f *file) StoreLog(l *raft.Log) error { return f.StoreLogs([]*raft.Log{l}) }
+
+// StoreLogs is part of raft.LogStore.
+func (f *file) StoreLogs(logs []*raft.Log) error {
+	return f.write(func() error { return f.db.StoreLogs(logs) })
+}
+
+// DeleteRange is part of raft.LogStore.
+func (f *file) DeleteRange(from, to uint64) error {
+	return f.write(func() error { return f.db.DeleteRange(from, to) })
+}
+
+// Set is part of raft.StableStore.
+func (f *file) Set(key, val []byte) error {
+	return f.write(func() error { return f.db.Set(key, val) })
+}
+
+// Get is part of raft.StableStore.
+func (f *file) Get(key []byte) ([]byte, error) {
+	f.mu.RLock()
+	defer f.mu.RUnlock()
+	return f.db.Get(key)
+}

@@ -1,0 +1,107 @@
+package command
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+)
+
+// folderState describes each file and folder below dir.
+func folderState(t *testing.T, dir string) map[string]string {
+	t.Helper()
+	state := map[string]string{}
+	err := filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		info, err := e.Info()
+		if err == nil {
+			state[path] = fmt.Sprint(info.Size(), info.ModTime())
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return state
+}
+
+// Every command refuses the folder of a version before the first format, and writes nothing to it.
+func TestOlderFolderIsRefusedAndNotTouched(t *testing.T) {
+	t.Parallel()
+	data, other := t.TempDir(), filepath.Join(t.TempDir(), "other")
+	if err := errors.Join(unpack("testdata/older-datadir.tar.gz", data), os.Remove(filepath.Join(data, iniName))); err != nil {
+		t.Fatal(err) // without its settings, a start would write new ones
+	}
+	before := folderState(t, data)
+	for _, args := range [][]string{
+		{"start", "--port", "0"}, {"start", "--port", "0", "--name", "n1"},
+		{"backup", "--to", other}, {"export", "--to", other}, {"restore", "--from", other},
+		{"cluster", "recover", "--yes"}, {"cluster", "rebuild", "--http", "http://127.0.0.1:1"}, {"admin"},
+	} {
+		bad(t, ExitUsage, "from a version before the first release", append(args, "--data", data)...)
+		if after := folderState(t, data); !maps.Equal(before, after) {
+			t.Fatalf("%v changed the folder: %v, was %v", args, after, before)
+		}
+	}
+}
+
+// On a real disk that is full, writes get 507. After a deletion the space can be used again,
+// although neither the file of the log nor those of the store shrink by themselves.
+func TestFullDiskIsWritableAfterADeletion(t *testing.T) {
+	disk := os.Getenv("QUINTO_TEST_SMALL_DISK")
+	if disk == "" {
+		t.Skip("needs a small disk of its own: make e2e ONLY=full-disk")
+	}
+	p := startProgram(t, "--data", filepath.Join(disk, "data"), "--port", "0")
+	status := func(method, path, body string) int {
+		r, err := http.NewRequestWithContext(t.Context(), method, p.url+path, strings.NewReader(body))
+		if err != nil {
+			t.Fatal(err)
+		}
+		r.SetBasicAuth("alice", "secret")
+		r.Header.Set("Content-Type", "application/json")
+		answer, err := http.DefaultClient.Do(r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer answer.Body.Close()
+		return answer.StatusCode
+	}
+	post := func() int {
+		var noise strings.Builder // does not compress
+		for range 2000 {
+			noise.WriteString(rand.Text())
+		}
+		return status("POST", "buckets/b/collections/c/records", `{"data":{"noise":"`+noise.String()+`"}}`)
+	}
+	create := func() {
+		for _, path := range []string{"buckets/b", "buckets/b/collections/c"} {
+			until(t, "room for "+path, func() bool { return status("PUT", path, "{}") == http.StatusCreated })
+		}
+	}
+	create()
+	last, fitted := post(), 0
+	for ; last == http.StatusCreated && fitted < 10_000; fitted++ {
+		time.Sleep(2 * time.Millisecond) // a disk in memory is filled faster than any real one
+		last = post()
+	}
+	if last != http.StatusInsufficientStorage || fitted < 100 {
+		t.Fatalf("status %d after %d records", last, fitted)
+	}
+	if deleted := status("DELETE", "buckets/b", ""); deleted != http.StatusOK {
+		t.Fatalf("the deletion got %d", deleted)
+	}
+	create()
+	for range fitted / 2 {
+		until(t, "room for a record", func() bool { return post() == http.StatusCreated })
+	}
+}
