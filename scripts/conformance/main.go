@@ -4,6 +4,7 @@
 //	go run ./scripts/conformance --target kinto           compare Kinto with itself: proves the scenarios, must find nothing
 //	go run ./scripts/conformance --only-kinto -v          show what Kinto answers, for writing scenarios
 //	go run ./scripts/conformance --effects --redis … --smtp … --quinto bin/quinto   compare what kinto-redis and kinto-emailer send out
+//	go run ./scripts/conformance --record --quinto bin/quinto   record Kinto's answers to new and changed scenarios, for `go test`
 //	go run ./scripts/conformance --table                  write scripts/conformance/rules.md and docs/reference/differences-from-kinto.md
 //
 // The scenarios are text files; scenarios/README.md explains their form. The exit code is 0 if
@@ -35,6 +36,7 @@ type options struct {
 	killEvery                             time.Duration
 	spread                                *totals
 	onlyKinto, verbose, table, effects    bool
+	record, replay                        bool // replay: recordings answer, and no Kinto is started
 	sample, workers                       int
 	seed                                  uint64
 }
@@ -63,6 +65,7 @@ func parseFlags(args []string) (options, error) {
 	f.BoolVar(&o.onlyKinto, "only-kinto", false, "only send the requests to Kinto")
 	f.BoolVar(&o.verbose, "v", false, "show both answers to a request with differences (with --only-kinto: all answers)")
 	f.BoolVar(&o.table, "table", false, "write the tables of docs/ and do nothing else")
+	f.BoolVar(&o.record, "record", false, "run the scenarios that are new or changed, and keep Kinto's answers for go test")
 	f.BoolVar(&o.effects, "effects", false, "instead of scenarios: compare what kinto-redis and kinto-emailer send out; needs --quinto, --redis and --smtp")
 	f.StringVar(&o.redis, "redis", "", "the redis-server for --effects")
 	f.StringVar(&o.smtp, "smtp", "", "Python virtual environment with aiosmtpd for --effects")
@@ -116,6 +119,9 @@ func (o *options) complete() error {
 	if o.effects && (o.quinto == "" || o.redis == "" || o.smtp == "") {
 		return errors.New("--effects needs --quinto, --redis and --smtp")
 	}
+	if o.record && (o.backend != "memory" || o.run != "" || o.sample+o.generate > 0) {
+		return errors.New("--record chooses its scenarios itself, and uses the memory backend")
+	}
 	o.spread = &totals{}
 	if !o.table && !o.onlyKinto && (o.target == "") == (o.quinto == "") {
 		return errors.New("use one of --quinto PATH, --target URL, --target kinto, --only-kinto")
@@ -164,6 +170,9 @@ func run(ctx context.Context, args []string) (int, error) {
 			return 2, err
 		}
 		return 0, nil
+	}
+	if o.record {
+		return record(ctx, o, script.Scenarios, deviations)
 	}
 	var outcomes [][]Outcome
 	var stale []*Deviation

@@ -32,18 +32,23 @@ type group struct {
 }
 
 // bySettings groups scenarios by the settings of their servers. The largest group comes first,
-// because it takes longest.
-func bySettings(scenarios []*Scenario) []*group {
+// because it takes longest. With apart, each scenario that is marked alone has a group of its own,
+// and sees nothing that others have left; one that begins with a flush needs none.
+func bySettings(scenarios []*Scenario, apart bool) []*group {
 	groups := map[string]*group{}
 	for _, sc := range scenarios {
-		if groups[sc.Settings] == nil {
-			groups[sc.Settings] = &group{settings: sc.Settings}
+		key := sc.Settings
+		if apart && sc.Alone && sc.Requests[0].Target != "/__flush__" {
+			key += "\n" + sc.Name
 		}
-		groups[sc.Settings].scenarios = append(groups[sc.Settings].scenarios, sc)
+		if groups[key] == nil {
+			groups[key] = &group{settings: sc.Settings}
+		}
+		groups[key].scenarios = append(groups[key].scenarios, sc)
 	}
 	var all []*group
-	for _, settings := range sortedKeys(groups) {
-		all = append(all, groups[settings])
+	for _, key := range sortedKeys(groups) {
+		all = append(all, groups[key])
 	}
 	sort.SliceStable(all, func(i, j int) bool { return len(all[i].scenarios) > len(all[j].scenarios) })
 	return all
@@ -80,7 +85,7 @@ func runAll(ctx context.Context, o options, scenarios []*Scenario, deviations []
 			return nil, err
 		}
 	}
-	groups := append(drawn(o), bySettings(scenarios)...)
+	groups := append(drawn(o), bySettings(scenarios, o.record || o.replay)...)
 	runID := strconv.FormatInt(time.Now().UnixMilli()%(36*36*36*36*36), 36)
 	slots := make(chan struct{}, o.pairs)
 	var running sync.WaitGroup
@@ -128,10 +133,15 @@ func runGroup(ctx context.Context, o options, runID string, g *group, deviations
 		g.outcomes = suite.Run(ctx, g.scenarios)
 	}
 	g.chance = suite.Chance
-	if !p.kinto.program.Running() {
+	if !o.replay && !p.kinto.program.Running() {
 		return errReferenceEnded
 	}
-	return nil
+	if o.record {
+		for _, outcomes := range g.outcomes {
+			err = errors.Join(err, p.keep(outcomes))
+		}
+	}
+	return err
 }
 
 // errReferenceEnded means that Kinto ended before its scenarios did, so its answers are useless.
@@ -143,6 +153,9 @@ type pair struct {
 	target *Server // nil: there is only the reference
 	quinto bool
 	stops  []func() error
+
+	dir      string // working folder of both
+	provider string // URL of their OpenID provider, if they have one
 }
 
 // startPair starts both servers in their own folder. name is used for their databases.
@@ -151,7 +164,7 @@ func startPair(ctx context.Context, o options, name, settings string) (_ *pair, 
 	if err != nil {
 		return nil, err
 	}
-	p := &pair{stops: []func() error{func() error { return os.RemoveAll(dir) }}}
+	p := &pair{dir: dir, stops: []func() error{func() error { return os.RemoveAll(dir) }}}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, p.stop())
@@ -163,7 +176,11 @@ func startPair(ctx context.Context, o options, name, settings string) (_ *pair, 
 	if strings.Contains(settings, providerMark) {
 		url, end := startProvider()
 		settings = strings.ReplaceAll(settings, providerMark, url)
-		p.stops = append(p.stops, func() error { end(); return nil })
+		p.provider, p.stops = url, append(p.stops, func() error { end(); return nil })
+	}
+	if o.replay {
+		p.kinto = &process{Server: Server{Name: "recording", Base: recordedKinto}}
+		return p, p.startTarget(ctx, o, dir, settings)
 	}
 	dsn := ""
 	if o.backend == "postgresql" {
@@ -209,6 +226,7 @@ func (p *pair) startTarget(ctx context.Context, o options, dir, settings string)
 func (p *pair) suite(o options, runID string) *Suite {
 	return &Suite{
 		Kinto: p.kinto.Server, Target: p.target, IsQuinto: p.quinto, Workers: o.workers, RunID: runID, Backend: o.backend,
+		provider: p.provider,
 	}
 }
 

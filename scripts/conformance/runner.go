@@ -26,6 +26,8 @@ type Outcome struct {
 	Diffs     []Difference // unexplained differences
 	Deviation []*Deviation // deviations that explain the others
 	Ended     bool         // an intentional difference changed the stored data, so later requests are not compared
+
+	vars variables // of its scenario
 }
 
 // Suite runs scenarios against a reference and a target.
@@ -42,7 +44,9 @@ type Suite struct {
 	client *http.Client
 	alias  [2][]string // more addresses that may be in the answers of reference and target
 	trials int         // number of sequences that ran on this pair
-	shared sync.Mutex  // held while a list that all scenarios share is written; only used with PostgreSQL
+	shared sync.Mutex  // held while a list that all scenarios share is written; see lockShared
+
+	provider string // URL of the OpenID provider, for recorded answers
 }
 
 // Run returns the results in the order of the scenarios. Scenarios that are marked alone run
@@ -86,7 +90,8 @@ const maxRepeats = 10
 func (s *Suite) repeat(ctx context.Context, scenarios []*Scenario, outcomes [][]Outcome) {
 	repeats := 0
 	for i, sc := range scenarios {
-		if s.Target == nil || !differs(outcomes[i]) || repeats == maxRepeats {
+		// A recording has fixed names, which are taken on this server now.
+		if s.Target == nil || sc.recorded != nil || !differs(outcomes[i]) || repeats == maxRepeats {
 			continue
 		}
 		repeats++
@@ -129,6 +134,9 @@ func (s *Suite) servers() []Server {
 
 func (s *Suite) runScenario(ctx context.Context, number int, sc *Scenario) []Outcome {
 	vars := variables{suffix: fmt.Sprintf("%s%03d", s.RunID, number), now: time.Now().UnixMilli()}
+	if sc.recorded != nil {
+		vars = sc.recorded.again()
+	}
 	servers := s.servers()
 	target := servers[len(servers)-1]
 	rel := newRelations(staticText(sc, vars), vars.now, s.Kinto.Base, target.Base)
@@ -137,20 +145,23 @@ func (s *Suite) runScenario(ctx context.Context, number int, sc *Scenario) []Out
 	rel.generated = sc.Generated
 	answers := [2]map[string]Answer{{}, {}}
 	var outcomes []Outcome
-	for _, r := range sc.Requests {
-		o := Outcome{Scenario: sc, Request: r}
+	for i, r := range sc.Requests {
+		o := Outcome{Scenario: sc, Request: r, vars: vars}
 		times := [2][]int64{}
-		unlock := s.lockShared(r)
+		unlock := s.lockShared(sc, r)
 		var exchange sync.WaitGroup
 		for side, server := range servers {
 			exchange.Go(func() {
 				sent, at, err := prepare(r, vars, answers[side])
 				o.Sent[side], times[side] = sent, at
-				if err != nil {
+				switch {
+				case err != nil:
 					o.Answers[side] = Answer{Err: err}
-					return
+				case side == 0 && sc.recorded != nil:
+					o.Answers[side] = sc.recorded.answer(i, vars, s.provider)
+				default:
+					o.Answers[side] = server.do(ctx, s.client, sent)
 				}
-				o.Answers[side] = server.do(ctx, s.client, sent)
 			})
 		}
 		exchange.Wait()
@@ -163,6 +174,9 @@ func (s *Suite) runScenario(ctx context.Context, number int, sc *Scenario) []Out
 			answers[side][r.Label] = o.Answers[side]
 		}
 		outcomes = append(outcomes, o)
+		if sc.recorded != nil {
+			time.Sleep(lead(o.Answers[1]))
+		}
 		time.Sleep(settle + time.Duration(r.Settle)*time.Millisecond)
 		unlock()
 		if sc.Generated && (len(o.Diffs) > 0 || o.Ended || readsUnwritten(&o, outcomes[:len(outcomes)-1])) {
@@ -179,12 +193,13 @@ func missingOnBoth(o Outcome) bool {
 }
 
 // lockShared prevents scenarios from writing to a shared list in the same millisecond, because
-// Kinto on PostgreSQL would answer 409 (conformance row 3.7).
-func (s *Suite) lockShared(r *Request) func() {
+// Kinto on PostgreSQL would answer 409 (conformance row 3.7). Beside a recording, no Kinto slows
+// them down, and the clock of that list would run ahead of the others.
+func (s *Suite) lockShared(sc *Scenario, r *Request) func() {
 	const mine = 3 // segments of a path below a scenario's own bucket
 	path, _, _ := strings.Cut(strings.Trim(r.Target, "/"), "?")
 	isDefault := strings.HasPrefix(path, "buckets/default") // reading it creates it too
-	if s.Backend != "postgresql" || !isDefault && (!isWrite(r.Method) || strings.Count(path, "/")+1 >= mine) {
+	if s.Backend != "postgresql" && sc.recorded == nil || !isDefault && (!isWrite(r.Method) || strings.Count(path, "/")+1 >= mine) {
 		return func() {}
 	}
 	s.shared.Lock()

@@ -39,6 +39,8 @@ type Scenario struct {
 	Generated bool     // made by the generator: it ends at its first difference, and rules recognise intentional ones
 	Alone     bool     // nothing else may run at the same time, because it reads data that all scenarios share
 	Requests  []*Request
+
+	recorded *recording // if set, it answers instead of Kinto
 }
 
 // Request is one request of a scenario, and how to compare its answers.
@@ -233,6 +235,12 @@ func (p *parser) parseMeta(line string) error {
 		if p.block.Backend = strings.TrimSpace(value); p.block.Backend != "memory" && p.block.Backend != "postgresql" {
 			return p.errorf("backend must be memory or postgresql, not %q", value)
 		}
+	case "recorded":
+		rec := &recording{}
+		if _, err := fmt.Sscan(value, &rec.digest, &rec.vars.suffix, &rec.vars.now); err != nil {
+			return p.errorf("recorded takes a digest, a suffix and a time: %v", err)
+		}
+		p.block.recorded = rec
 	case "alone":
 		p.block.Alone = true
 	default:
