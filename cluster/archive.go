@@ -122,7 +122,7 @@ func (n *Node) askEntries(ctx context.Context, name, addr string, from, to uint6
 	if err != nil {
 		return nil, false, err
 	}
-	if f.status != statusOK { // statusUnknown: an older program; statusRefused: not applied yet
+	if f.status != statusOK { // statusRefused: not applied yet
 		return nil, f.status != statusRefused, fmt.Errorf("answer %d %q", f.status, f.payload)
 	}
 	logs, err = decodeEntries(f.payload, from, to)
@@ -194,8 +194,8 @@ func (n *Node) Archived(index uint64) {
 func (n *Node) ArchivedElsewhere() { n.archives.Store(false) }
 
 // hearArchived takes the progress of the archive from a member's status.
-func (n *Node) hearArchived(st *nodeStatus, leads bool) {
-	if st.Archived > 0 && (st.Archives || leads) && !n.archives.Load() { // a leader with an older program does not send Archives
+func (n *Node) hearArchived(st *nodeStatus) {
+	if st.Archived > 0 && st.Archives && !n.archives.Load() {
 		n.archived.Store(st.Archived)
 	}
 }

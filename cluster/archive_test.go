@@ -164,7 +164,7 @@ func TestArchiverNeedNotLead(t *testing.T) {
 	waitFor(t, "the first to hear it", heard(rest[0], 2))
 	waitFor(t, "the other to hear it", heard(rest[1], 2))
 	rest[1].Archived(1)
-	rest[1].hearArchived(&nodeStatus{Archived: 2, Archives: true}, true)
+	rest[1].hearArchived(&nodeStatus{Archived: 2, Archives: true})
 	if at := rest[1].archived.Load(); at != 1 {
 		t.Errorf("the archiving node accepted index %d from another node", at)
 	}

@@ -93,7 +93,7 @@ func (n *Node) peerMarks() map[string]map[uint64][sha256.Size]byte {
 		wg.Go(func() {
 			f, err := n.client.call(ctx, name, n.peerAddr(name, string(s.Address)), callMarks, nil)
 			if err != nil || f.status != statusOK {
-				return // an older program, or no answer
+				return // no answer
 			}
 			marks, err := decodeStateMarks(f.payload)
 			if err != nil {

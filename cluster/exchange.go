@@ -145,8 +145,7 @@ func (n *Node) askPeer(s raft.Server) {
 		p.moved = time.Now()
 	}
 	p.status, p.heard, p.rtt = st, time.Now(), rtt
-	_, leader := n.raft.LeaderWithID()
-	n.hearArchived(st, string(leader) == name)
+	n.hearArchived(st)
 	if st.Clock != 0 {
 		p.skew = time.Duration(int64(st.Clock)-int64(asked))*time.Millisecond - rtt/2
 	}

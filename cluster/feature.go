@@ -12,10 +12,6 @@ import (
 // leader raises the replicated level (docs/adr/0011). It holds joinMu while it does so. Otherwise a
 // node that supports less could be admitted between the check and the log entry.
 
-// takesPartIn returns the highest feature level that the node supports. Programs that do not report
-// one support the first.
-func (s *nodeStatus) takesPartIn() uint32 { return max(s.Level, fsm.FeatureLevel1) }
-
 // agreedLevel returns the highest feature level that every member has recently said it supports.
 func (n *Node) agreedLevel() uint32 {
 	level := n.cfg.FeatureLevel
@@ -27,7 +23,7 @@ func (n *Node) agreedLevel() uint32 {
 		if st == nil {
 			return fsm.FeatureLevel1 // it does not answer, and may come back with any program
 		}
-		level = min(level, st.takesPartIn())
+		level = min(level, st.Level)
 	}
 	return level
 }

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -51,6 +52,8 @@ func TestSingleNodeStartsAtTheCurrentLevel(t *testing.T) {
 // The feature level stays low while one member supports less or does not answer, whichever node
 // leads. When that member comes back with the current program, the level rises.
 func TestFeatureLevelWaitsForEveryMember(t *testing.T) {
+	t.Cleanup(fsm.AddTestLevel())
+	newer := fsm.Txn{Ops: []fsm.Op{{Type: fsm.OpTest}}}
 	nodes := trio(t, func(c *Config) {
 		c.ExchangeInterval = 50 * time.Millisecond
 		if c.Name == "n2" {
@@ -66,6 +69,9 @@ func TestFeatureLevelWaitsForEveryMember(t *testing.T) {
 			return heard && l.raiseLevel() == nil && l.IsLeader()
 		})
 		mustPut(t, leaderOf(t, rest...), "x")
+		if _, err := leaderOf(t, rest...).Propose(t.Context(), newer); !errors.Is(err, fsm.ErrFeatureLevel) {
+			t.Errorf("%s: an operation of the next level: %v", when, err)
+		}
 		for _, n := range nodes {
 			if got := n.fsm.FeatureLevel(); got != fsm.FeatureLevel1 {
 				t.Errorf("%s: level %d on %s", when, got, n.cfg.Name)
@@ -103,7 +109,14 @@ func TestFeatureLevelWaitsForEveryMember(t *testing.T) {
 	nodes[2] = startNode(t, again)
 	know(nodes)
 	for _, n := range nodes {
-		waitFor(t, "the current level on "+n.cfg.Name, func() bool { return n.fsm.FeatureLevel() == fsm.FeatureCurrent })
+		waitFor(t, "the current level on "+n.cfg.Name, func() bool { return n.fsm.FeatureLevel() == fsm.FeatureLevelTest })
+	}
+	if _, err := leaderOf(t, nodes...).Propose(t.Context(), newer); err != nil {
+		t.Errorf("an operation of that level: %v", err)
+	}
+	older := &joinRequest{Name: "n3", ID: "x", Level: uint64(fsm.FeatureLevel1), Empty: true}
+	if err := leaderOf(t, nodes...).admitNode(t.Context(), older); !errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), "feature level") {
+		t.Errorf("a new node with an older program: %v", err)
 	}
 	sameState(t, nodes...)
 }

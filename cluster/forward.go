@@ -63,8 +63,8 @@ func forwardStatus(f *frame) error {
 	case statusOK:
 		return nil
 	case statusOverloaded:
-		return &fsm.Overload{Limit: string(f.payload)} // empty from an older program
-	case statusNotLeader, statusUnknown: // statusUnknown: this node is not known as a member, or the leader runs an older program
+		return &fsm.Overload{Limit: string(f.payload)}
+	case statusNotLeader, statusUnknown: // statusUnknown: this node is not known as a member
 		return fsm.ErrNotLeader
 	default:
 		return fmt.Errorf("%w: the leader says %q", fsm.ErrUnknownOutcome, f.payload)

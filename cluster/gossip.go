@@ -28,7 +28,7 @@ type peerMeta struct {
 	URL      string // for clients; not sent if it is empty
 }
 
-const metaFormat = 1
+const metaFormat = 2
 
 func (p *peerMeta) encode() []byte {
 	b := []byte{metaFormat}

@@ -73,8 +73,6 @@ type identityData struct {
 	NoVote uint64 `json:"no_vote,omitempty"`
 	// Origin is the cluster from which a restored state comes. It is cleared at the first start.
 	Origin string `json:"origin,omitempty"`
-	// Proving means that every member proves that it knows the cluster's secret (secret.go).
-	Proving bool `json:"proving,omitempty"`
 }
 
 // identity is the identity of this data directory. A change is written to the disk before it can be
@@ -90,7 +88,7 @@ type identity struct {
 // the directory belongs to a node with another name, and the errors of NameOf.
 func openIdentity(c *Config) (*identity, error) {
 	dir, name := c.DataDir, c.Name
-	fresh := identityData{Format: identityFormat, Name: name, ID: uuid.NewString(), Stage: stageNew, Proving: c.Secret != nil}
+	fresh := identityData{Format: identityFormat, Name: name, ID: uuid.NewString(), Stage: stageNew}
 	if c.Memory {
 		return &identity{data: fresh}, nil
 	}

@@ -44,7 +44,7 @@ type joinAnswer struct {
 	Leader, LeaderAddr string
 	Founders           []founder
 	// Term is the term of the leader that admits the node. The new node does not vote in this term
-	// or an earlier one. 0: the leader runs an older program.
+	// or an earlier one.
 	Term uint64
 }
 
@@ -54,10 +54,7 @@ func (a *joinAnswer) encode() []byte {
 	for _, f := range a.Founders {
 		b = appendString(appendString(appendString(b, f.Name), f.ID), f.Addr)
 	}
-	if a.Term > 0 {
-		b = binary.AppendUvarint(b, a.Term)
-	}
-	return b
+	return binary.AppendUvarint(b, a.Term)
 }
 
 func decodeJoinAnswer(b []byte) (*joinAnswer, error) {

@@ -134,9 +134,8 @@ func (n *Node) noteCluster(id string) {
 	n.gossip.announce(func(m *peerMeta) { m.Cluster, m.Empty = id, false })
 }
 
-// identityLoop updates the identity: when the cluster id arrives through the log, when an admitted
-// node has received a log that it must not lose, and when all members prove that they know the
-// cluster's secret.
+// identityLoop updates the identity: when the cluster id arrives through the log, and when an
+// admitted node has received a log that it must not lose.
 func (n *Node) identityLoop() {
 	tick := time.NewTicker(identityTick)
 	defer tick.Stop()
@@ -156,10 +155,7 @@ func (n *Node) identityLoop() {
 				n.log.Error("cannot note the membership", "error", err)
 			}
 		}
-		if !d.Proving {
-			n.noteProving()
-		}
-		if d.Stage == stageMember && d.Cluster != "" && (d.Proving || !n.mux.guarded()) {
+		if d.Stage == stageMember && d.Cluster != "" {
 			return
 		}
 	}

@@ -26,7 +26,7 @@ import (
 // read.
 const (
 	preambleMagic   = "QNTO"
-	preambleVersion = 1
+	preambleVersion = 2
 	preambleHead    = 4 + 1 + 1 + 2
 	maxHelloBytes   = 1024
 )
@@ -145,10 +145,8 @@ type mux struct {
 	serve func(conn net.Conn, peer *hello) // serves the rpc channel
 	files func(conn net.Conn, peer *hello) // serves the files channel
 	gone  func(peer string)                // called when a peer says that this node was removed; nil: ignored
-	// upgrading reports whether peers may be too old to prove the cluster's secret.
-	upgrading func() bool
-	ln        net.Listener
-	raft      chan net.Conn // accepted on the raft channel
+	ln    net.Listener
+	raft  chan net.Conn // accepted on the raft channel
 
 	wg     sync.WaitGroup
 	closed chan struct{}
@@ -174,10 +172,7 @@ type muxConn struct {
 	counted bool                       // in m.inbound
 	peer    atomic.Pointer[provenPeer] // set after the greeting, with TLS
 	peerID  string                     // id of the node that connected, set after the greeting; guarded by m.mu
-	// unproven means that the connection was accepted without a proof, because the other program
-	// may be too old for one. Guarded by m.mu.
-	unproven bool
-	once     sync.Once
+	once    sync.Once
 }
 
 // Close closes the connection once. It does not send TLS's closing message, because that could

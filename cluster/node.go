@@ -256,7 +256,7 @@ func (n *Node) Start() error {
 		return errors.Join(err, n.gossip.leave(), n.abandon())
 	}
 	// Raft connects as soon as it is created.
-	n.mux.self, n.mux.admit, n.mux.serve, n.mux.gone, n.mux.upgrading = n.hello, n.admitPeer, n.server.serve, n.toldRemoved, n.upgrading
+	n.mux.self, n.mux.admit, n.mux.serve, n.mux.gone = n.hello, n.admitPeer, n.server.serve, n.toldRemoved
 	n.mux.files = n.serveBlocks
 	notify := make(chan bool, 16)
 	if err := n.startRaft(notify); err != nil {

@@ -237,8 +237,8 @@ func (n *Node) confirmFor(ctx context.Context, asker uint64) (confirmed, error) 
 
 func (n *Node) serveReadIndex(ctx context.Context, payload []byte) (callStatusCode, []byte) {
 	d := decoder{b: payload}
-	has := d.uint()  // what the other node has applied; 0: it runs an older program
-	term := d.uint() // the other node's; 0: it runs an older program
+	has := d.uint()  // what the other node has applied
+	term := d.uint() // the other node's
 	if d.err != nil {
 		return statusRefused, []byte(d.err.Error())
 	}

@@ -154,15 +154,10 @@ func (n *Node) EndRecovery(ctx context.Context) ([]string, error) {
 
 // beginLife continues the revisions at the next multiple of fsm.LifeStep. So revisions that the
 // lost nodes had given out, and that this node never received, can be recognised and are never used
-// again. This node is alone, so it can raise the feature level that the operation needs. Repeating
-// a recovery begins another life.
+// again. Repeating a recovery begins another life.
 func (n *Node) beginLife(ctx context.Context) error {
-	for _, op := range []fsm.Op{{Type: fsm.OpSetFeatureLevel, Level: fsm.FeatureLevel2}, {Type: fsm.OpBeginLife}} {
-		if _, err := n.Propose(ctx, fsm.Txn{Now: n.Now(), Ops: []fsm.Op{op}}); err != nil {
-			return err
-		}
-	}
-	return nil
+	_, err := n.Propose(ctx, fsm.Txn{Now: n.Now(), Ops: []fsm.Op{{Type: fsm.OpBeginLife}}})
+	return err
 }
 
 // recoverOps limits the operations in one transaction of EndRecovery.

@@ -8,8 +8,6 @@ import (
 	"errors"
 	"io"
 	"net"
-
-	"quinto/fsm"
 )
 
 // Without TLS, both sides of a connection prove that they know Config.Secret before they say
@@ -22,33 +20,16 @@ import (
 //	accepts  welcome or a refusal (1)
 //
 // Everything after that is sent in plaintext, so it is only for machines and networks where nobody
-// can listen in. Older programs prove nothing. A node whose folder was created by an older program
-// accepts them until the cluster's feature level shows that none are left.
+// can listen in.
 
 const nonceBytes = 16
 
 // errNoProof means that the other side is a stranger, or a node with another secret in its
 // settings.
-var errNoProof = errors.New("the other side did not prove this cluster's secret: it has another userid_hmac_secret, or runs an older program")
+var errNoProof = errors.New("the other side did not prove this cluster's secret: it has another userid_hmac_secret")
 
 // guarded reports whether connections must prove the secret.
 func (m *mux) guarded() bool { return m.cfg.TLS == nil && m.cfg.Secret != nil }
-
-// upgrading reports whether members may still run programs that cannot prove the secret.
-func (n *Node) upgrading() bool { return !n.ident.get().Proving }
-
-// noteProving permanently ends the upgrade, and closes the connections that were accepted without a
-// proof.
-func (n *Node) noteProving() {
-	if n.fsm.FeatureLevel() < fsm.FeatureLevel4 || !n.mux.guarded() {
-		return
-	}
-	if err := n.ident.update(func(d *identityData) { d.Proving = true }); err != nil {
-		n.log.Error("cannot note that all members prove the cluster's secret", "error", err)
-		return
-	}
-	n.mux.cutUnproven()
-}
 
 func newNonce() string {
 	b := make([]byte, nonceBytes)
@@ -72,18 +53,12 @@ const (
 )
 
 // challenge makes the other side of c, which has sent preamble, prove itself.
-func (m *mux) challenge(c *muxConn, h *hello, preamble string) error {
+func (m *mux) challenge(c net.Conn, h *hello, preamble string) error {
 	if !m.guarded() {
 		return nil
 	}
 	if h.Nonce == "" {
-		m.mu.Lock()
-		defer m.mu.Unlock() // so that either the connection is refused here, or cutUnproven finds it
-		if !m.upgrading() {
-			return errNoProof
-		}
-		c.unproven = true
-		return nil
+		return errNoProof
 	}
 	nonce := newNonce()
 	if _, err := c.Write(append(append([]byte{proveIt}, nonce...), m.proof(accepts, preamble, nonce)...)); err != nil {
@@ -119,11 +94,8 @@ func (m *mux) answered(c net.Conn, preamble string) (byte, error) {
 	if _, err := io.ReadFull(c, answer[:]); err != nil || !m.guarded() {
 		return answer[0], err
 	}
-	if answer[0] != proveIt {
-		if !m.upgrading() { // even a refusal does not count, because anyone could have sent it
-			return 0, errNoProof
-		}
-		return answer[0], nil
+	if answer[0] != proveIt { // even a refusal does not count, because anyone could have sent it
+		return 0, errNoProof
 	}
 	rest := make([]byte, nonceBytes+sha256.Size)
 	if _, err := io.ReadFull(c, rest); err != nil {
@@ -138,18 +110,4 @@ func (m *mux) answered(c net.Conn, preamble string) (byte, error) {
 	}
 	_, err := io.ReadFull(c, answer[:])
 	return answer[0], err
-}
-
-func (m *mux) cutUnproven() {
-	m.mu.Lock()
-	var cut []*muxConn
-	for c := range m.conns {
-		if c.unproven {
-			cut = append(cut, c)
-		}
-	}
-	m.mu.Unlock()
-	for _, c := range cut {
-		_ = c.Close()
-	}
 }

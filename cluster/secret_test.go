@@ -1,13 +1,11 @@
 package cluster
 
 import (
+	"encoding/hex"
 	"errors"
-	"fmt"
 	"io"
 	"net"
-	"syscall"
 	"testing"
-	"time"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -21,14 +19,7 @@ func TestStrangersNeedTheSecret(t *testing.T) {
 	nodes := trio(t, func(c *Config) {
 		c.Secret, c.Logger = []byte("ours"), hclog.New(&hclog.LoggerOptions{Output: log})
 	})
-	waitFor(t, "the current feature level", func() bool {
-		for _, n := range nodes {
-			if n.fsm.FeatureLevel() != fsm.FeatureCurrent {
-				return false
-			}
-		}
-		return true
-	})
+	ready(t, nodes...)
 	n, peer := nodes[0], nodes[1]
 	from := hello{Cluster: n.clusterID(), From: peer.cfg.Name, ID: peer.hello("").ID, To: n.cfg.Name}
 	for _, ch := range []channel{channelRaft, channelRPC} {
@@ -38,7 +29,7 @@ func TestStrangersNeedTheSecret(t *testing.T) {
 	}
 	waitFor(t, "a line about strangers", func() bool { return log.has("did not prove this cluster's secret") })
 
-	guess := &mux{cfg: &Config{Secret: []byte("a guess")}, upgrading: func() bool { return false }, self: func(string) *hello { h := from; return &h }}
+	guess := &mux{cfg: &Config{Secret: []byte("a guess")}, self: func(string) *hello { h := from; return &h }}
 	c, err := net.Dial("tcp", n.ClusterAddr())
 	if err != nil {
 		t.Fatal(err)
@@ -78,63 +69,22 @@ func TestStrangersNeedTheSecret(t *testing.T) {
 	}
 }
 
-// During an upgrade from programs that prove nothing, new and old programs work together.
-// Afterwards nobody can connect without a proof, and older connections without one are closed.
-func TestUpgradeFromProgramsWithoutProof(t *testing.T) {
-	nodes := trio(t, func(c *Config) { c.FeatureLevel = fsm.FeatureLevel3 })
-	var early net.Conn
-	for i := range nodes {
-		c := nodes[i].cfg
-		nodes[i].stop(t)
-		c.Secret, c.FeatureLevel = []byte("ours"), 0
-		nodes[i] = startNode(t, c)
-		know(nodes)
-		ready(t, nodes...)
-		id := fmt.Sprint("a", i)
-		mustPut(t, leaderOf(t, nodes...), id)
-		for _, n := range nodes {
-			if !has(t, n, id) {
-				t.Errorf("%s lacks %s", n.cfg.Name, id)
-			}
-		}
-		if i == 0 {
-			early = withoutProof(t, nodes[0], nodes[1])
-			if answer, err := answerTo(early); err != nil || answer != welcome {
-				t.Fatalf("an old program gets the answer %d %v", answer, err)
-			}
-		}
+// A node of the older format is refused, and the log says why. The bytes are those that it sends.
+func TestNodeOfAnOlderFormatIsRefused(t *testing.T) {
+	log := &lines{}
+	c := testConfig(t, "n2")
+	c.Logger = hclog.New(&hclog.LoggerOptions{Output: log})
+	n := startNode(t, c)
+	ready(t, n)
+	preamble, _ := hex.DecodeString("514e544f0102000d02633109026e31027531026e3247f7c5c6")
+	if got, err := stranger(t, n.ClusterAddr(), nil, preamble); err == nil {
+		t.Errorf("it gets the answer %v", got)
 	}
-	_ = early.SetDeadline(time.Now().Add(time.Minute))
-	if _, err := answerTo(early); !errors.Is(err, io.EOF) && !errors.Is(err, syscall.ECONNRESET) {
-		t.Errorf("its connection stays open: %v", err)
+	waitFor(t, "a line about it", func() bool { return log.has("peer speaks another version") })
+	meta, _ := hex.DecodeString("0102753103613a3103683a31026331030109")
+	if _, ok := decodeMeta("n1", meta); ok {
+		t.Error("gossip takes it for a peer")
 	}
-	for _, n := range nodes {
-		waitFor(t, "the end of the upgrade", func() bool { return !n.upgrading() })
-	}
-	if answer, err := answerTo(withoutProof(t, nodes[0], nodes[1])); err == nil {
-		t.Errorf("it connects again and gets the answer %d", answer)
-	}
-	mustPut(t, leaderOf(t, nodes...), "b")
-}
-
-// withoutProof connects to a node as an old program on its peer would.
-func withoutProof(t *testing.T, n, peer *testNode) net.Conn {
-	t.Helper()
-	c, err := net.Dial("tcp", n.ClusterAddr())
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = c.Close() })
-	if _, err := c.Write(encodePreamble(channelRPC, peer.hello(n.cfg.Name))); err != nil {
-		t.Fatal(err)
-	}
-	return c
-}
-
-func answerTo(c net.Conn) (byte, error) {
-	var b [1]byte
-	_, err := io.ReadFull(c, b[:])
-	return b[0], err
 }
 
 // The hashes of a member come through the cluster port.

@@ -15,6 +15,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"quinto/fsm"
 	"quinto/internal/certs"
 )
 
@@ -224,6 +225,8 @@ func whyRefused(err error, secure bool) (kind string) {
 		return errTooMany.Error()
 	case errors.Is(err, errNoProof):
 		return errNoProof.Error()
+	case errors.Is(err, fsm.ErrUnknownType):
+		return refusals[refuseVersion].Error()
 	case errors.Is(err, errSpeaksTLS):
 		return "TLS on a plaintext port"
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, net.ErrClosed):

@@ -22,8 +22,7 @@ type nodeStatus struct {
 	Applied              uint64 // index of the last entry that was applied
 	Ready                bool
 
-	// Added with feature level 1. Older programs send none of these.
-	Clock     uint64 // ms since 1970; 0: not sent
+	Clock     uint64 // ms since 1970
 	LastIndex uint64 // of the node's log
 	Received  uint64 // bytes of snapshots
 	Unpacking bool   // the node is unpacking a snapshot
@@ -32,9 +31,9 @@ type nodeStatus struct {
 	Alarms    []alarm
 	Archived  uint64 // index up to which the log is archived; 0: unknown
 	Archives  bool   // whether the node itself archives the log
-	Level     uint32 // highest feature level that the node supports; 0: not sent, by an older program
+	Level     uint32 // highest feature level that the node supports
 
-	Program string // version of the program; empty: not sent, nor is what follows
+	Program string // version of the program
 	Disk    Disk
 	Expires uint64 // when the node's first certificate ends, in ms since 1970; 0: it has none
 	Elected uint64 // when this node began to lead, in ms since 1970; 0: it does not
@@ -57,24 +56,8 @@ func (s *nodeStatus) encode() []byte {
 	for _, a := range s.Alarms {
 		b = appendString(appendString(b, a.Node), a.Text)
 	}
-	if s.Level > 0 {
-		b = appendBool(binary.AppendUvarint(b, s.Archived), s.Archives)
-		return s.appendProgram(binary.AppendUvarint(b, uint64(s.Level)))
-	}
-	if s.Archived > 0 {
-		b = binary.AppendUvarint(b, s.Archived)
-		if s.Archives {
-			b = appendBool(b, true)
-		}
-	}
-	return b
-}
-
-func (s *nodeStatus) appendProgram(b []byte) []byte {
-	if s.Program == "" {
-		return b
-	}
-	b = appendString(b, s.Program)
+	b = appendBool(binary.AppendUvarint(b, s.Archived), s.Archives)
+	b = appendString(binary.AppendUvarint(b, uint64(s.Level)), s.Program)
 	for _, number := range []uint64{s.Disk.Free, s.Disk.Size, s.Disk.Data, s.Expires, s.Elected, s.Started} {
 		b = binary.AppendUvarint(b, number)
 	}
@@ -294,7 +277,7 @@ func (n *Node) member(ctx context.Context, s raft.Server, leaderID raft.ServerID
 		return nil
 	}
 	m.HTTP, m.Revision, m.Ready = st.HTTP, st.Revision, st.Ready
-	m.FeatureLevel, m.Version = st.takesPartIn(), st.Program
+	m.FeatureLevel, m.Version = st.Level, st.Program
 	m.FreeBytes, m.DiskBytes, m.DataBytes = st.Disk.Free, st.Disk.Size, st.Disk.Data
 	m.Gossip, m.Started = st.Gossip, fsm.Timestamp(st.Started)
 	m.CertificateEnds, m.LeaderSince = fsm.Timestamp(st.Expires), fsm.Timestamp(st.Elected)

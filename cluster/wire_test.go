@@ -41,9 +41,7 @@ func TestFormatsDoNotChange(t *testing.T) {
 		{"join answer", (&joinAnswer{Cluster: "c1", Leader: "n1", LeaderAddr: "a:1", Founders: []founder{{"n1", "u1", "a:1"}}}).encode()},
 		{"status", (&nodeStatus{Name: "n1", ID: "u1", HTTP: "h:1", Addr: "a:1", Term: 2, Revision: 3, Applied: 4, Ready: true,
 			Clock: 5, LastIndex: 6, Received: 7, Unpacking: true, Writable: true, Gossip: "g:1", Alarms: []alarm{{"n2", "stuck"}}}).encode()},
-		{"status archived", (&nodeStatus{Name: "n1", Archived: 300}).encode()},
 		{"status archives", (&nodeStatus{Name: "n1", Archived: 300, Archives: true}).encode()},
-		{"status level", (&nodeStatus{Name: "n1", Level: 3}).encode()},
 		{"status program", (&nodeStatus{Name: "n1", Level: 3, Program: "1.4.0", Disk: Disk{Free: 300, Size: 301, Data: 302}, Expires: 303, Elected: 304, Started: 305}).encode()},
 		{"change", (&Change{Action: ActionRemove, Name: "n3", Force: true}).encode()},
 		{"entries", encodeEntries([]*raft.Log{{Index: 300, Term: 2, Type: raft.LogCommand, Data: []byte("x")}, {Index: 301, Term: 3, Type: raft.LogNoop}})},
@@ -81,14 +79,7 @@ func TestMessagesSurviveTheWire(t *testing.T) {
 	if got, err := decodeJoinAnswer(a.encode()); err != nil || !reflect.DeepEqual(got, a) {
 		t.Errorf("%+v %v", got, err)
 	}
-	s := &nodeStatus{Name: "n", Ready: true, Clock: 5, Gossip: "g", Alarms: []alarm{{"a", "b"}}, Archived: 9}
-	if got, err := decodeStatus(s.encode()); err != nil || !reflect.DeepEqual(got, s) || got.takesPartIn() != fsm.FeatureLevel1 {
-		t.Errorf("%+v %v", got, err)
-	}
-	s.Level = 3
-	if got, err := decodeStatus(s.encode()); err != nil || !reflect.DeepEqual(got, s) || got.takesPartIn() != 3 {
-		t.Errorf("%+v %v", got, err)
-	}
+	s := &nodeStatus{Name: "n", Ready: true, Clock: 5, Gossip: "g", Alarms: []alarm{{"a", "b"}}, Archived: 9, Level: 3}
 	s.Program, s.Disk, s.Expires, s.Elected, s.Started = "1", Disk{Free: 2, Size: 3, Data: 4}, 5, 6, 7
 	if got, err := decodeStatus(s.encode()); err != nil || !reflect.DeepEqual(got, s) {
 		t.Errorf("%+v %v", got, err)

@@ -3,9 +3,9 @@ package fsm
 import "errors"
 
 // An entry of a history names everybody who could read what it records. Many of them could read
-// it because of the bucket or the collection, which may name thousands. So from feature level
-// 5, an entry can refer to versions of these parents. It holds them as it holds its target, and
-// Views find the readers there.
+// it because of the bucket or the collection, which may name thousands. So an entry can
+// refer to versions of these parents. It holds them as it holds its target, and Views find the
+// readers there.
 
 // Readers returns an ACL that grants read to every principal with read or write in one of acls.
 func Readers(acls ...ACL) ACL {
@@ -50,10 +50,7 @@ func (a *applier) holdAll(o *Object) (err error) {
 	for _, of := range o.refs() {
 		err = errors.Join(err, a.hold(of))
 	}
-	if a.meta.FeatureLevel >= FeatureLevel6 {
-		err = errors.Join(err, a.set(entryIndexKey(o), nil))
-	}
-	return err
+	return errors.Join(err, a.set(entryIndexKey(o), nil))
 }
 
 // releaseAll undoes holdAll.
@@ -61,10 +58,7 @@ func (a *applier) releaseAll(o *Object) (err error) {
 	for _, of := range o.refs() {
 		err = errors.Join(err, a.release(of))
 	}
-	if a.meta.FeatureLevel >= FeatureLevel6 {
-		err = errors.Join(err, a.writes.delete(entryIndexKey(o)))
-	}
-	return err
+	return errors.Join(err, a.writes.delete(entryIndexKey(o)))
 }
 
 // maxReaders bounds the versions whose readers a View caches. Most entries of a history refer

@@ -24,9 +24,9 @@ const (
 	evictPerTxn             = 4
 )
 
-// From feature level 8, a request can evict one more for each evictBytes of its own row, which is less
-// than any row of a client. Otherwise large requests that follow small ones add more than they evict,
-// and pass RequestBytes by gigabytes. maxEvictMore bounds the work of Apply.
+// A request can evict one more for each evictBytes of its own row, which is less than any row of a
+// client. Otherwise large requests that follow small ones add more than they evict, and pass
+// RequestBytes by gigabytes. maxEvictMore bounds the work of Apply.
 const (
 	evictBytes   = 128
 	maxEvictMore = 8192
@@ -60,7 +60,6 @@ type applier struct {
 	meta      meta
 	lists     map[Path]*ListInfo  // read or changed in this batch; finish writes them
 	known     map[Path]indexEntry // index rows as the batch leaves them; the transactions of an entry often compare the same ones
-	since     map[string]Revision // the same for memberships
 	hot       *hot                // cached rows of the state before the batch
 	seen      *seen
 	untouched *untouched
@@ -76,7 +75,7 @@ type applier struct {
 
 func newApplier(w *writes, m meta, h *hot, s *seen, u *untouched) *applier {
 	return &applier{writes: w, meta: m, hot: h, seen: s, untouched: u, lists: map[Path]*ListInfo{},
-		known: map[Path]indexEntry{}, since: map[string]Revision{}, touched: map[string]struct{}{}, grantLists: map[grantList]struct{}{}}
+		known: map[Path]indexEntry{}, touched: map[string]struct{}{}, grantLists: map[grantList]struct{}{}}
 }
 
 // group applies one entry. After an error the node must halt.
@@ -149,7 +148,7 @@ func (a *applier) txn(t *Txn) (Result, error) {
 		r.Objects[i] = o
 	}
 	r.Revision = a.meta.Revision
-	return r, a.remember(t, &r)
+	return r, errors.Join(a.testRule(t), a.remember(t, &r))
 }
 
 func (a *applier) holds(c *Compare) (bool, error) {
@@ -160,11 +159,8 @@ func (a *applier) holds(c *Compare) (bool, error) {
 	case CompareList:
 		l, err := a.list(Path(c.Key))
 		return err == nil && l.Revision == c.Revision, err
-	case CompareBytes, CompareItems, CompareBuckets, CompareUsage:
-		return a.holdsUsage(c)
 	default:
-		r, err := a.memberSince(c.Key)
-		return r == c.Revision, err
+		return a.holdsUsage(c)
 	}
 }
 
@@ -190,13 +186,9 @@ func (a *applier) op(t *Txn, i int) (Object, error) {
 	case OpRegisterNotifier, OpForgetNotifier, OpAdvanceCursor:
 		return Object{}, a.notifier(o)
 	case OpSetFeatureLevel:
-		if o.Level >= FeatureLevel5 && a.meta.Revision == 0 { // nothing is stored in an older form
-			a.meta.GrantListsTo, a.meta.OwnTo = grantsEnd, holdsEnd
-		}
-		if o.Level >= FeatureLevel6 && a.meta.Revision == 0 {
-			a.meta.EntryIndexTo = objectsEnd
-		}
 		a.meta.FeatureLevel = max(a.meta.FeatureLevel, o.Level)
+		return Object{}, nil
+	case OpTest:
 		return Object{}, nil
 	case OpSweep:
 		return Object{}, a.sweep(o)
@@ -231,11 +223,7 @@ func (a *applier) remember(t *Txn, r *Result) error {
 	a.seen.add(&a.meta, t.RequestID)
 	a.meta.RequestNext++
 	a.meta.RequestBytes += uint64(len(v))
-	most := evictPerTxn
-	if a.meta.FeatureLevel >= FeatureLevel8 {
-		most += min(len(v)/evictBytes, maxEvictMore)
-	}
-	for range most {
+	for range evictPerTxn + min(len(v)/evictBytes, maxEvictMore) {
 		if done, err := a.evict(); done || err != nil {
 			return err
 		}

@@ -42,7 +42,7 @@ func TestPutUpdateDeleteRecreate(t *testing.T) {
 		t.Fatalf("tombstone %+v", o)
 	}
 	v := n.view()
-	if l, _ := v.List("/buckets"); l != (ListInfo{Timestamp: 102, Revision: 3, Tombstones: 1}) {
+	if l, _ := v.List("/buckets"); l != (ListInfo{Timestamp: 102, Revision: 3, Tombstones: 1, begun: 1}) {
 		t.Fatalf("list %+v", l)
 	}
 	if o, _ := v.Get(p); !o.Deleted || o.Exists() {
@@ -53,7 +53,7 @@ func TestPutUpdateDeleteRecreate(t *testing.T) {
 	}
 	n.apply(put(p, 500, `{"a":3}`))
 	v = n.view()
-	if l, _ := v.List("/buckets"); l != (ListInfo{Timestamp: 500, Revision: 4, Count: 1}) {
+	if l, _ := v.List("/buckets"); l != (ListInfo{Timestamp: 500, Revision: 4, Count: 1, begun: 1}) {
 		t.Fatalf("list %+v", l)
 	}
 	var actions []string
@@ -126,11 +126,6 @@ func TestComparesOfOneEntrySeeEarlierEffects(t *testing.T) {
 	if r[0].Conflict != nil || r[1].Conflict != nil || r[2].Conflict == nil {
 		t.Fatalf("a list compare must see writes to the list, an object compare must not: %+v", r)
 	}
-	group := Txn{Now: 1, Ops: []Op{{Type: OpPut, Path: "/buckets/b/groups/g", Members: []string{"alice"}}}}
-	group.Compares = []Compare{{Kind: CompareMember, Key: "alice", Revision: 0}}
-	if r = n.apply(group, group); r[0].Conflict != nil || r[1].Conflict == nil {
-		t.Fatalf("membership compare: %+v", r)
-	}
 }
 
 func TestRepeatedRequestHasOneEffect(t *testing.T) {
@@ -190,25 +185,22 @@ func TestRequestWindow(t *testing.T) {
 // An import behind ordinary writes kept 2.7 GB of answers, and all its events with them.
 func TestLargeRequestsAfterSmallOnesKeepToRequestBytes(t *testing.T) {
 	const small, large = 1000, 5
-	for level, within := range map[uint32]bool{FeatureLevel7: false, FeatureLevel8: true} {
-		n := newNode(t)
-		n.apply(Txn{Ops: []Op{{Type: OpSetFeatureLevel, Level: level}}})
-		write := func(id, bytes int) {
-			n.apply(Txn{RequestID: []byte(fmt.Sprint(id)), Reply: make([]byte, bytes), Ops: []Op{{Type: OpSetSetting, Name: "x"}}})
-		}
-		for id := range small {
-			write(id, 200)
-		}
-		n.meta.RequestBytes = RequestBytes // as if there were a million of them
-		for id := range large {
-			write(small+id, 20_000)
-		}
-		if got := n.meta.RequestBytes <= RequestBytes; got != within {
-			t.Errorf("level %d: %d bytes", level, n.meta.RequestBytes)
-		}
-		if kept := n.meta.RequestNext - n.meta.RequestFirst; kept < small/2 || !within && kept != small+large-large*evictPerTxn {
-			t.Errorf("level %d: %d requests are left", level, kept)
-		}
+	n := newNode(t)
+	write := func(id, bytes int) {
+		n.apply(Txn{RequestID: []byte(fmt.Sprint(id)), Reply: make([]byte, bytes), Ops: []Op{{Type: OpSetSetting, Name: "x"}}})
+	}
+	for id := range small {
+		write(id, 200)
+	}
+	n.meta.RequestBytes = RequestBytes // as if there were a million of them
+	for id := range large {
+		write(small+id, 20_000)
+	}
+	if n.meta.RequestBytes > RequestBytes {
+		t.Errorf("%d bytes", n.meta.RequestBytes)
+	}
+	if kept := n.meta.RequestNext - n.meta.RequestFirst; kept < small/2 {
+		t.Errorf("%d requests are left", kept)
 	}
 }
 
@@ -326,9 +318,6 @@ func overlayPredictsApply(t *testing.T, seed int64) {
 	r := rand.New(rand.NewSource(seed))
 	n := newNode(t)
 	for round := Timestamp(1); round < 300; round++ {
-		if round == 150 {
-			n.raise()
-		}
 		v := n.view()
 		now := round * 3
 		o := NewOverlay(v, now)

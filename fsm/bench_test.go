@@ -24,8 +24,8 @@ func BenchmarkApplyCreates(b *testing.B) {
 				for j := range txns {
 					p := Path(fmt.Sprintf("/buckets/b/collections/c/records/%08d-0000-4000-8000-%012d", (i+j)*7919%b.N, i+j))
 					txns[j] = Txn{RequestID: []byte(fmt.Sprintf("%016d", i+j)), RequestHash: make([]byte, 32), UserID: user, Now: Timestamp(1000 + i), Reply: make([]byte, 16),
-						Compares: []Compare{{CompareObject, "/buckets/b", 1}, {CompareObject, "/buckets/b/collections/c", 2}, {CompareObject, string(p), 0}, {CompareMember, user, 0}},
-						Ops:      []Op{{Type: OpPut, Path: p, Data: data, ACL: acl, Inherited: []string{user}}}}
+						Compares: []Compare{{CompareObject, "/buckets/b", 1}, {CompareObject, "/buckets/b/collections/c", 2}, {CompareObject, string(p), 0}},
+						Ops:      []Op{{Type: OpPut, Path: p, Data: data, ACL: acl}}}
 				}
 				n.ApplyBatch([]*raft.Log{entry(n.Applied()+1, txns...)})
 			}

@@ -154,15 +154,9 @@ func (n *boundNode) trimAll() {
 	}
 }
 
-// newest brings an empty state to the newest feature level.
-func (n *boundNode) newest() {
-	n.apply(Op{Type: OpSetFeatureLevel, Level: FeatureCurrent})
-}
-
 // Whatever is stored, no operation that users can cause costs more than what it names.
 func TestWorkOfAnOperationIsBounded(t *testing.T) {
 	n := newBoundNode(t)
-	n.newest()
 	checkHistory(n)
 	r := rand.New(rand.NewSource(11))
 	for round := range 3 {
@@ -225,7 +219,6 @@ func checkHistory(n *boundNode) {
 // behind them.
 func TestTrimEndsAtItsLastEvent(t *testing.T) {
 	n := newBoundNode(t)
-	n.newest()
 	const b = Path("/buckets/b")
 	n.apply(Op{Type: OpPut, Path: b, Data: []byte(`{}`)})
 	for range 2 { // the bodies of the first half become versions, and go with the second
@@ -242,7 +235,6 @@ func TestTrimEndsAtItsLastEvent(t *testing.T) {
 func TestNoOperationExceedsItsWeight(t *testing.T) {
 	seed := randomSeed(t)
 	r, n := rand.New(rand.NewSource(seed)), newBoundNode(t)
-	n.newest()
 	rounds := 4
 	if testing.Short() {
 		rounds = 1

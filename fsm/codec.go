@@ -33,23 +33,22 @@ const (
 	cmpFieldKey      protowire.Number = 2
 	cmpFieldRevision protowire.Number = 3
 
-	opFieldType      protowire.Number = 1
-	opFieldPath      protowire.Number = 2
-	opFieldData      protowire.Number = 3
-	opFieldACL       protowire.Number = 4
-	opFieldMember    protowire.Number = 5
-	opFieldTime      protowire.Number = 6 // HasTime is set if it is there
-	opFieldExact     protowire.Number = 7
-	opFieldIfAbsent  protowire.Number = 8
-	opFieldInherited protowire.Number = 9
-	opFieldName      protowire.Number = 10
-	opFieldValue     protowire.Number = 11
-	opFieldRevision  protowire.Number = 12
-	opFieldLevel     protowire.Number = 13
-	opFieldLane      protowire.Number = 14
-	opFieldTarget    protowire.Number = 15
-	opFieldFresh     protowire.Number = 16
-	opFieldAbove     protowire.Number = 17
+	opFieldType     protowire.Number = 1
+	opFieldPath     protowire.Number = 2
+	opFieldData     protowire.Number = 3
+	opFieldACL      protowire.Number = 4
+	opFieldMember   protowire.Number = 5
+	opFieldTime     protowire.Number = 6 // HasTime is set if it is there
+	opFieldExact    protowire.Number = 7
+	opFieldIfAbsent protowire.Number = 8
+	opFieldName     protowire.Number = 10
+	opFieldValue    protowire.Number = 11
+	opFieldRevision protowire.Number = 12
+	opFieldLevel    protowire.Number = 13
+	opFieldLane     protowire.Number = 14
+	opFieldTarget   protowire.Number = 15
+	opFieldFresh    protowire.Number = 16
+	opFieldAbove    protowire.Number = 17
 
 	laneFieldKey      protowire.Number = 1
 	laneFieldRevision protowire.Number = 2
@@ -140,11 +139,7 @@ func EncodeTxn(t *Txn) []byte {
 
 // room is roughly the size of o's encoding, in bytes.
 func (o *Op) room() int {
-	n := 64 + len(o.Data) + len(o.ACL) + len(o.Path) + len(o.Value) + len(o.Target)
-	for _, p := range o.Inherited {
-		n += len(p) + 4
-	}
-	return n
+	return 64 + len(o.Data) + len(o.ACL) + len(o.Path) + len(o.Value) + len(o.Target)
 }
 
 func (o *Op) append(b []byte) []byte {
@@ -166,9 +161,6 @@ func (o *Op) append(b []byte) []byte {
 	}
 	b = appendFlag(b, opFieldExact, o.Exact)
 	b = appendFlag(b, opFieldIfAbsent, o.IfAbsent)
-	for _, p := range o.Inherited {
-		b = appendString(b, opFieldInherited, p)
-	}
 	if o.Name != "" {
 		b = appendString(b, opFieldName, o.Name)
 	}
@@ -288,7 +280,7 @@ func checkCompare(c Compare) error {
 		return Path(c.Key).CheckObject()
 	case CompareList:
 		return Path(c.Key).CheckList()
-	case CompareMember, CompareBytes, CompareItems, CompareBuckets, CompareUsage:
+	case CompareBytes, CompareItems, CompareBuckets, CompareUsage:
 		return checkPrincipal(c.Key)
 	default:
 		return fmt.Errorf("%w: compare %d", ErrUnknownType, c.Kind)
@@ -331,8 +323,6 @@ func decodeOp(b []byte) (Op, error) {
 
 func decodeOpRest(o *Op, num protowire.Number, v []byte, n uint64) error {
 	switch num {
-	case opFieldInherited:
-		o.Inherited = append(o.Inherited, string(v))
 	case opFieldName:
 		o.Name = string(v)
 	case opFieldValue:
@@ -395,6 +385,11 @@ func checkOp(o *Op) error {
 	case OpSetFeatureLevel:
 		if o.Level > FeatureCurrent { // this program is too old: it does not know the rules of that level
 			return fmt.Errorf("%w: feature level %d, this program knows %d", ErrUnknownType, o.Level, FeatureCurrent)
+		}
+		return nil
+	case OpTest:
+		if FeatureCurrent < FeatureLevelTest {
+			return fmt.Errorf("%w: op %d", ErrUnknownType, o.Type)
 		}
 		return nil
 	case OpFlush:

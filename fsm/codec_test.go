@@ -12,9 +12,9 @@ import (
 
 var sampleTxn = Txn{
 	RequestID: []byte("request-id"), RequestHash: []byte("hash"), UserID: "basicauth:abc", Now: 1795308102077, Reply: []byte{1, 2},
-	Compares: []Compare{{CompareObject, "/buckets/b", 7}, {CompareList, "/buckets", 8}, {CompareMember, "basicauth:abc", 0}},
+	Compares: []Compare{{CompareObject, "/buckets/b", 7}, {CompareList, "/buckets", 8}},
 	Ops: []Op{
-		{Type: OpPut, Path: "/buckets/b/groups/g", Data: []byte(`{"members":["x"]}`), ACL: NewACL(map[string][]string{"write": {"b", "a", "a"}, "read": {"c"}, "none": {}}), Members: []string{"x"}, LastModified: -3, HasTime: true, Exact: true, Inherited: []string{"a"}},
+		{Type: OpPut, Path: "/buckets/b/groups/g", Data: []byte(`{"members":["x"]}`), ACL: NewACL(map[string][]string{"write": {"b", "a", "a"}, "read": {"c"}, "none": {}}), Members: []string{"x"}, LastModified: -3, HasTime: true, Exact: true},
 		{Type: OpPutTombstone, Path: "/buckets/t", LastModified: 5, HasTime: true},
 		{Type: OpDelete, Path: "/buckets/d"}, {Type: OpDeleteTree, Path: "/buckets/e"},
 		{Type: OpSetListTimestamp, Path: "/buckets", LastModified: 9, HasTime: true, IfAbsent: true},
@@ -31,7 +31,6 @@ var historyTxn = Txn{Now: 1795308102077, Ops: []Op{
 	{Type: OpDropEntries, Path: "/buckets/b/history", Members: []string{"h", "i"}},
 }}
 
-// flushTxn is not part of sampleTxn, whose golden file was released before there was a flush.
 var flushTxn = Txn{UserID: "account:a", Now: 1795308102078, Ops: []Op{{Type: OpFlush, Members: []string{"cache/", "nonce/"}}}}
 
 // lifeTxn is what a recovery logs.
@@ -39,7 +38,7 @@ var lifeTxn = Txn{Now: 1795308102080, Ops: []Op{{Type: OpBeginLife}}}
 
 var freshTxn = Txn{Now: 1795308102079, Ops: []Op{{Type: OpPut, Path: "/buckets/b", Data: []byte(`{}`), Fresh: true}}}
 
-// aboveTxn has an entry of feature level 5.
+// aboveTxn has an entry that refers to its parents.
 var aboveTxn = Txn{Now: 1795308102082, Ops: []Op{{Type: OpPutEntry, Path: "/buckets/b/history/h", Target: "/buckets/b/groups/g", Data: []byte(`{}`), Above: true}}}
 
 func TestTxnRoundTrip(t *testing.T) {
@@ -92,22 +91,22 @@ func TestReleasedEncodings(t *testing.T) {
 	goldenFile(t, "version.hex", encodeVersion(&o))
 	goldenFile(t, "tombstone.hex", encodeObject(&Object{Revision: 3, Deleted: true}))
 	goldenFile(t, "index.hex", encodeIndex(indexEntry{1795308102077, 9, true}))
-	goldenFile(t, "list.hex", encodeList(&ListInfo{Timestamp: -1, Revision: 2, Count: 3, Tombstones: 4, Floor: 5}))
-	goldenFile(t, "event.hex", encodeEvent(&Event{Action: ActionUpdate, Path: "/buckets/b", Position: 2, RequestID: []byte("id"), UserID: "u", Time: 1, LastModified: 2, OldRevision: 3, OldLastModified: 4, OldACL: o.ACL, NewACL: o.ACL, Inherited: []string{"p"}}))
+	goldenFile(t, "list.hex", encodeList(&ListInfo{Timestamp: -1, Revision: 2, Count: 3, Tombstones: 4, Floor: 5, begun: 2}))
+	goldenFile(t, "event.hex", encodeEvent(&Event{Action: ActionUpdate, Path: "/buckets/b", Position: 2, RequestID: []byte("id"), UserID: "u", Time: 1, LastModified: 2, OldRevision: 3, OldLastModified: 4, OldACL: o.ACL, NewACL: o.ACL}))
 	goldenFile(t, "request.hex", appendRequest(nil, &StoredRequest{Hash: []byte("h"), Revision: 5, Now: 6, Reply: []byte("r"), Refs: []Ref{{"/buckets/b", 5, 7, true}}}))
 	goldenFile(t, "event_body.hex", encodeEventBody(&Event{Action: ActionCreate, Path: o.Path, Time: 1, LastModified: o.LastModified, NewACL: o.ACL}, &o))
 	goldenFile(t, "remembered.hex", encodeRemembered(7, []byte("id"), &StoredRequest{Hash: []byte("h"), Revision: 5}))
 	goldenFile(t, "notifier.hex", encodeNotifier(&Notifier{Hash: []byte("h"), Start: 1, Cursor: 2, Lanes: []Lane{{"l", 1}}}))
-	goldenFile(t, "meta.hex", encodeMeta(&meta{ClusterID: "c", Revision: 1, FeatureLevel: 1, EventFloor: 2, EventCount: 3, Clock: 4, RequestFirst: 5, RequestNext: 6, RequestBytes: 7}))
+	goldenFile(t, "meta.hex", encodeMeta(&meta{ClusterID: "c", Revision: 1, FeatureLevel: 1, EventFloor: 2, EventCount: 3, Clock: 4, RequestFirst: 5, RequestNext: 6, RequestBytes: 7, MemberFloor: 8}))
 	goldenFile(t, "entry_history.hex", EncodeGroup(testCluster, [][]byte{EncodeTxn(&historyTxn)}))
 	goldenFile(t, "entry_life.hex", EncodeGroup(testCluster, [][]byte{EncodeTxn(&lifeTxn)}))
 	goldenFile(t, "entry_fresh.hex", EncodeGroup(testCluster, [][]byte{EncodeTxn(&freshTxn)}))
 	goldenFile(t, "object_of.hex", encodeObject(&Object{Revision: 9, Data: []byte(`{}`), Of: &Ref{"/buckets/b", 9, 0, false}}))
 	goldenFile(t, "object_granted.hex", encodeObject(&Object{Revision: 9, ACL: o.ACL, grantsAt: 3}))
-	goldenFile(t, "hold.hex", encodeHold(hold{count: 2, noEvent: true}))
-	goldenFile(t, "members.hex", encodeMembers([]membership{{"a", 0}, {"b", 0}}))
+	goldenFile(t, "hold.hex", encodeHold(hold{count: 2}))
+	goldenFile(t, "members.hex", encodeMembers([]membership{{"a", 3}, {"b", 7}}))
 	keys := [][]byte{objectKey("/buckets", -1, "b"), indexKey("/buckets/b"), key(spaceList, "/buckets"), keyNumber(spaceEvent, 7), versionKey("/buckets/b", 7),
-		key(spaceRequest, "id"), keyNumber(spaceRequests, 1), key(spaceNotifier, "n"), key(spaceSetting, "s"), metaKey(), memberKey("m", "/buckets/b", 0), key(spaceMembers, "/p"), key(spaceMemberAt, "m"), entryKey(), encodeEntry(3, 4)}
+		key(spaceRequest, "id"), keyNumber(spaceRequests, 1), key(spaceNotifier, "n"), key(spaceSetting, "s"), metaKey(), memberKey("m", "/buckets/b", 7), key(spaceMembers, "/p"), key(spaceMemberAt, "m"), entryKey(), encodeEntry(3, 4)}
 	var all []byte
 	for _, k := range keys {
 		all = append(append(all, k...), 0xff, 0xff)

@@ -1,8 +1,6 @@
 package fsm
 
 import (
-	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
 
@@ -21,24 +19,15 @@ import (
 // entryDepth is the depth of an entry's path.
 const entryDepth = 4
 
-// hold counts the entries that refer to a version. From feature level 5, entries have a copy of
-// the body of their own, in spaceHeld, and versions are only for events. So both can be deleted
+// hold counts the entries that refer to a version. Once its event is trimmed, entries have a copy
+// of the body of their own, in spaceHeld, and versions are only for events. So both can be deleted
 // as ranges, without checking whether the other still needs them.
-type hold struct {
-	count   uint64
-	noEvent bool // no event needs the version any more: the last entry deletes it
-	ownBody bool // from level 5: the body is not in the version
-}
+type hold struct{ count uint64 }
 
-const (
-	holdFieldCount   protowire.Number = 1
-	holdFieldNoEvent protowire.Number = 2
-	holdFieldOwn     protowire.Number = 3
-)
+const holdFieldCount protowire.Number = 1
 
 func encodeHold(h hold) []byte {
-	b := appendUint(append(make([]byte, 0, 8), rowFormat), holdFieldCount, h.count)
-	return appendFlag(appendFlag(b, holdFieldNoEvent, h.noEvent), holdFieldOwn, h.ownBody)
+	return appendUint(append(make([]byte, 0, 8), rowFormat), holdFieldCount, h.count)
 }
 
 func decodeHold(v []byte, h *hold) error {
@@ -46,16 +35,10 @@ func decodeHold(v []byte, h *hold) error {
 		return formatError("hold", v)
 	}
 	return EachField(v[1:], func(num protowire.Number, _ []byte, n uint64) error {
-		switch num {
-		case holdFieldCount:
-			h.count = n
-		case holdFieldNoEvent:
-			h.noEvent = n != 0
-		case holdFieldOwn:
-			h.ownBody = n != 0
-		default:
+		if num != holdFieldCount {
 			return unknownField("hold", num)
 		}
+		h.count = n
 		return nil
 	})
 }
@@ -193,11 +176,8 @@ func (a *applier) hold(of *Ref) error {
 	}
 	a.untouched.remove(of.Revision) // its body is still needed when its event is trimmed
 	h, held, err := a.readHold(of)
-	if err == nil && !held && a.savesHeld() {
-		h.ownBody = a.meta.FeatureLevel >= FeatureLevel5
-		if of.Revision <= a.meta.EventFloor {
-			_, err = a.saveLive(of.Path, of.Revision, h.body(of.Path, of.Revision))
-		}
+	if err == nil && !held && of.Revision <= a.meta.EventFloor {
+		err = a.saveLive(of.Path, of.Revision)
 	}
 	if err != nil {
 		return err
@@ -219,80 +199,14 @@ func (a *applier) release(of *Ref) error {
 	if h.count--; h.count > 0 {
 		return a.set(k, encodeHold(h))
 	}
-	gone := h.ownBody || h.noEvent
-	if !gone && a.savesHeld() { // the body of a live object is in its list
-		at, _, err := a.index(of.Path)
-		if err != nil {
-			return err
-		}
-		gone = at.Revision == of.Revision
-	}
-	err = a.writes.delete(k)
-	if gone {
-		err = errors.Join(err, a.writes.delete(h.body(of.Path, of.Revision)))
-	}
-	return err
-}
-
-// body returns the key of the body that a hold keeps, once its event is trimmed.
-func (h hold) body(p Path, r Revision) []byte {
-	if h.ownBody {
-		return heldKey(p, r)
-	}
-	return versionKey(p, r)
-}
-
-// savesHeld reports whether a held body is saved as soon as its event is trimmed, even if the
-// object is live. That is so from feature level 3, and a cascade need not look for bodies that
-// only its lists have.
-func (a *applier) savesHeld() bool { return a.meta.FeatureLevel >= FeatureLevel3 }
-
-// dropVersion deletes a version that no event refers to any more. Below level 5, if an entry
-// holds the version, the last such entry deletes it.
-func (a *applier) dropVersion(p Path, r Revision) error {
-	if a.meta.FeatureLevel >= FeatureLevel5 {
-		return a.writes.delete(versionKey(p, r))
-	}
-	h, held, err := a.readHold(&Ref{Path: p, Revision: r})
-	switch {
-	case err != nil || held && h.noEvent:
-		return err
-	case held:
-		h.noEvent = true
-		return a.set(holdKey(p, r), encodeHold(h))
-	}
-	return a.writes.delete(versionKey(p, r))
+	return errors.Join(a.writes.delete(k), a.writes.delete(heldKey(of.Path, of.Revision)))
 }
 
 // clearHolds is called when everything under root is deleted. With a root object, its entries
-// and their holds are deleted too. Otherwise entries from before level 5 may hold bodies that
-// only the deleted lists have: clearHolds saves them as versions.
-func (a *applier) clearHolds(root Path) error {
-	old := a.meta.OwnTo != holdsEnd
-	start, end := treeSpan(spaceHold, root)
+// and their holds are deleted too.
+func (a *applier) clearHolds(root Path) (err error) {
 	if root.Depth() > 2 {
-		if !old || a.meta.HeldTo == holdsEnd {
-			return nil
-		}
-		return a.each(start, end, func(k, v []byte) error {
-			var h hold
-			p, r := splitHold(k)
-			if err := decodeHold(v, &h); err != nil || h.ownBody {
-				return err
-			}
-			_, err := a.saveHeld(p, r)
-			return err
-		})
-	}
-	var err error
-	if own := listPrefix(spaceHold, root); old { // trimOlder deletes such versions of the objects below root
-		err = a.each(own, prefixEnd(own), func(k, v []byte) error {
-			var h hold
-			if err := decodeHold(v, &h); err != nil || !h.noEvent {
-				return err
-			}
-			return a.writes.delete(versionKey(splitHold(k)))
-		})
+		return nil
 	}
 	for _, space := range []byte{spaceHold, spaceHeld, spaceEntryIndex} {
 		start, end := treeSpan(space, root)
@@ -302,17 +216,11 @@ func (a *applier) clearHolds(root Path) error {
 	return err
 }
 
-// splitHold returns the path and revision in a holdKey.
-func splitHold(k []byte) (Path, Revision) {
-	return Path(k[1 : len(k)-9]), Revision(binary.BigEndian.Uint64(k[len(k)-8:]))
-}
-
-// saveLive copies the live body at p to the key k, if it is that of revision r. It returns its
-// size in bytes.
-func (a *applier) saveLive(p Path, r Revision, k []byte) (size int, err error) {
+// saveLive gives entries a copy of the live body at p, if it is that of revision r.
+func (a *applier) saveLive(p Path, r Revision) error {
 	at, found, err := readIndex(a.writes, p)
 	if err != nil || !found || at.Revision != r || at.Deleted {
-		return 0, err
+		return err
 	}
 	o := Object{Path: p, LastModified: at.LastModified}
 	v, found, err := a.get(objectKey(p.List(), at.LastModified, p.ID()))
@@ -323,91 +231,7 @@ func (a *applier) saveLive(p Path, r Revision, k []byte) (size int, err error) {
 		err = decodeObject(v, &o)
 	}
 	if err != nil {
-		return 0, err
-	}
-	return len(v), a.set(k, encodeVersion(&o))
-}
-
-// holdsEnd is meta.HeldTo and meta.OwnTo once all holds are upgraded.
-const holdsEnd = string(spaceHold + 1)
-
-// oldHolds reports whether there are holds that are older than the feature level.
-func (m *meta) oldHolds() bool {
-	if m.FeatureLevel >= FeatureLevel5 {
-		return m.OwnTo < holdsEnd
-	}
-	return m.HeldTo < holdsEnd
-}
-
-// savedBytes is how much one step of an upgrade saves, in bytes; the last body may exceed it.
-const savedBytes = 1 << 20
-
-// upgradeHolds calls save for up to SweepRows holds, beginning at the key done, and moves done
-// on.
-func (a *applier) upgradeHolds(done *string, save func(Path, Revision) (int, error)) error {
-	it, err := a.writes.newIter([]byte(max(*done, string(spaceHold))), []byte(holdsEnd))
-	if err != nil {
 		return err
 	}
-	var holds [][]byte
-	for ok := it.First(); ok && len(holds) <= SweepRows; ok = it.Next() {
-		holds = append(holds, bytes.Clone(it.Key()))
-	}
-	if err := it.Close(); err != nil {
-		return err
-	}
-	*done = holdsEnd
-	size := 0
-	for i, k := range holds {
-		if i == SweepRows || size > savedBytes {
-			*done = string(k)
-			break
-		}
-		n, err := save(splitHold(k))
-		if err != nil {
-			return err
-		}
-		size += n
-	}
-	return nil
-}
-
-// saveHeld saves the live body of a held version as a version, if its event is trimmed.
-func (a *applier) saveHeld(p Path, r Revision) (size int, err error) {
-	if r > a.meta.EventFloor {
-		return 0, nil
-	}
-	return a.saveLive(p, r, versionKey(p, r))
-}
-
-// ownHeld gives the entries that refer to a version a copy of the body, if its event is
-// trimmed. The version stays if an event still needs it.
-func (a *applier) ownHeld(p Path, r Revision) (size int, err error) {
-	h, _, err := a.readHold(&Ref{Path: p, Revision: r})
-	if err != nil || h.ownBody {
-		return 0, err
-	}
-	if r <= a.meta.EventFloor {
-		if size, err = a.moveVersion(p, r, h.noEvent); err != nil {
-			return size, err
-		}
-	}
-	return size, a.set(holdKey(p, r), encodeHold(hold{count: h.count, ownBody: true}))
-}
-
-// moveVersion saves a body for entries. It deletes the version if no event needs that: if the
-// hold says so, or if the object has not changed since.
-func (a *applier) moveVersion(p Path, r Revision, letGo bool) (size int, err error) {
-	v, found, err := a.get(versionKey(p, r))
-	if err != nil {
-		return 0, err
-	}
-	if !found {
-		return a.saveLive(p, r, heldKey(p, r))
-	}
-	at, _, err := a.index(p)
-	if err == nil && (letGo || at.Revision == r) {
-		err = a.writes.delete(versionKey(p, r))
-	}
-	return len(v), errors.Join(err, a.set(heldKey(p, r), v))
+	return a.set(heldKey(p, r), encodeVersion(&o))
 }

@@ -22,8 +22,6 @@ func TestHistoryDoesNotDoubleTheStore(t *testing.T) {
 	var size [2][2]float64 // [history][trimmed] MB
 	for history := range 2 {
 		n := openNodeWith(t, vfs.NewMem(), 8<<20)
-		n.raise()
-		n.sweep()
 		r := rand.New(rand.NewSource(1))
 		for edit := range edits {
 			for i := 0; i < records; i += 100 {
@@ -65,7 +63,7 @@ func sizedWrite(r *rand.Rand, edit, i, body int, history bool) Txn {
 	acl := map[string][]string{"write": {user}}
 	b := Path("/buckets/b")
 	op := Op{Type: OpPut, Path: b.Child("collections").Child("c").Child("records").Child(fmt.Sprintf("%08d-0000-4000-8000-000000000000", i)),
-		Data: fmt.Appendf(nil, `{"text":"%s"}`, data), ACL: NewACL(acl), Inherited: []string{user}}
+		Data: fmt.Appendf(nil, `{"text":"%s"}`, data), ACL: NewACL(acl)}
 	t := Txn{Now: Timestamp(1_795_000_000_000 + edit*100_000 + i), UserID: user, Ops: []Op{op}}
 	if history {
 		t.Ops = append(t.Ops, Op{Type: OpPutEntry, Path: b.Child("history").Child(uuid.NewString()), Target: op.Path,

@@ -33,27 +33,15 @@ func (n *node) rows(space byte) (count int) {
 func TestEntriesHoldVersions(t *testing.T) {
 	for seed := int64(1); seed <= 8; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			entriesHoldVersions(t, rand.New(rand.NewSource(seed)), 1+int(seed%4/2)*249, seed%2 == 0)
+			entriesHoldVersions(t, rand.New(rand.NewSource(seed)))
 		})
 	}
 }
 
-// entriesHoldVersions raises the feature level to the newest before the write with the number
-// raise. With by4, it raises it to level 4 first.
-func entriesHoldVersions(t *testing.T, r *rand.Rand, raise int, by4 bool) {
+func entriesHoldVersions(t *testing.T, r *rand.Rand) {
 	n := newNode(t)
 	bodies := map[string]string{} // by the ids of the entries
 	for i := 1; i < 600; i++ {
-		switch i { // the first sweeps copy the bodies that were held before
-		case raise / 2:
-			if by4 {
-				n.apply(Txn{Ops: []Op{{Type: OpSetFeatureLevel, Level: FeatureLevel4}, {Type: OpSweep}, {Type: OpSweep}}})
-			}
-		case raise:
-			n.raise()
-		case raise + 50:
-			n.sweep()
-		}
 		now := Timestamp(i)
 		b := Path(fmt.Sprint("/buckets/b", r.Intn(2)))
 		c := b.Child("collections").Child(fmt.Sprint("c", r.Intn(2)))
@@ -101,8 +89,8 @@ func entriesHoldVersions(t *testing.T, r *rand.Rand, raise int, by4 bool) {
 	if versions, holds, held := n.rows(spaceVersion), n.rows(spaceHold), n.rows(spaceHeld); versions != 0 || holds != 0 || held != 0 {
 		t.Fatalf("%d versions, %d holds and %d held bodies are left", versions, holds, held)
 	}
-	if m := n.view().meta; !m.entriesIndexed() || n.rows(spaceEntryIndex) != 0 {
-		t.Fatalf("entries are known below %x, and %d rows are left", m.EntryIndexTo, n.rows(spaceEntryIndex))
+	if rows := n.rows(spaceEntryIndex); rows != 0 {
+		t.Fatalf("%d rows are left in the index of entries", rows)
 	}
 }
 
@@ -118,7 +106,7 @@ func checkEntriesOf(t *testing.T, v *View, list Path) {
 			if slices.Sort(got); err != nil || known && !slices.Equal(got, slices.Sorted(slices.Values(want))) {
 				t.Fatalf("entries of %s: %v %v, want %v", target, got, err, want)
 			}
-			if known != (v.meta.entriesIndexed() && len(all[""]) == 0) {
+			if known != (len(all[""]) == 0) {
 				t.Fatalf("the entries of %s: known %t", target, known)
 			}
 		}

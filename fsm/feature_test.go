@@ -1,8 +1,12 @@
 package fsm
 
 import (
+	"bytes"
 	"errors"
+	"math/rand"
 	"testing"
+
+	"github.com/hashicorp/raft"
 )
 
 // Every known operation has a feature level, and no unknown one passes. A new operation that is
@@ -27,6 +31,51 @@ func TestFeatureLevelOfATxn(t *testing.T) {
 		if err := txn.CheckLevel(one.level); errors.Is(err, ErrFeatureLevel) != one.refused {
 			t.Errorf("%+v: %v", one, err)
 		}
+	}
+}
+
+// A rule of Apply counts from the level in the state, not from the program: until the level rises,
+// a newer program makes the same state of the same log.
+func TestRulesFollowTheLevelOfTheState(t *testing.T) {
+	raise := func(level uint32) Txn { return Txn{Ops: []Op{{Type: OpSetFeatureLevel, Level: level}}} }
+	log := append(randomLog(rand.New(rand.NewSource(1)), 200), entry(201, raise(FeatureCurrent)))
+	old := newNode(t)
+	old.ApplyBatch(log)
+	want := hashOf(t, old)
+
+	t.Cleanup(AddTestLevel())
+	n := newNode(t)
+	if n.ApplyBatch(log); hashOf(t, n) != want {
+		t.Errorf("before the level rises: %s, the old program has %s", hashOf(t, n), want)
+	}
+	test := Txn{Now: 7, Ops: []Op{{Type: OpTest}}}
+	if err := test.CheckLevel(n.FeatureLevel()); !errors.Is(err, ErrFeatureLevel) {
+		t.Errorf("the new operation at the old level: %v", err)
+	}
+	n.apply(raise(FeatureLevelTest), raise(FeatureLevel1), test)
+	noted, err := n.view().Setting(testLevelSetting)
+	if err = errors.Join(err, test.CheckLevel(n.FeatureLevel())); err != nil || !bytes.Equal(noted, appendTime(nil, 7)) {
+		t.Errorf("after it has risen: %x, %v", noted, err)
+	}
+}
+
+// A program halts at the entry that raises the level beyond it, and at an operation of that level.
+// It refuses a state of that level.
+func TestOlderProgramHalts(t *testing.T) {
+	raise := Txn{Ops: []Op{{Type: OpSetFeatureLevel, Level: FeatureLevelTest}}}
+	for _, txn := range []Txn{raise, {Ops: []Op{{Type: OpTest}}}} {
+		n := newNode(t)
+		if n.ApplyBatch([]*raft.Log{entry(1, txn)}); !errors.Is(n.HaltError(), ErrUnknownType) || n.Applied() != 0 {
+			t.Errorf("%+v: %v, entry %d is applied", txn, n.HaltError(), n.Applied())
+		}
+	}
+	undo := AddTestLevel()
+	defer undo()
+	n := newNode(t)
+	n.apply(raise)
+	undo()
+	if _, err := Open(n.st); !errors.Is(err, ErrUnknownType) {
+		t.Errorf("its state: %v", err)
 	}
 }
 

@@ -66,7 +66,7 @@ func TestFlushConflicts(t *testing.T) {
 	v.Record()
 	_, _ = v.Get("/buckets/b")
 	_ = v.RequireList("/buckets")
-	reads := append(v.Reads(), Compare{CompareMember, "m", 2})
+	reads := v.Reads()
 	n.apply(Txn{Now: 20, Ops: []Op{{Type: OpFlush}}})
 	for _, c := range reads {
 		tx := put("/buckets/b/collections/c", 30, `{}`)
@@ -75,7 +75,7 @@ func TestFlushConflicts(t *testing.T) {
 			t.Errorf("%+v still holds", c)
 		}
 	}
-	if len(reads) != 3 {
+	if len(reads) != 2 {
 		t.Fatalf("reads %v", reads)
 	}
 }

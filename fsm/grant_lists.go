@@ -10,12 +10,10 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// From feature level 3, a row for each principal and list says that objects in the list may
-// name the principal. So a search for the principal's permissions only reads these lists. The
-// row is written with the first grant in the list. It stays when the list or the last grant is
-// deleted, and the search then reads that list in vain, until OpSweep deletes the row. OpSweep
-// also writes the rows for grants from before that level. Until all of them have their rows, a
-// search reads every list.
+// A row for each principal and list says that objects in the list may name the principal. So a
+// search for the principal's permissions only reads these lists. The row is written with the first
+// grant in the list. It stays when the list or the last grant is deleted, and the search then reads
+// that list in vain, until OpSweep deletes the row.
 
 // grantList is the content of such a row.
 type grantList struct {
@@ -28,16 +26,10 @@ func (n grantList) key() []byte {
 	return append(append(append(b, n.principal...), 0), n.list...)
 }
 
-// grantsEnd is meta.GrantListsTo once all grants have their rows.
-const grantsEnd = string(spaceGrant + 1)
-
 // addGrantList makes sure that a new grant has its row. Rows that were written recently are
 // remembered, so most creates cost nothing. Other rows are written again, without reading them
 // first.
 func (a *applier) addGrantList(principal string, list Path) error {
-	if a.meta.FeatureLevel < FeatureLevel3 {
-		return nil
-	}
 	n := grantList{principal, list}
 	if _, known := a.grantLists[n]; known || !a.grantListsGone && a.hot.hasGrantList(n) {
 		return nil
@@ -52,32 +44,6 @@ func (a *applier) forgetGrantLists() {
 	clear(a.grantLists)
 }
 
-// addOldGrantLists writes up to SweepRows rows for grants from before level 3.
-func (a *applier) addOldGrantLists() error {
-	it, err := a.writes.newIter([]byte(max(a.meta.GrantListsTo, string(spaceGrant))), []byte(grantsEnd))
-	if err != nil {
-		return err
-	}
-	var rows []grantList
-	ok := it.First()
-	for ok && len(rows) < SweepRows {
-		n, err := splitGrant(it.Key())
-		if err != nil {
-			return errors.Join(err, it.Close())
-		}
-		rows = append(rows, n)
-		ok = it.SeekGE(prefixEnd(grantPrefix(n.list, n.principal)))
-	}
-	if a.meta.GrantListsTo = grantsEnd; ok {
-		a.meta.GrantListsTo = string(it.Key())
-	}
-	err = it.Close()
-	for _, n := range rows {
-		err = errors.Join(err, a.set(n.key(), nil))
-	}
-	return err
-}
-
 // splitGrant returns the list and the principal in a grantKey.
 func splitGrant(k []byte) (grantList, error) {
 	list, rest, ok := bytes.Cut(k[1:], []byte{0})
@@ -90,12 +56,9 @@ func splitGrant(k []byte) (grantList, error) {
 
 // Granted implements Reader.
 func (v *View) Granted(principals []string, f func(p Path, permissions []string) bool) error {
-	it, err := v.snap.NewIter(&pebble.IterOptions{LowerBound: []byte{spaceGrant}, UpperBound: []byte(grantsEnd)})
+	it, err := v.snap.NewIter(&pebble.IterOptions{LowerBound: []byte{spaceGrant}, UpperBound: []byte{spaceGrant + 1}})
 	if err != nil {
 		return err
-	}
-	if v.meta.GrantListsTo < grantsEnd {
-		return errors.Join(v.grantedAnywhere(it, principals, f), it.Close())
 	}
 	more := true
 	for _, principal := range principals {
@@ -112,12 +75,8 @@ func (v *View) Granted(principals []string, f func(p Path, permissions []string)
 }
 
 // ListsNaming calls f for each list in which an object may name one of principals in its own
-// permissions, until f returns false. It calls f once for each principal. known is false while
-// that is not known for all lists: then any list may.
-func (v *View) ListsNaming(principals []string, f func(list Path) bool) (known bool, err error) {
-	if v.meta.GrantListsTo < grantsEnd {
-		return false, nil
-	}
+// permissions, until f returns false. It calls f once for each principal.
+func (v *View) ListsNaming(principals []string, f func(list Path) bool) error {
 	more := true
 	for _, principal := range principals {
 		prefix := grantList{principal: principal}.key()
@@ -126,25 +85,8 @@ func (v *View) ListsNaming(principals []string, f func(list Path) bool) (known b
 			return more, nil
 		})
 		if err != nil || !more {
-			return true, err
-		}
-	}
-	return true, nil
-}
-
-// grantedAnywhere looks in all lists that have grants.
-func (v *View) grantedAnywhere(it *pebble.Iterator, principals []string, f func(p Path, permissions []string) bool) error {
-	for ok := it.First(); ok; {
-		n, err := splitGrant(it.Key())
-		if err != nil {
 			return err
 		}
-		for _, principal := range principals {
-			if more, err := v.grantedIn(it, grantList{principal, n.list}, f); err != nil || !more {
-				return err
-			}
-		}
-		ok = it.SeekGE(prefixEnd(listPrefix(spaceGrant, n.list)))
 	}
 	return nil
 }

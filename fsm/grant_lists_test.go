@@ -15,9 +15,6 @@ func shared(p Path, reader string) Txn {
 func TestGrantedReadsFewLists(t *testing.T) {
 	n := newNode(t)
 	n.apply(shared("/buckets/old", "a"))
-	n.raise()
-	for n.sweep(); n.view().meta.GrantListsTo != grantsEnd; n.sweep() {
-	}
 	n.apply(shared("/buckets/b/collections/c", "a"), shared("/buckets/b/collections/d", "a"))
 	for i := range 300 {
 		n.apply(shared(Path(fmt.Sprintf("/buckets/m%d/collections/c", i)), "mallory"))
@@ -64,10 +61,6 @@ func TestCascadeEventHasTheNamedPrincipals(t *testing.T) {
 		}
 		return last
 	}
-	if e := event(shared("/buckets/b/collections/c", "a")); e.Named || e.Inherited != nil {
-		t.Errorf("below level 3: %+v", e)
-	}
-	n.raise()
 	record := Path("/buckets/b/collections/c/records/r")
 	for _, c := range []struct {
 		between []Txn

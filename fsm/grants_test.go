@@ -49,10 +49,7 @@ func TestGranted(t *testing.T) {
 			op = Op{Type: OpDeleteTree, Path: op.Path}
 		}
 		n.apply(Txn{Now: Timestamp(1000 + i), Ops: []Op{op}})
-		switch i { // grants from before level 3 are found before and after they are swept
-		case 200:
-			n.raise()
-		case 250, 320:
+		if i == 250 || i == 320 {
 			n.sweep()
 		}
 		if i%20 == 0 {

@@ -11,11 +11,10 @@ import (
 
 // Memberships are stored by member, with the revision at which they began. A cascade leaves
 // these rows where they are, because there may be any number of them. A row counts only if the
-// list of its group is older than the membership; OpSweep deletes the others. Below feature
-// level 3, the rows had no revision, and a cascade visited each of them.
+// list of its group is older than the membership; OpSweep deletes the others.
 
 const (
-	// MaxGroups is how many groups of one principal Groups returns, from feature level 3.
+	// MaxGroups is how many groups of one principal Groups returns.
 	MaxGroups = 1000
 	// maxGroupRows is how many rows Groups reads to find them. Some may belong to deleted
 	// groups.
@@ -25,7 +24,7 @@ const (
 // membership is a member as the row of its group has it.
 type membership struct {
 	member string
-	since  Revision // 0: written below feature level 3
+	since  Revision
 }
 
 // members updates the membership rows of a group from old to now. For everybody who joins or
@@ -33,10 +32,6 @@ type membership struct {
 func (a *applier) members(p Path, old, now []string, r Revision) error {
 	if len(old) == 0 && len(now) == 0 {
 		return nil
-	}
-	began, all := r, false
-	if a.meta.FeatureLevel < FeatureLevel3 {
-		began, all = 0, true // also for members who stay
 	}
 	was, err := a.memberships(p, len(old) > 0)
 	if err != nil {
@@ -46,11 +41,8 @@ func (a *applier) members(p Path, old, now []string, r Revision) error {
 	for i, m := range now {
 		since, stays := was[m]
 		if !stays {
-			since = began
-			err = errors.Join(err, a.set(memberKey(m, p, since), nil))
-		}
-		if !stays || all {
-			err = errors.Join(err, a.touchMember(m, r))
+			since = r
+			err = errors.Join(err, a.set(memberKey(m, p, since), nil), a.touchMember(m, r))
 		}
 		rows[i] = membership{m, since}
 	}
@@ -84,27 +76,8 @@ func (a *applier) memberships(p Path, has bool) (map[string]Revision, error) {
 }
 
 func (a *applier) touchMember(m string, r Revision) error {
-	a.since[m] = r
 	a.touched[m] = struct{}{}
 	return a.set(key(spaceMemberAt, m), binary.BigEndian.AppendUint64(nil, uint64(r)))
-}
-
-// memberSince returns the revision at which the groups of a principal last changed, or may have
-// changed: a cascade that deletes groups does not look for their members.
-func (a *applier) memberSince(principal string) (Revision, error) {
-	r, known := a.since[principal]
-	if !known {
-		if m, ok := a.hot.member(principal, a.hot.revision); ok && !a.rangesDeleted {
-			r = m.at // unchanged in this batch, otherwise it would be in since
-		} else {
-			var err error
-			if r, err = readMemberAt(a.writes, principal); err != nil {
-				return 0, err
-			}
-			a.since[principal] = r
-		}
-	}
-	return max(r, a.meta.MemberFloor), nil
 }
 
 func readMemberAt(r getter, principal string) (Revision, error) {
@@ -118,28 +91,18 @@ func readMemberAt(r getter, principal string) (Revision, error) {
 
 // leaveGroups is called when all groups under root are deleted, at revision r.
 func (a *applier) leaveGroups(root Path, r Revision) error {
-	start, end := treeSpan(spaceMembers, root)
-	if a.meta.FeatureLevel >= FeatureLevel3 {
-		it, err := a.writes.newIter(start, end)
-		if err != nil {
-			return err
-		}
-		if it.First() {
-			a.meta.MemberFloor = r
-		}
-		return it.Close()
-	}
-	return a.each(start, end, func(k, v []byte) error {
-		members, err := decodeMembers(v)
-		for _, m := range members {
-			err = errors.Join(err, a.writes.delete(memberKey(m.member, Path(k[1:]), 0)), a.touchMember(m.member, r))
-		}
+	it, err := a.writes.newIter(treeSpan(spaceMembers, root))
+	if err != nil {
 		return err
-	})
+	}
+	if it.First() {
+		a.meta.MemberFloor = r
+	}
+	return it.Close()
 }
 
 // MemberSince returns the revision at which the principal last joined or left a group, or may
-// have.
+// have: a cascade that deletes groups does not look for their members.
 func (v *View) MemberSince(principal string) (Revision, error) {
 	if m, ok := v.hot.member(principal, v.meta.Revision); ok {
 		return max(m.at, v.meta.MemberFloor), nil
@@ -174,7 +137,6 @@ func (v *View) Groups(principal string) ([]Path, error) {
 // groups reads the rows of a member, the oldest memberships first, and skips those whose groups
 // were deleted by a cascade.
 func (v *View) groups(principal string) ([]Path, error) {
-	bounded := v.meta.FeatureLevel >= FeatureLevel3
 	prefix := append(key(spaceMember, principal), 0)
 	var groups []Path
 	looked := 0
@@ -185,7 +147,7 @@ func (v *View) groups(principal string) ([]Path, error) {
 			groups = append(groups, p)
 		}
 		looked++
-		return !bounded || len(groups) < MaxGroups && looked < maxGroupRows, err
+		return len(groups) < MaxGroups && looked < maxGroupRows, err
 	})
 	slices.Sort(groups)
 	return groups, err
@@ -195,26 +157,15 @@ func (v *View) groups(principal string) ([]Path, error) {
 // cascade deletes the list too, and a new list at the same path is younger.
 func (l *ListInfo) ExistedAt(since Revision) bool { return l.Revision != 0 && since >= l.begun }
 
-// revisionMarker comes before the revision in a memberKey. A key without a revision has a path
-// there, and sorts first, because the path begins with a slash: a membership without a revision
-// is older.
-const revisionMarker = 0xff
-
 func memberKey(member string, p Path, since Revision) []byte {
-	b := append(make([]byte, 0, len(member)+len(p)+11), spaceMember)
+	b := append(make([]byte, 0, len(member)+len(p)+10), spaceMember)
 	b = append(append(b, member...), 0)
-	if since != 0 {
-		b = binary.BigEndian.AppendUint64(append(b, revisionMarker), uint64(since))
-	}
-	return append(b, p...)
+	return append(binary.BigEndian.AppendUint64(b, uint64(since)), p...)
 }
 
 // splitMembership splits what follows the member in a memberKey.
 func splitMembership(k []byte) (Path, Revision) {
-	if len(k) > 9 && k[0] == revisionMarker {
-		return Path(k[9:]), Revision(binary.BigEndian.Uint64(k[1:]))
-	}
-	return Path(k), 0
+	return Path(k[8:]), Revision(binary.BigEndian.Uint64(k))
 }
 
 // splitMember splits a memberKey.

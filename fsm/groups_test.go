@@ -8,12 +8,6 @@ import (
 	"testing"
 )
 
-// raise brings the state to the newest feature level.
-func (n *node) raise() {
-	n.t.Helper()
-	n.apply(Txn{Ops: []Op{{Type: OpSetFeatureLevel, Level: FeatureCurrent}}})
-}
-
 // sweep deletes everything that cascades left, as the leader does, and counts the steps.
 func (n *node) sweep() (steps int) {
 	n.t.Helper()
@@ -66,7 +60,6 @@ func TestMembershipsAfterACascade(t *testing.T) {
 	n := newNode(t)
 	bucket := put("/buckets/b", 1, `{}`)
 	n.apply(bucket, group("/buckets/b/groups/old", "a", "b"))
-	n.raise()
 	n.apply(group("/buckets/b/groups/g", "a", "b"), group("/buckets/c/groups/g", "a"), group("/buckets/b/groups/old", "a", "c"))
 	check := func(rows int, a, b string) {
 		t.Helper()
@@ -93,26 +86,22 @@ func TestMembershipsAfterACascade(t *testing.T) {
 	}
 }
 
-// A decision that used somebody's groups is a conflict once one of them has changed for that
-// person, was deleted, or was created again. A member who stays in a group that changes has no
-// conflict.
-func TestCompareMemberAfterACascade(t *testing.T) {
+// MemberSince rises once one of somebody's groups has changed for that person, was deleted, or was
+// created again. It stays for a member who stays in a group that changes.
+func TestMemberSinceAfterACascade(t *testing.T) {
 	n := newNode(t)
-	n.raise()
 	n.apply(put("/buckets/b", 1, `{}`), group("/buckets/b/groups/g", "a"))
 	holds := func(why string, want bool, between ...Txn) {
 		t.Helper()
-		v := n.view()
-		at, err := readMemberAt(v.snap, "a")
+		at, err := n.view().MemberSince("a")
 		if err != nil {
 			t.Fatal(err)
 		}
 		if len(between) > 0 {
 			n.apply(between...)
 		}
-		r := n.apply(Txn{Now: 2, Compares: []Compare{{CompareMember, "a", max(at, v.meta.MemberFloor)}}, Ops: []Op{{Type: OpSetSetting, Name: "s"}}})
-		if got := r[0].Conflict == nil; got != want {
-			t.Errorf("%s: holds %v", why, got)
+		if now, err := n.view().MemberSince("a"); err != nil || (now == at) != want {
+			t.Errorf("%s: %d, then %d, %v", why, at, now, err)
 		}
 	}
 	holds("nothing happened", true)
@@ -131,7 +120,6 @@ func TestCompareMemberAfterACascade(t *testing.T) {
 // oldest memberships still count.
 func TestGroupsAreBounded(t *testing.T) {
 	n := newNode(t)
-	n.raise()
 	n.apply(group("/buckets/z/groups/own", "victim"))
 	flood := func(bucket string, count int) {
 		var txns []Txn
@@ -152,7 +140,6 @@ func TestGroupsAreBounded(t *testing.T) {
 // Deleting a bucket writes the same few rows, however many memberships it contains.
 func TestCascadeVisitsNoMembership(t *testing.T) {
 	n := newNode(t)
-	n.raise()
 	members := make([]string, 2000)
 	for i := range members {
 		members[i] = fmt.Sprintf("m%04d", i)
@@ -175,34 +162,24 @@ func TestCascadeVisitsNoMembership(t *testing.T) {
 	}
 }
 
-// The encodings that feature level 3 added.
-func TestEncodingsOfLevel3(t *testing.T) {
+func TestEncodingsOfCascades(t *testing.T) {
 	sweep := Txn{Now: 1795308102081, Ops: []Op{{Type: OpSweep, Value: []byte{spaceMember, 'm'}}}}
 	if got, err := DecodeTxn(EncodeTxn(&sweep)); err != nil || !reflect.DeepEqual(got, sweep) {
 		t.Fatalf("%+v, %v", got, err)
 	}
 	goldenFile(t, "entry_sweep.hex", EncodeGroup(testCluster, [][]byte{EncodeTxn(&sweep)}))
-	goldenFile(t, "members_since.hex", encodeMembers([]membership{{"a", 0}, {"b", 7}}))
-	goldenFile(t, "keys_member.hex", memberKey("m", "/buckets/b", 7))
-	goldenFile(t, "list_begun.hex", encodeList(&ListInfo{Timestamp: 1, Revision: 2, Count: 3, begun: 2}))
-	goldenFile(t, "meta_members.hex", encodeMeta(&meta{ClusterID: "c", Revision: 9, FeatureLevel: 3, MemberFloor: 7}))
-	goldenFile(t, "meta_named.hex", encodeMeta(&meta{ClusterID: "c", Revision: 9, FeatureLevel: 3, GrantListsTo: grantsEnd}))
-	goldenFile(t, "meta_held.hex", encodeMeta(&meta{ClusterID: "c", Revision: 9, FeatureLevel: 3, HeldTo: holdsEnd}))
 	goldenFile(t, "keys_named.hex", grantList{"p", "/buckets"}.key())
 	goldenFile(t, "event_named.hex", encodeEvent(&Event{Action: ActionDeleteTree, Path: "/buckets/b", UserID: "u", Time: 1, LastModified: 2, Inherited: []string{"p"}, Named: true}))
 }
 
-func TestEncodingsOfLevel5(t *testing.T) {
+func TestEncodingsOfHeldBodies(t *testing.T) {
 	goldenFile(t, "entry_above.hex", EncodeGroup(testCluster, [][]byte{EncodeTxn(&aboveTxn)}))
 	goldenFile(t, "object_above.hex", encodeObject(&Object{Revision: 9, Data: []byte(`{}`), Of: &Ref{"/buckets/b/groups/g", 9, 0, false}, above: []Ref{{"/buckets/b", 7, 0, false}}}))
-	goldenFile(t, "meta_own.hex", encodeMeta(&meta{ClusterID: "c", Revision: 9, FeatureLevel: 5, OwnTo: holdsEnd}))
-	goldenFile(t, "hold_own.hex", encodeHold(hold{count: 2, ownBody: true}))
 	goldenFile(t, "keys_held.hex", heldKey("/buckets/b", 7))
 }
 
-func TestEncodingsOfLevel6(t *testing.T) {
+func TestEncodingsOfExactTrimsAndTheEntryIndex(t *testing.T) {
 	trim := Txn{Now: 1, Ops: []Op{{Type: OpTrimEvents, Revision: 3, Exact: true}}}
 	goldenFile(t, "entry_exact.hex", EncodeGroup(testCluster, [][]byte{EncodeTxn(&trim)}))
-	goldenFile(t, "meta_about.hex", encodeMeta(&meta{ClusterID: "c", Revision: 9, FeatureLevel: 6, OwnTo: holdsEnd, EntryIndexTo: objectsEnd}))
 	goldenFile(t, "keys_about.hex", entryIndexKey(&Object{Path: "/buckets/b/history/h", LastModified: 7, Of: &Ref{Path: "/buckets/b/groups/g"}}))
 }

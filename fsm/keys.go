@@ -19,7 +19,7 @@ const (
 	spaceNotifier   byte = 0x08 // name → notifier
 	spaceSetting    byte = 0x09 // name → value
 	spaceMeta       byte = 0x0a // one key: revision, cluster id, floors, counts, state hash
-	spaceMember     byte = 0x0b // member NUL, from level 3 ff and revision, path → nothing
+	spaceMember     byte = 0x0b // member NUL revision path → nothing
 	spaceMembers    byte = 0x0c // path → members, and the revisions at which they joined
 	spaceMemberAt   byte = 0x0d // member → revision at which its memberships last changed
 	spaceHold       byte = 0x0e // path NUL revision → hold: the number of entries that refer to a version

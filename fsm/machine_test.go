@@ -156,8 +156,8 @@ func randomTxn(r *rand.Rand, now Timestamp) Txn {
 		t.RequestID, t.RequestHash, t.Reply = []byte(fmt.Sprint("id", r.Intn(500))), []byte("h"), []byte("reply")
 	}
 	if r.Intn(6) == 0 {
-		kind := 1 + r.Intn(3)
-		t.Compares = []Compare{{Kind: CompareKind(kind), Key: []string{"", "/buckets/b0", "/buckets", "a"}[kind], Revision: Revision(r.Intn(20))}}
+		kind := 1 + r.Intn(2)
+		t.Compares = []Compare{{Kind: CompareKind(kind), Key: []string{"", "/buckets/b0", "/buckets"}[kind], Revision: Revision(r.Intn(20))}}
 	}
 	for n := 1 + r.Intn(3); n > 0; n-- {
 		t.Ops = append(t.Ops, randomOp(r, now))
@@ -180,7 +180,7 @@ func randomLog(r *rand.Rand, entries uint64) []*raft.Log {
 func randomOp(r *rand.Rand, now Timestamp) Op {
 	b := Path(fmt.Sprintf("/buckets/b%d", r.Intn(3)))
 	rec := b.Child("collections").Child(fmt.Sprint("c", r.Intn(3))).Child("records").Child(fmt.Sprint("r", r.Intn(20)))
-	op := Op{Path: rec, Data: []byte(fmt.Sprintf(`{"n":%d}`, r.Int())), ACL: NewACL(map[string][]string{"write": {"u"}}), Inherited: []string{"x"}}
+	op := Op{Path: rec, Data: []byte(fmt.Sprintf(`{"n":%d}`, r.Int())), ACL: NewACL(map[string][]string{"write": {"u"}})}
 	if r.Intn(4) == 0 {
 		op.HasTime, op.LastModified = true, now+Timestamp(r.Intn(2000)-1000)
 	}
@@ -188,7 +188,7 @@ func randomOp(r *rand.Rand, now Timestamp) Op {
 	case 0:
 		return Op{Type: OpFlush, Members: []string{"s1"}}
 	case 1:
-		return Op{Type: OpSetFeatureLevel, Level: FeatureLevel3 + uint32(r.Intn(3))}
+		return Op{Type: OpSetFeatureLevel, Level: FeatureCurrent}
 	case 2, 3, 4:
 		return Op{Type: OpSweep}
 	}

@@ -20,11 +20,7 @@ type meta struct {
 	RequestFirst uint64    // oldest sequence number in the request table
 	RequestNext  uint64    // next sequence number
 	RequestBytes uint64
-	MemberFloor  Revision          // of the last cascade that deleted groups, from feature level 3
-	GrantListsTo string            // grants below this key have rows in spaceGrantList, from feature level 3
-	HeldTo       string            // holds below this key have their bodies in versions or events, at feature levels 3 and 4
-	OwnTo        string            // holds below this key have bodies of their own, from feature level 5
-	EntryIndexTo string            // entries below this key have rows in spaceEntryIndex, from feature level 6
+	MemberFloor  Revision          // of the last cascade that deleted groups
 	UsageTo      string            // objects below this key are counted in spaceUsage; "": nothing is counted
 	StateHash    [sha256.Size]byte // rolling: over every applied transaction and its result
 	Index        uint64            // of the last applied entry: differs between nodes, and is not in the hash
@@ -32,7 +28,7 @@ type meta struct {
 }
 
 const (
-	metaFormat byte = 1
+	metaFormat byte = 2
 
 	metaFieldCluster      protowire.Number = 1
 	metaFieldRevision     protowire.Number = 2
@@ -45,11 +41,7 @@ const (
 	metaFieldRequestBytes protowire.Number = 9
 	metaFieldStateHash    protowire.Number = 10
 	metaFieldMemberFloor  protowire.Number = 11
-	metaFieldGrantLists   protowire.Number = 12
-	metaFieldHeld         protowire.Number = 13
-	metaFieldOwn          protowire.Number = 14
-	metaFieldEntryIndex   protowire.Number = 15
-	metaFieldUsage        protowire.Number = 16
+	metaFieldUsage        protowire.Number = 12
 )
 
 func encodeMeta(m *meta) []byte {
@@ -66,18 +58,6 @@ func encodeMeta(m *meta) []byte {
 	b = appendBytes(b, metaFieldStateHash, m.StateHash[:])
 	if m.MemberFloor != 0 {
 		b = appendUint(b, metaFieldMemberFloor, uint64(m.MemberFloor))
-	}
-	if m.GrantListsTo != "" {
-		b = appendString(b, metaFieldGrantLists, m.GrantListsTo)
-	}
-	if m.HeldTo != "" {
-		b = appendString(b, metaFieldHeld, m.HeldTo)
-	}
-	if m.OwnTo != "" {
-		b = appendString(b, metaFieldOwn, m.OwnTo)
-	}
-	if m.EntryIndexTo != "" {
-		b = appendString(b, metaFieldEntryIndex, m.EntryIndexTo)
 	}
 	if m.UsageTo != "" {
 		b = appendString(b, metaFieldUsage, m.UsageTo)
@@ -115,14 +95,6 @@ func decodeMeta(v []byte, m *meta) error {
 			}
 		case metaFieldMemberFloor:
 			m.MemberFloor = Revision(n)
-		case metaFieldGrantLists:
-			m.GrantListsTo = string(b)
-		case metaFieldHeld:
-			m.HeldTo = string(b)
-		case metaFieldOwn:
-			m.OwnTo = string(b)
-		case metaFieldEntryIndex:
-			m.EntryIndexTo = string(b)
 		case metaFieldUsage:
 			m.UsageTo = string(b)
 		default:

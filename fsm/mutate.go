@@ -72,9 +72,7 @@ func (a *applier) remove(t *Txn, i int) (Object, error) {
 	e := Event{Action: ActionDelete}
 	if op.Type == OpDeleteTree {
 		e.Action = ActionDeleteTree
-		if a.meta.FeatureLevel >= FeatureLevel3 {
-			err = a.namedUnder(op.Path, old.ACL, &e)
-		}
+		err = a.namedUnder(op.Path, old.ACL, &e)
 		if err = errors.Join(err, a.clearTree(op.Path, o.Revision)); err != nil {
 			return o, err
 		}
@@ -91,7 +89,7 @@ func (a *applier) next(l *ListInfo) Revision {
 
 // changed notes that r changed the list, or created it.
 func (a *applier) changed(l *ListInfo, r Revision) {
-	if l.Revision == 0 && a.meta.FeatureLevel >= FeatureLevel3 {
+	if l.Revision == 0 {
 		l.begun = r
 	}
 	l.Revision = r
@@ -146,9 +144,6 @@ func (a *applier) place(o *Object) error {
 func (a *applier) event(t *Txn, i int, o, old *Object, e Event) error {
 	e.Path, e.Position, e.RequestID, e.UserID, e.Time = o.Path, i, t.RequestID, t.UserID, t.Now
 	e.LastModified, e.Quiet = o.LastModified, t.Quiet
-	if !e.Named {
-		e.Inherited = t.Ops[i].Inherited
-	}
 	if old.Exists() && old.Of == nil { // an entry has no version to refer to
 		e.OldRevision, e.OldLastModified, e.OldACL = old.Revision, old.LastModified, old.ACL
 		a.untouched.remove(old.Revision)

@@ -233,7 +233,7 @@ type ListInfo struct {
 	Count      int64     // live objects
 	Tombstones int64     // that are kept
 	Floor      Timestamp // tombstones up to this time were purged; 0: none
-	begun      Revision  // revision that created the list; 0: below feature level 3
+	begun      Revision  // revision that created the list
 }
 
 const (

@@ -279,10 +279,7 @@ const (
 func encodeMembers(members []membership) []byte {
 	b := []byte{rowFormat}
 	for _, m := range members {
-		b = appendString(b, memFieldMember, m.member)
-		if m.since != 0 {
-			b = appendUint(b, memFieldSince, uint64(m.since))
-		}
+		b = appendUint(appendString(b, memFieldMember, m.member), memFieldSince, uint64(m.since))
 	}
 	return b
 }

@@ -42,7 +42,7 @@ func (s *sweeper) step(from []byte) (gone [][]byte, next []byte, err error) {
 				lists[p.List()] = l
 			}
 			left = !l.ExistedAt(since)
-		case spaceMemberAt: // without the row, memberSince returns the same
+		case spaceMemberAt: // without the row, MemberSince returns the same
 			var at uint64
 			at, err = decodeNumber(it.Value())
 			left = Revision(at) <= s.meta.MemberFloor
@@ -68,19 +68,10 @@ func (s *sweeper) step(from []byte) (gone [][]byte, next []byte, err error) {
 	return gone, next, errors.Join(err, it.Close(), grants.Close())
 }
 
-// sweep deletes what a step finds. After an upgrade of the cluster, the first sweeps instead
-// bring the stored rows up to the new feature level.
+// sweep deletes what a step finds. After OpCountUsage, the first sweeps instead count the objects
+// that were there before.
 func (a *applier) sweep(op *Op) error {
-	switch {
-	case a.meta.GrantListsTo < grantsEnd:
-		return a.addOldGrantLists()
-	case a.meta.FeatureLevel >= FeatureLevel5 && a.meta.OwnTo < holdsEnd:
-		return a.upgradeHolds(&a.meta.OwnTo, a.ownHeld)
-	case a.meta.FeatureLevel < FeatureLevel5 && a.meta.HeldTo < holdsEnd:
-		return a.upgradeHolds(&a.meta.HeldTo, a.saveHeld)
-	case a.meta.FeatureLevel >= FeatureLevel6 && !a.meta.entriesIndexed():
-		return a.indexOldEntries()
-	case a.meta.uncounted():
+	if a.meta.uncounted() {
 		return a.countOldRows()
 	}
 	s := sweeper{meta: &a.meta, iter: a.writes.newIter, list: func(p Path) (ListInfo, error) {
@@ -108,10 +99,7 @@ func (a *applier) sweep(op *Op) error {
 // to go on, nil at the end. The OpSweep begins at the first row that it deletes. So Apply,
 // which everybody waits for, does not pass over what was deleted before it.
 func (v *View) Sweep(from []byte) (at, next []byte, err error) {
-	if v.meta.FeatureLevel < FeatureLevel3 {
-		return nil, nil, nil
-	}
-	if first := []byte{spaceMember}; v.meta.GrantListsTo < grantsEnd || v.meta.oldHolds() || v.meta.uncounted() || v.meta.FeatureLevel >= FeatureLevel6 && !v.meta.entriesIndexed() {
+	if first := []byte{spaceMember}; v.meta.uncounted() {
 		return first, first, nil
 	}
 	s := sweeper{meta: &v.meta, list: v.List, iter: func(start, end []byte) (*pebble.Iterator, error) {

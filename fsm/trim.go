@@ -114,10 +114,9 @@ func (a *applier) trimVersions(e *Event, trimmed *trimmedEvents) error {
 	if err := a.saveTrimmed(e, trimmed); err != nil {
 		return err
 	}
-	// A body whose event an earlier trim has deleted may have a version. Other bodies have one
-	// only below level 5, and only if an entry holds them.
-	if e.OldRevision != 0 && (trimmed.holds && a.meta.FeatureLevel < FeatureLevel5 || e.OldRevision <= a.meta.EventFloor) {
-		if err := a.dropVersion(e.Path, e.OldRevision); err != nil {
+	// Only a body whose event an earlier trim has deleted can have a version.
+	if e.OldRevision != 0 && e.OldRevision <= a.meta.EventFloor {
+		if err := a.writes.delete(versionKey(e.Path, e.OldRevision)); err != nil {
 			return err
 		}
 	}
@@ -133,24 +132,21 @@ func (a *applier) saveTrimmed(e *Event, trimmed *trimmedEvents) error {
 	if !e.hasBody() {
 		return nil
 	}
-	version, own, saves := !trimmed.unneeded(e), false, false
+	version, held := !trimmed.unneeded(e), false
 	if trimmed.holds {
-		h, held, err := a.readHold(&Ref{Path: e.Path, Revision: e.Revision})
-		if err != nil {
+		var err error
+		if _, held, err = a.readHold(&Ref{Path: e.Path, Revision: e.Revision}); err != nil {
 			return err
 		}
-		own = h.ownBody
-		saves = held && !own && a.savesHeld()
-		version = version || held && !own
 	}
-	if version && !saves { // not if it is live: then its list has the body
+	if version { // not if it is live: then its list has the body
 		live, err := a.isLive(e)
 		if err != nil {
 			return err
 		}
 		version = !live
 	}
-	if !version && !own {
+	if !version && !held {
 		return nil
 	}
 	row, _, err := a.get(keyNumber(spaceEvent, uint64(e.Revision)))
@@ -165,7 +161,7 @@ func (a *applier) saveTrimmed(e *Event, trimmed *trimmedEvents) error {
 	if version {
 		err = a.set(versionKey(e.Path, e.Revision), body)
 	}
-	if own {
+	if held {
 		err = errors.Join(err, a.set(heldKey(e.Path, e.Revision), body))
 	}
 	return err
@@ -190,24 +186,7 @@ func (a *applier) trimOlder(e *Event) error {
 	if e.Action == ActionFlush {
 		start, end = []byte{spaceVersion}, []byte{spaceVersion + 1}
 	}
-	if a.meta.FeatureLevel >= FeatureLevel5 { // versions of later events do not exist yet
-		return a.writes.deleteRange(start, end)
-	}
-	it, err := a.writes.newIter(start, end)
-	if err != nil {
-		return err
-	}
-	var older [][]byte // the batch is not changed while it is read
-	for ok := it.First(); ok; ok = it.Next() {
-		if k := it.Key(); Revision(binary.BigEndian.Uint64(k[len(k)-8:])) < e.Revision {
-			older = append(older, bytes.Clone(k))
-		}
-	}
-	err = it.Close()
-	for _, k := range older {
-		err = errors.Join(err, a.dropVersion(Path(k[1:len(k)-9]), Revision(binary.BigEndian.Uint64(k[len(k)-8:]))))
-	}
-	return err
+	return a.writes.deleteRange(start, end) // versions of later events do not exist yet
 }
 
 // TrimStep returns how far a trim can go, up to the revision to, if it deletes at most this
@@ -228,12 +207,8 @@ func (v *View) TrimStep(to Revision, bytes int) (Revision, error) {
 }
 
 // trimLimit returns the highest revision that trim may reach. Unless exact, remembered requests
-// need everything above it. At feature level 5, trims only begin when sweeps have upgraded all
-// holds, so that they never have to look for older ones.
+// need everything above it.
 func trimLimit(r getter, m *meta, exact bool) (Revision, error) {
-	if m.FeatureLevel >= FeatureLevel5 && m.OwnTo != holdsEnd {
-		return m.EventFloor, nil
-	}
 	if exact || m.RequestFirst == m.RequestNext {
 		return m.Revision, nil
 	}

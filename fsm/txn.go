@@ -20,9 +20,6 @@ const (
 	CompareObject CompareKind = 1
 	// CompareList: the list at Key was last changed by Revision (0: never).
 	CompareList CompareKind = 2
-	// CompareMember: the group memberships of the principal Key last changed at Revision. Plans
-	// no longer use it, but older log entries contain it.
-	CompareMember CompareKind = 3
 	// CompareBytes, CompareItems and CompareBuckets, in the order of the measures: the scope Key
 	// contains at most Revision of them.
 	CompareBytes   CompareKind = 4
@@ -74,11 +71,10 @@ type Op struct {
 	Members      []string  // OpPut: sorted, unique; OpFlush and OpDropEntries: see there
 	LastModified Timestamp // with HasTime: the time a client asked for
 	HasTime      bool
-	Fresh        bool     // OpPut: the id is a random UUID made for this object, so there is nothing to replace
-	Exact        bool     // OpPut: keep LastModified even if it equals the list's (import); OpTrimEvents: also delete what remembered requests refer to
-	IfAbsent     bool     // OpSetListTimestamp: only if the list has none
-	Inherited    []string // for the event, in older releases: principals that may read the object through its parents
-	Name         string   // OpPut of a new bucket, from feature level 7: the user who creates it
+	Fresh        bool   // OpPut: the id is a random UUID made for this object, so there is nothing to replace
+	Exact        bool   // OpPut: keep LastModified even if it equals the list's (import); OpTrimEvents: also delete what remembered requests refer to
+	IfAbsent     bool   // OpSetListTimestamp: only if the list has none
+	Name         string // OpPut of a new bucket: the user who creates it
 	Value        []byte
 	Revision     Revision
 	Level        uint32
@@ -87,8 +83,8 @@ type Op struct {
 	// before it. It is the root object that contains the entry, or an object below that. Empty:
 	// the entry refers to nothing (import).
 	Target Path
-	// Above, of OpPutEntry from feature level 5: whoever may read the objects that contain
-	// Target, as they are then, may also read the entry.
+	// Above, of OpPutEntry: whoever may read the objects that contain Target, as they are then,
+	// may also read the entry.
 	Above bool
 }
 
@@ -196,13 +192,13 @@ type Event struct {
 	OldLastModified Timestamp
 	OldACL          ACL
 	NewACL          ACL
-	Inherited       []string // see Named. Without Named, only in older events: principals that could read the object through its parents
+	Inherited       []string // see Named
 	Quiet           bool     // notifiers do not get it; feeds show it
-	// Named is set in the event of a cascade from feature level 3, unless there were too many
-	// principals. Inherited then has every principal that the permissions of the object, or of
-	// anything under it, named, and the members of such groups if they were deleted too. Groups
-	// that still exist stand for their members. Other principals lost only what they could read
-	// through the parents. If Named is not set, anybody may have lost something.
+	// Named is set in the event of a cascade, unless there were too many principals. Inherited then
+	// has every principal that the permissions of the object, or of anything under it, named, and
+	// the members of such groups if they were deleted too. Groups that still exist stand for their
+	// members. Other principals lost only what they could read through the parents. If Named is not
+	// set, anybody may have lost something.
 	Named bool
 }
 

@@ -138,6 +138,12 @@ func (v *View) Usage(scope string) (used Usage, creator string, err error) {
 // CountsUsage reports whether an OpCountUsage was applied.
 func (v *View) CountsUsage() bool { return v.meta.UsageTo != "" }
 
+// objectsEnd is meta.UsageTo once all objects are counted.
+const objectsEnd = string(spaceObject + 1)
+
+// countedBytes is how much one step counts, in bytes; the last object may exceed it.
+const countedBytes = 1 << 20
+
 // uncounted reports whether sweeps still have to count older objects.
 func (m *meta) uncounted() bool { return m.UsageTo != "" && m.UsageTo < objectsEnd }
 
@@ -160,8 +166,8 @@ func (a *applier) setCreator(bucket Path, creator string) error {
 	return errors.Join(a.set(key(spaceUsage, string(bucket)), encodeUsage(&u)), a.addUsage(u.user(), u.used, 1))
 }
 
-// onlyWriter stands in for the creator of an older or imported bucket. With several writers nobody
-// is charged, because anybody can name another user in the permissions of his own bucket.
+// onlyWriter stands in for the creator of an imported bucket. With several writers nobody is
+// charged, because anybody can name another user in the permissions of his own bucket.
 func onlyWriter(acl ACL) string {
 	if writers := acl.Map()["write"]; len(writers) == 1 && !strings.HasPrefix(writers[0], "/") {
 		return cmp.Or(writers[0], noCreator)
@@ -206,7 +212,7 @@ func (a *applier) countRow(o *Object, times int64) (err error) {
 // clearUsage is called when everything under root is deleted.
 func (a *applier) clearUsage(root Path) error {
 	bucket, collection := Scopes(root)
-	if a.meta.FeatureLevel < FeatureLevel7 || root != bucket && root != collection {
+	if root != bucket && root != collection {
 		return nil
 	}
 	u, err := readUsage(a.writes, string(root))
@@ -230,7 +236,7 @@ func (a *applier) beginUsage() error {
 	return a.countOldRows()
 }
 
-// countOldRows counts up to SweepRows objects, and stops after savedBytes of them.
+// countOldRows counts up to SweepRows objects, and stops after countedBytes of them.
 func (a *applier) countOldRows() error {
 	start, end := treeSpan(spaceObject, "/buckets")
 	it, err := a.writes.newIter([]byte(max(a.meta.UsageTo, string(start[:len(start)-1]))), end)
@@ -239,7 +245,7 @@ func (a *applier) countOldRows() error {
 	}
 	var rows []Object // the batch is not changed while it is read
 	ok, size := it.First(), 0
-	for n := 0; ok && err == nil && n < SweepRows && size < savedBytes; n++ {
+	for n := 0; ok && err == nil && n < SweepRows && size < countedBytes; n++ {
 		list, _, _ := bytes.Cut(it.Key()[1:], []byte{0})
 		if bucket, _ := Scopes(Path(list).Child("id")); bucket == "" {
 			ok = it.SeekGE(prefixEnd(listPrefix(spaceObject, Path(list))))

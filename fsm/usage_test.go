@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"errors"
 	"fmt"
 	"maps"
 	"math/rand"
@@ -39,7 +38,7 @@ func checkUsage(t *testing.T, n *node) {
 // Counting begins on older data, and goes on while that changes.
 func TestUsageIsWhatIsStored(t *testing.T) {
 	r := rand.New(rand.NewSource(randomSeed(t)))
-	large := []byte(`{"a":"` + strings.Repeat("x", savedBytes/8) + `"}`) // so that counting takes several steps
+	large := []byte(`{"a":"` + strings.Repeat("x", countedBytes/8) + `"}`) // so that counting takes several steps
 	for range 4 {
 		n := newNode(t)
 		write := func(entries int, named bool) {
@@ -55,8 +54,6 @@ func TestUsageIsWhatIsStored(t *testing.T) {
 		for i := range 40 {
 			n.apply(Txn{Ops: []Op{{Type: OpPut, Path: Path(fmt.Sprintf("/buckets/b%d/collections/c%d/records/r%d", i%3, i/20, i%20)), Data: large}}})
 		}
-		n.raise()
-		n.sweep()
 		n.apply(Txn{Ops: []Op{{Type: OpCountUsage}}})
 		if !n.view().meta.uncounted() {
 			t.Fatal("one step has counted everything")
@@ -79,9 +76,4 @@ func TestEncodingOfUsage(t *testing.T) {
 	goldenFile(t, "usage_txn.hex", EncodeTxn(&txn))
 	goldenFile(t, "usage_row.hex", append(key(spaceUsage, "/buckets/b"), encodeUsage(&usageRow{Usage{1, 2, 3}, 4, "account:a"})...))
 	goldenFile(t, "usage_meta.hex", encodeMeta(&meta{UsageTo: objectsEnd}))
-	for _, part := range []Txn{{Ops: txn.Ops[:1]}, {Ops: txn.Ops[1:]}, {Compares: txn.Compares[:1]}} {
-		if err := part.CheckLevel(FeatureLevel6); !errors.Is(err, ErrFeatureLevel) {
-			t.Errorf("an older node would get %+v", part)
-		}
-	}
 }

@@ -11,7 +11,7 @@ import (
 // afterwards.
 func TestReadsEndWithTheirWork(t *testing.T) {
 	n := newNode(t)
-	acl := NewACL(map[string][]string{"read": {"basicauth:a"}})
+	acl := NewACL(map[string][]string{"read": {"basicauth:a", "basicauth:b"}})
 	var ops []Op
 	for i := range 80 {
 		data := fmt.Appendf(nil, `{"x":"%01000d"}`, i)

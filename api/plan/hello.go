@@ -9,7 +9,6 @@ import (
 
 	"quinto/api/protocol"
 	"quinto/api/reply"
-	"quinto/fsm"
 	"quinto/internal/canon"
 	"quinto/plugins"
 )
@@ -30,8 +29,6 @@ var nodesCapability = plugins.Capability{Name: "nodes", BodyAt: func(base string
 	return `{"description":"Lists the URLs of all nodes.","url":` + string(canon.AppendString(nil, base+"/__nodes__")) + `}`
 }}
 
-// queriesCapability exists from feature level 7. Queries change nothing in the log, but the level
-// says that every node knows them.
 var queriesCapability = plugins.Capability{Name: "queries", Body: `{"description":"Filters with any, all and none, groups and sums, indexes and text search."}`}
 
 var helloMethods = []string{http.MethodGet, http.MethodHead}
@@ -122,10 +119,7 @@ func (p *Plan) describeUser(r *protocol.Request) (canon.Value, error) {
 }
 
 func (p *Plan) allCapabilities() ([]plugins.Capability, error) {
-	all := slices.Clip(p.capabilities)
-	if p.state.FeatureLevel() >= fsm.FeatureLevel7 {
-		all = append(all, queriesCapability)
-	}
+	all := append(slices.Clip(p.capabilities), queriesCapability)
 	if p.cfg.HTTP.PublicURL != "" {
 		all = append(all, nodesCapability)
 	}

@@ -56,7 +56,7 @@ func (p *Plan) checkQuotas(op *fsm.Op) error {
 	if !p.hasQuotas() {
 		return nil
 	}
-	if err := p.checkItemQuota(op); err != nil || p.view.FeatureLevel() < fsm.FeatureLevel7 {
+	if err := p.checkItemQuota(op); err != nil {
 		return err
 	}
 	if p.tally == nil {

@@ -150,7 +150,7 @@ func (w *write) store(data canon.Value) (*reply.Reply, error) {
 	action, status := fsm.ActionCreate, 201
 	if w.current.Exists() {
 		action, status = fsm.ActionUpdate, 200
-	} else if w.List == "/buckets" && w.view.FeatureLevel() >= fsm.FeatureLevel7 {
+	} else if w.List == "/buckets" {
 		op.Name = w.who.Principal() // for quotas, also for those that are set later
 	}
 	if op.ACL, err = w.newACL(); err != nil {

@@ -35,9 +35,6 @@ func newUploader(t testing.TB, hooks []plugins.BeforeCommit, settings ...string)
 	}
 	cfg, n := testConfig(t, flags), newNode(t)
 	set, err := plugins.Registered().Open(t.Context(), []plugins.Settings{{Use: attachment.Name, Lookup: cfg.Lookup, Names: cfg.Names}, {Use: defaultbucket.Name}})
-	if err == nil {
-		_, err = n.apply(fsm.Txn{Ops: []fsm.Op{{Type: fsm.OpSetFeatureLevel, Level: fsm.FeatureLevel6}}})
-	}
 	if err != nil {
 		t.Fatal(err)
 	}

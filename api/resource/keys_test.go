@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"quinto/api/session"
-	"quinto/fsm"
 	"quinto/plugins"
 )
 
@@ -19,13 +18,6 @@ const (
 	collection = "/buckets/b/collections/c"
 	notGranted = "no grant for that"
 )
-
-// upgrade brings the state to the newest feature level.
-func (n *loneNode) upgrade(t testing.TB) {
-	if _, err := n.apply(fsm.Txn{Ops: []fsm.Op{{Type: fsm.OpSetFeatureLevel, Level: fsm.FeatureCurrent}}}); err != nil {
-		t.Fatal(err)
-	}
-}
 
 // token sends a request that opens a session, and returns the headers for that.
 func (c *client) token(user, line, body string, headers ...string) []string {
@@ -41,9 +33,6 @@ func grant(uri, right string) string {
 
 func TestLongAndShortSessions(t *testing.T) {
 	c, n := newClient(t, nil)
-	c.want(503, "feature level", "alice", "POST /sessions", grant(collection, "read"))
-	_, older := c.signIn("alice")
-	n.upgrade(t)
 	short := c.token("alice", "POST /sessions?short=true", "")
 	hour := c.token("alice", "POST /sessions", fmt.Sprintf(`{"data":{"until":%d}}`, n.Now()+3600_000))
 	key := c.token("alice", "POST /sessions", grant(collection, "read"))
@@ -56,9 +45,9 @@ func TestLongAndShortSessions(t *testing.T) {
 			c.want(status, "", "", "PATCH /sessions/current", "{}", by...)
 		}
 	}
-	renew(200, older, short, hour)
+	renew(200, short, hour)
 	n.advance(time.Hour)
-	renew(401, older, short, hour)
+	renew(401, short, hour)
 	for range 12 {
 		n.advance(29 * day)
 		renew(200, used)
@@ -75,7 +64,6 @@ func TestLongAndShortSessions(t *testing.T) {
 
 func TestWhoGetsKeys(t *testing.T) {
 	c, n := newClient(t, nil)
-	n.upgrade(t)
 	c.withRecords(0)
 	reads := grant(collection, "read")
 	for _, body := range []string{`{"data":{"grants":[]}}`, `{"data":{"until":0}}`, `{"data":{"until":99999999999999}}`, grant(collection, "all"),
@@ -108,7 +96,6 @@ func TestKeysReachOnlyWhatIsGranted(t *testing.T) {
 			}})
 	}
 	n := newNode(t)
-	n.upgrade(t)
 	c := &client{t, newServiceOf(t, n, Options{Endpoints: plugin, Config: testConfig(t, map[string]string{"experimental_permissions_endpoint": "true"})})}
 	c.withRecords(1)
 	inside := []string{records + "/r1", records, collection}
@@ -140,7 +127,6 @@ func TestKeysReachOnlyWhatIsGranted(t *testing.T) {
 
 func TestKeysWithAliasesStreamsAndFiles(t *testing.T) {
 	c := newUploader(t, nil, "quinto.attachments_access=record")
-	c.node.upgrade(t)
 	const alias = "/buckets/default/collections/c"
 	reader, writer := c.token("alice", "POST /sessions", grant("/buckets/default", "read")), c.token("alice", "POST /sessions", grant(alias, "write"))
 	c.want(404, "", "", "GET "+alias, "", reader...)

@@ -70,7 +70,6 @@ const finish = "POST /passkeys/finish"
 // newDevice returns a device with a passkey of alice, and the session that has registered it.
 func newDevice(t *testing.T, accounts hashes) (*device, []string) {
 	n := newNode(t)
-	n.upgrade(t)
 	cfg := testConfig(t, map[string]string{"quinto.passkey_origins": "https://example.org"})
 	c := &client{t, newServiceOf(t, n, Options{Config: cfg, Authenticators: []plugins.Authenticator{accounts}})}
 	_, key, _ := ed25519.GenerateKey(nil)

@@ -168,7 +168,7 @@ func (s *Service) decideOn(ctx context.Context, v *fsm.View, w *write) (d decisi
 		return decision{resp: s.answer(out, nil, v.Revision())}
 	}
 	txn.RequestID, txn.RequestHash, txn.UserID = id, hash, who.User
-	if w.batch != nil && v.FeatureLevel() >= fsm.FeatureLevel4 {
+	if w.batch != nil {
 		txn.Reply = out.EncodeShort(func(part int) bool { return w.batch.Parts[part].Reads() })
 	} else {
 		txn.Reply = out.Encode()

@@ -45,12 +45,8 @@ func TestAnswersSayHowTheyWereRead(t *testing.T) {
 	}
 }
 
-func TestQueriesAreAnnouncedOnceAllNodesKnowThem(t *testing.T) {
-	c, n := newClient(t, nil)
-	if hello := c.do("", "GET /", "").Body; strings.Contains(string(hello), `"queries"`) {
-		t.Errorf("%s", hello)
-	}
-	n.apply(fsm.Txn{Now: 1, Ops: []fsm.Op{{Type: fsm.OpSetFeatureLevel, Level: fsm.FeatureLevel7}}})
+func TestQueriesAreAnnounced(t *testing.T) {
+	c, _ := newClient(t, nil)
 	c.want(200, `"queries":{`, "", "GET /", "")
 }
 

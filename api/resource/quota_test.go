@@ -60,7 +60,6 @@ func TestEachQuota(t *testing.T) {
 		"quinto.quota_user_items=1":                                                   "User maximum number of objects exceeded (2 > 1 objects).",
 	} {
 		n := newNode(t)
-		n.upgrade(t)
 		c := withQuotas(t, n, strings.Fields(settings)...)
 		c.withRecords(1)
 		c.want(507, message, "alice", "PUT "+records+"/r2", `{"data":{"n":22}}`)
@@ -70,7 +69,6 @@ func TestEachQuota(t *testing.T) {
 
 func TestQuotasInBatchesAndCascades(t *testing.T) {
 	n := newNode(t)
-	n.upgrade(t)
 	c := withQuotas(t, n, "quotas.bucket_max_items=2", "quinto.quota_user_buckets=1")
 	put := "PUT " + records
 	c.batchOf("201 201 201 201 507 507", "PUT /buckets/b", "PUT "+collection, put+"/1", put+"/2", put+"/3", "PUT /buckets/b2")
@@ -90,7 +88,6 @@ func TestQuotasInBatchesAndCascades(t *testing.T) {
 
 func TestQuotasWithConcurrentWrites(t *testing.T) {
 	n := newNode(t)
-	n.upgrade(t)
 	c := withQuotas(t, n, "quinto.quota_user_items=20")
 	c.withRecords(0)
 	meanwhile := func(f func()) { n.beforePropose = func() { n.beforePropose = nil; f() } }
@@ -115,11 +112,10 @@ func TestQuotasWithConcurrentWrites(t *testing.T) {
 	c.batchOf("200 507", "DELETE "+collection+"2", "PUT "+records+"/1")
 }
 
-func TestQuotasAfterAnUpgrade(t *testing.T) {
+func TestQuotasCountWhatWasThereBefore(t *testing.T) {
 	n := newNode(t)
+	withQuotas(t, n).withRecords(3)
 	c := withQuotas(t, n, "quinto.quota_user_items=1")
-	c.withRecords(3) // older nodes could not count
-	n.upgrade(t)
 	c.batchOf("200", "DELETE "+records+"/r1")
 	c.uses("alice", "/buckets/b", "user-items=2;max=1, user-buckets=1")
 	c.batchOf("507 200 200", "PUT "+records+"/r4", "PUT "+records+"/r2", "DELETE "+records+"/r3")

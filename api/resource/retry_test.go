@@ -1,7 +1,6 @@
 package resource
 
 import (
-	"context"
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
@@ -9,16 +8,12 @@ import (
 	"testing"
 
 	"quinto/api/reply"
-	"quinto/fsm"
 )
 
 // A repeated batch returns the stored answers for its writes, and reads again what it read. The log
 // has kept little of the first reads.
 func TestLongAnswersAreNotKept(t *testing.T) {
 	c, n := newClient(t, nil)
-	if _, err := n.Propose(context.Background(), fsm.Txn{Ops: []fsm.Op{{Type: fsm.OpSetFeatureLevel, Level: fsm.FeatureCurrent}}}); err != nil {
-		t.Fatal(err)
-	}
 	c.withRecords(1)
 	c.want(200, "", "alice", "PATCH "+records+"/r1", `{"data":{"big":"`+strings.Repeat("x", 10_000)+`"}}`)
 	batch := `{"requests":[{"method":"PUT","path":"` + records + `/new","body":{"data":{"i":1}}},{"path":"` + records + `/r1"},{"path":"` + records + `?_fields=big"},

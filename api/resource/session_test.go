@@ -101,7 +101,7 @@ func TestSessionsEndByTime(t *testing.T) {
 	c.withRecords(1)
 	mine := "GET " + records + "/r1"
 	minutes := func(m int64) { n.advance(time.Duration(m) * time.Minute) }
-	_, idle := c.signIn("alice")
+	idle := c.token("alice", "POST /sessions?short=true", "")
 	minutes(59)
 	c.want(200, "", "", mine, "", idle...)
 	minutes(2)
@@ -109,7 +109,7 @@ func TestSessionsEndByTime(t *testing.T) {
 	c.want(401, "", "", "PATCH /sessions/current", "{}", idle...)
 	c.want(200, `{"data":[]}`, "alice", "GET /sessions", "")
 
-	_, used := c.signIn("alice")
+	used := c.token("alice", "POST /sessions?short=true", "")
 	for range 9 {
 		minutes(50)
 		c.want(200, "", "", "PATCH /sessions/current", "{}", used...)

@@ -146,14 +146,14 @@ func (m *merge) source(list fsm.Path) (*source, error) {
 func (m *merge) mayShare(list fsm.Path) (bool, error) {
 	if !m.namedRead {
 		m.namedRead, m.named = true, map[fsm.Path]bool{}
-		known, err := m.view.ListsNaming(m.who.All(), func(list fsm.Path) bool {
+		err := m.view.ListsNaming(m.who.All(), func(list fsm.Path) bool {
 			m.named[list] = true
 			return len(m.named) <= maxNamed
 		})
 		if err != nil {
 			return false, err
 		}
-		m.namedKnown = known && len(m.named) <= maxNamed
+		m.namedKnown = len(m.named) <= maxNamed
 	}
 	return !m.namedKnown || m.named[list], nil
 }

@@ -56,7 +56,6 @@ func (m *machine) apply(ops ...fsm.Op) {
 
 // raise makes the state say which lists name whom.
 func (m *machine) raise() {
-	m.apply(fsm.Op{Type: fsm.OpSetFeatureLevel, Level: fsm.FeatureCurrent})
 	for from, first := []byte(nil), true; from != nil || first; first = false {
 		v := m.view()
 		at, next, err := v.Sweep(from)

@@ -37,8 +37,6 @@ var opened = root.Child("all").Child("opened")
 // grantable matches the URIs of buckets, groups, collections and records.
 var grantable = regexp.MustCompile(`^/buckets/[\w-]+(/groups/[\w-]+|/collections/[\w-]+(/records/[\w-]+)?)?$`)
 
-var errUpgrading = &plugins.Unavailable{Message: "This needs feature level 7: not all nodes are upgraded yet."}
-
 // wish is what a client asks of a new session.
 type wish struct {
 	Name   string           `json:"name"`
@@ -95,8 +93,6 @@ func (s *Sessions) check(w *wish, r *plugins.RouteRequest) error {
 		return invalid("data.until", "Not a time in milliseconds between now and quinto.session_max_seconds from now")
 	case w.short:
 		return invalid("data", "A short session has neither grants nor until")
-	case r.View.FeatureLevel() < fsm.FeatureLevel7:
-		return errUpgrading
 	}
 	return checkName(w.Name)
 }
@@ -142,7 +138,7 @@ func fresh(by *row, now fsm.Timestamp) bool {
 func (s *Sessions) begin(r *plugins.RouteRequest, user string, w *wish, ops ...fsm.Op) (_ *plugins.RoutePlan, err error) {
 	agent := r.Header["user-agent"]
 	one := &row{User: user, Name: w.Name, Grants: w.Grants, Created: r.Now, Agent: strings.ToValidUTF8(agent[:min(len(agent), maxAgent)], "")}
-	if !w.short && r.View.FeatureLevel() >= fsm.FeatureLevel7 { // older nodes only know short ones
+	if !w.short {
 		if one.End = r.Now + ms(s.long.Lifetime); w.Until != nil {
 			one.End = *w.Until
 		}

@@ -326,7 +326,7 @@ func TestBadArchives(t *testing.T) {
 	}{
 		"flipped": {flipped, "damaged archive: block "},
 		"cut":     {data[:len(data)-20], "the archive ends at byte " + fmt.Sprint(len(data)-20)},
-		"newer":   {newer, "its format is 2, this program knows 1"},
+		"newer":   {newer, "its format is 3, this program knows 2"},
 		"foreign": {[]byte("SQLite format 3\x00 and more of it"), "not a backup archive of quinto"},
 		"empty":   {nil, "not a backup archive of quinto"},
 		"tail":    {append(bytes.Clone(data), 'x'), "bytes follow the end"},
@@ -454,7 +454,7 @@ func TestScheduledBackups(t *testing.T) {
 func TestBackupToS3(t *testing.T) {
 	endpoint := os.Getenv("QUINTO_TEST_S3")
 	if endpoint == "" {
-		t.Skip("QUINTO_TEST_S3 is not set: make s3")
+		t.Skip("QUINTO_TEST_S3 is not set: make e2e ONLY=s3")
 	}
 	t.Setenv("QUINTO_BACKUP_S3_ENDPOINT", endpoint)
 	t.Setenv("QUINTO_BACKUP_S3_REGION", "us-east-1")

@@ -99,16 +99,19 @@ func (f *restoreFlags) run(ctx context.Context, c *cobra.Command, settings *conf
 	if settings.Memory {
 		return errors.New("storage_backend is memory, so there is no folder to restore into")
 	}
+	rc, name, err := openSource(ctx, f.from, settings, c.InOrStdin())
+	if err != nil {
+		return failure{err}
+	}
+	defer func() { _ = rc.Close() }() // only read, and every byte is checked
+	// The head comes first, so that the folder is not touched for an archive that is refused.
+	_, _, in, err := backup.Peek(rc)
+	if err != nil {
+		return failure{fmt.Errorf("%s: %w", name, err)}
+	}
 	var done restored
-	var name string
-	err := intoFolder(dir, func() error {
-		rc, from, err := openSource(ctx, f.from, settings, c.InOrStdin())
-		if err != nil {
-			return failure{err}
-		}
-		name = from
-		done, err = f.found(ctx, settings, rc)
-		if err = errors.Join(err, rc.Close()); err != nil {
+	err = intoFolder(dir, func() (err error) {
+		if done, err = f.found(ctx, settings, in); err != nil {
 			return failure{fmt.Errorf("%s: %w", name, err)}
 		}
 		return nil

@@ -54,13 +54,13 @@ func (f *restoreFlags) toPoint(ctx context.Context, c *cobra.Command, settings *
 	case settings.Memory:
 		return errors.New("storage_backend is memory, so there is no folder to restore into")
 	}
+	h, err := f.findHistory(ctx, settings, point)
+	if err != nil {
+		return failure{err}
+	}
 	var text string
-	fill := func() error {
-		h, err := f.findHistory(ctx, settings, point)
-		if err == nil {
-			text, err = f.rewind(ctx, settings, h, point)
-		}
-		if err != nil {
+	fill := func() (err error) {
+		if text, err = f.rewind(ctx, settings, h, point); err != nil {
 			return failure{err}
 		}
 		return nil

@@ -23,14 +23,14 @@ const (
 	KindBackup Kind = 2
 )
 
-// The stream, version 1; all numbers are big-endian:
+// The stream, version 2; all numbers are big-endian:
 //
 //	header   magic[8] version[1] kind[1] zero[2] files[4] index[8] term[8]
 //	file     nameLen[2] size[8] name bytes              (files times)
 //	trailer  end[4] files[4] xxhash64 of all before[8]
 const (
 	archiveMagic   = "QUINTOSN"
-	archiveVersion = 1
+	archiveVersion = 2
 	archiveEnd     = "QEND"
 
 	headerBytes     = 32

@@ -41,7 +41,7 @@ func unpackBytes(data []byte) (archiveHeader, *vfs.MemFS, error) {
 }
 
 func TestArchiveGolden(t *testing.T) {
-	golden(t, "stream-1", samplePack())
+	golden(t, "stream-2", samplePack())
 	h, fs, err := unpackBytes(samplePack())
 	check(t, err)
 	if h != (archiveHeader{KindReplica, 2, 42, 3}) {
@@ -82,7 +82,7 @@ func TestArchiveRefusals(t *testing.T) {
 	huge := pack(replica, rawFile{"a", "xy"})
 	binary.BigEndian.PutUint64(huge[headerBytes+2:], 1<<63)
 	version := samplePack()
-	version[8] = 2
+	version[8] = archiveVersion + 1
 	many := samplePack()
 	binary.BigEndian.PutUint32(many[12:], 1<<31)
 	for name, tc := range map[string]struct {

@@ -19,7 +19,7 @@ const (
 	currentName = "CURRENT"
 	currentTemp = "CURRENT.tmp"
 	// currentMagic begins the first line of CURRENT. The number in it is the version.
-	currentMagic = "quinto-current-1 "
+	currentMagic = "quinto-current-2 "
 	// maxCurrentBytes bounds CURRENT. The configuration of a thousand nodes fits.
 	maxCurrentBytes = 1 << 20
 )

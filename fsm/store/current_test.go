@@ -40,7 +40,7 @@ func sampleCurrent() current {
 }
 
 func TestCurrentGolden(t *testing.T) {
-	for name, c := range map[string]current{"current-1-new": {DB: "db-1"}, "current-1-snap": sampleCurrent()} {
+	for name, c := range map[string]current{"current-2-new": {DB: "db-1"}, "current-2-snap": sampleCurrent()} {
 		data, err := encodeCurrent(c)
 		check(t, err)
 		golden(t, name, data)

@@ -131,7 +131,7 @@ func TestFaultSaysWhereItIs(t *testing.T) {
 func TestForeignAndNewerArchives(t *testing.T) {
 	data, head := archive(t)
 	newer := bytes.Clone(data)
-	newer[9] = 2
+	newer[9] = 3
 	kind, level := *head, *head
 	kind.Kind, level.Level = "future", 99
 	for name, c := range map[string]struct {
@@ -141,7 +141,7 @@ func TestForeignAndNewerArchives(t *testing.T) {
 	}{
 		"empty":   {nil, ErrForeign, "byte 0"},
 		"text":    {[]byte("[app:main]\nsomething = else\n"), ErrForeign, "byte 0"},
-		"version": {newer, ErrNewer, "its format is 2"},
+		"version": {newer, ErrNewer, "its format is 3"},
 		"kind":    {encoded(t, &kind), ErrNewer, "future"},
 		"level":   {encoded(t, &level), ErrNewer, "feature level 99"},
 	} {
@@ -170,7 +170,7 @@ func TestGolden(t *testing.T) {
 	check(t, err)
 	second := int(a.headLen) + blockHead + BlockBytes
 	got := hex.EncodeToString(b[:a.headLen]) + "\n" + hex.EncodeToString(b[second:]) + "\n"
-	file := filepath.Join("testdata", "archive-1.hex")
+	file := filepath.Join("testdata", "archive-2.hex")
 	if os.Getenv("UPDATE_GOLDEN") != "" {
 		check(t, os.MkdirAll("testdata", 0o755))
 		check(t, os.WriteFile(file, []byte(got), 0o644))

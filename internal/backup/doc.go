@@ -19,6 +19,8 @@ import (
 var (
 	// ErrForeign: this is not an archive of quinto.
 	ErrForeign = errors.New("not a backup archive of quinto")
+	// ErrOlder: the archive or segment is whole, but of a format that no release has.
+	ErrOlder = errors.New("the archive has an older format, which this program cannot read")
 	// ErrNewer: a newer program made the archive.
 	ErrNewer = errors.New("archive of a newer program")
 	// ErrDamaged: the archive is cut short or was changed.

@@ -13,7 +13,7 @@ import (
 	"quinto/internal/files"
 )
 
-// The archive, version 1; all numbers are big-endian:
+// The archive, version 2; all numbers are big-endian:
 //
 //	head   magic[8] version[2] zero[2] length[4] JSON xxhash64 of all before[8]
 //	block  length[4] xxhash64 of (number[8] length[4] bytes)[8] bytes   (number counts from 0)
@@ -22,7 +22,7 @@ import (
 // The blocks contain the state. files.go says what KindStateAndFiles adds.
 const (
 	magic         = "QUINTOBK"
-	formatVersion = 1
+	formatVersion = 2
 	endMagic      = "QEND"
 
 	fixedHead   = 16
@@ -133,7 +133,7 @@ type Reader struct {
 	state io.Reader    // set when the list has been read
 }
 
-// NewReader reads the head. Its error is a *Fault, or an error of r.
+// NewReader reads the head. Its error is a *Fault, ErrOlder, or an error of r.
 func NewReader(r io.Reader) (*Reader, error) {
 	a := &Reader{parser: parser{r: r}}
 	return a, a.head()
@@ -174,8 +174,9 @@ func (a *parser) headOf(magic string) (body []byte, size int64, sum uint64, err 
 	if err != nil {
 		return nil, 0, 0, err
 	}
-	if v := binary.BigEndian.Uint16(fixed[8:]); v != formatVersion || fixed[10] != 0 || fixed[11] != 0 {
-		return nil, 0, 0, a.fault("head", ErrNewer, "its format is %d, this program knows %d", v, formatVersion)
+	version := binary.BigEndian.Uint16(fixed[8:])
+	if version > formatVersion || fixed[10] != 0 || fixed[11] != 0 {
+		return nil, 0, 0, a.fault("head", ErrNewer, "its format is %d, this program knows %d", version, formatVersion)
 	}
 	length := binary.BigEndian.Uint32(fixed[12:])
 	if length > MaxHeadBytes {
@@ -189,6 +190,9 @@ func (a *parser) headOf(magic string) (body []byte, size int64, sum uint64, err 
 	sum = binary.BigEndian.Uint64(all[len(all)-sumBytes:])
 	if xxhash.Sum64(all[:len(all)-sumBytes]) != sum {
 		return nil, 0, 0, a.fault("head", ErrDamaged, "its checksum differs")
+	}
+	if version < formatVersion { // after the checksum, so that a damaged number is called damaged
+		return nil, 0, 0, ErrOlder
 	}
 	return all[fixedHead : fixedHead+length], int64(len(all)), sum, nil
 }

@@ -12,7 +12,7 @@ import (
 	"quinto/internal/files"
 )
 
-// A segment of the log, version 1; all numbers are big-endian:
+// A segment of the log, version 2; all numbers are big-endian:
 //
 //	head   magic[8] version[2] zero[2] length[4] JSON xxhash64 of all before[8]
 //	entry  length[4] xxhash64 of (index[8] length[4] bytes)[8] bytes: term[8] type[1] data
@@ -181,7 +181,7 @@ type SegmentReader struct {
 	ended   bool
 }
 
-// NewSegmentReader reads the head. Its error is a *Fault, or an error of r.
+// NewSegmentReader reads the head. Its error is a *Fault, ErrOlder, or an error of r.
 func NewSegmentReader(r io.Reader) (*SegmentReader, error) {
 	s := &SegmentReader{parser: parser{r: r}}
 	s.sums.Reset()

@@ -185,8 +185,8 @@ var ErrStop = errors.New("stop")
 
 // Read reads a segment to its end. It calls each for every new entry, and afterwards end,
 // unless that is nil, with the head. Errors name the file, the byte and the entry. They wrap
-// ErrDamaged, ErrForeign, ErrNewer, ErrOther, ErrGap, or the error of each or end. After an
-// error, the caller must discard what each got. If each returns ErrStop, Read stops and returns
+// ErrDamaged, ErrForeign, ErrOlder, ErrNewer, ErrOther, ErrGap, or the error of each or end. After
+// an error, the caller must discard what each got. If each returns ErrStop, Read stops and returns
 // that.
 func (c *Chain) Read(ctx context.Context, s *Segment, each func(Entry) error, end func(*SegmentHead) error) error {
 	r, closer, err := OpenSegment(ctx, c.place, s)

@@ -51,7 +51,7 @@ func Declarations(collection canon.Value) canon.Value {
 }
 
 // Declared returns the indexes in the data of a collection. If a declaration is wrong, there are
-// none: data from an import or an older release was never checked.
+// none: data from an import was never checked.
 func Declared(collection canon.Value) []Def {
 	defs, _ := Parse(Declarations(collection), MaxIndexes)
 	return defs

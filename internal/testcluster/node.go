@@ -41,7 +41,7 @@ type Status struct {
 	Term     uint64   `json:"term"`
 	Revision uint64   `json:"revision"`
 	Members  []Member `json:"members"`
-	// FeatureLevel is that of the cluster's state. 0: the program is too old to show it.
+	// FeatureLevel is that of the cluster's state.
 	FeatureLevel uint32 `json:"feature_level"`
 }
 

@@ -112,7 +112,7 @@ func (d *Dispatcher) trim(ctx context.Context, term, step uint64) (more bool, er
 		return false, err
 	}
 	defer v.Close()
-	tight := d.o.Leader.LacksSpace() && v.FeatureLevel() >= fsm.FeatureLevel6
+	tight := d.o.Leader.LacksSpace()
 	target, lagging, err := d.target(v, tight)
 	if err != nil {
 		return false, err

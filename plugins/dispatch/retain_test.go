@@ -147,7 +147,6 @@ func (panicking) Observe(*fsm.Event) { panic("a bug in an observer") }
 func TestFullDiskShortensRetention(t *testing.T) {
 	c := newCluster(t)
 	n := &node{c}
-	c.write(fsm.Op{Type: fsm.OpSetFeatureLevel, Level: fsm.FeatureCurrent})
 	id := make([]byte, 16)
 	for i := range 30 {
 		at := fsm.Timestamp(time.Now().UnixMilli())

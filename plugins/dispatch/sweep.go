@@ -43,7 +43,7 @@ func (d *Dispatcher) pass(ctx context.Context, term uint64, swept fsm.Revision) 
 		if from == nil {
 			at = v.Revision()
 		}
-		if v.FeatureLevel() < fsm.FeatureLevel3 || at == swept {
+		if at == swept {
 			v.Close()
 			return swept, nil
 		}

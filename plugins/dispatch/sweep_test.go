@@ -17,7 +17,6 @@ func TestLeaderSweeps(t *testing.T) {
 	o := quick(n)
 	o.Retention = Retention{Every: 5 * time.Millisecond}
 	start(t, o)
-	c.write(fsm.Op{Type: fsm.OpSetFeatureLevel, Level: fsm.FeatureLevel3})
 	bucket := fsm.Op{Type: fsm.OpPut, Path: "/buckets/b", Data: []byte(`{}`)}
 	c.write(bucket)
 	for i := range 30 {

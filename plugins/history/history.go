@@ -255,7 +255,7 @@ func readers(c *plugins.Change, e *fsm.Op) error {
 		acls = append(acls, o.ACL)
 		size += len(o.ACL)
 	}
-	if e.Above = size > maxAbove && c.View.FeatureLevel() >= fsm.FeatureLevel5; e.Above {
+	if e.Above = size > maxAbove; e.Above {
 		acls = nil
 	}
 	if c.New != nil {

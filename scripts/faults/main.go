@@ -11,7 +11,7 @@
 //	go run ./scripts/faults notify                     kill leaders before they note what they delivered
 //	go run ./scripts/faults files                      harms while attachments are uploaded, swept and backed up
 //	go run ./scripts/faults corruption                 damage the files of a node
-//	go run ./scripts/faults upgrade                    replace the last release by the present program
+//	go run ./scripts/faults upgrade                    replace the program by one with a higher feature level
 //	go run ./scripts/faults production                 bad days behind a load balancer, with alerts
 //
 // All harms are possible as root on Linux, where each node has its own network namespace.

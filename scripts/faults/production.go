@@ -69,7 +69,8 @@ func (o *options) runProduction(ctx context.Context) error {
 func (s *site) play(ctx context.Context) (p *page, err error) {
 	binary := s.o.quinto
 	if s.o.only.MatchString("upgrade") {
-		if binary, err = buildCommit(ctx, s.dir, "HEAD^"); err != nil {
+		// From that day on, the nodes and the commands use the new program.
+		if s.o.quinto, err = buildNext(ctx, s.dir); err != nil {
 			return nil, err
 		}
 	}

@@ -30,7 +30,7 @@ type badDay struct {
 // The upgrade is first, because the cluster is founded with the old program.
 var badDays = []badDay{
 	{name: "upgrade", do: (*site).upgradeAll, silent: true,
-		story: "From the commit before, one node after another, with `cluster wait` in between."},
+		story: "To a program with a higher feature level, one node after another, with `cluster wait` in between."},
 	{name: "lost disk", do: (*site).loseDisk,
 		story: "The leader is killed, and starts again with an empty file system."},
 	{name: "lost machine", do: (*site).loseMachine,

@@ -6,35 +6,30 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"time"
 
 	"quinto/fsm"
-	"quinto/internal/servers"
 	"quinto/internal/testcluster"
 )
 
 const (
-	referenceFile = "scripts/faults/REFERENCE" // the old program as long as there is no tag
-	workers       = 4
-	replacePause  = 1500 * time.Millisecond // of load, before a node is replaced
-	upgradeLimit  = 10 * time.Minute
+	workers      = 4
+	replacePause = 1500 * time.Millisecond // of load, before a node is replaced
+	upgradeLimit = 10 * time.Minute
 	// The longest time without an acknowledged write. The small form also runs on slow machines,
 	// next to others.
 	outageLimit, outageLimitSmall = 3 * time.Second, 10 * time.Second
-	// levelHeld keeps a downgrade possible. The old program ignores it.
+	// levelHeld keeps a downgrade possible.
 	levelHeld = "quinto.feature_level = 1"
 )
-
-// errNoReference means that the clone does not contain the commit of the old program.
-var errNoReference = errors.New("not in this clone")
 
 // upgrade is a cluster whose program is replaced. rows has what each step showed.
 type upgrade struct {
 	*world
-	rows [][]any
+	old, next string // the programs
+	rows      [][]any
 }
 
 // runUpgrade replaces the program of a running cluster, one node after another and the leader
@@ -49,73 +44,42 @@ func (o *options) runUpgrade(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	name, old, err := buildReference(ctx, w.dir)
-	if o.small && errors.Is(err, errNoReference) {
-		fmt.Println("SKIPPED:", err)
-		return w.finish(nil)
-	}
-	u := &upgrade{world: w}
-	if err == nil {
-		err = u.play(ctx, old)
+	u := &upgrade{world: w, old: o.quinto}
+	if u.next, err = buildNext(ctx, w.dir); err == nil {
+		err = u.play(ctx)
 	}
 	if err := u.finish(err); err != nil {
 		return err
 	}
 	p := &page{"# Rolling upgrade"}
-	p.text("Written by `make upgrade`: three nodes of %s are replaced by the present binary one by one, the leader last, then one goes back and\n"+
-		"forth, which `quinto.feature_level = 1` allows, and all start again without that setting, while %d clients write. After each step, with both binaries in the cluster, all nodes have the same hashes and every acknowledged\n"+
-		"record once. Another status than 201 or 503 (sent again with the same `Idempotency-Key`) fails the run, and %s without an acknowledgement.", name, workers, outageLimit)
+	p.text("Written by `go run ./scripts/faults upgrade`. The new binary is the same source with a second feature level, which only tests\n"+
+		"have, and which changes a rule of Apply. Three nodes get it one by one, the leader last, then one goes back and forth, which\n"+
+		"`quinto.feature_level = 1` allows, and all start again without that setting, while %d clients write. After each step, with both\n"+
+		"binaries in the cluster, all nodes have the same hashes and every acknowledged record once. Another status than 201 or 503 (sent\n"+
+		"again with the same `Idempotency-Key`) fails the run, and %s without an acknowledgement. The level must stay at 1 until the last\n"+
+		"node allows 2. After that, the old binary must refuse a node's folder, and the new one must go on with it.", workers, outageLimit)
 	p.table("step | acknowledged | sent again | longest without an acknowledgement | hash", u.rows)
 	return o.write(p)
 }
 
-// buildReference builds the last release, or the commit in referenceFile, into dir.
-func buildReference(ctx context.Context, dir string) (name, binary string, err error) {
-	if name, err = git(ctx, "describe", "--tags", "--abbrev=0", "--match=v[0-9]*", "HEAD^"); err != nil { // no earlier release
-		text, err := os.ReadFile(referenceFile)
-		if err != nil {
-			return "", "", err
-		}
-		name = strings.TrimSpace(string(text))
-	}
-	binary, err = buildCommit(ctx, dir, name)
-	return name[:min(len(name), 12)], binary, err
+// buildNext builds into dir the program that plays the next release: this source with
+// fsm.FeatureLevelTest.
+func buildNext(ctx context.Context, dir string) (string, error) {
+	return testcluster.Build(ctx, filepath.Join(dir, "next"), "-tags", "faults,testlevel")
 }
 
-func git(ctx context.Context, args ...string) (string, error) {
-	text, err := exec.CommandContext(ctx, "git", args...).Output()
-	return strings.TrimSpace(string(text)), err
-}
-
-// buildCommit builds the program of a commit into dir.
-func buildCommit(ctx context.Context, dir, name string) (binary string, err error) {
-	if _, err := git(ctx, "cat-file", "-e", name+"^{commit}"); err != nil {
-		return "", fmt.Errorf("the reference %s: %w (is it shallow?)", name, errNoReference)
-	}
-	tree := filepath.Join(dir, "reference")
-	if _, err := git(ctx, "worktree", "add", "--force", "--detach", tree, name); err != nil {
-		return "", fmt.Errorf("the reference %s: %w", name, err)
-	}
-	defer func() {
-		_, removed := git(ctx, "worktree", "remove", "--force", tree)
-		err = errors.Join(err, removed)
-	}()
-	binary = filepath.Join(dir, "quinto-old")
-	build := exec.CommandContext(ctx, "go", "build", "-buildvcs=false", "-trimpath", "-o", binary, "./cmd/quinto")
-	build.Dir = tree
-	_, err = servers.Run(build)
-	return binary, err
-}
-
-func (u *upgrade) play(ctx context.Context, old string) error {
+func (u *upgrade) play(ctx context.Context) error {
 	settings := []string{"quinto.snapshot_entries = 200", "quinto.trailing_entries = 50"}
 	if !u.o.small {
 		settings = append(settings, levelHeld)
 	}
-	if err := u.open(ctx, testcluster.Options{Binary: old, Settings: settings}); err != nil {
+	if err := u.open(ctx, testcluster.Options{Binary: u.old, Settings: settings}); err != nil {
 		return err
 	}
 	for range u.cluster.Nodes {
+		if err := until(ctx, func() error { return u.atLevel(ctx, fsm.FeatureCurrent) }); err != nil {
+			return err
+		}
 		leader, err := u.cluster.Leader(ctx)
 		if err != nil {
 			return err
@@ -126,35 +90,75 @@ func (u *upgrade) play(ctx context.Context, old string) error {
 				next, role = n, "follower"
 			}
 		}
-		if err := u.step(ctx, next, u.o.quinto, "the "+role+" gets the new binary"); err != nil {
+		if err := u.step(ctx, next, u.next, "the "+role+" gets the new binary"); err != nil {
 			return err
 		}
 	}
 	if !u.o.small {
-		if err := u.back(ctx, old); err != nil {
+		if err := u.back(ctx); err != nil {
 			return err
 		}
 	}
-	return until(ctx, func() error {
-		s, err := u.cluster.Nodes[0].Status(ctx)
-		if err == nil && s.FeatureLevel != fsm.FeatureCurrent {
-			err = fmt.Errorf("the feature level stays at %d", s.FeatureLevel)
-		}
+	if err := until(ctx, func() error { return u.atLevel(ctx, fsm.FeatureLevelTest) }); err != nil {
 		return err
-	})
+	}
+	return u.noWayBack(ctx)
 }
 
-// back gives a follower the old program, which the held feature level allows, and then the new
-// one again. Then all nodes start without the hold.
-func (u *upgrade) back(ctx context.Context, old string) error {
+// atLevel returns an error unless all nodes are at this feature level.
+func (u *upgrade) atLevel(ctx context.Context, level uint32) error {
+	for _, n := range u.cluster.Nodes {
+		s, err := n.Status(ctx)
+		if err != nil {
+			return err
+		}
+		if s.FeatureLevel != level {
+			return fmt.Errorf("%s: feature level %d, want %d", n.Name, s.FeatureLevel, level)
+		}
+	}
+	return nil
+}
+
+// noWayBack gives a follower the old program after the level has risen. It must refuse the folder,
+// and leave it so that the new program can go on.
+func (u *upgrade) noWayBack(ctx context.Context) error {
 	followers, err := u.cluster.Followers(ctx)
 	if err != nil {
 		return err
 	}
-	if err := u.step(ctx, followers[0], old, "a follower gets the old binary again"); err != nil {
+	n := followers[0]
+	n.Binary = u.old
+	if err := errors.Join(n.Stop(), n.Start()); err != nil {
 		return err
 	}
-	if err := u.step(ctx, followers[0], u.o.quinto, "a follower gets the new binary again"); err != nil {
+	why := fmt.Sprintf("feature level %d, this", fsm.FeatureLevelTest)
+	err = until(ctx, func() error {
+		if n.Running() || !strings.Contains(n.Log(), why) {
+			return fmt.Errorf("%s: the old binary does not refuse the folder", n.Name)
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	n.Binary = u.next
+	if err := errors.Join(n.Start(), n.WaitReady(ctx)); err != nil {
+		return err
+	}
+	return u.step(ctx, n, u.next, "the old binary has refused level 2; starts again with the new one")
+}
+
+// back gives a follower the old program, which the held feature level allows, and then the new
+// one again. Then all nodes start without the hold.
+func (u *upgrade) back(ctx context.Context) error {
+	followers, err := u.cluster.Followers(ctx)
+	if err != nil {
+		return err
+	}
+	if err := u.step(ctx, followers[0], u.old, "a follower gets the old binary again"); err != nil {
+		return err
+	}
+	if err := u.step(ctx, followers[0], u.next, "a follower gets the new binary again"); err != nil {
 		return err
 	}
 	ini, err := os.ReadFile(u.cluster.INI)
@@ -165,10 +169,10 @@ func (u *upgrade) back(ctx context.Context, old string) error {
 		return err
 	}
 	for _, n := range u.cluster.Nodes {
-		if s, err := n.Status(ctx); err != nil || s.FeatureLevel != 1 {
-			return fmt.Errorf("%s: feature level %d, held at 1: %w", n.Name, s.FeatureLevel, err)
+		if err := u.atLevel(ctx, fsm.FeatureCurrent); err != nil {
+			return err
 		}
-		if err := u.step(ctx, n, u.o.quinto, "starts again without the hold"); err != nil {
+		if err := u.step(ctx, n, u.next, "starts again without the hold"); err != nil {
 			return err
 		}
 	}
