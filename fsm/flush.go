@@ -31,7 +31,7 @@ func (a *applier) flush(t *Txn, i int) error {
 	clear(a.known)
 	clear(a.lists)
 	for p, l := range roots {
-		if l = l.flushed(t.Now); l != (ListInfo{}) {
+		if l = l.flushed(p, t.Now); l != (ListInfo{}) {
 			l.Revision = r
 			a.lists[p] = &l
 		}
@@ -39,10 +39,13 @@ func (a *applier) flush(t *Txn, i int) error {
 	return errors.Join(err, a.event(t, i, &Object{Revision: r, LastModified: t.Now}, &Object{}, Event{Action: ActionFlush}))
 }
 
-// flushed returns what a flush leaves of a root list. A list that was never touched stays
-// untouched.
-func (l ListInfo) flushed(now Timestamp) ListInfo {
-	if l.Timestamp == 0 && l.Revision == 0 {
+// bucketList is the root list that every server has.
+const bucketList Path = "/buckets"
+
+// flushed returns what a flush leaves of the root list p. One that was never touched stays
+// untouched, except that of the buckets, which has a timestamp after any flush of Kinto.
+func (l ListInfo) flushed(p Path, now Timestamp) ListInfo {
+	if l.Timestamp == 0 && l.Revision == 0 && p != bucketList {
 		return ListInfo{}
 	}
 	return ListInfo{Timestamp: max(now, l.Timestamp+1)}
@@ -51,7 +54,7 @@ func (l ListInfo) flushed(now Timestamp) ListInfo {
 // rootLists reads the lists that are not in an object. It skips all others, because there can
 // be many.
 func (a *applier) rootLists() (map[Path]ListInfo, error) {
-	roots := map[Path]ListInfo{}
+	roots := map[Path]ListInfo{bucketList: {}}
 	it, err := a.writes.newIter([]byte{spaceList}, []byte{spaceList + 1})
 	if err != nil {
 		return nil, err

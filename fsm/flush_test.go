@@ -58,6 +58,15 @@ func TestFlush(t *testing.T) {
 	}
 }
 
+// As in Kinto, the list of buckets has a timestamp after a flush, also if it never had a bucket.
+func TestFlushOfAnEmptyState(t *testing.T) {
+	n := newNode(t)
+	n.apply(Txn{Now: 50, Ops: []Op{{Type: OpFlush}}})
+	if got, want := listsOf(t, n.view()), (map[Path]ListInfo{"/buckets": {Timestamp: 50}}); !reflect.DeepEqual(got, want) {
+		t.Errorf("lists %+v", got)
+	}
+}
+
 // A plan that was made before a flush cannot bring back what it has read.
 func TestFlushConflicts(t *testing.T) {
 	n := newNode(t)

@@ -68,9 +68,8 @@ func (o *Overlay) Stage(op Op) (Object, error) {
 	case OpPut, OpPutEntry, OpPutTombstone, OpDelete, OpDeleteTree:
 		return o.stageObject(op)
 	case OpFlush:
-		o.stageFlush()
 		o.flushSettings(op.Members)
-		return Object{}, nil
+		return Object{}, o.stageFlush()
 	case OpSetSetting:
 		o.settings[op.Name] = op.Value
 		return Object{}, nil
@@ -192,23 +191,27 @@ func (o *Overlay) dropTree(root Path) {
 	maps.DeleteFunc(o.lists, func(p Path, _ ListInfo) bool { return p.Under(root) })
 }
 
-func (o *Overlay) stageFlush() {
+func (o *Overlay) stageFlush() (err error) {
+	if o.lists[bucketList], err = o.list(bucketList); err != nil { // the base may not have it
+		return err
+	}
 	clear(o.objects)
 	for p, l := range o.lists {
 		if p.Depth() == 1 {
-			o.lists[p] = l.flushed(o.now) // changed in place: a key that is deleted and added again could be visited twice
+			o.lists[p] = l.flushed(p, o.now) // changed in place: a key that is deleted and added again could be visited twice
 		} else {
 			delete(o.lists, p)
 		}
 	}
 	o.trees = nil
 	o.flushes++
+	return nil
 }
 
 // flushedRoot returns what the flushes leave of a root list of base.
-func (o *Overlay) flushedRoot(l ListInfo) ListInfo {
+func (o *Overlay) flushedRoot(p Path, l ListInfo) ListInfo {
 	for range o.flushes {
-		l = l.flushed(o.now)
+		l = l.flushed(p, o.now)
 	}
 	return l
 }
@@ -233,7 +236,7 @@ func (o *Overlay) list(p Path) (ListInfo, error) {
 	}
 	if o.flushes > 0 && p.Depth() == 1 {
 		l, err := o.base.List(p)
-		return o.flushedRoot(l), err
+		return o.flushedRoot(p, l), err
 	}
 	if o.dropped(p) {
 		return ListInfo{}, nil
@@ -299,7 +302,7 @@ func (o *Overlay) Lists(f func(list Path, l ListInfo) bool) error {
 		switch {
 		case over:
 		case o.flushes > 0 && p.Depth() == 1:
-			more = f(p, o.flushedRoot(l))
+			more = f(p, o.flushedRoot(p, l))
 		case !o.dropped(p):
 			more = f(p, l)
 		}
