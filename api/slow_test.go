@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// Slow connections do not hold up others. `make slow` measures thousands of them.
+// Slow connections do not hold up others. `make soak ONLY=slow` measures thousands of them.
 func TestSlowConnectionsHoldUpNobody(t *testing.T) { onBothPorts(t, slowConnections) }
 
 func slowConnections(t *testing.T, s *testServer) {

@@ -30,10 +30,10 @@ type Reader interface {
 	// returns false. f may use the *Object only during the call. The bytes that it points to
 	// stay valid, unless ScanOptions.Borrow is set.
 	Scan(list Path, o ScanOptions, f func(*Object) bool) error
-	// Groups returns the objects whose members contain principal, sorted by path. From feature
-	// level 3 it returns at most MaxGroups, those with the oldest memberships, and fewer while
-	// many rows of deleted groups are not swept. So a missing group must never be a reason to
-	// refuse something. The slice is shared, and must not be changed. What Groups returns does
+	// Groups returns the objects whose members contain principal, sorted by path. It returns at
+	// most MaxGroups, those with the oldest memberships, and fewer while many rows of deleted
+	// groups are not swept. So a missing group must never be a reason to refuse
+	// something. The slice is shared, and must not be changed. What Groups returns does
 	// not become part of a decision. To decide by a group, read the group.
 	Groups(principal string) ([]Path, error)
 	// Granted calls f for each object whose own permissions name one of principals, with what

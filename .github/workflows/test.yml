@@ -7,24 +7,19 @@ on:
 permissions:
   contents: read
 jobs:
-  test:
+  test: # what the README promises: Go alone, without root, with empty caches
     runs-on: ubuntu-latest
-    timeout-minutes: 90
-    container: # the tests install packages of Debian, and make network namespaces
-      image: golang:1.26-bookworm
-      options: --privileged --init
+    timeout-minutes: 30
     steps:
-      - run: |
-          apt-get update -qq
-          apt-get install -y -qq python3-venv python3-dev iproute2 iptables jq
-          git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/checkout@v5
+      - uses: actions/setup-go@v6
         with:
-          fetch-depth: 0 # the upgrade test builds the last release
-      - uses: actions/setup-node@v5
-        with:
-          node-version: 20
-      - run: .ci/run
+          go-version-file: go.mod
+          cache: false
+      - run: .ci/run test
+
+  e2e:
+    uses: ./.github/workflows/suites.yml
 
   restart: # on the other systems: a write survives the death of the node
     strategy:

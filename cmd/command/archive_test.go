@@ -274,7 +274,7 @@ func TestGapInTheArchivedLog(t *testing.T) {
 func TestPointInTimeFromS3(t *testing.T) {
 	endpoint := os.Getenv("QUINTO_TEST_S3")
 	if endpoint == "" {
-		t.Skip("QUINTO_TEST_S3 is not set: make s3")
+		t.Skip("QUINTO_TEST_S3 is not set: make e2e ONLY=s3")
 	}
 	t.Setenv("QUINTO_BACKUP_S3_ENDPOINT", endpoint)
 	t.Setenv("QUINTO_BACKUP_S3_REGION", "us-east-1")

@@ -230,7 +230,7 @@ func TestSweepWaitsForTheArchive(t *testing.T) {
 func TestFilesInS3(t *testing.T) {
 	endpoint := os.Getenv("QUINTO_TEST_S3")
 	if endpoint == "" {
-		t.Skip("QUINTO_TEST_S3 is not set: make s3")
+		t.Skip("QUINTO_TEST_S3 is not set: make e2e ONLY=s3")
 	}
 	t.Parallel()
 	place := fmt.Sprintf("s3://test/files-%d", time.Now().UnixNano())

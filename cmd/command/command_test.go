@@ -22,6 +22,7 @@ import (
 
 	"quinto/api"
 	"quinto/internal/freeport"
+	"quinto/internal/servers"
 	_ "quinto/plugins/accounts"
 	_ "quinto/plugins/admin"
 	_ "quinto/plugins/attachment"
@@ -176,6 +177,9 @@ func answerTo(t *testing.T, r *http.Request) (int, string) {
 // The first start needs only a folder, and the commands that it prints work. The second start finds
 // all data again.
 func TestFirstStartAndRestart(t *testing.T) {
+	if _, err := exec.LookPath("curl"); err != nil {
+		servers.Missing(t, "curl")
+	}
 	dir := filepath.Join(t.TempDir(), "new", "data")
 	p := startAsGiven(t, "--data", dir, "--port", "0")
 	ini, err := os.ReadFile(filepath.Join(dir, iniName))

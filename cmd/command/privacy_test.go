@@ -403,7 +403,7 @@ const privacySettings = "kinto.includes = kinto.plugins.history kinto_changes\n"
 
 // Nobody is shown anything from the past that no GET ever showed him. A user who could see an
 // object all the time gets every change of it, or is told to start again. QUINTO_STORIES sets the
-// number of random stories, and QUINTO_SEED the first seed. `make privacy` runs thousands.
+// number of random stories, and QUINTO_SEED the first seed. `make soak ONLY=privacy` runs thousands.
 func TestPrivacyOfThePast(t *testing.T) {
 	url, _, _ := liveNode(t, privacySettings)
 	tellStories(t, 24, url)
@@ -412,7 +412,7 @@ func TestPrivacyOfThePast(t *testing.T) {
 // The same with random nodes of a cluster of three.
 func TestPrivacyThroughThreeNodes(t *testing.T) {
 	if os.Getenv("QUINTO_STORIES") == "" {
-		t.Skip("a part of `make privacy`")
+		t.Skip("a part of `make soak ONLY=privacy`")
 	}
 	dir := t.TempDir()
 	ini := filepath.Join(dir, "k.ini")

@@ -289,7 +289,7 @@ func TestSplit(t *testing.T) {
 func TestS3(t *testing.T) {
 	endpoint := os.Getenv("QUINTO_TEST_S3")
 	if endpoint == "" {
-		t.Skip("QUINTO_TEST_S3 is not set: make s3")
+		t.Skip("QUINTO_TEST_S3 is not set: make e2e ONLY=s3")
 	}
 	for _, prefix := range []string{"", "/some/where"} {
 		p, err := OpenS3("s3://test"+prefix, S3Options{Endpoint: endpoint, Region: "us-east-1"})

@@ -17,7 +17,7 @@ import (
 func TestS3Bucket(t *testing.T) {
 	endpoint := os.Getenv("QUINTO_TEST_S3")
 	if endpoint == "" {
-		t.Skip("QUINTO_TEST_S3 is not set: make s3")
+		t.Skip("QUINTO_TEST_S3 is not set: make e2e ONLY=s3")
 	}
 	s, err := OpenS3("s3://test/bucket", S3Options{Endpoint: endpoint})
 	check(t, err)

@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// objects is a Bucket whose objects can be made older. `make s3` tests the real one.
+// objects is a Bucket whose objects can be made older. `make e2e ONLY=s3` tests the real one.
 type objects struct {
 	all  sync.Map // of *object, by key
 	down atomic.Bool

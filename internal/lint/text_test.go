@@ -90,6 +90,9 @@ func projectFiles(t *testing.T) map[string][]byte {
 			}
 			return nil
 		}
+		if skip[name] { // in a worktree of git, .git is a file
+			return nil
+		}
 		if info, err := entry.Info(); err != nil || !info.Mode().IsRegular() || info.Size() > maxTextBytes {
 			return err
 		}

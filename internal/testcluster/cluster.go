@@ -33,6 +33,8 @@ type Options struct {
 	TLS *tls.Config
 	// NodeFlags returns further flags for one node. nil: none.
 	NodeFlags func(n *Node) []string
+	// LoadPause is how long a worker of a Load waits after each write. 0: it does not.
+	LoadPause time.Duration
 }
 
 // Cluster is a set of nodes that share an INI file.

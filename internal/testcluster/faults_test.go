@@ -35,12 +35,21 @@ func run(m *testing.M) int {
 	return m.Run()
 }
 
+// loadPause lets a load leave the processors to other packages. In `make e2e` these tests run alone,
+// and the load is as high as the machine allows.
+func loadPause() time.Duration {
+	if os.Getenv("QUINTO_E2E") != "" {
+		return 0
+	}
+	return 20 * time.Millisecond
+}
+
 // start starts a cluster that ends with the test. If the test fails, it shows the logs.
 func start(t *testing.T, nodes int, settings ...string) (*Cluster, context.Context) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 4*time.Minute)
 	t.Cleanup(cancel)
-	c, err := New(Options{Binary: binary, Dir: t.TempDir(), Nodes: nodes, Settings: settings})
+	c, err := New(Options{Binary: binary, Dir: t.TempDir(), Nodes: nodes, Settings: settings, LoadPause: loadPause()})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -98,8 +107,9 @@ func finish(t *testing.T, ctx context.Context, c *Cluster, l *Load) {
 // There is a snapshot every few hundred entries, so a follower that was away finds the log cut.
 var smallLog = []string{"quinto.snapshot_entries = 200", "quinto.trailing_entries = 50"}
 
+// seconds returns the long time in `make soak`, which sets FULL, and otherwise the short one.
 func seconds(t *testing.T, long, short int) time.Duration {
-	if testing.Short() {
+	if os.Getenv("FULL") == "" {
 		t.Logf("short: %d s instead of %d", short, long)
 		return time.Duration(short) * time.Second
 	}

@@ -65,6 +65,7 @@ func (l *Load) work(worker int) {
 		id := fmt.Sprintf("w%d-%d", worker, n)
 		content := fmt.Sprintf("%s-%0200d", id, n)
 		l.write(int(n), id, content)
+		time.Sleep(l.cluster.opt.LoadPause)
 	}
 }
 

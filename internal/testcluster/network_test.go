@@ -6,6 +6,8 @@ import (
 	"net"
 	"testing"
 	"time"
+
+	"quinto/internal/servers"
 )
 
 // Packets between hosts pass through the switch. It can delay them, or drop them in one
@@ -13,7 +15,7 @@ import (
 func TestNetworkOfNamespaces(t *testing.T) {
 	w, err := NewNetwork(1)
 	if errors.Is(err, ErrNoNetwork) {
-		t.Skip(err.Error())
+		servers.Missing(t, err.Error())
 	}
 	check(t, err)
 	defer w.Close()

@@ -41,7 +41,7 @@ func startProtected(t *testing.T, ctx context.Context) *protected {
 	p := &protected{dir: filepath.Join(t.TempDir(), "certs")}
 	quinto(t, "certs", "init", "--dir", p.dir)
 	quinto(t, "certs", "gossip-key", p.file("gossip.key"))
-	c, err := New(Options{Binary: binary, Dir: t.TempDir(), Nodes: 3, Flags: []string{"-v"}, NodeFlags: func(n *Node) []string {
+	c, err := New(Options{Binary: binary, Dir: t.TempDir(), Nodes: 3, LoadPause: loadPause(), Flags: []string{"-v"}, NodeFlags: func(n *Node) []string {
 		return []string{"--cluster-tls-ca", p.file("ca.pem"), "--cluster-tls-cert", p.file(n.Name + ".pem"),
 			"--cluster-tls-key", p.file(n.Name + ".key"), "--gossip-key-file", p.file("gossip.key")}
 	}})

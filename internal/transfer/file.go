@@ -20,7 +20,7 @@ import (
 // The versions in the first line of an export. Others are refused.
 const (
 	FormatVersion = 1
-	// FormatWithFiles can have items with File, which an older program would take for records.
+	// FormatWithFiles can have items with File, so an import knows that before it begins.
 	FormatWithFiles = 2
 )
 

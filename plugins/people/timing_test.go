@@ -24,7 +24,7 @@ const (
 
 	timingHead = `# Does the time tell who has an account?
 
-Written by ` + "`make timing`" + `. One durable node with a real SMTP server, on loopback, without rate
+Written by ` + "`make soak ONLY=timing`" + `. One durable node with a real SMTP server, on loopback, without rate
 limits. Each request is sent for an address that has an account and for one that has none, in random
 order. The medians may differ by %d %%.
 
@@ -33,10 +33,10 @@ order. The medians may differ by %d %%.
 `
 )
 
-// TestTiming is a measurement for a quiet machine: make timing.
+// TestTiming is a measurement for a quiet machine: make soak ONLY=timing.
 func TestTiming(t *testing.T) {
 	if *rounds == 0 {
-		t.Skip("make timing runs it")
+		t.Skip("make soak ONLY=timing runs it")
 	}
 	c, smtp := startWithMail(t, withAccounts+"kinto.account_validation = true\nquinto.rate_mail = 100000/1\nquinto.rate_people = 0\nquinto.rate_login = 0\n")
 	for _, name := range []string{"ann@example.com", "eve@example.com"} {

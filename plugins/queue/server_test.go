@@ -37,7 +37,7 @@ func program(t testing.TB, name, tool string) string {
 	}
 	path, err := exec.LookPath(name)
 	if err != nil {
-		t.Skipf("%s is not installed: scripts/lib/tools.sh %s", name, tool)
+		servers.Missing(t, name+" (scripts/lib/tools.sh "+tool+")")
 	}
 	return path
 }

@@ -48,7 +48,7 @@ type definition struct {
 	Collections []string `json:"collections,omitempty"`
 	IDs         []string `json:"ids,omitempty"`
 	Fields      []string `json:"fields,omitempty"`
-	By          string   `json:"by,omitempty"` // who declared it; empty: an anonymous client, or a definition from before this member existed
+	By          string   `json:"by,omitempty"` // who declared it; empty: an anonymous client
 }
 
 // row is the value of the replicated setting for one object.

@@ -183,8 +183,8 @@ func conditions(ctx context.Context, binary, dir string) string {
 var introductions = map[string]string{
 	"bench.md": `# Benchmarks
 
-This page is written by ` + "`make bench`" + `. Some parts have a target of their own: ` + "`make bench-rivals`" + `,
-` + "`make bench-hooks` and `make bench-big`" + `.
+This page is written by ` + "`make bench`" + `. A part can run alone: ` + "`make bench ONLY=rivals`" + `,
+` + "`make bench ONLY=hooks` and `make bench ONLY=big`" + `.
 
 One client program, on the same machine as the servers, keeps connections open and sends requests
 over each of them, one after another. It checks every answer. An answer that is not what the
@@ -203,7 +203,7 @@ of one round; absolute figures are this machine's.
 `,
 	"queries.md": `# Queries in figures
 
-This page is written by ` + "`make bench-queries`" + `. All three servers have the same records of 300 B,
+This page is written by ` + "`make bench ONLY=queries`" + `. All three servers have the same records of 300 B,
 and run on one machine. One client sends a request after the other over HTTP, and checks each answer.
 Where a query has a value, it is mostly that of a random record.
 
@@ -219,10 +219,10 @@ Ids rise with time on all three, which makes the load faster than with random id
 that the server was not asked, because it has no such query. "(of 3)" is the number of requests
 behind a median, if there were fewer than ten.
 `,
-	"files.md":  "# Attachments in figures\n\nThis page is written by `make bench-files`.\n",
-	"live.md":   "# Live streams\n\nThis page is written by `make bench-live`.\n",
-	"notify.md": "# Webhooks in figures\n\nThis page is written by `make bench-notify`.\n",
-	"slow.md":   "# Slow connections\n\nThis page is written by `make slow`.\n",
+	"files.md":  "# Attachments in figures\n\nThis page is written by `make bench ONLY=files`.\n",
+	"live.md":   "# Live streams\n\nThis page is written by `make bench ONLY=live`.\n",
+	"notify.md": "# Webhooks in figures\n\nThis page is written by `make bench ONLY=notify`.\n",
+	"slow.md":   "# Slow connections\n\nThis page is written by `make soak ONLY=slow`.\n",
 }
 
 // writePage writes a page. Parts that were not measured now stay as they are in the file.

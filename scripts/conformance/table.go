@@ -22,7 +22,7 @@ const (
 const conformanceIntro = `# Conformance with Kinto
 
 Each row is a rule of Kinto's HTTP protocol; the scenarios beside it send the same requests to real Kinto and to quinto and compare the
-answers (` + "`make conformance`" + `). Evidence: V = seen in a running Kinto 26.5.0, S = read in its source, D = documented only.
+answers (` + "`make e2e ONLY=conformance`" + `). Evidence: V = seen in a running Kinto 26.5.0, S = read in its source, D = documented only.
 `
 
 const compatibilityIntro = `# Differences from Kinto

@@ -231,7 +231,7 @@ func (o *options) corruptionPage(all []mutation) *page {
 	}
 	slices.SortFunc(lines, func(a, b []any) int { return b[0].(int) - a[0].(int) })
 	p := &page{"# Mutations of a node's files"}
-	p.text("Written by `make corruption` (seed %d). One of three nodes is stopped, mostly by SIGKILL; one of its files gets a bit flipped, a sector or page\n"+
+	p.text("Written by `make soak ONLY=corruption` (seed %d). One of three nodes is stopped, mostly by SIGKILL; one of its files gets a bit flipped, a sector or page\n"+
 		"of zeroes, is cut, emptied or deleted; the node starts again while a client goes on writing. %d mutations, %d faults.", o.seed, len(all), faults)
 	p.text("- **refused**: the process ends at its start with exit code 1 or 2 and one line that says why.\n" +
 		"- **halted**: it started, met the damage later, said so and ended; until then no answer was wrong.\n" +

@@ -160,7 +160,7 @@ func (o *options) reportFailover(h *checker.History, reads []staleRead, failed e
 	stale, err := judgeStale(reads, h.Faults)
 	failed = errors.Join(failed, err)
 	p := &page{"# Failover"}
-	p.text("Made by `make failover`: three nodes at the shipped time-outs, %d writers that turn to another node when one does not answer, and a reader of\n"+
+	p.text("Made by `make soak ONLY=failover`: three nodes at the shipped time-outs, %d writers that turn to another node when one does not answer, and a reader of\n"+
 		"`stale` at each node. The figure is the longest time without an acknowledged write around the event.", steadyWriters)
 	p.table("event | times | p50 | p95 | p99 | longest | bar (p99)", rows)
 	if failed != nil {

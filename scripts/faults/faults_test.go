@@ -8,7 +8,7 @@ import (
 	"quinto/internal/mutants"
 )
 
-// Every mutant still fits the source, and its harm exists. `make mutants` proves that the
+// Every mutant still fits the source, and its harm exists. `make soak ONLY=mutants` proves that the
 // judge finds it.
 func TestMutantsFitTheSource(t *testing.T) {
 	root, err := mutants.Root()

@@ -63,7 +63,7 @@ func (o *options) runFiles(ctx context.Context) error {
 		rows = append(rows, []any{h.name, c.acked, c.resumed, c.unknown, c.kept, c.backups, c.lost, c.wrong, c.leftOver, verdict})
 	}
 	p := &page{"# Faults with files"}
-	p.text("Made by `make faults-files` on %d nodes. %d clients upload, replace, delete and download files of up\n"+
+	p.text("Made by `make soak ONLY=faults-files` on %d nodes. %d clients upload, replace, delete and download files of up\n"+
 		"to 600 kB through all nodes. Each node sweeps every second and deletes at the next sweep, and the leader makes a backup every 4 s. Afterwards each record\n"+
 		"must have the file of its last acknowledged write, or of one with an unknown outcome. Each node's folder must have exactly these files, each is downloaded\n"+
 		"from each node and hashed, and each backup is verified. %d more clients send files in pieces (tus), and go on after each fault.", o.sizes[0], uploaders, resumers)

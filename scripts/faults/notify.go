@@ -84,7 +84,7 @@ func (o *options) runNotify(ctx context.Context) error {
 		return err
 	}
 	p := &page{"# Leaders killed between a delivery and its note"}
-	p.text("Made by `make faults-notify` (seed %d). Three nodes; clients write to %d collections; as soon as a receiver has a change that the leader\n"+
+	p.text("Made by `make soak ONLY=faults-notify` (seed %d). Three nodes; clients write to %d collections; as soon as a receiver has a change that the leader\n"+
 		"has not noted as delivered yet, the leader is killed, and another one goes on. Receivers are real servers, which are killed or fail now and then too.\n"+
 		"On every channel nothing was missing, the order of each collection was kept, and a repeat had the id of the first delivery.", o.seed, collections)
 	for _, n := range all {

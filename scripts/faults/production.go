@@ -100,7 +100,7 @@ func (s *site) play(ctx context.Context) (p *page, err error) {
 		return nil, errors.New("--only matches no day")
 	}
 	p = &page{"# Bad days in production"}
-	p.text("Written by `make production` on %s: one run of %.0f s, on one machine with %d cores. Its load average at the ends of the days was %.1f to %.1f.",
+	p.text("Written by `make soak ONLY=production` on %s: one run of %.0f s, on one machine with %d cores. Its load average at the ends of the days was %.1f to %.1f.",
 		begun.Format(time.DateOnly), time.Since(begun).Seconds(), runtime.NumCPU(), slices.Min(loads), slices.Max(loads))
 	p.table("day | seconds without writes | slowest write, seconds | alerts that fired | hands | acknowledged | sent again | lost", rows)
 	p.text("%s", strings.Join(stories, "\n"))

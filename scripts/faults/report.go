@@ -165,7 +165,7 @@ func (o *options) report(all []*outcome) error {
 	}
 	o.say("%d runs, %d bad, %d skipped", len(all)-skipped, bad, skipped)
 	p, load := &page{"# Faults"}, loadOptions(0, time.Time{}, nil)
-	p.text("Made by `make faults` on %s/%s with %d processors. %d writers, %d pollers that change the node at each request, a webhook; each run has its own\n"+
+	p.text("Made by `make soak ONLY=faults` on %s/%s with %d processors. %d writers, %d pollers that change the node at each request, a webhook; each run has its own\n"+
 		"cluster, of which every node is a process in its own network namespace. After the run the history is held against the invariants: durability, order,\n"+
 		"linearizability of each object (porcupine), compare and set, changes since, atomic batches, equal states, exactly once on retry, webhooks, liveness,\n"+
 		"authorization. An outage is the longest time without an acknowledged write from the begin of the fault on, and so at least as long as a fault that takes\n"+

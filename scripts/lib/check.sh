@@ -1,14 +1,41 @@
 #!/usr/bin/env bash
-# Runs the short tests of all packages whose Go files differ from the commit $1.
+# Runs the short tests that a change can break: those of the packages that differ from a commit,
+# and of all that import them, directly or not. Many tests are in the package above their code.
+#
+#   scripts/lib/check.sh [--list] [COMMIT]     by default, where this branch left origin/main
 set -euo pipefail
-changed="$(
-  {
-    git diff --name-only --diff-filter=d "${1:-HEAD}" -- '*.go'
-    git ls-files --others --exclude-standard -- '*.go'
-  } | xargs -r -n1 dirname | sort -u | grep -v -e '^internal/testcluster' -e '^internal/lint' -e '^plugins/admin/web/build' | sed 's,^,./,' || true
-)"
-if [[ -z $changed ]]; then
-  echo "no Go file has changed: no tests to run"
-  exit 0
+cd "$(dirname "${BASH_SOURCE[0]}")/../.."
+list=
+[[ ${1:-} != --list ]] || { list=1 && shift; }
+
+# Without a history, everything counts as changed.
+changed=go.mod
+if base="${1:-$(git merge-base HEAD origin/main 2>/dev/null || git rev-parse --verify --quiet HEAD 2>/dev/null)}"; then
+  changed="$(git diff --name-only --no-renames "$base" -- && git ls-files --others --exclude-standard)"
 fi
-go test -short -timeout 5m $changed
+
+# A file belongs to the nearest package above it, so test data and embedded files count too. The
+# dependencies of a package's test binary include the package itself.
+packages="$(go list -e -test -f '{{.ImportPath}} {{join .Deps " "}}' ./... | CHANGED="$changed" awk -v module="$(go list -m)" '
+  $1 ~ /\.test$/ && $2 !~ /^\[/ { sub(/\.test$/, "", $1); tests[$1] = " " $0 " "; next }
+  { known[$1] }
+  END {
+    count = split(ENVIRON["CHANGED"], files, "\n")
+    for (i = 1; i <= count; i++) {
+      owner = module "/" files[i]
+      while (!(owner in known) && sub(/\/[^\/]*$/, "", owner)) continue
+      for (name in tests) {
+        if (files[i] ~ /^go\.(mod|sum)$/ || name == owner) chosen[name]
+        else if (files[i] !~ /_test\.go$|\/testdata\// && index(tests[name], " " owner " ")) chosen[name]
+      }
+    }
+    for (name in chosen) if (name != module "/internal/lint") print name
+  }' | sort)"
+
+if [[ -n $list ]]; then
+  echo "$packages"
+elif [[ -z $packages ]]; then
+  echo "no package has changed: no tests to run"
+else
+  go test -short -vet=off -p 4 -parallel 4 -timeout 10m $packages
+fi

@@ -16,7 +16,7 @@ rows() { sed -nE "s/^ *$1:[0-9]+: (\|.*)/\1/p" "$log"; }
 cat >docs/results/indexes.md <<END
 # Indexes beside a scan
 
-Made by \`make indexes SEED=$1 HISTORIES=$2\`.
+Made by \`make soak ONLY=indexes SEED=$1 HISTORIES=$2\`.
 
 A history is 500 random steps: writes, declarations, batches and queries, for an owner, a user with
 shares and a member of a group. Two nodes with indexes must answer exactly as one without. They did.

@@ -135,7 +135,7 @@ func (o *options) hunt(ctx context.Context, root string, m *mutants.Mutant) (*hu
 
 func mutantsPage(all []*hunted) string {
 	var b strings.Builder
-	b.WriteString("# Planted faults in simulated clusters\n\nMade by `make sim-mutants`: each fault is planted in a build of the simulation, and seeds are run until one fails.\n\n| fault | seeds until it was found | by |\n| --- | --- | --- |\n")
+	b.WriteString("# Planted faults in simulated clusters\n\nMade by `make soak ONLY=sim-mutants`: each fault is planted in a build of the simulation, and seeds are run until one fails.\n\n| fault | seeds until it was found | by |\n| --- | --- | --- |\n")
 	for _, h := range all {
 		fmt.Fprintf(&b, "| %s | %d | %s |\n", h.mutant.What, h.tries, h.by())
 	}

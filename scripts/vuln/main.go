@@ -5,7 +5,7 @@
 // The advisories come from the Go project, through the module proxy. The exit code is 1 if the
 // binary contains a vulnerable function for which a fixed release exists. Vulnerabilities in Go
 // itself are only reported, because the project does not choose its version here. Without
-// advisories, nothing is checked, and the output says so.
+// advisories, nothing is checked, and the exit code is 1 too.
 package main
 
 import (
@@ -50,8 +50,8 @@ func main() {
 	}
 	advisories, err := servers.Tool(context.Background(), ".", "advisories")
 	if err != nil {
-		fmt.Println("vuln: nothing was checked, because the advisories are not available:", err)
-		return
+		fmt.Fprintln(os.Stderr, "vuln: nothing was checked, because the advisories are not available:", err)
+		os.Exit(1)
 	}
 	bad, err := check(os.Args[1], advisories)
 	if err != nil {

@@ -46,7 +46,7 @@ type Server struct {
 	Args      []string // the command
 }
 
-// Open starts a server that ends with the test, or skips the test if it is not installed. args are
+// Open starts a server that ends with the test, or calls servers.Missing. args are
 // those of scripts/lib/smtp/server.py.
 func Open(t testing.TB, args ...string) *Server {
 	t.Helper()
@@ -56,7 +56,7 @@ func Open(t testing.TB, args ...string) *Server {
 	}
 	python := filepath.Join(cache, "smtp", "bin", "python")
 	if _, err := os.Stat(python); err != nil {
-		t.Skip("aiosmtpd is not installed: scripts/lib/tools.sh smtp")
+		servers.Missing(t, "aiosmtpd (scripts/lib/tools.sh smtp)")
 	}
 	s := &Server{t: t, out: filepath.Join(t.TempDir(), "mails")}
 	port, err := freeport.Get()

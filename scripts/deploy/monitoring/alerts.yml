@@ -1,5 +1,5 @@
 # Alert rules for Prometheus. Scrape each cluster with a job of its own that has "quinto" in its name,
-# every 30 seconds or more often. `make alerts` tests these rules against real faults.
+# every 30 seconds or more often. `make soak ONLY=alerts` tests these rules against real faults.
 groups:
   - name: quinto
     rules:

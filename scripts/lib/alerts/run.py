@@ -1,6 +1,6 @@
 """Records the metrics of real faults as tests for promtool, and runs the dashboard's queries.
 
-It mounts small disks, so run it with `unshare --map-root-user --mount`, as `make alerts` does.
+It mounts small disks, so run it with `unshare --map-root-user --mount`, as `make soak ONLY=alerts` does.
 """
 
 import argparse
@@ -30,9 +30,9 @@ USED = {"up", *re.findall(r"kinto_\w+", RULES)}
 AT_ONCE = 5
 PAGE = f"""# Alerts and real faults
 
-`make alerts` writes this page. Each row is a run of real nodes with a client that writes and reads.
+`make soak ONLY=alerts` writes this page. Each row is a run of real nodes with a client that writes and reads.
 Their metrics were recorded each second. promtool replayed each second as {STRETCH}, with the rules as
-they are shipped. Exactly these alerts fired. `make test` replays the same recordings.
+they are shipped. Exactly these alerts fired. `make e2e` replays the same recordings.
 
 | what happened | nodes | alerts |
 | --- | --- | --- |
@@ -86,7 +86,7 @@ def record(args, fault):
         scrapes = list(w.scrapes)
     fired = [{"labels": f'{{alertname="{name}"}}', "value": 1} for name in fault.alerts]
     test = HERE / "recorded" / f"{fault.__name__}.yml"
-    test.write_text(f"""# {fault.__doc__}. Written by `make alerts`.
+    test.write_text(f"""# {fault.__doc__}. Written by `make soak ONLY=alerts`.
 rule_files: [../../../deploy/monitoring/alerts.yml]
 evaluation_interval: {STRETCH}s
 tests:

@@ -60,7 +60,7 @@ function report(results) {
   const files = fs.readdirSync(dist).filter((file) => file.endsWith(".js"));
   return [
     "# The client and the example applications\n",
-    `Written by \`make app-test\`, with seed ${options.seed} and Chromium ${browser.version()}.\n`,
+    `Written by \`make soak ONLY=app-test\`, with seed ${options.seed} and Chromium ${browser.version()}.\n`,
     "| test | result | measured |\n| --- | --- | --- |",
     ...results.map((r) => `| ${r.name} | ${r.passed ? "passed" : "**failed**"} | ${r.notes} |`),
     "\n| file in `clients/js/dist` | bytes after gzip |\n| --- | --- |",

@@ -37,7 +37,7 @@ LISTS = (f"{C1}/records", f"{C2}/records", f"{C1}/records?kind=1", f"{C2}/record
 
 PAGE = """# Live streams beside GETs
 
-Made by `make streams`. Three users stream five lists from three nodes, with a snapshot in front, half of the streams resuming where they stopped, while
+Made by `make soak ONLY=streams`. Three users stream five lists from three nodes, with a snapshot in front, half of the streams resuming where they stopped, while
 records, permissions, groups and collections change at random through any node. A difference is a stream that ends up with something else than a GET
 says, or that has shown a version of an object which no GET of its user could see.
 

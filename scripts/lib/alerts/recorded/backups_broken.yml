@@ -1,4 +1,4 @@
-# A file takes the place of the folder for backups. Written by `make alerts`.
+# A file takes the place of the folder for backups. Written by `make soak ONLY=alerts`.
 rule_files: [../../../deploy/monitoring/alerts.yml]
 evaluation_interval: 15s
 tests:

@@ -1,4 +1,4 @@
-# A node gets SIGHUP with a mistake in its settings. Written by `make alerts`.
+# A node gets SIGHUP with a mistake in its settings. Written by `make soak ONLY=alerts`.
 rule_files: [../../../deploy/monitoring/alerts.yml]
 evaluation_interval: 15s
 tests:

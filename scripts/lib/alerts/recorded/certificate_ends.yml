@@ -1,4 +1,4 @@
-# A certificate has three days left. Written by `make alerts`.
+# A certificate has three days left. Written by `make soak ONLY=alerts`.
 rule_files: [../../../deploy/monitoring/alerts.yml]
 evaluation_interval: 15s
 tests:

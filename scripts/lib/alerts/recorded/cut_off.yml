@@ -1,4 +1,4 @@
-# A node is cut off: it comes back with the certificate of another authority. Written by `make alerts`.
+# A node is cut off: it comes back with the certificate of another authority. Written by `make soak ONLY=alerts`.
 rule_files: [../../../deploy/monitoring/alerts.yml]
 evaluation_interval: 15s
 tests:

@@ -1,4 +1,4 @@
-# The disk is filled until 30 MB are free. Written by `make alerts`.
+# The disk is filled until 30 MB are free. Written by `make soak ONLY=alerts`.
 rule_files: [../../../deploy/monitoring/alerts.yml]
 evaluation_interval: 15s
 tests:

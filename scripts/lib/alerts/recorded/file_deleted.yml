@@ -1,4 +1,4 @@
-# The only copy of an attachment is deleted. Written by `make alerts`.
+# The only copy of an attachment is deleted. Written by `make soak ONLY=alerts`.
 rule_files: [../../../deploy/monitoring/alerts.yml]
 evaluation_interval: 15s
 tests:

@@ -1,4 +1,4 @@
-# One user keeps opening more streams than the node takes. Written by `make alerts`.
+# One user keeps opening more streams than the node takes. Written by `make soak ONLY=alerts`.
 rule_files: [../../../deploy/monitoring/alerts.yml]
 evaluation_interval: 15s
 tests:

@@ -1,4 +1,4 @@
-# Leadership is handed over twelve times. Written by `make alerts`.
+# Leadership is handed over twelve times. Written by `make soak ONLY=alerts`.
 rule_files: [../../../deploy/monitoring/alerts.yml]
 evaluation_interval: 15s
 tests:

@@ -1,4 +1,4 @@
-# A webhook stays paused during 11,000 writes. Written by `make alerts`.
+# A webhook stays paused during 11,000 writes. Written by `make soak ONLY=alerts`.
 rule_files: [../../../deploy/monitoring/alerts.yml]
 evaluation_interval: 15s
 tests:

@@ -1,4 +1,4 @@
-# Two of three nodes are killed. Written by `make alerts`.
+# Two of three nodes are killed. Written by `make soak ONLY=alerts`.
 rule_files: [../../../deploy/monitoring/alerts.yml]
 evaluation_interval: 15s
 tests:

@@ -1,4 +1,4 @@
-# The receiver of a webhook answers 500. Written by `make alerts`.
+# The receiver of a webhook answers 500. Written by `make soak ONLY=alerts`.
 rule_files: [../../../deploy/monitoring/alerts.yml]
 evaluation_interval: 15s
 tests:

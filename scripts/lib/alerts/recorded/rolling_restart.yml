@@ -1,4 +1,4 @@
-# The nodes are restarted one after another, each while it leads. Written by `make alerts`.
+# The nodes are restarted one after another, each while it leads. Written by `make soak ONLY=alerts`.
 rule_files: [../../../deploy/monitoring/alerts.yml]
 evaluation_interval: 15s
 tests:

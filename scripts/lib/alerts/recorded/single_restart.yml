@@ -1,4 +1,4 @@
-# A single node is restarted. Written by `make alerts`.
+# A single node is restarted. Written by `make soak ONLY=alerts`.
 rule_files: [../../../deploy/monitoring/alerts.yml]
 evaluation_interval: 15s
 tests:

@@ -1,4 +1,4 @@
-# A gatekeeper takes 1.5 s for each write. Written by `make alerts`.
+# A gatekeeper takes 1.5 s for each write. Written by `make soak ONLY=alerts`.
 rule_files: [../../../deploy/monitoring/alerts.yml]
 evaluation_interval: 15s
 tests:

@@ -1,4 +1,4 @@
-# A node's clock is ten minutes ahead. Written by `make alerts`.
+# A node's clock is ten minutes ahead. Written by `make soak ONLY=alerts`.
 rule_files: [../../../deploy/monitoring/alerts.yml]
 evaluation_interval: 15s
 tests:
