@@ -7,6 +7,8 @@ SHELL := /bin/bash
 # A checkout of another user, or without git, builds all the same; `build` adds the
 # commit where there is one.
 export GOFLAGS ?= -buildvcs=false
+# The compiler takes a third less time if it may use more memory.
+check test build: export GOFLAGS += '-toolexec=env GOGC=400 GOMEMLIMIT=1GiB'
 VCS = $(shell git rev-parse --verify --quiet HEAD >/dev/null 2>&1 && echo true || echo false)
 
 BIN   := bin/quinto
@@ -35,8 +37,9 @@ cluster: build ## three nodes on this machine that are one service
 demo: ## all cities of the world go into three nodes through the official clients, and the leader is killed
 	scripts/demo
 
-# As in a release. Tests then need no C compiler, and compile and link in much less time.
+# Without cgo, as in a release, tests need no C compiler. Both settings save much time.
 check test: export CGO_ENABLED = 0
+check test: export GOFLAGS += -gcflags=all=-dwarf=false
 
 .PHONY: check
 check: rules ## a minute: rules, vet, and short tests of the changed packages and of those that import them

@@ -111,7 +111,7 @@ func TestBinaryWithOwnPlugin(t *testing.T) {
 	defer cancel()
 	for _, args := range [][]string{{"test", "./shout"}, {"build", "-buildvcs=false", "-o", "mine", "."}} {
 		run := exec.CommandContext(ctx, "go", args...)
-		run.Dir, run.Env = dir, append(os.Environ(), "GOFLAGS=-mod=mod", "GOPROXY=off", "GOWORK=off")
+		run.Dir, run.Env = dir, append(os.Environ(), "GOFLAGS=-mod=mod "+os.Getenv("GOFLAGS"), "GOPROXY=off", "GOWORK=off")
 		if out, err := run.CombinedOutput(); err != nil {
 			t.Fatalf("go %s: %v: %s", args[0], err, out)
 		}

@@ -15,7 +15,7 @@ if base="${1:-$(git merge-base HEAD origin/main 2>/dev/null || git rev-parse --v
 fi
 
 # A file belongs to the nearest package above it, so test data and embedded files count too. The
-# dependencies of a package's test binary include the package itself.
+# rules have run already, and tests with real processes are left to `make test`.
 packages="$(go list -e -test -f '{{.ImportPath}} {{join .Deps " "}}' ./... | CHANGED="$changed" awk -v module="$(go list -m)" '
   $1 ~ /\.test$/ && $2 !~ /^\[/ { sub(/\.test$/, "", $1); tests[$1] = " " $0 " "; next }
   { known[$1] }
@@ -29,7 +29,7 @@ packages="$(go list -e -test -f '{{.ImportPath}} {{join .Deps " "}}' ./... | CHA
         else if (files[i] !~ /_test\.go$|\/testdata\// && index(tests[name], " " owner " ")) chosen[name]
       }
     }
-    for (name in chosen) if (name != module "/internal/lint") print name
+    for (name in chosen) if (name !~ /\/internal\/(lint|testcluster)$/) print name
   }' | sort)"
 
 if [[ -n $list ]]; then
