@@ -134,6 +134,7 @@ func (c *Config) openLog() (*raftlog.Log, *raftlog.Stable, error) {
 func (n *Node) openLogs() (err error) {
 	o := n.cfg.logOptions()
 	o.Snapshot = n.store.SnapshotMeta
+	o.Failed = n.halt
 	o.NoVote = func() uint64 { return n.ident.get().NoVote }
 	if n.cfg.ArchiveHoldBytes > 0 {
 		o.Needed, o.HeldBytes = n.neededByArchive, n.cfg.ArchiveHoldBytes

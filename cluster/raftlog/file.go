@@ -6,9 +6,11 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"runtime/debug"
 	"strconv"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -32,14 +34,11 @@ const (
 	copySuffix = ".new" // of the file that a rewrite is filling
 )
 
-// ErrLost means that the log could not be opened again after Shrink. Nothing in it has changed, but
-// it is closed, so the node has to stop.
-var ErrLost = errors.New("the Raft log cannot be opened again")
-
 // file is the store of raft-boltdb, in a file that can be replaced by a smaller copy while Raft
 // uses it.
 type file struct {
-	path string
+	path   string
+	failed func(error) // may be nil
 
 	mu sync.RWMutex // is held exclusively while db is replaced or closed
 	db *raftboltdb.BoltStore
@@ -47,21 +46,25 @@ type file struct {
 	named atomic.Bool
 }
 
-func boltOptions() *bbolt.Options {
-	// With a synced list of free pages, each commit writes the whole list, and is seven times
-	// slower after a truncation.
-	o := &bbolt.Options{NoFreelistSync: true, FreelistType: bbolt.FreelistMapType, Timeout: lockWait}
-	if runtime.GOOS != "windows" && strconv.IntSize == 64 { // Windows grows a file to its mapping
-		o.InitialMmapSize = mappedBytes
-	}
-	return o
+// boltOptions are for a file that is written. With a synced list of free pages, each commit writes
+// the whole list, and is seven times slower after a truncation.
+func boltOptions(mapped int) *bbolt.Options {
+	return &bbolt.Options{NoFreelistSync: true, FreelistType: bbolt.FreelistMapType, InitialMmapSize: mapped, Timeout: lockWait}
 }
 
 func (f *file) open() error {
 	if err := checkBolt(f.path); err != nil {
 		return err
 	}
-	db, err := raftboltdb.New(raftboltdb.Options{Path: f.path, BoltOptions: boltOptions()})
+	o := raftboltdb.Options{Path: f.path, BoltOptions: boltOptions(0)}
+	if runtime.GOOS != "windows" && strconv.IntSize == 64 { // Windows grows a file to its mapping
+		o.BoltOptions = boltOptions(mappedBytes)
+	}
+	db, err := raftboltdb.New(o)
+	if errors.Is(err, syscall.ENOMEM) { // the address space is limited, as by ulimit -v
+		o.BoltOptions = boltOptions(0)
+		db, err = raftboltdb.New(o)
+	}
 	if errors.Is(err, bolterrors.ErrTimeout) {
 		err = errors.New("in use by another process")
 	}
@@ -82,9 +85,10 @@ func (f *file) close() error {
 
 // shrink replaces the file by a copy without its free pages, if the copy takes at most half of room
 // bytes. A crash leaves the old file or the new one, which have the same content.
-func (f *file) shrink(room int64) error {
+func (f *file) shrink(room int64) (err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	defer f.catch(&err, debug.SetPanicOnFault(true))
 	free := int64(f.db.Stats().FreeAlloc)
 	if free < minGainBytes {
 		return nil
@@ -92,7 +96,7 @@ func (f *file) shrink(room int64) error {
 	if all, err := boltBytes(f.path); err != nil || all-free > min(room/2, maxCopiedBytes) {
 		return err
 	}
-	err := f.db.Close()
+	err = f.db.Close()
 	if err == nil {
 		err = compact(f.path, f.path+copySuffix)
 	}
@@ -100,7 +104,7 @@ func (f *file) shrink(room int64) error {
 		err = os.Rename(f.path+copySuffix, f.path)
 	}
 	if again := f.open(); again != nil {
-		return errors.Join(err, fmt.Errorf("%w: %w", ErrLost, again))
+		return f.fail(errors.Join(fmt.Errorf("the Raft log cannot be opened again: %w", again), err))
 	}
 	return err
 }
@@ -110,49 +114,69 @@ func compact(from, to string) error {
 	if err != nil {
 		return err
 	}
-	dst, err := bbolt.Open(to, 0o600, boltOptions())
+	dst, err := bbolt.Open(to, 0o600, boltOptions(0))
 	if err != nil {
 		return errors.Join(err, src.Close())
 	}
 	return errors.Join(bbolt.Compact(dst, src, 0), dst.Close(), src.Close())
 }
 
-// write runs a change. Nothing is promised in a file whose name a loss of power could take back.
-func (f *file) write(change func() error) error {
+func (f *file) fail(err error) error {
+	if f.failed != nil {
+		f.failed(err)
+	}
+	return err
+}
+
+// catch turns a panic of bolt into ErrDamaged. bolt has no other way to say that its file was cut
+// or overwritten while it was open. before is the result of debug.SetPanicOnFault(true).
+func (f *file) catch(err *error, before bool) {
+	debug.SetPanicOnFault(before)
+	if cause := recover(); cause != nil {
+		*err = f.fail(fmt.Errorf("%w: %q has changed while it was open: %v", ErrDamaged, f.path, cause))
+	}
+}
+
+// use runs a call of db.
+func use[T any](f *file, call func() (T, error)) (result T, err error) {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
-	if !f.named.Load() {
-		dir, err := vfs.Default.OpenDir(filepath.Dir(f.path))
-		if err != nil {
-			return err
+	defer f.catch(&err, debug.SetPanicOnFault(true))
+	return call()
+}
+
+// write runs a change. Nothing is promised in a file whose name a loss of power could take back.
+func (f *file) write(change func() error) error {
+	_, err := use(f, func() (any, error) {
+		if !f.named.Load() {
+			dir, err := vfs.Default.OpenDir(filepath.Dir(f.path))
+			if err != nil {
+				return nil, err
+			}
+			if err := errors.Join(dir.Sync(), dir.Close()); err != nil {
+				return nil, err
+			}
+			f.named.Store(true)
 		}
-		if err := errors.Join(dir.Sync(), dir.Close()); err != nil {
-			return err
-		}
-		f.named.Store(true)
-	}
-	return change()
+		return nil, change()
+	})
+	return err
 }
 
 // FirstIndex is part of raft.LogStore.
 func (f *file) FirstIndex() (uint64, error) {
-	f.mu.RLock()
-	defer f.mu.RUnlock()
-	return f.db.FirstIndex()
+	return use(f, func() (uint64, error) { return f.db.FirstIndex() })
 }
 
 // LastIndex is part of raft.LogStore.
 func (f *file) LastIndex() (uint64, error) {
-	f.mu.RLock()
-	defer f.mu.RUnlock()
-	return f.db.LastIndex()
+	return use(f, func() (uint64, error) { return f.db.LastIndex() })
 }
 
 // GetLog is part of raft.LogStore.
 func (f *file) GetLog(index uint64, l *raft.Log) error {
-	f.mu.RLock()
-	defer f.mu.RUnlock()
-	return f.db.GetLog(index, l)
+	_, err := use(f, func() (any, error) { return nil, f.db.GetLog(index, l) })
+	return err
 }
 
 // StoreLog is part of raft.LogStore.
@@ -175,7 +199,5 @@ func (f *file) Set(key, val []byte) error {
 
 // Get is part of raft.StableStore.
 func (f *file) Get(key []byte) ([]byte, error) {
-	f.mu.RLock()
-	defer f.mu.RUnlock()
-	return f.db.Get(key)
+	return use(f, func() ([]byte, error) { return f.db.Get(key) })
 }

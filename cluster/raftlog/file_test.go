@@ -155,7 +155,7 @@ func TestShrinkGivesSpaceBack(t *testing.T) {
 		t.Error("the log was copied although there is no room for the copy")
 	}
 	must(t, os.MkdirAll(filepath.Join(path+copySuffix, "obstacle"), 0o700))
-	if err := logs.Shrink(1 << 30); err == nil || errors.Is(err, ErrLost) {
+	if err := logs.Shrink(1 << 30); err == nil {
 		t.Errorf("a copy that cannot be written: %v", err)
 	}
 	must(t, os.RemoveAll(path+copySuffix), os.WriteFile(path+copySuffix, []byte("left by a crash"), 0o600), logs.Close())
@@ -172,5 +172,28 @@ func TestShrinkGivesSpaceBack(t *testing.T) {
 	holds(t, logs, all[95:])
 	if term, err := stable.GetUint64([]byte(TermKey)); term != 7 {
 		t.Errorf("term %d: %v", term, err)
+	}
+}
+
+// A file that is cut or overwritten while it is open gives an error in words, and no stack trace.
+func TestDamageWhileOpenIsReported(t *testing.T) {
+	for name, damage := range map[string]func(f *os.File) error{
+		"cut": func(f *os.File) error { return f.Truncate(2 * int64(os.Getpagesize())) },
+		"zeroes": func(f *os.File) error {
+			_, err := f.WriteAt(make([]byte, 1<<20), 2*int64(os.Getpagesize()))
+			return err
+		},
+	} {
+		var told error
+		o := Options{Dir: t.TempDir(), Failed: func(err error) { told = err }}
+		logs, _ := openLog(t, o)
+		must(t, logs.StoreLogs(entries(1, 100, 1, 1000)))
+		f, err := os.OpenFile(filepath.Join(o.Dir, FileName), os.O_WRONLY, 0)
+		must(t, err)
+		must(t, damage(f), f.Close())
+		logs.Stop() // a failed append is not repeated
+		if err := logs.StoreLogs(entries(101, 101, 1, 0)); !errors.Is(err, ErrDamaged) || !errors.Is(told, ErrDamaged) {
+			t.Errorf("%s: %v; the node was told: %v", name, err, told)
+		}
 	}
 }

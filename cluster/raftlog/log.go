@@ -238,7 +238,8 @@ func (s *Log) Truncate(to uint64) error {
 
 // Shrink gives the space of removed entries back to the file system, which bolt never does. room is
 // the free space of the disk, in bytes. Shrink does nothing if there is little to gain, or too much
-// to copy. Appends wait for it. After any error but ErrLost, the log works as before.
+// to copy. Appends wait for it. After an error the log works as before, unless Options.Failed was
+// called.
 func (s *Log) Shrink(room int64) error {
 	if s.file == nil {
 		return nil

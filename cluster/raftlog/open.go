@@ -36,6 +36,8 @@ type Options struct {
 	HeldBytes int64
 	// NoVote returns the last term in which the node must not vote. nil: it can always vote.
 	NoVote func() uint64
+	// Failed is told when the open log can no longer be used, so that the node stops. nil: nobody.
+	Failed func(error)
 }
 
 // Open opens the log and its stable store. Log.Close closes both. Call Log.Verify before Raft reads
@@ -55,7 +57,7 @@ func Open(o Options) (*Log, *Stable, error) {
 		m := raft.NewInmemStore()
 		inner, values, end = m, m, func() error { return nil }
 	default:
-		onDisk = &file{path: filepath.Join(o.Dir, FileName)}
+		onDisk = &file{path: filepath.Join(o.Dir, FileName), failed: o.Failed}
 		inner, values, end, err = onDisk, onDisk, onDisk.close, onDisk.open()
 	}
 	if err != nil {
