@@ -155,7 +155,7 @@ func decodeIdentity(raw []byte) (identityData, error) {
 	}
 	switch {
 	case d.Format < identityFormat:
-		return d, fmt.Errorf("%w: it is from a version before the first release; export its data with that version, and import it into an empty folder", ErrFormat)
+		return d, fmt.Errorf("%w: it is from a version before the first release; move its data with export and import, as docs/reference/messages.md says", ErrFormat)
 	case d.Format > identityFormat:
 		return d, fmt.Errorf("%w: it is from a newer quinto; start that one", ErrFormat)
 	case d.ID == "" || d.Name == "":

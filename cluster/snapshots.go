@@ -10,7 +10,6 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
-	"quinto/cluster/raftlog"
 	"quinto/fsm"
 )
 
@@ -51,54 +50,6 @@ func (n *Node) snapshotLoop() {
 		}
 		bytes, entries, share = nowBytes, nowEntries, snapshotShare()
 	}
-}
-
-// reclaimLoop frees space while the disk is full. The file of the log never shrinks by itself, and
-// the store only while it is written to. They could otherwise hold the space that is missing,
-// however much is deleted.
-func (n *Node) reclaimLoop() {
-	tick := time.NewTicker(fullPause)
-	defer tick.Stop()
-	for wasFull := false; ; {
-		select {
-		case <-tick.C:
-		case <-n.ctx.Done():
-			return
-		}
-		full := errors.Is(n.health.writes(), fsm.ErrNoSpace)
-		if full && wasFull {
-			if err := n.reclaim(); errors.Is(err, raftlog.ErrLost) {
-				n.halt(err)
-			} else if err != nil {
-				n.log.Warn("cannot free space", "error", err)
-			}
-		}
-		wasFull = full
-	}
-}
-
-// reclaim removes the entries that every member has applied, and shrinks the files. It keeps what a
-// member lacks, because that one would need a snapshot instead, and may have no room for it.
-func (n *Node) reclaim() error {
-	snapshot, _ := n.store.SnapshotMeta()
-	applied := snapshot.Index
-	for _, s := range n.servers() {
-		if st := n.table.status(string(s.ID), n.freshAge()); st != nil {
-			applied = min(applied, st.Applied)
-		} else if string(s.ID) != n.cfg.Name {
-			applied = 0
-		}
-	}
-	if applied > 0 {
-		if err := n.logs.Truncate(applied - 1); err != nil { // an append names the entry before it
-			return err
-		}
-	}
-	room, err := n.freeBytes()
-	if err != nil {
-		return err
-	}
-	return errors.Join(n.logs.Shrink(int64(room)), n.store.Shrink(n.ctx, int64(room)))
 }
 
 // snapshotShare returns which share of SnapshotBytes and SnapshotEntries leads to the next

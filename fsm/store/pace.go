@@ -3,6 +3,7 @@ package store
 import (
 	"runtime"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -18,6 +19,11 @@ const (
 	paceMaxWork  = 100 * time.Millisecond // a longer piece waited for the disk, which needs no pause
 	paceFullAtL0 = 8                      // levels of L0 from which the pauses get shorter
 	paceNoneAtL0 = 16                     // levels of L0 from which there are none
+
+	// A compaction fails before it takes the last spareBytes of the disk. Without them, deletions
+	// could not reach the Raft log, and Pebble would end the process at its next manifest.
+	spareBytes     = 8 << 20
+	spareStepBytes = 1 << 20 // written between two looks at the disk
 
 	compactionFiles vfs.DiskWriteCategory = "pebble-compaction"
 )
@@ -54,18 +60,26 @@ func (fs *pacedFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File
 	}
 	m := db.Metrics() // a compaction holds no lock while it writes, and Close waits for it
 	factor := pauseFactor(runtime.GOMAXPROCS(0), int(m.Levels[0].Sublevels), m.Compact.EstimatedDebt)
-	return &pacedFile{File: file, fs: fs, factor: factor, since: time.Now()}, nil
+	return &pacedFile{File: file, fs: fs, dir: fs.PathDir(name), factor: factor, since: time.Now()}, nil
 }
 
 type pacedFile struct {
 	vfs.File
-	fs     *pacedFS
-	factor float64
-	since  time.Time // the end of the last pause
+	fs      *pacedFS
+	dir     string
+	allowed int // bytes that may be written before the next look at the disk
+	factor  float64
+	since   time.Time // the end of the last pause
 }
 
 // Write implements io.Writer.
 func (f *pacedFile) Write(p []byte) (int, error) {
+	if f.allowed -= len(p); f.allowed < 0 {
+		if use, err := f.fs.GetDiskUsage(f.dir); err == nil && use.AvailBytes < spareBytes+uint64(len(p)) {
+			return 0, syscall.ENOSPC
+		}
+		f.allowed = spareStepBytes
+	}
 	if worked := time.Since(f.since); worked >= paceWork {
 		if f.fs.db.Load() != nil && f.fs.used.Swap(false) {
 			time.Sleep(time.Duration(f.factor * float64(min(worked, paceMaxWork))))

@@ -10,11 +10,11 @@ import (
 const (
 	// minGainBytes is the least that Shrink must free.
 	minGainBytes = 1 << 20
-	// maxRewrittenBytes bounds what Shrink reads, and so what it writes.
-	maxRewrittenBytes = 64 << 20
+	// maxRewrittenBytes bounds what Shrink reads, and so what it writes. It is what L0 can hold.
+	maxRewrittenBytes = l0CompactionThreshold * int64(DefaultMemTableBytes)
 )
 
-// Shrink compacts the whole database if what is still live takes at most half of room bytes. It is
+// Shrink compacts the whole database if what is still live fits into room bytes. It is
 // for a full disk. Pebble drops a file that has only deleted keys by itself. But for one that also
 // has other keys it waits for more writes, and those are refused. Errors: ErrClosed, those of ctx
 // and of the disk.
@@ -24,7 +24,7 @@ func (s *Store) Shrink(ctx context.Context, room int64) error {
 		return ErrClosed
 	}
 	defer h.Release()
-	limit := min(room/2, maxRewrittenBytes, h.db.Metrics().Total().TablesSize-minGainBytes)
+	limit := min(room-2*spareBytes, maxRewrittenBytes, h.db.Metrics().Total().TablesSize-minGainBytes)
 	if limit < minGainBytes {
 		return nil
 	}

@@ -1,0 +1,82 @@
+package cluster
+
+import (
+	"errors"
+	"time"
+
+	"quinto/fsm"
+)
+
+// reclaimLoop frees space while the disk is full. The file of the log never shrinks by itself, and
+// the store only while it is written to. They could otherwise hold the space that is missing,
+// however much is deleted.
+//
+// The log only gives its space back after a deletion. New records would otherwise take it, and the
+// store would lack the room to compact when something is deleted later.
+func (n *Node) reclaimLoop() {
+	tick := time.NewTicker(fullPause)
+	defer tick.Stop()
+	seen := n.fsm.Position().Revision
+	for wasFull, deleted := false, false; ; {
+		select {
+		case <-tick.C:
+		case <-n.ctx.Done():
+			return
+		}
+		full, now := errors.Is(n.health.writes(), fsm.ErrNoSpace), n.fsm.Position().Revision
+		deleted = full && (deleted || n.deletedAfter(seen))
+		if full && wasFull { // by now there is a snapshot of the last writes
+			var err error
+			if deleted {
+				err = n.shrinkLog()
+			}
+			if err = errors.Join(err, n.store.Shrink(n.ctx, n.room())); err != nil && n.ctx.Err() == nil {
+				n.log.Warn("cannot free space", "error", err)
+			}
+		}
+		wasFull, seen = full, now
+	}
+}
+
+// deletedAfter reports whether something was deleted after this revision, or may have been.
+func (n *Node) deletedAfter(revision fsm.Revision) (deleted bool) {
+	v, err := n.fsm.View()
+	if err != nil {
+		return true
+	}
+	defer v.Close()
+	err = v.Events(revision, func(e *fsm.Event) bool {
+		deleted = e.Action == fsm.ActionDelete || e.Action == fsm.ActionDeleteTree || e.Action == fsm.ActionFlush
+		return !deleted
+	})
+	return deleted || err != nil
+}
+
+// shrinkLog removes the entries that every member has applied, and frees their space. It keeps what
+// a member lacks, because that one would need a snapshot instead, and may have no room for it.
+func (n *Node) shrinkLog() error {
+	snapshot, _ := n.store.SnapshotMeta()
+	applied := snapshot.Index
+	for _, s := range n.servers() {
+		if st := n.table.status(string(s.ID), n.freshAge()); st != nil {
+			applied = min(applied, st.Applied)
+		} else if string(s.ID) != n.cfg.Name {
+			applied = 0
+		}
+	}
+	if applied > 0 {
+		if err := n.logs.Truncate(applied - 1); err != nil { // an append names the entry before it
+			return err
+		}
+	}
+	return n.logs.Shrink(n.room())
+}
+
+// room returns the free space of the disk in bytes, or 0 if it is not known.
+func (n *Node) room() int64 {
+	free, err := n.freeBytes()
+	if err != nil {
+		return 0
+	}
+	return int64(free)
+}
