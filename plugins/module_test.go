@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -54,7 +55,7 @@ func asOnThePage(t *testing.T, page, dir, root string) (said string, err error) 
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	defer cancel()
 	for _, c := range commands {
-		sh := exec.CommandContext(ctx, "sh", "-c", strings.ReplaceAll(c[1], "=../quinto", "="+root))
+		sh := exec.CommandContext(ctx, "sh", "-c", strings.ReplaceAll(c[1], "=../quinto", "='"+root+"'"))
 		sh.Dir, sh.Env = dir, append(os.Environ(), "GOWORK=off", "GOFLAGS=")
 		if out, err := sh.CombinedOutput(); err != nil {
 			if !offline.Match(out) && ctx.Err() == nil {
@@ -102,7 +103,7 @@ func TestBinaryWithOwnPlugin(t *testing.T) {
 	if out, err := asOnThePage(t, page, dir, root); err != nil {
 		t.Logf("the commands of the page, without a network: %v: %s", err, out)
 		// This is what "go mod tidy" would write.
-		write("go.mod", regexp.MustCompile(`(?m)^module .*$`).ReplaceAllString(read("../go.mod"), "module example.com/mine\n\nrequire quinto v0.0.0\n\nreplace quinto => "+root))
+		write("go.mod", regexp.MustCompile(`(?m)^module .*$`).ReplaceAllString(read("../go.mod"), "module example.com/mine\n\nrequire quinto v0.0.0\n\nreplace quinto => "+strconv.Quote(root)))
 		write("go.sum", read("../go.sum"))
 	}
 	write("data/quinto.ini", "[app:main]\nuse = egg:kinto\nkinto.userid_hmac_secret = x\nkinto.bucket_create_principals = system.Authenticated\n"+

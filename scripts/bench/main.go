@@ -94,6 +94,13 @@ func parseFlags(args []string) (options, error) {
 	if err := f.Parse(args); err != nil {
 		return o, err
 	}
+	known := false
+	for _, p := range parts {
+		known = known || o.only.MatchString(p.name)
+	}
+	if !known {
+		return o, fmt.Errorf("no part is called %s", o.only)
+	}
 	if o.small {
 		o.rounds, o.time, o.records = 1, time.Second, 2000
 	}

@@ -39,7 +39,9 @@ var failovers = []failover{
 // runFailover measures how long nothing is acknowledged when a leader is lost, and whether
 // the other nodes answer stale reads all the time.
 func (o *options) runFailover(ctx context.Context) error {
-	o.probe()
+	if err := o.probe(); err != nil {
+		return err
+	}
 	if err := o.build(ctx); err != nil {
 		return err
 	}

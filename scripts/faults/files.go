@@ -37,7 +37,9 @@ var fileHarms = []string{"kill-leader", "kill-majority", "kill-all", "pause-lead
 
 // runFiles does harms while clients upload, replace, delete and download files.
 func (o *options) runFiles(ctx context.Context) error {
-	o.probe()
+	if err := o.probe(); err != nil {
+		return err
+	}
 	if err := o.build(ctx); err != nil {
 		return err
 	}

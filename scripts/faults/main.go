@@ -142,8 +142,9 @@ func (o *options) say(format string, args ...any) {
 	fmt.Printf("[%5.1f s] %s\n", time.Since(o.begun).Seconds(), fmt.Sprintf(format, args...))
 }
 
-// probe finds out which harms this machine allows.
-func (o *options) probe() {
+// probe finds out which harms this machine allows. In `make e2e`, which sets QUINTO_E2E, it must
+// allow all of them.
+func (o *options) probe() error {
 	w, err := testcluster.NewNetwork(o.seed)
 	if err == nil {
 		err = w.Close()
@@ -155,6 +156,10 @@ func (o *options) probe() {
 	if err := tryDisk(o.folder); err != nil {
 		o.noDisks = oneLine(err)
 	}
+	if lacks := strings.TrimSpace(o.noNetwork + " " + o.noDisks); lacks != "" && os.Getenv("QUINTO_E2E") != "" {
+		return fmt.Errorf("this needs root, network namespaces and loop devices: %s", lacks)
+	}
+	return nil
 }
 
 // oneLine is an error without the log that may follow it.

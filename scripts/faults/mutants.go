@@ -33,7 +33,9 @@ var provocations = map[string]struct {
 }
 
 func (o *options) runMutants(ctx context.Context) error {
-	o.probe()
+	if err := o.probe(); err != nil {
+		return err
+	}
 	var rows [][]any
 	var missed error
 	for _, m := range mutants.All() {

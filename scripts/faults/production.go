@@ -50,7 +50,9 @@ func (o *options) runProduction(ctx context.Context) error {
 	if err := o.build(ctx); err != nil {
 		return err
 	}
-	o.probe()
+	if err := o.probe(); err != nil {
+		return err
+	}
 	if why := cmp.Or(o.noNetwork, o.noDisks, o.noSkewing); why != "" {
 		return errors.New(why)
 	}

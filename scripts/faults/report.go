@@ -19,7 +19,9 @@ func (o *options) runHarms(ctx context.Context) error {
 	if len(chosen) == 0 {
 		return fmt.Errorf("no harm is called %q", o.only)
 	}
-	o.probe()
+	if err := o.probe(); err != nil {
+		return err
+	}
 	if o.list {
 		for _, h := range chosen {
 			fmt.Printf("%-28s %s\n", h.name, h.missing(o))

@@ -11,7 +11,13 @@ list=
 # Without a history, everything counts as changed.
 changed=go.mod
 if base="${1:-$(git merge-base HEAD origin/main 2>/dev/null || git rev-parse --verify --quiet HEAD 2>/dev/null)}"; then
-  changed="$(git diff --name-only --no-renames "$base" -- && git ls-files --others --exclude-standard)"
+  changed="$(git -c core.quotePath=off diff --name-only --no-renames "$base" -- &&
+    git -c core.quotePath=off ls-files --others --exclude-standard)"
+  # Some tests read a document or a file of another folder. Such a test counts as changed.
+  while read -r file; do
+    [[ $file != *.go && -n $file ]] || continue
+    changed+=$'\n'"$(git grep -lF -e "/${file##*/}\"" -e "\"${file##*/}\"" -- '*_test.go' || true)"
+  done <<<"$changed"
 fi
 
 # A file belongs to the nearest package above it, so test data and embedded files count too. The

@@ -15,8 +15,9 @@ packages="${2:-./...}"
 # A line "PACKAGE FOLDER TARGET" for each target. They are read from the source, because building
 # every test binary just to list its targets takes minutes.
 # shellcheck disable=SC2086 # $packages may contain several packages
-targets="$(go list -f '{{$p := .}}{{range .TestGoFiles}}{{$p.ImportPath}} {{$p.Dir}} {{.}}{{"\n"}}{{end}}{{range .XTestGoFiles}}{{$p.ImportPath}} {{$p.Dir}} {{.}}{{"\n"}}{{end}}' $packages |
-  while read -r package folder file; do
+targets="$(go list -f '{{$p := .}}{{range .TestGoFiles}}{{$p.ImportPath}} {{.}}{{"\n"}}{{end}}{{range .XTestGoFiles}}{{$p.ImportPath}} {{.}}{{"\n"}}{{end}}' $packages |
+  while read -r package file; do
+    folder="${package#*/}" # the absolute one may have spaces
     [[ -n $file ]] && sed -nE "s|^func (Fuzz[A-Za-z0-9_]*)\(.*|$package $folder \1|p" "$folder/$file"
   done | LC_ALL=C sort)"
 if [[ -n ${3:-} ]]; then

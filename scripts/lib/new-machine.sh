@@ -14,7 +14,7 @@ trap 'chmod -R u+w "$home"; rm -rf "$home"' EXIT
 mkdir "$home/bin" "$home/quinto" "$home/tmp"
 git archive HEAD | tar -x -C "$home/quinto"
 for name in git make bash sh env awk sed grep find xargs cat cp cut dirname head ln ls mkdir mktemp \
-  mv rm sleep sort tail tee touch tr true false wc; do
+  mv od rm setsid sleep sort tail tee timeout touch tr true false wc; do
   ln -s "$(type -P "$name")" "$home/bin/"
 done
 

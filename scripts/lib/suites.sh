@@ -3,7 +3,7 @@
 
 # A line is a group, its suites, and those that only run with FULL=1.
 GROUPS_OF_SUITES="\
-source    | lint vuln race fuzz | indexes privacy timing
+source    | lint vuln race fuzz | indexes privacy timing packages
 kinto     | conformance conformance-plugins import schemathesis | conformance-attachments
 browsers  | clients demo restore admin-test app-test live streams |
 documents | docs-run alerts peers s3 full-disk | acme production
@@ -30,7 +30,6 @@ page() { sized '' "--out docs/results/$1.md"; }
 
 conformance() { go run ./scripts/conformance --quinto "$QUINTO_BIN" --seed "$SEED" "$@"; }
 faults() { go run ./scripts/faults "$@" --seed "$SEED"; }
-need_faults() { need root ip mkfs.ext4 fsfreeze; }
 
 # --- source
 
@@ -61,6 +60,7 @@ suite_race() {
 }
 
 suite_fuzz() { scripts/lib/fuzz.sh "$(sized 10s "${FUZZTIME:-2m}")" ./... $(sized "3 $SEED" ''); }
+suite_packages() { go test -C scripts/release -count=1 ./...; } # a module of its own
 suite_indexes() { scripts/lib/indexes.sh "$SEED" "${HISTORIES:-200}"; }
 suite_privacy() { scripts/privacy --seed "$SEED" $(page privacy); }
 
@@ -149,12 +149,16 @@ suite_alerts() {
 }
 
 # The Go tests that `make test` skips without Redis, NATS, a mail server, curl or root.
+# Where a helper asks for the peer, the whole package runs.
 suite_peers() {
-  need root ip
+  local tests folder
   tool redis nats smtp >/dev/null
-  go test -count=1 $(git grep -lE 'servers\.Missing\(|mailtest\.Open\(' -- '*_test.go' | xargs dirname | sort -u |
-    grep -vx -e cmd/command -e internal/testcluster | sed 's,^,./,')
-  go test -count=1 -run 'TestFirstStartAndRestart|TestLettersOutliveTheLeader|TestNetworkOfNamespaces' ./cmd/command ./internal/testcluster
+  tests="$(grep -rlE --include='*_test.go' 'servers\.Missing\(|mailtest\.Open\(' api cluster cmd fsm internal plugins scripts |
+    xargs awk '/^func / { name = $2 ~ /^Test/ ? substr($2, 1, index($2, "(") - 1) : "." }
+      /servers\.Missing\(|mailtest\.Open\(/ { folder = FILENAME; sub(/\/[^\/]*$/, "", folder); print folder, name }')"
+  for folder in $(cut -d ' ' -f 1 <<<"$tests" | sort -u); do
+    go test -count=1 -run "$(sed -n "s,^$folder ,,p" <<<"$tests" | sort -u | paste -sd '|')" "./$folder"
+  done
 }
 
 suite_s3() { scripts/lib/s3.sh; }
@@ -169,12 +173,11 @@ suite_full_disk() {
 }
 
 suite_acme() { go test -count=1 -tags acme ./internal/acme; }
-suite_production() { need_faults; faults production $(page production); }
+suite_production() { faults production $(page production); }
 
 # --- clusters
 
 suite_faults() {
-  need_faults
   tool smtp >/dev/null
   scripts/lib/sample.sh "$SEED" "$(sized 2 1)" ./internal/testcluster '' -count=1 -timeout 60m
   faults $(sized '--small --count 3 --budget 60s --recover 20s' '') $(page faults)
@@ -191,11 +194,10 @@ suite_faults_notify() {
 suite_upgrade() { faults upgrade --quinto "$QUINTO_BIN" $(sized --small '') $(page upgrade); }
 suite_sim() { go run ./scripts/sim --seeds "$(sized 100 500)" --from "$SEED" $(page sim); }
 suite_abuse() { go run ./scripts/abuse $(sized "--small --length 2s --seed $SEED" '') $(page abuse); }
-suite_faults_files() { need_faults; faults files $(page faults-files); }
-suite_failover() { need_faults; faults failover --count "${KILLS:-100}" $(page failover); }
+suite_faults_files() { faults files $(page faults-files); }
+suite_failover() { faults failover --count "${KILLS:-100}" $(page failover); }
 
 suite_mutants() {
-  need_faults
   faults mutants $(page mutants)
   go test -count=1 -v ./internal/files -run TestPlantedBugsAreFound -plant
 }

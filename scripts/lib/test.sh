@@ -5,6 +5,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/../.." || exit 1
 : "${SEED:=$((16#$(git rev-parse --short=12 HEAD 2>/dev/null || echo 1)))}"
 work="$(mktemp -d)"
 trap 'rm -rf "$work"' EXIT
+trap 'exit 130' INT TERM
 results="$work/results.json"
 failed=0
 
