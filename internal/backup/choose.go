@@ -22,7 +22,8 @@ type candidate struct {
 // Newest returns the newest archive in a place with a state at or before p, of the cluster
 // whose id begins with cluster. If cluster is empty and several clusters have such an archive,
 // Newest takes the cluster whose segments reach p, or, for Latest, the one whose segments reach
-// furthest. Errors are ErrPoint, ErrNone, ErrSeveral, and those of the place.
+// furthest. It passes over archives of an older format. Errors are ErrPoint, ErrNone, ErrSeveral,
+// ErrOlder if there are only such archives, and those of the place.
 func (p Point) Newest(ctx context.Context, place Place, cluster string) (string, *Head, error) {
 	names, err := place.List(ctx)
 	if err != nil {
@@ -34,9 +35,14 @@ func (p Point) Newest(ctx context.Context, place Place, cluster string) (string,
 	}
 	var found []candidate
 	var oldest *Head
+	var older error
 	for _, row := range rows {
 		for i := len(row) - 1; i >= 0; i-- {
 			h, err := HeadIn(ctx, place, row[i].name)
+			if errors.Is(err, ErrOlder) {
+				older = err
+				continue
+			}
 			if err != nil {
 				return "", nil, err
 			}
@@ -51,6 +57,9 @@ func (p Point) Newest(ctx context.Context, place Place, cluster string) (string,
 	}
 	switch len(found) {
 	case 0:
+		if oldest == nil {
+			return "", nil, older
+		}
 		return "", nil, fmt.Errorf("%w: %s; the oldest archive of %s has revision %d, of %s", ErrPoint, p, place, oldest.Revision, TimeText(oldest.Clock))
 	case 1:
 		return found[0].name, found[0].head, nil

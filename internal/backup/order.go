@@ -3,6 +3,7 @@ package backup
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -73,14 +74,25 @@ func byCluster(names []string, cluster string) [][]stateName {
 }
 
 // Newest returns the newest archive in a place, of any cluster, or of the given one unless it
-// is empty. Errors are ErrNone and those of the place.
+// is empty. It takes one of an older format only if no cluster has another. Errors are ErrNone and
+// those of the place.
 func Newest(ctx context.Context, p Place, cluster string) (string, error) {
 	names, err := p.List(ctx)
 	if err != nil {
 		return "", err
 	}
+	rows := byCluster(names, cluster)
+	if len(rows) > 1 {
+		usable := slices.DeleteFunc(slices.Clone(rows), func(row []stateName) bool {
+			_, err := HeadIn(ctx, p, row[len(row)-1].name)
+			return errors.Is(err, ErrOlder) // whoever reads the archive reports other errors
+		})
+		if len(usable) > 0 {
+			rows = usable
+		}
+	}
 	var best stateName
-	for _, row := range byCluster(names, cluster) {
+	for _, row := range rows {
 		if s := row[len(row)-1]; best.name == "" || !s.made.Before(best.made) {
 			best = s
 		}

@@ -2,11 +2,14 @@ package backup
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/cespare/xxhash/v2"
 
 	"quinto/fsm"
 )
@@ -113,4 +116,36 @@ func segmentNames(t *testing.T, p Place) []string {
 	names, err := p.Below(SegmentFolder).List(t.Context())
 	check(t, err)
 	return names
+}
+
+// A cluster of the older format has archived into the same place, before and after the new one.
+func TestOlderArchivesArePassedOver(t *testing.T) {
+	p := &Folder{t.TempDir()}
+	const t0 = 1_700_000_000_000
+	for cluster, made := range map[string]fsm.Timestamp{"eeeeeeee-before": t0 - 5000, "ffffffff-after": t0 + 5000} {
+		h := Head{Kind: KindState, Level: 1, Cluster: cluster, Revision: 3, Index: 3, Made: made, Clock: made}
+		var out bytes.Buffer
+		check(t, Encode(&out, &h, bytes.NewReader(nil)))
+		b := out.Bytes()
+		end := fixedHead + binary.BigEndian.Uint32(b[12:])
+		binary.BigEndian.PutUint16(b[8:], formatVersion-1)
+		binary.BigEndian.PutUint64(b[end:], xxhash.Sum64(b[:end]))
+		check(t, p.Put(t.Context(), Name(&h), &out, int64(out.Len())))
+	}
+	if _, _, err := (Point{}).Newest(t.Context(), p, ""); !errors.Is(err, ErrOlder) {
+		t.Errorf("with only older archives: %v", err)
+	}
+	good := putState(t, p, Head{Cluster: segmentCluster, Revision: 9, Index: 9, Made: t0, Clock: t0})
+	if name, _, err := (Point{}).Newest(t.Context(), p, ""); err != nil || name != good {
+		t.Errorf("for the latest point: %s %v", name, err)
+	}
+	if name, err := Newest(t.Context(), p, ""); err != nil || name != good {
+		t.Errorf("without a point: %s %v", name, err)
+	}
+	if _, _, err := (Point{fsm.Bound{Revision: 5}}).Newest(t.Context(), p, ""); !errors.Is(err, ErrPoint) {
+		t.Errorf("before the usable archive: %v", err)
+	}
+	if _, _, err := (Point{}).Newest(t.Context(), p, "ffffffff"); !errors.Is(err, ErrOlder) {
+		t.Errorf("of an older cluster: %v", err)
+	}
 }
