@@ -20,6 +20,8 @@ const (
 	currentTemp = "CURRENT.tmp"
 	// currentMagic begins the first line of CURRENT. The number in it is the version.
 	currentMagic = "quinto-current-2 "
+	// olderMagic is that of the versions before the first release.
+	olderMagic = "quinto-current-1 "
 	// maxCurrentBytes bounds CURRENT. The configuration of a thousand nodes fits.
 	maxCurrentBytes = 1 << 20
 )
@@ -43,10 +45,13 @@ func encodeCurrent(c current) ([]byte, error) {
 	return append([]byte(head), body...), nil
 }
 
-// decodeCurrent is the inverse of encodeCurrent. It returns ErrCorrupt for everything that
-// encodeCurrent would not have written.
+// decodeCurrent is the inverse of encodeCurrent. It returns ErrOlder for a whole file of the older
+// format, and ErrCorrupt for everything else that encodeCurrent would not have written.
 func decodeCurrent(data []byte) (current, error) {
 	head, body, ok := bytes.Cut(data, []byte("\n"))
+	if string(head) == fmt.Sprintf("%s%016x", olderMagic, xxhash.Sum64(body)) {
+		return current{}, ErrOlder
+	}
 	sumText, magic := bytes.CutPrefix(head, []byte(currentMagic))
 	if !ok || !magic {
 		return current{}, fmt.Errorf("%w: %s has an unknown format", ErrCorrupt, currentName)

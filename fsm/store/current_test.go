@@ -93,6 +93,26 @@ func TestOpenRefusesDamagedCommitFile(t *testing.T) {
 	}
 }
 
+func TestOlderStoreIsNotCalledDamaged(t *testing.T) {
+	fs := vfs.NewMem()
+	mustClose(t, mustOpen(t, testOptions(fs, testDir)))
+	const older = "quinto-current-1 5781367973e63523\n"
+	data, err := encodeCurrent(current{DB: "db-1"})
+	check(t, err)
+	copy(data, older)
+	check(t, writeFile(fs, fs.PathJoin(testDir, currentName), data))
+	before := names(t, fs, testDir)
+	if _, err := Open(testOptions(fs, testDir)); !errors.Is(err, ErrOlder) || errors.Is(err, ErrCorrupt) {
+		t.Fatal(err)
+	}
+	if after := names(t, fs, testDir); after != before {
+		t.Fatalf("the directory has %s, and had %s", after, before)
+	}
+	if _, err := decodeCurrent(data[:len(data)-1]); !errors.Is(err, ErrCorrupt) {
+		t.Fatalf("cut short: %v", err)
+	}
+}
+
 func FuzzCurrent(f *testing.F) {
 	for _, c := range []current{{DB: "db-1"}, sampleCurrent()} {
 		data, err := encodeCurrent(c)
@@ -102,7 +122,7 @@ func FuzzCurrent(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		c, err := decodeCurrent(data)
 		if err != nil {
-			if !errors.Is(err, ErrCorrupt) {
+			if !errors.Is(err, ErrCorrupt) && !errors.Is(err, ErrOlder) {
 				t.Fatal(err)
 			}
 			return

@@ -45,6 +45,8 @@ var (
 	ErrStateBehind = errors.New("state is behind its snapshot")
 	// ErrCorrupt: CURRENT or a reserved key is damaged or missing.
 	ErrCorrupt = errors.New("data directory is damaged")
+	// ErrOlder: CURRENT is whole, but of a format that no release has.
+	ErrOlder = errors.New("data directory has an older format, which this program cannot read")
 	// ErrArchive: a snapshot stream is cut short, changed or malformed.
 	ErrArchive = errors.New("damaged snapshot stream")
 	// ErrArchiveVersion: a snapshot stream has a format that this build does not know.

@@ -44,8 +44,8 @@ type Store struct {
 }
 
 // Open locks the directory, deletes what a crash left behind, and opens the database that
-// CURRENT names. It returns ErrLocked, ErrCorrupt, or ErrStateBehind if the database lacks what
-// the newest snapshot covers.
+// CURRENT names. It returns ErrLocked, ErrCorrupt, ErrOlder, or ErrStateBehind if the database
+// lacks what the newest snapshot covers.
 func Open(o Options) (*Store, error) {
 	o = o.withDefaults()
 	lock, err := lockDir(o.FS, o.Dir)
