@@ -46,6 +46,7 @@ func TestOlderFolderIsRefusedAndNotTouched(t *testing.T) {
 		{"start", "--port", "0"}, {"start", "--port", "0", "--name", "n1"},
 		{"backup", "--to", other}, {"export", "--to", other}, {"restore", "--from", other},
 		{"cluster", "recover", "--yes"}, {"cluster", "rebuild", "--http", "http://127.0.0.1:1"}, {"admin"},
+		{"init", "--ini", filepath.Join(data, "x.ini")},
 	} {
 		bad(t, ExitUsage, "from a version before the first release", append(args, "--data", data)...)
 		if after := folderState(t, data); !maps.Equal(before, after) {

@@ -57,6 +57,9 @@ func (f *initFlags) run(c *cobra.Command) error {
 	if path == "" {
 		path = filepath.FromSlash(kintoINI)
 	}
+	if err := checkFormat(filepath.Dir(path)); err != nil { // init writes nowhere else
+		return err
+	}
 	switch err := config.WriteInit(path, o); {
 	case errors.Is(err, fs.ErrExist):
 		return exit{ExitFailure, fmt.Errorf("%s already exists", path)}

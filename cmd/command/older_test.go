@@ -38,6 +38,7 @@ func TestOlderArchiveIsRefused(t *testing.T) {
 			t.Errorf("%v: %d, %q, %q", args, code, out, errs)
 		}
 	}
+	bad(t, ExitFailure, archives[0], "import", "--data", data, "--from", archives[0]) // not an export
 	if info, err := os.Stat(parent); err != nil || !info.ModTime().Equal(long) {
 		t.Errorf("the folder was touched: %v", err)
 	}

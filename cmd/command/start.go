@@ -237,17 +237,25 @@ func settingsFile(o *config.Options, dataGiven bool) (string, error) {
 	return "", nil
 }
 
-// loadChecked loads the settings, and refuses a data folder of another format. Every command begins
-// with it, so that nothing is written to such a folder.
+// loadChecked loads the settings, and refuses a data folder of another format. Every command that
+// reads settings begins with it, so that nothing is written to such a folder.
 func loadChecked(o config.Options) (*config.Config, error) {
 	c, err := config.Load(o)
 	if err != nil || c.Memory {
 		return c, err
 	}
-	if _, err := cluster.NameOf(c.Cluster.DataDir); errors.Is(err, cluster.ErrFormat) {
+	if err := checkFormat(c.Cluster.DataDir); err != nil {
 		return nil, err
 	}
 	return c, nil
+}
+
+// checkFormat returns an error if the file `node` in dir is of another format.
+func checkFormat(dir string) error {
+	if _, err := cluster.NameOf(dir); errors.Is(err, cluster.ErrFormat) {
+		return err
+	}
+	return nil
 }
 
 // loadConfig loads the file that settingsFile finds. If there is none, this is a first start, and

@@ -164,6 +164,19 @@ type fileSource struct {
 	head exportHead // once Items has begun
 }
 
+// openFile reads the first item of a plain file, so that what is not an export is refused before a
+// data folder is made for it. Anything else, such as a pipe, may be readable only once.
+func openFile(ctx context.Context, path string) (Source, error) {
+	if info, err := os.Lstat(path); path != "-" && err == nil && info.Mode().IsRegular() {
+		enough := errors.New("enough")
+		err := (&fileSource{path: path}).Items(ctx, nil, func(*Item) error { return enough })
+		if err != nil && !errors.Is(err, enough) {
+			return nil, err
+		}
+	}
+	return &fileSource{path: path}, nil
+}
+
 // Name implements Source.
 func (f *fileSource) Name() string { return f.path }
 

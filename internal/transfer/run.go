@@ -51,7 +51,7 @@ func Open(ctx context.Context, f From) (Source, error) {
 	scheme, _, ok := strings.Cut(f.Address, "://")
 	switch {
 	case !ok:
-		return &fileSource{path: f.Address}, nil
+		return openFile(ctx, f.Address)
 	case strings.HasPrefix(scheme, "postgres"):
 		return openPostgres(ctx, f.Address, f.Permissions, f.Selected)
 	case scheme == "http" || scheme == "https":
