@@ -54,22 +54,6 @@ func (m *machine) apply(ops ...fsm.Op) {
 	}
 }
 
-// raise makes the state say which lists name whom.
-func (m *machine) raise() {
-	for from, first := []byte(nil), true; from != nil || first; first = false {
-		v := m.view()
-		at, next, err := v.Sweep(from)
-		v.Close()
-		if err != nil {
-			m.t.Fatal(err)
-		}
-		if at != nil {
-			m.apply(fsm.Op{Type: fsm.OpSweep, Value: at})
-		}
-		from = next
-	}
-}
-
 func (m *machine) view() *fsm.View {
 	v, err := m.View()
 	if err != nil {
@@ -197,9 +181,6 @@ func TestSearchFindsWhatItsUserMayRead(t *testing.T) {
 	settings := []map[string]string{nil, nil, {"record_read_principals": "basicauth:bob"}, {"bucket_read_principals": "basicauth:ann"}}
 	for range 12 {
 		m, p := newMachine(t), newPlanner(t, settings[rnd.IntN(len(settings))])
-		if rnd.IntN(2) == 0 {
-			m.raise()
-		}
 		total := plant(m, rnd, words)
 		for _, user := range users {
 			wanted := []string{words[rnd.IntN(len(words))], words[rnd.IntN(len(words))]}[:1+rnd.IntN(2)]

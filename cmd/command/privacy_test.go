@@ -550,11 +550,9 @@ func TestStrangersDoNotResetOthers(t *testing.T) {
 		do(t, 201, "mallory", "PUT", url+"buckets/m/collections/c/records/r", `{"permissions":`+permissions+`}`)
 		do(t, 200, "mallory", "DELETE", url+"buckets/m", "")
 	}
-	for range 100 { // until all nodes have the feature level that records whom a deletion concerns
-		if remove("{}"); !first(feed("bob", begin)) {
-			break
-		}
-		time.Sleep(100 * time.Millisecond)
+	remove("{}")
+	if reset, _ := feed("bob", begin); reset {
+		t.Error("bob has to start over for what only a stranger saw")
 	}
 	s := listen(t, url+"changes", "bob", "")
 	s.next("start")
@@ -573,5 +571,3 @@ func TestStrangersDoNotResetOthers(t *testing.T) {
 		t.Errorf("%s", e.Data)
 	}
 }
-
-func first[T, U any](a T, _ U) T { return a }

@@ -8,8 +8,7 @@ import (
 	"quinto/fsm"
 )
 
-// The leader removes what the deletion of a tree left behind, once the feature level of the
-// cluster allows it.
+// The leader removes what the deletion of a tree left behind.
 func TestLeaderSweeps(t *testing.T) {
 	c := newCluster(t)
 	n := &node{c}
