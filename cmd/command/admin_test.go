@@ -79,8 +79,9 @@ func TestPurgeDeletedOfOneNode(t *testing.T) {
 // A process that is paused by a signal still has its socket. A command must not wait for it
 // forever.
 func TestCommandsDoNotWaitForAPausedNode(t *testing.T) {
-	dir := t.TempDir()
-	if err := os.Mkdir(filepath.Join(dir, "admin"), 0o700); err != nil {
+	t.Chdir(t.TempDir()) // the whole path may be too long for a socket
+	const dir = "data"
+	if err := os.MkdirAll(filepath.Join(dir, "admin"), 0o700); err != nil {
 		t.Fatal(err)
 	}
 	ln, err := net.Listen("unix", filepath.Join(dir, "admin", "socket")) // no one accepts connections
