@@ -17,8 +17,7 @@ go build -o "$QUINTO_BIN" ./cmd/quinto || exit 1
 # Most tests wait for timers, so more of them run at the same time than there are cores, and the
 # packages that wait longest come first.
 go tool gotestsum --format pkgname --format-hide-empty-pkg --hide-summary skipped --jsonfile "$results" \
-  -- -count=1 -vet=off -p 6 -parallel 4 -timeout 20m \
-  ./internal/testcluster ./cluster ./cmd/command ./plugins/accounts ./internal/node ./... || failed=1
+  -- -count=1 -vet=off -p 4 -parallel 4 -timeout 20m ./internal/testcluster ./cluster ./cmd/command ./... || failed=1
 
 seeds=10
 printf '\n%d simulated clusters, from SEED=%s on\n' "$seeds" "$SEED"
