@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/http"
 	"os"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -73,21 +72,6 @@ func TestQuintoAnswersAsKintoDid(t *testing.T) {
 	outcomes, err := runAll(t.Context(), o, rs.scenarios, deviations)
 	if err != nil {
 		t.Fatal(err)
-	}
-	// As beside a running Kinto, what differs runs once more, alone: see Suite.repeat.
-	for i, repeats := 0, 0; i < len(outcomes) && repeats < maxRepeats; i++ {
-		if !differs(outcomes[i]) {
-			continue
-		}
-		repeats++
-		again, err := runAll(t.Context(), o, []*Scenario{outcomes[i][0].Scenario}, deviations)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if !slices.ContainsFunc(again, differs) {
-			t.Log("differed once, but not when it was repeated:", chance(outcomes[i]))
-			outcomes[i] = again[0]
-		}
 	}
 	var text strings.Builder
 	if report(&text, outcomes, staleDeviations(deviations, rs.scenarios, o.backend), false).unexplained > 0 {
