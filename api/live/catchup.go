@@ -3,9 +3,9 @@ package live
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"net/http"
-	"strconv"
 	"time"
 
 	"quinto/api/protocol"
@@ -62,6 +62,9 @@ func (st *Stream) becomeLive(w *catchUpWriter, reason string) error {
 		if at, again, err = st.replay(w, at); err != nil {
 			break
 		}
+		if w.behind && !again {
+			w.ready(at)
+		}
 		if err = w.flush(); err != nil || again {
 			continue
 		}
@@ -112,51 +115,48 @@ func (st *Stream) writeStart(w *catchUpWriter, reason string) (fsm.Revision, err
 		return 0, err
 	}
 	now := NewestID(v)
+	w.history, w.count, w.behind = now.History, 0, w.behind || st.resumes
 	if st.resumes && reason == "" {
 		if reason = st.since.Gap(v); reason == "" {
-			w.add(st.event(eventStart, EventID{st.since.Revision, now.History}.String(), started(st.since.Revision, true)))
+			w.add(st.event(eventStart, EventID{st.since.Revision, now.History}.String(), started(v, st.since.Revision, true)))
 			return st.since.Revision, nil
 		}
 	}
 	st.resumes = false
 	if reason != "" {
-		w.add(st.resetEvent(reason, now))
+		w.add(st.resetEvent(v, reason))
 	} else if !st.snapshot {
-		w.add(st.event(eventStart, now.String(), started(now.Revision, false)))
+		w.add(st.event(eventStart, now.String(), started(v, now.Revision, false)))
 	} else {
-		w.add(st.event(eventStart, "", started(now.Revision, false)))
+		w.add(st.event(eventStart, "", started(v, now.Revision, false)))
 	}
 	if !st.snapshot {
 		return now.Revision, nil
 	}
-	n := 0
 	err = st.watch.Snapshot(st.hub.base, v, func(object []byte) error {
-		n++
+		w.count++
 		w.add(st.event(eventSnapshot, "", object))
 		return w.spill()
 	})
 	if err != nil {
 		return 0, err
 	}
-	data := strconv.AppendUint([]byte(`{"revision":`), uint64(now.Revision), 10)
-	data = strconv.AppendInt(append(data, `,"count":`...), int64(n), 10)
-	w.add(st.event(eventReady, now.String(), append(data, '}')))
+	w.ready(now.Revision)
 	return now.Revision, nil
 }
 
-func started(at fsm.Revision, resumed bool) []byte {
-	b := strconv.AppendUint([]byte(`{"revision":`), uint64(at), 10)
-	return append(strconv.AppendBool(append(b, `,"resumed":`...), resumed), '}')
+func started(v *fsm.View, at fsm.Revision, resumed bool) []byte {
+	return fmt.Appendf(nil, `{"revision":%d,"resumed":%t,"history":%q}`, at, resumed, histories(v))
 }
 
 // resetEvent tells the client to start over. If a snapshot follows, the client forgets its event
 // id, and gets a new one at the end of the snapshot.
-func (st *Stream) resetEvent(reason string, at EventID) []byte {
-	data := strconv.AppendUint([]byte(`{"reason":"`+reason+`","revision":`), uint64(at.Revision), 10)
+func (st *Stream) resetEvent(v *fsm.View, reason string) []byte {
+	data := fmt.Appendf(nil, `{"reason":%q,"revision":%d,"history":%q}`, reason, v.Revision(), histories(v))
 	if !st.snapshot {
-		return st.event(eventReset, at.String(), append(data, '}'))
+		return st.event(eventReset, NewestID(v).String(), data)
 	}
-	b := st.event(eventReset, "", append(data, '}'))
+	b := st.event(eventReset, "", data)
 	if !st.socket {
 		b = append([]byte("id\n"), b...)
 	}
@@ -273,6 +273,16 @@ type catchUpWriter struct {
 	b     []byte
 	until time.Time
 	turn  *shares.Turn // the right to read the log; nil: the hub is closing, or the work is over
+
+	history string // of the events that are written
+	count   int    // of the objects that a snapshot has sent
+	behind  bool   // the client waits for ready
+}
+
+// ready tells the client that it has caught up, and knows all changes up to a revision.
+func (w *catchUpWriter) ready(at fsm.Revision) {
+	w.behind = false
+	w.add(w.st.event(eventReady, EventID{at, w.history}.String(), fmt.Appendf(nil, `{"revision":%d,"count":%d}`, at, w.count)))
 }
 
 func newCatchUpWriter(st *Stream) *catchUpWriter {

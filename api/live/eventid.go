@@ -27,6 +27,9 @@ func history(v *fsm.View) string {
 	return hex.EncodeToString(sum[:4])
 }
 
+// histories returns what start and reset say about the history of a state.
+func histories(v *fsm.View) string { return history(v) }
+
 // String returns the id as clients see it: "123-0a1b2c3d".
 func (id EventID) String() string {
 	return strconv.FormatUint(uint64(id.Revision), 10) + "-" + id.History

@@ -18,7 +18,7 @@ import (
 const (
 	eventStart    = "start"    // the stream begins here
 	eventSnapshot = "snapshot" // an object as it is now
-	eventReady    = "ready"    // the snapshot is complete
+	eventReady    = "ready"    // the client has caught up, by a snapshot or a replay
 	eventChange   = "change"
 	eventBeat     = "heartbeat"
 	eventReset    = "reset"   // start over: what the client knows may be wrong

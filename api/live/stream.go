@@ -322,7 +322,7 @@ func (st *Stream) reset(v *fsm.View, reason string) {
 	}
 	if !st.snapshot {
 		st.skip = v.Revision()
-		st.send(&frame{b: st.resetEvent(reason, NewestID(v))})
+		st.send(&frame{b: st.resetEvent(v, reason)})
 		return
 	}
 	st.unregister()

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -294,7 +295,8 @@ func (w *Watch) Snapshot(ctx context.Context, v *fsm.View, f func(object []byte)
 	}
 	var b []byte
 	show := func(o *fsm.Object) error {
-		b = append(w.appendData(appendName(append(b[:0], `{"action":"snapshot"`...), o.Path), o), '}')
+		b = strconv.AppendUint(append(b[:0], `{"revision":`...), uint64(o.Revision), 10)
+		b = append(w.appendData(appendName(append(b, `,"action":"snapshot"`...), o.Path), o), '}')
 		return f(b)
 	}
 	if w.list {

@@ -222,7 +222,7 @@ func TestStreamOfAList(t *testing.T) {
 	if _, c := s.next("start"); c.Resumed {
 		t.Error("resumed without a position")
 	}
-	if e, c := s.next("snapshot"); c.Data["id"] != "a" || e.ID != "" {
+	if e, c := s.next("snapshot"); c.Data["id"] != "a" || c.Revision == 0 || e.ID != "" {
 		t.Errorf("snapshot %s %s", e.ID, e.Data)
 	}
 	ready, c := s.next("ready")
@@ -256,6 +256,9 @@ func TestStreamOfAList(t *testing.T) {
 	}
 	if want := []string{"delete a", "delete b"}; !slices.Equal(got, want) {
 		t.Errorf("%v, want %v", got, want)
+	}
+	if e, c := again.next("ready"); c.Count != 0 || !strings.HasPrefix(e.ID, fmt.Sprint(c.Revision, "-")) {
+		t.Errorf("the end of a replay: %s %s", e.ID, e.Data)
 	}
 	// A position from another history, or an unknown one, leads to a reset.
 	for id, reason := range map[string]string{"999999": "unknown", strings.Split(second.ID, "-")[0] + "-00000000": "restored"} {

@@ -87,6 +87,7 @@ func TestManyListsInOneWebSocket(t *testing.T) {
 	s.expect(3, "start", `"resumed":true`)
 	s.expect(3, "change", `},"by":`)
 	s.expect(3, "change", author)
+	s.expect(3, "ready", `"count":0`)
 
 	// A browser adds the password that it remembers to the handshake of any page.
 	if s, err = dialLive(t, url, http.Header{"Authorization": {as("alice")}}); err != nil {
