@@ -1,10 +1,11 @@
 // Real nodes for the tests of applications.
-import { spawn } from "node:child_process";
+import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
 import fs from "node:fs";
 import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { promisify } from "node:util";
 import { until } from "./until.mjs";
 
 /** The password of all users. */
@@ -60,6 +61,24 @@ class Node {
     this.process?.kill("SIGKILL");
     await this.ended;
   }
+
+  /** Makes a backup, and returns the name of its file. */
+  async backup() {
+    const file = join(this.folder, `${crypto.randomUUID()}.backup`);
+    await this.#command("backup", "--to", file);
+    return file;
+  }
+
+  /** Replaces all data of a single node by a backup, and starts it again. */
+  async restore(file) {
+    await this.kill();
+    fs.rmSync(join(this.folder, "data"), { recursive: true });
+    await this.#command("restore", "--from", file, "--name", this.name);
+    await this.start();
+  }
+
+  #command = (...args) =>
+    promisify(execFile)(this.program, [...args, "--data", join(this.folder, "data")]);
 }
 
 export class Cluster {
