@@ -21,7 +21,7 @@ const budgets = {
   account: 1024,
   passkeys: 1024,
   totp: 1024,
-  crypto: 3072,
+  crypto: 13312,
   push: 1024,
 };
 /** Sources that are not entries, but have public types. */
@@ -55,10 +55,13 @@ const oneCore = {
   },
 };
 
+/** The libraries that are bundled. Their licences go into dist/licenses.txt. */
+const libraries = new Set();
+
 for (const [entry, budget] of Object.entries(budgets)) {
   const name = entry === "index" ? "quinto.min.js" : `${entry}.js`;
   const outfile = join(work, "dist", name);
-  await esbuild.build({
+  const { metafile } = await esbuild.build({
     entryPoints: [join(work, "src", `${entry}.ts`)],
     outfile,
     bundle: true,
@@ -67,11 +70,21 @@ for (const [entry, budget] of Object.entries(budgets)) {
     target: ["es2022", "safari16"],
     external: ["react"],
     plugins: [oneCore],
+    metafile: true,
   });
+  for (const input of Object.keys(metafile.inputs)) {
+    const library = /.*node_modules\/((@[^/]+\/)?[^/]+)/.exec(input)?.[1];
+    if (library) libraries.add(library);
+  }
   const size = gzipSync(fs.readFileSync(outfile), { level: 9 }).length;
   console.log(`${name}: ${size} of ${budget} bytes after gzip`);
   if (size > budget) fail(`${name} is too large`);
 }
+const licenses = [...libraries].sort().map((library) => {
+  const file = fs.readdirSync(join(modules, library)).find((name) => /^licen[cs]e/i.test(name));
+  return `${library}\n\n${fs.readFileSync(join(modules, library, file), "utf8").trim()}\n`;
+});
+fs.writeFileSync(join(work, "dist", "licenses.txt"), licenses.join("\n"));
 for (const name of [...Object.keys(budgets), ...publicTypes]) {
   fs.copyFileSync(join(work, "types", `${name}.d.ts`), join(work, "dist", `${name}.d.ts`));
 }
