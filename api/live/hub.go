@@ -29,7 +29,7 @@ const (
 	HeartbeatEvery      = 15 * time.Second
 	SilenceTimeout      = 3 * HeartbeatEvery // until a WebSocket is closed whose client answers no ping
 	ReauthenticateEvery = 5 * time.Second
-	MaxClientBytes      = 4 << 10         // of a message from the client of a WebSocket
+	MaxClientBytes      = 10 << 10        // of a message from the client of a WebSocket; the longest URL fits
 	MaxWaits            = 1000            // feeds that wait for a change
 	maxCatchUps         = 32              // streams that read the log or a snapshot at the same time
 	catchUpTimeout      = 5 * time.Minute // for one stream
