@@ -66,8 +66,10 @@ type Filter struct {
 // equal.
 func splitOperator(name string) (Op, string) {
 	for _, o := range operators {
-		if field, ok := strings.CutPrefix(name, o.prefix); ok && isFieldName(field) {
-			return o.op, field
+		if rest, ok := strings.CutPrefix(name, o.prefix); ok {
+			if field, ok := fieldName(rest); ok {
+				return o.op, field
+			}
 		}
 	}
 	return OpEq, name

@@ -251,12 +251,21 @@ func digitsWithUnderscores(s string) bool {
 	return true
 }
 
-// isFieldName reports whether s consists of dots and characters that match Python's \w.
-func isFieldName(s string) bool {
+// fieldName reads the name of a field behind an operator or in _sort. Kinto only takes dots and
+// characters that match Python's \w. Any other name can be written as a JSON string.
+func fieldName(s string) (name string, ok bool) {
+	if strings.HasPrefix(s, `"`) {
+		quoted, err := canon.Canonical([]byte(s), canon.Limits{})
+		if err != nil {
+			return "", false
+		}
+		name, _ = canon.Value(quoted).String()
+		return name, name != ""
+	}
 	for _, r := range s {
 		if r != '_' && r != '.' && !unicode.IsLetter(r) && !unicode.IsNumber(r) {
-			return false
+			return "", false
 		}
 	}
-	return s != ""
+	return s, s != ""
 }

@@ -43,7 +43,8 @@ func (p *parse) sort() error {
 		if !desc {
 			field = strings.TrimPrefix(item, "+")
 		}
-		if !isFieldName(field) {
+		field, ok := fieldName(field)
+		if !ok {
 			continue
 		}
 		if !p.known(field) {

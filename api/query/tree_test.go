@@ -146,6 +146,28 @@ func TestFieldsMayStillHaveTheseNames(t *testing.T) {
 	}
 }
 
+func TestNamesInQuotes(t *testing.T) {
+	o := Object{Data: mustCanonical(t, `{"due-day":3,"a b":{"नाम":1},"any_x":[1],"x":[2],"min_due-day":9}`)}
+	for query, want := range map[string]bool{
+		`min_"due-day"=3`:                 true,
+		`min_"due-day"=4`:                 false,
+		`min_due-day=9`:                   true, // as in Kinto
+		`all=[{"eq_\"a b.नाम\"":1}]`:      true,
+		`contains_"any_x"=1`:              true,
+		`contains_any_x=1`:                false,
+		`not_"due-day=1`:                  false,
+		`not_""=1`:                        false,
+		`none=[{"in_\"due-day\"":[2,3]}]`: false,
+	} {
+		if mustParse(t, query).Match(o) != want {
+			t.Errorf("%s: want %v", query, want)
+		}
+	}
+	if by := mustParse(t, `_sort=due-day,-"a\u002cb"`).Sort[0]; by.Field != "a,b" || !by.Desc {
+		t.Errorf("sorted by %+v", by)
+	}
+}
+
 func TestShapeHasNoValues(t *testing.T) {
 	q := mustParse(t, `status=secret&any=[{"a":1,"min_b":2},{"c":3},{"c":4}]&_sort=-price&_limit=3`)
 	if got := q.Shape(); got != "any(a&min_b|c)&status&_sort=-price" {
