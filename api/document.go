@@ -61,7 +61,7 @@ func (s *Server) describer() func(context.Context, *protocol.Request) *protocol.
 		}
 		d.Operations = append(d.Operations, searchOperation)
 		if s.options.Live != nil {
-			d.Operations = append(d.Operations, feedOperations()...)
+			d.Operations = append(d.Operations, append(feedOperations(), liveOperation)...)
 		}
 		if s.options.Files != nil {
 			d.Operations = append(d.Operations, fileOperations(s.options.Config.Attachments.Public())...)
@@ -105,6 +105,17 @@ func feedOperations() []openapi.Operation {
 	}
 	return []openapi.Operation{operation("/changes", "get_changes_feed"), operation("/buckets/{bucket_id}/changes", "get_bucket_changes_feed")}
 }
+
+var liveOperation = openapi.Operation{Method: fasthttp.MethodPost, Path: LivePath, ID: "follow_streams", Tag: "Streams", Open: true,
+	Consumes: []string{protocol.JSON},
+	Parameters: []json.RawMessage{json.RawMessage(`{"in":"body","name":"streams","required":true,"schema":{"type":"object","additionalProperties":false,"required":["streams"],"properties":{` +
+		`"streams":{"type":"array","maxItems":1000,"items":{"type":"object","additionalProperties":false,"required":["n","get"],"properties":{` +
+		`"n":{"type":"integer","minimum":1,"maximum":2147483647,"description":"The number of the stream in the messages. No other stream may have it."},` +
+		`"get":{"type":"string","minLength":1,"description":"The path and query to follow."}}}},` +
+		`"wait":{"type":"number","minimum":0,"description":"Seconds to wait for a change, up to 25."}}}}`)},
+	Responses: openapi.WithErrorSchema(json.RawMessage(`{"200":{"description":"The messages of the streams, each as [n, event]. With Accept: text/event-stream, they come as events without an end.",` +
+		`"schema":{"type":"object","required":["data"],"properties":{"data":{"type":"array","items":{"type":"array","items":{}}}}}},` +
+		`"400":{"description":"The request is invalid."},"413":{"description":"The body is too large."},"415":{"description":"The body is not JSON."},"503":{"description":"There are too many streams."}}`))}
 
 var searchOperation = openapi.Operation{Method: fasthttp.MethodGet, Path: search.Path, ID: "search_records", Tag: "Search", Open: true,
 	Parameters: []json.RawMessage{

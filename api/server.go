@@ -324,11 +324,11 @@ func (s *Server) barred(ctx *fasthttp.RequestCtx) *edgeError {
 	return nil
 }
 
-// isLogin reports whether a request is about a session, or asks for a ticket. Users of a read-only
-// server sign in and follow changes too, so it allows these writes.
+// isLogin reports whether a request is about a session, or asks for a ticket or for streams. Users
+// of a read-only server sign in and follow changes too, so it allows these requests.
 func isLogin(ctx *fasthttp.RequestCtx) bool {
 	path, below := strings.CutPrefix(string(ctx.Path()), prefix)
-	return below && (ctx.IsPost() && path == ticket.Path || session.IsPath(path))
+	return below && (ctx.IsPost() && (path == ticket.Path || path == LivePath) || session.IsPath(path))
 }
 
 func knownToFiber(method []byte) bool {
@@ -370,7 +370,7 @@ func (s *Server) route(ctx *fasthttp.RequestCtx) {
 		return
 	}
 	if r.Path == LivePath && s.options.Live != nil {
-		s.mux(ctx, r)
+		s.mux(ctx, work, r)
 		return
 	}
 	if socket, ok := s.wantsStream(ctx, r); ok {

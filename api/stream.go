@@ -31,11 +31,15 @@ func (s *Server) wantsStream(ctx *fasthttp.RequestCtx, r *protocol.Request) (soc
 		return false, false
 	}
 	socket = wantsSocket(ctx)
-	media, _, _ := strings.Cut(r.Header["accept"], ";")
-	if !socket && !strings.EqualFold(strings.TrimSpace(media), eventStreamType) {
+	if !socket && !wantsEvents(r) {
 		return false, false
 	}
 	return socket, s.options.Live.Watches(r.Path)
+}
+
+func wantsEvents(r *protocol.Request) bool {
+	media, _, _ := strings.Cut(r.Header["accept"], ";")
+	return strings.EqualFold(strings.TrimSpace(media), eventStreamType)
 }
 
 func wantsSocket(ctx *fasthttp.RequestCtx) bool {
@@ -124,24 +128,30 @@ func (s *Server) badStream(r *protocol.Request, why string) *protocol.Response {
 	return s.unrouted(r, s.problem(&edgeError{invalid(400, why), false}))
 }
 
-// streamHead returns the head of the answer that starts a stream.
-func (s *Server) streamHead(ctx *fasthttp.RequestCtx, r *protocol.Request, socket bool) ([]byte, *protocol.Response) {
-	fields := append(s.options.Live.CORSHeader(r), protocol.HeaderField{Name: fasthttp.HeaderXContentTypeOptions, Value: contentTypeOptions})
+// openEndedHead returns the head of an answer that is sent as it comes, until the connection closes.
+func (s *Server) openEndedHead(r *protocol.Request, media string) []byte {
 	var b bytes.Buffer
 	write := func(name, value string) { b.WriteString(name + ": " + value + "\r\n") }
-	if !socket {
-		b.WriteString("HTTP/1.1 200 OK\r\n")
-		write(fasthttp.HeaderContentType, eventStreamType)
-		write(fasthttp.HeaderCacheControl, "no-store, no-transform")
-		write(fasthttp.HeaderContentSecurityPolicy, contentSecurityPolicy)
-		write("X-Accel-Buffering", "no") // tells nginx to forward data at once
-		write(fasthttp.HeaderConnection, "close")
-		for _, f := range fields {
-			write(f.Name, f.Value)
-		}
-		b.WriteString("\r\n")
-		return b.Bytes(), nil
+	b.WriteString("HTTP/1.1 200 OK\r\n")
+	write(fasthttp.HeaderContentType, media)
+	write(fasthttp.HeaderCacheControl, "no-store, no-transform")
+	write(fasthttp.HeaderContentSecurityPolicy, contentSecurityPolicy)
+	write("X-Accel-Buffering", "no") // tells nginx to forward data at once
+	write(fasthttp.HeaderConnection, "close")
+	for _, f := range s.options.Live.CORSHeader(r) {
+		write(f.Name, f.Value)
 	}
+	write(fasthttp.HeaderXContentTypeOptions, contentTypeOptions)
+	b.WriteString("\r\n")
+	return b.Bytes()
+}
+
+// streamHead returns the head of the answer that starts a stream.
+func (s *Server) streamHead(ctx *fasthttp.RequestCtx, r *protocol.Request, socket bool) ([]byte, *protocol.Response) {
+	if !socket {
+		return s.openEndedHead(r, eventStreamType), nil
+	}
+	var b bytes.Buffer
 	request := bytes.TrimRight(ctx.Request.Header.RawHeaders(), "\r\n")
 	asked := io.MultiReader(strings.NewReader("GET / HTTP/1.1\r\n"), bytes.NewReader(request), strings.NewReader("\r\n\r\n"))
 	upgrader := ws.Upgrader{ReadBufferSize: len(request) + spareBuffer}

@@ -15,7 +15,8 @@
 // client does not read, its queue grows until the stream is closed with a reason. Other clients do
 // not wait for it.
 //
-// A Mux is one WebSocket for many streams, which the client opens and drops by messages.
+// A Mux is one connection for many streams. On a WebSocket, the client opens and drops them by
+// messages. Otherwise it names them in a POST, and gets an event stream or a long poll.
 //
 // # No event is lost or repeated
 //

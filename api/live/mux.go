@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"strconv"
 	"sync"
 	"time"
 
@@ -18,29 +19,33 @@ import (
 	"quinto/internal/shares"
 )
 
-// Limits of a WebSocket for many lists.
+// Limits of a Mux.
 const (
 	MaxLists     = 100             // that it follows at a time
-	HelloTimeout = 5 * time.Second // until the first message of its client
+	HelloTimeout = 5 * time.Second // until the client of a WebSocket has sent its first message
 )
 
 // Opener opens the stream of a target, which is a path with a query, by Hub.Open. authorization is
 // what the client has sent in place of the header. If the response is not nil, it is the refusal.
 type Opener func(ctx context.Context, authorization, target string) (*Stream, *protocol.Response)
 
-// Mux is a WebSocket that carries many streams, its lists. A list is a Stream without a connection
-// and without a queue. It uses those of the carrier, which is a Stream that follows nothing. So the
-// changes of all lists arrive in the order of the log, and a heartbeat overtakes none of them.
+// Mux is a connection that carries many streams, its lists: a WebSocket, or the answer to a POST. A
+// list is a Stream without a connection and without a queue. It uses those of the carrier, which is
+// a Stream that follows nothing. So the changes of all lists arrive in the order of the log, and a
+// heartbeat overtakes none of them. All events are queued as frames of a WebSocket, and get their
+// form when they are written.
 type Mux struct {
 	carrier *Stream
 	open    Opener
 	hello   *time.Timer // ends the socket if the client says nothing
+	poll    *longPoll   // nil: the connection stays open
 
 	// catchingUp is held by the list that catches up. With one at a time, a client that reads slowly
 	// holds only one of the node's turns.
 	catchingUp sync.Mutex
 
-	lists map[int32]*Stream // by the client's numbers; guarded by the hub's lock
+	lists  map[int32]*Stream // by the client's numbers; guarded by the hub's lock
+	posted []opening         // the lists of a POST, until Start
 
 	// These belong to the goroutine that reads from the client.
 	greeted       bool
@@ -60,13 +65,20 @@ type order struct {
 var badOrder = ending{reason: "protocol", status: http.StatusBadRequest}
 
 var errManyLists = &protocol.Error{Status: http.StatusBadRequest, Errno: protocol.ErrnoInvalidParameters,
-	Message: fmt.Sprintf("A WebSocket can follow %d lists at a time.", MaxLists)}
+	Message: fmt.Sprintf("A connection can follow %d lists at a time.", MaxLists)}
+
+var errLongTarget = &protocol.Error{Status: http.StatusRequestURITooLong, Errno: protocol.ErrnoInvalidParameters,
+	Message: fmt.Sprintf("The URL of a list can have %d bytes.", MaxClientBytes)}
 
 // OpenMux takes the place of a stream for a WebSocket that will carry others. If the response is not
 // nil, it is the refusal. Otherwise the caller calls Start.
 func (h *Hub) OpenMux(r *protocol.Request, open Opener) (*Mux, *protocol.Response) {
+	return h.openMux(r, open, true)
+}
+
+func (h *Hub) openMux(r *protocol.Request, open Opener, socket bool) (*Mux, *protocol.Response) {
 	m := &Mux{open: open, lists: map[int32]*Stream{}}
-	m.carrier = &Stream{hub: h, mux: m, socket: true, who: shares.By(r.Client, ""), opened: shares.Nanos()}
+	m.carrier = &Stream{hub: h, mux: m, socket: socket, who: shares.By(r.Client, ""), opened: shares.Nanos()}
 	if refusal := h.takePlace(m.carrier, r); refusal != nil {
 		return nil, refusal
 	}
@@ -75,30 +87,54 @@ func (h *Hub) OpenMux(r *protocol.Request, open Opener) (*Mux, *protocol.Respons
 
 // Start is like Stream.Start.
 func (m *Mux) Start(conn net.Conn, head []byte) {
+	if m.poll != nil {
+		head, m.poll.begun = append(head, pollBegin...), time.Now()
+	}
 	m.carrier.start(conn, func() {
-		if m.carrier.writeAll(head) != nil || !m.register() {
+		if m.carrier.writeAll(head) != nil {
 			m.carrier.close()
+			return
+		}
+		lists, ok := m.register()
+		if !ok {
+			m.carrier.close()
+			return
+		}
+		for _, st := range lists {
+			st.catchUp(nil, "")
+		}
+		if m.poll != nil {
+			m.answerPoll()
 		}
 	})
 }
 
-// register begins to read from the client and to send heartbeats, unless it is too late.
-func (m *Mux) register() bool {
+// register begins to read from the client and to send heartbeats, unless it is too late. It returns
+// the lists of a POST, which have to catch up.
+func (m *Mux) register() (lists []*Stream, ok bool) {
 	c, h := m.carrier, m.carrier.hub
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.closed || c.closed {
-		return false
+		return nil, false
 	}
-	m.hello = time.AfterFunc(HelloTimeout, func() { m.end(ending{reason: "protocol", status: http.StatusRequestTimeout}) })
+	if c.socket {
+		m.hello = time.AfterFunc(HelloTimeout, func() { m.end(ending{reason: "protocol", status: http.StatusRequestTimeout}) })
+	}
 	h.muxes[m] = struct{}{}
 	c.addBeat()
 	c.wakeBeats()
 	c.listen()
-	return true
+	for _, o := range m.posted {
+		if m.add(o) {
+			lists = append(lists, o.st)
+		}
+	}
+	m.posted = nil
+	return lists, true
 }
 
-// unregister drops all lists of a socket that is closed. The caller holds the hub's lock.
+// unregister drops all lists of a connection that is closed. The caller holds the hub's lock.
 func (m *Mux) unregister() {
 	if m.hello != nil {
 		m.hello.Stop()
@@ -108,9 +144,17 @@ func (m *Mux) unregister() {
 	for _, st := range m.lists {
 		m.drop(st)
 	}
+	for _, o := range m.posted {
+		if o.st != nil {
+			o.st.release()
+		}
+	}
+	if m.poll != nil {
+		m.poll.wake()
+	}
 }
 
-// end tells the client the reason and closes the socket.
+// end tells the client the reason and closes the connection.
 func (m *Mux) end(e ending) {
 	m.carrier.mu.Lock()
 	defer m.carrier.mu.Unlock()
@@ -150,29 +194,42 @@ func (m *Mux) receive(header ws.Header, payload []byte) error {
 // follow begins the list with a number, in place of the one that had it.
 func (m *Mux) follow(n int32, target string) {
 	h := m.carrier.hub
-	if m.free(n) >= MaxLists {
-		m.refuse(n, errManyLists.Response())
-		return
-	}
-	st, refusal := m.open(h.base, m.authorization, target)
-	if refusal != nil {
-		m.refuse(n, refusal)
-		return
-	}
+	o := m.openList(h.base, m.authorization, List{n, target}, m.free(n))
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	st.mux, st.number = m, n
-	if h.closed || m.carrier.closed || st.closed { // the last: it has lost its place already
-		st.end(ending{reason: "places"})
-		st.release()
-		return
+	if m.add(o) {
+		h.wg.Go(func() { o.st.catchUp(nil, "") })
 	}
-	m.lists[n] = st
-	h.wg.Go(func() { st.catchUp(nil, "") })
 }
 
-func (m *Mux) refuse(n int32, refusal *protocol.Response) {
-	m.carrier.enqueue(queued{&frame{b: socketEvent(eventRefused, "", refusal.Body)}, n})
+// openList decides whether the client may have a list besides so many others.
+func (m *Mux) openList(ctx context.Context, authorization string, l List, others int) opening {
+	switch {
+	case others >= MaxLists:
+		return opening{n: l.N, refusal: errManyLists.Response()}
+	case len(l.Get) > MaxClientBytes:
+		return opening{n: l.N, refusal: errLongTarget.Response()}
+	}
+	st, refusal := m.open(ctx, authorization, l.Get)
+	return opening{l.N, st, refusal}
+}
+
+// add makes a list part of the Mux, or tells the client why not. If it returns true, the list has to
+// catch up. The caller holds the hub's lock.
+func (m *Mux) add(o opening) bool {
+	if o.refusal != nil {
+		m.carrier.enqueue(queued{&frame{b: socketEvent(eventRefused, "", o.refusal.Body)}, o.n})
+		return false
+	}
+	st := o.st
+	st.mux, st.number = m, o.n
+	if st.hub.closed || m.carrier.closed || st.closed { // the last: it has lost its place already
+		st.end(ending{reason: "places"})
+		st.release()
+		return false
+	}
+	m.lists[o.n] = st
+	return true
 }
 
 // free drops the list with a number, if there is one, and returns how many are left.
@@ -253,9 +310,16 @@ func (m *Mux) writeQueued(queue []queued) error {
 	defer writers.Put(out)
 	defer out.Reset(nil)
 	for _, f := range queue {
-		writeNumbered(out, f.list, f.b)
+		for in := bytes.NewBuffer(f.b); in.Len() > 0; {
+			header, _ := ws.ReadHeader(in) // the frames are ours, and complete
+			m.writeFrame(out, f.list, header, in.Next(int(header.Length)))
+		}
 	}
-	return out.Flush()
+	err := out.Flush()
+	if err == nil && m.poll != nil && m.poll.complete {
+		return errAnswered
+	}
+	return err
 }
 
 var writers = sync.Pool{New: func() any { return bufio.NewWriterSize(nil, catchUpBytes) }}
@@ -282,23 +346,30 @@ func (m *Mux) inStep() bool {
 	return len(m.lists) > 0
 }
 
-// writeNumbered writes frames that were made for a WebSocket of their own, with each message as
-// [n,message]. Control frames are about the whole socket, so only number 0 has them. out keeps its
-// first error for Flush.
-func writeNumbered(out *bufio.Writer, n int32, frames []byte) {
-	in, prefix := bytes.NewBuffer(frames), fmt.Sprintf("[%d,", n)
-	for in.Len() > 0 {
-		header, _ := ws.ReadHeader(in) // the frames are ours, and complete
-		payload := in.Next(int(header.Length))
-		switch {
-		case !header.OpCode.IsControl():
-			header.Length += int64(len(prefix) + len("]"))
-			_ = ws.WriteHeader(out, header)
-			_, _ = out.WriteString(prefix)
-			_, _ = out.Write(payload)
-			_ = out.WriteByte(']')
-		case n == 0:
+// writeFrame writes a frame that was made for a WebSocket of its own, as one of list n. Control
+// frames are about the whole socket, so only number 0 has them. out keeps its first error for Flush.
+func (m *Mux) writeFrame(out *bufio.Writer, n int32, header ws.Header, payload []byte) {
+	switch socket := m.carrier.socket; {
+	case m.poll != nil:
+		m.poll.write(out, n, header, payload)
+	case header.OpCode.IsControl():
+		if socket && n == 0 {
 			_ = ws.WriteFrame(out, ws.Frame{Header: header, Payload: payload})
 		}
+	case socket:
+		header.Length += int64(len(strconv.Itoa(int(n))) + len("[,]"))
+		_ = ws.WriteHeader(out, header)
+		writeMessage(out, n, payload)
+	default:
+		_, _ = out.WriteString("data: ")
+		writeMessage(out, n, payload)
+		_, _ = out.WriteString("\n\n")
 	}
+}
+
+// writeMessage writes [n,event].
+func writeMessage(out *bufio.Writer, n int32, event []byte) {
+	_, _ = out.Write(append(strconv.AppendInt(append(out.AvailableBuffer(), '['), int64(n), 10), ','))
+	_, _ = out.Write(event)
+	_ = out.WriteByte(']')
 }

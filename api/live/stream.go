@@ -182,7 +182,7 @@ func (st *Stream) listen() {
 	}
 }
 
-// isList reports whether the stream is one of several in a WebSocket.
+// isList reports whether the stream is one of several in a Mux.
 func (st *Stream) isList() bool { return st.number != 0 }
 
 // missed returns what the stream shows of the events after from, up to to.
@@ -353,7 +353,7 @@ func (st *Stream) finish(e ending) {
 	if st.ended {
 		return
 	}
-	st.push(queued{frame: e.frame(st.socket)})
+	st.push(queued{frame: e.frame(st.framed())})
 	st.ended = true
 }
 
@@ -419,19 +419,24 @@ func (st *Stream) readFrame() error {
 	case ws.OpPong:
 	case ws.OpPing:
 		st.send(&frame{b: frameBytes(ws.NewPongFrame(payload))})
-	case ws.OpClose: // close follows when the answer is written
-		st.mu.Lock()
-		defer st.mu.Unlock()
-		if !st.ended {
-			st.push(queued{frame: &frame{b: frameBytes(ws.NewCloseFrame(nil))}})
-			st.ended = true
-		}
+	case ws.OpClose:
+		st.sendClose()
 	default:
 		if st.fragments = !header.Fin; st.mux != nil {
 			return st.mux.receive(header, payload)
 		}
 	}
 	return nil
+}
+
+// sendClose queues the frame that closes a WebSocket. close follows when it is written.
+func (st *Stream) sendClose() {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	if !st.ended {
+		st.push(queued{frame: &frame{b: frameBytes(ws.NewCloseFrame(nil))}})
+		st.ended = true
+	}
 }
 
 // wakeFeed tells a feed that waits that there may be a change.

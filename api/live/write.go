@@ -10,8 +10,11 @@ func (st *Stream) event(name, id string, data []byte) []byte {
 	return sseEvent(name, id, data)
 }
 
+// framed reports whether the queue of the stream holds frames of a WebSocket.
+func (st *Stream) framed() bool { return st.socket || st.mux != nil }
+
 func (st *Stream) choose(forSSE, forWS *frame) *frame {
-	if st.socket {
+	if st.framed() {
 		return forWS
 	}
 	return forSSE

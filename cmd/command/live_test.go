@@ -198,8 +198,8 @@ func do(t *testing.T, status int, user, method, url, body string) []byte {
 	return b.Bytes()
 }
 
-// liveNode starts a node in memory, with a collection that belongs to alice.
-func liveNode(t *testing.T, more string) (url, records string, p *program) {
+// liveSettings writes the settings of a node in memory, and returns their file.
+func liveSettings(t *testing.T, more string) string {
 	t.Helper()
 	ini := filepath.Join(t.TempDir(), "live.ini")
 	text := "[server:main]\nport = 0\n[app:main]\nkinto.storage_backend = kinto.core.storage.memory\nkinto.userid_hmac_secret = a\n" + more
@@ -209,7 +209,13 @@ func liveNode(t *testing.T, more string) (url, records string, p *program) {
 	if err := os.WriteFile(ini, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	p = startProgram(t, "--ini", ini)
+	return ini
+}
+
+// liveNode starts a node in memory, with a collection that belongs to alice.
+func liveNode(t *testing.T, more string) (url, records string, p *program) {
+	t.Helper()
+	p = startProgram(t, "--ini", liveSettings(t, more))
 	do(t, 201, "alice", "PUT", p.url+"buckets/b", "")
 	do(t, 201, "alice", "PUT", p.url+"buckets/b/collections/c", "")
 	return p.url, p.url + "buckets/b/collections/c/records", p

@@ -184,7 +184,13 @@ const grants = `{"data":{"grants":[{"uri":"/buckets/common","right":"read"}]}}`
 // stream opens a stream of news. The function writes one, and reports whether the stream shows it.
 func (w *world) stream(header, query string) (shows func() bool) {
 	w.t.Helper()
-	got, err := w.send(header, "GET "+news+query, "", "text/event-stream")
+	return w.follow(header, "GET "+news+query, "")
+}
+
+// follow is stream for any request that opens an event stream of news.
+func (w *world) follow(header, request, body string) (shows func() bool) {
+	w.t.Helper()
+	got, err := w.send(header, request, body, "text/event-stream")
 	if err != nil {
 		w.t.Fatal(err)
 	}

@@ -105,6 +105,9 @@ var table = []row{
 	{name: "open stream", kinds: people, outlives: []string{flushCache, erasedOpenID}, leave: func(u *user) func() bool {
 		return u.stream(u.own, "")
 	}},
+	{name: "open stream of a POST", kinds: people, made: "follow_streams", outlives: []string{flushCache, erasedOpenID}, leave: func(u *user) func() bool {
+		return u.follow(u.own, "POST live", `{"streams":[{"n":1,"get":"/`+news+`?_snapshot=true"}]}`)
+	}},
 	{name: "open stream of a ticket", kinds: people, outlives: []string{flushCache, erasedOpenID}, leave: func(u *user) func() bool {
 		return u.stream("", "?_ticket="+u.do(201, u.own, "POST stream-tickets", "").text("ticket"))
 	}},

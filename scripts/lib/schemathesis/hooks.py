@@ -35,3 +35,10 @@ def map_query(context, query):
     except (TypeError, ValueError):  # missing or not a number: keep it
         return query
     return {**query, "_wait": "1"} if long else query
+
+
+@schemathesis.hook
+def map_body(context, body):
+    """Does the same for the long polls of /live."""
+    wait = body.get("wait") if isinstance(body, dict) and context.operation.path == "/live" else None
+    return {**body, "wait": 0.1} if isinstance(wait, (int, float)) and wait > 0.1 else body
