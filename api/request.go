@@ -32,7 +32,7 @@ var dropped = map[string]bool{
 
 // ours are the headers with our prefix that clients may send. Others are dropped, so that no client
 // can pretend to be a node.
-var ours = map[string]bool{"quinto-consistency": true, "quinto-permissions": true, "quinto-revision": true}
+var ours = map[string]bool{"quinto-consistency": true, "quinto-permissions": true, "quinto-revision": true, "quinto-sync": true}
 
 const ourHeaders = "quinto-"
 
@@ -41,7 +41,7 @@ var lowerNames = func() map[string]string {
 	m := map[string]string{}
 	for _, name := range []string{"Accept", "Accept-Encoding", "Accept-Language", "Authorization", "Cache-Control", "Connection",
 		"Content-Encoding", "Content-Length", "Content-Type", "Cookie", "Host", "Idempotency-Key", "If-Match",
-		"If-None-Match", "Origin", "Quinto-Consistency", "Quinto-Revision", "Referer", "Response-Behavior",
+		"If-None-Match", "Origin", "Quinto-Consistency", "Quinto-Revision", "Quinto-Sync", "Referer", "Response-Behavior",
 		"Transfer-Encoding", "User-Agent", "X-Forwarded-For", "X-Request-Id"} {
 		m[name] = strings.ToLower(name)
 	}

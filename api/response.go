@@ -20,6 +20,10 @@ const (
 	contentSecurityPolicy = "default-src 'none'; frame-ancestors 'none'; base-uri 'none'; "
 )
 
+// exposedForSync are the headers by which a client with a copy orders answers and events.
+const exposedForSync = protocol.RevisionHeader + ", " + protocol.HistoryHeader + ", " + protocol.ReplacedHeader + ", " +
+	protocol.FailedRequestHeader + ", ETag"
+
 // render makes r the answer. For HEAD it sends the headers of a GET; r has either the body or its
 // length in a Content-Length header.
 func (s *Server) render(ctx *fasthttp.RequestCtx, r *protocol.Response) {
@@ -51,10 +55,13 @@ func (s *Server) render(ctx *fasthttp.RequestCtx, r *protocol.Response) {
 	if len(h.Peek(protocol.RevisionHeader)) == 0 { // the answer is not from the service
 		h.Set(protocol.RevisionHeader, strconv.FormatUint(uint64(s.options.State.Revision()), 10))
 	}
-	if len(ctx.Request.Header.Peek(fasthttp.HeaderOrigin)) > 0 &&
-		session.IsToken(string(ctx.Request.Header.Peek(fasthttp.HeaderAuthorization))) {
-		// clients/js orders answers and events by it. Kinto has no sessions, so its clients see no change.
-		h.Add(fasthttp.HeaderAccessControlExposeHeaders, protocol.RevisionHeader)
+	if len(ctx.Request.Header.Peek(fasthttp.HeaderOrigin)) > 0 { // Kinto's clients see no change
+		switch sent := &ctx.Request.Header; {
+		case len(sent.Peek(protocol.SyncHeader)) > 0:
+			h.Add(fasthttp.HeaderAccessControlExposeHeaders, exposedForSync)
+		case session.IsToken(string(sent.Peek(fasthttp.HeaderAuthorization))):
+			h.Add(fasthttp.HeaderAccessControlExposeHeaders, protocol.RevisionHeader)
+		}
 	}
 	if c := s.options.Config.Current(); c.Backoff > 0 && rand.IntN(100) < c.BackoffPercentage {
 		h.Set(backoffHeader, strconv.Itoa(c.Backoff))

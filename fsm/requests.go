@@ -61,6 +61,19 @@ func readRequest(r getter, id []byte) (*StoredRequest, error) {
 	return stored, err
 }
 
+// RequestFloor returns a revision above which no request is forgotten: all that made a later one
+// are remembered. It is 0 until the first request is forgotten.
+func (v *View) RequestFloor() (Revision, error) {
+	if v.meta.RequestFirst == 0 {
+		return 0, nil
+	}
+	oldest, err := readRemembered(v.snap, v.meta.RequestFirst)
+	if oldest == nil || err != nil {
+		return v.meta.Revision, err
+	}
+	return oldest.Revision, nil
+}
+
 // oldRequest is what is needed to forget a request.
 type oldRequest struct {
 	clock Timestamp

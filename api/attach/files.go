@@ -24,8 +24,6 @@ import (
 type Service interface {
 	// CheckUpload decides the POST of an attachment without its body.
 	CheckUpload(ctx context.Context, r *protocol.Request) (allowed *plan.Allowance, refusal *protocol.Response)
-	// CheckFilename refuses a name that no file may have.
-	CheckFilename(name string) *protocol.Error
 	// CheckForm refuses texts of a form that are not JSON.
 	CheckForm(u *protocol.Upload) error
 	// Submit has the leader decide and commit a request with an Upload.

@@ -1,34 +1,33 @@
 package live
 
 import (
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"strconv"
 	"strings"
 
+	"quinto/api/protocol"
 	"quinto/fsm"
 )
 
 // EventID is the id of an event. A client that has it knows all changes up to a revision.
 type EventID struct {
 	Revision fsm.Revision
-	// History is a hash of the cluster's id. A cluster that is restored from a backup gets a new id,
-	// because its revisions then stand for other changes. "": the client gave the revision alone.
+	// History is the mark of a protocol.History. After a restore there is a new one, because
+	// revisions then stand for other changes. "": the client gave the revision alone.
 	History string
 }
 
 // NewestID returns the id of the newest event in a state.
 func NewestID(v *fsm.View) EventID { return EventID{v.Revision(), history(v)} }
 
-func history(v *fsm.View) string {
-	sum := sha256.Sum256([]byte(v.ClusterID()))
-	return hex.EncodeToString(sum[:4])
-}
+func history(v *fsm.View) string { return protocol.HistoryMark(v) }
 
 // histories returns what start and reset say about the history of a state.
-func histories(v *fsm.View) string { return history(v) }
+func histories(v *fsm.View) string {
+	h, _ := protocol.HistoryOf(v) // without the earlier ones, a client only offers more as lost
+	return h.String()
+}
 
 // String returns the id as clients see it: "123-0a1b2c3d".
 func (id EventID) String() string {

@@ -12,12 +12,13 @@ func toOpenAPI31(doc object) object {
 		schemes[name] = securityScheme(definition.(object))
 	}
 	paths := doc["paths"].(object)
-	for _, item := range paths {
+	for path, item := range paths {
 		for method, entry := range item.(object) {
 			if method == "parameters" {
 				upgradeParameters(entry.([]any))
 			} else {
 				addQueries(entry.(object))
+				addSync(path, method, entry.(object))
 				upgradeOperation(entry.(object))
 			}
 		}

@@ -24,6 +24,9 @@ type Allowance struct {
 	byRules  int64 // attachment.max_size_bytes; 0: no limit
 	byServer int64 // quinto.attachments_max_bytes
 	quotas   []quota
+
+	rules     AttachmentRules
+	encrypted bool // the collection is
 }
 
 type quota struct {
@@ -53,9 +56,12 @@ func badFile(description string) *protocol.Error {
 	return protocol.Invalid(protocol.Problem{Location: "body", NoName: true, Description: description})
 }
 
-// CheckFilename refuses a name that no file may have. It needs no state.
-func (p *Planner) CheckFilename(name string) *protocol.Error {
-	if !p.rules.Allows(name) {
+// CheckFilename refuses a name that the file may not have.
+func (a *Allowance) CheckFilename(name string) *protocol.Error {
+	switch {
+	case a.encrypted && name != encryptedFile:
+		return badFile("The collection is encrypted: a file has to be encrypted too, and called " + encryptedFile + ".")
+	case !a.encrypted && !a.rules.Allows(name):
 		return badFile("File extension is not allowed.")
 	}
 	return checkText("Filename", name)
@@ -79,7 +85,12 @@ func checkText(what, text string) *protocol.Error {
 // quota is taken to be unused.
 func (c *call) allowance(withUsed bool) (*Allowance, error) {
 	limits, record := &c.cfg.Current().Attachments, c.last().Path
-	a := &Allowance{User: c.who.User, Record: record, byRules: c.rules.MaxBytes(record), byServer: limits.MaxBytes}
+	encrypted, err := c.encrypted()
+	if err != nil {
+		return nil, err
+	}
+	a := &Allowance{User: c.who.User, Record: record, byRules: c.rules.MaxBytes(record), byServer: limits.MaxBytes,
+		rules: c.rules, encrypted: encrypted}
 	a.Bytes = min(cmp.Or(a.byRules, a.byServer), a.byServer)
 	for _, q := range []quota{
 		{setting: "quinto.attachments_user_bytes", account: links.User(a.User), left: limits.UserBytes},
@@ -116,9 +127,12 @@ func (c *call) guardQuotas(a *Allowance) error {
 // Allow decides the POST of an attachment as far as that is possible without its body. p has to be a
 // Writer, whose transaction must not be proposed. repeated says that the request may have been done:
 // then it is not refused for what may be its own effects. The error is like that of Decide.
-func (p *Plan) Allow(r *protocol.Request, repeated bool) (*Allowance, error) {
+func (p *Plan) Allow(r *protocol.Request, repeated bool) (_ *Allowance, err error) {
 	if at := p.endpoints.At(r.Path); at == nil || at != p.attachments {
 		return nil, protocol.NoRoute()
+	}
+	if p.sync, err = protocol.ParseSync(r); err != nil {
+		return nil, err
 	}
 	p.dry = true
 	if a := p.alias(r.Path); a != nil {
@@ -139,6 +153,9 @@ func (p *Plan) Allow(r *protocol.Request, repeated bool) (*Allowance, error) {
 		return c.allowance(false)
 	}
 	if err := c.checkNoPayload(c.readConditions()); err != nil {
+		return nil, err
+	}
+	if err := c.checkRetry(); err != nil {
 		return nil, err
 	}
 	if err := c.checkObject(); err != nil {

@@ -128,8 +128,11 @@ func (c *call) attach(u *protocol.Upload) (*reply.Reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	if f := cmp.Or(allowed.Check(u.Size), c.CheckFilename(u.Filename), checkText("Content-Type", u.Type)); f != nil {
+	if f := cmp.Or(allowed.Check(u.Size), allowed.CheckFilename(u.Filename), checkText("Content-Type", u.Type)); f != nil {
 		return nil, f
+	}
+	if allowed.encrypted {
+		row.Type = encryptedType
 	}
 	sent, err := c.formBody(u)
 	if err != nil {
@@ -194,6 +197,7 @@ func (c *call) setAttachment(sent, value canon.Value) (*reply.Reply, error) {
 		return nil, err
 	}
 	out := &reply.Reply{Status: written.Status, Stamp: written.Stamp}
+	c.noteReplaced(out)
 	if c.current.Exists() {
 		out.Header = []protocol.HeaderField{protocol.NoStore}
 	}

@@ -46,6 +46,9 @@ func (c *call) stageRest() error {
 // answer decides the request after prepare.
 func (c *call) answer() (*reply.Reply, error) {
 	problems := c.readConditions()
+	if err := c.checkRetry(); err != nil {
+		return nil, err
+	}
 	switch {
 	case c.Kind.Name == permissionsName:
 		return c.listPermissions(problems)

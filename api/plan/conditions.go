@@ -77,16 +77,25 @@ func (c *call) checkConditions(exists bool, current func() (fsm.Timestamp, error
 		return err
 	}
 	f := &protocol.Error{Status: 412, Errno: protocol.ErrnoModifiedMeanwhile, Message: "Resource was modified meanwhile", Header: protocol.Stamp(now)}
-	if c.current.Exists() {
-		// Somebody who may only create objects must not see what exists.
-		ok, err := c.mayRead()
-		if err != nil {
-			return err
-		}
-		if ok {
-			existing := c.visible(c.current)
-			f.Details = append(reply.AppendObject([]byte(`{"existing":`), &existing), '}')
-		}
+	existing, err := c.existing()
+	if err != nil {
+		return err
+	}
+	if existing != nil {
+		f.Details = append(append([]byte(`{"existing":`), existing...), '}')
 	}
 	return f
+}
+
+// existing returns the object of the request for the details of a conflict; nil: there is none, or
+// the sender may not read it, such as somebody who may only create objects.
+func (c *call) existing() ([]byte, error) {
+	if !c.current.Exists() {
+		return nil, nil
+	}
+	if ok, err := c.mayRead(); !ok || err != nil {
+		return nil, err
+	}
+	visible := c.visible(c.current)
+	return reply.AppendObject(nil, &visible), nil
 }

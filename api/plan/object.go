@@ -184,6 +184,7 @@ func (c *call) delete(problems []protocol.Problem) (*reply.Reply, error) {
 		return nil, err
 	}
 	out := &reply.Reply{Status: 200, Header: []protocol.HeaderField{protocol.ContentTypeJSON}, Stamp: reply.Op(i)}
+	c.noteReplaced(out)
 	out.Literal([]byte(`{"data":`))
 	out.Parts = append(out.Parts, reply.Part{Ops: reply.Op(i)})
 	out.Literal([]byte{'}'})

@@ -28,6 +28,7 @@ type Plan struct {
 	state   fsm.Reader   // what decisions read: view, or overlay
 	overlay *fsm.Overlay // the view with the operations so far; nil: the plan cannot write
 	now     fsm.Timestamp
+	sync    protocol.Sync // of the request, or of the batch as a whole
 
 	ops    []fsm.Op
 	made   map[fsm.Path]int // which of ops made an object as it is now
@@ -80,7 +81,10 @@ func (p *Planner) Writer(ctx context.Context, v *fsm.View, now fsm.Timestamp) *P
 // Decide decides a request. b is the batch in its body; nil: it is none. The error may be an answer
 // (see Planner.Error), ErrWrites, or a *plugins.Later: then slow work has to be done before another
 // Plan.
-func (p *Plan) Decide(r *protocol.Request, b *batch.Batch) (*reply.Reply, error) {
+func (p *Plan) Decide(r *protocol.Request, b *batch.Batch) (_ *reply.Reply, err error) {
+	if p.sync, err = protocol.ParseSync(r); err != nil {
+		return nil, err
+	}
 	if b != nil {
 		return p.decideBatch(r, b)
 	}

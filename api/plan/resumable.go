@@ -99,7 +99,7 @@ func (c *call) beginResumable(u *protocol.Upload, old *links.Resumable) (*links.
 	if err != nil {
 		return nil, err
 	}
-	if f := cmp.Or(allowed.Check(u.Size), c.CheckFilename(u.Filename), checkText("Content-Type", u.Type)); f != nil {
+	if f := cmp.Or(allowed.Check(u.Size), allowed.CheckFilename(u.Filename), checkText("Content-Type", u.Type)); f != nil {
 		return nil, f
 	}
 	open := &links.Resumable{ID: u.Resumable, Record: allowed.Record, User: allowed.User, Metadata: u.Metadata, Size: u.Size}

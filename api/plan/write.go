@@ -140,15 +140,7 @@ func (w *write) store(data canon.Value) (*reply.Reply, error) {
 	if op.LastModified, op.HasTime, err = w.sentTime(); err != nil {
 		return nil, err
 	}
-	if w.cfg.SchemaValidation {
-		if op.Data, err = w.checkSchemas(op.Data); err != nil {
-			return nil, err
-		}
-	}
-	if err := w.checkIndexes(op.Data); err != nil {
-		return nil, err
-	}
-	if err := w.checkAttachmentField(op.Data); err != nil {
+	if op.Data, err = w.checkData(op.Data); err != nil {
 		return nil, err
 	}
 	action, status := fsm.ActionCreate, 201
@@ -182,10 +174,27 @@ func (w *write) store(data canon.Value) (*reply.Reply, error) {
 		}
 	}
 	out := &reply.Reply{Status: status, Header: []protocol.HeaderField{protocol.ContentTypeJSON}, Stamp: reply.Op(i)}
+	w.noteReplaced(out)
 	out.Literal(append(w.appendPermissions([]byte(`{"permissions":`), op.ACL), `,"data":`...))
 	out.Parts = append(out.Parts, reply.Part{Ops: reply.Op(i)})
 	out.Literal([]byte{'}'})
 	return out, nil
+}
+
+// checkData checks new data by the rules of the object and its parents, and returns those to store.
+func (w *write) checkData(data canon.Value) (_ canon.Value, err error) {
+	if err := w.checkEncryption(data); err != nil {
+		return nil, err
+	}
+	if w.cfg.SchemaValidation {
+		if data, err = w.checkSchemas(data); err != nil {
+			return nil, err
+		}
+	}
+	if err := w.checkIndexes(data); err != nil {
+		return nil, err
+	}
+	return data, w.checkAttachmentField(data)
 }
 
 // complete asks the kind for the data to store.

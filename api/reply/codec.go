@@ -25,6 +25,7 @@ const (
 	replyFieldRaised protowire.Number = 4
 	replyFieldPart   protowire.Number = 5
 	replyFieldEntry  protowire.Number = 6
+	replyFieldBefore protowire.Number = 7
 
 	rangeFieldFrom protowire.Number = 1
 	rangeFieldTo   protowire.Number = 2
@@ -113,6 +114,9 @@ func (o *Reply) append(b []byte) []byte {
 	if o.Raised {
 		b = wire.AppendUint(b, replyFieldRaised, 1)
 	}
+	if o.Replaces { // also if it is 0
+		b = protowire.AppendVarint(protowire.AppendTag(b, replyFieldBefore, protowire.VarintType), protowire.EncodeZigZag(int64(o.Replaced)))
+	}
 	for i := range o.Parts {
 		b = wire.AppendNested(b, replyFieldPart, o.Parts[i].append)
 	}
@@ -177,6 +181,8 @@ func decodeReply(b []byte, depth int) (*Reply, error) {
 			o.Stamp, err = decodeRange(data)
 		case replyFieldRaised:
 			o.Raised = n != 0
+		case replyFieldBefore:
+			o.Replaces, o.Replaced = true, fsm.Timestamp(protowire.DecodeZigZag(n))
 		case replyFieldPart:
 			var p Part
 			p, err = decodePart(data)

@@ -24,6 +24,9 @@ type Reply struct {
 	Batch  []Entry // the answers of a batch; then there are no parts
 	Stamp  Ops     // ETag and Last-Modified have the latest time of what these operations made
 	Raised bool    // an error that Kinto raises: inside a batch it has no security headers
+	// With Replaces, protocol.ReplacedHeader has Replaced and the time of Stamp.
+	Replaces bool
+	Replaced fsm.Timestamp
 
 	// These fields are not stored.
 
@@ -123,6 +126,9 @@ func (o *Reply) Render(from Source) (*protocol.Response, error) {
 			return nil, err
 		}
 		r.Header = protocol.AppendStamp(r.Header[:len(r.Header):len(r.Header)], t)
+		if o.Replaces {
+			r.Header = append(r.Header, protocol.Field(protocol.ReplacedHeader, fmt.Sprintf("%d %d", o.Replaced, t)))
+		}
 	}
 	var err error
 	switch {

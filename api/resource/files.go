@@ -118,6 +118,10 @@ func (s *Service) look(ctx context.Context, r *protocol.Request, fresh fsm.Fresh
 			return s.refuse(ctx, err), nil
 		}
 		defer v.Close()
+		history, err := historyFor(r, v)
+		if err != nil {
+			return s.refuse(ctx, err), nil
+		}
 		var p *plan.Plan
 		if late := s.Compute(ctx, r, func(ctx context.Context) {
 			p = s.Writer(ctx, v, s.node.Now())
@@ -133,7 +137,7 @@ func (s *Service) look(ctx context.Context, r *protocol.Request, fresh fsm.Fresh
 			return nil, nil
 		}
 		resp := s.answer(nil, err, v.Revision())
-		resp.UserID = p.User()
+		resp.Header, resp.UserID = append(resp.Header, history...), p.User()
 		s.record(p.Events(r, resp.Status), "")
 		return resp, nil
 	})

@@ -1,11 +1,14 @@
 package resource
 
 import (
+	"cmp"
 	"context"
+	"slices"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/raft"
 
@@ -20,6 +23,7 @@ import (
 // something between a plan and its proposal.
 type loneNode struct {
 	machine *fsm.FSM
+	store   *store.Store
 	mu      sync.Mutex
 	clock   func() fsm.Timestamp
 
@@ -76,7 +80,7 @@ func (n *loneNode) apply(t fsm.Txn) (fsm.Result, error) {
 		panic("a plan made a transaction that does not decode: " + err.Error())
 	}
 	out := n.machine.ApplyBatch([]*raft.Log{{Index: n.machine.Applied() + 1, Term: 1, Type: raft.LogCommand,
-		Data: fsm.EncodeGroup("test", [][]byte{enc})}})
+		Data: fsm.EncodeGroup(cmp.Or(n.machine.ClusterID(), "test"), [][]byte{enc})}})
 	if err, ok := out[0].(error); ok {
 		return fsm.Result{}, err
 	}
@@ -85,6 +89,35 @@ func (n *loneNode) apply(t fsm.Txn) (fsm.Result, error) {
 		err = n.answer(nil)
 	}
 	return out[0].([]fsm.Result)[0], err
+}
+
+// applyAll applies transactions that no request has made, many in each entry.
+func (n *loneNode) applyAll(t testing.TB, txns []fsm.Txn) {
+	t.Helper()
+	for group := range slices.Chunk(txns, fsm.MaxGroupTxns) {
+		var encoded [][]byte
+		for i := range group {
+			encoded = append(encoded, fsm.EncodeTxn(&group[i]))
+		}
+		entry := &raft.Log{Index: n.machine.Applied() + 1, Term: 1, Type: raft.LogCommand, Data: fsm.EncodeGroup(n.machine.ClusterID(), encoded)}
+		if err, failed := n.machine.Apply(entry).(error); failed {
+			t.Fatal(err)
+		}
+	}
+}
+
+// rewrite changes the store behind the state machine, as a restore does, and opens a new one.
+func (n *loneNode) rewrite(t testing.TB, change func(*pebble.DB) error) {
+	t.Helper()
+	h := n.store.Acquire()
+	defer h.Release()
+	err := change(h.DB())
+	if err == nil {
+		n.machine, err = fsm.Open(n.store)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
 }
 
 func (n *loneNode) ProposeExclusive(_ context.Context, plan func(*fsm.View) (fsm.Txn, error)) (fsm.Result, error) {
@@ -121,7 +154,7 @@ func newNode(t testing.TB) *loneNode {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &loneNode{machine: m, clock: func() fsm.Timestamp { return fsm.Timestamp(time.Now().UnixMilli()) }}
+	return &loneNode{machine: m, store: st, clock: func() fsm.Timestamp { return fsm.Timestamp(time.Now().UnixMilli()) }}
 }
 
 func testConfig(t testing.TB, flags map[string]string) *config.Config {

@@ -120,7 +120,8 @@ type decision struct {
 	txn  fsm.Txn
 	out  *reply.Reply
 
-	partUsers []string // see protocol.Response
+	partUsers []string               // see protocol.Response
+	history   []protocol.HeaderField // see historyFor; for the answer to the transaction
 }
 
 // decided keeps for the logs what a plan has found out about the senders.
@@ -154,6 +155,15 @@ func (s *Service) decideOn(ctx context.Context, v *fsm.View, w *write) (d decisi
 		}
 		return decision{resp: s.answer(nil, err, v.Revision())}
 	}
+	history, err := historyFor(w.Request, v)
+	if err != nil {
+		return failed(err)
+	}
+	defer func() {
+		if d.history = history; d.resp != nil {
+			d.resp.Header = append(d.resp.Header, history...)
+		}
+	}()
 	who, err := p.Identify(w.Request)
 	if err != nil {
 		return failed(err)
@@ -329,6 +339,7 @@ func (s *Service) committed(ctx context.Context, w *write, d *decision, res *fsm
 			out = out.Unstored
 		}
 		resp := withRevision(s.Answer(out, nil, reply.Applied(res.Objects)), res.Revision)
+		resp.Header = append(resp.Header, d.history...)
 		resp.UserID, resp.PartUsers = d.txn.UserID, d.partUsers
 		return resp
 	}
@@ -341,6 +352,7 @@ func (s *Service) committed(ctx context.Context, w *write, d *decision, res *fsm
 	if work != nil {
 		return &protocol.Response{Outcome: protocol.Unknown} // as above
 	}
+	resp.Header = append(resp.Header, d.history...)
 	return resp
 }
 

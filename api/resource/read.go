@@ -93,6 +93,10 @@ func (s *Service) readOnce(ctx context.Context, r *protocol.Request, b *batch.Ba
 			return s.answer(nil, err, v.Revision()), nil
 		}
 	}
+	history, err := historyFor(r, v)
+	if err != nil {
+		return s.refuse(ctx, err), nil
+	}
 	var p *plan.Plan
 	var out *reply.Reply
 	if late := s.Compute(ctx, r, func(ctx context.Context) {
@@ -110,6 +114,7 @@ func (s *Service) readOnce(ctx context.Context, r *protocol.Request, b *batch.Ba
 	}
 	s.MeasureStorage(begun, r)
 	resp := s.answer(out, err, v.Revision())
+	resp.Header = append(resp.Header, history...)
 	resp.UserID, resp.PartUsers = p.Sender(), p.PartUsers()
 	s.record(p.Events(r, resp.Status), "")
 	if stale || fresh.Level == fsm.Stale && r.Path == "/" {

@@ -138,7 +138,9 @@ func (s *Service) do(ctx context.Context, r *protocol.Request) *protocol.Respons
 			return s.refuse(ctx, err)
 		}
 	}
-	if s.Reads(r, b) {
+	// A batch that only reads must not have the key of another request either. So a client can ask
+	// whether a key was used, without using it.
+	if s.Reads(r, b) && (b == nil || r.Header["idempotency-key"] == "") {
 		return s.read(ctx, r, b)
 	}
 	return s.submit(ctx, r)
@@ -168,6 +170,18 @@ func (s *Service) refuse(ctx context.Context, err error) *protocol.Response {
 func withRevision(resp *protocol.Response, revision fsm.Revision) *protocol.Response {
 	resp.Header = append(slices.Clip(resp.Header), protocol.Field(protocol.RevisionHeader, strconv.FormatUint(uint64(revision), 10)))
 	return resp
+}
+
+// historyFor returns the header that says which history v is of, if r asks for it.
+func historyFor(r *protocol.Request, v *fsm.View) ([]protocol.HeaderField, error) {
+	if !r.WantsSync() {
+		return nil, nil
+	}
+	h, err := protocol.HistoryOf(v)
+	if err != nil {
+		return nil, err
+	}
+	return []protocol.HeaderField{protocol.Field(protocol.HistoryHeader, h.String())}, nil
 }
 
 // localRevision is the revision of this node's own state.

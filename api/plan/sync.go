@@ -1,0 +1,60 @@
+package plan
+
+import (
+	"net/http"
+
+	"quinto/api/protocol"
+	"quinto/api/reply"
+	"quinto/fsm"
+)
+
+// What a request with the header Quinto-Sync gets: docs/explanation/consistency.md.
+
+// noteReplaced makes the answer to a write of a record say which version it replaced.
+func (c *call) noteReplaced(out *reply.Reply) {
+	if !c.sync.Given || c.Kind.Name != "record" {
+		return
+	}
+	if out.Replaces = true; c.current.Exists() {
+		out.Replaced = c.current.LastModified
+	}
+}
+
+// checkRetry refuses the write of a record that the sender has perhaps done before, though his
+// Idempotency-Key is not known. Doing it again could undo what others have written since. It comes
+// before the conditions, which his own write would have made false.
+func (c *call) checkRetry() error {
+	if c.sync.Mark == "" || c.Kind.Name != "record" || c.r.Safe() {
+		return nil
+	}
+	o := &c.current
+	switch {
+	case o.Revision <= c.sync.Revision: // nobody has written it since
+		return nil
+	case o.Revision >= fsm.StagedRevision: // by an earlier part, which has passed this check
+		return nil
+	case o.Deleted && c.r.Method == http.MethodDelete: // it has no effect either way
+		return nil
+	}
+	history, err := protocol.HistoryOf(c.view)
+	if err != nil || !history.Continues(c.sync.Mark, c.sync.Revision) {
+		return err
+	}
+	forgotten, err := c.view.RequestFloor()
+	// No condition keeps a deleted record from being created again, so that does not rely on the
+	// key, which a proxy can have changed.
+	revives := o.Deleted && c.ifNoneMatch.Any && c.sync.Mark == history.Mark
+	if err != nil || forgotten <= c.sync.Revision && !revives {
+		return err
+	}
+	existing, err := c.existing()
+	if err != nil {
+		return err
+	}
+	details := []byte(`{"outcome":"unknown"`)
+	if existing != nil {
+		details = append(append(details, `,"existing":`...), existing...)
+	}
+	return &protocol.Error{Status: http.StatusConflict, Errno: protocol.ErrnoConstraint, Details: append(details, '}'),
+		Message: "This write was perhaps done before, and the record has changed since it was first sent."}
+}

@@ -1,0 +1,117 @@
+package protocol
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"slices"
+	"strconv"
+	"strings"
+
+	"quinto/fsm"
+)
+
+// The headers for clients that keep a copy, and a queue of edits.
+const (
+	// SyncHeader asks for HistoryHeader and ReplacedHeader: see ParseSync.
+	SyncHeader = "Quinto-Sync"
+	// HistoryHeader has the History of the state on which an answer was decided.
+	HistoryHeader = "Quinto-History"
+	// ReplacedHeader has the last_modified of a record before a write (0: it did not exist), a
+	// space, and that after it.
+	ReplacedHeader = "Quinto-Replaced"
+	// FailedRequestHeader has the index of the part in which a transaction failed.
+	FailedRequestHeader = "Quinto-Failed-Request"
+)
+
+// Sync is the SyncHeader of a request.
+type Sync struct {
+	Given bool
+	// Mark, unless it is "", says that the request was perhaps sent before, when the history with
+	// this mark was at Revision or further.
+	Mark     string
+	Revision fsm.Revision
+}
+
+// WantsSync reports whether r has a SyncHeader.
+func (r *Request) WantsSync() bool {
+	_, given := r.Header["quinto-sync"]
+	return given
+}
+
+// ParseSync reads the SyncHeader of r: "1", or "retry=REVISION-MARK". The error is a 400.
+func ParseSync(r *Request) (Sync, error) {
+	text, given := r.Header["quinto-sync"]
+	if !given || text == "1" {
+		return Sync{Given: given}, nil
+	}
+	id, retry := strings.CutPrefix(text, "retry=")
+	digits, mark, _ := strings.Cut(id, "-")
+	revision, err := strconv.ParseUint(digits, 10, 63)
+	if !retry || err != nil || len(mark) != 2*markBytes || strings.Trim(mark, "0123456789abcdef") != "" {
+		return Sync{}, Invalid(Problem{Location: "header", Name: SyncHeader, Description: "The value should be 1 or retry=REVISION-HISTORY."})
+	}
+	return Sync{Given: true, Mark: mark, Revision: fsm.Revision(revision)}, nil
+}
+
+const (
+	// MaxEarlier bounds the earlier histories that clients are told of.
+	MaxEarlier = 8
+	// markBytes is the length of a mark, before it is written in hex.
+	markBytes = 4
+)
+
+// History says which changes a state is made of. A restore, and a recovery from a lost majority,
+// begin a new history, which contains the old one up to some revision.
+type History struct {
+	Mark    string
+	Earlier []Earlier // the newest first
+}
+
+// Earlier is a history that a later one contains up to the revision Last.
+type Earlier struct {
+	Mark string
+	Last fsm.Revision
+}
+
+// HistoryMark returns the Mark of the History of v. It reads nothing.
+func HistoryMark(v *fsm.View) string { return mark(v.ClusterID(), v.Revision()) }
+
+// mark names the history in which a cluster gave out r. The id of the cluster is not enough,
+// because a recovery keeps it.
+func mark(cluster string, r fsm.Revision) string {
+	if life := r.Life(); life > 0 {
+		cluster += "/" + strconv.FormatUint(uint64(life), 10)
+	}
+	sum := sha256.Sum256([]byte(cluster))
+	return hex.EncodeToString(sum[:markBytes])
+}
+
+// HistoryOf returns the History of v. After an error of the store it has only its Mark.
+func HistoryOf(v *fsm.View) (History, error) {
+	h := History{Mark: HistoryMark(v)}
+	if v.Revision().Life() == 0 {
+		return h, nil
+	}
+	lives, err := v.For(nil).Lives()
+	if err != nil {
+		return h, err
+	}
+	for _, l := range slices.Backward(lives[max(0, len(lives)-MaxEarlier):]) {
+		h.Earlier = append(h.Earlier, Earlier{mark(l.From, l.Last), l.Last})
+	}
+	return h, nil
+}
+
+// Continues reports whether h contains anything of what the history with a mark did after r.
+func (h History) Continues(mark string, r fsm.Revision) bool {
+	return mark == h.Mark || slices.ContainsFunc(h.Earlier, func(e Earlier) bool { return e.Mark == mark && r < e.Last })
+}
+
+// String returns h as clients see it: "a1b2c3d4, 0f0f0f0f=4711".
+func (h History) String() string {
+	text := []byte(h.Mark)
+	for _, e := range h.Earlier {
+		text = strconv.AppendUint(append(text, ", "+e.Mark+"="...), uint64(e.Last), 10)
+	}
+	return string(text)
+}

@@ -1,0 +1,228 @@
+package resource
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"quinto/api/protocol"
+	"quinto/fsm"
+)
+
+// part is the answer to a part of a batch.
+type part struct {
+	Status  int
+	Headers map[string]string
+	Body    json.RawMessage
+}
+
+func partsOf(t *testing.T, r *protocol.Response) []part {
+	t.Helper()
+	var batch struct{ Responses []part }
+	if err := json.Unmarshal(r.Body, &batch); err != nil || batch.Responses == nil {
+		t.Fatalf("%d %s: %v", r.Status, r.Body, err)
+	}
+	return batch.Responses
+}
+
+// batchOf makes a batch of requests without bodies, such as "PUT /buckets/b".
+func batchOf(lines ...string) string {
+	for i, line := range lines {
+		method, path, _ := strings.Cut(line, " ")
+		lines[i] = fmt.Sprintf(`{"method":%q,"path":%q}`, method, path)
+	}
+	return `{"requests":[` + strings.Join(lines, ",") + `]}`
+}
+
+func stamp(r *protocol.Response) string { return strings.Trim(r.Get("ETag"), `"`) }
+
+// retryFromNow returns the Quinto-Sync for a request that is first sent now.
+func (c *client) retryFromNow() string {
+	r := c.do("alice", "GET /buckets/b", "", "quinto-sync", "1")
+	mark, _, _ := strings.Cut(r.Get(protocol.HistoryHeader), ",")
+	return "retry=" + r.Get(protocol.RevisionHeader) + "-" + mark
+}
+
+func TestWritesSayWhatTheyReplaced(t *testing.T) {
+	c, before := newUploader(t, nil), "0"
+	const record = records + "/r"
+	for i, next := range []func(headers ...string) *protocol.Request{
+		func(h ...string) *protocol.Request { return request("alice", "PUT "+record, `{}`, h...) },
+		func(h ...string) *protocol.Request {
+			return request("alice", "PATCH "+record, `{"data":{"n":1}}`, h...)
+		},
+		func(h ...string) *protocol.Request {
+			return upload("alice", "r", "a.txt", 5, append(h, "if-match", "*")...)
+		},
+		func(h ...string) *protocol.Request { return request("alice", "DELETE "+record+"/attachment", "", h...) },
+		func(h ...string) *protocol.Request { return request("alice", "DELETE "+record, "", h...) },
+		func(h ...string) *protocol.Request {
+			return request("alice", "POST "+records, `{"data":{"id":"r"}}`, h...)
+		},
+	} {
+		r := next("quinto-sync", "1", "idempotency-key", fmt.Sprint(i))
+		first := c.s.Do(t.Context(), r)
+		if got := first.Get(protocol.ReplacedHeader); first.Status/100 != 2 || got != before+" "+stamp(first) || first.Get(protocol.HistoryHeader) == "" {
+			t.Errorf("%s %s after %s: %d %v", r.Method, r.Path, before, first.Status, first.Header)
+		}
+		c.do("alice", "PUT "+records+"/other", "")
+		again := c.s.Do(t.Context(), next("quinto-sync", c.retryFromNow(), "idempotency-key", fmt.Sprint(i)))
+		if fmt.Sprint(again.Header) != fmt.Sprint(first.Header) {
+			t.Errorf("%s %s:\nfirst %v\nagain %v", r.Method, r.Path, first.Header, again.Header)
+		}
+		if before = stamp(first); r.Method == "DELETE" && r.Path == record {
+			before = "0"
+		}
+	}
+	for _, r := range []*protocol.Response{
+		c.want(200, "", "alice", "PUT "+record, `{}`),
+		c.want(200, "", "alice", "POST "+records, `{"data":{"id":"r"}}`, "quinto-sync", "1"),
+		c.want(412, "", "alice", "PUT "+record, `{}`, "quinto-sync", "1", "if-none-match", "*"),
+		c.want(200, "", "alice", "PUT /buckets/b", `{}`, "quinto-sync", "1"),
+	} {
+		if r.Get(protocol.ReplacedHeader) != "" {
+			t.Errorf("%v", r.Header)
+		}
+	}
+}
+
+func TestWritesOfOneRecordInATransactionFollowEachOther(t *testing.T) {
+	c, _ := newClient(t, nil)
+	c.withRecords(1)
+	const put = "PUT " + records + "/r1"
+	before := stamp(c.do("alice", "GET "+records+"/r1", ""))
+	body := strings.Replace(batchOf(put, put, put), "{", `{"transaction":true,`, 1)
+	first := c.want(200, "", "alice", "POST /batch", body, "quinto-sync", "1", "idempotency-key", "k")
+	for _, p := range partsOf(t, first) {
+		after := strings.Trim(p.Headers["ETag"], `"`)
+		if p.Headers[protocol.ReplacedHeader] != before+" "+after || after <= before {
+			t.Errorf("after %s: %v", before, p.Headers)
+		}
+		before = after
+	}
+	c.want(200, string(first.Body), "alice", "POST /batch", body, "quinto-sync", "1", "idempotency-key", "k")
+}
+
+func TestRefusalsHaveTheHistory(t *testing.T) {
+	c := newUploader(t, nil)
+	_, early := c.s.CheckUpload(t.Context(), upload("alice", "none", "a.txt", 5, "quinto-sync", "1", "if-match", "*"))
+	failing := strings.Replace(batchOf("PUT "+records+"/a", "DELETE "+records+"/none"), "{", `{"transaction":true,`, 1)
+	for _, r := range []*protocol.Response{
+		early,
+		c.send(412, "", upload("alice", "none", "a.txt", 5, "quinto-sync", "1", "if-match", "*")),
+		c.want(412, "", "alice", "DELETE "+records+"/none/attachment", "", "quinto-sync", "1", "if-match", "*"),
+		c.want(404, "", "alice", "PATCH "+records+"/none", `{"data":{}}`, "quinto-sync", "1", "if-match", `"1"`, "content-type", protocol.MergePatch),
+		c.want(404, "", "alice", "GET "+records+"/none", "", "quinto-sync", "1"),
+		c.want(403, "", "bob", "PUT "+records+"/a", "", "quinto-sync", "1"),
+		c.want(404, "", "alice", "POST /batch", failing, "quinto-sync", "1"),
+	} {
+		if r.Get(protocol.HistoryHeader) != protocol.HistoryMark(c.view()) || r.Get(protocol.RevisionHeader) != fmt.Sprint(c.view().Revision()) ||
+			strings.Contains(string(r.Body), protocol.ReplacedHeader) {
+			t.Errorf("%d %v %s", r.Status, r.Header, r.Body)
+		}
+	}
+	if r := c.want(200, `"data":[]`, "alice", "GET "+records, ""); r.Get(protocol.HistoryHeader) != "" {
+		t.Errorf("nobody asked for %v", r.Header)
+	}
+	for _, bad := range []string{"", "2", "retry=", "retry=5", "retry=-0a1b2c3d", "retry=5-0a1b2c3", "retry=5-0a1b2c3d-x", "retry=5-0a1bxc3d", "5-0a1b2c3d"} {
+		c.want(400, "Quinto-Sync", "alice", "POST /batch", failing, "quinto-sync", bad)
+	}
+}
+
+func TestBatchThatReadsTellsWhetherAKeyWasUsed(t *testing.T) {
+	c, _ := newClient(t, nil)
+	c.withRecords(0)
+	c.want(200, "", "alice", "POST /batch", batchOf("GET /"), "idempotency-key", "k")
+	c.want(200, `"status":201`, "alice", "POST /batch", batchOf("PUT "+records+"/a"), "idempotency-key", "k")
+	c.want(400, `"errno":107`, "alice", "POST /batch", batchOf("GET /"), "idempotency-key", "k")
+}
+
+func TestRetryDoesNotReviveARecord(t *testing.T) {
+	c, _ := newClient(t, nil)
+	c.withRecords(2)
+	c.do("alice", "DELETE "+records+"/r2", "")
+	retry := c.retryFromNow()
+	c.want(201, "", "alice", "PUT "+records+"/a", "", "if-none-match", "*", "idempotency-key", "first")
+	c.do("alice", "DELETE "+records+"/a", "")
+	c.do("alice", "PUT "+records+"/r1", "")
+	c.want(201, "", "alice", "PUT "+records+"/a", "", "if-none-match", "*", "idempotency-key", "first", "quinto-sync", retry)
+	c.want(409, `"details":{"outcome":"unknown"}`, "alice", "PUT "+records+"/a", "", "if-none-match", "*", "idempotency-key", "changed", "quinto-sync", retry)
+	c.want(404, "", "alice", "GET "+records+"/a", "")
+	c.want(201, "", "alice", "PUT "+records+"/r2", "", "if-none-match", "*", "quinto-sync", retry) // deleted before
+	c.want(200, "", "alice", "PUT "+records+"/r1", "", "quinto-sync", retry)                       // its key would be known
+	const create = `{"method":"PUT","path":"` + records + `/b","headers":{"If-None-Match":"*"}}`
+	own := `{"transaction":true,"requests":[` + create + `,{"method":"DELETE","path":"` + records + `/b"},` + create + `]}`
+	c.want(200, "", "alice", "POST /batch", own, "quinto-sync", retry)
+	c.want(201, "", "alice", "PUT "+records+"/a", "", "if-none-match", "*", "quinto-sync", "retry=1-00000000") // another history
+}
+
+// forgetRequests writes so much, and so much later, that all requests so far are forgotten.
+func (n *loneNode) forgetRequests(t *testing.T) {
+	t.Helper()
+	txns := make([]fsm.Txn, fsm.RequestCount+1)
+	for i := range txns {
+		txns[i] = fsm.Txn{Now: n.Now() + 2*fsm.RequestWindow, RequestID: fmt.Append(nil, "filler", i), Ops: []fsm.Op{{Type: fsm.OpSetFeatureLevel}}}
+	}
+	n.applyAll(t, txns)
+}
+
+func TestRetryOfAForgottenKey(t *testing.T) {
+	c := newUploader(t, nil)
+	c.do("alice", "POST /batch", batchOf("PUT "+records+"/a", "PUT "+records+"/gone", "PUT "+records+"/still"))
+	c.do("alice", "PATCH /buckets/b/collections/c", `{"permissions":{"record:create":["system.Authenticated"]}}`)
+	version, retry := c.do("alice", "GET "+records+"/a", "").Get("ETag"), c.retryFromNow()
+	patch := func(status int, text, sync string) {
+		t.Helper()
+		c.want(status, text, "alice", "PATCH "+records+"/a", `{"data":{"n":1}}`, "if-match", version, "idempotency-key", "k", "quinto-sync", sync)
+	}
+	patch(200, "", "1")
+	c.do("alice", "PATCH "+records+"/a", `{"data":{"n":2}}`)
+	c.do("alice", "DELETE "+records+"/gone", "")
+	patch(200, `"n":1`, retry)
+	c.node.forgetRequests(t)
+	patch(412, "", "1")
+	patch(409, `"details":{"outcome":"unknown","existing":{`, retry)
+	c.want(409, `"details":{"outcome":"unknown"}`, "bob", "POST "+records, `{"data":{"id":"gone"}}`, "quinto-sync", retry)
+	c.send(409, `"n":2`, upload("alice", "a", "a.txt", 5, "quinto-sync", retry))
+	if _, refusal := c.s.CheckUpload(t.Context(), upload("alice", "a", "a.txt", 5, "quinto-sync", retry, "if-match", version)); refusal == nil || refusal.Status != 409 {
+		t.Errorf("before the body: %v", refusal)
+	}
+	var got []int
+	for _, p := range partsOf(t, c.do("alice", "POST /batch", batchOf("DELETE "+records+"/a", "GET "+records+"/a", "PUT "+records+"/gone", "DELETE "+records+"/gone",
+		"PUT "+records+"/still", "PUT "+records+"/still", "PUT "+records+"/new"), "quinto-sync", retry)) {
+		got = append(got, p.Status)
+	}
+	if fmt.Sprint(got) != "[409 200 409 404 200 200 201]" {
+		t.Errorf("parts: %v", got)
+	}
+	later := c.retryFromNow() // all keys from then on are known
+	c.do("alice", "PUT "+records+"/a", "")
+	c.want(200, "", "alice", "PUT "+records+"/a", "", "quinto-sync", later)
+	c.node.applyAll(t, []fsm.Txn{{Ops: []fsm.Op{{Type: fsm.OpBeginLife}}}})
+	patch(409, "", retry) // a new history that contains the write
+}
+
+func TestHistoryAfterRestoresAndRecoveries(t *testing.T) {
+	c, n := newClient(t, nil)
+	c.withRecords(0)
+	var earlier []string
+	for i := range protocol.MaxEarlier + 2 {
+		r := c.want(201, "", "alice", "POST "+records, "", "quinto-sync", "1")
+		mark, got, _ := strings.Cut(r.Get(protocol.HistoryHeader), ", ")
+		if want := strings.Join(earlier[:min(i, protocol.MaxEarlier)], ", "); got != want || strings.Contains(got, mark) {
+			t.Fatalf("history %d is %s with %q, want %q", i, mark, got, want)
+		}
+		earlier = append([]string{mark + "=" + r.Get(protocol.RevisionHeader)}, earlier...)
+		if i%3 == 1 { // a recovery keeps the id of the cluster
+			n.applyAll(t, []fsm.Txn{{Ops: []fsm.Op{{Type: fsm.OpBeginLife}}}})
+			continue
+		}
+		n.rewrite(t, func(db *pebble.DB) error {
+			_, err := (&fsm.Rebirth{ClusterID: fmt.Sprint("restored", i), Index: n.machine.Applied(), Term: 1}).Apply(db)
+			return err
+		})
+	}
+}
