@@ -86,9 +86,19 @@ func (s *Server) unrouted(r *protocol.Request, answer *protocol.Response) *proto
 
 // redirect returns a 307 to path, with the query of r and the page that Kinto's framework makes for
 // it. Clients may cache it for some seconds; if seconds is negative, nothing is said about that.
+// It refuses what would turn a write of one object into a write of more.
 func (s *Server) redirect(r *protocol.Request, path string, seconds int) *protocol.Response {
 	if strings.ContainsFunc(path, unicode.IsControl) { // no endpoint has such a path
 		return s.unrouted(r, s.problem(errNotFound))
+	}
+	// A client would resolve the dots, and so write to a parent.
+	if !r.Safe() && (strings.Contains(path+"/", "/./") || strings.Contains(path+"/", "/../")) {
+		return s.unrouted(r, s.problem(errNotFound))
+	}
+	// That is what clients make of the ids "", "." and "..", and it would lead to the whole list or
+	// to its parent.
+	if r.Method == fasthttp.MethodDelete && strings.HasSuffix(r.Path, "/") {
+		return s.unrouted(r, protocol.StraySlash().Response())
 	}
 	location := (&url.URL{Path: path}).EscapedPath()
 	if r.Query != "" {

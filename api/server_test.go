@@ -119,6 +119,41 @@ func TestErrorsBeforeTheService(t *testing.T) {
 	}
 }
 
+// fetch follows a 307, so the DELETE of a record with an empty id deleted the whole list.
+func TestNoRedirectWidensAWrite(t *testing.T) {
+	s := start(t, nil)
+	const collection = "/buckets/b/collections/c"
+	for _, path := range []string{collection + "/records/", collection + "/records//?a=1", collection + "/records/%2F", collection + "/", "/buckets/", "/sessions/"} {
+		checkError(t, s.send(t, "DELETE", "/v1"+path, nil, ""), 400, 107)
+	}
+	for _, method := range []string{"DELETE", "PUT", "PATCH"} {
+		checkError(t, s.send(t, method, "/v1"+collection+"/records/..%2Frecords%2F", nil, ""), 404, 111)
+		checkError(t, s.send(t, method, collection+"/records/..%2Frecords", nil, ""), 404, 111)
+	}
+	if got := s.service.requests(); len(got) > 0 {
+		t.Errorf("the service got %v", got[0])
+	}
+}
+
+func TestPagesOfOtherSitesReadTheHeadersOfSync(t *testing.T) {
+	s := start(t, nil)
+	for value, want := range map[string]bool{"1": true, "": false} {
+		header := http.Header{"Origin": {"http://a.example"}}
+		if want {
+			header["quinto-sync"] = []string{value}
+		}
+		exposed := strings.Join(s.send(t, "POST", "/v1/batch", header, "").Header.Values("Access-Control-Expose-Headers"), ", ")
+		for _, name := range []string{"Quinto-Revision", "Quinto-History", "Quinto-Replaced", "Quinto-Failed-Request"} {
+			if strings.Contains(exposed, name) != want {
+				t.Errorf("Quinto-Sync %q exposes %q", value, exposed)
+			}
+		}
+		if got := s.service.requests(); got[len(got)-1].WantsSync() != want {
+			t.Errorf("Quinto-Sync %q: the service got %v", value, got[len(got)-1].Header)
+		}
+	}
+}
+
 // The page is the same to the byte as that of real Kinto.
 func TestRedirects(t *testing.T) {
 	page := func(to string) string {

@@ -219,6 +219,13 @@ func (s *Part) Target(outer *protocol.Request) (path, query string, ok bool) {
 	return path, query, ok
 }
 
+// Literal reports whether the path of Target has the segments that were sent. If not, it has lost
+// a slash at its end, as by Kinto's redirect, or a slash in it was encoded.
+func (s *Part) Literal() bool {
+	raw, _, _ := strings.Cut(s.Path, "?")
+	return !strings.HasSuffix(raw, "/") && !strings.Contains(raw, "%2F") && !strings.Contains(raw, "%2f")
+}
+
 // Request makes the request. outer is the request with the batch, whose headers are the defaults.
 // Any body counts as application/json, as in Kinto, unless it is a patch of a type that the part
 // names. echo is the path for the answer. ok is false if the path cannot be decoded.

@@ -72,7 +72,7 @@ func (p *Plan) decideBatch(outer *protocol.Request, b *batch.Batch) (*reply.Repl
 	for i := range b.Parts {
 		r, echo, ok := b.Parts[i].Request(outer)
 		p.trail.part, p.trail.who = r, nil
-		part, err := p.decidePart(r, ok)
+		part, err := p.decidePart(&b.Parts[i], r, ok)
 		if err != nil {
 			return nil, err
 		}
@@ -91,14 +91,18 @@ func (p *Plan) decideBatch(outer *protocol.Request, b *batch.Batch) (*reply.Repl
 	return out, nil
 }
 
-// decidePart decides one part. It only returns errors that end the whole batch. decodes is false if
-// the path of the part cannot be decoded.
-func (p *Plan) decidePart(r *protocol.Request, decodes bool) (*reply.Reply, error) {
+// decidePart decides one part, of which r was made. It only returns errors that end the whole
+// batch. decodes is false if the path of the part cannot be decoded.
+func (p *Plan) decidePart(sent *batch.Part, r *protocol.Request, decodes bool) (*reply.Reply, error) {
 	if !decodes {
 		return reply.OfError(&protocol.Error{Status: 400, Errno: protocol.ErrnoInvalidParameters, Message: "Invalid URL path."}), nil
 	}
 	if p.endpoints.Here(r.Path) {
 		return reply.OfError(protocol.NoRoute()), nil
+	}
+	// An empty id must not stand for all. Kinto lets it, and for DELETE no setting brings that back.
+	if !sent.Literal() && p.isList(r.Path) && (!p.cfg.AsKinto || r.Method == http.MethodDelete) {
+		return reply.OfError(protocol.StraySlash()), nil
 	}
 	before := len(p.ops)
 	out, err := p.decide(r)
@@ -115,12 +119,20 @@ func (p *Plan) decidePart(r *protocol.Request, decodes bool) (*reply.Reply, erro
 	return reply.OfError(f), nil
 }
 
+// isList reports whether a path becomes that of one object when an id is appended.
+func (p *Planner) isList(path string) bool {
+	if rt, ok := p.table.Route(path); ok {
+		return !rt.Object
+	}
+	return p.endpoints.At(path) != nil && p.endpoints.At(path+"/id") != nil
+}
+
 // failedTransaction is the answer to a transaction that failed in the last entry of done. It has
 // the status of that entry and its index. All others get a 424.
 func failedTransaction(done []reply.Entry, b *batch.Batch, outer *protocol.Request) *reply.Reply {
 	at := len(done) - 1
 	out := &reply.Reply{Status: done[at].Out.Status, Header: []protocol.HeaderField{protocol.ContentTypeJSON,
-		protocol.Field("Quinto-Failed-Request", strconv.Itoa(at))}, Batch: done}
+		protocol.Field(protocol.FailedRequestHeader, strconv.Itoa(at))}, Batch: done}
 	for i := range b.Parts {
 		if i == at {
 			continue
@@ -149,7 +161,7 @@ func (p *Plan) DecideLeftOut(out *reply.Reply, r *protocol.Request, b *batch.Bat
 			return fsm.ErrCorrupt // the hash says that it is the same request
 		}
 		part, _, ok := b.Parts[i].Request(r)
-		answer, err := p.decidePart(part, ok)
+		answer, err := p.decidePart(&b.Parts[i], part, ok)
 		if errors.Is(err, ErrWrites) { // an alias for something that was deleted since then
 			err = fsm.ErrTrimmed
 		}

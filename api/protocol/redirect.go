@@ -31,3 +31,9 @@ func RedirectPage(accept, location string) (contentType, body string) {
 		return "text/plain; charset=UTF-8", "307 Temporary Redirect\n\n" + fmt.Sprintf(text, location) + "\n\n"
 	}
 }
+
+// StraySlash is the answer where following Kinto's redirect would let a request for one object
+// reach many.
+func StraySlash() *Error {
+	return &Error{Status: 400, Errno: ErrnoInvalidParameters, Message: "An id is empty or has a slash. Send the path without a slash at its end."}
+}
