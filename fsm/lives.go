@@ -78,7 +78,7 @@ func (a *applier) beginLife(now Timestamp) error {
 		return nil
 	}
 	life := Life{Last: a.meta.Revision, Next: Revision(lives+1) * LifeStep, From: a.meta.ClusterID, At: now}
-	a.meta.Revision = life.Next
+	a.meta.Revision, a.meta.LifeBegan = life.Next, life.At
 	return a.set(key(spaceSetting, lifeName(life.Next)), encodeLife(&life))
 }
 
@@ -100,6 +100,9 @@ func (v *View) Lives() (Lives, error) {
 	}
 	return all, err
 }
+
+// LifeBegan returns At of the newest of the Lives, without reading them; 0: there is none.
+func (v *View) LifeBegan() Timestamp { return v.meta.LifeBegan }
 
 // Lost reports whether r was given out by a life that a restore has undone. What was read at r
 // may never have been part of this state.

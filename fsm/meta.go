@@ -24,6 +24,7 @@ type meta struct {
 	UsageTo      string            // objects below this key are counted in spaceUsage; "": nothing is counted
 	Erased       Revision          // of the latest erasure
 	Purged       Revision          // the erasures up to this one have no marks any more
+	LifeBegan    Timestamp         // At of the newest Life; 0: there is none
 	StateHash    [sha256.Size]byte // rolling: over every applied transaction and its result
 	Index        uint64            // of the last applied entry: differs between nodes, and is not in the hash
 	Term         uint64            // of that entry
@@ -46,6 +47,7 @@ const (
 	metaFieldUsage        protowire.Number = 12
 	metaFieldErased       protowire.Number = 14
 	metaFieldPurged       protowire.Number = 15
+	metaFieldLifeBegan    protowire.Number = 16
 )
 
 func encodeMeta(m *meta) []byte {
@@ -68,6 +70,9 @@ func encodeMeta(m *meta) []byte {
 	}
 	if m.Erased != 0 {
 		b = appendUint(appendUint(b, metaFieldErased, uint64(m.Erased)), metaFieldPurged, uint64(m.Purged))
+	}
+	if m.LifeBegan != 0 {
+		b = appendUint(b, metaFieldLifeBegan, protowire.EncodeZigZag(int64(m.LifeBegan)))
 	}
 	return b
 }
@@ -108,6 +113,8 @@ func decodeMeta(v []byte, m *meta) error {
 			m.Erased = Revision(n)
 		case metaFieldPurged:
 			m.Purged = Revision(n)
+		case metaFieldLifeBegan:
+			m.LifeBegan = Timestamp(protowire.DecodeZigZag(n))
 		default:
 			return unknownField("meta row", num)
 		}

@@ -63,7 +63,7 @@ func (r *Rebirth) Apply(db *pebble.DB) (StateInfo, error) {
 	seen := append([]byte("quinto restore"), m.StateHash[:]...)
 	seen = binary.BigEndian.AppendUint64(append(seen, r.ClusterID...), uint64(life.Next))
 	m.ClusterID, m.Revision, m.Index, m.Term = r.ClusterID, life.Next, r.Index, r.Term
-	m.StateHash = sha256.Sum256(seen)
+	m.StateHash, m.LifeBegan = sha256.Sum256(seen), life.At
 	b := db.NewBatch()
 	defer func() { _ = b.Close() }() // committed or dropped
 	err = errors.Join(

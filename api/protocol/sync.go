@@ -74,13 +74,14 @@ type Earlier struct {
 }
 
 // HistoryMark returns the Mark of the History of v. It reads nothing.
-func HistoryMark(v *fsm.View) string { return mark(v.ClusterID(), v.Revision()) }
+func HistoryMark(v *fsm.View) string { return mark(v.ClusterID(), v.LifeBegan()) }
 
-// mark names the history in which a cluster gave out r. The id of the cluster is not enough,
-// because a recovery keeps it.
-func mark(cluster string, r fsm.Revision) string {
-	if life := r.Life(); life > 0 {
-		cluster += "/" + strconv.FormatUint(uint64(life), 10)
+// mark names a history by its cluster and the time when its life began. The cluster is not enough,
+// because a recovery keeps its id. Nor are revisions: two survivors can be recovered, one after the
+// other.
+func mark(cluster string, began fsm.Timestamp) string {
+	if began != 0 {
+		cluster += "/" + strconv.FormatInt(int64(began), 10)
 	}
 	sum := sha256.Sum256([]byte(cluster))
 	return hex.EncodeToString(sum[:markBytes])
@@ -96,9 +97,12 @@ func HistoryOf(v *fsm.View) (History, error) {
 	if err != nil {
 		return h, err
 	}
-	for _, l := range slices.Backward(lives[max(0, len(lives)-MaxEarlier):]) {
-		h.Earlier = append(h.Earlier, Earlier{mark(l.From, l.Last), l.Last})
+	var began fsm.Timestamp // of the life that l ends
+	for _, l := range lives {
+		h.Earlier, began = append(h.Earlier, Earlier{mark(l.From, began), l.Last}), l.At
 	}
+	slices.Reverse(h.Earlier)
+	h.Earlier = h.Earlier[:min(len(lives), MaxEarlier)]
 	return h, nil
 }
 

@@ -201,7 +201,7 @@ func TestRetryOfAForgottenKey(t *testing.T) {
 	later := c.retryFromNow() // all keys from then on are known
 	c.do("alice", "PUT "+records+"/a", "")
 	c.want(200, "", "alice", "PUT "+records+"/a", "", "quinto-sync", later)
-	c.node.applyAll(t, []fsm.Txn{{Ops: []fsm.Op{{Type: fsm.OpBeginLife}}}})
+	c.node.recoverAt(t, 1)
 	patch(409, "", retry) // a new history that contains the write
 }
 
@@ -217,12 +217,32 @@ func TestHistoryAfterRestoresAndRecoveries(t *testing.T) {
 		}
 		earlier = append([]string{mark + "=" + r.Get(protocol.RevisionHeader)}, earlier...)
 		if i%3 == 1 { // a recovery keeps the id of the cluster
-			n.applyAll(t, []fsm.Txn{{Ops: []fsm.Op{{Type: fsm.OpBeginLife}}}})
+			n.recoverAt(t, fsm.Timestamp(1+i))
 			continue
 		}
 		n.rewrite(t, func(db *pebble.DB) error {
-			_, err := (&fsm.Rebirth{ClusterID: fmt.Sprint("restored", i), Index: n.machine.Applied(), Term: 1}).Apply(db)
+			_, err := (&fsm.Rebirth{ClusterID: fmt.Sprint("restored", i), Index: n.machine.Applied(), Term: 1, At: fsm.Timestamp(1 + i)}).Apply(db)
 			return err
 		})
+	}
+}
+
+// recoverAt does to the state what the recovery from a lost majority does.
+func (n *loneNode) recoverAt(t *testing.T, now fsm.Timestamp) {
+	t.Helper()
+	n.applyAll(t, []fsm.Txn{{Now: now, Ops: []fsm.Op{{Type: fsm.OpBeginLife}}}})
+}
+
+// Both have the same cluster and give out the same revisions, for other changes.
+func TestTwoRecoveredSurvivorsHaveTwoHistories(t *testing.T) {
+	var marks [2]string
+	for i := range marks {
+		c, n := newClient(t, nil)
+		c.withRecords(0)
+		n.recoverAt(t, fsm.Timestamp(1+i))
+		marks[i] = c.do("alice", "GET /buckets/b", "", "quinto-sync", "1").Get(protocol.HistoryHeader)
+	}
+	if marks[0][:8] == marks[1][:8] || marks[0][8:] != marks[1][8:] {
+		t.Error(marks)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -61,6 +62,7 @@ func TestPointInTime(t *testing.T) {
 	archived(t, data) // wait for the first archive
 	send(t, "PUT", p.url+"buckets/b", "")
 	send(t, "PUT", p.url+"buckets/b/collections/c", "")
+	first := historyOf(t, p.url)
 	type moment struct {
 		revision, time, list string
 	}
@@ -116,6 +118,9 @@ func TestPointInTime(t *testing.T) {
 			if _, list := send(t, "GET", q.url+records+"?_sort=id&_since=0", ""); list != m.list {
 				t.Errorf("%s %s: %s\nwas %s", what, to, list, m.list)
 			}
+			if got := historyOf(t, q.url); !strings.HasSuffix(got, ", "+first+"="+m.revision) || strings.HasPrefix(got, first) {
+				t.Errorf("%s %s: the history is %q after %s", what, to, got, first)
+			}
 			q.end(t)
 			archiving(t, place)
 		}
@@ -136,6 +141,22 @@ func TestPointInTime(t *testing.T) {
 	if _, err := os.Stat(filepath.Join(dir, "none")); err == nil {
 		t.Error("a failed restore left its folder behind")
 	}
+}
+
+// historyOf returns the Quinto-History of a node.
+func historyOf(t *testing.T, url string) string {
+	t.Helper()
+	r, err := http.NewRequest(http.MethodGet, url+"buckets", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.Header.Set("Quinto-Sync", "1")
+	a, err := http.DefaultClient.Do(r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_ = a.Body.Close()
+	return a.Header.Get("Quinto-History")
 }
 
 // bringsBackTheDeleted runs the command that `quinto backup find` suggests for a deleted bucket.

@@ -147,6 +147,7 @@ func TestMembersByCommand(t *testing.T) {
 	}
 	send(t, "PUT", programs[1].url+"buckets/c", "")
 	file := (&site{t: t, program: programs[2]}).attach("a", "before the loss")
+	lost := historyOf(t, programs[1].url)
 	// Of the two remaining nodes, n2 is permanently lost.
 	if _, errs := do(ExitFailure, 1, "recover", "--yes"); !strings.Contains(errs, "stop it first") {
 		t.Error(errs)
@@ -166,6 +167,9 @@ func TestMembersByCommand(t *testing.T) {
 	programs[1] = startProgram(t, args(1)...)
 	if code, body := send(t, "GET", programs[1].url+"buckets", ""); code != 200 || strings.Count(body, `"id"`) != 2 {
 		t.Errorf("%d %s", code, body)
+	}
+	if got := historyOf(t, programs[1].url); !strings.Contains(got, ", "+lost+"=") || strings.HasPrefix(got, lost) {
+		t.Errorf("the history is %q after %s", got, lost)
 	}
 	survivor := &site{t: t, program: programs[1]}
 	survivor.serves(file, "before the loss", survivor.attach("b", "after it"), "after it")
