@@ -1,10 +1,13 @@
-import type { Quinto } from "./types.js";
+import type { Options, Quinto } from "./types.js";
+export { indexedDBStorage, webLocks } from "./browser.js";
+export { memoryLocks, memoryStorage } from "./memory.js";
 export { Refused } from "./refused.js";
+export type * from "./platform.js";
+export type { Page, Query, Write } from "./query.js";
 export type * from "./types.js";
+export type { Operators, Where } from "./where.js";
 /**
- * Connects to a service. One address is enough: the other nodes are found and remembered. `name`
- * names the local copy, and is by default the first address. Call it once for each page.
+ * Connects to a service. One address is enough: the other nodes are found and remembered. Call it
+ * once for each page. It sends nothing until somebody signs in or a list is followed.
  */
-export declare function connect(node: string | string[], options?: {
-    name?: string;
-}): Quinto;
+export declare function connect(node: string | string[], options?: Options): Quinto;

@@ -6,12 +6,21 @@ export declare const QuintoProvider: Provider<Quinto>;
 export declare function useQuinto(): Quinto;
 /** Returns who is signed in. */
 export declare function useUser(): User | null;
-/** Returns a list, and renders again when it changes. `options` need not be memoized. */
-export declare function useCollection<T extends object = Record<string, any>>(path: string, options?: ListOptions<T>): List<T>;
-/** Returns one record of a list. Changes of other records do not render again. */
-export declare function useRecord<T extends object = Record<string, any>>(path: string, id: string, options?: ListOptions<T>): {
+/**
+ * Returns a list, and renders again when it changes. With a `path` of `null` it follows nothing.
+ * `options` need not be memoized.
+ */
+export declare function useCollection<T extends object = Record<string, any>>(path: string | null, options?: ListOptions<T>): List<T>;
+/**
+ * Returns one record, and loads no other, unless the list is encrypted. With a `path` or an `id` of
+ * `null` it follows nothing.
+ */
+export declare function useRecord<T extends object = Record<string, any>>(path: string | null, id: string | null, options?: ListOptions<T>): {
+    /** It is `undefined` while it loads, and if there is no such record. */
     record?: Row<T>;
     state: State;
-    update(fields: Patch<T>): Promise<void>;
+    update(fields: Patch<T>, options?: {
+        ifUnmodified?: number;
+    }): Promise<void>;
     remove(): Promise<void>;
 };

@@ -4,14 +4,18 @@ export declare class Refused extends Error {
     status: number;
     /** Kinto's number of the error, or 0. */
     errno: number;
-    /**
-     * With status 412, `existing` is the record as the server has it. With 401, `needs` says that the
-     * password is right, but not enough.
-     */
     details?: {
-        existing?: unknown;
+        /** With status 412: the record as the server has it. */
+        existing?: any;
+        /** With 401: the password is right, but not enough. */
         needs?: "code" | "second-factor";
+        /** With 409: the edit may have been done, and the server no longer knows. */
+        outcome?: "unknown";
+        /** With 409 from `signOut`: the lists that have edits. */
+        paths?: string[];
     };
+    /** In a transaction: the index of the write that failed. */
+    part?: number;
     /** `body` is an error as the server sends it. */
     constructor(status: number, body?: {
         message?: string;

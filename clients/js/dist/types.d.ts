@@ -1,14 +1,33 @@
+import type { Locks, Storage } from "./platform.js";
+import type { Page, Query, Write } from "./query.js";
 import type { Refused } from "./refused.js";
+import type { Where } from "./where.js";
+/** The options of `connect`. */
+export interface Options {
+    /** Names the local copy. By default it is the first address. */
+    name?: string;
+    /** Where the local copy is kept. By default that is IndexedDB, or without it memory. */
+    storage?: Storage;
+    /** Must be shared by all who share the storage. By default Web Locks, or without them memory. */
+    locks?: Locks;
+    /** Sends all requests, instead of the global function. */
+    fetch?: typeof fetch;
+    /** The ways to hear of changes, in the order in which they are tried. By default all three. */
+    transports?: Transport[];
+}
+/** A WebSocket, Server-Sent Events, or long polling. */
+export type Transport = "websocket" | "events" | "polling";
 /**
  * How a list stands.
  * - `loading`: the local copy is being read.
- * - `cached`: it shows the local copy, and the server has not answered yet.
- * - `live`: changes arrive as they happen.
+ * - `cached`: it shows the local copy. It is still catching up, or nobody has subscribed.
+ * - `live`: it has what the server has, and changes arrive as they happen.
  * - `offline`: no node answers. Edits wait.
  * - `refused`: the user may not read it, or it does not exist.
  * - `signed-out`: it needs a sign-in. Edits wait.
+ * - `storage-full`: the device has no room for it.
  */
-export type State = "loading" | "cached" | "live" | "offline" | "refused" | "signed-out";
+export type State = "loading" | "cached" | "live" | "offline" | "refused" | "signed-out" | "storage-full";
 /** What somebody may do. Who may write may also read and share. */
 export type Right = "read" | "write";
 /** A record. It is `pending` while it has edits that the server has not accepted. */
@@ -44,59 +63,95 @@ export interface Session {
     until: number;
     current: boolean;
 }
-/** The edits of a record that the server has refused. They stay until the user decides. */
+/** An edit that was refused, with later ones that depend on it. It stays until the user decides. */
 export interface Unsent<T> {
+    /** Is different for each. A record can have several, for different fields. */
+    key: string;
+    /** The URI of the list. */
+    path: string;
+    /** The id of the record. */
     id: string;
-    /** The fields that were edited, or `null` for a removal. */
+    /** The fields as they were given; `null` for a removal; `{}` if the keys to read them are locked. */
     data: Partial<T> | null;
     error: Refused;
-    /** Sends them again. After a conflict (412) this overwrites the other version. */
+    /** Sends it again. After a conflict (412) this overwrites the version that `error` shows. */
     retry(): Promise<void>;
-    /** Forgets them, so that the list shows the server's version. */
-    discard(): Promise<void>;
+    /** Forgets it. With `field`, it forgets only that field, and sends the others again. */
+    discard(field?: keyof T & string): Promise<void>;
+}
+/** The field `attachment` of a record. `size` is in bytes. */
+export interface Attachment {
+    filename: string;
+    mimetype: string;
+    size: number;
+    /** For `fileURL`. */
+    location: string;
+    /** The SHA-256 of what the server has. It is missing while the file waits. */
+    hash?: string;
+    /** In an encrypted list, the key of this file. */
+    key?: string;
 }
 /**
  * Encrypts the records of a list; `quinto/crypto` makes one. `uri` is that of the record, with the
- * real id of its bucket. Both functions must work offline: the local copy and the waiting edits are
- * stored sealed, too.
+ * real id of its bucket. `seal` and `open` must work offline: the local copy and the waiting edits
+ * are stored sealed, too.
  */
 export interface Cipher {
     /** Returns the fields to store for `data`, which has neither `id` nor `last_modified`. */
     seal(uri: string, data: object): Promise<object>;
     /** Reverses `seal`. If it rejects, the record is hidden until it or the list's state changes. */
     open(uri: string, stored: object): Promise<object>;
+    /**
+     * Makes sure, by an answer of the last seconds, that `seal` has the newest key, and returns a name
+     * that no other key has. It is called before anything is sent. If it rejects with status 0, 401,
+     * 429 or 5xx, the edits wait. Other errors refuse them.
+     */
+    refresh?(): Promise<string>;
 }
 /** The options of a list. */
 export interface ListOptions<T> {
-    /** Only records with these values. The server filters, unless the list is encrypted. */
-    where?: Partial<Record<keyof T & string, string | number | boolean>>;
+    /** Only records that match. The server filters, unless the list is encrypted. */
+    where?: Where<T>;
     /** Encrypts the records. */
     keys?: Cipher;
 }
 /**
  * The records of a collection. An edit shows at once, is on this device's disk when its promise
- * resolves, and is sent when a node answers. It rejects if nobody has signed in (401) or the disk
- * is full. The functions need no `this`.
+ * resolves, and is sent when a node answers, in the order of all edits of the device. It rejects
+ * if nobody has signed in (401), an id or a value is not valid (400), or the device is full (507).
+ * The functions need no `this`.
  */
 export interface List<T> {
     /** Sorted by id, which is the order of creation unless you choose ids. Do not change them. */
     readonly records: readonly Row<T>[];
     readonly state: State;
+    /** Why the state is `refused` or `storage-full`. */
+    readonly error: Refused | undefined;
     /** How many records of the collection have edits on their way. `unsent` ones do not count. */
     readonly pending: number;
     readonly unsent: readonly Unsent<T>[];
-    /** Calls `changed` at once and at each change. Returns a function that ends this. */
+    /**
+     * Calls `changed` at once and after changes. Returns a function that ends this. A list follows
+     * the server only while it has a subscriber.
+     */
     subscribe(changed: () => void): () => void;
     /** Adds a record and returns its id. If the id is taken, it becomes `unsent` with 412. */
     create(data: T, id?: string): Promise<string>;
-    /** Changes only these fields. `ifUnmodified` is the `last_modified` that it must still have. */
+    /**
+     * Changes only these fields. `ifUnmodified` is a `last_modified`: if anybody but this device has
+     * written the record since, the edit becomes `unsent` with 412.
+     */
     update(id: string, fields: Patch<T>, options?: {
         ifUnmodified?: number;
     }): Promise<void>;
     remove(id: string): Promise<void>;
+    /** Gives a record a file, in place of an earlier one. The server needs `kinto_attachment`. */
+    attach(id: string, file: File): Promise<void>;
+    /** Removes the file of a record. */
+    detach(id: string): Promise<void>;
     /**
      * Calls `found` with the records that the server lost when it was restored from a backup. Each is
-     * offered for 30 days, or until it is written on this device.
+     * offered for 30 days, or until `create(record, record.id)` puts it back, or `remove` is called.
      */
     onRestored(found: (lost: Row<T>[]) => void): () => void;
 }
@@ -156,8 +211,20 @@ export interface Quinto {
     invite(path: string, right: Right | "member", email?: string): Promise<string | null>;
     /** The lists outside the user's own bucket on which the user was given a right. */
     shared(): Promise<Share[]>;
-    /** Returns a list: the same object for the same path, `where` and `keys`. */
-    list<T extends object = Record<string, any>>(path: string, options?: ListOptions<T>): List<T>;
+    /**
+     * Returns a list: the same object for the same path, `where` and `keys`. With `null` it is empty,
+     * stays `loading` and follows nothing. It throws if the path or `where` is not valid (400).
+     */
+    list<T extends object = Record<string, any>>(path: string | null, options?: ListOptions<T>): List<T>;
+    /** Returns the refused edits of all lists, also of those that are closed or were taken away. */
+    unsent(): Promise<Unsent<Record<string, any>>[]>;
+    /** Asks the server for a page of records. It needs the network, and shows no waiting edits. */
+    query<T extends object = Record<string, any>>(path: string, query?: Query<T>): Promise<Page<T>>;
+    /**
+     * Does all writes or none, and returns the records. It needs the network, and does not wait in
+     * the queue. If a write fails, the error is its error, and `part` is its index.
+     */
+    transaction(writes: Write[]): Promise<Row<Record<string, any>>[]>;
     /** Returns the URI of a path, such as "/buckets/family/collections/tasks". */
     uri(path: string): string;
     /**
@@ -167,6 +234,29 @@ export interface Quinto {
     request<T = unknown>(method: string, path: string, body?: unknown, headers?: Record<string, string>): Promise<T>;
     /** Stops all work of this tab. Waiting edits stay on the disk. */
     close(): void;
+    /** For the other entries of this package. It can change with any release. */
+    readonly internal: Internal;
+}
+/** What the other entries of this package need of the core. */
+export interface Internal {
+    /** Returns the JSON value that `keep` has stored under a name, or `undefined`. */
+    recall(name: string): Promise<any>;
+    /** Stores a JSON value on the device. It stays after signing out. `undefined` deletes it. */
+    keep(name: string, value: unknown): Promise<void>;
+    /** Runs `work` while no other tab runs work of this name. */
+    lock<T>(name: string, work: () => Promise<T>): Promise<T>;
+    /**
+     * Names a function that finds the keys for the URI of a list, until the user changes. The queue
+     * then sends the edits of lists that are not open. Call it again when keys have changed: lists
+     * then try the records that they could not read.
+     */
+    useKeys(find: (uri: string) => Promise<Cipher>): void;
+    /** Returns the bytes of a file that waits in the queue, by its `location`. */
+    file(location: string): Promise<Uint8Array<ArrayBuffer> | undefined>;
+    /** The function that sends requests. */
+    fetch: typeof fetch;
+    /** Ends all pauses and connects again, as the browser's event `online` does. */
+    reconnect(): void;
 }
 /** The password. An account with one-time codes needs one of them too, or a recovery code. */
 export type Password = string | {

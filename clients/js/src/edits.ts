@@ -1,26 +1,36 @@
-// What an edit is, and what it does to a record.
-import type { Cipher } from "./types.js";
+// What an edit is, what it does to a record, and which edits depend on each other.
+import { type Fields, isObject } from "./values.js";
 
-export type Fields = Record<string, any>;
-
-export interface Change {
-  /** A whole record, a merge patch, or `null` for a removal. */
-  data: Fields | null;
-  whole?: boolean;
-  /** The `last_modified` that the record must have; 0 if it must not exist. */
+/** What the application has asked for. */
+export interface Intent {
+  kind: "create" | "update" | "remove" | "attach" | "detach";
+  /** A whole record, a merge patch, or for `attach` the field `attachment`. */
+  data?: Fields;
+  /** A `last_modified`, since which nobody else may have written. 0: since its creation. */
   expects?: number;
 }
 
-/** A change on the disk. In an encrypted list, its `data` is sealed. */
-export interface Edit extends Change {
-  /** The clock of the disk when it was stored. */
-  at: number;
-  /** A patch overwrites all that an earlier one of the same shape did. */
-  shape: string;
+/** An edit in the queue. */
+export interface Edit extends Intent {
+  /** Its place in the queue. */
+  key: string;
+  uri: string;
+  id: string;
+  /** The list is encrypted, and so is `data`. */
+  sealed?: boolean;
+  /** The `last_modified` of the version that the edit was made on. It hides later ones. */
+  base?: number;
+  /** For a `create` that puts a lost version back: the `last_modified` of that version. */
+  restores?: number;
+  /** The name of the stored bytes of an `attach`. */
+  file?: string;
+  /** It may have been sent before, not earlier than at this event id. */
+  since?: string;
+  /** It was refused before, so others may be waiting for it. */
+  retried?: boolean;
+  /** Why it was refused: a status, and an error as the server sends it. */
+  error?: [status: number, body?: Fields];
 }
-
-export const isObject = (value: unknown): value is Fields =>
-  !!value && typeof value === "object" && !Array.isArray(value);
 
 /** Applies a merge patch (RFC 7396) to a copy. */
 export function merge(target: unknown, patch: any): any {
@@ -33,39 +43,92 @@ export function merge(target: unknown, patch: any): any {
   return Object.fromEntries(fields);
 }
 
-/** Returns a record after a change. A patch does not bring a deleted record back. */
-export const apply = (record: Fields | null | undefined, { data, whole }: Change): Fields | null =>
-  whole ? data : record && merge(record, data);
-
-/** Returns the names of all fields in a change, without their values. */
-export const shapeOf = (change: Change) =>
-  JSON.stringify(change, (_, value) => (isObject(value) ? value : value !== undefined));
-
-/** Returns one edit that does the same as the first few, as many as possible. */
-export function combine([sum, ...later]: Edit[]): Edit {
-  for (const { data, whole, expects, at } of later) {
-    const before = sum.data;
-    if (!before || !data || whole || (expects && expects !== sum.expects)) break;
-    const nested = Object.keys(data).some((name) => name in before && isObject(data[name]));
-    if (nested && !sum.whole) break;
-    sum = { ...sum, at, data: sum.whole ? merge(before, data) : { ...before, ...data } };
-  }
-  return sum;
+/** Returns a record after an edit. Only `create` brings a missing record into being. */
+export function apply(record: Fields | undefined, { kind, data }: Intent): Fields | undefined {
+  if (kind === "create" || kind === "remove") return data;
+  if (kind === "update") return record && merge(record, data);
+  return record && { ...record, attachment: data?.attachment ?? null };
 }
 
-export const matches = (record: Fields, where: Fields) =>
-  Object.entries(where).every(([name, value]) => record[name] === value);
+export const isFileEdit = ({ kind }: Intent) => kind === "attach" || kind === "detach";
 
-/** Returns the server's version of a record and its edits, decrypted if there are keys. */
-export async function unseal(uri: string, row: Fields | undefined, edits: Edit[], keys?: Cipher) {
-  if (keys) {
-    row &&= await keys.open(uri, row);
-    edits = await Promise.all(
-      edits.map(async (edit) => ({
-        ...edit,
-        data: edit.data && (await keys.open(uri, edit.data)),
-      })),
-    );
+/** Returns the names of all fields in a patch. It overwrites all that one of its shape did. */
+export const shapeOf = (patch: Fields) =>
+  JSON.stringify(patch, (_, value) => (isObject(value) ? value : 0));
+
+const own = (object: unknown, name: string) =>
+  isObject(object) && Object.hasOwn(object, name) ? object[name] : undefined;
+
+/** Whether two patches change the same field, or one changes a field inside the other's. */
+const overlap = (a: unknown, b: unknown): boolean =>
+  b !== undefined &&
+  (!isObject(a) || !isObject(b) || Object.keys(a).some((name) => overlap(a[name], own(b, name))));
+
+/** Returns one patch that does to `target` what two do. */
+function compose(first: unknown, second: unknown, target: unknown): any {
+  if (!isObject(second) || first === undefined) return second;
+  // A patch cannot replace an object by another. So it names all that has to go.
+  const earlier = isObject(first)
+    ? Object.entries(first)
+    : Object.keys(isObject(target) ? target : {}).map((name) => [name, null] as const);
+  const fields = new Map<string, unknown>(earlier);
+  for (const name of Object.keys(second)) {
+    fields.set(name, compose(fields.get(name), second[name], own(target, name)));
   }
-  return [row, edits] as const;
+  return Object.fromEntries(fields);
+}
+
+/** Returns the least of the times that are given. */
+export function oldest(times: (number | undefined)[]) {
+  const given = times.filter((time) => time !== undefined);
+  return given.length ? Math.min(...given) : undefined;
+}
+
+/** What becomes of an edit that depends on refused ones. */
+export interface Sum {
+  /** The refused edits that it takes the place of. */
+  replaces: Edit[];
+  /** What is tried instead of them and the edit. It is missing if they cancel each other out. */
+  edit?: Edit;
+}
+
+/** The status of an edit that waits for a refused one, as in a transaction of the server. */
+export const HELD = 424;
+
+/**
+ * Joins an edit with the refused edits of its record on which it depends, so that the user can
+ * mend a refused value by typing on. Returns nothing if it is independent. All are decrypted, as is
+ * `row`, the server's version.
+ */
+export function join(refused: Edit[], edit: Edit, row?: Fields): Sum | undefined {
+  const whole = refused.find(({ kind }) => kind === "create" || kind === "remove");
+  if (edit.kind === "remove") {
+    // If the record was never this device's, the one on the server is somebody else's.
+    const unborn = whole?.kind === "create" && !whole.restores && !whole.error![1]?.details?.outcome;
+    return unborn ? { replaces: refused } : sum(refused, edit);
+  }
+  if (whole?.kind === "remove" || (whole && isFileEdit(edit))) {
+    const message = "An earlier edit of this record was refused";
+    return { replaces: [], edit: { ...edit, error: [HELD, { errno: 122, message }] } };
+  }
+  if (whole) {
+    const { kind, expects, restores = edit.restores } = whole;
+    const data = apply(whole.data, edit);
+    return { replaces: [whole], edit: { ...edit, kind, data, expects, restores, retried: true } };
+  }
+  if (isFileEdit(edit)) return sum(refused.filter(isFileEdit), edit);
+  if (edit.kind === "create") return;
+  const earlier = refused.filter(({ kind, data }) => kind === "update" && overlap(data, edit.data));
+  const data = [...earlier, edit].reduce((all, { data }) => compose(all, data, row), {});
+  return sum(earlier, { ...edit, data });
+}
+
+/** The oldest condition stays. What the refused edits have hidden, the user has never seen. */
+function sum(replaces: Edit[], edit: Edit): Sum | undefined {
+  if (!replaces[0]) return;
+  const all = [...replaces, edit];
+  const base = oldest(all.map(({ base }) => base));
+  const expects = oldest(all.map(({ expects }) => expects));
+  const hidden = edit.expects === undefined ? [] : replaces.map(({ base }) => base);
+  return { replaces, edit: { ...edit, base, expects: oldest([expects, ...hidden]) } };
 }

@@ -1,53 +1,60 @@
-// The entry `quinto/files`: a file for a record. It needs the network, and `kinto_attachment`.
-import { recordURI } from "./disk.js";
-import { type Quinto, Refused } from "./index.js";
+// The entry `quinto/files`: the files of records. The server needs `kinto_attachment`.
+import { cryptFile, WAITING } from "./attachments.js";
+import { type Attachment, type Cipher, type List, type Quinto, Refused } from "./index.js";
 
-/** The field `attachment` of a record. `size` is in bytes. */
-export interface Attachment {
-  filename: string;
-  location: string;
-  hash: string;
-  mimetype: string;
-  size: number;
+export type { Attachment };
+
+/** An encrypted list needs its keys. */
+export interface FileOptions {
+  keys?: Cipher;
 }
 
-const endpoint = (q: Quinto, path: string, id: string) =>
-  `${recordURI({ uri: q.uri(path), id })}/attachment`;
+type WithFile = { attachment: Attachment };
 
-/** Waits until a new record has reached the server. Else the file would create it first. */
-async function created(q: Quinto, path: string, id: string) {
-  const list = q.list(path, { where: { id } });
+/** Waits for the answer to the last edit of the file of the list's only record. */
+function answered(list: List<WithFile>, id: string, earlier: Set<string>) {
   let stop!: () => void;
-  await new Promise<void>((resolve, reject) => {
+  return new Promise<Attachment>((resolve, reject) => {
     stop = list.subscribe(() => {
-      const [record] = list.records;
-      const unsent = list.unsent.find((edit) => edit.id === id);
-      if (list.state === "loading") return;
-      if (!record || record.last_modified) resolve();
-      else if (unsent) reject(unsent.error);
-      else if (list.state === "signed-out") reject(new Refused(401));
-      else if (!navigator.onLine) reject(new Refused(0, { message: "Files need the network" }));
+      const { state, pending, records, unsent } = list;
+      const [record] = records;
+      const refused = unsent.find(
+        (edit) => edit.id === id && !earlier.has(edit.key) && edit.data?.attachment !== undefined,
+      );
+      const status = state === "offline" ? 0 : 401;
+      if (refused) reject(refused.error);
+      else if (state === "loading") return;
+      else if (!pending || (record && !record.pending)) resolve(record?.attachment);
+      else if (state === "offline" || state === "signed-out") {
+        reject(new Refused(status, { message: "Not sent yet: the edit waits in the queue" }));
+      }
     });
   }).finally(stop);
 }
 
-/** Attaches a file to a record, in place of an earlier one. Files are never encrypted. */
-export async function attach(q: Quinto, path: string, id: string, file: File): Promise<Attachment> {
-  await created(q, path, id);
-  const form = new FormData();
-  form.set("attachment", file);
-  return q.request("POST", endpoint(q, path, id), form);
+async function change(q: Quinto, path: string, id: string, { keys }: FileOptions, file?: File) {
+  const list = q.list<WithFile>(path, { where: { id }, keys });
+  const earlier = new Set((await q.unsent()).map(({ key }) => key));
+  await (file ? list.attach(id, file) : list.detach(id));
+  return answered(list, id, earlier);
 }
 
-/** Removes the file of a record. */
-export async function detach(q: Quinto, path: string, id: string): Promise<void> {
-  await q.request("DELETE", endpoint(q, path, id));
+/**
+ * Does `list.attach`, and waits until the server has the file. If no node answers, it rejects with
+ * status 0, and the file goes on waiting in the queue. If the server refuses the file, it rejects
+ * with that error, and the edit is in `unsent`.
+ */
+export const attach = (q: Quinto, path: string, id: string, file: File, options: FileOptions = {}) =>
+  change(q, path, id, options, file ?? {});
+
+/** Does `list.detach`, and waits as `attach` does. */
+export async function detach(q: Quinto, path: string, id: string, options: FileOptions = {}) {
+  await change(q, path, id, options);
 }
 
 const roots = new WeakMap<Quinto, any>();
 
-/** Returns an address for `<img>` or a link. It works for ten minutes, for everybody who has it. */
-export async function fileURL(q: Quinto, { location }: Attachment): Promise<string> {
+async function signedLink(q: Quinto, location: string) {
   if (location.includes("://")) {
     if (!roots.has(q)) roots.set(q, await q.request("GET", "/"));
     location = location.replace(roots.get(q).capabilities.attachments.base_url, "");
@@ -56,4 +63,39 @@ export async function fileURL(q: Quinto, { location }: Attachment): Promise<stri
   const parts = location.split("/").filter((part) => part && part !== "..");
   const link = `/attachment-links/${parts.map(encodeURIComponent).join("/")}`;
   return (await q.request<{ url: string }>("GET", link)).url;
+}
+
+async function download(q: Quinto, location: string) {
+  const url = await signedLink(q, location);
+  const response = await q.internal.fetch(url).catch(() => Promise.reject(new Refused(0)));
+  if (!response.ok) throw new Refused(response.status);
+  return response.arrayBuffer().catch(() => Promise.reject(new Refused(0)));
+}
+
+/**
+ * Returns a file, decrypted if need be. It rejects with 404 if the file was waiting and has been
+ * sent since: the record has its new location then.
+ */
+export async function readFile(q: Quinto, attachment: Attachment): Promise<File> {
+  const { location, key, filename, mimetype } = attachment;
+  const waits = location.startsWith(WAITING);
+  const stored = await (waits ? q.internal.file(location) : download(q, location));
+  if (!stored) throw new Refused(404, { message: "The file is no longer in the queue" });
+  const bytes = key ? await cryptFile("decrypt", key, stored) : stored;
+  return new File([bytes], filename, { type: mimetype });
+}
+
+/** The types that a browser shows without running scripts. The server has the same rule. */
+const HARMLESS = /^(image\/(png|jpeg|gif|webp)|(audio|video)\/[\w.-]+|text\/plain)$/;
+
+/**
+ * Returns an address for `<img>` or a link. It works for ten minutes, for everybody who has it. A
+ * file that waits or is encrypted gets a `blob:` address: give that to `URL.revokeObjectURL` later.
+ */
+export async function fileURL(q: Quinto, attachment: Attachment): Promise<string> {
+  const { location, key, mimetype } = attachment;
+  if (!key && !location.startsWith(WAITING)) return signedLink(q, location);
+  // A blob has the origin of the page, so HTML or SVG from another member could act as the user.
+  const type = HARMLESS.test(mimetype) ? mimetype : "application/octet-stream";
+  return URL.createObjectURL(new Blob([await readFile(q, attachment)], { type }));
 }

@@ -1,48 +1,69 @@
 // Requests to whichever node answers.
-import type { Head } from "./disk.js";
 import { Refused } from "./refused.js";
-import { backoff, ignore } from "./tasks.js";
+import type { Head } from "./store.js";
+import { backoff, ignore, offline, sleep } from "./tasks.js";
+import { checkID, invalid, randomHex } from "./values.js";
 
 /** How often a request is tried. The pauses add up to about 11 s, which outlasts an election. */
 const TRIES = 8;
 /** How long a node may take to answer, in ms. A large body gets 1 ms more for 10 bytes. */
 export const TIMEOUT = 15_000;
 
-type Fields = Record<string, string>;
+/** The headers of a request. */
+export type HeaderFields = Record<string, string>;
 
-/** An answer, or a part of a batch's. The status is 0 if none came. */
+/** An answer. The status is 0 if none came. */
 export interface Answer {
   status: number;
-  body?: any;
-  headers?: Headers;
+  body: any;
+  headers: Headers;
 }
 
 /** Whether the same request may succeed later. Status 507 with errno 121 is a full quota. */
-export const temporary = ({ status, body }: Answer) =>
+export const temporary = ({ status, body }: Pick<Answer, "status" | "body">) =>
   !status || status === 408 || (status >= 500 && body?.errno !== 121);
 
-/** Returns the URI of a path, as `Quinto.uri` describes it. */
-export function uriOf(path: string, { user }: Head) {
-  if (path[0] === "/") return path;
-  const [name, bucket = "default"] = path.split("/").map(encodeURIComponent).reverse();
-  return `/buckets/${bucket === "default" ? (user?.bucket ?? bucket) : bucket}/collections/${name}`;
+/** Whether it is quinto that says so, and not a proxy, a firewall or a hotel's network. */
+export const isError = ({ body }: Answer) => typeof body?.errno === "number";
+
+/** Returns the error of an answer. For a transaction it is that of the part that failed. */
+export function refusalOf({ status, body }: Answer) {
+  const parts: Answer[] = Array.isArray(body?.responses) ? body.responses : [];
+  const part = parts.findIndex((answer) => answer.status >= 400 && answer.status !== 424);
+  if (part < 0) return new Refused(status, body);
+  return Object.assign(new Refused(parts[part].status, parts[part].body), { part });
+}
+
+const withBucket = (uri: string, from?: string, to?: string) =>
+  uri.replace(/^\/buckets\/([^/?]+)/, (all, id) => (id === from && to ? `/buckets/${to}` : all));
+
+/** Returns the URI of a path, as `Quinto.uri` describes it. Throws `Refused` with status 400. */
+export function uriOf(path: string, { user }: Pick<Head, "user">) {
+  if (typeof path !== "string") throw invalid("The path is not a text");
+  const names = path.replace(/^\//, "").split("/").map(checkID);
+  if (path[0] !== "/") {
+    if (names.length > 2) throw invalid(`${path} is not the path of a list`);
+    path = `/buckets/${names.at(-2) ?? "default"}/collections/${names.at(-1)}`;
+  }
+  return withBucket(path, "default", user?.bucket);
 }
 
 /** Calls the user's own bucket "default", so that the server creates its lists on first use. */
-export const aliased = (uri: string, { user }: Head) =>
-  uri.replace(/^\/buckets\/([^/?]+)/, (all, id) =>
-    id === user?.bucket ? "/buckets/default" : all,
-  );
+export const aliased = (uri: string, { user }: Head) => withBucket(uri, user?.bucket, "default");
 
 export class Http {
   nodes: string[];
+  fetch: typeof fetch;
   #given: string[];
   #turn = 0;
 
-  constructor(addresses: string[]) {
+  constructor(addresses: string[], send?: typeof fetch) {
     this.nodes = this.#given = addresses.map((address) =>
-      new URL(address, location.href).href.replace(/(\/v1)?\/?$/, "/v1"),
+      new URL(address, globalThis.location?.href).href.replace(/(\/v1)?\/?$/, "/v1"),
     );
+    // Without "omit", a 401 opens the browser's own password dialog.
+    this.fetch = (url, init) =>
+      (send ?? fetch)(url, { credentials: "omit", cache: "no-store", ...init });
   }
 
   /** Adds the nodes that the service has named. A token for https must never go to http. */
@@ -60,8 +81,8 @@ export class Http {
     if (node === this.node) this.#turn++;
   }
 
-  /** Sends a request once. */
-  async send(method: string, path: string, content: unknown, fields: Fields): Promise<Answer> {
+  /** Sends a request once. `content` is JSON or a form. */
+  async send(method: string, path: string, content?: unknown, fields: HeaderFields = {}) {
     const { node } = this;
     const form = content instanceof FormData;
     const text = form ? undefined : JSON.stringify(content);
@@ -69,35 +90,38 @@ export class Http {
     // Else the user would keep each record that he has edited when its list is taken from him.
     headers.set("Quinto-Permissions", "inherit");
     for (const [name, value] of Object.entries(fields)) headers.set(name, value);
-    const answer = (await fetch(node + path, {
-      method,
-      headers,
-      body: form ? content : text,
-      credentials: "omit", // else a 401 opens the browser's own password dialog
-      cache: "no-store",
-      signal: form ? null : AbortSignal.timeout(TIMEOUT + (text?.length ?? 0) / 10),
-    })
+    let size = text?.length ?? 0;
+    if (form) content.forEach((part: any) => (size += part.size ?? part.length));
+    const wait = new AbortController();
+    const timer = setTimeout(() => wait.abort(), TIMEOUT + size / 10);
+    const init = { method, headers, body: form ? content : text, signal: wait.signal };
+    const message = `No answer from ${node}`;
+    const answer: Answer = await this.fetch(node + path, init)
       .then(async (response) => {
         const { ok, status, headers } = response;
         // A proxy's error need not be JSON. A success that is not is cut off, or a hotel's page.
         if (!ok) return { status, headers, body: await response.json().catch(ignore) };
         return { status, headers, body: JSON.parse((await response.text()) || "null") };
       })
-      .catch(ignore)) ?? { status: 0, body: { message: `No answer from ${node}` } };
+      .catch(() => ({ status: 0, headers: new Headers(), body: { message } }));
+    clearTimeout(timer);
     if (temporary(answer)) this.failed(node);
     return answer;
   }
 
-  /** Sends a request until it is answered, and returns the body. Rejects with `Refused`. */
-  async request(method: string, path: string, content?: unknown, fields?: Fields) {
-    fields = { "Idempotency-Key": crypto.randomUUID(), ...fields };
+  /** Sends a request until it succeeds. Rejects with `Refused`. */
+  async call(method: string, path: string, content?: unknown, fields?: HeaderFields) {
+    fields = { "Idempotency-Key": randomHex(), ...fields };
     for (let tries = 1; ; tries++) {
       const answer = await this.send(method, path, content, fields);
-      const { status, body } = answer;
-      if (status && status < 300) return body;
-      if (!temporary(answer) || tries === TRIES || !navigator.onLine)
-        throw new Refused(status, body);
-      await new Promise((resolve) => setTimeout(resolve, backoff(tries - 1)));
+      if (answer.status && answer.status < 300) return answer;
+      const error = refusalOf(answer);
+      const again = temporary({ status: error.status, body: error });
+      if (!again || tries === TRIES || offline()) throw error;
+      await sleep(backoff(tries - 1));
     }
   }
+
+  /** The same as `call`, but it returns only the body. */
+  request = async (...request: Parameters<Http["call"]>) => (await this.call(...request)).body;
 }

@@ -1,21 +1,32 @@
 // The entry `quinto`.
-import { uriOf } from "./http.js";
+import { WAITING } from "./attachments.js";
+import { aliased, uriOf } from "./http.js";
 import { LiveList } from "./list.js";
 import { accounts, requester, sharing } from "./people.js";
+import { queries } from "./query.js";
+import { fileOf } from "./queue.js";
 import { Tab } from "./tab.js";
-import type { Cipher, List, Quinto } from "./types.js";
+import { subscribe } from "./tasks.js";
+import type { Internal, List, ListOptions, Options, Quinto } from "./types.js";
+import { allUnsent } from "./unsent.js";
+import { invalid, json } from "./values.js";
+import { filterOf } from "./where.js";
 
+export { indexedDBStorage, webLocks } from "./browser.js";
+export { memoryLocks, memoryStorage } from "./memory.js";
 export { Refused } from "./refused.js";
+export type * from "./platform.js";
+export type { Page, Query, Write } from "./query.js";
 export type * from "./types.js";
+export type { Operators, Where } from "./where.js";
 
 /**
- * Connects to a service. One address is enough: the other nodes are found and remembered. `name`
- * names the local copy, and is by default the first address. Call it once for each page.
+ * Connects to a service. One address is enough: the other nodes are found and remembered. Call it
+ * once for each page. It sends nothing until somebody signs in or a list is followed.
  */
-export function connect(node: string | string[], options?: { name?: string }): Quinto {
-  if (!isSecureContext) throw new Error("quinto needs https or localhost");
-  const tab = new Tab([node].flat(), options?.name);
-  const lists = new Map<Cipher | undefined, Record<string, List<any>>>();
+export function connect(node: string | string[], options: Options = {}): Quinto {
+  const tab = new Tab([node].flat(), options);
+  const uri = (path: string) => uriOf(path, tab.head);
   return {
     get user() {
       return tab.user;
@@ -27,25 +38,65 @@ export function connect(node: string | string[], options?: { name?: string }): Q
       return tab.http.nodes;
     },
     ready: tab.ready,
-    subscribe(changed) {
-      tab.subscribers.add(changed);
-      changed();
-      return () => void tab.subscribers.delete(changed);
-    },
-    list(path, { where = {}, keys } = {}) {
-      if (!lists.has(keys)) lists.set(keys, {});
-      const filter = JSON.stringify(where, Object.keys(where).sort());
-      return (lists.get(keys)![path + filter] ??= new LiveList(
-        tab,
-        path,
-        JSON.parse(filter),
-        keys,
-      ));
-    },
-    uri: (path) => uriOf(path, tab.head),
+    subscribe: (changed) => subscribe(tab.subscribers, changed),
+    list: lists(tab),
+    unsent: () => allUnsent(tab),
+    uri,
     request: requester(tab),
-    close: () => tab.close(),
+    close: tab.close,
+    internal: internal(tab),
     ...accounts(tab),
     ...sharing(tab),
+    ...queries({
+      ready: tab.ready,
+      call: (...request) => tab.call(...request),
+      uri: (path) => aliased(uri(path), tab.head),
+    }),
+  };
+}
+
+/** Returns `Quinto.list`. It forgets lists that nobody holds, as a server makes new ones forever. */
+function lists(tab: Tab) {
+  const byKeys = new WeakMap<object, Map<string, WeakRef<List<any>>>>();
+  let pruneAt = 100;
+  return (path: string | null, { where = {}, keys }: ListOptions<any> = {}): List<any> => {
+    if (path !== null && !/^\/buckets\/[^/]+\/collections\/[^/]+$/.test(uriOf(path, {}))) {
+      throw invalid(`${path} is not the path of a list`);
+    }
+    // Without a path, the values of the filter are often missing, too.
+    if (path === null) where = {};
+    const filter = filterOf(where);
+    const known = byKeys.get(keys ?? tab) ?? new Map<string, WeakRef<List<any>>>();
+    byKeys.set(keys ?? tab, known);
+    const name = JSON.stringify([path, filter.query]);
+    let list = known.get(name)?.deref();
+    if (list) return list;
+    if (known.size > pruneAt) {
+      for (const [name, weak] of known) if (!weak.deref()) known.delete(name);
+      pruneAt = 100 + 2 * known.size;
+    }
+    list = new LiveList(tab, path, json(where, "where"), filter, keys);
+    known.set(name, new WeakRef(list));
+    return list;
+  };
+}
+
+function internal(tab: Tab): Internal {
+  const { store } = tab;
+  const kept = (name: string) => `kept/${encodeURIComponent(name)}`;
+  return {
+    async recall(name) {
+      const text = await store.get(kept(name));
+      return text && JSON.parse(text as string);
+    },
+    keep: (name, value) => store.write((tx) => tx.put(kept(name), JSON.stringify(value))),
+    lock: (name, work) => tab.locks.request(`${tab.name} ${name}`, {}, work),
+    useKeys: (find) => tab.useKeys(find),
+    async file(location) {
+      await tab.editor.flush();
+      return (await store.get(fileOf(tab.head, location.slice(WAITING.length)))) as any;
+    },
+    fetch: tab.http.fetch,
+    reconnect: tab.reconnect,
   };
 }

@@ -1,8 +1,8 @@
 // The entry `quinto/kinto`: keeps kinto.js 17 from losing edits. It replaces some private methods,
 // because only there can a record be checked and written in one transaction.
-import { isObject } from "./edits.js";
 import { ignore, serial } from "./tasks.js";
 import type { Quinto } from "./types.js";
+import { isObject } from "./values.js";
 
 /** A collection of kinto.js. */
 export interface KintoCollection {

@@ -1,246 +1,289 @@
 // A list as the application sees it: the server's rows, with the waiting edits laid over them.
-import { type Entry, type Head, recordURI } from "./disk.js";
-import { apply, type Change, type Fields, matches, merge, shapeOf, unseal } from "./edits.js";
+import { attachmentOf } from "./attachments.js";
+import { Cursor, type News } from "./cursor.js";
+import type { Draft } from "./editor.js";
+import { apply, type Edit, type Intent } from "./edits.js";
 import { uriOf } from "./http.js";
-import { Outbox } from "./outbox.js";
 import { Refused } from "./refused.js";
-import type { Tab } from "./tab.js";
-import { ignore, notify, serial } from "./tasks.js";
-import type { Cipher, List, Row, State, Unsent } from "./types.js";
+import { open, openRow } from "./sealing.js";
+import type { Change, Head } from "./store.js";
+import { nameOf, type Standing } from "./subscription.js";
+import { IDLE, type Reader, type Tab } from "./tab.js";
+import { notify, pacer, serial, subscribe } from "./tasks.js";
+import type { Cipher, List, Row, State } from "./types.js";
+import { unsentOf } from "./unsent.js";
+import { checkID, checkTime, content, type Fields, fieldsOf, invalid, newID, same } from "./values.js";
+import { edited, type Item, type Source, View } from "./view.js";
+import { type Filter, filterOf } from "./where.js";
 
-/** How long records are offered after a restore, in ms. */
-const KEEP_LOST = 30 * 86400_000;
-
-/** What the list shows of an entry. */
-interface Item {
-  record?: Row<Fields> | null;
-  waits?: boolean;
-  unsent?: Unsent<Fields>;
-  lost?: Row<Fields>;
+/** What a list has in memory for one user. */
+interface Contents {
+  /** The head that it began with. */
+  head: Head;
+  view: View;
+  cursor?: Cursor;
+  standing: Standing;
+  error?: Refused;
+  complete?: boolean;
 }
-
-/** A change that shows already, while it is on its way to the disk. */
-type Draft = Change & { id: string; at?: number };
-
-let lastTime = 0;
-let persisting: unknown;
-
-/** Returns an id that sorts after the earlier ones: the time, and 48 random bits. */
-function newID() {
-  lastTime = Math.max(Date.now(), lastTime + 1);
-  return lastTime.toString(36).padStart(9, "0") + crypto.randomUUID().slice(23);
-}
-
-/** Returns a copy as the server will get it, without the fields that are not the application's. */
-const clean = ({ id, last_modified, pending, ...fields }: Fields): Fields =>
-  JSON.parse(JSON.stringify(fields));
 
 export class LiveList implements List<Fields> {
-  records: Row<Fields>[] = [];
-  state: State = "loading";
-  pending = 0;
-  unsent: Unsent<Fields>[] = [];
   #tab: Tab;
-  #path: string;
-  #where: Fields;
+  #path: string | null;
+  #filter: Filter;
+  /** What the server is asked for. It cannot filter what is encrypted. */
+  #asked: { where: Fields; filter: Filter };
   #keys?: Cipher;
-  #items = new Map<string, Item>();
-  #drafts: Draft[] = [];
   #subscribers = new Set<() => void>();
-  /** The head that the items were read with. */
-  #head?: Head;
-  /** A list is followed from the start, until its last subscriber leaves. */
-  #active = true;
-  #stream = "";
-  #wish?: AbortController;
-  #unreadable = false;
+  /** It is missing while the list is not in use. */
+  #contents?: Contents;
+  #usedAt = 0;
+  /** How often the subscribers were to be called in this turn. */
+  #changes = 0;
 
-  constructor(tab: Tab, path: string, where: Fields, keys?: Cipher) {
+  constructor(tab: Tab, path: string | null, where: Fields, filter: Filter, keys?: Cipher) {
     this.#tab = tab;
     this.#path = path;
-    this.#where = where;
+    this.#filter = filter;
+    this.#asked = keys ? { where: {}, filter: filterOf({}) } : { where, filter };
     this.#keys = keys;
-    tab.readers.push(() => this.#active && this.#load());
-    // The leading tab may not have the keys.
-    if (keys) tab.outboxes.push(new Outbox(tab, (head) => uriOf(path, head), keys));
-    this.#load();
+  }
+
+  get records() {
+    return this.#use().view.records;
+  }
+  get pending() {
+    return this.#use().view.pending;
+  }
+  get unsent() {
+    return this.#use().view.unsent;
+  }
+  get state(): State {
+    return this.#use().standing[0];
+  }
+  get error() {
+    return this.#use().error;
   }
 
   subscribe = (changed: () => void) => {
-    const update = () => {
-      this.#active = this.#subscribers.size > 0;
-      this.#load();
-    };
-    // An idle list may still hold the records of an earlier user.
-    if (!this.#active && this.#head?.user?.id !== this.#tab.head.user?.id) {
-      this.#items.clear();
-      this.#head = undefined;
-      this.#show();
-    }
-    this.#subscribers.add(changed);
+    this.#use();
+    const stop = subscribe(this.#subscribers, changed);
+    const update = () => (this.#tab.announce(), this.#refresh());
     update();
-    changed();
-    return () => {
-      this.#subscribers.delete(changed);
-      update();
-    };
+    return () => void (stop(), update());
   };
 
   create = async (data: Fields, id = newID()) => {
-    await this.#edit(id, { data: clean(data), whole: true, expects: 0 });
+    await this.#edit(id, { kind: "create", data: fieldsOf(data, true) });
     return id;
   };
 
-  update = async (id: string, fields: Fields, options?: { ifUnmodified?: number }) =>
-    this.#edit(id, { data: clean(fields), expects: options?.ifUnmodified });
+  update = async (id: string, fields: Fields, options: { ifUnmodified?: number } = {}) => {
+    const { ifUnmodified } = options;
+    let expects = ifUnmodified === undefined ? undefined : checkTime(ifUnmodified);
+    // A record has no `last_modified` until it has been sent.
+    const record = this.#use().view.record(id);
+    if ("ifUnmodified" in options && record && !record.last_modified) expects ??= 0;
+    return this.#edit(id, { kind: "update", data: fieldsOf(fields, false), expects });
+  };
 
-  remove = (id: string) => this.#edit(id, { data: null });
+  remove = async (id: string) => this.#edit(id, { kind: "remove" });
+
+  attach = async (id: string, file: File) => {
+    if (!file?.arrayBuffer || !file.name) throw invalid("The file is not a File with a name");
+    const attachment = attachmentOf(file, !!this.#keys);
+    return this.#edit(id, { kind: "attach", data: { attachment } }, file);
+  };
+
+  detach = async (id: string) => this.#edit(id, { kind: "detach" });
 
   onRestored = (found: (lost: Row<Fields>[]) => void) => {
     const told = new Set<string>();
     return this.subscribe(() => {
-      const lost = [...this.#items.values()].flatMap((item) => item.lost ?? []);
+      const { view, complete } = this.#use();
+      const offers = [...view.special.values()].flatMap(({ offer }) => offer ?? []);
+      // A record that is being put back is not offered again.
+      const lost = complete ? offers.filter(({ id }) => !view.isRewritten(id)) : [];
       const before = told.size;
-      for (const { id, last_modified } of lost) told.add(id + last_modified);
+      for (const { id, last_modified } of lost) told.add(`${id} ${last_modified}`);
       if (told.size > before) found(lost);
     });
   };
 
-  async #edit(id: string, change: Change) {
-    const draft: Draft = { ...change, id };
-    const stored = this.#tab.lastEdit.then(async () => {
-      const { head } = this.#tab;
-      const uri = uriOf(this.#path, head);
-      const keys = this.#keys;
-      const shape = shapeOf(change);
-      let { data } = change;
-      if (data && keys) data = await keys.seal(recordURI({ uri, id }), data);
-      await this.#alter(head, id, (entry, at) => {
-        const supersedes = !data || (change.whole && entry.error);
-        const kept = entry.edits.filter((old) => !supersedes && (old.whole || old.shape !== shape));
-        entry.edits = [...kept, { ...change, data, shape, at }];
-        entry.lane = keys ? uri : "";
-        entry.lost = undefined;
-        draft.at = at;
-      });
-    });
-    this.#tab.lastEdit = stored.catch(() => (draft.at = 0));
+  async #edit(id: string, intent: Intent, file?: Blob) {
+    if (this.#path === null) throw invalid("The list has no path");
+    const draft: Draft = { ...intent, id: checkID(id) };
+    const stored = this.#tab.editor.add({ draft, uriOf: this.#uri, keys: this.#keys, file });
     // At once, or an input field that shows the record would drop letters.
-    this.#drafts.push(draft);
-    this.#show();
-    persisting ??= navigator.storage?.persist?.().catch(ignore);
-    await stored.finally(this.#load);
+    this.#use().view.addDraft(draft);
+    this.#notify();
+    await stored.catch((error) => ((draft.stored = 0), Promise.reject(error))).finally(this.#refresh);
   }
 
-  /** Changes an entry of the user in `head`. Parked edits get another chance. */
-  #alter(head: Head, id: string, change: (entry: Entry, clock: number) => void) {
-    return this.#tab.disk.write(async (tx) => {
-      if (!head.user || head.user.id !== tx.head.user?.id) {
-        throw new Refused(401, { message: "Sign in first" });
-      }
-      const entry = await tx.entry(uriOf(this.#path, head), id);
-      change(entry, tx.head.clock);
-      tx.save({ ...entry, error: undefined });
+  #uri = (head: Head) => uriOf(this.#path!, head);
+
+  /** Calls the subscribers at once. For further changes in this turn they are called only once. */
+  #notify() {
+    if (this.#changes++) return;
+    queueMicrotask(() => {
+      const more = this.#changes > 1;
+      this.#changes = 0;
+      if (more) notify(this.#subscribers);
     });
+    notify(this.#subscribers);
   }
 
-  /** Reads what has changed on the disk. */
-  #load = serial(async () => {
-    const { states, disk } = this.#tab; // before the rows, which are stored before "live" is told
-    const [head, anew, entries] = await disk.read(async ({ head, since }) => {
-      const old = this.#head;
-      const anew = !old || old.token !== head.token || old.user?.id !== head.user?.id;
-      return [head, anew, await since(uriOf(this.#path, head), anew ? 0 : old.clock)] as const;
-    });
-    const items = await Promise.all(entries.map((entry) => this.#item(entry, head)));
-    if (anew) this.#items.clear();
-    for (const [i, item] of items.entries()) {
-      const shows = item.record && matches(item.record, this.#where);
-      if (shows || item.waits || item.unsent || item.lost) this.#items.set(entries[i].id, item);
-      else this.#items.delete(entries[i].id);
-    }
-    this.#head = head;
-    const drafts = this.#drafts;
-    this.#drafts = drafts.filter(({ at = Infinity }) => at > head.clock);
+  /** Returns the contents. They are never those of another user, not even for a moment. */
+  #use(): Contents {
+    const { head, readers } = this.#tab;
+    const known = this.#contents;
+    this.#usedAt = Date.now();
+    // Until the store has been read, nobody knows whose the list is.
+    if (known && !known.head.clock && !known.cursor) known.head = head;
+    if (known && known.head.user?.id === head.user?.id) return known;
+    this.#contents = { head, view: new View(this.#filter), standing: ["loading"] };
+    if (this.#path !== null) readers.add(this.#reader);
+    this.#refresh();
+    return this.#contents;
+  }
 
-    const signedOut = !head.token && (head.user || !this.#path.includes("/"));
-    const stream = JSON.stringify([uriOf(this.#path, head), this.#keys ? {} : this.#where]);
-    this.#want(signedOut || !this.#active || this.#tab.closed ? "" : stream);
-    const before = this.state;
-    const told = this.#active && !anew ? (states[stream] ?? states[""]) : undefined;
-    this.state = signedOut ? "signed-out" : (told ?? "cached");
-    if (anew) this.#load();
-    if (this.#unreadable && this.state !== before) {
-      // A missing key may be within reach now.
-      this.#unreadable = false;
-      this.#head = { ...head, clock: 0 };
-      this.#load();
+  #reader: Reader = {
+    refresh: () => this.#refresh(),
+    changed: (changes: Change[]) => {
+      const [before, usedAt] = [this.#contents, this.#usedAt];
+      this.#use().cursor?.changed(changes);
+      this.#usedAt = usedAt;
+      if (this.#contents !== before) this.#notify();
+      this.#refresh();
+    },
+    unlocked: () => {
+      this.#retryUnreadable();
+      this.#refresh();
+    },
+    tick: () => {
+      const { cursor, view } = this.#contents!;
+      if (!cursor) this.#refresh(); // the storage has failed
+      const idle = !this.#subscribers.size && !view.hasDrafts && Date.now() - this.#usedAt > IDLE;
+      if (!idle) return cursor?.table;
+      this.#tab.readers.delete(this.#reader);
+      this.#contents = undefined;
+    },
+    want: () => {
+      const { head } = this.#tab;
+      if (!this.#subscribers.size || this.#needsSignIn(head)) return;
+      const [uri, { where, filter }] = [this.#uri(head), this.#asked];
+      return [nameOf(uri, filter.query), [uri, where]];
+    },
+  };
+
+  #needsSignIn = (head: Head) =>
+    !head.token && !!(head.user || this.#uri(head).startsWith("/buckets/default/"));
+
+  /** Returns how the list stands, and the query of the stream that is live for it. */
+  #standing(head: Head): [Standing, string?] {
+    if (this.#needsSignIn(head)) return [["signed-out"]];
+    const { standings } = this.#tab;
+    const { query } = this.#asked.filter;
+    const [own, whole] = [query, ""].map((query) => standings[nameOf(this.#uri(head), query)]);
+    if (!this.#subscribers.size) return [["cached"]];
+    if (whole?.[0] === "live") return [whole, ""];
+    if (own?.[0] === "live") return [own, query];
+    return [own ?? (whole?.[0] !== "storage-full" ? whole : undefined) ?? standings[""] ?? ["cached"]];
+  }
+
+  #retryUnreadable() {
+    const { view, cursor } = this.#contents ?? {};
+    for (const [id, item] of view?.special ?? []) {
+      if (!item.unreadable) continue;
+      item.row = item.edits = item.lost = undefined;
+      cursor?.touch(id);
     }
-    if (anew || entries[0] || drafts.length > this.#drafts.length) this.#show();
-    else if (this.state !== before) notify(this.#subscribers);
+  }
+
+  /** Brings the view up to date with the store, in one step. */
+  #refresh: () => Promise<void> = serial(async () => {
+    const { ready, store } = this.#tab;
+    await ready;
+    if (!this.#contents || this.#path === null) return;
+    let contents!: Contents;
+    let standing!: Standing;
+    const news = await store.read((state): News | undefined => {
+      if (!this.#contents) return;
+      const usedAt = this.#usedAt;
+      const { head, view } = (contents = this.#use());
+      this.#usedAt = usedAt;
+      const { where, filter } = this.#asked;
+      const only = typeof where.id === "string" ? where.id : undefined;
+      const cursor = contents.cursor ?? new Cursor(head, this.#uri(head), filter, only);
+      if (this.#keys && head.user) this.#tab.useKeys(this.#keys, this.#uri(head));
+      let live;
+      [standing, live] = this.#standing(state.head);
+      if (standing[0] !== contents.standing[0]) this.#retryUnreadable();
+      const news = cursor.read(state, live, view.items);
+      contents.cursor = cursor;
+      return news;
+    });
+    if (!news) return;
+    const items: Item[] = [];
+    const pace = pacer();
+    for (const [id, source] of news.sources) {
+      const simple = !this.#keys && !source.edits && !source.lost;
+      const { row } = source;
+      items.push(simple ? { row, record: row as Row<Fields> } : await this.#item(contents, id, source));
+      if (items.length % 100 === 0) await pace();
+    }
+    if (contents === this.#contents) this.#show(contents, news, items, standing);
   });
 
-  #want(stream: string) {
-    if (stream === this.#stream) return;
-    this.#stream = stream;
-    this.#wish?.abort();
-    if (stream) this.#tab.want(stream, (this.#wish = new AbortController()).signal);
+  #show(contents: Contents, { sources, clock, complete }: News, items: Item[], told: Standing) {
+    const { view } = contents;
+    for (const [i, item] of items.entries()) view.set(sources[i][0], item);
+    const dropped = view.dropDrafts(clock);
+    // A list that cannot read its records is not live.
+    const locked = [...view.special.values()]
+      .map(({ unreadable }) => unreadable)
+      .find((error) => error?.status === 403 || error?.status === 409);
+    const standing: Standing = locked ? ["refused", locked.status, locked] : told;
+    const [state, status, body] = standing;
+    const other = state !== contents.standing[0] || status !== contents.standing[1];
+    if (other) {
+      const failed = state === "refused" || state === "storage-full";
+      Object.assign(contents, { standing, error: failed ? new Refused(status!, body) : undefined });
+    }
+    const completes = complete && !contents.complete;
+    contents.complete = complete;
+    if (items[0] || dropped || other || completes) this.#notify();
   }
 
-  async #item(entry: Entry, head: Head): Promise<Item> {
-    const { id, error, lost } = entry;
-    const open = (row?: Fields, edits = entry.edits) =>
-      unseal(recordURI(entry), row, edits, this.#keys).catch(() => {
-        this.#unreadable = true;
-        return [];
-      });
-    const named = (fields: Fields, row?: Fields) => ({
-      ...fields,
-      id,
-      last_modified: row?.last_modified,
-    });
-    const [row] = await open(entry.row, []);
-    const [, edits = []] = await open();
-    const fields = edits.reduce(apply, row);
-    const item: Item = {
-      record: fields && named(edits[0] ? { ...fields, pending: true } : fields, entry.row),
-      waits: entry.edits[0] && !error,
+  async #item({ head }: Contents, id: string, source: Source): Promise<Item> {
+    const item: Item = { ...source };
+    const keys = this.#keys;
+    const place = { uri: this.#uri(head), id };
+    const failed = (error: any = {}) => void (item.unreadable = error);
+    const opened = async <T extends Pick<Edit, "kind" | "data">>(edits: T[]) => {
+      const all = edits.map(async (edit) => ({
+        ...edit,
+        data: edit.data && (await open(place, edit.data, keys)),
+      }));
+      return (await Promise.all(all).catch(failed)) ?? [];
     };
-    if (error) {
-      // If the user has edited the record since, the decision is out of date.
-      const decide = (decision: (edits: Entry["edits"]) => Entry["edits"]) => () =>
-        this.#alter(head, id, (now) => now.error && (now.edits = decision(now.edits))).then(
-          this.#load,
-        );
-      const force = error[0] === 412 && { expects: undefined };
-      item.unsent = {
-        id,
-        data: edits.map(({ data }) => data).reduce<Fields | null>(merge, {}),
-        error: new Refused(...error),
-        retry: decide((edits) => edits.map((edit) => ({ ...edit, ...force }))),
-        discard: decide(() => []),
-      };
+    const { edits = [], lost } = source;
+    const row = source.row && (await openRow(place, source.row, keys).catch(failed));
+    const own = await opened(edits.filter(({ sealed }) => !sealed === !keys));
+    item.record = own.reduce((record, edit) => edited(record, id, edit), row as Item["record"]);
+    const refused = edits.filter(({ error }) => error);
+    if (refused[0]) {
+      item.unsent = await Promise.all(refused.map((edit) => unsentOf(this.#tab, head, edit, keys)));
     }
-    if (lost && Date.now() - lost[1] < KEEP_LOST) {
-      const [old] = await open(lost[0], []);
-      if (old && matches(old, this.#where)) item.lost = named(old, lost[0]);
+    const version = lost && (await openRow(place, lost.row, keys).catch(failed));
+    if (version) {
+      // An edit that has only failed because the record is missing belongs to it, too.
+      const waiting = own.filter(({ kind, error }) => kind === "update" && (error?.[0] ?? 404) === 404);
+      const done = (await opened(lost.later)).reduce(apply, version)!;
+      const offer = waiting.reduce(apply, done) as Row<Fields>;
+      const kept = row && same(content(row), content(done));
+      if (!kept && this.#filter.matches(offer)) item.offer = offer;
     }
     return item;
-  }
-
-  #show() {
-    const all = new Map(this.#items);
-    for (const draft of this.#drafts) {
-      const { id } = draft;
-      const fields = apply(all.get(id)?.record, draft);
-      all.set(id, { record: fields && { ...fields, id, pending: true }, waits: true });
-    }
-    const items = [...all.values()];
-    this.records = items
-      .flatMap(({ record }) => (record && matches(record, this.#where) ? record : []))
-      .sort((a, b) => (a.id < b.id ? -1 : 1));
-    this.pending = items.filter((item) => item.waits).length;
-    this.unsent = items.flatMap((item) => item.unsent ?? []);
-    notify(this.#subscribers);
   }
 }

@@ -1,178 +1,288 @@
-// Sends edits. A batch is stored with its Idempotency-Key before it leaves, and is sent unchanged
-// until it is answered. So it is done once, whichever tabs send it and however often.
+// Sends the queue, one batch at a time. Each step ends with a write to the store, and each write
+// leads to the next step, so any tab can go on where another has stopped.
+import { SEALED_FILE } from "./attachments.js";
 import { bearer } from "./credentials.js";
-import { type Entry, type Head, recordURI, type Transaction } from "./disk.js";
-import { apply, combine, unseal } from "./edits.js";
-import { aliased, type Answer, temporary } from "./http.js";
+import { type Edit, isFileEdit } from "./edits.js";
+import { aliased, type Answer, type HeaderFields, isError, refusalOf, temporary } from "./http.js";
+import { pack, refuse, type Step } from "./packing.js";
+import { batchesOf, editsOf, fileOf, nextTurn, type Outcome, recordOf } from "./queue.js";
+import { settle, type Turn, unchanged } from "./queue.js";
 import { Refused } from "./refused.js";
+import { type Batch, type Context, judge } from "./requests.js";
+import type { Head } from "./store.js";
 import type { Tab } from "./tab.js";
-import { backoff, serial } from "./tasks.js";
+import { backoff, serial, type Timer } from "./tasks.js";
 import type { Cipher } from "./types.js";
 
 /** The default of the server's `batch_max_requests`. */
 const BATCH = 25;
+/** For how many ms news from the server shows that it can be reached. It has heartbeats. */
+const FRESH = 20_000;
+/** For how many ms it is believed that a list is not encrypted. The server checks it, too. */
+const BELIEVE_PLAIN = 60_000;
 /**
- * Just below the default of `quinto.limit_body_bytes`. The server hangs up on a larger request, and
- * a browser that is still sending then sees no 413. Such a batch would block the queue forever.
+ * A batch is given up after this many tries in which other requests got through. An answer, such as
+ * a firewall's 403, counts three times as much as none.
  */
-const BATCH_BYTES = 4_000_000;
+const SUSPICION = 9;
+/** The longest pause that a `Retry-After` can ask for, in ms. */
+const MAX_PAUSE = 60_000;
 
-/** The request for one record. */
-interface Part {
-  uri: string;
-  id: string;
-  request: object;
-  /** The `at` of the last edit that it contains, and of the last one that the record had. */
-  through: number;
-  newest: number;
-  expects?: number;
-  removes: boolean;
-  /** It replaces an encrypted record, and is made again if another write came first. */
-  rewrites: boolean;
+/** Ends a step. It is tried again after a pause. */
+class Later {
+  constructor(readonly answer?: Partial<Answer>) {}
 }
 
-/** The key changes at each step. By it a tab notices that another one was faster. */
-interface Batch {
-  key?: string;
-  parts?: Part[];
-}
+const mustWait = (answer: Pick<Answer, "status" | "body">) =>
+  temporary(answer) || answer.status === 429 || answer.status === 401;
 
-async function prepare(entry: Entry, head: Head, keys?: Cipher): Promise<Part> {
-  const { uri, id } = entry;
-  const path = recordURI(entry);
-  const patches = entry.edits[0].data && !entry.edits[0].whole;
-  const [row, edits] = await unseal(path, patches ? entry.row : undefined, entry.edits, keys);
-  const edit = combine(edits);
-  const { data, whole, expects, at } = edit;
-  const rewrites = !!(keys && patches && !expects);
-  // No record has the time 1, so the answer to that brings the version that is unknown here.
-  const condition = rewrites ? (entry.row?.last_modified ?? 1) : expects;
-  const method = !data ? "DELETE" : whole || keys ? "PUT" : "PATCH";
-  const headers: Record<string, string> = {};
-  if (method === "PATCH") headers["Content-Type"] = "application/merge-patch+json";
-  if (condition) headers["If-Match"] = `"${condition}"`;
-  if (condition === 0) headers["If-None-Match"] = "*";
-  const body = data && { data: keys ? await keys.seal(path, apply(row ?? {}, edit)!) : data };
-  const request = { method, path: aliased(path, head), headers, body: body ?? undefined };
-  const newest = edits.at(-1)!.at;
-  return { uri, id, request, through: at, newest, expects, removes: !data, rewrites };
-}
+const revisionOf = ({ headers }: Answer) => ({
+  revision: Number(headers.get("Quinto-Revision")),
+  history: headers.get("Quinto-History"),
+});
 
-/** Stores the answer to a part. Edits that are neither done nor parked will be sent again. */
-async function settle(tx: Transaction, part: Part, { status, body }: Answer, revision: number) {
-  const entry = await tx.entry(part.uri, part.id);
-  const done = status < 300 || (status === 404 && part.removes);
-  const row = done ? (part.removes ? undefined : body.data) : body?.details?.existing;
-  const outdated = status === 412 && part.rewrites && (row || entry.row);
-  if ((done || outdated) && revision >= Math.max(entry.revision, entry.floor ?? 0)) {
-    Object.assign(entry, { row, revision });
-  }
-  if (done) {
-    entry.edits = entry.edits.filter((edit) => edit.at > part.through);
-    // Who goes on typing must not be in conflict with his own earlier letters.
-    for (const edit of entry.edits) {
-      if (part.expects && edit.expects === part.expects) edit.expects = row.last_modified;
-    }
-  } else if (!outdated && entry.edits.at(-1)?.at === part.newest) {
-    entry.error = [status, body];
-  }
-  tx.save(entry);
-}
-
-const mustWait = (answer: Answer) => temporary(answer) || answer.status === 429;
-
-/** Sends the edits of all plain lists, or with `keys` those of one encrypted list. */
 export class Outbox {
   #tab: Tab;
-  #lane: (head: Head) => string;
-  #keys?: Cipher;
   #size = BATCH;
+  /** Up to the edit with this key, batches stay as small as they are. */
+  #smallUntil = "";
   #failures = 0;
-  #pause?: number;
+  #pause?: Timer;
+  /** The newest event of the server that is known, and when it was heard of. */
+  #newest?: [id: string, at: number];
+  /** When lists were last found to be plain. */
+  #plain = new Map<string, number>();
+  /** The key of the batch that this tab has just made, until it is sent. */
+  #untried?: string;
+  #suspicion: [key: string, amount: number] = ["", 0];
 
-  constructor(tab: Tab, lane: (head: Head) => string, keys?: Cipher) {
+  constructor(tab: Tab) {
     this.#tab = tab;
-    this.#lane = lane;
-    this.#keys = keys;
   }
 
   /** Ends the pause after a failure. */
   resume = () => {
     clearTimeout(this.#pause);
-    this.#pause = 0;
+    this.#pause = undefined;
     this.step();
   };
 
-  /** Stores a batch, or sends the stored one. Each write to the disk leads to the next step. */
-  step = serial(async () => {
-    const tab = this.#tab;
-    if (this.#pause || tab.closed || !(this.#keys || tab.leads)) return;
-    const [head, lane, batch, entries] = await tab.disk.read(async (tx) => {
-      const lane = this.#lane(tx.head);
-      const batch: Batch = (await tx.get(0, lane)) ?? {};
-      return [tx.head, lane, batch, await tx.waiting(this.#size, lane)] as const;
-    });
-    if (!head.token) return;
-    if (!batch.parts && !entries[0]) return (this.#size = BATCH);
-    const work = await (batch.parts ? this.#send(batch, head) : this.#pack(entries, head));
-    if (!work) return;
-    return tab.disk.write(async (tx) => {
-      const now: Batch = (await tx.get(0, lane)) ?? {};
-      if (tx.head.token === head.token && now.key === batch.key) {
-        tx.put({ key: crypto.randomUUID(), parts: await work(tx) }, 0, lane);
-      }
-    });
-  });
-
-  /** Makes the parts of a batch. Edits that are too large, or cannot be encrypted, are parked. */
-  async #pack(entries: Entry[], head: Head) {
-    let parts: Part[] | undefined;
-    const failed: [Entry, Partial<Refused>][] = [];
-    let total = 0;
-    for (const entry of entries) {
-      try {
-        const part = await prepare(entry, head, this.#keys);
-        const bytes = new TextEncoder().encode(JSON.stringify(part.request)).length;
-        if (bytes > BATCH_BYTES) throw new Refused(413, { message: "The record is too large" });
-        if ((total += bytes) > BATCH_BYTES) break;
-        (parts ??= []).push(part);
-      } catch (error) {
-        failed.push([entry, error as Error]);
-      }
-    }
-    return async (tx: Transaction) => {
-      for (const [{ uri, id }, { status = 0, message }] of failed) {
-        tx.save({ ...(await tx.entry(uri, id)), error: [status, { message }] });
-      }
-      return parts;
-    };
+  /** Notes an event of the server. */
+  saw(id: string) {
+    const [revision, mark] = id.split(/\W/);
+    const [known, knownMark] = this.#newest?.[0].split("-") ?? [];
+    const newest = mark === knownMark ? Math.max(+revision, +known) : revision;
+    this.#newest = [`${newest}-${mark}`, Date.now()];
   }
 
-  /** Sends a batch once. It returns how to store the answer, or nothing if it must go again. */
-  async #send({ key, parts = [] }: Batch, { token }: Head) {
-    const requests = parts.map((part) => part.request);
-    const headers = { ...bearer(token), "Idempotency-Key": key! };
-    const whole = await this.#tab.http.send("POST", "/batch", { requests }, headers);
-    const answers: Answer[] = whole.body?.responses ?? [whole];
-    const signedOut = answers.some(({ status }) => status === 401);
-    // The page of a proxy or of a hotel's network says nothing about the edits.
-    const genuine = whole.body?.responses || whole.body?.errno || whole.status === 413;
-    const unanswered = !genuine || mustWait(whole);
-    if (signedOut) this.#tab.renew();
-    if (signedOut || unanswered || answers.some(mustWait)) {
-      const asked = Number(whole.headers?.get("Retry-After")) * 1000;
-      this.#pause = setTimeout(this.resume, asked || backoff(this.#failures++));
-      if (signedOut || unanswered) return;
-    } else {
-      this.#failures = 0;
-    }
-    return async (tx: Transaction) => {
-      // Refused as a whole, perhaps for its size: smaller batches find the edit that is to blame.
-      if (answers.length < parts.length) return void (this.#size = parts.length >> 1);
-      const revision = Number(whole.headers?.get("Quinto-Revision"));
-      for (const [i, answer] of answers.entries()) {
-        if (!mustWait(answer)) await settle(tx, parts[i], answer, revision);
+  /** Stores a batch, or sends the stored one. */
+  step = serial(async () => {
+    const tab = this.#tab;
+    if (this.#pause || tab.closed || !tab.head.token) return;
+    try {
+      const turn = await tab.store.read((state) => nextTurn(state, this.#size, tab.sender));
+      if (!turn?.head.token) return;
+      if (turn.due[0]?.edit.key > this.#smallUntil && this.#size < BATCH) {
+        this.#size = BATCH;
+        return void this.step();
       }
-    };
+      await (turn.batch ? this.#send(turn, turn.batch) : this.#pack(turn));
+    } catch (error) {
+      const answer = error instanceof Later ? error.answer : void console.error(error);
+      if (answer?.status === 401) tab.renew();
+      const asked = Math.min(Number(answer?.headers?.get("Retry-After")) * 1000, MAX_PAUSE);
+      this.#newest = undefined;
+      if (!tab.closed) this.#pause = setTimeout(this.resume, asked || backoff(this.#failures));
+      this.#failures++;
+    }
+  });
+
+  /** Writes, unless the user or the batch has changed since the turn was read. */
+  #store({ head, group, batch }: Turn, step: Step) {
+    return this.#tab.store.write((tx) => {
+      if (tx.head.id !== head.id || tx.head.user?.id !== head.user?.id) return;
+      const batches = tx.table<Batch>(batchesOf(head));
+      if (batches.get(group)?.key !== batch?.key) return;
+      batches.set(group, undefined);
+      step(tx);
+      return batches.get(group)?.key;
+    });
+  }
+
+  async #ask(head: Head, method: string, path: string, body?: unknown, fields?: HeaderFields) {
+    const headers = { ...bearer(head.token), "Quinto-Sync": "1", ...fields };
+    const answer = await this.#tab.http.send(method, path, body, headers);
+    const { revision, history } = revisionOf(answer);
+    if (revision && history) this.saw(`${revision}-${history}`);
+    return answer;
+  }
+
+  /** Returns the newest keys of a group, or why there are none. */
+  async #keys(group: string): Promise<{ keys?: Cipher; sealedWith?: string; error?: Refused }> {
+    try {
+      const keys = group ? await this.#tab.keysOf(group) : undefined;
+      return { keys, sealedWith: await keys?.refresh?.() };
+    } catch (error: any) {
+      if (error.status !== undefined && mustWait(error)) throw new Later({ status: error.status });
+      return { error };
+    }
+  }
+
+  async #pack(turn: Turn) {
+    const { due } = turn;
+    const { error, ...keys } = await this.#keys(turn.group);
+    const encrypted = await this.#lookAhead(turn);
+    const facts = { ...keys, since: this.#newest?.[0], isEncrypted: encrypted.has.bind(encrypted) };
+    const step = error ? refuse(due[0].edit, error) : await pack(turn, facts);
+    const read = due.flatMap(({ edit, refused }) => [edit, ...refused]);
+    const key = await this.#store(turn, (tx) => unchanged(tx, read) && step(tx));
+    if (!due[0].edit.since) this.#untried = key;
+    this.step();
+  }
+
+  /**
+   * Makes sure that a node answers, since an edit that has been tried can no longer be changed.
+   * Returns the lists that turn out to be encrypted, for which no plain text may leave.
+   */
+  async #lookAhead({ head, group, due }: Turn) {
+    const isOld = (at = 0, ms: number) => Math.abs(Date.now() - at) > ms;
+    const uris = [...new Set(due.map(({ edit }) => edit.uri))].filter(
+      (uri) => !group && isOld(this.#plain.get(uri), BELIEVE_PLAIN),
+    );
+    const encrypted = new Set<string>();
+    if (!uris[0] && !isOld(this.#newest?.[1], FRESH)) return encrypted;
+    const paths = uris[0] ? uris.map((uri) => aliased(uri, head)) : ["/"];
+    const requests = paths.map((path) => ({ method: "GET", path }));
+    const answer = await this.#ask(head, "POST", "/batch", { requests });
+    const parts: Answer[] | undefined = answer.body?.responses;
+    if (!parts && (mustWait(answer) || !isError(answer))) throw new Later(answer);
+    if (!parts && uris[1]) {
+      this.#shrink(due.at(-1)!.edit, uris.length >> 1);
+      throw new Later();
+    }
+    for (const [i, uri] of uris.entries()) {
+      if (parts?.[i].body?.data?.quinto?.encrypted) encrypted.add(uri);
+      else this.#plain.set(uri, Date.now());
+    }
+    return encrypted;
+  }
+
+  #shrink(last: Edit, size: number) {
+    this.#size = size;
+    if (last.key > this.#smallUntil) this.#smallUntil = last.key;
+  }
+
+  async #send(turn: Turn, batch: Batch) {
+    const { head } = turn;
+    const edits = await this.#tab.store.read(({ table }) =>
+      batch.parts.map(({ key }) => table<Edit>(editsOf(head)).get(key)!),
+    );
+    if (!edits[0]) return; // the user has signed out
+    const { keys, sealedWith } = await this.#keys(turn.group);
+    // A member may have been removed, who has the key of this batch.
+    if (sealedWith !== batch.sealedWith && !(await this.#arrived(head, batch))) {
+      return this.#unpack(turn, edits);
+    }
+    const whole = await this.#post(head, batch, edits[0]);
+    const parts: Answer[] | undefined = whole.body?.responses;
+    const succeeded = whole.status === 204 || (whole.status < 300 && whole.body?.location);
+    const single = isFileEdit(edits[0]) && (succeeded || isError(whole));
+    if (whole.status === 500 || !(parts?.length === edits.length || single || isError(whole))) {
+      return this.#suspect(turn, edits, whole);
+    }
+    if (!parts && mustWait(whole)) throw new Later(whole);
+    if (!parts && !single) return this.#refuseAll(turn, edits, whole);
+
+    const failed = whole.headers.get("Quinto-Failed-Request");
+    const get = (edit: Edit) => this.#get(head, edit);
+    const context: Context = { ...revisionOf(whole), undone: !!failed, keys, get };
+    const answers = parts?.map((part) => ({ ...part, headers: new Headers(part.headers) }));
+    const signedOut = answers?.find(({ body }) => body?.errno === 104);
+    if (signedOut) throw new Later(signedOut);
+    const outcomes: Outcome[] = [];
+    for (const [i, answer] of (answers ?? [whole]).entries()) {
+      if (failed && +failed !== i) continue; // it was not done, and goes again
+      outcomes.push(await judge(edits[i], batch.parts[i], answer, context));
+    }
+    await this.#store(turn, (tx) => settle(tx, outcomes));
+    this.#failures = 0;
+  }
+
+  /** Sends a batch once. A file travels alone, and not as a batch. */
+  async #post(head: Head, { key, parts, transaction, since }: Batch, first: Edit) {
+    const fields: HeaderFields = { "Idempotency-Key": key };
+    if (key !== this.#untried && since) fields["Quinto-Sync"] = `retry=${since}`;
+    this.#untried = undefined;
+    if (!isFileEdit(first)) {
+      const requests = parts.map(({ request }) => request);
+      return this.#ask(head, "POST", "/batch", { requests, transaction }, fields);
+    }
+    const { method, path, headers, body } = parts[0].request;
+    const form = first.file ? new FormData() : undefined;
+    if (form) {
+      const bytes = await this.#tab.store.get(fileOf(head, first.file!));
+      if (bytes === undefined) throw new Later(); // another tab was faster
+      const { filename = SEALED_FILE, mimetype } = first.sealed ? {} : first.data!.attachment;
+      if (body) form.set("data", JSON.stringify(body.data));
+      form.set("attachment", new Blob([bytes], { type: mimetype }), filename);
+    }
+    return this.#ask(head, method, path, form, { ...headers, ...fields });
+  }
+
+  async #get(head: Head, edit: Edit) {
+    const answer = await this.#ask(head, "GET", aliased(recordOf(edit), head));
+    const row = answer.status === 200 ? answer.body?.data : undefined;
+    if (row || (answer.status === 404 && isError(answer))) return { row, ...revisionOf(answer) };
+    if (mustWait(answer)) throw new Later(answer);
+  }
+
+  /** Asks whether a batch has been done, by using its key for a request that changes nothing. */
+  async #arrived(head: Head, { key }: Batch) {
+    const body = { requests: [{ method: "GET", path: "/" }] };
+    const answer = await this.#ask(head, "POST", "/batch", body, { "Idempotency-Key": key });
+    const used = answer.status === 400 && isError(answer);
+    if (!used && !answer.body?.responses) {
+      this.#suspicion = ["", 0];
+      throw new Later(answer);
+    }
+    return used;
+  }
+
+  /**
+   * Deals with an answer that is not quinto's. A dead network or a hotel's page says nothing about
+   * the edits. But if other requests get through each time, a firewall dislikes their content.
+   */
+  async #suspect(turn: Turn, edits: Edit[], answer: Answer) {
+    const { key } = turn.batch!;
+    const arrived = await this.#arrived(turn.head, turn.batch!);
+    const before = this.#suspicion[0] === key ? this.#suspicion[1] : 0;
+    this.#suspicion = [key, before + (mustWait(answer) ? 1 : 3)];
+    if (this.#suspicion[1] < SUSPICION) throw new Later(answer);
+    this.#failures = 0;
+    if (!arrived) return this.#refuseAll(turn, edits, answer, 1);
+    const body = { errno: 122, message: "The edit has arrived, but its answer does not" };
+    return this.#refuseAll(turn, edits, { ...answer, status: 409, body });
+  }
+
+  /** Deals with the refusal of a whole batch. Smaller ones find the edit that is to blame. */
+  #refuseAll(turn: Turn, edits: Edit[], answer: Answer, size = edits.length >> 1) {
+    // The server has done the batch, and cannot give its answer again.
+    const unknown = answer.status === 409 && answer.body?.errno === 122;
+    if (edits[1] && !unknown) {
+      this.#shrink(edits.at(-1)!, size);
+      return this.#unpack(turn, edits);
+    }
+    const { status, errno, message, details } = refusalOf(answer);
+    const body = { errno, message, details: unknown ? { outcome: "unknown" } : details };
+    const outcomes = edits.map((edit): Outcome => ({ edit, error: [status, body] }));
+    return this.#store(turn, (tx) => settle(tx, outcomes));
+  }
+
+  /** Forgets a batch, but not that its edits may have been sent. */
+  #unpack(turn: Turn, edits: Edit[]) {
+    const { since } = turn.batch!;
+    return this.#store(turn, (tx) => {
+      for (const edit of edits) tx.table(editsOf(tx.head)).set(edit.key, { ...edit, since });
+    });
   }
 }

@@ -1,6 +1,7 @@
 // The entry `quinto/passkeys`. If the user cancels, the browser rejects with a `NotAllowedError`.
 import type { Password, Quinto, User } from "./index.js";
 import { arrived, prove } from "./proof.js";
+import { segment } from "./values.js";
 
 /** A passkey of the user. Times are milliseconds since 1970. */
 export interface Passkey {
@@ -41,5 +42,5 @@ export const passkeys = async (q: Quinto): Promise<Passkey[]> =>
 
 /** Makes the server forget a passkey. */
 export async function removePasskey(q: Quinto, id: string): Promise<void> {
-  await q.request("DELETE", `/passkeys/${id}`);
+  await q.request("DELETE", `/passkeys/${segment(id)}`);
 }

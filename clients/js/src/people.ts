@@ -1,29 +1,25 @@
 // Signing in and out, and sharing.
 import { basic, bearer } from "./credentials.js";
-import { aliased, uriOf } from "./http.js";
+import type { Edit } from "./edits.js";
+import { type HeaderFields, uriOf } from "./http.js";
+import { editsOf } from "./queue.js";
 import { Refused } from "./refused.js";
+import { tableOf } from "./store.js";
 import type { Tab } from "./tab.js";
 import { ignore } from "./tasks.js";
 import type { Quinto, User } from "./types.js";
+import { segment } from "./values.js";
 
-type Fields = Record<string, string>;
-
-const account = (name: string) => `/accounts/${encodeURIComponent(name)}`;
+const account = (name: string) => `/accounts/${segment(name)}`;
 
 /** Returns `Quinto.request`. */
 export const requester =
-  (tab: Tab) => async (method: string, path: string, body?: unknown, headers?: Fields) => {
-    await tab.ready;
-    const { head, http } = tab;
-    headers = { ...bearer(head.token), ...headers };
-    return http.request(method, aliased(path, head), body, headers).catch((error) => {
-      if (error.status === 401) tab.renew();
-      throw error;
-    });
-  };
+  (tab: Tab) =>
+  async (...request: Parameters<Tab["call"]>) =>
+    (await tab.call(...request)).body;
 
 /** Opens a session, and returns its token. */
-async function newToken(tab: Tab, credentials?: Fields, data = {}): Promise<string> {
+async function newToken(tab: Tab, credentials?: HeaderFields, data = {}): Promise<string> {
   // The server keeps no token, so its answer to a repeated request has none.
   for (let tries = 0; tries < 3; tries++) {
     const { token } = (await requester(tab)("POST", "/sessions", { data }, credentials)).data;
@@ -40,9 +36,27 @@ async function adopt(tab: Tab, token: string) {
   const { id, bucket } = root.user;
   const email = root.capabilities.people && (await get("/people/me")).data.email;
   const user: User = { id, bucket, name: id.replace(/.*?:/, ""), email };
-  await tab.disk.write(({ head }) => Object.assign(head, { user, token, renewed: Date.now() }));
-  await tab.look();
+  await tab.editor.flush();
+  await tab.store.write(({ head }) => Object.assign(head, { user, token, renewed: Date.now() }));
   return user;
+}
+
+/** Deletes the user's data on this device, and returns the token that it had. */
+async function forget(tab: Tab, discard?: boolean) {
+  await tab.editor.flush();
+  return tab.store.write((tx) => {
+    const { head } = tx;
+    const edits = discard ? [] : tx.table<Edit>(editsOf(head)).all();
+    const paths = [...new Set(edits.map(([, { uri }]) => uri))];
+    if (paths[0]) {
+      const message = `Some edits are not sent yet, in ${paths.join(", ")}`;
+      throw new Refused(409, { message, details: { paths } });
+    }
+    const { token } = head;
+    tx.erase(tableOf(head));
+    head.user = head.token = undefined;
+    return token;
+  });
 }
 
 export function accounts(tab: Tab) {
@@ -63,20 +77,12 @@ export function accounts(tab: Tab) {
     },
     async signOut({ everywhere, discard } = {}) {
       if (everywhere) await request("DELETE", "/sessions");
-      await tab.lastEdit;
-      const token = await tab.disk.write(async ({ head, waiting, erase }) => {
-        if (!discard && (await waiting(1))[0]) {
-          throw new Refused(409, { message: "Some edits are not sent yet" });
-        }
-        const { token } = head;
-        head.user = head.token = undefined;
-        erase();
-        return token;
-      });
-      await tab.look();
+      const token = await forget(tab, discard);
+      if (!token) return;
       await http.request("DELETE", "/sessions/current", undefined, bearer(token)).catch(ignore);
     },
-    resetPassword: (name) => http.request("POST", `${account(name)}/reset-password`).then(ignore),
+    resetPassword: async (name) =>
+      void (await http.request("POST", `${account(name)}/reset-password`)),
     async finish(hash, password = "") {
       // Anybody can write a link, so no part of it may lead to another path.
       const [, purpose, name, key] = /#quinto=(\w+):(\w[\w+@.'-]*):([\w-]+)$/.exec(hash) ?? [];
@@ -107,8 +113,8 @@ export function accounts(tab: Tab) {
       return "invited";
     },
     sessions: async () => (await request("GET", "/sessions")).data,
-    endSession: (id) => request("DELETE", `/sessions/${id}`).then(tab.renew),
-    apiKey(name, shares, until, proof = "") {
+    endSession: async (id) => request("DELETE", `/sessions/${segment(id)}`).then(tab.renew),
+    async apiKey(name, shares, until, proof = "") {
       const { password, code } = typeof proof === "string" ? { password: proof, code: "" } : proof;
       const grants = shares.map(({ path, right }) => ({ uri: uriOf(path, tab.head), right }));
       const credentials = password ? basic(tab.head.user!.name, password) : {};
@@ -142,7 +148,7 @@ export function sharing(tab: Tab) {
       await request("GET", uriOf(path, tab.head)); // creates a list of one's own
       const body = { data: { uri: uriOf(path, tab.head), right, email: email || undefined } };
       const { url } = (await request("POST", "/invitations", body)).data;
-      return email ? null : new URL(new URL(url).hash, location.href).href;
+      return email ? null : new URL(new URL(url).hash, globalThis.location?.href ?? url).href;
     },
     async shared() {
       const { data } = await request("GET", "/permissions?resource_name=collection");

@@ -1,5 +1,7 @@
-// The entry `quinto/react`.
-import { createContext, type Provider, useContext, useSyncExternalStore } from "react";
+"use client";
+// The entry `quinto/react`. On a server, and while a page is hydrated, nobody is signed in and each
+// list is empty and `loading`. The hooks do not read a list there, because that would load it.
+import { createContext, type Provider, useContext, useMemo, useSyncExternalStore } from "react";
 import type { List, ListOptions, Patch, Quinto, Row, State, User } from "./types.js";
 
 const Context = createContext<Quinto>(null!);
@@ -17,37 +19,73 @@ export function useQuinto(): Quinto {
 /** Returns who is signed in. */
 export function useUser(): User | null {
   const q = useQuinto();
-  return useSyncExternalStore(q.subscribe, () => q.user);
+  return useSyncExternalStore(
+    q.subscribe,
+    () => q.user,
+    () => null,
+  );
 }
 
-/** Returns a list, and renders again when it changes. `options` need not be memoized. */
+/** The members of a list that change, as they are on a server. */
+const onServer = { records: [], state: "loading", error: undefined, pending: 0, unsent: [] } as const;
+
+/** Returns a member of a list, and renders again when it changes. */
+function useMember<T, Name extends keyof typeof onServer>(list: List<T>, name: Name) {
+  return useSyncExternalStore(
+    list.subscribe,
+    () => list[name],
+    () => (onServer as unknown as List<T>)[name],
+  );
+}
+
+/**
+ * Returns a list, and renders again when it changes. With a `path` of `null` it follows nothing.
+ * `options` need not be memoized.
+ */
 export function useCollection<T extends object = Record<string, any>>(
-  path: string,
+  path: string | null,
   options?: ListOptions<T>,
 ): List<T> {
   const list = useQuinto().list(path, options);
-  // `pending` and `unsent` only change together with `records`.
-  const records = useSyncExternalStore(list.subscribe, () => list.records);
-  const state = useSyncExternalStore(list.subscribe, () => list.state);
-  return { ...list, records, state };
+  const records = useMember(list, "records");
+  const state = useMember(list, "state");
+  const error = useMember(list, "error");
+  const pending = useMember(list, "pending");
+  const unsent = useMember(list, "unsent");
+  return useMemo(() => {
+    const { subscribe, create, update, remove, attach, detach, onRestored } = list;
+    const functions = { subscribe, create, update, remove, attach, detach, onRestored };
+    return { records, state, error, pending, unsent, ...functions };
+  }, [list, records, state, error, pending, unsent]);
 }
 
-/** Returns one record of a list. Changes of other records do not render again. */
+/**
+ * Returns one record, and loads no other, unless the list is encrypted. With a `path` or an `id` of
+ * `null` it follows nothing.
+ */
 export function useRecord<T extends object = Record<string, any>>(
-  path: string,
-  id: string,
+  path: string | null,
+  id: string | null,
   options?: ListOptions<T>,
 ): {
+  /** It is `undefined` while it loads, and if there is no such record. */
   record?: Row<T>;
   state: State;
-  update(fields: Patch<T>): Promise<void>;
+  update(fields: Patch<T>, options?: { ifUnmodified?: number }): Promise<void>;
   remove(): Promise<void>;
 } {
-  const list = useQuinto().list(path, options);
-  return {
-    record: useSyncExternalStore(list.subscribe, () => list.records.find((row) => row.id === id)),
-    state: useSyncExternalStore(list.subscribe, () => list.state),
-    update: (fields) => list.update(id, fields),
-    remove: () => list.remove(id),
-  };
+  const q = useQuinto();
+  const one = { ...options, where: { ...options?.where, id } } as ListOptions<T>;
+  const list = path === null || id === null ? q.list<T>(null) : q.list(path, one);
+  const record = useMember(list, "records")[0];
+  const state = useMember(list, "state");
+  const edits = useMemo(
+    () => ({
+      update: (fields: Patch<T>, options?: { ifUnmodified?: number }) =>
+        list.update(id!, fields, options),
+      remove: () => list.remove(id!),
+    }),
+    [list, id],
+  );
+  return { record, state, ...edits };
 }

@@ -1,191 +1,279 @@
-// The work that tabs share. The one that holds a Web Lock leads: it has the socket, and sends the
-// edits. That only saves work. Nothing is lost or doubled if two tabs believe that they lead.
+// One connection of an application: it wires the store, the queue, the streams and the other tabs.
+import { indexedDBStorage, webLocks } from "./browser.js";
 import { bearer } from "./credentials.js";
-import { type Disk, type Head, openDisk } from "./disk.js";
-import { Http } from "./http.js";
+import { Editor } from "./editor.js";
+import { Follower } from "./follower.js";
+import { aliased, type HeaderFields, Http, isError } from "./http.js";
+import { memoryLocks, memoryStorage } from "./memory.js";
 import { Outbox } from "./outbox.js";
-import { Socket } from "./socket.js";
-import { backoff, hold, ignore, notify, serial } from "./tasks.js";
-import type { State, User } from "./types.js";
+import { type Member, Peers, type Status } from "./peers.js";
+import type { Locks, Storage } from "./platform.js";
+import { editsOf, type Sender } from "./queue.js";
+import { Refused } from "./refused.js";
+import { collectionsOf } from "./replica.js";
+import { type Change, sessionOf, Store } from "./store.js";
+import { nameOf } from "./subscription.js";
+import { ignore, notify, offline, serial } from "./tasks.js";
+import type { Cipher, Options, Transport, User } from "./types.js";
+import { invalid } from "./values.js";
+import { filterOf } from "./where.js";
 
-/** Each tab asks the leader once a second. After this many questions in vain it takes over. */
-const PATIENCE = 5;
-/** A tab does that at most once in this many seconds, or busy tabs would take turns forever. */
-const STEAL_EVERY = 30;
 /** How often the session is renewed and the nodes are looked up, in ms. */
 const RENEW_EVERY = 3600_000;
+/** After how many ms without use a list and its table leave memory. */
+export const IDLE = 60_000;
+/** The server's limit of streams on one connection. */
+const STREAMS_PER_CONNECTION = 100;
+/** A browser has six connections to a host, and requests need some of them. */
+const MAX_CONNECTIONS = 4;
+const TRANSPORTS: Transport[] = ["websocket", "events", "polling"];
 
-/** The states of streams by their names. "" stands for all others. */
-type States = Record<string, State | undefined>;
+/** A list that is in use. */
+export interface Reader {
+  /** Is called at once when the store has changed, or with nothing when the standings have. */
+  changed(changes: Change[]): void;
+  /** Resolves when it shows what the store has now. */
+  refresh(): Promise<void>;
+  /** Some records that could not be decrypted may be readable now. */
+  unlocked(): void;
+  /** Is called once a second. Returns the table that it needs, if it is still in use. */
+  tick(): string | undefined;
+  /** Returns the stream that it needs. */
+  want(): [name: string, Status["wants"][string]] | undefined;
+}
 
-export class Tab {
-  disk: Disk;
+const locksOf = new WeakMap<Storage, Locks>();
+
+function platformOf(name: string, { storage, locks }: Options): [Storage, Locks] {
+  if (!storage && globalThis.indexedDB) {
+    if (!locks && !globalThis.navigator?.locks) throw new Error("quinto needs https or localhost");
+    return [indexedDBStorage(name), locks ?? webLocks()];
+  }
+  storage ??= memoryStorage();
+  if (!locksOf.has(storage)) locksOf.set(storage, memoryLocks());
+  return [storage, locks ?? locksOf.get(storage)!];
+}
+
+export class Tab implements Member {
+  name: string;
   http: Http;
-  head: Head = { clock: -1 };
+  locks: Locks;
+  store: Store;
+  transports: Transport[];
+  outbox = new Outbox(this);
+  editor = new Editor(this);
   user: User | null = null;
-  states: States = {};
-  leads = false;
+  /** How the streams stand. The store is never behind what this says. */
+  standings: NonNullable<Status["standings"]> = {};
   closed = false;
   ready: Promise<void>;
-  /** Edits reach the disk in the order in which they were made. */
-  lastEdit: Promise<unknown>;
   /** Called when the user changes. */
   subscribers = new Set<() => void>();
-  /** Called when the disk or the states change. */
-  readers: (() => unknown)[] = [];
-  outboxes = [new Outbox(this, () => "")];
-  #name: string;
-  #channel: BroadcastChannel;
-  #timer: number;
-  #claim?: AbortController;
-  #socket?: Socket;
-  #unanswered = 0;
-  #sinceSteal = STEAL_EVERY;
-  #failures = 0;
-  #notBefore = 0;
+  readers = new Set<Reader>();
+  #peers: Peers;
+  #followers: Follower[] = [];
+  #timer: ReturnType<typeof setInterval>;
+  #session = "";
+  #owner?: string;
+  #keys = new Map<string, Cipher>();
+  #findKeys?: (uri: string) => Promise<Cipher>;
   #nextChores = 0;
 
-  constructor(nodes: string[], name?: string) {
-    this.http = new Http(nodes);
-    this.#name = `quinto:${name ?? this.http.node}`;
-    this.disk = openDisk(this.#name, () => this.#tell("written"));
-    this.#channel = new BroadcastChannel(this.#name);
-    this.#channel.onmessage = ({ data }) => this.#hear(data);
+  constructor(nodes: string[], options: Options) {
+    const { transports = TRANSPORTS } = options;
+    this.transports = transports.filter((name) => name !== "websocket" || globalThis.WebSocket);
+    if (!this.transports[0] || transports.some((name) => !TRANSPORTS.includes(name))) {
+      throw invalid(`Choose transports that work here from: ${TRANSPORTS.join(", ")}`);
+    }
+    this.http = new Http(nodes, options.fetch);
+    this.name = `quinto:${options.name ?? this.http.node}`;
+    const [storage, locks] = platformOf(this.name, options);
+    this.locks = locks;
+    this.store = new Store(storage, locks, this.name, (...news) => this.#changed(...news));
+    this.#peers = new Peers(locks, this.name, this);
     this.#timer = setInterval(() => this.#tick(), 1000);
-    for (const event of ["online", "offline"]) addEventListener(event, this.#reconnect);
-    this.ready = this.lastEdit = this.look();
-    this.ready.then(() => this.#lead());
+    (this.#timer as any).unref?.(); // a script ends when it has nothing to send or to follow
+    this.#listen("addEventListener");
+    this.ready = this.store.sync().catch(console.error);
+    this.ready.then(() => this.#peers.lead());
   }
 
-  close() {
+  get head() {
+    return this.store.head;
+  }
+
+  close = () => {
     this.closed = true;
     clearInterval(this.#timer);
-    for (const event of ["online", "offline"]) removeEventListener(event, this.#reconnect);
-    this.#channel.close();
-    this.#lead();
-    notify(this.readers);
-  }
+    this.#listen("removeEventListener");
+    this.#peers.close();
+  };
 
-  /** Asks the leader to follow a stream. The wish is a shared lock, so it ends with its tab. */
-  want(stream: string, signal: AbortSignal) {
-    hold(this.#name + stream, { mode: "shared" }, signal, () => this.#tell("ask"));
-  }
-
-  /** Reads the head, and starts the work that follows from a change. */
-  look = serial(async () => {
-    const before = this.head;
-    const head = await this.disk.read((tx) => tx.head);
-    if (head.clock === before.clock) return;
-    this.head = head;
-    this.http.learn(head.nodes);
-    notify(this.readers);
-    if (head.token !== before.token) {
-      this.user = head.token ? head.user! : null;
-      this.states = {};
-      this.#reconnect();
-      notify(this.subscribers);
-    }
-    for (const outbox of this.outboxes) outbox.step();
-  });
-
-  /** Renews the session. Only a 401 for this request ends it: a stream's node may lag. */
-  renew = serial(async () => {
-    const { token } = this.head;
-    if (!token) return;
-    const { status } = await this.http.send("PATCH", "/sessions/current", {}, bearer(token));
-    await this.disk.write(({ head }) => {
-      if (head.token !== token) return;
-      if (status === 401) head.token = undefined;
-      if (status === 200) head.renewed = Date.now();
-    });
-  });
-
-  /** In the leader: follows the streams that any tab wants, and tells all how they stand. */
-  follow = serial(async () => {
-    const { held } = await navigator.locks.query();
-    if (!this.leads) return;
-    const wishes = held!.filter(({ name }) => name!.startsWith(`${this.#name}[`));
-    const wanted = new Set(wishes.map(({ name }) => name!.slice(this.#name.length)));
-    if (wanted.size && performance.now() > this.#notBefore) {
-      this.#socket ??= new Socket(this, this.head, () => {
-        if (this.#socket?.answered) this.#failures = 0;
-        this.#socket = undefined;
-        this.#notBefore = performance.now() + backoff(this.#failures++);
-        this.follow();
-      });
-    }
-    const offline = !navigator.onLine || (this.#failures && !this.#socket?.answered);
-    const states: States = { "": offline ? "offline" : "cached" };
-    for (const { name, state } of this.#socket?.streams.values() ?? []) states[name] = state;
-    this.#tell(states);
-    await this.#socket?.follow(wanted);
-  });
-
-  #tell(message: "written" | "ask" | States) {
-    if (this.closed) return;
-    this.#channel.postMessage(message);
-    this.#hear(message);
-  }
-
-  #hear(message: "written" | "ask" | States) {
-    if (message === "written") {
-      this.look();
-    } else if (message === "ask") {
-      // Timers of a hidden leader run once a minute, but messages arrive at once.
-      if (this.leads) this.follow();
-    } else {
-      this.#unanswered = 0;
-      if (JSON.stringify(message) === JSON.stringify(this.states)) return;
-      this.states = message;
-      notify(this.readers);
-    }
-  }
-
-  #tick() {
-    this.look(); // a tab may have died between its commit and its message
-    this.#tell("ask");
-    for (const outbox of this.outboxes) outbox.step();
-    this.#sinceSteal++;
-    if (this.leads) return this.#chores();
-    // A frozen tab keeps its lock.
-    const silent = ++this.#unanswered > PATIENCE;
-    if (silent && this.#sinceSteal > STEAL_EVERY && !globalThis.document?.hidden) {
-      this.#sinceSteal = 0;
-      this.#lead(true);
-    }
-  }
-
-  /** Gives up the lead, and unless the tab is closed asks for it again. */
-  #lead(steal = false) {
-    this.#claim?.abort();
-    this.leads = false;
-    this.#unanswered = 0;
-    this.#reconnect();
-    if (this.closed) return;
-    const { signal } = (this.#claim = new AbortController());
-    hold(this.#name, steal ? { steal } : { signal }, signal, () => {
-      this.leads = true;
-      this.#chores();
-      this.#reconnect();
-    }).catch((error) => error.name === "AbortError" && !signal.aborted && this.#lead());
+  #listen(how: "addEventListener" | "removeEventListener") {
+    for (const event of ["online", "offline"]) globalThis[how]?.(event, this.reconnect);
   }
 
   /** Starts over without any pause, because the network, the user or the leader has changed. */
-  #reconnect = () => {
-    this.#socket?.close();
-    this.#socket = undefined;
-    this.#failures = this.#notBefore = 0;
-    this.follow();
-    for (const outbox of this.outboxes) outbox.resume();
+  reconnect = () => {
+    for (const follower of this.#followers.splice(0)) follower.close();
+    this.outbox.resume();
+    this.announce();
   };
 
+  led = this.reconnect;
+  written = serial(() => this.store.sync());
+
+  heard() {
+    this.announce();
+    this.outbox.step();
+  }
+
+  #changed(changes: Change[], own: boolean) {
+    const { head } = this;
+    if (own) this.#peers.wrote();
+    this.http.learn(head.nodes);
+    const before = this.user;
+    const other = sessionOf(head) !== this.#session;
+    if (other) {
+      if (head.user?.id !== this.#owner) this.#keys.clear();
+      if (head.user?.id !== this.#owner) this.#findKeys = undefined;
+      [this.#session, this.#owner] = [sessionOf(head), head.user?.id];
+      this.user = head.token ? head.user! : null;
+      this.standings = {};
+      this.reconnect();
+    }
+    for (const reader of [...this.readers]) reader.changed(changes);
+    if (other && (before || this.user)) notify(this.subscribers);
+    this.outbox.step();
+  }
+
+  #tick() {
+    this.written(); // a tab may have died between its commit and its message
+    this.#peers.tick();
+    const needed = [...this.readers].flatMap((reader) => reader.tick() ?? []);
+    this.store.evict(IDLE, [...needed, editsOf(this.head), collectionsOf(this.head)]);
+    this.#chores();
+  }
+
+  status(): Status {
+    const standings = this.#peers.leads ? this.#ownStandings() : undefined;
+    const unlocked = this.#findKeys ? [""] : [...this.#keys.keys()];
+    const wants = [...this.readers].map((reader) => reader.want()).filter((want) => !!want);
+    return { session: sessionOf(this.head), wants: Object.fromEntries(wants), unlocked, standings };
+  }
+
+  #ownStandings() {
+    const standings: Tab["standings"] = { "": [offline() ? "offline" : "cached"] };
+    for (const { subscriptions, failures } of this.#followers) {
+      for (const [name, { standing }] of subscriptions) {
+        standings[name] = standing ?? (failures || offline() ? ["offline"] : ["cached"]);
+      }
+    }
+    return standings;
+  }
+
+  /** Follows what is wanted if this tab leads, and brings all tabs up to date about that. */
+  announce = serial(async () => {
+    const session = sessionOf(this.head);
+    const others = this.#peers.others(session);
+    if (this.#peers.leads) await this.#follow([this.status(), ...others]);
+    this.#peers.speak();
+    const told = others.find((status) => status.standings)?.standings ?? {};
+    const standings = this.#peers.leads ? this.#ownStandings() : told;
+    if (JSON.stringify(standings) === JSON.stringify(this.standings)) return;
+    if (standings === told) await this.store.sync(); // the rows are stored before "live" is told
+    if (session !== sessionOf(this.head)) return;
+    this.standings = standings;
+    for (const reader of [...this.readers]) reader.changed([]);
+  });
+
+  /** Whether a stream of this name is being followed. */
+  follows = (name: string) => this.#followers.some(({ subscriptions }) => subscriptions.has(name));
+
+  async #follow(tabs: Status[]) {
+    const wants = new Map(tabs.flatMap((tab) => Object.entries(tab.wants)));
+    // The first write gives the local copy its id, and so starts all streams over.
+    if (wants.size && !this.head.id) return this.store.write(ignore);
+    const standings = this.#ownStandings();
+    for (const [name, [uri]] of [...wants]) {
+      // The whole list has all that a filter of it could bring.
+      const whole = nameOf(uri, "");
+      const state = standings[whole]?.[0];
+      const covers = state === "live" || (state !== "storage-full" && !standings[name]);
+      if (name !== whole && wants.has(whole) && covers) wants.delete(name);
+    }
+    for (const follower of this.#followers) {
+      for (const name of follower.subscriptions.keys()) if (!wants.has(name)) follower.remove(name);
+      if (!follower.subscriptions.size) follower.close();
+    }
+    const followers = (this.#followers = this.#followers.filter((f) => f.subscriptions.size));
+    for (const [name, [uri, where]] of wants) {
+      if (this.follows(name)) continue;
+      const free = followers.find((f) => f.subscriptions.size < STREAMS_PER_CONNECTION);
+      if (!free && followers.length < MAX_CONNECTIONS) followers.push(new Follower(this));
+      (free ?? followers.at(-1)!).add(name, uri, filterOf(where));
+    }
+    this.#chores();
+  }
+
+  /** Notes the keys of a list, or how to find those of all lists. */
+  useKeys(keys: Cipher | ((uri: string) => Promise<Cipher>), uri?: string) {
+    if (typeof keys === "function") {
+      this.#findKeys = keys;
+      for (const reader of [...this.readers]) reader.unlocked();
+    } else if (this.#keys.get(uri!) !== keys) this.#keys.set(uri!, keys);
+    else return;
+    this.#peers.speak();
+    this.outbox.step();
+  }
+
+  /** Whether this tab has opened a list with keys. */
+  isEncrypted = (uri: string) => this.#keys.has(uri);
+
+  /** Returns the keys of an encrypted list. */
+  keysOf = async (uri: string) =>
+    this.#keys.get(uri) ??
+    this.#findKeys?.(uri) ??
+    Promise.reject(new Refused(401, { message: "The keys are locked" }));
+
+  sender = (group: string): Sender => {
+    if (!group) return this.#peers.leads ? "this" : "other";
+    if (this.#findKeys || this.#keys.has(group)) return "this";
+    const can = ({ unlocked }: Status) => unlocked.includes("") || unlocked.includes(group);
+    return this.#peers.others(this.#session).some(can) ? "other" : "nobody";
+  };
+
+  /** Sends a request as the user until it succeeds. Rejects with `Refused`. */
+  async call(method: string, path: string, body?: unknown, headers?: HeaderFields) {
+    await this.ready;
+    const { head, http } = this;
+    headers = { ...bearer(head.token), ...headers };
+    return http.call(method, aliased(path, head), body, headers).catch((error) => {
+      if (error.status === 401) this.renew();
+      throw error;
+    });
+  }
+
+  /** Renews the session. Only quinto's 401 for this request ends it: a stream's node may lag. */
+  renew = serial(async () => {
+    const { token } = this.head;
+    if (!token) return;
+    const answer = await this.http.send("PATCH", "/sessions/current", {}, bearer(token));
+    await this.store.write(({ head }) => {
+      if (head.token !== token) return;
+      if (answer.status === 401 && isError(answer)) head.token = undefined;
+      if (answer.status === 200) head.renewed = Date.now();
+    });
+  });
+
   async #chores() {
-    if (Date.now() < this.#nextChores) return;
-    this.#nextChores = Date.now() + 30_000; // in case no node answers
-    const found = await this.http.request("GET", "/__nodes__").catch(ignore);
-    if (!found) return;
+    const inUse = this.head.token || this.#followers[0];
+    if (!inUse || !this.#peers.leads || Date.now() < this.#nextChores) return;
+    this.#nextChores = Date.now() + 5000; // in case no node answers
+    const nodes = (await this.http.send("GET", "/__nodes__")).body?.data;
+    if (!Array.isArray(nodes)) return;
     this.#nextChores = Date.now() + RENEW_EVERY;
     if (Date.now() - this.head.renewed! > RENEW_EVERY) this.renew();
-    this.disk.write(({ head }) => (head.nodes = found.data)).catch(ignore);
+    this.store.write(({ head }) => (head.nodes = nodes)).catch(ignore);
   }
 }

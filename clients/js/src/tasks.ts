@@ -2,6 +2,13 @@
 
 export const ignore = () => {};
 
+export type Timer = ReturnType<typeof setTimeout>;
+
+export const sleep = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
+
+/** Whether the platform knows that it has no network. */
+export const offline = () => globalThis.navigator?.onLine === false;
+
 /**
  * Returns a function that runs `work`, never twice at a time. Calls during a run share the next
  * run. An error is only logged, because all such work is tried again later.
@@ -30,16 +37,29 @@ export function notify(subscribers: Iterable<() => void>) {
     try {
       subscriber();
     } catch (error) {
-      reportError(error);
+      (globalThis.reportError ?? console.error)(error);
     }
   }
 }
 
-/** Asks for a Web Lock, and holds it until `signal` aborts. Rejects if it is stolen. */
-export const hold = (name: string, options: LockOptions, signal: AbortSignal, got: () => void) =>
-  navigator.locks.request(name, options, async () => {
-    if (signal.aborted) return;
-    const released = new Promise((resolve) => signal.addEventListener("abort", resolve));
-    got();
-    await released;
-  });
+/** Adds a subscriber and calls it. Returns a function that removes it again. */
+export function subscribe(subscribers: Set<() => void>, changed: () => void) {
+  const own = () => changed(); // the same function may subscribe twice
+  subscribers.add(own);
+  notify([own]);
+  return () => void subscribers.delete(own);
+}
+
+/** How long a loop may keep the page from drawing, in ms. */
+const SLICE = 15;
+
+/** Returns a function for long loops to await. It lets the page draw when a slice is used up. */
+export function pacer() {
+  let begun = Date.now();
+  return async () => {
+    // A hidden page draws nothing, and its timers can take a minute.
+    if (Date.now() - begun < SLICE || globalThis.document?.hidden) return;
+    await sleep(0);
+    begun = Date.now();
+  };
+}

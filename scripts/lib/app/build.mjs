@@ -14,10 +14,10 @@ import { gzipSync } from "node:zlib";
 
 /** The entries of the package, and how many bytes each may have after gzip. */
 const budgets = {
-  index: 9216,
-  react: 614,
+  index: 25_000,
+  react: 1024,
   kinto: 1536,
-  files: 1024,
+  files: 1536,
   account: 1024,
   passkeys: 1024,
   totp: 1024,
@@ -25,7 +25,7 @@ const budgets = {
   push: 1024,
 };
 /** Sources that are not entries, but have public types. */
-const publicTypes = ["types", "refused"];
+const publicTypes = ["types", "refused", "where", "query", "platform", "browser", "memory"];
 
 const modules = resolve(process.argv[2], "node_modules");
 const esbuild = createRequire(`${modules}/`)("esbuild");
@@ -51,7 +51,7 @@ const oneCore = {
   name: "one core",
   setup(build) {
     const core = { path: "./quinto.min.js", external: true };
-    build.onResolve({ filter: /^\.\/index\.js$/ }, () => core);
+    build.onResolve({ filter: /^\.\/(index|refused)\.js$/ }, () => core);
   },
 };
 
@@ -69,7 +69,7 @@ for (const [entry, budget] of Object.entries(budgets)) {
     format: "esm",
     target: ["es2022", "safari16"],
     external: ["react"],
-    plugins: [oneCore],
+    plugins: entry === "index" ? [] : [oneCore],
     metafile: true,
   });
   for (const input of Object.keys(metafile.inputs)) {

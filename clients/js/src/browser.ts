@@ -1,0 +1,96 @@
+// Storage in IndexedDB, and locks among the tabs and workers of a site.
+import type { Locks, Range, Storage } from "./platform.js";
+import { ignore, type Timer } from "./tasks.js";
+
+const STORES = ["values", "version"];
+
+/** After this many ms, opening a database has failed. In Safari it can hang. */
+const OPEN_TIMEOUT = 10_000;
+
+function open(name: string) {
+  let timer: Timer;
+  return new Promise<IDBDatabase>((resolve, reject) => {
+    const request = indexedDB.open(name, 1);
+    timer = setTimeout(() => reject(new Error("IndexedDB does not open")), OPEN_TIMEOUT);
+    request.onupgradeneeded = () => {
+      request.result.createObjectStore("values");
+      const version = request.result.createObjectStore("version");
+      version.createIndex("only", "", { unique: true });
+      version.add(0, "");
+    };
+    request.onerror = () => reject(request.error);
+    request.onsuccess = () => {
+      request.result.onversionchange = () => request.result.close();
+      resolve(request.result);
+    };
+  }).finally(() => clearTimeout(timer));
+}
+
+const keys = ([from, to]: Range) => IDBKeyRange.bound(from, to, false, true);
+
+/**
+ * Returns a storage in the database of this name. Each transaction is made and committed in one
+ * task, so a tab that is frozen between two tasks never holds up the others.
+ */
+export function indexedDBStorage(name: string): Storage {
+  let opened: Promise<IDBDatabase> | undefined;
+
+  /** Resolves to what `work` returns, once its transaction is complete. */
+  async function attempt<T>(mode: IDBTransactionMode, work: (tx: IDBTransaction) => T) {
+    const connection = (opened ??= open(name));
+    try {
+      const tx = (await connection).transaction(STORES, mode, { durability: "strict" });
+      return await new Promise<T>((resolve, reject) => {
+        tx.onabort = () => reject(tx.error ?? new Error("IndexedDB has aborted"));
+        try {
+          const result = work(tx);
+          tx.oncomplete = () => resolve(result);
+          tx.commit();
+        } catch (error) {
+          reject(error);
+          tx.abort();
+        }
+      });
+    } catch (error: any) {
+      // Browsers close connections, with or without an event. The next use opens a new one.
+      if (!/^(Constraint|QuotaExceeded)/.test(error.name) && opened === connection) {
+        opened = undefined;
+        connection.then((database) => database.close(), ignore);
+      }
+      throw error;
+    }
+  }
+
+  return {
+    async read(ranges, limit) {
+      const read = () =>
+        attempt("readonly", (tx) =>
+          ranges.map((range) => tx.objectStore("values").getAll(keys(range), limit)),
+        );
+      // A write needs no second try, as the store reads right before it.
+      const requests = await read().catch(read);
+      return requests.map((request) => request.result);
+    },
+    write: ({ remove, put }, expected, next) =>
+      attempt("readwrite", (tx) => {
+        // The version is the key of the only row that the unique index allows. If it is not the
+        // expected one, it stays, and adding the next one aborts the transaction.
+        const [values, version] = STORES.map((store) => tx.objectStore(store));
+        version.delete(expected);
+        version.add(0, next);
+        for (const range of remove) values.delete(keys(range));
+        for (const [key, value] of put) values.put(value, key);
+        return true;
+      }).catch((error) => (error.name === "ConstraintError" ? false : Promise.reject(error))),
+  };
+}
+
+/** Returns Web Locks and a BroadcastChannel. They reach all tabs and workers of a site. */
+export const webLocks = (): Locks => ({
+  request: (name, options, work) => navigator.locks.request(name, options, work) as Promise<any>,
+  channel(name, hear) {
+    const channel = new BroadcastChannel(name);
+    channel.onmessage = ({ data }) => hear(data);
+    return { post: (message) => channel.postMessage(message), close: () => channel.close() };
+  },
+});

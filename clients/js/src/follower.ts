@@ -1,0 +1,241 @@
+// Follows streams through one connection, and writes what they bring to the local copy.
+import { aliased, isError } from "./http.js";
+import { Replica, streamOf } from "./replica.js";
+import { type Head, sessionOf } from "./store.js";
+import { store, type Subscription } from "./subscription.js";
+import type { Tab } from "./tab.js";
+import { backoff, ignore, serial, type Timer } from "./tasks.js";
+import { connect, type Connection, type End, type Event } from "./transports.js";
+import { randomHex } from "./values.js";
+import type { Filter } from "./where.js";
+
+/** How many events are stored at a time, so that the page can draw in between. */
+const EVENTS_PER_WRITE = 500;
+/** The pause before a list that did not fit the device is fetched again, in ms. */
+const FULL_PAUSE = 10 * 60_000;
+/** After this many ms with a fallback, a new connection tries the first transport again. */
+const FALLBACK_TIME = 10 * 60_000;
+
+export class Follower {
+  /** By the names of their streams. */
+  subscriptions = new Map<string, Subscription>();
+  /** Connections that have failed since the last one worked. */
+  failures = 0;
+  #tab: Tab;
+  #head: Head;
+  #numbered = new Map<number, Subscription>();
+  #count = 0;
+  #connection?: Connection;
+  /** The connection has to be replaced, to ask for other streams. */
+  #outdated = false;
+  #notBefore = 0;
+  #timer?: Timer;
+  #closed = false;
+  /** The index of the transport, how often it has failed on a node that answers, and since when. */
+  #fallback = { index: 0, failures: 0, since: 0 };
+
+  /** It works for the present user, until it is closed. */
+  constructor(tab: Tab) {
+    this.#tab = tab;
+    this.#head = tab.head;
+  }
+
+  add(name: string, uri: string, filter: Filter) {
+    this.subscriptions.set(name, { uri, filter, writer: "", inbox: [], failures: 0, notBefore: 0 });
+    this.#step();
+  }
+
+  remove(name: string) {
+    this.#forget(this.subscriptions.get(name)!, true);
+    this.subscriptions.delete(name);
+    this.#step();
+  }
+
+  close() {
+    this.#closed = true;
+    this.#disconnect();
+    clearTimeout(this.#timer);
+  }
+
+  /** Stops listening to a stream. With `drop`, the server still sends it and is told. */
+  #forget(subscription: Subscription, drop = false) {
+    const { n } = subscription;
+    if (!n) return;
+    if (drop && this.#connection?.send) this.#connection.send({ drop: n });
+    else if (drop) this.#outdated = true;
+    this.#numbered.delete(n);
+    subscription.n = undefined;
+  }
+
+  #disconnect() {
+    this.#connection?.close();
+    this.#connection = undefined;
+    this.#outdated = false;
+    for (const subscription of this.#numbered.values()) this.#forget(subscription);
+  }
+
+  #step = serial(async () => {
+    if (this.#closed) return;
+    const all = [...this.subscriptions.values()];
+    await this.#store(all.filter(({ inbox }) => inbox[0]));
+    // What has come is stored first, so that the resume points are as new as they can be.
+    if (all.some(({ inbox, n }) => inbox[0] && (!n || !this.#connection?.send))) this.#step();
+    else await this.#ask().catch(() => this.#pause());
+    if (all.some(({ inbox }) => inbox[0])) this.#step();
+    this.#tab.announce();
+  });
+
+  #pause() {
+    this.#notBefore = performance.now() + backoff(this.failures++);
+    for (const subscription of this.subscriptions.values()) {
+      if (subscription.standing?.[0] === "live") subscription.standing = undefined;
+    }
+    this.#step();
+  }
+
+  /** Asks for the streams that are not running, once their pause is over. */
+  async #ask() {
+    const now = performance.now();
+    const all = [...this.subscriptions.values()];
+    const due = ({ notBefore }: Subscription) => Math.max(notBefore, this.#notBefore) - now;
+    const next = Math.min(...all.filter((s) => !s.n && due(s) > 0).map(due));
+    clearTimeout(this.#timer);
+    if (next < Infinity && !this.#closed) this.#timer = setTimeout(this.#step, Math.min(next, 5000));
+    const missing = () => all.filter((s) => !s.n && !s.inbox[0] && due(s) <= 0);
+    if (this.#outdated || (missing()[0] && !this.#connection?.send)) this.#disconnect();
+    if (!missing()[0]) return;
+    await this.#tab.store.read((state) => {
+      const points = missing().map((s) => [s, streamOf(state, s.uri, s.filter.query)?.id] as const);
+      const wanted = new Set(this.subscriptions.values());
+      if (this.#closed || performance.now() < this.#notBefore) return;
+      const asks = points.flatMap(([s, from]) => (wanted.has(s) ? this.#number(s, from) : []));
+      if (this.#connection) for (const ask of asks) this.#connection.send!(ask);
+      else if (asks[0]) this.#connect(asks);
+    });
+  }
+
+  #number(subscription: Subscription, from?: string) {
+    const n = ++this.#count;
+    const { uri, filter } = Object.assign(subscription, { n, from, writer: randomHex(8) });
+    subscription.started = false;
+    this.#numbered.set(n, subscription);
+    // Also with a resume point: without _snapshot, nothing would follow a reset.
+    const since = from && `_since_revision=${encodeURIComponent(from)}`;
+    const query = ["_snapshot=true", since, filter.query].filter(Boolean).join("&");
+    return { n, get: `${aliased(uri, this.#head)}/records?${query}` };
+  }
+
+  #connect(asks: { n: number; get: string }[]) {
+    const { http, transports } = this.#tab;
+    const { node } = http;
+    if (performance.now() - this.#fallback.since > FALLBACK_TIME) this.#fallback.index = 0;
+    this.#connection = connect(transports[this.#fallback.index], {
+      http,
+      token: this.#head.token,
+      asks,
+      waits: [...this.#numbered.values()].every(({ standing }) => standing?.[0] === "live"),
+      hear: (n, event) => this.#hear(n, event, node),
+      ended: (how) => this.#ended(how, node),
+    });
+  }
+
+  #hear(n: number, event: Event, node: string) {
+    if (!n && event.event === "end") return void this.#ended("broken", node);
+    for (const subscription of n ? [this.#numbered.get(n)] : this.#numbered.values()) {
+      if (subscription && (subscription.started ||= !!n)) subscription.inbox.push(event);
+    }
+    this.#fallback.failures = 0;
+    this.#step();
+  }
+
+  async #ended(how: End, node: string) {
+    const { http, transports } = this.#tab;
+    this.#disconnect();
+    if (how === "done") return this.#step();
+    this.#pause();
+    if (how === "broken") return http.failed(node);
+    // Is it the node, or does the network only let other requests through?
+    const answer = await http.send("GET", "/__nodes__");
+    if (!Array.isArray(answer.body?.data) && !isError(answer)) return http.failed(node);
+    const fallback = this.#fallback;
+    if (++fallback.failures < 2 && how !== "silent") return;
+    const index = (fallback.index + 1) % transports.length;
+    this.#fallback = { index, failures: 0, since: performance.now() };
+    if (!index) return http.failed(node);
+    this.#notBefore = 0;
+    this.#step();
+  }
+
+  /** Stores what has come, in one transaction if that can be done. */
+  async #store(subscriptions: Subscription[]) {
+    if (!subscriptions[0]) return;
+    const share = Math.ceil(EVENTS_PER_WRITE / subscriptions.length);
+    const work = subscriptions.map((s) => [s, s.inbox.slice(0, share)] as const);
+    try {
+      const fits = await this.#tab.store.write((tx) =>
+        sessionOf(tx.head) === sessionOf(this.#head)
+          ? work.map(([subscription, events]) => store(tx, subscription, events, this.#tab.follows))
+          : [],
+      );
+      for (const [i, [subscription, events]] of work.entries()) {
+        if (fits[i]) this.#stored(subscription, subscription.inbox.splice(0, events.length));
+        else this.#giveUp(subscription, undefined, backoff(subscription.failures++));
+      }
+    } catch (error: any) {
+      // One list that does not fit must not stop the others.
+      if (subscriptions[1]) for (const each of subscriptions) await this.#store([each]);
+      else await this.#failed(subscriptions[0], error);
+    }
+  }
+
+  async #failed(subscription: Subscription, error: { status?: number; message: string }) {
+    const { status, message } = error;
+    if (status !== 507) {
+      console.error(error);
+      return this.#giveUp(subscription, ["offline"], backoff(subscription.failures++));
+    }
+    const large = subscription.inbox.some(({ event }) => event === "snapshot");
+    const pause = large ? FULL_PAUSE : backoff(Infinity);
+    this.#giveUp(subscription, ["storage-full", status, { message }], pause);
+    const abandon = this.#tab.store.write((tx) => {
+      if (sessionOf(tx.head) !== sessionOf(this.#head)) return;
+      const replica = new Replica(tx, subscription.uri);
+      replica.abandon(subscription.filter.query);
+      replica.save();
+    });
+    await abandon.catch(ignore);
+  }
+
+  /** Later events would move the resume point past what was not stored. */
+  #giveUp(subscription: Subscription, standing: Subscription["standing"], pause: number) {
+    this.#forget(subscription, true);
+    Object.assign(subscription, { inbox: [], standing, notBefore: performance.now() + pause });
+  }
+
+  /** Draws the conclusions from events that are in the local copy now. */
+  #stored(subscription: Subscription, events: Event[]) {
+    for (const { event, id, data } of events) {
+      if (event === "refused" || event === "end") return this.#refused(subscription, data);
+      // After a failure of the connection, what it has brought says nothing about the present.
+      const current = performance.now() >= this.#notBefore;
+      if (event === "reset") subscription.standing = undefined;
+      if (event === "ready" && current) subscription.standing = ["live"];
+      if (event === "ready") subscription.failures = 0;
+      if (event === "snapshot" || (event === "ready" && current)) this.failures = 0;
+      if (id && subscription.standing?.[0] === "live") this.#tab.outbox.saw(id);
+    }
+  }
+
+  #refused(subscription: Subscription, data: { code?: number; status?: number }) {
+    const status = data.code ?? data.status ?? 503;
+    const final = status < 500 && status !== 429;
+    const state = status === 401 ? "signed-out" : final ? "refused" : "offline";
+    if (status === 401) this.#tab.renew();
+    this.#forget(subscription);
+    this.#giveUp(subscription, [state, status, data], backoff(subscription.failures++));
+    if (final) this.failures = 0;
+    // A node that is cut off from the others refuses everything. Another one may do better.
+    const works = [...this.subscriptions.values()].some(({ standing }) => standing?.[0] === "live");
+    if (!final && !works) this.#ended("broken", this.#tab.http.node);
+  }
+}

@@ -1,0 +1,92 @@
+// Decides what happens to the edits at the front of the queue.
+import { type Edit, isFileEdit, join } from "./edits.js";
+import { batchesOf, drop, type Due, editsOf, recordOf, type Turn } from "./queue.js";
+import { Refused } from "./refused.js";
+import { type Batch, type Part, partOf } from "./requests.js";
+import { open, openEdit, seal } from "./sealing.js";
+import type { Transaction } from "./store.js";
+import type { Cipher } from "./types.js";
+import { invalid, randomHex } from "./values.js";
+
+/** A batch grows up to this size, which is what many proxies allow. */
+const BATCH_BYTES = 1_000_000;
+/**
+ * Just below the default of `quinto.limit_body_bytes`. The server hangs up on a larger request, and
+ * a browser that is still sending then sees no 413.
+ */
+const EDIT_BYTES = 4_000_000;
+
+/** What is to be stored, provided that the edits of the turn have not changed. */
+export type Step = (tx: Transaction) => void;
+
+/** What is known from the server when a batch is made. */
+export interface Facts extends Pick<Batch, "since" | "sealedWith"> {
+  keys?: Cipher;
+  isEncrypted(uri: string): boolean;
+}
+
+export const needsKeys = () => invalid("The list is encrypted, and needs its keys");
+
+/** Returns the step that refuses an edit. */
+export function refuse(edit: Edit, { status = 400, errno, message }: Partial<Refused>): Step {
+  const error: Edit["error"] = [status, { errno, message }];
+  return (tx) => tx.table<Edit>(editsOf(tx.head)).set(edit.key, { ...edit, error });
+}
+
+/** Returns the step that joins an edit with refused ones, if it depends on any. */
+async function joining({ edit, entry, refused }: Due, keys?: Cipher): Promise<Step | undefined> {
+  if (!refused[0]) return;
+  const reads = edit.kind === "update";
+  const related = refused.filter((other) => !reads || !other.sealed === !edit.sealed);
+  const earlier = reads ? await Promise.all(related.map((e) => openEdit(e, keys))) : related;
+  const row = reads && entry?.row ? await open(edit, entry.row, keys) : undefined;
+  const sum = join(earlier, await openEdit(edit, keys), row);
+  if (!sum) return;
+  const data = sum.edit?.data && (await seal(edit, sum.edit.data, keys));
+  return (tx) => {
+    for (const other of sum.replaces) drop(tx, other);
+    tx.table<Edit>(editsOf(tx.head)).set(edit.key, sum.edit && { ...sum.edit, data });
+  };
+}
+
+/** Whether an edit can be sent without the answer to an earlier one of its record. */
+const isBlind = ({ kind, sealed, expects }: Edit) =>
+  expects === undefined && (kind === "remove" || (kind === "update" && !sealed));
+
+/**
+ * Returns the step that stores a batch of as many edits as can travel together. If the first edit
+ * cannot be sent as it is, the step joins or refuses it instead.
+ */
+export async function pack({ head, group, due }: Turn, facts: Facts): Promise<Step> {
+  const { keys, sealedWith } = facts;
+  const parts: Part[] = [];
+  const records = new Set<string>();
+  let bytes = 0;
+  for (const next of due) {
+    const { edit } = next;
+    if (parts[0] && (isFileEdit(edit) || edit.since !== due[0].edit.since)) break;
+    if (records.has(recordOf(edit)) && !isBlind(edit)) break;
+    let instead: Step | undefined;
+    try {
+      if (!keys && edit.data && facts.isEncrypted(edit.uri)) throw needsKeys();
+      instead = await joining(next, keys);
+      if (!instead) {
+        const part = await partOf({ ...next, edit: await openEdit(edit, keys) }, head, keys);
+        const size = new TextEncoder().encode(JSON.stringify(part)).length;
+        if (size > EDIT_BYTES) throw new Refused(413, { message: "The record is too large" });
+        if ((bytes += size) > BATCH_BYTES && parts[0]) break;
+        parts.push(part);
+        records.add(recordOf(edit));
+      }
+    } catch (error: any) {
+      instead = refuse(edit, error);
+    }
+    if (instead && !parts[0]) return instead;
+    if (instead || isFileEdit(edit)) break;
+  }
+  const repeats = records.size < parts.length;
+  const transaction = repeats || (!!parts[1] && parts.some(({ from }) => from !== undefined));
+  const since = due[0].edit.since ?? facts.since;
+  const batch: Batch = { key: randomHex(), parts, transaction, since, sealedWith };
+  return (tx) => tx.table<Batch>(batchesOf(head)).set(group, batch);
+}

@@ -1,0 +1,214 @@
+// What the device knows of one collection on the server.
+//
+// There is one row for each record: the newest version that any stream or answer has brought. But
+// each stream claims its own rows, and has its own resume point. A list shows what its stream has
+// claimed, and what is newer than that point. So no stream can spoil the lists of another.
+import type { Edit } from "./edits.js";
+import { type Head, type Snapshot, type Table, tableOf, type Transaction } from "./store.js";
+import { content, type Fields, same } from "./values.js";
+import type { Filter } from "./where.js";
+
+/** How long a record is offered after a restore, in ms. */
+export const KEEP_LOST = 30 * 86400_000;
+/** How many filters of a collection keep their resume point while nobody follows them. */
+const IDLE_STREAMS = 16;
+
+/** All that the device knows of a record on the server. */
+export interface Entry {
+  /** It is missing if the record was deleted. */
+  row?: Fields;
+  /** The revision that wrote the row, or a later one at which it was read. 0: it was lost. */
+  revision: number;
+  /** The numbers of the streams that have the record. */
+  claims: number[];
+  /** Two values of `last_modified`, between which only this device has written. */
+  own?: [from: number, to: number, created: boolean];
+  lost?: Lost;
+}
+
+/** A version that a restore has lost. */
+export interface Lost {
+  row: Fields;
+  /** What this device has done to the record since. */
+  later: Pick<Edit, "kind" | "data">[];
+  /** When the loss was noticed, by this device's clock. */
+  at: number;
+}
+
+/** The stream of one filter. */
+export interface Stream {
+  query: string;
+  /** Where it resumes. */
+  id?: string;
+  /** Its number in `Entry.claims`, or 0 until its first snapshot is complete. */
+  claim: number;
+  /** The revision up to which those claims are complete. */
+  revision: number;
+  /** The number of a snapshot that is on its way. It replaces `claim` when it is complete. */
+  next?: number;
+  /** Names the subscription that may go on writing. Any other has to begin again. */
+  writer?: string;
+}
+
+export interface Collection {
+  /** The text of the server's `Quinto-History`, to which all revisions belong. */
+  history?: string;
+  /** The last number that a snapshot was given. */
+  claims: number;
+  streams: Stream[];
+}
+
+/** A record as of a revision. `row` is missing if there was none. */
+export interface Version {
+  row?: Fields;
+  revision: number;
+}
+
+export const rowsOf = (head: Head, uri: string) => tableOf(head, "rows", uri);
+export const collectionsOf = (head: Head) => tableOf(head, "collections");
+
+/** Returns the stream of a filter, as far as it has been stored. */
+export const streamOf = ({ head, table }: Snapshot, uri: string, query: string) =>
+  table<Collection>(collectionsOf(head))
+    .get(uri)
+    ?.streams.find((stream) => stream.query === query);
+
+/** Returns the last revision that two histories have in common. */
+function lastShared(a: string, b: string) {
+  const parse = (text: string) => text.split(/, */).map((part) => part.split("="));
+  let last = 0;
+  for (const [mark, end = Infinity] of parse(a)) {
+    for (const [other, otherEnd = Infinity] of parse(b)) {
+      if (mark === other) last = Math.max(last, Math.min(+end, +otherEnd));
+    }
+  }
+  return last;
+}
+
+/** A collection within a transaction. `save` must be called at the end. */
+export class Replica {
+  #tx: Transaction;
+  #uri: string;
+  #collection: Collection;
+
+  constructor(tx: Transaction, uri: string) {
+    const stored = tx.table<Collection>(collectionsOf(tx.head)).get(uri);
+    const streams = stored?.streams.map((stream) => ({ ...stream })) ?? [];
+    this.#tx = tx;
+    this.#uri = uri;
+    this.#collection = { claims: 0, ...stored, streams };
+  }
+
+  get #rows(): Table<Entry> {
+    return (this.#table ??= this.#tx.table(rowsOf(this.#tx.head, this.#uri)));
+  }
+  #table?: Table<Entry>;
+
+  save() {
+    const table = this.#tx.table<Collection>(collectionsOf(this.#tx.head));
+    if (!same(table.get(this.#uri), this.#collection)) table.set(this.#uri, this.#collection);
+  }
+
+  entry = (id: string): Entry => this.#rows.get(id) ?? { revision: 0, claims: [] };
+
+  /** Changes some fields of an entry. */
+  change(id: string, fields: Partial<Entry>) {
+    const entry = { ...this.entry(id), ...fields };
+    entry.claims = entry.claims.filter(this.#inUse);
+    this.#rows.set(id, entry);
+  }
+
+  #inUse = (claim: number) =>
+    this.#collection.streams.some((stream) => claim === stream.claim || claim === stream.next);
+
+  /**
+   * Notes the history to which the next revisions belong. After a restore, all versions that the
+   * backup lacks are kept as lost, before anything can replace them. `rolledBack` says that the
+   * server has lost revisions without knowing which.
+   */
+  enter(history: string | null | undefined, rolledBack = false) {
+    const collection = this.#collection;
+    if (!history) return;
+    const last = rolledBack ? 0 : lastShared(collection.history ?? history, history);
+    collection.history = history;
+    if (last === Infinity) return;
+    for (const stream of collection.streams) {
+      const revision = Math.min(stream.revision, last);
+      Object.assign(stream, { revision, id: undefined, next: undefined, writer: undefined });
+    }
+    for (const [id, { row, revision, lost: earlier }] of this.#rows.all()) {
+      if (revision <= last) continue;
+      const later = earlier ? [...earlier.later, { kind: "update" as const, data: row }] : [];
+      const lost = row ? { row: earlier?.row ?? row, later, at: Date.now() } : earlier;
+      this.change(id, { revision: 0, own: undefined, lost });
+    }
+  }
+
+  /** Stores a version unless a newer one is known. With `claim`, that stream has the record. */
+  put(id: string, { row, revision }: Version, claim?: number) {
+    const entry = this.entry(id);
+    const fields: Partial<Entry> = {};
+    if (revision > entry.revision) {
+      Object.assign(fields, { row, revision });
+      const { lost } = entry;
+      if (row && lost && !lost.later[0] && same(content(row), content(lost.row))) {
+        fields.lost = undefined;
+      }
+    }
+    if (claim && !entry.claims.includes(claim)) fields.claims = [...entry.claims, claim];
+    if (fields.revision || fields.claims) this.change(id, fields);
+  }
+
+  stream = (query: string) => this.#collection.streams.find((stream) => stream.query === query);
+
+  /** Begins a snapshot. `followed` says which other streams are in use. */
+  beginSnapshot(query: string, writer: string, followed: (query: string) => boolean) {
+    const collection = this.#collection;
+    const idle = collection.streams
+      .filter((other) => other.query && other.query !== query && !followed(other.query))
+      .sort((a, b) => b.revision - a.revision)
+      .slice(IDLE_STREAMS);
+    collection.streams = collection.streams.filter((other) => !idle.includes(other));
+    if (!this.stream(query)) collection.streams.push({ query, claim: 0, revision: 0 });
+    Object.assign(this.stream(query)!, { id: undefined, next: ++collection.claims, writer });
+  }
+
+  /** Stores that a stream no longer has a record. `deleted` is the revision that deleted it. */
+  leave(stream: Stream, id: string, deleted?: number) {
+    const entry = this.entry(id);
+    const claims = entry.claims.filter((claim) => claim !== stream.claim && claim !== stream.next);
+    if (deleted) this.put(id, { revision: deleted });
+    if (claims.length < entry.claims.length) this.change(id, { claims });
+    // A record that has left a filter still exists, so other lists may show it as outdated.
+    const { row, lost } = this.entry(id);
+    if (!row && !lost && this.#collection.streams.length === 1) this.#rows.set(id, undefined);
+  }
+
+  /**
+   * Deletes the rows that a stream has shown to be outdated, unless another one claims them.
+   * `edited` are the ids of records with edits, whose conditions may need `Entry.own`.
+   */
+  sweep(stream: Stream, filter: Filter, edited: Set<string>) {
+    for (const id of new Set([...this.#rows.stored.keys(), ...this.#rows.changes.keys()])) {
+      const { row, revision, claims, lost } = this.entry(id);
+      const offered = lost && Date.now() - lost.at < KEEP_LOST;
+      if (lost && !offered) this.change(id, { lost: undefined });
+      if (revision > stream.revision || edited.has(id)) continue;
+      if (row && (claims.some(this.#inUse) || !filter.matches(row))) continue;
+      if (!offered) this.#rows.set(id, undefined);
+      else if (row) this.change(id, { row: undefined });
+    }
+  }
+
+  /** Gives up a snapshot that does not fit, and frees the room that it has taken. */
+  abandon(query: string) {
+    const stream = this.stream(query);
+    const claim = stream?.next;
+    if (!claim) return;
+    Object.assign(stream, { id: undefined, next: undefined, writer: undefined });
+    for (const [id, { claims, lost }] of this.#rows.all()) {
+      const alone = claims.includes(claim) && !claims.some(this.#inUse);
+      if (alone && !lost) this.#rows.set(id, undefined);
+    }
+  }
+}

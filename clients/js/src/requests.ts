@@ -1,0 +1,138 @@
+// How edits become requests, and what the answers mean for them.
+import { apply, type Edit, isFileEdit, merge } from "./edits.js";
+import { aliased, type Answer, type HeaderFields } from "./http.js";
+import { type Due, type Outcome, recordOf } from "./queue.js";
+import { open, openEdit, seal } from "./sealing.js";
+import type { Head } from "./store.js";
+import type { Cipher } from "./types.js";
+import { type Fields, same } from "./values.js";
+
+/** The request for one edit. */
+export interface Part {
+  /** The key of the edit. */
+  key: string;
+  request: { method: string; path: string; headers: HeaderFields; body?: { data: Fields } };
+  /**
+   * It was computed from the version with this `last_modified` (0: from none), and is computed
+   * again if the server has another.
+   */
+  from?: number;
+}
+
+/** Requests as they are stored before they leave, and sent unchanged until they are answered. */
+export interface Batch {
+  /** The Idempotency-Key. By it the batch is done once, whichever tabs send it and however often. */
+  key: string;
+  parts: Part[];
+  /** All parts are done or none, because one must not pass another that fails. */
+  transaction: boolean;
+  /** The id of an event before its first try. */
+  since?: string;
+  /** What `Cipher.refresh` called the key with which it is encrypted. */
+  sealedWith?: string;
+}
+
+/** No record has this `last_modified`, so a request with it as a condition fails. */
+const NEVER = 1;
+
+/** Returns the `last_modified` that an edit needs. This device's own writes do not count. */
+function conditionOf({ edit: { expects }, entry }: Due) {
+  if (expects === undefined) return;
+  const [from, to, created] = entry?.own ?? [];
+  if (!expects) return created ? to : NEVER;
+  return from! <= expects && expects <= to! ? to : expects;
+}
+
+/** Returns the fields with which a lost version is put back over the server's present one. */
+function restored({ data, restores }: Edit, row?: Fields, present?: Fields) {
+  const fields = row && row.last_modified > restores! ? merge(present, data) : data!;
+  // A file that the backup lacks cannot come back, and one that the server has stays.
+  const hasFile = fields.attachment?.location || row?.attachment;
+  return hasFile ? { ...fields, attachment: present?.attachment } : fields;
+}
+
+/** Returns the request for an edit, which has been decrypted. */
+export async function partOf(due: Due, head: Head, keys?: Cipher): Promise<Part> {
+  const { edit, entry } = due;
+  const { kind, key } = edit;
+  let { data } = edit;
+  let method = { create: "PUT", update: "PATCH", attach: "POST" }[kind as string] ?? "DELETE";
+  let condition = conditionOf(due);
+  let from: number | undefined;
+  if (edit.restores || (keys && (kind === "update" || kind === "attach"))) {
+    // The server cannot do this merge, so the device does, and the write is a compare-and-swap.
+    const row = entry?.revision ? entry.row : undefined;
+    const present = row && (await open(edit, row, keys));
+    const version: number = row?.last_modified ?? 0;
+    data = edit.restores ? restored(edit, row, present) : apply(present ?? {}, edit);
+    if (keys && row) method = kind === "attach" ? method : "PATCH"; // PUT would drop the file
+    if (condition === undefined || condition > version) {
+      from = version;
+      condition = version && !condition ? version : row || !edit.restores ? NEVER : undefined;
+    }
+  }
+  const headers: HeaderFields = {};
+  if (condition) headers["If-Match"] = `"${condition}"`;
+  else if (kind === "create") headers["If-None-Match"] = "*";
+  else if (isFileEdit(edit)) headers["If-Match"] = "*";
+  if (method === "PATCH" && !keys) headers["Content-Type"] = "application/merge-patch+json";
+  const path = aliased(recordOf(edit), head) + (isFileEdit(edit) ? "/attachment" : "");
+  const body = data && (keys || kind !== "attach") && { data: await seal(edit, data, keys) };
+  return { key, request: { method, path, headers, body: body || undefined }, from };
+}
+
+/** Whether a record is as an edit would leave it. */
+async function hasEffect(edit: Edit, row: Fields | undefined, keys?: Cipher) {
+  if (!row || isFileEdit(edit)) return false;
+  try {
+    const present = await open(edit, row, keys);
+    const after = apply(present, await openEdit(edit, keys));
+    // A collection with a schema adds this field.
+    return !!after && same({ ...present, schema: 0 }, { ...after, schema: 0 });
+  } catch {
+    return false;
+  }
+}
+
+/** What `judge` needs besides the answer to a part. */
+export interface Context {
+  /** The revision and the history of the whole answer. */
+  revision: number;
+  history: string | null;
+  /** The batch was a transaction and has failed, so the answer may show what was undone. */
+  undone: boolean;
+  keys?: Cipher;
+  /** Asks the server for the record of an edit. It gives nothing if the user cannot read it. */
+  get(edit: Edit): Promise<Outcome["version"]>;
+}
+
+/** Returns what the answer to a part means. */
+export async function judge(edit: Edit, part: Part, answer: Answer, c: Context): Promise<Outcome> {
+  const { status, body, headers } = answer;
+  const { kind } = edit;
+  const at = (row?: Fields) => ({ row, revision: c.revision, history: c.history });
+  const existing = body?.details?.existing;
+  if (status < 300) {
+    const replaced = headers.get("Quinto-Replaced")?.split(" ").map(Number);
+    const row = kind === "remove" ? undefined : body?.data;
+    return { edit, done: true, replaced, version: isFileEdit(edit) ? await c.get(edit) : at(row) };
+  }
+  if (status === 409 && body?.details?.outcome && (await hasEffect(edit, existing, c.keys))) {
+    return { edit, done: true, version: at(existing) };
+  }
+  const refused: Outcome = { edit, error: [status, body] };
+  // A gatekeeper can refuse with these statuses, too.
+  if (![110, 111, 114].includes(body?.errno)) return refused;
+  // An answer that is given again can lack its details.
+  const version = status === 404 || existing ? at(existing) : await c.get(edit);
+  if (!version) return refused;
+  const { row } = version;
+  if (!row && (kind === "remove" || kind === "detach")) {
+    return { edit, done: true, version: c.undone || kind === "detach" ? undefined : version };
+  }
+  const outdated = part.from !== undefined && part.from !== (row?.last_modified ?? 0);
+  if (outdated && (row || edit.restores)) return { edit, version };
+  if (row) return { edit, error: [412, { ...body, details: { existing: row } }] };
+  if (status === 404 || kind === "create") return refused;
+  return { edit, error: [404, { errno: 110, message: "The record does not exist" }] };
+}

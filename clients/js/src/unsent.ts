@@ -1,0 +1,77 @@
+// Refused edits as the application sees them, and what it can decide about them.
+import { checkUser } from "./editor.js";
+import { type Edit, HELD } from "./edits.js";
+import { drop, editsOf, release, unchanged } from "./queue.js";
+import { Refused } from "./refused.js";
+import { open, openRow, seal } from "./sealing.js";
+import type { Head, Transaction } from "./store.js";
+import type { Tab } from "./tab.js";
+import { ignore } from "./tasks.js";
+import type { Cipher, Unsent } from "./types.js";
+import { type Fields, invalid } from "./values.js";
+
+/** Returns what `unsent` shows of a refused edit. `keys` are those of its list, if at hand. */
+export async function unsentOf(tab: Tab, head: Head, edit: Edit, keys?: Cipher) {
+  const { key, uri, id, kind, sealed } = edit;
+  const [status, body] = edit.error!;
+  if (!sealed) keys = undefined;
+  const readable = !sealed || keys;
+  const data = edit.data && readable ? await open(edit, edit.data, keys).catch(ignore) : undefined;
+  const { existing } = body?.details ?? {};
+  const other = existing && (await openRow(edit, existing, keys).catch(() => existing));
+  const details = other ? { ...body!.details, existing: other } : body?.details;
+
+  /** If the user has edited the record since, the decision is out of date. */
+  async function decide(decision: (tx: Transaction) => void) {
+    await tab.editor.flush();
+    await tab.store.write((tx) => {
+      checkUser(head, tx.head);
+      if (unchanged(tx, [edit])) decision(tx);
+    });
+    await Promise.all([...tab.readers].map((reader) => reader.refresh()));
+  }
+  const again = (fields: Partial<Edit>) =>
+    decide((tx) => {
+      const next = { ...edit, ...fields, error: undefined, retried: true };
+      tx.table<Edit>(editsOf(head)).set(key, next);
+    });
+
+  const unsent: Unsent<Fields> = {
+    key,
+    path: uri,
+    id,
+    data: kind === "remove" ? null : kind === "detach" ? { attachment: null } : (data ?? {}),
+    error: new Refused(status, { ...body, details }),
+    retry: () => again(status === 412 ? { expects: existing?.last_modified } : {}),
+    async discard(field) {
+      // As a handler of clicks, it gets an event.
+      if (typeof field === "string") {
+        if (!Object.hasOwn(unsent.data ?? {}, field)) throw invalid(`The edit has no ${field}`);
+        const { [field]: _, ...rest } = unsent.data!;
+        const remains = kind === "create" || Object.keys(rest).length;
+        if (remains) return again({ data: await seal(edit, rest, keys) });
+      }
+      return decide((tx) => {
+        drop(tx, edit);
+        if (kind === "remove") release(tx, edit, [HELD]);
+      });
+    },
+  };
+  return unsent;
+}
+
+/** Returns the refused edits of all lists. */
+export async function allUnsent(tab: Tab) {
+  await tab.ready;
+  await tab.store.sync();
+  const [head, refused] = await tab.store.read(({ head, table }) => {
+    const edits = [...table<Edit>(editsOf(head)).values()];
+    return [head, edits.filter(({ error }) => error)] as const;
+  });
+  const keys = new Map<string, Cipher | void>();
+  for (const { uri, sealed } of refused) {
+    if (sealed && !keys.has(uri)) keys.set(uri, await tab.keysOf(uri).catch(ignore));
+  }
+  const all = refused.map((edit) => unsentOf(tab, head, edit, keys.get(edit.uri) ?? undefined));
+  return Promise.all(all).then((unsent) => (head.user?.id === tab.head.user?.id ? unsent : []));
+}
