@@ -26,7 +26,7 @@ const LivePath = "/live"
 // Limits of a POST to LivePath. Its lists beyond live.MaxLists are refused one by one.
 const (
 	maxPostedLists = 10 * live.MaxLists
-	maxPostedBytes = 512 << 10
+	maxPostedBytes = 1 << 20 // live.MaxLists with the longest URLs fit
 )
 
 var liveMethods = []string{fasthttp.MethodGet, fasthttp.MethodPost}

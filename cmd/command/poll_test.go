@@ -66,7 +66,7 @@ func TestManyListsWithoutAWebSocket(t *testing.T) {
 		`{"streams":[{"n":1,"get":"/"},{"n":1,"get":"/"}]}`: "streams.1.n", `{"streams":[{}` + strings.Repeat(",{}", 1000) + `]}`: "1000"} {
 		check(askLive(t, url, "POST", body), 400, part)
 	}
-	check(askLive(t, url, "POST", both+strings.Repeat(" ", 512<<10)), 413, "bytes")
+	check(askLive(t, url, "POST", both+strings.Repeat(" ", 1<<20)), 413, "bytes")
 	check(askLive(t, url, "POST", both, "Content-Type", "text/plain", "Authorization", ""), 415, "Content-Type")
 	check(askLive(t, url, "POST", both, "Content-Type", "text/plain"), 403, "password") // a form could send it
 	check(askLive(t, url, "PUT", both), 405, "")

@@ -1,6 +1,7 @@
 package basis_test
 
 import (
+	"bufio"
 	"crypto/ed25519"
 	"crypto/sha256"
 	"encoding/base64"
@@ -196,7 +197,14 @@ func (w *world) follow(header, request, body string) (shows func() bool) {
 	}
 	return func() bool {
 		defer got.Body.Close()
-		return reaches(got.Body, w.do(201, w.root, "POST "+news, data("")).text("data.id"))
+		id := w.do(201, w.root, "POST "+news, data("")).text("data.id")
+		lines := bufio.NewScanner(got.Body)
+		for lines.Scan() && !strings.Contains(lines.Text(), `{"event":"end"`) { // a connection outlives its lists
+			if strings.Contains(lines.Text(), id) {
+				return true
+			}
+		}
+		return false
 	}
 }
 
