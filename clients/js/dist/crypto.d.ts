@@ -1,4 +1,4 @@
-import { type Cipher, type Quinto, type Right } from "./index.js";
+import type { Cipher, Quinto, Right } from "./index.js";
 /** The keys of a list. Give them to `list` as the option `keys`. */
 export interface Keys extends Cipher {
     /**
@@ -18,8 +18,10 @@ export interface Keys extends Cipher {
 }
 /**
  * Returns the keys of a list as they are now, in the same object each time. It makes them if the
- * list has none. 403: they are not shared with this user. 409: they do not continue the keys that
- * this device knows; `trust` accepts them all the same.
+ * list has none. 400: the list has plain records. 403: the keys are not shared with this user.
+ * 409: they do not continue those that this device knows, as after a restore. `trust` accepts them
+ * all the same. It then removes former members again, makes a new key, and sends the edits that
+ * were refused for this reason. The device can still read all that it could.
  */
 export interface KeysOf {
     (path: string, options?: {
@@ -30,8 +32,9 @@ export interface KeysOf {
 }
 /**
  * Opens the user's private key with the passphrase or the recovery code. The first call makes the
- * key. 403: the passphrase is wrong. 409: this device knows another key; `trust` accepts the new
- * one. It works offline if it has worked on this device before.
+ * key. If the server has lost it, this device puts its copy back. It works offline if it has worked
+ * on this device before. 403: the passphrase is wrong. 409: this device knows another key. `trust`
+ * accepts the server's, or makes one if the server has none and the passphrase opens no copy.
  */
 export declare function unlock(q: Quinto, passphrase: string, { trust }?: {
     trust?: boolean;

@@ -167,8 +167,13 @@ export function guard<C extends KintoCollection>(
   const c: any = collection;
   const path = `${c.bucket}/${c.name}`;
   const sync = c.sync.bind(c);
-  c.sync = (options = {}) =>
-    navigator.locks.request(`kinto:${path}`, () => syncAndMerge(c, sync, options));
+  let last: Promise<unknown> = Promise.resolve();
+  c.sync = (options = {}) => {
+    const work = () => syncAndMerge(c, sync, options);
+    // Without Web Locks, as in Node, there are no other tabs.
+    const locks = globalThis.navigator?.locks;
+    return locks ? locks.request(`kinto:${path}`, work) : (last = last.then(work, work));
+  };
   let retry: number;
   const syncSoon: () => void = serial(async () => {
     clearTimeout(retry);

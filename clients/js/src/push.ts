@@ -3,7 +3,7 @@ import { encode } from "./base64.js";
 import { type Quinto, Refused } from "./index.js";
 
 /** Where this device remembers what a user has asked for. */
-const wish = (q: Quinto) => `quinto:push:${q.user?.id}`;
+const wish = (q: Quinto) => `push:${q.user?.id}`;
 
 async function pathOf({ endpoint }: PushSubscription) {
   const hash = await crypto.subtle.digest("SHA-256", new TextEncoder().encode(endpoint));
@@ -23,7 +23,7 @@ async function subscribe(q: Quinto, lists: string[], worker: string) {
   const data = { endpoint, keys, lists: lists.map((path) => q.uri(path)) };
   const { refused } = (await q.request<any>("PUT", await pathOf(current), { data })).data;
   const accepted = lists.filter((path) => !refused?.[q.uri(path)]);
-  localStorage.setItem(wish(q), JSON.stringify([accepted, worker]));
+  await q.internal.keep(wish(q), [accepted, worker]);
   return accepted;
 }
 
@@ -47,14 +47,16 @@ export async function enablePush(q: Quinto, lists: string[], worker = "/sw.js"):
  * it at each start and sign-in: browsers replace subscriptions, and they end with their session.
  */
 export async function resumePush(q: Quinto): Promise<string[]> {
-  const [lists, worker] = JSON.parse(localStorage.getItem(wish(q)) ?? "[]");
-  return lists?.[0] && Notification.permission === "granted" ? subscribe(q, lists, worker) : [];
+  await q.ready;
+  const [lists, worker] = (await q.internal.recall(wish(q))) ?? [];
+  const allowed = globalThis.PushManager && Notification.permission === "granted";
+  return lists?.[0] && allowed ? subscribe(q, lists, worker) : [];
 }
 
 /** Ends the notifications on this device. */
 export async function disablePush(q: Quinto): Promise<void> {
-  localStorage.removeItem(wish(q));
-  const registration = await navigator.serviceWorker?.getRegistration();
+  await q.internal.keep(wish(q), undefined);
+  const registration = await globalThis.navigator?.serviceWorker?.getRegistration();
   const current = await registration?.pushManager?.getSubscription();
   if (!current) return;
   await current.unsubscribe();

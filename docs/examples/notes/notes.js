@@ -38,16 +38,31 @@ async function showNewCode() {
   show("recovery");
 }
 
+/** If the server has other keys than this device knows, the user decides whether to go on. */
+function offerTrust(error, goOn) {
+  if (error.status === 409) {
+    $("trust").hidden = false;
+    $("trust").onclick = handle(() => (($("trust").hidden = true), goOn()));
+  }
+  throw error;
+}
+
+async function unlockWith(phrase, trust = false) {
+  keysOf = await unlock(q, phrase, { trust }).catch((error) =>
+    offerTrust(error, () => unlockWith(phrase, true)));
+  $("trust").hidden = true;
+  await (keysOf.recoverable ? openBook() : showNewCode());
+}
+
 /** Opens the notebook that the address names, or the user's own. */
 async function openBook(trust = false) {
   const own = `${q.user.name.replace(/\W/g, "-")}-notes`;
   const path = location.hash.slice(1) || own;
-  $("trust").hidden = true;
   const keys = await keysOf(path, { trust }).catch((error) => {
-    $("trust").hidden = error.status !== 409;
     if (error.status === 403) location.hash = ""; // no longer shared
-    throw error;
+    return offerTrust(error, () => openBook(true));
   });
+  $("trust").hidden = true;
   if (path !== (location.hash.slice(1) || own)) return; // the user has moved on
   book?.unsubscribe();
   $("notes").replaceChildren();
@@ -116,21 +131,20 @@ function drawMembers() {
 
 $("login").onsubmit = handle(({ target, submitter }) =>
   q[submitter.value](target.user.value, target.password.value));
-$("lock").onsubmit = handle(async ({ target }) => {
-  keysOf = await unlock(q, target.phrase.value);
-  await (keysOf.recoverable ? openBook() : showNewCode());
-});
+$("lock").onsubmit = handle(({ target }) => unlockWith(target.phrase.value));
 $("change").onsubmit = handle(async ({ target }) => {
   await changePassphrase(q, target.phrase.value);
   $("changed").textContent = "Your passphrase is changed.";
 });
 $("share").onsubmit = handle(({ target }) => book.keys.share(target.user.value).then(drawMembers));
 $("add").onclick = handle(() => book.list.create({ title: "", text: "" }));
-$("retry").onclick = handle(() => Promise.all(book.list.unsent.map((edit) => edit.retry())));
+$("retry").onclick = handle(async () => {
+  await openBook(); // asks the user if the keys were replaced
+  await Promise.all(book.list.unsent.map((edit) => edit.retry()));
+});
 $("discard").onclick = handle(() => Promise.all(book.list.unsent.map((edit) => edit.discard())));
 $("renew").onclick = handle(showNewCode);
 $("noted").onclick = $("look").onclick = handle(() => openBook());
-$("trust").onclick = handle(() => openBook(true));
 onhashchange = handle(() => keysOf && openBook());
 
 // A new page is the surest way to forget the keys and the notes.

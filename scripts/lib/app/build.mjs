@@ -21,7 +21,7 @@ const budgets = {
   account: 1024,
   passkeys: 1024,
   totp: 1024,
-  crypto: 13312,
+  crypto: 15360,
   push: 1024,
 };
 /** Sources that are not entries, but have public types. */

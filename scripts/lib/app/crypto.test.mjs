@@ -1,7 +1,7 @@
-// quinto/crypto against a second implementation of JWE, and against a server that lies.
+// quinto/crypto in a browser. clients/js/test has the tests that need none.
 import assert from "node:assert/strict";
 import { password } from "./cluster.mjs";
-import { ECDH, headerOf, newPrivateKey, PBES2, read, write } from "./rfc7516.mjs";
+import { headerOf, read } from "./rfc7516.mjs";
 
 const PHRASE = "seven herons cross the lake";
 
@@ -23,7 +23,7 @@ async function unlocked(world, count) {
   return { cluster, tabs, uri };
 }
 
-async function lyingServer(world) {
+async function format(world) {
   const { tabs: [alice], uri } = await unlocked(world, 1);
   await alice.evaluate(() => q.list("diary", { keys }).create({ text: "secret" }, "a"));
   const record = await world.until("it is sent", () => alice.request("GET", `${uri}/records/a`));
@@ -35,61 +35,6 @@ async function lyingServer(world) {
   const ring = read(first.ring, read(first.for[alice.id], mine));
   const { kid } = headerOf(record.jwe);
   assert.deepEqual(read(record.jwe, ring.keys[kid]), { text: "secret" });
-
-  const open = (...args) => alice.evaluate((args) => keys.open(...args), args);
-  await assert.rejects(open(`${uri}/records/b`, record), /Wrong place/);
-  await assert.rejects(open(`${uri}/records/a`, { text: "not encrypted" }));
-
-  // A name that the server adds does not get the next key.
-  const offer = (keys) => alice.request("PATCH", uri, { data: { keys } });
-  await offer({ ...first, for: { ...first.for, "account:spy": first.for[alice.id] } });
-  await alice.evaluate(() => keys.rotate());
-  assert.deepEqual(Object.keys((await alice.request("GET", uri)).keys.for), [alice.id]);
-  assert.deepEqual(await open(`${uri}/records/a`, record), { text: "secret" });
-
-  // No keys, older keys, and keys that the server knows.
-  const fingerprint = () => alice.evaluate(() => keys.fingerprint);
-  const before = await fingerprint();
-  const known = "A".repeat(43);
-  const forged = {
-    ring: write({ ...ring, keys: [known, known, known] }, known, { alg: "dir", uri }),
-    for: { [alice.id]: write(known, ring.members[alice.id], { alg: ECDH }) },
-  };
-  for (const keys of [null, first, forged]) {
-    await offer(keys);
-    await assert.rejects(alice.evaluate(() => keysOf("diary")), /replaced/);
-    assert.equal(await fingerprint(), before);
-  }
-  await alice.evaluate(() => keysOf("diary", { trust: true }));
-  assert.notEqual(await fingerprint(), before);
-}
-
-async function foreignKey(world) {
-  const { tabs: [alice] } = await unlocked(world, 1);
-  const self = "/buckets/default/collections/keys/records/self";
-  const foreign = newPrivateKey();
-  const offer = async (field, phrase) => alice.request("PATCH", self, { data: { [field]: write(foreign, phrase, { alg: PBES2 }) } });
-  const unlock = (...args) => alice.evaluate(async (args) => void (await (await import("/crypto.js")).unlock(q, ...args)), args);
-  for (const [sealed, typed] of [["", "семь цапель"], ["7", "7 цапель"]]) {
-    await offer("recovery", sealed);
-    await assert.rejects(unlock(typed, { trust: true }), /Wrong passphrase/);
-  }
-  await offer("passphrase", PHRASE);
-  await assert.rejects(unlock(PHRASE), /replaced/);
-  await unlock(PHRASE, { trust: true });
-}
-
-async function publishedAgain(world) {
-  const { tabs: [alice, bob] } = await unlocked(world, 2);
-  const shown = async () => (await bob.request("GET", `/people?id=${alice.id}`))[0].key?.x;
-  const plant = () => alice.request("PATCH", "/people/me", { data: { key: { kty: "EC", x: "of a thief" } } });
-  const mine = await shown();
-  await plant();
-  await alice.evaluate(async (old) => (await import("/account.js")).changePassword(q, old, `${old}, but new`), password);
-  await world.until("her key is back", async () => (await shown()) === mine);
-  await plant();
-  await alice.evaluate(async (phrase) => void (await (await import("/crypto.js")).unlock(q, phrase)), PHRASE);
-  assert.equal(await shown(), mine);
 }
 
 async function together(world) {
@@ -99,7 +44,7 @@ async function together(world) {
     await tab.evaluate(async (uri) => (window.keys = await keysOf(uri)), uri);
   }
   const both = (step) => Promise.all([alice, bob].map(step));
-  await both((tab) => tab.evaluate((uri) => void (window.list = q.list(uri, { keys })), uri));
+  await both((tab) => tab.evaluate((uri) => void (window.list = q.list(uri, { keys })).subscribe(() => {}), uri));
   await alice.evaluate(() => list.create({}, "a"));
   await bob.waitForFunction(() => list.records.length);
   await alice.evaluate((id) => keys.share(id, null), carol.id);
@@ -117,8 +62,6 @@ async function together(world) {
 }
 
 export default [
-  { name: "others read what is stored, and the server cannot bring in keys", small: true, run: lyingServer },
-  { name: "a private key that somebody else has sealed is refused", run: foreignKey },
-  { name: "the public key is published again after a new password", run: publishedAgain },
+  { name: "others can read what the browser has stored", small: true, run: format },
   { name: "two write and rotate keys while the leader dies; a former member cannot read it", run: together },
 ];
