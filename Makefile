@@ -69,6 +69,10 @@ bench: build ## 40 minutes beside Kinto, etcd and PocketBase; ONLY=rivals, big, 
 bench-admin: build ## the admin page against its budgets: sizes, first paint, 1,000,000 records
 	QUINTO_BIN=$(BIN) scripts/admin-bench --out docs/results/admin.md
 
+.PHONY: bench-client
+bench-client: build ## the package for browsers beside kinto.js, with 50,000 records
+	QUINTO_BIN=$(BIN) scripts/client-bench --out docs/results/client.md
+
 .PHONY: rules
 rules: ## the format of Go files, and the project's own rules
 	@files="$$(gofmt -l api cluster cmd fsm internal plugins scripts)"; \
