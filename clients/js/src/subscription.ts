@@ -57,9 +57,9 @@ export function store(
     }
     const stream = replica.stream(query);
     if (!(fits = stream?.writer === writer)) break;
-    if (!id || event === "start") continue;
     const claim = stream!.next ?? stream!.claim;
     if (event === "snapshot" || event === "change") apply(replica, query, claim, data);
+    if (!id || event === "start") continue;
     const completes = event === "ready" && (stream!.next || standing?.[0] !== "live");
     if (event === "ready") Object.assign(stream!, { claim, next: undefined });
     stream!.id = id;
