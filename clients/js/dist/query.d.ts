@@ -1,3 +1,4 @@
+import type { Tab } from "./tab.js";
 import type { Patch, Quinto, Row } from "./types.js";
 import { type Where } from "./where.js";
 /** What `query` asks for. */
@@ -43,18 +44,5 @@ export type Write = {
     id: string;
     ifUnmodified?: number;
 };
-/** What this file needs of a tab. */
-interface Caller {
-    /** Sends a request as the user, until a node answers. Rejects with `Refused`. */
-    call(method: string, path: string, body?: unknown, headers?: Record<string, string>): Promise<{
-        status: number;
-        body: any;
-        headers: Headers;
-    }>;
-    /** Returns the URI of a path. It calls the user's own bucket "default", which creates its lists. */
-    uri(path: string): string;
-    ready: Promise<void>;
-}
 /** Returns `query` and `transaction`. */
-export declare function queries(tab: Caller): Pick<Quinto, "query" | "transaction">;
-export {};
+export declare function queries(tab: Tab): Pick<Quinto, "query" | "transaction">;

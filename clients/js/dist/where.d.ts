@@ -33,7 +33,10 @@ export interface Filter {
     /** Whether the server would choose this record. */
     matches(record: Record<string, any>): boolean;
 }
-/** Checks a `where`. Throws `Refused` with status 400. */
+/**
+ * Checks a `where`. Throws `Refused` with status 400 if the server would read it otherwise than the
+ * device. What is beyond the server's limits is left to the server, which refuses it.
+ */
 export declare function filterOf(where?: object): Filter;
 /**
  * Returns the name of a field as the server needs it after an operator or in `_sort`. Throws

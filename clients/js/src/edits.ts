@@ -1,5 +1,5 @@
 // What an edit is, what it does to a record, and which edits depend on each other.
-import { type Fields, isObject } from "./values.js";
+import { type Fields, isObject, member } from "./values.js";
 
 /** What the application has asked for. */
 export interface Intent {
@@ -56,13 +56,10 @@ export const isFileEdit = ({ kind }: Intent) => kind === "attach" || kind === "d
 export const shapeOf = (patch: Fields) =>
   JSON.stringify(patch, (_, value) => (isObject(value) ? value : 0));
 
-const own = (object: unknown, name: string) =>
-  isObject(object) && Object.hasOwn(object, name) ? object[name] : undefined;
-
 /** Whether two patches change the same field, or one changes a field inside the other's. */
 const overlap = (a: unknown, b: unknown): boolean =>
   b !== undefined &&
-  (!isObject(a) || !isObject(b) || Object.keys(a).some((name) => overlap(a[name], own(b, name))));
+  (!isObject(a) || !isObject(b) || Object.keys(a).some((name) => overlap(a[name], member(b, name))));
 
 /** Returns one patch that does to `target` what two do. */
 function compose(first: unknown, second: unknown, target: unknown): any {
@@ -73,7 +70,7 @@ function compose(first: unknown, second: unknown, target: unknown): any {
     : Object.keys(isObject(target) ? target : {}).map((name) => [name, null] as const);
   const fields = new Map<string, unknown>(earlier);
   for (const name of Object.keys(second)) {
-    fields.set(name, compose(fields.get(name), second[name], own(target, name)));
+    fields.set(name, compose(fields.get(name), second[name], member(target, name)));
   }
   return Object.fromEntries(fields);
 }

@@ -48,6 +48,13 @@ export function uriOf(path: string, { user }: Pick<Head, "user">) {
   return withBucket(path, "default", user?.bucket);
 }
 
+/** The same for a path that must be that of a list. */
+export function listURI(path: string, head: Pick<Head, "user">) {
+  const uri = uriOf(path, head);
+  if (/^\/buckets\/[^/]+\/collections\/[^/]+$/.test(uri)) return uri;
+  throw invalid(`${path} is not the path of a list`);
+}
+
 /** Calls the user's own bucket "default", so that the server creates its lists on first use. */
 export const aliased = (uri: string, { user }: Head) => withBucket(uri, user?.bucket, "default");
 

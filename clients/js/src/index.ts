@@ -1,6 +1,6 @@
 // The entry `quinto`.
 import { WAITING } from "./attachments.js";
-import { aliased, uriOf } from "./http.js";
+import { listURI, uriOf } from "./http.js";
 import { LiveList } from "./list.js";
 import { accounts, requester, sharing } from "./people.js";
 import { queries } from "./query.js";
@@ -9,7 +9,7 @@ import { Tab } from "./tab.js";
 import { subscribe } from "./tasks.js";
 import type { Internal, List, ListOptions, Options, Quinto } from "./types.js";
 import { allUnsent } from "./unsent.js";
-import { invalid, json } from "./values.js";
+import { json } from "./values.js";
 import { filterOf } from "./where.js";
 
 export { indexedDBStorage, webLocks } from "./browser.js";
@@ -26,7 +26,6 @@ export type { Operators, Where } from "./where.js";
  */
 export function connect(node: string | string[], options: Options = {}): Quinto {
   const tab = new Tab([node].flat(), options);
-  const uri = (path: string) => uriOf(path, tab.head);
   return {
     get user() {
       return tab.user;
@@ -41,17 +40,13 @@ export function connect(node: string | string[], options: Options = {}): Quinto 
     subscribe: (changed) => subscribe(tab.subscribers, changed),
     list: lists(tab),
     unsent: () => allUnsent(tab),
-    uri,
+    uri: (path) => uriOf(path, tab.head),
     request: requester(tab),
     close: tab.close,
     internal: internal(tab),
     ...accounts(tab),
     ...sharing(tab),
-    ...queries({
-      ready: tab.ready,
-      call: (...request) => tab.call(...request),
-      uri: (path) => aliased(uri(path), tab.head),
-    }),
+    ...queries(tab),
   };
 }
 
@@ -60,11 +55,9 @@ function lists(tab: Tab) {
   const byKeys = new WeakMap<object, Map<string, WeakRef<List<any>>>>();
   let pruneAt = 100;
   return (path: string | null, { where = {}, keys }: ListOptions<any> = {}): List<any> => {
-    if (path !== null && !/^\/buckets\/[^/]+\/collections\/[^/]+$/.test(uriOf(path, {}))) {
-      throw invalid(`${path} is not the path of a list`);
-    }
     // Without a path, the values of the filter are often missing, too.
     if (path === null) where = {};
+    else listURI(path, {});
     const filter = filterOf(where);
     const known = byKeys.get(keys ?? tab) ?? new Map<string, WeakRef<List<any>>>();
     byKeys.set(keys ?? tab, known);

@@ -1,7 +1,9 @@
 // Requests that go to the server at once, without the local copy and its queue.
-import { Refused } from "./refused.js";
+import { aliased, listURI } from "./http.js";
+import type { Refused } from "./refused.js";
+import type { Tab } from "./tab.js";
 import type { Patch, Quinto, Row } from "./types.js";
-import { checkID, fieldsOf, newID } from "./values.js";
+import { checkID, checkTime, fieldsOf, invalid, isObject, member, newID } from "./values.js";
 import { filterOf, quoted, type Where } from "./where.js";
 
 /** What `query` asks for. */
@@ -37,79 +39,44 @@ export type Write =
   | { op: "update"; path: string; id: string; data: Patch<object>; ifUnmodified?: number }
   | { op: "remove"; path: string; id: string; ifUnmodified?: number };
 
-/** What this file needs of a tab. */
-interface Caller {
-  /** Sends a request as the user, until a node answers. Rejects with `Refused`. */
-  call(
-    method: string,
-    path: string,
-    body?: unknown,
-    headers?: Record<string, string>,
-  ): Promise<{ status: number; body: any; headers: Headers }>;
-  /** Returns the URI of a path. It calls the user's own bucket "default", which creates its lists. */
-  uri(path: string): string;
-  ready: Promise<void>;
-}
-
-function refuse(message: string): never {
-  throw new Refused(400, { errno: 107, message });
-}
-
 /** A misspelt option would otherwise be a filter or a condition that is silently left out. */
-function checkNames(given: object, names: string[]) {
-  if (typeof given !== "object" || !given) refuse(`Expected an object with ${names.join(", ")}`);
-  const unknown = Object.keys(given).find((name) => !names.includes(name));
-  if (unknown !== undefined) refuse(`${unknown} is not one of ${names.join(", ")}`);
-}
-
-const isPositiveInteger = (value: unknown) => Number.isSafeInteger(value) && (value as number) > 0;
-
-/** Returns the value of `_sort`. */
-function orderOf(sort: unknown): string {
-  const items: unknown[] = typeof sort === "string" ? sort.split(/\s*,\s*/) : [sort].flat();
-  const fields = items.map((item) => {
-    if (typeof item !== "string") refuse("sort must be the names of fields");
-    return item[0] === "-" ? `-${quoted(item.slice(1))}` : quoted(item);
-  });
-  return fields.join();
+function checkNames(given: unknown, names: string[]) {
+  if (!isObject(given) || Object.keys(given).some((name) => !names.includes(name))) {
+    throw invalid(`Expected an object with only ${names.join(", ")}`);
+  }
 }
 
 /** Returns the query string of the first page. */
 function parametersOf(query: Query<any>): URLSearchParams {
   checkNames(query, ["where", "sort", "limit", "search"]);
-  const { where, limit, search = "", sort = search.trim?.() ? "-search" : [] } = query;
-  if (typeof search !== "string") refuse("search must be a string");
-  if (limit !== undefined && !isPositiveInteger(limit)) refuse("limit must be a positive integer");
+  const { where, limit, search = "", sort = [] } = query;
+  const fields = typeof sort === "string" ? sort.split(/\s*,\s*/) : [sort].flat();
+  if ([search, ...fields].some((text) => typeof text !== "string")) {
+    throw invalid("search or sort is not a text");
+  }
+  if (limit !== undefined && !(Number.isSafeInteger(limit) && limit > 0)) {
+    throw invalid("limit is not a positive integer");
+  }
+  const words = search.trim();
+  const order = fields.map((name) => (name[0] === "-" ? `-${quoted(name.slice(1))}` : quoted(name)));
+  const more = { search: words, _sort: order.join() || (words && "-search"), _limit: limit };
   const parameters = new URLSearchParams(filterOf(where).query);
-  const more = { search: search.trim(), _sort: orderOf(sort), _limit: limit };
   for (const [name, value] of Object.entries(more)) if (value) parameters.set(name, `${value}`);
   return parameters;
 }
 
-/** The members of each kind of write. */
-const members = {
-  create: ["op", "path", "id", "data"],
-  update: ["op", "path", "id", "data", "ifUnmodified"],
-  remove: ["op", "path", "id", "ifUnmodified"],
-};
-
 /** Returns a write as a request of a batch. Its `path` is still that of the list. */
-function partOf(write: Write) {
-  if (!Object.hasOwn(members, write?.op)) refuse("op must be create, update or remove");
-  checkNames(write, members[write.op]);
-  const { path, id = write.op === "create" ? newID() : undefined } = write;
-  checkID(id);
+function partOf(write: Write & { data?: object; ifUnmodified?: number }) {
+  checkNames(write, ["op", "path", "id", "data", "ifUnmodified"]);
+  const { op, path, id = op === "create" && newID(), data, ifUnmodified } = write;
+  const method = member({ create: "PUT", update: "PATCH", remove: "DELETE" }, op);
+  if (!method) throw invalid("op is not create, update or remove");
   const headers: Record<string, string> = {};
-  if (write.op === "create") {
-    headers["If-None-Match"] = "*";
-  } else if (write.ifUnmodified !== undefined) {
-    if (!isPositiveInteger(write.ifUnmodified)) refuse("ifUnmodified must be a last_modified");
-    headers["If-Match"] = `"${write.ifUnmodified}"`;
-  }
-  if (write.op === "remove") return { method: "DELETE", path, id, headers };
-  if (write.op === "update") headers["Content-Type"] = "application/merge-patch+json";
-  const method = write.op === "create" ? "PUT" : "PATCH";
-  return { method, path, id, headers, body: { data: fieldsOf(write.data, write.op === "create") } };
+  if (ifUnmodified !== undefined) headers["If-Match"] = `"${checkTime(ifUnmodified)}"`;
+  if (op === "create") headers["If-None-Match"] = "*";
+  if (op === "update") headers["Content-Type"] = "application/merge-patch+json";
+  const body = op === "remove" ? undefined : { data: fieldsOf(data, op === "create") };
+  return { method, path, id: checkID(id), headers, body };
 }
 
 /** Like `map`, but an error gets the index as its `part`. */
@@ -123,20 +90,14 @@ const mapParts = <A, B>(all: A[], make: (each: A) => B) =>
   });
 
 /** Returns `query` and `transaction`. */
-export function queries(tab: Caller): Pick<Quinto, "query" | "transaction"> {
-  /** Returns the URI of the records of a list. No other path may get a filter or a DELETE. */
-  function recordsOf(path: string) {
-    const uri = typeof path === "string" ? tab.uri(path) : "";
-    if (!/^\/buckets\/\w[\w-]*\/collections\/\w[\w-]*$/.test(uri)) refuse(`${path} is not a list`);
-    return `${uri}/records`;
-  }
+export function queries(tab: Tab): Pick<Quinto, "query" | "transaction"> {
+  const recordsOf = (path: string) => `${aliased(listURI(path, tab.head), tab.head)}/records`;
 
   /** Without a text index, `search` compares a field and finds nothing. In `none` it is an error. */
   async function checkTextIndex(records: string) {
     const probe = new URLSearchParams({ none: '[{"search":""}]', _limit: "1", _fields: "id" });
     await tab.call("GET", `${records}?${probe}`).catch((error) => {
-      if (error.status === 400) refuse("search needs a text index in data.quinto.indexes");
-      throw error;
+      throw error.status === 400 ? invalid("search needs a text index") : error;
     });
   }
 
@@ -161,10 +122,9 @@ export function queries(tab: Caller): Pick<Quinto, "query" | "transaction"> {
     },
 
     async transaction(writes) {
-      if (!Array.isArray(writes)) refuse("A transaction is an array of writes");
+      if (!Array.isArray(writes)) throw invalid("The writes are not an array");
       // The values are copied before the first wait, so that the caller can go on changing them.
       const parts = mapParts(writes, partOf);
-      if (!parts.length) return [];
       await tab.ready;
       const requests = mapParts(parts, ({ path, id, ...request }) => ({
         ...request,

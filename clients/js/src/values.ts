@@ -13,6 +13,10 @@ const MAX_DEPTH = 100;
 export const isObject = (value: unknown): value is Fields =>
   !!value && typeof value === "object" && !Array.isArray(value);
 
+/** Returns a member of an object. Arrays have none, and nothing is inherited. */
+export const member = (value: unknown, name: string) =>
+  isObject(value) && Object.hasOwn(value, name) ? value[name] : undefined;
+
 /** Whether `JSON.parse` could have made it, in this realm or another. */
 function isPlain(value: unknown): value is Fields {
   const prototype = isObject(value) && Object.getPrototypeOf(value);

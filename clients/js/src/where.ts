@@ -1,6 +1,6 @@
 // Filters, with the same meaning on the device as on the server. The server's side of this file is
 // in api/query and internal/canon; test/where.test.mjs compares the two.
-import { Refused } from "./refused.js";
+import { invalid, isObject, json, member } from "./values.js";
 
 /** What a field must be. All given operators must hold. */
 export interface Operators<V> {
@@ -55,17 +55,13 @@ export interface Filter {
   matches(record: Record<string, any>): boolean;
 }
 
-/** The server's limits: of conditions, of the values of `in`, and of all that is in `contains`. */
-const MAX_CONDITIONS = 50;
-const MAX_IN = 1000;
-const MAX_CONTAINS = 100;
 /** A URL can have 8 KiB. The rest is for the path, and for the place at which a stream resumes. */
 const MAX_QUERY_BYTES = 7500;
 
 type Test = (found: unknown) => boolean;
 
 /** For each operator, by its prefix on the server: a function that makes the test of a field. */
-const operators = {
+const operators: Record<string, (value: any) => Test> = {
   eq: (value) => (found) => !compare(found, value),
   not: (value) => (found) => !!compare(found, value),
   min: (value) => (found) => compare(found, value) >= 0,
@@ -74,137 +70,82 @@ const operators = {
   in(values: unknown[]) {
     const scalars = new Set(values);
     return (found) =>
-      isNested(found) ? values.some((value) => !compare(found, value)) : scalars.has(found);
+      scalars.has(found) || (typeof found === "object" && values.some((v) => !compare(found, v)));
   },
-} satisfies Record<string, (value: any) => Test>;
+};
 
-type Operator = keyof typeof operators;
+const isOperator = (name: string) => name !== "eq" && Object.hasOwn(operators, name);
 
-const isOperator = (name: string): name is Operator =>
-  name !== "eq" && Object.hasOwn(operators, name);
-
-const isNested = (value: unknown): value is Record<string, unknown> =>
-  typeof value === "object" && value !== null;
-
-/** It also works for the objects of another frame, which has its own `Object`. */
-const isPlain = (value: unknown): value is Record<string, unknown> =>
-  isNested(value) && !Object.getPrototypeOf(Object.getPrototypeOf(value) ?? Object.prototype);
-
-function refuse(name: string, why: string): never {
-  throw new Refused(400, { errno: 107, message: `${name} ${why}` });
-}
-
-/** Checks a `where`. Throws `Refused` with status 400. */
+/**
+ * Checks a `where`. Throws `Refused` with status 400 if the server would read it otherwise than the
+ * device. What is beyond the server's limits is left to the server, which refuses it.
+ */
 export function filterOf(where: object = {}): Filter {
-  if (!isPlain(where)) refuse("where", "must be an object");
-  const members: string[] = [];
+  if (!isObject(where)) throw invalid("where is not an object");
+  const all: Record<string, unknown> = {};
   const tests: [path: string[], test: Test][] = [];
-  for (const field of Object.keys(where).sort()) {
-    for (const [operator, value] of conditions(field, where[field])) {
-      const text = operand(field, operator, value);
-      members.push(`${JSON.stringify(`${operator}_${quoted(field)}`)}:${text}`);
-      tests.push([field.split("."), operators[operator](JSON.parse(text))]);
+  for (const [field, given] of Object.entries(json(where, "where"))) {
+    const conditions = isObject(given) ? Object.entries(given) : [["eq", given] as const];
+    if (isObject(given) && !(conditions[0] && Object.keys(given).every(isOperator))) {
+      const help = `needs in, not, min, max or contains. A nested field is "${field}.name"`;
+      throw invalid(`where.${field} ${help}`);
+    }
+    for (const [operator, given] of conditions) {
+      const value = operand(field, operator, given);
+      all[`${operator}_${quoted(field)}`] = value;
+      tests.push([field.split("."), operators[operator](value)]);
     }
   }
-  if (tests.length > MAX_CONDITIONS) refuse("where", `has more than ${MAX_CONDITIONS} conditions`);
   // Only inside `all` are values always JSON, and is `last_modified` a field like any other.
-  const query = tests.length ? `all=${encode(`[{${members}}]`)}` : "";
-  if (query.length > MAX_QUERY_BYTES) refuse("where", "is too long for a URL");
+  const query = tests[0] ? `${new URLSearchParams({ all: canonical([all]) })}` : "";
+  // The server writes the query again, and then escapes stars too.
+  if (query.replaceAll("*", "%2A").length > MAX_QUERY_BYTES) throw invalid("where is too long");
   return {
     query,
     matches: (record) => tests.every(([path, test]) => test(find(record, path))),
   };
 }
 
-/** Escapes no less than the server does when it writes a query again, so that the length holds. */
-const encode = (text: string) =>
-  encodeURIComponent(text).replace(/[!'()*]/g, (c) => `%${c.charCodeAt(0).toString(16)}`);
-
 /**
  * Returns the name of a field as the server needs it after an operator or in `_sort`. Throws
  * `Refused` with status 400.
  */
 export function quoted(field: string): string {
-  if (!field) refuse("A field", "needs a name");
-  if (/^pending(\.|$)/.test(field)) refuse("pending", "is not stored on the server");
+  if (/^(pending(\.|$)|$)/.test(field)) throw invalid(`The server has no field "${field}"`);
   // `contains_any_` is another operator, and commas separate the fields of `_sort`.
-  if (/^[\w.]+$/.test(field) && !field.startsWith("any_")) return field;
-  return canonical(field, "The name of a field").replaceAll(",", "\\u002c");
+  if (/^(?!any_)[\w.]+$/.test(field)) return field;
+  return canonical(json(field, "field")).replaceAll(",", "\\u002c");
 }
 
-/** Returns the operators of one member of a `where`, with their values. */
-function conditions(field: string, given: unknown): [Operator, unknown][] {
-  if (!isPlain(given)) return [["eq", given]];
-  const names = Object.keys(given).sort();
-  if (!names.length) refuse(`where.${field}`, "has no operator");
-  return names.map((name) => {
-    if (isOperator(name)) return [name, given[name]];
-    const help = `Use in, not, min, max or contains, or name a nested field "${field}.${name}"`;
-    return refuse(`where.${field}.${name}`, `is no operator. ${help}`);
-  });
-}
-
-/** Checks the value of an operator, and returns it as JSON. */
-function operand(field: string, operator: Operator, value: unknown): string {
-  const name = operator === "eq" ? `where.${field}` : `where.${field}.${operator}`;
-  const text = canonical(value, name);
-  if (field === "id") {
-    const ids = operator === "in" && Array.isArray(value) ? value : [value];
-    if (operator === "contains") refuse(name, "needs an array, and an id is none");
-    if (ids.some((id) => typeof id !== "string")) refuse(name, "must be a string");
+/** Checks the value of an operator, and returns it in the form that is sent. */
+function operand(field: string, operator: string, value: unknown) {
+  const values = operator === "in" ? value : [value];
+  if (!Array.isArray(values)) throw invalid(`where.${field}.in is not an array`);
+  // The server would convert other types.
+  const type = member({ id: "string", last_modified: "number" }, field);
+  if (type && values.some((each) => typeof each !== type)) {
+    throw invalid(`where.${field} is not a ${type}`);
   }
-  if (field === "last_modified") {
-    if (operator === "in" || operator === "contains") refuse(name, "is not possible");
-    if (typeof value !== "number" || value < 0) refuse(name, "must be a time in milliseconds");
-  }
-  if (operator === "in") {
-    if (!Array.isArray(value) || value.length > MAX_IN) {
-      refuse(name, `must be an array of at most ${MAX_IN} values`);
-    }
-    return `[${[...new Set(value.map((each) => canonical(each, name)))].sort()}]`;
-  }
-  if (operator === "contains") {
-    const values = Array.isArray(value) ? value : [value];
-    if (count(values) > MAX_CONTAINS) refuse(name, `has more than ${MAX_CONTAINS} values`);
-    return canonical(values, name);
-  }
+  if (operator === "in") return values.sort(compare).filter((v, i) => compare(v, values[i - 1]));
+  if (operator === "contains") return values.flat();
   // `not: { in: [1, 2] }` would compare with that object, and so match every record.
-  if (isPlain(value) && Object.keys(value).some(isOperator)) refuse(name, "takes no operators");
-  return text;
+  if (isObject(value) && Object.keys(value).some(isOperator)) {
+    throw invalid(`where.${field}.${operator} takes no operators`);
+  }
+  return value;
 }
 
-/** Counts the elements and members of a value, on all levels. */
-const count = (value: unknown): number =>
-  isNested(value) ? Object.values(value).reduce((n: number, each) => n + 1 + count(each), 0) : 0;
-
-/** Deeper values are refused, and so are those that contain themselves. */
-const MAX_DEPTH = 20;
-
-/** Returns JSON with sorted keys. It refuses what the server would not compare as the device does. */
-function canonical(value: unknown, name: string, depth = 0): string {
-  if (depth > MAX_DEPTH) refuse(name, "is nested too deeply");
-  const inner = (each: unknown) => canonical(each, name, depth + 1);
-  if (Array.isArray(value)) return `[${Array.from(value, inner)}]`;
-  if (isPlain(value)) {
-    const keys = Object.keys(value).sort();
-    return `{${keys.map((key) => `${inner(key)}:${inner(value[key])}`)}}`;
-  }
-  if (typeof value === "string") {
-    if (/[\0\p{Surrogate}]/u.test(value)) refuse(name, "has U+0000 or half of a surrogate pair");
-  } else if (Number.isFinite(value)) {
+/** Returns JSON with sorted keys. It refuses values that the server cannot compare as we do. */
+const canonical = (whole: unknown) =>
+  JSON.stringify(whole, (key, value) => {
+    if ([key, value].some((text) => typeof text === "string" && text.includes("\0"))) {
+      throw invalid("A filter cannot have U+0000");
+    }
     // The server keeps integers of 64 bits exactly, and JavaScript rounds them.
-    const size = Math.abs(value as number);
-    if (size > Number.MAX_SAFE_INTEGER && size <= 2 ** 64) refuse(name, "is not a safe integer");
-  } else if (value !== null && typeof value !== "boolean") {
-    const what = isNested(value) ? "an instance of a class" : String(value);
-    refuse(name, `must be a JSON value, not ${what}`);
-  }
-  return JSON.stringify(value);
-}
-
-/** Returns a member of an object. Arrays have none, and nothing is inherited. */
-const member = (value: unknown, key: string) =>
-  isNested(value) && !Array.isArray(value) && Object.hasOwn(value, key) ? value[key] : undefined;
+    const size = typeof value === "number" ? Math.abs(value) : 0;
+    if (size >= 2 ** 53 && size <= 2 ** 64) throw invalid(`${value} is not a safe integer`);
+    return isObject(value) ? Object.fromEntries(Object.entries(value).sort(compare)) : value;
+  });
 
 /** Returns the field at a path. If there is none, keys with dots count, the longest first. */
 function find(value: unknown, path: string[]): unknown {
@@ -249,8 +190,10 @@ const members = (object: object) =>
     .sort(compare);
 
 /** Whether `a` has all of `b`: objects by member, arrays as sets, other values by equality. */
-function contains(a: any, b: any): boolean {
-  if (!isNested(b) || kindOf(a) !== kindOf(b)) return a === b;
-  if (Array.isArray(b)) return b.every((part) => a.some((each: unknown) => contains(each, part)));
+function contains(a: unknown, b: unknown): boolean {
+  if (Array.isArray(a) && Array.isArray(b)) {
+    return b.every((part) => a.some((each) => contains(each, part)));
+  }
+  if (!isObject(a) || !isObject(b)) return a === b;
   return Object.entries(b).every(([key, part]) => contains(member(a, key), part));
 }

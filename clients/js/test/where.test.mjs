@@ -173,14 +173,13 @@ const faults = {
   "min leaves out the bound": [">= 0", "> 0"],
   "arrays are compared without their lengths": ["order = a.length - b.length", "order = 0"],
   "keys are sorted without their lengths": ["new TextEncoder().encode(key).length", "0"],
-  "a name leads into arrays": ["!Array.isArray(value) && Object", "Object"],
-  "inherited members count": ["Object.hasOwn(value, key)", "key in value"],
+  "a name leads into arrays and prototypes": ["path.reduce(member,", "path.reduce((v, key) => v?.[key],"],
   "keys cannot have dots": ["let steps = path.length", "let steps = 0"],
   "contains needs only one element": ["b.every((part)", "b.some((part)"],
   "contains needs equal elements": ["contains(each, part)", "!compare(each, part)"],
-  "in does not compare arrays and objects": ["isNested(found) ?", "false ?"],
+  "in does not compare arrays and objects": ['typeof found === "object"', "false"],
   "names are not quoted": ["${quoted(field)}", "${field}"],
-  "contains_any_ is not noticed": [' && !field.startsWith("any_")', ""],
+  "contains_any_ is not noticed": ["(?!any_)", ""],
 };
 
 test("planted faults are found", async () => {
@@ -212,19 +211,17 @@ test("what the server would read otherwise is refused", () => {
   const wrong = [
     ...values.flatMap((a) => [a, { in: [a] }, { not: a }, { min: a }, { contains: a }]),
     ...[{}, { gt: 1 }, { eq: 1 }, { bug: true }, { min: 1, constructor: 1 }, { not: { in: [1] } }],
-    ...[{ in: "a" }, { in: new Set() }, { in: Array(1001).fill(1) }, "a".repeat(8000)],
-    ...[{ contains: Array(101).fill(1) }, { contains: [Array(100).fill(1)] }],
+    ...[{ in: "a" }, { in: new Set() }, "a".repeat(8000)],
   ].map((a) => ({ a }));
   wrong.push(null, [], "a=1", new Map(), { "": 1 }, { "\0": 1 }, { "\udc00": 1 }, { pending: true });
-  wrong.push({ id: 1 }, { id: { in: [1] } }, { id: { contains: "a" } }, { id: ["a"] });
-  wrong.push({ last_modified: "1" }, { last_modified: { in: [1] } }, { last_modified: -1 });
-  wrong.push(Object.fromEntries(Array.from({ length: 51 }, (_, i) => [i, 1])));
+  wrong.push({ id: 1 }, { id: { in: [1] } }, { id: ["a"] });
+  wrong.push({ last_modified: "1" });
   for (const [i, where] of wrong.entries()) {
     assert.throws(() => filterOf(where), { status: 400, errno: 107 }, `number ${i}`);
   }
 });
 
-test("the server takes the largest filters that the device takes", async () => {
+test("the server takes the longest filters that the device takes, and refuses what is beyond its limits", async () => {
   const tasks = await collection(alice);
   const longest = (make) => {
     let n = 0;
@@ -236,15 +233,16 @@ test("the server takes the largest filters that the device takes", async () => {
     }
     return filterOf(make(n)).query;
   };
-  for (const query of [
-    longest((n) => ({ a: "(*".repeat(n) })),
-    longest((n) => ({ a: { in: Array.from({ length: n }, (_, i) => i) } })),
-    longest((n) => ({ a: { contains: [Array(n).fill({ a: 1 })] } })),
-    longest((n) => Object.fromEntries(Array.from({ length: n }, (_, i) => [i, 1]))),
-  ]) {
+  for (const letters of ["*", "(", "~", " ", "😀"]) {
+    const query = longest((n) => ({ a: letters.repeat(n) }));
     const { read, close } = await stream(tasks.uri, query);
     assert.deepEqual(await read("ready"), []);
     await close();
+  }
+  const many = Object.fromEntries(Array.from({ length: 51 }, (_, i) => [i, 1]));
+  const beyond = [many, { a: { contains: Array(101).fill(1) } }, { id: { contains: "a" } }];
+  for (const where of [...beyond, { last_modified: { in: [1] } }, { last_modified: -1 }]) {
+    await assert.rejects(tasks.api("GET", `/records?${filterOf(where).query}`), { status: 400 });
   }
 });
 

@@ -1,0 +1,112 @@
+// q.query, q.transaction, and lists with filters.
+import assert from "node:assert/strict";
+import { before, test } from "node:test";
+import { becomes, byID, collection, device, follow, shows, start, user } from "./harness.mjs";
+
+let alice;
+before(async () => {
+  await start();
+  alice = await user("alice");
+});
+
+const ids = ({ data }) => data.map(({ id }) => id).join("");
+
+test("a query gives pages, a total and an order", async () => {
+  const due = (day, n) => ({ "due-day": day, "a,b": { n } });
+  const records = { a: due(3, 1), b: due(1, 1), c: due(3, 2), d: due(2, 1), e: due(1, 2), f: due(9, 1) };
+  const { path } = await collection(alice, records);
+  const { q } = await device(alice);
+  const where = { "due-day": { max: 3 } };
+  const pages = [await q.query(path, { where, sort: ["due-day", "-a,b.n"], limit: 2 })];
+  while (pages.at(-1).next) pages.push(await pages.at(-1).next());
+  assert.deepEqual(pages.map((page) => [ids(page), page.total]), [["eb", 5], ["dc", 5], ["a", 5]]);
+  assert.equal(ids(await q.query(path, { sort: "-due-day, id" })), "facdbe");
+  assert.equal(ids(await q.query(path)), "fedcba");
+  assert.deepEqual(await q.query(path, { where: { id: { in: [] } } }), { data: [], total: 0 });
+  assert.deepEqual(await q.query("new"), { data: [], total: 0 });
+});
+
+test("a search gives the best match first, and is refused without a text index", async () => {
+  const records = { a: { title: "fox" }, b: { title: "a dog and a fox" }, c: { title: "dog" } };
+  const tasks = await collection(alice, records);
+  const { q } = await device(alice);
+  await assert.rejects(q.query(tasks.path, { search: "fox" }), { status: 400, message: /text index/ });
+  await tasks.api("PATCH", "", { data: { quinto: { indexes: { words: { text: ["title"] } } } } });
+  const first = await q.query(tasks.path, { search: "fo*", limit: 1 });
+  assert.deepEqual([ids(first), first.total, ids(await first.next())], ["a", 2, "b"]);
+  assert.equal(ids(await q.query(tasks.path, { search: "fox", sort: "-id" })), "ba");
+  assert.equal((await q.query(tasks.path, { search: "cat" })).total, 0);
+  assert.equal((await q.query(tasks.path, { search: " " })).total, 3);
+});
+
+test("a query that is not understood is refused", async () => {
+  const { path, bucket, uri } = await collection(alice);
+  const { q } = await device(alice);
+  const wrong = [null, { filter: {} }, { where: { a: undefined } }, { limit: 0 }, { limit: "2" }];
+  wrong.push({ sort: "" }, { sort: "-" }, { sort: [1] }, { sort: { a: 1 } }, { search: null });
+  for (const query of wrong) await assert.rejects(q.query(path, query), { status: 400 }, JSON.stringify(query));
+  for (const path of [null, "", bucket, `${uri}/records`, `${uri}?`]) {
+    await assert.rejects(q.query(path), { status: 400 }, `${path}`);
+  }
+});
+
+test("a transaction does all writes once, also if its answer is lost", async () => {
+  const tasks = await collection(alice, { a: { n: { x: 1, y: 1 }, old: 1 }, b: {} });
+  const { path } = tasks;
+  const { q, line } = await device(alice);
+  const { last_modified } = (await tasks.api("GET", "/records/a")).data;
+  let lost = 0;
+  line.onRequest = ({ url }) => (url.endsWith("/batch") && !lost++ ? "lose" : undefined);
+  const [a, , made] = await q.transaction([
+    { op: "update", path, id: "a", data: { n: { x: 2 }, old: null }, ifUnmodified: last_modified },
+    { op: "remove", path, id: "b" },
+    { op: "create", path: "orders", data: { count: 1 } },
+  ]);
+  assert.deepEqual([byID([a]), await tasks.stored()], Array(2).fill({ a: { n: { x: 2, y: 1 } } }));
+  assert.deepEqual((await q.query("orders")).data, [made]);
+  assert.deepEqual(await q.transaction([]), []);
+});
+
+test("a transaction says which part failed and why, and does nothing", async () => {
+  const tasks = await collection(alice, { mug: { stock: 0 } });
+  await tasks.require({ properties: { stock: { minimum: 0 } } });
+  const { path } = tasks;
+  const { q } = await device(alice);
+  for (const [write, error] of [
+    [{ op: "update", path, id: "mug", data: { stock: -1 } }, { status: 400, errno: 107, message: /stock/ }],
+    [{ op: "update", path, id: "mug", data: {}, ifUnmodified: 1 }, { status: 412, errno: 114 }],
+    [{ op: "remove", path, id: "mug", ifUnmodified: 1 }, { status: 412 }],
+    [{ op: "create", path, id: "mug", data: {} }, { status: 412 }],
+    [{ op: "update", path, id: "gone", data: {} }, { status: 404 }],
+    [{ op: "create", path: "missing/tasks", data: {} }, { status: 404, errno: 111 }],
+    ...[undefined, "", 7, "..", "mug/attachment", "?"].map((id) => [{ op: "remove", path, id }]),
+    [{ op: "remove", path, id: "mug", ifUnmodified: 0 }, { status: 412 }],
+    ...[NaN, "1", null].map((ifUnmodified) => [{ op: "remove", path, id: "mug", ifUnmodified }]),
+    [{ op: "remove", path: `${tasks.uri}/records?`, id: "mug" }],
+    [{ op: "remove", path, id: "mug", ifunmodified: 1 }],
+    [{ op: "update", path, id: "mug", data: { stock: NaN } }],
+    [{ op: "update", path, id: "mug" }],
+    [{ op: "delete", path, id: "mug" }],
+    [undefined],
+  ]) {
+    const done = q.transaction([{ op: "create", path, data: {} }, write]);
+    await assert.rejects(done, { status: 400, ...error, part: 1 }, JSON.stringify(write));
+  }
+  assert.deepEqual(await tasks.stored(), { mug: { stock: 0 } });
+});
+
+test("a list with a filter shows what matches, waiting edits too", async () => {
+  const issue = (n) => `00000000-0000-4000-8000-${`${n}`.padStart(12, "0")}`;
+  const comment = (n, bug) => ({ issue: issue(n), labels: { "is-bug": bug } });
+  const tasks = await collection(alice, { a: comment(1, true), b: comment(1, false), c: comment(999, true) });
+  const phone = await device(alice);
+  const where = { issue: { in: Array.from({ length: 150 }, (_, n) => issue(n)) }, "labels.is-bug": true };
+  const list = await follow(phone.q, tasks.path, { where });
+  await shows(list, { a: comment(1, true) });
+  await tasks.patch("c", { issue: issue(2) });
+  await shows(list, { a: comment(1, true), c: comment(2, true) });
+  phone.offline();
+  await list.update("a", { labels: { "is-bug": false } });
+  await list.create(comment(3, true), "d");
+  await becomes(() => list.records.map(({ id }) => id), ["c", "d"]);
+});
