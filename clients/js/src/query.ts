@@ -72,7 +72,8 @@ function partOf(write: Write & { data?: object; ifUnmodified?: number }) {
   const method = member({ create: "PUT", update: "PATCH", remove: "DELETE" }, op);
   if (!method) throw invalid("op is not create, update or remove");
   const headers: Record<string, string> = {};
-  if (ifUnmodified !== undefined) headers["If-Match"] = `"${checkTime(ifUnmodified)}"`;
+  // The server takes 0 for no condition. No record has the time 1 either.
+  if (ifUnmodified !== undefined) headers["If-Match"] = `"${checkTime(ifUnmodified) || 1}"`;
   if (op === "create") headers["If-None-Match"] = "*";
   if (op === "update") headers["Content-Type"] = "application/merge-patch+json";
   const body = op === "remove" ? undefined : { data: fieldsOf(data, op === "create") };
