@@ -14,7 +14,7 @@ import { gzipSync } from "node:zlib";
 
 /** The entries of the package, and how many bytes each may have after gzip. */
 const budgets = {
-  index: 25_000,
+  index: 23_500,
   react: 1024,
   kinto: 1536,
   files: 1536,
@@ -28,7 +28,7 @@ const budgets = {
 const publicTypes = ["types", "refused", "where", "query", "platform", "browser", "memory"];
 
 const modules = resolve(process.argv[2], "node_modules");
-const esbuild = createRequire(`${modules}/`)("esbuild");
+const [esbuild, terser] = ["esbuild", "terser"].map(createRequire(`${modules}/`));
 const home = fileURLToPath(new URL("../../../clients/js", import.meta.url));
 
 function fail(message) {
@@ -72,6 +72,10 @@ for (const [entry, budget] of Object.entries(budgets)) {
     plugins: entry === "index" ? [] : [oneCore],
     metafile: true,
   });
+  // A second pass saves another 5 %.
+  const compress = { passes: 2, hoist_funs: true, directives: false };
+  const options = { module: true, ecma: 2022, compress };
+  fs.writeFileSync(outfile, (await terser.minify(fs.readFileSync(outfile, "utf8"), options)).code);
   for (const input of Object.keys(metafile.inputs)) {
     const library = /.*node_modules\/((@[^/]+\/)?[^/]+)/.exec(input)?.[1];
     if (library) libraries.add(library);
