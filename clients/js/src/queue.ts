@@ -119,6 +119,8 @@ export interface Outcome {
 /** Stores outcomes. */
 export function settle(tx: Transaction, outcomes: Outcome[]) {
   const edits = tx.table<Edit>(editsOf(tx.head));
+  // All versions of an answer have the revision of its end, when only a record's last one was true.
+  const last = new Map(outcomes.map(({ edit, version }) => [recordOf(edit), version]));
   for (const { edit, done, error, version, replaced } of outcomes) {
     const replica = new Replica(tx, edit.uri);
     const { id, kind, data } = edit;
@@ -126,7 +128,7 @@ export function settle(tx: Transaction, outcomes: Outcome[]) {
     const { row, revision, own, lost } = replica.entry(id);
     // The stream may have brought this version already, and knows its revision exactly.
     const known = revision && row && row.last_modified === version?.row?.last_modified;
-    if (version && !known) replica.put(id, version);
+    if (version && version === last.get(recordOf(edit)) && !known) replica.put(id, version);
     if (replaced) {
       const [before, after] = replaced;
       const [from, , created] = own?.[1] === before ? own : [before || after, 0, !before];
