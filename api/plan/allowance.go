@@ -127,11 +127,11 @@ func (c *call) guardQuotas(a *Allowance) error {
 // Allow decides the POST of an attachment as far as that is possible without its body. p has to be a
 // Writer, whose transaction must not be proposed. repeated says that the request may have been done:
 // then it is not refused for what may be its own effects. The error is like that of Decide.
-func (p *Plan) Allow(r *protocol.Request, repeated bool) (_ *Allowance, err error) {
+func (p *Plan) Allow(r *protocol.Request, repeated bool) (*Allowance, error) {
 	if at := p.endpoints.At(r.Path); at == nil || at != p.attachments {
 		return nil, protocol.NoRoute()
 	}
-	if p.sync, err = protocol.ParseSync(r); err != nil {
+	if err := p.readSync(r); err != nil {
 		return nil, err
 	}
 	p.dry = true

@@ -81,8 +81,8 @@ func (p *Planner) Writer(ctx context.Context, v *fsm.View, now fsm.Timestamp) *P
 // Decide decides a request. b is the batch in its body; nil: it is none. The error may be an answer
 // (see Planner.Error), ErrWrites, or a *plugins.Later: then slow work has to be done before another
 // Plan.
-func (p *Plan) Decide(r *protocol.Request, b *batch.Batch) (_ *reply.Reply, err error) {
-	if p.sync, err = protocol.ParseSync(r); err != nil {
+func (p *Plan) Decide(r *protocol.Request, b *batch.Batch) (*reply.Reply, error) {
+	if err := p.readSync(r); err != nil {
 		return nil, err
 	}
 	if b != nil {

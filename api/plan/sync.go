@@ -5,10 +5,24 @@ import (
 
 	"quinto/api/protocol"
 	"quinto/api/reply"
+	"quinto/api/session"
 	"quinto/fsm"
 )
 
 // What a request with the header Quinto-Sync gets: docs/explanation/consistency.md.
+
+// readSync reads the header. It refuses a token that has ended, which otherwise counts as no
+// credentials: the sender would write as a stranger, and his Idempotency-Keys would seem unused.
+func (p *Plan) readSync(r *protocol.Request) (err error) {
+	if p.sync, err = protocol.ParseSync(r); !p.sync.Given || !session.IsToken(r.Header["authorization"]) {
+		return err
+	}
+	who, err := p.Identify(r)
+	if err == nil && who.User == "" {
+		err = p.deny(who)
+	}
+	return err
+}
 
 // noteReplaced makes the answer to a write of a record say which version it replaced.
 func (c *call) noteReplaced(out *reply.Reply) {

@@ -140,6 +140,17 @@ func TestBatchThatReadsTellsWhetherAKeyWasUsed(t *testing.T) {
 	c.want(400, `"errno":107`, "alice", "POST /batch", batchOf("GET /"), "idempotency-key", "k")
 }
 
+func TestEndedSessionDoesNotSyncAsAStranger(t *testing.T) {
+	c := newUploader(t, nil)
+	c.do("alice", "PATCH /buckets/b/collections/c", `{"permissions":{"write":["system.Everyone"]}}`)
+	ended := []string{"quinto-sync", "1", "authorization", "Bearer qs_ended"}
+	c.want(401, `"errno":104`, "", "POST /batch", batchOf("PUT "+records+"/a"), ended...)
+	c.want(401, `"errno":104`, "", "POST /batch", batchOf("GET /"), append(ended, "idempotency-key", "k")...)
+	c.send(401, `"errno":104`, upload("", "a", "a.txt", 5, ended...))
+	c.want(201, "", "", "PUT "+records+"/a", "", ended[:2]...)
+	c.want(201, "", "", "PUT "+records+"/b", "", ended[2:]...)
+}
+
 func TestRetryDoesNotReviveARecord(t *testing.T) {
 	c, _ := newClient(t, nil)
 	c.withRecords(2)
