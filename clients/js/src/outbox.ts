@@ -5,8 +5,8 @@ import { bearer } from "./credentials.js";
 import { type Edit, isFileEdit } from "./edits.js";
 import { aliased, type Answer, type HeaderFields, isError, refusalOf, temporary } from "./http.js";
 import { pack, refuse, type Step } from "./packing.js";
-import { batchesOf, editsOf, fileOf, nextTurn, type Outcome, recordOf } from "./queue.js";
-import { settle, type Turn, unchanged } from "./queue.js";
+import { batchesOf, editsOf, fileOf, markTried, nextTurn, type Outcome } from "./queue.js";
+import { recordOf, settle, type Turn, unchanged } from "./queue.js";
 import { Refused } from "./refused.js";
 import { type Batch, type Context, judge } from "./requests.js";
 import type { Head } from "./store.js";
@@ -183,36 +183,41 @@ export class Outbox {
     if (sealedWith !== batch.sealedWith && !(await this.#arrived(head, batch))) {
       return this.#unpack(turn, edits);
     }
-    const whole = await this.#post(head, batch, edits[0]);
+    const again = batch.key !== this.#untried;
+    this.#untried = undefined;
+    const whole = await this.#post(head, batch, edits[0], again);
     const parts: Answer[] | undefined = whole.body?.responses;
     const succeeded = whole.status === 204 || (whole.status < 300 && whole.body?.location);
     const single = isFileEdit(edits[0]) && (succeeded || isError(whole));
     if (whole.status === 500 || !(parts?.length === edits.length || single || isError(whole))) {
       return this.#suspect(turn, edits, whole);
     }
-    if (!parts && mustWait(whole)) throw new Later(whole);
+    // If the session still works, a 401 is a gatekeeper's refusal.
+    if (single && whole.body?.errno === 104) await this.#arrived(head, batch);
+    else if (!parts && mustWait(whole)) throw new Later(whole);
     if (!parts && !single) return this.#refuseAll(turn, edits, whole);
 
     const failed = whole.headers.get("Quinto-Failed-Request");
     const get = (edit: Edit) => this.#get(head, edit);
     const context: Context = { ...revisionOf(whole), undone: !!failed, keys, get };
     const answers = parts?.map((part) => ({ ...part, headers: new Headers(part.headers) }));
-    const signedOut = answers?.find(({ body }) => body?.errno === 104);
-    if (signedOut) throw new Later(signedOut);
     const outcomes: Outcome[] = [];
     for (const [i, answer] of (answers ?? [whole]).entries()) {
       if (failed && +failed !== i) continue; // it was not done, and goes again
       outcomes.push(await judge(edits[i], batch.parts[i], answer, context));
     }
-    await this.#store(turn, (tx) => settle(tx, outcomes));
+    await this.#store(turn, (tx) => {
+      // That this try has done nothing does not mean that an earlier one has not.
+      if (failed && again) markTried(tx, edits, batch);
+      settle(tx, outcomes);
+    });
     this.#failures = 0;
   }
 
   /** Sends a batch once. A file travels alone, and not as a batch. */
-  async #post(head: Head, { key, parts, transaction, since }: Batch, first: Edit) {
+  async #post(head: Head, { key, parts, transaction, since }: Batch, first: Edit, again: boolean) {
     const fields: HeaderFields = { "Idempotency-Key": key };
-    if (key !== this.#untried && since) fields["Quinto-Sync"] = `retry=${since}`;
-    this.#untried = undefined;
+    if (again && since) fields["Quinto-Sync"] = `retry=${since}`;
     if (!isFileEdit(first)) {
       const requests = parts.map(({ request }) => request);
       return this.#ask(head, "POST", "/batch", { requests, transaction }, fields);
@@ -280,9 +285,6 @@ export class Outbox {
 
   /** Forgets a batch, but not that its edits may have been sent. */
   #unpack(turn: Turn, edits: Edit[]) {
-    const { since } = turn.batch!;
-    return this.#store(turn, (tx) => {
-      for (const edit of edits) tx.table(editsOf(tx.head)).set(edit.key, { ...edit, since });
-    });
+    return this.#store(turn, (tx) => markTried(tx, edits, turn.batch!));
   }
 }

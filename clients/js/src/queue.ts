@@ -46,6 +46,11 @@ export function drop(tx: Transaction, { key, file }: Edit) {
   if (file) tx.put(fileOf(tx.head, file));
 }
 
+/** Notes that edits may have been done by a batch whose key they will no longer have. */
+export function markTried(tx: Transaction, edits: Edit[], { since }: Batch) {
+  for (const edit of edits) tx.table(editsOf(tx.head)).set(edit.key, { ...edit, since });
+}
+
 /** Whether all these edits are still as they were read. */
 export const unchanged = (tx: Transaction, edits: Edit[]) =>
   edits.every((edit) => same(plain(tx.table(editsOf(tx.head)).get(edit.key)), plain(edit)));

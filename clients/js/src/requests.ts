@@ -121,10 +121,9 @@ export async function judge(edit: Edit, part: Part, answer: Answer, c: Context):
     return { edit, done: true, version: at(existing) };
   }
   const refused: Outcome = { edit, error: [status, body] };
-  // A gatekeeper can refuse with these statuses, too.
   if (![110, 111, 114].includes(body?.errno)) return refused;
-  // An answer that is given again can lack its details.
-  const version = status === 404 || existing ? at(existing) : await c.get(edit);
+  // A gatekeeper's refusal has no details, and an answer that is given again can lack them.
+  const version = existing || (status === 404 && body.details) ? at(existing) : await c.get(edit);
   if (!version) return refused;
   const { row } = version;
   if (!row && (kind === "remove" || kind === "detach")) {
@@ -132,7 +131,7 @@ export async function judge(edit: Edit, part: Part, answer: Answer, c: Context):
   }
   const outdated = part.from !== undefined && part.from !== (row?.last_modified ?? 0);
   if (outdated && (row || edit.restores)) return { edit, version };
-  if (row) return { edit, error: [412, { ...body, details: { existing: row } }] };
+  if (row && status === 412) return { edit, error: [412, { ...body, details: { existing: row } }] };
   if (status === 404 || kind === "create") return refused;
   return { edit, error: [404, { errno: 110, message: "The record does not exist" }] };
 }

@@ -1,0 +1,89 @@
+// What the answers of a real node mean for the edits of a batch.
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer } from "node:http";
+import { text } from "node:stream/consumers";
+import { after, test } from "node:test";
+import { away, becomes, byID, collection, device, follow, refusals, settled } from "./harness.mjs";
+import { start, until, user, usual } from "./harness.mjs";
+
+/** The gatekeeper refuses all changes with this status, while it is set. */
+let veto;
+const gate = createServer(async (asked, answer) => {
+  await text(asked);
+  answer.writeHead(veto ?? 200).end();
+});
+await once(gate.listen(0, "127.0.0.1"), "listening");
+after(() => gate.close().closeAllConnections());
+
+await start({
+  "kinto.event_listeners": "gate",
+  "kinto.event_listeners.gate.use": "quinto.gatekeeper",
+  "kinto.event_listeners.gate.url": `http://127.0.0.1:${gate.address().port}/`,
+  "kinto.event_listeners.gate.secret": `whsec_${btoa("a secret of the gatekeeper")}`,
+  "kinto.event_listeners.gate.resources": "record",
+});
+const alice = await user("alice");
+
+test("of several edits of a record in one batch, the last answer counts", async () => {
+  const { tasks, phone, list } = await usual(alice, { a: {} });
+  phone.line.onMessage = ({ event }) => event === "change" && until("answered", () => !list.pending);
+  await away(phone, list, async () => {
+    await list.update("a", { n: 1 });
+    await list.update("a", { m: 2 });
+    await list.create({}, "b");
+    await list.remove("b");
+  });
+  assert.deepEqual(byID(list.records), { a: { n: 1, m: 2 } });
+  assert.deepEqual(await tasks.stored(), { a: { n: 1, m: 2 } });
+});
+
+test("edits that go again after a failed transaction may still have been done", async () => {
+  const { tasks, phone, list } = await usual(alice, { a: {} });
+  phone.offline();
+  await Promise.all([list.remove("a"), list.create({}, "b"), list.update("b", { n: 1 })]);
+  phone.line.onRequest = ({ body }) => {
+    if (!body.includes("DELETE")) return;
+    phone.line.onRequest = () => "drop";
+    return "lose";
+  };
+  await becomes(() => (phone.online(), tasks.stored()), { b: { n: 1 } });
+  await tasks.remove("b");
+  phone.line.onRequest = ({ headers }) => {
+    if (headers["idempotency-key"]) headers["idempotency-key"] += "-forgotten";
+  };
+  phone.online();
+  await settled(list);
+  assert.deepEqual(await tasks.stored(), {});
+  assert.deepEqual(refusals(list).map(([id, status]) => [id, status]), [["b", 409]]);
+});
+
+for (const status of [401, 404, 412]) {
+  test(`a gatekeeper's ${status} is a refusal, and says nothing about the record`, async (t) => {
+    const records = { a: { n: 1 }, b: { n: 1 }, c: { n: 1 } };
+    const { tasks, list } = await usual(alice, records);
+    veto = status;
+    t.after(() => (veto = undefined));
+    await list.remove("a");
+    await list.update("b", { n: 2 });
+    await list.attach("c", new File(["text"], "c.txt"));
+    await settled(list);
+    const refused = refusals(list).map(([id, status]) => [id, status]);
+    assert.deepEqual(refused.sort(), ["a", "b", "c"].map((id) => [id, status]));
+    for (const edit of [...list.unsent]) await edit.discard();
+    assert.deepEqual([byID(list.records), await tasks.stored()], [records, records]);
+  });
+}
+
+test("after its session has ended, a device does not write as a stranger", async () => {
+  const tasks = await collection(alice, {}, { write: ["system.Everyone"] });
+  const bob = await user("bob");
+  const phone = await device(bob);
+  const list = await follow(phone.q, tasks.path);
+  phone.offline();
+  await list.create({}, "a");
+  await bob.api("DELETE", "/sessions/current");
+  phone.online();
+  await until("it is noticed", async () => list.state === "signed-out" || !list.pending);
+  assert.deepEqual([await tasks.stored(), list.pending], [{}, 1]);
+});
