@@ -100,9 +100,11 @@ export const HELD = 424;
 export function join(refused: Edit[], edit: Edit, row?: Fields): Sum | undefined {
   const whole = refused.find(({ kind }) => kind === "create" || kind === "remove");
   if (edit.kind === "remove") {
-    // If the record was never this device's, the one on the server is somebody else's.
-    const unborn = whole?.kind === "create" && !whole.restores && !whole.error![1]?.details?.outcome;
-    return unborn ? { replaces: refused } : sum(refused, edit);
+    if (whole?.kind !== "create" || whole.restores) return sum(refused, edit);
+    // If the record was never this device's, the one on the server is somebody else's. If nobody
+    // knows, it is a conflict, which the user decides.
+    const unknown = whole.error![1]?.details?.outcome;
+    return unknown ? sum(refused, { ...edit, expects: 0 }) : { replaces: refused };
   }
   if (whole?.kind === "remove" || (whole && isFileEdit(edit))) {
     const message = "An earlier edit of this record was refused";

@@ -58,6 +58,30 @@ test("edits that go again after a failed transaction may still have been done", 
   assert.deepEqual(refusals(list).map(([id, status]) => [id, status]), [["b", 409]]);
 });
 
+test("taking back a new record of unknown outcome does not delete somebody else's", async () => {
+  const { tasks, phone, list } = await usual(alice);
+  phone.line.onRequest = ({ body }) => {
+    if (!body.includes("PUT")) return;
+    phone.line.onRequest = () => "drop";
+    return "lose";
+  };
+  await list.create({ text: "mine" }, "a");
+  await becomes(tasks.stored, { a: { text: "mine" } });
+  await tasks.remove("a");
+  phone.line.onRequest = ({ headers }) => {
+    if (headers["idempotency-key"]) headers["idempotency-key"] += "-forgotten";
+  };
+  phone.online();
+  await becomes(() => refusals(list), [["a", 409, { text: "mine" }]]);
+  await tasks.put("a", { text: "theirs" });
+  await list.remove("a");
+  await settled(list);
+  assert.deepEqual(await tasks.stored(), { a: { text: "theirs" } });
+  assert.equal(list.unsent[0].error.details.existing.text, "theirs");
+  await list.unsent[0].retry();
+  await becomes(tasks.stored, {});
+});
+
 for (const status of [401, 404, 412]) {
   test(`a gatekeeper's ${status} is a refusal, and says nothing about the record`, async (t) => {
     const records = { a: { n: 1 }, b: { n: 1 }, c: { n: 1 } };
