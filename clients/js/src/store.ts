@@ -6,7 +6,9 @@
 //
 //   head             the Head
 //   journal/CLOCK    the changes of one of the last transactions
-//   TABLE/KEY        [key, value], or the bytes of a file
+//   TABLE/PAGE       some keys and values; see pages.ts
+//   FILES/NAME       the bytes of a file
+import { Pages, type Written } from "./pages.js";
 import type { Changes, Locks, Range, Storage, Value } from "./platform.js";
 import { Refused } from "./refused.js";
 import { ignore } from "./tasks.js";
@@ -15,8 +17,8 @@ import { randomHex } from "./values.js";
 
 /** The version of the formats of all that is stored. A copy with another one is left alone. */
 const FORMAT = 1;
-/** How many values are read at a time, so that the page can draw in between. */
-const CHUNK = 1000;
+/** How many pages are read at a time, so that the browser can draw. The journal must fit, too. */
+const CHUNK = 200;
 /** The limits of the journal. A tab that is further behind reads its tables again. */
 const JOURNAL_ENTRIES = 64;
 const JOURNAL_CHARACTERS = 1_000_000;
@@ -48,16 +50,12 @@ export type Change = [table: string, key: string, value: unknown, old?: unknown]
 /** The state of the store for one function call. Values must not be changed in place. */
 export interface Snapshot {
   head: Head;
-  /** Keys are ASCII. They come in their order, except those that were added after loading. */
+  /** The keys come in the order in which they were added. */
   table<T>(name: string): ReadonlyMap<string, T>;
 }
 
-interface Loaded {
-  values: Map<string, any>;
-  /** While it is being loaded: the first key that has not been read. */
-  next?: string;
-  used: number;
-}
+/** An entry of the journal. */
+type Entry = [table: string, written: Written[]][];
 
 /** Ends a function that needs a table which is not in memory. It runs again when it is. */
 class Missing {
@@ -126,7 +124,7 @@ export class Transaction {
 
 export class Store {
   head = blank();
-  #tables = new Map<string, Loaded>();
+  #tables = new Map<string, Pages>();
   #last: Promise<unknown> = Promise.resolve();
 
   /** `changed` is called as soon as memory has changed. `own` says that this tab has written. */
@@ -200,16 +198,12 @@ export class Store {
 
   /** Reads more of a table, and returns whether there may be still more. */
   async #loadChunk(name: string) {
-    const table = this.#tables.get(name) ?? { values: new Map(), next: "", used: 0 };
+    const table = this.#tables.get(name) ?? new Pages();
     this.#tables.set(name, table);
     table.used = Date.now();
     if (table.next === undefined) return false;
     await this.#fetch(below(name, table.next), (chunk) => {
-      for (const text of chunk) {
-        const [key, value] = JSON.parse(text);
-        table.values.set(key, value);
-        table.next = `${key}\x01`;
-      }
+      for (const text of chunk) table.load(text);
       if (chunk.length < CHUNK) table.next = undefined;
     });
     return true;
@@ -231,16 +225,19 @@ export class Store {
     this.changed(changes, false);
   }
 
-  #apply(changes: Change[]) {
-    for (const change of changes) {
-      const [name, key, value] = change;
-      const table = this.#tables.get(name);
-      if (!table || (table.next !== undefined && key >= table.next)) continue;
-      change[3] = table.values.get(key);
-      if (value === null) table.values.delete(key);
-      else table.values.set(key, value);
-    }
-    return changes;
+  #apply = (entry: Entry) =>
+    entry.flatMap(([name, written]) =>
+      written.map((one): Change => [name, one[0], one[1], this.#tables.get(name)?.apply(one)]),
+    );
+
+  /** Adds the pages that a transaction changes to `tx.raw`, and returns its entry in the journal. */
+  #paginate(tx: Transaction): Entry {
+    const nameOf = (n: number) => sortable(tx.head.clock) + sortable(n);
+    return [...tx.tables].flatMap(([name, { changes }]): Entry => {
+      const { written, texts } = this.#tables.get(name)!.plan(changes, nameOf);
+      for (const [page, text] of texts) tx.put(`${name}/${page}`, text);
+      return written[0] ? [[name, written]] : [];
+    });
   }
 
   async #commit<T>(work: (tx: Transaction) => T): Promise<T> {
@@ -250,33 +247,25 @@ export class Store {
       const tx = new Transaction(this.#snapshot());
       const result = work(tx);
       const { head, raw } = tx;
-      const changes = [...tx.tables].flatMap(([name, table]) =>
-        [...table.changes].map(([key, value]): Change => [name, key, value ?? null]),
-      );
-      const idle = !changes.length && !raw.put.length && !raw.remove.length;
+      const entry = this.#paginate(tx);
+      const idle = !raw.put.length && !raw.remove.length;
       if (idle && head.id && JSON.stringify(head) === JSON.stringify(before)) return result;
-      encode(tx, changes);
+      advance(tx, JSON.stringify(entry));
       if (!(await this.storage.write(raw, versionOf(before), versionOf(head)).catch(explain))) {
         continue;
       }
       if (before.id && head.id !== before.id) this.#tables.clear();
       this.head = head;
       tx.committed?.(head.clock);
-      this.changed(this.#apply(changes), true);
+      this.changed(this.#apply(entry), true);
       return result;
     }
   }
 }
 
-/** Adds the changes of the tables, their entry in the journal and the head to `tx.raw`. */
-function encode(tx: Transaction, changes: Change[]) {
+/** Adds an entry of the journal and the next head to `tx.raw`. */
+function advance(tx: Transaction, entry: string) {
   const { head } = tx;
-  const texts = changes.map(([name, key, value]) => {
-    const pair = JSON.stringify([key, value]);
-    tx.put(`${name}/${key}`, value === null ? undefined : pair);
-    return `[${JSON.stringify(name)},${pair.slice(1)}`;
-  });
-  const entry = `[${texts}]`;
   const journal = [...head.journal, entry.length];
   const total = () => journal.reduce((sum, size) => sum + size);
   while (journal.length > JOURNAL_ENTRIES || (journal[1] && total() > JOURNAL_CHARACTERS)) {
