@@ -15,6 +15,10 @@ func (p *parse) searches(name string) bool {
 	return p.SearchFields != nil && (name == p.SearchName || name == wordSearch)
 }
 
+func errNoTextIndex() error {
+	return refuse(wordSearch, "There is no text index. To compare a field of this name, write eq_search")
+}
+
 // checkMeaning refuses a name that is a search or a field, depending on the indexes. Any writer of the
 // collection can change these, and in a DELETE or in "none" the other meaning can match everything.
 func (p *parse) checkMeaning(name string) error {
@@ -23,7 +27,7 @@ func (p *parse) checkMeaning(name string) error {
 	}
 	switch op, field := splitOperator(name); {
 	case name == wordSearch && p.SearchFields == nil:
-		return refuse(name, "There is no text index. To compare a field of this name, write eq_search")
+		return errNoTextIndex()
 	case name != wordSearch && p.searches(name):
 		return refuse(name, "Here a search has to be called search. To compare a field of this name, write eq_"+name)
 	case field == wordSearch && (op == OpNot || op == OpExclude):

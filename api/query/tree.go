@@ -78,6 +78,8 @@ func (p *parse) member(filters []Filter, name string, value canon.Value, level i
 	case isWord(name) && (value.Kind() == canon.Array || value.Kind() == canon.Object):
 		// As a field it would match nothing, and "none" around it would DELETE everything.
 		err = refuse(name, "Should be an array of objects, with at least one")
+	case name == wordSearch && p.SearchFields == nil:
+		err = errNoTextIndex()
 	case p.searches(name):
 		if text, ok := value.String(); ok {
 			return p.search(filters, name, text)

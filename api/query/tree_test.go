@@ -146,6 +146,13 @@ func TestFieldsMayStillHaveTheseNames(t *testing.T) {
 	}
 }
 
+func TestASearchInATreeNeedsAnIndex(t *testing.T) {
+	mustParse(t, `search=x&all=[{"eq_search":"x"}]`)
+	if _, err := Parse(`all=[{"search":"x"}]`, testOptions); err == nil {
+		t.Error("it is taken for a field")
+	}
+}
+
 func TestNamesInQuotes(t *testing.T) {
 	o := Object{Data: mustCanonical(t, `{"due-day":3,"a b":{"नाम":1},"any_x":[1],"x":[2],"min_due-day":9}`)}
 	for query, want := range map[string]bool{
