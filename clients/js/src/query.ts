@@ -2,42 +2,9 @@
 import { aliased, listURI } from "./http.js";
 import type { Refused } from "./refused.js";
 import type { Tab } from "./tab.js";
-import type { Patch, Quinto, Row } from "./types.js";
+import type { Page, Query, Quinto, Write } from "./types.js";
 import { checkID, checkTime, fieldsOf, invalid, isObject, member, newID } from "./values.js";
-import { filterOf, quoted, type Where } from "./where.js";
-
-/** What `query` asks for. */
-export interface Query<T> {
-  where?: Where<T>;
-  /**
-   * Fields, with "-" for descending order: "-price,title" or ["-price", "title"]. By default the
-   * best match of `search` comes first, and otherwise the record that was changed last.
-   */
-  sort?: string | readonly string[];
-  /** The length of a page. By default, and at most, it is the server's longest: 10,000. */
-  limit?: number;
-  /** Words that a record must have. "" is no search. The collection needs a text index (400). */
-  search?: string;
-}
-
-/** Some of the records that a query finds. */
-export interface Page<T> {
-  data: Row<T>[];
-  /** How many records all pages had when the first one was read. */
-  total: number;
-  /** Asks for the page after this one. The last page has no `next`. */
-  next?: () => Promise<Page<T>>;
-}
-
-/**
- * A part of a transaction. `path` names a list. `create` fails with 412 if the id is taken. The
- * others fail with 404 if there is no such record, and with 412 if `ifUnmodified` is not its
- * `last_modified`.
- */
-export type Write =
-  | { op: "create"; path: string; id?: string; data: object }
-  | { op: "update"; path: string; id: string; data: Patch<object>; ifUnmodified?: number }
-  | { op: "remove"; path: string; id: string; ifUnmodified?: number };
+import { filterOf, quoted } from "./where.js";
 
 /** A misspelt option would otherwise be a filter or a condition that is silently left out. */
 function checkNames(given: unknown, names: string[]) {
@@ -50,18 +17,12 @@ function checkNames(given: unknown, names: string[]) {
 function parametersOf(query: Query<any>): URLSearchParams {
   checkNames(query, ["where", "sort", "limit", "search"]);
   const { where, limit, search = "", sort = [] } = query;
-  const fields = typeof sort === "string" ? sort.split(/\s*,\s*/) : [sort].flat();
-  if ([search, ...fields].some((text) => typeof text !== "string")) {
-    throw invalid("search or sort is not a text");
-  }
-  if (limit !== undefined && !(Number.isSafeInteger(limit) && limit > 0)) {
-    throw invalid("limit is not a positive integer");
-  }
   const words = search.trim();
+  const fields = typeof sort === "string" ? sort.split(/\s*,\s*/) : sort;
   const order = fields.map((name) => (name[0] === "-" ? `-${quoted(name.slice(1))}` : quoted(name)));
-  const more = { search: words, _sort: order.join() || (words && "-search"), _limit: limit };
-  const parameters = new URLSearchParams(filterOf(where).query);
-  for (const [name, value] of Object.entries(more)) if (value) parameters.set(name, `${value}`);
+  const parameters = new URLSearchParams(filterOf(where, words).query);
+  parameters.set("_sort", order.join() || (words && "-search"));
+  if (limit !== undefined) parameters.set("_limit", `${limit}`);
   return parameters;
 }
 
@@ -94,14 +55,6 @@ const mapParts = <A, B>(all: A[], make: (each: A) => B) =>
 export function queries(tab: Tab): Pick<Quinto, "query" | "transaction"> {
   const recordsOf = (path: string) => `${aliased(listURI(path, tab.head), tab.head)}/records`;
 
-  /** Without a text index, `search` compares a field and finds nothing. In `none` it is an error. */
-  async function checkTextIndex(records: string) {
-    const probe = new URLSearchParams({ none: '[{"search":""}]', _limit: "1", _fields: "id" });
-    await tab.call("GET", `${records}?${probe}`).catch((error) => {
-      throw error.status === 400 ? invalid("search needs a text index") : error;
-    });
-  }
-
   async function read(url: string, token?: string, known?: number): Promise<Page<any>> {
     const place = token ? `&_token=${encodeURIComponent(token)}` : "";
     const { body, headers } = await tab.call("GET", url + place);
@@ -116,10 +69,7 @@ export function queries(tab: Tab): Pick<Quinto, "query" | "transaction"> {
     async query(path, query = {}) {
       const parameters = parametersOf(query);
       await tab.ready;
-      const records = recordsOf(path);
-      const page = await read(`${records}?${parameters}`);
-      if (parameters.has("search") && !page.total) await checkTextIndex(records);
-      return page;
+      return read(`${recordsOf(path)}?${parameters}`);
     },
 
     async transaction(writes) {

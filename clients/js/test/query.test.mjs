@@ -42,8 +42,8 @@ test("a search gives the best match first, and is refused without a text index",
 test("a query that is not understood is refused", async () => {
   const { path, bucket, uri } = await collection(alice);
   const { q } = await device(alice);
-  const wrong = [null, { filter: {} }, { where: { a: undefined } }, { limit: 0 }, { limit: "2" }];
-  wrong.push({ sort: "" }, { sort: "-" }, { sort: [1] }, { sort: { a: 1 } }, { search: null });
+  const wrong = [null, { filter: {} }, { where: { a: undefined } }, { limit: -1 }, { limit: NaN }];
+  wrong.push({ sort: "" }, { sort: "-" });
   for (const query of wrong) await assert.rejects(q.query(path, query), { status: 400 }, JSON.stringify(query));
   for (const path of [null, "", bucket, `${uri}/records`, `${uri}?`]) {
     await assert.rejects(q.query(path), { status: 400 }, `${path}`);

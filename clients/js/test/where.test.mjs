@@ -46,17 +46,21 @@ const data = objects(name, value, 6);
 const partsOf = (value) =>
   typeof value === "object" && value ? [value, ...Object.values(value).flatMap(partsOf)] : [value];
 
+const isScalar = (value) => typeof value !== "object" || value === null;
+
 /** Filters whose values are mostly those of the records, or parts of them. */
 function filters(records) {
   const of = (field) => records.flatMap((r) => (Object.hasOwn(r, field) ? [r[field]] : []));
-  const drawn = (field) =>
-    fc.oneof(value, fc.constantFrom(null, ...of(field)), fc.constantFrom(null, ...of(field).flatMap(partsOf)));
+  const parts = (field) => of(field).flatMap(partsOf);
+  const drawn = (field) => fc.oneof(scalar, fc.constantFrom(null, ...parts(field).filter(isScalar)));
   const member = (field, one, operators) => {
-    const all = { in: fc.array(one, { maxLength: 4 }), not: one, min: one, max: one, contains: one };
+    const some = fc.array(one, { maxLength: 3 });
+    const arrays = parts(field).filter((part) => Array.isArray(part) && part.every(isScalar));
+    const equal = operators ? one : fc.oneof(one, one, some, fc.constantFrom([], ...arrays));
+    const all = { in: some, not: equal, min: one, max: one, contains: equal };
     const operator = fc.constantFrom(...(operators ?? Object.keys(all)));
     const pair = operator.chain((name) => fc.tuple(fc.constant(name), all[name]));
     const several = fc.array(pair, { minLength: 1, maxLength: 2 }).map(Object.fromEntries);
-    const equal = one.map((v) => (v?.constructor === Object ? { in: [v] } : v));
     return fc.tuple(fc.constant(field), fc.oneof(equal, several, several));
   };
   const ids = fc.constantFrom("", "r", ...of("id"));
@@ -171,13 +175,13 @@ const faults = {
   "numbers come before strings": ['"string", "number"', '"number", "string"'],
   "a missing field is null": ["value === null ?", "value == null ?"],
   "min leaves out the bound": [">= 0", "> 0"],
-  "arrays are compared without their lengths": ["order = a.length - b.length", "order = 0"],
-  "keys are sorted without their lengths": ["new TextEncoder().encode(key).length", "0"],
+  "arrays are never equal": ["=> same(found, value)", "=> found === value"],
+  "not needs the field": ["!same(found, value)", "found !== undefined && !same(found, value)"],
   "a name leads into arrays and prototypes": ["path.reduce(member,", "path.reduce((v, key) => v?.[key],"],
   "keys cannot have dots": ["let steps = path.length", "let steps = 0"],
-  "contains needs only one element": ["b.every((part)", "b.some((part)"],
-  "contains needs equal elements": ["contains(each, part)", "!compare(each, part)"],
-  "in does not compare arrays and objects": ['typeof found === "object"', "false"],
+  "contains needs only one element": ["values.every(", "values.some("],
+  "contains looks into strings": ["Array.isArray(found) &&", "!!found?.includes &&"],
+  "in converts types": ["set.has(found)", "set.has(found) || set.has(JSON.stringify(found))"],
   "names are not quoted": ["${quoted(field)}", "${field}"],
   "contains_any_ is not noticed": ["(?!any_)", ""],
 };
@@ -206,15 +210,15 @@ test("what the server would read otherwise is refused", () => {
   circle.push(circle);
   const values = [
     ...[undefined, NaN, Infinity, new Date(), 1n, () => {}, Symbol(), new Map(), /a/, 2 ** 53],
-    ...["\0", "\ud83d", [undefined], Array(1), [{ a: undefined }], [{ "\0": 1 }], circle],
+    ...["\ud83d", [undefined], Array(1), [{ a: 1 }], [[1]], circle],
   ];
   const wrong = [
     ...values.flatMap((a) => [a, { in: [a] }, { not: a }, { min: a }, { contains: a }]),
     ...[{}, { gt: 1 }, { eq: 1 }, { bug: true }, { min: 1, constructor: 1 }, { not: { in: [1] } }],
-    ...[{ in: "a" }, { in: new Set() }, "a".repeat(8000)],
+    ...[{ in: "a" }, { min: [1] }, { in: new Set() }, "a".repeat(8000)],
   ].map((a) => ({ a }));
-  wrong.push(null, [], "a=1", new Map(), { "": 1 }, { "\0": 1 }, { "\udc00": 1 }, { pending: true });
-  wrong.push({ id: 1 }, { id: { in: [1] } }, { id: ["a"] });
+  wrong.push(null, [], "a=1", new Map(), { "": 1 }, { "\udc00": 1 }, { pending: true });
+  wrong.push({ id: 1 }, { id: { in: [1] } });
   wrong.push({ last_modified: "1" });
   for (const [i, where] of wrong.entries()) {
     assert.throws(() => filterOf(where), { status: 400, errno: 107 }, `number ${i}`);
@@ -240,15 +244,15 @@ test("the server takes the longest filters that the device takes, and refuses wh
     await close();
   }
   const many = Object.fromEntries(Array.from({ length: 51 }, (_, i) => [i, 1]));
-  const beyond = [many, { a: { contains: Array(101).fill(1) } }, { id: { contains: "a" } }];
+  const beyond = [many, { a: "\0" }, { "\0": 1 }, { a: { contains: [...Array(101).keys()] } }, { id: { contains: "a" } }];
   for (const where of [...beyond, { last_modified: { in: [1] } }, { last_modified: -1 }]) {
     await assert.rejects(tasks.api("GET", `/records?${filterOf(where).query}`), { status: 400 });
   }
 });
 
 test("equal filters have equal texts", () => {
-  const one = filterOf({ a: { in: [2, 1, 1], not: { x: 1, y: 2 } }, b: { contains: 0 } });
-  const other = filterOf({ b: { contains: [-0] }, a: { not: { y: 2, x: 1 }, in: [1, 2] } });
+  const one = filterOf({ a: { in: [2, 1, 1], not: 3 }, b: { contains: 0 } });
+  const other = filterOf({ b: { contains: [-0] }, a: { not: 3, in: [1, 2] } });
   assert.equal(one.query, other.query);
   assert.equal(filterOf({}).query, "");
 });

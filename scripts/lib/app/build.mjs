@@ -25,7 +25,7 @@ const budgets = {
   push: 1024,
 };
 /** Sources that are not entries, but have public types. */
-const publicTypes = ["types", "refused", "where", "query", "platform", "browser", "memory"];
+const publicTypes = ["types", "refused", "where", "platform", "browser", "memory"];
 
 const modules = resolve(process.argv[2], "node_modules");
 const [esbuild, terser] = ["esbuild", "terser"].map(createRequire(`${modules}/`));
