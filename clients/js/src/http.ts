@@ -63,6 +63,8 @@ export class Http {
   fetch: typeof fetch;
   #given: string[];
   #turn = 0;
+  /** The requests that are on their way; `undefined` after `close`. */
+  #waits?: Set<AbortController> = new Set();
 
   constructor(addresses: string[], send?: typeof fetch) {
     this.nodes = this.#given = addresses.map((address) =>
@@ -88,6 +90,12 @@ export class Http {
     if (node === this.node) this.#turn++;
   }
 
+  /** Ends all requests, also later ones, as if no node had answered. */
+  close() {
+    for (const wait of this.#waits ?? []) wait.abort();
+    this.#waits = undefined;
+  }
+
   /** Sends a request once. `content` is JSON or a form. */
   async send(method: string, path: string, content?: unknown, fields: HeaderFields = {}) {
     const { node } = this;
@@ -100,6 +108,7 @@ export class Http {
     let size = text?.length ?? 0;
     if (form) content.forEach((part: any) => (size += part.size ?? part.length));
     const wait = new AbortController();
+    if (!this.#waits?.add(wait)) wait.abort();
     const timer = setTimeout(() => wait.abort(), TIMEOUT + size / 10);
     const init = { method, headers, body: form ? content : text, signal: wait.signal };
     const message = `No answer from ${node}`;
@@ -112,6 +121,7 @@ export class Http {
       })
       .catch(() => ({ status: 0, headers: new Headers(), body: { message } }));
     clearTimeout(timer);
+    this.#waits?.delete(wait);
     if (temporary(answer)) this.failed(node);
     return answer;
   }
@@ -124,7 +134,7 @@ export class Http {
       if (answer.status && answer.status < 300) return answer;
       const error = refusalOf(answer);
       const again = temporary({ status: error.status, body: error });
-      if (!again || tries === TRIES || offline()) throw error;
+      if (!again || tries === TRIES || offline() || !this.#waits) throw error;
       await sleep(backoff(tries - 1));
     }
   }

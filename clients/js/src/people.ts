@@ -31,10 +31,13 @@ async function newToken(tab: Tab, credentials?: HeaderFields, data = {}): Promis
 /** Makes a session that of all tabs. */
 async function adopt(tab: Tab, token: string) {
   const get = (path: string) => tab.http.request("GET", path, undefined, bearer(token));
-  await get("/sessions"); // refuses a wrong token, which the root does not
+  // This refuses a wrong token, which the root does not. An API key may only ask for the root.
+  const isSession = await get("/sessions").catch((error) => {
+    if (error.errno !== 121) throw error;
+  });
   const root = await get("/");
   const { id, bucket } = root.user;
-  const email = root.capabilities.people && (await get("/people/me")).data.email;
+  const email = isSession && root.capabilities.people && (await get("/people/me")).data.email;
   const user: User = { id, bucket, name: id.replace(/.*?:/, ""), email };
   await tab.editor.flush();
   await tab.store.write(({ head }) => Object.assign(head, { user, token, renewed: Date.now() }));

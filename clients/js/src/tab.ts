@@ -107,6 +107,7 @@ export class Tab implements Member {
     clearInterval(this.#timer);
     this.#listen("removeEventListener");
     this.#peers.close();
+    this.http.close();
   };
 
   #listen(how: "addEventListener" | "removeEventListener") {
