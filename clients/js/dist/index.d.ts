@@ -3,7 +3,6 @@ export { indexedDBStorage, webLocks } from "./browser.js";
 export { memoryLocks, memoryStorage } from "./memory.js";
 export { Refused } from "./refused.js";
 export type * from "./platform.js";
-export type { Page, Query, Write } from "./query.js";
 export type * from "./types.js";
 export type { Operators, Where } from "./where.js";
 /**

@@ -1,5 +1,4 @@
 import type { Locks, Storage } from "./platform.js";
-import type { Page, Query, Write } from "./query.js";
 import type { Refused } from "./refused.js";
 import type { Where } from "./where.js";
 /** The options of `connect`. */
@@ -155,6 +154,49 @@ export interface List<T> {
      */
     onRestored(found: (lost: Row<T>[]) => void): () => void;
 }
+/** What `query` asks for. */
+export interface Query<T> {
+    where?: Where<T>;
+    /**
+     * Fields, with "-" for descending order: "-price,title" or ["-price", "title"]. By default the
+     * best match of `search` comes first, and otherwise the record that was changed last.
+     */
+    sort?: string | readonly string[];
+    /** The length of a page. By default, with 0, and at most, it is the server's longest: 10,000. */
+    limit?: number;
+    /** Words that a record must have. "" is no search. The collection needs a text index (400). */
+    search?: string;
+}
+/** Some of the records that a query finds. */
+export interface Page<T> {
+    data: Row<T>[];
+    /** How many records all pages had when the first one was read. */
+    total: number;
+    /** Asks for the page after this one. The last page has no `next`. */
+    next?: () => Promise<Page<T>>;
+}
+/**
+ * A part of a transaction. `path` names a list. `create` fails with 412 if the id is taken. The
+ * others fail with 404 if there is no such record, and with 412 if `ifUnmodified` is not its
+ * `last_modified`.
+ */
+export type Write = {
+    op: "create";
+    path: string;
+    id?: string;
+    data: object;
+} | {
+    op: "update";
+    path: string;
+    id: string;
+    data: Patch<object>;
+    ifUnmodified?: number;
+} | {
+    op: "remove";
+    path: string;
+    id: string;
+    ifUnmodified?: number;
+};
 /**
  * A connection to a service. All tabs of a site share its user and its data. Promises reject with
  * `Refused`. A path is "tasks" for a list of one's own, "family/tasks" for one in any bucket, or a
@@ -178,7 +220,7 @@ export interface Quinto {
      * the account needs a one-time code or a recovery code too.
      */
     signIn(name: string, password: string, code?: string): Promise<User>;
-    /** Signs in with the access token of an OpenID provider, or with the token of a session. */
+    /** Signs in with the token of an OpenID provider or of a session, or with an API key. */
     signInWithToken(token: string, scheme?: string): Promise<User>;
     /** Ends the session and deletes the local copy. 409 while edits wait, unless `discard`. */
     signOut(options?: {

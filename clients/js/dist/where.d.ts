@@ -1,19 +1,21 @@
+type Scalar = null | string | number | boolean;
+/** The scalars among the values of a type. */
+type Scalars<V> = unknown extends V ? Scalar : Extract<V, Scalar>;
+/** What a field can be equal to. */
+type Value<V> = unknown extends V ? unknown : Extract<V, Scalar | readonly Scalar[]>;
 /** What a field must be. All given operators must hold. */
 export interface Operators<V> {
-    /** It is equal to one of these. With none, no record matches. */
-    in?: readonly V[];
+    /** It is one of these. With none, no record matches. */
+    in?: readonly Scalars<V>[];
     /** It is not equal to this, or is missing. */
-    not?: V;
-    /** It is at least this, or is missing. The order is: null, strings, numbers, booleans, missing. */
-    min?: V;
+    not?: Value<V>;
+    /** It is at least this, or is missing. The order is: null, strings, numbers, booleans, others. */
+    min?: Scalars<V>;
     /** It is at most this. `null` is less than all other values. */
-    max?: V;
-    /** It is an array with this element, or with all of these. Of an object, some fields are enough. */
-    contains?: unknown extends V ? unknown : V extends readonly (infer E)[] ? Elements<E> : never;
+    max?: Scalars<V>;
+    /** It is an array with this element, or with all of these. */
+    contains?: V extends readonly (infer E)[] ? Scalars<E> | readonly Scalars<E>[] : never;
 }
-type Elements<E> = Partial<E> | readonly Partial<E>[];
-/** A value to be equal to, or operators. An object is never a value here. */
-type Condition<V> = unknown extends V ? unknown : Extract<V, null | string | number | boolean | readonly unknown[]> | Operators<V>;
 /** Each dotted name in `T` with the type of its value. `Depth` ends recursive types. */
 type Fields<T, Prefix extends string = "", Depth extends 0[] = []> = Depth["length"] extends 5 ? never : T extends readonly unknown[] ? never : T extends object ? {
     [K in keyof T & string]: [`${Prefix}${K}`, Exclude<T[K], undefined>] | (unknown extends T[K] ? [`${Prefix}${K}.${string}`, unknown] : Fields<T[K], `${Prefix}${K}.`, [...Depth, 0]>);
@@ -21,10 +23,10 @@ type Fields<T, Prefix extends string = "", Depth extends 0[] = []> = Depth["leng
 /**
  * Which records a list or a query has: those for which all members hold. A member is a value that
  * the field must be equal to, or `Operators`. A name with dots, such as "labels.bug", names a field
- * in an object. `undefined` is an error.
+ * in an object. Objects are no values here, and `undefined` is an error.
  */
 export type Where<T> = {
-    [F in Fields<T> | ["id", string] | ["last_modified", number] as F[0]]?: Condition<F[1]>;
+    [F in Fields<T> | ["id", string] | ["last_modified", number] as F[0]]?: Value<F[1]> | Operators<F[1]>;
 };
 /** A `where` that has been checked. */
 export interface Filter {
@@ -35,9 +37,9 @@ export interface Filter {
 }
 /**
  * Checks a `where`. Throws `Refused` with status 400 if the server would read it otherwise than the
- * device. What is beyond the server's limits is left to the server, which refuses it.
+ * device. What the server refuses by itself is left to it. `search` is only for the server.
  */
-export declare function filterOf(where?: object): Filter;
+export declare function filterOf(where?: object, search?: string): Filter;
 /**
  * Returns the name of a field as the server needs it after an operator or in `_sort`. Throws
  * `Refused` with status 400.

@@ -75,9 +75,9 @@ const pages = {
     const alice = await user("alice");
     await next(alice, 2);
     await alice.sees("live: Oat milk");
-    await holds(alice, "!tasks.pending && byTitle().length === 1");
+    await holds(alice, "!tasks.pending && document.title === '1 to buy'");
     await next(alice, 2);
-    await holds(alice, "!todo.records.length");
+    await holds(alice, "document.title === '0 to buy'");
   },
 
   async offline({ user, next }) {
@@ -218,7 +218,11 @@ async function run(world, name) {
   assert.deepEqual(scripts, [], "these blocks have not run");
 }
 
-export default fs.readdirSync(join(root, "docs/app")).map((file, index, all) => ({
+/** Their code is not for a page: platforms.test.mjs runs it, here and in clients/js/test. */
+const elsewhere = ["platforms.md", "storage.md"];
+const files = fs.readdirSync(join(root, "docs/app")).filter((file) => !elsewhere.includes(file));
+
+export default files.map((file, index, all) => ({
   name: `the code of app/${file}`,
   small: sampled(index, all.length),
   run: (world) => run(world, file.replace(".md", "")),

@@ -12,6 +12,8 @@ import { violations } from "../admin/accessibility.mjs";
 import { password } from "./cluster.mjs";
 import { until } from "./until.mjs";
 
+export { blocksOf } from "./blocks.mjs";
+
 export const root = fileURLToPath(new URL("../../..", import.meta.url));
 export const exec = promisify(execFile);
 export const tool = createRequire(`${process.env.CLIENT_TOOLS}/`);
@@ -99,13 +101,6 @@ export async function example(world, name, settings) {
   const known = async () => (await cluster.api("GET", "/__nodes__")).data.length === 3;
   await until("the first node knows the others", known);
   return cluster;
-}
-
-/** Returns the blocks of code in a page of the documentation. */
-export function blocksOf(page) {
-  const text = fs.readFileSync(join(root, "docs", page), "utf8");
-  const blocks = text.matchAll(/^```(\w+) ?(.*)\n([^]*?)^```$/gm);
-  return Array.from(blocks, ([, language, name, code]) => ({ language, name, code }));
 }
 
 /** Somebody with a device of their own, who finds things by their labels. */
