@@ -141,13 +141,16 @@ func (p *page) response(w *watch.Watch) *protocol.Response {
 }
 
 // feedPage reads a page. If the client gives no event id, the page is empty and says where the feed
-// is now. If the log no longer has all changes since the id, the page also says reset.
+// is now. If the changes since the id cannot tell all that has happened, the page says reset.
 func (s *Server) feedPage(ctx context.Context, w *watch.Watch, v *fsm.View, f feedQuery) (*page, error) {
-	now := live.NewestID(v)
+	now := s.options.Live.NewestID(v)
 	p := &page{body: []byte(`{"data":[`), at: now}
-	if !f.resumes || f.since.Gap(v) != "" {
-		p.reset = f.resumes
+	if !f.resumes {
 		return p, nil
+	}
+	if reason, err := s.options.Live.Gap(w, v, f.since); err != nil || reason != "" {
+		p.reset = true
+		return p, err
 	}
 	p.at.Revision = f.since.Revision
 	seen := 0

@@ -21,7 +21,7 @@ func (p Past) Get(path fsm.Path) (fsm.Object, error) { return p.AsOf(path, p.At)
 // to somebody else: then it is an anonymous user.
 func (w *Identity) In(p Past) (*Identity, error) {
 	existed := w.User != ""
-	if account, ok := accountOf(w.User); ok {
+	if account, ok := AccountOf(w.User); ok {
 		o, err := p.Get(account)
 		if err != nil {
 			return nil, err
@@ -45,7 +45,7 @@ func (w *Identity) Unchanged(v *fsm.View, at fsm.Revision) (bool, error) {
 	if err != nil || since > at {
 		return false, err
 	}
-	account, ok := accountOf(w.User)
+	account, ok := AccountOf(w.User)
 	if !ok {
 		return true, nil
 	}
@@ -53,8 +53,8 @@ func (w *Identity) Unchanged(v *fsm.View, at fsm.Revision) (bool, error) {
 	return o.Exists() && o.Revision <= at, err
 }
 
-// accountOf returns the object with the account of a user; ok is false if there is none.
-func accountOf(user string) (account fsm.Path, ok bool) {
+// AccountOf returns the object with the account of a user; ok is false if there is none.
+func AccountOf(user string) (account fsm.Path, ok bool) {
 	name, ok := strings.CutPrefix(user, "account:")
 	return fsm.Path("/accounts").Child(name), ok
 }
@@ -77,7 +77,7 @@ func (w *Identity) Named(v *fsm.View, o *fsm.Object, permissions ...string) (fou
 
 // existed reports whether a principal is the same as after a revision.
 func (w *Identity) existed(v *fsm.View, principal string, at fsm.Revision) bool {
-	p, isObject := accountOf(principal)
+	p, isObject := AccountOf(principal)
 	if strings.HasPrefix(principal, "/") {
 		p, isObject = fsm.Path(principal), true
 	}

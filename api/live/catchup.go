@@ -63,7 +63,9 @@ func (st *Stream) becomeLive(w *catchUpWriter, reason string) error {
 			break
 		}
 		if w.behind && !again {
-			w.ready(at)
+			if err = w.ready(at); err != nil {
+				break
+			}
 		}
 		if err = w.flush(); err != nil || again {
 			continue
@@ -114,35 +116,57 @@ func (st *Stream) writeStart(w *catchUpWriter, reason string) (fsm.Revision, err
 	if err := st.checkAccess(v); err != nil {
 		return 0, err
 	}
-	now := NewestID(v)
-	w.history, w.count, w.behind = now.History, 0, w.behind || st.resumes
-	if st.resumes && reason == "" {
-		if reason = st.since.Gap(v); reason == "" {
-			w.add(st.event(eventStart, EventID{st.since.Revision, now.History}.String(), started(v, st.since.Revision, true)))
-			return st.since.Revision, nil
+	now := st.hub.NewestID(v)
+	w.id, w.count, w.behind = now, 0, w.behind || st.resumes
+	resumes := st.resumes && reason == ""
+	if st.resumes = false; resumes {
+		if reason, err = st.hub.Gap(st.watch, v, st.since); err != nil {
+			return 0, err
 		}
 	}
-	st.resumes = false
-	if reason != "" {
+	switch {
+	case reason != "":
 		w.add(st.resetEvent(v, reason))
-	} else if !st.snapshot {
-		w.add(st.event(eventStart, now.String(), started(v, now.Revision, false)))
-	} else {
+	case resumes:
+		from := now.at(st.since.Revision)
+		from.Cursor = st.since.Cursor
+		w.add(st.event(eventStart, from.String(), started(v, from.Revision, true)))
+		if from.Cursor != nil {
+			err = st.writeSnapshot(w, v, from)
+		}
+		return from.Revision, err
+	case st.snapshot:
 		w.add(st.event(eventStart, "", started(v, now.Revision, false)))
+	default:
+		w.add(st.event(eventStart, now.String(), started(v, now.Revision, false)))
 	}
-	if !st.snapshot {
-		return now.Revision, nil
+	if st.snapshot {
+		if err = st.writeSnapshot(w, v, now); err == nil {
+			err = w.ready(now.Revision)
+		}
 	}
-	err = st.watch.Snapshot(st.hub.base, v, func(object []byte) error {
+	return now.Revision, err
+}
+
+// writeSnapshot writes what a client with an id lacks of the snapshot at its revision. It leaves out
+// the objects that have changed since: the replay has them. So the id of each object of a list is a
+// place to resume, on any node.
+func (st *Stream) writeSnapshot(w *catchUpWriter, v *fsm.View, from EventID) error {
+	id := from
+	id.Cursor = &fsm.Position{}
+	return st.watch.Snapshot(st.hub.base, v, from.Cursor, func(o *fsm.Object, shown []byte) error {
+		if o.Revision > from.Revision {
+			return nil
+		}
+		text := ""
+		if st.watch.IsList() {
+			*id.Cursor = fsm.Position{LastModified: o.LastModified, ID: o.Path.ID()}
+			text = id.String()
+		}
 		w.count++
-		w.add(st.event(eventSnapshot, "", object))
+		w.add(st.event(eventSnapshot, text, shown))
 		return w.spill()
 	})
-	if err != nil {
-		return 0, err
-	}
-	w.ready(now.Revision)
-	return now.Revision, nil
 }
 
 func started(v *fsm.View, at fsm.Revision, resumed bool) []byte {
@@ -150,11 +174,11 @@ func started(v *fsm.View, at fsm.Revision, resumed bool) []byte {
 }
 
 // resetEvent tells the client to start over. If a snapshot follows, the client forgets its event
-// id, and gets a new one at the end of the snapshot.
+// id, and gets new ones with the snapshot.
 func (st *Stream) resetEvent(v *fsm.View, reason string) []byte {
 	data := fmt.Appendf(nil, `{"reason":%q,"revision":%d,"history":%q}`, reason, v.Revision(), histories(v))
 	if !st.snapshot {
-		return st.event(eventReset, NewestID(v).String(), data)
+		return st.event(eventReset, st.hub.NewestID(v).String(), data)
 	}
 	b := st.event(eventReset, "", data)
 	if !st.socket {
@@ -205,25 +229,37 @@ func (st *Stream) eventFor(v *fsm.View, e *fsm.Event) ([]byte, error) {
 	if err != nil || body == nil {
 		return nil, err
 	}
-	return st.event(eventChange, EventID{e.Revision, history(v)}.String(), body), nil
+	return st.event(eventChange, st.hub.NewestID(v).at(e.Revision).String(), body), nil
+}
+
+// upsets returns why a change makes the client start over, whether it is shown or not; "": it does
+// not. The reader and the replay both ask here, so a client that comes back is told the same as one
+// that has stayed.
+func upsets(ctx context.Context, w *watch.Watch, c *watch.Change) (reason string, err error) {
+	switch e := c.Event; {
+	case e.Action == fsm.ActionFlush:
+		return "flushed", nil
+	case e.Action == fsm.ActionDeleteTree && w.Scope().Under(e.Path):
+		return "deleted", nil
+	}
+	other, err := w.Redefines(c)
+	if err == nil && !other {
+		other, err = w.Regrants(ctx, c)
+	}
+	if err != nil || !other {
+		return "", err
+	}
+	return "permissions", nil
 }
 
 func show(ctx context.Context, s Service, w *watch.Watch, v *fsm.View, e *fsm.Event) ([]byte, error) {
-	scope := w.Scope()
-	switch {
-	case e.Action == fsm.ActionFlush:
-		return nil, &resetError{"flushed"}
-	case e.Action == fsm.ActionDeleteTree && scope.Under(e.Path):
-		return nil, &resetError{"deleted"}
-	case e.Action == fsm.ActionUpdate && scope == e.Path.Child("records"):
-		if other, err := w.Redefines(s.Change(v, e)); err != nil || !other {
-			return nil, err
-		}
-		return nil, &resetError{"permissions"}
-	case !covers(scope, e.Path):
-		return nil, nil
-	}
 	item := s.Change(v, e)
+	switch reason, err := upsets(ctx, w, item); {
+	case reason != "":
+		return nil, &resetError{reason}
+	case err != nil || !w.Covers(e.Path):
+		return nil, err
+	}
 	verdict, err := w.Judge(ctx, item)
 	switch {
 	case err != nil:
@@ -233,19 +269,11 @@ func show(ctx context.Context, s Service, w *watch.Watch, v *fsm.View, e *fsm.Ev
 	case verdict != watch.Ignore:
 		return w.AppendChange(nil, item, verdict)
 	}
-	lost, err := w.Loses(v, e)
+	lost, err := w.Loses(ctx, item)
 	if lost {
 		err = &resetError{"deleted"}
 	}
 	return nil, err
-}
-
-// covers reports whether an object is in a scope.
-func covers(scope, p fsm.Path) bool {
-	if scope.Depth()%2 == 1 { // a list
-		return p.List() == scope
-	}
-	return scope == "" || p == scope || p.Under(scope)
 }
 
 // checkAccess decides again whether the user may see the stream, with a newer state.
@@ -253,7 +281,7 @@ func (st *Stream) checkAccess(v *fsm.View) error {
 	if st.watch.Revoked(v, st.user) {
 		return &endedError{revoked}
 	}
-	_, refusal, err := st.watch.Recheck(st.hub.base, v)
+	refusal, err := st.watch.Recheck(st.hub.base, v)
 	if err == nil && refusal != nil {
 		return &endedError{refusedWith(refusal)}
 	}
@@ -274,15 +302,20 @@ type catchUpWriter struct {
 	until time.Time
 	turn  *shares.Turn // the right to read the log; nil: the hub is closing, or the work is over
 
-	history string // of the events that are written
-	count   int    // of the objects that a snapshot has sent
-	behind  bool   // the client waits for ready
+	id     EventID // of any event of the history that is written
+	count  int     // of the objects that a snapshot has sent
+	behind bool    // the client waits for ready
 }
 
-// ready tells the client that it has caught up, and knows all changes up to a revision.
-func (w *catchUpWriter) ready(at fsm.Revision) {
+// ready tells the client that it has caught up, and knows all changes up to a revision. A node
+// without a leader cannot promise that, and ends the stream.
+func (w *catchUpWriter) ready(at fsm.Revision) error {
+	if w.st.watch.Behind() {
+		return &endedError{ending{reason: "error", status: http.StatusServiceUnavailable}}
+	}
 	w.behind = false
-	w.add(w.st.event(eventReady, EventID{at, w.history}.String(), fmt.Appendf(nil, `{"revision":%d,"count":%d}`, at, w.count)))
+	w.add(w.st.event(eventReady, w.id.at(at).String(), fmt.Appendf(nil, `{"revision":%d,"count":%d}`, at, w.count)))
+	return nil
 }
 
 func newCatchUpWriter(st *Stream) *catchUpWriter {

@@ -30,6 +30,7 @@
 //
 // A stream shows what a GET of its URL shows. When a change can affect that (permissions of a
 // parent, a group, an account, a deletion), the reader decides the GET again before it goes on. The
-// stream then ends, or the client is told to start over. Credentials that expire without an event
-// are checked every ReauthenticateEvery.
+// stream ends if it is refused. If the change lets the user read other objects, the client is told
+// to start over, by the reader and by a replay alike (see upsets). Credentials that expire without an
+// event are checked every ReauthenticateEvery.
 package live

@@ -1,12 +1,14 @@
 package live
 
 import (
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"strconv"
 	"strings"
 
 	"quinto/api/protocol"
+	"quinto/api/watch"
 	"quinto/fsm"
 )
 
@@ -16,10 +18,22 @@ type EventID struct {
 	// History is the mark of a protocol.History. After a restore there is a new one, because
 	// revisions then stand for other changes. "": the client gave the revision alone.
 	History string
+	// Cursor is the last object that the client has of a snapshot at Revision; nil: it has all.
+	Cursor *fsm.Position
+	// Readers is Service.ReadersMark. Settings change without an event, so only the id can tell.
+	Readers string
 }
 
 // NewestID returns the id of the newest event in a state.
-func NewestID(v *fsm.View) EventID { return EventID{v.Revision(), history(v)} }
+func (h *Hub) NewestID(v *fsm.View) EventID {
+	return EventID{Revision: v.Revision(), History: history(v), Readers: h.readers}
+}
+
+// at returns the id of another revision of the same history.
+func (id EventID) at(r fsm.Revision) EventID {
+	id.Revision = r
+	return id
+}
 
 func history(v *fsm.View) string { return protocol.HistoryMark(v) }
 
@@ -29,9 +43,19 @@ func histories(v *fsm.View) string {
 	return h.String()
 }
 
-// String returns the id as clients see it: "123-0a1b2c3d".
+// String returns the id as clients see it: "123-0a1b2c3d", then "-TIME.ID" of a cursor, and
+// "~READERS". A URL can have it as it is.
 func (id EventID) String() string {
-	return strconv.FormatUint(uint64(id.Revision), 10) + "-" + id.History
+	b := strconv.AppendUint(make([]byte, 0, 96), uint64(id.Revision), 10)
+	b = append(append(b, '-'), id.History...)
+	if c := id.Cursor; c != nil {
+		b = append(strconv.AppendInt(append(b, '-'), int64(c.LastModified), 10), '.')
+		b = base64.RawURLEncoding.AppendEncode(b, []byte(c.ID))
+	}
+	if id.Readers != "" {
+		b = append(append(b, '~'), id.Readers...)
+	}
+	return string(b)
 }
 
 // ErrBadID is returned for a text that is not the id of an event.
@@ -39,23 +63,37 @@ var ErrBadID = errors.New("live: not an event id")
 
 // ParseEventID reads the id of an event, or a revision alone. It returns ErrBadID.
 func ParseEventID(text string) (EventID, error) {
-	digits, history, _ := strings.Cut(text, "-")
+	rest, readers, _ := strings.Cut(text, "~")
+	digits, rest, _ := strings.Cut(rest, "-")
+	history, cursor, partial := strings.Cut(rest, "-")
 	n, err := strconv.ParseUint(digits, 10, 64)
-	if err != nil {
+	id := EventID{Revision: fsm.Revision(n), History: history, Readers: readers}
+	if partial {
+		digits, name, _ := strings.Cut(cursor, ".")
+		at, badTime := strconv.ParseInt(digits, 10, 64)
+		object, badName := base64.RawURLEncoding.DecodeString(name)
+		id.Cursor = &fsm.Position{LastModified: fsm.Timestamp(at), ID: string(object)}
+		err = errors.Join(err, badTime, badName)
+	}
+	if err != nil || partial && id.Cursor.ID == "" {
 		return EventID{}, fmt.Errorf("%w: %q", ErrBadID, text)
 	}
-	return EventID{fsm.Revision(n), history}, nil
+	return id, nil
 }
 
-// Gap returns why a client that has the id cannot be told all changes since; "": it can.
-func (id EventID) Gap(v *fsm.View) (reason string) {
+// Gap returns why a client that has an id cannot be told all changes since; "": it can.
+func (h *Hub) Gap(w *watch.Watch, v *fsm.View, id EventID) (reason string, err error) {
 	switch {
 	case id.History != "" && id.History != history(v):
-		return "restored"
-	case id.Revision > v.Revision():
-		return "unknown"
+		return "restored", nil
+	case id.Revision > v.Revision(), id.Cursor != nil && !w.IsList():
+		return "unknown", nil
 	case id.Revision < v.EventFloor():
-		return "trimmed"
+		return "trimmed", nil
+	case id.History != "" && id.Readers != h.readers:
+		if same, err := w.NeedsNoSettings(v, id.Revision); !same {
+			return "permissions", err
+		}
 	}
-	return ""
+	return "", nil
 }

@@ -122,17 +122,11 @@ type frameKey struct {
 // sendTo sends the change to a set of streams that follow the object.
 func (d *delivery) sendTo(set map[*Stream]struct{}) {
 	for st := range set {
-		if d.Event.Revision <= st.skip {
+		if st.review(d); !st.joined || d.Event.Revision <= st.skip {
 			continue
 		}
-		takes, gives := st.watch.Reshares(d.Event)
-		if gives {
-			st.recheck(d.view)
-		}
-		if st.joined && d.Event.Revision > st.skip {
-			d.send(st)
-		}
-		if takes && st.joined {
+		unshares := st.watch.Unshares(d.Change)
+		if d.send(st); unshares && st.joined {
 			st.recheck(d.view) // after the event that says that the object left
 		}
 	}
@@ -143,7 +137,7 @@ func (d *delivery) send(st *Stream) {
 	verdict, err := st.watch.Judge(d.hub.base, d.Change)
 	lost := false
 	if err == nil && verdict == watch.Ignore {
-		if lost, err = st.watch.Loses(d.view, d.Event); err == nil && !lost {
+		if lost, err = st.watch.Loses(d.hub.base, d.Change); err == nil && !lost {
 			return
 		}
 	}

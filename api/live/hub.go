@@ -3,6 +3,8 @@ package live
 import (
 	"context"
 	"errors"
+	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -16,7 +18,6 @@ import (
 	"quinto/fsm"
 	"quinto/internal/basis"
 	"quinto/internal/shares"
-	"quinto/plugins"
 )
 
 // Limits that have no setting.
@@ -60,6 +61,8 @@ type Service interface {
 	Change(v *fsm.View, e *fsm.Event) *watch.Change
 	// Watches reports whether the changes of what a path shows can be followed.
 	Watches(path string) bool
+	// ReadersMark returns a hash of the settings that let users read objects; "": none do.
+	ReadersMark() string
 	// CORSHeader returns the CORS headers of an answer to r.
 	CORSHeader(r *protocol.Request, e cors.Exposure) []protocol.HeaderField
 	// ClaimTicket uses up a ticket and returns its owner, for Watch.
@@ -80,6 +83,7 @@ type Hub struct {
 	options Options
 	log     hclog.Logger
 	base    context.Context
+	readers string // see EventID
 
 	cancel      context.CancelFunc
 	wg          sync.WaitGroup
@@ -113,6 +117,7 @@ type Hub struct {
 func New(o Options) *Hub {
 	h := &Hub{options: o, log: o.Log, firstStream: make(chan struct{}, 1), firstBeat: make(chan int, 1), poll: newPoller(), catchUps: shares.New(maxCatchUps), feeds: shares.NewPlaces("feeds that wait", MaxWaits, 0),
 		byScope: map[fsm.Path]map[*Stream]struct{}{}, byUser: map[string]map[*Stream]struct{}{}, muxes: map[*Mux]struct{}{}}
+	h.readers = o.Service.ReadersMark()
 	h.limits = newStreamLimits(o.Streams, o.PerUser)
 	if h.log == nil {
 		h.log = hclog.NewNullLogger()
@@ -292,81 +297,66 @@ func (h *Hub) resetAll(v *fsm.View, reason string) {
 func (h *Hub) deliverEvent(v *fsm.View, e *fsm.Event) {
 	h.handled = e.Revision
 	if e.Action == fsm.ActionFlush {
-		h.each(func(st *Stream) { st.reset(v, "flushed") })
-		h.recheckUnder(v, "")
+		h.each(func(st *Stream) {
+			if st.reset(v, "flushed"); st.joined {
+				st.recheck(v)
+			}
+		})
 		return
 	}
 	o := &delivery{Change: h.options.Service.Change(v, e), hub: h, view: v}
-	if strings.HasPrefix(string(e.Path), "/buckets/") && e.Path.List().ID() == "groups" && e.Path.Depth() < recordDepth {
-		h.recheckMembers(v, o) // before somebody sees the group that he was removed from
+	parent, cascade := e.Path.Depth() < watch.RecordDepth, e.Action == fsm.ActionDeleteTree
+	if parent && !cascade {
+		h.reviewMembers(o) // before somebody sees the group that he was removed from
 	}
 	o.sendTo(h.byScope[e.Path.List()])
 	for p := e.Path; p != ""; p = p.Parent() {
 		o.sendTo(h.byScope[p])
 	}
 	o.sendTo(h.byScope[""])
-	if e.Path.Depth() < recordDepth {
-		h.recheckBelow(v, o)
+	if parent {
+		h.reviewBelow(o)
+	}
+	if cascade {
+		h.reviewMembers(o)
 	}
 }
 
-// recordDepth is the depth of a record's path. A record gives no permissions on other objects.
-const recordDepth = 6
-
-// recheckBelow decides again who may see what lies below an object that has changed.
-func (h *Hub) recheckBelow(v *fsm.View, o *delivery) {
-	e := o.Event
-	switch plural := e.Path.List().ID(); {
+// reviewBelow decides again who may see what lies below an object that has changed.
+func (h *Hub) reviewBelow(o *delivery) {
+	switch e := o.Event; {
 	case !strings.HasPrefix(string(e.Path), "/buckets/"):
-		h.eachOfUser(e.Path.ID(), func(st *Stream) { st.endIfRevoked(v) })
-	case plural == "groups":
+		h.eachOfUser(e.Path.ID(), func(st *Stream) { st.endIfRevoked(o.view) })
+	case e.Path.List().ID() == "groups":
 	case string(e.OldACL) != string(e.NewACL) || e.Action != fsm.ActionUpdate:
-		if e.Action == fsm.ActionDeleteTree { // if the object was created again since, a recheck would not notice
-			for scope, set := range h.byScope {
-				for st := range set {
-					if scope.Under(e.Path) {
-						st.reset(v, "deleted")
-					}
-				}
+		for scope, set := range h.byScope {
+			if scope == e.Path || scope.Under(e.Path) {
+				o.recheck(set)
 			}
 		}
-		h.recheckUnder(v, e.Path)
-		for p := e.Path; ; p = p.Parent() {
-			for st := range h.byScope[p] {
-				if st.watch.Narrow() && e.OldRevision != 0 && st.watch.Regrants(e) {
-					st.reset(v, "permissions")
-				}
-			}
-			if p == "" {
-				break
-			}
+	default: // only the meaning of a search can have changed
+		for st := range h.byScope[e.Path.Child("records")] {
+			st.review(o)
 		}
 	}
 }
 
-// recheckMembers decides again for the users whom a group had before or has now.
-func (h *Hub) recheckMembers(v *fsm.View, o *delivery) {
-	members := map[string]bool{}
-	old, err := o.Old()
-	if err == nil && old != nil {
-		for _, m := range old.Members {
-			members[m] = true
-		}
+// reviewMembers decides again for the users whom a change may have added to a group, or removed.
+func (h *Hub) reviewMembers(o *delivery) {
+	users, all, err := o.Regroups()
+	if all || err != nil {
+		users = slices.Collect(maps.Keys(h.byUser))
 	}
-	now, failed := o.New()
-	if failed == nil && now != nil {
-		for _, m := range now.Members {
-			members[m] = true
-		}
+	for _, user := range users {
+		o.recheck(h.byUser[user])
 	}
-	unknown := err != nil || failed != nil || old == nil && o.Event.OldRevision != 0
-	if unknown || members[plugins.Authenticated] || members[plugins.Everyone] {
-		h.recheckUnder(v, "")
-		return
-	}
-	for user := range members {
-		for st := range h.byUser[user] {
-			st.recheck(v)
+}
+
+// recheck resets the streams that the change upsets, and ends those whose GET is refused now.
+func (d *delivery) recheck(set map[*Stream]struct{}) {
+	for st := range set {
+		if st.review(d); st.joined {
+			st.recheck(d.view)
 		}
 	}
 }
@@ -378,17 +368,6 @@ func (h *Hub) eachOfUser(name string, f func(*Stream)) {
 		if _, id, ok := strings.Cut(user, ":"); ok && id == name {
 			for st := range set {
 				f(st)
-			}
-		}
-	}
-}
-
-// recheckUnder decides again for all streams at a path or below it; "": for all streams.
-func (h *Hub) recheckUnder(v *fsm.View, p fsm.Path) {
-	for scope, set := range h.byScope {
-		if p == "" || scope == p || scope.Under(p) {
-			for st := range set {
-				st.recheck(v)
 			}
 		}
 	}
@@ -427,7 +406,7 @@ func (h *Hub) sendBeat(n int, now time.Time) bool {
 				silent = append(silent, st)
 				continue
 			}
-			if st.mux != nil && !st.mux.inStep() {
+			if st.skip > h.handled || st.mux != nil && !st.mux.inStep() {
 				_, bare := heartbeat("")
 				st.send(bare)
 				continue
@@ -474,4 +453,6 @@ func (h *Hub) reauthenticate() {
 }
 
 // eventID returns the id of an event of the current history.
-func (h *Hub) eventID(r fsm.Revision) EventID { return EventID{r, h.history} }
+func (h *Hub) eventID(r fsm.Revision) EventID {
+	return EventID{Revision: r, History: h.history, Readers: h.readers}
+}

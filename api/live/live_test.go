@@ -70,6 +70,15 @@ func put(p, data string) fsm.Op {
 // begin returns a node with a collection that everybody can read, and its hub.
 func begin(t *testing.T) (*node, *Hub) {
 	t.Helper()
+	n := newNode(t)
+	bucket := put("/buckets/b", "{}")
+	bucket.ACL = fsm.NewACL(map[string][]string{"read": {plugins.Everyone}})
+	n.write(bucket, put("/buckets/b/collections/c", "{}"))
+	return n, n.serve(t)
+}
+
+func newNode(t *testing.T) *node {
+	t.Helper()
 	st, err := store.Open(store.Options{FS: vfs.NewMem(), Dir: "state"})
 	if err != nil {
 		t.Fatal(err)
@@ -78,26 +87,38 @@ func begin(t *testing.T) (*node, *Hub) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n := &node{FSM: f, t: t}
+	t.Cleanup(func() { _ = st.Close() })
+	return &node{FSM: f, t: t}
+}
+
+// byName takes the Authorization header as the name of the user.
+type byName struct{}
+
+func (byName) Name() string { return "basicauth" }
+
+func (byName) Authenticate(_ context.Context, name string, _ fsm.Reader) (string, bool, error) {
+	return name, true, nil
+}
+
+// serve returns a hub of the node whose settings name these administrators.
+func (n *node) serve(t *testing.T, admins ...string) *Hub {
+	t.Helper()
 	c, err := config.Load(config.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	service, err := resource.New(n, resource.Options{Config: c})
+	c.Admins = admins
+	service, err := resource.New(n, resource.Options{Config: c, Authenticators: []plugins.Authenticator{byName{}}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	bucket := put("/buckets/b", "{}")
-	bucket.ACL = fsm.NewACL(map[string][]string{"read": {plugins.Everyone}})
-	n.write(bucket, put("/buckets/b/collections/c", "{}"))
 	h := New(Options{Service: service, State: state{n}, Streams: 1000, PerUser: 1000})
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 		defer cancel()
 		h.Close(ctx)
-		_ = st.Close()
 	})
-	return n, h
+	return h
 }
 
 // pair returns a connection over loopback. It has buffers, as real ones do.
@@ -150,8 +171,13 @@ type got struct {
 		Revision fsm.Revision
 		Reason   string
 		Count    int
+		Resumed  bool
 		Action   string
-		Data     struct{ ID string }
+		URI      fsm.Path
+		Data     struct {
+			ID string
+			V  int
+		}
 	}
 }
 
@@ -342,7 +368,8 @@ func TestPlaces(t *testing.T) {
 }
 
 func TestParseEventID(t *testing.T) {
-	for text, want := range map[string]string{"12-ab": "12 ab", "12": "12 ", "": "", "x": "", "-1": "", "1x-2": "", "18446744073709551616": ""} {
+	for text, want := range map[string]string{"12-ab": "12 ab", "12": "12 ", "": "", "x": "", "-1": "", "1x-2": "", "1-a-2": "", "1-a-x.YQ": "", "1-a-2.%": "",
+		"1-a--2.YQ~b": "1 a", "18446744073709551616": ""} {
 		id, err := ParseEventID(text)
 		got := fmt.Sprint(id.Revision, " ", id.History)
 		if err != nil {

@@ -299,16 +299,38 @@ func (st *Stream) removeBeat() {
 
 // recheck decides the GET again. The caller holds the hub's lock.
 func (st *Stream) recheck(v *fsm.View) {
-	changed, refusal, err := st.watch.Recheck(st.hub.base, v)
+	refusal, err := st.watch.Recheck(st.hub.base, v)
 	switch {
 	case err != nil:
-		st.hub.log.Warn("the permissions of a stream could not be read", "error", err)
-		st.end(ending{reason: "error", status: http.StatusServiceUnavailable})
+		st.fail(err)
 	case refusal != nil:
 		st.end(refusedWith(refusal))
-	case changed:
-		st.reset(v, "permissions")
 	}
+}
+
+// review resets the stream if a change calls for it, or ends it. The change must not have been sent:
+// a client that resumed from its id would miss the reset. The caller holds the hub's lock.
+func (st *Stream) review(d *delivery) {
+	if d.Event.Revision <= st.skip {
+		return
+	}
+	reason, err := upsets(st.hub.base, st.watch, d.Change)
+	if err != nil {
+		st.fail(err)
+	}
+	if reason == "" {
+		return
+	}
+	if st.endIfRevoked(d.view); st.joined {
+		st.recheck(d.view)
+		st.reset(d.view, reason)
+	}
+}
+
+// fail ends a stream whose permissions could not be read. The caller holds the hub's lock.
+func (st *Stream) fail(err error) {
+	st.hub.log.Warn("the permissions of a stream could not be read", "error", err)
+	st.end(ending{reason: "error", status: http.StatusServiceUnavailable})
 }
 
 // reset tells the client to start over. The caller holds the hub's lock.

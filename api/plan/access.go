@@ -219,7 +219,12 @@ func (p *Plan) ReadsList(who *identity.Identity, list kinds.Route) (*Sharing, er
 func (p *Plan) InPast(who *identity.Identity, r fsm.Revision) (*Plan, *identity.Identity, error) {
 	past := identity.Past{View: p.view, At: r}
 	was, err := who.In(past)
-	return &Plan{Planner: p.Planner, ctx: p.ctx, view: p.view, state: past, now: p.now}, was, err
+	return p.On(past), was, err
+}
+
+// On returns a Plan for questions about permissions, which takes them from another state.
+func (p *Plan) On(state fsm.Reader) *Plan {
+	return &Plan{Planner: p.Planner, ctx: p.ctx, view: p.view, state: state, now: p.now}
 }
 
 // CouldRead implements the method of plugins.Host.

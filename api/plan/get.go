@@ -1,12 +1,18 @@
 package plan
 
 import (
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
+	"slices"
+	"strings"
 
 	"quinto/api/kinds"
 	"quinto/api/protocol"
 	"quinto/api/query"
 	"quinto/fsm"
+	"quinto/plugins"
 )
 
 // Get is an allowed GET of an object or a list, without an answer. Streams begin with it.
@@ -44,18 +50,26 @@ func (g *Get) Shared() *Sharing {
 	if g.c.shared == nil {
 		return nil
 	}
-	return &Sharing{Permissions: g.c.shared.Permissions, Nothing: g.c.shared.Nothing}
+	return &Sharing{Permissions: g.c.shared.Permissions}
 }
 
 // Object returns the object, and its kind.
 func (g *Get) Object() (fsm.Object, *kinds.Kind) { return g.c.visible(g.c.current), g.c.Kind }
 
 // Each calls f for the objects of the list that match a query, the oldest first, until f returns an
-// error. The object is only valid during the call.
-func (g *Get) Each(q *query.Query, f func(o *fsm.Object) error) error {
+// error. If after is not nil, it leaves out those up to there. The object is only valid during the
+// call.
+func (g *Get) Each(q *query.Query, after *fsm.Position, f func(o *fsm.Object) error) error {
 	l, bounds := &listing{call: g.c, q: q.Snapshot(g.c.spend)}, fsm.ScanOptions{Borrow: true}
+	if after != nil {
+		bounds.Start = &fsm.Position{LastModified: after.LastModified}
+	}
 	from, err := l.choose(bounds, true)
-	if err == nil && !from.ordered && from.name != byIDs {
+	if err == nil && from.name == byIDs { // in the order of the list
+		ids, _ := l.q.IDs()
+		ids = slices.DeleteFunc(ids, func(id string) bool { return !l.Kind.ValidID(id) })
+		from.each = func(f func(*fsm.Object) bool) error { return l.view.ScanIDs(l.List, ids, bounds, f) }
+	} else if err == nil && !from.ordered {
 		from, err = l.unindexed(bounds, false)
 	}
 	if err != nil {
@@ -63,7 +77,9 @@ func (g *Get) Each(q *query.Query, f func(o *fsm.Object) error) error {
 	}
 	var failed error
 	err = l.scanShown(from, func(o *fsm.Object, _ query.Object) bool {
-		failed = f(o)
+		if after == nil || o.LastModified > after.LastModified || o.Path.ID() > after.ID {
+			failed = f(o)
+		}
 		return failed == nil
 	})
 	return errors.Join(failed, err)
@@ -74,6 +90,31 @@ func (p *Planner) Table() *kinds.Table { return p.table }
 
 // StreamsShowUsers reports whether streams and feeds say who made a change.
 func (p *Planner) StreamsShowUsers() bool { return p.cfg.HTTP.StreamUsers }
+
+// ReadersMark returns a hash of the principals whom the settings let read the objects of some kinds;
+// "": there are none.
+func (p *Planner) ReadersMark(kinds []string) string {
+	var all []string
+	add := func(setting string, principals []string) {
+		for _, principal := range principals {
+			if principal != plugins.LocalAdministrator {
+				all = append(all, setting+" "+principal)
+			}
+		}
+	}
+	add("", p.cfg.Admins)
+	for _, kind := range kinds {
+		add(kind+"_read", p.cfg.Granted(kind, "read"))
+		add(kind+"_write", p.cfg.Granted(kind, "write"))
+	}
+	if all == nil {
+		return ""
+	}
+	slices.Sort(all)
+	mac := hmac.New(sha256.New, []byte(p.cfg.Auth.UserIDSecret)) // so that nobody can try out names
+	mac.Write([]byte(strings.Join(slices.Compact(all), "\n")))
+	return hex.EncodeToString(mac.Sum(nil)[:4])
+}
 
 // Visible returns an object as clients see it.
 func (p *Planner) Visible(o fsm.Object) fsm.Object { return p.visible(o) }

@@ -222,7 +222,7 @@ func TestAdministratorsNeedASecondFactor(t *testing.T) {
 	a.want(401, "", "", "GET "+records+"/r1", "", key...)
 	v, _ = a.node.View(t.Context(), fsm.Freshness{})
 	defer v.Close()
-	if _, refusal, _ := feed.Recheck(t.Context(), v); refusal == nil {
+	if refusal, _ := feed.Recheck(t.Context(), v); refusal == nil {
 		t.Error("a feed that the password has opened gets the rights")
 	}
 	a.want(200, "", "", "GET "+records+"/r1", "", a.token("", "POST /sessions", `{"data":{`+someGrants+`}}`, strong...)...)

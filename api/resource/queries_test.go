@@ -148,7 +148,7 @@ func TestStreamsSearch(t *testing.T) {
 	if fmt.Sprint(got...) != fmt.Sprint(watch.Left, watch.Show, watch.Ignore, false, true) {
 		t.Errorf("%v", got)
 	}
-	if changed, _, err := w.Recheck(ctx, v); !changed || err != nil {
-		t.Errorf("the search has other fields, and the stream goes on: %v", err)
+	if refusal, err := w.Recheck(ctx, v); refusal != nil || err != nil {
+		t.Errorf("with other fields: %v %v", refusal, err)
 	}
 }

@@ -20,6 +20,9 @@ import (
 // only known once a client follows it.
 func (s *Service) Watches(path string) bool { return watch.Exists(s.Table(), path) }
 
+// ReadersMark returns a hash of the settings that let users read what can be followed; "": none do.
+func (s *Service) ReadersMark() string { return watch.ReadersMark(s.Planner) }
+
 // Change prepares an event for watches. It can be used until v is closed.
 func (s *Service) Change(v *fsm.View, e *fsm.Event) *watch.Change {
 	return watch.NewChange(s.Planner, v, e)
@@ -56,7 +59,8 @@ func (s *Service) watch(ctx context.Context, r *protocol.Request, owner string, 
 		return nil, nil, err
 	}
 	v, err := s.node.View(ctx, fresh)
-	if err != nil && since != 0 && errors.Is(err, fsm.ErrNoLeader) {
+	behind := since != 0 && errors.Is(err, fsm.ErrNoLeader)
+	if behind {
 		v, err = s.node.View(ctx, fsm.Freshness{Level: fsm.Session, Revision: since})
 	}
 	if err != nil {
@@ -71,7 +75,8 @@ func (s *Service) watch(ctx context.Context, r *protocol.Request, owner string, 
 		err = s.CheckSession(session, path, v)
 	}
 	if err == nil {
-		w, err = watch.New(ctx, v, r, path, who, watch.Options{Planner: s.Planner, Now: s.node.Now, User: user, Session: session, Proof: proof, Identify: s.userOf})
+		w, err = watch.New(ctx, v, r, path, who, watch.Options{Planner: s.Planner, Now: s.node.Now, User: user, Session: session, Proof: proof,
+			Identify: s.userOf, Behind: behind})
 	}
 	if s.recordUnplanned(ctx, r, who, err); err != nil {
 		v.Close()

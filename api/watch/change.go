@@ -5,10 +5,8 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
-	"slices"
 	"strconv"
 
-	"quinto/api/identity"
 	"quinto/api/plan"
 	"quinto/api/query"
 	"quinto/api/reply"
@@ -25,8 +23,9 @@ type Change struct {
 	planner *plan.Planner
 
 	old, new, current once
-	unchanged         bool // see sameParents
-	checked           bool // unchanged is known
+	unchanged         bool     // see sameParents
+	checked           bool     // unchanged is known
+	principals        []string // see regranted
 }
 
 // once is an object that is read once; nil: there is none.
@@ -184,7 +183,7 @@ func (w *Watch) Judge(ctx context.Context, c *Change) (Verdict, error) {
 // visible reports whether the user sees the object before and after the change.
 func (w *Watch) visible(ctx context.Context, c *Change, before, after bool) (was, is bool, err error) {
 	if before {
-		if was, err = w.sees(ctx, c, c.Event.OldACL); err != nil {
+		if was, err = w.saw(ctx, c); err != nil {
 			return false, false, err
 		}
 	}
@@ -192,40 +191,56 @@ func (w *Watch) visible(ctx context.Context, c *Change, before, after bool) (was
 		return was, false, nil
 	}
 	now, err := c.now()
-	if err == nil && now.Revision != c.Event.Revision {
-		is, err = w.sees(ctx, c, now.ACL)
-		if err != nil || !is {
-			return was, false, err
-		}
-	}
 	if err == nil {
-		is, err = w.sees(ctx, c, c.Event.NewACL)
+		is, err = w.sees(ctx, c, now.ACL)
 	}
-	if err == nil && !is && now.Revision != c.Event.Revision {
-		// A later change has shared the object, and shows it. This change is for users who could
-		// see the object before that, by permissions that they no longer have.
-		is, err = w.couldRead(ctx, c, c.Event.NewACL, false)
+	if err != nil || !is || now.Revision == c.Event.Revision {
+		return was, is, err
+	}
+	// A later change shows the object. This one is only for users who could see it at that time.
+	if is, err = w.sees(ctx, c, c.Event.NewACL); err == nil {
+		is, err = w.couldRead(ctx, c, c.Event.NewACL, is)
 	}
 	return was, is, err
+}
+
+// saw reports whether the user may have seen the object just before the change. If he did so through
+// a parent and no longer does, the answer can be false: Regrants finds that.
+func (w *Watch) saw(ctx context.Context, c *Change) (bool, error) {
+	e := c.Event
+	now, err := w.sees(ctx, c, e.OldACL)
+	if err != nil || !now && !eachGroup(e.OldACL, anyGroup) {
+		return false, err
+	}
+	if same, err := w.sameRights(c); err != nil || same {
+		return now && same, err
+	}
+	return w.reads(ctx, w.past(c.view, e.Revision-1).atMost(anyGroup).with(e.Path, e.OldACL), e.Path)
 }
 
 // sees reports whether the user may see the object now, if it has these permissions.
 func (w *Watch) sees(ctx context.Context, c *Change, acl fsm.ACL) (bool, error) {
 	if w.shared != nil {
 		who := w.who.On(c.view)
-		return !w.shared.Nothing && who.May(acl, w.shared.Permissions...), who.Err()
+		return who.May(acl, w.shared.Permissions...), who.Err()
 	}
 	return w.mayRead(ctx, c.view, &fsm.Object{Path: c.Event.Path, Revision: c.Event.Revision, ACL: acl})
+}
+
+// sameRights reports whether the user's account and groups, and the parents of the object, have not
+// changed since the change.
+func (w *Watch) sameRights(c *Change) (bool, error) {
+	same, err := c.sameParents()
+	if err != nil || !same {
+		return false, err
+	}
+	return w.who.Unchanged(c.view, c.Event.Revision)
 }
 
 // couldRead reports whether the user was allowed to read the object when it changed, if it had
 // these permissions. now is whether he may read it now.
 func (w *Watch) couldRead(ctx context.Context, c *Change, acl fsm.ACL, now bool) (bool, error) {
-	same, err := c.sameParents()
-	if err == nil && same {
-		same, err = w.who.Unchanged(c.view, c.Event.Revision)
-	}
-	if err != nil || same {
+	if same, err := w.sameRights(c); err != nil || same {
 		return now && err == nil, err
 	}
 	then, who, err := w.o.Planner.Within(ctx, c.view).InPast(w.who, c.Event.Revision)
@@ -233,7 +248,11 @@ func (w *Watch) couldRead(ctx context.Context, c *Change, acl fsm.ACL, now bool)
 		return false, err
 	}
 	could, err := w.mayReadIn(then, who, &fsm.Object{Path: c.Event.Path, Revision: c.Event.Revision, ACL: acl})
-	return could, errors.Join(err, who.Err())
+	if err = errors.Join(err, who.Err()); err != nil || could || who.User == "" {
+		return could, err
+	}
+	// That asked the settings about the groups that he has now.
+	return w.reads(ctx, w.past(c.view, c.Event.Revision).with(c.Event.Path, acl), c.Event.Path)
 }
 
 // matches reports whether the object matches the query before and after the change.
@@ -254,49 +273,12 @@ func (w *Watch) matches(c *Change, before, after bool) (was, is bool, err error)
 	return was, is, nil
 }
 
-// Regrants reports whether the change of an object above others gives the user a permission that
-// they inherit, or takes one away.
-func (w *Watch) Regrants(e *fsm.Event) bool {
-	return !slices.Equal(w.permissions(e.OldACL), w.permissions(e.NewACL))
-}
-
-func (w *Watch) permissions(acl fsm.ACL) (permissions []string) {
-	acl.Each(func(permission, principal []byte) bool {
-		if w.who.Is(string(principal)) && !slices.Contains(permissions, string(permission)) {
-			permissions = append(permissions, string(permission))
-		}
-		return true
-	})
-	return permissions
-}
-
-// Reshares reports whether the change takes away an object of the list that was shared with the
-// user, or shares the first one. After that he may no longer see the list at all, or see it for the
-// first time.
-func (w *Watch) Reshares(e *fsm.Event) (takes, gives bool) {
-	if w.shared == nil {
-		return false, false
-	}
-	had := e.OldRevision != 0 && w.who.MayDirectly(e.OldACL, w.shared.Permissions...)
-	has := (e.Action == fsm.ActionCreate || e.Action == fsm.ActionUpdate) && w.who.MayDirectly(e.NewACL, w.shared.Permissions...)
-	return had && !has, has && w.shared.Nothing
-}
-
-// Loses reports whether a deletion that Judge ignores may have deleted objects that were shared
-// with the user. The event says whom the deleted objects named, unless there were too many.
-func (w *Watch) Loses(v *fsm.View, e *fsm.Event) (bool, error) {
-	if e.Action != fsm.ActionDeleteTree || !w.Narrow() || !e.Named {
-		return e.Action == fsm.ActionDeleteTree && w.Narrow(), nil
-	}
-	now := w.who.On(v)
-	if now.IsAny(e.Inherited) || now.Err() != nil {
-		return true, now.Err()
-	}
-	was, err := w.who.In(identity.Past{View: v, At: e.Revision - 1})
-	if err != nil {
-		return false, err
-	}
-	return was.IsAny(e.Inherited), was.Err()
+// Unshares reports whether the change takes away an object of the list that was shared with the user.
+// After that he may no longer see the list at all.
+func (w *Watch) Unshares(c *Change) bool {
+	e := c.Event
+	return w.shared != nil && e.OldRevision != 0 && w.who.MayDirectly(e.OldACL, w.shared.Permissions...) &&
+		(!c.stores() || !w.who.MayDirectly(e.NewACL, w.shared.Permissions...))
 }
 
 // AppendChange appends what the client gets of a change: a JSON object.

@@ -15,28 +15,29 @@ func (w *Watch) parse(ctx context.Context, v *fsm.View) (*query.Query, error) {
 	return w.o.Planner.Reader(ctx, v, w.o.Now()).StreamQuery(w.request.Query, w.scope)
 }
 
-// reparse reads the query again, and reports whether a change of the text index has given it
-// another meaning.
-func (w *Watch) reparse(ctx context.Context, v *fsm.View) (changed bool, err error) {
+// reparse reads the query again: a change of the text index can give it another meaning.
+func (w *Watch) reparse(ctx context.Context, v *fsm.View) error {
 	if !w.list || w.request.Query == "" {
-		return false, nil
+		return nil
 	}
 	q, err := w.parse(ctx, v)
-	if err != nil || q.SameSearch(w.query) {
-		return false, err
+	if err == nil && !q.SameSearch(w.query) {
+		w.query = q
 	}
-	w.query = q
-	return true, nil
+	return err
 }
 
-// Redefines reports whether a change of the list's collection has given a search in the query
-// another meaning. A client that has missed it has to start over.
+// Redefines reports whether a change is one of the list's collection, and has given a search in the
+// query another meaning. The client then has to start over.
 func (w *Watch) Redefines(c *Change) (bool, error) {
-	if !w.list || w.query.Unfiltered() {
+	if !w.list || w.query.Unfiltered() || c.Event.Action != fsm.ActionUpdate || c.Event.Path != w.scope.List() {
 		return false, nil
 	}
 	before, errBefore := c.Old()
 	after, errAfter := c.New()
+	if errors.Is(errBefore, fsm.ErrErased) || errors.Is(errAfter, fsm.ErrErased) {
+		return true, nil
+	}
 	was, is := w.textIndex(before), w.textIndex(after)
 	return was.Name != is.Name || !slices.Equal(was.Text, is.Text), errors.Join(errBefore, errAfter)
 }

@@ -50,6 +50,9 @@ func Exists(t *kinds.Table, path string) bool {
 	return ok && slices.Contains(kindNames, rt.Kind.Name) && rt.Allows(http.MethodGet)
 }
 
+// ReadersMark returns a hash of the settings that let users read what can be followed; "": none do.
+func ReadersMark(p *plan.Planner) string { return p.ReadersMark(kindNames) }
+
 // IsFeed reports whether a path is that of a feed of changes.
 func IsFeed(path string) bool {
 	_, ok := feedScope(path)
@@ -85,6 +88,7 @@ type Watch struct {
 	query  *query.Query  // of a list
 	fields *query.Fields
 	form   string
+	notes  *notes // nil: none were needed
 }
 
 // Options of a Watch. User can be empty.
@@ -99,6 +103,8 @@ type Options struct {
 	User, Session string
 	// Proof is from the state in which the user was identified.
 	Proof Proof
+	// Behind says that there was no leader, so that this state may lack acknowledged writes.
+	Behind bool
 }
 
 // Proof is the basis that a user had at a revision. It is zero for an anonymous client.
@@ -194,6 +200,17 @@ func (w *Watch) authorize(ctx context.Context, v *fsm.View) (*plan.Get, error) {
 // Scope is the path whose changes are followed: a list, an object, or "" for the whole server.
 func (w *Watch) Scope() fsm.Path { return w.scope }
 
+// Covers reports whether an object is in the scope.
+func (w *Watch) Covers(p fsm.Path) bool {
+	if w.list {
+		return p.List() == w.scope
+	}
+	return within(p, w.scope)
+}
+
+// IsList reports whether the scope is a list.
+func (w *Watch) IsList() bool { return w.list }
+
 // User is the user, with the prefix of the policy; "": anonymous.
 func (w *Watch) User() string { return w.who.User }
 
@@ -222,6 +239,9 @@ func (w *Watch) Share(o *Watch) {
 		w.scope, w.form, w.query, w.fields = o.scope, o.form, o.query, o.fields
 	}
 }
+
+// Behind is Options.Behind.
+func (w *Watch) Behind() bool { return w.o.Behind }
 
 // HasSession reports whether the watch has to end together with a session of its user.
 func (w *Watch) HasSession() bool { return w.o.Session != "" }
@@ -261,34 +281,36 @@ func (w *Watch) Reauthenticate(ctx context.Context, v *fsm.View, user string) (b
 	return err != nil || now == user, err
 }
 
-// Recheck decides the GET again, with the groups that the user has now. changed reports whether he
-// may see other objects than before. refusal is what the GET would be answered; nil: it is allowed.
-func (w *Watch) Recheck(ctx context.Context, v *fsm.View) (changed bool, refusal *protocol.Error, err error) {
-	before, narrow := w.who, w.shared != nil
-	if w.o.Planner.GuardsAdmins() && w.Revoked(v, before.User) {
-		return false, protocol.Denied(true, nil), nil
+// Recheck decides the GET again, with the groups that the user has now. refusal is what the GET would
+// be answered; nil: it is allowed.
+func (w *Watch) Recheck(ctx context.Context, v *fsm.View) (refusal *protocol.Error, err error) {
+	user := w.who.User
+	if w.o.Planner.GuardsAdmins() && w.Revoked(v, user) {
+		return protocol.Denied(true, nil), nil
 	}
-	if w.who.User != "" {
-		if w.who, err = identity.WithGroups(before.User, v); err != nil {
-			return false, nil, err
+	if user != "" {
+		who, err := identity.WithGroups(user, v)
+		if err != nil {
+			return nil, err
 		}
+		w.who = who
 	}
 	if _, err = w.authorize(ctx, v); err == nil {
-		changed, err = w.reparse(ctx, v)
+		err = w.reparse(ctx, v)
 	}
-	if err != nil {
-		f := w.o.Planner.Error(err)
-		if f.Status >= http.StatusInternalServerError {
-			return false, nil, err
-		}
-		return false, f, nil
+	if err == nil {
+		return nil, nil
 	}
-	return changed || narrow != (w.shared != nil) || w.Narrow() && !before.Same(w.who), nil, nil
+	if f := w.o.Planner.Error(err); f.Status < http.StatusInternalServerError {
+		return f, nil
+	}
+	return nil, err
 }
 
 // Snapshot calls f for each object that the GET shows, the oldest first, and parents before
-// children, until f returns an error. The bytes are only valid during the call.
-func (w *Watch) Snapshot(ctx context.Context, v *fsm.View, f func(object []byte) error) error {
+// children, until f returns an error. shown is what the client gets of it. Both are only valid during
+// the call. If after is not nil, the snapshot of a list leaves out the objects up to there.
+func (w *Watch) Snapshot(ctx context.Context, v *fsm.View, after *fsm.Position, f func(o *fsm.Object, shown []byte) error) error {
 	get, err := w.authorize(ctx, v)
 	if err != nil || w.feed {
 		return err
@@ -297,10 +319,10 @@ func (w *Watch) Snapshot(ctx context.Context, v *fsm.View, f func(object []byte)
 	show := func(o *fsm.Object) error {
 		b = strconv.AppendUint(append(b[:0], `{"revision":`...), uint64(o.Revision), 10)
 		b = append(w.appendData(appendName(append(b, `,"action":"snapshot"`...), o.Path), o), '}')
-		return f(b)
+		return f(o, b)
 	}
 	if w.list {
-		return get.Each(w.query, show)
+		return get.Each(w.query, after, show)
 	}
 	o, kind := get.Object()
 	if err := show(&o); err != nil {

@@ -228,7 +228,7 @@ func TestStreamOfAList(t *testing.T) {
 	if _, c := s.next("start"); c.Resumed {
 		t.Error("resumed without a position")
 	}
-	if e, c := s.next("snapshot"); c.Data["id"] != "a" || c.Revision == 0 || e.ID != "" {
+	if e, c := s.next("snapshot"); c.Data["id"] != "a" || c.Revision == 0 || strings.Count(e.ID, "-") < 2 {
 		t.Errorf("snapshot %s %s", e.ID, e.Data)
 	}
 	ready, c := s.next("ready")

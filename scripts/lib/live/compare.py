@@ -129,9 +129,11 @@ class Stream(threading.Thread):
         self.events += 1
         self.last = event.get("id", self.last)
         if kind in ("start", "reset"):
-            self.state = "live"
+            self.state = "catching up"
             if kind == "reset" or not data.get("resumed"):
-                self.model = {}
+                self.model, self.last = {}, None
+        elif kind == "ready":
+            self.state = "live"
         elif kind == "snapshot":
             self.show(f"{self.path.split('?')[0]}/{data['data']['id']}", data["data"])
         elif kind == "change" and data["action"] in ("create", "update"):

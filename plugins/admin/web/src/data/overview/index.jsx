@@ -23,8 +23,10 @@ const searched = 200; // revisions to search for them
 async function newest() {
   const { json } = await get('/changes');
   const [revision] = String(json.next).split('-');
-  const since = Math.max(0, Number(revision) - searched);
-  const answer = await get(`/changes?_since_revision=${since}&_limit=${searched}`);
+  let answer;
+  // The feed says reset if the user's rights have changed since. A later start may get past that.
+  for (let span = searched; span >= 1 && (!answer || answer.json.reset); span >>= 1)
+    answer = await get(`/changes?_since_revision=${Math.max(0, Number(revision) - span)}&_limit=${searched}`);
   const seen = new Set();
   return answer.json.data
     .toReversed()

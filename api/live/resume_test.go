@@ -1,0 +1,170 @@
+package live
+
+import (
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"testing"
+
+	"quinto/fsm"
+)
+
+func shared(p string, permissions ...string) fsm.Op {
+	op, acl := put(p, "{}"), map[string][]string{}
+	for _, pair := range permissions {
+		permission, principal, _ := strings.Cut(pair, " ")
+		acl[permission] = append(acl[permission], principal)
+	}
+	op.ACL = fsm.NewACL(acl)
+	return op
+}
+
+func group(p string, members ...string) fsm.Op {
+	op := put(p, "{}")
+	op.Members = members
+	return op
+}
+
+func remove(p string) fsm.Op { return fsm.Op{Type: fsm.OpDelete, Path: fsm.Path(p)} }
+
+// asBob opens a stream with a snapshot, from an id if there is one.
+func asBob(t *testing.T, h *Hub, target, id string) net.Conn {
+	t.Helper()
+	r := &Request{Request: from("127.0.0.1"), Snapshot: true, Resumes: id != ""}
+	r.Path, r.Query, _ = strings.Cut(target, "?")
+	r.Header["authorization"] = "bob"
+	r.Since, _ = ParseEventID(id)
+	st, refusal := h.Open(t.Context(), r)
+	if refusal != nil {
+		t.Fatalf("%s", refusal.Body)
+	}
+	server, client := net.Pipe()
+	t.Cleanup(func() { _ = client.Close() })
+	st.Start(server, nil)
+	return client
+}
+
+// caughtUp returns the events of a stream up to ready, in words, and their ids.
+func caughtUp(t *testing.T, c net.Conn) (words string, ids []string) {
+	t.Helper()
+	var all []string
+	scan(t, c, func(e *got) bool {
+		word := e.name
+		if e.data.Action != "" {
+			word = e.data.Action + ":" + e.data.Data.ID
+		}
+		all, ids = append(all, word), append(ids, e.id)
+		return e.name != eventReady
+	})
+	return strings.Join(all, " "), ids
+}
+
+// sharedNode has a collection in which bob can read the record "his", and a group the record "theirs".
+func sharedNode(t *testing.T) *node {
+	n := newNode(t)
+	n.write(put("/buckets/b", "{}"), put("/buckets/x", "{}"), put(collection, "{}"), group(guests, carol),
+		shared(list+"/his", "read "+bob), shared(list+"/theirs", "read "+guests), put(list+"/plain", "{}"))
+	return n
+}
+
+func TestRightsThatChangeWhileAClientIsAway(t *testing.T) {
+	type ops = []fsm.Op
+	const same, his, both = "start ready", "start reset snapshot:his ready", "start reset snapshot:his snapshot:theirs ready"
+	join, leave, share := group(guests, bob), group(guests), shared(collection, "read "+bob)
+	var strangers ops
+	for i := range 1500 {
+		strangers = append(strangers, group(fmt.Sprint("/buckets/x/groups/n", i), bob))
+	}
+	for name, c := range map[string]struct {
+		before, away ops
+		want         string
+	}{
+		"the collection is shared":       {nil, ops{share}, "start reset snapshot:his snapshot:theirs snapshot:plain ready"},
+		"it is taken away":               {ops{share}, ops{put(collection, "{}")}, his},
+		"it is given and taken back":     {nil, ops{share, put(list+"/new", "{}"), put(collection, "{}")}, his},
+		"only creating is left":          {ops{share, remove(list + "/his")}, ops{shared(collection, "record:create "+bob)}, "start reset ready"},
+		"the last share ends":            {ops{shared(collection, "record:create "+bob)}, ops{put(list+"/his", "{}")}, "start leave:his ready"},
+		"he joins a group":               {nil, ops{join}, both},
+		"he leaves it":                   {ops{join}, ops{leave}, his},
+		"then its record is deleted":     {ops{join}, ops{leave, remove(list + "/theirs")}, his},
+		"its record was deleted before":  {ops{join}, ops{remove(list + "/theirs"), leave}, "start delete:theirs ready"},
+		"it is deleted and made again":   {ops{join}, ops{remove(guests), leave}, his},
+		"its bucket is deleted":          {ops{join}, ops{{Type: fsm.OpDeleteTree, Path: "/buckets/x"}}, his},
+		"somebody else is added":         {nil, ops{shared(collection, "read "+carol)}, same},
+		"he may also write":              {ops{share}, ops{shared(collection, "write "+bob)}, same},
+		"somebody else joins his group":  {ops{join}, ops{group(guests, bob, carol)}, same},
+		"he joins, and had read all":     {ops{share}, ops{join}, same},
+		"strangers add him to their own": {nil, append(strangers, put(list+"/plain", `{"n":1}`)), same},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := sharedNode(t)
+			h := n.serve(t)
+			for _, op := range c.before {
+				n.write(op)
+			}
+			id := newest(t, h)
+			n.write(c.away...)
+			if got, _ := caughtUp(t, asBob(t, h, list, id)); got != c.want {
+				t.Errorf("%s, want %s", got, c.want)
+			}
+		})
+	}
+}
+
+// A user loses the groups of a bucket with it, also in a stream of another bucket.
+func TestConnectedStreamLosesTheGroupsOfADeletedBucket(t *testing.T) {
+	n := sharedNode(t)
+	n.write(group(guests, bob))
+	h := n.serve(t)
+	c := asBob(t, h, list, "")
+	caughtUp(t, c)
+	joined(t, h, 1)
+	n.write(fsm.Op{Type: fsm.OpDeleteTree, Path: "/buckets/x"}, shared(list+"/secret", "read "+guests))
+	if got, _ := caughtUp(t, c); got != "reset snapshot:his ready" {
+		t.Error(got)
+	}
+}
+
+func TestAdministratorsChangeWhileAClientIsAway(t *testing.T) {
+	n := sharedNode(t)
+	plain, other := n.serve(t), n.serve(t, bob)
+	check := func(before, after *Hub, want string) {
+		t.Helper()
+		if got, _ := caughtUp(t, asBob(t, after, list, newest(t, before))); got != want {
+			t.Errorf("%s, want %s", got, want)
+		}
+	}
+	check(plain, other, "reset snapshot:his snapshot:theirs snapshot:plain ready")
+	check(other, plain, "reset snapshot:his ready")
+	check(other, n.serve(t, bob), "start ready")
+	n.write(shared(collection, "read "+bob))
+	check(other, plain, "start ready")
+}
+
+func TestSnapshotGoesOnAfterEachObject(t *testing.T) {
+	for _, query := range []string{"", "?in_id=a,b,c,d,e,f"} {
+		n, h := begin(t)
+		for _, id := range []string{"e", "b", "c", "d", "a"} { // all but the first have the same time
+			op := put(list+"/"+id, "{}")
+			op.LastModified, op.HasTime = 1000+fsm.Timestamp(len(strings.Trim(id, "e"))), true
+			n.write(op)
+		}
+		all, ids := caughtUp(t, asBob(t, h, list+query, ""))
+		words := strings.Fields(all)
+		if len(words) != 7 || words[1] != "snapshot:e" {
+			t.Fatal(all)
+		}
+		last := strings.TrimPrefix(words[5], "snapshot:")
+		n.write(put(list+"/e", `{"n":1}`), remove(list+"/"+last), put(list+"/f", "{}"))
+		for i := 1; i <= 5; i++ {
+			want := slices.Concat([]string{"start"}, words[min(i+1, 5):5], []string{"update:e", "delete:" + last, "create:f", "ready"})
+			if got, again := caughtUp(t, asBob(t, h, list+query, ids[i])); got != strings.Join(want, " ") || again[0] != ids[i] {
+				t.Errorf("%q after %s: %s %v, want %v", query, ids[i], got, again, want)
+			}
+		}
+		if got, _ := caughtUp(t, asBob(t, h, list+"/e", ids[1])); got != "reset snapshot:e ready" {
+			t.Errorf("of an object: %s", got)
+		}
+	}
+}
