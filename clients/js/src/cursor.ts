@@ -6,12 +6,17 @@ import type { Change, Head, Snapshot } from "./store.js";
 import type { Source } from "./view.js";
 import type { Filter } from "./where.js";
 
+/** How many records are looked at in one go, if all have to be. */
+const SLICE = 2000;
+
 /** What has changed since the last look. All of it is as of `clock`. */
 export interface News {
   clock: number;
   sources: [id: string, Source][];
   /** The stream has caught up with the present history of the server. */
   complete: boolean;
+  /** It is only a part. Together with the next news it is as of their clock. */
+  partial: boolean;
 }
 
 export class Cursor {
@@ -24,9 +29,11 @@ export class Cursor {
   /** The edits of each record, in their order. */
   #edits = new Map<string, Edit[]>();
   #dirty = new Set<string>();
+  /** The ids that are left when all records are looked at again. */
+  #rest: string[] = [];
   /** The ids of rows that are shown only because they are newer than the stream. */
   #ahead = new Set<string>();
-  #claim?: number;
+  #stream?: Stream;
 
   /** `filter` is the one that the server applies. `only` is the only id that it allows, if any. */
   constructor(
@@ -69,10 +76,13 @@ export class Cursor {
       this.#edits.clear();
       this.changed([...all].map(([key, edit]) => [this.#queue, key, edit]));
     }
-    const anew = rows !== this.#rows || all !== this.#all || stream?.claim !== this.#claim;
-    const more = anew ? [shown.keys(), this.only ? [this.only] : rows.keys()] : [this.#ahead];
-    for (const ids of more) for (const id of ids) this.touch(id);
-    [this.#rows, this.#all, this.#claim] = [rows, all, stream?.claim];
+    if (rows !== this.#rows || all !== this.#all || stream?.claim !== this.#stream?.claim) {
+      const others = [...shown.keys()].filter((id) => this.only || !rows.has(id));
+      this.#rest = others.concat(this.only ?? [...rows.keys()]);
+    }
+    if (stream?.revision !== this.#stream?.revision) this.#ahead.forEach(this.touch);
+    this.#rest.splice(-SLICE).forEach(this.touch);
+    [this.#rows, this.#all, this.#stream] = [rows, all, stream];
 
     const sources: News["sources"] = [];
     for (const id of this.#dirty) {
@@ -83,7 +93,8 @@ export class Cursor {
       }
     }
     this.#dirty.clear();
-    return { clock: state.head.clock, sources, complete: !!stream?.id && !stream.next };
+    const complete = !!stream?.id && !stream.next;
+    return { clock: state.head.clock, sources, complete, partial: this.#rest.length > 0 };
   }
 
   /** Returns the stream that knows most about the list: its own, or that of all records. */

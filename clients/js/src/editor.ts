@@ -11,7 +11,7 @@ import { ignore, serial } from "./tasks.js";
 import type { Cipher } from "./types.js";
 
 /** How many edits share a transaction, so that the page can draw in between. */
-const EDITS_PER_WRITE = 500;
+const EDITS_PER_WRITE = 250;
 
 /** An edit that a list shows already, while it is on its way to the store. */
 export interface Draft extends Intent {

@@ -21,6 +21,8 @@ interface Contents {
   /** The head that it began with. */
   head: Head;
   view: View;
+  /** The view that is being prepared, if that takes too long for one step. */
+  next?: View;
   cursor?: Cursor;
   standing: Standing;
   error?: Refused;
@@ -192,25 +194,30 @@ export class LiveList implements List<Fields> {
   }
 
   #retryUnreadable() {
-    const { view, cursor } = this.#contents ?? {};
-    for (const [id, item] of view?.special ?? []) {
+    const { view, next = view, cursor } = this.#contents ?? {};
+    for (const [id, item] of next?.special ?? []) {
       if (!item.unreadable) continue;
       item.row = item.edits = item.lost = undefined;
       cursor?.touch(id);
     }
   }
 
-  /** Brings the view up to date with the store, in one step. */
+  /** Brings the view up to date with the store. What it shows changes in one step. */
   #refresh: () => Promise<void> = serial(async () => {
-    const { ready, store } = this.#tab;
-    await ready;
+    await this.#tab.ready;
+    const pace = pacer();
+    while (await this.#readNews(pace)) await pace();
+  });
+
+  /** Returns whether more must be read before anything can be shown. */
+  async #readNews(pace: () => Promise<void>) {
     if (!this.#contents || this.#path === null) return;
     let contents!: Contents;
     let standing!: Standing;
-    const news = await store.read((state): News | undefined => {
+    const news = await this.#tab.store.read((state): News | undefined => {
       if (!this.#contents) return;
       const usedAt = this.#usedAt;
-      const { head, view } = (contents = this.#use());
+      const { head, view, next = view } = (contents = this.#use());
       this.#usedAt = usedAt;
       const { where, filter } = this.#asked;
       const only = typeof where.id === "string" ? where.id : undefined;
@@ -218,26 +225,32 @@ export class LiveList implements List<Fields> {
       if (this.#keys && head.user) this.#tab.useKeys(this.#keys, this.#uri(head));
       let live;
       [standing, live] = this.#standing(state.head);
-      if (standing[0] !== contents.standing[0]) this.#retryUnreadable();
-      const news = cursor.read(state, live, view.items);
+      if (standing[0] !== contents.standing[0] && next === view) this.#retryUnreadable();
+      const news = cursor.read(state, live, next.items);
       contents.cursor = cursor;
       return news;
     });
     if (!news) return;
     const items: Item[] = [];
-    const pace = pacer();
     for (const [id, source] of news.sources) {
       const simple = !this.#keys && !source.edits && !source.lost;
       const { row } = source;
       items.push(simple ? { row, record: row as Row<Fields> } : await this.#item(contents, id, source));
       if (items.length % 100 === 0) await pace();
     }
-    if (contents === this.#contents) this.#show(contents, news, items, standing);
-  });
+    if (contents !== this.#contents) return;
+    if (news.partial && items[0]) contents.next ??= contents.view.copy();
+    const { view, next = view } = contents;
+    for (const [i, item] of items.entries()) next.set(news.sources[i][0], item);
+    if (news.partial) contents.next?.records; // they are sorted piece by piece, too
+    else this.#show(contents, news, standing);
+    return news.partial;
+  }
 
-  #show(contents: Contents, { sources, clock, complete }: News, items: Item[], told: Standing) {
-    const { view } = contents;
-    for (const [i, item] of items.entries()) view.set(sources[i][0], item);
+  #show(contents: Contents, { sources, clock, complete }: News, told: Standing) {
+    const { next } = contents;
+    const view = (contents.view = next?.inherit(contents.view) ?? contents.view);
+    contents.next = undefined;
     const dropped = view.dropDrafts(clock);
     // A list that cannot read its records is not live.
     const locked = [...view.special.values()]
@@ -252,7 +265,7 @@ export class LiveList implements List<Fields> {
     }
     const completes = complete && !contents.complete;
     contents.complete = complete;
-    if (items[0] || dropped || other || completes) this.#notify();
+    if (next || sources[0] || dropped || other || completes) this.#notify();
   }
 
   async #item({ head }: Contents, id: string, source: Source): Promise<Item> {

@@ -189,8 +189,7 @@ export class Replica {
    * `edited` are the ids of records with edits, whose conditions may need `Entry.own`.
    */
   sweep(stream: Stream, filter: Filter, edited: Set<string>) {
-    for (const id of new Set([...this.#rows.stored.keys(), ...this.#rows.changes.keys()])) {
-      const { row, revision, claims, lost } = this.entry(id);
+    for (const [id, { row, revision, claims, lost }] of this.#rows.all()) {
       const offered = lost && Date.now() - lost.at < KEEP_LOST;
       if (lost && !offered) this.change(id, { lost: undefined });
       if (revision > stream.revision || edited.has(id)) continue;

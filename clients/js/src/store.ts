@@ -82,10 +82,10 @@ export class Table<T> {
     if (value !== this.get(key)) this.changes.set(key, value);
   }
 
-  /** Returns all keys and values. */
+  /** Returns all keys and values, the changed ones last. */
   all() {
-    const keys = [...new Set([...this.stored.keys(), ...this.changes.keys()])];
-    return keys.map((key) => [key, this.get(key)]).filter(([, value]) => value) as [string, T][];
+    const kept = [...this.stored].filter(([key]) => !this.changes.has(key));
+    return kept.concat([...this.changes].filter(([, value]) => value) as [string, T][]);
   }
 }
 

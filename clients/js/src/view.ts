@@ -85,6 +85,24 @@ export class View {
   isRewritten = (id: string) =>
     !!this.#drafts.get(id)?.drafts.some(({ kind }) => kind === "create" || kind === "remove");
 
+  /** Returns a copy without the drafts, which can be changed while this one is shown. */
+  copy() {
+    const copy = new View(this.filter);
+    copy.items = new Map(this.items);
+    copy.special = new Map(this.special);
+    copy.#records = this.#records;
+    copy.#stale = new Set(this.#stale);
+    copy.#waiting = new Set(this.#waiting);
+    for (const id of this.#drafts.keys()) copy.#redo(id, []);
+    return copy;
+  }
+
+  /** Takes over the drafts of the view that it replaces. */
+  inherit(other: View) {
+    for (const [id, { drafts }] of other.#drafts) this.#redo(id, drafts);
+    return this;
+  }
+
   /** Replaces an item. */
   set(id: string, item: Item) {
     if (item.unsent || this.items.get(id)?.unsent) this.#unsent = undefined;
