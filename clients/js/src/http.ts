@@ -1,7 +1,7 @@
 // Requests to whichever node answers.
 import { Refused } from "./refused.js";
 import type { Head } from "./store.js";
-import { backoff, ignore, offline, sleep } from "./tasks.js";
+import { backoff, ignore, offline } from "./tasks.js";
 import { checkID, invalid, randomHex } from "./values.js";
 
 /** How often a request is tried. The pauses add up to about 11 s, which outlasts an election. */
@@ -65,6 +65,7 @@ export class Http {
   #turn = 0;
   /** The requests that are on their way; `undefined` after `close`. */
   #waits?: Set<AbortController> = new Set();
+  #pauses = new Set<() => void>();
 
   constructor(addresses: string[], send?: typeof fetch) {
     this.nodes = this.#given = addresses.map((address) =>
@@ -94,6 +95,7 @@ export class Http {
   close() {
     for (const wait of this.#waits ?? []) wait.abort();
     this.#waits = undefined;
+    this.resume();
   }
 
   /** Sends a request once. `content` is JSON or a form. */
@@ -135,8 +137,21 @@ export class Http {
       const error = refusalOf(answer);
       const again = temporary({ status: error.status, body: error });
       if (!again || tries === TRIES || offline() || !this.#waits) throw error;
-      await sleep(backoff(tries - 1));
+      await this.#pause(backoff(tries - 1));
     }
+  }
+
+  #pause(ms: number) {
+    return new Promise<void>((resolve) => {
+      const end = () => (clearTimeout(timer), this.#pauses.delete(end), resolve());
+      const timer = setTimeout(end, ms);
+      this.#pauses.add(end);
+    });
+  }
+
+  /** Ends the pauses of `call`. The queue can be waiting behind one, for the keys of a list. */
+  resume() {
+    for (const end of this.#pauses) end();
   }
 
   /** The same as `call`, but it returns only the body. */

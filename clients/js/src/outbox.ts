@@ -199,7 +199,9 @@ export class Outbox {
 
     const failed = whole.headers.get("Quinto-Failed-Request");
     const get = (edit: Edit) => this.#get(head, edit);
-    const context: Context = { ...revisionOf(whole), undone: !!failed, keys, get };
+    const records = edits.map(recordOf);
+    const undone = !!failed && records.indexOf(records[+failed]) < +failed;
+    const context: Context = { ...revisionOf(whole), undone, keys, get };
     const answers = parts?.map((part) => ({ ...part, headers: new Headers(part.headers) }));
     const outcomes: Outcome[] = [];
     for (const [i, answer] of (answers ?? [whole]).entries()) {

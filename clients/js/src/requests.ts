@@ -99,7 +99,7 @@ export interface Context {
   /** The revision and the history of the whole answer. */
   revision: number;
   history: string | null;
-  /** The batch was a transaction and has failed, so the answer may show what was undone. */
+  /** The answer shows an earlier write of the record, which its failed transaction has undone. */
   undone: boolean;
   keys?: Cipher;
   /** Asks the server for the record of an edit. It gives nothing if the user cannot read it. */
@@ -132,6 +132,9 @@ export async function judge(edit: Edit, part: Part, answer: Answer, c: Context):
   const outdated = part.from !== undefined && part.from !== (row?.last_modified ?? 0);
   if (outdated && (row || edit.restores)) return { edit, version };
   if (row && status === 412) return { edit, error: [412, { ...body, details: { existing: row } }] };
-  if (status === 404 || kind === "create") return refused;
-  return { edit, error: [404, { errno: 110, message: "The record does not exist" }] };
+  if (kind === "create") return refused;
+  // No stream tells of a record that it does not choose, and the edit would bring it into a filter.
+  const gone = { edit, version: c.undone ? undefined : version };
+  const missing = { errno: 110, message: "The record does not exist" };
+  return { ...gone, error: [404, status === 404 ? body : missing] };
 }

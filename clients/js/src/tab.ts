@@ -117,6 +117,7 @@ export class Tab implements Member {
   /** Starts over without any pause, because the network, the user or the leader has changed. */
   reconnect = () => {
     for (const follower of this.#followers.splice(0)) follower.close();
+    this.http.resume();
     this.outbox.resume();
     this.announce();
   };
