@@ -186,7 +186,7 @@ func TestPollsOfALargeListGetEachRecordOnce(t *testing.T) {
 				}
 			}
 			last := all[len(all)-1]
-			if count := len(seen) - before; last.id == "" || count == 0 || count > 12 && strings.Contains(target, "@") {
+			if count := len(seen) - before; last.id == "" || count == 0 || count > 12 {
 				t.Fatalf("%s: %s", target, names)
 			}
 			target = list + "@" + last.id
