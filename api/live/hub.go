@@ -201,7 +201,7 @@ func (h *Hub) followLog() {
 		case <-time.After(time.Second): // Changed does not tell if the state went back, as after a restore
 		case <-h.base.Done():
 		}
-		if err := h.deliverNew(); err != nil && h.base.Err() == nil {
+		if err := h.deliverNew(handled); err != nil && h.base.Err() == nil {
 			h.log.Debug("streams wait for the state", "error", err)
 			h.pause(errorPause)
 		} else {
@@ -217,8 +217,8 @@ func (h *Hub) pause(d time.Duration) {
 	}
 }
 
-// deliverNew handles all new events.
-func (h *Hub) deliverNew() error {
+// deliverNew handles all new events. reached is a revision that the state has had before.
+func (h *Hub) deliverNew(reached fsm.Revision) error {
 	v, err := h.options.State.View()
 	if err != nil {
 		return err
@@ -226,7 +226,7 @@ func (h *Hub) deliverNew() error {
 	defer v.Close()
 	for h.base.Err() == nil {
 		h.mu.Lock()
-		more, err := h.deliverSome(v)
+		more, err := h.deliverSome(v, reached)
 		h.mu.Unlock()
 		if err != nil || !more {
 			return err
@@ -236,14 +236,15 @@ func (h *Hub) deliverNew() error {
 }
 
 // deliverSome handles a limited number of events. The caller holds the lock.
-func (h *Hub) deliverSome(v *fsm.View) (more bool, err error) {
+func (h *Hub) deliverSome(v *fsm.View, reached fsm.Revision) (more bool, err error) {
 	if h.count == 0 {
 		return false, nil
 	}
 	if err := h.endLockedOut(v); err != nil {
 		return false, err
 	}
-	if now := history(v); h.history != now || v.Revision() < h.handled {
+	// A first stream may have joined at a newer revision than that of v. That is no restore.
+	if now := history(v); h.history != now || v.Revision() < min(reached, h.handled) {
 		h.history = now
 		h.resetAll(v, "restored")
 		return false, nil

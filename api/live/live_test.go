@@ -36,10 +36,16 @@ type node struct {
 	t     testing.TB
 	mu    sync.Mutex
 	index uint64
+	alone bool // it knows no leader
 }
 
 // View implements resource.Node.
-func (n *node) View(context.Context, fsm.Freshness) (*fsm.View, error) { return n.FSM.View() }
+func (n *node) View(_ context.Context, f fsm.Freshness) (*fsm.View, error) {
+	if n.alone && f == (fsm.Freshness{}) {
+		return nil, fsm.ErrNoLeader
+	}
+	return n.FSM.View()
+}
 
 // Now implements resource.Node.
 func (n *node) Now() fsm.Timestamp { return fsm.Timestamp(time.Now().UnixMilli()) }

@@ -168,3 +168,30 @@ func TestSnapshotGoesOnAfterEachObject(t *testing.T) {
 		}
 	}
 }
+
+// The reader can hold a state that is older than the one at which a first stream has joined.
+func TestOlderViewOfTheReaderIsNoRestore(t *testing.T) {
+	n, h := begin(t)
+	old, err := h.View()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer old.Close()
+	n.write(put(list+"/a", "{}"))
+	st, _ := dial(t, h, false)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if _, err := h.deliverSome(old, old.Revision()); err != nil || h.handled != n.Revision() || st.skip != h.handled {
+		t.Errorf("the reader is back at %d: %v", h.handled, err)
+	}
+}
+
+func TestNodeWithoutALeaderIsNotReady(t *testing.T) {
+	n, h := begin(t)
+	id := newest(t, h)
+	n.write(put(list+"/a", "{}"))
+	n.alone = true
+	if got, _ := caughtUp(t, asBob(t, h, list, id)); got != "start create:a end" {
+		t.Error(got)
+	}
+}
