@@ -119,7 +119,13 @@ export class LiveList implements List<Fields> {
     // At once, or an input field that shows the record would drop letters.
     this.#use().view.addDraft(draft);
     this.#notify();
-    await stored.catch((error) => ((draft.stored = 0), Promise.reject(error))).finally(this.#refresh);
+    await stored.catch((error) => {
+      // Not by a refresh, which fails too if the storage cannot be read.
+      draft.stored = 0;
+      if (this.#contents?.view.dropDrafts(0)) this.#notify();
+      throw error;
+    });
+    await this.#refresh();
   }
 
   #uri = (head: Head) => uriOf(this.#path!, head);
