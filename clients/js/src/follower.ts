@@ -88,6 +88,7 @@ export class Follower {
   #pause() {
     this.#notBefore = performance.now() + backoff(this.failures++);
     for (const subscription of this.subscriptions.values()) {
+      subscription.broken = true;
       if (subscription.standing?.[0] === "live") subscription.standing = undefined;
     }
     this.#step();
@@ -117,7 +118,7 @@ export class Follower {
   #number(subscription: Subscription, from?: string) {
     const n = ++this.#count;
     const { uri, filter } = Object.assign(subscription, { n, from, writer: randomHex(8) });
-    subscription.started = false;
+    subscription.started = subscription.broken = false;
     this.#numbered.set(n, subscription);
     // Also with a resume point: without _snapshot, nothing would follow a reset.
     const since = from && `_since_revision=${encodeURIComponent(from)}`;
@@ -216,8 +217,7 @@ export class Follower {
   #stored(subscription: Subscription, events: Event[]) {
     for (const { event, id, data } of events) {
       if (event === "refused" || event === "end") return this.#refused(subscription, data);
-      // After a failure of the connection, what it has brought says nothing about the present.
-      const current = performance.now() >= this.#notBefore;
+      const current = !subscription.broken;
       if (event === "reset") subscription.standing = undefined;
       if (event === "ready" && current) subscription.standing = ["live"];
       if (event === "ready") subscription.failures = 0;

@@ -23,6 +23,8 @@ export interface Subscription {
   writer: string;
   /** Whether its first event has come. Heartbeats count only then. */
   started?: boolean;
+  /** Its connection has failed, so what is left in the inbox says nothing about the present. */
+  broken?: boolean;
   /** Events that have not been stored yet. */
   inbox: Event[];
   standing?: Standing;
