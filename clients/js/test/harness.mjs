@@ -27,7 +27,8 @@ after(() => cluster?.stop());
 /** Starts the node of this file, and returns it. It has `url`, `backup()` and `restore(file)`. */
 export async function start(settings) {
   const usual = {
-    "kinto.includes": "kinto.plugins.accounts kinto.plugins.default_bucket kinto_attachment",
+    "kinto.includes":
+      "kinto.plugins.accounts kinto.plugins.default_bucket kinto_attachment quinto.people",
     "quinto.attachments_access": "record",
     "quinto.public_url": "", // or devices would find a way around their lines
     "quinto.rate_signup": 0,
@@ -162,3 +163,21 @@ export async function away(device, list, work) {
   device.online();
   await settled(list);
 }
+
+/**
+ * Lets the server do the next edit of a device, but loses the answer, and takes the device offline.
+ * Resolves when that has happened.
+ */
+export async function loseAnswer(device) {
+  const { line } = device;
+  line.onMessage = () => "cut"; // or the stream would tell what has happened
+  const writes = ({ url, body }) => url.endsWith("/attachment") || /"(PUT|PATCH|DELETE)"/.test(body);
+  line.onRequest = (request) => writes(request) && "hang";
+  await until("the server has answered", () => line.requests.find(({ withheld }) => withheld));
+  device.offline();
+  Object.assign(line, { onMessage: undefined, onRequest: undefined, requests: [] });
+}
+
+/** Returns `count` records with the ids r000, r001 and so on. */
+export const numbered = (count, fields = {}) =>
+  Object.fromEntries(Array.from({ length: count }, (_, i) => [`r${`${i}`.padStart(3, 0)}`, fields]));

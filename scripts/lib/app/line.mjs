@@ -41,7 +41,7 @@ export class Line {
    * Gets each request, which it may change, and may delay it with a promise. It may return
    * - "drop": the connection breaks before the node hears of the request,
    * - "lose": the node does it, and the connection breaks in the answer,
-   * - "hang": the node does it, and no answer comes,
+   * - "hang": the node does it, and its answer only becomes the request's field `withheld`,
    * - `{status, headers, body}`: the answer of a proxy, instead of the node's.
    */
   onRequest;
@@ -99,7 +99,7 @@ export class Line {
     answer.on("close", () => out.destroy());
     const [got] = await once(out.on("error", () => answer.destroy()).end(bytes), "response");
     got.on("error", () => answer.destroy());
-    if (verdict === "hang") return got.resume();
+    if (verdict === "hang") return Object.assign(seen, { withheld: await buffer(got) });
     if (verdict === "lose") {
       // A browser repeats a request by itself if no byte of the answer has come.
       answer.writeHead(200, { "Access-Control-Allow-Origin": "*", "Content-Length": 99 });

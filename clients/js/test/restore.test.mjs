@@ -1,0 +1,138 @@
+// What a restore has lost, and a device still has, is offered. Taking it loses nothing.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { becomes, byID, collection, device, follow, settled, shows, start, user } from "./harness.mjs";
+
+const node = await start();
+const alice = await user("alice");
+
+/** Returns what `onRestored` offers now. */
+function offered(list) {
+  let lost = [];
+  list.onRestored((found) => (lost = found))();
+  return lost;
+}
+
+const offers = (list, records) => becomes(() => byID(offered(list)), records);
+
+/** Does what docs/app/offline.md does if the user says yes. */
+async function putBack(list) {
+  for (const task of offered(list)) await list.create(task, task.id);
+  await settled(list);
+}
+
+/** Makes a backup and runs `edit`. Then it takes the device offline, and restores the backup. */
+async function lose(records, edit) {
+  const tasks = await collection(alice, records);
+  const backup = await node.backup();
+  const phone = await device(alice);
+  const list = await follow(phone.q, tasks.path);
+  await edit(list, tasks);
+  await settled(list);
+  await shows(list, await tasks.stored());
+  phone.offline();
+  await node.restore(backup);
+  return { tasks, phone, list, backup };
+}
+
+test("what the server has lost is offered, not sent by itself, and can be put back", async () => {
+  const old = { same: { n: 1 }, changed: { n: 1, gone: 1 }, dropped: { n: 1 } };
+  const lost = { changed: { n: 2 }, dropped: { n: 2 }, mine: { n: 3 }, theirs: { n: 4 } };
+  const { tasks, phone, list } = await lose(old, async (list, tasks) => {
+    await list.update("changed", { n: 2, gone: null });
+    await list.update("dropped", { n: 2 });
+    await list.create({ n: 3 }, "mine");
+    await tasks.put("theirs", { n: 4 });
+  });
+  phone.online();
+  await offers(list, lost);
+  await shows(list, old);
+  assert.deepEqual(await tasks.stored(), old);
+
+  const again = await follow(await phone.reload(), tasks.path);
+  await offers(again, lost);
+  await putBack(again);
+  assert.deepEqual([await tasks.stored(), again.unsent], [{ ...old, ...lost }, []]);
+  await offers(again, {});
+});
+
+test("it is offered if a new filter is opened first", async () => {
+  const { tasks, phone } = await lose({}, async (list) => {
+    await list.create({ done: false }, "inside");
+    await list.create({ done: true }, "outside");
+  });
+  const q = await phone.reload();
+  phone.online();
+  const todo = await follow(q, tasks.path, { where: { done: false } });
+  assert.deepEqual(todo.records, []);
+  await offers(await follow(q, tasks.path), { inside: { done: false }, outside: { done: true } });
+});
+
+test("it is offered if the record was written since, and both changes are kept", async () => {
+  const { tasks, phone, list } = await lose({ a: { n: 1 }, b: { n: 1 }, c: { n: 1 } }, async (list) => {
+    for (const id of ["a", "b"]) await list.update(id, { note: "lost" });
+  });
+  await tasks.patch("a", { done: true });
+  await tasks.patch("c", { done: true }); // its old version is in the backup
+  await tasks.remove("b");
+  phone.online();
+  await offers(list, { a: { n: 1, note: "lost" }, b: { n: 1, note: "lost" } });
+  await putBack(list);
+  assert.deepEqual((await tasks.stored()).a, { n: 1, note: "lost", done: true });
+});
+
+test("it is offered if the answer to an edit is the first sign of the restore", async () => {
+  const { tasks, phone } = await lose({ a: { n: 1 } }, (list) => list.update("a", { note: "lost" }));
+  const q = await phone.reload();
+  phone.online();
+  await q.list(tasks.path).update("a", { done: true });
+  await becomes(tasks.stored, { a: { n: 1, done: true } });
+  const list = await follow(q, tasks.path);
+  await becomes(() => offered(list)[0]?.note, "lost");
+  await putBack(list);
+  assert.deepEqual(await tasks.stored(), { a: { n: 1, note: "lost", done: true } });
+});
+
+test("a lost record is put back with the edits that waited for it", async () => {
+  const { tasks, phone, list } = await lose({}, (list) => list.create({ title: "t" }, "new"));
+  await list.update("new", { note: "typed offline" });
+  phone.online();
+  await settled(list);
+  await becomes(() => offered(list).length, 1);
+  await putBack(list);
+  assert.deepEqual(await tasks.stored(), { new: { title: "t", note: "typed offline" } });
+  assert.deepEqual(list.unsent, []);
+});
+
+test("an offer outlives a second restore, and ends with remove", async () => {
+  const { tasks, phone, list, backup } = await lose({}, (list) => list.create({ n: 1 }, "first"));
+  phone.online();
+  await offers(list, { first: { n: 1 } });
+  await list.create({ n: 2 }, "second");
+  await shows(list, { second: { n: 2 } });
+  await node.restore(backup);
+  phone.online();
+  await offers(list, { first: { n: 1 }, second: { n: 2 } });
+  await list.remove("first");
+  await settled(list);
+  await offers(list, { second: { n: 2 } });
+  assert.deepEqual([await tasks.stored(), list.records, list.unsent], [{}, [], []]);
+});
+
+test("a record that was deleted after the backup is shown again", async () => {
+  const { phone, list } = await lose({ a: { n: 1 } }, (list) => list.remove("a"));
+  phone.online();
+  await shows(list, { a: { n: 1 } });
+  assert.deepEqual(offered(list), []);
+});
+
+test("the records of a collection that the backup lacks are offered, too", async () => {
+  const backup = await node.backup();
+  const phone = await device(alice);
+  const list = await follow(phone.q, "begun-later");
+  await list.create({ n: 1 }, "a");
+  await settled(list);
+  await node.restore(backup);
+  phone.online();
+  await offers(list, { a: { n: 1 } });
+});
