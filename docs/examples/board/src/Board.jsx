@@ -7,8 +7,7 @@ import { useLoaded } from "./quinto.js";
 import { Status, Unsent } from "./Status.jsx";
 
 export function Board({ id }) {
-  const path = `${id}/cards`;
-  const cards = useCollection(path);
+  const cards = useCollection(`${id}/cards`);
   const comments = useCollection(`${id}/comments`);
   const [team, reloadTeam] = useLoaded(useCallback(() => loadTeam(id), [id]));
   // After a start without a network the role is unknown. The server decides later.
@@ -18,6 +17,7 @@ export function Board({ id }) {
       <Status list={{ state: cards.state, pending: cards.pending + comments.pending }} />
       <Unsent list={cards} />
       <Unsent list={comments} />
+      {cards.state === "storage-full" && <p role="alert">This device has no room for all cards.</p>}
       {cards.state === "refused" ? <p>You are not a member of this board.</p> : (
         <>
           {edits && <Add label="New card" onAdd={(title) => cards.create({ title, column: columns[0] })} />}
@@ -26,7 +26,7 @@ export function Board({ id }) {
               <section key={column} className="stack" aria-label={column}>
                 <h2>{column}</h2>
                 {cards.records.filter((card) => card.column === column).map((card) => (
-                  <Card key={card.id} {...{ card, path, cards, comments, edits }} />
+                  <Card key={card.id} {...{ card, cards, comments, edits }} />
                 ))}
               </section>
             ))}

@@ -1,18 +1,18 @@
-import { attach, fileURL } from "quinto/files";
-import { useCallback } from "react";
+import { fileURL } from "quinto/files";
+import { useCallback, useEffect } from "react";
 import { Add, Field, Form } from "./Form.jsx";
 import { q, useLoaded } from "./quinto.js";
 import { asText } from "./Status.jsx";
 
 export const columns = ["Ideas", "Doing", "Done"];
 
-export function Card({ card, path, cards, comments, edits }) {
+export function Card({ card, cards, comments, edits }) {
   const { id, attachment } = card;
   const title = asText(card.title);
   const comment = (text) => comments.create({ card: id, author: q.user.name, text });
   return (
     <article className="card" aria-label={title}>
-      {attachment && <Picture location={attachment.location} alt={`Picture of ${title}`} />}
+      {attachment && <Picture attachment={attachment} alt={`Picture of ${title}`} />}
       <h3>{title}</h3>
       <ul className="lines">
         {comments.records.filter(({ card }) => card === id).map(({ id, author, text }) => (
@@ -25,7 +25,7 @@ export function Card({ card, path, cards, comments, edits }) {
           <Add label="Your comment" button="Send" onAdd={comment} />
           {edits && (
             <>
-              <Form action={({ file }) => attach(q, path, id, file)}>
+              <Form action={({ file }) => cards.attach(id, file)}>
                 <Field label="Picture" name="file" type="file" accept=".jpg,.jpeg,.png,.gif" />
                 <button className="quiet">Upload</button>
               </Form>
@@ -45,8 +45,10 @@ export function Card({ card, path, cards, comments, edits }) {
   );
 }
 
-/** An <img> cannot send a token, so it gets a signed link. */
-function Picture({ location, alt }) {
-  const [url] = useLoaded(useCallback(() => fileURL(q, { location }), [location]));
+/** An <img> cannot send a token, so it gets a signed link. A file that waits shows, too. */
+function Picture({ attachment: { location, mimetype }, alt }) {
+  const load = useCallback(() => fileURL(q, { location, mimetype }), [location, mimetype]);
+  const [url] = useLoaded(load);
+  useEffect(() => () => URL.revokeObjectURL(url), [url]);
   return url && <img src={url} alt={alt} />;
 }

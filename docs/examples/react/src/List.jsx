@@ -11,6 +11,7 @@ export function List({ path, name }) {
       {state === "refused"
         ? <p>This list is not shared with you.</p>
         : <Add label="New task" onAdd={(title) => create({ title, done: false })} />}
+      {state === "storage-full" && <p role="alert">This device has no room for all tasks.</p>}
       <ul className="lines">
         {state !== "refused" && records.map(({ id, title, done }) => (
           <li key={id} className="row">

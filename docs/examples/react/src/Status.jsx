@@ -5,8 +5,8 @@ export function Status({ list: { state, pending } }) {
 
 /** Shows the edits that the server has refused. They stay until the user decides. */
 export function Unsent({ list }) {
-  return list.unsent.map(({ id, data, error, retry, discard }) => (
-    <div key={id} className="row">
+  return list.unsent.map(({ key, data, error, retry, discard }) => (
+    <div key={key} className="row">
       <p role="alert">{data?.title ?? data?.text ?? "A change"} was not saved: {error.message}</p>
       <button className="quiet" onClick={() => retry()}>Try again</button>
       <button className="quiet" onClick={() => discard()}>Discard</button>
