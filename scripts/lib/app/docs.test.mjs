@@ -7,9 +7,9 @@ import { password } from "./cluster.mjs";
 import { addAuthenticator, codeOf } from "../admin/authenticator.mjs";
 import { mailbox } from "./mailbox.mjs";
 import { pushService } from "./push-service.mjs";
-import { blocksOf, Person, root, sampled, scratch, serve } from "./stage.mjs";
+import { blocksOf, NO_AUTHENTICATOR, NO_PUSH, Person, root, sampled, scratch, serve } from "./stage.mjs";
 import { until } from "./until.mjs";
-import { dist } from "./world.mjs";
+import { defineFollow, dist } from "./world.mjs";
 
 const MAX_LINES = 80;
 
@@ -41,8 +41,7 @@ const pages = {
 
   async "sign-in"({ user, visitor, next }) {
     const [phone, alice] = [await user("alice"), await visitor()];
-    await phone.page.evaluate("void q.list('tasks')");
-    await holds(phone, "q.list('tasks').state === 'live'");
+    await holds(phone, "follow('tasks').state === 'live'");
     await addAuthenticator(alice.page);
     await next(alice, 6);
     assert.equal(await alice.page.title(), "Please sign in");
@@ -66,9 +65,9 @@ const pages = {
     await next(alice);
     await carol.page.goto(await alice.page.evaluate("link"));
     await next(carol);
-    await holds(carol, "q.shared().then(([{ path }]) => q.list(path).records[0].title === 'From Bob')");
+    await holds(carol, "q.shared().then(([{ path }]) => follow(path).records[0].title === 'From Bob')");
     await next(alice, 2);
-    await holds(bob, "q.list(path).state === 'refused' && q.list('club/events').state === 'live'");
+    await holds(bob, "follow(path).state === 'refused' && follow('club/events').state === 'live'");
   },
 
   async live({ user, next }) {
@@ -100,9 +99,9 @@ const pages = {
     const [alice, bob] = await Promise.all([user("alice"), user("bob")]);
     const milk = (person, fields) =>
       holds(person, `tasks.records.some(({ title, done, votes, pending }) => !pending && ${fields})`);
-    await alice.page.evaluate("(tasks = q.list('tasks')).create({ title: 'Milk' }, 'milk')");
+    await alice.page.evaluate("(tasks = follow('tasks')).create({ title: 'Milk' }, 'milk')");
     await alice.page.evaluate("q.share('tasks', 'bob', 'write')");
-    await bob.page.evaluate("q.shared().then(([{ path }]) => void (tasks = q.list(path)))");
+    await bob.page.evaluate("q.shared().then(([{ path }]) => void (tasks = follow(path)))");
     await milk(bob, "title");
     await alice.device.setOffline(true);
     await next(alice);
@@ -168,7 +167,7 @@ const pages = {
     await next(alice);
     await assert.rejects(alice.page.evaluate("q.signIn('alcie', 'a password')"));
     await alice.page.evaluate("q.signUp('alice', 'a password')");
-    await holds(alice, "q.list('tasks').state === 'live' && q.nodes.length > 1");
+    await holds(alice, "follow('tasks').state === 'live' && q.nodes.length > 1");
     await next(alice);
   },
 };
@@ -198,6 +197,8 @@ async function run(world, name) {
   async function visitor(prepare) {
     const person = await Person.at(world, `http://${host}/`, prepare);
     person.page.on("dialog", (dialog) => dialog.accept());
+    await person.page.addInitScript(defineFollow);
+    await person.page.evaluate(defineFollow);
     return person;
   }
   async function user(name, prepare) {
@@ -225,5 +226,6 @@ const files = fs.readdirSync(join(root, "docs/app")).filter((file) => !elsewhere
 export default files.map((file, index, all) => ({
   name: `the code of app/${file}`,
   small: sampled(index, all.length),
+  notFirefox: { "sign-in.md": NO_AUTHENTICATOR, "push.md": NO_PUSH }[file],
   run: (world) => run(world, file.replace(".md", "")),
 }));

@@ -48,7 +48,7 @@ function drawEdits(run, device) {
 }
 
 const openSealed = (tab) =>
-  tab.evaluate(() => void (window.sealed = q.list(`${path}-sealed`, { keys })));
+  tab.evaluate(() => void (window.sealed = follow(`${path}-sealed`, { keys })));
 
 async function replaceTabs(run, device, count) {
   await device.typing;
@@ -67,8 +67,9 @@ const harms = {
   "network off or on": (run, device) =>
     device.context.setOffline((device.offline = !device.offline)),
   async "tab frozen"(run, device) {
-    const wake = await freeze(device.tabs[0]);
-    await sleep(run.draw(5) || run.small ? 300 : 7000); // long enough to lose the lead
+    const ms = run.draw(5) || run.small ? 300 : 7000; // long enough to lose the lead
+    const wake = await freeze(device.tabs[0], ms);
+    await sleep(ms);
     await wake();
   },
   async "answers lost"(run, device) {

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { freePort } from "./cluster.mjs";
 import { mailbox } from "./mailbox.mjs";
 import { pushService } from "./push-service.mjs";
-import { example, Person, root, sampled, scratch, terminal } from "./stage.mjs";
+import { example, NO_PUSH, Person, root, sampled, scratch, terminal } from "./stage.mjs";
 import { until } from "./until.mjs";
 
 const TASKS = ".lines label span";
@@ -137,7 +137,7 @@ async function board(world) {
   }));
   const all = (step) => Promise.all([ann, ben, cleo, dan, eva].map(step));
   const card = ({ page }, name) => page.getByRole("article", { name });
-  const unfold = (person, name) => card(person, name).locator("summary").press("Enter");
+  const unfold = (person, name) => person.activate(card(person, name).locator("summary"));
 
   const titles = ["Hut by the lake", "Rent bicycles", "Pick a date"];
   const [hut, bicycles, date] = titles;
@@ -146,9 +146,14 @@ async function board(world) {
   await all((person) => unfold(person, hut));
   const file = { name: "lake.png", mimeType: "image/png", buffer: await ben.picture() };
   await ben.field("Picture", card(ben, hut)).setInputFiles(file);
+  const seesPicture = ({ page }) =>
+    until("the picture shows", () => page.locator("img").evaluate((image) => image.naturalWidth));
+  await ben.device.setOffline(true);
   await ben.press("Upload", card(ben, hut));
-  await all(({ page }) =>
-    until("the picture shows", () => page.locator("img").evaluate((image) => image.naturalWidth)));
+  await ben.sees("1 to send");
+  await seesPicture(ben);
+  await ben.device.setOffline(false);
+  await all(seesPicture);
 
   const comments = ["It sleeps six.", "I took this last year.", "Count me in!", "Dogs?", "I can drive."];
   await eva.device.setOffline(true);
@@ -214,7 +219,7 @@ async function oneCommand(world) {
 
 export default [
   { name: "plain, with an invitation, killed nodes and no network", small: sampled(0, 5), run: plain },
-  { name: "react, the same with mails and a notification", small: sampled(1, 5), run: react },
+  { name: "react, the same with mails and a notification", small: sampled(1, 5), run: react, notFirefox: NO_PUSH },
   { name: "board, with five people, of whom one is removed", small: sampled(2, 5), run: board },
   { name: "each starts with one command", run: oneCommand },
 ];

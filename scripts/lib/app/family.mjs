@@ -1,5 +1,6 @@
 // What the tests of the client have in common: alice and bob, who share a list.
 import assert from "node:assert/strict";
+import { isFirefox } from "../admin/browsers.mjs";
 import { password } from "./cluster.mjs";
 import { until } from "./until.mjs";
 
@@ -21,9 +22,10 @@ async function tokenOf(cluster, name) {
 /** Runs in each page: notes what the client sends, and lets a test lose answers. */
 function spy() {
   const { fetch } = window;
-  Object.assign(window, { batches: [], said: [], sockets: new Set(), transactions: 0 });
+  Object.assign(window, { batches: [], said: [], sockets: new Set() });
   window.fetch = async (url, options) => {
-    if (!`${url}`.endsWith("/batch")) return fetch(url, options);
+    const writes = `${url}`.endsWith("/batch") && /"(PUT|PATCH|DELETE)"/.test(options.body);
+    if (!writes) return fetch(url, options);
     const answer = await fetch(url, options);
     const key = new Headers(options.headers).get("Idempotency-Key");
     if (answer.ok) batches.push({ key, size: JSON.parse(options.body).requests.length });
@@ -35,13 +37,6 @@ function spy() {
     sockets.add(this);
     said.push(JSON.parse(message));
     send.call(this, message);
-  };
-  const { transaction } = IDBDatabase.prototype;
-  IDBDatabase.prototype.transaction = function (...args) {
-    const tx = transaction.apply(this, args);
-    transactions++;
-    for (const end of ["complete", "abort"]) tx.addEventListener(end, () => transactions--);
-    return tx;
   };
   // It hides nothing, but the core treats it as it treats real keys.
   window.keys = {
@@ -68,12 +63,23 @@ export const shows = (tab, records, name = "list") =>
     return true;
   });
 
-/** Stops all scripts of a tab between two transactions. Returns a function that wakes it. */
-export async function freeze(tab) {
+/**
+ * Stops all scripts of a tab between two tasks. Returns a function that wakes it. Firefox has no
+ * debugger for tests, so there the tab is kept busy for `ms`.
+ */
+export async function freeze(tab, ms) {
+  if (isFirefox(tab.context().browser())) {
+    await tab.evaluate((ms) => {
+      setTimeout(() => {
+        for (const end = Date.now() + ms; Date.now() < end; );
+      });
+    }, ms);
+    return () => tab.evaluate(() => {});
+  }
   const tools = await tab.context().newCDPSession(tab);
   await tools.send("Debugger.enable");
   const paused = new Promise((resolve) => tools.once("Debugger.paused", resolve));
-  const expression = `(function stop() { if (transactions) setTimeout(stop, 5); else debugger; })()`;
+  const expression = "setTimeout(() => { debugger; })";
   const woken = tools.send("Runtime.evaluate", { expression }).catch(() => {});
   await paused;
   return async () => {
@@ -102,7 +108,7 @@ export async function family(world, cluster) {
   async function open(device, token) {
     const tab = await world.tab(device, url);
     if (token) await tab.evaluate((token) => q.signInWithToken(token), token);
-    await tab.evaluate((path) => void (window.list = q.list((window.path = path))), path);
+    await tab.evaluate((path) => void (window.list = follow((window.path = path))), path);
     return tab;
   }
 

@@ -5,6 +5,7 @@ import { Provider } from "../admin/provider.mjs";
 import { Server } from "../admin/server.mjs";
 import { password } from "./cluster.mjs";
 import { sees, settled, shows } from "./family.mjs";
+import { NO_AUTHENTICATOR } from "./stage.mjs";
 import { site } from "./world.mjs";
 
 const settings = {
@@ -26,7 +27,7 @@ async function open(world, url, device) {
         () => "done",
         (error) => error.status ?? `${error}`,
       );
-    Object.assign(window, { password, refusal, list: q.list("tasks") });
+    Object.assign(window, { password, refusal, list: follow("tasks") });
   }, password);
   return tab;
 }
@@ -71,7 +72,9 @@ async function lifeOfAnAccount(world) {
   const keysOnDisk = async () => {
     const done = (request) => new Promise((ok) => (request.onsuccess = () => ok(request.result)));
     const database = await done(indexedDB.open((await indexedDB.databases())[0].name));
-    return done(database.transaction("all").objectStore("all").getAllKeys());
+    const values = database.transaction("values").objectStore("values");
+    const [keys, texts] = await Promise.all([values.getAllKeys(), values.getAll()].map(done));
+    return keys.filter((key, i) => !key.startsWith("journal/") || texts[i] !== "[]");
   };
   await gives(tab, keysOnDisk, ["head"]);
 }
@@ -96,7 +99,7 @@ async function sharing(world) {
   await ann.evaluate(() => q.share("tasks", "ben", "read"));
   const path = await ann.evaluate(() => `${q.user.bucket}/tasks`);
   await gives(ben, () => q.shared(), [{ path, right: "read" }]);
-  await ben.evaluate((path) => (window.list = q.list(path)).create({ n: 1 }, "a"), path);
+  await ben.evaluate((path) => (window.list = follow(path)).create({ n: 1 }, "a"), path);
   await sees(ben, () => list.unsent[0].error.status === 403);
   await cluster.killLeader();
   const link = await ann.evaluate(() => q.invite("tasks", "write"));
@@ -196,7 +199,7 @@ export default [
   ["an account from sign-up to deletion, with an API key", lifeOfAnAccount],
   ["edits wait for their own user while another uses the device", twoUsersOfADevice],
   ["sharing by name, link and group, and a file", sharing],
-  ["a passkey signs in, until it is removed", passkey],
-  ["one-time codes, from the first to their removal", oneTimeCodes],
+  ["a passkey signs in, until it is removed", passkey, NO_AUTHENTICATOR],
+  ["one-time codes, from the first to their removal", oneTimeCodes, NO_AUTHENTICATOR],
   ["a user of OpenID signs in, and deletes her data", openID],
-].map(([name, run], i) => ({ name, run, small: (seed) => seed % 6 === i }));
+].map(([name, run, notFirefox], i) => ({ name, run, notFirefox, small: (seed) => seed % 6 === i }));

@@ -1,19 +1,22 @@
 // Runs the tests of applications; scripts/app-test says how. Each file *.test.mjs in this folder
 // exports a list of {name, small, run(world)}. CI runs those that are `small`, which can be a
-// function of the seed.
+// function of the seed; in Firefox, only those of browser.test.mjs. A test that has `notFirefox` gives
+// there the reason why it cannot run in Firefox.
 import fs from "node:fs";
 import { resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { gzipSync } from "node:zlib";
-import { startChromium } from "../admin/browsers.mjs";
+import { startChromium, startFirefox } from "../admin/browsers.mjs";
 import { patience } from "./until.mjs";
 import { dist, World } from "./world.mjs";
 
 const { values: options } = parseArgs({
   options: {
     quinto: { type: "string" },
-    browser: { type: "string" },
+    chromium: { type: "string" },
+    firefox: { type: "string" },
+    with: { type: "string", multiple: true, default: ["chromium", "firefox"] },
     small: { type: "boolean", default: false },
     only: { type: "string", default: "" },
     seed: { type: "string", default: "1" },
@@ -35,44 +38,65 @@ for (const file of fs.readdirSync(new URL(".", import.meta.url)).sort()) {
   }
 }
 
-const browser = await startChromium(options.browser);
+const browsers = {
+  chromium: { start: startChromium, runs: () => true },
+  firefox: {
+    start: startFirefox,
+    runs: ({ name, notFirefox }) => !notFirefox && (!options.small || name.startsWith("browser:")),
+  },
+};
 
-async function attempt({ name, run }) {
+async function attempt({ name, run }, browser, brand) {
   const begun = Date.now();
-  const { quinto, small, seed, browser: chromium } = options;
+  const { quinto, small, seed, chromium } = options;
   const world = new World({ browser, chromium, quinto: resolve(quinto), small, seed: +seed });
   let passed = false;
   try {
     const hangs = sleep(10 * patience.ms).then(() => Promise.reject(new Error("the test hangs")));
     await Promise.race([run(world), hangs]);
     if (world.errors.length) throw new Error("a page had an error");
-    console.log(`ok ${name} (${Date.now() - begun} ms)`, ...world.notes);
+    console.log(`ok ${brand} ${name} (${Date.now() - begun} ms)`, ...world.notes);
     passed = true;
   } catch (error) {
-    console.log(`FAILED ${name} (seed ${seed})\n`, error, ...world.errors);
+    console.log(`FAILED ${brand} ${name} (seed ${seed})\n`, error, ...world.errors);
   }
   await world.close();
-  return { name, passed, notes: world.notes.join(" ") };
+  return { name, brand, passed, notes: world.notes.join(" ") };
 }
 
-function report(results) {
+function row({ name, notFirefox }) {
+  const [first, second] = Object.keys(browsers).map((brand) =>
+    results.find((result) => result.name === name && result.brand === brand));
+  const word = (result) => result && (result.passed ? "passed" : "**failed**");
+  const cells = [name, word(first), word(second) ?? notFirefox, (first ?? second)?.notes];
+  return `| ${cells.join(" | ")} |`;
+}
+
+function report() {
   const size = (file) => gzipSync(fs.readFileSync(resolve(dist, file)), { level: 9 }).length;
   const files = fs.readdirSync(dist).filter((file) => file.endsWith(".js"));
   return [
     "# The client and the example applications\n",
-    `Written by \`make soak ONLY=app-test\`, with seed ${options.seed} and Chromium ${browser.version()}.\n`,
-    "| test | result | measured |\n| --- | --- | --- |",
-    ...results.map((r) => `| ${r.name} | ${r.passed ? "passed" : "**failed**"} | ${r.notes} |`),
+    `Written by \`make soak ONLY=app-test\`, with seed ${options.seed}, in ${versions.join(" and ")}.\n`,
+    "| test | Chromium | Firefox | measured |\n| --- | --- | --- | --- |",
+    ...tests.map(row),
     "\n| file in `clients/js/dist` | bytes after gzip |\n| --- | --- |",
     ...files.map((file) => `| \`${file}\` | ${size(file)} |`),
     "",
   ].join("\n");
 }
 
-const results = [];
-for (const test of tests) results.push(await attempt(test));
-if (options.out) fs.writeFileSync(options.out, report(results));
-await browser.close();
+const [results, versions] = [[], []];
+for (const brand of options.with) {
+  if (!browsers[brand]) throw new Error(`--with takes chromium or firefox, not ${brand}`);
+  const chosen = tests.filter(browsers[brand].runs);
+  if (!chosen.length) continue;
+  const browser = await browsers[brand].start(options[brand]);
+  versions.push(`${brand} ${browser.version()}`);
+  for (const test of chosen) results.push(await attempt(test, browser, brand));
+  await browser.close();
+}
+if (options.out) fs.writeFileSync(options.out, report());
 const failed = results.filter(({ passed }) => !passed).length;
 console.log(`app: ${results.length - failed} passed, ${failed} failed`);
 process.exit(failed || !results.length ? 1 : 0);

@@ -9,6 +9,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { violations } from "../admin/accessibility.mjs";
+import { isFirefox } from "../admin/browsers.mjs";
 import { password } from "./cluster.mjs";
 import { until } from "./until.mjs";
 
@@ -17,6 +18,10 @@ export { blocksOf } from "./blocks.mjs";
 export const root = fileURLToPath(new URL("../../..", import.meta.url));
 export const exec = promisify(execFile);
 export const tool = createRequire(`${process.env.CLIENT_TOOLS}/`);
+
+/** Why some tests cannot run in Firefox. */
+export const NO_AUTHENTICATOR = "tests have no passkeys there";
+export const NO_PUSH = "tests cannot deliver a push message there";
 
 /** Whether it is the turn of one among `count` tests to run in CI. */
 export const sampled = (index, count) => (seed) => seed % count === index;
@@ -77,6 +82,18 @@ export async function bundle(source, site) {
   fs.writeFileSync(join(site, "index.html"), page.replace(script, tags));
 }
 
+/** Bundles JSX that imports React and the package, and returns it as one script. */
+export async function script(contents) {
+  const { outputFiles } = await tool("esbuild").build({
+    stdin: { contents, loader: "jsx", resolveDir: join(root, "clients/js") },
+    nodePaths: [process.env.CLIENT_TOOLS],
+    bundle: true,
+    jsx: "automatic",
+    write: false,
+  });
+  return outputFiles[0].text;
+}
+
 /** Starts nodes that serve a folder. `settings` is a function of the first node's address. */
 export const serve = (world, site, settings = () => ({}), size = 3) =>
   world.cluster(([url]) => ({
@@ -116,10 +133,19 @@ export class Person {
 
   field = (name, within = this.page) => within.getByLabel(name, { exact: true });
   button = (name, within = this.page) => within.getByRole("button", { name, exact: true });
-  // By keyboard, because changes of others can move a button from under the mouse.
-  press = (name, within) => this.button(name, within).press("Enter");
+  press = (name, within) => this.activate(this.button(name, within));
   sees = (text) => this.page.getByText(text).filter({ visible: true }).first().waitFor();
   state = (text) => this.sees(new RegExp(`^${text}$`));
+
+  /**
+   * Uses the keyboard, because changes of others can move a button from under the mouse. Firefox
+   * heeds Enter on a button only in the window that is in front.
+   */
+  async activate(button) {
+    if (!isFirefox(this.world.browser)) return button.press("Enter");
+    await button.waitFor();
+    await button.evaluate((element) => (element.focus(), element.click()));
+  }
 
   /** Follows a link, and waits until it is marked as the present page. */
   async open(name) {
@@ -160,21 +186,23 @@ export class Person {
   /** Waits until the service worker has the page. */
   installed = () => this.page.evaluate(() => navigator.serviceWorker.ready.then(() => {}));
 
-  /** Waits until the edits that the page shows are on the disk: the queue has `count` records. */
+  /** Waits until the edits that the page shows are on the disk: the queue has `count` edits. */
   stored = (count) =>
     until(`${count} edits are stored`, async () => count === (await this.page.evaluate(async () => {
       const result = (request) => new Promise((done) => (request.onsuccess = () => done(request.result)));
       const database = await result(indexedDB.open((await indexedDB.databases())[0].name));
-      const entries = await result(database.transaction("all").objectStore("all").getAll());
+      const values = database.transaction("values").objectStore("values");
+      const [keys, pages] = await Promise.all([values.getAllKeys(), values.getAll()].map(result));
       database.close();
-      return entries.filter((entry) => entry?.edits?.length).length;
+      return pages.flatMap((page, i) => (keys[i].includes("/edits/") ? JSON.parse(page)[1] : [])).length;
     })));
 
   /** Checks the screen with axe-core, dark on a phone and light. SCREENSHOTS names a folder. */
   async inspect(name) {
     const { page } = this;
     for (const [colorScheme, width] of [["dark", 320], ["light", 1100]].slice(this.world.small ? 1 : 0)) {
-      await page.emulateMedia({ colorScheme });
+      // Firefox ESR cannot be told the colour scheme.
+      if (!isFirefox(this.world.browser)) await page.emulateMedia({ colorScheme });
       await page.setViewportSize({ width, height: 760 });
       const folder = process.env.SCREENSHOTS;
       if (folder) await page.screenshot({ path: `${folder}/${name}-${colorScheme}.png`, fullPage: true });

@@ -20,6 +20,18 @@ await once(server, "listening");
 /** The address of an empty page, with the files of the package beside it. */
 export const site = `http://localhost:${server.address().port}`;
 
+/** Firefox reports a connection that fails as an error of the page, even if a script handles it. */
+const NO_NETWORK = /connection to (the server at )?ws:|CORS request did not succeed/;
+
+/** Runs in a page: its global `follow` is then `q.list` with a subscriber. */
+export function defineFollow() {
+  window.follow = (...args) => {
+    const list = q.list(...args);
+    list.subscribe(() => {});
+    return list;
+  };
+}
+
 let shared;
 
 /** It also has `browser`, the programs `chromium` and `quinto`, `small` and `seed`. */
@@ -50,7 +62,9 @@ export class World {
   async device(options) {
     const device = await this.browser.newContext(options);
     device.setDefaultTimeout(patience.ms);
-    device.on("weberror", (event) => this.errors.push(event.error()));
+    device.on("weberror", (event) => {
+      if (!NO_NETWORK.test(event.error().stack)) this.errors.push(event.error());
+    });
     this.after(() => device.close());
     return device;
   }
@@ -58,6 +72,7 @@ export class World {
   /** Opens the empty page, in which the global `q` is connected to `nodes`. */
   async tab(device, nodes) {
     const page = await device.newPage();
+    await page.addInitScript(defineFollow);
     await page.goto(site);
     await page.evaluate(async (nodes) => {
       window.q = (await import("/quinto.min.js")).connect(nodes);

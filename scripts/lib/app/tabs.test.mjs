@@ -1,10 +1,7 @@
-// The seven rules of docs/adr/0027-a-client-of-our-own.md. Each test kills a leader.
+// Real tabs that are closed, frozen or offline. Each test also kills the leader of the nodes.
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
-import { rmSync } from "node:fs";
-import { join as joinPath } from "node:path";
 import { password } from "./cluster.mjs";
-import { byID, family, freeze, newToken, sees, settled, shows } from "./family.mjs";
+import { family, freeze, newToken, sees, settled, shows } from "./family.mjs";
 
 async function oneTabLeads(world) {
   const { cluster, join, open, put } = await family(world);
@@ -24,7 +21,7 @@ async function oneTabLeads(world) {
   for (const tab of tabs) await shows(tab, { a: { n: 2 } });
 
   const frozen = await leader();
-  const wake = await freeze(frozen);
+  const wake = await freeze(frozen, 15_000);
   await cluster.killLeader();
   await tabs[0].evaluate(() => list.update("a", { n: 3 }));
   for (const tab of tabs) await shows(tab, { a: { n: 3 } });
@@ -35,13 +32,14 @@ async function oneTabLeads(world) {
 }
 
 async function followsForAll(world) {
-  const { cluster, join, open, put } = await family(world);
+  const { api, cluster, join, open } = await family(world);
+  await api("PUT", "-old", {});
   const first = await join("alice");
   const second = await open(first.context());
   await settled(second);
-  await second.evaluate(() => void (window.done = q.list(path, { where: { done: true } })));
+  await second.evaluate(() => void (window.done = follow(`${path}-old`, { where: { done: true } })));
   await cluster.killLeader();
-  await put("a", { done: true });
+  await api("PUT", "-old/records/a", { data: { done: true } });
   await shows(second, { a: { done: true } }, "done");
   await sees(second, () => done.state === "live");
   await second.close();
@@ -58,7 +56,7 @@ async function rowsWithPoint(world) {
   await first.evaluate(() => {
     const { put } = IDBObjectStore.prototype;
     IDBObjectStore.prototype.put = function (value, key) {
-      if (value.id !== "b") return put.call(this, value, key);
+      if (!value.includes('"id":"b"')) return put.call(this, value, key);
       window.full = true;
       throw new DOMException("The disk is full", "QuotaExceededError");
     };
@@ -128,35 +126,6 @@ async function nothingIsDropped(world) {
   await shows(tab, { valid: { n: 1 }, mend: { n: 2 }, retry: { n: "text" } });
 }
 
-async function restore(world) {
-  const { cluster, join, put, stored } = await family(world, await world.cluster({}, 1));
-  const [node] = cluster.nodes;
-  const [data, archive] = ["data", "a.backup"].map((name) => joinPath(node.folder, name));
-  const quinto = (...args) =>
-    execFileSync(world.quinto, [...args, "--data", data], { stdio: "pipe" });
-  await put("same", { n: 1 });
-  await put("changed", { n: 1 });
-  quinto("backup", "--to", archive);
-  await put("changed", { n: 2 });
-  await put("new", { n: 3 });
-  const tab = await join("alice");
-  await tab.evaluate(() => void list.onRestored((records) => (window.lost = records)));
-  await node.kill();
-  rmSync(data, { recursive: true });
-  quinto("restore", "--from", archive, "--name", node.name);
-  await node.start();
-  assert.deepEqual(byID(await sees(tab, () => window.lost)), { changed: { n: 2 }, new: { n: 3 } });
-  await shows(tab, { same: { n: 1 }, changed: { n: 1 } });
-  await tab.evaluate(() =>
-    list.create(
-      lost.find(({ id }) => id === "new"),
-      "new",
-    ),
-  );
-  await settled(tab);
-  assert.deepEqual(await stored(), { same: { n: 1 }, changed: { n: 1 }, new: { n: 3 } });
-}
-
 async function pendingShows(world) {
   const { cluster, join } = await family(world);
   const tab = await join("alice");
@@ -175,11 +144,10 @@ async function pendingShows(world) {
 }
 
 export default [
-  ["1, one of eight tabs leads, also after it is closed or frozen", oneTabLeads],
-  ["2, the leader follows the lists of all tabs, and drops them with their tabs", followsForAll],
-  ["3, a stream never resumes after a row that was not stored", rowsWithPoint],
-  ["4, edits outlive their tab, go in batches, and are done once", doneOnce],
-  ["5, a 401 keeps the edits, and other refusals park them", nothingIsDropped],
-  ["6, what a restore has lost is offered, and not sent by itself", restore],
-  ["7, edits that are only on the device are shown as such", pendingShows],
+  ["one of eight tabs leads, also after it is closed or frozen", oneTabLeads],
+  ["the leader follows the lists of all tabs, and drops them with their tabs", followsForAll],
+  ["a stream never resumes after a row that was not stored", rowsWithPoint],
+  ["edits outlive their tab, go in batches, and are done once", doneOnce],
+  ["a 401 keeps the edits, and other refusals park them", nothingIsDropped],
+  ["edits that are only on the device are shown as such", pendingShows],
 ].map(([name, run], i) => ({ name, run, small: (seed) => seed % 3 === i % 3 }));
