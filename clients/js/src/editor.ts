@@ -84,10 +84,10 @@ export class Editor {
     checkUser(job.head, tab.head);
     const { id, kind, expects, data } = draft;
     const uri = job.uriOf(job.head);
-    if (keys) tab.useKeys(keys, uri);
-    else if (data && tab.isEncrypted(uri)) throw needsKeys();
+    if (!keys && data && tab.isEncrypted(uri)) throw needsKeys();
     const edit: Prepared["edit"] = { uri, id, kind, expects, sealed: keys && true };
     edit.data = data && (await seal(edit, data, keys));
+    if (keys) tab.useKeys(keys, uri);
     if (!file) {
       const shape = kind === "update" ? `${recordOf(edit)} ${!keys} ${shapeOf(data!)}` : undefined;
       return { job, edit, shape };

@@ -36,6 +36,8 @@ export class LiveList implements List<Fields> {
   /** What the server is asked for. It cannot filter what is encrypted. */
   #asked: { where: Fields; filter: Filter };
   #keys?: Cipher;
+  /** The first user of this list. His keys must not take the place of the next user's. */
+  #keyHolder?: string;
   #subscribers = new Set<() => void>();
   /** It is missing while the list is not in use. */
   #contents?: Contents;
@@ -228,7 +230,8 @@ export class LiveList implements List<Fields> {
       const { where, filter } = this.#asked;
       const only = typeof where.id === "string" ? where.id : undefined;
       const cursor = contents.cursor ?? new Cursor(head, this.#uri(head), filter, only);
-      if (this.#keys && head.user) this.#tab.useKeys(this.#keys, this.#uri(head));
+      const theirs = head.user && head.user.id === (this.#keyHolder ??= head.user.id);
+      if (this.#keys && theirs) this.#tab.useKeys(this.#keys, this.#uri(head));
       let live;
       [standing, live] = this.#standing(state.head);
       if (standing[0] !== contents.standing[0] && next === view) this.#retryUnreadable();

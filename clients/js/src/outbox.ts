@@ -131,7 +131,7 @@ export class Outbox {
   async #pack(turn: Turn) {
     const { due } = turn;
     const { error, ...keys } = await this.#keys(turn.group);
-    const encrypted = await this.#lookAhead(turn);
+    const encrypted = error ? new Set() : await this.#lookAhead(turn);
     const facts = { ...keys, since: this.#newest?.[0], isEncrypted: encrypted.has.bind(encrypted) };
     const step = error ? refuse(due[0].edit, error) : await pack(turn, facts);
     const read = due.flatMap(({ edit, refused }) => [edit, ...refused]);

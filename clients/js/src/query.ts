@@ -53,7 +53,12 @@ const mapParts = <A, B>(all: A[], make: (each: A) => B) =>
 
 /** Returns `query` and `transaction`. */
 export function queries(tab: Tab): Pick<Quinto, "query" | "transaction"> {
-  const recordsOf = (path: string) => `${aliased(listURI(path, tab.head), tab.head)}/records`;
+  /** `telling`: the request has values, which must not leave if the list is encrypted. */
+  function recordsOf(path: string, telling: unknown) {
+    const uri = listURI(path, tab.head);
+    if (telling && tab.isEncrypted(uri)) throw invalid("The server cannot read an encrypted list");
+    return `${aliased(uri, tab.head)}/records`;
+  }
 
   async function read(url: string, token?: string, known?: number): Promise<Page<any>> {
     const place = token ? `&_token=${encodeURIComponent(token)}` : "";
@@ -69,7 +74,7 @@ export function queries(tab: Tab): Pick<Quinto, "query" | "transaction"> {
     async query(path, query = {}) {
       const parameters = parametersOf(query);
       await tab.ready;
-      return read(`${recordsOf(path)}?${parameters}`);
+      return read(`${recordsOf(path, query.where || query.search)}?${parameters}`);
     },
 
     async transaction(writes) {
@@ -79,7 +84,7 @@ export function queries(tab: Tab): Pick<Quinto, "query" | "transaction"> {
       await tab.ready;
       const requests = mapParts(parts, ({ path, id, ...request }) => ({
         ...request,
-        path: `${recordsOf(path)}/${id}`,
+        path: `${recordsOf(path, request.body)}/${id}`,
       }));
       const { body } = await tab.call("POST", "/batch", { transaction: true, requests });
       return body.responses.map((response: { body: { data: object } }) => response.body.data);
