@@ -165,7 +165,11 @@ func (s *Server) appPolicy(r *protocol.Request, page []byte) string {
 			scripts += " 'sha256-" + base64.StdEncoding.EncodeToString(sum[:]) + "'"
 		}
 	}
-	for _, address := range s.nodeURLs(r) {
+	addresses := s.nodeURLs()
+	if len(addresses) == 0 {
+		addresses = []string{r.URL("")}
+	}
+	for _, address := range addresses {
 		if u, err := url.Parse(address); err == nil {
 			nodes += " " + u.Scheme + "://" + u.Host
 			sockets += " " + strings.Replace(u.Scheme, "http", "ws", 1) + "://" + u.Host

@@ -81,8 +81,8 @@ func TestAppFilesAreCached(t *testing.T) {
 }
 
 func TestNodesAreListed(t *testing.T) {
-	alone := start(t, nil)
-	for s, want := range map[*testServer]string{startApp(t): `"https://a.example.com/v1","https://b.example.com/v1"`, alone: `"` + alone.url("/v1") + `"`} {
+	alone := start(t, nil) // it must not repeat the Host, which may be a proxy's name for it
+	for s, want := range map[*testServer]string{startApp(t): `"https://a.example.com/v1","https://b.example.com/v1"`, alone: ""} {
 		if a := s.send(t, "GET", "/v1/__nodes__", nil, ""); string(a.body) != `{"data":[`+want+`]}` {
 			t.Errorf("%s", a.body)
 		}

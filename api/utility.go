@@ -134,21 +134,18 @@ func (s *Server) version() []byte {
 // NodesPath lists where clients reach the nodes, without the version prefix.
 const NodesPath = "/__nodes__"
 
-func (s *Server) nodes(_ context.Context, r *protocol.Request) *protocol.Response {
-	answer := jsonResponse(fasthttp.StatusOK, encode(map[string][]string{"data": s.nodeURLs(r)}))
+func (s *Server) nodes(context.Context, *protocol.Request) *protocol.Response {
+	answer := jsonResponse(fasthttp.StatusOK, encode(map[string][]string{"data": s.nodeURLs()}))
 	answer.Header = append(answer.Header, protocol.Field("Cache-Control", "no-cache"))
 	return answer
 }
 
-// nodeURLs returns each quinto.public_url of the cluster. If there is none, it returns the URL that
-// r came by: the addresses on which nodes listen are often private.
-func (s *Server) nodeURLs(r *protocol.Request) []string {
-	var all []string
+// nodeURLs returns each quinto.public_url of the cluster, and nothing else: clients send their tokens
+// there. The address of a node is often private, and so is the Host that a proxy passes on.
+func (s *Server) nodeURLs() []string {
+	all := []string{}
 	for _, address := range s.options.Node.PublicURLs() {
 		all = append(all, strings.TrimSuffix(strings.TrimSuffix(address, "/"), prefix)+prefix)
-	}
-	if len(all) == 0 {
-		return []string{r.URL("")}
 	}
 	slices.Sort(all)
 	return slices.Compact(all)

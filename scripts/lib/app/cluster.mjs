@@ -116,7 +116,7 @@ export class Cluster {
       cluster.nodes.push(Object.assign(new Node(), { program, name, folder, ini, url, flags }));
     }
     await cluster.heal();
-    for (const url of cluster.urls) {
+    for (const url of size > 1 ? cluster.urls : []) {
       const known = async () => (await (await fetch(`${url}/v1/__nodes__`)).json()).data;
       await until("the nodes know each other", async () => (await known()).length === size);
     }
