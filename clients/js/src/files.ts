@@ -62,7 +62,9 @@ async function signedLink(q: Quinto, location: string) {
   // Whoever may write the record chooses the location. It must not lead to another endpoint.
   const parts = location.split("/").filter((part) => part && part !== "..");
   const link = `/attachment-links/${parts.map(encodeURIComponent).join("/")}`;
-  return (await q.request<{ url: string }>("GET", link)).url;
+  const { url } = await q.request<{ url: string }>("GET", link);
+  // Behind a proxy, a node may not know the address by which this device reaches it.
+  return q.internal.node() + url.slice(url.indexOf("/v1/attachments/") + "/v1".length);
 }
 
 async function download(q: Quinto, location: string) {

@@ -88,6 +88,7 @@ function internal(tab: Tab): Internal {
       await tab.editor.flush();
       return (await store.get(fileOf(tab.head, location.slice(WAITING.length)))) as any;
     },
+    node: () => tab.http.node,
     fetch: tab.http.fetch,
     reconnect: tab.reconnect,
   };

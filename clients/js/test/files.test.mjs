@@ -113,3 +113,11 @@ test("a file whose answer was lost does not replace a later one", async () => {
   assert.deepEqual([await content(phone.q, (await tasks.stored()).a), list.unsent], ["late", []]);
   assert.equal(list.records[0].attachment.filename, "late.txt");
 });
+
+test("a link to a file works behind a proxy that names another host", async () => {
+  const { tasks, phone, list } = await usual(alice, { a: {} });
+  phone.line.onRequest = ({ headers }) => void (headers.host = "upstream.invalid");
+  await attach(phone.q, tasks.path, "a", new File(["hi"], "a.txt"));
+  await settled(list);
+  assert.equal(await content(phone.q, list.records[0]), "hi");
+});
