@@ -295,6 +295,8 @@ export interface Internal {
     useKeys(find: (uri: string) => Promise<Cipher>): void;
     /** Returns the bytes of a file that waits in the queue, by its `location`. */
     file(location: string): Promise<Uint8Array<ArrayBuffer> | undefined>;
+    /** Returns the address of the node that gets the next request. */
+    node(): string;
     /** The function that sends requests. */
     fetch: typeof fetch;
     /** Ends all pauses and connects again, as the browser's event `online` does. */

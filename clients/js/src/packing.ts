@@ -6,7 +6,7 @@ import { type Batch, type Part, partOf } from "./requests.js";
 import { open, openEdit, seal } from "./sealing.js";
 import type { Transaction } from "./store.js";
 import type { Cipher } from "./types.js";
-import { invalid, randomHex } from "./values.js";
+import { type Fields, invalid, randomHex } from "./values.js";
 
 /** A batch grows up to this size, which is what many proxies allow. */
 const BATCH_BYTES = 1_000_000;
@@ -50,8 +50,8 @@ async function joining({ edit, entry, refused }: Due, keys?: Cipher): Promise<St
 }
 
 /** Whether an edit can be sent without the answer to an earlier one of its record. */
-const isBlind = ({ kind, sealed, expects }: Edit) =>
-  expects === undefined && (kind === "remove" || (kind === "update" && !sealed));
+const isBlind = ({ kind, sealed, expects }: Edit, before?: Fields) =>
+  expects === undefined && (kind === "remove" || (kind === "update" && (!sealed || before)));
 
 /**
  * Returns the step that stores a batch of as many edits as can travel together. If the first edit
@@ -60,23 +60,26 @@ const isBlind = ({ kind, sealed, expects }: Edit) =>
 export async function pack({ head, group, due }: Turn, facts: Facts): Promise<Step> {
   const { keys, sealedWith } = facts;
   const parts: Part[] = [];
-  const records = new Set<string>();
+  /** The records of the parts. Encrypted ones are written whole, so their new fields are known. */
+  const records = new Map<string, Fields | undefined>();
   let bytes = 0;
   for (const next of due) {
     const { edit } = next;
     if (parts[0] && (isFileEdit(edit) || edit.since !== due[0].edit.since)) break;
-    if (records.has(recordOf(edit)) && !isBlind(edit)) break;
+    const before = records.get(recordOf(edit));
+    if (records.has(recordOf(edit)) && !isBlind(edit, before)) break;
     let instead: Step | undefined;
     try {
       if (!keys && edit.data && facts.isEncrypted(edit.uri)) throw needsKeys();
       instead = await joining(next, keys);
       if (!instead) {
-        const part = await partOf({ ...next, edit: await openEdit(edit, keys) }, head, keys);
+        const opened = { ...next, edit: await openEdit(edit, keys) };
+        const [part, data] = await partOf(opened, head, keys, before);
         const size = new TextEncoder().encode(JSON.stringify(part)).length;
         if (size > EDIT_BYTES) throw new Refused(413, { message: "The record is too large" });
         if ((bytes += size) > BATCH_BYTES && parts[0]) break;
         parts.push(part);
-        records.add(recordOf(edit));
+        records.set(recordOf(edit), keys && data);
       }
     } catch (error: any) {
       instead = refuse(edit, error);

@@ -51,15 +51,20 @@ function restored({ data, restores }: Edit, row?: Fields, present?: Fields) {
   return hasFile ? { ...fields, attachment: present?.attachment } : fields;
 }
 
-/** Returns the request for an edit, which has been decrypted. */
-export async function partOf(due: Due, head: Head, keys?: Cipher): Promise<Part> {
+/**
+ * Returns the request for an edit, which has been decrypted, and its plain data. `before` is an
+ * encrypted record as an earlier part of the same transaction leaves it.
+ */
+export async function partOf(due: Due, head: Head, keys?: Cipher, before?: Fields) {
   const { edit, entry } = due;
   const { kind, key } = edit;
   let { data } = edit;
   let method = { create: "PUT", update: "PATCH", attach: "POST" }[kind as string] ?? "DELETE";
   let condition = conditionOf(due);
   let from: number | undefined;
-  if (edit.restores || (keys && (kind === "update" || kind === "attach"))) {
+  if (before) {
+    data = apply(before, edit);
+  } else if (edit.restores || (keys && (kind === "update" || kind === "attach"))) {
     // The server cannot do this merge, so the device does, and the write is a compare-and-swap.
     const row = entry?.revision ? entry.row : undefined;
     const present = row && (await open(edit, row, keys));
@@ -78,7 +83,8 @@ export async function partOf(due: Due, head: Head, keys?: Cipher): Promise<Part>
   if (method === "PATCH" && !keys) headers["Content-Type"] = "application/merge-patch+json";
   const path = aliased(recordOf(edit), head) + (isFileEdit(edit) ? "/attachment" : "");
   const body = data && (keys || kind !== "attach") && { data: await seal(edit, data, keys) };
-  return { key, request: { method, path, headers, body: body || undefined }, from };
+  const part: Part = { key, request: { method, path, headers, body: body || undefined }, from };
+  return [part, data] as const;
 }
 
 /** Whether a record is as an edit would leave it. */

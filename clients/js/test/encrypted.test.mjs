@@ -112,6 +112,25 @@ test("a file stays with its record through edits, new keys and a restore", async
   assert.equal(await textOf(phone), "first");
 });
 
+test("many edits of one record share a batch, and keep what others have written", async () => {
+  const tasks = await collection(alice);
+  const [phone, laptop] = [await opened(tasks), await opened(tasks)];
+  await phone.list.create({}, "a");
+  await shows(laptop.list, { a: {} });
+  const fields = {};
+  phone.offline();
+  for (let i = 0; i < 50; i++) await phone.list.update("a", { [`f${i}`]: (fields[`f${i}`] = i) });
+  phone.line.onRequest = async (request) => {
+    if (fields.other || !writes(request)) return;
+    await laptop.list.update("a", { other: (fields.other = true) });
+    await settled(laptop.list);
+  };
+  phone.online();
+  await settled(phone.list);
+  await shows(laptop.list, { a: fields });
+  assert.ok(phone.line.requests.filter(writes).length < 10);
+});
+
 for (const [fate, kid] of [["drop", "1"], ["lose", "0"]]) {
   test(`a batch is done once if the key changes while it is repeated (${fate})`, async () => {
     const tasks = await collection(alice);
