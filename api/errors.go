@@ -37,6 +37,7 @@ var (
 	errGone         = &edgeError{&protocol.Error{Status: 410, Errno: protocol.ErrnoServiceDeprecated, Message: "The service you are trying to connect no longer exists at this location."}, false}
 	errBodyTooLarge = &edgeError{protocol.TooLarge("The request body is too large." + limitIs + "quinto.limit_body_bytes."), true}
 	errURITooLong   = &edgeError{invalid(414, "The URL is too long."+limitIs+"quinto.limit_query_bytes."), true}
+	errAnswerHead   = &edgeError{invalid(414, "The headers of the answer would be too large, as they repeat the URL or headers."+limitIs+"quinto.limit_query_bytes."), false}
 	errEncoding     = &edgeError{invalid(415, "Content-Encoding is not supported: send the body as it is, or with gzip."), false}
 	errFileEncoding = &edgeError{invalid(415, "Content-Encoding is not supported for files: send the body as it is."), false}
 	errEndsEarly    = malformed("The body ends early.")

@@ -24,9 +24,34 @@ const (
 const exposedForSync = protocol.RevisionHeader + ", " + protocol.HistoryHeader + ", " + protocol.ReplacedHeader + ", " +
 	protocol.FailedRequestHeader + ", ETag"
 
+// spareAnswerHead is how many bytes the headers of an answer can have beyond quinto.limit_query_bytes,
+// as Next-Page and Location repeat the URL. By default the sum fits the buffers of HAProxy and of the
+// documented nginx, with the headers that render adds.
+const spareAnswerHead = 6 << 10
+
+// fitting returns r, or an error if its headers are too large. nginx takes such an answer for a
+// failure of the node, so whoever could ask for one could take all nodes out of use.
+func (s *Server) fitting(ctx *fasthttp.RequestCtx, r *protocol.Response) *protocol.Response {
+	size := 0
+	for _, f := range r.Header {
+		size += len(f.Name) + len(f.Value) + len(": \r\n")
+	}
+	if size <= spareAnswerHead || size <= spareAnswerHead+s.limits().QueryBytes {
+		return r
+	}
+	e := errAnswerHead
+	if r.Status < fasthttp.StatusMultipleChoices && !ctx.IsGet() && !ctx.IsHead() && !ctx.IsOptions() {
+		e = errUnanswered // the write is done
+	}
+	answer := s.problem(e)
+	answer.Header = append(answer.Header, s.cors.Unrouted(string(ctx.Request.Header.Peek(fasthttp.HeaderOrigin)))...)
+	return answer
+}
+
 // render makes r the answer. For HEAD it sends the headers of a GET; r has either the body or its
 // length in a Content-Length header.
 func (s *Server) render(ctx *fasthttp.RequestCtx, r *protocol.Response) {
+	r = s.fitting(ctx, r)
 	ctx.Response.SetStatusCode(r.Status)
 	if x := s.exchange(ctx); x != nil {
 		x.answer = r

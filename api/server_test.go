@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/url"
 	"strings"
 	"sync"
 	"testing"
@@ -357,6 +358,31 @@ func TestShutdownTwice(t *testing.T) {
 			if err := s.Shutdown(t.Context()); err != nil {
 				t.Fatal(err)
 			}
+		}
+	}
+}
+
+// A proxy takes headers that do not fit its buffer for a failure of the node.
+func TestHeadersOfAnAnswerHaveALimit(t *testing.T) {
+	s := start(t, nil)
+	s.service.answer = func(_ context.Context, r *protocol.Request) *protocol.Response {
+		return &protocol.Response{Status: 200, Header: []protocol.HeaderField{protocol.Field("Next-Page", url.QueryEscape(r.Query))}}
+	}
+	plain, growing := strings.Repeat("x", 8000), strings.Repeat(",", 8000)
+	for _, c := range []struct {
+		method, path string
+		header       http.Header
+		status       int
+	}{
+		{"GET", "/v1/buckets?" + plain, nil, 200},
+		{"GET", "/v1/buckets?" + growing, nil, 414},
+		{"DELETE", "/v1/buckets?" + growing, nil, 503},
+		{"GET", "/v1/" + plain + "/", nil, 307},
+		{"OPTIONS", "/v1/__version__", http.Header{"Origin": {"https://example.com"}, "Access-Control-Request-Method": {"GET"},
+			"Access-Control-Request-Headers": {strings.Repeat("x", 15000)}}, 414},
+	} {
+		if a := s.send(t, c.method, c.path, c.header, ""); a.StatusCode != c.status {
+			t.Errorf("%s %.30s: %d, want %d", c.method, c.path, a.StatusCode, c.status)
 		}
 	}
 }

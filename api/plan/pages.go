@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/fnv"
+	"net/url"
 	"strconv"
 
 	"quinto/api/kinds"
@@ -23,6 +24,10 @@ func (l *listing) addNextPage(out *reply.Reply, last query.Object, shown int, no
 	token, err := l.q.EncodeToken(last, query.Token{Offset: offset, Nonce: nonce, Revision: uint64(l.view.Revision()), Timestamp: int64(l.began)})
 	if err != nil {
 		return protocol.Invalid(protocol.Problem{Location: query.Location, Name: "_sort", Description: fmt.Sprint(err)})
+	}
+	if l.r.Safe() && l.r.WantsSync() { // it needs only the token, and nginx takes only 4 KiB of headers
+		out.Header = append(out.Header, protocol.Field("Next-Page", "?_token="+url.QueryEscape(token)), protocol.Field("Vary", protocol.SyncHeader))
+		return nil
 	}
 	out.Header = append(out.Header, protocol.Field("Next-Page", l.r.URL(string(l.List))+"?"+l.q.NextPage(token)))
 	return nil

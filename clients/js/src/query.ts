@@ -6,6 +6,9 @@ import type { Page, Query, Quinto, Write } from "./types.js";
 import { checkID, checkTime, fieldsOf, invalid, isObject, member, newID } from "./values.js";
 import { filterOf, quoted } from "./where.js";
 
+/** Asks for a `Next-Page` that does not repeat the filter, which can be too long for a proxy. */
+const SHORT = { "Quinto-Sync": "1" };
+
 /** A misspelt option would otherwise be a filter or a condition that is silently left out. */
 function checkNames(given: unknown, names: string[]) {
   if (!isObject(given) || Object.keys(given).some((name) => !names.includes(name))) {
@@ -62,10 +65,11 @@ export function queries(tab: Tab): Pick<Quinto, "query" | "transaction"> {
 
   async function read(url: string, token?: string, known?: number): Promise<Page<any>> {
     const place = token ? `&_token=${encodeURIComponent(token)}` : "";
-    const { body, headers } = await tab.call("GET", url + place);
+    const { body, headers } = await tab.call("GET", url + place, undefined, SHORT);
     // Only its token is used: the address may be of a node that is down, or behind a proxy.
     const after = new URLSearchParams(headers.get("Next-Page")?.split("?")[1]).get("_token");
-    const count = async () => Number((await tab.call("HEAD", url)).headers.get("Total-Objects"));
+    const head = () => tab.call("HEAD", url, undefined, SHORT);
+    const count = async () => Number((await head()).headers.get("Total-Objects"));
     const total = known ?? (after ? await count() : body.data.length);
     return { data: body.data, total, ...(after && { next: () => read(url, after, total) }) };
   }

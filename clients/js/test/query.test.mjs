@@ -110,3 +110,18 @@ test("a list with a filter shows what matches, waiting edits too", async () => {
   await list.create(comment(3, true), "d");
   await becomes(() => list.records.map(({ id }) => id), ["c", "d"]);
 });
+
+test("the headers of a page fit a default nginx, however long the filter is", async () => {
+  const { path } = await collection(alice, { a: { site: "mill" }, b: { site: "mill" } });
+  let most = 0;
+  const measure = async (...request) => {
+    const answer = await fetch(...request);
+    most = Math.max(most, [...answer.headers].join().length);
+    return answer;
+  };
+  const { q } = await device(alice, { fetch: measure });
+  const sites = [...Array.from({ length: 130 }, () => crypto.randomUUID()), "mill"];
+  const first = await q.query(path, { where: { site: { in: sites } }, sort: "id", limit: 1 });
+  assert.deepEqual([ids(first), first.total, ids(await first.next())], ["a", 2, "b"]);
+  assert.ok(most < 2000, `${most} bytes`);
+});
