@@ -121,7 +121,7 @@ export interface ListOptions<T> {
  * The functions need no `this`.
  */
 export interface List<T> {
-    /** Sorted by id, which is the order of creation unless you choose ids. Do not change them. */
+    /** Sorted by id, which is the order of creation unless you choose ids. Each is frozen. */
     readonly records: readonly Row<T>[];
     readonly state: State;
     /** Why the state is `refused` or `storage-full`. */

@@ -6,13 +6,14 @@ import { apply, type Edit, type Intent } from "./edits.js";
 import { uriOf } from "./http.js";
 import { Refused } from "./refused.js";
 import { open, openRow } from "./sealing.js";
-import type { Change, Head } from "./store.js";
+import { type Change, type Head, ownerOf } from "./store.js";
 import { nameOf, type Standing } from "./subscription.js";
 import { IDLE, type Reader, type Tab } from "./tab.js";
 import { notify, pacer, serial, subscribe } from "./tasks.js";
-import type { Cipher, List, Row, State } from "./types.js";
+import type { Cipher, List, Row, State, Unsent } from "./types.js";
 import { unsentOf } from "./unsent.js";
-import { checkID, checkTime, content, type Fields, fieldsOf, invalid, newID, same } from "./values.js";
+import { checkID, checkTime, content, type Fields, fieldsOf, freeze } from "./values.js";
+import { invalid, newID, same } from "./values.js";
 import { edited, type Item, type Source, View } from "./view.js";
 import { type Filter, filterOf } from "./where.js";
 
@@ -30,6 +31,11 @@ interface Contents {
 }
 
 export class LiveList implements List<Fields> {
+  declare records: readonly Row<Fields>[];
+  declare pending: number;
+  declare unsent: readonly Unsent<Fields>[];
+  declare state: State;
+  declare error: Refused | undefined;
   #tab: Tab;
   #path: string | null;
   #filter: Filter;
@@ -51,22 +57,17 @@ export class LiveList implements List<Fields> {
     this.#filter = filter;
     this.#asked = keys ? { where: {}, filter: filterOf({}) } : { where, filter };
     this.#keys = keys;
-  }
-
-  get records() {
-    return this.#use().view.records;
-  }
-  get pending() {
-    return this.#use().view.pending;
-  }
-  get unsent() {
-    return this.#use().view.unsent;
-  }
-  get state(): State {
-    return this.#use().standing[0];
-  }
-  get error() {
-    return this.#use().error;
+    // Getters of a class would fail behind a proxy, such as Vue puts around its data.
+    const members: Record<string, (contents: Contents) => unknown> = {
+      records: ({ view }) => view.records,
+      pending: ({ view }) => view.pending,
+      unsent: ({ view }) => view.unsent,
+      state: ({ standing }) => standing[0],
+      error: ({ error }) => error,
+    };
+    for (const name in members) {
+      Object.defineProperty(this, name, { get: () => members[name](this.#use()) });
+    }
   }
 
   subscribe = (changed: () => void) => {
@@ -150,7 +151,7 @@ export class LiveList implements List<Fields> {
     this.#usedAt = Date.now();
     // Until the store has been read, nobody knows whose the list is.
     if (known && !known.head.clock && !known.cursor) known.head = head;
-    if (known && known.head.user?.id === head.user?.id) return known;
+    if (known && ownerOf(known.head) === ownerOf(head)) return known;
     this.#contents = { head, view: new View(this.#filter), standing: ["loading"] };
     if (this.#path !== null) readers.add(this.#reader);
     this.#refresh();
@@ -304,7 +305,7 @@ export class LiveList implements List<Fields> {
       const done = (await opened(lost.later)).reduce(apply, version)!;
       const offer = waiting.reduce(apply, done) as Row<Fields>;
       const kept = row && same(content(row), content(done));
-      if (!kept && this.#filter.matches(offer)) item.offer = offer;
+      if (!kept && this.#filter.matches(offer)) item.offer = freeze(offer);
     }
     return item;
   }

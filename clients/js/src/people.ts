@@ -1,7 +1,7 @@
 // Signing in and out, and sharing.
 import { basic, bearer } from "./credentials.js";
 import type { Edit } from "./edits.js";
-import { type HeaderFields, uriOf } from "./http.js";
+import { aliased, type HeaderFields, uriOf } from "./http.js";
 import { editsOf } from "./queue.js";
 import { Refused } from "./refused.js";
 import { tableOf } from "./store.js";
@@ -40,7 +40,16 @@ async function adopt(tab: Tab, token: string) {
   const email = isSession && root.capabilities.people && (await get("/people/me")).data.email;
   const user: User = { id, bucket, name: id.replace(/.*?:/, ""), email };
   await tab.editor.flush();
-  await tab.store.write(({ head }) => Object.assign(head, { user, token, renewed: Date.now() }));
+  await tab.store.write((tx) => {
+    const before = { ...tx.head };
+    Object.assign(tx.head, { user, token, renewed: Date.now() });
+    if (before.user?.id !== id || before.user!.bucket === bucket) return;
+    // The server was set up anew. Edits of the user's own lists go to the new ones.
+    const edits = tx.table<Edit>(editsOf(before));
+    for (const [key, edit] of edits.all()) {
+      edits.set(key, { ...edit, uri: uriOf(aliased(edit.uri, before), tx.head) });
+    }
+  });
   return user;
 }
 

@@ -4,6 +4,7 @@
 // each stream claims its own rows, and has its own resume point. A list shows what its stream has
 // claimed, and what is newer than that point. So no stream can spoil the lists of another.
 import type { Edit } from "./edits.js";
+import { aliased } from "./http.js";
 import { type Head, type Snapshot, type Table, tableOf, type Transaction } from "./store.js";
 import { content, type Fields, same } from "./values.js";
 import type { Filter } from "./where.js";
@@ -64,13 +65,14 @@ export interface Version {
   revision: number;
 }
 
-export const rowsOf = (head: Head, uri: string) => tableOf(head, "rows", uri);
+// The user's own lists are stored under "default", as that bucket may have another id one day.
+export const rowsOf = (head: Head, uri: string) => tableOf(head, "rows", aliased(uri, head));
 export const collectionsOf = (head: Head) => tableOf(head, "collections");
 
 /** Returns the stream of a filter, as far as it has been stored. */
 export const streamOf = ({ head, table }: Snapshot, uri: string, query: string) =>
   table<Collection>(collectionsOf(head))
-    .get(uri)
+    .get(aliased(uri, head))
     ?.streams.find((stream) => stream.query === query);
 
 /** Returns the last revision that two histories have in common. */
@@ -92,6 +94,7 @@ export class Replica {
   #collection: Collection;
 
   constructor(tx: Transaction, uri: string) {
+    uri = aliased(uri, tx.head);
     const stored = tx.table<Collection>(collectionsOf(tx.head)).get(uri);
     const streams = stored?.streams.map((stream) => ({ ...stream })) ?? [];
     this.#tx = tx;

@@ -285,6 +285,9 @@ function explain(error: Error): never {
 /** Names the copy and the sign-in. When it changes, all that was known of the server is void. */
 export const sessionOf = ({ id, token }: Head) => `${id} ${token}`;
 
+/** Names the user. On a server that was set up anew, the same name has another bucket. */
+export const ownerOf = ({ user }: Head) => `${user?.id} ${user?.bucket}`;
+
 /** Returns the name of a table of the present user. Without parts, it names all of them. */
 export const tableOf = ({ user }: Head, ...parts: string[]) =>
   ["user", user?.id ?? "", ...parts].map(encodeURIComponent).join("/");

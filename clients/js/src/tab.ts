@@ -11,7 +11,7 @@ import type { Locks, Storage } from "./platform.js";
 import { editsOf, type Sender } from "./queue.js";
 import { Refused } from "./refused.js";
 import { collectionsOf } from "./replica.js";
-import { type Change, sessionOf, Store } from "./store.js";
+import { type Change, ownerOf, sessionOf, Store } from "./store.js";
 import { nameOf } from "./subscription.js";
 import { ignore, notify, offline, serial } from "./tasks.js";
 import type { Cipher, Options, Transport, User } from "./types.js";
@@ -137,9 +137,8 @@ export class Tab implements Member {
     const before = this.user;
     const other = sessionOf(head) !== this.#session;
     if (other) {
-      if (head.user?.id !== this.#owner) this.#keys.clear();
-      if (head.user?.id !== this.#owner) this.#findKeys = undefined;
-      [this.#session, this.#owner] = [sessionOf(head), head.user?.id];
+      if (ownerOf(head) !== this.#owner) [this.#keys, this.#findKeys] = [new Map(), undefined];
+      [this.#session, this.#owner] = [sessionOf(head), ownerOf(head)];
       this.user = head.token ? head.user! : null;
       this.standings = {};
       this.reconnect();

@@ -8,12 +8,12 @@ import type { Head, Transaction } from "./store.js";
 import type { Tab } from "./tab.js";
 import { ignore } from "./tasks.js";
 import type { Cipher, Unsent } from "./types.js";
-import { type Fields, invalid } from "./values.js";
+import { type Fields, freeze, invalid } from "./values.js";
 
 /** Returns what `unsent` shows of a refused edit. `keys` are those of its list, if at hand. */
 export async function unsentOf(tab: Tab, head: Head, edit: Edit, keys?: Cipher) {
   const { key, uri, id, kind, sealed } = edit;
-  const [status, body] = edit.error!;
+  const [status, body] = freeze(edit).error!;
   if (!sealed) keys = undefined;
   const readable = !sealed || keys;
   const data = edit.data && readable ? await open(edit, edit.data, keys).catch(ignore) : undefined;

@@ -64,8 +64,9 @@ export const content = ({ id, last_modified, ...fields }: Fields): Fields => fie
  */
 export function fieldsOf(data: unknown, whole: boolean): Fields {
   if (!isPlain(data)) throw invalid("The data is not a plain object");
-  const { pending = true, ...fields } = content(data);
-  if (pending !== true) throw invalid('The name "pending" is reserved');
+  const { pending, ...fields } = content(data);
+  const ofList = pending === true && ("id" in data || "last_modified" in data);
+  if (pending !== undefined && !ofList) throw invalid('The name "pending" is reserved');
   return json(fields, "data", whole);
 }
 
@@ -73,6 +74,12 @@ export function fieldsOf(data: unknown, whole: boolean): Fields {
 export function checkTime(time: unknown): number {
   if (Number.isSafeInteger(time) && (time as number) >= 0) return time as number;
   throw invalid("ifUnmodified is not a last_modified");
+}
+
+/** Freezes a JSON value with all that is in it, as it is shared with the local copy. */
+export function freeze<T>(value: T): T {
+  if (!Object.isFrozen(value)) Object.values(Object.freeze(value)).forEach(freeze);
+  return value;
 }
 
 /** Whether two JSON values are equal, in any order of their fields. */

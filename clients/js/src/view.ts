@@ -1,10 +1,10 @@
-// What a list shows. Its work grows with what changes, except for one copy of `records`.
+// What a list shows. Its work grows with what changes, except for copying `records`.
 import type { Draft } from "./editor.js";
 import { apply, type Edit } from "./edits.js";
 import { lowerBound } from "./memory.js";
 import type { Lost } from "./replica.js";
 import type { Row, Unsent } from "./types.js";
-import type { Fields } from "./values.js";
+import { type Fields, freeze } from "./values.js";
 import type { Filter } from "./where.js";
 
 /** What the store has about a record, as far as it concerns a list. */
@@ -39,6 +39,8 @@ export class View {
   special = new Map<string, Item>();
   #drafts = new Map<string, { drafts: Draft[]; record?: Row<Fields> }>();
   #records: readonly Row<Fields>[] = [];
+  /** The application gets a copy, since it may sort it. */
+  #shown?: readonly Row<Fields>[];
   /** The ids for which `#records` is out of date. */
   #stale = new Set<string>();
   #waiting = new Set<string>();
@@ -50,7 +52,11 @@ export class View {
   record = (id: string) => (this.#drafts.get(id) ?? this.items.get(id))?.record;
 
   get records() {
-    if (!this.#stale.size) return this.#records;
+    if (this.#stale.size) this.#merge();
+    return (this.#shown ??= [...this.#records]);
+  }
+
+  #merge() {
     const old = this.#records;
     const next: Row<Fields>[] = [];
     let i = 0;
@@ -60,11 +66,11 @@ export class View {
       const before = old[i]?.id === id ? old[i++] : undefined;
       const record = this.record(id);
       const shown = record && this.filter.matches(record) ? record : undefined;
-      if (shown) next.push(shown);
+      if (shown) next.push(freeze(shown));
       differs ||= shown !== before;
     }
     this.#stale.clear();
-    return differs ? (this.#records = next.concat(old.slice(i))) : old;
+    if (differs) [this.#records, this.#shown] = [next.concat(old.slice(i)), undefined];
   }
 
   get pending() {
