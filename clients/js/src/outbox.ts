@@ -4,7 +4,7 @@ import { SEALED_FILE } from "./attachments.js";
 import { bearer } from "./credentials.js";
 import { type Edit, isFileEdit } from "./edits.js";
 import { aliased, type Answer, type HeaderFields, isError, refusalOf, temporary } from "./http.js";
-import { pack, refuse, type Step } from "./packing.js";
+import { pack, type Step } from "./packing.js";
 import { batchesOf, editsOf, fileOf, markTried, nextTurn, type Outcome } from "./queue.js";
 import { recordOf, settle, type Turn, unchanged } from "./queue.js";
 import { Refused } from "./refused.js";
@@ -119,21 +119,22 @@ export class Outbox {
 
   /** Returns the newest keys of a group, or why there are none. */
   async #keys(group: string): Promise<{ keys?: Cipher; sealedWith?: string; error?: Refused }> {
+    let keys: Cipher | undefined;
     try {
-      const keys = group ? await this.#tab.keysOf(group) : undefined;
+      if (group) keys = await this.#tab.keysOf(group);
       return { keys, sealedWith: await keys?.refresh?.() };
     } catch (error: any) {
       if (error.status !== undefined && mustWait(error)) throw new Later({ status: error.status });
-      return { error };
+      return { keys, error };
     }
   }
 
   async #pack(turn: Turn) {
     const { due } = turn;
-    const { error, ...keys } = await this.#keys(turn.group);
-    const encrypted = error ? new Set() : await this.#lookAhead(turn);
+    const keys = await this.#keys(turn.group);
+    const encrypted = keys.error ? new Set() : await this.#lookAhead(turn);
     const facts = { ...keys, since: this.#newest?.[0], isEncrypted: encrypted.has.bind(encrypted) };
-    const step = error ? refuse(due[0].edit, error) : await pack(turn, facts);
+    const step = await pack(turn, facts);
     const read = due.flatMap(({ edit, refused }) => [edit, ...refused]);
     const key = await this.#store(turn, (tx) => unchanged(tx, read) && step(tx));
     if (!due[0].edit.since) this.#untried = key;

@@ -22,13 +22,15 @@ export type Step = (tx: Transaction) => void;
 /** What is known from the server when a batch is made. */
 export interface Facts extends Pick<Batch, "since" | "sealedWith"> {
   keys?: Cipher;
+  /** Why nothing may be sent with these keys, or why there are none. */
+  error?: Refused;
   isEncrypted(uri: string): boolean;
 }
 
 export const needsKeys = () => invalid("The list is encrypted, and needs its keys");
 
 /** Returns the step that refuses an edit. */
-export function refuse(edit: Edit, { status = 400, errno, message }: Partial<Refused>): Step {
+function refuse(edit: Edit, { status = 400, errno, message }: Partial<Refused>): Step {
   const error: Edit["error"] = [status, { errno, message }];
   return (tx) => tx.table<Edit>(editsOf(tx.head)).set(edit.key, { ...edit, error });
 }
@@ -39,7 +41,7 @@ async function joining({ edit, entry, refused }: Due, keys?: Cipher): Promise<St
   const reads = edit.kind === "update";
   const related = refused.filter((other) => !reads || !other.sealed === !edit.sealed);
   const earlier = reads ? await Promise.all(related.map((e) => openEdit(e, keys))) : related;
-  const row = reads && entry?.row ? await open(edit, entry.row, keys) : undefined;
+  const row = reads && entry?.row ? await open(edit, entry.row, keys).catch(() => ({})) : undefined;
   const sum = join(earlier, await openEdit(edit, keys), row);
   if (!sum) return;
   const data = sum.edit?.data && (await seal(edit, sum.edit.data, keys));
@@ -58,7 +60,8 @@ const isBlind = ({ kind, sealed, expects }: Edit, before?: Fields) =>
  * cannot be sent as it is, the step joins or refuses it instead.
  */
 export async function pack({ head, group, due }: Turn, facts: Facts): Promise<Step> {
-  const { keys, sealedWith } = facts;
+  const { keys, sealedWith, error } = facts;
+  if (error && !keys) return refuse(due[0].edit, error);
   const parts: Part[] = [];
   /** The records of the parts. Encrypted ones are written whole, so their new fields are known. */
   const records = new Map<string, Fields | undefined>();
@@ -73,6 +76,7 @@ export async function pack({ head, group, due }: Turn, facts: Facts): Promise<St
       if (!keys && edit.data && facts.isEncrypted(edit.uri)) throw needsKeys();
       instead = await joining(next, keys);
       if (!instead) {
+        if (error) throw error;
         const opened = { ...next, edit: await openEdit(edit, keys) };
         const [part, data] = await partOf(opened, head, keys, before);
         const size = new TextEncoder().encode(JSON.stringify(part)).length;

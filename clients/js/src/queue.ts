@@ -143,6 +143,8 @@ export function settle(tx: Transaction, outcomes: Outcome[]) {
       const { later, ...rest } = lost!;
       replica.change(id, { lost: { ...rest, later: [...later, { kind, data }] } });
     }
+    // The removal may have been made before the device knew of the restore.
+    if (done && kind === "remove" && lost) replica.change(id, { lost: undefined });
     replica.save();
     if (error) edits.set(edit.key, { ...edit, error, since: undefined });
     if (done) drop(tx, edit);

@@ -1,10 +1,10 @@
 // Short sequences in which the test against the model (see ./model) has found a bug.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { becomes, collection, device, follow, refusals, settled, shows } from "./harness.mjs";
+import { away, becomes, collection, device, follow, refusals, settled, shows } from "./harness.mjs";
 import { start, until, user, usual } from "./harness.mjs";
 
-await start();
+const node = await start();
 const alice = await user("alice");
 
 test("of several edits of a record in one batch, the last one shows", async () => {
@@ -36,4 +36,26 @@ test("a request does not sit out its pause when the network is back", async (t) 
   const answer = phone.q.request("GET", "/?x");
   await until("it is sent again", () => (phone.online(), tries > 1));
   await answer;
+});
+
+test("edits that are refused for their keys are joined like others", async () => {
+  const tasks = await collection(alice);
+  const same = async (_, data) => data;
+  const keys = { seal: same, open: same, refresh: () => Promise.reject({ status: 403 }) };
+  const list = await follow((await device(alice)).q, tasks.path, { keys });
+  await Promise.all([list.create({ n: 1 }, "a"), list.update("a", { m: 2 })]);
+  await Promise.all([list.create({ n: 1 }, "b"), list.remove("b")]);
+  await settled(list);
+  assert.deepEqual(refusals(list), [["a", 403, { n: 1, m: 2 }]]);
+});
+
+test("a record that was removed offline is not offered after a restore", async () => {
+  const { tasks, phone, list } = await usual(alice, {});
+  const backup = await node.backup();
+  await tasks.fill({ a: { n: 1 }, b: { n: 2 } });
+  await shows(list, { a: { n: 1 }, b: { n: 2 } });
+  await away(phone, list, () => Promise.all([list.remove("a"), node.restore(backup)]));
+  let offered;
+  list.onRestored((lost) => (offered = lost.map(({ id }) => id)));
+  assert.deepEqual(offered, ["b"]);
 });
