@@ -21,7 +21,7 @@ export type Transport = "websocket" | "events" | "polling";
  * - `loading`: the local copy is being read.
  * - `cached`: it shows the local copy. It is still catching up, or nobody has subscribed.
  * - `live`: it has what the server has, and changes arrive as they happen.
- * - `offline`: no node answers. Edits wait.
+ * - `offline`: no node answers, and edits wait. With an `error`, the storage does not answer.
  * - `refused`: the user may not read it, or it does not exist.
  * - `signed-out`: it needs a sign-in. Edits wait.
  * - `storage-full`: the device has no room for it.
@@ -124,7 +124,7 @@ export interface List<T> {
     /** Sorted by id, which is the order of creation unless you choose ids. Each is frozen. */
     readonly records: readonly Row<T>[];
     readonly state: State;
-    /** Why the state is `refused` or `storage-full`. */
+    /** Why the state is `refused` or `storage-full`, or that the storage cannot be read. */
     readonly error: Refused | undefined;
     /** How many records of the collection have edits on their way. `unsent` ones do not count. */
     readonly pending: number;

@@ -1,11 +1,19 @@
 // Storage in IndexedDB, and locks among the tabs and workers of a site.
-import type { Locks, Range, Storage } from "./platform.js";
+import type { Locks, Range, Storage, Value } from "./platform.js";
 import { ignore, type Timer } from "./tasks.js";
 
 const STORES = ["values", "version"];
 
 /** After this many ms, opening a database has failed. In Safari it can hang. */
 const OPEN_TIMEOUT = 10_000;
+
+/**
+ * How many characters or bytes are stored in one piece. Chrome keeps a value of more than 64 KB as a
+ * file, and disk cleaners delete those. The pieces of a value lie in the range of its key, and all
+ * but the last are wrapped in an array.
+ */
+const PIECE = 30_000;
+type Piece = Value | [Value];
 
 function open(name: string) {
   let timer: Timer;
@@ -27,6 +35,30 @@ function open(name: string) {
 }
 
 const keys = ([from, to]: Range) => IDBKeyRange.bound(from, to, false, true);
+
+function store(values: IDBObjectStore, key: string, value: Value) {
+  values.delete(keys([key, `${key}\x01`]));
+  let at = 0;
+  const name = () => (at ? `${key}\0${`${at}`.padStart(10)}` : key);
+  for (; at + PIECE < value.length; at += PIECE) values.put([value.slice(at, at + PIECE)], name());
+  values.put(value.slice(at), name());
+}
+
+/** Returns the pieces of each value that is complete. */
+function group(pieces: Piece[]) {
+  const groups: Value[][] = [[]];
+  for (const piece of pieces) {
+    const more = Array.isArray(piece);
+    groups.at(-1)!.push(more ? piece[0] : piece);
+    if (!more) groups.push([]);
+  }
+  return groups.slice(0, -1);
+}
+
+const join = async (pieces: Value[]) =>
+  typeof pieces[0] === "string"
+    ? pieces.join("")
+    : new Uint8Array(await new Blob(pieces).arrayBuffer());
 
 /**
  * Returns a storage in the database of this name. Each transaction is made and committed in one
@@ -61,15 +93,23 @@ export function indexedDBStorage(name: string): Storage {
     }
   }
 
+  async function getAll(ranges: Range[], count: number): Promise<Piece[][]> {
+    const requests = await attempt("readonly", (tx) =>
+      ranges.map((range) => tx.objectStore("values").getAll(keys(range), count)),
+    );
+    // After `commit`, a read that fails does not abort its transaction.
+    return Promise.all(requests.map(({ result, error }) => result ?? Promise.reject(error)));
+  }
+
   return {
     async read(ranges, limit) {
-      const read = () =>
-        attempt("readonly", (tx) =>
-          ranges.map((range) => tx.objectStore("values").getAll(keys(range), limit)),
-        );
-      // A write needs no second try, as the store reads right before it.
-      const requests = await read().catch(read);
-      return requests.map((request) => request.result);
+      for (let count = limit; ; count *= 4) {
+        // A write needs no second try, as the store reads right before it.
+        const pieces = await getAll(ranges, count).catch(() => getAll(ranges, count));
+        const groups = pieces.map(group);
+        if (groups.some(({ length }, i) => length < limit && pieces[i].length === count)) continue;
+        return Promise.all(groups.map((all) => Promise.all(all.slice(0, limit).map(join))));
+      }
     },
     write: ({ remove, put }, expected, next) =>
       attempt("readwrite", (tx) => {
@@ -79,7 +119,7 @@ export function indexedDBStorage(name: string): Storage {
         version.delete(expected);
         version.add(0, next);
         for (const range of remove) values.delete(keys(range));
-        for (const [key, value] of put) values.put(value, key);
+        for (const [key, value] of put) store(values, key, value);
         return true;
       }).catch((error) => (error.name === "ConstraintError" ? false : Promise.reject(error))),
   };

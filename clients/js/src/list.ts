@@ -57,13 +57,14 @@ export class LiveList implements List<Fields> {
     this.#filter = filter;
     this.#asked = keys ? { where: {}, filter: filterOf({}) } : { where, filter };
     this.#keys = keys;
+    const failure = () => (path === null ? undefined : tab.failure);
     // Getters of a class would fail behind a proxy, such as Vue puts around its data.
     const members: Record<string, (contents: Contents) => unknown> = {
       records: ({ view }) => view.records,
       pending: ({ view }) => view.pending,
       unsent: ({ view }) => view.unsent,
-      state: ({ standing }) => standing[0],
-      error: ({ error }) => error,
+      state: ({ standing }) => (failure() ? "offline" : standing[0]),
+      error: ({ error }) => failure() ?? error,
     };
     for (const name in members) {
       Object.defineProperty(this, name, { get: () => members[name](this.#use()) });
@@ -167,6 +168,7 @@ export class LiveList implements List<Fields> {
       if (this.#contents !== before) this.#notify();
       this.#refresh();
     },
+    failed: () => this.#notify(),
     unlocked: () => {
       this.#retryUnreadable();
       this.#refresh();

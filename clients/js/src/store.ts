@@ -124,6 +124,8 @@ export class Transaction {
 
 export class Store {
   head = blank();
+  /** For the caller to count up. It becomes 0 whenever the storage has been read. */
+  silence = 0;
   #tables = new Map<string, Pages>();
   #last: Promise<unknown> = Promise.resolve();
 
@@ -216,6 +218,7 @@ export class Store {
     const [[text], journal, chunk] = (await this.storage.read(ranges, CHUNK)) as string[][];
     const head: Head = text ? JSON.parse(text) : blank();
     if (head.format !== FORMAT) throw new Error("The local copy is of another version of quinto");
+    this.silence = 0;
     const follows = head.id === id && head.clock === clock + journal.length;
     if (!follows) this.#tables.clear();
     const changes = follows ? this.#apply(journal.flatMap((entry) => JSON.parse(entry))) : [];

@@ -26,6 +26,8 @@ export const IDLE = 60_000;
 const STREAMS_PER_CONNECTION = 100;
 /** A browser has six connections to a host, and requests need some of them. */
 const MAX_CONNECTIONS = 4;
+/** After so many seconds in which the storage could not be read, lists say so. */
+const STORAGE_PATIENCE = 5;
 const TRANSPORTS: Transport[] = ["websocket", "events", "polling"];
 
 /** A list that is in use. */
@@ -34,6 +36,8 @@ export interface Reader {
   changed(changes: Change[]): void;
   /** Resolves when it shows what the store has now. */
   refresh(): Promise<void>;
+  /** `Tab.failure` has changed. */
+  failed(): void;
   /** Some records that could not be decrypted may be readable now. */
   unlocked(): void;
   /** Is called once a second. Returns the table that it needs, if it is still in use. */
@@ -65,6 +69,8 @@ export class Tab implements Member {
   user: User | null = null;
   /** How the streams stand. The store is never behind what this says. */
   standings: NonNullable<Status["standings"]> = {};
+  /** Is set while the storage fails or hangs. All lists are then `offline`, with this error. */
+  failure?: Refused;
   closed = false;
   ready: Promise<void>;
   /** Called when the user changes. */
@@ -150,10 +156,21 @@ export class Tab implements Member {
 
   #tick() {
     this.written(); // a tab may have died between its commit and its message
+    this.#checkStorage();
     this.#peers.tick();
     const needed = [...this.readers].flatMap((reader) => reader.tick() ?? []);
     this.store.evict(IDLE, [...needed, editsOf(this.head), collectionsOf(this.head)]);
     this.#chores();
+  }
+
+  /** It counts ticks and not time, because the storage of a tab that sleeps has not failed. */
+  #checkStorage() {
+    const silent = ++this.store.silence > STORAGE_PATIENCE;
+    if (silent === !!this.failure) return;
+    const message = "The storage of this device cannot be read";
+    this.failure = silent ? new Refused(0, { message }) : undefined;
+    for (const reader of [...this.readers]) reader.failed();
+    this.announce();
   }
 
   status(): Status {
@@ -168,6 +185,7 @@ export class Tab implements Member {
     for (const { subscriptions, failures } of this.#followers) {
       for (const [name, { standing }] of subscriptions) {
         standings[name] = standing ?? (failures || offline() ? ["offline"] : ["cached"]);
+        if (this.failure) standings[name] = ["offline"];
       }
     }
     return standings;

@@ -154,3 +154,25 @@ test("many edits of one turn cost few writes and few calls of a subscriber", asy
   assert.deepEqual(list.records.map(({ n }) => n), [...Array(500).keys()]);
   assert.ok(calls < 30 && storage.writes < 30, `${calls} calls and ${storage.writes} writes`);
 });
+
+test("tabs whose storage hangs or fails say so, although nothing else happens", async (t) => {
+  t.mock.method(console, "error", () => {});
+  const storage = memoryStorage();
+  const { tasks, phone } = await usual(alice, { a: {} }, { storage });
+  let resolve;
+  const promise = new Promise((done) => (resolve = done));
+  let broken = false;
+  const lists = [];
+  for (const fault of [() => promise, () => Promise.reject(new Error("Connection lost"))]) {
+    const read = async (...args) => (broken && (await fault()), storage.read(...args));
+    lists.push(await follow(await phone.tab({ storage: { ...storage, read } }), tasks.path));
+  }
+  broken = true;
+  lists.push((await phone.tab({ storage: { read: () => Promise.reject(new Error("Forbidden")) } })).list(tasks.path));
+  const told = lists.map(() => "");
+  lists.forEach((list, i) => list.subscribe(() => (told[i] = `${list.state}: ${list.error?.message}`)));
+  await becomes(() => new Set(told), new Set(["offline: The storage of this device cannot be read"]));
+  broken = false;
+  resolve();
+  for (const list of lists.slice(0, 2)) await settled(list);
+});
