@@ -150,21 +150,28 @@ export class Follower {
   }
 
   async #ended(how: End, node: string) {
-    const { http, transports } = this.#tab;
+    const { http } = this.#tab;
     this.#disconnect();
     if (how === "done") return this.#step();
+    // A WebSocket shows nothing of a large message until it is whole. The other transports do.
+    const behind = [...this.subscriptions.values()].some(({ standing }) => !standing);
+    if (how === "stalled" && behind) this.#fallBack();
     this.#pause();
-    if (how === "broken") return http.failed(node);
+    if (how === "broken" || how === "stalled") return http.failed(node);
     // Is it the node, or does the network only let other requests through?
     const answer = await http.send("GET", "/__nodes__");
     if (!Array.isArray(answer.body?.data) && !isError(answer)) return http.failed(node);
-    const fallback = this.#fallback;
-    if (++fallback.failures < 2 && how !== "silent") return;
-    const index = (fallback.index + 1) % transports.length;
-    this.#fallback = { index, failures: 0, since: performance.now() };
-    if (!index) return http.failed(node);
+    if (++this.#fallback.failures < 2 && how !== "silent") return;
+    if (!this.#fallBack()) return http.failed(node);
     this.#notBefore = 0;
     this.#step();
+  }
+
+  /** Goes on to the next transport, and returns its index. */
+  #fallBack() {
+    const index = (this.#fallback.index + 1) % this.#tab.transports.length;
+    this.#fallback = { index, failures: 0, since: performance.now() };
+    return index;
   }
 
   /** Stores what has come, in one transaction if that can be done. */

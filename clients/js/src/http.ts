@@ -6,8 +6,10 @@ import { checkID, invalid, randomHex } from "./values.js";
 
 /** How often a request is tried. The pauses add up to about 11 s, which outlasts an election. */
 const TRIES = 8;
-/** How long a node may take to answer, in ms. A large body gets 1 ms more for 10 bytes. */
-export const TIMEOUT = 15_000;
+/** How long a node may take to begin its answer, and then for each piece of it, in ms. */
+const TIMEOUT = 15_000;
+/** Nobody sees how a request gets on, so it gets time by its size: at these bytes per ms. */
+const [FAST_UPLOAD, SLOW_UPLOAD] = [10, 0.5];
 
 /** The headers of a request. */
 export type HeaderFields = Record<string, string>;
@@ -58,11 +60,25 @@ export function listURI(path: string, head: Pick<Head, "user">) {
 /** Calls the user's own bucket "default", so that the server creates its lists on first use. */
 export const aliased = (uri: string, { user }: Head) => withBucket(uri, user?.bucket, "default");
 
+/** Returns the text of an answer, and calls `alive` whenever a piece of it comes. */
+export async function textOf(response: Response, alive: () => void) {
+  const reader = response.body?.getReader?.(); // React Native has no streams
+  if (!reader) return response.text();
+  const decoder = new TextDecoder();
+  let text = "";
+  for (let chunk; !(chunk = await reader.read()).done; alive()) {
+    text += decoder.decode(chunk.value, { stream: true });
+  }
+  return text;
+}
+
 export class Http {
   nodes: string[];
   fetch: typeof fetch;
   #given: string[];
   #turn = 0;
+  /** Bytes per ms. It falls with each timeout, until a request has been fast again. */
+  #upload = FAST_UPLOAD;
   /** The requests that are on their way; `undefined` after `close`. */
   #waits?: Set<AbortController> = new Set();
   #pauses = new Set<() => void>();
@@ -111,7 +127,12 @@ export class Http {
     if (form) content.forEach((part: any) => (size += part.size ?? part.length));
     const wait = new AbortController();
     if (!this.#waits?.add(wait)) wait.abort();
-    const timer = setTimeout(() => wait.abort(), TIMEOUT + size / 10);
+    const [begun, extra] = [Date.now(), size / this.#upload];
+    let timer = setTimeout(() => wait.abort(), TIMEOUT + extra);
+    const alive = () => {
+      clearTimeout(timer);
+      timer = setTimeout(() => wait.abort(), TIMEOUT);
+    };
     const init = { method, headers, body: form ? content : text, signal: wait.signal };
     const message = `No answer from ${node}`;
     const answer: Answer = await this.fetch(node + path, init)
@@ -119,11 +140,13 @@ export class Http {
         const { ok, status, headers } = response;
         // A proxy's error need not be JSON. A success that is not is cut off, or a hotel's page.
         if (!ok) return { status, headers, body: await response.json().catch(ignore) };
-        return { status, headers, body: JSON.parse((await response.text()) || "null") };
+        return { status, headers, body: JSON.parse((await textOf(response, alive)) || "null") };
       })
       .catch(() => ({ status: 0, headers: new Headers(), body: { message } }));
     clearTimeout(timer);
     this.#waits?.delete(wait);
+    if (wait.signal.aborted) this.#upload = Math.max(this.#upload / 2, SLOW_UPLOAD);
+    else if (answer.status && Date.now() - begun < size / FAST_UPLOAD) this.#upload = FAST_UPLOAD;
     if (temporary(answer)) this.failed(node);
     return answer;
   }

@@ -1,6 +1,6 @@
 // Three ways to get the streams of /v1/live. All bring the same messages.
 import { bearer } from "./credentials.js";
-import type { Http } from "./http.js";
+import { type Http, textOf } from "./http.js";
 import type { Transport } from "./types.js";
 
 /** A node must say something within this many ms. */
@@ -24,10 +24,10 @@ export interface Ask {
 }
 
 /**
- * Why a connection has ended. `done`: a poll was answered. `broken`: it had worked. `failed` and
- * `silent`: it never did, and the latter took long to find out.
+ * Why a connection has ended. `done`: a poll was answered. `broken` and `stalled`: it had worked.
+ * `failed` and `silent`: it never did. The second of each pair is a timeout.
  */
-export type End = "done" | "broken" | "failed" | "silent";
+export type End = "done" | "broken" | "stalled" | "failed" | "silent";
 
 export interface Setup {
   http: Http;
@@ -51,6 +51,8 @@ interface Wire extends Pick<Setup, "http" | "token" | "asks" | "waits"> {
   signal: AbortSignal;
   /** Is called with all that comes, also with no whole message. */
   got(messages: [number, Event][]): void;
+  /** Some bytes have come, but perhaps not from quinto. */
+  alive(): void;
 }
 
 function websocket({ http, token, asks, signal, got }: Wire, fail: () => void) {
@@ -96,7 +98,7 @@ async function events(wire: Wire) {
 
 async function poll(wire: Wire) {
   const response = await post(wire, "application/json", wire.waits ? POLL_WAIT : 0);
-  wire.got([...(await response.json()).data]);
+  wire.got([...JSON.parse(await textOf(response, wire.alive)).data]);
 }
 
 /** Connects to the present node. */
@@ -111,23 +113,25 @@ export function connect(transport: Transport, setup: Setup): Connection {
   const end = (how: End) => {
     if (signal.aborted) return;
     close();
-    setup.ended(worked && how !== "done" ? "broken" : how);
+    setup.ended(how);
   };
-  const fail = () => end("failed");
-  const expect = (ms: number) => setTimeout(() => end("silent"), ms);
+  const fail = () => end(worked ? "broken" : "failed");
+  const expect = (ms: number) => setTimeout(() => end(worked ? "stalled" : "silent"), ms);
   let timer = expect(transport === "polling" ? SILENCE + POLL_WAIT * 1000 : OPEN_TIMEOUT);
   let heardAt = 0;
+  const alive = () => {
+    if (signal.aborted || Math.abs(Date.now() - heardAt) <= 1000) return;
+    heardAt = Date.now();
+    clearTimeout(timer);
+    timer = expect(SILENCE);
+  };
   const got: Wire["got"] = (messages) => {
     if (signal.aborted) return;
-    if (Math.abs(Date.now() - heardAt) > 1000) {
-      heardAt = Date.now();
-      clearTimeout(timer);
-      timer = expect(SILENCE);
-    }
+    alive();
     for (const [n, event] of messages) setup.hear(n, event);
     worked = true;
   };
-  const wire = { ...setup, signal, got };
+  const wire = { ...setup, signal, got, alive };
   if (transport !== "websocket") {
     (transport === "events" ? events : poll)(wire).then(() => end("done"), fail);
     return { close };
