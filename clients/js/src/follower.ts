@@ -31,8 +31,8 @@ export class Follower {
   #notBefore = 0;
   #timer?: Timer;
   #closed = false;
-  /** The index of the transport, how often it has failed on a node that answers, and since when. */
-  #fallback = { index: 0, failures: 0, since: 0 };
+  /** The index of the transport of the last connection. */
+  #transport = 0;
 
   /** It works for the present user, until it is closed. */
   constructor(tab: Tab) {
@@ -85,8 +85,9 @@ export class Follower {
     this.#tab.announce();
   });
 
-  #pause() {
-    this.#notBefore = performance.now() + backoff(this.failures++);
+  /** While it is `looking` for the cause, the pause has no end, and counts as no failure. */
+  #pause(looking?: boolean) {
+    this.#notBefore = looking ? Infinity : performance.now() + backoff(this.failures++);
     for (const subscription of this.subscriptions.values()) {
       subscription.broken = true;
       if (subscription.standing?.[0] === "live") subscription.standing = undefined;
@@ -127,10 +128,11 @@ export class Follower {
   }
 
   #connect(asks: { n: number; get: string }[]) {
-    const { http, transports } = this.#tab;
+    const { http, fallback, transports } = this.#tab;
     const { node } = http;
-    if (performance.now() - this.#fallback.since > FALLBACK_TIME) this.#fallback.index = 0;
-    this.#connection = connect(transports[this.#fallback.index], {
+    if (performance.now() - fallback.since > FALLBACK_TIME) fallback.index = 0;
+    this.#transport = fallback.index;
+    this.#connection = connect(transports[fallback.index], {
       http,
       token: this.#head.token,
       asks,
@@ -145,32 +147,42 @@ export class Follower {
     for (const subscription of n ? [this.#numbered.get(n)] : this.#numbered.values()) {
       if (subscription && (subscription.started ||= !!n)) subscription.inbox.push(event);
     }
-    this.#fallback.failures = 0;
+    this.#tab.fallback.failures = 0;
     this.#step();
   }
 
   async #ended(how: End, node: string) {
-    const { http } = this.#tab;
+    const { http, fallback, transports } = this.#tab;
+    const used = this.#transport;
     this.#disconnect();
     if (how === "done") return this.#step();
-    // A WebSocket shows nothing of a large message until it is whole. The other transports do.
+    // A WebSocket shows nothing of a large message until it is whole, and a proxy can hold back an
+    // event stream. A WebSocket that stalls with nothing to catch up on has only lost its network.
     const behind = [...this.subscriptions.values()].some(({ standing }) => !standing);
-    if (how === "stalled" && behind) this.#fallBack();
-    this.#pause();
+    if (how === "stalled" && (behind || transports[used] !== "websocket")) this.#fallBack(used);
+    // Looking for a transport that works is not being offline.
+    const looking = how === "failed" && !this.failures;
+    this.#pause(looking);
     if (how === "broken" || how === "stalled") return http.failed(node);
     // Is it the node, or does the network only let other requests through?
     const answer = await http.send("GET", "/__nodes__");
-    if (!Array.isArray(answer.body?.data) && !isError(answer)) return http.failed(node);
-    if (++this.#fallback.failures < 2 && how !== "silent") return;
-    if (!this.#fallBack()) return http.failed(node);
-    this.#notBefore = 0;
-    this.#step();
+    const answers = Array.isArray(answer.body?.data) || isError(answer);
+    const next = answers && (++fallback.failures > 1 || how === "silent");
+    if (!answers || (next && !this.#fallBack(used))) {
+      http.failed(node);
+      if (looking) this.#pause();
+    } else if (next || looking) {
+      this.#notBefore = 0;
+      this.#step();
+    }
   }
 
-  /** Goes on to the next transport, and returns its index. */
-  #fallBack() {
-    const index = (this.#fallback.index + 1) % this.#tab.transports.length;
-    this.#fallback = { index, failures: 0, since: performance.now() };
+  /** Goes on to the transport after this one, unless another follower has. Returns its index. */
+  #fallBack(used: number) {
+    const { fallback, transports } = this.#tab;
+    const index = (used + 1) % transports.length;
+    const since = performance.now();
+    if (fallback.index === used) Object.assign(fallback, { index, failures: 0, since });
     return index;
   }
 

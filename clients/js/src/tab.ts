@@ -64,6 +64,8 @@ export class Tab implements Member {
   locks: Locks;
   store: Store;
   transports: Transport[];
+  /** The index of the transport, how often it has failed on a node that answers, and since when. */
+  fallback = { index: 0, failures: 0, since: 0 };
   outbox = new Outbox(this);
   editor = new Editor(this);
   user: User | null = null;

@@ -7,6 +7,8 @@ import type { Transport } from "./types.js";
 const OPEN_TIMEOUT = 8000;
 /** After this many ms without a message, a connection is dead: two heartbeats are missing. */
 const SILENCE = 40_000;
+/** If a limit is missed by more ms, the device has slept. Hidden tabs look once a minute. */
+const ASLEEP = 70_000;
 /** How long the server keeps a poll without news, in seconds. */
 const POLL_WAIT = 20;
 
@@ -107,7 +109,7 @@ export function connect(transport: Transport, setup: Setup): Connection {
   const { signal } = stop;
   let worked = false;
   const close = () => {
-    clearTimeout(timer);
+    clearInterval(timer);
     stop.abort();
   };
   const end = (how: End) => {
@@ -116,15 +118,15 @@ export function connect(transport: Transport, setup: Setup): Connection {
     setup.ended(how);
   };
   const fail = () => end(worked ? "broken" : "failed");
-  const expect = (ms: number) => setTimeout(() => end(worked ? "stalled" : "silent"), ms);
-  let timer = expect(transport === "polling" ? SILENCE + POLL_WAIT * 1000 : OPEN_TIMEOUT);
-  let heardAt = 0;
-  const alive = () => {
-    if (signal.aborted || Math.abs(Date.now() - heardAt) <= 1000) return;
-    heardAt = Date.now();
-    clearTimeout(timer);
-    timer = expect(SILENCE);
-  };
+  let heardAt = Date.now();
+  let limit = transport === "polling" ? SILENCE + POLL_WAIT * 1000 : OPEN_TIMEOUT;
+  const alive = () => ([heardAt, limit] = [Date.now(), SILENCE]);
+  // It looks at the clock, because timers stand still while a device sleeps.
+  const timer = setInterval(() => {
+    const late = Math.abs(Date.now() - heardAt) - limit;
+    if (late > ASLEEP) end("broken");
+    else if (late >= 0) end(worked ? "stalled" : "silent");
+  }, 1000);
   const got: Wire["got"] = (messages) => {
     if (signal.aborted) return;
     alive();

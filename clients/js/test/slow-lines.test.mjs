@@ -1,6 +1,7 @@
-// A slow line is not a dead one. The server and the time are stand-ins here.
+// A slow line is not a dead one, and a dead one is noticed. The server and the time are stand-ins here.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { until } from "../../../scripts/lib/app/until.mjs";
 import { connect } from "../dist/quinto.min.js";
 
 const sleep = (ms, signal) =>
@@ -22,7 +23,7 @@ function trickle(value, signal) {
 
 /** Connects, and returns `q` and a function that lets time pass until `done` is true. */
 function slowWorld(t, options) {
-  t.mock.timers.enable({ apis: ["setTimeout", "Date"], now: Date.now() });
+  t.mock.timers.enable({ apis: ["setTimeout", "setInterval", "Date"], now: Date.now() });
   const q = connect("http://quinto.invalid", options);
   t.after(q.close);
   async function passes(done) {
@@ -55,27 +56,82 @@ test("a large request gets more time after a timeout", async (t) => {
 const start = [1, { event: "start", data: { history: "a1b2c3d4" } }];
 const ready = [1, { event: "ready", id: "5-a1b2c3d4", data: { revision: 5, count: 0 } }];
 
-test("a message that is too slow for a WebSocket comes by a slow poll", async (t) => {
+/** Makes WebSockets that send these messages for each stream and no more. Returns those made. */
+function sockets(t, messages) {
+  const made = [];
   const { WebSocket } = globalThis;
   t.after(() => (globalThis.WebSocket = WebSocket));
   globalThis.WebSocket = class {
     readyState = 1;
     constructor() {
-      setTimeout(() => this.onopen(), 1);
+      made.push(this);
+      setImmediate(() => (messages ? this.onopen() : this.onerror()));
     }
     send(text) {
       const { n } = JSON.parse(text);
-      if (n) this.onmessage({ data: JSON.stringify(start.with(0, n)) });
+      for (const message of n ? messages : []) this.onmessage({ data: JSON.stringify(message.with(0, n)) });
     }
     close() {}
   };
-  async function fetch(url, { body, signal }) {
-    if (!url.endsWith("/live")) return Response.json({ data: [] });
-    const [{ n }] = JSON.parse(body).streams;
-    return trickle({ data: [start.with(0, n), ready.with(0, n)] }, signal);
-  }
+  return made;
+}
+
+/** Returns a `fetch` for which `live` answers /live. It gets the messages that make a list live. */
+const serving = (live) => async (url, init) => {
+  if (!url.endsWith("/live")) return Response.json({ data: [] });
+  const [{ n }] = JSON.parse(init.body).streams;
+  return live([start.with(0, n), ready.with(0, n)], init);
+};
+
+/** Returns an event stream with these messages, and then nothing. */
+function stream(messages) {
+  const text = messages.map((message) => `data: ${JSON.stringify(message)}\n\n`).join("");
+  return new Response(new ReadableStream({ start: (stream) => stream.enqueue(Buffer.from(text)) }));
+}
+
+function subscribed(q, path, states = new Set()) {
+  const list = q.list(path);
+  return [list, list.subscribe(() => states.add(list.state))];
+}
+
+test("a message that is too slow for a WebSocket comes by a slow poll", async (t) => {
+  sockets(t, [start]);
+  const fetch = serving((data, { signal }) => trickle({ data }, signal));
   const [q, passes] = slowWorld(t, { fetch, transports: ["websocket", "polling"] });
-  const list = q.list("public/news");
-  list.subscribe(() => {});
+  const [list] = subscribed(q, "public/news");
   await passes(() => list.state === "live");
+});
+
+test("an event stream that a proxy holds back gives way to polling", async (t) => {
+  let polls = 0;
+  const fetch = serving((messages, { headers }) =>
+    headers.Accept === "text/event-stream" ? stream(messages) : new Promise(() => polls++));
+  const [q, passes] = slowWorld(t, { fetch, transports: ["events", "polling"] });
+  subscribed(q, "public/news");
+  await passes(() => polls);
+});
+
+test("a tab looks for its transport once, and is not offline meanwhile", async (t) => {
+  const [made, states] = [sockets(t), new Set()];
+  const q = connect("http://quinto.invalid", { fetch: serving(stream) });
+  t.after(q.close);
+  for (const name of ["a", "b", "c"]) {
+    const [list, stop] = subscribed(q, `public/${name}`, states);
+    await until("it is live", () => list.state === "live");
+    stop();
+    await until("it is closed", () => list.state !== "live");
+  }
+  assert.deepEqual([made.length, states.has("offline")], [2, false]);
+});
+
+test("after the device has slept, a silent connection is replaced at once", async (t) => {
+  const made = sockets(t, [start, ready]);
+  const q = connect("http://quinto.invalid", { fetch: serving(stream) });
+  t.after(q.close);
+  const [list] = subscribed(q, "public/news");
+  await until("it is live", () => list.state === "live");
+  const [{ now }, begun] = [Date, performance.now()];
+  t.mock.method(Date, "now", () => now() + 3600_000);
+  await until("there is a new connection", () => made[1]);
+  assert.ok(performance.now() - begun < 30_000);
 });
