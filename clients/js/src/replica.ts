@@ -198,7 +198,7 @@ export class Replica {
       if (revision > stream.revision || edited.has(id)) continue;
       if (row && (claims.some(this.#inUse) || !filter.matches(row))) continue;
       if (!offered) this.#rows.set(id, undefined);
-      else if (row) this.change(id, { row: undefined });
+      else if (row) this.change(id, { row: undefined, revision: 0 }); // this version may return
     }
   }
 

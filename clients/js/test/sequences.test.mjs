@@ -5,7 +5,7 @@ import { away, becomes, collection, device, follow, refusals, settled, shows } f
 import { start, until, user, usual } from "./harness.mjs";
 
 const node = await start();
-const alice = await user("alice");
+const [alice, bob] = await Promise.all(["alice", "bob"].map(user));
 
 test("of several edits of a record in one batch, the last one shows", async () => {
   const { phone, list } = await usual(alice, {});
@@ -58,4 +58,19 @@ test("a record that was removed offline is not offered after a restore", async (
   let offered;
   list.onRestored((lost) => (offered = lost.map(({ id }) => id)));
   assert.deepEqual(offered, ["b"]);
+});
+
+test("a record that is offered comes back with the right to read it", async () => {
+  const tasks = await collection(alice, { a: { n: 1 } }, { read: [bob.id] });
+  await tasks.put("b", {}, { read: [bob.id] });
+  const phone = await device(bob);
+  const list = await follow(phone.q, tasks.path);
+  const backup = await node.backup();
+  await tasks.patch("a", { n: 2 });
+  await shows(list, { a: { n: 2 }, b: {} });
+  await away(phone, list, () => node.restore(backup));
+  await tasks.api("PATCH", "", { permissions: { read: [] } });
+  await shows(list, { b: {} });
+  await tasks.api("PATCH", "", { permissions: { read: [bob.id] } });
+  await shows(list, { a: { n: 1 }, b: {} });
 });
