@@ -56,7 +56,13 @@ func (st *Stream) becomeLive(w *catchUpWriter, reason string) error {
 		defer turn.Leave()
 		w.turn = turn
 	}
-	at, err := st.writeStart(w, reason)
+	var at fsm.Revision
+	var err error
+	if st.aside {
+		at, st.aside = st.skip, false
+	} else {
+		at, err = st.writeStart(w, reason)
+	}
 	for err == nil {
 		var again bool
 		if at, again, err = st.replay(w, at); err != nil {
@@ -202,7 +208,7 @@ func (st *Stream) replay(w *catchUpWriter, from fsm.Revision) (at fsm.Revision, 
 	err = v.Events(from, func(e *fsm.Event) bool {
 		at = e.Revision
 		var b []byte
-		if b, failed = st.eventFor(v, e); failed == nil && b != nil {
+		if b, failed = st.eventFor(v, e, false); failed == nil && b != nil {
 			w.add(b)
 			failed = w.spill()
 		}
@@ -224,8 +230,10 @@ func (st *Stream) replay(w *catchUpWriter, from fsm.Revision) (at fsm.Revision, 
 }
 
 // eventFor returns what the stream shows of an event in the log; nil: nothing.
-func (st *Stream) eventFor(v *fsm.View, e *fsm.Event) ([]byte, error) {
-	body, err := show(st.hub.base, st.hub.options.Service, st.watch, v, e)
+func (st *Stream) eventFor(v *fsm.View, e *fsm.Event, hurried bool) ([]byte, error) {
+	item := st.hub.options.Service.Change(v, e)
+	item.Hurried = hurried
+	body, err := show(st.hub.base, st.watch, item)
 	if err != nil || body == nil {
 		return nil, err
 	}
@@ -252,12 +260,11 @@ func upsets(ctx context.Context, w *watch.Watch, c *watch.Change) (reason string
 	return "permissions", nil
 }
 
-func show(ctx context.Context, s Service, w *watch.Watch, v *fsm.View, e *fsm.Event) ([]byte, error) {
-	item := s.Change(v, e)
+func show(ctx context.Context, w *watch.Watch, item *watch.Change) ([]byte, error) {
 	switch reason, err := upsets(ctx, w, item); {
 	case reason != "":
 		return nil, &resetError{reason}
-	case err != nil || !w.Covers(e.Path):
+	case err != nil || !w.Covers(item.Event.Path):
 		return nil, err
 	}
 	verdict, err := w.Judge(ctx, item)

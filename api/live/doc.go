@@ -15,6 +15,8 @@
 // client does not read, its queue grows until the stream is closed with a reason. Other clients do
 // not wait for it.
 //
+// A stream for which the reader would need long to decide is put aside, and catches up by itself.
+//
 // A Mux is one connection for many streams. On a WebSocket, the client opens and drops them by
 // messages. Otherwise it names them in a POST, and gets an event stream or a long poll.
 //

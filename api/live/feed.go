@@ -18,8 +18,8 @@ var errEvicted = errors.New("live: the place is needed for others")
 // return too early. address is the address of the client. If too many feeds wait, the error is an
 // *fsm.Overload.
 func (h *Hub) Await(ctx context.Context, w *watch.Watch, address string, after fsm.Revision) error {
-	st := &Stream{hub: h, watch: w, user: w.User(), wake: make(chan struct{}, 1), opened: shares.Nanos()}
-	place := h.feeds.Take(shares.By(address, st.user), 1, st)
+	st := &Stream{hub: h, watch: w, user: w.User(), who: shares.By(address, w.User()), wake: make(chan struct{}, 1), opened: shares.Nanos()}
+	place := h.feeds.Take(st.who, 1, st)
 	if place == nil {
 		return &fsm.Overload{Limit: h.feeds.Limit()}
 	}
@@ -70,7 +70,7 @@ func (h *Hub) ClaimTicket(ctx context.Context, r *protocol.Request, ticket strin
 // Show returns what the client is told of an event in the log: a JSON object, or nil for nothing.
 // If MustReset holds for the error, the client has to read everything again.
 func (h *Hub) Show(ctx context.Context, w *watch.Watch, v *fsm.View, e *fsm.Event) ([]byte, error) {
-	return show(ctx, h.options.Service, w, v, e)
+	return show(ctx, w, h.options.Service.Change(v, e))
 }
 
 // MustReset reports whether an error of Show means that the client has to read everything again.

@@ -108,6 +108,7 @@ type delivery struct {
 	*watch.Change
 	hub    *Hub
 	view   *fsm.View
+	debts  debts
 	bodies map[frameKey][]byte
 	frames map[frameKey]*frame
 }
@@ -121,15 +122,16 @@ type frameKey struct {
 
 // sendTo sends the change to a set of streams that follow the object.
 func (d *delivery) sendTo(set map[*Stream]struct{}) {
-	for st := range set {
+	d.each(set, func(st *Stream) {
 		if st.review(d); !st.joined || d.Event.Revision <= st.skip {
-			continue
+			return
 		}
 		unshares := st.watch.Unshares(d.Change)
+		st.skip = d.Event.Revision
 		if d.send(st); unshares && st.joined {
 			st.recheck(d.view) // after the event that says that the object left
 		}
-	}
+	})
 }
 
 // send sends the change to a stream if its user may see it.

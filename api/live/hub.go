@@ -224,9 +224,9 @@ func (h *Hub) deliverNew(reached fsm.Revision) error {
 		return err
 	}
 	defer v.Close()
-	for h.base.Err() == nil {
+	for slow := (debts{}); h.base.Err() == nil; {
 		h.mu.Lock()
-		more, err := h.deliverSome(v, reached)
+		more, err := h.deliverSome(v, reached, slow)
 		h.mu.Unlock()
 		if err != nil || !more {
 			return err
@@ -236,7 +236,7 @@ func (h *Hub) deliverNew(reached fsm.Revision) error {
 }
 
 // deliverSome handles a limited number of events. The caller holds the lock.
-func (h *Hub) deliverSome(v *fsm.View, reached fsm.Revision) (more bool, err error) {
+func (h *Hub) deliverSome(v *fsm.View, reached fsm.Revision, slow debts) (more bool, err error) {
 	if h.count == 0 {
 		return false, nil
 	}
@@ -255,7 +255,7 @@ func (h *Hub) deliverSome(v *fsm.View, reached fsm.Revision) (more bool, err err
 			more, to = true, e.Revision-1
 			return false
 		}
-		h.deliverEvent(v, e)
+		h.deliverEvent(v, e, slow)
 		return true
 	})
 	if errors.Is(err, fsm.ErrTrimmed) {
@@ -295,7 +295,7 @@ func (h *Hub) resetAll(v *fsm.View, reason string) {
 }
 
 // deliverEvent sends an event to the streams that it concerns.
-func (h *Hub) deliverEvent(v *fsm.View, e *fsm.Event) {
+func (h *Hub) deliverEvent(v *fsm.View, e *fsm.Event, slow debts) {
 	h.handled = e.Revision
 	if e.Action == fsm.ActionFlush {
 		h.each(func(st *Stream) {
@@ -305,7 +305,8 @@ func (h *Hub) deliverEvent(v *fsm.View, e *fsm.Event) {
 		})
 		return
 	}
-	o := &delivery{Change: h.options.Service.Change(v, e), hub: h, view: v}
+	o := &delivery{Change: h.options.Service.Change(v, e), hub: h, view: v, debts: slow}
+	o.Hurried = true
 	parent, cascade := e.Path.Depth() < watch.RecordDepth, e.Action == fsm.ActionDeleteTree
 	if parent && !cascade {
 		h.reviewMembers(o) // before somebody sees the group that he was removed from
@@ -336,9 +337,7 @@ func (h *Hub) reviewBelow(o *delivery) {
 			}
 		}
 	default: // only the meaning of a search can have changed
-		for st := range h.byScope[e.Path.Child("records")] {
-			st.review(o)
-		}
+		o.each(h.byScope[e.Path.Child("records")], func(st *Stream) { st.review(o) })
 	}
 }
 
@@ -355,11 +354,11 @@ func (h *Hub) reviewMembers(o *delivery) {
 
 // recheck resets the streams that the change upsets, and ends those whose GET is refused now.
 func (d *delivery) recheck(set map[*Stream]struct{}) {
-	for st := range set {
+	d.each(set, func(st *Stream) {
 		if st.review(d); st.joined {
 			st.recheck(d.view)
 		}
-	}
+	})
 }
 
 // eachOfUser calls f for the streams of all users with this name, whatever their authentication

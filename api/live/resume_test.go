@@ -181,7 +181,7 @@ func TestOlderViewOfTheReaderIsNoRestore(t *testing.T) {
 	st, _ := dial(t, h, false)
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if _, err := h.deliverSome(old, old.Revision()); err != nil || h.handled != n.Revision() || st.skip != h.handled {
+	if _, err := h.deliverSome(old, old.Revision(), debts{}); err != nil || h.handled != n.Revision() || st.skip != h.handled {
 		t.Errorf("the reader is back at %d: %v", h.handled, err)
 	}
 }

@@ -27,6 +27,7 @@ type Stream struct {
 	snapshot bool
 	since    EventID // the client knows all changes up to here
 	resumes  bool
+	aside    bool // the next catch-up goes on after skip: see putAside
 	conn     net.Conn
 	who      shares.Who
 	opened   int64         // in nanoseconds since 1970
@@ -151,7 +152,7 @@ func (st *Stream) join(at fsm.Revision) (again bool, err error) {
 		return false, err
 	}
 	missed, err := st.missed(v, at, h.handled)
-	if _, over := resetReason(err); over {
+	if _, over := resetReason(err); over || errors.Is(err, watch.ErrHurried) {
 		return true, nil
 	}
 	if err != nil {
@@ -185,18 +186,24 @@ func (st *Stream) listen() {
 // isList reports whether the stream is one of several in a Mux.
 func (st *Stream) isList() bool { return st.number != 0 }
 
-// missed returns what the stream shows of the events after from, up to to.
+// missed returns what the stream shows of the events after from, up to to. The caller holds the
+// hub's lock, so the error is watch.ErrHurried if that takes long.
 func (st *Stream) missed(v *fsm.View, from, to fsm.Revision) (frames []*frame, err error) {
 	if from >= to {
 		return nil, nil
 	}
 	var failed error
+	begun := time.Now()
 	err = v.Events(from, func(e *fsm.Event) bool {
 		if e.Revision > to {
 			return false
 		}
+		if time.Since(begun) > maxDebt {
+			failed = watch.ErrHurried
+			return false
+		}
 		var b []byte
-		if b, failed = st.eventFor(v, e); failed == nil && b != nil {
+		if b, failed = st.eventFor(v, e, true); failed == nil && b != nil {
 			frames = append(frames, &frame{b: b})
 		}
 		return failed == nil
@@ -315,7 +322,9 @@ func (st *Stream) review(d *delivery) {
 		return
 	}
 	reason, err := upsets(st.hub.base, st.watch, d.Change)
-	if err != nil {
+	if errors.Is(err, watch.ErrHurried) {
+		st.putAside(d)
+	} else if err != nil {
 		st.fail(err)
 	}
 	if reason == "" {

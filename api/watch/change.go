@@ -18,7 +18,10 @@ import (
 
 // Change is one change in the log. It reads objects once, for all watches. It is for one goroutine.
 type Change struct {
-	Event   *fsm.Event
+	Event *fsm.Event
+	// Hurried says that others wait. Regrants then returns ErrHurried instead of searching.
+	Hurried bool
+
 	view    *fsm.View
 	planner *plan.Planner
 
@@ -158,7 +161,7 @@ func (w *Watch) Judge(ctx context.Context, c *Change) (Verdict, error) {
 		}
 	}
 	if w.query != nil && w.request.Query != "" {
-		if before, after, err = w.matches(c, before, after); err != nil {
+		if before, after, err = w.matches(ctx, c, before, after); err != nil {
 			return Ignore, err
 		}
 	}
@@ -255,22 +258,26 @@ func (w *Watch) couldRead(ctx context.Context, c *Change, acl fsm.ACL, now bool)
 	return w.reads(ctx, w.past(c.view, c.Event.Revision).with(c.Event.Path, acl), c.Event.Path)
 }
 
-// matches reports whether the object matches the query before and after the change.
-func (w *Watch) matches(c *Change, before, after bool) (was, is bool, err error) {
+// matches reports whether the object may match the query before and after the change.
+func (w *Watch) matches(ctx context.Context, c *Change, before, after bool) (was, is bool, err error) {
 	if after {
-		if _, err := c.New(); err != nil {
-			return false, false, err
+		if _, err = c.New(); err == nil {
+			is, err = w.mayMatch(ctx, c, &c.new, c.Event.NewACL)
 		}
-		is = c.new.matches(w.query)
 	}
-	if before && !is {
-		o, err := c.Old()
-		if err != nil {
-			return false, false, err
+	if err == nil && before && !is {
+		if _, err = c.Old(); err == nil {
+			was, err = w.mayMatch(ctx, c, &c.old, c.Event.OldACL)
 		}
-		was = o == nil || c.old.matches(w.query) // if it is not known, once too often is better
 	}
-	return was, is, nil
+	return was, is, err
+}
+
+// mayMatch reports whether a version matches the query, or is not known. One that the user could not
+// read is not looked at: with a filter, any answer that depends on it would tell him its content.
+func (w *Watch) mayMatch(ctx context.Context, c *Change, version *once, acl fsm.ACL) (bool, error) {
+	could, err := w.couldRead(ctx, c, acl, true)
+	return !could || version.object == nil || version.matches(w.query), err
 }
 
 // Unshares reports whether the change takes away an object of the list that was shared with the user.

@@ -18,6 +18,9 @@ const (
 
 var errFar = errors.New("watch: the search takes too long")
 
+// ErrHurried is returned for a Change that is Hurried, if the answer needs a search.
+var ErrHurried = errors.New("watch: there is no time for a search")
+
 // notes are what a watch has found out about the log of one state, so that it reads it only once.
 type notes struct {
 	view  fsm.Revision // of that state
@@ -64,25 +67,29 @@ func (s *notes) deletedAfter(v *fsm.View, group fsm.Path, at fsm.Revision) (bool
 	return len(s.deleted) > maxNoted || max(s.deleted[group], s.deleted[group.Parent()]) > at, nil
 }
 
-func (s *notes) spend(cost int) error {
-	if s.spent += cost; s.spent > maxSearch {
-		return errFar
-	}
-	return nil
-}
-
 // move is a change of the user's groups. It searches the objects that named these groups then.
 type move struct {
 	*Change
 	w       *Watch
 	notes   *notes
 	in, out past // the state before the change, with the user in these groups, and not
+	spent   int
+}
+
+func (m *move) spend(cost int) error {
+	if m.spent += cost; m.Hurried && m.spent >= objectCost {
+		return ErrHurried
+	}
+	if m.notes.spent += cost; m.notes.spent > maxSearch {
+		return errFar
+	}
+	return nil
 }
 
 // opens reports whether the groups let the user read an object with these permissions, or what is
 // below it.
 func (m *move) opens(ctx context.Context, p fsm.Path, acl fsm.ACL) (bool, error) {
-	if err := m.notes.spend(objectCost); err != nil {
+	if err := m.spend(objectCost); err != nil {
 		return false, err
 	}
 	return m.w.readsMore(ctx, m.in.with(p, acl), m.out.with(p, acl), m.w.tree(p))
@@ -95,7 +102,7 @@ func (m *move) inState(ctx context.Context) (found bool, err error) {
 	}
 	var failed error
 	err = m.view.ListsNamingGroups(m.Event.Path, func(list fsm.Path) bool {
-		if failed = m.notes.spend(listCost); failed != nil || !list.Under(m.w.scope) {
+		if failed = m.spend(listCost); failed != nil || !list.Under(m.w.scope) {
 			return failed == nil
 		}
 		var all bool
@@ -114,7 +121,7 @@ func (m *move) inList(ctx context.Context, list fsm.Path) (found bool, err error
 		if o, failed = m.view.Get(p); failed == nil && o.Revision < m.Event.Revision {
 			found, failed = m.opens(ctx, p, o.ACL)
 		} else if failed == nil {
-			failed = m.notes.spend(listCost)
+			failed = m.spend(listCost)
 		}
 		return failed == nil && !found
 	})
@@ -136,7 +143,7 @@ func (m *move) inLog(ctx context.Context) (found bool, err error) {
 	moved := func(group fsm.Path) bool { return within(group, root) }
 	var failed error
 	err = m.view.Events(at-1, func(e *fsm.Event) bool {
-		if failed = s.spend(1); failed != nil || !m.w.Covers(e.Path) {
+		if failed = m.spend(1); failed != nil || !m.w.Covers(e.Path) {
 			return failed == nil
 		}
 		cascade, names := e.Action == fsm.ActionDeleteTree && !m.w.list, false

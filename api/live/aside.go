@@ -1,0 +1,49 @@
+package live
+
+import (
+	"time"
+
+	"quinto/internal/shares"
+)
+
+// The reader holds up all streams of the node while it decides for one, and a user can make that
+// slow for his own. So each client has a debt within one pass of the reader: the time beyond
+// decisionTime for each decision. With too much of it, his streams are put aside.
+const (
+	decisionTime = 100 * time.Microsecond
+	maxDebt      = 20 * time.Millisecond
+	maxLoan      = maxDebt / 10 // for one decision, which may only have waited for a processor
+)
+
+// debts has the clients of one pass whose decisions were slow.
+type debts map[shares.Who]time.Duration
+
+// each decides for a set of streams, or puts them aside.
+func (d *delivery) each(set map[*Stream]struct{}, decide func(*Stream)) {
+	for st := range set {
+		debt := d.debts[st.who]
+		if debt > maxDebt {
+			st.putAside(d)
+			continue
+		}
+		begun := time.Now()
+		decide(st)
+		if loan := min(time.Since(begun)-decisionTime, maxLoan); loan > 0 || debt > 0 {
+			d.debts[st.who] = max(debt+loan, 0)
+		}
+	}
+}
+
+// putAside lets a stream go on from this change by itself, in turn with the others that catch up,
+// until it joins again. Its client notices only the delay. The caller holds the hub's lock.
+func (st *Stream) putAside(d *delivery) {
+	st.skip = max(st.skip, d.Event.Revision-1)
+	if st.wake != nil {
+		st.skip = d.view.Revision() // it reads the log anyway
+		st.wakeFeed()
+		return
+	}
+	st.unregister()
+	st.aside = true
+	st.hub.wg.Go(func() { st.catchUp(nil, "") })
+}

@@ -1,0 +1,101 @@
+package live
+
+import (
+	"fmt"
+	"net"
+	"strings"
+	"testing"
+
+	"quinto/fsm"
+	"quinto/internal/shares"
+)
+
+// Whether a filter matches a version that bob could not read must make no difference to him.
+func TestFilterTellsNothingOfThePast(t *testing.T) {
+	type ops = []fsm.Op
+	secret := func(data string, permissions ...string) fsm.Op {
+		op := shared(list+"/boss", permissions...)
+		op.Data = []byte(data)
+		return op
+	}
+	const salary = `{"salary":73210}`
+	share, mine := shared(collection, "read "+bob), put(list+"/mine", `{"salary":1}`)
+	for name, c := range map[string]struct{ before, away ops }{
+		"it is deleted, then all is shared": {ops{secret(salary)}, ops{remove(list + "/boss"), share}},
+		"it is changed, then all is shared": {ops{secret(salary)}, ops{secret(`{}`), share}},
+		"it comes and goes":                 {nil, ops{secret(salary), secret(`{}`), share}},
+		"its group is made again": {ops{secret(salary, "read "+guests)},
+			ops{secret(`{"salary":73210,"n":1}`, "read "+guests), remove(guests), group(guests), group("/buckets/x/groups/own", bob)}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := sharedNode(t)
+			h := n.serve(t)
+			n.write(append(c.before, put(list+"/other", "{}"))...)
+			id := newest(t, h)
+			mine.ACL = shared(list, "read "+bob).ACL
+			for _, op := range append(ops{c.away[0], mine}, c.away[1:]...) {
+				n.write(op)
+			}
+			told := func(guess string) (words string) {
+				words, _ = caughtUp(t, asBob(t, h, list+"?in_salary=1,"+guess, id))
+				return words
+			}
+			if right, wrong := told("73210"), told("5"); right != wrong {
+				t.Errorf("%s for the right guess, and %s for a wrong one", right, wrong)
+			}
+		})
+	}
+}
+
+// A stream that is slow to decide leaves the reader, and its client misses nothing.
+func TestSlowDecisionsHoldUpNobodyElse(t *testing.T) {
+	var groups []string
+	for i := range 1000 {
+		groups = append(groups, fmt.Sprint("read /buckets/x/groups/n", i))
+	}
+	for name, c := range map[string]struct {
+		streams int
+		change  fsm.Op
+	}{
+		"a search":         {1, group(guests, bob)},
+		"many permissions": {200, shared(collection, groups...)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := sharedNode(t)
+			n.write(shared(list+"/theirs", "read "+guests, "read "+bob))
+			h := n.serve(t)
+			var conns []net.Conn
+			for range c.streams {
+				conns = append(conns, asBob(t, h, list, ""))
+				caughtUp(t, conns[len(conns)-1])
+			}
+			joined(t, h, c.streams)
+			var leave []func() // with all turns taken, the streams stay aside
+			for range maxCatchUps {
+				turn, _ := h.catchUps.Enter(t.Context(), shares.By("", carol))
+				leave = append(leave, turn.Leave)
+			}
+			n.write(shared(list+"/a", "read "+bob), c.change, shared(list+"/b", "read "+bob))
+			eventually(t, "no stream is put aside", func() bool {
+				h.mu.Lock()
+				defer h.mu.Unlock()
+				return h.count < c.streams
+			})
+			for _, f := range leave {
+				f()
+			}
+			n.write(shared(list+"/c", "read "+bob))
+			for _, conn := range conns {
+				var seen []string
+				scan(t, conn, func(e *got) bool {
+					seen = append(seen, e.name+":"+e.data.Data.ID)
+					return e.data.Data.ID != "c"
+				})
+				if got := strings.Join(seen, " "); got != "change:a change:b change:c" {
+					t.Fatal(got)
+				}
+			}
+			joined(t, h, c.streams)
+		})
+	}
+}
