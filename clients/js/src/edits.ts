@@ -1,5 +1,5 @@
 // What an edit is, what it does to a record, and which edits depend on each other.
-import { type Fields, isObject, member } from "./values.js";
+import { type Fields, isObject, member, type same } from "./values.js";
 
 /** What the application has asked for. */
 export interface Intent {
@@ -56,10 +56,14 @@ export const isFileEdit = ({ kind }: Intent) => kind === "attach" || kind === "d
 export const shapeOf = (patch: Fields) =>
   JSON.stringify(patch, (_, value) => (isObject(value) ? value : 0));
 
-/** Whether two patches change the same field, or one changes a field inside the other's. */
-const overlap = (a: unknown, b: unknown): boolean =>
-  b !== undefined &&
-  (!isObject(a) || !isObject(b) || Object.keys(a).some((name) => overlap(a[name], member(b, name))));
+/**
+ * Whether two patches change the same field, or one changes a field inside the other's. Values
+ * that `agree` do not count.
+ */
+export const overlap = (a: unknown, b: unknown, agree?: typeof same): boolean =>
+  isObject(a) && isObject(b)
+    ? Object.keys(a).some((name) => overlap(a[name], member(b, name), agree))
+    : b !== undefined && !agree?.(a, b);
 
 /** Returns one patch that does to `target` what two do. */
 function compose(first: unknown, second: unknown, target: unknown): any {
@@ -111,9 +115,10 @@ export function join(refused: Edit[], edit: Edit, row?: Fields): Sum | undefined
     return { replaces: [], edit: { ...edit, error: [HELD, { errno: 122, message }] } };
   }
   if (whole) {
-    const { kind, expects, restores = edit.restores } = whole;
-    const data = apply(whole.data, edit);
-    return { replaces: [whole], edit: { ...edit, kind, data, expects, restores, retried: true } };
+    // It keeps its place, before the edits that wait for it.
+    const { key, kind, expects, restores = edit.restores } = whole;
+    const fields = { key, kind, expects, restores, data: apply(whole.data, edit), retried: true };
+    return { replaces: [whole], edit: { ...edit, ...fields } };
   }
   if (isFileEdit(edit)) return sum(refused.filter(isFileEdit), edit);
   if (edit.kind === "create") return;

@@ -217,7 +217,7 @@ export class Follower {
     const large = subscription.inbox.some(({ event }) => event === "snapshot");
     const pause = large ? FULL_PAUSE : backoff(Infinity);
     this.#giveUp(subscription, ["storage-full", status, { message }], pause);
-    const abandon = this.#tab.store.write((tx) => {
+    const abandon = this.#tab.store.insist((tx) => {
       if (sessionOf(tx.head) !== sessionOf(this.#head)) return;
       const replica = new Replica(tx, subscription.uri);
       replica.abandon(subscription.filter.query);

@@ -29,10 +29,12 @@ export const temporary = ({ status, body }: Pick<Answer, "status" | "body">) =>
 export const isError = ({ body }: Answer) => typeof body?.errno === "number";
 
 /** Returns the error of an answer. For a transaction it is that of the part that failed. */
-export function refusalOf({ status, body }: Answer) {
+export function refusalOf({ status, body, headers }: Answer) {
   const parts: Answer[] = Array.isArray(body?.responses) ? body.responses : [];
-  const part = parts.findIndex((answer) => answer.status >= 400 && answer.status !== 424);
-  if (part < 0) return new Refused(status, body);
+  // A gateway can hide the header, and a gatekeeper can refuse with 424 itself.
+  const first = parts.findIndex((answer) => answer.status === status);
+  const part = Number(headers.get("Quinto-Failed-Request") ?? first);
+  if (!parts[part]) return new Refused(status, body);
   return Object.assign(new Refused(parts[part].status, parts[part].body), { part });
 }
 

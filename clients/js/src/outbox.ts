@@ -4,7 +4,7 @@ import { SEALED_FILE } from "./attachments.js";
 import { bearer } from "./credentials.js";
 import { type Edit, isFileEdit } from "./edits.js";
 import { aliased, type Answer, type HeaderFields, isError, refusalOf, temporary } from "./http.js";
-import { pack, type Step } from "./packing.js";
+import { pack, refuse, type Step } from "./packing.js";
 import { batchesOf, editsOf, fileOf, markTried, nextTurn, type Outcome } from "./queue.js";
 import { recordOf, settle, type Turn, unchanged } from "./queue.js";
 import { Refused } from "./refused.js";
@@ -21,10 +21,10 @@ const FRESH = 20_000;
 /** For how many ms it is believed that a list is not encrypted. The server checks it, too. */
 const BELIEVE_PLAIN = 60_000;
 /**
- * A batch is given up after this many tries in which other requests got through. An answer, such as
- * a firewall's 403, counts three times as much as none.
+ * How much suspicion it takes to give up an edit, and to send the edits of a batch one by one. Only
+ * tries count in which other requests got through.
  */
-const SUSPICION = 9;
+const SUSPICION = { edit: 27, batch: 9 };
 /** The longest pause that a `Retry-After` can ask for, in ms. */
 const MAX_PAUSE = 60_000;
 
@@ -35,6 +35,10 @@ class Later {
 
 const mustWait = (answer: Pick<Answer, "status" | "body">) =>
   temporary(answer) || answer.status === 429 || answer.status === 401;
+
+/** A firewall's 403 is clear after a few tries. quinto's own 503 may well pass. */
+const suspicionOf = (answer: Answer) =>
+  !mustWait(answer) ? 9 : answer.status === 503 && isError(answer) ? 1 : 3;
 
 const revisionOf = ({ headers }: Answer) => ({
   revision: Number(headers.get("Quinto-Revision")),
@@ -99,7 +103,7 @@ export class Outbox {
 
   /** Writes, unless the user or the batch has changed since the turn was read. */
   #store({ head, group, batch }: Turn, step: Step) {
-    return this.#tab.store.write((tx) => {
+    return this.#tab.store.insist((tx) => {
       if (tx.head.id !== head.id || tx.head.user?.id !== head.user?.id) return;
       const batches = tx.table<Batch>(batchesOf(head));
       if (batches.get(group)?.key !== batch?.key) return;
@@ -136,7 +140,12 @@ export class Outbox {
     const facts = { ...keys, since: this.#newest?.[0], isEncrypted: encrypted.has.bind(encrypted) };
     const step = await pack(turn, facts);
     const read = due.flatMap(({ edit, refused }) => [edit, ...refused]);
-    const key = await this.#store(turn, (tx) => unchanged(tx, read) && step(tx));
+    const store = (step: Step) => this.#store(turn, (tx) => unchanged(tx, read) && step(tx));
+    const key = await store(step).catch((error) => {
+      if (error.status !== 507) throw error;
+      if (due[1]) return void this.#shrink(due.at(-1)!.edit, 1);
+      return store(refuse(due[0].edit, error));
+    });
     if (!due[0].edit.since) this.#untried = key;
     this.step();
   }
@@ -186,43 +195,58 @@ export class Outbox {
     }
     const again = batch.key !== this.#untried;
     this.#untried = undefined;
-    const whole = await this.#post(head, batch, edits[0], again);
+    const whole = await this.#post(head, batch, edits, again);
     const parts: Answer[] | undefined = whole.body?.responses;
     const succeeded = whole.status === 204 || (whole.status < 300 && whole.body?.location);
     const single = isFileEdit(edits[0]) && (succeeded || isError(whole));
-    if (whole.status === 500 || !(parts?.length === edits.length || single || isError(whole))) {
-      return this.#suspect(turn, edits, whole);
-    }
+    const genuine = parts?.length === edits.length || single || isError(whole);
+    if (!genuine || [500, 503].includes(whole.status)) return this.#suspect(turn, edits, whole);
     // If the session still works, a 401 is a gatekeeper's refusal.
     if (single && whole.body?.errno === 104) await this.#arrived(head, batch);
     else if (!parts && mustWait(whole)) throw new Later(whole);
     if (!parts && !single) return this.#refuseAll(turn, edits, whole);
+    return this.#settle(turn, edits, whole, again, keys);
+  }
 
-    const failed = whole.headers.get("Quinto-Failed-Request");
+  /** Stores what the answer to a batch means. `again` says that it was not the first try. */
+  async #settle(turn: Turn, edits: Edit[], whole: Answer, again: boolean, keys?: Cipher) {
+    const [head, batch] = [turn.head, turn.batch!];
+    const parts: Answer[] | undefined = whole.body?.responses;
+    const aborted = batch.transaction && whole.status >= 400;
+    const failed = refusalOf(whole).part!;
     const get = (edit: Edit) => this.#get(head, edit);
     const records = edits.map(recordOf);
-    const undone = !!failed && records.indexOf(records[+failed]) < +failed;
+    const undone = aborted && records.indexOf(records[failed]) < failed;
     const context: Context = { ...revisionOf(whole), undone, keys, get };
     const answers = parts?.map((part) => ({ ...part, headers: new Headers(part.headers) }));
     const outcomes: Outcome[] = [];
     for (const [i, answer] of (answers ?? [whole]).entries()) {
-      if (failed && +failed !== i) continue; // it was not done, and goes again
+      if (aborted && failed !== i) continue; // it was not done, and goes again
       outcomes.push(await judge(edits[i], batch.parts[i], answer, context));
     }
-    await this.#store(turn, (tx) => {
-      // That this try has done nothing does not mean that an earlier one has not.
-      if (failed && again) markTried(tx, edits, batch);
-      settle(tx, outcomes);
-    });
-    this.#failures = 0;
+    const store = (outcomes: Outcome[]) =>
+      this.#store(turn, (tx) => {
+        // That this try has done nothing does not mean that an earlier one has not.
+        if (aborted && again) markTried(tx, edits, batch);
+        settle(tx, outcomes);
+      });
+    // Without room for the records, the queue must still go on. A stream brings them later.
+    await store(outcomes).catch(() => store(outcomes.map((o) => ({ ...o, version: undefined }))));
+    if (outcomes.some(({ done, error }) => done || error)) this.#failures = 0;
+    else if (this.#failures++) throw new Later(); // others keep writing first
   }
 
   /** Sends a batch once. A file travels alone, and not as a batch. */
-  async #post(head: Head, { key, parts, transaction, since }: Batch, first: Edit, again: boolean) {
+  async #post(head: Head, batch: Batch, edits: Edit[], again: boolean) {
+    const { key, parts, transaction, since } = batch;
+    const [first] = edits;
     const fields: HeaderFields = { "Idempotency-Key": key };
     if (again && since) fields["Quinto-Sync"] = `retry=${since}`;
     if (!isFileEdit(first)) {
-      const requests = parts.map(({ request }) => request);
+      const requests = parts.map(({ request }, i) => {
+        const { data } = edits[i];
+        return { ...request, body: request.body ?? (data && { data }) };
+      });
       return this.#ask(head, "POST", "/batch", { requests, transaction }, fields);
     }
     const { method, path, headers, body } = parts[0].request;
@@ -257,15 +281,18 @@ export class Outbox {
   }
 
   /**
-   * Deals with an answer that is not quinto's. A dead network or a hotel's page says nothing about
-   * the edits. But if other requests get through each time, a firewall dislikes their content.
+   * Deals with a try that has decided nothing. A dead network or a hotel's page says nothing about
+   * the edits. But if other requests get through each time, a firewall or a gatekeeper cannot cope
+   * with their content, and they must not hold up the queue forever.
    */
   async #suspect(turn: Turn, edits: Edit[], answer: Answer) {
     const { key } = turn.batch!;
+    // By chance twice, or a balancer that takes turns could give each try to its dead node.
+    if (Math.random() < 0.5) await this.#arrived(turn.head, turn.batch!);
     const arrived = await this.#arrived(turn.head, turn.batch!);
     const before = this.#suspicion[0] === key ? this.#suspicion[1] : 0;
-    this.#suspicion = [key, before + (mustWait(answer) ? 1 : 3)];
-    if (this.#suspicion[1] < SUSPICION) throw new Later(answer);
+    this.#suspicion = [key, before + suspicionOf(answer)];
+    if (this.#suspicion[1] < SUSPICION[edits[1] && !arrived ? "batch" : "edit"]) throw new Later(answer);
     this.#failures = 0;
     if (!arrived) return this.#refuseAll(turn, edits, answer, 1);
     const body = { errno: 122, message: "The edit has arrived, but its answer does not" };

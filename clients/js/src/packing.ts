@@ -30,7 +30,7 @@ export interface Facts extends Pick<Batch, "since" | "sealedWith"> {
 export const needsKeys = () => invalid("The list is encrypted, and needs its keys");
 
 /** Returns the step that refuses an edit. */
-function refuse(edit: Edit, { status = 400, errno, message }: Partial<Refused>): Step {
+export function refuse(edit: Edit, { status = 400, errno, message }: Partial<Refused>): Step {
   const error: Edit["error"] = [status, { errno, message }];
   return (tx) => tx.table<Edit>(editsOf(tx.head)).set(edit.key, { ...edit, error });
 }
@@ -47,7 +47,9 @@ async function joining({ edit, entry, refused }: Due, keys?: Cipher): Promise<St
   const data = sum.edit?.data && (await seal(edit, sum.edit.data, keys));
   return (tx) => {
     for (const other of sum.replaces) drop(tx, other);
-    tx.table<Edit>(editsOf(tx.head)).set(edit.key, sum.edit && { ...sum.edit, data });
+    const edits = tx.table<Edit>(editsOf(tx.head));
+    edits.set(edit.key, undefined);
+    if (sum.edit) edits.set(sum.edit.key, { ...sum.edit, data });
   };
 }
 
@@ -79,7 +81,7 @@ export async function pack({ head, group, due }: Turn, facts: Facts): Promise<St
         if (error) throw error;
         const opened = { ...next, edit: await openEdit(edit, keys) };
         const [part, data] = await partOf(opened, head, keys, before);
-        const size = new TextEncoder().encode(JSON.stringify(part)).length;
+        const size = new TextEncoder().encode(JSON.stringify(part.request.body ?? edit)).length;
         if (size > EDIT_BYTES) throw new Refused(413, { message: "The record is too large" });
         if ((bytes += size) > BATCH_BYTES && parts[0]) break;
         parts.push(part);

@@ -19,7 +19,7 @@ export class Refused extends Error {
 
   /** `body` is an error as the server sends it. */
   constructor(status: number, body?: { message?: string; errno?: number; details?: unknown }) {
-    super(body?.message ?? `Status ${status}`);
+    super(body?.message ?? (status ? `The request was refused (status ${status}).` : "No answer"));
     Object.assign(this, { status, errno: body?.errno ?? 0, details: body?.details });
   }
 }

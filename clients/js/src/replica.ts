@@ -142,7 +142,8 @@ export class Replica {
     for (const [id, { row, revision, lost: earlier }] of this.#rows.all()) {
       if (revision <= last) continue;
       const later = earlier ? [...earlier.later, { kind: "update" as const, data: row }] : [];
-      const lost = row ? { row: earlier?.row ?? row, later, at: Date.now() } : earlier;
+      const at = Math.max(Date.now(), row?.last_modified); // the device's clock may be years behind
+      const lost = row ? { row: earlier?.row ?? row, later, at } : earlier;
       this.change(id, { revision: 0, own: undefined, lost });
     }
   }

@@ -1,5 +1,5 @@
 // How edits become requests, and what the answers mean for them.
-import { apply, type Edit, isFileEdit, merge } from "./edits.js";
+import { apply, type Edit, isFileEdit, merge, overlap } from "./edits.js";
 import { aliased, type Answer, type HeaderFields } from "./http.js";
 import { type Due, type Outcome, recordOf } from "./queue.js";
 import { open, openEdit, seal } from "./sealing.js";
@@ -11,6 +11,7 @@ import { type Fields, same } from "./values.js";
 export interface Part {
   /** The key of the edit. */
   key: string;
+  /** Without a `body`, that is the `data` of the edit, which a full device cannot store twice. */
   request: { method: string; path: string; headers: HeaderFields; body?: { data: Fields } };
   /**
    * It was computed from the version with this `last_modified` (0: from none), and is computed
@@ -43,12 +44,19 @@ function conditionOf({ edit: { expects }, entry }: Due) {
   return from! <= expects && expects <= to! ? to : expects;
 }
 
-/** Returns the fields with which a lost version is put back over the server's present one. */
-function restored({ data, restores }: Edit, row?: Fields, present?: Fields) {
-  const fields = row && row.last_modified > restores! ? merge(present, data) : data!;
+/**
+ * Returns the fields with which a lost version is put back, and whether they overwrite a value that
+ * somebody else may have written since the restore.
+ */
+function restored({ edit, entry }: Due, row?: Fields, present?: Fields) {
+  const { data, restores } = edit;
+  const [from, to] = entry?.own ?? [];
+  const newer = (row && to === row.last_modified ? from : row?.last_modified) > restores!;
   // A file that the backup lacks cannot come back, and one that the server has stays.
-  const hasFile = fields.attachment?.location || row?.attachment;
-  return hasFile ? { ...fields, attachment: present?.attachment } : fields;
+  const hasFile = data!.attachment?.location || row?.attachment;
+  const lost = hasFile ? { ...data, attachment: present?.attachment } : data!;
+  const clashes = newer && overlap({ ...lost, schema: present!.schema }, present, same);
+  return { data: newer ? merge(present, lost) : lost, clashes };
 }
 
 /**
@@ -69,9 +77,12 @@ export async function partOf(due: Due, head: Head, keys?: Cipher, before?: Field
     const row = entry?.revision ? entry.row : undefined;
     const present = row && (await open(edit, row, keys));
     const version: number = row?.last_modified ?? 0;
-    data = edit.restores ? restored(edit, row, present) : apply(present ?? {}, edit);
+    const back = edit.restores ? restored(due, row, present) : undefined;
+    data = back?.data ?? apply(present ?? {}, edit);
     if (keys && row) method = kind === "attach" ? method : "PATCH"; // PUT would drop the file
-    if (condition === undefined || condition > version) {
+    if (condition === undefined && back?.clashes) {
+      condition = NEVER;
+    } else if (condition === undefined || condition > version) {
       from = version;
       condition = version && !condition ? version : row || !edit.restores ? NEVER : undefined;
     }
@@ -82,8 +93,8 @@ export async function partOf(due: Due, head: Head, keys?: Cipher, before?: Field
   else if (isFileEdit(edit)) headers["If-Match"] = "*";
   if (method === "PATCH" && !keys) headers["Content-Type"] = "application/merge-patch+json";
   const path = aliased(recordOf(edit), head) + (isFileEdit(edit) ? "/attachment" : "");
-  const body = data && (keys || kind !== "attach") && { data: await seal(edit, data, keys) };
-  const part: Part = { key, request: { method, path, headers, body: body || undefined }, from };
+  const body = data && (keys || edit.restores) ? { data: await seal(edit, data, keys) } : undefined;
+  const part: Part = { key, request: { method, path, headers, body }, from };
   return [part, data] as const;
 }
 
@@ -142,5 +153,5 @@ export async function judge(edit: Edit, part: Part, answer: Answer, c: Context):
   // No stream tells of a record that it does not choose, and the edit would bring it into a filter.
   const gone = { edit, version: c.undone ? undefined : version };
   const missing = { errno: 110, message: "The record does not exist" };
-  return { ...gone, error: [404, status === 404 ? body : missing] };
+  return { ...gone, error: [404, status === 404 ? { ...missing, ...body } : missing] };
 }

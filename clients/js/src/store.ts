@@ -95,6 +95,8 @@ export class Transaction {
   head: Head;
   tables = new Map<string, Table<any>>();
   raw: Changes = { remove: [], put: [] };
+  /** It empties the journal, instead of adding to it. */
+  unlogged?: boolean;
   /** Is called with the clock of the commit, before anybody hears of it. */
   committed?: (clock: number) => void;
   #before: Snapshot;
@@ -117,8 +119,9 @@ export class Transaction {
 
   /** Deletes all whose name begins with `name/`. */
   erase(name: string) {
-    this.raw.remove.push(below(name), below("journal"));
-    Object.assign(this.head, { id: randomHex(8), journal: [] });
+    this.raw.remove.push(below(name));
+    this.head.id = randomHex(8);
+    this.unlogged = true;
   }
 }
 
@@ -150,6 +153,16 @@ export class Store {
   /** Stores all that `work` does, or nothing if it throws. Rejects with 507 if there is no room. */
   write = <T>(work: (tx: Transaction) => T) =>
     this.#loading(() => this.#inTurn(() => this.#locked(() => this.#commit(work))));
+
+  /**
+   * The same, for a write that leads to free room. If it does not fit, it takes the room of the
+   * journal, which other writes cannot. Other tabs then read their tables again.
+   */
+  insist = <T>(work: (tx: Transaction) => T) =>
+    this.write(work).catch((error) => {
+      if (error.status !== 507) throw error;
+      return this.write((tx) => ((tx.unlogged = true), work(tx)));
+    });
 
   /** Frees the tables that have not been used for `ms`, except those that are `needed`. */
   evict(ms: number, needed: string[]) {
@@ -269,14 +282,15 @@ export class Store {
 /** Adds an entry of the journal and the next head to `tx.raw`. */
 function advance(tx: Transaction, entry: string) {
   const { head } = tx;
-  const journal = [...head.journal, entry.length];
+  const journal = tx.unlogged ? [] : [...head.journal, entry.length];
   const total = () => journal.reduce((sum, size) => sum + size);
   while (journal.length > JOURNAL_ENTRIES || (journal[1] && total() > JOURNAL_CHARACTERS)) {
     tx.put(`journal/${sortable(head.clock + 2 - journal.length)}`);
     journal.shift();
   }
   Object.assign(head, { id: head.id ?? randomHex(8), clock: head.clock + 1, journal });
-  tx.put(`journal/${sortable(head.clock)}`, entry);
+  if (tx.unlogged) tx.raw.remove.push(below("journal"));
+  else tx.put(`journal/${sortable(head.clock)}`, entry);
   tx.put("head", JSON.stringify(head));
 }
 

@@ -289,12 +289,12 @@ export class Tab implements Member {
 
   async #chores() {
     const inUse = this.head.token || this.#followers[0];
-    if (!inUse || !this.#peers.leads || Date.now() < this.#nextChores) return;
-    this.#nextChores = Date.now() + 5000; // in case no node answers
+    if (!inUse || !this.#peers.leads || performance.now() < this.#nextChores) return;
+    this.#nextChores = performance.now() + 5000; // in case no node answers
     const nodes = (await this.http.send("GET", "/__nodes__")).body?.data;
     if (!Array.isArray(nodes)) return;
-    this.#nextChores = Date.now() + RENEW_EVERY;
-    if (Date.now() - this.head.renewed! > RENEW_EVERY) this.renew();
+    this.#nextChores = performance.now() + RENEW_EVERY;
+    if (Math.abs(Date.now() - this.head.renewed!) > RENEW_EVERY) this.renew();
     this.store.write(({ head }) => (head.nodes = nodes)).catch(ignore);
   }
 }

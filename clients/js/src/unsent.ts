@@ -24,7 +24,7 @@ export async function unsentOf(tab: Tab, head: Head, edit: Edit, keys?: Cipher) 
   /** If the user has edited the record since, the decision is out of date. */
   async function decide(decision: (tx: Transaction) => void) {
     await tab.editor.flush();
-    await tab.store.write((tx) => {
+    await tab.store.insist((tx) => {
       checkUser(head, tx.head);
       if (unchanged(tx, [edit])) decision(tx);
     });

@@ -136,3 +136,19 @@ test("the records of a collection that the backup lacks are offered, too", async
   phone.online();
   await offers(list, { a: { n: 1 } });
 });
+
+test("putting back never overwrites what somebody else has written since the restore", async () => {
+  const { tasks, phone, list } = await lose({ a: { title: "old", n: 1 } }, (list) =>
+    list.update("a", { n: 2 }),
+  );
+  await tasks.patch("a", { title: "new" });
+  phone.online();
+  await offers(list, { a: { title: "old", n: 2 } });
+  await putBack(list);
+  assert.deepEqual(await tasks.stored(), { a: { title: "new", n: 1 } });
+  assert.equal(list.unsent[0].error.details.existing.title, "new");
+  await list.unsent[0].discard("title");
+  await settled(list);
+  await list.unsent[0].retry();
+  await becomes(tasks.stored, { a: { title: "new", n: 2 } });
+});

@@ -176,3 +176,18 @@ test("tabs whose storage hangs or fails say so, although nothing else happens", 
   resolve();
   for (const list of lists.slice(0, 2)) await settled(list);
 });
+
+for (const size of [200, 20_000]) {
+  test(`a device that edits of ${size} bytes have filled can still send them`, async () => {
+    const storage = Object.assign(new Faulty(), { room: size * 200 });
+    const { tasks, phone, list } = await usual(alice, {}, { storage });
+    phone.offline();
+    let made = 0;
+    await assert.rejects(async () => {
+      for (; made < 200; made++) await list.create({ text: "x".repeat(size) });
+    }, { status: 507 });
+    phone.online();
+    await becomes(() => [list.pending, list.unsent], [0, []]);
+    assert.equal(Object.keys(await tasks.stored()).length, made);
+  });
+}

@@ -15,7 +15,7 @@ import { checkNames, mangled } from "./mangle.mjs";
 
 /** The entries of the package, and how many bytes each may have after gzip. */
 const budgets = {
-  index: 23_500,
+  index: 24_500,
   react: 1024,
   kinto: 1536,
   files: 1536,
