@@ -11,11 +11,10 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { gzipSync } from "node:zlib";
-import { checkNames, mangled } from "./mangle.mjs";
 
 /** The entries of the package, and how many bytes each may have after gzip. */
 const budgets = {
-  index: 24_500,
+  index: 25_600,
   react: 1024,
   kinto: 1536,
   files: 1536,
@@ -46,7 +45,6 @@ for (const name of ["src", "package.json", "tsconfig.json"]) {
 fs.symlinkSync(modules, join(work, "node_modules"));
 const run = (program, ...args) => spawnSync(program, args, { cwd: work, stdio: "inherit" }).status;
 if (run(join(modules, ".bin/tsc")) !== 0) fail("the types are wrong");
-for (const problem of checkNames(join(work, "types"), ["index", ...publicTypes])) fail(problem);
 
 /** Other entries import the core from its file, so that there is one class Refused. */
 const oneCore = {
@@ -71,7 +69,7 @@ for (const [entry, budget] of Object.entries(budgets)) {
     format: "esm",
     target: ["es2022", "safari16"],
     external: ["react"],
-    ...(entry === "index" ? { mangleProps: mangled } : { plugins: [oneCore] }),
+    plugins: entry === "index" ? [] : [oneCore],
     metafile: true,
   });
   // A second pass saves another 5 %.
