@@ -4,7 +4,7 @@ import type { Edit } from "./edits.js";
 import { aliased, type HeaderFields, uriOf } from "./http.js";
 import { editsOf } from "./queue.js";
 import { Refused } from "./refused.js";
-import { tableOf } from "./store.js";
+import { ownerOf, tableOf } from "./store.js";
 import type { Tab } from "./tab.js";
 import { ignore } from "./tasks.js";
 import type { Quinto, User } from "./types.js";
@@ -43,9 +43,11 @@ async function adopt(tab: Tab, token: string) {
   await tab.store.write((tx) => {
     const before = { ...tx.head };
     Object.assign(tx.head, { user, token, renewed: Date.now() });
-    if (before.user?.id !== id || before.user!.bucket === bucket) return;
-    // The server was set up anew. Edits of the user's own lists go to the new ones.
+    if (!before.user || ownerOf(before) === ownerOf(tx.head)) return;
     const edits = tx.table<Edit>(editsOf(before));
+    // The last user's data only stays for the sake of his edits.
+    if (before.user.id !== id) return edits.stored.size || tx.erase(tableOf(before));
+    // The server was set up anew. Edits of the user's own lists go to the new ones.
     for (const [key, edit] of edits.all()) {
       edits.set(key, { ...edit, uri: uriOf(aliased(edit.uri, before), tx.head) });
     }

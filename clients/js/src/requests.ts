@@ -53,8 +53,7 @@ function restored({ edit, entry }: Due, row?: Fields, present?: Fields) {
   const [from, to] = entry?.own ?? [];
   const newer = (row && to === row.last_modified ? from : row?.last_modified) > restores!;
   // A file that the backup lacks cannot come back, and one that the server has stays.
-  const hasFile = data!.attachment?.location || row?.attachment;
-  const lost = hasFile ? { ...data, attachment: present?.attachment } : data!;
+  const lost = row?.attachment ? { ...data, attachment: present?.attachment } : data!;
   const clashes = newer && overlap({ ...lost, schema: present!.schema }, present, same);
   return { data: newer ? merge(present, lost) : lost, clashes };
 }

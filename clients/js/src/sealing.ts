@@ -2,7 +2,7 @@
 import type { Edit } from "./edits.js";
 import { recordOf } from "./queue.js";
 import type { Cipher } from "./types.js";
-import { content, type Fields } from "./values.js";
+import { content, type Fields, json } from "./values.js";
 
 type Place = Pick<Edit, "uri" | "id">;
 
@@ -12,7 +12,8 @@ export const seal = async (place: Place, data: Fields, keys?: Cipher): Promise<F
 
 /** Reverses `seal`. For a row, the result has neither `id` nor `last_modified`. */
 export const open = async (place: Place, stored: Fields, keys?: Cipher): Promise<Fields> =>
-  content(keys ? await keys.open(recordOf(place), stored) : stored);
+  // The server cannot check what another member has sealed.
+  content(keys ? json(await keys.open(recordOf(place), stored), "The record") : stored);
 
 /** Returns an edit with its `data` decrypted. */
 export const openEdit = async (edit: Edit, keys?: Cipher): Promise<Edit> =>

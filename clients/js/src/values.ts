@@ -65,8 +65,15 @@ export const content = ({ id, last_modified, ...fields }: Fields): Fields => fie
 export function fieldsOf(data: unknown, whole: boolean): Fields {
   if (!isPlain(data)) throw invalid("The data is not a plain object");
   const { pending, ...fields } = content(data);
-  const ofList = pending === true && ("id" in data || "last_modified" in data);
-  if (pending !== undefined && !ofList) throw invalid('The name "pending" is reserved');
+  const ofList = "id" in data || "last_modified" in data;
+  if (pending !== undefined && !(pending === true && ofList)) {
+    throw invalid('The name "pending" is reserved');
+  }
+  // An old copy of this field would take the place of a newer file, or of its key.
+  if (fields.attachment === null || fields.attachment?.location) {
+    if (!ofList) throw invalid('Use attach and detach to change "attachment"');
+    delete fields.attachment;
+  }
   return json(fields, "data", whole);
 }
 
