@@ -45,6 +45,7 @@ type Stream struct {
 	reading bool
 	polled  uint64 // its number in the poller; 0: a goroutine waits for the client
 	beat    int
+	checked fsm.Revision // of the state on which the reader has last decided the GET
 	skip    fsm.Revision // the client knows all events up to here
 
 	// These belong to the goroutine that reads from the client.
@@ -304,8 +305,12 @@ func (st *Stream) removeBeat() {
 	}
 }
 
-// recheck decides the GET again. The caller holds the hub's lock.
+// recheck decides the GET again, once for each state. The caller holds the hub's lock.
 func (st *Stream) recheck(v *fsm.View) {
+	if st.checked == v.Revision() {
+		return
+	}
+	st.checked = v.Revision()
 	refusal, err := st.watch.Recheck(st.hub.base, v)
 	switch {
 	case err != nil:
