@@ -231,7 +231,8 @@ export class Tab implements Member {
     for (const [name, [uri, where]] of wants) {
       if (this.follows(name)) continue;
       const free = followers.find((f) => f.subscriptions.size < STREAMS_PER_CONNECTION);
-      if (!free && followers.length < MAX_CONNECTIONS) followers.push(new Follower(this));
+      if (!free && followers.length === MAX_CONNECTIONS) break; // they wait for a place
+      if (!free) followers.push(new Follower(this));
       (free ?? followers.at(-1)!).add(name, uri, filterOf(where));
     }
     this.#chores();

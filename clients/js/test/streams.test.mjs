@@ -196,3 +196,14 @@ for (const [way, onRequest] of Object.entries({
     assert.deepEqual(byID(list.records), { b: {} });
   });
 }
+
+test("lists beyond the limit wait for a place", async () => {
+  const tasks = await collection(alice);
+  const { q } = await device(alice);
+  const lists = Array.from({ length: 410 }, (_, n) => q.list(tasks.path, { where: { n } }));
+  const stops = lists.map((list) => list.subscribe(() => {}));
+  const count = (state) => lists.filter((list) => list.state === state).length;
+  await becomes(() => [count("live"), count("cached")], [400, 10]);
+  for (const stop of stops.slice(0, 10)) stop();
+  await becomes(() => lists.slice(10).every(({ state }) => state === "live"), true);
+});
