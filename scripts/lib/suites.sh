@@ -5,7 +5,7 @@
 GROUPS_OF_SUITES="\
 source    | lint vuln race fuzz | indexes privacy timing packages
 kinto     | conformance conformance-plugins import schemathesis | conformance-attachments
-browsers  | clients demo restore admin-test client-test app-test live streams |
+browsers  | clients demo restore admin-test client-test model app-test live streams | model-mutants
 documents | docs-run alerts peers s3 full-disk | acme production
 clusters  | faults corruption faults-notify upgrade sim abuse | faults-files failover mutants sim-mutants slow"
 
@@ -104,6 +104,8 @@ suite_demo() { scripts/demo $(sized '--records 2000' ''); }
 suite_restore() { scripts/restore; }
 suite_admin_test() { scripts/admin-test $(sized --small ''); }
 suite_client_test() { scripts/client-test --seed "$SEED" $(sized '' --full); }
+suite_model() { scripts/model-test --seed "$SEED" $(sized '' '--steps 100000 --jobs 2') $(page model); }
+suite_model_mutants() { scripts/model-test --planted --patience 10 --seed "$SEED" $(page model-mutants); }
 suite_app_test() { scripts/app-test --seed "$SEED" $(sized --small '') $(page app); }
 
 suite_live() {

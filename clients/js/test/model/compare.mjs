@@ -1,0 +1,236 @@
+// Compares the real server and devices with the model. Each function throws at the first
+// difference.
+import { inspect, isDeepStrictEqual as equal } from "node:util";
+import { canRead, parse } from "./model.mjs";
+import { editsOf, keyOf, layOver } from "./queue.mjs";
+import { contentOf, fieldsOf, IDS, matches, merge } from "./records.mjs";
+import { changesNothing, LISTS, mayList, readable, rightOf } from "./server.mjs";
+
+/** It is not an Error, which is slow to make, because most differences are gone a moment later. */
+export class Difference {
+  constructor(what, real, expected) {
+    Object.assign(this, { what, real, expected });
+  }
+
+  toString() {
+    const show = (value) => inspect(value, { depth: 6, breakLength: 120, compact: 6 });
+    return `${this.what}\n  real:  ${show(this.real)}\n  model: ${show(this.expected)}`;
+  }
+}
+
+function expect(what, real, expected) {
+  if (!equal(real, expected)) throw new Difference(what, real, expected);
+}
+
+const KEYS = LISTS.flatMap((list) => IDS.map((id) => `${list}/${id}`));
+
+/** Compares the fields of all records. `found` is what `Service.records` gives to the auditor. */
+export function compareServer({ server }, found) {
+  const expected = KEYS.filter((key) => server.records[key]?.data);
+  for (const key of new Set([...expected, ...Object.keys(found)])) {
+    expect(
+      `the server's ${key}`,
+      found[key]?.data ?? found[key],
+      server.records[key]?.data ?? undefined,
+    );
+  }
+}
+
+/**
+ * Checks that nothing else was written, and gives the model the `last_modified` of new versions.
+ */
+export function learnStamps({ server, time }, found) {
+  for (const [key, { stamp, kid }] of Object.entries(found)) {
+    const version = server.records[key];
+    if (version.time !== time) {
+      expect(`the server's last_modified of ${key}`, stamp, version.stamp);
+    } else if (stamp === version.previous?.stamp && changesNothing(version)) {
+      server.records[key] = version.previous;
+    } else {
+      version.stamp = stamp;
+      if (kid !== undefined) expect(`the key of ${key} on the server`, kid, version.kid);
+    }
+  }
+}
+
+/** Compares what Bob gets of Alice's lists. */
+export function compareRights({ server }, found) {
+  for (const list of ["tasks", "diary"]) {
+    expect(`Bob's GET of ${list}`, found[list], mayList(server, "bob", list) ? undefined : 403);
+    for (const id of IDS) {
+      const { data } = readable(server, "bob", list, id) ?? {};
+      expect(`Bob's GET of ${list}/${id}`, found[`${list}/${id}`]?.data, data);
+    }
+  }
+}
+
+/**
+ * Checks that the server has got the edits in their order, and once. It may have got fewer: an edit
+ * can replace the one before it, and a write that changes nothing is no change.
+ */
+export function compareOrder({ writes }, changes) {
+  const real = changes.map(({ key, data }) => ({ key, data }));
+  let matched = 0;
+  for (const write of writes) if (equal(write, real[matched])) matched++;
+  if (matched < real.length) throw new Difference("the order of the server's writes", real, writes);
+}
+
+/** Compares the user, the lists and the offers of each tab of a device. */
+export function compareDevice(model, device, real) {
+  for (const [i, tab] of real.tabs.entries()) {
+    const signedIn = device.session === "valid" || (device.session === "ended" && !device.up);
+    const where = `${device.name}, tab ${i}`;
+    expect(`${where}: the user`, tab.q.user?.name, signedIn ? device.user : undefined);
+    for (const [name, view] of tab.views) {
+      const [list, filter] = parse(device, name);
+      const what = `${where}, list "${name}"`;
+      const state = model.stateOf(device, list);
+      if (!canRead(device, list)) continue;
+      // Without a network, the last answer is as true as anything.
+      const wasRefused = !device.up && !mayList(model.past[device.heard], device.user, list);
+      if (!wasRefused || view.list.state !== "refused") {
+        expect(`${what}: the state`, view.list.state, state);
+      }
+      if (device.session === "none") {
+        expect(`${what}: the records`, [...view.list.records], []);
+        continue;
+      }
+      const edits = device.edits.filter((edit) => edit.list === list);
+      const waiting = new Set(edits.filter(({ status }) => !status).map(({ id }) => id));
+      expect(`${what}: pending`, view.list.pending, waiting.size);
+      compareUnsent(`${what}: unsent`, view.list.unsent, edits, () => list, true);
+      compareRecords(model, device, what, view.list.records, list, filter);
+      if (state === "live" && model.restores[0]) compareOffers(device, what, view, list, filter);
+    }
+  }
+}
+
+function compareRecords(model, device, what, records, list, filter) {
+  const ids = records.map(({ id }) => id);
+  expect(
+    `${what}: the ids`,
+    ids,
+    IDS.filter((id) => ids.includes(id)),
+  );
+  for (const id of IDS) {
+    const row = records.find((row) => row.id === id);
+    const fields = row ? fieldsOf(row) : null;
+    const edited = editsOf(device, `${list}/${id}`).length > 0;
+    const rows = model.rowsOf(device, list, filter, id);
+    const fits = (expected) =>
+      equal(fields, expected.fields) &&
+      (!row || edited || (expected.stamp ?? row.last_modified) === row.last_modified);
+    if (!rows.some(fits)) throw new Difference(`${what}: record ${id}`, row, rows);
+    if (row) expect(`${what}: pending of record ${id}`, !!row.pending, edited);
+  }
+}
+
+/** Compares refused edits. `listOf` names the list of a real one. */
+export function compareUnsent(what, unsent, edits, listOf, unlocked) {
+  // Several patches can be written as one in several ways, so their effect and their fields count.
+  const summary = (patches) => ({
+    fields: Object.keys(fieldsOf(Object.assign({}, ...patches))).sort(),
+    effect: fieldsOf(patches.reduce(merge, {})),
+  });
+  const real = unsent.map((edit) => [
+    `${listOf(edit)}/${edit.id}`,
+    edit.error.status,
+    edit.data && summary([edit.data]),
+  ]);
+  const dataOf = (edit) => {
+    if (edit.kind === "remove") return null;
+    if (edit.list === "diary" && !unlocked) return summary([]);
+    return summary(edit.kind === "create" ? [layOver(null, [edit])] : edit.patches);
+  };
+  const refused = edits.filter(({ status }) => status);
+  const expected = refused.map((edit) => [keyOf(edit), edit.status, dataOf(edit)]);
+  for (let i = 0; real[i] || expected[i]; i++) expect(`${what}, number ${i}`, real[i], expected[i]);
+}
+
+/** Returns the choices of an offer that fit what a list offers. */
+function choicesFor(device, offered, list, filter, id) {
+  const key = `${list}/${id}`;
+  const row = offered.find((row) => row.id === id);
+  return (device.offers[key]?.choices ?? [null]).filter((lost) => {
+    const edits = editsOf(device, key).filter(({ kind, status = 404 }) => {
+      return kind === "update" && status === 404;
+    });
+    const fields = lost && layOver(lost, edits);
+    return equal(row ? fieldsOf(row) : null, matches(filter, fields, id) ? fields : null);
+  });
+}
+
+/** Keeps only those choices of an offer that fit what a whole list offers. */
+export function narrowOffer({ server }, device, offered, list, id) {
+  const key = `${list}/${id}`;
+  const offer = device.offers[key];
+  const isBack = offer.choices.some((fields) => fields && equal(fields, server.records[key]?.data));
+  const choices = isBack ? offer.choices : choicesFor(device, offered, list, "all", id);
+  const shown = offered.find((row) => row.id === id);
+  device.offers = { ...device.offers, [key]: { ...offer, choices, shown } };
+  if (!choices.some(Boolean)) delete device.offers[key];
+}
+
+function compareOffers(device, what, view, list, filter) {
+  const offered = view.offered();
+  expect(
+    `${what}: offers that were not told`,
+    offered.filter(({ id }) => !view.told.has(id)),
+    [],
+  );
+  for (const id of IDS) {
+    if (choicesFor(device, offered, list, filter, id).length) continue;
+    throw new Difference(`${what}: the offer of ${id}`, offered, device.offers[`${list}/${id}`]);
+  }
+}
+
+/** Compares the content of each file that a device shows for the first time and can get. */
+export async function compareFiles(device, real) {
+  for (const tab of real.tabs) {
+    for (const { list } of tab.views.values()) {
+      for (const { attachment, pending } of list.records) {
+        const reachable = attachment?.hash ? list.state === "live" && !pending : attachment;
+        if (!reachable || real.checkedFiles.has(attachment.location)) continue;
+        real.checkedFiles.add(attachment.location);
+        const text = await (await real.service.client.readFile(tab.q, attachment)).text();
+        expect(
+          `${device.name}: the file ${attachment.filename}`,
+          text,
+          contentOf(attachment.filename),
+        );
+      }
+    }
+  }
+}
+
+/**
+ * Checks what a list showed at the moment at which it became live. Records that somebody has
+ * written or edited in this step are left out, since they may have been at any stage.
+ */
+export function compareFirstLive(model, { device, user, name, records }, busy) {
+  const [list, filter] = parse({ user }, name);
+  if (!canRead(device, list)) return;
+  for (const id of IDS.filter((id) => !busy.has(`${list}/${id}`))) {
+    const row = records.find((row) => row.id === id);
+    const allowed = [model.past.at(-1), model.server].map((state) => {
+      const data = readable(state, user, list, id)?.data;
+      return matches(filter, data, id) ? data : undefined;
+    });
+    if (allowed.some((data) => equal(row && fieldsOf(row), data))) continue;
+    throw new Difference(`${device.name}, list "${name}" became live with ${id}`, row, allowed);
+  }
+}
+
+/** Checks that a list has shown nothing that the tab's user has never been allowed to read. */
+export function compareSecrecy(model, { device, user, name, records, unsent }) {
+  const what = `${device.name}, list "${name}" has shown to ${user ?? "nobody"}`;
+  if (!user) return expect(what, [...records, ...unsent], []);
+  const [list] = parse({ user }, name);
+  for (const row of records) {
+    const wasReadable = (state, time) => time >= device.born && readable(state, user, list, row.id);
+    // A record may have come and gone within this step.
+    const mayRead = rightOf(model.server, user, list, row.id) || model.past.findLast(wasReadable);
+    const allowed = list === user ? row.owner === user : row.pending || mayRead;
+    if (!allowed) throw new Difference(what, row, undefined);
+  }
+}

@@ -1,0 +1,122 @@
+// The test against the model, as scripts/model-test describes it. README.md is the way in.
+import { execFileSync, fork } from "node:child_process";
+import fs from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { parseArgs } from "node:util";
+import { ROUGH_EVERY } from "./explore.mjs";
+import { pageOf, plantedPageOf } from "./pages.mjs";
+import { buildClient, buildServer, PLANTED } from "./planted.mjs";
+
+/** A planted fault must be found within this many steps. */
+const PLANTED_STEPS = 20_000;
+/** How long fast-check may look for fewer steps, in seconds. */
+const SHRINK = 180;
+
+const text = (value) => ({ type: "string", default: value });
+const { values: flags } = parseArgs({
+  options: {
+    steps: text("600"),
+    seed: text("1"),
+    jobs: text("1"),
+    patience: text("60"),
+    shrink: text(`${SHRINK}`),
+    run: text(),
+    replay: text(),
+    out: text(),
+    planted: { type: "boolean" },
+    only: text(""),
+  },
+});
+const usual = {
+  program: process.env.QUINTO_BIN,
+  seed: (flags.seed % 2 ** 24) * ROUGH_EVERY,
+  patience: flags.patience * 1000,
+  shrink: flags.shrink * 1000,
+};
+const commit = () => `${execFileSync("git", ["describe", "--always", "--dirty"])}`.trim();
+
+/** Runs job.mjs. Resolves to its last `tally`, and its `failure` if it has one. */
+function job(options, env, progress) {
+  const args = [JSON.stringify({ ...usual, ...options })];
+  env = { ...process.env, ...env, TMPDIR: process.env.NODE_DATA ?? tmpdir() };
+  const child = fork(new URL("job.mjs", import.meta.url), args, { env });
+  const result = {};
+  child.on("message", (message) => {
+    Object.assign(result, message);
+    progress?.(result.tally);
+  });
+  return new Promise((resolve, reject) => {
+    child.on("close", () =>
+      result.done ? resolve(result) : reject(new Error("a job has failed")),
+    );
+  });
+}
+
+function tell({ error, steps, seed }) {
+  const lines = steps.map((step) => JSON.stringify(step));
+  console.log(`\nAfter these ${steps.length} steps:\n[${lines.join(",\n")}]\n\n${error}\n`);
+  if (seed !== undefined) console.log(`--run ${seed} draws that run again.`);
+  console.log("--replay FILE takes these steps again.");
+  process.exitCode = 1;
+}
+
+async function compare() {
+  const begun = Date.now();
+  const from = flags.out && commit();
+  const done = [];
+  let told = 0;
+  const progress = (i) => (tally) => {
+    done[i] = tally.steps;
+    const steps = done.reduce((sum, steps) => sum + steps);
+    if (steps >= told + 5000) console.log(`${(told = steps)} steps`);
+  };
+  const steps = Math.ceil(flags.steps / flags.jobs);
+  let jobs = Array.from({ length: flags.jobs }, (_, i) => ({
+    steps,
+    seed: usual.seed + i * 2 ** 20,
+  }));
+  if (flags.run) jobs = [{ seed: +flags.run, once: true }];
+  if (flags.replay) jobs = [{ given: JSON.parse(fs.readFileSync(flags.replay)) }];
+  const results = await Promise.all(
+    jobs.map(async (options, i) => {
+      const result = await job(options, {}, progress(i));
+      if (result.failure) tell(result.failure);
+      return result;
+    }),
+  );
+  const page = pageOf(results, { commit: from, seed: flags.seed, ms: Date.now() - begun });
+  console.log(page.summary);
+  if (flags.out) fs.writeFileSync(flags.out, page.text);
+}
+
+async function hunt() {
+  const from = commit();
+  const folder = fs.mkdtempSync(join(tmpdir(), "quinto-planted-"));
+  process.on("exit", () => fs.rmSync(folder, { recursive: true }));
+  const rows = [];
+  let server;
+  for (const fault of PLANTED.filter(({ what }) => new RegExp(flags.only).test(what))) {
+    const built = fault.server
+      ? { program: (server ??= buildServer(folder)) }
+      : { dist: buildClient(folder, fault) };
+    // Rough runs are slow, so they come last unless the fault needs them.
+    const seed = usual.seed + (/restore/.test(fault.what) ? 0 : 1);
+    const options = { ...built, seed, steps: PLANTED_STEPS, shrink: 0 };
+    const { failure, tally } = await job(options, { PLANTED: fault.what });
+    // It only counts if the same steps pass without the fault.
+    const control = failure?.differs && (await job({ given: failure.steps }));
+    const found = control && !control.failure;
+    const how = found ? failure.error.split("\n")[0] : undefined;
+    console.log(
+      `${found ? "found" : "NOT FOUND"} in ${tally.steps + 1} steps: ${fault.what}\n  ${how}`,
+    );
+    if (!found) process.exitCode = 1;
+    if (!found && failure) tell(control?.failure ?? failure);
+    rows.push({ ...fault, steps: tally.steps + 1, how });
+  }
+  if (flags.out)
+    fs.writeFileSync(flags.out, plantedPageOf(rows, { commit: from, seed: flags.seed }));
+}
+
+await (flags.planted ? hunt() : compare());

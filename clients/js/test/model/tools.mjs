@@ -1,0 +1,6 @@
+import { createRequire } from "node:module";
+
+/** Loads a package of scripts/lib/app/tools. */
+export const tool = createRequire(`${process.env.CLIENT_TOOLS}/`);
+
+export const fc = tool("fast-check");
