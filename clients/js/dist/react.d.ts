@@ -12,10 +12,10 @@ export declare function useUser(): User | null;
  */
 export declare function useCollection<T extends object = Record<string, any>>(path: string | null, options?: ListOptions<T>): List<T>;
 /**
- * Returns one record, and loads no other, unless the list is encrypted. With a `path` or an `id` of
- * `null` it follows nothing.
+ * Returns one record, and loads no other, unless the list is encrypted. With a `path` of `null`, or
+ * without an `id`, it follows nothing.
  */
-export declare function useRecord<T extends object = Record<string, any>>(path: string | null, id: string | null, options?: ListOptions<T>): {
+export declare function useRecord<T extends object = Record<string, any>>(path: string | null, id: string | null | undefined, options?: ListOptions<T>): {
     /** It is `undefined` while it loads, and if there is no such record. */
     record?: Row<T>;
     state: State;

@@ -263,8 +263,9 @@ export interface Quinto {
     /** Asks the server for a page of records. It needs the network, and shows no waiting edits. */
     query<T extends object = Record<string, any>>(path: string, query?: Query<T>): Promise<Page<T>>;
     /**
-     * Does all writes or none, and returns the records. It needs the network, and does not wait in
-     * the queue. If a write fails, the error is its error, and `part` is its index.
+     * Does all writes or none, and returns the records. It needs the network. It is sent when the
+     * earlier edits of this device are answered, and lists show its writes when it resolves. If a
+     * write fails, the error is its error, and `part` is its index.
      */
     transaction(writes: Write[]): Promise<Row<Record<string, any>>[]>;
     /** Returns the URI of a path, such as "/buckets/family/collections/tasks". */
@@ -293,6 +294,8 @@ export interface Internal {
      * then try the records that they could not read.
      */
     useKeys(find: (uri: string) => Promise<Cipher>): void;
+    /** Until the user signs out, no tab then stores or sends plain values for the list at `uri`. */
+    markEncrypted(uri: string): Promise<void>;
     /** Returns the bytes of a file that waits in the queue, by its `location`. */
     file(location: string): Promise<Uint8Array<ArrayBuffer> | undefined>;
     /** Returns the address of the node that gets the next request. */

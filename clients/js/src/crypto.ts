@@ -55,6 +55,7 @@ class Unlocked {
       if (!unreachable(error) || !(await keys.load())) throw error;
       trust = false;
     });
+    await q.internal.markEncrypted(uri);
     for (const edit of trust ? await q.unsent() : []) {
       // The server's own 409 has an errno.
       if (edit.path === uri && edit.error.status === 409 && !edit.error.errno) await edit.retry();

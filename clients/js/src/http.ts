@@ -38,6 +38,12 @@ export function refusalOf({ status, body, headers }: Answer) {
   return Object.assign(new Refused(parts[part].status, parts[part].body), { part });
 }
 
+/** Returns the state on which a request with `Quinto-Sync` was decided. */
+export const revisionOf = ({ headers }: Answer) => ({
+  revision: Number(headers.get("Quinto-Revision")),
+  history: headers.get("Quinto-History"),
+});
+
 const withBucket = (uri: string, from?: string, to?: string) =>
   uri.replace(/^\/buckets\/([^/?]+)/, (all, id) => (id === from && to ? `/buckets/${to}` : all));
 

@@ -84,6 +84,10 @@ function internal(tab: Tab): Internal {
     keep: (name, value) => store.write((tx) => tx.put(kept(name), JSON.stringify(value))),
     lock: (name, work) => tab.locks.request(`${tab.name} ${name}`, {}, work),
     useKeys: (find) => tab.useKeys(find),
+    markEncrypted: (uri) =>
+      store.write(({ head }) => {
+        head.encrypted = [...new Set(head.encrypted).add(uri)];
+      }),
     async file(location) {
       await tab.editor.flush();
       return (await store.get(fileOf(tab.head, location.slice(WAITING.length)))) as any;

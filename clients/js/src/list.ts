@@ -4,6 +4,7 @@ import { Cursor, type News } from "./cursor.js";
 import type { Draft } from "./editor.js";
 import { apply, type Edit, type Intent } from "./edits.js";
 import { uriOf } from "./http.js";
+import { needsKeys } from "./packing.js";
 import { Refused } from "./refused.js";
 import { open, openRow } from "./sealing.js";
 import { type Change, type Head, ownerOf } from "./store.js";
@@ -183,7 +184,7 @@ export class LiveList implements List<Fields> {
     },
     want: () => {
       const { head } = this.#tab;
-      if (!this.#subscribers.size || this.#needsSignIn(head)) return;
+      if (!this.#subscribers.size || this.#needsSignIn(head) || this.#needsKeys(head)) return;
       const [uri, { where, filter }] = [this.#uri(head), this.#asked];
       return [nameOf(uri, filter.query), [uri, where]];
     },
@@ -192,9 +193,13 @@ export class LiveList implements List<Fields> {
   #needsSignIn = (head: Head) =>
     !head.token && !!(head.user || this.#uri(head).startsWith("/buckets/default/"));
 
+  /** The filter would tell the server what the user looks for. */
+  #needsKeys = (head: Head) => this.#asked.filter.query && this.#tab.isEncrypted(this.#uri(head));
+
   /** Returns how the list stands, and the query of the stream that is live for it. */
   #standing(head: Head): [Standing, string?] {
     if (this.#needsSignIn(head)) return [["signed-out"]];
+    if (this.#needsKeys(head)) return [["refused", 400, needsKeys()]];
     const { standings } = this.#tab;
     const { query } = this.#asked.filter;
     const [own, whole] = [query, ""].map((query) => standings[nameOf(this.#uri(head), query)]);

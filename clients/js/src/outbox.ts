@@ -3,7 +3,8 @@
 import { SEALED_FILE } from "./attachments.js";
 import { bearer } from "./credentials.js";
 import { type Edit, isFileEdit } from "./edits.js";
-import { aliased, type Answer, type HeaderFields, isError, refusalOf, temporary } from "./http.js";
+import { aliased, type Answer, type HeaderFields, isError, refusalOf } from "./http.js";
+import { revisionOf, temporary } from "./http.js";
 import { pack, refuse, type Step } from "./packing.js";
 import { batchesOf, editsOf, fileOf, markTried, nextTurn, type Outcome } from "./queue.js";
 import { recordOf, settle, type Turn, unchanged } from "./queue.js";
@@ -39,11 +40,6 @@ const mustWait = (answer: Pick<Answer, "status" | "body">) =>
 /** A firewall's 403 is clear after a few tries. quinto's own 503 may well pass. */
 const suspicionOf = (answer: Answer) =>
   !mustWait(answer) ? 9 : answer.status === 503 && isError(answer) ? 1 : 3;
-
-const revisionOf = ({ headers }: Answer) => ({
-  revision: Number(headers.get("Quinto-Revision")),
-  history: headers.get("Quinto-History"),
-});
 
 export class Outbox {
   #tab: Tab;

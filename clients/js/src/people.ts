@@ -68,7 +68,7 @@ async function forget(tab: Tab, discard?: boolean) {
     }
     const { token } = head;
     tx.erase(tableOf(head));
-    head.user = head.token = undefined;
+    head.user = head.token = head.encrypted = undefined;
     return token;
   });
 }

@@ -1,13 +1,21 @@
-// Requests that go to the server at once, without the local copy and its queue.
-import { aliased, listURI } from "./http.js";
+// Requests that need an answer of the server, and so are not put into the queue.
+import { checkUser } from "./editor.js";
+import type { Edit } from "./edits.js";
+import { aliased, type Answer, listURI, revisionOf } from "./http.js";
+import { nextTurn, type Outcome, settle } from "./queue.js";
 import type { Refused } from "./refused.js";
+import { sortable } from "./store.js";
 import type { Tab } from "./tab.js";
+import { ignore, sleep } from "./tasks.js";
 import type { Page, Query, Quinto, Write } from "./types.js";
 import { checkID, checkTime, fieldsOf, invalid, isObject, member, newID } from "./values.js";
 import { filterOf, quoted } from "./where.js";
 
-/** Asks for a `Next-Page` that does not repeat the filter, which can be too long for a proxy. */
-const SHORT = { "Quinto-Sync": "1" };
+/**
+ * Asks for the revisions of writes, and for a `Next-Page` that does not repeat the filter, which can
+ * be too long for a proxy.
+ */
+const SYNC = { "Quinto-Sync": "1" };
 
 /** A misspelt option would otherwise be a filter or a condition that is silently left out. */
 function checkNames(given: unknown, names: string[]) {
@@ -54,6 +62,20 @@ const mapParts = <A, B>(all: A[], make: (each: A) => B) =>
     }
   });
 
+/** Resolves when the edits so far are answered. It rejects with status 0 if no node answers. */
+async function earlierEdits(tab: Tab) {
+  await tab.editor.flush();
+  await tab.store.sync();
+  const last = sortable(tab.head.edits);
+  // Edits whose keys are locked do not count, since later edits pass them too.
+  const sender = (group: string) => (tab.sender(group) === "nobody" ? "nobody" : "this");
+  for (let looks = 1; tab.head.token; looks++) {
+    const turn = await tab.store.read((state) => nextTurn(state, 1, sender));
+    if (!turn || (turn.batch?.parts[0] ?? turn.due[0].edit).key > last) return;
+    await (looks % 50 ? sleep(20) : tab.call("GET", "/"));
+  }
+}
+
 /** Returns `query` and `transaction`. */
 export function queries(tab: Tab): Pick<Quinto, "query" | "transaction"> {
   /** `telling`: the request has values, which must not leave if the list is encrypted. */
@@ -65,10 +87,10 @@ export function queries(tab: Tab): Pick<Quinto, "query" | "transaction"> {
 
   async function read(url: string, token?: string, known?: number): Promise<Page<any>> {
     const place = token ? `&_token=${encodeURIComponent(token)}` : "";
-    const { body, headers } = await tab.call("GET", url + place, undefined, SHORT);
+    const { body, headers } = await tab.call("GET", url + place, undefined, SYNC);
     // Only its token is used: the address may be of a node that is down, or behind a proxy.
     const after = new URLSearchParams(headers.get("Next-Page")?.split("?")[1]).get("_token");
-    const head = () => tab.call("HEAD", url, undefined, SHORT);
+    const head = () => tab.call("HEAD", url, undefined, SYNC);
     const count = async () => Number((await head()).headers.get("Total-Objects"));
     const total = known ?? (after ? await count() : body.data.length);
     return { data: body.data, total, ...(after && { next: () => read(url, after, total) }) };
@@ -86,12 +108,25 @@ export function queries(tab: Tab): Pick<Quinto, "query" | "transaction"> {
       // The values are copied before the first wait, so that the caller can go on changing them.
       const parts = mapParts(writes, partOf);
       await tab.ready;
+      const { head } = tab;
       const requests = mapParts(parts, ({ path, id, ...request }) => ({
         ...request,
         path: `${recordsOf(path, request.body)}/${id}`,
       }));
-      const { body } = await tab.call("POST", "/batch", { transaction: true, requests });
-      return body.responses.map((response: { body: { data: object } }) => response.body.data);
+      await earlierEdits(tab);
+      if (head.user) checkUser(head, tab.head);
+      const answer = await tab.call("POST", "/batch", { transaction: true, requests }, SYNC);
+      const answers: Answer[] = answer.body.responses;
+      // The lists show the writes at once, and their conditions take them as this device's own.
+      const outcomes = parts.map(({ path, id, body }, i): Outcome => ({
+        edit: { uri: listURI(path, head), id } as Edit,
+        version: { row: body && answers[i].body.data, ...revisionOf(answer) },
+        replaced: new Headers(answers[i].headers).get("Quinto-Replaced")?.split(" ").map(Number),
+      }));
+      // The transaction is done, even if that cannot be stored.
+      await tab.store.write((tx) => (checkUser(head, tx.head), settle(tx, outcomes))).catch(ignore);
+      await Promise.all([...tab.readers].map((reader) => reader.refresh()));
+      return answers.map(({ body }) => body.data);
     },
   };
 }

@@ -60,12 +60,12 @@ export function useCollection<T extends object = Record<string, any>>(
 }
 
 /**
- * Returns one record, and loads no other, unless the list is encrypted. With a `path` or an `id` of
- * `null` it follows nothing.
+ * Returns one record, and loads no other, unless the list is encrypted. With a `path` of `null`, or
+ * without an `id`, it follows nothing.
  */
 export function useRecord<T extends object = Record<string, any>>(
   path: string | null,
-  id: string | null,
+  id: string | null | undefined,
   options?: ListOptions<T>,
 ): {
   /** It is `undefined` while it loads, and if there is no such record. */
@@ -76,7 +76,7 @@ export function useRecord<T extends object = Record<string, any>>(
 } {
   const q = useQuinto();
   const one = { ...options, where: { ...options?.where, id } } as ListOptions<T>;
-  const list = path === null || id === null ? q.list<T>(null) : q.list(path, one);
+  const list = path === null || id === null || id === undefined ? q.list<T>(null) : q.list(path, one);
   const record = useMember(list, "records")[0];
   const state = useMember(list, "state");
   const edits = useMemo(

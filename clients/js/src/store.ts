@@ -42,6 +42,8 @@ export interface Head {
   /** When the session was last renewed, by this device's clock. */
   renewed?: number;
   nodes?: string[];
+  /** The URIs of the lists for which this device has had keys since its last sign-out. */
+  encrypted?: string[];
 }
 
 /** A value that was written, or `null` if it was deleted. `old` is known if the table is loaded. */

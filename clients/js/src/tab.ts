@@ -249,8 +249,8 @@ export class Tab implements Member {
     this.outbox.step();
   }
 
-  /** Whether this tab has opened a list with keys. */
-  isEncrypted = (uri: string) => this.#keys.has(uri);
+  /** Whether no plain text of a list may leave, whatever the server says about it. */
+  isEncrypted = (uri: string) => this.#keys.has(uri) || !!this.head.encrypted?.includes(uri);
 
   /** Returns the keys of an encrypted list. */
   keysOf = async (uri: string) =>

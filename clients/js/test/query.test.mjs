@@ -1,7 +1,9 @@
 // q.query, q.transaction, and lists with filters.
 import assert from "node:assert/strict";
 import { before, test } from "node:test";
-import { becomes, byID, collection, device, follow, shows, start, user } from "./harness.mjs";
+import { setTimeout as sleep } from "node:timers/promises";
+import { unlock } from "../dist/crypto.js";
+import { becomes, byID, collection, device, follow, shows, start, user, usual } from "./harness.mjs";
 
 let alice;
 before(async () => {
@@ -124,4 +126,59 @@ test("the headers of a page fit a default nginx, however long the filter is", as
   const first = await q.query(path, { where: { site: { in: sites } }, sort: "id", limit: 1 });
   assert.deepEqual([ids(first), first.total, ids(await first.next())], ["a", 2, "b"]);
   assert.ok(most < 2000, `${most} bytes`);
+});
+
+test("a transaction comes after the edits that were made before it", async () => {
+  const { tasks, phone, list } = await usual(alice, {});
+  const { path } = tasks;
+  const rename = () => phone.q.transaction([{ op: "update", path, id: "a", data: { name: 2 } }]);
+  phone.line.onRequest = ({ body }) => (body.includes('"name":1') ? sleep(200) : undefined);
+  list.create({ name: 1 }, "a");
+  await rename();
+  assert.deepEqual(await tasks.stored(), { a: { name: 2 } });
+  await list.update("a", { name: 3 });
+  phone.q.close();
+  await assert.rejects(rename(), { status: 0 });
+});
+
+test("the writes of a transaction are in the lists at once, and are no conflict", async () => {
+  const { tasks, phone, list } = await usual(alice, { a: { n: 1 }, b: {} });
+  const { path } = tasks;
+  const seen = list.records[0].last_modified;
+  phone.line.onMessage = () => sleep(300);
+  await phone.q.transaction([
+    { op: "update", path, id: "a", data: { n: 2 } },
+    { op: "update", path, id: "a", data: { n: 3 } },
+    { op: "remove", path, id: "b" },
+    { op: "create", path, id: "c", data: {} },
+  ]);
+  assert.deepEqual(byID(list.records), { a: { n: 3 }, c: {} });
+  await list.update("a", { n: 4 }, { ifUnmodified: seen });
+  await becomes(tasks.stored, { a: { n: 4 }, c: {} });
+});
+
+test("a filter with an id that no record can have is live and empty", async () => {
+  const { path } = await collection(alice, { a: {} });
+  const { q } = await device(alice);
+  for (const id of ["", "a b", "../a", "é", "%", "__proto__", "a".repeat(3000)]) {
+    assert.deepEqual((await follow(q, path, { where: { id } })).records, []);
+  }
+});
+
+test("a device that has had the keys of a list sends no plain values for it", async () => {
+  const { path, api } = await collection(alice);
+  const phone = await device(alice);
+  await (await unlock(phone.q, "a passphrase"))(path);
+  await api("PATCH", "", { data: { quinto: {} } }); // the server no longer says that it is encrypted
+  const data = { text: "SECRET" };
+  for (const q of [phone.q, await phone.tab()]) {
+    await assert.rejects(q.transaction([{ op: "create", path, data }]), { status: 400 });
+    await assert.rejects(q.query(path, { where: data }), { status: 400 });
+    await assert.rejects(q.list(path).create(data), { status: 400 });
+    const list = q.list(path, { where: data });
+    list.subscribe(() => {});
+    await becomes(() => [list.state, list.error?.status], ["refused", 400]);
+  }
+  assert.doesNotMatch(JSON.stringify(phone.line.requests), /SECRET/);
+  assert.deepEqual(phone.line.messages, []);
 });

@@ -45,7 +45,7 @@ const q = connect("http://127.0.0.1:8888");
 export const page: Page<Task> = await q.query<Task>("tasks", { where: right[0], sort: "-day" });
 export const typed: string = useCollection<Task>(null, { where: right[0] }).records[0].title;
 export const untyped = useCollection("tasks", { where: { any: { in: [1] } } }).records[0].other;
-await useRecord<Task>("tasks", null).update({ day: null }, { ifUnmodified: 1 });
+await useRecord<Task>("tasks", page.data.at(0)?.id).update({ day: null }, { ifUnmodified: 1 });
 await q.transaction([{ op: "update", path: "tasks", id: "a", data: { day: 1 } }]);
 // @ts-expect-error
 await q.transaction([{ op: "remove", path: "tasks" }]);
