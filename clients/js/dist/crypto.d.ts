@@ -10,7 +10,8 @@ export interface Keys extends Cipher {
     readonly members: string[];
     /**
      * Gives a name or a user id all keys and a right, by default "write". `null` takes the right
-     * away, and makes a new key for the others. 404: this user has never called `unlock`.
+     * away, and makes a new key for the others. 404: this user has never called `unlock`, or is
+     * not a member.
      */
     share(user: string, right?: Right | null): Promise<void>;
     /** Makes a new key for what is written from now on. */

@@ -298,6 +298,8 @@ export interface Internal {
     markEncrypted(uri: string): Promise<void>;
     /** Returns the bytes of a file that waits in the queue, by its `location`. */
     file(location: string): Promise<Uint8Array<ArrayBuffer> | undefined>;
+    /** Returns a text that changes with the user and by `signOut`, but not when a session ends. */
+    visit(): string;
     /** Returns the address of the node that gets the next request. */
     node(): string;
     /** The function that sends requests. */

@@ -15,7 +15,8 @@ export interface Keys extends Cipher {
   readonly members: string[];
   /**
    * Gives a name or a user id all keys and a right, by default "write". `null` takes the right
-   * away, and makes a new key for the others. 404: this user has never called `unlock`.
+   * away, and makes a new key for the others. 404: this user has never called `unlock`, or is
+   * not a member.
    */
   share(user: string, right?: Right | null): Promise<void>;
   /** Makes a new key for what is written from now on. */
@@ -43,8 +44,7 @@ class Unlocked {
 
   /** Tells the core that there are keys, or new ones. */
   announce = () => {
-    const { q, id } = this.me;
-    if (q.user?.id === id) q.internal?.useKeys(this.#find);
+    if (!this.me.gone) this.me.q.internal?.useKeys(this.#find);
   };
 
   async keysOf(path: string, trust?: boolean) {
@@ -81,15 +81,15 @@ const unlocked = new WeakMap<Quinto, Unlocked>();
 /** Returns what the present user has unlocked, which may be nothing. */
 function unlockedOf(q: Quinto): Unlocked {
   const id = q.user?.id ?? refuse(401, "Not signed in");
-  if (unlocked.get(q)?.me.id === id) return unlocked.get(q)!;
+  if (unlocked.get(q)?.me.gone === false) return unlocked.get(q)!;
   const state = new Unlocked(new Identity(q, id));
   unlocked.set(q, state);
   let { token } = q;
   const stop = q.subscribe(() => {
-    if (q.user?.id !== id) {
+    if (state.me.gone) {
       if (unlocked.get(q) === state) unlocked.delete(q);
       stop();
-    } else if (token !== (token = q.token)) {
+    } else if (token !== (token = q.token) && token) {
       // If this fails, the next `unlock` does it.
       state.me.republish().catch(() => {});
     }

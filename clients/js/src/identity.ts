@@ -8,6 +8,8 @@ import * as jwe from "./jwe.js";
 interface Sealed {
   passphrase?: string;
   recovery?: string;
+  /** By these, a device that has opened one seal knows that the other one is genuine. */
+  macs?: { [field in Field]?: string };
   last_modified?: number;
 }
 
@@ -19,6 +21,7 @@ interface Kept {
 
 const SELF = "/buckets/default/collections/keys/records/self";
 const FIELDS = ["passphrase", "recovery"] as const;
+type Field = (typeof FIELDS)[number];
 /** How often a change of keys is tried while others change them too. */
 const TRIES = 10;
 
@@ -43,24 +46,40 @@ export const tidy = (code: string) =>
 
 const nameOf = (sealed?: Sealed): string | undefined => jwe.headerOf(sealed?.passphrase).kid;
 
-/** Returns the private key, if `phrase` is its passphrase or its recovery code. */
-const tryPhrase = (phrase: string, { passphrase = "", recovery = "" }: Sealed) =>
-  jwe
-    .decryptBehind(phrase, passphrase)
-    // Only a whole code is tried: somebody else could have sealed a key under less.
-    .catch(() => jwe.decryptBehind(/^\w{24}$/.exec(tidy(phrase))![0], recovery))
-    .catch(() => undefined) as Promise<JWK | undefined>;
+/** Returns the seals that `phrase` opens, as a passphrase or a recovery code, with their keys. */
+async function tryPhrase(phrase: string, all: (Sealed | undefined)[]) {
+  // Only a whole code is tried: somebody else could have sealed a key under less.
+  const phrases = { passphrase: phrase, recovery: /^\w{24}$/.exec(tidy(phrase))?.[0] };
+  const opened = new Map<string | undefined, JWK>();
+  for (const field of FIELDS) {
+    for (const seal of new Set(all.map((sealed) => sealed?.[field]))) {
+      if (!seal || phrases[field] === undefined) continue;
+      const key = await jwe.decryptBehind(phrases[field], seal).catch(() => undefined);
+      if (key) opened.set(seal, key);
+    }
+  }
+  return opened;
+}
 
-/** Returns the later seal of each field of the key `x`, so that a restore undoes no change. */
-function newest(x: string | undefined, first?: Sealed, second?: Sealed): Sealed {
-  const time = (sealed?: string) => {
-    const { kid, iat } = jwe.headerOf(sealed);
-    return (kid === x && iat) || 0;
-  };
+const macOf = (mine: JWK, sealed: Sealed, field: Field) => jwe.mac(mine, [field, sealed[field]]);
+
+/** Returns the seals that the owner of `mine` has made. Anybody else's must replace no copy. */
+async function genuine(mine: JWK, theirs: Sealed = {}, opened?: Map<string | undefined, JWK>) {
+  const sealed: Sealed = {};
+  for (const field of FIELDS) {
+    const signed = theirs.macs?.[field] === (await macOf(mine, theirs, field));
+    if (signed || opened?.get(theirs[field])?.x === mine.x) sealed[field] = theirs[field];
+  }
+  return sealed;
+}
+
+/** Returns the later seal of each field, so that a restore undoes no change. */
+function newest(first: Sealed, second?: Sealed): Sealed {
+  const time = (seal?: string) => (seal ? (jwe.headerOf(seal).iat ?? 0) : -1);
   const later = (a?: string, b?: string) => (time(b) > time(a) ? b : a);
   return {
-    passphrase: later(first?.passphrase, second?.passphrase),
-    recovery: later(first?.recovery, second?.recovery),
+    passphrase: later(first.passphrase, second?.passphrase),
+    recovery: later(first.recovery, second?.recovery),
   };
 }
 
@@ -71,17 +90,24 @@ export class Identity {
   /** What passphrases have opened, by `x`, also if the device has not accepted it. */
   #opened = new Map<string | undefined, JWK>();
   #name: string;
+  #visit?: string;
 
   constructor(
     readonly q: Quinto,
     readonly id: string,
   ) {
     this.#name = `self:${id}`;
+    this.#visit = q.internal?.visit();
+  }
+
+  /** Whether the user has signed out, or is another. A page can still hold the keys then. */
+  get gone() {
+    return this.q.internal?.visit() !== this.#visit;
   }
 
   /** Sends a request, but never as the next user of the device. */
   request = async (method: string, path: string, body?: object, headers?: Record<string, string>) =>
-    this.q.user?.id === this.id
+    this.q.user && !this.gone
       ? this.q.request<any>(method, path, body, headers)
       : refuse(401, "Not signed in");
 
@@ -94,29 +120,25 @@ export class Identity {
       online = false;
       return copies[accepted];
     });
-    const named = nameOf(theirs);
-    const offered = theirs && (await tryPhrase(phrase, newest(named, theirs, copies[named!])));
-    const found = offered ? [offered] : [];
-    for (const x in copies) {
-      const key = x !== named && (await tryPhrase(phrase, copies[x]));
-      if (key) found.push(key);
-    }
-    for (const key of found) this.#opened.set(key.x, key);
-
-    let mine = offered ?? this.#opened.get(named);
-    let fresh: Sealed | undefined;
-    if (!theirs) mine = found.find(({ x }) => x === accepted) ?? found[0];
-    if (!found.length) {
-      if (theirs || (accepted && !trust)) refuse(403, "Wrong passphrase");
+    const opened = await tryPhrase(phrase, [theirs, copies[accepted!], ...Object.values(copies)]);
+    const found = [...opened.values()];
+    const known = new Map([...this.#opened, ...found.map((key) => [key.x, key] as const)]);
+    const offered = opened.get(theirs?.passphrase) ?? opened.get(theirs?.recovery);
+    let mine = theirs ? (offered ?? known.get(nameOf(theirs))) : found[0];
+    let sealed = mine && newest(await genuine(mine, theirs, opened), copies[mine.x!]);
+    // A passphrase that has been changed does not count, although an older seal opens with it.
+    const counts = ([seal, { x }]: [unknown, JWK]) =>
+      x !== mine?.x || FIELDS.some((field) => seal === sealed![field]);
+    if (![...opened].some(counts)) {
+      if (theirs || found[0] || (accepted && !trust)) refuse(403, "Wrong passphrase");
       mine = await jwe.newPrivateKey();
-      fresh = { passphrase: await this.#seal(mine, phrase) };
+      sealed = { passphrase: await this.#seal(mine, phrase) };
     }
-    if (!mine) refuse(409, "The key was replaced by one with another passphrase");
+    this.#opened = known;
+    if (!mine || !sealed) refuse(409, "The key was replaced by one with another passphrase");
     if (!trust && (accepted ?? mine.x) !== mine.x) refuse(409, "The key was replaced");
-
-    const sealed = fresh ?? newest(mine.x, theirs, copies[mine.x!]);
     if (online) {
-      await this.#store(theirs, sealed);
+      await this.#store(mine, theirs, sealed);
       await this.#publish(mine, accepted === mine.x);
     }
     await this.#keep(mine, sealed);
@@ -124,13 +146,13 @@ export class Identity {
   }
 
   /** Seals the present key under a new passphrase or recovery code. */
-  async protect(field: (typeof FIELDS)[number], phrase: string) {
+  async protect(field: Field, phrase: string) {
     const mine = this.keys[0] ?? refuse(403, "Not unlocked");
     const theirs = await this.#fetch();
     if ((nameOf(theirs) ?? mine.x) !== mine.x) refuse(409, "The key was replaced");
-    const sealed = newest(mine.x, theirs, (await this.#recall()).copies[mine.x!]);
+    const sealed = newest(await genuine(mine, theirs), (await this.#recall()).copies[mine.x!]);
     sealed[field] = await this.#seal(mine, phrase, sealed[field]);
-    await this.#store(theirs, sealed);
+    await this.#store(mine, theirs, sealed);
     await this.#keep(mine, sealed);
   }
 
@@ -153,10 +175,15 @@ export class Identity {
       (error) => (error.status === 404 ? undefined : Promise.reject(error)),
     );
 
-  async #store(theirs: Sealed | undefined, data: Sealed) {
-    if (!theirs) await this.request("PUT", SELF, { data }, { "If-None-Match": "*" });
-    else if (FIELDS.some((field) => theirs[field] !== data[field])) {
-      await this.request("PATCH", SELF, { data }, { "If-Match": `"${theirs.last_modified}"` });
+  async #store(mine: JWK, theirs: Sealed | undefined, sealed: Sealed) {
+    const macs: Sealed["macs"] = {};
+    for (const field of FIELDS) if (sealed[field]) macs[field] = await macOf(mine, sealed, field);
+    const body = { data: { ...sealed, macs } };
+    const differs = (field: Field) =>
+      sealed[field] && (theirs![field] !== sealed[field] || theirs!.macs?.[field] !== macs[field]);
+    if (!theirs) await this.request("PUT", SELF, body, { "If-None-Match": "*" });
+    else if (FIELDS.some(differs)) {
+      await this.request("PATCH", SELF, body, { "If-Match": `"${theirs.last_modified}"` });
     }
   }
 
@@ -191,7 +218,7 @@ export class Identity {
       const others = [...all.values()].slice(1);
       const copy = kept.copies[mine.x!];
       const former = others.length > linked ? await jwe.encryptFor(mine, others) : copy?.former;
-      kept.copies[mine.x!] = { ...newest(mine.x, sealed, copy), former };
+      kept.copies[mine.x!] = { ...newest(sealed, copy), former };
       kept.accepted = mine.x;
       if (JSON.stringify(kept) !== before) await this.q.internal.keep(this.#name, kept);
     });

@@ -5,6 +5,7 @@ import { LiveList } from "./list.js";
 import { accounts, requester, sharing } from "./people.js";
 import { queries } from "./query.js";
 import { fileOf } from "./queue.js";
+import { visitOf } from "./store.js";
 import { Tab } from "./tab.js";
 import { subscribe } from "./tasks.js";
 import type { Internal, List, ListOptions, Options, Quinto } from "./types.js";
@@ -92,6 +93,7 @@ function internal(tab: Tab): Internal {
       await tab.editor.flush();
       return (await store.get(fileOf(tab.head, location.slice(WAITING.length)))) as any;
     },
+    visit: () => visitOf(tab.head),
     node: () => tab.http.node,
     fetch: tab.http.fetch,
     reconnect: tab.reconnect,

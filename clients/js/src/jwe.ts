@@ -33,6 +33,15 @@ export const random = (count: number) => crypto.getRandomValues(new Uint8Array(c
 export const digest = async (value: unknown) =>
   new Uint8Array(await crypto.subtle.digest("SHA-256", utf8(JSON.stringify(value))));
 
+/** Returns the HMAC-SHA-256 of a value's JSON. Its key is the `d` of a private key. */
+export async function mac({ d }: JWK, value: unknown) {
+  const algorithm = { name: "HMAC", hash: "SHA-256" };
+  const secret = { kty: "oct", k: d };
+  const key = await crypto.subtle.importKey("jwk", secret, algorithm, false, ["sign"]);
+  const signature = await crypto.subtle.sign("HMAC", key, utf8(JSON.stringify(value)));
+  return base64url.encode(new Uint8Array(signature));
+}
+
 /** Returns a key for `encrypt`, in base64url. */
 export const newKey = () => base64url.encode(random(32));
 
@@ -86,7 +95,7 @@ export const encrypt = (key: string, value: unknown, header: Header) =>
 export const decrypt = async (key: string, jwe: string) => read("dir", base64url.decode(key), jwe);
 
 /** Encrypts for the owner of a key. Only its public part is used. */
-export const encryptFor = (theirs: JWK, value: unknown) =>
+export const encryptFor = async (theirs: JWK, value: unknown) =>
   write(FOR_PERSON, value).encrypt(publicOf(theirs));
 
 /** Reverses `encryptFor`. */

@@ -7,7 +7,7 @@ import { uriOf } from "./http.js";
 import { needsKeys } from "./packing.js";
 import { Refused } from "./refused.js";
 import { open, openRow } from "./sealing.js";
-import { type Change, type Head, ownerOf } from "./store.js";
+import { type Change, type Head, ownerOf, visitOf } from "./store.js";
 import { nameOf, type Standing } from "./subscription.js";
 import { IDLE, type Reader, type Tab } from "./tab.js";
 import { notify, pacer, serial, subscribe } from "./tasks.js";
@@ -43,7 +43,7 @@ export class LiveList implements List<Fields> {
   /** What the server is asked for. It cannot filter what is encrypted. */
   #asked: { where: Fields; filter: Filter };
   #keys?: Cipher;
-  /** The first user of this list. His keys must not take the place of the next user's. */
+  /** When this list was first used. Its keys must not take the place of those of a later visit. */
   #keyHolder?: string;
   #subscribers = new Set<() => void>();
   /** It is missing while the list is not in use. */
@@ -238,7 +238,7 @@ export class LiveList implements List<Fields> {
       const { where, filter } = this.#asked;
       const only = typeof where.id === "string" ? where.id : undefined;
       const cursor = contents.cursor ?? new Cursor(head, this.#uri(head), filter, only);
-      const theirs = head.user && head.user.id === (this.#keyHolder ??= head.user.id);
+      const theirs = head.user && visitOf(head) === (this.#keyHolder ??= visitOf(head));
       if (this.#keys && theirs) this.#tab.useKeys(this.#keys, this.#uri(head));
       let live;
       [standing, live] = this.#standing(state.head);

@@ -73,11 +73,24 @@ function accept(ring: Ring, before: (Known | undefined)[]): Known {
   return { ring, retired };
 }
 
-async function sealRing(uri: string, ring: Ring) {
+/** It drops members whose public key is of no use, so that they hold up no change. */
+async function sealRing(uri: string, ring: Ring): Promise<SealedRing> {
   const key = ring.keys.at(-1)!;
-  const sealed: SealedRing = { ring: await jwe.encrypt(key, ring, { uri }), for: {} };
-  for (const id in ring.members) sealed.for[id] = await jwe.encryptFor(ring.members[id], key);
-  return sealed;
+  const wrapped: SealedRing["for"] = {};
+  for (const [id, theirs] of Object.entries(ring.members)) {
+    await jwe.encryptFor(theirs, key).then(
+      (sealed) => (wrapped[id] = sealed),
+      () => delete ring.members[id],
+    );
+  }
+  return { ring: await jwe.encrypt(key, ring, { uri }), for: wrapped };
+}
+
+/** Returns a ring in good order, whatever a member has written. It was sealed with `newest`. */
+function tidied({ keys, members, removed }: Ring, newest: string): Ring {
+  keys = keys.map((key) => (typeof key === "string" ? key : ""));
+  if (keys.at(-1) !== newest) keys.push(newest);
+  return { keys, members, removed: removed.filter((id) => typeof id === "string" && !members[id]) };
 }
 
 function grant(permissions: Permissions, id: string, right: Right | null) {
@@ -156,22 +169,34 @@ export class ListKeys implements Keys {
   rotate = () => this.sync({ change: (ring) => ring.keys.push(jwe.newKey()) });
 
   share = async (user: string, right: Right | null = "write") => {
+    if (!right) return this.#remove(user);
     const found = await this.#me.request("GET", `/people?id=${encodeURIComponent(user)}`);
     const { id = user, key } = found.data[0] ?? {};
+    const usable = await jwe.encryptFor(key, "").catch(ignore);
     const change = (ring: Ring, permissions: Permissions) => {
       // A member's public key is never taken from the server again.
-      const theirs = ring.members[id] ?? key ?? refuse(404, `${user} has no key`);
-      if (right) {
-        ring.members[id] = jwe.publicOf(theirs);
-        ring.removed = ring.removed.filter((other) => other !== id);
-        return grant(permissions, id, right);
-      }
+      ring.members[id] ??= usable ? jwe.publicOf(key) : refuse(404, `${user} has no key`);
+      ring.removed = ring.removed.filter((other) => other !== id);
+      grant(permissions, id, right);
+    };
+    await this.sync({ change });
+  };
+
+  /** The server is not asked who is meant: it could name another, and keep this one in the ring. */
+  #remove(user: string) {
+    const change = (ring: Ring, permissions: Permissions) => {
+      const { read = [], write = [] } = permissions;
+      const name = user.includes(":") ? user : `account:${user}`;
+      const like = (ids: string[]) =>
+        ids.includes(name) ? name : ids.find((id) => id.toLowerCase() === name.toLowerCase());
+      const id = like(Object.keys(ring.members)) ?? like([...ring.removed, ...read, ...write]);
+      if (!id) refuse(404, `${user} is not a member`);
       if (id === this.#me.id) refuse(400, "You cannot remove yourself");
       expel(ring, permissions, id);
       ring.keys.push(jwe.newKey());
     };
-    await this.sync({ change });
-  };
+    return this.sync({ change });
+  }
 
   /** Reads what the tabs of this device have accepted. It needs no network. */
   load = () => this.#inTurn(() => this.#load());
@@ -236,10 +261,10 @@ export class ListKeys implements Keys {
   async #openRing(sealed: SealedRing): Promise<Ring> {
     const { id, keys } = this.#me;
     const open = async (mine: JWK) => {
-      const ring = await jwe.decrypt(await jwe.decryptAs(mine, sealed.for[id]), sealed.ring);
-      const whole = ring.keys.length > 0 && Array.isArray(ring.removed);
+      const key = `${await jwe.decryptAs(mine, sealed.for[id])}`;
+      const ring = tidied(await jwe.decrypt(key, sealed.ring), key);
       const ours = jwe.headerOf(sealed.ring).uri === this.#uri && ring.members[id].x === mine.x;
-      return whole && ours && ring;
+      return ours ? ring : undefined;
     };
     return (await first(keys, open)) ?? refuse(403, "The keys are not shared with this user");
   }
@@ -262,10 +287,8 @@ export class ListKeys implements Keys {
     return (this.#look = look);
   }
 
-  /** A page can still hold these keys when the next user has signed in. */
   #check(uri: string) {
-    const { q, id } = this.#me;
-    if (q.user && q.user.id !== id) refuse(403, "These are the keys of another user");
+    if (this.#me.gone) refuse(403, "The user of these keys has signed out");
     if (!uri.startsWith(`${this.#uri}/`)) refuse(400, "These are the keys of another list");
   }
 

@@ -307,6 +307,9 @@ export const sessionOf = ({ id, token }: Head) => `${id} ${token}`;
 /** Names the user. On a server that was set up anew, the same name has another bucket. */
 export const ownerOf = ({ user }: Head) => `${user?.id} ${user?.bucket}`;
 
+/** Is the same from signing in to signing out, also if a session ends in between. */
+export const visitOf = (head: Head) => `${head.id} ${ownerOf(head)}`;
+
 /** Returns the name of a table of the present user. Without parts, it names all of them. */
 export const tableOf = ({ user }: Head, ...parts: string[]) =>
   ["user", user?.id ?? "", ...parts].map(encodeURIComponent).join("/");

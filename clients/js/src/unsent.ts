@@ -18,7 +18,9 @@ export async function unsentOf(tab: Tab, head: Head, edit: Edit, keys?: Cipher) 
   const readable = !sealed || keys;
   const data = edit.data && readable ? await open(edit, edit.data, keys).catch(ignore) : undefined;
   const { existing } = body?.details ?? {};
-  const other = existing && (await openRow(edit, existing, keys).catch(() => existing));
+  const opened = existing && readable && (await openRow(edit, existing, keys).catch(ignore));
+  // In an encrypted list, only what the keys have opened is a member's.
+  const other = opened || (existing && { id, last_modified: existing.last_modified });
   const details = other ? { ...body!.details, existing: other } : body?.details;
 
   /** If the user has edited the record since, the decision is out of date. */

@@ -5,7 +5,7 @@ import { headerOf } from "../../../scripts/lib/app/rfc7516.mjs";
 import { unlock } from "../dist/crypto.js";
 import { attach, readFile } from "../dist/files.js";
 import { memoryLocks, memoryStorage } from "../dist/quinto.min.js";
-import { away, becomes, collection, device, follow, refusals, settled, shows, start, until, user } from "./harness.mjs";
+import { away, becomes, collection, device, follow, password, refusals, settled, shows, start, until, user } from "./harness.mjs";
 
 const PHRASE = "seven herons cross the lake";
 
@@ -80,6 +80,38 @@ test("nothing plain is stored, sent, or told to other tabs", async () => {
     assert.ok(all.includes("jwe"));
     assert.doesNotMatch(all, /secret|herons|"d":/);
   }
+});
+
+test("a device that has had the keys sends nothing plain, whatever the server says", async () => {
+  const [{ path, api }, phone] = [await collection(alice), await device()];
+  await phone.q.signIn(alice.name, password);
+  await (await unlock(phone.q, PHRASE))(path);
+  await api("PATCH", "", { data: { quinto: {} } });
+  const q = await phone.reload();
+  const data = { text: "secret" };
+  await assert.rejects(q.list(path).create(data), { status: 400 });
+  await assert.rejects(q.transaction([{ op: "create", path, data }]), { status: 400 });
+  await assert.rejects(q.query(path, { where: data }), { status: 400 });
+  const list = q.list(path, { where: data });
+  list.subscribe(() => {});
+  await becomes(() => [list.state, list.error?.status], ["refused", 400]);
+  await q.signOut();
+  await q.signIn(alice.name, password);
+  await q.list(path).create(data);
+});
+
+test("a conflict shows no fields that the keys have not opened", async () => {
+  const tasks = await collection(alice);
+  const phone = await opened(tasks);
+  const { list } = phone;
+  await list.create({ text: "mine" }, "a");
+  await settled(list);
+  const { last_modified } = list.records[0];
+  const details = { existing: { id: "a", last_modified, text: "forged" } };
+  const body = JSON.stringify({ responses: [{ status: 412, headers: {}, body: { errno: 114, details } }] });
+  phone.line.onRequest = (request) => writes(request) && { status: 200, body };
+  await list.update("a", { text: "more" }, { ifUnmodified: last_modified });
+  await becomes(() => list.unsent[0]?.error.details.existing, { id: "a", last_modified });
 });
 
 test("a file stays with its record through edits, new keys and a restore", async () => {
@@ -175,6 +207,26 @@ test("a removed member can still read the edits that were refused", async () => 
   his.online();
   await unlock(his.q, PHRASE);
   await becomes(async () => (await his.q.unsent()).map(({ data, error }) => [data, error.status]), [[{ n: 1 }, 403]]);
+});
+
+test("signing out locks the keys, but the end of a session does not", async () => {
+  const [{ path, stored }, { q }] = [await collection(alice), await device()];
+  const signIn = () => q.signIn(alice.name, password);
+  await signIn();
+  const list = await follow(q, path, { keys: await (await unlock(q, PHRASE))(path) });
+  await q.request("DELETE", "/sessions/current");
+  await list.create({ n: 1 }, "a");
+  await becomes(() => q.user, null);
+  await list.create({ n: 2 }, "b");
+  await signIn();
+  await settled(list);
+
+  await q.signOut();
+  await signIn();
+  await becomes(() => [list.error?.status, list.records], [403, []]);
+  const again = await follow(q, path, { keys: await (await unlock(q, PHRASE))(path) });
+  await again.create({ n: 3 }, "c");
+  await becomes(async () => Object.keys(await stored()).sort(), ["a", "b", "c"]);
 });
 
 test("keys work only for their list and their user", async () => {

@@ -100,6 +100,32 @@ test("the server can neither swap records nor bring in keys or members", async (
   assert.deepEqual(await keys.open(`${tasks.uri}/records/a`, a), { text: "secret" });
 });
 
+test("a member can be removed whatever he has written into the ring", async () => {
+  const { tasks, phone, keys, list } = await diary();
+  await keys.share(bob.name);
+  const [ring, before] = [await ringOf(tasks), (await tasks.api("GET", "")).data.keys];
+  const members = { ...ring.members, "account:x": {}, "account:y": null };
+  const spoilt = { keys: [...ring.keys, {}, "short"], members, removed: [alice.id, 7] };
+  const offer = (keys) => bob.api("PATCH", tasks.uri, { data: { keys } });
+  await offer({ ...before, ring: write(spoilt, ring.keys[0], { alg: "dir", uri: tasks.uri }) });
+  await list.create({ n: 1 }, "a");
+  await settled(list);
+  assert.deepEqual(refusals(list), []);
+  await offer(before);
+  await phone.keysOf(tasks.path, trust);
+  const { keys: sealed } = (await tasks.api("GET", "")).data;
+  const now = await ringOf(tasks);
+  await offer({ ...sealed, ring: write({ ...now, members }, now.keys.at(-1), { alg: "dir", uri: tasks.uri }) });
+
+  // Nor does the server choose who is removed.
+  const ghost = { status: 200, body: JSON.stringify({ data: [{ id: "account:ghost", key: {} }] }) };
+  phone.line.onRequest = ({ url }) => url.includes("/people?") && ghost;
+  await assert.rejects(keys.share("ghost"), { status: 404 });
+  await assert.rejects(keys.share("ghost", null), { status: 404 });
+  await keys.share(bob.name, null);
+  assert.deepEqual(keys.members, [alice.id]);
+});
+
 test("records that no key opens cause few requests", async () => {
   const { tasks, phone, keys } = await diary();
   const before = phone.line.requests.length;
@@ -240,6 +266,17 @@ test("a restore undoes neither a new passphrase nor a recovery code", async () =
   assert.ok((await unlock(phone.q, OTHER)).recoverable);
   const { q } = await device(owner);
   for (const phrase of [OTHER, code.toLowerCase()]) await unlock(q, phrase);
+});
+
+test("a seal that the user has not made replaces no copy, and is mended", async () => {
+  const owner = await user("ivan");
+  const phone = await unlocked(owner);
+  const code = await recoveryCode(phone.q);
+  const { passphrase, recovery } = (await owner.api("GET", SELF)).data;
+  const junk = (seal) => write({}, "junk", { ...headerOf(seal), p2c: 1000, iat: 4e9 });
+  await owner.api("PATCH", SELF, { data: { passphrase: junk(passphrase), recovery: junk(recovery) } });
+  await unlock(await phone.reload(), PHRASE);
+  await unlock((await device(owner)).q, code);
 });
 
 test("a private key that somebody else has sealed is refused", async () => {
