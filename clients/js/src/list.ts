@@ -10,7 +10,7 @@ import { open, openRow } from "./sealing.js";
 import { type Change, type Head, ownerOf, visitOf } from "./store.js";
 import { nameOf, type Standing } from "./subscription.js";
 import { IDLE, type Reader, type Tab } from "./tab.js";
-import { notify, pacer, serial, subscribe } from "./tasks.js";
+import { notify, pacer, serial, type Serial, subscribe } from "./tasks.js";
 import type { Cipher, List, Row, State, Unsent } from "./types.js";
 import { unsentOf } from "./unsent.js";
 import { checkID, checkTime, content, type Fields, fieldsOf, freeze } from "./values.js";
@@ -176,7 +176,7 @@ export class LiveList implements List<Fields> {
     },
     tick: () => {
       const { cursor, view } = this.#contents!;
-      if (!cursor) this.#refresh(); // the storage has failed
+      if (!cursor || this.#refresh.failed) this.#refresh(); // the storage has failed
       const idle = !this.#subscribers.size && !view.hasDrafts && Date.now() - this.#usedAt > IDLE;
       if (!idle) return cursor?.table;
       this.#tab.readers.delete(this.#reader);
@@ -219,7 +219,7 @@ export class LiveList implements List<Fields> {
   }
 
   /** Brings the view up to date with the store. What it shows changes in one step. */
-  #refresh: () => Promise<void> = serial(async () => {
+  #refresh: Serial = serial(async () => {
     await this.#tab.ready;
     const pace = pacer();
     while (await this.#readNews(pace)) await pace();

@@ -26,6 +26,8 @@ export interface Status {
 
 /** What `Peers` needs of its tab. */
 export interface Member {
+  /** Is set while it cannot lead. */
+  failure?: unknown;
   status(): Status;
   /** Another tab has written to the store. */
   written(): void;
@@ -96,13 +98,13 @@ export class Peers {
     }
   }
 
-  /** Gives up the lead, and unless the tab is closed asks for it again. */
+  /** Gives up the lead, and unless the tab is closed or fails asks for it again. */
   lead(steal = false) {
     this.#claim?.abort();
     this.#leaderless = 0;
     this.leads = false;
     this.member.led();
-    if (!this.#channel) return;
+    if (!this.#channel || this.member.failure) return;
     const { signal } = (this.#claim = new AbortController());
     const hold = async () => {
       if (signal.aborted) return;

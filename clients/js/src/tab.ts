@@ -158,6 +158,7 @@ export class Tab implements Member {
 
   #tick() {
     this.written(); // a tab may have died between its commit and its message
+    if (this.announce.failed) this.announce();
     this.#checkStorage();
     this.#peers.tick();
     const needed = [...this.readers].flatMap((reader) => reader.tick() ?? []);
@@ -172,7 +173,7 @@ export class Tab implements Member {
     const message = "The storage of this device cannot be read";
     this.failure = silent ? new Refused(0, { message }) : undefined;
     for (const reader of [...this.readers]) reader.failed();
-    this.announce();
+    this.#peers.lead();
   }
 
   status(): Status {
@@ -187,7 +188,6 @@ export class Tab implements Member {
     for (const { subscriptions, failures } of this.#followers) {
       for (const [name, { standing }] of subscriptions) {
         standings[name] = standing ?? (failures || offline() ? ["offline"] : ["cached"]);
-        if (this.failure) standings[name] = ["offline"];
       }
     }
     return standings;

@@ -13,19 +13,23 @@ export const offline = () => globalThis.navigator?.onLine === false;
  * Returns a function that runs `work`, never twice at a time. Calls during a run share the next
  * run. An error is only logged, because all such work is tried again later.
  */
-export function serial(work: () => Promise<unknown>): () => Promise<void> {
+export function serial(work: () => Promise<unknown>): Serial {
   let last = Promise.resolve();
   let waits = false;
   const run = async () => {
-    waits = false;
-    await work().catch(console.error);
+    waits = start.failed = false;
+    await work().catch((error) => ((start.failed = true), console.error(error)));
   };
-  return () => {
+  const start: Serial = () => {
     if (!waits) last = last.then(run);
     waits = true;
     return last;
   };
+  return start;
 }
+
+/** `failed` says that its last run has thrown. */
+export type Serial = (() => Promise<void>) & { failed?: boolean };
 
 /** Returns a pause in ms that grows to about 5 s. It is random, so that clients spread out. */
 export const backoff = (failures: number) =>

@@ -191,3 +191,30 @@ for (const size of [200, 20_000]) {
     assert.equal(Object.keys(await tasks.stored()).length, made);
   });
 }
+
+test("a tab whose storage fails leaves the lead to another", async (t) => {
+  t.mock.method(console, "error", () => {});
+  const storage = memoryStorage();
+  let broken = false;
+  const read = (...args) => (broken ? Promise.reject(new Error("Connection lost")) : storage.read(...args));
+  const { tasks, phone, list } = await usual(alice, {}, { storage: { ...storage, read } });
+  const other = await follow(await phone.tab({ storage }), tasks.path);
+  broken = true;
+  await other.create({}, "a");
+  await settled(other);
+  broken = false;
+  await shows(list, { a: {} });
+  await settled(list);
+});
+
+test("whichever read of the storage fails once, a list becomes live", async (t) => {
+  t.mock.method(console, "error", () => {});
+  const tasks = await collection(alice, { a: {} }, { read: ["system.Everyone"] });
+  const attempt = async (_, left) => {
+    const storage = memoryStorage();
+    const read = (...args) => (left-- ? storage.read(...args) : Promise.reject(new Error("Once")));
+    const { q } = await device(undefined, { storage: { ...storage, read } });
+    assert.deepEqual(byID((await follow(q, tasks.path)).records), { a: {} });
+  };
+  await Promise.all(Array.from({ length: 16 }, attempt));
+});
