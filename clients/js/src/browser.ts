@@ -18,9 +18,13 @@ type Piece = Value | [Value];
 function open(name: string) {
   let timer: Timer;
   return new Promise<IDBDatabase>((resolve, reject) => {
-    const request = indexedDB.open(name, 1);
+    const request = indexedDB.open(name, 2);
     timer = setTimeout(() => reject(new Error("IndexedDB does not open")), OPEN_TIMEOUT);
     request.onupgradeneeded = () => {
+      // Version 1 was never released. Its token and records must not stay behind.
+      for (const old of Array.from(request.result.objectStoreNames)) {
+        request.result.deleteObjectStore(old);
+      }
       request.result.createObjectStore("values");
       const version = request.result.createObjectStore("version");
       version.createIndex("only", "", { unique: true });

@@ -28,3 +28,11 @@ test("large values are stored in pieces that Chrome does not keep as files", asy
     assert.ok((piece.buffer?.byteLength ?? 2 * piece.length) < 64_000);
   }
 });
+
+test("a database of the first version is replaced", async () => {
+  const request = indexedDB.open("old", 1);
+  request.onupgradeneeded = () => request.result.createObjectStore("all");
+  await new Promise((resolve) => (request.onsuccess = resolve));
+  request.result.close();
+  assert.ok(await indexedDBStorage("old").write({ remove: [], put: [["a", "b"]] }, "", "1"));
+});
