@@ -136,6 +136,7 @@ test("a file stays with its record through edits, new keys and a restore", async
   });
   await becomes(() => textOf(phone), "second");
   await list.detach("a");
+  await settled(list);
   await becomes(() => [laptop.list.records[0].n, laptop.list.records[0].attachment], [3, null]);
 
   await node.restore(backup);
