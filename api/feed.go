@@ -107,7 +107,7 @@ func (s *Server) answerFeed(ctx context.Context, r *protocol.Request, f feedQuer
 		case err != nil: // the time is over, or the node stops
 			return p.response(w)
 		}
-		f.since, f.resumes = live.EventID{Revision: p.at.Revision}, true
+		f.since, f.resumes = live.EventID{Revision: p.at.Revision, Time: p.at.Time}, true
 		if v, err = s.options.Live.View(); err != nil {
 			return p.response(w)
 		}
@@ -152,7 +152,7 @@ func (s *Server) feedPage(ctx context.Context, w *watch.Watch, v *fsm.View, f fe
 		p.reset = true
 		return p, err
 	}
-	p.at.Revision = f.since.Revision
+	p.at.Revision, p.at.Time = f.since.Revision, f.since.Time
 	seen := 0
 	var failed error
 	err := v.Events(f.since.Revision, func(e *fsm.Event) bool {
@@ -173,24 +173,24 @@ func (s *Server) feedPage(ctx context.Context, w *watch.Watch, v *fsm.View, f fe
 			}
 			p.body = append(p.body, b...)
 		}
-		p.at.Revision = e.Revision
+		p.at = p.at.Of(e)
 		return true
 	})
 	if live.MustReset(failed) {
 		return &page{body: []byte(`{"data":[`), at: now, reset: true}, nil
 	}
-	return p, p.end(errors.Join(err, failed), f.since.Revision, now.Revision)
+	return p, p.end(errors.Join(err, failed), f.since.Revision, now)
 }
 
 // end finishes a page that began after a revision. err is the error that ended it, or nil. If time
 // is over, the part that was read counts as a page, so that the client can continue from there.
-func (p *page) end(err error, since, newest fsm.Revision) error {
+func (p *page) end(err error, since fsm.Revision, newest live.EventID) error {
 	switch {
 	case errors.Is(err, fsm.ErrTimeOver) && p.at.Revision > since:
 		p.more = true
 		return nil
 	case err == nil && !p.more:
-		p.at.Revision = newest
+		p.at = newest
 	}
 	return err
 }

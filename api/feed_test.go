@@ -22,7 +22,7 @@ func TestPageOfAFeedWhoseTimeIsOver(t *testing.T) {
 		{5, nil, 9, false},
 	} {
 		p := page{at: live.EventID{Revision: c.at}}
-		err := p.end(c.err, 3, 9)
+		err := p.end(c.err, 3, live.EventID{Revision: 9})
 		if p.at.Revision != c.end || p.more != c.more || !errors.Is(err, c.err) != c.more {
 			t.Errorf("at %d, %v: %v, more %t, %v", c.at, c.err, p.at, p.more, err)
 		}

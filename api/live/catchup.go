@@ -69,7 +69,7 @@ func (st *Stream) becomeLive(w *catchUpWriter, reason string) error {
 			break
 		}
 		if w.behind && !again {
-			if err = w.ready(at); err != nil {
+			if err = w.ready(); err != nil {
 				break
 			}
 		}
@@ -134,7 +134,7 @@ func (st *Stream) writeStart(w *catchUpWriter, reason string) (fsm.Revision, err
 	case reason != "":
 		w.add(st.resetEvent(v, reason))
 	case resumes:
-		from := now.at(st.since.Revision)
+		from := st.hub.idAt(v, st.since.Revision)
 		from.Cursor = st.since.Cursor
 		w.add(st.event(eventStart, from.String(), started(v, from.Revision, true)))
 		if from.Cursor != nil {
@@ -148,7 +148,7 @@ func (st *Stream) writeStart(w *catchUpWriter, reason string) (fsm.Revision, err
 	}
 	if st.snapshot {
 		if err = st.writeSnapshot(w, v, now); err == nil {
-			err = w.ready(now.Revision)
+			err = w.ready()
 		}
 	}
 	return now.Revision, err
@@ -226,6 +226,7 @@ func (st *Stream) replay(w *catchUpWriter, from fsm.Revision) (at fsm.Revision, 
 	case err != nil:
 		return from, false, err
 	}
+	w.id = st.hub.NewestID(v)
 	return v.Revision(), false, nil
 }
 
@@ -237,7 +238,7 @@ func (st *Stream) eventFor(v *fsm.View, e *fsm.Event, hurried bool) ([]byte, err
 	if err != nil || body == nil {
 		return nil, err
 	}
-	return st.event(eventChange, st.hub.NewestID(v).at(e.Revision).String(), body), nil
+	return st.event(eventChange, EventID{History: history(v), Readers: st.hub.readers}.Of(e).String(), body), nil
 }
 
 // upsets returns why a change makes the client start over, whether it is shown or not; "": it does
@@ -309,19 +310,19 @@ type catchUpWriter struct {
 	until time.Time
 	turn  *shares.Turn // the right to read the log; nil: the hub is closing, or the work is over
 
-	id     EventID // of any event of the history that is written
+	id     EventID // up to which the changes are written
 	count  int     // of the objects that a snapshot has sent
 	behind bool    // the client waits for ready
 }
 
-// ready tells the client that it has caught up, and knows all changes up to a revision. A node
-// without a leader cannot promise that, and ends the stream.
-func (w *catchUpWriter) ready(at fsm.Revision) error {
+// ready tells the client that it has caught up, and knows all changes up to w.id. A node without
+// a leader cannot promise that, and ends the stream.
+func (w *catchUpWriter) ready() error {
 	if w.st.watch.Behind() {
 		return &endedError{ending{reason: "error", status: http.StatusServiceUnavailable}}
 	}
 	w.behind = false
-	w.add(w.st.event(eventReady, w.id.at(at).String(), fmt.Appendf(nil, `{"revision":%d,"count":%d}`, at, w.count)))
+	w.add(w.st.event(eventReady, w.id.String(), fmt.Appendf(nil, `{"revision":%d,"count":%d}`, w.id.Revision, w.count)))
 	return nil
 }
 

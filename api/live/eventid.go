@@ -18,6 +18,9 @@ type EventID struct {
 	// History is the mark of a protocol.History. After a restore there is a new one, because
 	// revisions then stand for other changes. "": the client gave the revision alone.
 	History string
+	// Time is that of the event at Revision. A server whose disk was set back uses revisions a second
+	// time, in the same history, but at other times. 0: it is not known, and is not checked.
+	Time fsm.Timestamp
 	// Cursor is the last object that the client has of a snapshot at Revision; nil: it has all.
 	Cursor *fsm.Position
 	// Readers is Service.ReadersMark. Settings change without an event, so only the id can tell.
@@ -25,14 +28,32 @@ type EventID struct {
 }
 
 // NewestID returns the id of the newest event in a state.
-func (h *Hub) NewestID(v *fsm.View) EventID {
-	return EventID{Revision: v.Revision(), History: history(v), Readers: h.readers}
+func (h *Hub) NewestID(v *fsm.View) EventID { return h.idAt(v, v.Revision()) }
+
+// idAt returns the id of a revision that a state has reached.
+func (h *Hub) idAt(v *fsm.View, r fsm.Revision) EventID {
+	at, _ := timeOf(v, r) // an id is valid without it
+	return EventID{Revision: r, History: history(v), Time: at, Readers: h.readers}
 }
 
-// at returns the id of another revision of the same history.
-func (id EventID) at(r fsm.Revision) EventID {
-	id.Revision = r
+// Of returns the id of an event of the same history.
+func (id EventID) Of(e *fsm.Event) EventID {
+	id.Revision, id.Time = e.Revision, e.Time
 	return id
+}
+
+// timeOf returns the time of the event at a revision; 0: the state has no such event.
+func timeOf(v *fsm.View, r fsm.Revision) (at fsm.Timestamp, err error) {
+	if r <= v.EventFloor() {
+		return 0, nil
+	}
+	err = v.Events(r-1, func(e *fsm.Event) bool {
+		if e.Revision == r {
+			at = e.Time
+		}
+		return false
+	})
+	return at, err
 }
 
 func history(v *fsm.View) string { return protocol.HistoryMark(v) }
@@ -43,11 +64,14 @@ func histories(v *fsm.View) string {
 	return h.String()
 }
 
-// String returns the id as clients see it: "123-0a1b2c3d", then "-TIME.ID" of a cursor, and
-// "~READERS". A URL can have it as it is.
+// String returns the id as clients see it: "123-0a1b2c3d", then ".TIME" in base 36, "-TIME.ID" of a
+// cursor, and "~READERS". A URL can have it as it is.
 func (id EventID) String() string {
 	b := strconv.AppendUint(make([]byte, 0, 96), uint64(id.Revision), 10)
 	b = append(append(b, '-'), id.History...)
+	if id.Time > 0 {
+		b = strconv.AppendInt(append(b, '.'), int64(id.Time), 36)
+	}
 	if c := id.Cursor; c != nil {
 		b = append(strconv.AppendInt(append(b, '-'), int64(c.LastModified), 10), '.')
 		b = base64.RawURLEncoding.AppendEncode(b, []byte(c.ID))
@@ -66,8 +90,13 @@ func ParseEventID(text string) (EventID, error) {
 	rest, readers, _ := strings.Cut(text, "~")
 	digits, rest, _ := strings.Cut(rest, "-")
 	history, cursor, partial := strings.Cut(rest, "-")
+	history, written, timed := strings.Cut(history, ".")
 	n, err := strconv.ParseUint(digits, 10, 64)
 	id := EventID{Revision: fsm.Revision(n), History: history, Readers: readers}
+	if timed {
+		at, bad := strconv.ParseInt(written, 36, 64)
+		id.Time, err = fsm.Timestamp(at), errors.Join(err, bad)
+	}
 	if partial {
 		digits, name, _ := strings.Cut(cursor, ".")
 		at, badTime := strconv.ParseInt(digits, 10, 64)
@@ -88,9 +117,15 @@ func (h *Hub) Gap(w *watch.Watch, v *fsm.View, id EventID) (reason string, err e
 		return "restored", nil
 	case id.Revision > v.Revision(), id.Cursor != nil && !w.IsList():
 		return "unknown", nil
-	case id.Revision < v.EventFloor():
+	case id.Revision < v.EventFloor(), id.Revision == v.EventFloor() && id.Time != 0:
 		return "trimmed", nil
-	case id.History != "" && id.Readers != h.readers:
+	}
+	if id.Time != 0 {
+		if at, err := timeOf(v, id.Revision); at != id.Time {
+			return "unknown", err
+		}
+	}
+	if id.History != "" && id.Readers != h.readers {
 		if same, err := w.NeedsNoSettings(v, id.Revision); !same {
 			return "permissions", err
 		}

@@ -184,7 +184,7 @@ func (d *delivery) frame(st *Stream, verdict watch.Verdict) (*frame, error) {
 		}
 		d.bodies[shared] = body
 	}
-	f := &frame{b: st.event(eventChange, d.hub.eventID(d.Event.Revision).String(), body)}
+	f := &frame{b: st.event(eventChange, d.hub.handled.Of(d.Event).String(), body)}
 	d.frames[key] = f
 	return f, nil
 }

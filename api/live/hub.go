@@ -95,8 +95,7 @@ type Hub struct {
 
 	mu       sync.Mutex
 	closed   bool
-	handled  fsm.Revision // the reader has handled all events up to here
-	history  string
+	handled  EventID      // the reader has handled all events up to here
 	locks    fsm.Revision // of basis.Locks, when the streams were last checked against it
 	byScope  map[fsm.Path]map[*Stream]struct{}
 	byUser   map[string]map[*Stream]struct{}
@@ -186,7 +185,7 @@ func (h *Hub) each(f func(*Stream)) {
 func (h *Hub) followLog() {
 	for h.base.Err() == nil {
 		h.mu.Lock()
-		idle, handled := h.count == 0, h.handled
+		idle, handled := h.count == 0, h.handled.Revision
 		h.mu.Unlock()
 		if idle {
 			select {
@@ -244,13 +243,12 @@ func (h *Hub) deliverSome(v *fsm.View, reached fsm.Revision, slow debts) (more b
 		return false, err
 	}
 	// A first stream may have joined at a newer revision than that of v. That is no restore.
-	if now := history(v); h.history != now || v.Revision() < min(reached, h.handled) {
-		h.history = now
+	if h.handled.History != history(v) || v.Revision() < min(reached, h.handled.Revision) {
 		h.resetAll(v, "restored")
 		return false, nil
 	}
 	n, to := 0, v.Revision()
-	err = v.Events(h.handled, func(e *fsm.Event) bool {
+	err = v.Events(h.handled.Revision, func(e *fsm.Event) bool {
 		if n++; n > deliverEvents {
 			more, to = true, e.Revision-1
 			return false
@@ -262,8 +260,8 @@ func (h *Hub) deliverSome(v *fsm.View, reached fsm.Revision, slow debts) (more b
 		h.resetAll(v, "trimmed")
 		return false, nil
 	}
-	if err == nil {
-		h.handled = max(h.handled, to)
+	if err == nil && to > h.handled.Revision {
+		h.handled = h.idAt(v, to)
 	}
 	return more, err
 }
@@ -290,13 +288,13 @@ func (h *Hub) endLockedOut(v *fsm.View) error {
 
 // resetAll tells every client to start over.
 func (h *Hub) resetAll(v *fsm.View, reason string) {
-	h.handled = v.Revision()
+	h.handled = h.NewestID(v)
 	h.each(func(st *Stream) { st.reset(v, reason) })
 }
 
 // deliverEvent sends an event to the streams that it concerns.
 func (h *Hub) deliverEvent(v *fsm.View, e *fsm.Event, slow debts) {
-	h.handled = e.Revision
+	h.handled = h.handled.Of(e)
 	if e.Action == fsm.ActionFlush {
 		h.each(func(st *Stream) {
 			if st.reset(v, "flushed"); st.joined {
@@ -400,13 +398,13 @@ func (h *Hub) sendBeat(n int, now time.Time) bool {
 	var silent []*Stream
 	h.mu.Lock()
 	if some := h.byBeat[n]; len(some) > 0 {
-		sse, ws := heartbeat(h.eventID(h.handled).String())
+		sse, ws := heartbeat(h.handled.String())
 		for st := range some {
 			if st.socket && now.Sub(time.Unix(0, st.lastHeard.Load())) > SilenceTimeout-HeartbeatEvery/2 {
 				silent = append(silent, st)
 				continue
 			}
-			if st.skip > h.handled || st.mux != nil && !st.mux.inStep() {
+			if st.skip > h.handled.Revision || st.mux != nil && !st.mux.inStep() {
 				_, bare := heartbeat("")
 				st.send(bare)
 				continue
@@ -450,9 +448,4 @@ func (h *Hub) reauthenticate() {
 			h.mu.Unlock()
 		}
 	}
-}
-
-// eventID returns the id of an event of the current history.
-func (h *Hub) eventID(r fsm.Revision) EventID {
-	return EventID{Revision: r, History: h.history, Readers: h.readers}
 }

@@ -375,7 +375,7 @@ func TestPlaces(t *testing.T) {
 
 func TestParseEventID(t *testing.T) {
 	for text, want := range map[string]string{"12-ab": "12 ab", "12": "12 ", "": "", "x": "", "-1": "", "1x-2": "", "1-a-2": "", "1-a-x.YQ": "", "1-a-2.%": "",
-		"1-a--2.YQ~b": "1 a", "18446744073709551616": ""} {
+		"1-a--2.YQ~b": "1 a", "1-a.z9-2.YQ~b": "1 a", "1-a.": "", "1-a.%": "", "18446744073709551616": ""} {
 		id, err := ParseEventID(text)
 		got := fmt.Sprint(id.Revision, " ", id.History)
 		if err != nil {

@@ -339,7 +339,7 @@ func (w connWriter) Write(b []byte) (int, error) {
 // one event id stand for all. The caller holds the hub's lock.
 func (m *Mux) inStep() bool {
 	for _, st := range m.lists {
-		if !st.joined || st.skip > st.hub.handled {
+		if !st.joined || st.skip > st.hub.handled.Revision {
 			return false
 		}
 	}

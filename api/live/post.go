@@ -101,7 +101,7 @@ func (m *Mux) answerPoll() {
 	c, h := m.carrier, m.carrier.hub
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	_, beat := heartbeat(h.eventID(h.handled).String())
+	_, beat := heartbeat(h.handled.String())
 	if m.inStep() {
 		c.send(beat)
 	}

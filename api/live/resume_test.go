@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"quinto/fsm"
 )
@@ -142,6 +143,37 @@ func TestAdministratorsChangeWhileAClientIsAway(t *testing.T) {
 	check(other, plain, "start ready")
 }
 
+// A disk that is set back has the same history, and uses its revisions again.
+func TestRevisionThatWasUsedAgainIsUnknown(t *testing.T) {
+	n, h := begin(t)
+	c := asBob(t, h, list, "")
+	caughtUp(t, c)
+	joined(t, h, 1)
+	n.write(put(list+"/a", "{}"))
+	var ids []string
+	scan(t, c, func(e *got) bool {
+		ids = append(ids, e.id)
+		return false
+	})
+	_, fresh := caughtUp(t, asBob(t, h, list, ""))
+	_, replayed := caughtUp(t, asBob(t, h, list, "2"))
+	h.mu.Lock()
+	ids = slices.Concat(ids, fresh[1:], replayed[1:], []string{h.handled.String()})
+	h.mu.Unlock()
+
+	time.Sleep(2 * time.Millisecond)
+	again, other := begin(t)
+	again.write(put(list+"/b", "{}"))
+	for _, id := range ids {
+		if got, _ := caughtUp(t, asBob(t, h, list, id)); got != "start ready" {
+			t.Errorf("%s on its own disk: %s", id, got)
+		}
+		if got, _ := caughtUp(t, asBob(t, other, list, id)); got != "reset snapshot:b ready" {
+			t.Errorf("%s on the other: %s", id, got)
+		}
+	}
+}
+
 func TestSnapshotGoesOnAfterEachObject(t *testing.T) {
 	for _, query := range []string{"", "?in_id=a,b,c,d,e,f"} {
 		n, h := begin(t)
@@ -181,8 +213,8 @@ func TestOlderViewOfTheReaderIsNoRestore(t *testing.T) {
 	st, _ := dial(t, h, false)
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if _, err := h.deliverSome(old, old.Revision(), debts{}); err != nil || h.handled != n.Revision() || st.skip != h.handled {
-		t.Errorf("the reader is back at %d: %v", h.handled, err)
+	if _, err := h.deliverSome(old, old.Revision(), debts{}); err != nil || h.handled.Revision != n.Revision() || st.skip != n.Revision() {
+		t.Errorf("the reader is back at %s: %v", h.handled, err)
 	}
 }
 

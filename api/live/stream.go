@@ -139,20 +139,20 @@ func (st *Stream) join(at fsm.Revision) (again bool, err error) {
 	if st.closed {
 		return false, net.ErrClosed
 	}
-	now := history(v)
 	if h.count == 0 {
-		h.handled, h.history = at, now
+		h.handled = h.idAt(v, at)
 	}
+	handled := h.handled.Revision
 	switch {
-	case at+joinEvents < h.handled || now != h.history || v.Revision() < h.handled:
+	case at+joinEvents < handled || history(v) != h.handled.History || v.Revision() < handled:
 		return true, nil
-	case at < h.handled && st.wake != nil:
+	case at < handled && st.wake != nil:
 		return true, nil
 	}
 	if err := st.checkAccess(v); err != nil {
 		return false, err
 	}
-	missed, err := st.missed(v, at, h.handled)
+	missed, err := st.missed(v, at, handled)
 	if _, over := resetReason(err); over || errors.Is(err, watch.ErrHurried) {
 		return true, nil
 	}
@@ -162,7 +162,7 @@ func (st *Stream) join(at fsm.Revision) (again bool, err error) {
 	for _, f := range missed {
 		st.send(f)
 	}
-	st.skip = max(at, h.handled)
+	st.skip = max(at, handled)
 	st.register()
 	if !st.reading && st.wake == nil {
 		st.share()

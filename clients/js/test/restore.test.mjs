@@ -1,7 +1,9 @@
 // What a restore has lost, and a device still has, is offered. Taking it loses nothing.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { becomes, byID, collection, device, follow, settled, shows, start, user } from "./harness.mjs";
+import {
+  becomes, byID, collection, device, follow, numbered, settled, shows, start, user,
+} from "./harness.mjs";
 
 const node = await start();
 const alice = await user("alice");
@@ -152,3 +154,20 @@ test("putting back never overwrites what somebody else has written since the res
   await list.unsent[0].retry();
   await becomes(tasks.stored, { a: { title: "new", n: 2 } });
 });
+
+for (const [how, recover] of [["and recovered", true], ["without a word", false]]) {
+  test(`what is lost is offered when the disk is set back ${how}, and others write on`, async () => {
+    const tasks = await collection(alice, { same: {}, changed: { n: 1 } });
+    const copy = await node.copyDisk();
+    const phone = await device(alice);
+    const list = await follow(phone.q, tasks.path);
+    await tasks.fill({ changed: { n: 2 }, lost: {} });
+    await shows(list, { same: {}, changed: { n: 2 }, lost: {} });
+    phone.offline();
+    await node.setBack(copy, recover);
+    await tasks.fill(numbered(10));
+    phone.online();
+    await shows(list, await tasks.stored());
+    await offers(list, { changed: { n: 2 }, lost: {} });
+  });
+}

@@ -77,6 +77,25 @@ class Node {
     await this.start();
   }
 
+  /** Copies the data of a single node, as a snapshot of its disk does. Returns the copy. */
+  async copyDisk() {
+    const copy = join(this.folder, crypto.randomUUID());
+    await this.kill();
+    const filter = (file) => !fs.statSync(file).isSocket();
+    fs.cpSync(join(this.folder, "data"), copy, { recursive: true, filter });
+    await this.start();
+    return copy;
+  }
+
+  /** Puts such a copy back, and starts the node. With `recover` it begins a new history. */
+  async setBack(copy, recover) {
+    await this.kill();
+    fs.rmSync(join(this.folder, "data"), { recursive: true });
+    fs.renameSync(copy, join(this.folder, "data"));
+    if (recover) await this.#command("cluster", "recover", "--yes");
+    await this.start();
+  }
+
   #command = (...args) =>
     promisify(execFile)(this.program, [...args, "--data", join(this.folder, "data")]);
 }
