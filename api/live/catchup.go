@@ -319,7 +319,7 @@ type catchUpWriter struct {
 // a leader cannot promise that, and ends the stream.
 func (w *catchUpWriter) ready() error {
 	if w.st.watch.Behind() {
-		return &endedError{ending{reason: "error", status: http.StatusServiceUnavailable}}
+		return &endedError{lagging}
 	}
 	w.behind = false
 	w.add(w.st.event(eventReady, w.id.String(), fmt.Appendf(nil, `{"revision":%d,"count":%d}`, w.id.Revision, w.count)))

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"net/http"
 	"slices"
 	"strings"
 	"sync"
@@ -30,14 +31,15 @@ const (
 	HeartbeatEvery      = 15 * time.Second
 	SilenceTimeout      = 3 * HeartbeatEvery // until a WebSocket is closed whose client answers no ping
 	ReauthenticateEvery = 5 * time.Second
-	MaxClientBytes      = 10 << 10        // of a message from the client of a WebSocket; the longest URL fits
-	MaxWaits            = 1000            // feeds that wait for a change
-	maxCatchUps         = 32              // streams that read the log or a snapshot at the same time
-	catchUpTimeout      = 5 * time.Minute // for one stream
-	catchUpBytes        = 32 << 10        // that are written at once meanwhile
-	deliverEvents       = 256             // that the reader handles before it releases the lock
-	joinEvents          = 256             // that a stream reads with the reader's lock when it joins
-	retryAfter          = 2 * time.Second // that an EventSource is told to wait
+	MaxLag              = 10 * time.Second // for which a node may fail to catch up with a leader; an election takes less
+	MaxClientBytes      = 10 << 10         // of a message from the client of a WebSocket; the longest URL fits
+	MaxWaits            = 1000             // feeds that wait for a change
+	maxCatchUps         = 32               // streams that read the log or a snapshot at the same time
+	catchUpTimeout      = 5 * time.Minute  // for one stream
+	catchUpBytes        = 32 << 10         // that are written at once meanwhile
+	deliverEvents       = 256              // that the reader handles before it releases the lock
+	joinEvents          = 256              // that a stream reads with the reader's lock when it joins
+	retryAfter          = 2 * time.Second  // that an EventSource is told to wait
 	errorPause          = 100 * time.Millisecond
 	beatEvery           = 10 * time.Millisecond // some of the streams get a heartbeat: only a few at a time, because a write may come meanwhile
 	beatCount           = int(HeartbeatEvery / beatEvery)
@@ -57,6 +59,8 @@ type Service interface {
 	// Watch decides whether the sender of r, or the owner of a ticket, may follow what a GET shows.
 	// The caller closes the view.
 	Watch(ctx context.Context, r *protocol.Request, owner string, since fsm.Revision) (*watch.Watch, *fsm.View, *protocol.Response)
+	// Confirm returns nil once this node has all writes that were acknowledged before the call.
+	Confirm(ctx context.Context) error
 	// Change returns the change of an event, for Watch.Judge.
 	Change(v *fsm.View, e *fsm.Event) *watch.Change
 	// Watches reports whether the changes of what a path shows can be followed.
@@ -383,6 +387,7 @@ func (h *Hub) sendHeartbeats() {
 			}
 		}
 		if n%int(ReauthenticateEvery/beatEvery) == 0 {
+			h.wg.Go(func() { h.endIfBehind(MaxLag) })
 			h.reauthenticate()
 		}
 		select {
@@ -418,6 +423,29 @@ func (h *Hub) sendBeat(n int, now time.Time) bool {
 		st.close()
 	}
 	return size > 0
+}
+
+// lagging ends a stream on a node that may lack acknowledged writes. Another node may do better.
+var lagging = ending{reason: "error", status: http.StatusServiceUnavailable}
+
+// endIfBehind ends the streams if the node does not catch up with a leader within limit. Its
+// heartbeats would otherwise tell the clients for ever that nothing has changed.
+func (h *Hub) endIfBehind(limit time.Duration) {
+	ctx, cancel := context.WithTimeout(h.base, limit)
+	defer cancel()
+	for ctx.Err() == nil {
+		if h.options.Service.Confirm(ctx) == nil {
+			return
+		}
+		h.pause(errorPause)
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.each(func(st *Stream) {
+		if !st.watch.MayLag() {
+			st.end(lagging)
+		}
+	})
 }
 
 // reauthenticate ends the streams whose credentials are no longer valid. Those of the policy

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -36,12 +37,12 @@ type node struct {
 	t     testing.TB
 	mu    sync.Mutex
 	index uint64
-	alone bool // it knows no leader
+	alone atomic.Bool // it knows no leader
 }
 
 // View implements resource.Node.
 func (n *node) View(_ context.Context, f fsm.Freshness) (*fsm.View, error) {
-	if n.alone && f == (fsm.Freshness{}) {
+	if n.alone.Load() && f == (fsm.Freshness{}) {
 		return nil, fsm.ErrNoLeader
 	}
 	return n.FSM.View()

@@ -218,11 +218,29 @@ func TestOlderViewOfTheReaderIsNoRestore(t *testing.T) {
 	}
 }
 
+func TestNodeThatIsCutOffEndsItsStreams(t *testing.T) {
+	n, h := begin(t)
+	fresh, stale := asBob(t, h, list, ""), asBob(t, h, list+"?_consistency=stale", "")
+	caughtUp(t, fresh)
+	caughtUp(t, stale)
+	joined(t, h, 2)
+	n.alone.Store(true)
+	time.AfterFunc(errorPause, func() { n.alone.Store(false) })
+	h.endIfBehind(time.Minute) // an election
+	joined(t, h, 2)
+	n.alone.Store(true)
+	h.endIfBehind(time.Millisecond)
+	if got, _ := caughtUp(t, fresh); got != "end" {
+		t.Error(got)
+	}
+	joined(t, h, 1)
+}
+
 func TestNodeWithoutALeaderIsNotReady(t *testing.T) {
 	n, h := begin(t)
 	id := newest(t, h)
 	n.write(put(list+"/a", "{}"))
-	n.alone = true
+	n.alone.Store(true)
 	if got, _ := caughtUp(t, asBob(t, h, list, id)); got != "start create:a end" {
 		t.Error(got)
 	}

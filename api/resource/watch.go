@@ -76,13 +76,23 @@ func (s *Service) watch(ctx context.Context, r *protocol.Request, owner string, 
 	}
 	if err == nil {
 		w, err = watch.New(ctx, v, r, path, who, watch.Options{Planner: s.Planner, Now: s.node.Now, User: user, Session: session, Proof: proof,
-			Identify: s.userOf, Behind: behind})
+			Identify: s.userOf, Behind: behind, MayLag: fresh.Level != fsm.Linearizable})
 	}
 	if s.recordUnplanned(ctx, r, who, err); err != nil {
 		v.Close()
 		return nil, nil, err
 	}
 	return w, v, nil
+}
+
+// Confirm returns nil once this node has all writes that were acknowledged before the call.
+// Otherwise it returns fsm.ErrNoLeader, fsm.ErrClosed or the error of ctx.
+func (s *Service) Confirm(ctx context.Context) error {
+	v, err := s.node.View(ctx, fsm.Freshness{})
+	if err == nil {
+		v.Close()
+	}
+	return err
 }
 
 // resolve returns the path that an alias means for r. What has to exist for it is created, as by a

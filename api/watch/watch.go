@@ -105,6 +105,8 @@ type Options struct {
 	Proof Proof
 	// Behind says that there was no leader, so that this state may lack acknowledged writes.
 	Behind bool
+	// MayLag says that the client is content with a state that lacks acknowledged writes.
+	MayLag bool
 }
 
 // Proof is the basis that a user had at a revision. It is zero for an anonymous client.
@@ -242,6 +244,9 @@ func (w *Watch) Share(o *Watch) {
 
 // Behind is Options.Behind.
 func (w *Watch) Behind() bool { return w.o.Behind }
+
+// MayLag is Options.MayLag.
+func (w *Watch) MayLag() bool { return w.o.MayLag }
 
 // HasSession reports whether the watch has to end together with a session of its user.
 func (w *Watch) HasSession() bool { return w.o.Session != "" }
