@@ -101,8 +101,11 @@ func (p *Plan) decidePart(sent *batch.Part, r *protocol.Request, decodes bool) (
 		return reply.OfError(protocol.NoRoute()), nil
 	}
 	// An empty id must not stand for all. Kinto lets it, and for DELETE no setting brings that back.
-	if !sent.Literal() && p.isList(r.Path) && (!p.cfg.AsKinto || r.Method == http.MethodDelete) {
-		return reply.OfError(protocol.StraySlash()), nil
+	// Nor is a parent deleted by a slash that is left of the id "..".
+	if deletes := r.Method == http.MethodDelete; !sent.Literal() {
+		if many := p.isList(r.Path); many && deletes || (many || deletes) && !p.cfg.AsKinto {
+			return reply.OfError(protocol.StraySlash()), nil
+		}
 	}
 	before := len(p.ops)
 	out, err := p.decide(r)

@@ -32,7 +32,13 @@ func TestPartNeverBecomesARequestForAList(t *testing.T) {
 		if c.view().Revision() != before {
 			t.Error("something was written")
 		}
-		c.want(200, `"deleted":true`, "alice", "POST /batch", batchOf("DELETE "+records+"/a/"))
+		if asKinto {
+			c.want(200, `"deleted":true`, "alice", "POST /batch", batchOf("DELETE "+records+"/a/"))
+		} else {
+			for _, path := range []string{records + "/a/", "/buckets/b/collections/c/", "/buckets/b/collections/c%2F", "/buckets/b//"} {
+				c.want(200, "An id is empty", "alice", "POST /batch", batchOf("DELETE "+path))
+			}
+		}
 		c.want(200, `"status":200`, "alice", "POST /batch", batchOf("DELETE "+records+"?path=%2F/"))
 	}
 }
