@@ -159,8 +159,14 @@ export class Http {
     return answer;
   }
 
-  /** Sends a request until it succeeds. Rejects with `Refused`. */
-  async call(method: string, path: string, content?: unknown, fields?: HeaderFields) {
+  /** Sends a request until it succeeds, or `check` throws before a new try. Rejects with `Refused`. */
+  async call(
+    method: string,
+    path: string,
+    content?: unknown,
+    fields?: HeaderFields,
+    check = ignore,
+  ) {
     fields = { "Idempotency-Key": randomHex(), ...fields };
     for (let tries = 1; ; tries++) {
       const answer = await this.send(method, path, content, fields);
@@ -169,6 +175,7 @@ export class Http {
       const again = temporary({ status: error.status, body: error });
       if (!again || tries === TRIES || offline() || !this.#waits) throw error;
       await this.#pause(backoff(tries - 1));
+      check();
     }
   }
 

@@ -11,12 +11,6 @@ import type { Page, Query, Quinto, Write } from "./types.js";
 import { checkID, checkTime, fieldsOf, invalid, isObject, member, newID } from "./values.js";
 import { filterOf, quoted } from "./where.js";
 
-/**
- * Asks for the revisions of writes, and for a `Next-Page` that does not repeat the filter, which can
- * be too long for a proxy.
- */
-const SYNC = { "Quinto-Sync": "1" };
-
 /** A misspelt option would otherwise be a filter or a condition that is silently left out. */
 function checkNames(given: unknown, names: string[]) {
   if (!isObject(given) || Object.keys(given).some((name) => !names.includes(name))) {
@@ -87,11 +81,10 @@ export function queries(tab: Tab): Pick<Quinto, "query" | "transaction"> {
 
   async function read(url: string, token?: string, known?: number): Promise<Page<any>> {
     const place = token ? `&_token=${encodeURIComponent(token)}` : "";
-    const { body, headers } = await tab.call("GET", url + place, undefined, SYNC);
-    // Only its token is used: the address may be of a node that is down, or behind a proxy.
+    const { body, headers } = await tab.call("GET", url + place);
+    // With `Quinto-Sync` it has only the token: the filter can be too long for a proxy's headers.
     const after = new URLSearchParams(headers.get("Next-Page")?.split("?")[1]).get("_token");
-    const head = () => tab.call("HEAD", url, undefined, SYNC);
-    const count = async () => Number((await head()).headers.get("Total-Objects"));
+    const count = async () => Number((await tab.call("HEAD", url)).headers.get("Total-Objects"));
     const total = known ?? (after ? await count() : body.data.length);
     return { data: body.data, total, ...(after && { next: () => read(url, after, total) }) };
   }
@@ -115,7 +108,7 @@ export function queries(tab: Tab): Pick<Quinto, "query" | "transaction"> {
       }));
       await earlierEdits(tab);
       if (head.user) checkUser(head, tab.head);
-      const answer = await tab.call("POST", "/batch", { transaction: true, requests }, SYNC);
+      const answer = await tab.call("POST", "/batch", { transaction: true, requests });
       const answers: Answer[] = answer.body.responses;
       // The lists show the writes at once, and their conditions take them as this device's own.
       const outcomes = parts.map(({ path, id, body }, i): Outcome => ({

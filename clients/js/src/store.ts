@@ -42,6 +42,8 @@ export interface Head {
   /** When the session was last renewed, by this device's clock. */
   renewed?: number;
   nodes?: string[];
+  /** The name of the connection, so that its token and edits go to no other service. */
+  name?: string;
   /** The URIs of the lists for which this device has had keys since its last sign-out. */
   encrypted?: string[];
 }
@@ -233,6 +235,7 @@ export class Store {
     const [[text], journal, chunk] = (await this.storage.read(ranges, CHUNK)) as string[][];
     const head: Head = text ? JSON.parse(text) : blank();
     if (head.format !== FORMAT) throw new Error("The local copy is of another version of quinto");
+    if (head.name && head.name !== this.name) throw new Error(`The storage belongs to ${head.name}`);
     this.silence = 0;
     const follows = head.id === id && head.clock === clock + journal.length;
     if (!follows) this.#tables.clear();
@@ -268,6 +271,7 @@ export class Store {
       const entry = this.#paginate(tx);
       const idle = !raw.put.length && !raw.remove.length;
       if (idle && head.id && JSON.stringify(head) === JSON.stringify(before)) return result;
+      head.name = this.name;
       advance(tx, JSON.stringify(entry));
       if (!(await this.storage.write(raw, versionOf(before), versionOf(head)).catch(explain))) {
         continue;

@@ -1,7 +1,7 @@
 // One connection of an application: it wires the store, the queue, the streams and the other tabs.
 import { indexedDBStorage, webLocks } from "./browser.js";
 import { bearer } from "./credentials.js";
-import { Editor } from "./editor.js";
+import { checkUser, Editor } from "./editor.js";
 import { Follower } from "./follower.js";
 import { aliased, type HeaderFields, Http, isError } from "./http.js";
 import { memoryLocks, memoryStorage } from "./memory.js";
@@ -269,11 +269,17 @@ export class Tab implements Member {
   async call(method: string, path: string, body?: unknown, headers?: HeaderFields) {
     await this.ready;
     const { head, http } = this;
-    headers = { ...bearer(head.token), ...headers };
-    return http.call(method, aliased(path, head), body, headers).catch((error) => {
+    // With `Quinto-Sync`, a session that has ended gets 401, and is not taken for a stranger.
+    headers = { ...bearer(head.token), "Quinto-Sync": "1", ...headers };
+    const check = () => void (head.user && checkUser(head, this.head));
+    const sent = http.call(method, aliased(path, head), body, headers, check);
+    const answer = await sent.catch((error) => {
       if (error.status === 401) this.renew();
       throw error;
     });
+    // The next user must not be shown it. A write that has been done must not look like a failure.
+    if (/^(get|head)$/i.test(method)) check();
+    return answer;
   }
 
   /** Renews the session. Only quinto's 401 for this request ends it: a stream's node may lag. */

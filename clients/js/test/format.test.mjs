@@ -33,7 +33,7 @@ test("the file is made anew", { skip: !process.env.REWRITE_GOLDEN }, async () =>
     return new Promise(() => {});
   };
   const records = { a: { n: 1 }, b: { n: 2 }, c: { n: 3 }, d: { n: 4 } };
-  const { phone, list } = await usual(alice, records, { storage, fetch: lossy });
+  const { phone, list } = await usual(alice, records, { name: "golden", storage, fetch: lossy });
   await list.update("a", { n: 10 }, { ifUnmodified: 1 });
   await until("it is refused", () => list.unsent[0]);
   await list.update("b", { text: "on its way" });
@@ -63,7 +63,7 @@ async function load(t, change = (text) => text) {
     requests.push({ url, body, headers: new Headers(headers) });
     throw new TypeError("no network");
   }
-  const q = connect("http://localhost:1", { storage, fetch, transports: ["polling"] });
+  const q = connect("http://localhost:1", { name: "golden", storage, fetch, transports: ["polling"] });
   t.after(q.close);
   await q.ready.catch(() => {});
   return { q, storage, before, requests, text: JSON.stringify(values) };

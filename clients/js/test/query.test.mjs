@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { before, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { unlock } from "../dist/crypto.js";
-import { becomes, byID, collection, device, follow, shows, start, user, usual } from "./harness.mjs";
+import { becomes, byID, collection, device, follow, password, shows, start, until, user, usual } from "./harness.mjs";
 
 let alice;
 before(async () => {
@@ -181,4 +181,48 @@ test("a device that has had the keys of a list sends no plain values for it", as
   }
   assert.doesNotMatch(JSON.stringify(phone.line.requests), /SECRET/);
   assert.deepEqual(phone.line.messages, []);
+});
+
+test("a session that has ended does not go on as a stranger", async () => {
+  const tasks = await collection(alice, {}, { write: ["system.Everyone"] });
+  const { path, uri } = tasks;
+  for (const ask of [
+    (q) => q.transaction([{ op: "create", path, data: {} }]),
+    (q) => q.query(path),
+    (q) => q.request("POST", `${uri}/records`, {}),
+  ]) {
+    const { q } = await device();
+    await q.signIn("alice", password);
+    const { id } = (await q.sessions()).find(({ current }) => current);
+    await alice.api("DELETE", `/sessions/${id}`);
+    await assert.rejects(ask(q), { status: 401 });
+  }
+  assert.deepEqual(await tasks.stored(), {});
+});
+
+test("a request is neither repeated nor answered once the next user has signed in", async () => {
+  const [tasks, bob] = [await collection(alice, { a: {} }), await user("bob")];
+  const { path } = tasks;
+  const { q, line } = await device(alice);
+  let held = 0;
+  line.onRequest = async ({ method, url }) => {
+    if (!/records|batch/.test(url)) return;
+    held++;
+    await until("Bob has signed in", () => q.user.name === "bob");
+    if (method === "POST" && held <= 2) return "drop";
+  };
+  const asked = [q.query(path), q.transaction([{ op: "remove", path, id: "a" }])];
+  const refused = asked.map((answer) => assert.rejects(answer, { status: 401 }));
+  await until("both are on their way", () => held === 2);
+  await q.signInWithToken(bob.token);
+  await Promise.all(refused);
+  assert.deepEqual(await tasks.stored(), { a: {} });
+});
+
+test("the session in a storage does not go to a service of another name", async (t) => {
+  t.mock.method(console, "error", () => {});
+  const phone = await device(alice);
+  const q = await phone.tab({ name: "another service" });
+  assert.deepEqual([q.user, q.token], [null, undefined]);
+  await assert.rejects(q.signOut(), /belongs to/);
 });
