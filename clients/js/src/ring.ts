@@ -119,6 +119,8 @@ export class ListKeys implements Keys {
   #stored: (string | undefined)[] = [];
   #turn: Promise<unknown> = Promise.resolve();
   #look?: Look;
+  /** The `x` of the public keys that the server has named, by user id. It limits searches. */
+  #published = new Map<string, string>();
   /** Why the last look has failed. */
   #error?: Refused;
   #trusting?: Promise<unknown>;
@@ -169,9 +171,8 @@ export class ListKeys implements Keys {
   rotate = () => this.sync({ change: (ring) => ring.keys.push(jwe.newKey()) });
 
   share = async (user: string, right: Right | null = "write") => {
-    if (!right) return this.#remove(user);
-    const found = await this.#me.request("GET", `/people?id=${encodeURIComponent(user)}`);
-    const { id = user, key } = found.data[0] ?? {};
+    if (!right) return this.#remove(user).then(() => this.#dropImpostors());
+    const { id = user, key } = (await this.#find(user)) ?? {};
     const usable = await jwe.encryptFor(key, "").catch(ignore);
     const change = (ring: Ring, permissions: Permissions) => {
       // A member's public key is never taken from the server again.
@@ -196,6 +197,34 @@ export class ListKeys implements Keys {
       ring.keys.push(jwe.newKey());
     };
     return this.sync({ change });
+  }
+
+  async #find(user: string) {
+    const [found] = (await this.#me.request("GET", `/people?id=${encodeURIComponent(user)}`)).data;
+    if (found?.key) this.#published.set(found.id, found.key.x);
+    return found;
+  }
+
+  /**
+   * A former member may have left his own key under another name. So all whose key is not the one
+   * that they have published lose it. By lying, the server can only lock somebody out.
+   */
+  async #dropImpostors() {
+    const impostors: string[] = [];
+    try {
+      for (const [id, key] of Object.entries(this.#known!.ring.members)) {
+        if (id === this.#me.id || this.#published.get(id) === key.x) continue;
+        const found = await this.#find(id);
+        // An id that is an address can be secret.
+        if (found ? found.key?.x !== key.x : !id.includes("@")) impostors.push(id);
+      }
+    } finally {
+      const change = (ring: Ring) => {
+        for (const id of impostors) delete ring.members[id];
+        ring.keys.push(jwe.newKey());
+      };
+      if (impostors[0]) await this.sync({ change });
+    }
   }
 
   /** Reads what the tabs of this device have accepted. It needs no network. */

@@ -126,6 +126,20 @@ test("a member can be removed whatever he has written into the ring", async () =
   assert.deepEqual(keys.members, [alice.id]);
 });
 
+test("a removed member gets no key under the name of another", async () => {
+  const { tasks, keys } = await diary();
+  for (const { id } of [bob, carol]) await keys.share(id);
+  const [ring, { keys: sealed }] = [await ringOf(tasks), (await tasks.api("GET", "")).data];
+  const { d, ...his } = newPrivateKey();
+  Object.assign(ring.members, { [carol.id]: his, "account:nobody": his });
+  const swapped = { ...sealed, ring: write(ring, ring.keys[0], { alg: "dir", uri: tasks.uri }) };
+  await bob.api("PATCH", tasks.uri, { data: { keys: swapped } });
+  await keys.share(bob.id, null);
+  assert.deepEqual(Object.keys((await tasks.api("GET", "")).data.keys.for), [alice.id]);
+  await keys.share(carol.id);
+  await (await unlocked(carol)).keysOf(tasks.path);
+});
+
 test("records that no key opens cause few requests", async () => {
   const { tasks, phone, keys } = await diary();
   const before = phone.line.requests.length;
