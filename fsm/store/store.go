@@ -23,13 +23,13 @@ type Store struct {
 	cache *pebble.Cache
 
 	applied  atomic.Uint64
-	serial   atomic.Uint64 // numbers sinks and checkpoints
-	flushing atomic.Bool   // a flush is running; there is never a second one
-	closing  chan struct{} // closed by Close
-	stop     sync.Once     // closes closing
-	broken   atomic.Bool   // see ErrBroken
-	used     atomic.Bool   // see pacedFS
-	received atomic.Uint64 // bytes of snapshots from other nodes
+	serial   atomic.Uint64            // numbers sinks and checkpoints
+	flushing atomic.Pointer[flushRun] // the flush that is running; there is never a second one
+	closing  chan struct{}            // closed by Close
+	stop     sync.Once                // closes closing
+	broken   atomic.Bool              // see ErrBroken
+	used     atomic.Bool              // see pacedFS
+	received atomic.Uint64            // bytes of snapshots from other nodes
 
 	// Order of the locks: installMu, commitMu, mu.
 	installMu sync.Mutex // one Install at a time
@@ -220,15 +220,17 @@ func (s *Store) liveSnapIndex(n uint64) (uint64, error) {
 // first. On a full disk, a flush never returns, and the write may not return either. So both
 // run in a goroutine, and there is only one at a time.
 func (s *Store) flush(h *Handle, floor uint64) error {
-	if !s.flushing.CompareAndSwap(false, true) {
-		return fmt.Errorf("%w: an earlier one still runs", ErrFlushTimeout)
+	run, err := s.beginFlush()
+	if err != nil {
+		return err
 	}
 	h.Retain()
 	result := make(chan error, 1)
 	go func() {
 		err := s.flushNow(h.db, floor)
 		h.Release()
-		s.flushing.Store(false) // before the result, because the caller may flush again at once
+		s.flushing.Store(nil) // before the result, because the caller may flush again at once
+		close(run.done)
 		result <- err
 	}()
 	timer := time.NewTimer(s.opts.FlushTimeout)
@@ -240,6 +242,34 @@ func (s *Store) flush(h *Handle, floor uint64) error {
 		return ErrFlushTimeout
 	case <-s.closing:
 		return ErrClosed
+	}
+}
+
+// flushRun is a flush that is running.
+type flushRun struct {
+	deadline time.Time
+	done     chan struct{}
+}
+
+// beginFlush waits for the flush that is running, such as that of a snapshot during a backup. If
+// that one is overdue, it returns ErrFlushTimeout at once.
+func (s *Store) beginFlush() (*flushRun, error) {
+	for {
+		run := &flushRun{time.Now().Add(s.opts.FlushTimeout), make(chan struct{})}
+		if s.flushing.CompareAndSwap(nil, run) {
+			return run, nil
+		}
+		earlier := s.flushing.Load()
+		if earlier == nil {
+			continue
+		}
+		select {
+		case <-earlier.done:
+		case <-time.After(time.Until(earlier.deadline)):
+			return nil, fmt.Errorf("%w: an earlier one still runs", ErrFlushTimeout)
+		case <-s.closing:
+			return nil, ErrClosed
+		}
 	}
 }
 
@@ -309,7 +339,7 @@ func (s *Store) Stats() Stats {
 	m := h.db.Metrics()
 	st := Stats{
 		Applied:       s.Applied(),
-		FlushPending:  s.flushing.Load(),
+		FlushPending:  s.flushing.Load() != nil,
 		DiskBytes:     m.DiskSpaceUsage(),
 		MemTableBytes: m.MemTable.Size,
 		CacheBytes:    uint64(max(m.BlockCache.Size, 0)),

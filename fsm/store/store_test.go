@@ -188,6 +188,21 @@ func TestFlushTimeout(t *testing.T) {
 	snapshot(t, s, 10, 1)
 }
 
+func TestAFlushWaitsForOneThatIsRunning(t *testing.T) {
+	s := mustOpen(t, testOptions(vfs.NewMem(), testDir))
+	h := s.Acquire()
+	results := make(chan error)
+	for i := range uint64(8) {
+		go func() { results <- s.flush(h, i+1) }()
+	}
+	var failed error
+	for range 8 {
+		failed = errors.Join(failed, <-results)
+	}
+	h.Release()
+	check(t, errors.Join(failed, s.Close()))
+}
+
 func TestCloseWaitsForHandlesAndLeavesNoGoroutine(t *testing.T) {
 	defer goleak.VerifyNone(t, goleak.IgnoreCurrent())
 	s := mustOpen(t, testOptions(vfs.NewMem(), testDir))
