@@ -132,9 +132,8 @@ export class Outbox {
   async #pack(turn: Turn) {
     const { due } = turn;
     const keys = await this.#keys(turn.group);
-    const encrypted = keys.error ? new Set() : await this.#lookAhead(turn);
-    const facts = { ...keys, since: this.#newest?.[0], isEncrypted: encrypted.has.bind(encrypted) };
-    const step = await pack(turn, facts);
+    const lacksKeys = !keys.error && (await this.#lookAhead(turn));
+    const step = await pack(turn, { ...keys, since: this.#newest?.[0], lacksKeys });
     const read = due.flatMap(({ edit, refused }) => [edit, ...refused]);
     const store = (step: Step) => this.#store(turn, (tx) => unchanged(tx, read) && step(tx));
     const key = await store(step).catch((error) => {
@@ -148,28 +147,19 @@ export class Outbox {
 
   /**
    * Makes sure that a node answers, since an edit that has been tried can no longer be changed.
-   * Returns the lists that turn out to be encrypted, for which no plain text may leave.
+   * Returns whether a plain list turns out to be encrypted, so that its text must not leave.
    */
   async #lookAhead({ head, group, due }: Turn) {
     const isOld = (at = 0, ms: number) => Math.abs(Date.now() - at) > ms;
-    const uris = [...new Set(due.map(({ edit }) => edit.uri))].filter(
-      (uri) => !group && isOld(this.#plain.get(uri), BELIEVE_PLAIN),
-    );
-    const encrypted = new Set<string>();
-    if (!uris[0] && !isOld(this.#newest?.[1], FRESH)) return encrypted;
-    const paths = uris[0] ? uris.map((uri) => aliased(uri, head)) : ["/"];
-    const requests = paths.map((path) => ({ method: "GET", path }));
+    const { uri } = due[0].edit;
+    const doubts = !group && isOld(this.#plain.get(uri), BELIEVE_PLAIN);
+    if (!doubts && !isOld(this.#newest?.[1], FRESH)) return false;
+    const requests = [{ method: "GET", path: doubts ? aliased(uri, head) : "/" }];
     const answer = await this.#ask(head, "POST", "/batch", { requests });
-    const parts: Answer[] | undefined = answer.body?.responses;
-    if (!parts && (mustWait(answer) || !isError(answer))) throw new Later(answer);
-    if (!parts && uris[1]) {
-      this.#shrink(due.at(-1)!.edit, uris.length >> 1);
-      throw new Later();
-    }
-    for (const [i, uri] of uris.entries()) {
-      if (parts?.[i].body?.data?.quinto?.encrypted) encrypted.add(uri);
-      else this.#plain.set(uri, Date.now());
-    }
+    const part: Answer | undefined = answer.body?.responses?.[0];
+    if (!part && (mustWait(answer) || !isError(answer))) throw new Later(answer);
+    const encrypted = !!part?.body?.data?.quinto?.encrypted;
+    if (doubts && !encrypted) this.#plain.set(uri, Date.now());
     return encrypted;
   }
 

@@ -24,7 +24,8 @@ export interface Facts extends Pick<Batch, "since" | "sealedWith"> {
   keys?: Cipher;
   /** Why nothing may be sent with these keys, or why there are none. */
   error?: Refused;
-  isEncrypted(uri: string): boolean;
+  /** The edits are plain, but their list is encrypted. */
+  lacksKeys: boolean;
 }
 
 export const needsKeys = () => invalid("The list is encrypted, and needs its keys");
@@ -57,6 +58,12 @@ async function joining({ edit, entry, refused }: Due, keys?: Cipher): Promise<St
 const isBlind = ({ kind, sealed, expects }: Edit, before?: Fields) =>
   expects === undefined && (kind === "remove" || (kind === "update" && (!sealed || before)));
 
+/** Whether an edit names the record of another one, which a gatekeeper must then be able to read. */
+function mentions({ id, data }: Edit, others: Due[]) {
+  const words = new Set(JSON.stringify(data ?? 0).split(/["/]/));
+  return others.some(({ edit }) => edit.id !== id && words.has(edit.id));
+}
+
 /**
  * Returns the step that stores a batch of as many edits as can travel together. If the first edit
  * cannot be sent as it is, the step joins or refuses it instead.
@@ -73,9 +80,10 @@ export async function pack({ head, group, due }: Turn, facts: Facts): Promise<St
     if (parts[0] && (isFileEdit(edit) || edit.since !== due[0].edit.since)) break;
     const before = records.get(recordOf(edit));
     if (records.has(recordOf(edit)) && !isBlind(edit, before)) break;
+    if (mentions(edit, due.slice(0, parts.length))) break;
     let instead: Step | undefined;
     try {
-      if (!keys && edit.data && facts.isEncrypted(edit.uri)) throw needsKeys();
+      if (edit.data && facts.lacksKeys) throw needsKeys();
       instead = await joining(next, keys);
       if (!instead) {
         if (error) throw error;

@@ -88,7 +88,7 @@ export interface Unsent<T> {
   /** Sends it again. After a conflict (412) this overwrites the version that `error` shows. */
   retry(): Promise<void>;
   /** Forgets it. With `field`, it forgets only that field, and sends the others again. */
-  discard(field?: keyof T & string): Promise<void>;
+  discard(field?: (keyof T & string) | `${keyof T & string}.${string}`): Promise<void>;
 }
 
 /** The field `attachment` of a record. `size` is in bytes. */

@@ -8,7 +8,16 @@ import type { Head, Transaction } from "./store.js";
 import type { Tab } from "./tab.js";
 import { ignore } from "./tasks.js";
 import type { Cipher, Unsent } from "./types.js";
-import { type Fields, freeze, invalid } from "./values.js";
+import { type Fields, freeze, invalid, member } from "./values.js";
+
+/** Returns a copy without a field. A name with dots can be that of a nested one. */
+function without(data: unknown, field: string): Fields {
+  const [name, ...path] = member(data, field) === undefined ? field.split(".") : [field];
+  if (member(data, name) === undefined) throw invalid(`The edit has no ${field}`);
+  const { [name]: value, ...rest } = data as Fields;
+  const inner = path[0] && without(value, path.join("."));
+  return inner && Object.keys(inner).length ? { ...rest, [name]: inner } : rest;
+}
 
 /** Returns what `unsent` shows of a refused edit. `keys` are those of its list, if at hand. */
 export async function unsentOf(tab: Tab, head: Head, edit: Edit, keys?: Cipher) {
@@ -48,8 +57,7 @@ export async function unsentOf(tab: Tab, head: Head, edit: Edit, keys?: Cipher) 
     async discard(field) {
       // As a handler of clicks, it gets an event.
       if (typeof field === "string") {
-        if (!Object.hasOwn(unsent.data ?? {}, field)) throw invalid(`The edit has no ${field}`);
-        const { [field]: _, ...rest } = unsent.data!;
+        const rest = without(unsent.data, field);
         const remains = kind === "create" || Object.keys(rest).length;
         if (remains) return again({ data: await seal(edit, rest, keys) });
       }

@@ -7,11 +7,12 @@ import { after, test } from "node:test";
 import { away, becomes, byID, collection, device, follow, refusals, settled } from "./harness.mjs";
 import { start, until, user, usual } from "./harness.mjs";
 
-/** The gatekeeper refuses all changes with this status, while it is set. */
+/** The gatekeeper refuses all changes with this status, while it is set, and orphans. */
 let veto;
 const gate = createServer(async (asked, answer) => {
-  await text(asked);
-  answer.writeHead(veto ?? 200).end();
+  const [, parent] = /"parent":"(.*?)"/.exec(await text(asked)) ?? [];
+  const missing = parent && (await alice.api("GET", parent).then(() => undefined, () => 400));
+  answer.writeHead(veto ?? missing ?? 200).end();
 });
 await once(gate.listen(0, "127.0.0.1"), "listening");
 after(() => gate.close().closeAllConnections());
@@ -110,4 +111,27 @@ test("after its session has ended, a device does not write as a stranger", async
   phone.online();
   await until("it is noticed", async () => list.state === "signed-out" || !list.pending);
   assert.deepEqual([await tasks.stored(), list.pending], [{}, 1]);
+});
+
+test("a gatekeeper finds the record that an edit refers to, in any list", async () => {
+  const { tasks, phone, list } = await usual(alice);
+  const other = await collection(alice);
+  const comments = await follow(phone.q, other.path);
+  await away(phone, list, async () => {
+    for (const id of ["a", "b", "c"]) {
+      const parent = `${tasks.uri}/records/${id}`;
+      await list.create({}, id);
+      await (id === "b" ? list : comments).create({ parent });
+    }
+  });
+  await settled(comments);
+  assert.deepEqual([await phone.q.unsent(), comments.records.length], [[], 2]);
+});
+
+test("a nested field of a refused edit can be dropped alone", async () => {
+  const { tasks, list } = await usual(alice, { a: {} });
+  await list.update("a", { place: { parent: `${tasks.uri}/records/none`, room: 7 } });
+  await settled(list);
+  await list.unsent[0].discard("place.parent");
+  await becomes(tasks.stored, { a: { place: { room: 7 } } });
 });
