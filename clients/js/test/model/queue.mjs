@@ -83,7 +83,7 @@ export function outcomeOf(model, device, edit, undecided) {
   const present = version?.data;
   const right = rightOf(server, device.user, list, id);
   if (list === "diary" && device.distrusts) return { status: 409 };
-  if (!right) return { status: 403 };
+  if (!right || (right === "read" && kind === "file")) return { status: 403 };
   if (!present && kind !== "create") return takesAway(edit) ? {} : { status: 404 };
   if (right !== "write") return { status: 403 };
   // What the device has written since a restore stands for the version that was lost.

@@ -141,8 +141,8 @@ export class World {
           service.keyOf(uri, device.user),
         );
         if (isOnline(device)) drain(model, device, new Set(keys));
-        model.relaxOffers(device);
       }
+      for (const device of model.devices) model.relaxOffers(device);
     };
   }
 
