@@ -94,11 +94,14 @@ export function nextTurn(state: Snapshot, limit: number, sender: (group: string)
   const { head, table } = state;
   const refused = new Map<string, Edit[]>();
   const locked = new Set<string>();
+  /** If these records get through, their refused edits are tried again, before any later ones. */
+  const releasing = new Set<string>();
   let turn: Turn | undefined;
   for (const edit of table<Edit>(editsOf(head)).values()) {
     const [group, record] = [groupOf(edit), recordOf(edit)];
     const earlier = refused.get(record) ?? [];
     if (edit.error) {
+      if (releasing.has(record)) break;
       refused.set(record, [...earlier, edit]);
     } else if (locked.has(edit.uri) || sender(group) === "nobody") {
       locked.add(edit.uri);
@@ -109,6 +112,8 @@ export function nextTurn(state: Snapshot, limit: number, sender: (group: string)
       if (turn.batch || group !== turn.group || uri !== edit.uri || turn.due.length === limit) break;
       const entry = table<Entry>(rowsOf(head, edit.uri)).get(edit.id);
       turn.due.push({ edit, entry, refused: earlier });
+      if (edit.retried || edit.restores) releasing.add(record);
+      if (releasing.has(record) && earlier[0]) break;
     }
   }
   return turn;

@@ -74,3 +74,15 @@ test("a record that is offered comes back with the right to read it", async () =
   await tasks.api("PATCH", "", { permissions: { read: [bob.id] } });
   await shows(list, { a: { n: 1 }, b: {} });
 });
+
+test("a file that has waited for its record is not passed by later edits", async () => {
+  const { tasks, list } = await usual(alice, { b: {} });
+  await tasks.require({ properties: { n: { maximum: 1 } } });
+  await list.create({ n: 2 }, "a");
+  await list.attach("a", new File(["milk"], "a.txt"));
+  await becomes(() => list.unsent.map(({ error }) => error.status), [400, 424]);
+  await Promise.all([list.update("a", { n: 1 }), list.update("b", { n: 1 })]);
+  await settled(list);
+  const { data } = await tasks.api("GET", "/records?_sort=last_modified");
+  assert.deepEqual(data.map(({ id }) => id), ["a", "b"]);
+});
