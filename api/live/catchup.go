@@ -160,7 +160,7 @@ func (st *Stream) writeStart(w *catchUpWriter, reason string) (fsm.Revision, err
 func (st *Stream) writeSnapshot(w *catchUpWriter, v *fsm.View, from EventID) error {
 	id := from
 	id.Cursor = &fsm.Position{}
-	return st.watch.Snapshot(st.hub.base, v, from.Cursor, func(o *fsm.Object, shown []byte) error {
+	return st.watch.Snapshot(st.hub.base, w.inTurn(v), from.Cursor, func(o *fsm.Object, shown []byte) error {
 		if o.Revision > from.Revision {
 			return nil
 		}
@@ -205,10 +205,11 @@ func (st *Stream) replay(w *catchUpWriter, from fsm.Revision) (at fsm.Revision, 
 		return from, false, err
 	}
 	var failed error
-	err = v.Events(from, func(e *fsm.Event) bool {
+	shared := w.inTurn(v)
+	err = shared.Events(from, func(e *fsm.Event) bool {
 		at = e.Revision
 		var b []byte
-		if b, failed = st.eventFor(v, e, false); failed == nil && b != nil {
+		if b, failed = st.eventFor(shared, e, false); failed == nil && b != nil {
 			w.add(b)
 			failed = w.spill()
 		}
@@ -328,6 +329,15 @@ func (w *catchUpWriter) ready() error {
 
 func newCatchUpWriter(st *Stream) *catchUpWriter {
 	return &catchUpWriter{st: st, until: time.Now().Add(catchUpTimeout)}
+}
+
+// inTurn returns v for long work, which lets others go first even if it finds nothing to write.
+func (w *catchUpWriter) inTurn(v *fsm.View) *fsm.View {
+	work := fsm.NewWork(w.st.hub.base)
+	if w.turn != nil {
+		work.Turn = w.turn
+	}
+	return v.For(work)
 }
 
 func (w *catchUpWriter) write() error {

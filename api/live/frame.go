@@ -2,6 +2,7 @@ package live
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"strconv"
@@ -144,6 +145,10 @@ func (d *delivery) send(st *Stream) {
 		}
 	}
 	switch {
+	case errors.Is(err, watch.ErrHurried):
+		st.skip = d.Event.Revision - 1
+		st.putAside(d)
+		return
 	case err == nil && lost:
 		st.reset(d.view, "deleted")
 		return

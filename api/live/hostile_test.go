@@ -49,16 +49,20 @@ func TestFilterTellsNothingOfThePast(t *testing.T) {
 
 // A stream that is slow to decide leaves the reader, and its client misses nothing.
 func TestSlowDecisionsHoldUpNobodyElse(t *testing.T) {
+	large := shared(list+"/large", "read "+bob)
+	large.Data = []byte(`{"text":"` + strings.Repeat("x", 1<<20) + `"}`)
 	var groups []string
 	for i := range 1000 {
 		groups = append(groups, fmt.Sprint("read /buckets/x/groups/n", i))
 	}
 	for name, c := range map[string]struct {
 		streams int
+		query   string
 		change  fsm.Op
 	}{
-		"a search":         {1, group(guests, bob)},
-		"many permissions": {200, shared(collection, groups...)},
+		"a search":              {1, "", group(guests, bob)},
+		"many permissions":      {200, "", shared(collection, groups...)},
+		"a filter on much data": {1, "?has_text=false", large},
 	} {
 		t.Run(name, func(t *testing.T) {
 			n := sharedNode(t)
@@ -66,7 +70,7 @@ func TestSlowDecisionsHoldUpNobodyElse(t *testing.T) {
 			h := n.serve(t)
 			var conns []net.Conn
 			for range c.streams {
-				conns = append(conns, asBob(t, h, list, ""))
+				conns = append(conns, asBob(t, h, list+c.query, ""))
 				caughtUp(t, conns[len(conns)-1])
 			}
 			joined(t, h, c.streams)

@@ -74,6 +74,13 @@ func (p *parse) sort() error {
 	return nil
 }
 
+// Spending returns the same query with spend as Options.Spend.
+func (q *Query) Spending(spend func(bytes int) bool) *Query {
+	c := *q
+	c.spend = spend
+	return &c
+}
+
 // Snapshot returns the same query with the oldest object first, and with spend as Options.Spend.
 func (q *Query) Snapshot(spend func(bytes int) bool) *Query {
 	c := *q

@@ -19,7 +19,7 @@ import (
 // Change is one change in the log. It reads objects once, for all watches. It is for one goroutine.
 type Change struct {
 	Event *fsm.Event
-	// Hurried says that others wait. Regrants then returns ErrHurried instead of searching.
+	// Hurried says that others wait. Regrants and Judge then return ErrHurried for long work.
 	Hurried bool
 
 	view    *fsm.View
@@ -38,11 +38,23 @@ type once struct {
 	words  words.Text // found once, for all watches with a search
 }
 
-// matches reports whether the object, which has been read, matches q.
-func (o *once) matches(q *query.Query) bool {
+// hurriedBytes is how much the filters of one watch may read of a Change that is Hurried.
+const hurriedBytes = 128 << 10
+
+// matches reports whether a version, which has been read, matches q.
+func (c *Change) matches(o *once, q *query.Query) (ok bool, err error) {
 	v := plan.QueryObject(o.object)
 	v.Words = &o.words
-	return q.Match(v)
+	spent := 0
+	ok = q.Spending(func(bytes int) bool {
+		if spent += bytes; c.Hurried && spent > hurriedBytes {
+			err = ErrHurried
+		} else {
+			err = c.view.Work().Spend(bytes)
+		}
+		return err == nil
+	}).Match(v)
+	return ok, err
 }
 
 func (o *once) get(read func() (*fsm.Object, error)) (*fsm.Object, error) {
@@ -277,7 +289,10 @@ func (w *Watch) matches(ctx context.Context, c *Change, before, after bool) (was
 // read is not looked at: with a filter, any answer that depends on it would tell him its content.
 func (w *Watch) mayMatch(ctx context.Context, c *Change, version *once, acl fsm.ACL) (bool, error) {
 	could, err := w.couldRead(ctx, c, acl, true)
-	return !could || version.object == nil || version.matches(w.query), err
+	if err != nil || !could || version.object == nil {
+		return true, err
+	}
+	return c.matches(version, w.query)
 }
 
 // Unshares reports whether the change takes away an object of the list that was shared with the user.

@@ -18,8 +18,8 @@ const (
 
 var errFar = errors.New("watch: the search takes too long")
 
-// ErrHurried is returned for a Change that is Hurried, if the answer needs a search.
-var ErrHurried = errors.New("watch: there is no time for a search")
+// ErrHurried is returned for a Change that is Hurried, if the answer takes long.
+var ErrHurried = errors.New("watch: there is no time for this decision")
 
 // notes are what a watch has found out about the log of one state, so that it reads it only once.
 type notes struct {
