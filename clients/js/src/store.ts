@@ -300,8 +300,8 @@ function advance(tx: Transaction, entry: string) {
   tx.put("head", JSON.stringify(head));
 }
 
-function explain(error: Error): never {
-  if (error?.name !== "QuotaExceededError") throw error;
+function explain(error: Error & { code?: unknown }): never {
+  if (error?.name !== "QuotaExceededError" && error?.code !== "ENOSPC") throw error;
   throw new Refused(507, { message: "The storage of this device is full" });
 }
 
