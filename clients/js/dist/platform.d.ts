@@ -9,10 +9,12 @@ export interface Changes {
 }
 /**
  * An ordered key-value store. It has a version, a text that is "" until the first write. If it is
- * full, `write` rejects with an error whose `name` is "QuotaExceededError".
+ * full, `write` rejects with an error whose `name` is "QuotaExceededError", or `code` "ENOSPC".
  */
 export interface Storage {
-    /** Returns the first `limit` values of each range in the order of their keys, as of one moment. */
+    /**
+     * Returns the first `limit` values of each range in the order of their keys, as of one moment.
+     */
     read(ranges: Range[], limit: number): Promise<Value[][]>;
     /**
      * Compare-and-swap: if the version is `expected`, it makes all changes and sets the version to

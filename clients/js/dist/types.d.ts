@@ -70,7 +70,9 @@ export interface Unsent<T> {
     path: string;
     /** The id of the record. */
     id: string;
-    /** The fields as they were given; `null` for a removal; `{}` if the keys to read them are locked. */
+    /**
+     * The fields as they were given; `null` for a removal; `{}` if the keys to read them are locked.
+     */
     data: Partial<T> | null;
     error: Refused;
     /** Sends it again. After a conflict (412) this overwrites the version that `error` shows. */
@@ -101,9 +103,9 @@ export interface Cipher {
     /** Reverses `seal`. If it rejects, the record is hidden until it or the list's state changes. */
     open(uri: string, stored: object): Promise<object>;
     /**
-     * Makes sure, by an answer of the last seconds, that `seal` has the newest key, and returns a name
-     * that no other key has. It is called before anything is sent. If it rejects with status 0, 401,
-     * 429 or 5xx, the edits wait. Other errors refuse them.
+     * Makes sure, by an answer of the last seconds, that `seal` has the newest key, and returns a
+     * name that no other key has. It is called before anything is sent. If it rejects with status 0,
+     * 401, 429 or 5xx, the edits wait. Other errors refuse them.
      */
     refresh?(): Promise<string>;
 }

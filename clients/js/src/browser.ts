@@ -8,9 +8,9 @@ const STORES = ["values", "version"];
 const OPEN_TIMEOUT = 10_000;
 
 /**
- * How many characters or bytes are stored in one piece. Chrome keeps a value of more than 64 KB as a
- * file, and disk cleaners delete those. The pieces of a value lie in the range of its key, and all
- * but the last are wrapped in an array.
+ * How many characters or bytes are stored in one piece. Chrome keeps a value of more than 64 KB as
+ * a file, and disk cleaners delete those. The pieces of a value lie in the range of its key, and
+ * all but the last are wrapped in an array.
  */
 const PIECE = 30_000;
 type Piece = Value | [Value];

@@ -110,7 +110,12 @@ export class Cursor {
     if (!entry) return { edits };
     let { row } = entry;
     const matches = !!row && this.filter.matches(row);
-    if (row && stream?.claim && !entry.claims.includes(stream.claim) && (matches || !stream.query)) {
+    if (
+      row &&
+      stream?.claim &&
+      !entry.claims.includes(stream.claim) &&
+      (matches || !stream.query)
+    ) {
       // The stream would have this row if it were still there, unless the row is newer.
       if (entry.revision > stream.revision) this.#ahead.add(id);
       else row = undefined;

@@ -44,8 +44,13 @@ async function change(q: Quinto, path: string, id: string, { keys }: FileOptions
  * status 0, and the file goes on waiting in the queue. If the server refuses the file, it rejects
  * with that error, and the edit is in `unsent`.
  */
-export const attach = (q: Quinto, path: string, id: string, file: File, options: FileOptions = {}) =>
-  change(q, path, id, options, file ?? {});
+export const attach = (
+  q: Quinto,
+  path: string,
+  id: string,
+  file: File,
+  options: FileOptions = {},
+) => change(q, path, id, options, file ?? {});
 
 /** Does `list.detach`, and waits as `attach` does. */
 export async function detach(q: Quinto, path: string, id: string, options: FileOptions = {}) {

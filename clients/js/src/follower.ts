@@ -102,7 +102,8 @@ export class Follower {
     const due = ({ notBefore }: Subscription) => Math.max(notBefore, this.#notBefore) - now;
     const next = Math.min(...all.filter((s) => !s.n && due(s) > 0).map(due));
     clearTimeout(this.#timer);
-    if (next < Infinity && !this.#closed) this.#timer = setTimeout(this.#step, Math.min(next, 5000));
+    if (next < Infinity && !this.#closed)
+      this.#timer = setTimeout(this.#step, Math.min(next, 5000));
     const missing = () => all.filter((s) => !s.n && !s.inbox[0] && due(s) <= 0);
     if (this.#outdated || (missing()[0] && !this.#connection?.send)) this.#disconnect();
     if (!missing()[0]) return;

@@ -159,7 +159,9 @@ export class Http {
     return answer;
   }
 
-  /** Sends a request until it succeeds, or `check` throws before a new try. Rejects with `Refused`. */
+  /**
+   * Sends a request until it succeeds, or `check` throws before a new try. Rejects with `Refused`.
+   */
   async call(
     method: string,
     path: string,

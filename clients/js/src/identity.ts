@@ -106,7 +106,12 @@ export class Identity {
   }
 
   /** Sends a request, but never as the next user of the device. */
-  request = async (method: string, path: string, body?: object, headers?: Record<string, string>) =>
+  request = async (
+    method: string,
+    path: string,
+    body?: object,
+    headers?: Record<string, string>,
+  ) =>
     this.q.user && !this.gone
       ? this.q.request<any>(method, path, body, headers)
       : refuse(401, "Not signed in");

@@ -50,7 +50,9 @@ export function connect(node: string | string[], options: Options = {}): Quinto 
   };
 }
 
-/** Returns `Quinto.list`. It forgets lists that nobody holds, as a server makes new ones forever. */
+/**
+ * Returns `Quinto.list`. It forgets lists that nobody holds, as a server makes new ones forever.
+ */
 function lists(tab: Tab) {
   const byKeys = new WeakMap<object, Map<string, WeakRef<List<any>>>>();
   let pruneAt = 100;

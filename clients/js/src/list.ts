@@ -206,7 +206,9 @@ export class LiveList implements List<Fields> {
     if (!this.#subscribers.size) return [["cached"]];
     if (whole?.[0] === "live") return [whole, ""];
     if (own?.[0] === "live") return [own, query];
-    return [own ?? (whole?.[0] !== "storage-full" ? whole : undefined) ?? standings[""] ?? ["cached"]];
+    return [
+      own ?? (whole?.[0] !== "storage-full" ? whole : undefined) ?? standings[""] ?? ["cached"],
+    ];
   }
 
   #retryUnreadable() {
@@ -252,14 +254,17 @@ export class LiveList implements List<Fields> {
     for (const [id, source] of news.sources) {
       const simple = !this.#keys && !source.edits && !source.lost;
       const { row } = source;
-      items.push(simple ? { row, record: row as Row<Fields> } : await this.#item(contents, id, source));
+      items.push(
+        simple ? { row, record: row as Row<Fields> } : await this.#item(contents, id, source),
+      );
       if (items.length % 100 === 0) await pace();
     }
     if (contents !== this.#contents) return;
     if (news.partial && items[0]) contents.next ??= contents.view.copy();
     const { view, next = view } = contents;
     for (const [i, item] of items.entries()) next.set(news.sources[i][0], item);
-    if (news.partial) contents.next?.records; // they are sorted piece by piece, too
+    if (news.partial)
+      contents.next?.records; // they are sorted piece by piece, too
     else this.#show(contents, news, standing);
     return news.partial;
   }
@@ -308,7 +313,9 @@ export class LiveList implements List<Fields> {
     const version = lost && (await openRow(place, lost.row, keys).catch(failed));
     if (version) {
       // An edit that has only failed because the record is missing belongs to it, too.
-      const waiting = own.filter(({ kind, error }) => kind === "update" && (error?.[0] ?? 404) === 404);
+      const waiting = own.filter(
+        ({ kind, error }) => kind === "update" && (error?.[0] ?? 404) === 404,
+      );
       const done = (await opened(lost.later)).reduce(apply, version)!;
       const offer = waiting.reduce(apply, done) as Row<Fields>;
       const kept = row && same(content(row), content(done));

@@ -10,7 +10,9 @@ export function memoryStorage(): Storage {
   return {
     read: async (ranges, limit) =>
       ranges.map(([from, to]) =>
-        keys.slice(place(from), Math.min(place(to), place(from) + limit)).map((k) => values.get(k)!),
+        keys
+          .slice(place(from), Math.min(place(to), place(from) + limit))
+          .map((k) => values.get(k)!),
       ),
     async write({ remove, put }, expected, next) {
       if (version !== expected) return false;

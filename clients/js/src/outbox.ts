@@ -278,7 +278,8 @@ export class Outbox {
     const arrived = await this.#arrived(turn.head, turn.batch!);
     const before = this.#suspicion[0] === key ? this.#suspicion[1] : 0;
     this.#suspicion = [key, before + suspicionOf(answer)];
-    if (this.#suspicion[1] < SUSPICION[edits[1] && !arrived ? "batch" : "edit"]) throw new Later(answer);
+    if (this.#suspicion[1] < SUSPICION[edits[1] && !arrived ? "batch" : "edit"])
+      throw new Later(answer);
     this.#failures = 0;
     if (!arrived) return this.#refuseAll(turn, edits, answer, 1);
     const body = { errno: 122, message: "The edit has arrived, but its answer does not" };

@@ -58,7 +58,9 @@ async function joining({ edit, entry, refused }: Due, keys?: Cipher): Promise<St
 const isBlind = ({ kind, sealed, expects }: Edit, before?: Fields) =>
   expects === undefined && (kind === "remove" || (kind === "update" && (!sealed || before)));
 
-/** Whether an edit names the record of another one, which a gatekeeper must then be able to read. */
+/**
+ * Whether an edit names the record of another one, which a gatekeeper must then be able to read.
+ */
 function mentions({ id, data }: Edit, others: Due[]) {
   const words = new Set(JSON.stringify(data ?? 0).split(/["/]/));
   return others.some(({ edit }) => edit.id !== id && words.has(edit.id));

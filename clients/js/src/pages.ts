@@ -2,8 +2,8 @@
 // longer for many small values than for a few large ones.
 //
 // The keys that a transaction adds go into new pages. A key stays in its page until it is deleted,
-// and a page is written again as a whole. So pages only ever lose keys, and they are in the order in
-// which their keys were added.
+// and a page is written again as a whole. So pages only ever lose keys, and they are in the order
+// in which their keys were added.
 
 /** The limits of a new page. A value that is larger has a page to itself. */
 const PAGE_VALUES = 16;
@@ -54,8 +54,8 @@ export class Pages {
   }
 
   /**
-   * Returns what changes write, and the new texts of their pages; an empty page has none. It changes
-   * nothing. `nameOf` names the new page with this number.
+   * Returns what changes write, and the new texts of their pages; an empty page has none. It
+   * changes nothing. `nameOf` names the new page with this number.
    */
   plan(changes: ReadonlyMap<string, unknown>, nameOf: (n: number) => string) {
     const written: Written[] = [];
@@ -67,7 +67,8 @@ export class Pages {
       if (!page && value === null) continue;
       if (!page) {
         const size = Math.max(JSON.stringify(value).length, PAGE_CHARACTERS / PAGE_VALUES);
-        if (size > room) [newest, room] = [{ name: nameOf(touched.size), keys: [] }, PAGE_CHARACTERS];
+        if (size > room)
+          [newest, room] = [{ name: nameOf(touched.size), keys: [] }, PAGE_CHARACTERS];
         room -= size;
         (page = newest).keys.push(key);
       }

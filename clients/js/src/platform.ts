@@ -1,5 +1,5 @@
-// What the package needs of a platform: a place for data, and a way for tabs to take turns. A tab is
-// any connection that shares the storage, such as a worker or a window of Electron.
+// What the package needs of a platform: a place for data, and a way for tabs to take turns. A tab
+// is any connection that shares the storage, such as a worker or a window of Electron.
 
 /** A stored value: a text, or the bytes of a file. */
 export type Value = string | Uint8Array<ArrayBuffer>;
@@ -18,7 +18,9 @@ export interface Changes {
  * full, `write` rejects with an error whose `name` is "QuotaExceededError", or `code` "ENOSPC".
  */
 export interface Storage {
-  /** Returns the first `limit` values of each range in the order of their keys, as of one moment. */
+  /**
+   * Returns the first `limit` values of each range in the order of their keys, as of one moment.
+   */
   read(ranges: Range[], limit: number): Promise<Value[][]>;
   /**
    * Compare-and-swap: if the version is `expected`, it makes all changes and sets the version to

@@ -24,7 +24,9 @@ function parametersOf(query: Query<any>): URLSearchParams {
   const { where, limit, search = "", sort = [] } = query;
   const words = search.trim();
   const fields = typeof sort === "string" ? sort.split(/\s*,\s*/) : sort;
-  const order = fields.map((name) => (name[0] === "-" ? `-${quoted(name.slice(1))}` : quoted(name)));
+  const order = fields.map((name) =>
+    name[0] === "-" ? `-${quoted(name.slice(1))}` : quoted(name),
+  );
   const parameters = new URLSearchParams(filterOf(where, words).query);
   parameters.set("_sort", order.join() || (words && "-search"));
   if (limit !== undefined) parameters.set("_limit", `${limit}`);

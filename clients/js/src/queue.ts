@@ -16,8 +16,8 @@ export const groupOf = ({ sealed, uri }: Edit) => (sealed ? uri : "");
 export const recordOf = ({ uri, id }: Pick<Edit, "uri" | "id">) => `${uri}/records/${id}`;
 
 /**
- * Appends an edit, and returns it as it is stored. If `outdone` is the last edit and not on its way,
- * the new one takes its place, so that typing does not fill the queue.
+ * Appends an edit, and returns it as it is stored. If `outdone` is the last edit and not on its
+ * way, the new one takes its place, so that typing does not fill the queue.
  */
 export function append(tx: Transaction, made: Omit<Edit, "key">, outdone?: Edit): Edit {
   const edits = tx.table<Edit>(editsOf(tx.head));
@@ -109,7 +109,8 @@ export function nextTurn(state: Snapshot, limit: number, sender: (group: string)
       if (sender(group) !== "this") break;
       turn ??= { head, group, batch: table<Batch>(batchesOf(head)).get(group), due: [] };
       const { uri } = turn.due[0]?.edit ?? edit;
-      if (turn.batch || group !== turn.group || uri !== edit.uri || turn.due.length === limit) break;
+      if (turn.batch || group !== turn.group || uri !== edit.uri || turn.due.length === limit)
+        break;
       const entry = table<Entry>(rowsOf(head, edit.uri)).get(edit.id);
       turn.due.push({ edit, entry, refused: earlier });
       if (edit.retried || edit.restores) releasing.add(record);

@@ -27,7 +27,13 @@ export function useUser(): User | null {
 }
 
 /** The members of a list that change, as they are on a server. */
-const onServer = { records: [], state: "loading", error: undefined, pending: 0, unsent: [] } as const;
+const onServer = {
+  records: [],
+  state: "loading",
+  error: undefined,
+  pending: 0,
+  unsent: [],
+} as const;
 
 /** Returns a member of a list, and renders again when it changes. */
 function useMember<T, Name extends keyof typeof onServer>(list: List<T>, name: Name) {
@@ -76,7 +82,8 @@ export function useRecord<T extends object = Record<string, any>>(
 } {
   const q = useQuinto();
   const one = { ...options, where: { ...options?.where, id } } as ListOptions<T>;
-  const list = path === null || id === null || id === undefined ? q.list<T>(null) : q.list(path, one);
+  const list =
+    path === null || id === null || id === undefined ? q.list<T>(null) : q.list(path, one);
   const record = useMember(list, "records")[0];
   const state = useMember(list, "state");
   const edits = useMemo(

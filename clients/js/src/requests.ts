@@ -22,7 +22,9 @@ export interface Part {
 
 /** Requests as they are stored before they leave, and sent unchanged until they are answered. */
 export interface Batch {
-  /** The Idempotency-Key. By it the batch is done once, whichever tabs send it and however often. */
+  /**
+   * The Idempotency-Key. By it the batch is done once, whichever tabs send it and however often.
+   */
   key: string;
   parts: Part[];
   /** All parts are done or none, because one must not pass another that fails. */

@@ -235,7 +235,8 @@ export class Store {
     const [[text], journal, chunk] = (await this.storage.read(ranges, CHUNK)) as string[][];
     const head: Head = text ? JSON.parse(text) : blank();
     if (head.format !== FORMAT) throw new Error("The local copy is of another version of quinto");
-    if (head.name && head.name !== this.name) throw new Error(`The storage belongs to ${head.name}`);
+    if (head.name && head.name !== this.name)
+      throw new Error(`The storage belongs to ${head.name}`);
     this.silence = 0;
     const follows = head.id === id && head.clock === clock + journal.length;
     if (!follows) this.#tables.clear();
@@ -251,7 +252,9 @@ export class Store {
       written.map((one): Change => [name, one[0], one[1], this.#tables.get(name)?.apply(one)]),
     );
 
-  /** Adds the pages that a transaction changes to `tx.raw`, and returns its entry in the journal. */
+  /**
+   * Adds the pages that a transaction changes to `tx.raw`, and returns its entry in the journal.
+   */
   #paginate(tx: Transaction): Entry {
     const nameOf = (n: number) => sortable(tx.head.clock) + sortable(n);
     return [...tx.tables].flatMap(([name, { changes }]): Entry => {

@@ -39,7 +39,11 @@ export async function beginTOTP(q: Quinto, password: string): Promise<Enrolment>
  * end. 400: the code is wrong. After status 0, ask `totp` whether codes are on, and if so call
  * `newRecoveryCodes`.
  */
-export async function confirmTOTP(q: Quinto, { secret }: Enrolment, code: string): Promise<string[]> {
+export async function confirmTOTP(
+  q: Quinto,
+  { secret }: Enrolment,
+  code: string,
+): Promise<string[]> {
   return arrived((await call(q, "POST", "/confirm", undefined, { secret, code })).recovery_codes);
 }
 

@@ -88,7 +88,7 @@ async function events(wire: Wire) {
   const decoder = new TextDecoder();
   let rest = "";
   let begun = false;
-  for (let chunk; !(chunk = await reader.read()).done; ) {
+  for (let chunk; !(chunk = await reader.read()).done;) {
     const lines = decoder.decode(chunk.value, { stream: true }).split("\n");
     lines[0] = rest + lines[0];
     rest = lines.pop()!;

@@ -62,7 +62,7 @@ export class View {
     let i = 0;
     let differs = false;
     for (const id of [...this.#stale].sort()) {
-      for (const end = lowerBound(old, (row) => row.id < id); i < end; ) next.push(old[i++]);
+      for (const end = lowerBound(old, (row) => row.id < id); i < end;) next.push(old[i++]);
       const before = old[i]?.id === id ? old[i++] : undefined;
       const record = this.record(id);
       const shown = record && this.filter.matches(record) ? record : undefined;

@@ -46,8 +46,7 @@ type Fields<T, Prefix extends string = "", Depth extends 0[] = []> = Depth["leng
  */
 export type Where<T> = {
   [F in Fields<T> | ["id", string] | ["last_modified", number] as F[0]]?:
-    | Value<F[1]>
-    | Operators<F[1]>;
+    Value<F[1]> | Operators<F[1]>;
 };
 
 /** A `where` that has been checked. */

@@ -11,7 +11,12 @@ import { start, until, user, usual } from "./harness.mjs";
 let veto;
 const gate = createServer(async (asked, answer) => {
   const [, parent] = /"parent":"(.*?)"/.exec(await text(asked)) ?? [];
-  const missing = parent && (await alice.api("GET", parent).then(() => undefined, () => 400));
+  const missing =
+    parent &&
+    (await alice.api("GET", parent).then(
+      () => undefined,
+      () => 400,
+    ));
   answer.writeHead(veto ?? missing ?? 200).end();
 });
 await once(gate.listen(0, "127.0.0.1"), "listening");
@@ -28,7 +33,8 @@ const alice = await user("alice");
 
 test("of several edits of a record in one batch, the last answer counts", async () => {
   const { tasks, phone, list } = await usual(alice, { a: {} });
-  phone.line.onMessage = ({ event }) => event === "change" && until("answered", () => !list.pending);
+  phone.line.onMessage = ({ event }) =>
+    event === "change" && until("answered", () => !list.pending);
   await away(phone, list, async () => {
     await list.update("a", { n: 1 });
     await list.update("a", { m: 2 });
@@ -56,7 +62,10 @@ test("edits that go again after a failed transaction may still have been done", 
   phone.online();
   await settled(list);
   assert.deepEqual(await tasks.stored(), {});
-  assert.deepEqual(refusals(list).map(([id, status]) => [id, status]), [["b", 409]]);
+  assert.deepEqual(
+    refusals(list).map(([id, status]) => [id, status]),
+    [["b", 409]],
+  );
 });
 
 test("taking back a new record of unknown outcome does not delete somebody else's", async () => {
@@ -94,7 +103,10 @@ for (const status of [401, 404, 412]) {
     await list.attach("c", new File(["text"], "c.txt"));
     await settled(list);
     const refused = refusals(list).map(([id, status]) => [id, status]);
-    assert.deepEqual(refused.sort(), ["a", "b", "c"].map((id) => [id, status]));
+    assert.deepEqual(
+      refused.sort(),
+      ["a", "b", "c"].map((id) => [id, status]),
+    );
     for (const edit of [...list.unsent]) await edit.discard();
     assert.deepEqual([byID(list.records), await tasks.stored()], [records, records]);
   });

@@ -3,13 +3,25 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import {
-  away, device, follow, loseAnswer, refusals, settled, shows, start, until, user, usual,
+  away,
+  device,
+  follow,
+  loseAnswer,
+  refusals,
+  settled,
+  shows,
+  start,
+  until,
+  user,
+  usual,
 } from "./harness.mjs";
 
 await start();
 const alice = await user("alice");
 
-/** Edits a record on the condition that it is as the list shows it, as docs/app/conflicts.md does. */
+/**
+ * Edits a record on the condition that it is as the list shows it, as docs/app/conflicts.md does.
+ */
 function guarded(list, id, fields) {
   const seen = list.records.find((record) => record.id === id);
   return list.update(id, fields, { ifUnmodified: seen.last_modified });
@@ -32,7 +44,11 @@ test("fields are merged, and real conflicts are shown", async () => {
     ["guarded", 412, { at: 1 }],
   ]);
   await list.unsent.find(({ id }) => id === "guarded").retry();
-  const merged = { fields: { at: { x: 1, y: 2 } }, guarded: { at: 1 }, typed: { at: { a: 2, b: 1 } } };
+  const merged = {
+    fields: { at: { x: 1, y: 2 } },
+    guarded: { at: 1 },
+    typed: { at: { a: 2, b: 1 } },
+  };
   await shows(list, merged);
 });
 
@@ -66,7 +82,9 @@ test("an edit that still waits keeps its condition when a later one replaces it"
   const held = new Promise((resolve) => (release = resolve));
   phone.line.onRequest = ({ body }) => body.includes("ahead") && held;
   await list.update("b", { ahead: true });
-  await until("the queue is busy", () => phone.line.requests.some(({ body }) => body.includes("ahead")));
+  await until("the queue is busy", () =>
+    phone.line.requests.some(({ body }) => body.includes("ahead")),
+  );
   await guarded(list, "a", { text: "mine" });
   await tasks.patch("a", { text: "theirs", seen: true });
   await until("the stream has brought it", () => list.records[0].seen);
@@ -157,7 +175,8 @@ test("300 letters, each with a condition, show no conflict", async () => {
 for (const [how, between] of Object.entries({
   "at once": () => {},
   "after an edit": (list) => list.update("monday", { text: "mine!", done: true }),
-  "after an edit of another record": (list) => list.create({}, "other").then(() => list.remove("other")),
+  "after an edit of another record": (list) =>
+    list.create({}, "other").then(() => list.remove("other")),
 })) {
   test(`a new record that is taken back ${how} does not take another with it`, async () => {
     const { tasks, phone, list } = await usual(alice);

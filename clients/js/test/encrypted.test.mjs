@@ -5,12 +5,26 @@ import { headerOf } from "../../../scripts/lib/app/rfc7516.mjs";
 import { unlock } from "../dist/crypto.js";
 import { attach, readFile } from "../dist/files.js";
 import { memoryLocks, memoryStorage } from "../dist/quinto.min.js";
-import { away, becomes, collection, device, follow, password, refusals, settled, shows, start, until, user } from "./harness.mjs";
+import {
+  away,
+  becomes,
+  collection,
+  device,
+  follow,
+  password,
+  refusals,
+  settled,
+  shows,
+  start,
+  until,
+  user,
+} from "./harness.mjs";
 
 const PHRASE = "seven herons cross the lake";
 
 const node = await start({
-  "kinto.includes": "kinto.plugins.accounts kinto.plugins.default_bucket kinto_attachment quinto.people",
+  "kinto.includes":
+    "kinto.plugins.accounts kinto.plugins.default_bucket kinto_attachment quinto.people",
 });
 const [alice, bob] = await Promise.all(["alice", "bob"].map(user));
 
@@ -25,7 +39,8 @@ async function opened({ path }, options) {
 
 const file = (text) => new File([text], `${text}.txt`, { type: "text/plain" });
 const textOf = async ({ q, list }) => (await readFile(q, list.records[0].attachment)).text();
-const writes = ({ method, url, body }) => method === "POST" && /"PUT"|"PATCH"/.test(body) && url.endsWith("/batch");
+const writes = ({ method, url, body }) =>
+  method === "POST" && /"PUT"|"PATCH"/.test(body) && url.endsWith("/batch");
 
 test("nothing plain is stored, sent, or told to other tabs", async () => {
   const seen = [];
@@ -33,13 +48,19 @@ test("nothing plain is stored, sent, or told to other tabs", async () => {
   const options = {
     storage: {
       read: (...args) => storage.read(...args),
-      write: (changes, ...rest) => (seen.push(...changes.put.flat()), storage.write(changes, ...rest)),
+      write: (changes, ...rest) => (
+        seen.push(...changes.put.flat()),
+        storage.write(changes, ...rest)
+      ),
     },
     locks: {
       request: (...args) => locks.request(...args),
       channel(...args) {
         const channel = locks.channel(...args);
-        return { post: (text) => (seen.push(text), channel.post(text)), close: () => channel.close() };
+        return {
+          post: (text) => (seen.push(text), channel.post(text)),
+          close: () => channel.close(),
+        };
       },
     },
   };
@@ -53,7 +74,11 @@ test("nothing plain is stored, sent, or told to other tabs", async () => {
   await settled(list);
   await becomes(() => laptop.list.records[0]?.attachment?.filename, "secret file.txt");
   await away(phone, list, async () => {
-    await list.update("a", { secretName: "secret 2", more: "secret 3" }, { ifUnmodified: list.records[0].last_modified });
+    await list.update(
+      "a",
+      { secretName: "secret 2", more: "secret 3" },
+      { ifUnmodified: list.records[0].last_modified },
+    );
     await laptop.list.update("a", { secretName: "secret 4" });
     await settled(laptop.list);
   });
@@ -66,7 +91,10 @@ test("nothing plain is stored, sent, or told to other tabs", async () => {
   await becomes(() => laptop.list.records[0].more, "secret 5");
 
   await assert.rejects(q.list(tasks.path).create({ text: "secret 6" }), { status: 400 });
-  await assert.rejects(q.transaction([{ op: "create", path: tasks.path, data: { text: "secret 7" } }]), { status: 400 });
+  await assert.rejects(
+    q.transaction([{ op: "create", path: tasks.path, data: { text: "secret 7" } }]),
+    { status: 400 },
+  );
   await assert.rejects(q.query(tasks.path, { where: { text: "secret 8" } }), { status: 400 });
 
   await node.restore(backup);
@@ -85,7 +113,9 @@ test("nothing plain is stored, sent, or told to other tabs", async () => {
 test("a device that has had the keys sends nothing plain, whatever the server says", async () => {
   const [{ path, api }, phone] = [await collection(alice), await device()];
   await phone.q.signIn(alice.name, password);
-  await (await unlock(phone.q, PHRASE))(path);
+  await (
+    await unlock(phone.q, PHRASE)
+  )(path);
   await api("PATCH", "", { data: { quinto: {} } });
   const q = await phone.reload();
   const data = { text: "secret" };
@@ -108,7 +138,9 @@ test("a conflict shows no fields that the keys have not opened", async () => {
   await settled(list);
   const { last_modified } = list.records[0];
   const details = { existing: { id: "a", last_modified, text: "forged" } };
-  const body = JSON.stringify({ responses: [{ status: 412, headers: {}, body: { errno: 114, details } }] });
+  const body = JSON.stringify({
+    responses: [{ status: 412, headers: {}, body: { errno: 114, details } }],
+  });
   phone.line.onRequest = (request) => writes(request) && { status: 200, body };
   await list.update("a", { text: "more" }, { ifUnmodified: last_modified });
   await becomes(() => list.unsent[0]?.error.details.existing, { id: "a", last_modified });
@@ -141,7 +173,10 @@ test("a file stays with its record through edits, new keys and a restore", async
 
   await node.restore(backup);
   list.onRestored((lost) => lost.map((record) => list.create(record, record.id)));
-  await becomes(() => [list.records[0].n, list.records[0].attachment?.filename, list.pending], [3, "first.txt", 0]);
+  await becomes(
+    () => [list.records[0].n, list.records[0].attachment?.filename, list.pending],
+    [3, "first.txt", 0],
+  );
   assert.equal(await textOf(phone), "first");
 });
 
@@ -164,7 +199,10 @@ test("many edits of one record share a batch, and keep what others have written"
   assert.ok(phone.line.requests.filter(writes).length < 10);
 });
 
-for (const [fate, kid] of [["drop", "1"], ["lose", "0"]]) {
+for (const [fate, kid] of [
+  ["drop", "1"],
+  ["lose", "0"],
+]) {
   test(`a batch is done once if the key changes while it is repeated (${fate})`, async () => {
     const tasks = await collection(alice);
     const [phone, laptop] = [await opened(tasks), await opened(tasks)];
@@ -190,7 +228,9 @@ test("a list with replaced keys says so, until any tab trusts them", async () =>
   await laptop.keys.rotate();
   await laptop.list.create({ n: 1 }, "a");
   await becomes(() => [phone.list.state, phone.list.error?.status], ["refused", 409]);
-  await (await unlock(await phone.tab(), PHRASE))(tasks.path, { trust: true });
+  await (
+    await unlock(await phone.tab(), PHRASE)
+  )(tasks.path, { trust: true });
   await shows(phone.list, { a: { n: 1 } });
   await settled(phone.list);
 });
@@ -207,7 +247,10 @@ test("a removed member can still read the edits that were refused", async () => 
   await his.reload();
   his.online();
   await unlock(his.q, PHRASE);
-  await becomes(async () => (await his.q.unsent()).map(({ data, error }) => [data, error.status]), [[{ n: 1 }, 403]]);
+  await becomes(
+    async () => (await his.q.unsent()).map(({ data, error }) => [data, error.status]),
+    [[{ n: 1 }, 403]],
+  );
 });
 
 test("signing out locks the keys, but the end of a session does not", async () => {

@@ -3,7 +3,16 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { attach, fileURL } from "../dist/files.js";
 import {
-  away, becomes, byID, device, follow, loseAnswer, settled, start, user, usual,
+  away,
+  becomes,
+  byID,
+  device,
+  follow,
+  loseAnswer,
+  settled,
+  start,
+  user,
+  usual,
 } from "./harness.mjs";
 
 await start();
@@ -20,7 +29,10 @@ test("a file waits with its new record, can be shown meanwhile, and outlives the
   await list.attach("a", file("milk"));
   await list.update("a", { n: 2 });
   const [waiting] = list.records;
-  assert.deepEqual([waiting.attachment.filename, waiting.attachment.size, list.pending], ["milk.txt", 4, 1]);
+  assert.deepEqual(
+    [waiting.attachment.filename, waiting.attachment.size, list.pending],
+    ["milk.txt", 4, 1],
+  );
   assert.equal(await content(phone.q, waiting), "milk");
 
   const q = await phone.reload();
@@ -97,9 +109,15 @@ test("files are attached and removed in order, and their bytes then leave the de
     ]);
   });
   const { a, ...others } = await tasks.stored();
-  assert.deepEqual([await content(phone.q, a), others, list.unsent], ["fourth", { b: { attachment: null } }, []]);
+  assert.deepEqual(
+    [await content(phone.q, a), others, list.unsent],
+    ["fourth", { b: { attachment: null } }, []],
+  );
   const [values] = await phone.options.storage.read([["", "\x7f"]], 1000);
-  assert.deepEqual(values.filter((value) => typeof value !== "string"), []);
+  assert.deepEqual(
+    values.filter((value) => typeof value !== "string"),
+    [],
+  );
 });
 
 test("a file whose answer was lost does not replace a later one", async () => {

@@ -46,7 +46,8 @@ test("the file is made anew", { skip: !process.env.REWRITE_GOLDEN }, async () =>
   const values = {};
   for (const key of [...keys].sort()) {
     const [[value]] = await inner.read([[key, `${key}\x01`]], 1);
-    if (value) values[key] = typeof value === "string" ? value.replace(alice.token, "qs_none") : [...value];
+    if (value)
+      values[key] = typeof value === "string" ? value.replace(alice.token, "qs_none") : [...value];
   }
   fs.writeFileSync(file, `${JSON.stringify({ version, values }, null, 1)}\n`);
 });
@@ -54,7 +55,10 @@ test("the file is made anew", { skip: !process.env.REWRITE_GOLDEN }, async () =>
 /** Connects to the stored copy. No node answers, and `requests` has what was tried. */
 async function load(t, change = (text) => text) {
   const { version, values } = JSON.parse(fs.readFileSync(file));
-  const put = Object.entries(values).map(([key, v]) => [key, Array.isArray(v) ? Uint8Array.from(v) : change(v)]);
+  const put = Object.entries(values).map(([key, v]) => [
+    key,
+    Array.isArray(v) ? Uint8Array.from(v) : change(v),
+  ]);
   const storage = memoryStorage();
   await storage.write({ remove: [], put }, "", version);
   const before = await everything(storage);
@@ -63,7 +67,12 @@ async function load(t, change = (text) => text) {
     requests.push({ url, body, headers: new Headers(headers) });
     throw new TypeError("no network");
   }
-  const q = connect("http://localhost:1", { name: "golden", storage, fetch, transports: ["polling"] });
+  const q = connect("http://localhost:1", {
+    name: "golden",
+    storage,
+    fetch,
+    transports: ["polling"],
+  });
   t.after(q.close);
   await q.ready.catch(() => {});
   return { q, storage, before, requests, text: JSON.stringify(values) };
@@ -77,12 +86,17 @@ test("a stored copy shows the same, and goes on where it has stopped", async (t)
   await until("it is read", () => list.state !== "loading");
   const { d, ...others } = byID(list.records);
   const pending = true;
-  assert.deepEqual(others, { a: { n: 10, pending }, b: { n: 2, text: "on its way", pending }, e: { n: 5, pending } });
+  assert.deepEqual(others, {
+    a: { n: 10, pending },
+    b: { n: 2, text: "on its way", pending },
+    e: { n: 5, pending },
+  });
   assert.deepEqual([list.pending, refusals(list)], [4, [["a", 412, { n: 10 }]]]);
   assert.equal(d.attachment.filename, "note.txt");
   assert.equal(Buffer.from(await q.internal.file(d.attachment.location)).toString(), "bytes");
 
-  const sent = (part) => until(`${part} is sent`, () => requests.find(({ body }) => body?.includes(part)));
+  const sent = (part) =>
+    until(`${part} is sent`, () => requests.find(({ body }) => body?.includes(part)));
   const { headers } = await sent("on its way");
   assert.ok(text.includes(headers.get("Idempotency-Key")));
   assert.match(headers.get("Quinto-Sync"), /^retry=/);
@@ -92,7 +106,9 @@ test("a stored copy shows the same, and goes on where it has stopped", async (t)
 
 test("a copy in another format is neither shown nor changed", async (t) => {
   t.mock.method(console, "error", () => {});
-  const { q, storage, before } = await load(t, (text) => text.replace('"format":1', '"format":999'));
+  const { q, storage, before } = await load(t, (text) =>
+    text.replace('"format":1', '"format":999'),
+  );
   const list = q.list(PATH);
   list.subscribe(() => {});
   await assert.rejects(list.create({ n: 6 }));

@@ -115,7 +115,9 @@ class Device {
   }
 }
 
-/** Returns a new device with one tab, signed in if there is a `user`. `options` are for `connect`. */
+/**
+ * Returns a new device with one tab, signed in if there is a `user`. `options` are for `connect`.
+ */
 export async function device(user, options) {
   const made = Object.assign(new Device(), {
     line: await Line.to(cluster.url),
@@ -146,7 +148,8 @@ export async function follow(q, path, options) {
 }
 
 /** Returns the refused edits of a list, each as `[id, status, data]`. */
-export const refusals = (list) => list.unsent.map(({ id, error, data }) => [id, error.status, data]);
+export const refusals = (list) =>
+  list.unsent.map(({ id, error, data }) => [id, error.status, data]);
 
 /** The usual start: a collection `tasks` of a user, whose device `phone` follows it as `list`. */
 export async function usual(user, records, options) {
@@ -171,7 +174,8 @@ export async function away(device, list, work) {
 export async function loseAnswer(device) {
   const { line } = device;
   line.onMessage = () => "cut"; // or the stream would tell what has happened
-  const writes = ({ url, body }) => url.endsWith("/attachment") || /"(PUT|PATCH|DELETE)"/.test(body);
+  const writes = ({ url, body }) =>
+    url.endsWith("/attachment") || /"(PUT|PATCH|DELETE)"/.test(body);
   line.onRequest = (request) => writes(request) && "hang";
   await until("the server has answered", () => line.requests.find(({ withheld }) => withheld));
   device.offline();
@@ -180,4 +184,6 @@ export async function loseAnswer(device) {
 
 /** Returns `count` records with the ids r000, r001 and so on. */
 export const numbered = (count, fields = {}) =>
-  Object.fromEntries(Array.from({ length: count }, (_, i) => [`r${`${i}`.padStart(3, 0)}`, fields]));
+  Object.fromEntries(
+    Array.from({ length: count }, (_, i) => [`r${`${i}`.padStart(3, 0)}`, fields]),
+  );

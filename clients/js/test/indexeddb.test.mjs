@@ -11,19 +11,46 @@ test("large values are stored in pieces that Chrome does not keep as files", asy
   const text = (length) => "a\u{1f600}b€".repeat(length).slice(0, length);
   const bytes = Uint8Array.from({ length: 400_000 }, (_, i) => i % 251);
   const writes = [
-    { put: [["a", text(400_000)], ["a0", ""], ["b", bytes], ["c", text(30_000)], ["d", text(60_001)]] },
-    { put: [["a", text(70_000)], ["c", text(90_000)], ["d", "short"]] },
-    { remove: [["a", "a\x01"], ["c", "d"]] },
+    {
+      put: [
+        ["a", text(400_000)],
+        ["a0", ""],
+        ["b", bytes],
+        ["c", text(30_000)],
+        ["d", text(60_001)],
+      ],
+    },
+    {
+      put: [
+        ["a", text(70_000)],
+        ["c", text(90_000)],
+        ["d", "short"],
+      ],
+    },
+    {
+      remove: [
+        ["a", "a\x01"],
+        ["c", "d"],
+      ],
+    },
   ];
   const both = [indexedDBStorage("pieces"), memoryStorage()];
   for (const [i, changes] of writes.entries()) {
-    for (const storage of both) await storage.write({ put: [], remove: [], ...changes }, `${i || ""}`, `${i + 1}`);
+    for (const storage of both)
+      await storage.write({ put: [], remove: [], ...changes }, `${i || ""}`, `${i + 1}`);
     for (const limit of [1, 2, 3, 100]) {
-      const ranges = [["", "z"], ["a\x01", "z"], ["b", "b\x01"], ["x", "z"]];
+      const ranges = [
+        ["", "z"],
+        ["a\x01", "z"],
+        ["b", "b\x01"],
+        ["x", "z"],
+      ];
       assert.deepEqual(...(await Promise.all(both.map((storage) => storage.read(ranges, limit)))));
     }
   }
-  for (const { arguments: [value] } of put.mock.calls) {
+  for (const {
+    arguments: [value],
+  } of put.mock.calls) {
     const [piece] = [value].flat();
     assert.ok((piece.buffer?.byteLength ?? 2 * piece.length) < 64_000);
   }

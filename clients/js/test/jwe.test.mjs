@@ -29,7 +29,10 @@ test("others read what it writes", async () => {
 test("it reads what others write", async () => {
   assert.deepEqual(await jwe.decrypt(key, write(value, key, { alg: "dir" })), value);
   assert.deepEqual(await jwe.decryptAs(mine, forMe), value);
-  assert.deepEqual(await jwe.decryptBehind("cafe\u0301", write(value, "caf\u00e9", { alg: PBES2 })), value);
+  assert.deepEqual(
+    await jwe.decryptBehind("cafe\u0301", write(value, "caf\u00e9", { alg: PBES2 })),
+    value,
+  );
 });
 
 test("a change of any part is refused", async () => {
@@ -37,7 +40,9 @@ test("a change of any part is refused", async () => {
   const added = Buffer.from(JSON.stringify({ ...headerOf(forMe), uri: "/other" }));
   for (const [i, part] of parts.entries()) {
     const changed = i ? bytes(part).map((byte, at) => (at ? byte : byte ^ 1)) : added;
-    await assert.rejects(jwe.decryptAs(mine, parts.with(i, changed.toString("base64url")).join(".")));
+    await assert.rejects(
+      jwe.decryptAs(mine, parts.with(i, changed.toString("base64url")).join(".")),
+    );
   }
 });
 
@@ -46,15 +51,26 @@ test("a header chooses neither the algorithms nor the amount of work", async () 
   const asKey = Buffer.from(phrase).toString("base64url");
   await assert.rejects(jwe.decryptBehind(phrase, write(value, asKey, { alg: "dir" })), /"alg"/);
   await assert.rejects(jwe.decrypt(asKey, write(value, phrase, { alg: PBES2 })), /"alg"/);
-  await assert.rejects(jwe.decrypt(key, write(value, key, { alg: "dir", enc: "A128CBC-HS256" })), /"enc"/);
+  await assert.rejects(
+    jwe.decrypt(key, write(value, key, { alg: "dir", enc: "A128CBC-HS256" })),
+    /"enc"/,
+  );
   await assert.rejects(jwe.decrypt(key, write(value, key, { alg: "dir", zip: "DEF" })), /"zip"/);
   const parts = write(value, phrase, { alg: PBES2 }).split(".");
-  const head = Buffer.from(JSON.stringify({ ...headerOf(parts[0]), p2c: 1e9 })).toString("base64url");
+  const head = Buffer.from(JSON.stringify({ ...headerOf(parts[0]), p2c: 1e9 })).toString(
+    "base64url",
+  );
   await assert.rejects(jwe.decryptBehind(phrase, parts.with(0, head).join(".")), /"p2c"/);
 });
 
 test("the size says little about the content", async () => {
-  for (const [length, size] of [[2, 256], [256, 256], [257, 1024], [20_000, 65536], [140_000, 196608]]) {
+  for (const [length, size] of [
+    [2, 256],
+    [256, 256],
+    [257, 1024],
+    [20_000, 65536],
+    [140_000, 196608],
+  ]) {
     const text = "x".repeat(length - 2);
     const sealed = await jwe.encrypt(key, text, {});
     assert.equal(bytes(sealed.split(".")[3]).length, size);

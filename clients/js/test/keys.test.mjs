@@ -1,10 +1,31 @@
 // quinto/crypto against restores, and against a server that lies.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { ECDH, headerOf, newPrivateKey, PBES2, read, write } from "../../../scripts/lib/app/rfc7516.mjs";
+import {
+  ECDH,
+  headerOf,
+  newPrivateKey,
+  PBES2,
+  read,
+  write,
+} from "../../../scripts/lib/app/rfc7516.mjs";
 import { changePassword } from "../dist/account.js";
 import { changePassphrase, recoveryCode, unlock } from "../dist/crypto.js";
-import { away, becomes, byID, collection, device, follow, password, refusals, settled, shows, start, until, user } from "./harness.mjs";
+import {
+  away,
+  becomes,
+  byID,
+  collection,
+  device,
+  follow,
+  password,
+  refusals,
+  settled,
+  shows,
+  start,
+  until,
+  user,
+} from "./harness.mjs";
 
 const PHRASE = "seven herons cross the lake";
 const OTHER = "nine otters climb the hill";
@@ -45,7 +66,8 @@ async function underNewestKey(tasks) {
 }
 
 /** Puts back what a restore has lost, as docs/app/offline.md does. */
-const putBack = (list) => list.onRestored((lost) => lost.map((record) => list.create(record, record.id)));
+const putBack = (list) =>
+  list.onRestored((lost) => lost.map((record) => list.create(record, record.id)));
 
 for (const each of [alice, bob, carol]) {
   const { q } = await device(each);
@@ -115,7 +137,10 @@ test("a member can be removed whatever he has written into the ring", async () =
   await phone.keysOf(tasks.path, trust);
   const { keys: sealed } = (await tasks.api("GET", "")).data;
   const now = await ringOf(tasks);
-  await offer({ ...sealed, ring: write({ ...now, members }, now.keys.at(-1), { alg: "dir", uri: tasks.uri }) });
+  await offer({
+    ...sealed,
+    ring: write({ ...now, members }, now.keys.at(-1), { alg: "dir", uri: tasks.uri }),
+  });
 
   // Nor does the server choose who is removed.
   const ghost = { status: 200, body: JSON.stringify({ data: [{ id: "account:ghost", key: {} }] }) };
@@ -145,7 +170,9 @@ test("records that no key opens cause few requests", async () => {
   const before = phone.line.requests.length;
   for (let kid = 0; kid < 50; kid++) {
     const uri = `${tasks.uri}/records/a`;
-    await assert.rejects(keys.open(uri, { jwe: write({}, "A".repeat(43), { alg: "dir", kid, uri }) }));
+    await assert.rejects(
+      keys.open(uri, { jwe: write({}, "A".repeat(43), { alg: "dir", kid, uri }) }),
+    );
   }
   assert.ok(phone.line.requests.length - before < 10);
 });
@@ -176,7 +203,9 @@ test("unlock sends the edits of a list that is not open", async () => {
 test("after two restores, two tabs can read and send all that they could", async () => {
   const { tasks, phone, keys, list } = await diary();
   const second = await phone.tab();
-  const other = await follow(second, tasks.path, { keys: await (await unlock(second, PHRASE))(tasks.path) });
+  const other = await follow(second, tasks.path, {
+    keys: await (await unlock(second, PHRASE))(tasks.path),
+  });
   const backup = await node.backup();
   const all = {};
   for (const round of [1, 2]) {
@@ -214,7 +243,9 @@ test("a member whom a restore brings back gets nothing new", async () => {
   assert.ok(!his.includes((await ringOf(tasks)).keys.at(-1)));
   assert.deepEqual(keys.members, [alice.id, carol.id]);
   await assert.rejects(bob.api("GET", tasks.uri), { status: 403 });
-  await shows(await follow(laptop.q, tasks.path, { keys: await laptop.keysOf(tasks.path) }), { a: { n: 1 } });
+  await shows(await follow(laptop.q, tasks.path, { keys: await laptop.keysOf(tasks.path) }), {
+    a: { n: 1 },
+  });
 });
 
 test("a ring that was deleted is put back by a device that knows it", async () => {
@@ -225,7 +256,9 @@ test("a ring that was deleted is put back by a device that knows it", async () =
   const laptop = await unlocked(alice);
   await assert.rejects(laptop.keysOf(tasks.path), { status: 409 });
   await phone.keysOf(tasks.path, trust);
-  await shows(await follow(laptop.q, tasks.path, { keys: await laptop.keysOf(tasks.path) }), { a: { n: 1 } });
+  await shows(await follow(laptop.q, tasks.path, { keys: await laptop.keysOf(tasks.path) }), {
+    a: { n: 1 },
+  });
 });
 
 /** A restore takes the private key, the ring and the only record from a new user. */
@@ -288,7 +321,9 @@ test("a seal that the user has not made replaces no copy, and is mended", async 
   const code = await recoveryCode(phone.q);
   const { passphrase, recovery } = (await owner.api("GET", SELF)).data;
   const junk = (seal) => write({}, "junk", { ...headerOf(seal), p2c: 1000, iat: 4e9 });
-  await owner.api("PATCH", SELF, { data: { passphrase: junk(passphrase), recovery: junk(recovery) } });
+  await owner.api("PATCH", SELF, {
+    data: { passphrase: junk(passphrase), recovery: junk(recovery) },
+  });
   await unlock(await phone.reload(), PHRASE);
   await unlock((await device(owner)).q, code);
 });
@@ -300,7 +335,10 @@ test("a private key that somebody else has sealed is refused", async () => {
   const offer = (field, phrase) =>
     owner.api("PATCH", SELF, { data: { [field]: write(foreign, phrase, { alg: PBES2 }) } });
   const laptop = await device(owner);
-  for (const [sealed, typed] of [["", "семь цапель"], ["7", "7 цапель"]]) {
+  for (const [sealed, typed] of [
+    ["", "семь цапель"],
+    ["7", "7 цапель"],
+  ]) {
     await offer("recovery", sealed);
     await assert.rejects(unlock(laptop.q, typed, trust), { status: 403 });
   }
@@ -313,7 +351,8 @@ test("the public key is published again after a new password", async () => {
   const owner = await user("heidi");
   const { q } = await unlocked(owner);
   const shown = async () => (await bob.api("GET", `/people?id=${owner.id}`)).data[0].key?.x;
-  const plant = () => q.request("PATCH", "/people/me", { data: { key: { kty: "EC", x: "of a thief" } } });
+  const plant = () =>
+    q.request("PATCH", "/people/me", { data: { key: { kty: "EC", x: "of a thief" } } });
   const mine = await shown();
   await plant();
   await changePassword(q, password, `${password}, but new`);

@@ -21,7 +21,10 @@ test("a large list changes in one step, and keeps an edit that is made meanwhile
   await list.update("r1", { done: true });
   assert.deepEqual(new Set(seen), new Set(["0 true", `${size} false`]));
   assert.equal(byID(list.records).r1.done, true);
-  assert.deepEqual(list.records.map(({ id }) => id), Object.keys(many(size)).sort());
+  assert.deepEqual(
+    list.records.map(({ id }) => id),
+    Object.keys(many(size)).sort(),
+  );
 
   phone.online();
   await settled(list);

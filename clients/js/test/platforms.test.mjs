@@ -35,7 +35,9 @@ after(() => {
   fs.rmSync(home, { recursive: true });
 });
 
-/** Starts a program. The promise has the process as `child`, and rejects if it does not end well. */
+/**
+ * Starts a program. The promise has the process as `child`, and rejects if it does not end well.
+ */
 function node(...args) {
   const env = { PATH: process.env.PATH, QUINTO_TOKEN: token };
   return exec(process.execPath, args, { cwd: home, env, timeout: patience.ms });
@@ -43,17 +45,27 @@ function node(...args) {
 
 /** The same for some lines, which have a connection `q`. */
 const script = (code) =>
-  node("--input-type=module", "-e", `import { connect } from "quinto";
+  node(
+    "--input-type=module",
+    "-e",
+    `import { connect } from "quinto";
     const q = connect("${line.url}");
-    ${code}`);
+    ${code}`,
+  );
 
 const signIn = "await q.signInWithToken(process.env.QUINTO_TOKEN);";
-const titled = (title) => async () => (await alice.api("GET", `${tasks}/records?title=${title}`)).data.length;
+const titled = (title) => async () =>
+  (await alice.api("GET", `${tasks}/records?title=${title}`)).data.length;
 
 test("a connection keeps no process alive", async () => {
   const quiet = { stdout: "", stderr: "" };
-  const programs = ["", "await q.ready; q.subscribe(() => {});", `${signIn} q.list("shop/tasks").records;`];
-  for (const ended of await Promise.all(programs.map(script))) assert.deepEqual({ ...ended }, quiet);
+  const programs = [
+    "",
+    "await q.ready; q.subscribe(() => {});",
+    `${signIn} q.list("shop/tasks").records;`,
+  ];
+  for (const ended of await Promise.all(programs.map(script)))
+    assert.deepEqual({ ...ended }, quiet);
 });
 
 test("a program ends when its edits are sent, and not before", async () => {
@@ -68,7 +80,8 @@ test("a program ends when its edits are sent, and not before", async () => {
   assert.equal(await titled("milk")(), 1);
 });
 
-test("a program with a refused edit ends", () => script(`${signIn} await q.list("shop/other").create({});`));
+test("a program with a refused edit ends", () =>
+  script(`${signIn} await q.list("shop/other").create({});`));
 
 test("a subscriber keeps a program alive, also while no node answers", async () => {
   const program = script(`${signIn}
@@ -132,7 +145,9 @@ test("on a server the hooks load nothing, also if the connection has a user", as
 
 test("the README's install command survives the next npm install, and the types work", async () => {
   const source = fileURLToPath(new URL("..", import.meta.url));
-  const [command] = /npm install .*path\/to\/quinto\/clients\/js[^`\n]*/.exec(fs.readFileSync(join(source, "README.md"), "utf8"));
+  const [command] = /npm install .*path\/to\/quinto\/clients\/js[^`\n]*/.exec(
+    fs.readFileSync(join(source, "README.md"), "utf8"),
+  );
   const cwd = fs.mkdtempSync(join(tmpdir(), "quinto-install-"));
   after(() => fs.rmSync(cwd, { recursive: true }));
   writeFiles(cwd, {

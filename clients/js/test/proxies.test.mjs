@@ -1,7 +1,17 @@
 // An answer that is not quinto's decides nothing, and stops only what it is about.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { becomes, collection, follow, settled, shows, start, until, user, usual } from "./harness.mjs";
+import {
+  becomes,
+  collection,
+  follow,
+  settled,
+  shows,
+  start,
+  until,
+  user,
+  usual,
+} from "./harness.mjs";
 
 await start();
 const alice = await user("alice");
@@ -24,7 +34,10 @@ for (const [how, verdict] of Object.entries({
     // Each call ends a pause between two tries.
     await becomes(() => (phone.online(), other.stored()), { c: { title: "Milk" } });
     await settled(list);
-    assert.deepEqual(list.unsent.map(({ id }) => id), ["b"]);
+    assert.deepEqual(
+      list.unsent.map(({ id }) => id),
+      ["b"],
+    );
     await list.update("b", { title: "How to use scripts" });
     await becomes(tasks.stored, { a: { title: "Before" }, b: { title: "How to use scripts" } });
   });
@@ -78,5 +91,8 @@ test("an edit on which the server keeps failing is given up, and the others go o
   phone.line.onRequest = ({ body }) => body.includes("poison") && failure;
   await Promise.all([list.create({ text: "poison" }, "a"), list.create({}, "b")]);
   await becomes(() => (phone.online(), tasks.stored()), { b: {} });
-  assert.deepEqual(list.unsent.map(({ id, error }) => [id, error.status]), [["a", 503]]);
+  assert.deepEqual(
+    list.unsent.map(({ id, error }) => [id, error.status]),
+    [["a", 503]],
+  );
 });

@@ -3,7 +3,19 @@ import assert from "node:assert/strict";
 import { before, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { unlock } from "../dist/crypto.js";
-import { becomes, byID, collection, device, follow, password, shows, start, until, user, usual } from "./harness.mjs";
+import {
+  becomes,
+  byID,
+  collection,
+  device,
+  follow,
+  password,
+  shows,
+  start,
+  until,
+  user,
+  usual,
+} from "./harness.mjs";
 
 let alice;
 before(async () => {
@@ -15,13 +27,27 @@ const ids = ({ data }) => data.map(({ id }) => id).join("");
 
 test("a query gives pages, a total and an order", async () => {
   const due = (day, n) => ({ "due-day": day, "a,b": { n } });
-  const records = { a: due(3, 1), b: due(1, 1), c: due(3, 2), d: due(2, 1), e: due(1, 2), f: due(9, 1) };
+  const records = {
+    a: due(3, 1),
+    b: due(1, 1),
+    c: due(3, 2),
+    d: due(2, 1),
+    e: due(1, 2),
+    f: due(9, 1),
+  };
   const { path } = await collection(alice, records);
   const { q } = await device(alice);
   const where = { "due-day": { max: 3 } };
   const pages = [await q.query(path, { where, sort: ["due-day", "-a,b.n"], limit: 2 })];
   while (pages.at(-1).next) pages.push(await pages.at(-1).next());
-  assert.deepEqual(pages.map((page) => [ids(page), page.total]), [["eb", 5], ["dc", 5], ["a", 5]]);
+  assert.deepEqual(
+    pages.map((page) => [ids(page), page.total]),
+    [
+      ["eb", 5],
+      ["dc", 5],
+      ["a", 5],
+    ],
+  );
   assert.equal(ids(await q.query(path, { sort: "-due-day, id" })), "facdbe");
   assert.equal(ids(await q.query(path)), "fedcba");
   assert.deepEqual(await q.query(path, { where: { id: { in: [] } } }), { data: [], total: 0 });
@@ -32,7 +58,10 @@ test("a search gives the best match first, and is refused without a text index",
   const records = { a: { title: "fox" }, b: { title: "a dog and a fox" }, c: { title: "dog" } };
   const tasks = await collection(alice, records);
   const { q } = await device(alice);
-  await assert.rejects(q.query(tasks.path, { search: "fox" }), { status: 400, message: /text index/ });
+  await assert.rejects(q.query(tasks.path, { search: "fox" }), {
+    status: 400,
+    message: /text index/,
+  });
   await tasks.api("PATCH", "", { data: { quinto: { indexes: { words: { text: ["title"] } } } } });
   const first = await q.query(tasks.path, { search: "fo*", limit: 1 });
   assert.deepEqual([ids(first), first.total, ids(await first.next())], ["a", 2, "b"]);
@@ -46,7 +75,8 @@ test("a query that is not understood is refused", async () => {
   const { q } = await device(alice);
   const wrong = [null, { filter: {} }, { where: { a: undefined } }, { limit: -1 }, { limit: NaN }];
   wrong.push({ sort: "" }, { sort: "-" });
-  for (const query of wrong) await assert.rejects(q.query(path, query), { status: 400 }, JSON.stringify(query));
+  for (const query of wrong)
+    await assert.rejects(q.query(path, query), { status: 400 }, JSON.stringify(query));
   for (const path of [null, "", bucket, `${uri}/records`, `${uri}?`]) {
     await assert.rejects(q.query(path), { status: 400 }, `${path}`);
   }
@@ -75,12 +105,21 @@ test("a transaction says which part failed and why, and does nothing", async () 
   const { path } = tasks;
   const { q } = await device(alice);
   for (const [write, error] of [
-    [{ op: "update", path, id: "mug", data: { stock: -1 } }, { status: 400, errno: 107, message: /stock/ }],
-    [{ op: "update", path, id: "mug", data: {}, ifUnmodified: 1 }, { status: 412, errno: 114 }],
+    [
+      { op: "update", path, id: "mug", data: { stock: -1 } },
+      { status: 400, errno: 107, message: /stock/ },
+    ],
+    [
+      { op: "update", path, id: "mug", data: {}, ifUnmodified: 1 },
+      { status: 412, errno: 114 },
+    ],
     [{ op: "remove", path, id: "mug", ifUnmodified: 1 }, { status: 412 }],
     [{ op: "create", path, id: "mug", data: {} }, { status: 412 }],
     [{ op: "update", path, id: "gone", data: {} }, { status: 404 }],
-    [{ op: "create", path: "missing/tasks", data: {} }, { status: 404, errno: 111 }],
+    [
+      { op: "create", path: "missing/tasks", data: {} },
+      { status: 404, errno: 111 },
+    ],
     ...[undefined, "", 7, "..", "mug/attachment", "?"].map((id) => [{ op: "remove", path, id }]),
     [{ op: "remove", path, id: "mug", ifUnmodified: 0 }, { status: 412 }],
     ...[NaN, "1", null].map((ifUnmodified) => [{ op: "remove", path, id: "mug", ifUnmodified }]),
@@ -100,9 +139,16 @@ test("a transaction says which part failed and why, and does nothing", async () 
 test("a list with a filter shows what matches, waiting edits too", async () => {
   const issue = (n) => `00000000-0000-4000-8000-${`${n}`.padStart(12, "0")}`;
   const comment = (n, bug) => ({ issue: issue(n), labels: { "is-bug": bug } });
-  const tasks = await collection(alice, { a: comment(1, true), b: comment(1, false), c: comment(999, true) });
+  const tasks = await collection(alice, {
+    a: comment(1, true),
+    b: comment(1, false),
+    c: comment(999, true),
+  });
   const phone = await device(alice);
-  const where = { issue: { in: Array.from({ length: 150 }, (_, n) => issue(n)) }, "labels.is-bug": true };
+  const where = {
+    issue: { in: Array.from({ length: 150 }, (_, n) => issue(n)) },
+    "labels.is-bug": true,
+  };
   const list = await follow(phone.q, tasks.path, { where });
   await shows(list, { a: comment(1, true) });
   await tasks.patch("c", { issue: issue(2) });
@@ -168,7 +214,9 @@ test("a filter with an id that no record can have is live and empty", async () =
 test("a device that has had the keys of a list sends no plain values for it", async () => {
   const { path, api } = await collection(alice);
   const phone = await device(alice);
-  await (await unlock(phone.q, "a passphrase"))(path);
+  await (
+    await unlock(phone.q, "a passphrase")
+  )(path);
   await api("PATCH", "", { data: { quinto: {} } }); // the server no longer says that it is encrypted
   const data = { text: "SECRET" };
   for (const q of [phone.q, await phone.tab()]) {

@@ -2,14 +2,27 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
-  away, becomes, collection, device, follow, loseAnswer, password, refusals, settled, shows, start,
-  user, usual,
+  away,
+  becomes,
+  collection,
+  device,
+  follow,
+  loseAnswer,
+  password,
+  refusals,
+  settled,
+  shows,
+  start,
+  user,
+  usual,
 } from "./harness.mjs";
 
 await start();
 const [alice, bob] = [await user("alice"), await user("bob")];
 
-const numbers = { properties: { n: { type: "number" }, at: { properties: { x: { type: "number" } } } } };
+const numbers = {
+  properties: { n: { type: "number" }, at: { properties: { x: { type: "number" } } } },
+};
 
 /** Returns the ids of the records that a device has written, in the order of its requests. */
 const written = ({ line }) =>
@@ -84,10 +97,14 @@ test("a deleted record does not come back when the server no longer knows the ke
 test("a record that is too large does not hold up the others", async () => {
   const { tasks, phone, list } = await usual(alice);
   await away(phone, list, async () => {
-    for (let i = 0; i < 20; i++) await list.create({ text: "x".repeat(i === 9 ? 5e6 : 1) }, `r${i}`);
+    for (let i = 0; i < 20; i++)
+      await list.create({ text: "x".repeat(i === 9 ? 5e6 : 1) }, `r${i}`);
   });
   assert.equal(Object.keys(await tasks.stored()).length, 19);
-  assert.deepEqual(list.unsent.map(({ id, error }) => [id, error.status]), [["r9", 413]]);
+  assert.deepEqual(
+    list.unsent.map(({ id, error }) => [id, error.status]),
+    [["r9", 413]],
+  );
 });
 
 test("edits wait while the session has ended, and refused ones are mended or dropped", async () => {
@@ -102,7 +119,10 @@ test("edits wait while the session has ended, and refused ones are mended or dro
   await becomes(() => [list.state, q.user, list.pending], ["signed-out", null, 4]);
   await q.signIn("alice", password);
   await settled(list);
-  assert.deepEqual(refusals(list), ["discard", "mend", "retry"].map((id) => [id, 400, { n: "text" }]));
+  assert.deepEqual(
+    refusals(list),
+    ["discard", "mend", "retry"].map((id) => [id, 400, { n: "text" }]),
+  );
   assert.deepEqual(await tasks.stored(), { valid: { n: 1 } });
   await list.unsent[0].discard();
   await list.update("mend", { n: 2 });
@@ -112,7 +132,10 @@ test("edits wait while the session has ended, and refused ones are mended or dro
   await shows(list, { valid: { n: 1 }, mend: { n: 2 }, retry: { n: "text" } });
 });
 
-for (const [when, between] of [["together", () => {}], ["one by one", settled]]) {
+for (const [when, between] of [
+  ["together", () => {}],
+  ["one by one", settled],
+]) {
   test(`a refused field does not hold back others that are sent ${when}`, async () => {
     const { tasks, list } = await usual(alice, { a: { n: 1, at: { x: 1 } } });
     await tasks.require(numbers);
@@ -124,7 +147,10 @@ for (const [when, between] of [["together", () => {}], ["one by one", settled]])
     await Promise.all(edits);
     await settled(list);
     assert.deepEqual(await tasks.stored(), { a: { n: 1, title: "new", at: { x: 1, y: 2 } } });
-    assert.deepEqual(refusals(list), [["a", 400, { n: "one" }], ["a", 400, { at: { x: "one" } }]]);
+    assert.deepEqual(refusals(list), [
+      ["a", 400, { n: "one" }],
+      ["a", 400, { at: { x: "one" } }],
+    ]);
     assert.notEqual(list.unsent[0].key, list.unsent[1].key);
     await list.unsent[0].discard();
     await shows(list, { a: { n: 1, title: "new", at: { x: "one", y: 2 }, pending: true } });
@@ -139,7 +165,10 @@ test("one field of a refused edit is dropped, and the others arrive", async () =
   await settled(list);
   for (const { discard } of [...list.unsent]) await discard("n");
   await settled(list);
-  assert.deepEqual(await tasks.stored(), { a: { n: 1, title: "old record" }, b: { title: "new record" } });
+  assert.deepEqual(await tasks.stored(), {
+    a: { n: 1, title: "old record" },
+    b: { title: "new record" },
+  });
   assert.deepEqual(list.unsent, []);
 });
 
@@ -162,7 +191,10 @@ test("refused edits are found after their list was taken away, and block signing
   const q = await phone.reload();
   phone.online();
   const found = async () => (await q.unsent()).map((u) => [u.path, u.id, u.error.status, u.data]);
-  await becomes(found, [[tasks.uri, "a", 403, null], [tasks.uri, "b", 403, { n: 2 }]]);
+  await becomes(found, [
+    [tasks.uri, "a", 403, null],
+    [tasks.uri, "b", 403, { n: 2 }],
+  ]);
   await assert.rejects(q.signOut(), { status: 409 });
   for (const { discard } of await q.unsent()) await discard();
   await q.signOut();

@@ -2,7 +2,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
-  becomes, byID, collection, device, follow, numbered, settled, shows, start, user,
+  becomes,
+  byID,
+  collection,
+  device,
+  follow,
+  numbered,
+  settled,
+  shows,
+  start,
+  user,
 } from "./harness.mjs";
 
 const node = await start();
@@ -71,9 +80,12 @@ test("it is offered if a new filter is opened first", async () => {
 });
 
 test("it is offered if the record was written since, and both changes are kept", async () => {
-  const { tasks, phone, list } = await lose({ a: { n: 1 }, b: { n: 1 }, c: { n: 1 } }, async (list) => {
-    for (const id of ["a", "b"]) await list.update(id, { note: "lost" });
-  });
+  const { tasks, phone, list } = await lose(
+    { a: { n: 1 }, b: { n: 1 }, c: { n: 1 } },
+    async (list) => {
+      for (const id of ["a", "b"]) await list.update(id, { note: "lost" });
+    },
+  );
   await tasks.patch("a", { done: true });
   await tasks.patch("c", { done: true }); // its old version is in the backup
   await tasks.remove("b");
@@ -84,7 +96,9 @@ test("it is offered if the record was written since, and both changes are kept",
 });
 
 test("it is offered if the answer to an edit is the first sign of the restore", async () => {
-  const { tasks, phone } = await lose({ a: { n: 1 } }, (list) => list.update("a", { note: "lost" }));
+  const { tasks, phone } = await lose({ a: { n: 1 } }, (list) =>
+    list.update("a", { note: "lost" }),
+  );
   const q = await phone.reload();
   phone.online();
   await q.list(tasks.path).update("a", { done: true });
@@ -155,7 +169,10 @@ test("putting back never overwrites what somebody else has written since the res
   await becomes(tasks.stored, { a: { title: "new", n: 2 } });
 });
 
-for (const [how, recover] of [["and recovered", true], ["without a word", false]]) {
+for (const [how, recover] of [
+  ["and recovered", true],
+  ["without a word", false],
+]) {
   test(`what is lost is offered when the disk is set back ${how}, and others write on`, async () => {
     const tasks = await collection(alice, { same: {}, changed: { n: 1 } });
     const copy = await node.copyDisk();

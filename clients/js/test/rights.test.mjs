@@ -2,7 +2,17 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
-  away, becomes, byID, collection, device, follow, password, settled, shows, start, user,
+  away,
+  becomes,
+  byID,
+  collection,
+  device,
+  follow,
+  password,
+  settled,
+  shows,
+  start,
+  user,
 } from "./harness.mjs";
 
 await start();
@@ -61,9 +71,13 @@ test("the rights of others cost no new snapshot", async () => {
   const list = await follow(phone.q, tasks.path);
   await away(phone, list, async () => {
     phone.line.messages = [];
-    for (const way of ["the collection", "the bucket", "a group"]) await ways[way](["account:carol"]);
+    for (const way of ["the collection", "the bucket", "a group"])
+      await ways[way](["account:carol"]);
   });
-  assert.deepEqual(phone.line.messages.filter(({ event }) => /reset|snapshot/.test(event)), []);
+  assert.deepEqual(
+    phone.line.messages.filter(({ event }) => /reset|snapshot/.test(event)),
+    [],
+  );
 });
 
 test("a list that was refused comes back with what has changed meanwhile", async () => {
@@ -110,7 +124,10 @@ for (const [how, leave] of Object.entries({
     for (const list of lists.slice(2)) list.subscribe(() => look(two, list));
     await leave(one);
     await one.signInWithToken(bob.token);
-    await becomes(() => [two.user?.name, lists[2].state, lists[3].state], ["bob", "refused", "live"]);
+    await becomes(
+      () => [two.user?.name, lists[2].state, lists[3].state],
+      ["bob", "refused", "live"],
+    );
     look(one, idle, own);
     assert.deepEqual([...shown, await one.unsent()], ["[[],[],0]", []]);
   });

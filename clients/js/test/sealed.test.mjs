@@ -4,7 +4,15 @@ import { test } from "node:test";
 import { unlock } from "../dist/crypto.js";
 import { attach, fileURL } from "../dist/files.js";
 import {
-  away, becomes, collection, device, follow, settled, shows, start, user,
+  away,
+  becomes,
+  collection,
+  device,
+  follow,
+  settled,
+  shows,
+  start,
+  user,
 } from "./harness.mjs";
 
 await start();
@@ -21,8 +29,14 @@ async function open(tasks) {
 /** Fails if a word is in a request of the device, or in its storage. */
 async function neverSeen({ line, options }, word) {
   const [values] = await options.storage.read([["", "\x7f"]], 1000);
-  const texts = [...values.map((value) => `${Buffer.from(value)}`), ...line.requests.map((r) => r.body)];
-  assert.deepEqual(texts.filter((text) => text.includes(word)), []);
+  const texts = [
+    ...values.map((value) => `${Buffer.from(value)}`),
+    ...line.requests.map((r) => r.body),
+  ];
+  assert.deepEqual(
+    texts.filter((text) => text.includes(word)),
+    [],
+  );
 }
 
 test("refused edits say the same as in a plain list", async () => {
@@ -32,7 +46,11 @@ test("refused edits say the same as in a plain list", async () => {
   await shows(two.list, { a: { title: "a", due: 1 }, b: { title: "b", due: 1 } });
   await away(two.phone, two.list, async () => {
     await two.list.update("a", { due: null });
-    await two.list.update("b", { title: "mine" }, { ifUnmodified: two.list.records[1].last_modified });
+    await two.list.update(
+      "b",
+      { title: "mine" },
+      { ifUnmodified: two.list.records[1].last_modified },
+    );
     await two.list.create({ title: "mine" }, "c");
     await one.list.remove("a");
     await one.list.update("b", { title: "theirs" });
@@ -40,11 +58,14 @@ test("refused edits say the same as in a plain list", async () => {
     await settled(one.list);
   });
   const told = ({ id, data, error }) => [id, error.status, data, error.details?.existing?.title];
-  await becomes(() => two.list.unsent.map(told), [
-    ["a", 404, { due: null }, undefined],
-    ["b", 412, { title: "mine" }, "theirs"],
-    ["c", 412, { title: "mine" }, "taken"],
-  ]);
+  await becomes(
+    () => two.list.unsent.map(told),
+    [
+      ["a", 404, { due: null }, undefined],
+      ["b", 412, { title: "mine" }, "theirs"],
+      ["c", 412, { title: "mine" }, "taken"],
+    ],
+  );
   await neverSeen(two.phone, "theirs");
 });
 
@@ -58,7 +79,10 @@ test("a file is encrypted with its name, and stays when the record is edited", a
   });
   await two.list.update("a", { n: 2 });
   for (const { phone, list } of [one, two]) {
-    await becomes(() => [list.records[0]?.n, list.records[0]?.attachment?.filename], [2, "secret.txt"]);
+    await becomes(
+      () => [list.records[0]?.n, list.records[0]?.attachment?.filename],
+      [2, "secret.txt"],
+    );
     await settled(list);
     const answer = await fetch(await fileURL(phone.q, list.records[0].attachment));
     assert.equal(await answer.text(), "a secret text");
@@ -81,7 +105,9 @@ test("a list without the keys writes no plain text into an encrypted one", async
     plain.create({ title: "plain" }, "b"),
     plain.update("a", { title: "plain" }),
   ]);
-  await assert.rejects(attach(q, tasks.path, "a", new File(["plain"], "plain.txt")), { status: 400 });
+  await assert.rejects(attach(q, tasks.path, "a", new File(["plain"], "plain.txt")), {
+    status: 400,
+  });
   await follow(q, tasks.path);
   const refused = outcomes.filter(({ reason }) => reason).length + plain.unsent.length;
   assert.ok(refused >= 2);

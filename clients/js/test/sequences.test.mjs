@@ -84,5 +84,8 @@ test("a file that has waited for its record is not passed by later edits", async
   await Promise.all([list.update("a", { n: 1 }), list.update("b", { n: 1 })]);
   await settled(list);
   const { data } = await tasks.api("GET", "/records?_sort=last_modified");
-  assert.deepEqual(data.map(({ id }) => id), ["a", "b"]);
+  assert.deepEqual(
+    data.map(({ id }) => id),
+    ["a", "b"],
+  );
 });

@@ -1,4 +1,5 @@
-// A slow line is not a dead one, and a dead one is noticed. The server and the time are stand-ins here.
+// A slow line is not a dead one, and a dead one is noticed. The server and the time are stand-ins
+// here.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { until } from "../../../scripts/lib/app/until.mjs";
@@ -38,7 +39,10 @@ function slowWorld(t, options) {
 async function request(t, fetch, body) {
   const [q, passes] = slowWorld(t, { fetch });
   let result;
-  q.request("POST", "/anything", body).then((answer) => (result = answer), (error) => (result = error));
+  q.request("POST", "/anything", body).then(
+    (answer) => (result = answer),
+    (error) => (result = error),
+  );
   await passes(() => result);
   return result;
 }
@@ -49,7 +53,8 @@ test("an answer may take as long as it keeps coming", async (t) => {
 });
 
 test("a large request gets more time after a timeout", async (t) => {
-  const fetch = (_, { body, signal }) => sleep(body.length / 2, signal).then(() => Response.json({}));
+  const fetch = (_, { body, signal }) =>
+    sleep(body.length / 2, signal).then(() => Response.json({}));
   assert.deepEqual(await request(t, fetch, { text: "x".repeat(200_000) }), {});
 });
 
@@ -69,7 +74,8 @@ function sockets(t, messages) {
     }
     send(text) {
       const { n } = JSON.parse(text);
-      for (const message of n ? messages : []) this.onmessage({ data: JSON.stringify(message.with(0, n)) });
+      for (const message of n ? messages : [])
+        this.onmessage({ data: JSON.stringify(message.with(0, n)) });
     }
     close() {}
   };
@@ -105,7 +111,8 @@ test("a message that is too slow for a WebSocket comes by a slow poll", async (t
 test("an event stream that a proxy holds back gives way to polling", async (t) => {
   let polls = 0;
   const fetch = serving((messages, { headers }) =>
-    headers.Accept === "text/event-stream" ? stream(messages) : new Promise(() => polls++));
+    headers.Accept === "text/event-stream" ? stream(messages) : new Promise(() => polls++),
+  );
   const [q, passes] = slowWorld(t, { fetch, transports: ["events", "polling"] });
   subscribed(q, "public/news");
   await passes(() => polls);

@@ -3,7 +3,18 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { memoryStorage } from "../dist/quinto.min.js";
 import {
-  becomes, byID, collection, device, follow, numbered, settled, shows, start, until, user, usual,
+  becomes,
+  byID,
+  collection,
+  device,
+  follow,
+  numbered,
+  settled,
+  shows,
+  start,
+  until,
+  user,
+  usual,
 } from "./harness.mjs";
 
 await start();
@@ -151,7 +162,10 @@ test("many edits of one turn cost few writes and few calls of a subscriber", asy
   await Promise.all(list.records.map(({ id }) => list.update(id, { done: true })));
   await Promise.all(list.records.map(({ id }) => list.remove(id)));
   await Promise.all(Array.from({ length: 500 }, (_, n) => list.create({ n })));
-  assert.deepEqual(list.records.map(({ n }) => n), [...Array(500).keys()]);
+  assert.deepEqual(
+    list.records.map(({ n }) => n),
+    [...Array(500).keys()],
+  );
   assert.ok(calls < 30 && storage.writes < 30, `${calls} calls and ${storage.writes} writes`);
 });
 
@@ -168,10 +182,19 @@ test("tabs whose storage hangs or fails say so, although nothing else happens", 
     lists.push(await follow(await phone.tab({ storage: { ...storage, read } }), tasks.path));
   }
   broken = true;
-  lists.push((await phone.tab({ storage: { read: () => Promise.reject(new Error("Forbidden")) } })).list(tasks.path));
+  lists.push(
+    (await phone.tab({ storage: { read: () => Promise.reject(new Error("Forbidden")) } })).list(
+      tasks.path,
+    ),
+  );
   const told = lists.map(() => "");
-  lists.forEach((list, i) => list.subscribe(() => (told[i] = `${list.state}: ${list.error?.message}`)));
-  await becomes(() => new Set(told), new Set(["offline: The storage of this device cannot be read"]));
+  lists.forEach((list, i) =>
+    list.subscribe(() => (told[i] = `${list.state}: ${list.error?.message}`)),
+  );
+  await becomes(
+    () => new Set(told),
+    new Set(["offline: The storage of this device cannot be read"]),
+  );
   broken = false;
   resolve();
   for (const list of lists.slice(0, 2)) await settled(list);
@@ -183,9 +206,12 @@ for (const size of [200, 20_000]) {
     const { tasks, phone, list } = await usual(alice, {}, { storage });
     phone.offline();
     let made = 0;
-    await assert.rejects(async () => {
-      for (; made < 200; made++) await list.create({ text: "x".repeat(size) });
-    }, { status: 507 });
+    await assert.rejects(
+      async () => {
+        for (; made < 200; made++) await list.create({ text: "x".repeat(size) });
+      },
+      { status: 507 },
+    );
     phone.online();
     await becomes(() => [list.pending, list.unsent], [0, []]);
     assert.equal(Object.keys(await tasks.stored()).length, made);
@@ -196,7 +222,8 @@ test("a tab whose storage fails leaves the lead to another", async (t) => {
   t.mock.method(console, "error", () => {});
   const storage = memoryStorage();
   let broken = false;
-  const read = (...args) => (broken ? Promise.reject(new Error("Connection lost")) : storage.read(...args));
+  const read = (...args) =>
+    broken ? Promise.reject(new Error("Connection lost")) : storage.read(...args);
   const { tasks, phone, list } = await usual(alice, {}, { storage: { ...storage, read } });
   const other = await follow(await phone.tab({ storage }), tasks.path);
   broken = true;

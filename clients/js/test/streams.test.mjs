@@ -3,7 +3,19 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import {
-  away, becomes, byID, collection, device, follow, numbered, settled, shows, start, until, user, usual,
+  away,
+  becomes,
+  byID,
+  collection,
+  device,
+  follow,
+  numbered,
+  settled,
+  shows,
+  start,
+  until,
+  user,
+  usual,
 } from "./harness.mjs";
 
 await start();
@@ -46,7 +58,9 @@ test("a filter on a field with an odd name works or is refused, and spoils no ot
   const phone = await device(alice);
   await visit(phone, tasks.path);
   for (const name of names) {
-    const found = await follow(phone.q, tasks.path, { where: { [name]: "x" } }).catch((error) => error);
+    const found = await follow(phone.q, tasks.path, { where: { [name]: "x" } }).catch(
+      (error) => error,
+    );
     if (found.status !== 400) assert.deepEqual(byID(found.records), { a: records.a }, name);
   }
   assert.deepEqual(await whenLive((await phone.reload()).list(tasks.path)), records);
@@ -178,7 +192,8 @@ const isStream = ({ url, headers }) => url.endsWith("/live") && /event-stream/.t
 for (const [way, onRequest] of Object.entries({
   "event streams": undefined,
   "polling, if a proxy refuses event streams": (request) => isStream(request) && { status: 403 },
-  "polling, if a proxy holds event streams back": (request) => isStream(request) && new Promise(() => {}),
+  "polling, if a proxy holds event streams back": (request) =>
+    isStream(request) && new Promise(() => {}),
 })) {
   test(`without WebSockets it reads by ${way}`, async () => {
     const [tasks, other] = [await collection(alice, { a: {} }), await collection(alice, { x: {} })];
@@ -190,7 +205,9 @@ for (const [way, onRequest] of Object.entries({
     assert.deepEqual(await whenLive(phone.q.list(other.path)), { x: {} });
     await tasks.put("b", {});
     await shows(list, { a: {}, b: {} });
-    assert.ok(isStream(phone.line.requests.findLast(({ url }) => url.endsWith("/live"))) === !onRequest);
+    assert.ok(
+      isStream(phone.line.requests.findLast(({ url }) => url.endsWith("/live"))) === !onRequest,
+    );
     if (way.includes("holds")) return; // the wait for an event stream would come once more
     await away(phone, list, () => tasks.remove("a"));
     assert.deepEqual(byID(list.records), { b: {} });

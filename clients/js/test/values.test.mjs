@@ -32,7 +32,9 @@ test("ids and fields may have the names of members of Object", async () => {
   await list.create({ constructor: "a", toString: { valueOf: 1 } }, "constructor");
   await list.update("constructor", { toString: { hasOwnProperty: 2 } });
   await settled(list);
-  const records = { constructor: { constructor: "a", toString: { valueOf: 1, hasOwnProperty: 2 } } };
+  const records = {
+    constructor: { constructor: "a", toString: { valueOf: 1, hasOwnProperty: 2 } },
+  };
   await shows(list, records);
   assert.deepEqual(await tasks.stored(), records);
 });
@@ -50,7 +52,16 @@ test("values that JSON cannot hold are refused, and remove nothing", async () =>
   const { tasks, list } = await usual(alice, records);
   const circle = {};
   circle.next = circle;
-  const values = [NaN, -Infinity, 5n, new Date(NaN), new Map([[1, 2]]), () => 5, [undefined], circle];
+  const values = [
+    NaN,
+    -Infinity,
+    5n,
+    new Date(NaN),
+    new Map([[1, 2]]),
+    () => 5,
+    [undefined],
+    circle,
+  ];
   for (const [i, value] of values.entries()) {
     await assert.rejects(list.update("a", { price: value }), { status: 400 }, `value ${i}`);
     await assert.rejects(list.update("a", { at: { x: value } }), { status: 400 }, `nested ${i}`);

@@ -52,7 +52,8 @@ const isScalar = (value) => typeof value !== "object" || value === null;
 function filters(records) {
   const of = (field) => records.flatMap((r) => (Object.hasOwn(r, field) ? [r[field]] : []));
   const parts = (field) => of(field).flatMap(partsOf);
-  const drawn = (field) => fc.oneof(scalar, fc.constantFrom(null, ...parts(field).filter(isScalar)));
+  const drawn = (field) =>
+    fc.oneof(scalar, fc.constantFrom(null, ...parts(field).filter(isScalar)));
   const member = (field, one, operators) => {
     const some = fc.array(one, { maxLength: 3 });
     const arrays = parts(field).filter((part) => Array.isArray(part) && part.every(isScalar));
@@ -67,11 +68,18 @@ function filters(records) {
   const times = fc.constantFrom(0, ...of("last_modified").flatMap((time) => [time, time + 0.5]));
   const members = fc.oneof(
     { weight: 10, arbitrary: fc.oneof(...["a", "b"].map((field) => member(field, drawn(field)))) },
-    { weight: 10, arbitrary: fc.oneof(...[...names, "a.0", "a.length", "a.a.b"].map((f) => member(f, drawn(f)))) },
+    {
+      weight: 10,
+      arbitrary: fc.oneof(
+        ...[...names, "a.0", "a.length", "a.a.b"].map((f) => member(f, drawn(f))),
+      ),
+    },
     { weight: 1, arbitrary: member("id", ids, ["in", "not", "min", "max"]) },
     { weight: 1, arbitrary: member("last_modified", times, ["not", "min", "max"]) },
   );
-  return fc.oneof(fc.tuple(members), fc.tuple(members), fc.tuple(members, members)).map(Object.fromEntries);
+  return fc
+    .oneof(fc.tuple(members), fc.tuple(members), fc.tuple(members, members))
+    .map(Object.fromEntries);
 }
 
 let node, alice, filterOf;
@@ -117,7 +125,9 @@ test("the device chooses the same records as a GET", async () => {
   }
 });
 
-/** Opens an event stream. `read(event)` waits for an event, and returns the ids that it then shows. */
+/**
+ * Opens an event stream. `read(event)` waits for an event, and returns the ids that it then shows.
+ */
 async function stream(uri, query) {
   const headers = { Accept: "text/event-stream", Authorization: `Bearer ${alice.token}` };
   const answer = await fetch(`${node.url}/v1${uri}/records?_snapshot=true&${query}`, { headers });
@@ -148,7 +158,9 @@ test("the device chooses the same records as a stream, also while they change", 
   for (let round = 0; round < rounds / 2; round++) {
     const { tasks, records } = await randomCollection(round);
     const wheres = fc.sample(filters(records), { seed: seed + round, numRuns: 40 });
-    const streams = await Promise.all(wheres.map((where) => stream(tasks.uri, filterOf(where).query)));
+    const streams = await Promise.all(
+      wheres.map((where) => stream(tasks.uri, filterOf(where).query)),
+    );
     const compare = async (records, last) => {
       for (const [i, where] of wheres.entries()) {
         const chosen = idsOf(records.filter(filterOf(where).matches));
@@ -157,10 +169,14 @@ test("the device chooses the same records as a stream, also while they change", 
     };
     await compare(records, "ready");
     // Each record gets the fields of another one.
-    await tasks.fill(Object.fromEntries(records.map(({ id }, i) => {
-      const { id: _, last_modified, ...fields } = records.at(i - 1);
-      return [id, fields];
-    })));
+    await tasks.fill(
+      Object.fromEntries(
+        records.map(({ id }, i) => {
+          const { id: _, last_modified, ...fields } = records.at(i - 1);
+          return [id, fields];
+        }),
+      ),
+    );
     await tasks.remove("r0");
     const changed = (await tasks.api("GET", "/records")).data;
     await tasks.api("DELETE", ""); // ends the streams
@@ -177,7 +193,10 @@ const faults = {
   "min leaves out the bound": [">= 0", "> 0"],
   "arrays are never equal": ["=> same(found, value)", "=> found === value"],
   "not needs the field": ["!same(found, value)", "found !== undefined && !same(found, value)"],
-  "a name leads into arrays and prototypes": ["path.reduce(member,", "path.reduce((v, key) => v?.[key],"],
+  "a name leads into arrays and prototypes": [
+    "path.reduce(member,",
+    "path.reduce((v, key) => v?.[key],",
+  ],
   "keys cannot have dots": ["let steps = path.length", "let steps = 0"],
   "contains needs only one element": ["values.every(", "values.some("],
   "contains looks into strings": ["Array.isArray(found) &&", "!!found?.includes &&"],
@@ -199,7 +218,8 @@ test("planted faults are found", async () => {
       return records.some((r) => a.matches(r) !== b.matches(r)) || a.query !== b.query;
     };
     const search = async () => {
-      for (const each of collections) await agree(faulty, each, { seed, numRuns: 20_000, endOnFailure: true }, differs);
+      for (const each of collections)
+        await agree(faulty, each, { seed, numRuns: 20_000, endOnFailure: true }, differs);
     };
     await assert.rejects(search, /Property failed/, fault);
   }
@@ -244,7 +264,13 @@ test("the server takes the longest filters that the device takes, and refuses wh
     await close();
   }
   const many = Object.fromEntries(Array.from({ length: 51 }, (_, i) => [i, 1]));
-  const beyond = [many, { a: "\0" }, { "\0": 1 }, { a: { contains: [...Array(101).keys()] } }, { id: { contains: "a" } }];
+  const beyond = [
+    many,
+    { a: "\0" },
+    { "\0": 1 },
+    { a: { contains: [...Array(101).keys()] } },
+    { id: { contains: "a" } },
+  ];
   for (const where of [...beyond, { last_modified: { in: [1] } }, { last_modified: -1 }]) {
     await assert.rejects(tasks.api("GET", `/records?${filterOf(where).query}`), { status: 400 });
   }
