@@ -173,7 +173,9 @@ func (s *Server) feedPage(ctx context.Context, w *watch.Watch, v *fsm.View, f fe
 			}
 			p.body = append(p.body, b...)
 		}
-		p.at = p.at.Of(e)
+		if p.at = p.at.Of(e); b == nil {
+			p.at.Time = 0 // when others have written is none of the client's business
+		}
 		return true
 	})
 	if live.MustReset(failed) {

@@ -134,8 +134,9 @@ func (st *Stream) writeStart(w *catchUpWriter, reason string) (fsm.Revision, err
 	case reason != "":
 		w.add(st.resetEvent(v, reason))
 	case resumes:
-		from := st.hub.idAt(v, st.since.Revision)
-		from.Cursor = st.since.Cursor
+		// The time is the client's own, or it could ask when any revision was written.
+		from := now
+		from.Revision, from.Time, from.Cursor = st.since.Revision, st.since.Time, st.since.Cursor
 		w.add(st.event(eventStart, from.String(), started(v, from.Revision, true)))
 		if from.Cursor != nil {
 			err = st.writeSnapshot(w, v, from)

@@ -157,6 +157,9 @@ func TestRevisionThatWasUsedAgainIsUnknown(t *testing.T) {
 	})
 	_, fresh := caughtUp(t, asBob(t, h, list, ""))
 	_, replayed := caughtUp(t, asBob(t, h, list, "2"))
+	if id, _ := ParseEventID(replayed[0]); id.Time != 0 {
+		t.Errorf("start tells the time of a revision that the client has only named: %s", replayed[0])
+	}
 	h.mu.Lock()
 	ids = slices.Concat(ids, fresh[1:], replayed[1:], []string{h.handled.String()})
 	h.mu.Unlock()
