@@ -6,7 +6,8 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
-import { byID, family, freeze, sees, shows } from "./family.mjs";
+import { byID, family, freeze, shows } from "./family.mjs";
+import { until } from "./until.mjs";
 
 /** How many records of each list all devices edit. */
 const SHARED = 20;
@@ -123,8 +124,16 @@ const type = (tab, edits) =>
 
 async function judge({ api, devices, expected, stored }) {
   const tabs = devices.flatMap((device) => device.tabs);
-  for (const tab of tabs) {
-    await sees(tab, () => [list, sealed].every((l) => l.state === "live" && !l.pending));
+  // A long queue takes its time, but it must not stand still.
+  const ask = (question) => Promise.all(tabs.map((tab) => tab.evaluate(question)));
+  const isDone = () => [list, sealed].every((l) => l.state === "live" && !l.pending);
+  for (let sent, done; !done; await sleep(200)) {
+    const before = sent;
+    await until("the queues move on", async () => {
+      sent = `${await ask(() => batches.length)}`;
+      done = (await ask(isDone)).every(Boolean);
+      return done || sent !== before;
+    });
   }
   for (const tab of tabs) {
     // A creation that was done twice would be here, with a 412.

@@ -196,7 +196,7 @@ async function next(world) {
 }
 
 export default [
-  { name: "the hooks of React, in strict mode", small: true, run: hooks },
+  { name: "the hooks of React, in strict mode", small: true, run: hooks, notFirefox: "tests cannot read the messages of a WebSocket there" },
   { name: "a Web Worker is a tab, and can unlock", small: true, run: worker },
   { name: "Next.js renders on a server, and hydrates", small: sampled(0, 5), run: next },
 ];

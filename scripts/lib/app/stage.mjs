@@ -153,16 +153,30 @@ export class Person {
     await this.page.locator("[aria-current=page]", { hasText: name }).waitFor();
   }
 
+  /** The windows of Firefox share one focus, so people take turns there. */
+  #typing(work) {
+    if (!isFirefox(this.world.browser)) return work();
+    const { world } = this;
+    return (world.typing = Promise.resolve(world.typing).then(work));
+  }
+
   /** Fills a field and presses Enter. */
   async enter(label, text, within) {
-    await this.field(label, within).fill(text);
-    await this.field(label, within).press("Enter");
+    const field = this.field(label, within);
+    // In Firefox, React does not notice what `fill` does.
+    await this.#typing(async () => {
+      if (!isFirefox(this.world.browser)) await field.fill(text);
+      else await field.clear().then(() => field.pressSequentially(text));
+      await field.press("Enter");
+    });
   }
 
   /** Signs up, or with another button in. */
   async join(name, button = "Create account") {
-    await this.field("Name").fill(name);
-    await this.field("Password").fill(password);
+    await this.#typing(async () => {
+      await this.field("Name").fill(name);
+      await this.field("Password").fill(password);
+    });
     await this.press(button);
     await this.button("Sign out").waitFor();
   }

@@ -81,6 +81,13 @@ export class World {
     return page;
   }
 
+  /** Returns what the open pages show, for the report of a failure. */
+  texts() {
+    const pages = this.browser.contexts().flatMap((device) => device.pages());
+    const text = (page) => page.locator("body").innerText({ timeout: 2000 }).catch(() => "");
+    return Promise.all(pages.map(text)).then((texts) => texts.filter(Boolean));
+  }
+
   /** Adds a sentence with measured figures to the results. */
   note = (text) => this.notes.push(text);
 
