@@ -2,6 +2,7 @@ package query
 
 import (
 	"strconv"
+	"strings"
 
 	"quinto/internal/canon"
 	"quinto/internal/words"
@@ -26,6 +27,8 @@ func (p *parse) checkMeaning(name string) error {
 		return nil
 	}
 	switch op, field := splitOperator(name); {
+	case field == name && strings.Contains(name, `_"`): // as a name of its own, it would match nothing
+		return refuse(name, "The name in quotes is not a JSON string")
 	case name == wordSearch && p.SearchFields == nil:
 		return errNoTextIndex()
 	case name != wordSearch && p.searches(name):

@@ -170,6 +170,11 @@ func TestNamesInQuotes(t *testing.T) {
 			t.Errorf("%s: want %v", query, want)
 		}
 	}
+	for _, query := range []string{`none=[{"eq_\"s":1}]`, `none=[{"in_\"s\"x":[1]}]`, `none=[{"eq_\"\"":1}]`} {
+		if _, err := Parse(query, Options{MaxFetch: 10}); err == nil {
+			t.Errorf("%s would match everything", query)
+		}
+	}
 	if by := mustParse(t, `_sort=due-day,-"a\u002cb"`).Sort[0]; by.Field != "a,b" || !by.Desc {
 		t.Errorf("sorted by %+v", by)
 	}
