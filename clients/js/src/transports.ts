@@ -100,7 +100,10 @@ async function events(wire: Wire) {
 
 async function poll(wire: Wire) {
   const response = await post(wire, "application/json", wire.waits ? POLL_WAIT : 0);
-  wire.got([...JSON.parse(await textOf(response, wire.alive)).data]);
+  const { data } = JSON.parse(await textOf(response, wire.alive));
+  // A node says something about each stream. Anything else must not be asked again at once.
+  if (!data.length) throw new Error("The poll is empty");
+  wire.got([...data]);
 }
 
 /** Connects to the present node. */

@@ -96,3 +96,12 @@ test("an edit on which the server keeps failing is given up, and the others go o
     [["a", 503]],
   );
 });
+
+test("a poll that comes back empty is repeated only after a pause", async () => {
+  const { phone, list } = await usual(alice, {}, { transports: ["polling"] });
+  let polls = 0;
+  phone.line.onRequest = ({ url }) => url.endsWith("/live") && ++polls && { status: 200, body: '{"data":[]}' };
+  phone.online();
+  await becomes(() => list.state, "offline");
+  assert.ok(polls < 10, `${polls} polls`);
+});
