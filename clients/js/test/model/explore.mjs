@@ -129,9 +129,10 @@ async function draw(service, seed, { tally, patience, shrink }) {
 
 /**
  * Draws runs, each from the next seed, until `tally` has so many `steps` and each kind of them, or
- * only `once`. Returns the first failure, if any. It calls `progress` after each run.
+ * until the time `end`, or only `once`. Returns the first failure, if any. It calls `progress` after
+ * each run.
  */
-export async function explore(service, { seed, steps, once, progress, ...options }) {
+export async function explore(service, { seed, steps, once, end, progress, ...options }) {
   const { tally } = options;
   const lacksKind = () => Object.keys(STEPS).some((kind) => !tally.kinds[kind]);
   do {
@@ -140,5 +141,5 @@ export async function explore(service, { seed, steps, once, progress, ...options
     progress?.();
     // Only a rough run can have all kinds.
     seed += tally.steps < steps ? 1 : ROUGH_EVERY - (seed % ROUGH_EVERY);
-  } while (!once && (tally.steps < steps || lacksKind()));
+  } while (!once && !(Date.now() > end) && (tally.steps < steps || lacksKind()));
 }

@@ -18,6 +18,7 @@ const { values: flags } = parseArgs({
   options: {
     steps: text("600"),
     seed: text("1"),
+    minutes: text(),
     jobs: text("1"),
     patience: text("60"),
     shrink: text(`${SHRINK}`),
@@ -31,6 +32,7 @@ const { values: flags } = parseArgs({
 const usual = {
   program: process.env.QUINTO_BIN,
   seed: (flags.seed % 2 ** 24) * ROUGH_EVERY,
+  end: flags.minutes && Date.now() + flags.minutes * 60_000,
   patience: flags.patience * 1000,
   shrink: flags.shrink * 1000,
 };
@@ -69,7 +71,7 @@ async function compare() {
   const progress = (i) => (tally) => {
     done[i] = tally.steps;
     const steps = done.reduce((sum, steps) => sum + steps);
-    if (steps >= told + 5000) console.log(`${(told = steps)} steps`);
+    if (steps >= told + 1000) console.log(`${(told = steps)} steps`);
   };
   const steps = Math.ceil(flags.steps / flags.jobs);
   let jobs = Array.from({ length: flags.jobs }, (_, i) => ({
