@@ -56,7 +56,7 @@ export function plan(world, { device, tab, realTab }, drawn) {
   if (offer?.shown && offer.choices.every(Boolean) && (wish === "create" || drawn.takesOffer)) {
     const { shown } = offer;
     const restores = model.timeOf(key, shown.last_modified);
-    const patches = [fieldsOf(shown)];
+    const patches = [fieldsOf({ ...shown, attachment: null })];
     const make = on((list) => list.create(shown, id));
     return { what: "put back", edit: { ...edit, kind: "create", patches, restores }, make };
   }

@@ -129,16 +129,16 @@ async function draw(service, seed, { tally, patience, shrink }) {
 
 /**
  * Draws runs, each from the next seed, until `tally` has so many `steps` and each kind of them, or
- * until the time `end`, or only `once`. Returns the first failure, if any. It calls `progress` after
- * each run.
+ * until the time `end`, or only `once`. It calls `report` after each run, with its failure if it has
+ * one. That ends it, unless it is to `keepGoing`.
  */
-export async function explore(service, { seed, steps, once, end, progress, ...options }) {
+export async function explore(service, { seed, steps, once, end, keepGoing, report, ...options }) {
   const { tally } = options;
   const lacksKind = () => Object.keys(STEPS).some((kind) => !tally.kinds[kind]);
   do {
     const failure = await draw(service, seed, options);
-    if (failure) return failure;
-    progress?.();
+    report?.(failure);
+    if (failure && !keepGoing) return failure;
     // Only a rough run can have all kinds.
     seed += tally.steps < steps ? 1 : ROUGH_EVERY - (seed % ROUGH_EVERY);
   } while (!once && !(Date.now() > end) && (tally.steps < steps || lacksKind()));

@@ -6,11 +6,17 @@ process.on("disconnect", () => process.exit());
 
 const service = await start(program, dist);
 const tally = newTally();
-const progress = () => process.send({ tally: { ...tally, taken: undefined } });
-const failure = given
-  ? await replay(service, given, { ...options, tally }).catch((error) => ({ error, steps: given }))
-  : await explore(service, { ...options, tally, progress });
-progress();
-const { differs, message, stack = message } = failure?.error ?? {};
-const result = failure && { ...failure, differs, error: differs ? message : stack };
-process.send({ done: true, failure: result }, () => process.exit());
+
+function report(failure) {
+  const { differs, message, stack = message } = failure?.error ?? {};
+  failure &&= { ...failure, differs, error: differs ? message : stack };
+  process.send({ tally: { ...tally, taken: undefined }, failure });
+}
+
+if (given) {
+  const failed = (error) => ({ error, steps: given });
+  report(await replay(service, given, { ...options, tally }).catch(failed));
+} else {
+  await explore(service, { ...options, tally, report });
+}
+process.send({ done: true }, () => process.exit());

@@ -25,6 +25,7 @@ const { values: flags } = parseArgs({
     run: text(),
     replay: text(),
     out: text(),
+    "keep-going": { type: "boolean" },
     planted: { type: "boolean" },
     only: text(""),
   },
@@ -38,15 +39,16 @@ const usual = {
 };
 const commit = () => `${execFileSync("git", ["describe", "--always", "--dirty"])}`.trim();
 
-/** Runs job.mjs. Resolves to its last `tally`, and its `failure` if it has one. */
+/** Runs job.mjs. Resolves to its last `tally`, and its `failures`. */
 function job(options, env, progress) {
   const args = [JSON.stringify({ ...usual, ...options })];
   env = { ...process.env, ...env, TMPDIR: process.env.NODE_DATA ?? tmpdir() };
   const child = fork(new URL("job.mjs", import.meta.url), args, { env });
-  const result = {};
-  child.on("message", (message) => {
+  const result = { failures: [] };
+  child.on("message", ({ failure, ...message }) => {
     Object.assign(result, message);
-    progress?.(result.tally);
+    if (failure) result.failures.push(failure);
+    progress?.(result.tally, failure);
   });
   return new Promise((resolve, reject) => {
     child.on("close", () =>
@@ -68,7 +70,8 @@ async function compare() {
   const from = flags.out && commit();
   const done = [];
   let told = 0;
-  const progress = (i) => (tally) => {
+  const progress = (i) => (tally, failure) => {
+    if (failure) tell(failure);
     done[i] = tally.steps;
     const steps = done.reduce((sum, steps) => sum + steps);
     if (steps >= told + 1000) console.log(`${(told = steps)} steps`);
@@ -80,12 +83,9 @@ async function compare() {
   }));
   if (flags.run) jobs = [{ seed: +flags.run, once: true }];
   if (flags.replay) jobs = [{ given: JSON.parse(fs.readFileSync(flags.replay)) }];
+  const keepGoing = flags["keep-going"];
   const results = await Promise.all(
-    jobs.map(async (options, i) => {
-      const result = await job(options, {}, progress(i));
-      if (result.failure) tell(result.failure);
-      return result;
-    }),
+    jobs.map((options, i) => job({ ...options, keepGoing }, {}, progress(i))),
   );
   const page = pageOf(results, { commit: from, seed: flags.seed, ms: Date.now() - begun });
   console.log(page.summary);
@@ -105,16 +105,17 @@ async function hunt() {
     // Rough runs are slow, so they come last unless the fault needs them.
     const seed = usual.seed + (/restore/.test(fault.what) ? 0 : 1);
     const options = { ...built, seed, steps: PLANTED_STEPS, shrink: 0 };
-    const { failure, tally } = await job(options, { PLANTED: fault.what });
+    const { failures, tally } = await job(options, { PLANTED: fault.what });
+    const [failure] = failures;
     // It only counts if the same steps pass without the fault.
     const control = failure?.differs && (await job({ given: failure.steps }));
-    const found = control && !control.failure;
+    const found = control && !control.failures[0];
     const how = found ? failure.error.split("\n")[0] : undefined;
     console.log(
       `${found ? "found" : "NOT FOUND"} in ${tally.steps + 1} steps: ${fault.what}\n  ${how}`,
     );
     if (!found) process.exitCode = 1;
-    if (!found && failure) tell(control?.failure ?? failure);
+    if (!found && failure) tell(control?.failures?.[0] ?? failure);
     rows.push({ ...fault, steps: tally.steps + 1, how });
   }
   if (flags.out)

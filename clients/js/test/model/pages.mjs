@@ -14,7 +14,7 @@ export function pageOf(results, { commit, seed, ms }) {
   };
   const summary =
     `${number(sum(({ tally }) => tally.steps))} steps in ${sum(({ tally }) => tally.runs)} runs, ` +
-    `${Math.round(ms / 1000)} s: ${sum(({ failure }) => +!!failure)} differences`;
+    `${Math.round(ms / 1000)} s: ${sum(({ failures }) => failures.length)} differences`;
   const text = `# The client beside a model
 
 Made by \`make soak ONLY=model\`, at commit ${commit}, with seed ${seed}.

@@ -85,7 +85,9 @@ export function outcomeOf(model, device, edit, undecided) {
   if (list === "diary" && device.distrusts) return { status: 409 };
   if (!right || (right === "read" && kind === "file")) return { status: 403 };
   if (!present && kind !== "create") return takesAway(edit) ? {} : { status: 404 };
-  if (right !== "write") return { status: 403 };
+  // As in Kinto, the right on a record does not allow a creation in its place.
+  const isNew = kind === "create" && expects === undefined && !restores;
+  if ((isNew ? rightOf(server, device.user, list) : right) !== "write") return { status: 403 };
   // What the device has written since a restore stands for the version that was lost.
   const isGone = model.lossOf(expects) && version?.time < expects;
   const holds =
