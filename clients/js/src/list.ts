@@ -264,7 +264,7 @@ export class LiveList implements List<Fields> {
     const { view, next = view } = contents;
     for (const [i, item] of items.entries()) next.set(news.sources[i][0], item);
     if (news.partial)
-      contents.next?.records; // they are sorted piece by piece, too
+      contents.next?.sort(); // they are sorted piece by piece, too
     else this.#show(contents, news, standing);
     return news.partial;
   }

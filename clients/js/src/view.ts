@@ -52,11 +52,12 @@ export class View {
   record = (id: string) => (this.#drafts.get(id) ?? this.items.get(id))?.record;
 
   get records() {
-    if (this.#stale.size) this.#merge();
+    if (this.#stale.size) this.sort();
     return (this.#shown ??= [...this.#records]);
   }
 
-  #merge() {
+  /** Brings the changed records into the order of `records`. */
+  sort() {
     const old = this.#records;
     const next: Row<Fields>[] = [];
     let i = 0;
