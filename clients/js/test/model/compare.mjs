@@ -75,12 +75,19 @@ export function compareOrder({ writes }, changes) {
   if (matched < real.length) throw new Difference("the order of the server's writes", real, writes);
 }
 
+const pendingOf = (device, list) =>
+  IDS.filter((id) => editsOf(device, `${list}/${id}`).some(({ status }) => !status)).length;
+
 /** Compares the user, the lists and the offers of each tab of a device. */
 export function compareDevice(model, device, real) {
   for (const [i, tab] of real.tabs.entries()) {
     const signedIn = device.session === "valid" || (device.session === "ended" && !device.up);
     const where = `${device.name}, tab ${i}`;
     expect(`${where}: the user`, tab.q.user?.name, signedIn ? device.user : undefined);
+    // Other lists count an edit a moment later, so their 0 may be from before it.
+    for (const [{ pending }, list] of tab.editing) {
+      expect(`${where}: pending of ${list}`, pending, pendingOf(device, list));
+    }
     for (const [name, view] of tab.views) {
       const [list, filter] = parse(device, name);
       const what = `${where}, list "${name}"`;
@@ -96,8 +103,7 @@ export function compareDevice(model, device, real) {
         continue;
       }
       const edits = device.edits.filter((edit) => edit.list === list);
-      const waiting = new Set(edits.filter(({ status }) => !status).map(({ id }) => id));
-      expect(`${what}: pending`, view.list.pending, waiting.size);
+      expect(`${what}: pending`, view.list.pending, pendingOf(device, list));
       compareUnsent(`${what}: unsent`, view.list.unsent, edits, () => list, true);
       compareRecords(model, device, what, view.list.records, list, filter);
       if (state === "live" && model.restores[0]) compareOffers(device, what, view, list, filter);

@@ -11,6 +11,8 @@ class Tab {
   held = new Map();
   /** By record: the `last_modified` that its last condition had. */
   forms = new Map();
+  /** The lists through which edits were made in this step, with the model's names for them. */
+  editing = new Map();
 
   constructor(device) {
     this.device = device;

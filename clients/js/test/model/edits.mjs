@@ -47,7 +47,8 @@ export function plan(world, { device, tab, realTab }, drawn) {
   const fields = structuredClone(drawn.fields);
   if (fields.title) fields.title = `title ${number}`;
   const shownBy = showing(realTab, name, id);
-  const on = (call) => () => call(shownBy ?? realTab.list(name));
+  const through = shownBy ?? realTab.list(name);
+  const on = (call) => () => (realTab.editing.set(through, list), call(through));
 
   let wish = exists || blind ? drawn.wish : "create";
   if (wish === "create" && exists && !blind) wish = "update";

@@ -91,11 +91,12 @@ export function replay(service, steps, options) {
   return run(service, commands, options);
 }
 
-function commandsOf(seed, tally) {
+function commandsOf(seed, tally, often = []) {
   const kinds = Object.entries(STEPS)
     .filter(([, { rough }]) => !rough || seed % ROUGH_EVERY === 0)
     .map(([kind, { weight, draw }]) => {
       const place = { kind: fc.constant(kind), device: fc.nat(2), tab: fc.nat(1) };
+      weight *= often.includes(kind) ? 8 : 1;
       return { weight, arbitrary: fc.record({ ...place, ...draw }) };
     });
   const command = fc.oneof(...kinds).map((step) => new Command(step, tally));
@@ -104,13 +105,13 @@ function commandsOf(seed, tally) {
 
 /**
  * Draws one run from a seed. Returns nothing, or the `error` and the `steps` that lead to it.
- * `shrink` is the time in ms for finding fewer steps.
+ * `shrink` is the time in ms for finding fewer steps. The kinds in `often` are drawn more often.
  */
-async function draw(service, seed, { tally, patience, shrink }) {
+async function draw(service, seed, { tally, patience, shrink, often }) {
   let failure;
   let giveUp = Infinity;
   let counted;
-  const property = fc.asyncProperty(commandsOf(seed, tally), async (commands) => {
+  const property = fc.asyncProperty(commandsOf(seed, tally, often), async (commands) => {
     if (Date.now() > giveUp) return;
     try {
       // Most tries of shrinking end in the difference, so they cannot wait for as long.
@@ -129,8 +130,8 @@ async function draw(service, seed, { tally, patience, shrink }) {
 
 /**
  * Draws runs, each from the next seed, until `tally` has so many `steps` and each kind of them, or
- * until the time `end`, or only `once`. It calls `report` after each run, with its failure if it has
- * one. That ends it, unless it is to `keepGoing`.
+ * until the time `end`, or only `once`. It calls `report` after each run, with its failure if it
+ * has one. That ends it, unless it is to `keepGoing`.
  */
 export async function explore(service, { seed, steps, once, end, keepGoing, report, ...options }) {
   const { tally } = options;

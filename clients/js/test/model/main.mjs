@@ -104,7 +104,7 @@ async function hunt() {
       : { dist: buildClient(folder, fault) };
     // Rough runs are slow, so they come last unless the fault needs them.
     const seed = usual.seed + (/restore/.test(fault.what) ? 0 : 1);
-    const options = { ...built, seed, steps: PLANTED_STEPS, shrink: 0 };
+    const options = { ...built, seed, steps: PLANTED_STEPS, shrink: 0, often: fault.often };
     const { failures, tally } = await job(options, { PLANTED: fault.what });
     const [failure] = failures;
     // It only counts if the same steps pass without the fault.

@@ -34,8 +34,8 @@ ${table(["what", "times"], counts("details"))}
 
 /** Returns the page of the planted faults. */
 export function plantedPageOf(faults, { commit, seed }) {
-  const rows = faults.map(({ what, server, steps, how }) => [
-    what,
+  const rows = faults.map(({ what, server, steps, how, often }) => [
+    often ? `${what} (with more steps of the kinds that bring it out)` : what,
     server ? "server" : "client",
     how ? number(steps) : "NOT FOUND",
     how ?? "",

@@ -8,7 +8,10 @@ import { tool } from "./tools.mjs";
 
 const root = fileURLToPath(new URL("../../../..", import.meta.url));
 
-const client = (what, file, old, by) => ({ what, file: `clients/js/src/${file}`, old, by });
+/** A fault that only rare steps bring out names them in `often`, which saves time. */
+const client = (what, name, old, by, often) => {
+  return { what, file: `clients/js/src/${name}`, old, by, often };
+};
 
 /** In `by`, BUG is true if this fault is on. So one build of the server is enough for all. */
 const server = (what, old, by) => ({ what, file: "api/live/catchup.go", old, by, server: true });
@@ -50,6 +53,7 @@ export const PLANTED = [
     "subscription.ts",
     'action === "delete" && revision',
     "revision",
+    ["list opened or closed"],
   ),
   client(
     "a list is live as soon as its stream starts",
@@ -68,6 +72,7 @@ export const PLANTED = [
     "outbox.ts",
     "sealedWith !== batch.sealedWith &&",
     "false &&",
+    ["edit whose request is lost with the network", "new key"],
   ),
   client(
     "an edit whose answer was lost is done twice",
@@ -89,7 +94,8 @@ export const PLANTED = [
   server(
     "a resumed stream is ready before its replay",
     "\t\treturn from.Revision, err\n",
-    "\t\tif BUG {\n_ = w.ready(from.Revision)\n}\nreturn from.Revision, err\n",
+    `if BUG { w.add(st.event(eventReady, from.String(), []byte("{}"))) }
+    return from.Revision, err\n`,
   ),
   server(
     "a resumed snapshot leaves out the rest",
@@ -116,7 +122,8 @@ export function buildServer(folder) {
   const text = faults.reduce((text, fault) => planted(fault, text), undefined);
   fs.writeFileSync(copy, text.replace("import (", 'import ("os";'));
   fs.writeFileSync(overlay, JSON.stringify({ Replace: { [join(root, faults[0].file)]: copy } }));
-  execFileSync("go", ["build", "-overlay", overlay, "-o", program, "./cmd/quinto"], { cwd: root });
+  const options = { cwd: root, stdio: "inherit" };
+  execFileSync("go", ["build", "-overlay", overlay, "-o", program, "./cmd/quinto"], options);
   return program;
 }
 

@@ -3,7 +3,7 @@
 // An edit has `list`, `id` and `kind`: "create", "update", "file" or "remove". It may also have:
 // - `patches`: merge patches. Those of a creation begin with an empty record.
 // - `expects`: the time since which nobody else may have written.
-// - `base`: the time of the version that it was made on.
+// - `base`: the time of the version that it was made on, or "unknown" if that could be several.
 // - `restores`: it puts back the version of that time, which a restore has lost.
 // - `status`: it was refused at `time`, and stays until the user decides. A 412 has the time of the
 //   version in `conflict`.
@@ -45,7 +45,8 @@ function join(refused, edit) {
     // The user has not seen what others have written beneath a refused edit.
     const unseen = edit.expects === undefined ? [] : earlier.map(({ base }) => base);
     const expects = oldest([...all.map(({ expects }) => expects), ...unseen]);
-    const base = oldest(all.map(({ base }) => base));
+    const bases = all.map(({ base }) => base);
+    const base = bases.includes("unknown") ? "unknown" : oldest(bases);
     return [earlier, { ...edit, patches, expects, base }];
   };
   const whole = refused.find(({ kind }) => kind === "create" || kind === "remove");

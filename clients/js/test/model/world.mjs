@@ -191,6 +191,7 @@ export class World {
     this.#noteOffers();
     this.#edited = model.devices.flatMap(({ edits }) => edits.map(keyOf));
     for (const { network } of devices) network.undecided.clear();
+    for (const { editing } of devices.flatMap(({ tabs }) => tabs)) editing.clear();
     model.tick();
   }
 
