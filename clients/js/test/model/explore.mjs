@@ -131,7 +131,7 @@ async function draw(service, seed, { tally, patience, shrink, often }) {
 /**
  * Draws runs, each from the next seed, until `tally` has so many `steps` and each kind of them, or
  * until the time `end`, or only `once`. It calls `report` after each run, with its failure if it
- * has one. That ends it, unless it is to `keepGoing`.
+ * has one. That ends it, unless it is a difference and `keepGoing` is set.
  */
 export async function explore(service, { seed, steps, once, end, keepGoing, report, ...options }) {
   const { tally } = options;
@@ -139,7 +139,7 @@ export async function explore(service, { seed, steps, once, end, keepGoing, repo
   do {
     const failure = await draw(service, seed, options);
     report?.(failure);
-    if (failure && !keepGoing) return failure;
+    if (failure && !(keepGoing && failure.error.differs)) return failure;
     // Only a rough run can have all kinds.
     seed += tally.steps < steps ? 1 : ROUGH_EVERY - (seed % ROUGH_EVERY);
   } while (!once && !(Date.now() > end) && (tally.steps < steps || lacksKind()));

@@ -101,6 +101,8 @@ export class Service {
   /** Replaces the lists of the last run by empty ones. */
   async begin() {
     await this.cluster.heal();
+    // Beyond 100 sessions of a user the oldest ends, which would be ours.
+    for (const user of ["alice", "bob"]) await this.write("DELETE", "/sessions", undefined, user);
     for (const user of this.bucket ? ["alice", "bob"] : []) {
       await this.request(user, "DELETE", this.uris[user]);
     }
