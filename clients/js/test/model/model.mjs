@@ -23,6 +23,8 @@ const newDevice = (user, index) => ({
   /** When it was last online, and when its local copy began. */
   heard: 0,
   born: 0,
+  /** When the server has done an edit whose answer was lost. It gives that answer again later. */
+  unanswered: [],
   /** By `LIST FILTER ID`: when such a list was last seen to have the server's version. */
   sure: {},
 });
@@ -84,7 +86,10 @@ export class Model {
   /** Returns the versions of a record from a time on that a device may have heard of. */
   #versions(device, list, id, since) {
     const states = this.past.slice(since ?? device.born, device.heard + 1);
-    if (isOnline(device)) states.push(this.server);
+    if (isOnline(device)) {
+      const repeated = device.unanswered.filter((time) => time >= (since ?? device.born));
+      states.push(...repeated.map((time) => this.past[time] ?? this.server), this.server);
+    }
     const versions = states.map((state) => readable(state, device.user, list, id));
     return since === undefined ? [undefined, ...versions] : versions;
   }

@@ -62,6 +62,7 @@ export const EDITS = {
       const { data } = alone ? outcomeOf(model, device, edit) : {};
       at.count(what);
       enqueue(device, data === undefined ? edit : { ...edit, doneAt: model.time });
+      if (data !== undefined) device.unanswered.push(model.time);
       if (data === undefined) return make();
       at.count("answer lost until the device is online again");
       write(model, device, edit, data);
