@@ -3,6 +3,7 @@ package resource
 import (
 	"encoding/json"
 	"fmt"
+	"net/http"
 	"strings"
 	"testing"
 
@@ -73,7 +74,7 @@ func TestWritesSayWhatTheyReplaced(t *testing.T) {
 		if fmt.Sprint(again.Header) != fmt.Sprint(first.Header) {
 			t.Errorf("%s %s:\nfirst %v\nagain %v", r.Method, r.Path, first.Header, again.Header)
 		}
-		if before = stamp(first); r.Method == "DELETE" && r.Path == record {
+		if before = stamp(first); r.Method == http.MethodDelete && r.Path == record {
 			before = "0"
 		}
 	}

@@ -70,7 +70,7 @@ func TestManyListsWithoutAWebSocket(t *testing.T) {
 	check(askLive(t, url, "POST", both, "Content-Type", "text/plain", "Authorization", ""), 415, "Content-Type")
 	check(askLive(t, url, "POST", both, "Content-Type", "text/plain"), 403, "password") // a form could send it
 	check(askLive(t, url, "PUT", both), 405, "")
-	if answer := askLive(t, url, "POST", both, "Origin", "https://evil.example.com"); answer.StatusCode != 400 {
+	if answer := askLive(t, url, "POST", both, "Origin", "https://evil.example.com"); answer.StatusCode != http.StatusBadRequest {
 		t.Errorf("an origin that is not allowed: %d", answer.StatusCode)
 	}
 	if text := do(t, 200, "alice", "POST", url+"batch", `{"requests":[{"method":"POST","path":"/live","body":`+both+`}]}`); !strings.Contains(string(text), `"status":404`) {
