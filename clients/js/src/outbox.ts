@@ -22,10 +22,15 @@ const FRESH = 20_000;
 /** For how many ms it is believed that a list is not encrypted. The server checks it, too. */
 const BELIEVE_PLAIN = 60_000;
 /**
- * How much suspicion it takes to give up an edit, and to send the edits of a batch one by one. Only
- * tries count in which other requests got through.
+ * After how many failed tries an edit is given up, and the edits of a batch are sent one by one.
+ * Only tries count in which other requests got through. A firewall's 403 is soon clear. quinto's
+ * own 503 may well pass, so it gets about a minute with the default `retry_after_seconds`.
  */
-const SUSPICION = { edit: 27, batch: 9 };
+const TRIES = {
+  refused: { edit: 3, batch: 1 },
+  lost: { edit: 9, batch: 3 },
+  unavailable: { edit: 18, batch: 3 },
+};
 /** The longest pause that a `Retry-After` can ask for, in ms. */
 const MAX_PAUSE = 60_000;
 
@@ -37,9 +42,14 @@ class Later {
 const mustWait = (answer: Pick<Answer, "status" | "body">) =>
   temporary(answer) || answer.status === 429 || answer.status === 401;
 
-/** A firewall's 403 is clear after a few tries. quinto's own 503 may well pass. */
-const suspicionOf = (answer: Answer) =>
-  !mustWait(answer) ? 9 : answer.status === 503 && isError(answer) ? 1 : 3;
+const triesFor = (answer: Answer) =>
+  TRIES[
+    !mustWait(answer)
+      ? "refused"
+      : answer.status === 503 && isError(answer)
+        ? "unavailable"
+        : "lost"
+  ];
 
 export class Outbox {
   #tab: Tab;
@@ -54,7 +64,8 @@ export class Outbox {
   #plain = new Map<string, number>();
   /** The key of the batch that this tab has just made, until it is sent. */
   #untried?: string;
-  #suspicion: [key: string, amount: number] = ["", 0];
+  /** The key of a batch that keeps failing, and how many tries in a row count against it. */
+  #suspicion: [key: string, tries: number] = ["", 0];
 
   constructor(tab: Tab) {
     this.#tab = tab;
@@ -276,10 +287,9 @@ export class Outbox {
     // By chance twice, or a balancer that takes turns could give each try to its dead node.
     if (Math.random() < 0.5) await this.#arrived(turn.head, turn.batch!);
     const arrived = await this.#arrived(turn.head, turn.batch!);
-    const before = this.#suspicion[0] === key ? this.#suspicion[1] : 0;
-    this.#suspicion = [key, before + suspicionOf(answer)];
-    if (this.#suspicion[1] < SUSPICION[edits[1] && !arrived ? "batch" : "edit"])
-      throw new Later(answer);
+    const tries = this.#suspicion[0] === key ? this.#suspicion[1] + 1 : 1;
+    this.#suspicion = [key, tries];
+    if (tries < triesFor(answer)[edits[1] && !arrived ? "batch" : "edit"]) throw new Later(answer);
     this.#failures = 0;
     if (!arrived) return this.#refuseAll(turn, edits, answer, 1);
     const body = { errno: 122, message: "The edit has arrived, but its answer does not" };

@@ -24,7 +24,8 @@ export interface Storage {
   read(ranges: Range[], limit: number): Promise<Value[][]>;
   /**
    * Compare-and-swap: if the version is `expected`, it makes all changes and sets the version to
-   * `next`, and resolves to true once that is durable. Otherwise it changes nothing.
+   * `next`, and resolves to true once that is durable. Otherwise, and also if it rejects, it
+   * changes nothing.
    */
   write(changes: Changes, expected: string, next: string): Promise<boolean>;
 }

@@ -10,7 +10,9 @@ import { start, until, user, usual } from "./harness.mjs";
 /** The gatekeeper refuses all changes with this status, while it is set, and orphans. */
 let veto;
 const gate = createServer(async (asked, answer) => {
-  const [, parent] = /"parent":"(.*?)"/.exec(await text(asked)) ?? [];
+  const question = await text(asked);
+  if (question.includes("poison")) return answer.writeHead(500).end();
+  const [, parent] = /"parent":"(.*?)"/.exec(question) ?? [];
   const missing =
     parent &&
     (await alice.api("GET", parent).then(
@@ -28,6 +30,7 @@ await start({
   "kinto.event_listeners.gate.url": `http://127.0.0.1:${gate.address().port}/`,
   "kinto.event_listeners.gate.secret": `whsec_${btoa("a secret of the gatekeeper")}`,
   "kinto.event_listeners.gate.resources": "record",
+  "kinto.retry_after_seconds": 1,
 });
 const alice = await user("alice");
 
@@ -138,6 +141,27 @@ test("a gatekeeper finds the record that an edit refers to, in any list", async 
   });
   await settled(comments);
   assert.deepEqual([await phone.q.unsent(), comments.records.length], [[], 2]);
+});
+
+test("an edit on which a gatekeeper crashes is given up after 20 pauses at most", async () => {
+  const { tasks, phone, list } = await usual(alice);
+  let tries = 0;
+  phone.line.onRequest = ({ body }) => void (tries += body.includes("poison"));
+  await Promise.all([list.create({ text: "poison" }, "a"), list.create({}, "b")]);
+  await becomes(tasks.stored, { b: {} });
+  assert.deepEqual(refusals(list), [["a", 503, { text: "poison" }]]);
+  assert.ok(tries <= 21, `${tries} tries`);
+});
+
+test("edits wait while a gatekeeper is restarted", async (t) => {
+  const { tasks, phone, list } = await usual(alice);
+  let tries = 0;
+  veto = 502;
+  t.after(() => (veto = undefined));
+  phone.line.onRequest = ({ body }) => void (body.includes("Milk") && ++tries > 6 && (veto = 204));
+  await Promise.all([list.create({ text: "Milk" }, "a"), list.create({}, "b")]);
+  await settled(list);
+  assert.deepEqual([await tasks.stored(), list.unsent], [{ a: { text: "Milk" }, b: {} }, []]);
 });
 
 test("a nested field of a refused edit can be dropped alone", async () => {

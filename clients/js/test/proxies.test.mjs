@@ -85,18 +85,6 @@ test("an edit that was done is not done again when its answer is lost several ti
   assert.deepEqual([Object.keys(await tasks.stored()).length, list.unsent], [2, []]);
 });
 
-test("an edit on which the server keeps failing is given up, and the others go on", async () => {
-  const { tasks, phone, list } = await usual(alice);
-  const failure = { status: 503, body: '{"code":503,"errno":201,"message":"No verdict"}' };
-  phone.line.onRequest = ({ body }) => body.includes("poison") && failure;
-  await Promise.all([list.create({ text: "poison" }, "a"), list.create({}, "b")]);
-  await becomes(() => (phone.online(), tasks.stored()), { b: {} });
-  assert.deepEqual(
-    list.unsent.map(({ id, error }) => [id, error.status]),
-    [["a", 503]],
-  );
-});
-
 test("a poll that comes back empty is repeated only after a pause", async () => {
   const { phone, list } = await usual(alice, {}, { transports: ["polling"] });
   let polls = 0;
