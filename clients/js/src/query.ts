@@ -4,6 +4,7 @@ import type { Edit } from "./edits.js";
 import { aliased, type Answer, listURI, revisionOf } from "./http.js";
 import { nextTurn, type Outcome, settle } from "./queue.js";
 import type { Refused } from "./refused.js";
+import { NEVER } from "./requests.js";
 import { sortable } from "./store.js";
 import type { Tab } from "./tab.js";
 import { ignore, sleep } from "./tasks.js";
@@ -40,8 +41,8 @@ function partOf(write: Write & { data?: object; ifUnmodified?: number }) {
   const method = member({ create: "PUT", update: "PATCH", remove: "DELETE" }, op);
   if (!method) throw invalid("op is not create, update or remove");
   const headers: Record<string, string> = {};
-  // The server takes 0 for no condition. No record has the time 1 either.
-  if (ifUnmodified !== undefined) headers["If-Match"] = `"${checkTime(ifUnmodified) || 1}"`;
+  // The server takes 0 for no condition.
+  if (ifUnmodified !== undefined) headers["If-Match"] = `"${checkTime(ifUnmodified) || NEVER}"`;
   if (op === "create") headers["If-None-Match"] = "*";
   if (op === "update") headers["Content-Type"] = "application/merge-patch+json";
   const body = op === "remove" ? undefined : { data: fieldsOf(data, op === "create") };

@@ -35,8 +35,8 @@ export interface Batch {
   sealedWith?: string;
 }
 
-/** No record has this `last_modified`, so a request with it as a condition fails. */
-const NEVER = 1;
+/** The server refuses this `last_modified` for a record, so as a condition it always fails. */
+export const NEVER = Number.MAX_SAFE_INTEGER;
 
 /** Returns the `last_modified` that an edit needs. This device's own writes do not count. */
 function conditionOf({ edit: { expects }, entry }: Due) {

@@ -215,3 +215,14 @@ test("a new record is removed although the answer to its creation was lost", asy
   await settled(list);
   assert.deepEqual([await tasks.stored(), list.unsent], [{}, []]);
 });
+
+test("no time that a writer can choose passes a condition that must fail", async () => {
+  const { tasks, phone, list } = await usual(alice);
+  await tasks.put("a", { title: "Theirs", last_modified: 1 });
+  await shows(list, { a: { title: "Theirs" } });
+  const write = { op: "remove", path: tasks.path, id: "a", ifUnmodified: 0 };
+  await assert.rejects(phone.q.transaction([write]), { status: 412 });
+  await list.update("a", { title: "Mine" }, { ifUnmodified: 0 });
+  await settled(list);
+  assert.deepEqual(await tasks.stored(), { a: { title: "Theirs" } });
+});
