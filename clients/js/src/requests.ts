@@ -82,7 +82,7 @@ export async function partOf(due: Due, head: Head, keys?: Cipher, before?: Field
     data = back?.data ?? apply(present ?? {}, edit);
     if (keys && row) method = kind === "attach" ? method : "PATCH"; // PUT would drop the file
     if (condition === undefined && back?.clashes) {
-      condition = NEVER;
+      [condition, from] = [NEVER, version]; // the row may be outdated
     } else if (condition === undefined || condition > version) {
       from = version;
       condition = version && !condition ? version : row || !edit.restores ? NEVER : undefined;

@@ -89,3 +89,24 @@ test("a file that has waited for its record is not passed by later edits", async
     ["a", "b"],
   );
 });
+
+test("a record that is put back is in no conflict with a version that is gone", async () => {
+  const tasks = await collection(alice, { a: { n: 1 } });
+  const phone = await device(alice);
+  const list = phone.q.list(tasks.path);
+  let offered;
+  const stop = list.onRestored((lost) => (offered = lost));
+  const backup = await node.backup();
+  await tasks.patch("a", { n: 2 });
+  await shows(list, { a: { n: 2 } });
+  await away(phone, list, () => node.restore(backup));
+  await tasks.patch("a", { n: 3 });
+  await shows(list, { a: { n: 3 } });
+  stop();
+  const others = await follow(phone.q, tasks.path, { where: { id: "b" } });
+  await tasks.remove("a");
+  await others.create(offered[0], "a");
+  await settled(others);
+  assert.deepEqual(refusals(others), []);
+  assert.equal((await tasks.api("GET", "/records/a")).data.n, 2);
+});
