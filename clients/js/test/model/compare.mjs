@@ -19,7 +19,7 @@ export class Difference {
 }
 
 function expect(what, real, expected) {
-  if (!equal(real, expected)) throw new Difference(what, real, expected);
+  if (real !== expected && !equal(real, expected)) throw new Difference(what, real, expected);
 }
 
 const KEYS = LISTS.flatMap((list) => IDS.map((id) => `${list}/${id}`));
@@ -65,14 +65,15 @@ export function compareRights({ server }, found) {
 }
 
 /**
- * Checks that the server has got the edits in their order, and once. It may have got fewer: an edit
- * can replace the one before it, and a write that changes nothing is no change.
+ * Checks that the server has got the edits in their order, once, and with the right key. It may have
+ * got fewer: an edit can replace the one before it, and a write that changes nothing is no change.
  */
 export function compareOrder({ writes }, changes) {
-  const real = changes.map(({ key, data }) => ({ key, data }));
+  const fits = (write, { key, data, kid = write.kid }) =>
+    key === write.key && kid === write.kid && equal(data, write.data);
   let matched = 0;
-  for (const write of writes) if (equal(write, real[matched])) matched++;
-  if (matched < real.length) throw new Difference("the order of the server's writes", real, writes);
+  for (const write of writes) if (changes[matched] && fits(write, changes[matched])) matched++;
+  if (changes[matched]) throw new Difference("the order of the server's writes", changes, writes);
 }
 
 const pendingOf = (device, list) =>
@@ -133,6 +134,7 @@ function compareRecords(model, device, what, records, list, filter) {
 
 /** Compares refused edits. `listOf` names the list of a real one. */
 export function compareUnsent(what, unsent, edits, listOf, unlocked) {
+  if (!unsent.length && !edits.some(({ status }) => status)) return;
   // Several patches can be written as one in several ways, so their effect and their fields count.
   const summary = (patches) => ({
     fields: Object.keys(fieldsOf(Object.assign({}, ...patches))).sort(),

@@ -48,8 +48,9 @@ class Command {
   async run(world) {
     const { step, tally } = this;
     tally.taken.push(step);
-    await STEPS[step.kind].run(placeOf(world, step, tally.details), step);
-    await world.settle();
+    const { run, settles } = STEPS[step.kind];
+    await run(placeOf(world, step, tally.details), step);
+    if (!settles) await world.settle();
     tally.steps++;
     tally.kinds[step.kind] = (tally.kinds[step.kind] ?? 0) + 1;
   }
@@ -78,7 +79,7 @@ async function run(service, commands, { patience, tally }) {
     tally.runs++;
   } catch (error) {
     throw error instanceof Difference
-      ? Object.assign(new Error(`${error}`), { differs: true })
+      ? Object.assign(new Error(`${error}\n\n${await world.describe()}`), { differs: true })
       : error;
   } finally {
     world.close();

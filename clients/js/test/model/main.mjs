@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { ROUGH_EVERY } from "./explore.mjs";
 import { pageOf, plantedPageOf } from "./pages.mjs";
-import { buildClient, buildServer, PLANTED } from "./planted.mjs";
+import { buildClient, buildServer, PLANTED, planted } from "./planted.mjs";
 
 /** A planted fault must be found within this many steps. */
 const PLANTED_STEPS = 20_000;
@@ -93,6 +93,7 @@ async function compare() {
 }
 
 async function hunt() {
+  for (const fault of PLANTED) planted(fault); // fails now, and not after minutes
   const from = commit();
   const folder = fs.mkdtempSync(join(tmpdir(), "quinto-planted-"));
   process.on("exit", () => fs.rmSync(folder, { recursive: true }));

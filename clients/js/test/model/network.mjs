@@ -24,6 +24,17 @@ export const bytesOf = (answer) =>
     answer.on("end", () => resolve(Buffer.concat(chunks)));
   });
 
+/** Returns as much of a `Response` as the client uses. Node's own streams are slow to make. */
+function responseOf({ statusCode: status, headers }, chunks) {
+  return {
+    status,
+    ok: status < 300,
+    headers: { get: (name) => headers[name.toLowerCase()] ?? null },
+    body: { getReader: () => ({ read: async () => chunks.next() }) },
+    json: async () => JSON.parse(chunks.next().value),
+  };
+}
+
 const isWrite = (url, body) =>
   url.endsWith("/attachment") ||
   (url.endsWith("/batch") && JSON.parse(body).requests.some(({ method }) => method !== "GET"));
@@ -67,7 +78,7 @@ export class Network {
   }
 
   fetch = async (url, { method = "GET", headers, body, signal } = {}) => {
-    headers = Object.fromEntries(new Headers(headers));
+    headers = Object.fromEntries(headers instanceof Headers ? headers : new Headers(headers));
     if (body && typeof body !== "string") {
       const encoded = new Response(body);
       headers["content-type"] ??= encoded.headers.get("content-type");
@@ -83,9 +94,14 @@ export class Network {
     const connection = this.#connect(signal);
     try {
       const answer = await send(url, { method, headers, body, signal: connection.signal });
-      const content = await this.#pass(`${url}`, body, answer, connection);
+      const type = answer.headers["content-type"] ?? "";
+      if (type.startsWith("text/event-stream")) {
+        return responseOf(answer, this.#events(answer, connection));
+      }
+      const bytes = await this.#pass(`${url}`, body, answer, connection);
+      if (type.startsWith("application/json")) return responseOf(answer, [bytes].values());
       const status = answer.statusCode;
-      return new Response(status === 204 ? null : content, { status, headers: answer.headers });
+      return new Response(status === 204 ? null : bytes, { status, headers: answer.headers });
     } catch (cause) {
       connection.abort();
       throw signal?.aborted ? signal.reason : new TypeError("fetch failed", { cause });
@@ -94,9 +110,6 @@ export class Network {
 
   /** Returns the body of an answer as the device gets it. */
   async #pass(url, request, answer, connection) {
-    if (answer.headers["content-type"]?.startsWith("text/event-stream")) {
-      return ReadableStream.from(this.#events(answer, connection));
-    }
     let bytes = await bytesOf(answer);
     if (url.endsWith("/live") && answer.statusCode === 200) {
       bytes = await this.#poll(bytes, connection);
@@ -162,7 +175,7 @@ export class Network {
     const count = this.breakAfter;
     if (count < data.length) this.breakAfter = undefined;
     if (this.lose === "cut") await this.#turn(connection);
-    return JSON.stringify({ data: data.slice(0, count) });
+    return Buffer.from(JSON.stringify({ data: data.slice(0, count) }));
   }
 
   /** Leads all WebSockets of this process through this network. So only one device can use them. */

@@ -14,7 +14,9 @@ const client = (what, name, old, by, often) => {
 };
 
 /** In `by`, BUG is true if this fault is on. So one build of the server is enough for all. */
-const server = (what, old, by) => ({ what, file: "api/live/catchup.go", old, by, server: true });
+const server = (what, old, by, often) => {
+  return { what, file: "api/live/catchup.go", old, by, often, server: true };
+};
 
 /** Each replaces the text `old` of a `file` by another. */
 export const PLANTED = [
@@ -53,7 +55,7 @@ export const PLANTED = [
     "subscription.ts",
     'action === "delete" && revision',
     "revision",
-    ["list opened or closed"],
+    ["filter changed"],
   ),
   client(
     "a list is live as soon as its stream starts",
@@ -101,6 +103,7 @@ export const PLANTED = [
     "a resumed snapshot leaves out the rest",
     "if from.Cursor != nil {",
     "if from.Cursor != nil && !BUG {",
+    ["filter changed"],
   ),
 ];
 

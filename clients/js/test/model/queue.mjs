@@ -120,7 +120,7 @@ export function write(model, device, edit, data) {
   // To take a file away needs no encryption.
   const kid = takesAway(edit) ? server.records[keyOf(edit)].kid : server.kid;
   store(server, keyOf(edit), { data, kid }, device.name, time);
-  model.writes.push({ key: keyOf(edit), data });
+  model.writes.push({ key: keyOf(edit), data, kid });
 }
 
 /** Returns the edit whose turn it is. Others pass those of a diary that no tab has unlocked. */

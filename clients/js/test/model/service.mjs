@@ -43,6 +43,8 @@ export class Service {
   static async start(program, client) {
     const service = new Service();
     service.client = client;
+    // On one thread each, nodes that mostly wait need far less of the processor.
+    process.env.GOMAXPROCS ??= "1";
     service.cluster = await Cluster.start(program, settings);
     const { ini } = service.cluster.nodes[0];
     for (const name of ["alice", "bob", "auditor"]) {

@@ -1,6 +1,6 @@
 // The steps that change a device: its lists, tabs, network and user. steps.mjs says what a step is.
 import assert from "node:assert/strict";
-import { any, filter, index, list, oneIn, pick } from "./draws.mjs";
+import { any, filter, index, list, oneIn, pick, weighted } from "./draws.mjs";
 import { isOnline } from "./model.mjs";
 import { rightOf } from "./server.mjs";
 import { fc } from "./tools.mjs";
@@ -49,9 +49,36 @@ function connect({ model, device, real }) {
   real.reconnect();
 }
 
+/** Does `work` and settles. Meanwhile the device's streams break after so many messages. */
+async function breaking({ world, real: { network }, count }, breakAfter, work) {
+  network.breakAfter = breakAfter;
+  await work();
+  await world.settle();
+  count(breakAfter !== undefined && network.breakAfter === undefined && "stream broken");
+  network.breakAfter = undefined;
+}
+
+const upTo = (messages) => fc.option(fc.nat(messages), { nil: undefined, freq: 2 });
+
 export const DEVICES = {
+  // As long as a device shows a whole list, it needs no stream for a filter.
+  "filter changed": {
+    weight: 30,
+    settles: true,
+    draw: { list: weighted({ tasks: 3, own: 1 }), filter, breakAfter: upTo(5) },
+    run: (at, { list, filter, breakAfter }) =>
+      breaking(at, breakAfter, () => {
+        for (const [i, realTab] of at.real.tabs.entries()) {
+          const tab = at.device.tabs[i];
+          for (const view of tab.views) if (view.startsWith(list)) realTab.close(view);
+          if (tab === at.tab) realTab.open(`${list} ${filter}`);
+          tab.views = [...realTab.views.keys()];
+        }
+      }),
+  },
+
   "list opened or closed": {
-    weight: 90,
+    weight: 70,
     draw: { list, filter, which: index, closes: oneIn(3) },
     run({ tab, realTab }, { list, filter, which, closes }) {
       let view = `${list === "diary" && !tab.unlocked ? "tasks" : list} ${filter}`;
@@ -88,23 +115,22 @@ export const DEVICES = {
 
   "network back": {
     weight: 130,
-    draw: { breakAfter: fc.option(fc.nat(14), { nil: undefined, freq: 2 }), loses: oneIn(4) },
+    settles: true,
+    draw: { breakAfter: upTo(14), loses: oneIn(4) },
     possible: ({ device }) => !device.up,
     async run(at, { breakAfter, loses }) {
-      const { network } = at.real;
-      Object.assign(network, { breakAfter, lose: loses ? "answer" : undefined });
-      connect(at);
-      await at.world.settle();
-      at.count(breakAfter !== undefined && network.breakAfter === undefined && "stream broken");
-      network.breakAfter = network.lose = undefined;
+      at.real.network.lose = loses ? "answer" : undefined;
+      await breaking(at, breakAfter, () => connect(at));
+      at.real.network.lose = undefined;
     },
   },
 
   "sign-out and sign-in": {
     weight: 12,
-    draw: { user: any("alice", "bob"), discard: fc.boolean() },
+    draw: { user: any("alice", "bob"), discard: fc.boolean(), breakAfter: upTo(8) },
     possible: online,
-    async run({ world, model, device, real, realTab, count }, { user, discard }) {
+    async run(at, { user, discard, breakAfter }) {
+      const { world, model, device, real, realTab, count } = at;
       if (device.edits.length && !discard) {
         count("sign-out refused because edits wait");
         return assert.rejects(realTab.q.signOut(), { status: 409 });
@@ -117,7 +143,7 @@ export const DEVICES = {
       }
       await world.settle();
       device.born = model.time;
-      await world.signIn(real.index, user);
+      await breaking(at, breakAfter, () => world.signIn(real.index, user));
     },
   },
 

@@ -41,6 +41,7 @@ export const EDITS = {
 
   "edits whose answer is lost": {
     weight: 20,
+    settles: true,
     draw: { edits },
     possible: online,
     async run(at, { edits }) {

@@ -8,6 +8,7 @@ import { SERVICE } from "./steps-service.mjs";
  * - `draw`: what fast-check chooses for it, besides a device and a tab.
  * - `possible(at, drawn)`: whether it can be taken now.
  * - `run(at, drawn)`: changes the model and the real thing alike. The world then compares them.
+ * - `settles`: `run` ends with that comparison itself.
  *
  * `at` has the `world`, its `model`, the model's `device` and `tab`, their counterparts `real` and
  * `realTab`, and `count` for the page of results.

@@ -30,6 +30,21 @@ export class World {
     for (const device of this.devices) device.close();
   }
 
+  /** Returns the state of the model and the real refusals, for whoever has to find a cause. */
+  async describe() {
+    const { time, restores, server, devices } = this.model;
+    const lines = [{ time, restores, ...server, records: undefined }];
+    for (const [key, { previous, ...version }] of Object.entries(server.records)) {
+      lines.push({ key, ...version });
+    }
+    for (const [i, { edits, sure, ...device }] of devices.entries()) {
+      const unsent = (await this.devices[i].tabs[0]?.q.unsent()) ?? [];
+      const refusals = unsent.map(({ id, error }) => ({ real: id, ...error }));
+      lines.push(device, ...edits, ...refusals);
+    }
+    return lines.map((line) => JSON.stringify(line)).join("\n");
+  }
+
   wake() {
     this.#woken = true;
     this.#wake?.();
@@ -152,10 +167,13 @@ export class World {
     const hidden = this.#unseenEdits();
     await this.#joinEarly();
     const predict = this.#predict();
+    // The device that differed last time comes first, as it mostly still does.
+    let first = 0;
     const compareDevices = () => {
       predict();
-      for (const [i, real] of devices.entries())
-        compare.compareDevice(model, model.devices[i], real);
+      for (let left = devices.length; left--; first = (first + 1) % devices.length) {
+        compare.compareDevice(model, model.devices[first], devices[first]);
+      }
     };
     const compareServer = async () => {
       const found = await service.records("auditor", LISTS);
