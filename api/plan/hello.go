@@ -145,7 +145,12 @@ func (p *Plan) allCapabilities() ([]plugins.Capability, error) {
 				return nil, err
 			}
 		}
-		all = append(all, provider.Capabilities()...)
+		for _, c := range provider.Capabilities() {
+			// Several listeners can be of one module.
+			if !slices.ContainsFunc(all, func(known plugins.Capability) bool { return known.Name == c.Name }) {
+				all = append(all, c)
+			}
+		}
 	}
 	return all, nil
 }

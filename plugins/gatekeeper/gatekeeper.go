@@ -125,6 +125,12 @@ func (g *Gatekeeper) Close() error {
 // Name returns the listener's name.
 func (g *Gatekeeper) Name() string { return g.name }
 
+// Capabilities implements plugins.CapabilityProvider. The receiver can only read what is
+// committed, so a client must not send a record in one batch with another that refers to it.
+func (g *Gatekeeper) Capabilities() []plugins.Capability {
+	return []plugins.Capability{{Name: "gatekeeper", Body: `{"description":"Another program is asked before writes."}`}}
+}
+
 // askedKey and countKey are keys of what a request remembers.
 type (
 	askedKey struct{ gate, question string }
@@ -200,8 +206,9 @@ func (g *Gatekeeper) Test(ctx context.Context, id string) error {
 }
 
 var (
-	_ plugins.BeforeCommit = (*Gatekeeper)(nil)
-	_ plugins.Provisioner  = (*Gatekeeper)(nil)
-	_ plugins.Tester       = (*Gatekeeper)(nil)
-	_ io.Closer            = (*Gatekeeper)(nil)
+	_ plugins.BeforeCommit       = (*Gatekeeper)(nil)
+	_ plugins.CapabilityProvider = (*Gatekeeper)(nil)
+	_ plugins.Provisioner        = (*Gatekeeper)(nil)
+	_ plugins.Tester             = (*Gatekeeper)(nil)
+	_ io.Closer                  = (*Gatekeeper)(nil)
 )

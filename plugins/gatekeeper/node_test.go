@@ -118,6 +118,21 @@ const (
 	record = list + "/r"
 )
 
+func TestTwoGatekeepersAreOneCapability(t *testing.T) {
+	ini := fmt.Sprintf(gateINI, secret, "http://127.0.0.1:9", "open")
+	_, first, _ := strings.Cut(ini, "kinto.event_listeners = gate\n")
+	ini = strings.Replace(ini, "= gate\n", "= gate other\n", 1) + strings.ReplaceAll(first, ".gate.", ".other.")
+	node := nodetest.Open(t, nodetest.Options{INI: ini})[0]
+	resp, err := http.Get(strings.TrimSuffix(node.URL(), "/") + "/")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = resp.Body.Close() }()
+	if hello, err := io.ReadAll(resp.Body); err != nil || strings.Count(string(hello), `"gatekeeper":`) != 1 {
+		t.Errorf("%s %v", hello, err)
+	}
+}
+
 // The receiver allows, refuses and edits writes. It is asked about each part of a batch. A POST
 // without an id creates the object with the id that was in the question.
 func TestVerdicts(t *testing.T) {

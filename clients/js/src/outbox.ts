@@ -19,8 +19,8 @@ import type { Cipher } from "./types.js";
 const BATCH = 25;
 /** For how many ms news from the server shows that it can be reached. It has heartbeats. */
 const FRESH = 20_000;
-/** For how many ms it is believed that a list is not encrypted. The server checks it, too. */
-const BELIEVE_PLAIN = 60_000;
+/** For how many ms it is believed that a list is plain, or that there is no gatekeeper. */
+const BELIEVE = 60_000;
 /**
  * After how many failed tries an edit is given up, and the edits of a batch are sent one by one.
  * Only tries count in which other requests got through. A firewall's 403 is soon clear. quinto's
@@ -60,8 +60,10 @@ export class Outbox {
   #pause?: Timer;
   /** The newest event of the server that is known, and when it was heard of. */
   #newest?: [id: string, at: number];
-  /** When lists were last found to be plain. */
-  #plain = new Map<string, number>();
+  /** When plain lists and the root were last looked at. */
+  #looked = new Map<string, number>();
+  /** The root has named a gatekeeper, or could not be read. */
+  #gated?: boolean;
   /** The key of the batch that this tab has just made, until it is sent. */
   #untried?: string;
   /** The key of a batch that keeps failing, and how many tries in a row count against it. */
@@ -143,8 +145,9 @@ export class Outbox {
   async #pack(turn: Turn) {
     const { due } = turn;
     const keys = await this.#keys(turn.group);
-    const lacksKeys = !keys.error && (await this.#lookAhead(turn));
-    const step = await pack(turn, { ...keys, since: this.#newest?.[0], lacksKeys });
+    const lackKeys = keys.error ? [] : await this.#lookAhead(turn);
+    const facts = { ...keys, since: this.#newest?.[0], lackKeys, gated: this.#gated };
+    const step = await pack(turn, facts);
     const read = due.flatMap(({ edit, refused }) => [edit, ...refused]);
     const store = (step: Step) => this.#store(turn, (tx) => unchanged(tx, read) && step(tx));
     const key = await store(step).catch((error) => {
@@ -158,19 +161,30 @@ export class Outbox {
 
   /**
    * Makes sure that a node answers, since an edit that has been tried can no longer be changed.
-   * Returns whether a plain list turns out to be encrypted, so that its text must not leave.
+   * Returns the plain lists that turn out to be encrypted, so that their text must not leave.
    */
   async #lookAhead({ head, group, due }: Turn) {
-    const isOld = (at = 0, ms: number) => Math.abs(Date.now() - at) > ms;
-    const { uri } = due[0].edit;
-    const doubts = !group && isOld(this.#plain.get(uri), BELIEVE_PLAIN);
-    if (!doubts && !isOld(this.#newest?.[1], FRESH)) return false;
-    const requests = [{ method: "GET", path: doubts ? aliased(uri, head) : "/" }];
-    const answer = await this.#ask(head, "POST", "/batch", { requests });
-    const part: Answer | undefined = answer.body?.responses?.[0];
-    if (!part && (mustWait(answer) || !isError(answer))) throw new Later(answer);
-    const encrypted = !!part?.body?.data?.quinto?.encrypted;
-    if (doubts && !encrypted) this.#plain.set(uri, Date.now());
+    const isOld = (at = 0, ms = BELIEVE) => Math.abs(Date.now() - at) > ms;
+    const look = async (path: string) => {
+      const answer = await this.#ask(head, "POST", "/batch", {
+        requests: [{ method: "GET", path: aliased(path, head) }],
+      });
+      const part: Answer | undefined = answer.body?.responses?.[0];
+      if (!part && (mustWait(answer) || !isError(answer))) throw new Later(answer);
+      this.#looked.set(path, Date.now());
+      return part?.body;
+    };
+    const encrypted: string[] = [];
+    for (const uri of new Set(due.map(({ edit }) => edit.uri))) {
+      if (group || !isOld(this.#looked.get(uri))) continue;
+      if (!(await look(uri))?.data?.quinto?.encrypted) continue;
+      this.#looked.delete(uri);
+      encrypted.push(uri);
+    }
+    if (isOld(this.#newest?.[1], FRESH) || (due[1] && isOld(this.#looked.get("/")))) {
+      const capabilities = (await look("/"))?.capabilities;
+      this.#gated = !capabilities || !!capabilities.gatekeeper;
+    }
     return encrypted;
   }
 

@@ -24,8 +24,10 @@ export interface Facts extends Pick<Batch, "since" | "sealedWith"> {
   keys?: Cipher;
   /** Why nothing may be sent with these keys, or why there are none. */
   error?: Refused;
-  /** The edits are plain, but their list is encrypted. */
-  lacksKeys: boolean;
+  /** The lists that are encrypted, although their edits are plain. */
+  lackKeys: string[];
+  /** The server may have a gatekeeper. */
+  gated?: boolean;
 }
 
 export const needsKeys = () => invalid("The list is encrypted, and needs its keys");
@@ -59,11 +61,12 @@ const isBlind = ({ kind, sealed, expects }: Edit, before?: Fields) =>
   expects === undefined && (kind === "remove" || (kind === "update" && (!sealed || before)));
 
 /**
- * Whether an edit names the record of another one, which a gatekeeper must then be able to read.
+ * Whether a gatekeeper may want to read what other edits write, which it cannot within a batch:
+ * they are of another list, or this edit names one of their records.
  */
-function mentions({ id, data }: Edit, others: Due[]) {
+function mayRefer({ uri, id, data }: Edit, others: Due[]) {
   const words = new Set(JSON.stringify(data ?? 0).split(/["/]/));
-  return others.some(({ edit }) => edit.id !== id && words.has(edit.id));
+  return others.some(({ edit }) => edit.uri !== uri || (edit.id !== id && words.has(edit.id)));
 }
 
 /**
@@ -82,10 +85,10 @@ export async function pack({ head, group, due }: Turn, facts: Facts): Promise<St
     if (parts[0] && (isFileEdit(edit) || edit.since !== due[0].edit.since)) break;
     const before = records.get(recordOf(edit));
     if (records.has(recordOf(edit)) && !isBlind(edit, before)) break;
-    if (mentions(edit, due.slice(0, parts.length))) break;
+    if (facts.gated && mayRefer(edit, due.slice(0, parts.length))) break;
     let instead: Step | undefined;
     try {
-      if (edit.data && facts.lacksKeys) throw needsKeys();
+      if (edit.data && facts.lackKeys.includes(edit.uri)) throw needsKeys();
       instead = await joining(next, keys);
       if (!instead) {
         if (error) throw error;

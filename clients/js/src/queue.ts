@@ -86,10 +86,7 @@ export interface Turn {
 /** Who can send the edits of a group: this tab, another one, or nobody, as its keys are locked. */
 export type Sender = "this" | "other" | "nobody";
 
-/**
- * Returns up to `limit` edits from the front of the queue, if this tab is to send them. They are of
- * one list: a gatekeeper that checks a reference cannot see the other parts of a batch.
- */
+/** Returns up to `limit` edits from the front of the queue, if this tab is to send them. */
 export function nextTurn(state: Snapshot, limit: number, sender: (group: string) => Sender) {
   const { head, table } = state;
   const refused = new Map<string, Edit[]>();
@@ -108,9 +105,7 @@ export function nextTurn(state: Snapshot, limit: number, sender: (group: string)
     } else {
       if (sender(group) !== "this") break;
       turn ??= { head, group, batch: table<Batch>(batchesOf(head)).get(group), due: [] };
-      const { uri } = turn.due[0]?.edit ?? edit;
-      if (turn.batch || group !== turn.group || uri !== edit.uri || turn.due.length === limit)
-        break;
+      if (turn.batch || group !== turn.group || turn.due.length === limit) break;
       const entry = table<Entry>(rowsOf(head, edit.uri)).get(edit.id);
       turn.due.push({ edit, entry, refused: earlier });
       if (edit.retried || edit.restores) releasing.add(record);

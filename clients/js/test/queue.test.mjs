@@ -48,6 +48,23 @@ test("edits arrive in the order in which they were made, across lists and tabs",
   assert.deepEqual(written(phone), [...made, "issue4", "comment4"]);
 });
 
+test("without a gatekeeper, edits share a batch whatever lists and records they name", async () => {
+  const { phone, list: issues } = await usual(alice);
+  const other = await collection(alice);
+  const comments = await follow(phone.q, other.path);
+  await other.require(numbers);
+  await away(phone, issues, async () => {
+    for (let i = 0; i < 25; i++) {
+      await comments.create({ issue: await issues.create({}), n: i || "none" }, `c${i}`);
+    }
+  });
+  await settled(comments);
+  // The first edit may have been packed alone, before the device knew that it was offline.
+  assert.ok(phone.line.requests.filter(({ body }) => body.includes('"PUT"')).length <= 3);
+  assert.equal(Object.keys(await other.stored()).length, 24);
+  assert.deepEqual([issues.unsent, comments.unsent.map(({ id }) => id)], [[], ["c0"]]);
+});
+
 test("edits of one turn keep their order, and none jumps over an edit of another record", async () => {
   const { phone, list } = await usual(alice, { lock: {}, text: {} });
   await away(phone, list, () =>

@@ -114,6 +114,19 @@ test("a list without the keys writes no plain text into an encrypted one", async
   assert.deepEqual(await tasks.stored(), before);
 });
 
+test("plain text for an encrypted list does not leave behind an edit of a plain list", async () => {
+  const [tasks, other] = [await collection(alice), await collection(alice)];
+  await open(tasks);
+  const { q, line } = await device(alice);
+  await Promise.all([
+    q.list(other.path).create({}, "a"),
+    q.list(tasks.path).create({ title: "secret" }, "b"),
+  ]);
+  await becomes(async () => (await q.unsent()).map(({ id }) => id), ["b"]);
+  assert.deepEqual(await other.stored(), { a: {} });
+  assert.doesNotMatch(JSON.stringify(line.requests), /secret/);
+});
+
 test("after a reload, its edits let others pass, and are sent once the keys are unlocked", async () => {
   const [tasks, other] = [await collection(alice), await collection(alice)];
   const { phone, list } = await open(tasks);
