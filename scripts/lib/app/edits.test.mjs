@@ -150,6 +150,10 @@ async function marathon(world) {
   const run = await prepare(world);
   const { devices, draw } = run;
   const counts = {};
+  const keys = new Set();
+  for (const { context } of devices) {
+    context.on("request", (request) => keys.add(request.headers()["idempotency-key"]));
+  }
   for (let left = []; run.made < run.total;) {
     if (!left.length) left = Object.keys(harms);
     const [harm] = left.splice(draw(left.length), 1);
@@ -161,7 +165,9 @@ async function marathon(world) {
   for (const { context } of devices) await context.setOffline(false);
   await judge(run);
   const done = Object.keys(harms).map((harm) => `${harm} ${counts[harm]}`);
-  world.note(`0 of ${run.made} edits lost, from 6 tabs on 3 devices. Harms: ${done.join(", ")}.`);
+  keys.delete(undefined);
+  world.note(`0 of ${run.made} edits lost, from 6 tabs on 3 devices, in ${keys.size} batches.`);
+  world.note(`Harms: ${done.join(", ")}.`);
 }
 
 export default [

@@ -58,7 +58,8 @@ async function attempt({ name, run }, browser, brand) {
     console.log(`ok ${brand} ${name} (${Date.now() - begun} ms)`, ...world.notes);
     passed = true;
   } catch (error) {
-    console.log(`FAILED ${brand} ${name} (seed ${seed})\n`, error, ...world.errors, await world.texts());
+    console.log(`FAILED ${brand} ${name} (seed ${seed})\n`, error, ...world.errors);
+    console.log(await world.texts(), world.requests());
   }
   await world.close();
   return { name, brand, passed, notes: world.notes.join(" ") };

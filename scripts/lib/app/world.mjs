@@ -23,6 +23,9 @@ export const site = `http://localhost:${server.address().port}`;
 /** Firefox reports a connection that fails as an error of the page, even if a script handles it. */
 const NO_NETWORK = /connection to (the server at )?ws:|CORS request did not succeed/;
 
+/** How many requests the report of a failure shows. */
+const LAST_REQUESTS = 40;
+
 /** Runs in a page: its global `follow` is then `q.list` with a subscriber. */
 export function defineFollow() {
   window.follow = (...args) => {
@@ -32,6 +35,8 @@ export function defineFollow() {
   };
 }
 
+const clock = () => new Date().toISOString().slice(11, -1);
+
 let shared;
 
 /** It also has `browser`, the programs `chromium` and `quinto`, `small` and `seed`. */
@@ -40,6 +45,8 @@ export class World {
   errors = [];
   notes = [];
   until = until;
+  /** The requests of all devices, for the report of a failure. */
+  #requests = new Map();
   #cleanups = [];
 
   constructor(options) {
@@ -65,6 +72,11 @@ export class World {
     device.on("weberror", (event) => {
       if (!NO_NETWORK.test(event.error().stack)) this.errors.push(event.error());
     });
+    const note = (request, text) =>
+      this.#requests.set(request, `${this.#requests.get(request) ?? ""}${text} at ${clock()}`);
+    device.on("request", (request) => note(request, `${request.method()} ${request.url()}`));
+    device.on("response", (answer) => note(answer.request(), `, ${answer.status()}`));
+    device.on("requestfailed", (request) => note(request, `, ${request.failure()?.errorText}`));
     this.after(() => device.close());
     return device;
   }
@@ -87,6 +99,9 @@ export class World {
     const text = (page) => page.locator("body").innerText({ timeout: 2000 }).catch(() => "");
     return Promise.all(pages.map(text)).then((texts) => texts.filter(Boolean));
   }
+
+  /** Returns the last requests of the devices, with their answers. */
+  requests = () => [...this.#requests.values()].slice(-LAST_REQUESTS);
 
   /** Adds a sentence with measured figures to the results. */
   note = (text) => this.notes.push(text);
