@@ -8,6 +8,11 @@ import { checkID, invalid, randomHex } from "./values.js";
 const TRIES = 8;
 /** How long a node may take to begin its answer, and then for each piece of it, in ms. */
 const TIMEOUT = 15_000;
+/**
+ * The time to begin, for later tries of `call`. It is above the server's own limit of 30 s. A node
+ * drops the work for a client that hangs up, so a busy one would never finish a password.
+ */
+const RETRY_TIMEOUT = 35_000;
 /** Nobody sees how a request gets on, so it gets time by its size: at these bytes per ms. */
 const [FAST_UPLOAD, SLOW_UPLOAD] = [10, 0.5];
 
@@ -122,8 +127,14 @@ export class Http {
     this.resume();
   }
 
-  /** Sends a request once. `content` is JSON or a form. */
-  async send(method: string, path: string, content?: unknown, fields: HeaderFields = {}) {
+  /** Sends a request once. `content` is JSON or a form. The answer must begin within `timeout`. */
+  async send(
+    method: string,
+    path: string,
+    content?: unknown,
+    fields: HeaderFields = {},
+    timeout = TIMEOUT,
+  ) {
     const { node } = this;
     const form = content instanceof FormData;
     const text = form ? undefined : JSON.stringify(content);
@@ -136,7 +147,7 @@ export class Http {
     const wait = new AbortController();
     if (!this.#waits?.add(wait)) wait.abort();
     const [begun, extra] = [Date.now(), size / this.#upload];
-    let timer = setTimeout(() => wait.abort(), TIMEOUT + extra);
+    let timer = setTimeout(() => wait.abort(), timeout + extra);
     const alive = () => {
       clearTimeout(timer);
       timer = setTimeout(() => wait.abort(), TIMEOUT);
@@ -171,7 +182,8 @@ export class Http {
   ) {
     fields = { "Idempotency-Key": randomHex(), ...fields };
     for (let tries = 1; ; tries++) {
-      const answer = await this.send(method, path, content, fields);
+      const timeout = tries > 1 ? RETRY_TIMEOUT : TIMEOUT;
+      const answer = await this.send(method, path, content, fields, timeout);
       if (answer.status && answer.status < 300) return answer;
       const error = refusalOf(answer);
       const again = temporary({ status: error.status, body: error });

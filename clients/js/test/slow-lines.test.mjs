@@ -58,6 +58,11 @@ test("a large request gets more time after a timeout", async (t) => {
   assert.deepEqual(await request(t, fetch, { text: "x".repeat(200_000) }), {});
 });
 
+test("a request gets through a busy node that needs nearly all of its 30 seconds", async (t) => {
+  const fetch = (_, { signal }) => sleep(29_000, signal).then(() => Response.json({}));
+  assert.deepEqual(await request(t, fetch), {});
+});
+
 const start = [1, { event: "start", data: { history: "a1b2c3d4" } }];
 const ready = [1, { event: "ready", id: "5-a1b2c3d4", data: { revision: 5, count: 0 } }];
 
