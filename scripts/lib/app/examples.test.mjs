@@ -112,10 +112,16 @@ async function react(world) {
   await bob.lists(TASKS, []);
 
   await cluster.heal();
+  // The sign-out ends only when the link is open, and must leave it there.
+  await alice.page.route("**/sessions/current", async (route) => {
+    await alice.field("New password").waitFor();
+    await route.continue();
+  });
   await alice.press("Sign out");
   await alice.press("I forgot my password");
   await alice.enter("Name", "alice");
   await alice.page.goto(await mails.link("alice@example.com", "reset"));
+  await alice.page.getByText("Your address is confirmed.").waitFor({ state: "detached" });
   await alice.enter("New password", "battery staple");
   await alice.sees("Written in a tunnel");
 }

@@ -33,7 +33,7 @@ export function Frame({ title, children }) {
   async function signOut() {
     await q.signOut();
     setNotice();
-    history.replaceState(null, "", "/");
+    history.replaceState(null, "", `/${location.hash}`); // a link may have been opened meanwhile
   }
 
   const expired = "This link was used already, or is too old.";
