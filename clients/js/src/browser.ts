@@ -125,7 +125,13 @@ export function indexedDBStorage(name: string): Storage {
         for (const range of remove) values.delete(keys(range));
         for (const [key, value] of put) store(values, key, value);
         return true;
-      }).catch((error) => (error.name === "ConstraintError" ? false : Promise.reject(error))),
+      }).catch(async (error) => {
+        if (error.name === "ConstraintError") return false;
+        // Chromium can count a refused write as stored until the next commit, and would refuse all
+        // others. An empty one always fits.
+        if (error.name === "QuotaExceededError") await attempt("readwrite", ignore).catch(ignore);
+        throw error;
+      }),
   };
 }
 

@@ -91,7 +91,11 @@ async function quota(world) {
   await tools.send("Storage.overrideQuotaForOrigin", { origin: site, quotaSize: 1_500_000 });
   const tab = await join("alice", { device });
   const text = Array.from({ length: 27_000 }, () => crypto.randomUUID()).join("");
-  assert.equal(await tab.evaluate((text) => list.create({ text }).catch((e) => e.status), text), 507);
+  // Whether Chromium counts a refused write as stored is a matter of timing.
+  for (let i = 0; i < 5; i++) {
+    assert.equal(await tab.evaluate((text) => list.create({ text }).catch((e) => e.status), text), 507);
+    await tab.evaluate(() => list.create({}));
+  }
   await put("large", { text });
   await sees(tab, () => list.state === "storage-full");
   await tab.evaluate(() => list.create({}, "small"));
