@@ -143,7 +143,7 @@ func (p *page) response(w *watch.Watch) *protocol.Response {
 // feedPage reads a page. If the client gives no event id, the page is empty and says where the feed
 // is now. If the changes since the id cannot tell all that has happened, the page says reset.
 func (s *Server) feedPage(ctx context.Context, w *watch.Watch, v *fsm.View, f feedQuery) (*page, error) {
-	now := s.options.Live.NewestID(v)
+	now := s.options.Live.NewestID(v, w.User())
 	p := &page{body: []byte(`{"data":[`), at: now}
 	if !f.resumes {
 		return p, nil

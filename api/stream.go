@@ -3,6 +3,7 @@ package api
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"io"
 	"net"
 	"net/url"
@@ -112,6 +113,9 @@ func (s *Server) streamRequest(ctx context.Context, r *protocol.Request, socket 
 			return nil, s.badStream(r, place+": not the id of an event.")
 		}
 		asked.Resumes = true
+	}
+	if asked.Seen, err = live.ParseSeen(values[watch.SeenParam]); err != nil {
+		return nil, s.badStream(r, fmt.Sprintf("%s in querystring: up to %d ids of events are needed.", watch.SeenParam, live.MaxSeen))
 	}
 	if t := values.Get(ticket.Param); t != "" {
 		values.Set(ticket.Param, hiddenSecret)

@@ -18,19 +18,24 @@ const (
 // debts has the clients of one pass whose decisions were slow.
 type debts map[shares.Who]time.Duration
 
-// each decides for a set of streams, or puts them aside.
+// each decides for a set of streams.
 func (d *delivery) each(set map[*Stream]struct{}, decide func(*Stream)) {
 	for st := range set {
-		debt := d.debts[st.who]
-		if debt > maxDebt {
-			st.putAside(d)
-			continue
-		}
-		begun := time.Now()
-		decide(st)
-		if loan := min(time.Since(begun)-decisionTime, maxLoan); loan > 0 || debt > 0 {
-			d.debts[st.who] = max(debt+loan, 0)
-		}
+		d.decide(st, decide)
+	}
+}
+
+// decide decides for a stream, or puts it aside.
+func (d *delivery) decide(st *Stream, decide func(*Stream)) {
+	debt := d.debts[st.who]
+	if debt > maxDebt {
+		st.putAside(d)
+		return
+	}
+	begun := time.Now()
+	decide(st)
+	if loan := min(time.Since(begun)-decisionTime, maxLoan); loan > 0 || debt > 0 {
+		d.debts[st.who] = max(debt+loan, 0)
 	}
 }
 

@@ -122,13 +122,19 @@ func (st *Stream) writeStart(w *catchUpWriter, reason string) (fsm.Revision, err
 	if err := st.checkAccess(v); err != nil {
 		return 0, err
 	}
-	now := st.hub.NewestID(v)
+	now := st.hub.NewestID(v, st.user)
 	w.id, w.count, w.behind = now, 0, w.behind || st.resumes
 	resumes := st.resumes && reason == ""
 	if st.resumes = false; resumes {
 		if reason, err = st.hub.Gap(st.watch, v, st.since); err != nil {
 			return 0, err
 		}
+	}
+	switch lost, err := st.hasSeenMore(v); {
+	case err != nil:
+		return 0, err
+	case lost:
+		reason = "unknown"
 	}
 	switch {
 	case reason != "":
@@ -153,6 +159,21 @@ func (st *Stream) writeStart(w *catchUpWriter, reason string) (fsm.Revision, err
 		}
 	}
 	return now.Revision, err
+}
+
+// hasSeenMore reports, once, whether the client knows of events that this server has lost. A state
+// that may lag cannot tell.
+func (st *Stream) hasSeenMore(v *fsm.View) (bool, error) {
+	seen := st.seen
+	if st.seen = nil; st.watch.Behind() || st.watch.MayLag() {
+		return false, nil
+	}
+	for _, id := range seen {
+		if lost, err := id.unknownTo(v); err != nil || lost {
+			return lost, err
+		}
+	}
+	return false, nil
 }
 
 // writeSnapshot writes what a client with an id lacks of the snapshot at its revision. It leaves out
@@ -185,7 +206,7 @@ func started(v *fsm.View, at fsm.Revision, resumed bool) []byte {
 func (st *Stream) resetEvent(v *fsm.View, reason string) []byte {
 	data := fmt.Appendf(nil, `{"reason":%q,"revision":%d,"history":%q}`, reason, v.Revision(), histories(v))
 	if !st.snapshot {
-		return st.event(eventReset, st.hub.NewestID(v).String(), data)
+		return st.event(eventReset, st.hub.NewestID(v, st.user).String(), data)
 	}
 	b := st.event(eventReset, "", data)
 	if !st.socket {
@@ -228,7 +249,7 @@ func (st *Stream) replay(w *catchUpWriter, from fsm.Revision) (at fsm.Revision, 
 	case err != nil:
 		return from, false, err
 	}
-	w.id = st.hub.NewestID(v)
+	w.id = st.hub.NewestID(v, st.user)
 	return v.Revision(), false, nil
 }
 
@@ -240,7 +261,7 @@ func (st *Stream) eventFor(v *fsm.View, e *fsm.Event, hurried bool) ([]byte, err
 	if err != nil || body == nil {
 		return nil, err
 	}
-	return st.event(eventChange, EventID{History: history(v), Readers: st.hub.readers}.Of(e).String(), body), nil
+	return st.event(eventChange, st.hub.idFor(st.user, EventID{History: history(v)}.Of(e)).String(), body), nil
 }
 
 // upsets returns why a change makes the client start over, whether it is shown or not; "": it does

@@ -1,6 +1,7 @@
 package live
 
 import (
+	"cmp"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -23,18 +24,27 @@ type EventID struct {
 	Time fsm.Timestamp
 	// Cursor is the last object that the client has of a snapshot at Revision; nil: it has all.
 	Cursor *fsm.Position
-	// Readers is Service.ReadersMark. Settings change without an event, so only the id can tell.
+	// Readers is the user's entry in Service.ReadersMarks. Settings change without an event, so only
+	// the id can tell.
 	Readers string
 }
 
-// NewestID returns the id of the newest event in a state.
-func (h *Hub) NewestID(v *fsm.View) EventID { return h.idAt(v, v.Revision()) }
+// NewestID returns the id of the newest event in a state, as a user gets it.
+func (h *Hub) NewestID(v *fsm.View, user string) EventID { return h.idFor(user, idAt(v, v.Revision())) }
 
-// idAt returns the id of a revision that a state has reached.
-func (h *Hub) idAt(v *fsm.View, r fsm.Revision) EventID {
+// idAt returns the id of a revision that a state has reached, without Readers.
+func idAt(v *fsm.View, r fsm.Revision) EventID {
 	at, _ := timeOf(v, r) // an id is valid without it
-	return EventID{Revision: r, History: history(v), Time: at, Readers: h.readers}
+	return EventID{Revision: r, History: history(v), Time: at}
 }
+
+// idFor returns an id as a user gets it.
+func (h *Hub) idFor(user string, id EventID) EventID {
+	id.Readers = h.readersOf(user)
+	return id
+}
+
+func (h *Hub) readersOf(user string) string { return cmp.Or(h.readers[user], h.readers[""]) }
 
 // Of returns the id of an event of the same history.
 func (id EventID) Of(e *fsm.Event) EventID {
@@ -110,22 +120,46 @@ func ParseEventID(text string) (EventID, error) {
 	return id, nil
 }
 
-// Gap returns why a client that has an id cannot be told all changes since; "": it can.
-func (h *Hub) Gap(w *watch.Watch, v *fsm.View, id EventID) (reason string, err error) {
+// ParseSeen reads Request.Seen. It returns ErrBadID, also for more than MaxSeen.
+func ParseSeen(texts []string) (ids []EventID, err error) {
+	if len(texts) > MaxSeen {
+		return nil, ErrBadID
+	}
+	for _, text := range texts {
+		id, bad := ParseEventID(text)
+		ids, err = append(ids, id), errors.Join(err, bad)
+	}
+	return ids, err
+}
+
+// unknownTo reports whether an id is of the history of a state that does not have its event, as
+// after the disk was set back. Of a trimmed event that cannot be told.
+func (id EventID) unknownTo(v *fsm.View) (bool, error) {
 	switch {
 	case id.History != "" && id.History != history(v):
+		return false, nil
+	case id.Revision > v.Revision():
+		return true, nil
+	case id.Time == 0, id.Revision <= v.EventFloor():
+		return false, nil
+	}
+	at, err := timeOf(v, id.Revision)
+	return at != id.Time, err
+}
+
+// Gap returns why a client that has an id cannot be told all changes since; "": it can.
+func (h *Hub) Gap(w *watch.Watch, v *fsm.View, id EventID) (reason string, err error) {
+	switch unknown, err := id.unknownTo(v); {
+	case err != nil:
+		return "", err
+	case id.History != "" && id.History != history(v):
 		return "restored", nil
-	case id.Revision > v.Revision(), id.Cursor != nil && !w.IsList():
+	case unknown, id.Cursor != nil && !w.IsList():
 		return "unknown", nil
 	case id.Revision < v.EventFloor(), id.Revision == v.EventFloor() && id.Time != 0:
 		return "trimmed", nil
 	}
-	if id.Time != 0 {
-		if at, err := timeOf(v, id.Revision); at != id.Time {
-			return "unknown", err
-		}
-	}
-	if id.History != "" && id.Readers != h.readers {
+	if id.History != "" && id.Readers != h.readersOf(w.User()) {
 		if same, err := w.NeedsNoSettings(v, id.Revision); !same {
 			return "permissions", err
 		}

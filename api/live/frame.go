@@ -63,12 +63,35 @@ func frameBytes(f ws.Frame) []byte {
 	return b.Bytes()
 }
 
-// heartbeat gives the client a newer event id, so that the log still has the events after it when
-// the client reconnects. It also pings the client of a WebSocket.
-func heartbeat(id string) (forSSE, forWS *frame) {
-	forSSE = &frame{b: sseEvent(eventBeat, id, []byte("{}"))}
-	forWS = &frame{b: append(socketEvent(eventBeat, id, []byte("{}")), frameBytes(ws.NewPingFrame(nil))...)}
-	return forSSE, forWS
+// heartbeats has the heartbeats of one moment, so that streams share them.
+type heartbeats map[heartbeatKey]*frame
+
+type heartbeatKey struct {
+	readers       string
+	hasID, framed bool
+}
+
+// of returns the heartbeat of a stream. It gives the client a newer event id, so that the log still
+// has the events after it when the client reconnects. It also pings the client of a WebSocket. The
+// caller holds the hub's lock.
+func (beats heartbeats) of(st *Stream) *frame {
+	id, hasID := st.hub.idFor(st.user, st.hub.handled), st.skip <= st.hub.handled.Revision
+	if st.mux != nil {
+		id.Readers, hasID = st.mux.inStep()
+	}
+	key, text := heartbeatKey{id.Readers, hasID, st.framed()}, ""
+	if f := beats[key]; f != nil {
+		return f
+	}
+	if hasID {
+		text = id.String()
+	}
+	f := &frame{b: sseEvent(eventBeat, text, []byte("{}"))}
+	if key.framed {
+		f.b = append(socketEvent(eventBeat, text, []byte("{}")), frameBytes(ws.NewPingFrame(nil))...)
+	}
+	beats[key] = f
+	return f
 }
 
 // ending says why the server ends a stream.
@@ -119,6 +142,7 @@ type frameKey struct {
 	form    string
 	verdict watch.Verdict
 	socket  bool
+	readers string // see EventID
 }
 
 // sendTo sends the change to a set of streams that follow the object.
@@ -173,14 +197,15 @@ func (d *delivery) send(st *Stream) {
 }
 
 func (d *delivery) frame(st *Stream, verdict watch.Verdict) (*frame, error) {
-	key := frameKey{st.watch.Form(), verdict, st.socket}
+	id := d.hub.idFor(st.user, d.hub.handled.Of(d.Event))
+	key := frameKey{st.watch.Form(), verdict, st.socket, id.Readers}
 	if f := d.frames[key]; f != nil {
 		return f, nil
 	}
 	if d.frames == nil {
 		d.frames, d.bodies = map[frameKey]*frame{}, map[frameKey][]byte{}
 	}
-	shared := frameKey{key.form, verdict, false}
+	shared := frameKey{form: key.form, verdict: verdict}
 	body := d.bodies[shared]
 	if body == nil {
 		var err error
@@ -189,7 +214,7 @@ func (d *delivery) frame(st *Stream, verdict watch.Verdict) (*frame, error) {
 		}
 		d.bodies[shared] = body
 	}
-	f := &frame{b: st.event(eventChange, d.hub.handled.Of(d.Event).String(), body)}
+	f := &frame{b: st.event(eventChange, id.String(), body)}
 	d.frames[key] = f
 	return f, nil
 }

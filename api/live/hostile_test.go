@@ -8,6 +8,7 @@ import (
 
 	"quinto/fsm"
 	"quinto/internal/shares"
+	"quinto/plugins"
 )
 
 // Whether a filter matches a version that bob could not read must make no difference to him.
@@ -102,4 +103,36 @@ func TestSlowDecisionsHoldUpNobodyElse(t *testing.T) {
 			joined(t, h, c.streams)
 		})
 	}
+}
+
+// Anybody can make groups of all users. That costs no decision where they give no rights.
+func TestGroupsOfAStrangerCostOtherStreamsNothing(t *testing.T) {
+	const own, theirs = "/buckets/x/groups/own", "/buckets/x/collections/c"
+	n := sharedNode(t)
+	n.write(group(own, bob), shared(theirs, "read "+own))
+	h := n.serve(t)
+	c := asBob(t, h, list, "")
+	caughtUp(t, c)
+	joined(t, h, 1)
+	next := func(id string) {
+		t.Helper()
+		n.write(shared(list+"/"+id, "read "+bob))
+		scan(t, c, func(e *got) bool {
+			if e.data.Data.ID != id {
+				t.Errorf("%s of %q, want %s", e.name, e.data.Data.ID, id)
+			}
+			return false
+		})
+	}
+	n.write(group("/buckets/x/groups/all", plugins.Authenticated), group(own))
+	next("a")
+	h.mu.Lock()
+	h.each(func(st *Stream) {
+		if st.checked != 0 {
+			t.Error("the stream was decided again")
+		}
+	})
+	h.mu.Unlock()
+	n.write(shared(list+"/secret", "read "+own)) // he has left it all the same
+	next("b")
 }

@@ -34,10 +34,12 @@ const (
 	MaxLag              = 10 * time.Second // for which a node may fail to catch up with a leader; an election takes less
 	MaxClientBytes      = 10 << 10         // of a message from the client of a WebSocket; the longest URL fits
 	MaxWaits            = 1000             // feeds that wait for a change
+	MaxSeen             = 4                // ids in Request.Seen
 	maxCatchUps         = 32               // streams that read the log or a snapshot at the same time
 	catchUpTimeout      = 5 * time.Minute  // for one stream
 	catchUpBytes        = 32 << 10         // that are written at once meanwhile
 	deliverEvents       = 256              // that the reader handles before it releases the lock
+	rowsPerDecision     = 20               // that can be read in the time of one decision for a stream
 	joinEvents          = 256              // that a stream reads with the reader's lock when it joins
 	retryAfter          = 2 * time.Second  // that an EventSource is told to wait
 	errorPause          = 100 * time.Millisecond
@@ -65,8 +67,8 @@ type Service interface {
 	Change(v *fsm.View, e *fsm.Event) *watch.Change
 	// Watches reports whether the changes of what a path shows can be followed.
 	Watches(path string) bool
-	// ReadersMark returns a hash of the settings that let users read objects; "": none do.
-	ReadersMark() string
+	// ReadersMarks returns hashes of what the settings let a user read. "" stands for all other users.
+	ReadersMarks() map[string]string
 	// CORSHeader returns the CORS headers of an answer to r.
 	CORSHeader(r *protocol.Request, e cors.Exposure) []protocol.HeaderField
 	// ClaimTicket uses up a ticket and returns its owner, for Watch.
@@ -87,7 +89,7 @@ type Hub struct {
 	options Options
 	log     hclog.Logger
 	base    context.Context
-	readers string // see EventID
+	readers map[string]string // see EventID
 
 	cancel      context.CancelFunc
 	wg          sync.WaitGroup
@@ -120,7 +122,7 @@ type Hub struct {
 func New(o Options) *Hub {
 	h := &Hub{options: o, log: o.Log, firstStream: make(chan struct{}, 1), firstBeat: make(chan int, 1), poll: newPoller(), catchUps: shares.New(maxCatchUps), feeds: shares.NewPlaces("feeds that wait", MaxWaits, 0),
 		byScope: map[fsm.Path]map[*Stream]struct{}{}, byUser: map[string]map[*Stream]struct{}{}, muxes: map[*Mux]struct{}{}}
-	h.readers = o.Service.ReadersMark()
+	h.readers = o.Service.ReadersMarks()
 	h.limits = newStreamLimits(o.Streams, o.PerUser)
 	if h.log == nil {
 		h.log = hclog.NewNullLogger()
@@ -265,7 +267,7 @@ func (h *Hub) deliverSome(v *fsm.View, reached fsm.Revision, slow debts) (more b
 		return false, nil
 	}
 	if err == nil && to > h.handled.Revision {
-		h.handled = h.idAt(v, to)
+		h.handled = idAt(v, to)
 	}
 	return more, err
 }
@@ -292,7 +294,7 @@ func (h *Hub) endLockedOut(v *fsm.View) error {
 
 // resetAll tells every client to start over.
 func (h *Hub) resetAll(v *fsm.View, reason string) {
-	h.handled = h.NewestID(v)
+	h.handled = idAt(v, v.Revision())
 	h.each(func(st *Stream) { st.reset(v, reason) })
 }
 
@@ -335,7 +337,7 @@ func (h *Hub) reviewBelow(o *delivery) {
 	case string(e.OldACL) != string(e.NewACL) || e.Action != fsm.ActionUpdate:
 		for scope, set := range h.byScope {
 			if scope == e.Path || scope.Under(e.Path) {
-				o.recheck(set)
+				o.each(set, o.recheck)
 			}
 		}
 	default: // only the meaning of a search can have changed
@@ -344,23 +346,33 @@ func (h *Hub) reviewBelow(o *delivery) {
 }
 
 // reviewMembers decides again for the users whom a change may have added to a group, or removed.
+// Anybody can add all users to his groups, so it leaves out the streams that these cannot concern.
 func (h *Hub) reviewMembers(o *delivery) {
 	users, all, err := o.Regroups()
 	if all || err != nil {
 		users = slices.Collect(maps.Keys(h.byUser))
 	}
+	streams := 0
 	for _, user := range users {
-		o.recheck(h.byUser[user])
+		streams += len(h.byUser[user])
+	}
+	reach := o.Reach(streams * rowsPerDecision)
+	for _, user := range users {
+		for st := range h.byUser[user] {
+			if reach.Includes(st.watch) {
+				o.decide(st, o.recheck)
+			} else {
+				st.watch.ForgetGroups(o.Change)
+			}
+		}
 	}
 }
 
-// recheck resets the streams that the change upsets, and ends those whose GET is refused now.
-func (d *delivery) recheck(set map[*Stream]struct{}) {
-	d.each(set, func(st *Stream) {
-		if st.review(d); st.joined {
-			st.recheck(d.view)
-		}
-	})
+// recheck resets a stream if the change upsets it, and ends it if its GET is refused now.
+func (d *delivery) recheck(st *Stream) {
+	if st.review(d); st.joined {
+		st.recheck(d.view)
+	}
 }
 
 // eachOfUser calls f for the streams of all users with this name, whatever their authentication
@@ -403,18 +415,13 @@ func (h *Hub) sendBeat(n int, now time.Time) bool {
 	var silent []*Stream
 	h.mu.Lock()
 	if some := h.byBeat[n]; len(some) > 0 {
-		sse, ws := heartbeat(h.handled.String())
+		beats := heartbeats{}
 		for st := range some {
 			if st.socket && now.Sub(time.Unix(0, st.lastHeard.Load())) > SilenceTimeout-HeartbeatEvery/2 {
 				silent = append(silent, st)
 				continue
 			}
-			if st.skip > h.handled.Revision || st.mux != nil && !st.mux.inStep() {
-				_, bare := heartbeat("")
-				st.send(bare)
-				continue
-			}
-			st.send(st.choose(sse, ws))
+			st.send(beats.of(st))
 		}
 	}
 	size := h.count + len(h.muxes)

@@ -117,10 +117,9 @@ type story struct {
 	n       *node
 	h       *Hub
 	chance  *rand.Rand
-	forgets bool // it deletes parents and creates groups again, which loses the past
+	forgets bool // it deletes parents, which loses the past
 	devices []*device
 	told    []string
-	used    map[fsm.Path]bool
 
 	mu     sync.Mutex
 	models []model // by revision
@@ -149,11 +148,10 @@ func (s *story) write(p fsm.Path, o *object) {
 	_, exists := before[p]
 	_, hasParent := before[p.Parent()]
 	cascade := o == nil && p.List().ID() != "records" && p.List().ID() != "groups"
-	forgets := cascade || o != nil && !exists && s.used[p] && p.List().ID() == "groups"
-	if o == nil && !exists || !hasParent && p.Parent() != "" || forgets && !s.forgets {
+	if o == nil && !exists || !hasParent && p.Parent() != "" || cascade && !s.forgets {
 		return
 	}
-	if s.used[p] = true; cascade {
+	if cascade {
 		op.Type = fsm.OpDeleteTree
 	}
 	if o == nil {
@@ -172,7 +170,7 @@ func (s *story) write(p fsm.Path, o *object) {
 		s.Fatalf("revision %d, want %d", s.n.Revision(), r)
 	}
 	for _, d := range s.devices {
-		if forgets || p == d.scope && !exists { // its earlier permissions are forgotten
+		if cascade || p == d.scope && !exists { // its earlier permissions are forgotten
 			d.unsureAt = r
 		} else if d.upset(before, after, p) {
 			d.upsetAt = r
@@ -369,7 +367,7 @@ func tell(t *testing.T, seed uint64) {
 	var wg sync.WaitGroup
 	t.Cleanup(wg.Wait)
 	n := newNode(t)
-	s := &story{T: t, n: n, h: n.serve(t, admins), chance: rand.New(rand.NewPCG(seed, 0)), forgets: seed%2 == 0, models: []model{{}}, used: map[fsm.Path]bool{}}
+	s := &story{T: t, n: n, h: n.serve(t, admins), chance: rand.New(rand.NewPCG(seed, 0)), forgets: seed%2 == 0, models: []model{{}}}
 	t.Cleanup(func() {
 		if t.Failed() {
 			t.Log(strings.Join(s.told, "\n"))

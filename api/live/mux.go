@@ -335,15 +335,17 @@ func (w connWriter) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// inStep reports whether there are lists, and each is exactly as far as the reader. Only then can
-// one event id stand for all. The caller holds the hub's lock.
-func (m *Mux) inStep() bool {
+// inStep reports whether there are lists, each is exactly as far as the reader, and all have the
+// same EventID.Readers. Only then can one event id stand for all. The caller holds the hub's lock.
+func (m *Mux) inStep() (readers string, ok bool) {
 	for _, st := range m.lists {
-		if !st.joined || st.skip > st.hub.handled.Revision {
-			return false
+		own := st.hub.readersOf(st.user)
+		if !st.joined || st.skip > st.hub.handled.Revision || ok && own != readers {
+			return "", false
 		}
+		readers, ok = own, true
 	}
-	return len(m.lists) > 0
+	return readers, ok
 }
 
 // writeFrame writes a frame that was made for a WebSocket of its own, as one of list n. Control

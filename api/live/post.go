@@ -101,9 +101,8 @@ func (m *Mux) answerPoll() {
 	c, h := m.carrier, m.carrier.hub
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	_, beat := heartbeat(h.handled.String())
-	if m.inStep() {
-		c.send(beat)
+	if _, ok := m.inStep(); ok {
+		c.send(heartbeats{}.of(c))
 	}
 	c.sendClose()
 }

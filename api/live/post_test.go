@@ -77,7 +77,7 @@ func newest(t *testing.T, h *Hub) string {
 		t.Fatal(err)
 	}
 	defer v.Close()
-	return h.NewestID(v).String()
+	return h.NewestID(v, bob).String()
 }
 
 var patient = Post{Poll: true, Wait: time.Hour}

@@ -3,6 +3,7 @@ package live
 import (
 	"fmt"
 	"net"
+	"net/url"
 	"slices"
 	"strings"
 	"testing"
@@ -36,6 +37,8 @@ func asBob(t *testing.T, h *Hub, target, id string) net.Conn {
 	r.Path, r.Query, _ = strings.Cut(target, "?")
 	r.Header["authorization"] = "bob"
 	r.Since, _ = ParseEventID(id)
+	values, _ := url.ParseQuery(r.Query)
+	r.Seen, _ = ParseSeen(values["_seen"])
 	st, refusal := h.Open(t.Context(), r)
 	if refusal != nil {
 		t.Fatalf("%s", refusal.Body)
@@ -73,6 +76,7 @@ func TestRightsThatChangeWhileAClientIsAway(t *testing.T) {
 	type ops = []fsm.Op
 	const same, his, both = "start ready", "start reset snapshot:his ready", "start reset snapshot:his snapshot:theirs ready"
 	join, leave, share := group(guests, bob), group(guests), shared(collection, "read "+bob)
+	const own = "/buckets/x/groups/own"
 	var strangers ops
 	for i := range 1500 {
 		strangers = append(strangers, group(fmt.Sprint("/buckets/x/groups/n", i), bob))
@@ -81,22 +85,24 @@ func TestRightsThatChangeWhileAClientIsAway(t *testing.T) {
 		before, away ops
 		want         string
 	}{
-		"the collection is shared":       {nil, ops{share}, "start reset snapshot:his snapshot:theirs snapshot:plain ready"},
-		"it is taken away":               {ops{share}, ops{put(collection, "{}")}, his},
-		"it is given and taken back":     {nil, ops{share, put(list+"/new", "{}"), put(collection, "{}")}, his},
-		"only creating is left":          {ops{share, remove(list + "/his")}, ops{shared(collection, "record:create "+bob)}, "start reset ready"},
-		"the last share ends":            {ops{shared(collection, "record:create "+bob)}, ops{put(list+"/his", "{}")}, "start leave:his ready"},
-		"he joins a group":               {nil, ops{join}, both},
-		"he leaves it":                   {ops{join}, ops{leave}, his},
-		"then its record is deleted":     {ops{join}, ops{leave, remove(list + "/theirs")}, his},
-		"its record was deleted before":  {ops{join}, ops{remove(list + "/theirs"), leave}, "start delete:theirs ready"},
-		"it is deleted and made again":   {ops{join}, ops{remove(guests), leave}, his},
-		"its bucket is deleted":          {ops{join}, ops{{Type: fsm.OpDeleteTree, Path: "/buckets/x"}}, his},
-		"somebody else is added":         {nil, ops{shared(collection, "read "+carol)}, same},
-		"he may also write":              {ops{share}, ops{shared(collection, "write "+bob)}, same},
-		"somebody else joins his group":  {ops{join}, ops{group(guests, bob, carol)}, same},
-		"he joins, and had read all":     {ops{share}, ops{join}, same},
-		"strangers add him to their own": {nil, append(strangers, put(list+"/plain", `{"n":1}`)), same},
+		"the collection is shared":                      {nil, ops{share}, "start reset snapshot:his snapshot:theirs snapshot:plain ready"},
+		"it is taken away":                              {ops{share}, ops{put(collection, "{}")}, his},
+		"it is given and taken back":                    {nil, ops{share, put(list+"/new", "{}"), put(collection, "{}")}, his},
+		"only creating is left":                         {ops{share, remove(list + "/his")}, ops{shared(collection, "record:create "+bob)}, "start reset ready"},
+		"the last share ends":                           {ops{shared(collection, "record:create "+bob)}, ops{put(list+"/his", "{}")}, "start leave:his ready"},
+		"he joins a group":                              {nil, ops{join}, both},
+		"he leaves it":                                  {ops{join}, ops{leave}, his},
+		"then its record is deleted":                    {ops{join}, ops{leave, remove(list + "/theirs")}, his},
+		"its record was deleted before":                 {ops{join}, ops{remove(list + "/theirs"), leave}, "start delete:theirs ready"},
+		"it is deleted and made again":                  {ops{join}, ops{remove(guests), leave}, his},
+		"a group of others is made again":               {nil, ops{put(list+"/theirs", "{}"), remove(guests), group(guests, carol), group(own, bob)}, same},
+		"his group gave him nothing, and is made again": {ops{join, share}, ops{shared(collection, "read "+guests), shared(collection, "read "+bob), remove(guests), join}, same},
+		"its bucket is deleted":                         {ops{join}, ops{{Type: fsm.OpDeleteTree, Path: "/buckets/x"}}, his},
+		"somebody else is added":                        {nil, ops{shared(collection, "read "+carol)}, same},
+		"he may also write":                             {ops{share}, ops{shared(collection, "write "+bob)}, same},
+		"somebody else joins his group":                 {ops{join}, ops{group(guests, bob, carol)}, same},
+		"he joins, and had read all":                    {ops{share}, ops{join}, same},
+		"strangers add him to their own":                {nil, append(strangers, put(list+"/plain", `{"n":1}`)), same},
 	} {
 		t.Run(name, func(t *testing.T) {
 			n := sharedNode(t)
@@ -139,8 +145,33 @@ func TestAdministratorsChangeWhileAClientIsAway(t *testing.T) {
 	check(plain, other, "reset snapshot:his snapshot:theirs snapshot:plain ready")
 	check(other, plain, "reset snapshot:his ready")
 	check(other, n.serve(t, bob), "start ready")
+	check(plain, n.serve(t, carol), "start ready")
+	check(n.serve(t, carol), plain, "start ready")
+	check(other, n.serve(t, bob, carol), "start ready")
+	check(plain, n.serve(t, guests), "reset snapshot:his ready") // he may be in it
 	n.write(shared(collection, "read "+bob))
 	check(other, plain, "start ready")
+}
+
+// Each kind of event has the id of its own user, also where streams share their bytes.
+func TestIDsOfAdministratorsAndOthersResume(t *testing.T) {
+	for _, admin := range []string{bob, carol} {
+		n := sharedNode(t)
+		h := n.serve(t, admin)
+		c := asBob(t, h, list, "")
+		_, ids := caughtUp(t, c)
+		joined(t, h, 1)
+		n.write(shared(list+"/new", "read "+bob))
+		scan(t, c, func(e *got) bool { ids = append(ids, e.id); return false })
+		h.mu.Lock()
+		h.each(func(st *Stream) { ids = append(ids, strings.Fields(string(heartbeats{}.of(st).b))[1]) })
+		h.mu.Unlock()
+		for _, id := range ids[1:] {
+			if got, _ := caughtUp(t, asBob(t, h, list, id)); !strings.HasPrefix(got, "start") || strings.Contains(got, "reset") {
+				t.Errorf("%s is an administrator, and bob resumes from %s: %s", admin, id, got)
+			}
+		}
+	}
 }
 
 // A disk that is set back has the same history, and uses its revisions again.
@@ -173,6 +204,12 @@ func TestRevisionThatWasUsedAgainIsUnknown(t *testing.T) {
 		}
 		if got, _ := caughtUp(t, asBob(t, other, list, id)); got != "reset snapshot:b ready" {
 			t.Errorf("%s on the other: %s", id, got)
+		}
+		if got, _ := caughtUp(t, asBob(t, h, list+"?_seen="+id, "")); got != "start snapshot:a ready" {
+			t.Errorf("%s was seen on its own disk: %s", id, got)
+		}
+		if got, _ := caughtUp(t, asBob(t, other, list+"?_seen=1&_seen="+id, "2")); got != "reset snapshot:b ready" {
+			t.Errorf("%s was seen on the other: %s", id, got)
 		}
 	}
 }

@@ -27,7 +27,8 @@ type Stream struct {
 	snapshot bool
 	since    EventID // the client knows all changes up to here
 	resumes  bool
-	aside    bool // the next catch-up goes on after skip: see putAside
+	seen     []EventID // Request.Seen, until the stream has started
+	aside    bool      // the next catch-up goes on after skip: see putAside
 	conn     net.Conn
 	who      shares.Who
 	opened   int64         // in nanoseconds since 1970
@@ -71,7 +72,8 @@ type Request struct {
 	Snapshot bool
 	Owner    string // of the ticket; "": there is no ticket
 	Since    EventID
-	Resumes  bool // Since is given
+	Resumes  bool      // Since is given
+	Seen     []EventID // that the client has from other streams and from answers
 }
 
 // Open decides whether the client may have a stream, and takes a place for it. If the response is
@@ -83,7 +85,7 @@ func (h *Hub) Open(ctx context.Context, r *Request) (*Stream, *protocol.Response
 	}
 	v.Close()
 	st := &Stream{hub: h, watch: w, user: w.User(), socket: r.Socket, snapshot: r.Snapshot, since: r.Since, resumes: r.Resumes,
-		who: shares.By(r.Client, w.User()), opened: shares.Nanos()}
+		seen: r.Seen, who: shares.By(r.Client, w.User()), opened: shares.Nanos()}
 	if refusal := h.takePlace(st, r.Request); refusal != nil {
 		return nil, refusal
 	}
@@ -140,7 +142,7 @@ func (st *Stream) join(at fsm.Revision) (again bool, err error) {
 		return false, net.ErrClosed
 	}
 	if h.count == 0 {
-		h.handled = h.idAt(v, at)
+		h.handled = idAt(v, at)
 	}
 	handled := h.handled.Revision
 	switch {

@@ -13,13 +13,6 @@ func (st *Stream) event(name, id string, data []byte) []byte {
 // framed reports whether the queue of the stream holds frames of a WebSocket.
 func (st *Stream) framed() bool { return st.socket || st.mux != nil }
 
-func (st *Stream) choose(forSSE, forWS *frame) *frame {
-	if st.framed() {
-		return forWS
-	}
-	return forSSE
-}
-
 // queued is a frame in a queue. In that of a Mux, list says whose it is.
 type queued struct {
 	*frame

@@ -91,14 +91,18 @@ func (p *Planner) Table() *kinds.Table { return p.table }
 // StreamsShowUsers reports whether streams and feeds say who made a change.
 func (p *Planner) StreamsShowUsers() bool { return p.cfg.HTTP.StreamUsers }
 
-// ReadersMark returns a hash of the principals whom the settings let read the objects of some kinds;
-// "": there are none.
-func (p *Planner) ReadersMark(kinds []string) string {
-	var all []string
+// ReadersMarks returns hashes of what the settings let users read of the objects of some kinds. A
+// user whom they name has one of his own. The key "" has that of all others, unless it is empty.
+func (p *Planner) ReadersMarks(kinds []string) map[string]string {
+	grants := map[string][]string{}
 	add := func(setting string, principals []string) {
 		for _, principal := range principals {
-			if principal != plugins.LocalAdministrator {
-				all = append(all, setting+" "+principal)
+			switch {
+			case principal == plugins.LocalAdministrator:
+			case principal == plugins.Everyone, principal == plugins.Authenticated, strings.HasPrefix(principal, "/"):
+				grants[""] = append(grants[""], setting+" "+principal)
+			default:
+				grants[principal] = append(grants[principal], setting+" "+principal)
 			}
 		}
 	}
@@ -107,13 +111,20 @@ func (p *Planner) ReadersMark(kinds []string) string {
 		add(kind+"_read", p.cfg.Granted(kind, "read"))
 		add(kind+"_write", p.cfg.Granted(kind, "write"))
 	}
-	if all == nil {
-		return ""
+	marks := map[string]string{}
+	for user, own := range grants {
+		all := slices.Concat(own, grants[""])
+		slices.Sort(all)
+		mac := hmac.New(sha256.New, []byte(p.cfg.Auth.UserIDSecret)) // so that nobody can try out names
+		mac.Write([]byte(strings.Join(slices.Compact(all), "\n")))
+		marks[user] = hex.EncodeToString(mac.Sum(nil)[:4])
 	}
-	slices.Sort(all)
-	mac := hmac.New(sha256.New, []byte(p.cfg.Auth.UserIDSecret)) // so that nobody can try out names
-	mac.Write([]byte(strings.Join(slices.Compact(all), "\n")))
-	return hex.EncodeToString(mac.Sum(nil)[:4])
+	return marks
+}
+
+// Favours reports whether a setting gives rights to a principal for which is holds.
+func (p *Planner) Favours(is func(principal string) bool) bool {
+	return slices.ContainsFunc(p.cfg.Favoured, is) || slices.ContainsFunc(p.cfg.Admins, is)
 }
 
 // Visible returns an object as clients see it.

@@ -20,8 +20,8 @@ import (
 // only known once a client follows it.
 func (s *Service) Watches(path string) bool { return watch.Exists(s.Table(), path) }
 
-// ReadersMark returns a hash of the settings that let users read what can be followed; "": none do.
-func (s *Service) ReadersMark() string { return watch.ReadersMark(s.Planner) }
+// ReadersMarks is plan.Planner.ReadersMarks for what can be followed.
+func (s *Service) ReadersMarks() map[string]string { return watch.ReadersMarks(s.Planner) }
 
 // Change prepares an event for watches. It can be used until v is closed.
 func (s *Service) Change(v *fsm.View, e *fsm.Event) *watch.Change {

@@ -57,7 +57,7 @@ func readURI(body []byte) (*url.URL, error) {
 // ending returns the end of a ticket for a URI. Where and how a stream begins does not count.
 func ending(path, query string) string {
 	values, _ := url.ParseQuery(query) // a stream with invalid pairs is refused
-	for _, name := range []string{Param, "_since_revision", "_snapshot"} {
+	for _, name := range []string{Param, "_since_revision", "_seen", "_snapshot"} {
 		values.Del(name)
 	}
 	sum := sha256.Sum256([]byte(url.PathEscape(path) + "?" + values.Encode()))

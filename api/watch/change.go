@@ -1,6 +1,7 @@
 package watch
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
@@ -299,8 +300,11 @@ func (w *Watch) mayMatch(ctx context.Context, c *Change, version *once, acl fsm.
 // After that he may no longer see the list at all.
 func (w *Watch) Unshares(c *Change) bool {
 	e := c.Event
-	return w.shared != nil && e.OldRevision != 0 && w.who.MayDirectly(e.OldACL, w.shared.Permissions...) &&
-		(!c.stores() || !w.who.MayDirectly(e.NewACL, w.shared.Permissions...))
+	if w.shared == nil || e.OldRevision == 0 || c.stores() && bytes.Equal(e.OldACL, e.NewACL) {
+		return false
+	}
+	who := w.who.On(c.view)
+	return who.May(e.OldACL, w.shared.Permissions...) && (!c.stores() || !who.May(e.NewACL, w.shared.Permissions...))
 }
 
 // AppendChange appends what the client gets of a change: a JSON object.

@@ -33,17 +33,52 @@ type notes struct {
 	// happened; nil: it is not known.
 	deleted     map[fsm.Path]fsm.Revision
 	deletedFrom fsm.Revision
+	// earlier has the version that was last looked up, of groups in deleted.
+	earlier map[fsm.Path]groupVersion
+}
+
+// groupVersion is what a group meant for the user after the revisions from from up to before until.
+type groupVersion struct {
+	from, until       fsm.Revision
+	member, forgotten bool
 }
 
 func (w *Watch) notesOn(v *fsm.View) *notes {
 	if w.notes == nil || w.notes.view != v.Revision() {
-		w.notes = &notes{view: v.Revision()}
+		w.notes = &notes{view: v.Revision(), earlier: map[fsm.Path]groupVersion{}}
 	}
 	return w.notes
 }
 
-// deletedAfter reports whether a deletion after a revision may have taken the past of a group.
-func (s *notes) deletedAfter(v *fsm.View, group fsm.Path, at fsm.Revision) (bool, error) {
+// wasIn reports whether a user was in a group after a revision at which fsm.View.AsOf knows no such
+// group. If it was created again since, its next event leads to the version of that time.
+func (s *notes) wasIn(v *fsm.View, user string, group fsm.Path, at fsm.Revision) (member, forgotten bool, err error) {
+	switch err = s.noteDeleted(v, at); {
+	case err != nil || len(s.deleted) > maxNoted || s.deleted[group.Parent()] > at:
+		return false, true, err
+	case s.deleted[group] <= at:
+		return false, false, nil
+	}
+	was := s.earlier[group]
+	if at < was.from || at >= was.until {
+		was = groupVersion{from: at, until: v.Revision(), forgotten: true}
+		err = v.Events(at, func(e *fsm.Event) bool {
+			if s.spent++; e.Path != group {
+				return s.spent <= maxSearch
+			}
+			if was.until, was.forgotten = e.Revision, false; e.OldRevision != 0 {
+				o, failed := v.Version(group, e.OldRevision) // it can be erased
+				was.member, was.forgotten = has(o.Members, user), failed != nil
+			}
+			return false
+		})
+		s.earlier[group] = was
+	}
+	return was.member, was.forgotten, err
+}
+
+// noteDeleted makes s.deleted complete for the time after a revision.
+func (s *notes) noteDeleted(v *fsm.View, at fsm.Revision) error {
 	if s.deleted == nil || at < s.deletedFrom {
 		deleted := map[fsm.Path]fsm.Revision{}
 		var failed error
@@ -60,11 +95,11 @@ func (s *notes) deletedAfter(v *fsm.View, group fsm.Path, at fsm.Revision) (bool
 			return failed == nil && len(deleted) <= maxNoted
 		})
 		if err = errors.Join(err, failed); err != nil {
-			return false, err
+			return err
 		}
 		s.deleted, s.deletedFrom = deleted, at
 	}
-	return len(s.deleted) > maxNoted || max(s.deleted[group], s.deleted[group.Parent()]) > at, nil
+	return nil
 }
 
 // move is a change of the user's groups. It searches the objects that named these groups then.

@@ -12,15 +12,15 @@ import (
 )
 
 // past is the state after a revision, as far as it decides about the rights of a user. The members
-// of a deleted group may be forgotten (see fsm.View.AsOf). It then counts as empty, so the user had
-// at least the rights that a plain past gives him.
+// of a group whose bucket was deleted are forgotten (see fsm.View.AsOf). It then counts as empty, so
+// the user had at least the rights that a plain past gives him.
 type past struct {
 	identity.Past
 	w    *Watch
 	path fsm.Path // not "": this object exists, and has the permissions acl
 	acl  fsm.ACL
 	// decide, if it is not nil, can decide whether the user is in a group.
-	decide func(group *fsm.Object) (member, decided bool, err error)
+	decide func(group fsm.Path, forgotten bool) (member, decided bool)
 }
 
 func (w *Watch) past(v *fsm.View, at fsm.Revision) past {
@@ -31,18 +31,33 @@ func (w *Watch) past(v *fsm.View, at fsm.Revision) past {
 func (p past) Get(path fsm.Path) (fsm.Object, error) {
 	o, err := p.Past.Get(path)
 	o.Path = path
-	if err == nil && p.decide != nil && isGroup(path) {
-		var member, decided bool
-		if member, decided, err = p.decide(&o); decided && member {
-			o.Members = []string{p.w.User()}
-		} else if decided {
-			o.Members = nil
-		}
+	if err == nil && isGroup(path) {
+		err = p.fillMembers(&o)
 	}
 	if path == p.path {
 		o.Revision, o.ACL = max(o.Revision, 1), p.acl
 	}
 	return o, err
+}
+
+// fillMembers gives a group its members, as far as they concern the user.
+func (p past) fillMembers(g *fsm.Object) (err error) {
+	var member, forgotten bool
+	if !g.Exists() {
+		var since fsm.Revision
+		if since, err = regroupedAt(p.View, p.w.User()); err == nil && since > p.At {
+			member, forgotten, err = p.w.notesOn(p.View).wasIn(p.View, p.w.User(), g.Path, p.At)
+		}
+	}
+	if p.decide != nil {
+		if in, decided := p.decide(g.Path, forgotten); decided {
+			member, g.Members = in, nil
+		}
+	}
+	if member {
+		g.Members = []string{p.w.User()}
+	}
+	return err
 }
 
 // with returns p with an object that has these permissions.
@@ -53,23 +68,13 @@ func (p past) with(path fsm.Path, acl fsm.ACL) past {
 
 // in returns p with the user in, or out of, the groups at or under root.
 func (p past) in(root fsm.Path, member bool) past {
-	p.decide = func(g *fsm.Object) (bool, bool, error) { return member, within(g.Path, root), nil }
+	p.decide = func(g fsm.Path, _ bool) (bool, bool) { return member, within(g, root) }
 	return p
 }
 
 // atMost returns p with the user in each group that counts and that he may have been in.
 func (p past) atMost(counts func(group fsm.Path) bool) past {
-	p.decide = func(g *fsm.Object) (member, decided bool, err error) {
-		if g.Exists() || !counts(g.Path) {
-			return false, false, nil
-		}
-		since, err := regroupedAt(p.View, p.w.User())
-		if err != nil || since <= p.At {
-			return false, false, err
-		}
-		deleted, err := p.w.notesOn(p.View).deletedAfter(p.View, g.Path, p.At)
-		return true, deleted, err
-	}
+	p.decide = func(g fsm.Path, forgotten bool) (bool, bool) { return true, forgotten && counts(g) }
 	return p
 }
 

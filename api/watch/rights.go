@@ -145,13 +145,15 @@ func (c *Change) moves(user string) (bool, error) {
 	if err != nil || since < e.Revision || isBucket(e.Path) {
 		return since >= e.Revision, err
 	}
-	has := func(members []string) bool {
-		_, own := slices.BinarySearch(members, user)
-		_, all := slices.BinarySearch(members, plugins.Authenticated)
-		return own || all
-	}
 	before, after, known, err := c.members()
-	return !known || has(before) != has(after), err
+	return !known || has(before, user) != has(after, user), err
+}
+
+// has reports whether the members of a group include a user.
+func has(members []string, user string) bool {
+	_, own := slices.BinarySearch(members, user)
+	_, all := slices.BinarySearch(members, plugins.Authenticated)
+	return own || all
 }
 
 // byMembers is Regrants for the groups that the user joins or leaves by the change. They only count

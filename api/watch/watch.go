@@ -27,6 +27,9 @@ import (
 const (
 	// SinceParam is the id of the event after which a stream or feed continues.
 	SinceParam = "_since_revision"
+	// SeenParam has ids of events that the client has from elsewhere. A stream begins with a reset if
+	// the server has lost one of them.
+	SeenParam = "_seen"
 	// SnapshotParam asks a stream to send the objects first, and then the changes.
 	SnapshotParam = "_snapshot"
 	// WaitParam is how many seconds a feed waits for a change.
@@ -50,8 +53,8 @@ func Exists(t *kinds.Table, path string) bool {
 	return ok && slices.Contains(kindNames, rt.Kind.Name) && rt.Allows(http.MethodGet)
 }
 
-// ReadersMark returns a hash of the settings that let users read what can be followed; "": none do.
-func ReadersMark(p *plan.Planner) string { return p.ReadersMark(kindNames) }
+// ReadersMarks is plan.Planner.ReadersMarks for what can be followed.
+func ReadersMarks(p *plan.Planner) map[string]string { return p.ReadersMarks(kindNames) }
 
 // IsFeed reports whether a path is that of a feed of changes.
 func IsFeed(path string) bool {
@@ -145,10 +148,12 @@ func (w *Watch) readQuery(ctx context.Context, v *fsm.View) error {
 		return protocol.Invalid(protocol.Problem{Location: query.Location, Name: name, Description: why})
 	}
 	scope, feed := feedScope(w.request.Path)
-	if feed && values.Has(SnapshotParam) {
-		return refuse(SnapshotParam, "not for a feed: for a list or an object")
+	for _, name := range []string{SnapshotParam, SeenParam} {
+		if feed && values.Has(name) {
+			return refuse(name, "not for a feed: for a list or an object")
+		}
 	}
-	for _, name := range []string{SinceParam, SnapshotParam, ticket.Param, WaitParam, protocol.ConsistencyParam} {
+	for _, name := range []string{SinceParam, SeenParam, SnapshotParam, ticket.Param, WaitParam, protocol.ConsistencyParam} {
 		values.Del(name)
 	}
 	rt, ok := w.o.Planner.Table().Route(w.request.Path)
