@@ -94,7 +94,7 @@ function tidied({ keys, members, removed }: Ring, newest: string): Ring {
 }
 
 function grant(permissions: Permissions, id: string, right: Right | null) {
-  for (const name of ["read", "write"] as const) {
+  for (const name of ["read", "write", ...Object.keys(permissions)] as Right[]) {
     permissions[name] = permissions[name]?.filter((other) => other !== id) ?? [];
   }
   if (right) permissions[right]!.push(id);
@@ -171,7 +171,10 @@ export class ListKeys implements Keys {
   rotate = () => this.sync({ change: (ring) => ring.keys.push(jwe.newKey()) });
 
   share = async (user: string, right: Right | null = "write") => {
-    if (!right) return this.#remove(user).then(() => this.#dropImpostors());
+    if (!right) {
+      await this.#remove(user);
+      return this.#dropImpostors().finally(() => this.#clearRecords());
+    }
     const { id = user, key } = (await this.#find(user)) ?? {};
     const usable = await jwe.encryptFor(key, "").catch(ignore);
     const change = (ring: Ring, permissions: Permissions) => {
@@ -197,6 +200,39 @@ export class ListKeys implements Keys {
       ring.keys.push(jwe.newKey());
     };
     return this.sync({ change });
+  }
+
+  /** A writer may have left rights on single records. Only members keep theirs. */
+  async #clearRecords() {
+    const { request } = this.#me;
+    const size = (await request("GET", "/")).settings.batch_max_requests || 25;
+    for (let after = ""; ;) {
+      const { data } = await request("GET", `${this.#uri}/records?_fields=id&_sort=id${after}`);
+      if (!data[0]) return;
+      after = `&gt_id=%22${data.at(-1).id}%22`;
+      while (data[0]) {
+        const requests = data.splice(0, size).map(({ id }: { id: string }) => ({
+          method: "GET",
+          path: `${this.#uri}/records/${id}`,
+        }));
+        // Large records can be too much for one answer. They are then read one by one.
+        const answer = await request("POST", "/batch", { requests }).catch(ignore);
+        for (const [i, { path }] of requests.entries()) {
+          await this.#clearRecord(path, answer?.responses[i].body.permissions).catch(
+            (error) => error.status === 404 || Promise.reject(error),
+          );
+        }
+      }
+    }
+  }
+
+  async #clearRecord(path: string, known?: Permissions) {
+    const { request } = this.#me;
+    const { read = [], write = [] } = known ?? (await request("GET", path)).permissions;
+    const isMember = (id: string) => this.members.includes(id);
+    if ([...read, ...write].every(isMember)) return;
+    const permissions = { read: read.filter(isMember), write: write.filter(isMember) };
+    await request("PATCH", path, { permissions });
   }
 
   async #find(user: string) {
@@ -284,7 +320,8 @@ export class ListKeys implements Keys {
     // The first member has made the list, and can have the right from its bucket.
     const allowed = ([id]: [string, JWK], i: number) => !i || [...read, ...write].includes(id);
     const members = Object.fromEntries(Object.entries(known?.members ?? {}).filter(allowed));
-    return { keys: [...(known?.keys ?? [])], members, removed: [] } as Ring;
+    const removed = Object.keys(known?.members ?? {}).filter((id) => !members[id]);
+    return { keys: [...(known?.keys ?? [])], members, removed } as Ring;
   }
 
   async #openRing(sealed: SealedRing): Promise<Ring> {

@@ -18,6 +18,7 @@ import {
   collection,
   device,
   follow,
+  numbered,
   password,
   refusals,
   settled,
@@ -163,6 +164,72 @@ test("a removed member gets no key under the name of another", async () => {
   assert.deepEqual(Object.keys((await tasks.api("GET", "")).data.keys.for), [alice.id]);
   await keys.share(carol.id);
   await (await unlocked(carol)).keysOf(tasks.path);
+});
+
+test("a removed member keeps no right that he has left in the list", async () => {
+  const { tasks, keys } = await diary();
+  await tasks.fill(numbered(30, { jwe: "" }));
+  await keys.share(bob.id);
+  await keys.share(carol.id, "read");
+  const give = (below, permissions) => bob.api("PATCH", tasks.uri + below, { permissions });
+  await give("", { "record:create": [bob.id] });
+  await give("/records/r000", { write: [bob.id, carol.id] });
+  await give("/records/r029", { write: ["system.Authenticated"], read: ["system.Everyone"] });
+  await keys.share(bob.id, null);
+  for (const [method, id] of [
+    ["GET", "r000"],
+    ["GET", "r029"],
+    ["PUT", "new"],
+  ]) {
+    await assert.rejects(bob.api(method, `${tasks.uri}/records/${id}`), { status: 403 });
+  }
+  assert.deepEqual((await tasks.api("GET", "/records/r000")).permissions, { write: [carol.id] });
+});
+
+for (const [how, spoil] of Object.entries({
+  "with nonsense": (tasks) => bob.api("PATCH", tasks.uri, { data: { keys: { ring: "junk" } } }),
+  "with keys of his own": async (tasks) => {
+    const [ring, his] = [await ringOf(tasks), "A".repeat(43)];
+    const keys = {
+      ring: write({ ...ring, keys: [his] }, his, { alg: "dir", uri: tasks.uri }),
+      for: { [alice.id]: write(his, ring.members[alice.id], { alg: ECDH }) },
+    };
+    await bob.api("PATCH", tasks.uri, { data: { keys } });
+  },
+})) {
+  // These are the steps of docs/how-to/restore-encrypted-lists.md.
+  test(`a ring that a writer has replaced ${how} is put back for all devices`, async () => {
+    const { tasks, phone, keys, list } = await diary();
+    await keys.share(bob.id);
+    await list.create({ n: 1 }, "a");
+    await settled(list);
+    await spoil(tasks);
+    await list.create({ n: 2 }, "b");
+    await becomes(() => list.unsent.length, 1);
+    await assert.rejects(keys.share(bob.id, null));
+
+    await phone.q.share(tasks.path, bob.id, null);
+    await phone.q.request("PATCH", phone.q.uri(tasks.path), { data: { keys: null } });
+    await phone.keysOf(tasks.path, trust);
+    await keys.share(bob.id, null);
+    for (const edit of await phone.q.unsent()) await edit.retry();
+    const laptop = await unlocked(alice);
+    const other = await follow(laptop.q, tasks.path, { keys: await laptop.keysOf(tasks.path) });
+    await shows(other, { a: { n: 1 }, b: { n: 2 } });
+    assert.deepEqual(keys.members, [alice.id]);
+  });
+}
+
+test("what only one device can still open is readable for all once it is updated", async () => {
+  const { tasks, phone, list } = await diary();
+  await list.create({ n: 1 }, "a");
+  await settled(list);
+  await tasks.api("PATCH", "", { data: { keys: null } });
+  const laptop = await unlocked(alice);
+  const keys = await laptop.keysOf(tasks.path, trust);
+  await phone.keysOf(tasks.path, trust);
+  for (const { id } of list.records) await list.update(id, {});
+  await shows(await follow(laptop.q, tasks.path, { keys }), { a: { n: 1 } });
 });
 
 test("records that no key opens cause few requests", async () => {
