@@ -1,6 +1,6 @@
 // Follows streams through one connection, and writes what they bring to the local copy.
 import { aliased, isError } from "./http.js";
-import { Replica, streamOf } from "./replica.js";
+import { Replica, seenOf, streamOf } from "./replica.js";
 import { type Head, sessionOf } from "./store.js";
 import { store, type Subscription } from "./subscription.js";
 import type { Tab } from "./tab.js";
@@ -108,23 +108,26 @@ export class Follower {
     if (this.#outdated || (missing()[0] && !this.#connection?.send)) this.#disconnect();
     if (!missing()[0]) return;
     await this.#tab.store.read((state) => {
-      const points = missing().map((s) => [s, streamOf(state, s.uri, s.filter.query)?.id] as const);
+      const points = missing().map(
+        (s) => [s, streamOf(state, s.uri, s.filter.query)?.id, ...seenOf(state, s.uri)] as const,
+      );
       const wanted = new Set(this.subscriptions.values());
       if (this.#closed || performance.now() < this.#notBefore) return;
-      const asks = points.flatMap(([s, from]) => (wanted.has(s) ? this.#number(s, from) : []));
+      const asks = points.flatMap((point) => (wanted.has(point[0]) ? this.#number(...point) : []));
       if (this.#connection) for (const ask of asks) this.#connection.send!(ask);
       else if (asks[0]) this.#connect(asks);
     });
   }
 
-  #number(subscription: Subscription, from?: string) {
+  #number(subscription: Subscription, from?: string, seen?: string, setBacks?: number) {
     const n = ++this.#count;
-    const { uri, filter } = Object.assign(subscription, { n, from, writer: randomHex(8) });
+    const writer = randomHex(8);
+    const { uri, filter } = Object.assign(subscription, { n, from, setBacks, writer });
     subscription.started = subscription.broken = false;
     this.#numbered.set(n, subscription);
     // Also with a resume point: without _snapshot, nothing would follow a reset.
     const since = from && `_since_revision=${encodeURIComponent(from)}`;
-    const query = ["_snapshot=true", since, filter.query].filter(Boolean).join("&");
+    const query = ["_snapshot=true", since, seen, filter.query].filter(Boolean).join("&");
     return { n, get: `${aliased(uri, this.#head)}/records?${query}` };
   }
 

@@ -54,6 +54,8 @@ export interface Stream {
 export interface Collection {
   /** The text of the server's `Quinto-History`, to which all revisions belong. */
   history?: string;
+  /** How often the server was found to be set back. */
+  setBacks?: number;
   /** The last number that a snapshot was given. */
   claims: number;
   streams: Stream[];
@@ -74,6 +76,24 @@ export const streamOf = ({ head, table }: Snapshot, uri: string, query: string) 
   table<Collection>(collectionsOf(head))
     .get(aliased(uri, head))
     ?.streams.find((stream) => stream.query === query);
+
+/**
+ * Returns the query by which a stream asks whether the server still has all that the device knows
+ * of a collection, and `Collection.setBacks`. A disk that was set back keeps its history.
+ */
+export function seenOf({ head, table }: Snapshot, uri: string): [string, number?] {
+  const { history, streams, setBacks } =
+    table<Collection>(collectionsOf(head)).get(aliased(uri, head)) ?? {};
+  if (!history) return [""];
+  let newest = 0;
+  for (const { revision } of table<Entry>(rowsOf(head, uri)).values()) {
+    newest = Math.max(newest, revision);
+  }
+  // Only the id of an event can tell that a revision was used again.
+  const ids = streams!.flatMap(({ id }) => id ?? []).sort((a, b) => parseInt(b) - parseInt(a));
+  const seen = [`${newest}-${history.split(",")[0]}`, ...ids.slice(0, 1)];
+  return [`_seen=${seen.join("&_seen=")}`, setBacks];
+}
 
 /** Returns the last revision that two histories have in common. */
 function lastShared(a: string, b: string) {
@@ -126,12 +146,15 @@ export class Replica {
 
   /**
    * Notes the history to which the next revisions belong. After a restore, all versions that the
-   * backup lacks are kept as lost, before anything can replace them. `rolledBack` says that the
-   * server has lost revisions without knowing which.
+   * backup lacks are kept as lost, before anything can replace them. `setBack` says that the
+   * server has lost revisions without knowing which. It counts only for the first stream that says
+   * so, and has `Collection.setBacks` as it was when that stream was asked for.
    */
-  enter(history: string | null | undefined, rolledBack = false) {
+  enter(history: string | null | undefined, setBack?: { setBacks?: number } | false) {
     const collection = this.#collection;
     if (!history) return;
+    const rolledBack = setBack && setBack.setBacks === collection.setBacks;
+    if (rolledBack) collection.setBacks = (collection.setBacks ?? 0) + 1;
     const last = rolledBack ? 0 : lastShared(collection.history ?? history, history);
     collection.history = history;
     if (last === Infinity) return;

@@ -19,6 +19,8 @@ export interface Subscription {
   n?: number;
   /** The resume point with which it was asked for. */
   from?: string;
+  /** `Collection.setBacks` at that time. */
+  setBacks?: number;
   /** Is new each time that it is asked for: see `Stream.writer`. */
   writer: string;
   /** Whether its first event has come. Heartbeats count only then. */
@@ -42,7 +44,7 @@ export const nameOf = (uri: string, query: string) => `${uri}/records?${query}`;
  */
 export function store(
   tx: Transaction,
-  { uri, filter, from, writer, standing }: Subscription,
+  { uri, filter, from, setBacks, writer, standing }: Subscription,
   events: Event[],
   followed: (name: string) => boolean,
 ) {
@@ -52,7 +54,7 @@ export function store(
   for (const { event, id, data } of events) {
     if (event === "refused" || event === "end") break;
     if (event === "start" || event === "reset") {
-      replica.enter(data.history, data.reason === "unknown");
+      replica.enter(data.history, data.reason === "unknown" && { setBacks });
       const known = replica.stream(query);
       if (!data.resumed) replica.beginSnapshot(query, writer, (q) => followed(nameOf(uri, q)));
       else if (known && known.id === from) known.writer = writer;

@@ -188,3 +188,43 @@ for (const [how, recover] of [
     await offers(list, { changed: { n: 2 }, lost: {} });
   });
 }
+
+test("a disk that was set back is noticed by new filters, and by old ones", async () => {
+  const [kept, lost] = [1, 2].map((n) => ({ a: { n, x: 1, y: 1 } }));
+  const [fresh, idle] = [await collection(alice, kept), await collection(alice, kept)];
+  const phone = await device(alice);
+  const [x, y] = [{ where: { x: 1 } }, { where: { y: 1 } }];
+  await follow(phone.q, idle.path, x);
+  await phone.reload();
+  const copy = await node.copyDisk();
+  for (const tasks of [fresh, idle]) {
+    const list = await follow(phone.q, tasks.path);
+    await tasks.fill(lost);
+    await shows(list, lost);
+  }
+  await phone.reload();
+  await node.setBack(copy);
+  await collection(alice, numbered(10));
+  const wanted = [
+    [fresh, x],
+    [fresh, y],
+    [idle, x],
+  ];
+  const lists = wanted.map(([{ path }, filter]) => follow(phone.q, path, filter));
+  for (const list of await Promise.all(lists)) {
+    assert.deepEqual(byID(list.records), kept);
+    await offers(list, lost);
+  }
+});
+
+test("a disk that was set back is noticed by an edit that no stream has seen", async () => {
+  const tasks = await collection(alice, { a: { n: 1 } });
+  const [copy, phone] = [await node.copyDisk(), await device(alice)];
+  const unfollowed = phone.q.list(tasks.path);
+  await unfollowed.update("a", { n: 2 });
+  await becomes(() => unfollowed.pending, 0);
+  await node.setBack(copy);
+  const list = await follow(phone.q, tasks.path);
+  assert.deepEqual(byID(list.records), { a: { n: 1 } });
+  await offers(list, { a: { n: 2 } });
+});
