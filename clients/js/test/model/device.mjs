@@ -87,7 +87,10 @@ export class Device {
     const { urls } = service.cluster;
     Object.assign(this, { service, watcher, index });
     this.urls = [...urls.slice(index), ...urls.slice(0, index)];
-    this.network = new Network(() => watcher.hurry(this));
+    this.network = new Network(
+      () => watcher.hurry(this),
+      () => watcher.wake(),
+    );
     if (transport === "websocket") this.network.carrySockets();
     const { fetch } = this.network;
     this.options = {

@@ -1,6 +1,6 @@
 // Turns what fast-check has drawn into an edit that fits the moment, and makes it on both sides.
 import { isOnline } from "./model.mjs";
-import { editsOf, keyOf, layOver, outcomeOf } from "./queue.mjs";
+import { editsOf, keyOf, layOver, mayHaveForgotten, outcomeOf } from "./queue.mjs";
 import { contentOf, fieldsOf, isObject, merge } from "./records.mjs";
 import { MAX_SIZE, readable } from "./server.mjs";
 
@@ -89,7 +89,8 @@ export function plan(world, { device, tab, realTab }, drawn) {
     edit.expects = stamp ? model.timeOf(key, stamp) : 0;
   }
   Object.assign(edit, { kind: "update", patches: [fields] });
-  edit.passes = isOnline(device) && !earlier.length && !outcomeOf(model, device, edit).status;
+  const isSure = isOnline(device) && !earlier.length && !mayHaveForgotten(model, edit);
+  edit.passes = isSure && !outcomeOf(model, device, edit).status;
   // If a refused edit has replaced an object, the client can only remove the members that it knows.
   const replaced = ({ kind, patches, passes }) =>
     kind === "update" && !passes && patches.some((patch) => refills(patch, fields));

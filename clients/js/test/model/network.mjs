@@ -50,13 +50,16 @@ export class Network {
   lose;
   /** Messages of streams come one by one, and the stream breaks after so many. */
   breakAfter;
-  /** The URIs of the creations of which the server could not say whether they were done before. */
-  undecided = new Set();
+  /**
+   * The refusals of this step that the model cannot always foresee, as a URI and a status. A 409
+   * says that the server does not know whether a creation was done before.
+   */
+  refusals = [];
   #connections = new Set();
 
-  /** `changed` is called after a failure on purpose, and when `undecided` has grown. */
-  constructor(changed) {
-    this.changed = changed;
+  /** `changed` is called after a failure on purpose, and `refused` when `refusals` has grown. */
+  constructor(changed, refused) {
+    Object.assign(this, { changed, refused });
   }
 
   cut() {
@@ -118,18 +121,15 @@ export class Network {
       const { requests } = JSON.parse(request);
       for (const [i, { status, body }] of responses.entries()) {
         if (status < 300 && requests[i].method !== "GET") this.#written();
-        if (body?.details?.outcome === "unknown") this.#undecided(requests[i].path);
+        if (status !== 412 && body?.details?.outcome !== "unknown") continue;
+        this.refusals.push([requests[i].path, status]);
+        this.refused?.();
       }
     } else if (url.endsWith("/attachment") && answer.statusCode < 300) {
       this.#written();
     }
     connection.forget();
     return bytes;
-  }
-
-  #undecided(path) {
-    this.undecided.add(path);
-    this.changed();
   }
 
   #written() {

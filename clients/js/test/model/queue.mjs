@@ -10,7 +10,7 @@
 // - `again`: it was refused before.
 // - `doneAt`: the server has done it at that time, but the device does not know.
 import { disagree, merge, overlap } from "./records.mjs";
-import { MAX_SIZE, onlyWrittenBy, rightOf, store } from "./server.mjs";
+import { MAX_SIZE, onlyWrittenBy, rightOf, store, writtenBetween } from "./server.mjs";
 
 /** The status of an edit that cannot be tried before a refused one. */
 export const HELD = 424;
@@ -76,8 +76,12 @@ function join(refused, edit) {
 const takesAway = ({ kind, patches }) =>
   kind === "remove" || (kind === "file" && !patches.at(-1).attachment);
 
+/** Whether a condition needs the device to know its own writes from before a restore. */
+export const mayHaveForgotten = ({ server, restores }, edit) =>
+  writtenBetween(server.records[keyOf(edit)], edit.expects, restores.at(-1)?.time);
+
 /** Returns what the server makes of an edit: the record's new `data`, a refusal, or nothing. */
-export function outcomeOf(model, device, edit, undecided) {
+export function outcomeOf(model, device, edit, told) {
   const { server } = model;
   const { list, id, kind, expects, restores } = edit;
   const version = server.records[keyOf(edit)];
@@ -95,10 +99,13 @@ export function outcomeOf(model, device, edit, undecided) {
     expects === undefined
       ? !present || kind !== "create" || restores
       : present && !isGone && onlyWrittenBy(version, device.name, expects);
-  if (!holds) return { status: 412, conflict: present ? version.time : undefined };
+  if (!holds || (mayHaveForgotten(model, edit) && told?.has(`${keyOf(edit)} 412`))) {
+    return { status: 412, conflict: present ? version.time : undefined };
+  }
   // A creation that may have been sent before must not bring back what somebody has deleted since.
-  if (version && !present && undecided?.delete(keyOf(edit)))
+  if (version && !present && told?.delete(`${keyOf(edit)} 409`)) {
     return { status: 409, undecided: true };
+  }
 
   let data = layOver(present, [edit]);
   if (restores) {
@@ -151,14 +158,14 @@ export function joinNext(device) {
 }
 
 /**
- * Sends all edits that can be sent. `undecided` has the records of which the real server has said
- * that it cannot know the outcome. The model says when it may; when it does depends on what the
- * client had sent before the network failed.
+ * Sends all edits that can be sent. `told` has `KEY STATUS` for refusals of the real server. The
+ * model says when they may come. When they do depends on what the client had sent before the
+ * network failed, or had heard before a restore.
  */
-export function drain(model, device, undecided) {
+export function drain(model, device, told) {
   for (let edit; (edit = nextOf(device));) {
     if (joinNext(device)) continue;
-    const { data, ...refusal } = edit.doneAt ? {} : outcomeOf(model, device, edit, undecided);
+    const { data, ...refusal } = edit.doneAt ? {} : outcomeOf(model, device, edit, told);
     if (refusal.status) {
       replace(device, edit, { ...edit, ...refusal, time: model.time });
     } else {

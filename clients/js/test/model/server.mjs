@@ -59,6 +59,15 @@ export function onlyWrittenBy(version, by, time) {
   return true;
 }
 
+/** Whether a record was written between two times. The time 0 stands for its creation. */
+export function writtenBetween(version, from, to) {
+  for (; version?.time > from; version = version.previous) {
+    if (version.time < to) return true;
+    if (version.created) break;
+  }
+  return false;
+}
+
 /** Stores a new version. Several of one step count as one, because only the last is ever seen. */
 export function store(state, key, change, by, time) {
   const old = state.records[key];

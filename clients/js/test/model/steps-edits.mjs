@@ -2,7 +2,8 @@
 import { Difference } from "./compare.mjs";
 import { edit, edits, index, pick, weighted } from "./draws.mjs";
 import { enqueue, plan } from "./edits.mjs";
-import { editsOf, HELD, keyOf, outcomeOf, release, replace, write } from "./queue.mjs";
+import { editsOf, HELD, keyOf, mayHaveForgotten, outcomeOf } from "./queue.mjs";
+import { release, replace, write } from "./queue.mjs";
 import { online, reload } from "./steps-devices.mjs";
 import { fc } from "./tools.mjs";
 
@@ -60,7 +61,7 @@ export const EDITS = {
       const { world, model, device, real } = at;
       const { what, edit, make } = plan(world, at, drawn.edit);
       const alone = !editsOf(device, keyOf(edit)).length;
-      const { data } = alone ? outcomeOf(model, device, edit) : {};
+      const { data } = alone && !mayHaveForgotten(model, edit) ? outcomeOf(model, device, edit) : {};
       at.count(what);
       enqueue(device, data === undefined ? edit : { ...edit, doneAt: model.time });
       if (data !== undefined) device.unanswered.push(model.time);

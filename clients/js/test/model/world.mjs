@@ -37,10 +37,10 @@ export class World {
     for (const [key, { previous, ...version }] of Object.entries(server.records)) {
       lines.push({ key, ...version });
     }
-    for (const [i, { edits, sure, ...device }] of devices.entries()) {
+    for (const [i, { edits, sure, offers, ...device }] of devices.entries()) {
       const unsent = (await this.devices[i].tabs[0]?.q.unsent()) ?? [];
       const refusals = unsent.map(({ id, error }) => ({ real: id, ...error }));
-      lines.push(device, ...edits, ...refusals);
+      lines.push(device, ...edits, ...refusals, ...Object.entries(offers));
     }
     return lines.map((line) => JSON.stringify(line)).join("\n");
   }
@@ -148,14 +148,14 @@ export class World {
     const undo = model.checkpoint();
     let known;
     return () => {
-      const count = devices.reduce((sum, { network }) => sum + network.undecided.size, 0);
+      const count = devices.reduce((sum, { network }) => sum + network.refusals.length, 0);
       if (known === (known = count)) return;
       undo();
       for (const [i, device] of model.devices.entries()) {
-        const keys = [...devices[i].network.undecided].map((uri) =>
-          service.keyOf(uri, device.user),
+        const told = devices[i].network.refusals.map(
+          ([uri, status]) => `${service.keyOf(uri, device.user)} ${status}`,
         );
-        if (isOnline(device)) drain(model, device, new Set(keys));
+        if (isOnline(device)) drain(model, device, new Set(told));
       }
       for (const device of model.devices) model.relaxOffers(device);
     };
@@ -182,6 +182,7 @@ export class World {
       return found;
     };
     this.#wakeRefusedLists();
+    this.#wakeIdleDevices();
     if (hidden.length) await this.until(compareServer);
     // Only a list tells whether edits that change nothing have been answered.
     for (const [i, tab, name] of hidden) devices[i].tabs[tab].open(name);
@@ -208,7 +209,7 @@ export class World {
     }
     this.#noteOffers();
     this.#edited = model.devices.flatMap(({ edits }) => edits.map(keyOf));
-    for (const { network } of devices) network.undecided.clear();
+    for (const { network } of devices) network.refusals = [];
     for (const { editing } of devices.flatMap(({ tabs }) => tabs)) editing.clear();
     model.tick();
   }
@@ -250,6 +251,14 @@ export class World {
       if (views.some((view) => may(server, view) && !may(past.at(-1), view))) {
         this.devices[i].reconnect();
       }
+    }
+  }
+
+  /** A device that shows no list learns only by its next request that its session has ended. */
+  #wakeIdleDevices() {
+    for (const [i, { up, session, tabs }] of this.model.devices.entries()) {
+      if (!up || session !== "ended" || tabs.some(({ views }) => views.length)) continue;
+      this.devices[i].tabs[0].q.request("GET", "/sessions").catch(() => {});
     }
   }
 
