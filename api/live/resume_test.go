@@ -119,6 +119,24 @@ func TestRightsThatChangeWhileAClientIsAway(t *testing.T) {
 	}
 }
 
+// Bob reads these records anyway. The server finds that out only for as many as limits.md says.
+func TestSearchThatReachesItsLimitResets(t *testing.T) {
+	for records, want := range map[int]string{450: "start ready", 550: "start reset"} {
+		n := sharedNode(t)
+		h := n.serve(t)
+		ops := []fsm.Op{remove(list + "/theirs")}
+		for i := range records {
+			ops = append(ops, shared(fmt.Sprint(list, "/n", i), "read "+guests, "read "+bob))
+		}
+		n.write(ops...)
+		id := newest(t, h)
+		n.write(group(guests, bob))
+		if got, _ := caughtUp(t, asBob(t, h, list, id)); !strings.HasPrefix(got, want) {
+			t.Errorf("%d records: %.40s, want %s", records, got, want)
+		}
+	}
+}
+
 // A user loses the groups of a bucket with it, also in a stream of another bucket.
 func TestConnectedStreamLosesTheGroupsOfADeletedBucket(t *testing.T) {
 	n := sharedNode(t)
