@@ -5,7 +5,7 @@
 // a list that was live when the network failed, that is again one answer.
 import { isDeepStrictEqual } from "node:util";
 import { editsOf, layOver } from "./queue.mjs";
-import { IDS, matches } from "./records.mjs";
+import { IDS, matches, merge } from "./records.mjs";
 import { emptyState, LISTS, mayList, readable } from "./server.mjs";
 
 const newDevice = (user, index) => ({
@@ -142,8 +142,10 @@ export class Model {
         const choices = held.flatMap((version) => {
           if (!lossOf(version)) return earlier;
           // Both losses are offered as one.
-          const over = [{ kind: "update", patches: [version.data] }];
-          return earlier.map((fields) => layOver(fields, over) ?? version.data);
+          const { data, detached } = version;
+          return [data, ...(detached ? [{ attachment: null, ...data }] : [])].flatMap((patch) =>
+            earlier.map((fields) => (fields ? merge(fields, patch) : data)),
+          );
         });
         device.offers = { ...device.offers, [key]: { choices: distinct(choices) } };
       }

@@ -126,7 +126,8 @@ export function write(model, device, edit, data) {
   const { server, time } = model;
   // To take a file away needs no encryption.
   const kid = takesAway(edit) ? server.records[keyOf(edit)].kid : server.kid;
-  store(server, keyOf(edit), { data, kid }, device.name, time);
+  const detached = data && (takesAway(edit) || server.records[keyOf(edit)]?.detached);
+  store(server, keyOf(edit), { data, kid, detached }, device.name, time);
   model.writes.push({ key: keyOf(edit), data, kid });
 }
 

@@ -16,6 +16,7 @@ export const MAX_SIZE = 3;
  * - `data`: its fields, or null if it is deleted;
  * - `shared`: Bob's right on this record;
  * - `kid`: in the diary, the number of the key that it is encrypted with;
+ * - `detached`: its file was taken away once, which can leave `attachment: null` in it;
  * - `by`, `time` and `previous`: who wrote it, in which step, and over which version;
  * - `created`: there was no record before it;
  * - `stamp`: its `last_modified`, which the model cannot know and takes from the real server.
@@ -72,7 +73,7 @@ export function writtenBetween(version, from, to) {
 export function store(state, key, change, by, time) {
   const old = state.records[key];
   const previous = old?.time === time ? old.previous : old;
-  const version = { data: old?.data, shared: old?.shared, ...change, by, time, previous };
+  const version = { ...old, stamp: undefined, ...change, by, time, previous };
   version.created = !old?.data || (old.time === time && old.created);
   if (!version.data) version.shared = undefined;
   state.records[key] = version;

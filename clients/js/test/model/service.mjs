@@ -19,6 +19,8 @@ const settings = {
   "quinto.attachments_access": "record",
   "quinto.rate_people": 0,
   "quinto.events_retained": 1000,
+  // Followers lag more than by default, and idle nodes need half as much of the processor.
+  "quinto.commit_timeout_ms": 30,
 };
 
 /**
