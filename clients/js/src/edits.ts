@@ -33,10 +33,13 @@ export interface Edit extends Intent {
 }
 
 /** Applies a merge patch (RFC 7396) to a copy. */
-export function merge(target: unknown, patch: any): any {
-  if (!isObject(patch)) return patch;
+export const merge = (target: unknown, patch: any): any =>
+  isObject(patch) ? mergeAll(target, [patch]) : patch;
+
+/** Applies several merge patches in turn, and copies the target only once. */
+export function mergeAll(target: unknown, patches: Fields[]): Fields {
   const fields = new Map(isObject(target) ? Object.entries(target) : []);
-  for (const [name, value] of Object.entries(patch)) {
+  for (const [name, value] of patches.flatMap(Object.entries)) {
     if (value === null) fields.delete(name);
     else fields.set(name, merge(fields.get(name), value));
   }

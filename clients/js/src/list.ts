@@ -305,7 +305,7 @@ export class LiveList implements List<Fields> {
     const { edits = [], lost } = source;
     const row = source.row && (await openRow(place, source.row, keys).catch(failed));
     const own = await opened(edits.filter(({ sealed }) => !sealed === !keys));
-    item.record = own.reduce((record, edit) => edited(record, id, edit), row as Item["record"]);
+    item.record = own[0] ? edited(row, id, own) : (row as Item["record"]);
     const refused = edits.filter(({ error }) => error);
     if (refused[0]) {
       item.unsent = await Promise.all(refused.map((edit) => unsentOf(this.#tab, head, edit, keys)));

@@ -1,6 +1,6 @@
 // What a list shows. Its work grows with what changes, except for copying `records`.
 import type { Draft } from "./editor.js";
-import { apply, type Edit } from "./edits.js";
+import { apply, type Edit, type Intent, mergeAll } from "./edits.js";
 import { lowerBound } from "./memory.js";
 import type { Lost } from "./replica.js";
 import type { Row, Unsent } from "./types.js";
@@ -26,10 +26,16 @@ export interface Item extends Source {
   unreadable?: { status?: number };
 }
 
-/** Returns a record after an edit that the server has not done yet. */
-export function edited(record: Fields | undefined, id: string, edit: Pick<Edit, "kind" | "data">) {
-  const fields = apply(record, edit);
-  const last_modified = edit.kind === "create" ? undefined : record?.last_modified;
+/** Returns a record after edits that the server has not done yet. */
+export function edited(record: Fields | undefined, id: string, edits: Intent[]) {
+  // After a time offline there can be hundreds of updates, and this runs whenever one is sent.
+  let first = edits.length;
+  while (edits[first - 1]?.kind === "update") first--;
+  const before = edits.slice(0, first).reduce(apply, record);
+  const patches = edits.slice(first).map(({ data }) => data!);
+  const isNew = edits.some(({ kind }) => kind === "create");
+  const last_modified = isNew ? undefined : record?.last_modified;
+  const fields = before && mergeAll(before, patches);
   return fields && ({ ...fields, id, last_modified, pending: true } as Row<Fields>);
 }
 
@@ -124,7 +130,7 @@ export class View {
     const { id } = draft;
     const drafts = this.#drafts.get(id)?.drafts ?? [];
     drafts.push(draft);
-    this.#drafts.set(id, { drafts, record: edited(this.record(id), id, draft) });
+    this.#drafts.set(id, { drafts, record: edited(this.record(id), id, [draft]) });
     this.#stale.add(id);
     this.#waiting.add(id);
   }

@@ -65,6 +65,16 @@ test("without a gatekeeper, edits share a batch whatever lists and records they 
   assert.deepEqual([issues.unsent, comments.unsent.map(({ id }) => id)], [[], ["c0"]]);
 });
 
+test("a record is not copied for each of its waiting edits", async (t) => {
+  const { phone, list } = await usual(alice, { a: {} });
+  phone.offline();
+  await Promise.all(Array.from({ length: 300 }, (_, n) => list.update("a", { [`f${n}`]: n })));
+  const copies = t.mock.method(Object, "fromEntries");
+  await list.update("a", { f0: null });
+  assert.ok(copies.mock.calls.filter(({ result }) => "f1" in result).length < 10);
+  assert.deepEqual([list.records[0].f0, list.records[0].f299], [undefined, 299]);
+});
+
 test("edits of one turn keep their order, and none jumps over an edit of another record", async () => {
   const { phone, list } = await usual(alice, { lock: {}, text: {} });
   await away(phone, list, () =>
