@@ -122,18 +122,21 @@ const type = (tab, edits) =>
     for (const [list, method, ...args] of edits) await window[list][method](...args);
   }, edits);
 
-async function judge({ api, devices, expected, stored }) {
+async function judge(world, { api, devices, expected, stored, total }) {
   const tabs = devices.flatMap((device) => device.tabs);
-  // A long queue takes its time, but it must not stand still.
+  // A long queue takes as long as the machine needs. But it must neither stand still nor go round.
   const ask = (question) => Promise.all(tabs.map((tab) => tab.evaluate(question)));
   const isDone = () => [list, sealed].every((l) => l.state === "live" && !l.pending);
   for (let sent, done; !done; await sleep(200)) {
     const before = sent;
     await until("the queues move on", async () => {
-      sent = `${await ask(() => batches.length)}`;
+      const counts = await ask(() => new Set(batches.map(({ key }) => key)).size);
+      sent = counts.reduce((sum, count) => sum + count);
       done = (await ask(isDone)).every(Boolean);
       return done || sent !== before;
     });
+    assert.ok(sent < total, `${sent} batches for ${total} edits`);
+    world.progress();
   }
   for (const tab of tabs) {
     // A creation that was done twice would be here, with a 412.
@@ -161,9 +164,10 @@ async function marathon(world) {
     for (const device of devices)
       device.typing = type(device.tabs[draw(2)], drawEdits(run, device));
     await Promise.all([harms[harm](run, devices[draw(3)]), ...devices.map(({ typing }) => typing)]);
+    world.progress();
   }
   for (const { context } of devices) await context.setOffline(false);
-  await judge(run);
+  await judge(world, run);
   const done = Object.keys(harms).map((harm) => `${harm} ${counts[harm]}`);
   keys.delete(undefined);
   world.note(`0 of ${run.made} edits lost, from 6 tabs on 3 devices, in ${keys.size} batches.`);

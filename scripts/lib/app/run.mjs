@@ -4,7 +4,6 @@
 // there the reason why it cannot run in Firefox.
 import fs from "node:fs";
 import { resolve } from "node:path";
-import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { gzipSync } from "node:zlib";
 import { startChromium, startFirefox } from "../admin/browsers.mjs";
@@ -52,8 +51,7 @@ async function attempt({ name, run }, browser, brand) {
   const world = new World({ browser, chromium, quinto: resolve(quinto), small, seed: +seed });
   let passed = false;
   try {
-    const hangs = sleep(10 * patience.ms).then(() => Promise.reject(new Error("the test hangs")));
-    await Promise.race([run(world), hangs]);
+    await Promise.race([run(world), world.hangs()]);
     if (world.errors.length) throw new Error("a page had an error");
     console.log(`ok ${brand} ${name} (${Date.now() - begun} ms)`, ...world.notes);
     passed = true;

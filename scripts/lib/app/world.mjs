@@ -48,6 +48,7 @@ export class World {
   /** The requests of all devices, for the report of a failure. */
   #requests = new Map();
   #cleanups = [];
+  #watchdog;
 
   constructor(options) {
     Object.assign(this, options);
@@ -99,6 +100,16 @@ export class World {
     const text = (page) => page.locator("body").innerText({ timeout: 2000 }).catch(() => "");
     return Promise.all(pages.map(text)).then((texts) => texts.filter(Boolean));
   }
+
+  /** Rejects when the test has not ended, or called `progress`, for ten times the patience. */
+  hangs = () =>
+    new Promise((_, reject) => {
+      this.#watchdog = setTimeout(reject, 10 * patience.ms, new Error("the test hangs"));
+      this.after(() => clearTimeout(this.#watchdog));
+    });
+
+  /** Says that one of a bounded number of steps is done. */
+  progress = () => this.#watchdog.refresh();
 
   /** Returns the last requests of the devices, with their answers. */
   requests = () => [...this.#requests.values()].slice(-LAST_REQUESTS);
