@@ -182,6 +182,10 @@ func (o *Overlay) Erased(p Path, r Revision, acl ACL) (bool, error) { return o.b
 // is left in the rows. Both are 0 if there was none.
 func (v *View) Erasures() (erased, purged Revision) { return v.meta.Erased, v.meta.Purged }
 
+// PurgedEvent returns the revision of the newest event that was removed with an erased root object,
+// or 0. Up to it, Events passes over such events without an error.
+func (v *View) PurgedEvent() Revision { return v.meta.PurgedEvent }
+
 // Version implements Reader.
 func (v *View) Version(p Path, r Revision) (Object, error) {
 	o, err := v.version(p, r)

@@ -165,6 +165,7 @@ func TestEncodingsOfErasures(t *testing.T) {
 		{Type: OpPurgeErased, Revision: 7, Value: []byte{spaceEvent}}}}))
 	goldenFile(t, "erasure_mark.hex", append(erasureKey(markPath, "/buckets/b"), encodeErasure(erasureMark{7, "u"})...))
 	goldenFile(t, "erasure_meta.hex", encodeMeta(&meta{Erased: 7, Purged: 5}))
+	goldenFile(t, "erasure_purged_event.hex", encodeMeta(&meta{Erased: 7, PurgedEvent: 4}))
 	goldenFile(t, "erasure_version.hex", encodeVersion(&Object{Revision: 3, ACL: writtenBy("u"), erased: true}))
 	goldenFile(t, "erasure_request.hex", appendRequest(nil, &StoredRequest{Revision: 5, User: "u"}))
 }

@@ -24,6 +24,7 @@ type meta struct {
 	UsageTo      string            // objects below this key are counted in spaceUsage; "": nothing is counted
 	Erased       Revision          // of the latest erasure
 	Purged       Revision          // the erasures up to this one have no marks any more
+	PurgedEvent  Revision          // of the newest event that a purge has removed
 	LifeBegan    Timestamp         // At of the newest Life; 0: there is none
 	StateHash    [sha256.Size]byte // rolling: over every applied transaction and its result
 	Index        uint64            // of the last applied entry: differs between nodes, and is not in the hash
@@ -48,6 +49,7 @@ const (
 	metaFieldErased       protowire.Number = 14
 	metaFieldPurged       protowire.Number = 15
 	metaFieldLifeBegan    protowire.Number = 16
+	metaFieldPurgedEvent  protowire.Number = 17
 )
 
 func encodeMeta(m *meta) []byte {
@@ -73,6 +75,9 @@ func encodeMeta(m *meta) []byte {
 	}
 	if m.LifeBegan != 0 {
 		b = appendUint(b, metaFieldLifeBegan, protowire.EncodeZigZag(int64(m.LifeBegan)))
+	}
+	if m.PurgedEvent != 0 {
+		b = appendUint(b, metaFieldPurgedEvent, uint64(m.PurgedEvent))
 	}
 	return b
 }
@@ -113,6 +118,8 @@ func decodeMeta(v []byte, m *meta) error {
 			m.Erased = Revision(n)
 		case metaFieldPurged:
 			m.Purged = Revision(n)
+		case metaFieldPurgedEvent:
+			m.PurgedEvent = Revision(n)
 		case metaFieldLifeBegan:
 			m.LifeBegan = Timestamp(protowire.DecodeZigZag(n))
 		default:

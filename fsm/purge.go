@@ -112,6 +112,7 @@ func (a *applier) purgeErased(op *Op) error {
 			a.seen.oldest = nil // it has the old sizes
 		case c.key[0] == spaceEvent && c.value == nil:
 			a.meta.EventCount--
+			a.meta.PurgedEvent = max(a.meta.PurgedEvent, lastRevision(c.key))
 			a.untouched.remove(lastRevision(c.key))
 		}
 		if c.value == nil {

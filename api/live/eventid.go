@@ -133,7 +133,7 @@ func ParseSeen(texts []string) (ids []EventID, err error) {
 }
 
 // unknownTo reports whether an id is of the history of a state that does not have its event, as
-// after the disk was set back. Of a trimmed event that cannot be told.
+// after the disk was set back. Of an event that is trimmed or erased that cannot be told.
 func (id EventID) unknownTo(v *fsm.View) (bool, error) {
 	switch {
 	case id.History != "" && id.History != history(v):
@@ -144,7 +144,7 @@ func (id EventID) unknownTo(v *fsm.View) (bool, error) {
 		return false, nil
 	}
 	at, err := timeOf(v, id.Revision)
-	return at != id.Time, err
+	return at != id.Time && (at != 0 || id.Revision > v.PurgedEvent()), err
 }
 
 // Gap returns why a client that has an id cannot be told all changes since; "": it can.
@@ -158,6 +158,9 @@ func (h *Hub) Gap(w *watch.Watch, v *fsm.View, id EventID) (reason string, err e
 		return "unknown", nil
 	case id.Revision < v.EventFloor(), id.Revision == v.EventFloor() && id.Time != 0:
 		return "trimmed", nil
+	}
+	if missing, err := w.NeedsErased(v, id.Revision); err != nil || missing {
+		return "trimmed", err
 	}
 	if id.History != "" && id.Readers != h.readersOf(w.User()) {
 		if same, err := w.NeedsNoSettings(v, id.Revision); !same {

@@ -303,3 +303,70 @@ func TestNodeWithoutALeaderIsNotReady(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+// erase erases the bucket x with its past, as when its owner leaves.
+func (n *node) erase() {
+	n.write(fsm.Op{Type: fsm.OpDeleteTree, Path: "/buckets/x"}, fsm.Op{Type: fsm.OpErase, Name: carol, Members: []string{"/buckets/x"}})
+	purge := &fsm.Purge{UpTo: n.Revision()}
+	for range 100 {
+		v, err := n.FSM.View()
+		if err != nil {
+			n.t.Fatal(err)
+		}
+		step, more, err := purge.Step(v)
+		if v.Close(); err != nil {
+			n.t.Fatal(err)
+		}
+		if n.write(step.Ops...); !more {
+			return
+		}
+	}
+}
+
+// An erasure removes events from the middle of the log, also the one that a client's id names.
+func TestEventsThatAreErasedWhileAClientIsAway(t *testing.T) {
+	type ops = []fsm.Op
+	const theirs = "/buckets/x/collections/c"
+	for name, c := range map[string]struct {
+		before, away ops
+		want         string
+	}{
+		"they are not his business":  {ops{remove(guests), put(theirs, "{}")}, ops{put(theirs, `{"n":1}`)}, "start ready"},
+		"he has left a group by one": {ops{group(guests, bob)}, ops{remove(guests)}, "reset snapshot:his ready"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := sharedNode(t)
+			h := n.serve(t)
+			n.write(c.before...)
+			id := newest(t, h)
+			n.write(c.away...)
+			n.erase()
+			if got, _ := caughtUp(t, asBob(t, h, list+"?_seen="+id, id)); got != c.want {
+				t.Errorf("%s, want %s", got, c.want)
+			}
+		})
+	}
+}
+
+func TestFeedOfTheServerIsResetIfItsEventsAreErased(t *testing.T) {
+	const theirs = "/buckets/x/collections/c"
+	n := sharedNode(t)
+	h := n.serve(t)
+	n.write(shared(theirs, "read "+bob))
+	early, _ := ParseEventID(newest(t, h))
+	n.write(put(theirs, "{}"))
+	late, _ := ParseEventID(newest(t, h))
+	n.erase()
+	r := from("127.0.0.1")
+	r.Path, r.Header["authorization"] = "/changes", "bob"
+	w, v, refusal := h.options.Service.Watch(t.Context(), r, "", 0)
+	if refusal != nil {
+		t.Fatalf("%s", refusal.Body)
+	}
+	defer v.Close()
+	for id, want := range map[EventID]string{early: "trimmed", late: ""} {
+		if got, err := h.Gap(w, v, id); got != want || err != nil {
+			t.Errorf("%v: %q, %v, want %q", id, got, err, want)
+		}
+	}
+}
