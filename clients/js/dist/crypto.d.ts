@@ -12,8 +12,9 @@ export interface Keys extends Cipher {
      * Gives a name or a user id all keys and a right, by default "write". `null` takes the right
      * away, and makes a new key for the others. Members whose public key is not the one that they
      * have published do not get it. 404: this user has never called `unlock`, or is not a member.
-     * `null` also reads each record, to take rights on it from all who are not members. After an
-     * error such as 429 the user may be removed, but not all is checked yet; call it again later.
+     * `null`, and "read" for a member, also read each record to take all rights on it. After an error
+     * such as 429 the user may be removed, but not all is checked yet; call it again later. 400: some
+     * records fail the list's schema, and keep their rights until that is removed.
      */
     share(user: string, right?: Right | null): Promise<void>;
     /** Makes a new key for what is written from now on. */

@@ -177,13 +177,16 @@ export class ListKeys implements Keys {
     }
     const { id = user, key } = (await this.#find(user)) ?? {};
     const usable = await jwe.encryptFor(key, "").catch(ignore);
+    let demoted = false;
     const change = (ring: Ring, permissions: Permissions) => {
+      demoted = right === "read" && !!ring.members[id];
       // A member's public key is never taken from the server again.
       ring.members[id] ??= usable ? jwe.publicOf(key) : refuse(404, `${user} has no key`);
       ring.removed = ring.removed.filter((other) => other !== id);
       grant(permissions, id, right);
     };
     await this.sync({ change });
+    if (demoted) await this.#clearRecords();
   };
 
   /** The server is not asked who is meant: it could name another, and keep this one in the ring. */
@@ -202,13 +205,15 @@ export class ListKeys implements Keys {
     return this.sync({ change });
   }
 
-  /** A writer may have left rights on single records. Only members keep theirs. */
+  /** A writer may have left rights on single records. Members need none: they have the list's. */
   async #clearRecords() {
     const { request } = this.#me;
+    // He may also have left a schema that one record fails. That must not protect the others.
+    let refused: Refused | undefined;
     const size = (await request("GET", "/")).settings.batch_max_requests || 25;
     for (let after = ""; ;) {
       const { data } = await request("GET", `${this.#uri}/records?_fields=id&_sort=id${after}`);
-      if (!data[0]) return;
+      if (!data[0]) break;
       after = `&gt_id=%22${data.at(-1).id}%22`;
       while (data[0]) {
         const requests = data.splice(0, size).map(({ id }: { id: string }) => ({
@@ -218,21 +223,21 @@ export class ListKeys implements Keys {
         // Large records can be too much for one answer. They are then read one by one.
         const answer = await request("POST", "/batch", { requests }).catch(ignore);
         for (const [i, { path }] of requests.entries()) {
-          await this.#clearRecord(path, answer?.responses[i].body.permissions).catch(
-            (error) => error.status === 404 || Promise.reject(error),
-          );
+          await this.#clearRecord(path, answer?.responses[i].body.permissions).catch((error) => {
+            if (error.status === 400) refused ??= error;
+            else if (error.status !== 404) throw error;
+          });
         }
       }
     }
+    if (refused) throw refused;
   }
 
   async #clearRecord(path: string, known?: Permissions) {
-    const { request } = this.#me;
+    const { id, request } = this.#me;
     const { read = [], write = [] } = known ?? (await request("GET", path)).permissions;
-    const isMember = (id: string) => this.members.includes(id);
-    if ([...read, ...write].every(isMember)) return;
-    const permissions = { read: read.filter(isMember), write: write.filter(isMember) };
-    await request("PATCH", path, { permissions });
+    if ([...read, ...write].every((other) => other === id)) return;
+    await request("PATCH", path, { permissions: { read: [], write: [] } });
   }
 
   async #find(user: string) {

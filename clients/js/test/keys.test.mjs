@@ -183,7 +183,24 @@ test("a removed member keeps no right that he has left in the list", async () =>
   ]) {
     await assert.rejects(bob.api(method, `${tasks.uri}/records/${id}`), { status: 403 });
   }
-  assert.deepEqual((await tasks.api("GET", "/records/r000")).permissions, { write: [carol.id] });
+  await assert.rejects(carol.api("PATCH", `${tasks.uri}/records/r000`, { data: {} }), {
+    status: 403,
+  });
+});
+
+test("a writer who becomes a reader keeps no right on a record, whatever schema he leaves", async () => {
+  const { tasks, keys } = await diary();
+  await tasks.fill({ a: { jwe: "" }, b: { jwe: "x" }, c: { jwe: "" } });
+  await keys.share(bob.id);
+  const patch = (id, body) => bob.api("PATCH", `${tasks.uri}/records/${id}`, body);
+  for (const id of ["a", "b", "c"]) await patch(id, { permissions: { write: [bob.id] } });
+  const schema = { properties: { jwe: { minLength: 1 } } };
+  await bob.api("PATCH", tasks.uri, { data: { schema } });
+  await assert.rejects(keys.share(bob.id, "read"), { status: 400 });
+  await assert.rejects(patch("b", { data: {} }), { status: 403 });
+  await tasks.require({});
+  await keys.share(bob.id, "read");
+  for (const id of ["a", "c"]) await assert.rejects(patch(id, { data: {} }), { status: 403 });
 });
 
 for (const [how, spoil] of Object.entries({
