@@ -109,6 +109,7 @@ function commandsOf(seed, tally, often = []) {
  * `shrink` is the time in ms for finding fewer steps. The kinds in `often` are drawn more often.
  */
 async function draw(service, seed, { tally, patience, shrink, often }) {
+  let first;
   let failure;
   let giveUp = Infinity;
   let counted;
@@ -120,13 +121,20 @@ async function draw(service, seed, { tally, patience, shrink, often }) {
     } catch (error) {
       giveUp = Math.min(giveUp, Date.now() + shrink);
       failure = { error, steps: tally.taken, seed };
+      first ??= failure;
       counted ??= structuredClone({ ...tally, taken: [] });
       throw error;
     }
   });
   await fc.check(property, { seed, numRuns: 1, endOnFailure: !shrink });
   Object.assign(tally, counted);
-  return failure;
+  if (failure === first) return failure;
+  // With so little patience, a slow machine can look like a difference.
+  const confirmed = await replay(service, failure.steps, { tally: newTally(), patience }).then(
+    () => false,
+    ({ differs }) => differs,
+  );
+  return confirmed ? failure : first;
 }
 
 /**

@@ -21,7 +21,7 @@ const { values: flags } = parseArgs({
     minutes: text(),
     jobs: text("1"),
     patience: text("60"),
-    shrink: text(`${SHRINK}`),
+    shrink: text(),
     run: text(),
     replay: text(),
     out: text(),
@@ -35,7 +35,7 @@ const usual = {
   seed: (flags.seed % 2 ** 24) * ROUGH_EVERY,
   end: flags.minutes && Date.now() + flags.minutes * 60_000,
   patience: flags.patience * 1000,
-  shrink: flags.shrink * 1000,
+  shrink: (flags.shrink ?? (flags.planted ? 0 : SHRINK)) * 1000,
 };
 const commit = () => `${execFileSync("git", ["describe", "--always", "--dirty"])}`.trim();
 
@@ -62,7 +62,6 @@ function tell({ error, steps, seed }) {
   console.log(`\nAfter these ${steps.length} steps:\n[${lines.join(",\n")}]\n\n${error}\n`);
   if (seed !== undefined) console.log(`--run ${seed} draws that run again.`);
   console.log("--replay FILE takes these steps again.");
-  process.exitCode = 1;
 }
 
 async function compare() {
@@ -72,6 +71,7 @@ async function compare() {
   let told = 0;
   const progress = (i) => (tally, failure) => {
     if (failure) tell(failure);
+    if (failure) process.exitCode = 1;
     done[i] = tally.steps;
     const steps = done.reduce((sum, steps) => sum + steps);
     if (steps >= told + 1000) console.log(`${(told = steps)} steps`);
@@ -105,7 +105,7 @@ async function hunt() {
       : { dist: buildClient(folder, fault) };
     // Rough runs are slow, so they come last unless the fault needs them.
     const seed = usual.seed + (/restore/.test(fault.what) ? 0 : 1);
-    const options = { ...built, seed, steps: PLANTED_STEPS, shrink: 0, often: fault.often };
+    const options = { ...built, seed, steps: PLANTED_STEPS, often: fault.often };
     const { failures, tally } = await job(options, { PLANTED: fault.what });
     const [failure] = failures;
     // It only counts if the same steps pass without the fault.
@@ -116,7 +116,7 @@ async function hunt() {
       `${found ? "found" : "NOT FOUND"} in ${tally.steps + 1} steps: ${fault.what}\n  ${how}`,
     );
     if (!found) process.exitCode = 1;
-    if (!found && failure) tell(control?.failures?.[0] ?? failure);
+    if (failure && (!found || usual.shrink)) tell(control?.failures?.[0] ?? failure);
     rows.push({ ...fault, steps: tally.steps + 1, how });
   }
   if (flags.out)
