@@ -79,8 +79,11 @@ export function compareOrder({ writes }, changes) {
 const pendingOf = (device, list) =>
   IDS.filter((id) => editsOf(device, `${list}/${id}`).some(({ status }) => !status)).length;
 
-/** Compares the user, the lists and the offers of each tab of a device. */
-export function compareDevice(model, device, real) {
+/**
+ * Compares the user, the lists and the offers of each tab of a device. `agreed` has, by view, what
+ * was found to fit the model as it is now.
+ */
+export function compareDevice(model, device, real, agreed) {
   for (const [i, tab] of real.tabs.entries()) {
     const signedIn = device.session === "valid" || (device.session === "ended" && !device.up);
     const where = `${device.name}, tab ${i}`;
@@ -103,10 +106,14 @@ export function compareDevice(model, device, real) {
         expect(`${what}: the records`, [...view.list.records], []);
         continue;
       }
-      const edits = device.edits.filter((edit) => edit.list === list);
-      expect(`${what}: pending`, view.list.pending, pendingOf(device, list));
-      compareUnsent(`${what}: unsent`, view.list.unsent, edits, () => list, true);
-      compareRecords(model, device, what, view.list.records, list, filter);
+      const { pending, records, unsent } = view.list;
+      expect(`${what}: pending`, pending, pendingOf(device, list));
+      if (agreed.get(view)?.records !== records || agreed.get(view).unsent !== unsent) {
+        const edits = device.edits.filter((edit) => edit.list === list);
+        compareUnsent(`${what}: unsent`, unsent, edits, () => list, true);
+        compareRecords(model, device, what, records, list, filter);
+        agreed.set(view, { records, unsent });
+      }
       if (state === "live" && model.restores[0]) compareOffers(device, what, view, list, filter);
     }
   }

@@ -76,9 +76,9 @@ function join(refused, edit) {
 const takesAway = ({ kind, patches }) =>
   kind === "remove" || (kind === "file" && !patches.at(-1).attachment);
 
-/** Whether a condition needs the device to know its own writes from before a restore. */
+/** Whether an edit needs the device to know its own writes from before a restore. */
 export const mayHaveForgotten = ({ server, restores }, edit) =>
-  writtenBetween(server.records[keyOf(edit)], edit.expects, restores.at(-1)?.time);
+  writtenBetween(server.records[keyOf(edit)], edit.expects ?? edit.restores, restores.at(-1)?.time);
 
 /** Returns what the server makes of an edit: the record's new `data`, a refusal, or nothing. */
 export function outcomeOf(model, device, edit, told) {
@@ -99,7 +99,8 @@ export function outcomeOf(model, device, edit, told) {
     expects === undefined
       ? !present || kind !== "create" || restores
       : present && !isGone && onlyWrittenBy(version, device.name, expects);
-  if (!holds || (mayHaveForgotten(model, edit) && told?.has(`${keyOf(edit)} 412`))) {
+  const forgot = mayHaveForgotten(model, edit) && told?.has(`${keyOf(edit)} 412`);
+  if (!holds || (forgot && expects !== undefined)) {
     return { status: 412, conflict: present ? version.time : undefined };
   }
   // A creation that may have been sent before must not bring back what somebody has deleted since.
@@ -111,7 +112,7 @@ export function outcomeOf(model, device, edit, told) {
   if (restores) {
     // A file cannot come back, and what others have written since is not overwritten unasked.
     data = merge(data, { attachment: present?.attachment ?? null });
-    if (present && !onlyWrittenBy(version, device.name, restores)) {
+    if (present && (forgot || !onlyWrittenBy(version, device.name, restores))) {
       if (expects === undefined && disagree(data, present)) {
         return { status: 412, conflict: version.time };
       }

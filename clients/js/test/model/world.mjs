@@ -142,8 +142,9 @@ export class World {
 
   /**
    * Lets the model send what its devices can, and returns a function that keeps that up to date.
+   * It calls `changed` each time that the model is another.
    */
-  #predict() {
+  #predict(changed) {
     const { model, devices, service } = this;
     const undo = model.checkpoint();
     let known;
@@ -151,6 +152,7 @@ export class World {
       const count = devices.reduce((sum, { network }) => sum + network.refusals.length, 0);
       if (known === (known = count)) return;
       undo();
+      changed();
       for (const [i, device] of model.devices.entries()) {
         const told = devices[i].network.refusals.map(
           ([uri, status]) => `${service.keyOf(uri, device.user)} ${status}`,
@@ -166,13 +168,14 @@ export class World {
     const edited = model.devices.flatMap(({ edits }) => edits.map(keyOf));
     const hidden = this.#unseenEdits();
     await this.#joinEarly();
-    const predict = this.#predict();
+    const agreed = new Map();
+    const predict = this.#predict(() => agreed.clear());
     // The device that differed last time comes first, as it mostly still does.
     let first = 0;
     const compareDevices = () => {
       predict();
       for (let left = devices.length; left--; first = (first + 1) % devices.length) {
-        compare.compareDevice(model, model.devices[first], devices[first]);
+        compare.compareDevice(model, model.devices[first], devices[first], agreed);
       }
     };
     const compareServer = async () => {
@@ -197,6 +200,7 @@ export class World {
       changed && service.records("bob", ["tasks", "diary"]),
     ]);
     compare.learnStamps(model, found);
+    agreed.clear();
     if (changed) compare.compareOrder(model, changes);
     if (changed) compare.compareRights(model, bobs);
     if (changed) await this.until(compareDevices);
