@@ -442,6 +442,28 @@ func (v *View) Events(from Revision, f func(*Event) bool) error {
 	})
 }
 
+// LastEvent returns the revision and the time of the newest event up to the revision r, or zeros if
+// none is kept. Some revisions have no event, such as those of entries. Errors are those of the store.
+func (v *View) LastEvent(r Revision) (Revision, Timestamp, error) {
+	if r <= v.meta.EventFloor {
+		return 0, 0, nil
+	}
+	it, err := v.snap.NewIter(&pebble.IterOptions{LowerBound: keyNumber(spaceEvent, uint64(v.meta.EventFloor)+1),
+		UpperBound: keyNumber(spaceEvent, uint64(min(r, v.meta.Revision))+1)})
+	if err != nil {
+		return 0, 0, err
+	}
+	var e Event
+	if it.Last() {
+		var row []byte
+		if row, _, err = splitEvent(it.Value()); err == nil {
+			err = decodeEvent(row, &e)
+		}
+		e.Revision = lastRevision(it.Key())
+	}
+	return e.Revision, e.Time, errors.Join(err, it.Close())
+}
+
 // Request returns what is remembered of a request id, or nil.
 func (v *View) Request(id []byte) (*StoredRequest, error) {
 	q, err := readRequest(v.snap, id)

@@ -19,8 +19,8 @@ type EventID struct {
 	// History is the mark of a protocol.History. After a restore there is a new one, because
 	// revisions then stand for other changes. "": the client gave the revision alone.
 	History string
-	// Time is that of the event at Revision. A server whose disk was set back uses revisions a second
-	// time, in the same history, but at other times. 0: it is not known, and is not checked.
+	// Time is that of the newest event up to Revision. A server whose disk was set back uses revisions
+	// a second time, in the same history, but at other times. 0: it is not known, and is not checked.
 	Time fsm.Timestamp
 	// Cursor is the last object that the client has of a snapshot at Revision; nil: it has all.
 	Cursor *fsm.Position
@@ -34,7 +34,7 @@ func (h *Hub) NewestID(v *fsm.View, user string) EventID { return h.idFor(user, 
 
 // idAt returns the id of a revision that a state has reached, without Readers.
 func idAt(v *fsm.View, r fsm.Revision) EventID {
-	at, _ := timeOf(v, r) // an id is valid without it
+	_, at, _ := v.LastEvent(r) // an id is valid without it
 	return EventID{Revision: r, History: history(v), Time: at}
 }
 
@@ -50,20 +50,6 @@ func (h *Hub) readersOf(user string) string { return cmp.Or(h.readers[user], h.r
 func (id EventID) Of(e *fsm.Event) EventID {
 	id.Revision, id.Time = e.Revision, e.Time
 	return id
-}
-
-// timeOf returns the time of the event at a revision; 0: the state has no such event.
-func timeOf(v *fsm.View, r fsm.Revision) (at fsm.Timestamp, err error) {
-	if r <= v.EventFloor() {
-		return 0, nil
-	}
-	err = v.Events(r-1, func(e *fsm.Event) bool {
-		if e.Revision == r {
-			at = e.Time
-		}
-		return false
-	})
-	return at, err
 }
 
 func history(v *fsm.View) string { return protocol.HistoryMark(v) }
@@ -143,8 +129,9 @@ func (id EventID) unknownTo(v *fsm.View) (bool, error) {
 	case id.Time == 0, id.Revision <= v.EventFloor():
 		return false, nil
 	}
-	at, err := timeOf(v, id.Revision)
-	return at != id.Time && (at != 0 || id.Revision > v.PurgedEvent()), err
+	last, at, err := v.LastEvent(id.Revision)
+	certain := last == id.Revision || last > v.PurgedEvent() // a purge may have removed a later one
+	return certain && at != id.Time, err
 }
 
 // Gap returns why a client that has an id cannot be told all changes since; "": it can.

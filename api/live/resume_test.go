@@ -348,7 +348,7 @@ func TestEventsThatAreErasedWhileAClientIsAway(t *testing.T) {
 	}
 }
 
-func TestFeedOfTheServerIsResetIfItsEventsAreErased(t *testing.T) {
+func TestFeedIsResetIfItsEventsAreErased(t *testing.T) {
 	const theirs = "/buckets/x/collections/c"
 	n := sharedNode(t)
 	h := n.serve(t)
@@ -357,16 +357,34 @@ func TestFeedOfTheServerIsResetIfItsEventsAreErased(t *testing.T) {
 	n.write(put(theirs, "{}"))
 	late, _ := ParseEventID(newest(t, h))
 	n.erase()
-	r := from("127.0.0.1")
-	r.Path, r.Header["authorization"] = "/changes", "bob"
-	w, v, refusal := h.options.Service.Watch(t.Context(), r, "", 0)
-	if refusal != nil {
-		t.Fatalf("%s", refusal.Body)
+	for _, feed := range []string{"/changes", "/buckets/x/changes"} {
+		r := from("127.0.0.1")
+		r.Path, r.Header["authorization"] = feed, "bob"
+		w, v, refusal := h.options.Service.Watch(t.Context(), r, "", 0)
+		if refusal != nil {
+			t.Fatalf("%s", refusal.Body)
+		}
+		for id, want := range map[EventID]string{early: "trimmed", late: ""} {
+			if got, err := h.Gap(w, v, id); got != want || err != nil {
+				t.Errorf("%s from %v: %q, %v, want %q", feed, id, got, err, want)
+			}
+		}
+		v.Close()
 	}
-	defer v.Close()
-	for id, want := range map[EventID]string{early: "trimmed", late: ""} {
-		if got, err := h.Gap(w, v, id); got != want || err != nil {
-			t.Errorf("%v: %q, %v, want %q", id, got, err, want)
+}
+
+// Signing in takes a revision without an event, so that is the usual place of a new stream.
+func TestDiskThatWasSetBackIsNoticedAtARevisionWithoutEvent(t *testing.T) {
+	session := fsm.Op{Type: fsm.OpPutEntry, Path: "/buckets/b/sessions/s", Data: []byte("{}")}
+	n, h := begin(t)
+	n.write(put(list+"/a", "{}"), session)
+	id := newest(t, h)
+	time.Sleep(2 * time.Millisecond)
+	again, other := begin(t)
+	again.write(put(list+"/b", "{}"), session)
+	for hub, want := range map[*Hub]string{h: "start ready", other: "reset snapshot:b ready"} {
+		if got, _ := caughtUp(t, asBob(t, hub, list, id)); got != want {
+			t.Errorf("%s, want %s", got, want)
 		}
 	}
 }

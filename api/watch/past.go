@@ -171,14 +171,14 @@ func regroupedAt(v *fsm.View, user string) (fsm.Revision, error) {
 }
 
 // NeedsErased reports whether the watch may need events after a revision that an erasure has removed.
-// They were in a bucket that is gone, so they can only have changed groups, or what a feed of the
-// whole server has shown. Errors are those of the store.
+// They were in a bucket that is gone, so they can only have changed groups, or what a feed has
+// shown. Whether it was the feed's bucket must not be told to strangers. Errors are those of the store.
 func (w *Watch) NeedsErased(v *fsm.View, after fsm.Revision) (bool, error) {
 	if after >= v.PurgedEvent() {
 		return false, nil
 	}
 	since, err := regroupedAt(v, w.User())
-	return w.scope == "" || since > after, err
+	return w.scope == "" || isBucket(w.scope) || since > after, err
 }
 
 // buckets is the list of buckets.
