@@ -108,9 +108,12 @@ export class Follower {
     if (this.#outdated || (missing()[0] && !this.#connection?.send)) this.#disconnect();
     if (!missing()[0]) return;
     await this.#tab.store.read((state) => {
-      const points = missing().map(
-        (s) => [s, streamOf(state, s.uri, s.filter.query)?.id, ...seenOf(state, s.uri)] as const,
-      );
+      // That reads all rows of a collection, which can have a hundred streams.
+      const seen: Record<string, ReturnType<typeof seenOf>> = {};
+      const points = missing().map((s) => {
+        const from = streamOf(state, s.uri, s.filter.query)?.id;
+        return [s, from, ...(seen[s.uri] ??= seenOf(state, s.uri))] as const;
+      });
       const wanted = new Set(this.subscriptions.values());
       if (this.#closed || performance.now() < this.#notBefore) return;
       const asks = points.flatMap((point) => (wanted.has(point[0]) ? this.#number(...point) : []));

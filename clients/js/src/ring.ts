@@ -2,7 +2,7 @@
 // user trusts another. Then it goes on reading with the keys of both.
 import type { JWK } from "jose";
 import type { Keys } from "./crypto.js";
-import { type Identity, refuse, retried } from "./identity.js";
+import { type Identity, refuse, retried, unreachable } from "./identity.js";
 import type { Refused, Right } from "./index.js";
 import * as jwe from "./jwe.js";
 import { ignore, sleep } from "./tasks.js";
@@ -208,7 +208,7 @@ export class ListKeys implements Keys {
   /** A writer may have left rights on single records. Members need none: they have the list's. */
   async #clearRecords() {
     const { request } = this.#me;
-    // He may also have left a schema that one record fails. That must not protect the others.
+    // He may have made one record fail a schema, or a limit. That must not protect the others.
     let refused: Refused | undefined;
     const size = (await request("GET", "/")).settings.batch_max_requests || 25;
     for (let after = ""; ;) {
@@ -224,8 +224,8 @@ export class ListKeys implements Keys {
         const answer = await request("POST", "/batch", { requests }).catch(ignore);
         for (const [i, { path }] of requests.entries()) {
           await this.#clearRecord(path, answer?.responses[i].body.permissions).catch((error) => {
-            if (error.status === 400) refused ??= error;
-            else if (error.status !== 404) throw error;
+            if (unreachable(error) || error.status === 401) throw error;
+            if (error.status !== 404) refused ??= error;
           });
         }
       }
