@@ -45,6 +45,8 @@ interface Look {
 
 /** How many ms a record waits for a look, and how many pass after one that has found nothing. */
 const PAUSE = 2000;
+/** How many such pauses in a row a removal waits for a rate limit. */
+const RATE_PAUSES = 60;
 
 const same = (a: unknown, b: unknown) => JSON.stringify(a) === JSON.stringify(b);
 const continues = (keys: string[], older: string[]) => older.every((key, i) => key === keys[i]);
@@ -207,7 +209,7 @@ export class ListKeys implements Keys {
 
   /** A writer may have left rights on single records. Members need none: they have the list's. */
   async #clearRecords() {
-    const { request } = this.#me;
+    const request = this.#patiently;
     // He may have made one record fail a schema, or a limit. That must not protect the others.
     let refused: Refused | undefined;
     const size = (await request("GET", "/")).settings.batch_max_requests || 25;
@@ -234,11 +236,23 @@ export class ListKeys implements Keys {
   }
 
   async #clearRecord(path: string, known?: Permissions) {
-    const { id, request } = this.#me;
+    const [{ id }, request] = [this.#me, this.#patiently];
     const { read = [], write = [] } = known ?? (await request("GET", path)).permissions;
     if ([...read, ...write].every((other) => other === id)) return;
     await request("PATCH", path, { permissions: { read: [], write: [] } });
   }
+
+  /** Sends a request, and waits out a rate limit. Beginning again would never reach the end. */
+  #patiently: Identity["request"] = async (...request) => {
+    for (let pauses = 0; ; pauses++) {
+      try {
+        return await this.#me.request(...request);
+      } catch (error: any) {
+        if (error.status !== 429 || pauses === RATE_PAUSES) throw error;
+      }
+      await sleep(PAUSE);
+    }
+  };
 
   async #find(user: string) {
     const [found] = (await this.#me.request("GET", `/people?id=${encodeURIComponent(user)}`)).data;

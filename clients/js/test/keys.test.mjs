@@ -188,6 +188,19 @@ test("a removed member keeps no right that he has left in the list", async () =>
   });
 });
 
+test("a removal waits out a rate limit", async () => {
+  const { tasks, phone, keys } = await diary();
+  await tasks.fill(numbered(30, { jwe: "" }));
+  await keys.share(bob.id);
+  const last = `${tasks.uri}/records/r029`;
+  await bob.api("PATCH", last, { permissions: { write: [bob.id] } });
+  let left = 1;
+  const limit = { status: 429, body: '{"code":429,"errno":117}' };
+  phone.line.onRequest = ({ url }) => url.endsWith("r029") && left-- > 0 && limit;
+  await keys.share(bob.id, null);
+  await assert.rejects(bob.api("GET", last), { status: 403 });
+});
+
 test("a writer who becomes a reader keeps no right on a record, whatever schema he leaves", async () => {
   const { tasks, keys } = await diary();
   await tasks.fill({ a: { jwe: "" }, b: { jwe: "x" }, c: { jwe: "" } });
