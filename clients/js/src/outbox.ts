@@ -5,7 +5,7 @@ import { bearer } from "./credentials.js";
 import { type Edit, isFileEdit } from "./edits.js";
 import { aliased, type Answer, type HeaderFields, isError, refusalOf } from "./http.js";
 import { revisionOf, temporary } from "./http.js";
-import { pack, refuse, type Step } from "./packing.js";
+import { type Facts, needsKeys, pack, refuse, type Step } from "./packing.js";
 import { batchesOf, editsOf, fileOf, markTried, nextTurn, type Outcome } from "./queue.js";
 import { recordOf, settle, type Turn, unchanged } from "./queue.js";
 import { Refused } from "./refused.js";
@@ -145,8 +145,8 @@ export class Outbox {
   async #pack(turn: Turn) {
     const { due } = turn;
     const keys = await this.#keys(turn.group);
-    const lackKeys = keys.error ? [] : await this.#lookAhead(turn);
-    const facts = { ...keys, since: this.#newest?.[0], lackKeys, gated: this.#gated };
+    const barred = keys.error ? {} : await this.#lookAhead(turn);
+    const facts = { ...keys, since: this.#newest?.[0], barred, gated: this.#gated };
     const step = await pack(turn, facts);
     const read = due.flatMap(({ edit, refused }) => [edit, ...refused]);
     const store = (step: Step) => this.#store(turn, (tx) => unchanged(tx, read) && step(tx));
@@ -161,31 +161,38 @@ export class Outbox {
 
   /**
    * Makes sure that a node answers, since an edit that has been tried can no longer be changed.
-   * Returns the plain lists that turn out to be encrypted, so that their text must not leave.
+   * Returns why the text of some plain lists must not leave: they turn out to be encrypted, or a
+   * firewall does not let us ask.
    */
   async #lookAhead({ head, group, due }: Turn) {
     const isOld = (at = 0, ms = BELIEVE) => Math.abs(Date.now() - at) > ms;
-    const look = async (path: string) => {
+    const look = async (path: string, again?: boolean): Promise<any> => {
       const answer = await this.#ask(head, "POST", "/batch", {
         requests: [{ method: "GET", path: aliased(path, head) }],
       });
       const part: Answer | undefined = answer.body?.responses?.[0];
-      if (!part && (mustWait(answer) || !isError(answer))) throw new Later(answer);
+      if (!part && (mustWait(answer) || !isError(answer))) {
+        if (mustWait(answer) || path === "/") throw new Later(answer);
+        // A hotel's page would answer for the root, too.
+        return again ? refusalOf(answer) : (await look("/"), look(path, true));
+      }
       this.#looked.set(path, Date.now());
+      const capabilities = part?.body?.capabilities;
+      if (path === "/") this.#gated = !capabilities || !!capabilities.gatekeeper;
       return part?.body;
     };
-    const encrypted: string[] = [];
+    const barred: Facts["barred"] = {};
     for (const uri of new Set(due.map(({ edit }) => edit.uri))) {
       if (group || !isOld(this.#looked.get(uri))) continue;
-      if (!(await look(uri))?.data?.quinto?.encrypted) continue;
-      this.#looked.delete(uri);
-      encrypted.push(uri);
+      const found = await look(uri);
+      barred[uri] =
+        found instanceof Refused ? found : found?.data?.quinto?.encrypted && needsKeys();
+      if (barred[uri]) this.#looked.delete(uri);
     }
     if (isOld(this.#newest?.[1], FRESH) || (due[1] && isOld(this.#looked.get("/")))) {
-      const capabilities = (await look("/"))?.capabilities;
-      this.#gated = !capabilities || !!capabilities.gatekeeper;
+      await look("/");
     }
-    return encrypted;
+    return barred;
   }
 
   #shrink(last: Edit, size: number) {

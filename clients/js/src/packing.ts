@@ -24,8 +24,8 @@ export interface Facts extends Pick<Batch, "since" | "sealedWith"> {
   keys?: Cipher;
   /** Why nothing may be sent with these keys, or why there are none. */
   error?: Refused;
-  /** The lists that are encrypted, although their edits are plain. */
-  lackKeys: string[];
+  /** Why no plain text of a list may be sent, by its URI. */
+  barred: Record<string, Refused | undefined>;
   /** The server may have a gatekeeper. */
   gated?: boolean;
 }
@@ -88,7 +88,7 @@ export async function pack({ head, group, due }: Turn, facts: Facts): Promise<St
     if (facts.gated && mayRefer(edit, due.slice(0, parts.length))) break;
     let instead: Step | undefined;
     try {
-      if (edit.data && facts.lackKeys.includes(edit.uri)) throw needsKeys();
+      if (edit.data && facts.barred[edit.uri]) throw facts.barred[edit.uri];
       instead = await joining(next, keys);
       if (!instead) {
         if (error) throw error;

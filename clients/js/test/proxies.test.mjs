@@ -5,6 +5,7 @@ import {
   becomes,
   collection,
   follow,
+  refusals,
   settled,
   shows,
   start,
@@ -88,8 +89,19 @@ test("an edit that was done is not done again when its answer is lost several ti
 test("a poll that comes back empty is repeated only after a pause", async () => {
   const { phone, list } = await usual(alice, {}, { transports: ["polling"] });
   let polls = 0;
-  phone.line.onRequest = ({ url }) => url.endsWith("/live") && ++polls && { status: 200, body: '{"data":[]}' };
+  phone.line.onRequest = ({ url }) =>
+    url.endsWith("/live") && ++polls && { status: 200, body: '{"data":[]}' };
   phone.online();
   await becomes(() => list.state, "offline");
   assert.ok(polls < 10, `${polls} polls`);
+});
+
+test("a firewall that blocks one list stops only the edits of that list", async () => {
+  const { tasks, phone, list } = await usual(alice);
+  const other = await collection(alice);
+  phone.line.onRequest = ({ body }) => body.includes(other.uri) && { status: 403, body: "<h1>No" };
+  const blocked = phone.q.list(other.path);
+  await Promise.all([list.create({}, "a"), blocked.create({}, "b"), list.create({}, "c")]);
+  await becomes(tasks.stored, { a: {}, c: {} });
+  assert.deepEqual(refusals({ unsent: await phone.q.unsent() }), [["b", 403, {}]]);
 });
