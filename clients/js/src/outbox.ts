@@ -223,6 +223,9 @@ export class Outbox {
     if (single && whole.body?.errno === 104) await this.#arrived(head, batch);
     else if (!parts && mustWait(whole)) throw new Later(whole);
     if (!parts && !single) return this.#refuseAll(turn, edits, whole);
+    // Without the right, a file is refused unread, even if an earlier try has brought it.
+    const unread = single && again && whole.status === 403;
+    if (unread && (await this.#arrived(head, batch))) whole.status = 204;
     return this.#settle(turn, edits, whole, again, keys);
   }
 

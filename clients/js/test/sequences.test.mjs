@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { away, becomes, collection, device, follow, refusals, settled, shows } from "./harness.mjs";
-import { start, until, user, usual } from "./harness.mjs";
+import { loseAnswer, start, until, user, usual } from "./harness.mjs";
 
 const node = await start();
 const [alice, bob] = await Promise.all(["alice", "bob"].map(user));
@@ -109,4 +109,17 @@ test("a record that is put back is in no conflict with a version that is gone", 
   await settled(others);
   assert.deepEqual(refusals(others), []);
   assert.equal((await tasks.api("GET", "/records/a")).data.n, 2);
+});
+
+test("a file that has arrived is not refused because its right has ended since", async () => {
+  const tasks = await collection(alice, { a: {} }, { write: [bob.id] });
+  const phone = await device(bob);
+  const list = await follow(phone.q, tasks.path);
+  const lost = loseAnswer(phone);
+  await list.attach("a", new File(["milk"], "a.txt"));
+  await lost;
+  await tasks.api("PATCH", "", { permissions: { write: [], read: [bob.id] } });
+  phone.online();
+  await settled(list);
+  assert.deepEqual([refusals(list), list.records[0].attachment.filename], [[], "a.txt"]);
 });
