@@ -39,7 +39,7 @@ export interface Member {
 
 export class Peers {
   leads = false;
-  #id = randomHex(8);
+  id = randomHex(8);
   #others = new Map<string, { status: Status; text: string; silence: number }>();
   #channel?: Channel;
   #claim?: AbortController;
@@ -56,16 +56,18 @@ export class Peers {
     this.#channel = locks.channel(name, (message) => this.#hear(message));
   }
 
-  /** Returns what the other tabs of a session have said last. */
-  others = (session: string) =>
-    [...this.#others.values()].map(({ status }) => status).filter((s) => s.session === session);
+  /** Returns what the other tabs of a session have said last, if their ids are `below` a text. */
+  others = (session: string, below = "z") =>
+    [...this.#others].flatMap(([id, { status }]) =>
+      id < below && status.session === session ? status : [],
+    );
 
   /** Tells the others to look at the store. */
   wrote = () => this.#channel?.post("");
 
   /** Tells the status if it has changed, or `anyway`. */
   speak(anyway = false) {
-    const text = JSON.stringify([this.#id, this.member.status()]);
+    const text = JSON.stringify([this.id, this.member.status()]);
     if (text === this.#said && !anyway) return;
     [this.#said, this.#saidAt] = [text, Date.now()];
     this.#channel?.post(text);
@@ -118,7 +120,7 @@ export class Peers {
   }
 
   close() {
-    this.#channel?.post(JSON.stringify([this.#id]));
+    this.#channel?.post(JSON.stringify([this.id]));
     this.#channel?.close();
     this.#channel = undefined;
     this.#others.clear();

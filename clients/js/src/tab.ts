@@ -178,7 +178,7 @@ export class Tab implements Member {
 
   status(): Status {
     const standings = this.#peers.leads ? this.#ownStandings() : undefined;
-    const unlocked = this.#findKeys ? [""] : [...this.#keys.keys()];
+    const unlocked = this.failure ? [] : this.#findKeys ? [""] : [...this.#keys.keys()];
     const wants = [...this.readers].map((reader) => reader.want()).filter((want) => !!want);
     return { session: sessionOf(this.head), wants: Object.fromEntries(wants), unlocked, standings };
   }
@@ -260,9 +260,11 @@ export class Tab implements Member {
 
   sender = (group: string): Sender => {
     if (!group) return this.#peers.leads ? "this" : "other";
-    if (this.#findKeys || this.#keys.has(group)) return "this";
     const can = ({ unlocked }: Status) => unlocked.includes("") || unlocked.includes(group);
-    return this.#peers.others(this.#session).some(can) ? "other" : "nobody";
+    const hasKeys = this.#findKeys || this.#keys.has(group);
+    // Only the first one sends: another's try would count as a retry, and could be refused as one.
+    const others = this.#peers.others(this.#session, hasKeys ? this.#peers.id : undefined);
+    return others.some(can) ? "other" : hasKeys ? "this" : "nobody";
   };
 
   /** Sends a request as the user until it succeeds. Rejects with `Refused`. */

@@ -123,3 +123,20 @@ test("a file that has arrived is not refused because its right has ended since",
   await settled(list);
   assert.deepEqual([refusals(list), list.records[0].attachment.filename], [[], "a.txt"]);
 });
+
+test("of two tabs that have the keys only one sends, and either can be closed", async () => {
+  const tasks = await collection(alice);
+  const same = async (_, data) => data;
+  const keys = { seal: same, open: same };
+  const phone = await device(alice);
+  const tabs = [phone.q, await phone.tab()];
+  const lists = await Promise.all(tabs.map((q) => follow(q, tasks.path, { keys })));
+  await lists[0].create({}, "a");
+  await settled(lists[0]);
+  assert.equal(phone.line.requests.filter(({ body }) => /"PUT"/.test(body)).length, 1);
+  await away(phone, lists[1], async () => {
+    await lists[0].create({}, "b");
+    tabs[0].close();
+  });
+  assert.deepEqual(Object.keys(await tasks.stored()).sort(), ["a", "b"]);
+});
