@@ -128,11 +128,15 @@ func (s *erasures) version(p Path, r Revision, acl ACL) bool {
 // inRoot reports whether p is below a root object that was erased after r. No history is left that
 // could refer to it, and the event of the cascade tells every reader that it is gone.
 func (s *erasures) inRoot(p Path, r Revision) bool {
-	root := p
-	for root.Parent() != "" {
-		root = root.Parent()
-	}
+	root := rootOf(p)
 	return root != p && s.reach(r) && r < s.mark(markPath, string(root)).before
+}
+
+func rootOf(p Path) Path {
+	for p.Parent() != "" {
+		p = p.Parent()
+	}
+	return p
 }
 
 // request reports whether an erased user made a request, or whether it wrote an erased object.
@@ -182,8 +186,8 @@ func (o *Overlay) Erased(p Path, r Revision, acl ACL) (bool, error) { return o.b
 // is left in the rows. Both are 0 if there was none.
 func (v *View) Erasures() (erased, purged Revision) { return v.meta.Erased, v.meta.Purged }
 
-// PurgedEvent returns the revision of the newest event that was removed with an erased root object,
-// or 0. Up to it, Events passes over such events without an error.
+// PurgedEvent returns the revision of the newest event that was removed with an erased root object
+// although it may have concerned other users, or 0. Events passes over such events without an error.
 func (v *View) PurgedEvent() Revision { return v.meta.PurgedEvent }
 
 // Version implements Reader.

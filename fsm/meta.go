@@ -24,7 +24,7 @@ type meta struct {
 	UsageTo      string            // objects below this key are counted in spaceUsage; "": nothing is counted
 	Erased       Revision          // of the latest erasure
 	Purged       Revision          // the erasures up to this one have no marks any more
-	PurgedEvent  Revision          // of the newest event that a purge has removed
+	PurgedEvent  Revision          // see View.PurgedEvent
 	LifeBegan    Timestamp         // At of the newest Life; 0: there is none
 	StateHash    [sha256.Size]byte // rolling: over every applied transaction and its result
 	Index        uint64            // of the last applied entry: differs between nodes, and is not in the hash

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
 )
@@ -15,7 +16,8 @@ const purgeBytes = 2 << 20
 // rewrite is a row that a purge replaces, or deletes if value is nil.
 type rewrite struct {
 	key, value []byte
-	was        int // bytes of the old value
+	was        int  // bytes of the old value
+	shared     bool // it is an event that may have concerned others than the erased user
 }
 
 // purgeStep looks at up to SweepRows rows, beginning at the key from. It returns how they have to
@@ -26,14 +28,14 @@ func (s *erasures) purgeStep(it *pebble.Iterator, from []byte, upTo Revision) (c
 	for n, size := 0, 0; ok && err == nil && n < SweepRows && size < purgeBytes; n++ {
 		k, v := it.Key(), it.Value()
 		var now []byte
-		var changed bool
+		var changed, shared bool
 		switch k[0] {
 		case spaceEvent:
 			if !s.reach(lastRevision(k)) {
 				ok = it.SeekGE([]byte{spaceEvent + 1})
 				continue
 			}
-			now, changed, err = s.purgeEvent(lastRevision(k), v)
+			now, changed, shared, err = s.purgeEvent(lastRevision(k), v)
 		case spaceVersion, spaceHeld:
 			now, changed, err = s.purgeVersion(Path(k[1:len(k)-1-8]), v)
 		case spaceRequests:
@@ -47,7 +49,7 @@ func (s *erasures) purgeStep(it *pebble.Iterator, from []byte, upTo Revision) (c
 			continue
 		}
 		if changed {
-			changes = append(changes, rewrite{bytes.Clone(k), now, len(v)})
+			changes = append(changes, rewrite{bytes.Clone(k), now, len(v), shared})
 		}
 		size += len(v)
 		ok = it.Next()
@@ -63,13 +65,26 @@ func lastRevision(k []byte) Revision { return Revision(binary.BigEndian.Uint64(k
 
 // purgeEvent keeps an event without its data, because readers learn from its permissions who lost
 // the object.
-func (s *erasures) purgeEvent(r Revision, row []byte) (now []byte, changed bool, err error) {
+func (s *erasures) purgeEvent(r Revision, row []byte) (now []byte, changed, shared bool, err error) {
 	e, o, err := decodeEventBody(row, r)
 	if gone := s.inRoot(e.Path, r); err != nil || gone || !e.hasBody() || o.erased || !s.version(e.Path, r, o.ACL) {
-		return nil, gone, err
+		return nil, gone, gone && s.concernsOthers(&e), err
 	}
 	o.Data, o.erased = nil, true
-	return encodeEventBody(&e, &o), true, nil
+	return encodeEventBody(&e, &o), true, false, nil
+}
+
+// concernsOthers reports whether an event below an erased root object may have taken something from
+// others than the erased user. The event of the cascade only reaches those who had rights at its time.
+func (s *erasures) concernsOthers(e *Event) bool {
+	user := s.mark(markPath, string(rootOf(e.Path))).user
+	others := isGroup(e.Path) || e.Action == ActionDeleteTree && !e.Named ||
+		slices.ContainsFunc(e.Inherited, func(principal string) bool { return principal != user })
+	e.OldACL.Each(func(_, principal []byte) bool {
+		others = others || string(principal) != user
+		return !others
+	})
+	return others
 }
 
 func (s *erasures) purgeVersion(p Path, row []byte) (now []byte, changed bool, err error) {
@@ -112,8 +127,10 @@ func (a *applier) purgeErased(op *Op) error {
 			a.seen.oldest = nil // it has the old sizes
 		case c.key[0] == spaceEvent && c.value == nil:
 			a.meta.EventCount--
-			a.meta.PurgedEvent = max(a.meta.PurgedEvent, lastRevision(c.key))
 			a.untouched.remove(lastRevision(c.key))
+		}
+		if c.shared {
+			a.meta.PurgedEvent = max(a.meta.PurgedEvent, lastRevision(c.key))
 		}
 		if c.value == nil {
 			err = errors.Join(err, a.writes.delete(c.key))

@@ -130,7 +130,8 @@ func (id EventID) unknownTo(v *fsm.View) (bool, error) {
 		return false, nil
 	}
 	last, at, err := v.LastEvent(id.Revision)
-	certain := last == id.Revision || last > v.PurgedEvent() // a purge may have removed a later one
+	erased, _ := v.Erasures()
+	certain := last == id.Revision || last > erased // a purge may have removed a later one
 	return certain && at != id.Time, err
 }
 
