@@ -102,12 +102,13 @@ export class Model {
     const bases = this.#versions(device, list, id, since);
     const chosen = (version) => matches(filter, version?.data, id);
     if (filter === "all" || bases.every(chosen)) return new Set(bases);
+    const edits = editsOf(device, `${list}/${id}`);
+    if (!edits.length) return new Set([undefined, ...bases]);
     // The stream of a filter tells nothing about the records that it does not choose. An edit that
     // makes one of them match is laid over the last version that the device has, if any.
-    const missed = editsOf(device, `${list}/${id}`).findLast(({ status }) => status === 404)?.time;
+    const missed = edits.findLast(({ status }) => status === 404)?.time;
     const older = this.#versions(device, list, id, missed > (whole ?? -1) ? missed : whole);
-    const edited = editsOf(device, `${list}/${id}`).length;
-    return new Set([undefined, ...bases, ...(edited ? older : [])]);
+    return new Set([undefined, ...bases, ...older]);
   }
 
   /**
