@@ -6,7 +6,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { editsOf, layOver } from "./queue.mjs";
 import { IDS, matches, merge } from "./records.mjs";
-import { emptyState, LISTS, mayList, readable } from "./server.mjs";
+import { emptyState, LISTS, mayList, readable, rightOf } from "./server.mjs";
 
 const newDevice = (user, index) => ({
   name: `device ${index}`,
@@ -37,6 +37,8 @@ export class Model {
   past = [emptyState()];
   /** The writes of this step, in their order. */
   writes = [];
+  /** By `KEY STAMP`: the step of each write. */
+  stamped = new Map();
   /** For each restore, its `time` and that of its `backup`. */
   restores = [];
   devices = ["alice", "bob", "alice"].map(newDevice);
@@ -83,15 +85,28 @@ export class Model {
     return mayList(this.server, device.user, list) ? "live" : "refused";
   }
 
-  /** Returns the versions of a record from a time on that a device may have heard of. */
-  #versions(device, list, id, since) {
-    const states = this.past.slice(since ?? device.born, device.heard + 1);
-    if (isOnline(device)) {
-      const repeated = device.unanswered.filter((time) => time >= (since ?? device.born));
-      states.push(...repeated.map((time) => this.past[time] ?? this.server), this.server);
+  /** Returns the versions of a record from a time on, up to the device's last contact. */
+  #heard({ user, born, heard }, list, id, since) {
+    const key = `${list}/${id}`;
+    const versions = since === undefined ? [undefined] : [];
+    for (let time = since ?? born; time <= heard; time++) {
+      const state = this.past[time];
+      const version = state.records[key];
+      if (version?.time === time && time !== since) {
+        versions.push(...version.left.filter(({ shared }) => shared || rightOf(state, user, list)));
+      }
+      versions.push(readable(state, user, list, id));
     }
-    const versions = states.map((state) => readable(state, device.user, list, id));
-    return since === undefined ? [undefined, ...versions] : versions;
+    return versions;
+  }
+
+  /** The same, with those that a device may be hearing of in this step. */
+  #versions(device, list, id, since) {
+    const versions = this.#heard(device, list, id, since);
+    if (!isOnline(device)) return versions;
+    const repeated = device.unanswered.filter((time) => time >= (since ?? device.born));
+    const states = [...repeated.map((time) => this.past[time] ?? this.server), this.server];
+    return [...versions, ...states.map((state) => readable(state, device.user, list, id))];
   }
 
   /** Returns the versions of a record that a list may be based on. `undefined` is none. */
@@ -123,8 +138,11 @@ export class Model {
     });
   }
 
-  /** Returns the time at which a record got this `last_modified`. */
-  timeOf = (key, stamp) => this.past.findIndex(({ records }) => records[key]?.stamp === stamp);
+  /** Returns when a record got this `last_modified`: half a step early if it did not last. */
+  timeOf(key, stamp) {
+    const time = this.past.findIndex(({ records }) => records[key]?.stamp === stamp);
+    return time < 0 ? this.stamped.get(`${key} ${stamp}`) - 0.5 : time;
+  }
 
   /** Returns the restore that has lost what was written at a time, if any. */
   lossOf = (written) =>
@@ -166,10 +184,7 @@ export class Model {
       const shown = itsList === list && itsID === id && time === device.heard;
       if (shown && (filter === "all" || matches(filter, last?.data, id))) return [last];
     }
-    const whole = device.sure[`${list} all ${id}`];
-    const states = this.past.slice(whole ?? device.born, device.heard + 1);
-    const held = states.map((state) => readable(state, device.user, list, id));
-    return [...new Set(whole === undefined ? [undefined, ...held] : held)];
+    return [...new Set(this.#heard(device, list, id, device.sure[`${list} all ${id}`]))];
   }
 
   /** An offer is hidden while the server has the same fields, and may end for good. */

@@ -33,7 +33,7 @@ export function release(device, key, statuses) {
   );
 }
 
-const oldest = (times) => times.filter(Number.isInteger).sort((a, b) => a - b)[0];
+const oldest = (times) => times.filter(Number.isFinite).sort((a, b) => a - b)[0];
 
 /**
  * Returns the `refused` edits that `edit` takes the place of, and what is tried instead: nothing if

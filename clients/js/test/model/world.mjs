@@ -34,7 +34,7 @@ export class World {
   async describe() {
     const { time, restores, server, devices } = this.model;
     const lines = [{ time, restores, ...server, records: undefined }];
-    for (const [key, { previous, ...version }] of Object.entries(server.records)) {
+    for (const [key, { previous, left, ...version }] of Object.entries(server.records)) {
       lines.push({ key, ...version });
     }
     for (const [i, { edits, sure, offers, ...device }] of devices.entries()) {
@@ -200,6 +200,7 @@ export class World {
       changed && service.records("bob", ["tasks", "diary"]),
     ]);
     compare.learnStamps(model, found);
+    for (const { key, stamp } of changes || []) model.stamped.set(`${key} ${stamp}`, model.time);
     agreed.clear();
     if (changed) compare.compareOrder(model, changes);
     if (changed) compare.compareRights(model, bobs);
