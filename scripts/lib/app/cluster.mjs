@@ -1,5 +1,6 @@
 // Real nodes for the tests of applications.
 import { execFile, spawn } from "node:child_process";
+import { randomInt } from "node:crypto";
 import { once } from "node:events";
 import fs from "node:fs";
 import { createServer } from "node:net";
@@ -23,18 +24,29 @@ const defaults = {
   "quinto.cluster_principals": "system.Everyone",
 };
 
-let lastPort = 12000 + (process.pid % 80) * 100;
+/** A process reserves so many ports at a time, by listening on the first of them. */
+const BLOCK = 100;
+let lastPort = 0;
+
+async function listen(port) {
+  const server = createServer().listen(port, "127.0.0.1");
+  await once(server, "listening");
+  return server.unref();
+}
 
 /**
- * Returns a free port. It is below those that the system gives to outgoing connections, one of which
- * could otherwise take it while its node is down.
+ * Returns a free port that nobody else takes while its node is down: other tests have other blocks,
+ * and outgoing connections get higher ports.
  */
 export const freePort = () =>
   until("a port is free", async () => {
+    if (!lastPort || (lastPort + 1) % BLOCK === 0) {
+      const first = 12000 + randomInt(80) * BLOCK;
+      await listen(first);
+      lastPort = first;
+    }
     const port = ++lastPort;
-    const probe = createServer().listen(port, "127.0.0.1");
-    await once(probe, "listening");
-    await once(probe.close(), "close");
+    await once((await listen(port)).close(), "close");
     return port;
   });
 
