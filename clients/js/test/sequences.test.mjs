@@ -140,3 +140,28 @@ test("of two tabs that have the keys only one sends, and either can be closed", 
   });
   assert.deepEqual(Object.keys(await tasks.stored()).sort(), ["a", "b"]);
 });
+
+test("a batch is done once if a second tab unlocks and sends it too", async (t) => {
+  const tasks = await collection(alice);
+  const same = async (_, data) => data;
+  const keys = { seal: same, open: same };
+  const phone = await device(alice);
+  const list = await follow(phone.q, tasks.path, { keys });
+  // The tab with the lowest id takes over.
+  t.mock.method(crypto, "getRandomValues", (bytes) => bytes, { times: 1 });
+  const other = await phone.tab();
+  const writes = () => phone.line.requests.filter(({ body }) => /"PUT"/.test(body));
+  let release;
+  const held = new Promise((resolve) => (release = resolve));
+  phone.line.onRequest = (request) => request === writes()[0] && held;
+  await list.create({ n: 1 }, "a");
+  await until("the first tab sends", () => writes()[0]);
+  const second = await follow(other, tasks.path, { keys });
+  await second.remove("a");
+  await settled(second);
+  assert.equal(writes().length, 2);
+  release();
+  await list.create({ n: 2 }, "b");
+  await settled(list);
+  assert.deepEqual([await tasks.stored(), refusals(list)], [{ b: { n: 2 } }, []]);
+});
