@@ -145,8 +145,7 @@ export function settle(tx: Transaction, outcomes: Outcome[]) {
       replica.change(id, { own: [from, after, created] });
     }
     if (done && kind === "update" && replica.entry(id).lost) {
-      const { later, ...rest } = lost!;
-      replica.change(id, { lost: { ...rest, later: [...later, { kind, data }] } });
+      replica.change(id, { lost: { ...lost!, later: [...lost!.later, { kind, data }] } });
     }
     // The removal may have been made before the device knew of the restore.
     if (done && kind === "remove" && lost) replica.change(id, { lost: undefined });

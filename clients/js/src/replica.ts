@@ -164,10 +164,12 @@ export class Replica {
     }
     for (const [id, { row, revision, lost: earlier }] of this.#rows.all()) {
       if (revision <= last) continue;
-      const later = earlier ? [...earlier.later, { kind: "update" as const, data: row }] : [];
+      const later: Lost["later"] = earlier ? [...earlier.later, { kind: "update", data: row }] : [];
+      // An encrypted record goes on naming a file that was taken away.
+      if (earlier && row?.attachment === null) later.push({ kind: "detach" });
       const at = Math.max(Date.now(), row?.last_modified); // the device's clock may be years behind
       const lost = row ? { row: earlier?.row ?? row, later, at } : earlier;
-      this.change(id, { revision: 0, own: undefined, lost });
+      this.change(id, { revision: 0, lost });
     }
   }
 
@@ -177,7 +179,9 @@ export class Replica {
     const fields: Partial<Entry> = {};
     if (revision > entry.revision) {
       Object.assign(fields, { row, revision });
-      const { lost } = entry;
+      const { lost, own } = entry;
+      // A restore has lost this device's last write, on which its conditions rest.
+      if (!entry.revision && row?.last_modified < own?.[1]!) fields.own = undefined;
       if (row && lost && !lost.later[0] && same(content(row), content(lost.row))) {
         fields.lost = undefined;
       }

@@ -85,8 +85,10 @@ export async function partOf(due: Due, head: Head, keys?: Cipher, before?: Field
       [condition, from] = [NEVER, version]; // the row may be outdated
     } else if (condition === undefined || condition > version) {
       from = version;
-      condition = version && !condition ? version : row || !edit.restores ? NEVER : undefined;
+      condition = condition || !(row || back) ? NEVER : version;
     }
+  } else if (condition && entry?.own && !entry.revision) {
+    from = 0; // only the answer tells whether a restore has kept this device's writes
   }
   const headers: HeaderFields = {};
   if (condition) headers["If-Match"] = `"${condition}"`;

@@ -95,7 +95,6 @@ async function events(wire: Wire) {
     const data = lines.filter((line) => line.startsWith("data:"));
     if ((begun ||= !!data[0])) wire.got(data.map((line) => JSON.parse(line.slice(5))));
   }
-  throw new Error("The stream has ended");
 }
 
 async function poll(wire: Wire) {
@@ -138,7 +137,8 @@ export function connect(transport: Transport, setup: Setup): Connection {
   };
   const wire = { ...setup, signal, got, alive };
   if (transport !== "websocket") {
-    (transport === "events" ? events : poll)(wire).then(() => end("done"), fail);
+    if (transport === "events") events(wire).then(fail, fail);
+    else poll(wire).then(() => end("done"), fail);
     return { close };
   }
   try {

@@ -11,6 +11,7 @@ import {
   collection,
   device,
   follow,
+  loseAnswer,
   password,
   refusals,
   settled,
@@ -180,6 +181,26 @@ test("a file stays with its record through edits, new keys and a restore", async
   assert.equal(await textOf(phone), "first");
 });
 
+test("after two restores, a file that was taken away is not offered", async () => {
+  const tasks = await collection(alice);
+  const { list } = await opened(tasks);
+  await list.create({ n: 1 }, "a");
+  await list.attach("a", file("first"));
+  await settled(list);
+  const backup = await node.backup();
+  await list.update("a", { m: 2 });
+  await settled(list);
+  await node.restore(backup);
+  await becomes(() => [list.state, list.records[0].m], ["live", undefined]);
+  await list.detach("a");
+  await settled(list);
+  await node.restore(backup);
+  await becomes(() => list.records[0].attachment?.filename, "first.txt");
+  let offer;
+  list.onRestored((lost) => ([offer] = lost));
+  assert.deepEqual([offer.m, offer.attachment], [2, null]);
+});
+
 test("many edits of one record share a batch, and keep what others have written", async () => {
   const tasks = await collection(alice);
   const [phone, laptop] = [await opened(tasks), await opened(tasks)];
@@ -289,3 +310,23 @@ test("keys work only for their list and their user", async () => {
   await settled(his);
   assert.deepEqual([refusals(his), list.records], [[], []]);
 });
+
+for (const kind of ["plain", "encrypted"]) {
+  test(`a condition holds after an own upload whose answer was lost: ${kind}`, async () => {
+    const tasks = await collection(alice);
+    const phone = kind === "plain" ? await device(alice) : await opened(tasks);
+    const list = phone.list ?? (await follow(phone.q, tasks.path));
+    await list.create({ n: 1 }, "a");
+    await settled(list);
+    const ifUnmodified = list.records[0].last_modified;
+    const lost = loseAnswer(phone);
+    await list.attach("a", file("first"));
+    await lost;
+    await list.update("a", { n: 2 }, { ifUnmodified });
+    if (phone.keys) await (await opened(tasks)).keys.rotate();
+    phone.online();
+    await settled(list);
+    const [{ n, attachment }] = list.records;
+    assert.deepEqual([refusals(list), n, attachment.filename], [[], 2, "first.txt"]);
+  });
+}

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
+  away,
   becomes,
   byID,
   collection,
@@ -167,6 +168,51 @@ test("putting back never overwrites what somebody else has written since the res
   await settled(list);
   await list.unsent[0].retry();
   await becomes(tasks.stored, { a: { title: "new", n: 2 } });
+});
+
+test("putting back over one version does not undo a later deletion", async () => {
+  const { tasks, phone, list } = await lose({ a: { n: 1 } }, (list) => list.update("a", { n: 2 }));
+  await tasks.patch("a", { n: 3 });
+  phone.online();
+  await offers(list, { a: { n: 2 } });
+  await putBack(list);
+  await away(phone, list, () => tasks.remove("a"));
+  await list.unsent[0].retry();
+  await settled(list);
+  assert.deepEqual([await tasks.stored(), list.unsent[0].error.status], [{}, 412]);
+});
+
+test("a device is in no conflict with its own write that a restore has kept", async () => {
+  const tasks = await collection(alice, { a: { n: 1 } });
+  const phone = await device(alice);
+  const list = await follow(phone.q, tasks.path);
+  const ifUnmodified = list.records[0].last_modified;
+  await list.update("a", { n: 2 });
+  await settled(list);
+  const backup = await node.backup();
+  await tasks.patch("a", { n: 3 });
+  await shows(list, { a: { n: 3 } });
+  await away(phone, list, () => node.restore(backup));
+  await list.update("a", { m: 1 }, { ifUnmodified });
+  await settled(list);
+  assert.deepEqual([await tasks.stored(), list.unsent], [{ a: { n: 2, m: 1 } }, []]);
+});
+
+test("a condition fails for a stranger's version that is older than a lost own one", async () => {
+  const tasks = await collection(alice, { a: { n: 1 } });
+  const phone = await device(alice);
+  const list = await follow(phone.q, tasks.path);
+  const ifUnmodified = list.records[0].last_modified;
+  const backup = await node.backup();
+  await list.update("a", { n: 2 });
+  await settled(list);
+  phone.offline();
+  await node.restore(backup);
+  await tasks.patch("a", { n: 3, last_modified: ifUnmodified + 1 });
+  await list.update("a", { n: 4 }, { ifUnmodified });
+  phone.online();
+  await settled(list);
+  assert.deepEqual([await tasks.stored(), list.unsent[0].error.status], [{ a: { n: 3 } }, 412]);
 });
 
 for (const [how, recover] of [

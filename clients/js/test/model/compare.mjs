@@ -40,7 +40,7 @@ export function compareServer({ server }, found) {
  * Checks that nothing else was written, and gives the model the `last_modified` of new versions.
  */
 export function learnStamps({ server, time }, found) {
-  for (const [key, { stamp, kid }] of Object.entries(found)) {
+  for (const [key, { stamp, kid, detached }] of Object.entries(found)) {
     const version = server.records[key];
     if (version.time !== time) {
       expect(`the server's last_modified of ${key}`, stamp, version.stamp);
@@ -48,6 +48,7 @@ export function learnStamps({ server, time }, found) {
       server.records[key] = version.previous;
     } else {
       version.stamp = stamp;
+      version.detached &&= detached;
       if (kid !== undefined) expect(`the key of ${key} on the server`, kid, version.kid);
     }
   }

@@ -89,7 +89,7 @@ export function plan(world, { device, tab, realTab }, drawn) {
     edit.expects = stamp ? model.timeOf(key, stamp) : 0;
   }
   Object.assign(edit, { kind: "update", patches: [fields] });
-  const isSure = isOnline(device) && !earlier.length && !mayHaveForgotten(model, edit);
+  const isSure = isOnline(device) && !earlier.length && !mayHaveForgotten(model, device, edit);
   edit.passes = isSure && !outcomeOf(model, device, edit).status;
   // If a refused edit has replaced an object, the client can only remove the members that it knows.
   const replaced = ({ kind, patches, passes }) =>

@@ -162,9 +162,8 @@ export class Model {
           if (!lossOf(version)) return earlier;
           // Both losses are offered as one.
           const { data, detached } = version;
-          return [data, ...(detached ? [{ attachment: null, ...data }] : [])].flatMap((patch) =>
-            earlier.map((fields) => (fields ? merge(fields, patch) : data)),
-          );
+          const patch = detached ? { attachment: null, ...data } : data;
+          return earlier.map((fields) => (fields ? merge(fields, patch) : data));
         });
         device.offers = { ...device.offers, [key]: { choices: distinct(choices) } };
       }

@@ -66,8 +66,8 @@ export const PLANTED = [
   client(
     "what a restore has lost is not offered",
     "replica.ts",
-    "own: undefined, lost }",
-    "own: undefined }",
+    "{ revision: 0, lost }",
+    "{ revision: 0 }",
   ),
   client(
     "an edit that has waited is sent with the old key",

@@ -76,9 +76,20 @@ function join(refused, edit) {
 const takesAway = ({ kind, patches }) =>
   kind === "remove" || (kind === "file" && !patches.at(-1).attachment);
 
-/** Whether an edit needs the device to know its own writes from before a restore. */
-export const mayHaveForgotten = ({ server, restores }, edit) =>
-  writtenBetween(server.records[keyOf(edit)], edit.expects ?? edit.restores, restores.at(-1)?.time);
+/**
+ * Whether a restore has lost a write of the device, and the edit would have to pass earlier ones.
+ * The device knows only the last of them by its `last_modified`. To take any older version for its
+ * own could overwrite what somebody else has written since, so it reports a conflict.
+ */
+export function mayHaveForgotten({ server, restores, past }, device, edit) {
+  const key = keyOf(edit);
+  const loss = restores.findLast(({ backup, time }) =>
+    past.slice(backup, time).some(({ records }) => {
+      return records[key]?.time > backup && records[key].by === device.name;
+    }),
+  );
+  return writtenBetween(server.records[key], edit.expects ?? edit.restores, loss?.time);
+}
 
 /** Returns what the server makes of an edit: the record's new `data`, a refusal, or nothing. */
 export function outcomeOf(model, device, edit, told) {
@@ -99,7 +110,7 @@ export function outcomeOf(model, device, edit, told) {
     expects === undefined
       ? !present || kind !== "create" || restores
       : present && !isGone && onlyWrittenBy(version, device.name, expects);
-  const forgot = mayHaveForgotten(model, edit) && told?.has(`${keyOf(edit)} 412`);
+  const forgot = mayHaveForgotten(model, device, edit) && told?.has(`${keyOf(edit)} 412`);
   if (!holds || (forgot && expects !== undefined)) {
     return { status: 412, conflict: present ? version.time : undefined };
   }

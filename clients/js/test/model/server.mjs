@@ -16,7 +16,7 @@ export const MAX_SIZE = 3;
  * - `data`: its fields, or null if it is deleted;
  * - `shared`: Bob's right on this record;
  * - `kid`: in the diary, the number of the key that it is encrypted with;
- * - `detached`: its file was taken away once, which can leave `attachment: null` in it;
+ * - `detached`: it has `attachment: null`, as its file was taken away;
  * - `by`, `time` and `previous`: who wrote it, in which step, and over which version;
  * - `left`: the earlier versions of its step with which the record has left a filter;
  * - `created`: there was no record before it;

@@ -154,7 +154,8 @@ export class Service {
   /** Returns a record as the server has it, with `data` as the model has it. */
   async #read(list, record) {
     const { id, last_modified, jwe, attachment, ...plain } = record;
-    if (list !== "diary") return { stamp: last_modified, data: fieldsOf(record) };
+    const found = { stamp: last_modified, detached: attachment === null };
+    if (list !== "diary") return { ...found, data: fieldsOf(record) };
     assert.deepEqual(plain, {}, "the diary has fields in plain text");
     if (!this.#opened.has(jwe)) {
       this.#opened.set(jwe, await this.keys.open(`${this.uris.diary}/records/${id}`, record));
@@ -163,7 +164,7 @@ export class Service {
     // The name of a file is sealed, but whether there is one is not.
     const sealed = this.#opened.get(jwe);
     const data = fieldsOf({ ...sealed, attachment: attachment && sealed.attachment });
-    return { stamp: last_modified, data, kid: +kid };
+    return { ...found, data, kid: +kid };
   }
 
   /** Returns what GETs of `lists` give to a user: by key the records, or by list the status. */

@@ -61,7 +61,8 @@ export const EDITS = {
       const { world, model, device, real } = at;
       const { what, edit, make } = plan(world, at, drawn.edit);
       const alone = !editsOf(device, keyOf(edit)).length;
-      const { data } = alone && !mayHaveForgotten(model, edit) ? outcomeOf(model, device, edit) : {};
+      const isSure = alone && !mayHaveForgotten(model, device, edit);
+      const { data } = isSure ? outcomeOf(model, device, edit) : {};
       at.count(what);
       enqueue(device, data === undefined ? edit : { ...edit, doneAt: model.time });
       if (data !== undefined) device.unanswered.push(model.time);
