@@ -228,7 +228,7 @@ func (st *Stream) replay(w *catchUpWriter, from fsm.Revision) (at fsm.Revision, 
 	}
 	var failed error
 	shared := w.inTurn(v)
-	err = shared.Events(from, func(e *fsm.Event) bool {
+	err = st.events(shared, from, func(e *fsm.Event) bool {
 		at = e.Revision
 		var b []byte
 		if b, failed = st.eventFor(shared, e, false); failed == nil && b != nil {
@@ -251,6 +251,21 @@ func (st *Stream) replay(w *catchUpWriter, from fsm.Revision) (at fsm.Revision, 
 	}
 	w.id = st.hub.NewestID(v, st.user)
 	return v.Revision(), false, nil
+}
+
+// events is v.Events for this stream. It also returns fsm.ErrTrimmed if an erasure has removed
+// events that the stream needs, which can happen between any two views.
+func (st *Stream) events(v *fsm.View, after fsm.Revision, f func(*fsm.Event) bool) error {
+	if st.needsErased(v, after) {
+		return fsm.ErrTrimmed
+	}
+	return v.Events(after, f)
+}
+
+// needsErased is true also if the state cannot tell, since a reset loses nothing.
+func (st *Stream) needsErased(v *fsm.View, after fsm.Revision) bool {
+	missing, err := st.watch.NeedsErased(v, after)
+	return missing || err != nil
 }
 
 // eventFor returns what the stream shows of an event in the log; nil: nothing.

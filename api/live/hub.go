@@ -253,6 +253,13 @@ func (h *Hub) deliverSome(v *fsm.View, reached fsm.Revision, slow debts) (more b
 		h.resetAll(v, "restored")
 		return false, nil
 	}
+	if h.handled.Revision < v.PurgedEvent() {
+		h.each(func(st *Stream) {
+			if st.needsErased(v, max(st.skip, h.handled.Revision)) {
+				st.reset(v, "trimmed")
+			}
+		})
+	}
 	n, to := 0, v.Revision()
 	err = v.Events(h.handled.Revision, func(e *fsm.Event) bool {
 		if n++; n > deliverEvents {

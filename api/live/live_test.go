@@ -38,6 +38,8 @@ type node struct {
 	mu    sync.Mutex
 	index uint64
 	alone atomic.Bool // it knows no leader
+	// beforeView is called whenever the hub is about to look at the state.
+	beforeView func()
 }
 
 // View implements resource.Node.
@@ -54,7 +56,13 @@ func (n *node) Now() fsm.Timestamp { return fsm.Timestamp(time.Now().UnixMilli()
 // state is the node's state, as the hub needs it.
 type state struct{ n *node }
 
-func (s state) View() (*fsm.View, error)                   { return s.n.FSM.View() }
+func (s state) View() (*fsm.View, error) {
+	if s.n.beforeView != nil {
+		s.n.beforeView()
+	}
+	return s.n.FSM.View()
+}
+
 func (s state) Changed(after fsm.Revision) <-chan struct{} { return s.n.Changed(after) }
 
 func (n *node) write(ops ...fsm.Op) {

@@ -6,6 +6,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -343,6 +344,31 @@ func TestEventsThatAreErasedWhileAClientIsAway(t *testing.T) {
 			n.erase()
 			if got, _ := caughtUp(t, asBob(t, h, list+"?_seen="+id, id)); got != c.want {
 				t.Errorf("%s, want %s", got, c.want)
+			}
+		})
+	}
+}
+
+// A stream looks at the state anew for its replay, to join, and then through the reader.
+func TestEventsThatAreErasedWhileAStreamCatchesUp(t *testing.T) {
+	for _, before := range []int64{2, 3, 4} {
+		t.Run(fmt.Sprint("before look ", before), func(t *testing.T) {
+			n := sharedNode(t)
+			n.write(group(guests, bob))
+			var looks atomic.Int64
+			n.beforeView = func() {
+				if looks.Add(1) == before {
+					n.write(remove(guests))
+					n.erase()
+				}
+			}
+			var names string
+			scan(t, asBob(t, n.serve(t), list, ""), func(e *got) bool {
+				names += e.name + " "
+				return strings.Count(names, eventReady) < 2
+			})
+			if names != "start snapshot snapshot ready reset snapshot ready " {
+				t.Error(names)
 			}
 		})
 	}

@@ -197,7 +197,7 @@ func (st *Stream) missed(v *fsm.View, from, to fsm.Revision) (frames []*frame, e
 	}
 	var failed error
 	begun := time.Now()
-	err = v.Events(from, func(e *fsm.Event) bool {
+	err = st.events(v, from, func(e *fsm.Event) bool {
 		if e.Revision > to {
 			return false
 		}
