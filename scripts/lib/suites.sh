@@ -104,7 +104,7 @@ suite_demo() { scripts/demo $(sized '--records 2000' ''); }
 suite_restore() { scripts/restore; }
 suite_admin_test() { scripts/admin-test $(sized --small ''); }
 suite_client_test() { scripts/client-test --seed "$SEED" $(sized '' --full); }
-suite_model() { scripts/model-test --seed "$SEED" $(sized '' '--steps 100000 --jobs 2') $(page model); }
+suite_model() { scripts/model-test --seed "$SEED" $(sized '' '--steps 100000 --jobs 4') $(page model); }
 suite_model_mutants() { scripts/model-test --planted --patience 10 --seed "$SEED" $(page model-mutants); }
 suite_app_test() { scripts/app-test --seed "$SEED" $(sized --small '') $(page app); }
 

@@ -25,7 +25,10 @@ function keepApart(device, edit) {
   const [patch] = edit.patches;
   const alike = last?.kind === "update" && keyOf(last) === keyOf(edit) && !last.status;
   if (!alike || shapeOf(last.patches[0]) !== shapeOf(patch)) return;
-  const held = editsOf(device, keyOf(edit)).some(({ kind }) => kind === "remove");
+  // An update can be held, or can release edits that are, which then come before the next one.
+  const held = editsOf(device, keyOf(edit)).some(
+    ({ kind, restores }) => kind === "remove" || kind === "file" || restores,
+  );
   if (held || patch.size > MAX_SIZE || edit.expects < last.expects) patch.note = "apart";
 }
 

@@ -4,6 +4,7 @@ import { edit, edits, index, pick, weighted } from "./draws.mjs";
 import { enqueue, plan } from "./edits.mjs";
 import { editsOf, HELD, keyOf, mayHaveForgotten, outcomeOf } from "./queue.mjs";
 import { release, replace, write } from "./queue.mjs";
+import { rightOf } from "./server.mjs";
 import { online, reload } from "./steps-devices.mjs";
 import { fc } from "./tools.mjs";
 
@@ -85,7 +86,9 @@ export const EDITS = {
       const alone = !editsOf(device, keyOf(edit)).length;
       at.count(what);
       enqueue(device, edit);
-      if (!alone) return make();
+      // Who may not read the keys of the diary sends nothing.
+      const hasKeys = edit.list !== "diary" || rightOf(world.model.server, device.user, "diary");
+      if (!alone || !hasKeys) return make();
       real.network.lose = "request";
       await make();
       await untilCut(at, edit);
