@@ -18,13 +18,9 @@ type Piece = Value | [Value];
 function open(name: string) {
   let timer: Timer;
   return new Promise<IDBDatabase>((resolve, reject) => {
-    const request = indexedDB.open(name, 2);
+    const request = indexedDB.open(name);
     timer = setTimeout(() => reject(new Error("IndexedDB does not open")), OPEN_TIMEOUT);
     request.onupgradeneeded = () => {
-      // Version 1 was never released. Its token and records must not stay behind.
-      for (const old of Array.from(request.result.objectStoreNames)) {
-        request.result.deleteObjectStore(old);
-      }
       request.result.createObjectStore("values");
       const version = request.result.createObjectStore("version");
       version.createIndex("only", "", { unique: true });
@@ -74,8 +70,9 @@ export function indexedDBStorage(name: string): Storage {
   /** Resolves to what `work` returns, once its transaction is complete. */
   async function attempt<T>(mode: IDBTransactionMode, work: (tx: IDBTransaction) => T) {
     const connection = (opened ??= open(name));
+    let tx!: IDBTransaction;
     try {
-      const tx = (await connection).transaction(STORES, mode, { durability: "strict" });
+      tx = (await connection).transaction(STORES, mode, { durability: "strict" });
       return await new Promise<T>((resolve, reject) => {
         tx.onabort = () => reject(tx.error ?? new Error("IndexedDB has aborted"));
         try {
@@ -89,7 +86,8 @@ export function indexedDBStorage(name: string): Storage {
       });
     } catch (error: any) {
       // Browsers close connections, with or without an event. The next use opens a new one.
-      if (!/^(Constraint|QuotaExceeded)/.test(error.name) && opened === connection) {
+      const refused = tx && /^(Constraint|QuotaExceeded)/.test(error.name);
+      if (!refused && opened === connection) {
         opened = undefined;
         connection.then((database) => database.close(), ignore);
       }

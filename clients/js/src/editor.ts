@@ -80,6 +80,7 @@ export class Editor {
   async #prepare(job: Job): Promise<Prepared> {
     const tab = this.#tab;
     const { draft, keys, file } = job;
+    if (!tab.head.clock) await tab.store.sync(); // if it cannot be read, that is the reason
     if (!job.head.clock) job.head = tab.head;
     checkUser(job.head, tab.head);
     const { id, kind, expects, data } = draft;

@@ -64,7 +64,8 @@ export class LiveList implements List<Fields> {
       records: ({ view }) => view.records,
       pending: ({ view }) => view.pending,
       unsent: ({ view }) => view.unsent,
-      state: ({ standing }) => (failure() ? "offline" : standing[0]),
+      state: ({ standing }) =>
+        failure() ? (failure()!.status ? "storage-full" : "offline") : standing[0],
       error: ({ error }) => failure() ?? error,
     };
     for (const name in members) {

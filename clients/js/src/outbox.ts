@@ -166,15 +166,18 @@ export class Outbox {
    */
   async #lookAhead({ head, group, due }: Turn) {
     const isOld = (at = 0, ms = BELIEVE) => Math.abs(Date.now() - at) > ms;
-    const look = async (path: string, again?: boolean): Promise<any> => {
+    const look = async (path: string, failures = 0): Promise<any> => {
       const answer = await this.#ask(head, "POST", "/batch", {
         requests: [{ method: "GET", path: aliased(path, head) }],
       });
       const part: Answer | undefined = answer.body?.responses?.[0];
       if (!part && (mustWait(answer) || !isError(answer))) {
         if (mustWait(answer) || path === "/") throw new Later(answer);
-        // A hotel's page would answer for the root, too.
-        return again ? refusalOf(answer) : (await look("/"), look(path, true));
+        // A balancer can give each second request to a broken node. A hotel's page would answer
+        // for the root, too.
+        if (failures > 1) return refusalOf(answer);
+        if (failures) await look("/");
+        return look(path, failures + 1);
       }
       this.#looked.set(path, Date.now());
       const capabilities = part?.body?.capabilities;
@@ -308,10 +311,10 @@ export class Outbox {
    */
   async #suspect(turn: Turn, edits: Edit[], answer: Answer) {
     const { key } = turn.batch!;
-    // By chance twice, or a balancer that takes turns could give each try to its dead node.
-    if (Math.random() < 0.5) await this.#arrived(turn.head, turn.batch!);
-    const arrived = await this.#arrived(turn.head, turn.batch!);
     const tries = this.#suspicion[0] === key ? this.#suspicion[1] + 1 : 1;
+    // Now twice, now once, or a balancer that takes turns could give each try to its dead node.
+    if (tries % 2) await this.#arrived(turn.head, turn.batch!);
+    const arrived = await this.#arrived(turn.head, turn.batch!);
     this.#suspicion = [key, tries];
     if (tries < triesFor(answer)[edits[1] && !arrived ? "batch" : "edit"]) throw new Later(answer);
     this.#failures = 0;

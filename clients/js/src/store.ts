@@ -232,7 +232,8 @@ export class Store {
   async #fetch(range?: Range, use?: (values: string[]) => void) {
     const { id, clock } = this.head;
     const ranges = [only("head"), below("journal", sortable(clock + 1)), ...(range ? [range] : [])];
-    const [[text], journal, chunk] = (await this.storage.read(ranges, CHUNK)) as string[][];
+    const read = this.storage.read(ranges, CHUNK).catch(explain);
+    const [[text], journal, chunk] = (await read) as string[][];
     const head: Head = text ? JSON.parse(text) : blank();
     if (head.format !== FORMAT) throw new Error("The local copy is of another version of quinto");
     if (head.name && head.name !== this.name)
@@ -303,8 +304,9 @@ function advance(tx: Transaction, entry: string) {
   tx.put("head", JSON.stringify(head));
 }
 
-function explain(error: Error & { code?: unknown }): never {
-  if (error?.name !== "QuotaExceededError" && error?.code !== "ENOSPC") throw error;
+/** Chromium names a disk that is really full only in the message, and then cannot even read. */
+function explain(error?: Error & { code?: unknown }): never {
+  if (!/QuotaExceeded|ENOSPC|NO_SPACE/.test(`${error} ${error?.code}`)) throw error;
   throw new Refused(507, { message: "The storage of this device is full" });
 }
 

@@ -71,7 +71,7 @@ export class Tab implements Member {
   user: User | null = null;
   /** How the streams stand. The store is never behind what this says. */
   standings: NonNullable<Status["standings"]> = {};
-  /** Is set while the storage fails or hangs. All lists are then `offline`, with this error. */
+  /** Is set while the storage fails or hangs. All lists then have this error. */
   failure?: Refused;
   closed = false;
   ready: Promise<void>;
@@ -171,14 +171,16 @@ export class Tab implements Member {
     const silent = ++this.store.silence > STORAGE_PATIENCE;
     if (silent === !!this.failure) return;
     const message = "The storage of this device cannot be read";
-    this.failure = silent ? new Refused(0, { message }) : undefined;
+    const { failed } = this.written;
+    const failure = failed instanceof Refused ? failed : new Refused(0, { message });
+    this.failure = silent ? failure : undefined;
     for (const reader of [...this.readers]) reader.failed();
     this.#peers.lead();
   }
 
   status(): Status {
     const standings = this.#peers.leads ? this.#ownStandings() : undefined;
-    const unlocked = this.failure ? [] : this.#findKeys ? [""] : [...this.#keys.keys()];
+    const unlocked = this.failure ? [] : [...this.#keys.keys(), ...(this.#findKeys ? [""] : [])];
     const wants = [...this.readers].map((reader) => reader.want()).filter((want) => !!want);
     return { session: sessionOf(this.head), wants: Object.fromEntries(wants), unlocked, standings };
   }
@@ -260,11 +262,14 @@ export class Tab implements Member {
 
   sender = (group: string): Sender => {
     if (!group) return this.#peers.leads ? "this" : "other";
-    const can = ({ unlocked }: Status) => unlocked.includes("") || unlocked.includes(group);
-    const hasKeys = this.#findKeys || this.#keys.has(group);
+    // `unlock` does not find the keys of a list whose application has a Cipher of its own.
+    const has = (name: string) => (status: Status) => status.unlocked.includes(name);
+    const name =
+      this.#keys.has(group) || this.#peers.others(this.#session).some(has(group)) ? group : "";
+    const hasKeys = name ? this.#keys.has(name) : this.#findKeys;
     // Only the first one sends: another's try would count as a retry, and could be refused as one.
     const others = this.#peers.others(this.#session, hasKeys ? this.#peers.id : undefined);
-    return others.some(can) ? "other" : hasKeys ? "this" : "nobody";
+    return others.some(has(name)) ? "other" : hasKeys ? "this" : "nobody";
   };
 
   /** Sends a request as the user until it succeeds. Rejects with `Refused`. */

@@ -17,8 +17,8 @@ export function serial(work: () => Promise<unknown>): Serial {
   let last = Promise.resolve();
   let waits = false;
   const run = async () => {
-    waits = start.failed = false;
-    await work().catch((error) => ((start.failed = true), console.error(error)));
+    waits = false;
+    start.failed = await work().then(ignore, (error) => (console.error(error), Object(error)));
   };
   const start: Serial = () => {
     if (!waits) last = last.then(run);
@@ -28,8 +28,8 @@ export function serial(work: () => Promise<unknown>): Serial {
   return start;
 }
 
-/** `failed` says that its last run has thrown. */
-export type Serial = (() => Promise<void>) & { failed?: boolean };
+/** `failed` is what its last run has thrown. */
+export type Serial = (() => Promise<void>) & { failed?: { status?: number } };
 
 /** Returns a pause in ms that grows to about 5 s. It is random, so that clients spread out. */
 export const backoff = (failures: number) =>

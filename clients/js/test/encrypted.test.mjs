@@ -311,6 +311,19 @@ test("keys work only for their list and their user", async () => {
   assert.deepEqual([refusals(his), list.records], [[], []]);
 });
 
+test("a tab that has only unlocked leaves a list with another Cipher to its tab", async (t) => {
+  const tasks = await collection(alice);
+  const phone = await device(alice);
+  // Of two tabs that can send, the one with the lower id does.
+  t.mock.method(crypto, "getRandomValues", (bytes) => bytes, { times: 1 });
+  await unlock(await phone.tab(), PHRASE);
+  const same = async (_, data) => data;
+  const list = await follow(phone.tabs[0], tasks.path, { keys: { seal: same, open: same } });
+  await list.create({ n: 1 }, "a");
+  await settled(list);
+  assert.deepEqual([refusals(list), await tasks.stored()], [[], { a: { n: 1 } }]);
+});
+
 for (const kind of ["plain", "encrypted"]) {
   test(`a condition holds after an own upload whose answer was lost: ${kind}`, async () => {
     const tasks = await collection(alice);

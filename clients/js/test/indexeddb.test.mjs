@@ -56,10 +56,12 @@ test("large values are stored in pieces that Chrome does not keep as files", asy
   }
 });
 
-test("a database of the first version is replaced", async () => {
-  const request = indexedDB.open("old", 1);
-  request.onupgradeneeded = () => request.result.createObjectStore("all");
-  await new Promise((resolve) => (request.onsuccess = resolve));
-  request.result.close();
-  assert.ok(await indexedDBStorage("old").write({ remove: [], put: [["a", "b"]] }, "", "1"));
+test("a database that did not open on a full disk is opened again", async (t) => {
+  const full = t.mock.method(indexedDB, "open", () => {
+    throw new DOMException("Encountered full disk", "QuotaExceededError");
+  });
+  const storage = indexedDBStorage("full");
+  await assert.rejects(storage.read([["a", "b"]], 1));
+  full.mock.restore();
+  assert.deepEqual(await storage.read([["a", "b"]], 1), [[]]);
 });

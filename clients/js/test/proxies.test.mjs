@@ -105,3 +105,16 @@ test("a firewall that blocks one list stops only the edits of that list", async 
   await becomes(tasks.stored, { a: {}, c: {} });
   assert.deepEqual(refusals({ unsent: await phone.q.unsent() }), [["b", 403, {}]]);
 });
+
+for (const nodes of [2, 3]) {
+  test(`a balancer that takes turns among ${nodes} nodes, one broken, refuses no edit`, async () => {
+    for (let first = 0; first < nodes; first++) {
+      const { tasks, phone, list } = await usual(alice);
+      let turn = first;
+      phone.line.onRequest = () => turn++ % nodes === 0 && { status: 404, body: "<h1>Not found" };
+      await list.create({}, "a");
+      await settled(list);
+      assert.deepEqual([refusals(list), await tasks.stored()], [[], { a: {} }]);
+    }
+  });
+}

@@ -200,6 +200,19 @@ test("tabs whose storage hangs or fails say so, although nothing else happens", 
   for (const list of lists.slice(0, 2)) await settled(list);
 });
 
+test("a disk that is so full that it cannot be read is told as full", async () => {
+  const storage = new Faulty();
+  const { tasks, phone, list } = await usual(alice, {}, { storage });
+  storage.error = new DOMException("IO error: FILE_ERROR_NO_SPACE", "UnknownError");
+  await assert.rejects(list.create({}, "a"), { status: 507 });
+  await becomes(() => [list.state, list.error?.status], ["storage-full", 507]);
+  await assert.rejects((await phone.tab()).list(tasks.path).create({}, "b"), { status: 507 });
+  storage.error = undefined;
+  await list.create({}, "c");
+  await becomes(tasks.stored, { c: {} });
+  await settled(list);
+});
+
 for (const size of [200, 20_000]) {
   test(`a device that edits of ${size} bytes have filled can still send them`, async () => {
     const storage = Object.assign(new Faulty(), { room: size * 200 });
