@@ -51,8 +51,8 @@ export class Network {
   /** Messages of streams come one by one, and the stream breaks after so many. */
   breakAfter;
   /**
-   * The refusals of this step that the model cannot always foresee, as a URI and a status. A 409
-   * says that the server does not know whether a creation was done before.
+   * The refusals of this step that the model cannot always foresee, as a URI, a status and the key
+   * of the batch. A 409 says that the server does not know whether a creation was done before.
    */
   refusals = [];
   #connections = new Set();
@@ -101,7 +101,7 @@ export class Network {
       if (type.startsWith("text/event-stream")) {
         return responseOf(answer, this.#events(answer, connection));
       }
-      const bytes = await this.#pass(`${url}`, body, answer, connection);
+      const bytes = await this.#pass(`${url}`, { headers, body }, answer, connection);
       if (type.startsWith("application/json")) return responseOf(answer, [bytes].values());
       const status = answer.statusCode;
       return new Response(status === 204 ? null : bytes, { status, headers: answer.headers });
@@ -118,11 +118,11 @@ export class Network {
       bytes = await this.#poll(bytes, connection);
     } else if (url.endsWith("/batch")) {
       const { responses = [] } = JSON.parse(bytes);
-      const { requests } = JSON.parse(request);
+      const { requests } = JSON.parse(request.body);
       for (const [i, { status, body }] of responses.entries()) {
         if (status < 300 && requests[i].method !== "GET") this.#written();
         if (status !== 412 && body?.details?.outcome !== "unknown") continue;
-        this.refusals.push([requests[i].path, status]);
+        this.refusals.push([requests[i].path, status, request.headers["idempotency-key"]]);
         this.refused?.();
       }
     } else if (url.endsWith("/attachment") && answer.statusCode < 300) {

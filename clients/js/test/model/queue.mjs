@@ -98,6 +98,7 @@ export function outcomeOf(model, device, edit, told) {
   const version = server.records[keyOf(edit)];
   const present = version?.data;
   const right = rightOf(server, device.user, list, id);
+  const toldOf = (status) => [...(told ?? [])].find((t) => t.startsWith(`${list}/${id} ${status}`));
   if (list === "diary" && device.distrusts) return { status: 409 };
   if (!right || (right === "read" && kind === "file")) return { status: 403 };
   if (!present && kind !== "create") return takesAway(edit) ? {} : { status: 404 };
@@ -110,12 +111,12 @@ export function outcomeOf(model, device, edit, told) {
     expects === undefined
       ? !present || kind !== "create" || restores
       : present && !isGone && onlyWrittenBy(version, device.name, expects);
-  const forgot = mayHaveForgotten(model, device, edit) && told?.has(`${keyOf(edit)} 412`);
+  const forgot = mayHaveForgotten(model, device, edit) && toldOf(412);
   if (!holds || (forgot && expects !== undefined)) {
     return { status: 412, conflict: present ? version.time : undefined };
   }
   // A creation that may have been sent before must not bring back what somebody has deleted since.
-  if (version && !present && told?.delete(`${keyOf(edit)} 409`)) {
+  if (version && !present && told?.delete(toldOf(409))) {
     return { status: 409, undecided: true };
   }
 
@@ -171,8 +172,8 @@ export function joinNext(device) {
 }
 
 /**
- * Sends all edits that can be sent. `told` has `KEY STATUS` for refusals of the real server. The
- * model says when they may come. When they do depends on what the client had sent before the
+ * Sends all edits that can be sent. `told` has `KEY STATUS BATCH` for refusals of the real server.
+ * The model says when they may come. When they do depends on what the client had sent before the
  * network failed, or had heard before a restore.
  */
 export function drain(model, device, told) {

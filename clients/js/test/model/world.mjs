@@ -155,7 +155,7 @@ export class World {
       changed();
       for (const [i, device] of model.devices.entries()) {
         const told = devices[i].network.refusals.map(
-          ([uri, status]) => `${service.keyOf(uri, device.user)} ${status}`,
+          ([uri, status, batch]) => `${service.keyOf(uri, device.user)} ${status} ${batch}`,
         );
         if (isOnline(device)) drain(model, device, new Set(told));
       }
