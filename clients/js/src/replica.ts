@@ -185,6 +185,9 @@ export class Replica {
       if (row && lost && !lost.later[0] && same(content(row), content(lost.row))) {
         fields.lost = undefined;
       }
+    } else if (claim && revision < entry.revision && same(row, entry.row)) {
+      // Only a stream knows which revision wrote it, and so whether a restore can lose it.
+      fields.revision = revision;
     }
     if (claim && !entry.claims.includes(claim)) fields.claims = [...entry.claims, claim];
     if (fields.revision || fields.claims) this.change(id, fields);

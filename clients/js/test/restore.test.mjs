@@ -182,6 +182,27 @@ test("putting back over one version does not undo a later deletion", async () =>
   assert.deepEqual([await tasks.stored(), list.unsent[0].error.status], [{}, 412]);
 });
 
+test("a version that the backup has is not offered, also if an answer brought it first", async () => {
+  const { tasks, phone, list } = await lose({ a: { n: 1 } }, (list) => list.update("a", { n: 2 }));
+  phone.online();
+  await offers(list, { a: { n: 2 } });
+  phone.offline();
+  await tasks.patch("a", { n: 3 });
+  const backup = await node.backup();
+  await tasks.put("b", {});
+  let resolve;
+  const promise = new Promise((release) => (resolve = release));
+  phone.line.onMessage = () => promise;
+  await list.create(offered(list)[0], "a");
+  phone.online();
+  await becomes(() => list.unsent.length, 1);
+  resolve();
+  await list.unsent[0].discard();
+  await shows(list, { a: { n: 3 }, b: {} });
+  await away(phone, list, () => node.restore(backup).then(() => tasks.patch("a", { n: 4 })));
+  await offers(list, { b: {} });
+});
+
 test("a device is in no conflict with its own write that a restore has kept", async () => {
   const tasks = await collection(alice, { a: { n: 1 } });
   const phone = await device(alice);
