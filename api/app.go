@@ -129,7 +129,6 @@ func (s *Server) appAnswer(r *protocol.Request, name, etag string, body []byte) 
 	cache := "no-cache"
 	if strings.HasPrefix(media, "text/html") {
 		page = body
-		answer.Header = append(answer.Header, protocol.Field("Vary", "Accept"))
 	} else if hasHash(name) {
 		cache = "public, max-age=31536000, immutable"
 	}

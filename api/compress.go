@@ -69,7 +69,6 @@ func (s *Server) compressAnswer(ctx *fasthttp.RequestCtx) {
 		return
 	}
 	h.SetContentEncoding(name)
-	h.Add(fasthttp.HeaderVary, fasthttp.HeaderAcceptEncoding)
 	h.Set(paddingHeader, strings.Repeat("-", 1+rand.IntN(maxPadding)))
 	if len(body) > largeAnswer {
 		turn, err := s.compressing.Enter(context.Background(), s.sender(ctx)) // no timeout is needed: the memory for answers limits how many wait

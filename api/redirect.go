@@ -60,7 +60,7 @@ func (s *Server) browsed(r *protocol.Request) bool {
 // home redirects to a page. The path is relative, because a proxy can put another path before ours.
 func (s *Server) home(relative string) *protocol.Response {
 	return &protocol.Response{Status: fasthttp.StatusSeeOther, Header: []protocol.HeaderField{{Name: "Location", Value: relative},
-		{Name: "Cache-Control", Value: "no-store"}, {Name: "Vary", Value: "Accept"}}}
+		{Name: "Cache-Control", Value: "no-store"}}}
 }
 
 // versioned reports whether path begins with "/v" and a digit.
@@ -85,7 +85,7 @@ func (s *Server) unrouted(r *protocol.Request, answer *protocol.Response) *proto
 }
 
 // redirect returns a 307 to path, with the query of r and the page that Kinto's framework makes for
-// it. Clients may cache it for some seconds; if seconds is negative, nothing is said about that.
+// it. Clients may cache it for some seconds; if seconds is negative, they may not.
 // It refuses what would turn a write of one object into a write of more.
 func (s *Server) redirect(r *protocol.Request, path string, seconds int) *protocol.Response {
 	if strings.ContainsFunc(path, unicode.IsControl) { // no endpoint has such a path

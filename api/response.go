@@ -58,8 +58,13 @@ func (s *Server) render(ctx *fasthttp.RequestCtx, r *protocol.Response) {
 	}
 	h := &ctx.Response.Header
 	h.DisableNormalizing() // names are sent as they are written: ETag, not Etag
+	var control, vary string
 	for _, f := range r.Header {
 		switch {
+		case strings.EqualFold(f.Name, fasthttp.HeaderCacheControl):
+			control = f.Value
+		case strings.EqualFold(f.Name, fasthttp.HeaderVary):
+			vary = f.Value
 		case strings.EqualFold(f.Name, fasthttp.HeaderContentType):
 			h.SetContentType(f.Value)
 		case strings.EqualFold(f.Name, fasthttp.HeaderContentLength):
@@ -69,6 +74,12 @@ func (s *Server) render(ctx *fasthttp.RequestCtx, r *protocol.Response) {
 		default:
 			h.Add(f.Name, f.Value) // the same name can occur twice, such as WWW-Authenticate
 		}
+	}
+	if control, vary = s.caching(ctx, r, control, vary); control != "" {
+		h.Add(fasthttp.HeaderCacheControl, control)
+	}
+	if vary != "" {
+		h.Add(fasthttp.HeaderVary, vary)
 	}
 	if len(h.Peek(fasthttp.HeaderXContentTypeOptions)) == 0 && r.Status != fasthttp.StatusGone { // as Kinto does
 		h.Set(fasthttp.HeaderXContentTypeOptions, contentTypeOptions)

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -173,7 +174,7 @@ func TestRedirects(t *testing.T) {
 	s := start(t, nil)
 	for _, test := range tests {
 		a := s.send(t, "GET", test.path, http.Header{"Accept": {"*/*"}}, "")
-		if a.StatusCode != http.StatusTemporaryRedirect || a.Header.Get("Location") != s.url(test.to) || a.Header.Get("Cache-Control") != test.cache ||
+		if a.StatusCode != http.StatusTemporaryRedirect || a.Header.Get("Location") != s.url(test.to) || a.Header.Get("Cache-Control") != cmp.Or(test.cache, "no-cache, no-store") ||
 			(a.Header.Get("Expires") != "") != (test.cache != "") || string(a.body) != page(test.to) {
 			t.Errorf("%s: %d %v %s", test.path, a.StatusCode, a.Header, a.body)
 		}

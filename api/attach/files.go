@@ -203,7 +203,7 @@ func (c *call) checkMethod(methods ...string) error {
 func (c *call) share(answer *protocol.Response, exposed string) {
 	if c.cors.Enabled() {
 		answer.Header = append(c.cors.Append(slices.Clip(answer.Header), cors.Base, c.r.Header["origin"]),
-			protocol.Field("Access-Control-Expose-Headers", exposed), protocol.Field("Vary", "Origin"))
+			protocol.Field("Access-Control-Expose-Headers", exposed))
 	}
 }
 

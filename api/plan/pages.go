@@ -26,7 +26,7 @@ func (l *listing) addNextPage(out *reply.Reply, last query.Object, shown int, no
 		return protocol.Invalid(protocol.Problem{Location: query.Location, Name: "_sort", Description: fmt.Sprint(err)})
 	}
 	if l.r.Safe() && l.r.WantsSync() { // it needs only the token, and nginx takes only 4 KiB of headers
-		out.Header = append(out.Header, protocol.Field("Next-Page", "?_token="+url.QueryEscape(token)), protocol.Field("Vary", protocol.SyncHeader))
+		out.Header = append(out.Header, protocol.Field("Next-Page", "?_token="+url.QueryEscape(token)))
 		return nil
 	}
 	out.Header = append(out.Header, protocol.Field("Next-Page", l.r.URL(string(l.List))+"?"+l.q.NextPage(token)))

@@ -97,6 +97,12 @@ kinto.main.record_cache_expires_seconds = 360
 		if res.StatusCode != want.Status || want.Body != nil && !reflect.DeepEqual(body, want.Body) {
 			t.Errorf("%s %s: %d %v\nwant %d %v", want.Method, want.Path, res.StatusCode, body, want.Status, want.Body)
 		}
+		// Unlike the original, quinto lets no cache guess a time, and no shared one keep a user's answer.
+		if control := want.Header["Cache-Control"]; control == "" && want.Method != http.MethodPost && want.Status != http.StatusNotModified {
+			want.Header["Cache-Control"] = "no-cache, no-store"
+		} else if want.User != "" && strings.HasPrefix(control, "max-age") {
+			want.Header["Cache-Control"] = "private, " + control
+		}
 		for _, name := range []string{"ETag", "Last-Modified", "Cache-Control", "Location", "Next-Page"} {
 			if got, _, _ := strings.Cut(res.Header.Get(name), "&_token="); got != want.Header[name] {
 				t.Errorf("%s %s: %s is %q, want %q", want.Method, want.Path, name, got, want.Header[name])

@@ -64,10 +64,10 @@ func edgeSettings() []Setting {
 		{Name: "eos_url", Doc: "The `url` in the header `Alert`. Empty: `project_docs`.", field: func(c *Config) any { return &c.EOS.URL }},
 		{Name: "version_prefix_redirect_enabled", Default: "true", Doc: "Redirect paths without a version to `/v1`.",
 			field: func(c *Config) any { return &c.Redirects.Version }},
-		seconds("version_prefix_redirect_ttl_seconds", "-1", "How long clients can cache this redirect. Negative: the header is not sent.", func(c *Config) any { return &c.Redirects.VersionSeconds }),
+		seconds("version_prefix_redirect_ttl_seconds", "-1", "How long clients can cache this redirect. Negative: not at all.", func(c *Config) any { return &c.Redirects.VersionSeconds }),
 		{Name: "trailing_slash_redirect_enabled", Default: "true", Doc: "Redirect paths with a slash at the end to those without.",
 			field: func(c *Config) any { return &c.Redirects.Slash }},
-		seconds("trailing_slash_redirect_ttl_seconds", "3600", "How long clients can cache this redirect. Negative: the header is not sent.", func(c *Config) any { return &c.Redirects.SlashSeconds }),
+		seconds("trailing_slash_redirect_ttl_seconds", "3600", "How long clients can cache this redirect. Negative: not at all.", func(c *Config) any { return &c.Redirects.SlashSeconds }),
 	}
 	for _, g := range [][2]string{{"bucket", NameGenerator}, {"collection", NameGenerator}, {"group", NameGenerator}, {"record", RelaxedUUID}} {
 		rows = append(rows, Setting{Name: g[0] + "_id_generator", Default: g[1], check: oneOf("", NameGenerator, RelaxedUUID, UUID4),

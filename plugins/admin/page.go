@@ -175,7 +175,7 @@ func (p *page) serve(r *plugins.RouteRequest) *plugins.RouteResponse {
 	if f == nil {
 		return &plugins.RouteResponse{Status: 404, Body: []byte(notFound)}
 	}
-	header := map[string]string{"ETag": f.etag, "Vary": "Accept-Encoding", "Cache-Control": "public, max-age=31536000, immutable"}
+	header := map[string]string{"ETag": f.etag, "Cache-Control": "public, max-age=31536000, immutable"}
 	if name == indexFile || name == firstFile {
 		for field, value := range pageHeaders {
 			header[field] = value

@@ -6,7 +6,7 @@ GROUPS_OF_SUITES="\
 source    | lint vuln race fuzz | indexes privacy timing packages
 kinto     | conformance conformance-plugins import schemathesis | conformance-attachments
 browsers  | clients demo restore admin-test client-test model app-test live streams | model-mutants
-documents | docs-run alerts peers s3 full-disk | acme production
+documents | docs-run alerts peers caches s3 full-disk | acme production
 clusters  | faults corruption faults-notify upgrade sim abuse | faults-files failover mutants sim-mutants slow"
 
 # need PROGRAM...: fails, with the names of those that are missing. "root" is the user.
@@ -163,6 +163,14 @@ suite_peers() {
   for folder in $(cut -d ' ' -f 1 <<<"$tests" | sort -u); do
     go test -count=1 -run "$(sed -n "s,^$folder ,,p" <<<"$tests" | sort -u | paste -sd '|')" "./$folder"
   done
+}
+
+suite_caches() {
+  local venv proxies varnishd
+  venv="$(tool venv)"
+  proxies="$(tool proxies)"
+  varnishd="$(tool varnish)"
+  "$venv/bin/python" -B scripts/lib/caches/run.py --quinto "$QUINTO_BIN" --nginx "$proxies/nginx" --varnishd "$varnishd"
 }
 
 suite_s3() { scripts/lib/s3.sh; }

@@ -18,6 +18,7 @@
 #   scripts/lib/tools.sh firefox       Firefox, from Debian's package if it is missing
 #   scripts/lib/tools.sh redis         redis-server, from Debian's packages if it is missing
 #   scripts/lib/tools.sh proxies       nginx, HAProxy and Caddy, from Debian's packages
+#   scripts/lib/tools.sh varnish       varnishd, from Debian's packages; needs a C compiler
 #   scripts/lib/tools.sh prometheus    Prometheus and promtool, from Debian's packages
 #   scripts/lib/tools.sh postfix       Postfix, a complete mail server, from Debian's packages, not configured
 #   scripts/lib/tools.sh age           age and age-keygen, from Debian's package
@@ -53,6 +54,7 @@ ETCD_VERSION="v3.7.4"
 POCKETBASE_VERSION="v0.36.8" # the last version that Go 1.26 can build
 REDIS_PACKAGES=(redis-tools libjemalloc2 liblzf1 liblua5.1-0 lua-bitop lua-cjson libatomic1)
 PROXY_PACKAGES=(nginx haproxy caddy liblua5.3-0 libopentracing-c-wrapper0 libopentracing1)
+VARNISH_PACKAGES=(varnish libvarnishapi3 libjemalloc2 libedit2)
 POSTFIX_PACKAGES=(postfix libicu72 libnsl2 libtirpc3 libdb5.3 libsasl2-2)
 # How long a caller waits while another one installs the same tool.
 TOOLS_LOCK_SECONDS=1200
@@ -221,6 +223,12 @@ tools_install_proxies() {
   ln -sf usr/bin/caddy "$TOOLS_CACHE/proxies/caddy" && "$TOOLS_CACHE/proxies/caddy" version
 }
 
+tools_install_varnish() {
+  tools_unpack varnish "${VARNISH_PACKAGES[@]}" &&
+    printf '#!/bin/sh\nLD_LIBRARY_PATH="$(echo "%s"/varnish/usr/lib/*-linux-gnu)" exec "%s/varnish/usr/sbin/varnishd" "$@"\n' "$TOOLS_CACHE" "$TOOLS_CACHE" \
+      >"$TOOLS_CACHE/varnish/varnishd" && chmod +x "$TOOLS_CACHE/varnish/varnishd" && "$TOOLS_CACHE/varnish/varnishd" -V
+}
+
 # The package's libraries are copied to the folder of Postfix's own ones, where scripts/faults looks
 # for them.
 tools_install_postfix() {
@@ -325,6 +333,9 @@ tools_redis() {
 tools_proxies() {
   tools_once proxies "${PROXY_PACKAGES[*]}" tools_install_proxies && echo "$TOOLS_CACHE/proxies"
 }
+tools_varnish() {
+  tools_once varnish "${VARNISH_PACKAGES[*]}" tools_install_varnish && echo "$TOOLS_CACHE/varnish/varnishd"
+}
 # Since Debian 13, promtool has a package of its own.
 tools_install_prometheus() {
   tools_unpack prometheus prometheus && { [[ -x $TOOLS_CACHE/prometheus/usr/bin/promtool ]] || tools_unpack prometheus prometheus promtool; }
@@ -365,9 +376,9 @@ tools_main() {
   [[ $# -gt 0 ]] || { sed -n '2,/^$/s/^# \{0,1\}//p' "${BASH_SOURCE[0]}" >&2; return 2; }
   for name in "$@"; do
     case "$name" in
-      venv | schemathesis | s3 | plugins | attachment | admin | npm | tus | client | next | postgres | browser | firefox | golangci | govulncheck | vale | advisories | redis | age | nats | etcd | helm | pocketbase | smtp | mailpit | postfix | prometheus | proxies) "tools_$name" || return 1 ;;
-      all) tools_main venv schemathesis s3 plugins attachment admin npm tus client next postgres browser firefox golangci govulncheck vale advisories redis age nats etcd helm pocketbase smtp mailpit postfix prometheus proxies || return 1 ;;
-      *) tools_die "unknown tool '$name': venv, schemathesis, s3, plugins, attachment, admin, npm, tus, client, next, postgres, browser, firefox, golangci, govulncheck, vale, advisories, redis, age, nats, etcd, helm, pocketbase, smtp, mailpit, postfix, prometheus, proxies or all" || return 2 ;;
+      venv | schemathesis | s3 | plugins | attachment | admin | npm | tus | client | next | postgres | browser | firefox | golangci | govulncheck | vale | advisories | redis | age | nats | etcd | helm | pocketbase | smtp | mailpit | postfix | prometheus | proxies | varnish) "tools_$name" || return 1 ;;
+      all) tools_main venv schemathesis s3 plugins attachment admin npm tus client next postgres browser firefox golangci govulncheck vale advisories redis age nats etcd helm pocketbase smtp mailpit postfix prometheus proxies varnish || return 1 ;;
+      *) tools_die "unknown tool '$name': venv, schemathesis, s3, plugins, attachment, admin, npm, tus, client, next, postgres, browser, firefox, golangci, govulncheck, vale, advisories, redis, age, nats, etcd, helm, pocketbase, smtp, mailpit, postfix, prometheus, proxies, varnish or all" || return 2 ;;
     esac
   done
 }
