@@ -177,9 +177,10 @@ type Config struct {
 
 	// Unknown are the keys in the file that neither quinto nor Kinto has, sorted.
 	Unknown []string
-	// NoEffect are keys, plugins and policies of Kinto that are accepted, but have no effect
-	// yet, sorted.
+	// NoEffect are keys, plugins and policies of Kinto that are accepted, but have no effect,
+	// sorted.
 	NoEffect []string
+	advised  map[string][]string // the same, by what to do instead
 
 	from    *loader           // nil unless Load has made this
 	answers map[string]string // settings that change answers, for Marks
@@ -419,19 +420,14 @@ func (c *Config) Granted(resource, permission string) []string {
 	return c.Principals[resource+"_"+permission]
 }
 
-// Warnings returns lines for the log at the start, without line ends: at most one for keys that
-// are unknown or without effect, and one for each risky setting.
+// Warnings returns lines for the log at the start, without line ends: one for unknown keys, one for
+// each kind of setting without effect, and one for each risky setting.
 func (c *Config) Warnings() []string {
-	var lines, parts []string
+	var lines []string
 	if len(c.Unknown) > 0 {
-		parts = append(parts, "unknown settings ignored: "+strings.Join(c.Unknown, ", "))
+		lines = append(lines, "unknown settings ignored: "+strings.Join(c.Unknown, ", "))
 	}
-	if len(c.NoEffect) > 0 {
-		parts = append(parts, "known to Kinto but without effect here yet: "+strings.Join(c.NoEffect, ", "))
-	}
-	if len(parts) > 0 {
-		lines = append(lines, strings.Join(parts, "; "))
-	}
+	lines = append(lines, c.noEffectWarnings()...)
 	for _, policy := range c.Auth.Policies {
 		if policy.Use == BasicAuthPolicy && c.Auth.UserIDSecret == "" {
 			lines = append(lines, fmt.Sprintf("policy %s: userid_hmac_secret is empty, so anybody can compute user ids", policy.Name))

@@ -48,8 +48,7 @@ func TestDefaults(t *testing.T) {
 	}
 }
 
-// quinto starts with the file that Kinto writes, and lists everything without effect in one
-// line.
+// quinto starts with the file that Kinto writes, and names everything without effect.
 func TestFileOfKintoInit(t *testing.T) {
 	c := mustLoad(t, Options{Path: "testdata/kinto_init.ini"})
 	if !c.Memory || c.HTTP.Host != "127.0.0.1" || c.HTTP.Port != 8888 || len(c.Auth.UserIDSecret) != 64 {
@@ -65,7 +64,7 @@ func TestFileOfKintoInit(t *testing.T) {
 	if len(c.Unknown) > 0 {
 		t.Errorf("unknown settings: %q", c.Unknown)
 	}
-	warning := c.Warnings()[0]
+	warning := strings.Join(c.Warnings(), "\n")
 	for _, part := range []string{"policy account (kinto.plugins.accounts.AccountsPolicy)", "includes kinto.plugins.admin", "kinto.default_bucket_hmac_secret"} {
 		if !strings.Contains(warning, part) {
 			t.Errorf("the warning lacks %q: %s", part, warning)

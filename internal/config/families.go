@@ -63,7 +63,7 @@ func (l *loader) policies(c *Config) error {
 		case slices.Contains(supported, class):
 			c.Auth.Policies = append(c.Auth.Policies, Policy{Name: name, Use: class, Params: texts(params)})
 		case slices.Contains(kintoPolicies[:], class):
-			c.NoEffect = append(c.NoEffect, "policy "+name+" ("+class+")")
+			c.noteNoEffect("policy "+name+" ("+class+")", noSuchPolicy)
 		default:
 			return use.fail(fmt.Sprintf("authentication policy %q is not supported", class), strings.Join(supported, ", "))
 		}

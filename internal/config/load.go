@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -232,12 +233,13 @@ func (l *loader) sortOut(c *Config) {
 		case !known:
 			c.Unknown = append(c.Unknown, from.key)
 		case !effect && from.text != "":
-			c.NoEffect = append(c.NoEffect, from.key)
+			c.noteNoEffect(from.key, cmp.Or(adviceFor(name), noPlugin))
 		}
 	}
+	l.sortOutEnvironment(c)
 	for _, plugin := range c.Includes {
 		if !slices.Contains(l.opts.Plugins, plugin) {
-			c.NoEffect = append(c.NoEffect, "includes "+plugin)
+			c.noteNoEffect("includes "+plugin, noSuchPlugin)
 		}
 	}
 	slices.Sort(c.Names)

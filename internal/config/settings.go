@@ -148,7 +148,8 @@ They have an effect if ~includes~ names the plugin, or a policy uses it: see [Pl
 `
 	docsIgnored = `## Kinto's settings without effect
 
-A node that starts with one of these lists it in a warning.
+A node that starts with one of these names it in a warning, and says what to do instead. That also
+holds for variables that begin with ~KINTO_~.
 
 `
 )
@@ -168,8 +169,8 @@ func Markdown() string {
 		}
 		b.WriteString("\n")
 	}
-	groups := func(all []nameGroup) {
-		b.WriteString("| names | for |\n| --- | --- |\n")
+	groups := func(column string, all []nameGroup) {
+		b.WriteString("| names | " + column + " |\n| --- | --- |\n")
 		for _, group := range all {
 			fmt.Fprintf(&b, "| `%s` | %s |\n", strings.Join(strings.Fields(group.names), "` `"), group.what)
 		}
@@ -180,9 +181,9 @@ func Markdown() string {
 	text(docsFamilies)
 	section("[app:main]: quinto's own settings", quintoSettings())
 	text(docsPlugins)
-	groups(kintoOfPlugins())
+	groups("for", kintoOfPlugins())
 	b.WriteString("\n")
 	text(docsIgnored)
-	groups(kintoWithoutEffect())
+	groups("what to do instead", kintoWithoutEffect())
 	return b.String()
 }

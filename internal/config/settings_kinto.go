@@ -108,7 +108,7 @@ func principalSettings() []Setting {
 			field: func(c *Config) any { return grant{c.Principals, "user-data_delete"} }})
 }
 
-// nameGroup lists Kinto's names that are accepted and have no effect yet.
+// nameGroup lists names of Kinto that have no row, and a text about them.
 type nameGroup struct{ names, what string }
 
 // kintoOfPlugins lists Kinto's names that its built-in plugins read. They have an effect if the
@@ -145,22 +145,30 @@ func kintoOfPlugins() []nameGroup {
 	}
 }
 
-// kintoWithoutEffect must have every name that Kinto documents and that has no row, so that
-// there are no warnings about valid files. `*` stands for any text. A specific name must come
-// before the patterns that match it too.
+// kintoWithoutEffect must have every name that Kinto documents and that has no row, so that none
+// is called unknown. Each group says what to do instead. `*` stands for any text. A specific name
+// must come before the patterns that match it too.
 func kintoWithoutEffect() []nameGroup {
 	return []nameGroup{
-		{"storage_url permission_url cache_url *_pool_size *_max_overflow *_pool_recycle *_pool_timeout *_max_backlog *_poolclass " +
-			"*_max_size_bytes cache_prefix cache_hosts sqlalchemy.*", "Kinto's databases"},
-		{"account_password_*", "accounts"},
-		{"*_principals", "permissions on other resources"},
-		{"multiauth.authorization_policy multiauth.groupfinder", "authorization; quinto always uses Kinto's rules"},
-		{"id_generator *_id_generator", "ids of other resources; quinto always uses Kinto's generators"},
-		{"cornice.*", "CORS"},
-		{"attachment.* signer.* kinto-emailer.* changes.* openid.*", "plugins"},
-		{"sentry_* newrelic_* profiler_enabled profiler_dir", "tracing of the Python server; see [Metrics](metrics.md)"},
-		{"settings_prefix http_api_version initialization_sequence json_renderer logging_renderer transaction_per_request tm.* retry.* pyramid.* " +
-			"debugtoolbar.* handle_exceptions available_languages swagger_file", "internals of the Python server"},
+		{"storage_url permission_url", "quinto has its own store; bring the data over with `quinto import --from URL`, then remove the setting"},
+		{"attachment.*", "files are kept on the nodes, or where `quinto.attachments_store` says; remove the setting"},
+		{"cache_url cache_prefix cache_hosts cache_max_size_bytes", "what Kinto caches is in the store of quinto; remove the setting"},
+		{"*_pool_size *_max_overflow *_pool_recycle *_pool_timeout *_max_backlog *_poolclass *_max_size_bytes sqlalchemy.*",
+			"quinto connects to no database; remove the setting"},
+		{"account_password_*", "set `quinto.password_min_length` instead"},
+		{"*_principals", "settings give permissions only on accounts, buckets, collections, groups and records; check the name, or use `quinto.admin_principals`"},
+		{"multiauth.authorization_policy multiauth.groupfinder", "quinto always has Kinto's rules; use groups, and a gatekeeper for rules of your own"},
+		{"id_generator *_id_generator", "set the generator of a bucket, collection, group or record instead, such as `record_id_generator`"},
+		{"cornice.*", "set `cors_origins` and `cors_max_age_seconds` instead"},
+		{"signer.*", "quinto has no signer; keep Kinto for collections that are signed"},
+		{"kinto-emailer.*", "use the settings `mail.*` instead"},
+		{"openid.*", "use the settings `multiauth.policy.NAME.*` instead"},
+		{"changes.*", noPlugin},
+		{"sentry_* newrelic_* profiler_enabled profiler_dir", "errors are in the log; for traces, set `quinto.traces_url`, and for metrics include `kinto.plugins.prometheus`"},
+		{"logging_renderer", "set `quinto.log_format` instead"},
+		{"transaction_per_request", "each request is one transaction; remove the setting"},
+		{"settings_prefix http_api_version initialization_sequence json_renderer tm.* retry.* pyramid.* " +
+			"debugtoolbar.* handle_exceptions available_languages swagger_file cornice_swagger.*", "only a server in Python needs that; remove the setting"},
 	}
 }
 

@@ -1,0 +1,68 @@
+package config
+
+import (
+	"maps"
+	"path"
+	"slices"
+	"strings"
+)
+
+// What to do about a name that is in no group of kintoWithoutEffect.
+const (
+	noPlugin      = "no plugin of this program reads that; remove the setting"
+	noSuchPlugin  = "plugins in Python cannot be loaded; remove the name, and see docs/reference/plugins.md for the plugins that quinto has"
+	noSuchPolicy  = "this program is built without that policy; remove it from multiauth.policies, or use a release of quinto"
+	noEffectWords = "without effect: "
+)
+
+// noteNoEffect adds something to NoEffect, with what to do instead.
+func (c *Config) noteNoEffect(what, advice string) {
+	if c.advised == nil {
+		c.advised = map[string][]string{}
+	}
+	c.NoEffect, c.advised[advice] = append(c.NoEffect, what), append(c.advised[advice], what)
+}
+
+// noEffectWarnings returns one line for each advice, with the settings that it is for.
+func (c *Config) noEffectWarnings() (lines []string) {
+	for _, advice := range slices.Sorted(maps.Keys(c.advised)) {
+		names := strings.Join(slices.Sorted(slices.Values(c.advised[advice])), ", ")
+		lines = append(lines, noEffectWords+names+": "+strings.ReplaceAll(advice, "`", ""))
+	}
+	return lines
+}
+
+// adviceFor returns what to do instead of a setting; "": it is not in kintoWithoutEffect. The name
+// can also be that of a variable, without kintoVariable.
+func adviceFor(name string) string {
+	for _, group := range kintoWithoutEffect() {
+		if matchesVariable(strings.Fields(group.names), name) {
+			return group.what
+		}
+	}
+	return ""
+}
+
+// matchesVariable reports whether a name matches one of patterns, if both are spelled as variables.
+func matchesVariable(patterns []string, name string) bool {
+	return slices.ContainsFunc(patterns, func(pattern string) bool {
+		match, err := path.Match(variableOf(pattern), variableOf(name))
+		return err == nil && match
+	})
+}
+
+// sortOutEnvironment notes settings without effect that are only in the environment, as is usual in
+// containers. Variables without kintoVariable can be meant for other programs.
+func (l *loader) sortOutEnvironment(c *Config) {
+	read := append([]string{policyPrefix + "*", listenerPrefix + "*", "quinto.*"}, l.opts.Effective...)
+	read = slices.AppendSeq(read, maps.Keys(l.values))
+	for variable, from := range l.env {
+		name, ours := strings.CutPrefix(variable, kintoVariable)
+		if !ours || from.text == "" || matchesVariable(read, name) || matchesVariable(read, strings.TrimSuffix(name, "_FILE")) {
+			continue
+		}
+		if advice := adviceFor(name); advice != "" {
+			c.noteNoEffect(variable, advice)
+		}
+	}
+}
