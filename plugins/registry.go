@@ -140,7 +140,7 @@ func (r *Registry) Load(ctx context.Context, s Settings) (any, error) {
 		err = x.Validate()
 	}
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("plugin %q: %w", s.Name, err), closePlugin(p))
+		return nil, errors.Join(fmt.Errorf("%w (plugin %q)", err, s.Name), closePlugin(p))
 	}
 	return p, nil
 }

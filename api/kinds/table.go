@@ -146,7 +146,7 @@ func (t *Table) Route(path string) (rt Route, ok bool) {
 		rt.List = fsm.Path(path[:at])
 		if !more {
 			rt.Methods = t.endpoints[endpointKey{rt.Kind, false}]
-			return rt, exists(rt.Kind.ListMethods)
+			return rt, true // as in Kinto, a list without methods answers 405
 		}
 		id, tail, more := strings.Cut(tail, "/")
 		at += 1 + len(id)
@@ -163,7 +163,7 @@ func (t *Table) Route(path string) (rt Route, ok bool) {
 	}
 }
 
-// exists reports whether an endpoint exists, by the kind's methods for it: nil means all. If
+// exists reports whether objects have an endpoint, by the kind's methods for it: nil means all. If
 // settings turn all methods off, it still exists, and answers 405.
 func exists(own []string) bool { return own == nil || len(own) > 0 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"path"
 	"slices"
 	"strings"
 
@@ -276,11 +277,6 @@ func (c *call) denied(ok bool, err error) error {
 	if err != nil || ok {
 		return err
 	}
-	for _, l := range c.Parents() {
-		if l.ID == "*" && c.who.User != "" { // Kinto's pattern for all objects, which is the id of none
-			return protocol.NoParent(l.Kind.Name, l.ID)
-		}
-	}
 	return c.deny(c.who)
 }
 
@@ -310,6 +306,9 @@ func (c *call) authorizeList() error {
 	if err != nil || any {
 		return err
 	}
+	if err := c.checkWildcard(grants); err != nil {
+		return err
+	}
 	// Those who may create objects here get an empty list. So do those who may read the parent of a
 	// guarded list.
 	c.shared.Nothing = true
@@ -323,4 +322,40 @@ func (c *call) authorizeList() error {
 	}
 	ok, err = c.allowed(ways, create)
 	return c.denied(ok, err)
+}
+
+// wildcards turns a path into a pattern for path.Match, in which only the star is special. As in
+// Kinto, it stands for one character or more.
+var wildcards = strings.NewReplacer("*", "?*", "?", `\?`, "[", `\[`, `\`, `\\`)
+
+// checkWildcard answers for a list below an id with a star, which no object has. Kinto reads it as a
+// pattern while it looks for shared objects. So a sender who has one of grants on an object that
+// matches gets a 404, and all others are refused like strangers.
+func (c *call) checkWildcard(grants []plugins.Grant) error {
+	parents := c.Parents()
+	at := slices.IndexFunc(parents, func(l kinds.Link) bool { return strings.Contains(l.ID, "*") })
+	if at < 0 {
+		return nil
+	}
+	patterns := map[string][]string{} // by permission
+	for _, w := range permits(parents, grants) {
+		patterns[w.permission] = append(patterns[w.permission], wildcards.Replace(string(parents[w.at].Path)))
+	}
+	for _, permission := range c.shared.Permissions {
+		patterns[permission] = append(patterns[permission], wildcards.Replace(string(c.List)+"/*"))
+	}
+	found := false
+	err := c.state.Granted(c.who.All(), func(p fsm.Path, permissions []string) bool {
+		for _, permission := range permissions {
+			found = found || slices.ContainsFunc(patterns[permission], func(pattern string) bool {
+				match, _ := path.Match(pattern, string(p)) // wildcards makes no bad pattern
+				return match
+			})
+		}
+		return !found
+	})
+	if err == nil && found {
+		return protocol.NoParent(parents[at].Kind.Name, parents[at].ID)
+	}
+	return err
 }

@@ -30,7 +30,10 @@ var nodesCapability = plugins.Capability{Name: "nodes", BodyAt: func(base string
 	return `{"description":"Lists the URLs of all nodes.","url":` + string(canon.AppendString(nil, base+"/__nodes__")) + `}`
 }}
 
-var queriesCapability = plugins.Capability{Name: "queries", Body: `{"description":"Filters with any, all and none, groups and sums, indexes and text search."}`}
+var queriesCapability = plugins.Capability{Name: "queries", BodyAt: func(base string) string {
+	return `{"description":"Filters with any, all and none, groups and sums, indexes and text search.","url":` +
+		string(canon.AppendString(nil, base+"/__api__")) + `}`
+}}
 
 var helloMethods = []string{http.MethodGet, http.MethodHead}
 

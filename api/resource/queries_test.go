@@ -48,6 +48,7 @@ func TestAnswersSayHowTheyWereRead(t *testing.T) {
 func TestQueriesAreAnnounced(t *testing.T) {
 	c, _ := newClient(t, nil)
 	c.want(200, `"queries":{`, "", "GET /", "")
+	c.want(200, `text search.","url":"http`, "", "GET /", "") // kinto.js wants a URL of each capability
 }
 
 func TestSharedRecordsNeedNoScan(t *testing.T) {

@@ -148,9 +148,9 @@ func TestCreateUserExitCodes(t *testing.T) {
 func TestAccountsStartUpRules(t *testing.T) {
 	const plugin = "kinto.includes = kinto.plugins.accounts\n"
 	for want, ini := range map[string]string{
-		"account_create_principals": accountsFile(t, plugin+"kinto.account_create_principals = account:a\n"),
-		"no policy uses accounts":   replaced(t, accountsFile(t, plugin), "kinto.plugins.accounts.AccountsPolicy", config.BasicAuthPolicy),
-		"must not come before":      replaced(t, accountsFile(t, plugin), "account basicauth", "basicauth account"),
+		"account_create_principals":      accountsFile(t, plugin+"kinto.account_create_principals = account:a\n"),
+		"quinto: Account policy missing": replaced(t, accountsFile(t, plugin), "kinto.plugins.accounts.AccountsPolicy", config.BasicAuthPolicy),
+		"must not come before":           replaced(t, accountsFile(t, plugin), "account basicauth", "basicauth account"),
 	} {
 		code, _, stderr := run(t, "start", "--ini", ini, "--data", filepath.Join(t.TempDir(), "d"), "--port", "0")
 		if code == ExitOK || !strings.Contains(stderr, want) {

@@ -98,7 +98,7 @@ func (a *Accounts) Validate() error {
 		}
 	}
 	if own == "" {
-		return fmt.Errorf("no policy uses accounts: add one to multiauth.policies, and set multiauth.policy.NAME.use = %s", policyClasses[0])
+		return fmt.Errorf("Account policy missing: add one to multiauth.policies, and set multiauth.policy.NAME.use = %s", policyClasses[0]) //nolint:staticcheck // Kinto's words
 	}
 	first, behind := slices.Index(policies, "basicauth"), slices.Index(policies, own)
 	if first >= 0 && behind > first {

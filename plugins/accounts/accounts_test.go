@@ -63,7 +63,7 @@ func TestStartUpRules(t *testing.T) {
 		"fine":     {map[string]string{"multiauth.policies": "account", "multiauth.policy.account.use": class}, ""},
 		"by name":  {map[string]string{"multiauth.policies": "basicauth mine", "multiauth.policy.mine.use": class}, "basicauth must not come before mine"},
 		"behind":   {map[string]string{"multiauth.policies": "mine basicauth", "multiauth.policy.mine.use": class}, ""},
-		"missing":  {map[string]string{"multiauth.policies": "basicauth"}, "no policy uses accounts"},
+		"missing":  {map[string]string{"multiauth.policies": "basicauth"}, "Account policy missing"},
 		"unlisted": {map[string]string{"multiauth.policies": "basicauth", "multiauth.policy.account.use": class}, ""},
 		"helpless": {map[string]string{"multiauth.policies": "account", "multiauth.policy.account.use": class,
 			"account_create_principals": "system.Everyone account:a\naccount:b", "account_write_principals": "account:b"}, "account_create_principals has account:a,"},

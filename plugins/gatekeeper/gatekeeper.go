@@ -27,6 +27,7 @@ import (
 	"time"
 
 	"quinto/fsm"
+	"quinto/internal/canon"
 	"quinto/internal/outbound"
 	"quinto/plugins"
 )
@@ -128,7 +129,9 @@ func (g *Gatekeeper) Name() string { return g.name }
 // Capabilities implements plugins.CapabilityProvider. The receiver can only read what is
 // committed, so a client must not send a record in one batch with another that refers to it.
 func (g *Gatekeeper) Capabilities() []plugins.Capability {
-	return []plugins.Capability{{Name: "gatekeeper", Body: `{"description":"Another program is asked before writes."}`}}
+	return []plugins.Capability{{Name: "gatekeeper", BodyAt: func(base string) string {
+		return `{"description":"Another program is asked before writes.","url":` + string(canon.AppendString(nil, base+"/__api__")) + `}`
+	}}}
 }
 
 // askedKey and countKey are keys of what a request remembers.

@@ -116,7 +116,7 @@ func (p *Push) Close() error {
 
 // Capabilities implements plugins.CapabilityProvider. A browser needs the key to subscribe.
 func (p *Push) Capabilities() []plugins.Capability {
-	return []plugins.Capability{{Name: "push", Body: `{"description":"Sends notifications by Web Push.","vapid":"` + p.vapid.public + `"}`}}
+	return []plugins.Capability{{Name: "push", Body: `{"description":"Sends notifications by Web Push.","url":"https://www.w3.org/TR/push-api/","vapid":"` + p.vapid.public + `"}`}}
 }
 
 // compute calls f with the current state when it is who's turn. Long reads let others go first.

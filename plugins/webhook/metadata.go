@@ -96,7 +96,7 @@ func (m *Metadata) Close() error {
 // this plugin would show a secret in metadata to every reader.
 func (m *Metadata) Capabilities() []plugins.Capability {
 	return []plugins.Capability{{Name: "webhooks", Body: fmt.Sprintf(
-		`{"description":"Buckets and collections may declare webhooks in their metadata.","max_per_object":%d}`, MaxDeclared)}}
+		`{"description":"Buckets and collections may declare webhooks in their metadata.","url":"https://www.standardwebhooks.com/","max_per_object":%d}`, MaxDeclared)}}
 }
 
 // Early implements plugins.EarlyHook, so that no other hook sees a secret.

@@ -47,7 +47,6 @@ type comparison struct {
 	req     *Request
 	list    string
 	diffs   []Difference
-	longer  bool // the answer or the part is a hello view with a capability of the target's own
 	resized bool // equal numbers had different formats, so the lengths of the bodies say nothing
 	jsonb   bool // the reference stores JSON in PostgreSQL
 	part    int  // number of differences before the current part of a batch
@@ -67,7 +66,6 @@ func compareAnswers(rel *relations, req *Request, a, b Answer, wantRevision bool
 	if wantRevision && b.Header.Get("Quinto-Revision") == "" {
 		c.add("header:Quinto-Revision", "(wanted of every answer)", absent)
 	}
-	c.longer = wantRevision && req.Method == http.MethodHead && req.Target == "/"
 	before := len(c.diffs)
 	c.body(a.Body, b.Body)
 	skipLength := len(c.diffs) > before || c.resized || len(c.req.Typed)+len(c.req.Any) > 0 || c.req.IsExt || c.req.Words || c.req.Unordered || c.req.Only != nil || c.req.Metrics != nil
@@ -113,7 +111,7 @@ func flatHeader(h http.Header) map[string]string {
 func (c *comparison) headers(prefix string, a, b map[string]string, skipLength bool) {
 	for _, name := range unionKeys(a, b) {
 		canonical := http.CanonicalHeaderKey(name)
-		if ignoredHeaders[canonical] != "" || canonical == "Content-Length" && (skipLength || c.longer) {
+		if ignoredHeaders[canonical] != "" || canonical == "Content-Length" && skipLength {
 			continue
 		}
 		field := prefix + displayName(name)
@@ -314,7 +312,7 @@ func (c *comparison) object(path string, a, b map[string]any) {
 		outer := c.list
 		answered, _ := a["path"].(string)
 		c.list = listOf(strings.TrimPrefix(answered, "/v1"))
-		c.part, c.longer = len(c.diffs), false
+		c.part = len(c.diffs)
 		defer func() { c.list = outer }()
 	}
 	for _, key := range unionKeys(a, b) {
@@ -335,11 +333,6 @@ func (c *comparison) object(path string, a, b map[string]any) {
 // allowedExtra reports whether the request allows the target to have this key in addition to
 // Kinto's.
 func (c *comparison) allowedExtra(path, key string, value any) bool {
-	capabilities := strings.HasSuffix(path, "body.capabilities") || path == "body" && slices.Equal(c.req.Only, []string{"capabilities"})
-	if capabilities && key == "queries" { // the target's own, and always on
-		c.longer = true
-		return true
-	}
 	_, isBool := value.(bool)
 	return c.req.IsExt && path == "body" && (isBool || slices.Contains(c.req.Extra, key))
 }

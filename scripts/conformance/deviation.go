@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"fmt"
 	"os"
+	"regexp"
 	"strings"
 	"sync/atomic"
 )
@@ -102,4 +103,19 @@ func explain(all []*Deviation, backend, scenario, label, field string) *Deviatio
 		}
 	}
 	return nil
+}
+
+var (
+	queriesField = regexp.MustCompile(`body\.(capabilities\.)?queries$`) // the short form is of @only
+	queriesValue = regexp.MustCompile(`^\{"description":"[^"]+","url":"[^"]+/v1/__api__"\}$`)
+)
+
+// explainQueries returns the deviation of every hello view: quinto has the capability queries. It
+// must have the form of Kinto's capabilities, because clients rely on that. Otherwise the result is nil.
+func explainQueries(o *Outcome, d Difference) *Deviation {
+	if !queriesField.MatchString(d.Field) || d.Kinto != absent || !queriesValue.MatchString(d.Target) {
+		return nil
+	}
+	return &Deviation{Scenario: o.Scenario.Name, Request: o.Request.Label, Field: d.Field,
+		Kinto: "absent", Quinto: "a description and a URL", Reason: "quinto has more queries than Kinto"}
 }

@@ -258,6 +258,9 @@ func (s *Suite) judge(o *Outcome, rel *relations, times [2][]int64, before []Out
 	var followers []string
 	for _, d := range compareAnswers(rel, o.Request, o.Answers[0], o.Answers[1], s.IsQuinto) {
 		on := explain(s.Deviations, s.Backend, o.Scenario.Name, o.Request.Label, d.Field)
+		if on == nil && s.IsQuinto {
+			on = explainQueries(o, d)
+		}
 		if on == nil && o.Scenario.Generated && s.IsQuinto {
 			on = s.explainByRule(o, d, before)
 		}
