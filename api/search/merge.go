@@ -22,8 +22,9 @@ const (
 	// maxNamed is how many lists with records for the user alone are remembered. If there are more,
 	// all lists are searched for them.
 	maxNamed = 10_000
-	// matchWork is the cost of comparing a record with the words, as a multiple of its size.
-	matchWork = 2
+	// matchWork is the cost of a first look at a record, as a multiple of its size, and wordsWork that
+	// of finding all its words.
+	matchWork, wordsWork = 2, 8
 )
 
 // merge reads many lists, the newest records of all of them first.
@@ -136,9 +137,7 @@ func (m *merge) source(list fsm.Path) (*source, error) {
 		}
 	}
 	s := &source{list: list, shared: shared, rows: min(minRows, m.mostRows)}
-	if m.indexed != nil {
-		_, s.fields, err = m.plan.TextIndex(list)
-	}
+	_, s.fields, err = m.plan.TextIndex(list)
 	return s, err
 }
 
@@ -257,14 +256,18 @@ func (m *merge) scan(s *source, bounds fsm.ScanOptions, f func(*fsm.Object) bool
 
 // match reports whether a record has the words, and which words to show in it. That depends on
 // whether an index is declared, not on whether it is built: all nodes find the same.
-func (m *merge) match(s *source, o *fsm.Object) (*wanted, bool) {
+func (m *merge) match(s *source, o *fsm.Object) (*words.Query, bool) {
 	if s.fields == nil {
-		return &m.words, m.words.match(o.Path.ID(), o.Data)
+		if !m.anywhere.Possible(&m.text, o.Path.ID(), o.Data) {
+			return nil, false
+		}
+		_ = m.view.Work().Spend(wordsWork * len(o.Data)) // step asks for the error
+		return m.anywhere, m.anywhere.MatchAll(&m.text, o.Path.ID(), o.Data)
 	}
 	_ = m.view.Work().Spend(s.fields.Passes() * len(o.Data)) // step asks for the error
 	m.text.Reset()
 	m.text.Read(s.fields, o.Data)
-	return &m.terms, m.indexed.Match(&m.text)
+	return m.indexed, m.indexed.Match(&m.text)
 }
 
 // look adds a record to the hits if it has the words. No more hits are kept than the answer can have.
@@ -278,7 +281,7 @@ func (m *merge) look(s *source, o *fsm.Object) {
 	if i >= m.limit-m.shown {
 		return
 	}
-	h.json = found.appendHit(nil, o)
+	h.json = appendHit(nil, found, o)
 	m.hits = slices.Insert(m.hits, i, h)
 	m.hits = m.hits[:min(len(m.hits), m.limit-m.shown)]
 }

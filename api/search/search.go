@@ -9,7 +9,6 @@ package search
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net/url"
 	"strconv"
 	"strings"
@@ -46,13 +45,11 @@ type Search struct {
 	view    *fsm.View
 	planner *plan.Planner
 	who     *identity.Identity
-	words   wanted
-	// For collections with a text index: the query (nil: it is no use there), and its words.
-	indexed *words.Query
-	terms   wanted
-	limit   int
-	from    place
-	sealer  sealer
+	// What is searched for in collections with a text index, and in the others.
+	indexed, anywhere *words.Query
+	limit             int
+	from              place
+	sealer            sealer
 
 	// For tests.
 	time            time.Duration
@@ -72,20 +69,14 @@ func New(r *protocol.Request, p *plan.Planner, v *fsm.View, who *identity.Identi
 		return nil, protocol.Invalid(protocol.Problem{Location: query.Location, Name: name, Description: why})
 	}
 	text := values.Get("q")
-	if len(text) > MaxTextBytes {
-		return refuse("q", fmt.Sprintf("longer than %d bytes", MaxTextBytes))
+	if s.indexed, err = words.ParsePrefixes(text); err == nil {
+		s.anywhere, err = words.ParseParts(text)
 	}
-	switch s.words = newWords(text); {
-	case len(s.words.all) == 0:
+	if err != nil {
+		return refuse("q", err.Error())
+	}
+	if s.indexed.Len() == 0 {
 		return refuse("q", "a word to search for is needed")
-	case len(s.words.all) > MaxWords:
-		return refuse("q", fmt.Sprintf("more than %d words", MaxWords))
-	}
-	if q, err := words.ParsePrefixes(text); err == nil && q.Len() > 0 {
-		s.indexed = q
-		for _, term := range q.Terms() {
-			s.terms.all = append(s.terms.all, []byte(term.Text))
-		}
 	}
 	if limit := values.Get("_limit"); limit != "" {
 		if s.limit, err = strconv.Atoi(limit); err != nil || s.limit < 1 {
@@ -159,13 +150,13 @@ func (s *Search) Run(ctx context.Context, stop func() bool, found func(hit []byt
 }
 
 // appendHit appends what is shown of a record: where it is, and where the words are in it.
-func (w *wanted) appendHit(b []byte, o *fsm.Object) []byte {
+func appendHit(b []byte, q *words.Query, o *fsm.Object) []byte {
 	segments := strings.Split(string(o.Path), "/") // "", buckets, b, collections, c, records, r
 	b = canon.AppendString(append(b, `{"id":`...), o.Path.ID())
 	b = strconv.AppendInt(append(b, `,"last_modified":`...), int64(o.LastModified), 10)
 	b = canon.AppendString(append(b, `,"bucket_id":`...), segments[2])
 	b = canon.AppendString(append(b, `,"collection_id":`...), segments[4])
 	b = canon.AppendString(append(b, `,"uri":`...), string(o.Path))
-	b = w.appendMatches(append(b, `,"matches":`...), o.Path.ID(), o.Data)
+	b = appendMatches(append(b, `,"matches":`...), q, o.Path.ID(), o.Data)
 	return append(b, '}')
 }

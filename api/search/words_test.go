@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"quinto/internal/canon"
+	"quinto/internal/words"
 )
 
 func TestWords(t *testing.T) {
@@ -31,18 +32,24 @@ func TestWords(t *testing.T) {
 		{"paid eva", `{"status":"paid","to":{"names":["Otto","Eva"]}}`, "status: [paid], to.names.1: [Eva]"},
 		{"paid otto", `{"status":"paid"}`, ""},
 		{"r-7 paid", `{"status":"paid"}`, "id: the-[r-7], status: [paid]"},
-		{`a"b`, `{"a":"a\"b\\"}`, `a: [a"b]\`},
+		{`a"b`, `{"a":"a\"b\\"}`, `a: [a]"[b]\`},
 		{`"a":`, `{"a":"b"}`, ""},
 		{"needle", `{"a":"` + strings.Repeat("ä ", 500) + `needle` + strings.Repeat(" é", 500) + `"}`,
 			"a: …" + strings.Repeat("ä ", 20) + "[needle]" + strings.Repeat(" é", 57) + "…"},
-		{"<b>", `{"a":"<b>x</b>"}`, "a: [<b>]x</b>"},
+		{"<b>", `{"a":"<b>x</b>"}`, "a: <[b]>x</[b]>"},
+		{"finance", `{"a":"of ﬁ\u00adnance."}`, "a: of [ﬁ\u00adnance]."},
+		{"コーヒー ガ", `{"a":"ｱｲｽｺｰﾋｰとｶﾞﾑ"}`, "a: ｱｲｽ[ｺｰﾋｰ]と[ｶﾞ]ﾑ"},
+		{"테", `{"a":"\u1110\u1166스트"}`, "a: [\u1110\u1166]스트"},
+		{`"brown fox"`, `{"a":"brown foxes","b":"a brown  fox"}`, "b: a [brown  fox]"},
+		{"needle", `{"a":"` + strings.Repeat("a ", 40_000) + strings.Repeat("x", 100) + `needle"}`, "a: …" + strings.Repeat("x", 40) + "[needle]"},
 	} {
 		data, err := canon.Canonical([]byte(c.data), canon.Limits{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		w := newWords(c.words)
-		if got := w.match("the-r-7", data); got != (c.want != "") {
+		q, _ := words.ParseParts(c.words)
+		var text words.Text
+		if got := q.Possible(&text, "the-r-7", data) && q.MatchAll(&text, "the-r-7", data); got != (c.want != "") {
 			t.Errorf("%q in %.80s: %t", c.words, c.data, got)
 		}
 		if c.want == "" {
@@ -52,7 +59,7 @@ func TestWords(t *testing.T) {
 			Field string
 			Text  []string
 		}
-		if err := json.Unmarshal(w.appendMatches(nil, "the-r-7", data), &matches); err != nil {
+		if err := json.Unmarshal(appendMatches(nil, q, "the-r-7", data), &matches); err != nil {
 			t.Fatal(err)
 		}
 		var got []string
@@ -75,11 +82,11 @@ func TestWords(t *testing.T) {
 // The time for a record depends on its size, not on its shape.
 func TestDeepRecordsAreReadOnce(t *testing.T) {
 	deep := canon.Value(strings.Repeat(`{"a\u00E9":[`, 250_000) + `"x"` + strings.Repeat(`]}`, 250_000))
-	w := newWords("x")
-	if !w.match("r", deep) {
+	q, _ := words.ParseParts("x")
+	if !q.MatchAll(new(words.Text), "r", deep) {
 		t.Error("not found")
 	}
-	if got := w.appendMatches(nil, "r", deep); len(got) > 2*maxFieldBytes+100 {
+	if got := appendMatches(nil, q, "r", deep); len(got) > 2*maxFieldBytes+100 {
 		t.Errorf("%d bytes for one match", len(got))
 	}
 }

@@ -23,10 +23,21 @@ var (
 // Query is a search: words, prefixes (fo*) and phrases ("brown fox"), all of which must occur. It
 // never changes.
 type Query struct {
-	// patterns are looked for in Text.words. That of a prefix has no space at its end.
-	patterns [][]byte
-	terms    []Term
+	// patterns are looked for in Text.words. That of a prefix has no space at its end, and that of a
+	// part of a word has none at all. numbers has the same ones, for the numbers of a record.
+	patterns, numbers [][]byte
+	terms             []Term
+	reach             reach
 }
+
+// reach says what a word outside of quotes finds.
+type reach uint8
+
+const (
+	wholeWords reach = iota
+	prefixes
+	parts
+)
 
 // Term is a word that each match has.
 type Term struct {
@@ -37,23 +48,27 @@ type Term struct {
 // Parse reads what somebody typed. There are no syntax errors: an open quote ends with the text, and
 // words with signs between them, such as an address, are a phrase. It returns ErrLong and
 // ErrManyWords.
-func Parse(text string) (*Query, error) { return parse(text, false) }
+func Parse(text string) (*Query, error) { return parse(text, wholeWords) }
 
 // ParsePrefixes is Parse with a star after each word outside of quotes.
-func ParsePrefixes(text string) (*Query, error) { return parse(text, true) }
+func ParsePrefixes(text string) (*Query, error) { return parse(text, prefixes) }
 
-func parse(text string, prefixes bool) (*Query, error) {
+// ParseParts is Parse for MatchAll: a word outside of quotes is found anywhere in a word of a string.
+// A number has to be whole, or each short one would find all records with a time. No index can help.
+func ParseParts(text string) (*Query, error) { return parse(text, parts) }
+
+func parse(text string, r reach) (*Query, error) {
 	if len(text) > MaxQueryBytes {
 		return nil, ErrLong
 	}
-	q := &Query{}
-	for i, piece := range strings.Split(text, `"`) {
+	q := &Query{reach: r}
+	for i, piece := range strings.Split(foldString(text), `"`) { // phones type other quotes
 		if i%2 == 1 {
-			q.add(piece, false)
+			q.add(piece, wholeWords)
 			continue
 		}
 		for word := range strings.FieldsSeq(piece) {
-			q.add(word, prefixes)
+			q.add(word, r)
 		}
 	}
 	if q.Len() > MaxWords {
@@ -63,9 +78,9 @@ func parse(text string, prefixes bool) (*Query, error) {
 	return q, nil
 }
 
-func (q *Query) add(phrase string, prefix bool) {
-	var t Text
-	if t.add(phrase); t.count == 0 {
+func (q *Query) add(phrase string, r reach) {
+	t := Text{uncut: q.reach == parts}
+	if t.add(phrase, nil); t.count == 0 {
 		return
 	}
 	pattern := t.words
@@ -78,11 +93,15 @@ func (q *Query) add(phrase string, prefix bool) {
 		if rest := open[:len(open)-size]; bytes.HasSuffix(rest, []byte(string(last)+" ")) {
 			pattern = rest
 		}
-	case prefix || strings.HasSuffix(phrase, "*"):
+	case r != wholeWords || strings.HasSuffix(phrase, "*"):
 		pattern = open
 	}
+	number := pattern
+	if r == parts {
+		pattern, number = pattern[1:], t.words
+	}
 	if !slices.ContainsFunc(q.patterns, func(p []byte) bool { return bytes.Equal(p, pattern) }) {
-		q.patterns = append(q.patterns, pattern)
+		q.patterns, q.numbers = append(q.patterns, pattern), append(q.numbers, number)
 	}
 }
 
@@ -107,10 +126,10 @@ func (q *Query) findTerms() (terms []Term) {
 
 // Exact reports whether each record with all Terms matches. That is so without phrases.
 func (q *Query) Exact() bool {
-	return !slices.ContainsFunc(q.patterns, func(p []byte) bool { return bytes.ContainsRune(p[1:len(p)-1], ' ') })
+	return !slices.ContainsFunc(q.patterns, func(p []byte) bool { return bytes.ContainsRune(bytes.Trim(p, " "), ' ') })
 }
 
 // Match reports whether a record has everything that is searched for.
 func (q *Query) Match(t *Text) bool {
-	return q.Len() > 0 && !slices.ContainsFunc(q.patterns, func(p []byte) bool { return !bytes.Contains(t.words, p) })
+	return q.Len() > 0 && !slices.ContainsFunc(q.patterns, func(p []byte) bool { return !t.has(p) })
 }

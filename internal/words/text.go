@@ -1,11 +1,14 @@
 // Package words turns the texts of a record into words, and finds a search in them. The rows of a
-// text index and the test of a single record both come from here, so they cannot differ.
+// text index, the test of a single record and the search without an index all come from here, so they
+// cannot differ.
 //
 // A word is a run of letters, digits and marks, in its folded form. Scripts without spaces between
 // their words become pairs of letters: 東京都 is 東京, 京都 and 都. So each letter begins a word.
+// A pictograph, such as an emoji, is a word of its own.
 package words
 
 import (
+	"bytes"
 	"slices"
 	"strings"
 	"unicode"
@@ -17,7 +20,7 @@ import (
 )
 
 // Version changes whenever a text may give other words or weights than before.
-const Version = "1/" + unicode.Version + "/" + norm.Version
+const Version = "2/" + unicode.Version + "/" + norm.Version
 
 // Limits of what is searched in one record. The rest of it is not found.
 const (
@@ -65,6 +68,8 @@ type Text struct {
 	words  []byte
 	count  int
 	fields []span
+
+	unlimited, uncut bool // MaxTextWords and MaxWordBytes do not apply
 }
 
 // span is the part of a Text that comes from one field.
@@ -90,7 +95,7 @@ func (t *Text) Read(f *Fields, data canon.Value) {
 			}
 			if text = text[:min(len(text), left)]; text != "" {
 				left -= len(text)
-				t.add(text)
+				t.add(text, nil)
 			}
 			return left > 0 && t.count < MaxTextWords
 		})
@@ -105,21 +110,29 @@ const (
 	gap    class = iota // ends a word
 	letter              // is part of a word
 	paired              // makes a word with the next one
+	single              // is a word
 )
 
 var unspaced = []*unicode.RangeTable{unicode.Han, unicode.Hiragana, unicode.Katakana, unicode.Thai, unicode.Lao,
 	unicode.Khmer, unicode.Myanmar}
 
 const (
-	firstUnspaced = '\u0E00' // Thai
-	longVowel     = 'ー'      // Japanese, though Unicode gives it to no script
+	firstUnspaced   = '\u0E00' // Thai
+	firstPictograph = '\u2600' // the symbols before it, such as ° and ®, stand between words
+	longVowel       = 'ー'      // Japanese, though Unicode gives it to no script
 )
 
+// classOf returns the class of a folded character.
 func classOf(r rune) class {
 	switch {
-	case r >= 'a' && r <= 'z', r >= 'A' && r <= 'Z', r >= '0' && r <= '9':
+	case r >= 'a' && r <= 'z', r >= '0' && r <= '9':
 		return letter
-	case r < utf8.RuneSelf, !unicode.In(r, unicode.L, unicode.N, unicode.M), unicode.Is(unicode.Variation_Selector, r):
+	case r < utf8.RuneSelf:
+		return gap
+	case !unicode.In(r, unicode.L, unicode.N, unicode.M):
+		if r >= firstPictograph && r != utf8.RuneError && unicode.Is(unicode.So, r) {
+			return single
+		}
 		return gap
 	case r >= firstUnspaced && (r == longVowel || unicode.In(r, unspaced...)):
 		return paired
@@ -127,23 +140,33 @@ func classOf(r rune) class {
 	return letter
 }
 
-// add appends the words of one string.
-func (t *Text) add(text string) {
+// add appends the words of one string. note, unless it is nil, learns where in t.words each letter
+// is put, and where in text it comes from.
+func (t *Text) add(text string, note func(at int, source Span)) {
 	t.words = append(t.words, ' ')
-	start, last := len(t.words), gap
-	for _, r := range norm.NFC.String(text) {
+	start, last, cut := len(t.words), gap, false
+	put := func(r rune, source Span) {
+		if cut = cut || !t.uncut && len(t.words)-start+utf8.RuneLen(r) > MaxWordBytes; cut {
+			return
+		}
+		if note != nil {
+			note(len(t.words), source)
+		}
+		t.words = utf8.AppendRune(t.words, r)
+	}
+	for r, source := range fold(text) {
 		c := classOf(r)
 		if c == paired && last == paired {
-			t.words = utf8.AppendRune(t.words, r)
+			put(r, source)
 		}
-		if c != last || c == paired {
-			start = t.endWord(start)
+		if c != last || c != letter {
+			start, cut = t.endWord(start), false
 		}
-		if t.count >= MaxTextWords {
+		if t.count >= MaxTextWords && !t.unlimited {
 			return
 		}
 		if last = c; c != gap {
-			t.words = AppendLetter(t.words, r)
+			put(r, source)
 		}
 	}
 	t.endWord(start)
@@ -151,16 +174,12 @@ func (t *Text) add(text string) {
 
 // endWord ends the word that begins at start, unless it is empty, and returns where the next begins.
 func (t *Text) endWord(start int) int {
-	if len(t.words) == start {
-		return start
+	if len(t.words) > start {
+		t.words = append(t.words, ' ')
+		t.count++
 	}
-	if end := start + MaxWordBytes; len(t.words) > end {
-		for !utf8.RuneStart(t.words[end]) {
-			end--
-		}
-		t.words = t.words[:end]
-	}
-	t.words = append(t.words, ' ')
-	t.count++
 	return len(t.words)
 }
+
+// has reports whether the words have a pattern of a Query. Every search ends here.
+func (t *Text) has(pattern []byte) bool { return bytes.Contains(t.words, pattern) }

@@ -43,7 +43,8 @@ func TestWords(t *testing.T) {
 		"東京都 2020年":               "東京 京都 都 2020 年",
 		"で て\u3099 て":             "で で て",
 		"हिन्दी 한국어":              "हिन्दी 한국어",
-		"a\x00b ❤️ \u0301":        "a b",
+		"a\x00b ❤️ \u0301":        "a b ❤",
+		"Acme™ 1½ №5 20°C 👍🏽🍕":    "acme tm 1 1 2 no 5 20 c 👍 🍕",
 		strings.Repeat("한", 30):   strings.Repeat("한", 21),
 	} {
 		if got := strings.TrimSpace(string(read(record(text, "")).words)); got != want {
@@ -115,6 +116,17 @@ func FuzzTerms(f *testing.F) {
 			hasAll, score = hasAll && best > 0, score+best
 		}
 		text := read(data)
+		if anywhere, err := ParseParts(search); err == nil && q.Match(text) && len(title+body) < MaxWordBytes/maxExpansion {
+			if !anywhere.Possible(new(Text), "", data) || !anywhere.MatchAll(new(Text), "", data) {
+				t.Fatal("only found with an index")
+			}
+		}
+		q.Highlight("", data, func(_ canon.Place, text string, found []Span) bool {
+			if len(found) == 0 || found[0].From >= found[0].To || found[len(found)-1].To > len(text) {
+				t.Fatalf("%v in %q", found, text)
+			}
+			return true
+		})
 		if match := q.Match(text); match != hasAll && (match || q.Exact()) || q.Score(text) != int64(score) {
 			t.Fatalf("match %v with %d, but by its words %v with %d", match, q.Score(text), hasAll, score)
 		}
