@@ -11,6 +11,17 @@ import (
 // Format fills in the placeholders of Python's str.format: {name}, {name[key][0]}, {{ and }}.
 // Unknown placeholders stay as they are. The result has at most most bytes.
 func Format(text string, values map[string]canon.Value, most int) string {
+	return FormatWith(text, values, most, func(field string, v canon.Value) string {
+		if v == nil {
+			return "{" + field + "}"
+		}
+		return shown(v)
+	})
+}
+
+// FormatWith is Format with another way to write values. show gets what is between the braces, and its
+// value; nil: there is none.
+func FormatWith(text string, values map[string]canon.Value, most int, show func(field string, v canon.Value) string) string {
 	var b strings.Builder
 	for text != "" && b.Len() < most {
 		at := strings.IndexAny(text, "{}")
@@ -29,11 +40,8 @@ func Format(text string, values map[string]canon.Value, most int) string {
 			b.WriteByte(text[0])
 			text = text[1:]
 		default:
-			if v, ok := find(text[1:end], values); ok {
-				b.WriteString(shown(v))
-			} else {
-				b.WriteString(text[:end+1])
-			}
+			v, _ := find(text[1:end], values)
+			b.WriteString(show(text[1:end], v))
 			text = text[end+1:]
 		}
 	}

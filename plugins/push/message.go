@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"quinto/fsm"
 	"quinto/internal/canon"
@@ -116,11 +117,53 @@ func (t templates) fill(d *plugins.Delivery) message {
 		}
 	}
 	text := func(template string, most int) string {
-		return mailer.OneLine(strings.ToValidUTF8(mailer.Format(template, values, most), ""))
+		return mailer.OneLine(strings.ToValidUTF8(mailer.FormatWith(template, values, most, readable), ""))
 	}
-	m := message{text(t.Title, maxTitle), text(t.Body, maxBody), text(t.URL, maxURL), newsOf(d.Event.Path.Parent()).ID()}
-	if !staysHere(m.URL) {
+	m := message{cmp.Or(text(t.Title, maxTitle), text(defaults.Title, maxTitle)), text(t.Body, maxBody), "", newsOf(d.Event.Path.Parent()).ID()}
+	if strings.LastIndex(t.URL, "{") == 0 && strings.Index(t.URL, "}") == len(t.URL)-1 { // the value is the link, and no part of one
+		m.URL = text(t.URL, maxURL)
+	} else {
+		m.URL = mailer.OneLine(mailer.FormatWith(t.URL, values, maxURL, escaped))
+	}
+	if m.URL = wholeLetters(m.URL); m.URL == "" || !staysHere(m.URL) {
 		m.URL = defaults.URL
 	}
 	return m
+}
+
+// readable returns a value as people read it: nothing for null and for a field that the record lacks,
+// and commas between the parts of a list. Other unknown placeholders stay, so that typos show.
+func readable(field string, v canon.Value) string {
+	if v == nil && !strings.HasPrefix(field, "data[") {
+		return "{" + field + "}"
+	}
+	var parts []string
+	v.Leaves(func(_ canon.Place, leaf canon.Value) bool {
+		if text, ok := leaf.String(); ok {
+			parts = append(parts, text[:min(len(text), maxBody)])
+		} else if string(leaf) != "null" {
+			parts = append(parts, string(leaf))
+		}
+		return len(parts) < maxBody
+	})
+	return strings.Join(parts, ", ")
+}
+
+// escaped returns a value for any part of a URL. A plus would only be a space in its query.
+func escaped(field string, v canon.Value) string {
+	text := strings.ReplaceAll(url.QueryEscape(readable(field, v)), "+", "%20")
+	if field == "uri" {
+		return strings.ReplaceAll(text, "%2F", "/")
+	}
+	return text
+}
+
+// wholeLetters takes from a link that was cut what is left of its last, escaped letter.
+func wholeLetters(link string) string {
+	for end := len(link); len(link) == maxURL && end > maxURL-utf8.UTFMax*len("%00"); end-- {
+		if text, err := url.PathUnescape(link[:end]); err == nil && utf8.ValidString(text) {
+			return link[:end]
+		}
+	}
+	return link
 }
