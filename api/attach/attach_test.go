@@ -66,6 +66,37 @@ func TestNoFileRunsAsAPageOfTheServer(t *testing.T) {
 	}
 }
 
+func TestOnlyPlayersKeepTheirOrigin(t *testing.T) {
+	for sent, want := range map[string]string{"audio/wav": playerPolicy, "Video/WebM; codecs=vp9": playerPolicy, "text/html": filePolicy,
+		"image/svg+xml": filePolicy, "video/svg+xml": filePolicy, "audio/x+xml; charset=utf-8": filePolicy, "video/javascript": filePolicy,
+		"video/mp4, text/html": filePolicy, "application/pdf": filePolicy, "text/plain": filePolicy, anyBytes: filePolicy, "": filePolicy} {
+		if media, _ := presentation(&links.Row{Type: sent, Filename: "a.svg"}); policy(media) != want {
+			t.Errorf("%s: %s", sent, policy(media))
+		}
+	}
+	if media, disposition := presentation(&links.Row{Type: anyBytes, Filename: "a.SVG"}); media != "image/svg+xml" || !strings.HasPrefix(disposition, "attachment") {
+		t.Errorf("an SVG without its type: %s, %s", media, disposition)
+	}
+}
+
+func TestNamesAreReadAsFormsWriteThem(t *testing.T) {
+	for params, want := range map[string]string{
+		`filename="27%22 monitor.txt"`:                       `27" monitor.txt`,
+		`filename="27\" monitor.txt"`:                        `27" monitor.txt`,
+		`filename="27" monitor.txt"`:                         `27" monitor.txt`,
+		`filename=photo(1).png`:                              "photo(1).png",
+		`FileName = Grüße 1.txt ; size=3;`:                   "Grüße 1.txt",
+		`filename="a; name=b; 100%25.txt"`:                   "a; name=b; 100%25.txt",
+		`filename="C:\(1).txt"`:                              `C:\(1).txt`,
+		`filename*=UTF-8''%C3%A9(%2522).txt; filename=e.txt`: "é(%22).txt",
+		`filename*=bad; filename=e.txt`:                      "e.txt",
+	} {
+		if name, filename := readDisposition(`form-data; name="attachment"; ` + params); name != "attachment" || filename != want {
+			t.Errorf("%s: %q, %q", params, name, filename)
+		}
+	}
+}
+
 func FuzzHeaders(f *testing.F) {
 	f.Add("bytes=1-2", uint32(5))
 	f.Add("filename YS9iLnR4dA==,type YS9i", uint32(0))
@@ -77,6 +108,7 @@ func FuzzHeaders(f *testing.F) {
 		if name, _, err := readMetadata(text); err == nil && (name == "" || strings.ContainsAny(name, `/\`)) {
 			t.Errorf("filename %q", name)
 		}
+		readDisposition(text)
 		if boundary, err := boundaryOf(text); err == nil && boundary == "" {
 			t.Error("no boundary")
 		}

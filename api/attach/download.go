@@ -24,7 +24,10 @@ import (
 const (
 	// filePolicy keeps a file that is opened as a page from doing anything in the server's name.
 	filePolicy = "default-src 'none'; sandbox"
-	anyBytes   = "application/octet-stream"
+	// playerPolicy is for audio and video. The browser's own player is a page that loads the file
+	// again, which it can only do with the file's origin. It still runs no script.
+	playerPolicy = "default-src 'none'; media-src 'self'; sandbox allow-same-origin"
+	anyBytes     = "application/octet-stream"
 )
 
 // shownTypes are what a browser may show instead of saving it, besides audio and video. SVG is not
@@ -58,9 +61,10 @@ func (c *call) download() (*protocol.Response, error) {
 		return nil, err
 	}
 	file, asked := files.File{Name: row.File, Size: row.Size}, c.r.Header
+	media, disposition := presentation(row)
 	etag := `"` + file.Hash() + `"`
 	answer := &protocol.Response{Status: http.StatusOK, Header: []protocol.HeaderField{protocol.Field("ETag", etag),
-		protocol.Field("Cache-Control", c.cacheControl(row)), protocol.Field("Content-Security-Policy", filePolicy)}}
+		protocol.Field("Cache-Control", c.cacheControl(row)), protocol.Field("Content-Security-Policy", policy(media))}}
 	if cors.HasPassword(c.r) && row.Private { // without TLS, a browser does not say that another site embeds the file
 		answer.Header = append(answer.Header, protocol.Field("Cross-Origin-Resource-Policy", "same-origin"))
 	}
@@ -81,7 +85,6 @@ func (c *call) download() (*protocol.Response, error) {
 		offset, length, answer.Status = first, end-first, http.StatusPartialContent
 		answer.Header = append(answer.Header, protocol.Field("Content-Range", fmt.Sprintf("bytes %d-%d/%d", first, end-1, file.Size)))
 	}
-	media, disposition := presentation(row)
 	answer.Header = append(answer.Header, protocol.Field("Content-Type", media), protocol.Field("Content-Disposition", disposition),
 		protocol.Field("Accept-Ranges", "bytes"), number("Content-Length", length))
 	if c.r.Method == http.MethodHead || length == 0 {
@@ -154,18 +157,39 @@ func parseRange(header string, size int64) (first, end int64, ok bool) {
 // presentation returns Content-Type and Content-Disposition. Scripts and styles lose their type:
 // the admin page trusts those of its own origin, and a script could become a service worker.
 func presentation(row *links.Row) (media, disposition string) {
-	if media = mediaType(row.Type); media == "" {
-		media = mediaType(mime.TypeByExtension(path.Ext(row.Filename)))
+	media, params, _ := strings.Cut(fileType(row.Type), ";")
+	switch ext := path.Ext(row.Filename); {
+	case media == "":
+		media = mediaType(mime.TypeByExtension(ext))
+	case media == anyBytes && strings.EqualFold(ext, ".svg"): // browsers recognise all other pictures by their bytes
+		media = "image/svg+xml"
 	}
 	if media == "" || media == "text/css" || scriptType.MatchString(media) {
-		media = anyBytes
+		media, params = anyBytes, ""
 	}
 	disposition = "attachment"
-	plays := (strings.HasPrefix(media, "audio/") || strings.HasPrefix(media, "video/")) && !strings.HasSuffix(media, "xml")
-	if plays || slices.Contains(shownTypes, media) {
+	if plays(media) || slices.Contains(shownTypes, media) {
 		disposition = "inline"
 	}
+	if params != "" {
+		media += ";" + params
+	} else if media == "text/plain" { // browsers upload it without one, and would show it as Windows-1252
+		media += "; charset=utf-8"
+	}
 	return media, mime.FormatMediaType(disposition, map[string]string{"filename": row.Filename})
+}
+
+// plays reports whether a type is audio or video. Browsers read any type that ends in +xml as a page.
+func plays(media string) bool {
+	return (strings.HasPrefix(media, "audio/") || strings.HasPrefix(media, "video/")) && !strings.HasSuffix(media, "xml")
+}
+
+// policy returns the Content-Security-Policy for a type that presentation has returned.
+func policy(media string) string {
+	if plays(media) {
+		return playerPolicy
+	}
+	return filePolicy
 }
 
 // scriptType finds all types that browsers run (WHATWG MIME Sniffing §4.6).

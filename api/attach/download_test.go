@@ -64,3 +64,21 @@ func TestADamagedFileIsNotDelivered(t *testing.T) {
 		_ = got.Body.Close()
 	}
 }
+
+func TestTextsHaveACharsetAndSoundsAPlayer(t *testing.T) {
+	s := open(t, 1, "kinto.attachment.extensions = any")
+	send := func(media string) answer {
+		return s.post(part("attachment", "; filename=a(1)\r\nContent-Type: "+media, "a"))
+	}
+	for sent, want := range map[string]string{"text/plain": "text/plain; charset=utf-8", `text/plain; charset="a, text/html"`: "text/plain; charset=utf-8",
+		`text/plain; format=flowed; charset="Shift_JIS"`: "text/plain; charset=shift_jis", "text/csv;charset=latin1": "text/csv; charset=latin1",
+		"text/css; charset=utf-8": "application/octet-stream"} {
+		posted := send(sent)
+		if got := s.do("GET", posted.file(), "").Header.Get("Content-Type"); got != want || strings.Contains(posted.field("mimetype"), ";") {
+			t.Errorf("%s: served as %s, and the record has %s", sent, got, posted.field("mimetype"))
+		}
+	}
+	at := send("audio/wav").file()
+	s.do("GET", at, "").want(200, "nosniff", "media-src 'self'; sandbox allow-same-origin")
+	s.do("GET", at, "", "If-None-Match: *").want(304, "sandbox allow-same-origin") // it replaces the header that the browser has kept
+}

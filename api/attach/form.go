@@ -61,6 +61,34 @@ func boundaryOf(contentType string) (boundary string, err error) {
 	return boundary, nil
 }
 
+// dispositionParam finds a parameter with its value: in quotes, in quotes with bare quotes inside, or
+// without any. Package mime follows the rules for mails, and takes only the first kind, or a token.
+var dispositionParam = regexp.MustCompile(`([^=;\s]+)\s*=\s*(?:"((?:\\.|[^"\\])*)"|"(.*?)"|([^;]*?))\s*(?:;|$)`)
+
+// maxParams bounds the parameters that are read of a Content-Disposition.
+const maxParams = 8
+
+// unescape undoes what browsers write for a quote (HTML §4.10.21.8), and what other clients do. Any
+// other backslash is part of a path of Windows. %0A and %0D stay, as no name may have a line break.
+var unescape = strings.NewReplacer(`%22`, `"`, `\"`, `"`, `\\`, `\`)
+
+// readDisposition reads the Content-Disposition of a part, as forms write it.
+func readDisposition(header string) (name, filename string) {
+	var extended string
+	for _, m := range dispositionParam.FindAllStringSubmatch(header, maxParams) {
+		switch value := m[2] + m[3] + m[4]; strings.ToLower(m[1]) {
+		case "name":
+			name = unescape.Replace(value)
+		case "filename":
+			filename = unescape.Replace(value)
+		case "filename*": // RFC 8187, as .NET writes it
+			_, params, _ := mime.ParseMediaType(`a; filename*="` + value + `"`) // a bad one leaves the plain name
+			extended = params["filename"]
+		}
+	}
+	return name, cmp.Or(extended, filename)
+}
+
 // shown returns a text of the client for a message.
 func shown(text string) string { return strings.ToValidUTF8(text[:min(len(text), 256)], "\uFFFD") }
 
@@ -112,16 +140,15 @@ func (f *form) read(boundary string) error {
 }
 
 func (f *form) readPart(part *multipart.Part) (err error) {
-	_, params, _ := mime.ParseMediaType(part.Header.Get("Content-Disposition")) // a bad one names no known part
-	switch name := params["name"]; {
+	switch name, filename := readDisposition(part.Header.Get("Content-Disposition")); {
 	case name == "attachment":
-		return f.readFile(part, baseName(params["filename"]))
-	case name == "upload" && params["filename"] == "":
+		return f.readFile(part, baseName(filename))
+	case name == "upload" && filename == "":
 		return f.readResumable(part)
 	case name != "data" && name != "permissions":
 		f.badName = cmp.Or[error](f.badName, badPart("body: '"+shown(name)+"' not in ('data', 'permissions')"))
 		return skip(part, f.badName)
-	case params["filename"] != "":
+	case filename != "":
 		f.badText = badPart("body: '" + name + "' field should be passed as form data, not files")
 		return skip(part, f.badText)
 	case name == "data":
@@ -142,7 +169,7 @@ func skip(part io.Reader, fault error) error {
 
 func (f *form) readFile(part *multipart.Part, filename string) (err error) {
 	f.discard()
-	f.upload.Filename, f.upload.Type, f.badFile = filename, mediaType(part.Header.Get("Content-Type")), nil
+	f.upload.Filename, f.upload.Type, f.badFile = filename, fileType(part.Header.Get("Content-Type")), nil
 	if filename == "" {
 		f.badFile = errNoFilename
 		return skip(part, f.badFile)

@@ -158,5 +158,5 @@ func readMetadata(header string) (filename, media string, err error) {
 	if filename = baseName(cmp.Or(values["filename"], values["name"])); filename == "" {
 		return "", "", badHeader("Upload-Metadata", "filename is required")
 	}
-	return filename, mediaType(cmp.Or(values["filetype"], values["type"])), nil
+	return filename, fileType(cmp.Or(values["filetype"], values["type"])), nil
 }

@@ -151,6 +151,36 @@ func TestUnfinishedUploadsCountAndExpire(t *testing.T) {
 	s.create(other(0), 2, "a.txt").want(201)
 }
 
+func TestUploadsEndWithWhatTheyWereFor(t *testing.T) {
+	s := open(t, 1, "quinto.attachments_bucket_bytes = 10")
+	s.do("PATCH", "buckets/b", `{"permissions":{"write":["system.Authenticated"]}}`, "Content-Type: application/json").want(200)
+	at := s.create(attachment, 6, "a.txt").upload()
+	s.do("PATCH", at, "abc", from(0)...).want(204)
+	s.post(file("a.exe", "123456")).want(400)
+	s.do("HEAD", at, "", tus).want(200)
+	s.post(file("a.txt", "123456")).want(201)
+	s.do("HEAD", at, "", tus).want(404)
+	s.holds(1, 6)
+
+	for _, deleted := range []string{records + "r", records[:len(records)-1]} {
+		s.do("PUT", records+"r", "")
+		s.create(attachment, 4, "a.txt").want(201)
+		s.do("DELETE", deleted, "").want(200)
+		s.holds(0, 0)
+	}
+
+	// What others do ends it a little later. What they did before it began does not.
+	for _, overtake := range []func(){func() { s.post(file("a.txt", "1"), bob).want(201) }, func() { s.do("DELETE", records+"r", "", bob).want(200) }} {
+		at = s.create(attachment, 6, "a.txt").upload()
+		s.expire(0)
+		s.do("HEAD", at, "", tus).want(200)
+		overtake()
+		s.expire(0)
+		s.do("HEAD", at, "", tus).want(404)
+	}
+	s.holds(0, 0)
+}
+
 func TestUploadsEndWithTheirCollection(t *testing.T) {
 	s := open(t, 1, "quinto.attachments_bucket_bytes = 10")
 	kept := s.create("buckets/default/collections/new/records/r/attachment", 1, "a.txt").upload()

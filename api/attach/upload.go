@@ -4,6 +4,7 @@ import (
 	"context"
 	"mime"
 	"net/http"
+	"regexp"
 	"strings"
 
 	"quinto/api/protocol"
@@ -102,3 +103,16 @@ func mediaType(contentType string) string {
 	}
 	return media
 }
+
+// fileType is mediaType with the one parameter that a download needs: the charset of a text.
+func fileType(contentType string) string {
+	media := mediaType(contentType)
+	_, params, _ := mime.ParseMediaType(contentType) // without them there is no charset
+	if charset := params["charset"]; strings.HasPrefix(media, "text/") && charsetName.MatchString(charset) {
+		return media + "; charset=" + strings.ToLower(charset)
+	}
+	return media
+}
+
+// charsetName fits the names that need no quotes, in the 40 characters of RFC 2978.
+var charsetName = regexp.MustCompile(`^[\w.+-]{1,40}$`)

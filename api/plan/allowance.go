@@ -164,5 +164,8 @@ func (p *Plan) Allow(r *protocol.Request, repeated bool) (*Allowance, error) {
 	if _, err := c.unlink(c.last().Path); err != nil {
 		return nil, err
 	}
+	if err := c.endResumable(c.last().Path); err != nil {
+		return nil, err
+	}
 	return c.allowance(true)
 }

@@ -94,6 +94,9 @@ func (p *Plan) attachment(r *protocol.Request) (*reply.Reply, error) {
 	case r.Upload != nil && r.Upload.Resumable != "":
 		return c.resume(r.Upload)
 	case r.Upload != nil:
+		if err := c.endResumable(c.last().Path); err != nil {
+			return nil, err
+		}
 		return c.attach(r.Upload)
 	case strings.Contains(r.Header["content-type"], formData): // a part of a batch
 		return nil, &protocol.Error{Status: 400, Errno: protocol.ErrnoInvalidPostedData, Message: "Attachment missing."}
@@ -118,7 +121,9 @@ func (c *call) detach() (*reply.Reply, error) {
 
 // attach answers POST.
 func (c *call) attach(u *protocol.Upload) (*reply.Reply, error) {
-	row := &links.Row{File: u.File, Size: u.Size, Type: cmp.Or(c.rules.MediaType(u.Filename), u.Type), Filename: u.Filename,
+	media, _, _ := strings.Cut(u.Type, ";")
+	charset := u.Type[len(media):] // only downloads show it
+	row := &links.Row{File: u.File, Size: u.Size, Type: cmp.Or(c.rules.MediaType(u.Filename), media) + charset, Filename: u.Filename,
 		Record: c.last().Path, User: c.who.User}
 	freed, err := c.unlink(row.Record)
 	if err != nil {
@@ -161,7 +166,8 @@ func (p *Planner) describeFile(row *links.Row, hash string) canon.Value {
 	b.Add("filename", canon.AppendString(nil, row.Filename))
 	b.Add("location", canon.AppendString(nil, p.rules.URL(row.Location)))
 	b.Add("hash", canon.AppendString(nil, hash))
-	b.Add("mimetype", canon.AppendString(nil, cmp.Or(row.Type, "text/plain")))
+	media, _, _ := strings.Cut(row.Type, ";")
+	b.Add("mimetype", canon.AppendString(nil, cmp.Or(media, "text/plain")))
 	b.Add("size", strconv.AppendInt(nil, row.Size, 10))
 	return b.Value()
 }

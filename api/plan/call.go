@@ -29,10 +29,12 @@ type call struct {
 	ifMatch, ifNoneMatch protocol.Condition
 	foreign              []protocol.Problem // an origin that is not allowed; reported before everything else
 
-	also     []fsm.Op     // what hooks write besides
-	files    links.Change // what becomes of the files of records
-	attaches bool         // it stands for a request to the record's attachment
-	discard  bool         // see plugins.Change.Discard
+	also     []fsm.Op          // what hooks write besides
+	files    links.Change      // what becomes of the files of records
+	uploads  map[fsm.Path]bool // see endResumable; nil: not read yet
+	pieces   int               // of the uploads that endResumable has ended
+	attaches bool              // it stands for a request to the record's attachment
+	discard  bool              // see plugins.Change.Discard
 }
 
 // stageRest stages what follows from the request's own operations.

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"fmt"
 	"net/url"
 	"strconv"
@@ -176,7 +177,7 @@ func (c *call) delete(problems []protocol.Problem) (*reply.Reply, error) {
 	if more, err := c.deleteUser(); more != nil || err != nil {
 		return more, err
 	}
-	if err := c.dropFile(op.Path); err != nil {
+	if err := cmp.Or(c.dropFile(op.Path), c.endResumable(op.Path)); err != nil {
 		return nil, err
 	}
 	i, err := c.stage(op)

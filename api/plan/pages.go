@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"hash/fnv"
@@ -127,7 +128,7 @@ func (l *listing) deleteAll(objects []query.Object) (made reply.Ops, err error) 
 				return made, err
 			}
 		}
-		if err := l.dropFile(op.Path); err != nil {
+		if err := cmp.Or(l.dropFile(op.Path), l.endResumable(op.Path)); err != nil {
 			return made, err
 		}
 		if _, err := l.stage(op); err != nil {

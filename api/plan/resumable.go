@@ -9,6 +9,7 @@ import (
 
 	"quinto/api/protocol"
 	"quinto/api/reply"
+	"quinto/fsm"
 	"quinto/internal/files/links"
 )
 
@@ -105,6 +106,29 @@ func (c *call) beginResumable(u *protocol.Upload, old *links.Resumable) (*links.
 	open := &links.Resumable{ID: u.Resumable, Record: allowed.Record, User: allowed.User, Metadata: u.Metadata, Size: u.Size}
 	c.files.Begin(open, c.now)
 	return open, c.guardQuotas(allowed)
+}
+
+// endResumable ends the sender's upload to a record that is deleted, or gets its file from a form:
+// its room was reserved for nothing. Those of other users, and those with more pieces than fit into
+// the transaction, are left to links.Expiry.
+func (c *call) endResumable(record fsm.Path) (err error) {
+	if c.rules == nil || c.Kind.Name != "record" {
+		return nil
+	}
+	if c.uploads == nil { // once for all records of a DELETE
+		if c.uploads, err = links.Awaited(c.view, c.who.User); err != nil {
+			return err
+		}
+	}
+	if !c.uploads[record] {
+		return nil
+	}
+	open, err := links.ResumableFor(c.state, c.who.User, record)
+	if open != nil && c.pieces+open.Pieces <= MaxPieces {
+		c.pieces += open.Pieces
+		c.files.End(open)
+	}
+	return err
 }
 
 // appendPiece also takes a piece that overlaps others. A client that has lost its connection sends

@@ -13,7 +13,7 @@ type Upload struct {
 	Hash     string // SHA-256, in hex
 	Size     int64  // bytes
 	Filename string // as the client calls it, without folders
-	Type     string // media type of its part, without parameters; "": it had none
+	Type     string // media type of its part, with the charset of a text; "": it had none
 	// Data and Permissions are the texts of these parts, not yet checked. nil: there was no such part.
 	Data, Permissions []byte
 

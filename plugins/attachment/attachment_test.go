@@ -29,6 +29,7 @@ func TestLocations(t *testing.T) {
 		{"randomize=false", " un  été?#.Txt_", "un_ete.Txt"},
 		{"randomize=false", "..／..／x.txt", "x.txt"},
 		{"randomize=false", "кот", "U"},
+		{"randomize=false", "填报.pdf", "U.pdf"},
 		{"randomize=false", strings.Repeat("x", 300) + ".txt", strings.Repeat("x", 251) + ".txt"},
 		{"base_url=https://cdn/files,folder=/{bucket_id}/{collection_id}/{id}/", "a.txt", "https://cdn/files/b/c/r/U.txt"},
 		{"filename_pattern={datetime}-{rid}-{filename}", "a.txt", "19700101000001-r-U.txt"},

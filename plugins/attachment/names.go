@@ -116,8 +116,8 @@ const maxNumber = 100
 // Locations returns the location that the settings give to a file, and then the same with -1, -2, ….
 func (p *plugin) Locations(record fsm.Path, filename, uuid string, now fsm.Timestamp) iter.Seq[string] {
 	r, name := p.of(record), cmp.Or(plainName(filename), uuid)
-	if r.randomize { // also for a name of which only the extension is plain
-		name = strings.TrimSuffix(uuid+"."+strings.ToLower(plainName(extension(filename))), ".")
+	if ext := plainName(extension(filename)); r.randomize || name == ext { // only the extension is plain
+		name = strings.TrimSuffix(uuid+"."+strings.ToLower(ext), ".")
 	}
 	if r.pattern != "" {
 		name = strings.NewReplacer("{datetime}", time.UnixMilli(int64(now)).UTC().Format("20060102150405"),

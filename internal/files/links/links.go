@@ -39,7 +39,7 @@ type Row struct {
 	Location string   `json:"location"` // without base_url, not escaped: "b/c/0957cbd5.jpg"
 	File     string   `json:"file"`     // its name in the store
 	Size     int64    `json:"size"`     // bytes
-	Type     string   `json:"type"`     // media type; "": the upload had none
+	Type     string   `json:"type"`     // media type, with the charset of a text; "": the upload had none
 	Filename string   `json:"filename"` // as the client called it
 	Record   fsm.Path `json:"record"`
 	User     string   `json:"user"` // whose quota it counts for; "": anonymous users together

@@ -52,6 +52,20 @@ func ResumableFor(r fsm.Reader, user string, record fsm.Path) (*Resumable, error
 	return load[Resumable](r, (&Resumable{User: user, Record: record}).path())
 }
 
+// Awaited returns the records to which a user is sending something. They do not become part of a
+// decision. For most users it reads one cached row.
+func Awaited(r fsm.Reader, user string) (map[fsm.Path]bool, error) {
+	records, list := map[fsm.Path]bool{}, ResumablesOf(user)
+	l, err := r.List(list)
+	if l.Count > 0 {
+		_, err = scan(r, list, 0, func(row *Row) bool { // a Resumable has a record too
+			records[row.Record] = true
+			return true
+		})
+	}
+	return records, err
+}
+
 // Is reports whether u, which may be nil, has this id and has not expired.
 func (u *Resumable) Is(id string, now fsm.Timestamp) bool {
 	return u != nil && u.ID == id && now < u.Until
@@ -124,8 +138,9 @@ func load[T any](r fsm.Reader, p fsm.Path) (*T, error) {
 	return row, nil
 }
 
-// Expiry is one pass over the Resumables, in steps. It ends those that have expired at Now, and those
-// whose collection is gone: nobody can end them, and they would count for the next bucket of that name.
+// Expiry is one pass over the Resumables, in steps. It ends those that have expired at Now, those
+// whose record was deleted or got a file after their last change, and those whose collection is gone:
+// nobody can end them, and they would count for the next bucket of that name.
 type Expiry struct {
 	Now  fsm.Timestamp
 	list fsm.Path // where to go on
@@ -165,10 +180,13 @@ func (e *Expiry) firstOver(v *fsm.View, list fsm.Path) (over *Resumable, err err
 		}
 		collection, err1 := v.Get(u.Record.Parent())
 		siblings, err2 := v.List(u.Record.Parent().List()) // it is younger if the bucket was made again
-		if u.Until <= e.Now || !collection.Exists() || !siblings.ExistedAt(o.Revision) {
+		record, err3 := v.Get(u.Record)
+		file, err4 := Of(v, u.Record)
+		overtaken := record.Deleted && record.Revision > o.Revision || file != nil && file.revision > o.Revision
+		if u.Until <= e.Now || overtaken || !collection.Exists() || !siblings.ExistedAt(o.Revision) {
 			over = u
 		}
-		failed = errors.Join(err1, err2)
+		failed = errors.Join(err1, err2, err3, err4)
 		return failed == nil && over == nil
 	})
 	return over, errors.Join(err, failed)

@@ -13,6 +13,18 @@ const drawing = {
   mimeType: "image/svg+xml",
   buffer: Buffer.from('<svg xmlns="http://www.w3.org/2000/svg" width="9" height="9" onload="alert(1)"/>'),
 };
+// A second of WebM with 16 by 16 pixels, from a canvas.
+const video = Buffer.from(
+    "GkXfo59ChoEBQveBAULygQRC84EIQoKEd2VibUKHgQRChYECGFOAZwEAAAAAAAJ0EU2bdLlNu4tTq4QVSalmU6yBbk27i1OrhBZUrmtTrIGTTbuLU6uEH0O2" +
+    "dVOsgdRNu4xTq4QcU7trU6yCAmLsrgAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAVSalmoCrXsYMPQkBEiYREeqk3TYCG" +
+    "Q2hyb21lV0GGQ2hyb21lFlSua7yuuteBAXPFh/1TMSw+nFiDgQFV7oEBhoVWX1ZQOOCdsIEQuoEQU8CBAVWwkFWxgQFVuYECVbqBDVW7gQEfQ7Z1AQAAAAAA" +
+    "AYLngQCg3aGjgQAAABACAJ0BKhAAEAAABwiFhYiZhIgBJBAAYGsA/v+6/0B1obWms+6BAaWucAIAnQEqEAAQAAAHCIWFiJmEiAEkEABgac82BlD+//6UH//E" +
+    "e7//S6f/6LgAAKC3oZaBAMgA0QEAABAJIADAAMLBf6AAQAAAdaGZppfugQGlktEBAAAQCSAAwADCwX+gAnZAAPuBAKC3oZaBAZAA0QEAABAJIADAAMLBf6AA" +
+    "QAAAdaGZppfugQGlktEBAAAQCSAAwADCwX+gAnZAAPuByKC4oZaBAlkA0QEAABAJIADAAMLBf6AAQAAAdaGZppfugQGlktEBAAAQCSAAwADCwX+gAnZAAPuC" +
+    "AZCguKGWgQMiANEBAAAQCSAAwADCwX+gAEAAAHWhmaaX7oEBpZLRAQAAEAkgAMAAwsF/oAJ2QAD7ggJZoLihloED6gDRAQAAEAkgAMAAwsF/oABAAAB1oZmm" +
+    "l+6BAaWS0QEAABAJIADAAMLBf6ACdkAA+4IDIhxTu2uNu4uzgQC3hveBAfGB1A==",
+  "base64",
+);
 
 /** Gives a test a node of its own, with the records o0 and o1. */
 const withFiles = (run) => async (user, { program }, browser) => {
@@ -144,6 +156,23 @@ export default [
       await user.until("it is back", () => server.json(`${records}/o0`).catch(() => false));
       await user.visit("#/data/files/orders/o0");
       await user.sees("The server does not have this file");
+    }),
+  },
+  {
+    name: "attachments: in a tab of its own a video plays, a text has its letters, and no script runs",
+    run: withFiles(async (user, server, records) => {
+      const open = async (name, mimeType, buffer) => {
+        await attach(server, `${records}/o0`, { name, mimeType, buffer });
+        const { location } = (await server.json(`${records}/o0`)).data.attachment;
+        await tab.goto((await server.json(`/attachment-links/${location}`)).url, { waitUntil: "commit" });
+      };
+      const tab = await user.page.context().newPage();
+      await open("a.txt", "video/webm", video);
+      await user.until("the video is loaded", () => tab.evaluate(() => document.querySelector("video")?.readyState > 0));
+      await tab.evaluate(() => document.body.append(Object.assign(document.createElement("script"), { text: "document.title = 'ran'" })));
+      if ((await tab.title()) === "ran") throw new Error("a script runs in the player");
+      await open("a.txt", "text/plain", Buffer.from("Grüße, 5 €"));
+      await user.until("the text is right", () => tab.evaluate(() => document.body?.textContent === "Grüße, 5 €"));
     }),
   },
   {
