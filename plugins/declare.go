@@ -7,6 +7,13 @@ import "quinto/fsm"
 // After the prefix come the name of a plugin and the path of the object.
 const DeclaredPrefix = "declared/"
 
+// DeclarationReader is a plugin that reads keys of data.quinto in buckets or collections. A write
+// that sets a key which nothing reads is refused.
+type DeclarationReader interface {
+	// DeclarationKeys returns the keys that the plugin reads in a "bucket" or a "collection".
+	DeclarationKeys(kind string) []string
+}
+
 // Declarer is a plugin whose notifiers are declared in the replicated state, and come and go
 // with their declarations. It registers a notifier (fsm.OpRegisterNotifier) in the transaction
 // that declares it, so the notifier gets every later change. The dispatcher forgets a notifier

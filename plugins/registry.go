@@ -150,6 +150,7 @@ type Set struct {
 	BeforeCommit   []BeforeCommit
 	Notifiers      []Notifier
 	Declarers      []Declarer
+	Declarations   []DeclarationReader
 	Observers      []Observer
 	Authenticators []Authenticator
 	Kinds          []KindProvider
@@ -189,6 +190,7 @@ func (s *Set) Add(p any) bool {
 		s.BeforeCommit = append([]BeforeCommit{s.BeforeCommit[last]}, s.BeforeCommit[:last]...)
 	}
 	found = appendIf(&s.Declarers, p) || found
+	found = appendIf(&s.Declarations, p) || found
 	found = appendIf(&s.Notifiers, p) || found
 	found = appendIf(&s.Observers, p) || found
 	found = appendIf(&s.Authenticators, p) || found

@@ -53,6 +53,8 @@ type Options struct {
 	Meter          *plugins.Meter     // of durations; nil: none
 	Logger         hclog.Logger       // of errors that clients only see as 500; nil: none
 	Audit          *audit.Log         // nil: plans note no events
+	// Declarations read keys of data.quinto, besides those of the core.
+	Declarations []plugins.DeclarationReader
 	// MaxGranted replaces the constant in tests; 0: it does not.
 	MaxGranted int
 	// Other answers a part of a batch whose path leads to none of these, such as the utility
@@ -93,6 +95,8 @@ type Planner struct {
 	version      string
 	configInfo   []byte
 
+	declarations []plugins.DeclarationReader
+
 	hasHidden  bool // some kind has hidden fields
 	maxGranted int  // see MaxGranted
 }
@@ -102,7 +106,7 @@ func New(o Options) (*Planner, error) {
 	p := &Planner{cfg: o.Config, policies: o.Authenticators, sessions: o.Sessions, hooks: o.Hooks, aliases: o.Aliases, other: o.Other, cors: cors.New(o.Config),
 		schemas: schema.Cache{Backtrack: o.Config.SchemaBacktracking}, meter: o.Meter, log: o.Logger,
 		capabilities: o.Capabilities, providers: o.Providers, users: o.Users, version: o.Version, configInfo: o.ConfigInfo,
-		maxGranted: cmp.Or(o.MaxGranted, MaxGranted)}
+		declarations: o.Declarations, maxGranted: cmp.Or(o.MaxGranted, MaxGranted)}
 	p.requests, p.quotas = rate.Follow(config.RateUser, func() string { return o.Config.Current().Rates.User }), o.Quotas
 	p.auditing = newAuditing(o.Audit, o.Config)
 	if p.configInfo == nil {

@@ -183,6 +183,9 @@ func (w *write) store(data canon.Value) (*reply.Reply, error) {
 
 // checkData checks new data by the rules of the object and its parents, and returns those to store.
 func (w *write) checkData(data canon.Value) (_ canon.Value, err error) {
+	if err := w.checkDeclarations(data); err != nil {
+		return nil, err
+	}
 	if err := w.checkEncryption(data); err != nil {
 		return nil, err
 	}

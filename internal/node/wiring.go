@@ -64,6 +64,7 @@ func (n *Node) service() (*resource.Service, error) {
 		Authenticators: n.plugins.Authenticators,
 		Announcer:      n.announcer(),
 		Hooks:          n.meter.TimeHooks(n.plugins.BeforeCommit),
+		Declarations:   n.plugins.Declarations,
 		Meter:          n.meter,
 		Audit:          n.audit,
 		Providers:      n.plugins.Capabilities,

@@ -92,12 +92,15 @@ func (m *Metadata) Close() error {
 	return nil
 }
 
-// Capabilities implements plugins.CapabilityProvider. Clients need to check it: a server without
-// this plugin would show a secret in metadata to every reader.
+// Capabilities implements plugins.CapabilityProvider. Clients need to check it: Kinto would show
+// a secret in metadata to every reader.
 func (m *Metadata) Capabilities() []plugins.Capability {
 	return []plugins.Capability{{Name: "webhooks", Body: fmt.Sprintf(
 		`{"description":"Buckets and collections may declare webhooks in their metadata.","url":"https://www.standardwebhooks.com/","max_per_object":%d}`, MaxDeclared)}}
 }
+
+// DeclarationKeys implements plugins.DeclarationReader.
+func (m *Metadata) DeclarationKeys(string) []string { return []string{metadataHooks} }
 
 // Early implements plugins.EarlyHook, so that no other hook sees a secret.
 func (m *Metadata) Early() {}

@@ -384,7 +384,8 @@ func TestBadMetadataWebhooks(t *testing.T) {
 	h.ask(400, "PUT", "/buckets/b", `{"data":{"quinto":{"webhooks":{`+strings.Join(many, ",")+`}}}}`)
 	h.ask(200, "PUT", "/buckets/b", `{"data":{"quinto":{"webhooks":{`+strings.Join(many[:10], ",")+`}}}}`)
 	h.ask(403, "PUT", "/buckets/b2", `{"data":{"quinto":{"webhooks":{`+strings.Join(many[:3], ",")+`}}}}`)
-	h.ask(201, "PUT", "/buckets/b3", `{"data":{"quinto":{"mine":1}}}`)
+	h.ask(400, "PUT", "/buckets/b3", `{"data":{"quinto":{"webhook":{}}}}`)
+	h.ask(201, "PUT", "/buckets/b3", `{"data":{"quinto":{"webhooks":{}}}}`)
 }
 
 // One user cannot use up the limit of webhooks, in one request or in many.
