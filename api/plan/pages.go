@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/fnv"
+	"net/http"
 	"net/url"
 	"strconv"
 
@@ -81,11 +82,7 @@ func (l *listing) delete(info *fsm.ListInfo) (*reply.Reply, error) {
 	if hasFiles {
 		l.q.Limit = min(l.q.Limit, MaxDeletedFiles)
 	}
-	from, err := l.pageSource(false)
-	if err != nil {
-		return nil, err
-	}
-	objects, more, err := l.page(from)
+	objects, more, err := l.pageToDelete()
 	if err != nil {
 		return nil, err
 	}
@@ -98,6 +95,9 @@ func (l *listing) delete(info *fsm.ListInfo) (*reply.Reply, error) {
 		deadline := l.now + fsm.Timestamp(l.cfg.Timeouts.PageToken.Milliseconds())
 		value := append(binary.BigEndian.AppendUint64(nil, uint64(deadline)), nonce...)
 		nonces = append(nonces, fsm.Op{Type: fsm.OpSetSetting, Name: nonceSetting(nonce), Value: value})
+	}
+	if objects, err = l.deletable(objects); err != nil {
+		return nil, err
 	}
 	if out.Stamp, err = l.deleteAll(objects); err != nil {
 		return nil, err
@@ -112,6 +112,44 @@ func (l *listing) delete(info *fsm.ListInfo) (*reply.Reply, error) {
 	out.Parts = append(out.Parts, reply.Part{Ops: out.Stamp})
 	out.Literal([]byte(`]}`))
 	return out, nil
+}
+
+// pageToDelete returns the page of a DELETE. With _limit it is the page of the same GET, in which
+// tombstones and what the sender may only read take up places too. Otherwise the DELETE would reach
+// objects that the GET does not show.
+func (l *listing) pageToDelete() (objects []query.Object, more bool, err error) {
+	reader := l
+	if l.q.Limited && l.shared != nil {
+		c, get := *l.call, *l.r
+		get.Method, c.r, c.shared, c.grantees = http.MethodGet, &get, nil, nil
+		if err := c.authorizeList(); err != nil {
+			return nil, false, err
+		}
+		c.r, reader = l.r, &listing{call: &c, q: l.q}
+	}
+	from, err := reader.pageSource(l.q.Limited && l.q.IncludesTombstones())
+	if err != nil {
+		return nil, false, err
+	}
+	return reader.page(from)
+}
+
+// deletable returns the objects of such a page that exist, and that the sender may delete.
+func (l *listing) deletable(page []query.Object) (objects []query.Object, err error) {
+	for _, v := range page {
+		allowed := !v.Deleted
+		if allowed && l.q.Limited && l.shared != nil {
+			o, err := l.state.Get(l.List.Child(v.ID))
+			if err != nil {
+				return nil, err
+			}
+			allowed = l.shared.Includes(&o)
+		}
+		if allowed {
+			objects = append(objects, v)
+		}
+	}
+	return objects, nil
 }
 
 // deleteAll deletes the objects of a page.

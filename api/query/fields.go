@@ -10,8 +10,8 @@ import (
 
 // Fields are the fields that _fields asks for. Every object also has its id and last_modified.
 type Fields struct {
-	names []string
-	root  fieldNode
+	levels int // of the deepest field
+	root   fieldNode
 }
 
 // fieldNode is one level of the fields: a whole value, or some of its members.
@@ -33,22 +33,23 @@ func ParseFields(rawQuery string, opt Options) (*Fields, error) {
 }
 
 func (p *parse) fields() error {
-	i := p.index("_fields")
-	if i < 0 || p.Delete {
-		return nil
-	}
-	names := p.q.params[i].fieldList()
-	if len(names) == 0 {
+	names := p.names("_fields")
+	if len(names) == 0 || p.Delete {
 		return nil
 	}
 	var unknown []string
-	f := &Fields{names: names}
+	f := &Fields{}
 	for _, name := range names {
-		if !p.known(name) {
-			root, _, _ := strings.Cut(name, ".")
-			unknown = append(unknown, root)
+		path, err := parseField("_fields", name)
+		if err != nil {
+			return err
 		}
-		f.root.add(strings.Split(name, "."))
+		if !p.known(path) {
+			unknown = append(unknown, path.Steps[0])
+		}
+		steps := strings.Split(path.Plain(), ".")
+		f.root.add(steps)
+		f.levels = max(f.levels, len(steps))
 	}
 	if unknown != nil {
 		slices.Sort(unknown)
@@ -75,14 +76,22 @@ func (n *fieldNode) add(path []string) {
 	child.add(path[1:])
 }
 
-// depth returns the number of levels of the deepest field.
-func (f *Fields) depth() (most int) {
-	if f != nil {
-		for _, name := range f.names {
-			most = max(most, 1+strings.Count(name, "."))
+// child returns the level of a member; nil: it is not asked for. A key can have dots.
+func (n *fieldNode) child(key string) *fieldNode {
+	for step := range strings.SplitSeq(key, ".") {
+		if n = n.children[step]; n == nil {
+			break
 		}
 	}
-	return most
+	return n
+}
+
+// depth returns the number of levels of the deepest field.
+func (f *Fields) depth() int {
+	if f == nil {
+		return 0
+	}
+	return f.levels
 }
 
 // Project returns the fields of an object as a new canonical object, without id and last_modified,
@@ -103,7 +112,7 @@ func (n *fieldNode) appendTo(dst []byte, v canon.Value) canon.Value {
 	dst = append(dst, '{')
 	start := len(dst)
 	v.Each(func(key string, val canon.Value) bool {
-		child := n.children[key]
+		child := n.child(key)
 		if child == nil {
 			return true
 		}

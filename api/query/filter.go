@@ -13,6 +13,7 @@ import (
 	"golang.org/x/text/language"
 
 	"quinto/internal/canon"
+	"quinto/internal/fieldpath"
 	"quinto/internal/words"
 )
 
@@ -50,29 +51,21 @@ var operators = []struct {
 // Filter is a condition on an object.
 type Filter struct {
 	Op       Op
-	Field    string // for OpSearch the name of the text index; "" for OpAny and OpNone
+	Field    string // a fieldpath.Path.Name; for OpSearch the name of the text index; "" for OpAny and OpNone
 	Value    canon.Value
 	List     []canon.Value // for OpIn, OpExclude and OpContainsAny, sorted
 	Branches [][]Filter    // for OpAny and OpNone; a branch holds if all its filters do
 	Words    *words.Query  // for OpSearch
 
-	name   string   // as the client wrote it
-	path   []string // the field split at its dots
+	name   string // as the client wrote it
+	path   fieldpath.Path
 	glob   []string // for like: the lower-case texts between the stars
 	passes int      // over the data of an object: one for each level of the field, and some for the value to compare with
 }
 
-// splitOperator splits a name such as min_age. A name without an operator is a field that must be
-// equal.
-func splitOperator(name string) (Op, string) {
-	for _, o := range operators {
-		if rest, ok := strings.CutPrefix(name, o.prefix); ok {
-			if field, ok := fieldName(rest); ok {
-				return o.op, field
-			}
-		}
-	}
-	return OpEq, name
+// takesList reports whether the value of an operator is a list.
+func (o Op) takesList() bool {
+	return o == OpIn || o == OpExclude || o == OpContains || o == OpContainsAny
 }
 
 // filters reads all parameters that are filters.
@@ -87,13 +80,14 @@ func (p *parse) filters() (err error) {
 
 // parameter appends a parameter to filters if it is one.
 func (p *parse) parameter(filters []Filter, a *param, value canon.Value) ([]Filter, error) {
-	name := strings.TrimSpace(a.name)
+	name := a.name
 	bound := name == "_since" || name == "_to" || name == "_before"
 	tree := isWord(name) && slices.ContainsFunc(a.values, holdsFilters)
+	op, _ := splitOperator(name)
 	switch {
 	case strings.HasPrefix(name, "_") && !bound:
 		return filters, nil
-	case len(a.values) > 1 && (tree || p.searches(name)):
+	case len(a.values) > 1 && !op.takesList(): // Kinto compares with the list, so not_ matches all
 		return nil, refuse(name, `Given more than once: put them into one "all"`)
 	case tree:
 		return p.tree(filters, name, value, 1)
@@ -137,8 +131,13 @@ func (p *parse) bound(name string, value canon.Value) error {
 // filter reads a condition on a field, and appends it to filters. At level 0, which is the query
 // string, one on last_modified brings tombstones, and mostly becomes a bound of the Query.
 func (p *parse) filter(filters []Filter, name string, value canon.Value, level int) ([]Filter, error) {
-	o, field := splitOperator(name)
-	if !p.known(field) {
+	o, written := splitOperator(name)
+	path, err := parseField(name, written)
+	if err != nil {
+		return nil, err
+	}
+	field := path.Name
+	if !p.known(path) {
 		return nil, refuse(name, fmt.Sprintf("Unknown filter field '%s'", name))
 	}
 	if err := p.checkFilter(name, o, field, value); err != nil {
@@ -160,7 +159,7 @@ func (p *parse) filter(filters []Filter, name string, value canon.Value, level i
 	if slices.Contains(p.TextFields, field) && (value.IsInt() || value.Kind() == canon.Bool) {
 		value = stringValue(canon.Python(value))
 	}
-	f := Filter{Op: o, Field: field, Value: value, name: name, path: strings.Split(field, ".")}
+	f := Filter{Op: o, Field: field, Value: value, name: name, path: path}
 	switch o {
 	case OpIn, OpExclude, OpContainsAny:
 		value.Elements(func(v canon.Value) bool { f.List = append(f.List, v); return true })
@@ -174,14 +173,14 @@ func (p *parse) filter(filters []Filter, name string, value canon.Value, level i
 			f.Value = stringValue(canon.Python(value))
 		}
 	}
-	f.passes = len(f.path) + bytes.Count(value, []byte{'['}) + bytes.Count(value, []byte{'{'})
+	f.passes = len(path.Steps) + bytes.Count(value, []byte{'['}) + bytes.Count(value, []byte{'{'})
 	if o == OpContains || o == OpContainsAny {
 		f.passes += value.Len()
 	}
 	return append(filters, f), nil
 }
 
-// checkFilter returns the same errors as Kinto, in the same order.
+// checkFilter returns the same errors as Kinto, in the same order, and then our own.
 func (p *parse) checkFilter(name string, o Op, field string, value canon.Value) error {
 	if o == OpLike && value.Kind() != canon.String {
 		return refuseValue(name)
@@ -193,7 +192,7 @@ func (p *parse) checkFilter(name string, o Op, field string, value canon.Value) 
 			return refuseValue(name)
 		}
 	}
-	if strings.Contains(field, "\x00") || hasNUL(value) {
+	if strings.Contains(name, "\x00") || hasNUL(value) {
 		return refuse(name, "Invalid character 0x00")
 	}
 	if field == fieldModified {
@@ -204,6 +203,9 @@ func (p *parse) checkFilter(name string, o Op, field string, value canon.Value) 
 	}
 	if field == fieldID && (o == OpContains || o == OpContainsAny) {
 		return refuse(name, "Field 'id' is not an array")
+	}
+	if o == OpHas && !slices.Contains([]string{"true", "false", "1", "0"}, string(value)) { // to Kinto, False and no are true
+		return refuse(name, "Should be true or false")
 	}
 	return nil
 }
@@ -312,7 +314,7 @@ func (q *Query) holds(f *Filter, obj *Object) bool {
 	case OpSearch:
 		return !obj.Deleted && q.spendPasses(obj, f.passes) && f.Words.Match(q.text(obj))
 	}
-	return q.spendPasses(obj, f.passes) && f.match(field(obj, f.Field, f.path))
+	return q.spendPasses(obj, f.passes) && f.match(field(obj, &f.path))
 }
 
 // spendPasses reports the cost of reading an object's data several times. It returns false if there
@@ -325,8 +327,8 @@ func (q *Query) spendPasses(obj *Object, times int) bool {
 var tombstoneData = canon.Value(`{"deleted":true}`)
 
 // field returns the value of a field, or nil if it is missing.
-func field(obj *Object, name string, path []string) canon.Value {
-	switch name {
+func field(obj *Object, path *fieldpath.Path) canon.Value {
+	switch path.Name {
 	case fieldID:
 		return stringValue(obj.ID)
 	case fieldModified:
@@ -336,7 +338,7 @@ func field(obj *Object, name string, path []string) canon.Value {
 	if obj.Deleted {
 		data = tombstoneData
 	}
-	return data.Nested(path)
+	return path.In(data)
 }
 
 // match applies the operator. A missing value is greater than all others, which has the same effect

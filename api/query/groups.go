@@ -7,9 +7,9 @@ import (
 	"math/big"
 	"slices"
 	"strconv"
-	"strings"
 
 	"quinto/internal/canon"
+	"quinto/internal/fieldpath"
 )
 
 // Limits of _group.
@@ -23,15 +23,12 @@ type Grouping struct {
 	Fields []string // none: all matches are one group
 	Sum    string   // "": nothing is added up
 
-	paths   [][]string
-	sumPath []string
+	paths   []fieldpath.Path
+	sumPath fieldpath.Path
 }
 
 // group reads _group and _sum.
 func (p *parse) group() error {
-	if !p.Groups {
-		return nil
-	}
 	fields, err := p.fieldNames("_group", MaxGroupFields)
 	if err != nil {
 		return err
@@ -40,40 +37,42 @@ func (p *parse) group() error {
 	if err != nil || fields == nil && summed == nil {
 		return err
 	}
-	g := &Grouping{Fields: fields}
-	for _, name := range fields {
-		g.paths = append(g.paths, strings.Split(name, "."))
+	g := &Grouping{paths: fields}
+	for _, path := range fields {
+		g.Fields = append(g.Fields, path.Name)
 	}
 	if summed != nil {
-		g.Sum, g.sumPath = summed[0], strings.Split(summed[0], ".")
+		g.Sum, g.sumPath = summed[0].Name, summed[0]
 	}
 	p.q.Group = g
 	return nil
 }
 
 // fieldNames reads a parameter with up to most fields; nil: it is absent.
-func (p *parse) fieldNames(param string, most int) ([]string, error) {
-	i := p.index(param)
-	if i < 0 {
+func (p *parse) fieldNames(param string, most int) (paths []fieldpath.Path, err error) {
+	if p.index(param) < 0 {
 		return nil, nil
 	}
-	names := p.q.params[i].fieldList()
+	names := p.names(param)
 	switch {
 	case p.Delete:
 		return nil, refuse(param, "Not allowed with DELETE")
 	case len(names) == 0:
 		return nil, refuse(param, "A field is needed")
-	case strings.HasPrefix(names[0], `["`): // kinto-http.py sends a list as JSON
-		return nil, refuse(param, "Name the fields with commas between them, not as a JSON list")
 	case len(names) > most:
 		return nil, refuse(param, fmt.Sprintf("Too many fields: the limit is %d", most))
 	}
-	for i, name := range names {
-		if !p.known(name) || slices.Contains(names[:i], name) {
+	for _, name := range names {
+		path, err := parseField(param, name)
+		if err != nil {
+			return nil, err
+		}
+		if !p.known(path) || slices.ContainsFunc(paths, func(o fieldpath.Path) bool { return o.Plain() == path.Plain() }) {
 			return nil, refuse(param, fmt.Sprintf("Unknown or repeated field '%s'", name))
 		}
+		paths = append(paths, path)
 	}
-	return names, nil
+	return paths, nil
 }
 
 // passes returns how often the data of a match is read for its group.
@@ -81,7 +80,11 @@ func (g *Grouping) passes() int {
 	if g == nil {
 		return 0
 	}
-	return len(slices.Concat(g.paths...)) + len(g.sumPath)
+	n := len(g.sumPath.Steps)
+	for _, path := range g.paths {
+		n += len(path.Steps)
+	}
+	return n
 }
 
 // Groups counts matches by their values. The result does not depend on their order. It is for one
@@ -120,13 +123,13 @@ func (q *Query) NewGroups(bytes int) *Groups {
 // Add counts a match. It returns false once a limit is passed.
 func (g *Groups) Add(obj Object) bool {
 	values := make([]canon.Value, 0, MaxGroupFields)
-	for i, name := range g.by.Fields {
-		values = append(values, field(&obj, name, g.by.paths[i]))
+	for i := range g.by.paths {
+		values = append(values, field(&obj, &g.by.paths[i]))
 	}
 	one := g.find(values)
 	one.count++
 	if g.by.Sum != "" {
-		if v := field(&obj, g.by.Sum, g.by.sumPath); v.Kind() == canon.Number {
+		if v := field(&obj, &g.by.sumPath); v.Kind() == canon.Number {
 			one.sum.add(v, &g.term)
 			one.summed++
 		}
@@ -184,7 +187,7 @@ func (g *Groups) Rows() (canon.Value, error) {
 		var row, values canon.ObjectBuilder
 		for i, v := range one.values {
 			if v != nil {
-				values.Add(g.by.Fields[i], v)
+				values.Add(g.by.paths[i].Plain(), v)
 			}
 		}
 		row.Add("id", stringValue(cmp.Or(one.id, "all")))

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -65,7 +66,24 @@ var deviations = map[string]string{
 	"not_id=null": "null is a value that differs from every id, as in other fields; SQL's NULL is not",
 	"min_id=null": "the same",
 	"gt_id=null":  "the same",
+
+	"gt_foo-bar=1":     "an operator works with each name",
+	"gt_%20v=1":        "the same",
+	"_sort=v&_sort=-n": "the next page keeps all values of a parameter",
+	"contains_any_tags=a&contains_any_tags=b": "the same",
+	"_limit=50&_fields=g&_fields=n":           "the same",
+	"_sort=v,n&_sort=g":                       "the same, and each value is a list",
 }
+
+// refusals match the requests that we refuse, and in which Kinto ignores or misreads something.
+var refusals = regexp.MustCompile(strings.Join([]string{
+	`^_(foo|v)=`,               // an unknown parameter
+	`^(in_|contains_|like_)?=`, // no field
+	`^(%20|\+)|^v%20=`,         // a blank at an end of a name
+	`^(v|like_v|has_v)(=.)?&`,  // a parameter that is given twice
+	`^(in|exclude)_[\w.]+=(\[([^%]|%22)*\]|\{[^%]*\})$`,          // JSON in place of a list
+	`^has_(v|n|id|tags|deep[\w.]*)($|=($|[^tf01-]|t0|[01][^&]))`, // neither true nor false
+}, "|"))
 
 // The same requests for the same objects have the same pages, counts, tokens, fields and errors as
 // with Kinto on PostgreSQL.
@@ -87,7 +105,12 @@ func TestAsKinto(t *testing.T) {
 			t.Fatalf("%s: %v", line, err)
 		}
 		tested++
-		if deviations[qs] == "" {
+		if refusals.MatchString(qs) {
+			var bad *Error
+			if _, err := Parse(qs, goldenOptions); !errors.As(err, &bad) {
+				t.Errorf("%s is not refused: %v", qs, err)
+			}
+		} else if deviations[qs] == "" {
 			checkAnswer(t, objects, qs, a)
 		}
 	}
@@ -158,7 +181,7 @@ func nextPage(t *testing.T, q *Query, page []Object, a answer, i int) *Query {
 func checkLastObject(t *testing.T, q *Query, last Object, want canon.Value) {
 	t.Helper()
 	for _, s := range q.Sort {
-		if w, ok := want.Get(s.Field); ok && !canon.Equal(w, field(&last, s.Field, s.path)) {
+		if w, ok := want.Get(s.Field); ok && !canon.Equal(w, field(&last, &s.path)) {
 			t.Errorf("token field %s of %s, want %s", s.Field, last.ID, w)
 		}
 	}

@@ -1,12 +1,12 @@
 package query
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"math"
 	"math/big"
 	"strings"
-	"unicode"
 	"unicode/utf8"
 
 	"quinto/internal/canon"
@@ -51,7 +51,7 @@ func parseParams(raw string) ([]param, error) {
 func stringValue(s string) canon.Value { return canon.AppendString(nil, s) }
 
 // native returns the value as JSON if it is valid JSON, and otherwise as a string. Several values
-// become a list of strings.
+// become a list of strings, which is how Kinto's errors show them.
 func (a *param) native() (canon.Value, error) {
 	if len(a.values) > 1 {
 		return stringList(a.values), nil
@@ -87,27 +87,40 @@ func stringList(texts []string) canon.Value {
 	return append(list, ']')
 }
 
-// fieldList reads a comma-separated list without its empty items. If the parameter has several
-// values, they are the items.
-func (a *param) fieldList() []string {
-	items := a.values
-	if len(items) == 1 {
-		items = strings.Split(items[0], ",")
-	}
-	var out []string
-	for _, item := range items {
-		if item != "" {
-			out = append(out, item)
+// elements returns the values of contains_ and contains_any_. Each value of the parameter is an
+// array of them, or one of them.
+func (a *param) elements() (canon.Value, error) {
+	var list canon.ArrayBuilder
+	for _, text := range a.values {
+		v, err := nativeText(a.name, text)
+		if err != nil {
+			return nil, err
+		}
+		if v.Kind() != canon.Array {
+			list.Add(v)
+		}
+		for e := range v.Elements {
+			list.Add(e)
 		}
 	}
-	return out
+	v := list.Value()
+	if v.Len() > MaxContainsValues {
+		return nil, refuseValue(a.name)
+	}
+	return v, nil
 }
 
 // listValues returns the values of in_ and exclude_. The list is split first, and then each item is
 // read as JSON.
 func (a *param) listValues() (canon.Value, error) {
+	for _, text := range a.values {
+		// It would be cut at its commas, and exclude_ would exclude nothing.
+		if text = strings.TrimSpace(text); strings.IndexAny(text, "[{") == 0 && json.Valid([]byte(text)) {
+			return nil, refuse(a.name, `Write the values with commas between them. JSON arrays only work in "all"`)
+		}
+	}
 	list := []byte{'['}
-	for i, item := range a.fieldList() {
+	for i, item := range a.items() {
 		if i == MaxInValues {
 			return nil, refuse(a.name, fmt.Sprintf("More than %d values for %s", MaxInValues, a.name))
 		}
@@ -156,14 +169,7 @@ func (p *parse) schema() error {
 func (p *parse) value(a *param) (canon.Value, error) {
 	switch {
 	case strings.HasPrefix(a.name, "contains_"):
-		v, err := a.native()
-		if err == nil && v.Kind() != canon.Array {
-			v = append(append(canon.Value{'['}, v...), ']')
-		}
-		if v.Len() > MaxContainsValues {
-			err = refuseValue(a.name)
-		}
-		return v, err
+		return a.elements()
 	case strings.HasPrefix(a.name, "in_"), strings.HasPrefix(a.name, "exclude_"):
 		return a.listValues()
 	}
@@ -249,23 +255,4 @@ func digitsWithUnderscores(s string) bool {
 		}
 	}
 	return true
-}
-
-// fieldName reads the name of a field behind an operator or in _sort. Kinto only takes dots and
-// characters that match Python's \w. Any other name can be written as a JSON string.
-func fieldName(s string) (name string, ok bool) {
-	if strings.HasPrefix(s, `"`) {
-		quoted, err := canon.Canonical([]byte(s), canon.Limits{})
-		if err != nil {
-			return "", false
-		}
-		name, _ = canon.Value(quoted).String()
-		return name, name != ""
-	}
-	for _, r := range s {
-		if r != '_' && r != '.' && !unicode.IsLetter(r) && !unicode.IsNumber(r) {
-			return "", false
-		}
-	}
-	return s, s != ""
 }

@@ -1,5 +1,6 @@
 // Package query parses the query string of a list request as Kinto does: filters, sort order,
-// limit, page token and fields. Its errors are Kinto's.
+// limit, page token and fields. Its errors are Kinto's. But it refuses what it does not
+// understand, where Kinto ignores that.
 //
 // It does not read the objects. A Query says which range of last_modified can match (ScanRange) and
 // whether an object matches (Match), and a Page sorts the matches and keeps one page.
@@ -16,6 +17,7 @@ import (
 	"strings"
 
 	"quinto/internal/canon"
+	"quinto/internal/fieldpath"
 	"quinto/internal/words"
 )
 
@@ -63,7 +65,7 @@ type Options struct {
 	// is none.
 	SearchName   string
 	SearchFields *words.Fields
-	// Groups says that the caller answers _group and _sum. Otherwise they are ignored.
+	// Groups says that the caller answers _group and _sum. Otherwise they are refused.
 	Groups bool
 	// Delete says that the request is a DELETE, for which _fields is ignored. See also checkMeaning.
 	Delete bool
@@ -86,12 +88,15 @@ type Object struct {
 	Words *words.Text
 
 	score canon.Value // nil: not computed
+	lean  bool        // Data only has the values to sort by: see Query.Lean
 }
 
 // Query is a parsed query. It does not change, and can be used by several goroutines.
 type Query struct {
 	// Limit is the length of a page. It is never 0, and within the limits of the server.
 	Limit int
+	// Limited says that the client has chosen a limit.
+	Limited bool
 	// Sort is the complete sort order. Its last field is unique, so the order is always the same.
 	Sort []Sort
 	// Token is the position after which the page begins; nil: the first page.
@@ -132,7 +137,7 @@ func Parse(rawQuery string, opt Options) (*Query, error) {
 	}
 	// Kinto takes the same steps in the same order. If there are several errors, that decides which
 	// one is reported.
-	for _, step := range []func() error{p.filters, p.limit, p.sort, p.fields, p.token, p.group} {
+	for _, step := range []func() error{p.checkNames, p.filters, p.limit, p.sort, p.fields, p.token, p.group} {
 		if err := step(); err != nil {
 			var bad *Error
 			if errors.As(err, &bad) {
@@ -144,7 +149,7 @@ func Parse(rawQuery string, opt Options) (*Query, error) {
 	q.passes = q.Fields.depth() + q.Group.passes()
 	for i := range q.Sort {
 		if s := &q.Sort[i]; s.Field != fieldID && s.Field != fieldModified {
-			q.passes += len(s.path)
+			q.passes += len(s.path.Steps)
 		}
 	}
 	return q, nil
@@ -162,8 +167,8 @@ type parse struct {
 	negated           int // how many "none" are around the current filter
 }
 
-func (p *parse) known(field string) bool {
-	root, _, _ := strings.Cut(field, ".")
+func (p *parse) known(path fieldpath.Path) bool {
+	root := path.Steps[0]
 	return p.KnownFields == nil || root == fieldID || root == fieldModified || root == fieldDeleted ||
 		slices.Contains(p.KnownFields, root)
 }
@@ -172,6 +177,7 @@ func (p *parse) known(field string) bool {
 // paginate_by.
 func (p *parse) limit() error {
 	limit, given := p.ints["_limit"]
+	p.q.Limited = limit > 0
 	if i := p.index("_limit"); !given && i < 0 {
 		limit = int64(p.PaginateBy)
 	}
@@ -210,13 +216,10 @@ func (q *Query) SeenTimestamp() (int64, bool) { return q.seen, q.seen != math.Mi
 
 // Uses reports whether a filter, the order or a group uses a field or something inside it.
 func (q *Query) Uses(name string) bool {
-	within := func(field string) bool {
-		root, _, _ := strings.Cut(field, ".")
-		return root == name
-	}
-	return anywhere(q.filters, func(f *Filter) bool { return within(f.Field) }) ||
-		q.Group != nil && (within(q.Group.Sum) || slices.ContainsFunc(q.Group.Fields, within)) ||
-		slices.ContainsFunc(q.Sort, func(s Sort) bool { return within(s.Field) })
+	within := func(path fieldpath.Path) bool { return len(path.Steps) > 0 && path.Steps[0] == name }
+	return anywhere(q.filters, func(f *Filter) bool { return within(f.path) }) ||
+		q.Group != nil && (within(q.Group.sumPath) || slices.ContainsFunc(q.Group.paths, within)) ||
+		slices.ContainsFunc(q.Sort, func(s Sort) bool { return within(s.path) })
 }
 
 // Text returns the string that all matches have in a field. ok is false if there is no such filter.
@@ -254,7 +257,7 @@ func (q *Query) IDs() ([]string, bool) {
 }
 
 // NextPage returns the query string of the next page: that of this page with the actual limit and a
-// new token. As in Kinto, only the last value of a repeated parameter is kept.
+// new token.
 func (q *Query) NextPage(token string) string {
 	var b strings.Builder
 	write := func(name, value string) {
@@ -265,12 +268,14 @@ func (q *Query) NextPage(token string) string {
 	}
 	set := map[string]string{"_limit": fmt.Sprint(q.Limit), "_token": token}
 	for _, p := range q.params {
-		value, ok := set[p.name]
-		if !ok {
-			value = p.values[len(p.values)-1]
+		values := p.values
+		if value, ok := set[p.name]; ok {
+			values = []string{value}
 		}
 		delete(set, p.name)
-		write(p.name, value)
+		for _, value := range values {
+			write(p.name, value)
+		}
 	}
 	for _, name := range []string{"_limit", "_token"} {
 		if value, ok := set[name]; ok {

@@ -262,8 +262,8 @@ func TestParseFields(t *testing.T) {
 		t.Fatal(err)
 	}
 	got := f.Project(Object{Data: mustCanonical(t, `{"a":{"b":1,"x":2},"c":[1.0],"d":0}`)})
-	if string(got) != `{"a":{"b":1},"c":[1.0]}` || !slices.Equal(f.names, []string{"a.b", "c"}) {
-		t.Errorf("%s, %q", got, f.names)
+	if string(got) != `{"a":{"b":1},"c":[1.0]}` || f.depth() != 2 {
+		t.Errorf("%s, %d", got, f.depth())
 	}
 	if f, err := ParseFields("_fields=", testOptions); f != nil || err != nil {
 		t.Errorf("%v, %v", f, err)

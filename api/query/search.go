@@ -2,9 +2,9 @@ package query
 
 import (
 	"strconv"
-	"strings"
 
 	"quinto/internal/canon"
+	"quinto/internal/fieldpath"
 	"quinto/internal/words"
 )
 
@@ -27,8 +27,6 @@ func (p *parse) checkMeaning(name string) error {
 		return nil
 	}
 	switch op, field := splitOperator(name); {
-	case field == name && strings.Contains(name, `_"`): // as a name of its own, it would match nothing
-		return refuse(name, "The name in quotes is not a JSON string")
 	case name == wordSearch && p.SearchFields == nil:
 		return errNoTextIndex()
 	case name != wordSearch && p.searches(name):
@@ -49,7 +47,7 @@ func (p *parse) search(filters []Filter, name, text string) ([]Filter, error) {
 		return nil, refuse(name, words.ErrManyWords.Error())
 	}
 	p.q.searched = p.SearchFields
-	return append(filters, Filter{Op: OpSearch, Field: name, Words: wanted, name: name, passes: p.SearchFields.Passes()}), nil
+	return append(filters, Filter{Op: OpSearch, Field: name, Words: wanted, name: name, path: fieldpath.Of(name), passes: p.SearchFields.Passes()}), nil
 }
 
 // SameSearch reports whether q and o, which have the same query string, also mean the same. They do
@@ -69,8 +67,12 @@ func (q *Query) text(obj *Object) *words.Text {
 
 // sortValue returns what an object has for a field of the order. A score stays with the object.
 func (q *Query) sortValue(obj *Object, s *Sort) canon.Value {
+	if obj.lean {
+		value, _ := obj.Data.Get(s.Field)
+		return value
+	}
 	if !s.Score {
-		return field(obj, s.Field, s.path)
+		return field(obj, &s.path)
 	}
 	if obj.score == nil {
 		obj.score = strconv.AppendInt(nil, score(q.filters, q.text(obj)), 10)

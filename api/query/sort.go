@@ -9,45 +9,45 @@ import (
 	"strings"
 
 	"quinto/internal/canon"
+	"quinto/internal/fieldpath"
 )
 
 // Sort is a field to sort by.
 type Sort struct {
-	Field string
+	Field string // a fieldpath.Path.Name
 	Desc  bool
 	Score bool // Field names the text index, and the order is that of how well the search fits
 
-	path []string
+	path fieldpath.Path
 }
 
 func newSort(field string, desc bool) Sort {
-	return Sort{Field: field, Desc: desc, path: strings.Split(field, ".")}
+	return Sort{Field: field, Desc: desc, path: fieldpath.Of(field)}
 }
 
 // sort reads _sort. As in Kinto, -last_modified comes last. Fields after a unique one are dropped,
 // because they have no effect. last_modified is only unique if no client has set it, so id follows
 // it in the same direction.
 func (p *parse) sort() error {
-	var items []string
-	if i := p.index("_sort"); i >= 0 {
-		items = p.q.params[i].fieldList()
-	}
+	items := p.names("_sort")
 	if len(items) > MaxSortFields {
 		return refuseUnnamed(fmt.Sprintf("More than %d sort fields", MaxSortFields))
 	}
 	var keys []Sort
 	for _, item := range items {
-		item = strings.TrimSpace(item)
+		if item = strings.TrimSpace(item); item == "" { // the "+" of a URL is a blank
+			continue
+		}
 		field := strings.TrimPrefix(item, "-")
 		desc := field != item
 		if !desc {
 			field = strings.TrimPrefix(item, "+")
 		}
-		field, ok := fieldName(field)
-		if !ok {
-			continue
+		path, err := parseField("_sort", field)
+		if err != nil {
+			return err
 		}
-		if !p.known(field) {
+		if field = path.Name; !p.known(path) {
 			return refuseUnnamed(fmt.Sprintf("Unknown sort field '%s'", field))
 		}
 		if !slices.ContainsFunc(keys, func(s Sort) bool { return s.Field == field }) {

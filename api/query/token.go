@@ -65,7 +65,7 @@ func (q *Query) Lean(obj Object) Object {
 			data = canon.Set(data, s.Field, value)
 		}
 	}
-	obj.Data = data
+	obj.Data, obj.lean = data, true
 	return obj
 }
 

@@ -125,7 +125,7 @@ func TestErrorsSayWhere(t *testing.T) {
 		`search=a b c d e f&none=[{"search":"g h i j k"}]`: "none[0].search",
 		`search=a&search=b`:                                "search",
 		`_group=a,b,c,d`:                                   "_group",
-		`_group=["a","b"]`:                                 "_group",
+		`_group=["a","a"]`:                                 "_group",
 		`_group=a,a`:                                       "_group",
 		`_sum=`:                                            "_sum",
 		deep(MaxLevels + 1):                                strings.Repeat("any[0].", MaxLevels) + "any",
@@ -158,24 +158,24 @@ func TestNamesInQuotes(t *testing.T) {
 	for query, want := range map[string]bool{
 		`min_"due-day"=3`:                 true,
 		`min_"due-day"=4`:                 false,
-		`min_due-day=9`:                   true, // as in Kinto
+		`min_due-day=9`:                   false,
+		`eq_min_due-day=9`:                true,
 		`all=[{"eq_\"a b.नाम\"":1}]`:      true,
 		`contains_"any_x"=1`:              true,
 		`contains_any_x=1`:                false,
-		`not_"due-day=1`:                  false,
-		`not_""=1`:                        false,
+		`has_""=true`:                     false,
 		`none=[{"in_\"due-day\"":[2,3]}]`: false,
 	} {
 		if mustParse(t, query).Match(o) != want {
 			t.Errorf("%s: want %v", query, want)
 		}
 	}
-	for _, query := range []string{`none=[{"eq_\"s":1}]`, `none=[{"in_\"s\"x":[1]}]`, `none=[{"eq_\"\"":1}]`} {
+	for _, query := range []string{`none=[{"eq_\"s":1}]`, `none=[{"in_\"s\"x":[1]}]`, `none=[{"eq_":1}]`} {
 		if _, err := Parse(query, Options{MaxFetch: 10}); err == nil {
 			t.Errorf("%s would match everything", query)
 		}
 	}
-	if by := mustParse(t, `_sort=due-day,-"a\u002cb"`).Sort[0]; by.Field != "a,b" || !by.Desc {
+	if by := mustParse(t, `_sort=due-day,-"a\u002cb"`).Sort[1]; by.Field != "a,b" || !by.Desc {
 		t.Errorf("sorted by %+v", by)
 	}
 }

@@ -191,7 +191,7 @@ func seen(r *protocol.Request, now fsm.Timestamp, f *fsm.Freshness) (latest fsm.
 			latest, ok = max(latest, c.Newest), true
 		}
 	}
-	if q, err := query.Parse(r.Query, query.Options{Now: int64(now)}); err == nil {
+	if q, err := query.Parse(r.Query, query.Options{Now: int64(now), Groups: true}); err == nil {
 		if t, shown := q.SeenTimestamp(); shown {
 			latest, ok = max(latest, fsm.Timestamp(t)), true
 		}

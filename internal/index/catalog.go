@@ -6,10 +6,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
-	"strings"
 
 	"quinto/fsm"
 	"quinto/internal/canon"
+	"quinto/internal/fieldpath"
 )
 
 // MaxElements is the length of the longest array whose elements are indexed. A record with a
@@ -34,8 +34,8 @@ type index struct {
 	Loose [workers][]uint64 `json:"loose,omitzero"`
 
 	list   fsm.Path
-	prefix []byte     // of all its keys
-	paths  [][]string // of the Fields
+	prefix []byte           // of all its keys
+	paths  []fieldpath.Path // of the Fields
 }
 
 // catalog is the indexes of one list.
@@ -53,7 +53,7 @@ func readCatalog(r rows, list fsm.Path) (catalog, error) {
 	for _, x := range c {
 		x.list, x.prefix = list, binary.AppendUvarint(listKey(spaceRows, list), x.Number)
 		for _, field := range x.Fields {
-			x.paths = append(x.paths, strings.Split(field, "."))
+			x.paths = append(x.paths, fieldpath.Of(field))
 		}
 	}
 	return c, nil
@@ -81,7 +81,7 @@ func (x *index) isText() bool { return x.Text != nil }
 func (x *index) searchWork(o *fsm.Object) int {
 	passes := 0
 	for _, path := range x.paths {
-		passes += len(path)
+		passes += len(path.Steps)
 	}
 	return passes * len(o.Data) / dataBytesPerRow
 }
@@ -167,7 +167,7 @@ func (x *index) value(o *fsm.Object, i int) canon.Value {
 	case o.Of != nil && o.Of.Path != "":
 		return entryValue(o.Of.Path, x.Fields[i])
 	}
-	return canon.Value(o.Data).Nested(x.paths[i])
+	return x.paths[i].In(o.Data)
 }
 
 // row is the key of a row of values or counts, taken apart. It points into the key.

@@ -11,9 +11,9 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
-	"strings"
 
 	"quinto/internal/canon"
+	"quinto/internal/fieldpath"
 	"quinto/internal/words"
 )
 
@@ -22,8 +22,8 @@ const (
 	MaxIndexes    = 10
 	MaxEach       = 2 // indexes with Each
 	MaxFields     = 3
-	MaxFieldBytes = 128 // of the name of a field
-	MaxFieldDepth = 5   // parts of a name with dots
+	MaxFieldBytes = canon.DefaultKeyBytes // of the name of a field
+	MaxFieldDepth = 5                     // parts of a name with dots
 )
 
 // Def is the declaration of an index. It has either Fields or Text.
@@ -152,12 +152,16 @@ func parseFields(v canon.Value, most int) (fields []string, problem string) {
 		return nil, fmt.Sprintf("Must be a list of 1 to %d names of fields", most)
 	}
 	v.Elements(func(e canon.Value) bool {
-		name, _ := e.String()
+		written, _ := e.String()
+		path, ok := fieldpath.Parse(written)
+		name := path.Name
 		switch {
-		case name == "" || len(name) > MaxFieldBytes || strings.Count(name, ".") >= MaxFieldDepth:
+		case !ok && written != "":
+			problem = "The name in quotes is not a JSON string"
+		case !ok || len(path.Plain()) > MaxFieldBytes || len(path.Steps) > MaxFieldDepth:
 			problem = fmt.Sprintf("The name of a field is a text of 1 to %d bytes, with at most %d dots", MaxFieldBytes, MaxFieldDepth-1)
-		case name[0] == '-':
-			problem = "Leave out the minus sign: an index is read in both directions"
+		case written[0] == '-':
+			problem = "Leave out the minus sign: an index is read in both directions. If the field has it, put its name in quotes"
 		case name == fieldModified:
 			problem = "Leave out last_modified: every index ends with it"
 		case slices.Contains(fields, name):

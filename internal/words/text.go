@@ -10,13 +10,13 @@ package words
 import (
 	"bytes"
 	"slices"
-	"strings"
 	"unicode"
 	"unicode/utf8"
 
 	"golang.org/x/text/unicode/norm"
 
 	"quinto/internal/canon"
+	"quinto/internal/fieldpath"
 )
 
 // Version changes whenever a text may give other words or weights than before.
@@ -34,14 +34,14 @@ const (
 // Fields are the fields of records that are searched, the most important first. They never change.
 type Fields struct {
 	names []string
-	paths [][]string
+	paths []fieldpath.Path
 }
 
 // NewFields returns the fields with these names, which may have dots as in filters.
 func NewFields(names []string) *Fields {
 	f := &Fields{names: names}
 	for _, name := range names[:min(len(names), MaxFields)] {
-		f.paths = append(f.paths, strings.Split(name, "."))
+		f.paths = append(f.paths, fieldpath.Of(name))
 	}
 	return f
 }
@@ -55,7 +55,7 @@ func (f *Fields) Equal(o *Fields) bool {
 func (f *Fields) Passes() int {
 	n := 8
 	for _, path := range f.paths {
-		n += len(path)
+		n += len(path.Steps)
 	}
 	return n
 }
@@ -88,7 +88,7 @@ func (t *Text) Read(f *Fields, data canon.Value) {
 	left := MaxTextBytes
 	for _, path := range f.paths {
 		from, before := len(t.words), t.count
-		data.Nested(path).Leaves(func(_ canon.Place, leaf canon.Value) bool {
+		path.In(data).Leaves(func(_ canon.Place, leaf canon.Value) bool {
 			text, _ := leaf.String()
 			if leaf.Kind() == canon.Number {
 				text = string(leaf)

@@ -263,12 +263,10 @@ func (m *maker) mayDelete(kind, path string) bool {
 	return true
 }
 
-// mayAsk reports whether a filter may be added to a query. Two values for one name are a list,
-// and the memory backend cannot compare lists (see avoided).
-func (m *maker) mayAsk(query [][2]string, name string) bool {
-	operator, _, _ := strings.Cut(name, "_")
-	return m.backend == "postgresql" || !slices.Contains([]string{"gt", "min", "lt", "max"}, operator) ||
-		!slices.ContainsFunc(query, func(q [2]string) bool { return q[0] == name })
+// mayAsk reports whether a filter may be added to a query. quinto refuses two values for one name
+// (see avoided).
+func mayAsk(query [][2]string, name string) bool {
+	return !slices.ContainsFunc(query, func(q [2]string) bool { return q[0] == name })
 }
 
 // list returns a random request to a list.
@@ -279,7 +277,7 @@ func (m *maker) list(kind string) step {
 		s.query = append(s.query, [2]string{"like_id", "bkt*{s}"}) // other sequences have buckets in this list
 	}
 	for range m.r.IntN(3) {
-		if f := m.filter(kind); m.mayAsk(s.query, f[0]) {
+		if f := m.filter(kind); mayAsk(s.query, f[0]) {
 			s.query = append(s.query, f)
 		}
 	}

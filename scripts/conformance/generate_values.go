@@ -244,7 +244,7 @@ func (m *maker) filter(kind string) [2]string {
 	case op == "has_" && memory:
 		op = "not_"
 	case op == "has_":
-		return [2]string{op + field, pick(m, []string{"true", "false", "1", "0", "null", "", "x"})}
+		return [2]string{op + field, pick(m, []string{"true", "false", "1", "0"})}
 	}
 	switch field {
 	case "last_modified":
@@ -270,6 +270,9 @@ func (m *maker) filterValue(op, field string) string {
 	case "v", "o", "l":
 		if op == "" || op == "eq_" || op == "not_" {
 			return pick(m, []string{"null", "true", "m", "7", `{"k":2}`, `[2,"x"]`, "[]", "{}", "2.5", `{"k":null}`})
+		}
+		if m.backend == "postgresql" && (op == "in_" || op == "exclude_") {
+			return pick(m, []string{"null", "true", "m", "7", "2.5", "null,true,m"})
 		}
 		if m.backend == "postgresql" {
 			return pick(m, []string{"null", "true", "m", "7", `[2,"x"]`, `{"k":3}`, `{"a":1,"b":2}`, "2.5", "[2]"})
