@@ -35,6 +35,30 @@ export default [
     },
   },
   {
+    name: "columns with blanks, commas and dots in their names are shown, sorted and filtered",
+    small: true,
+    async run(user, server) {
+      const collection = "/buckets/names/collections/films";
+      await server.api("PUT", "/buckets/names");
+      await server.api("PUT", collection, { data: { displayFields: ["example.com", "Gross, US", "min_age"] } });
+      for (const n of [2, 1, 3]) {
+        await server.api("PUT", `${collection}/records/r${n}`, { data: { "example.com": `film${n}`, "Gross, US": n, min_age: n } });
+      }
+      const { page } = user;
+      const films = async () => (await page.locator(".table tbody").innerText()).match(/film\d/g)?.join();
+      const shows = (want) => user.until(`the table has ${want}`, async () => (await films()) === want);
+      await user.visit("#/data/names/films");
+      await shows("film3,film1,film2");
+      await page.locator(".table thead").getByRole("button", { name: "Gross, US" }).click();
+      await shows("film1,film2,film3");
+      await page.getByRole("button", { name: "Filter", exact: true }).click();
+      await page.getByLabel("Field", { exact: true }).fill("min_age");
+      await page.getByLabel("Value", { exact: true }).fill("2");
+      await page.keyboard.press("Enter");
+      await shows("film2");
+    },
+  },
+  {
     name: "columns, their order and a view are saved for everybody",
     async run(user, server) {
       await server.orders("views", 6);

@@ -4,6 +4,7 @@ import { signal } from '@preact/signals';
 import { get, head } from '../api/client.js';
 import { splitDates } from '../api/dates.js';
 import { follow } from '../api/live.js';
+import { quoted } from './records/filters.js';
 
 const pageSize = 100;
 const farFrom = 2000; // rows: who scrolls beyond them wants to go far, and gets larger pages
@@ -54,7 +55,8 @@ export class ObjectList {
    * @param {{filter?: string, sort?: string, fields?: string[]}} options filter is a query string of the API
    */
   constructor(path, { filter = '', sort = '', fields = [] }) {
-    const chosen = fields.length ? `_fields=${[...fields, 'last_modified'].map(encodeURIComponent).join(',')}` : '';
+    const names = [...fields, 'last_modified'].map((field) => encodeURIComponent(quoted(field)));
+    const chosen = fields.length ? `_fields=${names.join(',')}` : '';
     const query = (...parts) => path + '?' + parts.filter(Boolean).join('&');
     this.sorted = Boolean(sort) && sort !== '-last_modified';
     this.filter = filter;

@@ -15,6 +15,7 @@ import { titleFields, titleIn } from '../records/columns.js';
 import { Ago } from '../records/value.jsx';
 import { Actions } from './actions.jsx';
 import { Off } from './off.jsx';
+import { quoted } from '../records/filters.js';
 
 const page = 50;
 
@@ -37,7 +38,7 @@ export function Log({ bucket, collection, meta }) {
   const { by = '', day = '' } = Object.fromEntries(route.value.query);
   const query = new URLSearchParams({
     _limit: page,
-    _fields: ['action,uri,user_id', ...titles.map((field) => `target.data.${field}`)].join(),
+    _fields: ['action,uri,user_id', ...titles.map((field) => quoted(`target.data.${field}`))].join(),
   });
   if (collection) query.set('collection_id', collection);
   if (deleted) query.set('action', 'delete');

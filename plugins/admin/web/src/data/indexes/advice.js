@@ -1,5 +1,5 @@
 // Which indexes a collection declares, and which one a list lacks.
-import { parseFilters } from '../records/filters.js';
+import { parseFilters, quoted, splitNames, unquoted } from '../records/filters.js';
 
 const mostFields = 3;
 const notFields = /^(_|(last_modified|any|all|none)?$)/;
@@ -37,8 +37,11 @@ export function advise(meta, filter, sort) {
   const having = (...comparisons) =>
     usable(filters.filter(({ comparison }) => comparisons.includes(comparison)).map(({ field }) => field));
   const array = having('contains_', 'contains_any_').slice(0, 1);
-  const last = usable([sort.split(',')[0].replace(/^-/, ''), ...having('min_', 'max_', 'gt_', 'lt_')]).slice(0, 1);
-  const fields = [...new Set([...array, ...having('', 'in_'), ...last])].slice(0, mostFields);
+  const order = unquoted((splitNames(sort)[0] ?? '').replace(/^-/, ''));
+  const last = usable([order, ...having('min_', 'max_', 'gt_', 'lt_')]).slice(0, 1);
+  const fields = [...new Set([...array, ...having('', 'in_'), ...last])]
+    .slice(0, mostFields)
+    .map((field) => (/^[-"]/.test(field) ? quoted(field) : field));
   const each = array.length > 0;
   const covers = (index) => Boolean(index?.each) === each && fields.every((field, i) => index?.fields?.[i] === field);
   if (!fields.length || Object.values(declaredIn(meta)).some(covers)) return null;

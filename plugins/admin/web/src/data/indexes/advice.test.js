@@ -5,6 +5,7 @@ import { advise, nameFor, withIndex } from './advice.js';
 test('equal fields come first, then the order or a range', () => {
   assert.deepEqual(advise({}, 'min_n=1&status=open', '-price'), { fields: ['status', 'price'] });
   assert.deepEqual(advise({}, 'min_n=1&status=open', '-last_modified'), { fields: ['status', 'n'] });
+  assert.deepEqual(advise({}, '"due-date"=1&eq_"-n"=2', '-"a,b"'), { fields: ['due-date', '"-n"', 'a,b'] });
   assert.deepEqual(advise({}, 'a=1&contains_tags=["x"]', ''), { fields: ['tags', 'a'], each: true });
 });
 

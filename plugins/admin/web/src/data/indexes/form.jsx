@@ -3,6 +3,7 @@ import { common, indexes as text } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
 import { Dialog } from '../../ui/dialog.jsx';
 import { Check, Field } from '../../ui/field.jsx';
+import { splitNames } from '../records/filters.js';
 import { nameFor } from './advice.js';
 
 /**
@@ -15,10 +16,7 @@ export function Form({ taken, onSave, onClose }) {
   const [ownName, setOwnName] = useState(null);
   const [count, setCount] = useState(false);
   const [problem, setProblem] = useState('');
-  const fields = typed
-    .split(',')
-    .map((field) => field.trim())
-    .filter(Boolean);
+  const fields = splitNames(typed);
   const name = ownName ?? (kind === 'text' ? 'search' : nameFor(fields, taken));
   const submit = (event) => {
     event.preventDefault();

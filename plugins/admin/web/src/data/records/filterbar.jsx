@@ -24,7 +24,7 @@ export const setFilter = (query) => go(withQuery({ q: query }));
  */
 export function FilterBar({ query, meta, rows }) {
   const fields = allFields(meta, rows);
-  const filters = parseFilters(query, fields);
+  const filters = parseFilters(query);
   const button = useRef();
   useKeys({ '/': () => button.current?.querySelector('button').click() });
   const set = (next) => setFilter(formatFilters(next));
@@ -79,7 +79,8 @@ function Editor({ meta, rows, fields, filter, query, close, onDone }) {
     event.preventDefault();
     close();
     if (asText !== null) return setFilter(asText.replace(/^\?/, ''));
-    onDone({ field, comparison, value: encodeValue(value, valueType(meta, field, rows), comparison) });
+    const name = field === filter?.field && comparison === filter.comparison ? filter.name : undefined;
+    onDone({ name, field, comparison, value: encodeValue(value, valueType(meta, field, rows), comparison) });
   };
   if (asText !== null) {
     return (

@@ -28,26 +28,49 @@ export const listed = ['in_', 'exclude_', 'contains_any_'];
  * @property {string} field
  * @property {string} comparison one of comparisons
  * @property {string} value as in the query string, decoded
+ * @property {string} [name] of the parameter as it was written, which can be no field: a search, or `any`
  */
 
+/** Returns the name of a field for a query. As a JSON string it can have any character. */
+export const quoted = (field) => (/^(?!any_)[\w.]+$/.test(field) ? field : JSON.stringify(field));
+
+/** Returns the field that a name in a query stands for. */
+export function unquoted(name) {
+  try {
+    return name.startsWith('"') ? JSON.parse(name) : name;
+  } catch {
+    return name;
+  }
+}
+
+/** Splits a list of names at the commas that are not in quotes. */
+export const splitNames = (text) =>
+  (text.match(/\s*[-+]?"(?:[^"\\]|\\.)*"\s*(?=,|$)|[^,]+/g) ?? []).map((name) => name.trim()).filter(Boolean);
+
+const prefixOf = (name) => prefixes.find((prefix) => name.startsWith(prefix)) ?? '';
+
 /**
- * Returns the conditions of a query string. If the collection has a field called min_age, that is a field
- * and not a comparison.
+ * Returns the conditions of a query string.
  * @param {string} query
- * @param {string[]} [fields] of the collection
  * @returns {Filter[]}
  */
-export function parseFilters(query, fields = []) {
+export function parseFilters(query) {
   return [...new URLSearchParams(query)].map(([name, value]) => {
-    const comparison = fields.includes(name) ? '' : (prefixes.find((prefix) => name.startsWith(prefix)) ?? '');
-    return { field: name.slice(comparison.length), comparison, value };
+    const prefix = name.startsWith('eq_') ? 'eq_' : prefixOf(name);
+    return { field: unquoted(name.slice(prefix.length)), comparison: prefix === 'eq_' ? '' : prefix, value, name };
   });
+}
+
+/** Returns the parameter for a condition. A field called min_age or _id needs eq_ to be compared. */
+function parameter({ field, comparison }) {
+  const taken = prefixOf(field) || /^(_|eq_|(any|all|none|search)$)/.test(field);
+  return (comparison || (taken ? 'eq_' : '')) + quoted(field);
 }
 
 /** @param {Filter[]} filters */
 export function formatFilters(filters) {
   return filters
-    .map(({ field, comparison, value }) => `${encodeURIComponent(comparison + field)}=${encodeURIComponent(value)}`)
+    .map((one) => `${encodeURIComponent(one.name ?? parameter(one))}=${encodeURIComponent(one.value)}`)
     .join('&');
 }
 

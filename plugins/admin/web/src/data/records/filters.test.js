@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import test from 'node:test';
-import { decodeValue, encodeValue, formatFilters, parseFilters } from './filters.js';
+import { decodeValue, encodeValue, formatFilters, parseFilters, splitNames } from './filters.js';
 
 test('a query string and its parts', () => {
   const query = 'status=paid&min_total=100&contains_any_tags=%5B%22a%22%5D&like_customer=Ada%20%26%20Co';
@@ -15,7 +15,22 @@ test('a query string and its parts', () => {
     ],
   );
   assert.equal(formatFilters(parts), query);
-  assert.deepEqual(parseFilters('min_age=3', ['min_age'])[0], { field: 'min_age', comparison: '', value: '3' });
+});
+
+test('each field can be compared, whatever its name is', () => {
+  for (const [field, comparison, name] of [
+    ['US Gross', 'min_', 'min_"US Gross"'],
+    ['Name ', '', '"Name "'],
+    ['min_age', '', 'eq_min_age'],
+    ['_id', '', 'eq__id'],
+    ['search', '', 'eq_search'],
+    ['any_tag', 'contains_', 'contains_"any_tag"'],
+  ]) {
+    const one = { field, comparison, value: '3' };
+    assert.deepEqual(parseFilters(formatFilters([one])), [{ ...one, name }]);
+  }
+  assert.equal(formatFilters(parseFilters('search=fox&_since=1')), 'search=fox&_since=1');
+  assert.deepEqual(splitNames('a b, -"c,d",27" e'), ['a b', '-"c,d"', '27" e']);
 });
 
 test('values as the API reads them', () => {

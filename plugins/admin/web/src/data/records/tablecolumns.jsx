@@ -2,6 +2,7 @@
 import { go, withQuery } from '../../app/router.js';
 import { records as text } from '../../text.js';
 import { plain, titleOf, typeOf } from './columns.js';
+import { quoted, unquoted } from './filters.js';
 import { Ago, at, Value } from './value.jsx';
 
 const longList = 500_000; // records: sorting more takes a second or longer
@@ -9,11 +10,12 @@ const changedWidth = 120; // px
 
 /** Makes a column sortable. A second click reverses the order. */
 function sorting(field, sort, total) {
-  const [now, down] = sort.startsWith('-') ? [sort.slice(1), true] : [sort, false];
+  const down = sort.startsWith('-');
+  const isSorted = sort !== '' && unquoted(down ? sort.slice(1) : sort) === field;
   const isTime = field === 'last_modified';
-  const next = now === field ? (down ? field : `-${field}`) : isTime ? `-${field}` : field;
+  const next = ((isSorted ? !down : isTime) ? '-' : '') + quoted(field);
   return {
-    sorted: now === field ? (down ? 'descending' : 'ascending') : undefined,
+    sorted: isSorted ? (down ? 'descending' : 'ascending') : undefined,
     tip: total >= longList && !isTime ? text.slowSort : undefined,
     sort: () => go(withQuery({ sort: next })),
   };

@@ -2,17 +2,13 @@
 import { isObject, put } from '../../api/json.js';
 import { typeOf } from '../form/schema.js';
 
-/** The types in the table, with their schema. */
+/** The types in the table, with their schema. None has a `format`, because the server does not check that. */
 export const types = {
   text: { type: 'string' },
   long: { type: 'string' }, // uiSchema says that it needs a large input
   number: { type: 'number' },
   integer: { type: 'integer' },
   boolean: { type: 'boolean' },
-  date: { type: 'string', format: 'date' },
-  time: { type: 'string', format: 'date-time' },
-  email: { type: 'string', format: 'email' },
-  url: { type: 'string', format: 'uri' },
   list: { type: 'array', items: { type: 'string' } },
   object: { type: 'object' },
 };
@@ -23,7 +19,7 @@ export function typeName(property, ui) {
   const { type, format, items } = property;
   if (type === 'array') return items?.type === 'string' && !items.enum ? 'list' : 'other';
   if (type === 'string' && !format) return ui?.['ui:widget'] === 'textarea' ? 'long' : 'text';
-  const found = Object.keys(types).find((name) => types[name].type === type && types[name].format === format);
+  const found = Object.keys(types).find((name) => types[name].type === type && !format);
   return found ?? 'other';
 }
 
@@ -57,12 +53,7 @@ export function moveField(schema, name, by) {
 
 const mostChoices = 8; // a field with more different texts is not a choice
 const enough = 20; // fewer records are not enough to propose a choice
-const looks = [
-  ['email', /^[^\s@]+@[^\s@]+\.[^\s@]+$/],
-  ['url', /^https?:\/\/\S+$/],
-  ['date', /^\d{4}-\d\d-\d\d$/],
-  ['time', /^\d{4}-\d\d-\d\dT\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d)$/],
-];
+const noChoice = /@|^https?:|^\d{4}-\d\d-\d\d/; // addresses and dates
 
 /** Proposes a schema for these records. */
 export function propose(records) {
@@ -96,13 +87,11 @@ function proposeField(values, all) {
 }
 
 function proposeText(values, all) {
-  const [name] = looks.find(([, form]) => values.every((value) => form.test(value))) ?? ['text'];
   const different = [...new Set(values)];
   const choice =
-    name === 'text' &&
     all >= enough &&
     different.length > 1 &&
     different.length <= mostChoices &&
-    different.every((value) => value.length <= 30);
-  return choice ? { type: 'string', enum: different.sort() } : { ...types[name] };
+    different.every((value) => value.length <= 30 && !noChoice.test(value));
+  return choice ? { type: 'string', enum: different.sort() } : { type: 'string' };
 }

@@ -5,7 +5,7 @@ import { changeField, moveField, propose, typeName, withType } from './fields.js
 test('types of the table', () => {
   assert.equal(typeName({ type: 'string' }), 'text');
   assert.equal(typeName({ type: 'string' }, { 'ui:widget': 'textarea' }), 'long');
-  assert.equal(typeName({ type: 'string', format: 'email', title: 'E' }), 'email');
+  assert.equal(typeName({ type: 'string', format: 'email', title: 'E' }), 'other');
   assert.equal(typeName({ type: 'string', format: 'ipv4' }), 'other');
   assert.equal(typeName({ oneOf: [] }), 'other');
   assert.deepEqual(withType({ type: 'string', enum: ['a'], title: 'T' }, 'number'), { title: 'T', type: 'number' });
@@ -34,7 +34,7 @@ test('a schema made of records', () => {
   const { properties, required } = propose(records);
   assert.deepEqual(properties.n, { type: 'integer' });
   assert.deepEqual(properties.price, { type: 'number' });
-  assert.deepEqual(properties.mail, { type: 'string', format: 'email' });
+  assert.deepEqual(properties.mail, { type: 'string' });
   assert.deepEqual(properties.state, { type: 'string', enum: ['new', 'paid'] });
   assert.deepEqual(properties.note, { type: ['string', 'null'] });
   assert.deepEqual(properties.tags, { type: 'array', items: { type: 'string' } });
