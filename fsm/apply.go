@@ -185,6 +185,8 @@ func (a *applier) op(t *Txn, i int) (Object, error) {
 		return Object{}, a.setListTimestamp(t, o)
 	case OpPurgeTombstones:
 		return Object{}, a.purge(o)
+	case OpDropTombstone:
+		return Object{}, a.purgeOne(o.Path)
 	case OpTrimEvents:
 		return Object{}, a.trim(o.Revision, o.Exact)
 	case OpRegisterNotifier, OpForgetNotifier, OpAdvanceCursor:

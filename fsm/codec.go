@@ -50,6 +50,8 @@ const (
 	opFieldFresh    protowire.Number = 16
 	opFieldAbove    protowire.Number = 17
 	opFieldUserID   protowire.Number = 18 // HasUser is set if it is there
+	opFieldSource   protowire.Number = 19
+	opFieldVersion  protowire.Number = 20
 
 	laneFieldKey      protowire.Number = 1
 	laneFieldRevision protowire.Number = 2
@@ -183,6 +185,7 @@ func (o *Op) append(b []byte) []byte {
 	if o.HasUser {
 		b = appendString(b, opFieldUserID, o.UserID)
 	}
+	b = o.Origin.append(b, opFieldSource, opFieldVersion)
 	return appendFlag(appendFlag(b, opFieldFresh, o.Fresh), opFieldAbove, o.Above)
 }
 
@@ -348,6 +351,10 @@ func decodeOpRest(o *Op, num protowire.Number, v []byte, n uint64) error {
 		o.Fresh = n != 0
 	case opFieldAbove:
 		o.Above = n != 0
+	case opFieldSource:
+		o.Origin.Source = n
+	case opFieldVersion:
+		o.Origin.Version = n
 	case opFieldUserID:
 		o.UserID, o.HasUser = string(v), true
 	default:
@@ -386,7 +393,7 @@ func checkOp(o *Op) error {
 		return o.Path.CheckList()
 	case OpSetListTimestamp:
 		return o.Path.CheckList()
-	case OpTrimHistory:
+	case OpTrimHistory, OpDropTombstone:
 		return o.Path.CheckObject()
 	case OpTrimEvents, OpBeginLife, OpSweep, OpCountUsage:
 		return nil

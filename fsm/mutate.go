@@ -22,7 +22,7 @@ func (a *applier) put(t *Txn, i int) (Object, error) {
 	if err != nil {
 		return Object{}, err
 	}
-	o := Object{Path: op.Path, Data: op.Data, ACL: op.ACL, Members: op.Members}
+	o := Object{Path: op.Path, Data: op.Data, ACL: op.ACL, Members: op.Members, Origin: op.Origin}
 	o.LastModified, l.Timestamp = Bump(l.Timestamp, t.Now, op.LastModified, op.HasTime, op.Exact)
 	o.Revision = a.next(l)
 	e := Event{Action: ActionUpdate, NewACL: o.ACL}
@@ -55,7 +55,7 @@ func (a *applier) remove(t *Txn, i int) (Object, error) {
 	if err != nil {
 		return Object{}, err
 	}
-	o := Object{Path: op.Path, Deleted: true}
+	o := Object{Path: op.Path, Deleted: true, Origin: op.Origin}
 	o.LastModified, l.Timestamp = Bump(l.Timestamp, t.Now, op.LastModified, op.HasTime, imported || op.Exact)
 	o.Revision = a.next(l)
 	l.Tombstones++
@@ -242,6 +242,21 @@ func (a *applier) purge(op *Op) error {
 	l.Floor = op.LastModified
 	a.next(l)
 	return err
+}
+
+// purgeOne deletes the tombstone at p, if there is one. The floor of its list stays, because the
+// other tombstones are still there.
+func (a *applier) purgeOne(p Path) error {
+	at, _, err := a.index(p)
+	if err != nil || !at.Deleted {
+		return err
+	}
+	l, err := a.list(p.List())
+	if err != nil {
+		return err
+	}
+	a.next(l)
+	return a.dropTombstone(p)
 }
 
 // dropTombstone deletes the tombstone at p. The caller takes a revision for its list.

@@ -30,11 +30,27 @@ type Object struct {
 	Data         []byte    // canonical JSON object without id and last_modified; never modified in place
 	ACL          ACL       // the object's own permissions
 	Members      []string  // of a group: principals that get Path as one of their principals
+	Origin       Origin    // of an import that wrote this version; zero: a client did
 	grantsAt     Revision  // revision under which its grant rows are; 0: its own. See grantKey
 	Of           *Ref      // not nil: this is an entry, and refers to Of, or to nothing if Of is a zero Ref. See OpPutEntry
 	above        []Ref     // of an entry: objects whose readers may read it too. See Op.Above
 	held         int64     // of an entry: the bytes of the versions that it holds, if usage was counted then
 	erased       bool      // of a version: a purge has taken its data
+}
+
+// Origin says where an imported object or tombstone comes from. Any other write removes it
+// (docs/adr/0045-imported-objects-keep-their-origin.md).
+type Origin struct {
+	Source  uint64 // stands for a server or a database
+	Version uint64 // changes with the object in the source; 0: the source does not tell
+}
+
+// append appends o as two fields, unless it is zero.
+func (o Origin) append(b []byte, source, version protowire.Number) []byte {
+	if o == (Origin{}) {
+		return b
+	}
+	return appendUint(appendUint(b, source, o.Source), version, o.Version)
 }
 
 // Exists reports whether o is a live object (neither absent nor a tombstone).
@@ -138,6 +154,8 @@ const (
 	objFieldAbove    protowire.Number = 8
 	objFieldHeld     protowire.Number = 9
 	objFieldErased   protowire.Number = 10
+	objFieldSource   protowire.Number = 11
+	objFieldVersion  protowire.Number = 12
 )
 
 func encodeObject(o *Object) []byte {
@@ -171,7 +189,7 @@ func appendObject(b []byte, o *Object) []byte {
 	if o.held != 0 {
 		b = appendUint(b, objFieldHeld, uint64(o.held))
 	}
-	return appendFlag(b, objFieldErased, o.erased)
+	return o.Origin.append(appendFlag(b, objFieldErased, o.erased), objFieldSource, objFieldVersion)
 }
 
 // decodeObject fills o from v. Data and ACL point into v, so the caller must not reuse v.
@@ -201,6 +219,10 @@ func decodeObject(v []byte, o *Object) error {
 			o.held = int64(n)
 		case objFieldErased:
 			o.erased = n != 0
+		case objFieldSource:
+			o.Origin.Source = n
+		case objFieldVersion:
+			o.Origin.Version = n
 		case objFieldAbove:
 			r, err := decodeRef(b)
 			o.above = append(o.above, r)

@@ -65,6 +65,7 @@ const (
 	OpErase            OpType = 19 // hide the past of the user Name, and of the deleted objects in Members. With Revision: only theirs, before it
 	OpTrimHistory      OpType = 20 // delete the oldest entries while the user Name, or else the bucket Path, takes more than Revision bytes
 	OpPurgeErased      OpType = 21 // remove what is hidden, among SweepRows rows from the key Value on. Without Value: the erasures up to Revision are purged
+	OpDropTombstone    OpType = 22 // import: delete the tombstone at Path; nothing if there is none
 )
 
 // Op is one operation of a transaction. Its Type decides which fields count.
@@ -95,6 +96,8 @@ type Op struct {
 	// credentials of its own. Empty: anonymous.
 	UserID  string
 	HasUser bool
+	// Origin is stored with the object or tombstone that an import writes.
+	Origin Origin
 }
 
 // UserOf returns the principal that wrote operation i.
