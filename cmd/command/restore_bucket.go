@@ -174,13 +174,14 @@ func (f *restoreFlags) bringBack(ctx context.Context, settings *config.Config, s
 		}
 		return transfer.Export(ctx, v, kinds, selected, w)
 	})
-	target := &importTarget{conn: conn, mode: transfer.Mode{Export: true, Revive: true, Overwrite: f.overwrite, Touch: !f.last}}
+	target := &importTarget{conn: conn}
 	open := func(ctx context.Context, a *transfer.Attachment) (io.ReadCloser, error) {
 		return f.files.open(ctx, a.Stored())
 	}
 	report, err := transfer.Run(ctx, transfer.Options{
 		Source: source, Target: target, Files: &transfer.Files{Open: open, Take: target.takeFile},
-		Dry: f.dry, Selected: selected, Limits: node.JSONLimits(settings),
+		Mode: transfer.Mode{Export: true, Revive: true, Overwrite: f.overwrite, Touch: !f.last},
+		Dry:  f.dry, Selected: selected, Limits: node.JSONLimits(settings),
 	})
 	return report, errors.Join(err, conn.Close())
 }

@@ -1,13 +1,13 @@
 package command
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
@@ -15,14 +15,12 @@ import (
 	"github.com/schollz/progressbar/v3"
 	"github.com/spf13/cobra"
 
+	"quinto/fsm"
 	"quinto/internal/backup"
 	"quinto/internal/config"
 	"quinto/internal/node"
 	"quinto/internal/transfer"
 )
-
-// checkpointFile is the file in the data folder in which an import records its progress.
-const checkpointFile = "import.checkpoint"
 
 // progressInterval is the time between updates of a progress bar.
 const progressInterval = 100 * time.Millisecond
@@ -37,6 +35,7 @@ type importFlags struct {
 	buckets []string
 	dry     bool
 	notify  bool
+	full    bool
 
 	files              bool
 	filesFrom, baseURL string
@@ -50,9 +49,10 @@ func importCommand() *cobra.Command {
 			"tombstones and the timestamps of lists stay as they are, so clients continue from their last\n" +
 			"synchronisation.\n\n" +
 			"--from is the URL of a running Kinto, the postgresql:// address of its database, or a file. You\n" +
-			"can repeat an import: objects that are the same or newer here are not changed. An interrupted\n" +
-			"import continues where it stopped. At the end everything is read back and compared. If something\n" +
-			"was refused or differs, the report names it, and the exit code is 1.",
+			"can repeat an import, also an interrupted one. It then reads only what has changed in Kinto, and\n" +
+			"deletes what came from this source and is gone there. What was written here later stays. At the\n" +
+			"end each list is compared. If something was refused or differs, the report names it, and the exit\n" +
+			"code is 1.",
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			settings, err := f.load(c)
@@ -72,6 +72,7 @@ func importCommand() *cobra.Command {
 	flags.StringVar(&f.from.User, "auth", "", "log in at the URL as `USER:PASSWORD`, or with a token (default $QUINTO_IMPORT_AUTH)")
 	flags.StringSliceVar(&f.buckets, "bucket", nil, "import only the bucket `ID`; can be repeated")
 	flags.BoolVar(&f.notify, "notify", false, "also send the imported changes to webhooks and other event listeners; by default only live streams get them")
+	flags.BoolVar(&f.full, "full", false, "read and compare everything again, also what has not changed since the last import")
 	flags.BoolVar(&f.dry, "dry-run", false, "read and check everything, but write nothing")
 	flags.BoolVar(&f.files, "attachments", false, "also import the files of attachments, and check their hashes")
 	flags.StringVar(&f.filesFrom, "attachments-from", "", "like --attachments, but read the files from this `URL|FOLDER` (default Kinto's base_url)")
@@ -105,24 +106,14 @@ func (f *importFlags) run(ctx context.Context, c *cobra.Command, settings *confi
 }
 
 func (f *importFlags) transfer(ctx context.Context, source transfer.Source, conn node.Conn, settings *config.Config) (report *transfer.Report, err error) {
-	target := &importTarget{conn: conn, notify: f.notify, mode: transfer.Mode{Export: !strings.Contains(f.from.Address, "://")}}
-	o := transfer.Options{Source: source, Target: target, Selected: f.buckets, Dry: f.dry, Limits: node.JSONLimits(settings)}
+	target := &importTarget{conn: conn}
+	o := transfer.Options{Source: source, Target: target, Selected: f.buckets, Dry: f.dry, Limits: node.JSONLimits(settings),
+		Mode: transfer.Mode{Export: !strings.Contains(f.from.Address, "://")}, Notify: f.notify, Full: f.full}
 	if f.files || f.filesFrom != "" || f.baseURL != "" {
 		if o.Files, err = transfer.FilesFrom(source, f.filesFrom, f.baseURL); err != nil {
 			return nil, err
 		}
 		o.Files.Take = target.takeFile
-	} else if !f.dry {
-		job := strings.Join(append([]string{source.Name()}, f.buckets...), " ")
-		if o.Checkpoint, err = transfer.OpenCheckpoint(filepath.Join(settings.Cluster.DataDir, checkpointFile), job); err != nil {
-			return nil, err
-		}
-		// Even if the report names problems, this import is over: the next one reads everything
-		// again.
-		defer func() { err = errors.Join(err, o.Checkpoint.Close(err == nil)) }()
-		if o.Checkpoint.Resumes() && !f.quiet {
-			fmt.Fprintln(f.stderr, "quinto: continuing an interrupted import from this source")
-		}
 	}
 	total, err := source.Total(ctx)
 	if err != nil {
@@ -139,9 +130,7 @@ func (f *importFlags) transfer(ctx context.Context, source transfer.Source, conn
 
 // importTarget is the node that receives the import.
 type importTarget struct {
-	conn   node.Conn
-	notify bool
-	mode   transfer.Mode
+	conn node.Conn
 }
 
 // Plurals is part of transfer.Target.
@@ -151,14 +140,24 @@ func (t *importTarget) Plurals(ctx context.Context) (plurals []string, err error
 }
 
 // Take is part of transfer.Target.
-func (t *importTarget) Take(ctx context.Context, items []transfer.Item, dry bool) (done transfer.Done, err error) {
-	err = node.Ask(ctx, t.conn, node.CallImport, transfer.Batch{Dry: dry, Mode: t.mode, Notify: t.notify, Items: items}, &done)
+func (t *importTarget) Take(ctx context.Context, b transfer.Batch) (done transfer.Done, err error) {
+	err = node.Ask(ctx, t.conn, node.CallImport, b, &done)
 	return done, err
 }
 
+// Survey is part of transfer.Target.
+func (t *importTarget) Survey(ctx context.Context, s transfer.Survey) (held map[fsm.Path]*transfer.Held, err error) {
+	err = node.Ask(ctx, t.conn, node.CallSurvey, s, &held)
+	return held, err
+}
+
 // Export is part of transfer.Target.
-func (t *importTarget) Export(ctx context.Context, selected transfer.Selection, read func(io.Reader) error) error {
-	return exportThrough(ctx, t.conn, selected, read)
+func (t *importTarget) Export(ctx context.Context, lists []fsm.Path, read func(io.Reader) error) error {
+	body, err := json.Marshal(node.ExportRequest{Lists: lists})
+	if err != nil {
+		return err
+	}
+	return t.conn.Do(ctx, node.CallExport, bytes.NewReader(body), read)
 }
 
 func exportCommand() *cobra.Command {

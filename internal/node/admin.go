@@ -46,6 +46,7 @@ const (
 	CallKinds        = "kinds"           // no input, the plurals of all kinds
 	CallImport       = "import"          // transfer.Batch, transfer.Done
 	CallExport       = "export"          // ExportRequest, lines of JSON
+	CallSurvey       = "import-survey"   // transfer.Survey, a transfer.Held for each list
 	CallImportFile   = "import-file"     // FileRequest and the bytes, transfer.FileDone
 	CallExportFile   = "export-file"     // files.File, its bytes
 	CallReady        = "ready"           // no input, no output; it fails unless the node is ready
@@ -72,7 +73,7 @@ type adminCall struct {
 // adminCalls returns all calls. To add one, add a row.
 func adminCalls() []adminCall {
 	return []adminCall{flushCacheCall, purgeDeletedCall, createUserCall, lockUserCall, unlockUserCall, lockedUsersCall,
-		checkFilesCall, kindsCall, importCall, exportCall, importFileCall, exportFileCall,
+		checkFilesCall, kindsCall, importCall, surveyCall, exportCall, importFileCall, exportFileCall,
 		readyCall, clusterStatusCall, clusterHashCall, clusterMembersCall, clusterChangeCall, backupCall, backupStatusCall, hooksCall, profileCall, linkCall, reloadCall}
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"quinto/api/identity"
+	"quinto/api/kinds"
 	"quinto/fsm"
 	"quinto/internal/canon"
 	"quinto/internal/config"
@@ -41,7 +42,7 @@ var importCall = adminCall{name: CallImport, run: func(ctx context.Context, n *N
 	if err != nil {
 		return err
 	}
-	p := transfer.Planner{Kinds: kinds, Limits: JSONLimits(n.config.Current()), RecordBytes: n.config.Current().Limits.RecordBytes, Mode: b.Mode, KeepsOld: n.keepsOld()}
+	p := transfer.Planner{Kinds: kinds, Limits: JSONLimits(n.config.Current()), RecordBytes: n.config.Current().Limits.RecordBytes, Mode: b.Mode, Source: b.Source, KeepsOld: n.keepsOld()}
 	p.Favoured, p.OthersCreate = n.config.Favoured, len(n.config.Granted("collection", "create")) > 0
 	redacted := transfer.Redact(b.Items, p.Limits, n.redactors)
 	var done transfer.Done
@@ -86,7 +87,7 @@ const (
 	importPause    = 500 * time.Millisecond
 )
 
-// untilElected repeats a write of an import. On a newer state that does no harm, whether or not the
+// untilElected repeats a step of an import. On a newer state that does no harm, whether or not the
 // first attempt succeeded.
 func untilElected(ctx context.Context, write func() error) error {
 	for attempt := 1; ; attempt++ {
@@ -106,6 +107,8 @@ func untilElected(ctx context.Context, write func() error) error {
 // ExportRequest chooses buckets by their ids. None: everything.
 type ExportRequest struct {
 	Buckets []string `json:"buckets"`
+	// Lists, if there are any, are exported instead.
+	Lists []fsm.Path `json:"lists,omitempty"`
 }
 
 var exportCall = adminCall{name: CallExport, run: func(ctx context.Context, n *Node, in io.Reader, out io.Writer) error {
@@ -113,14 +116,40 @@ var exportCall = adminCall{name: CallExport, run: func(ctx context.Context, n *N
 	if err := readAdmin(in, &q); err != nil {
 		return err
 	}
+	return n.readKinds(ctx, func(v *fsm.View, all []*kinds.Kind) error {
+		if len(q.Lists) > 0 {
+			return transfer.ExportLists(ctx, v, all, q.Lists, out)
+		}
+		return transfer.Export(ctx, v, all, q.Buckets, out)
+	})
+}}
+
+var surveyCall = adminCall{name: CallSurvey, run: func(ctx context.Context, n *Node, in io.Reader, out io.Writer) error {
+	var s transfer.Survey
+	if err := readAdmin(in, &s); err != nil {
+		return err
+	}
+	return untilElected(ctx, func() error {
+		return n.readKinds(ctx, func(v *fsm.View, all []*kinds.Kind) error {
+			answer, err := s.Answer(ctx, v, all)
+			if err != nil {
+				return err
+			}
+			return json.NewEncoder(out).Encode(answer)
+		})
+	})
+}}
+
+// readKinds calls read with the newest state, and the kinds of its objects.
+func (n *Node) readKinds(ctx context.Context, read func(*fsm.View, []*kinds.Kind) error) error {
 	v, err := n.cluster.View(ctx, fsm.Freshness{Level: fsm.Linearizable})
 	if err != nil {
 		return err
 	}
 	defer v.Close()
-	kinds, err := n.kinds()
+	all, err := n.kinds()
 	if err != nil {
 		return err
 	}
-	return transfer.Export(ctx, v, kinds, q.Buckets, out)
-}}
+	return read(v, all)
+}

@@ -45,6 +45,52 @@ type exportEnd struct {
 // the history, the export includes that. selected works as in an import. Errors are those of
 // ctx, v and w.
 func Export(ctx context.Context, v *fsm.View, all []*kinds.Kind, selected Selection, w io.Writer) error {
+	lists, err := listsOf(ctx, v, all, selected)
+	if err != nil {
+		return err
+	}
+	return export(v, w, func(write func(*Item) error) error {
+		if err := exportLists(ctx, v, lists, all, selected, write); err != nil {
+			return err
+		}
+		return exportFiles(v, selected, write)
+	})
+}
+
+// ExportLists is Export for some lists, without files.
+func ExportLists(ctx context.Context, v *fsm.View, all []*kinds.Kind, lists []fsm.Path, w io.Writer) error {
+	return export(v, w, func(write func(*Item) error) error { return exportLists(ctx, v, lists, all, nil, write) })
+}
+
+// listsOf returns the lists of a selection, parents first.
+func listsOf(ctx context.Context, r fsm.Reader, all []*kinds.Kind, selected Selection) (lists []fsm.Path, err error) {
+	err = r.Lists(func(list fsm.Path, _ fsm.ListInfo) bool {
+		if selected.Wants(list) && exported(list, all) || list == "/buckets" {
+			lists = append(lists, list)
+		}
+		return ctx.Err() == nil
+	})
+	return lists, errors.Join(err, ctx.Err())
+}
+
+func exportLists(ctx context.Context, v *fsm.View, lists []fsm.Path, all []*kinds.Kind, selected Selection, write func(*Item) error) error {
+	for _, list := range lists {
+		l, err := v.List(list)
+		if err = errors.Join(err, ctx.Err()); err == nil {
+			err = exportList(v, list, all, selected, write)
+		}
+		if err == nil && selected.Wants(list) {
+			err = write(&Item{Path: list, List: true, LastModified: l.Timestamp})
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// export writes the first and the last line, and between them the items of content.
+func export(v *fsm.View, w io.Writer, content func(write func(*Item) error) error) error {
 	out := bufio.NewWriterSize(w, 64<<10)
 	enc := json.NewEncoder(out)
 	enc.SetEscapeHTML(false)
@@ -57,31 +103,10 @@ func Export(ctx context.Context, v *fsm.View, all []*kinds.Kind, selected Select
 		return err
 	}
 	var items int64
-	write := func(i *Item) error {
+	err = content(func(i *Item) error {
 		items++
 		return enc.Encode(i)
-	}
-	lists := map[fsm.Path]fsm.Timestamp{}
-	var order []fsm.Path
-	err = v.Lists(func(list fsm.Path, l fsm.ListInfo) bool {
-		if selected.Wants(list) && exported(list, all) || list == "/buckets" {
-			lists[list] = l.Timestamp
-			order = append(order, list)
-		}
-		return ctx.Err() == nil
 	})
-	for _, list := range order {
-		if err = errors.Join(err, ctx.Err()); err != nil {
-			return err
-		}
-		err = exportList(v, list, all, selected, write)
-		if err == nil && selected.Wants(list) {
-			err = write(&Item{Path: list, List: true, LastModified: lists[list]})
-		}
-	}
-	if err == nil {
-		err = exportFiles(v, selected, write)
-	}
 	if err == nil {
 		err = enc.Encode(exportEnd{true, items})
 	}
@@ -195,7 +220,7 @@ func (f *fileSource) Name() string { return f.path }
 func (f *fileSource) Total(context.Context) (int64, error) { return -1, nil }
 
 // Items implements Source.
-func (f *fileSource) Items(ctx context.Context, _ func(fsm.Path) (position, bool), yield func(*Item) error) error {
+func (f *fileSource) Items(ctx context.Context, here *inventory, yield func(*Item) error) error {
 	in := os.Stdin
 	if f.path != "-" {
 		var err error
@@ -204,7 +229,14 @@ func (f *fileSource) Items(ctx context.Context, _ func(fsm.Path) (position, bool
 		}
 		defer func() { _ = in.Close() }() // only read
 	}
-	err := readExport(in, &f.head, func(i *Item) error { return errors.Join(ctx.Err(), yield(i)) })
+	err := readExport(in, &f.head, func(i *Item) error {
+		if here != nil && here.source == 0 {
+			if err := here.load(ctx, "export "+f.head.Cluster); err != nil {
+				return err
+			}
+		}
+		return errors.Join(ctx.Err(), yield(i))
+	})
 	if err != nil {
 		return fmt.Errorf("%s: %w", f.path, err)
 	}
@@ -234,7 +266,7 @@ func (m *madeSource) Name() string { return m.name }
 func (m *madeSource) Total(context.Context) (int64, error) { return -1, nil }
 
 // Items implements Source.
-func (m *madeSource) Items(ctx context.Context, _ func(fsm.Path) (position, bool), yield func(*Item) error) error {
+func (m *madeSource) Items(ctx context.Context, _ *inventory, yield func(*Item) error) error {
 	r, w := io.Pipe()
 	done := make(chan struct{})
 	go func() {

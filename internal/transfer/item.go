@@ -5,7 +5,8 @@
 // their content, and each list is in the order of last_modified. Plan turns items into log
 // operations on a node. Run does the import and checks the result. Clients can go on from their
 // last `_since`, because ids, last_modified, tombstones and the timestamps of lists stay the
-// same.
+// same. Each object keeps its origin, so that a further import reads only what has changed, and
+// removes what the source no longer has.
 package transfer
 
 import (
@@ -30,18 +31,23 @@ type Item struct {
 	Data         json.RawMessage     `json:"data,omitempty"` // without id and last_modified
 	Permissions  map[string][]string `json:"permissions,omitempty"`
 	File         *Attachment         `json:"file,omitempty"`
+	// Version changes with the object or its permissions in Kinto. An export has none.
+	Version uint64 `json:"version,omitempty"`
+	// Gone says that the source has neither the object nor a tombstone any more. No source returns it.
+	Gone bool `json:"gone,omitempty"`
 	// Refused says why a source could not read the object. It is only for the report.
 	Refused string `json:"-"`
+
+	skipped  bool  // the cluster has this Version, so the source has not read the object
+	onlyFile bool  // the record is only returned for its file, and may come again
+	part     *part // with List: the source has skipped objects
 }
 
-// position is the place of an item in its list.
-type position struct {
-	LastModified fsm.Timestamp `json:"last_modified"`
-	ID           string        `json:"id"`
-}
-
-func (p position) after(q position) bool {
-	return p.LastModified > q.LastModified || p.LastModified == q.LastModified && p.ID > q.ID
+// part describes a list that a source has not read completely.
+type part struct {
+	sum     Sum    // of the whole list
+	read    []Span // in which the source has returned all that it has
+	checked bool   // the inventory was refreshed after the last object
 }
 
 // list returns the list that an item belongs to.

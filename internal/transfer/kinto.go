@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -28,7 +29,7 @@ const (
 )
 
 // kintoSource is any Kinto server, over HTTP. Lists do not contain permissions, so each object
-// is read once more.
+// is read once more, unless the cluster has it as the list shows it.
 type kintoSource struct {
 	base       string // with the version, without a slash at the end
 	user       string // "name:password"
@@ -36,6 +37,7 @@ type kintoSource struct {
 	client     http.Client
 	leftOut    []string
 	noAccounts bool
+	skipped    int    // objects that were not read once more
 	filesURL   string // the base_url of its attachments, or empty
 }
 
@@ -80,7 +82,13 @@ func openKinto(ctx context.Context, base, user string, selected Selection) (*kin
 func (k *kintoSource) Name() string { return k.base }
 
 // LeftOut implements Source.
-func (k *kintoSource) LeftOut() []string { return k.leftOut }
+func (k *kintoSource) LeftOut() []string {
+	if k.skipped == 0 {
+		return k.leftOut
+	}
+	return append(slices.Clip(k.leftOut), fmt.Sprintf("the permissions of %d unchanged objects were not read again: "+
+		"if DELETE /__user_data__ has changed some since the last import, add --full", k.skipped))
+}
 
 // Total implements Source. It is unknown, because it would take one request for each
 // collection.
@@ -187,7 +195,14 @@ func send(ctx context.Context, client *http.Client, address, user string) (*http
 }
 
 // Items implements Source.
-func (k *kintoSource) Items(ctx context.Context, resume func(fsm.Path) (position, bool), yield func(*Item) error) error {
+func (k *kintoSource) Items(ctx context.Context, here *inventory, yield func(*Item) error) error {
+	name, _, ok := strings.Cut(k.user, ":")
+	if !ok {
+		name = "" // a token changes
+	}
+	if err := here.load(ctx, k.base+" "+name); err != nil { // what another user cannot see is not gone
+		return err
+	}
 	var buckets, collections []fsm.Path
 	remember := func(into *[]fsm.Path) func(*Item) error {
 		return func(i *Item) error {
@@ -197,28 +212,27 @@ func (k *kintoSource) Items(ctx context.Context, resume func(fsm.Path) (position
 			return yield(i)
 		}
 	}
-	none := func(fsm.Path) (position, bool) { return position{}, false }
 	if len(k.selected) == 0 && !k.noAccounts {
-		if err := k.list(ctx, "/accounts", resume, yield); err != nil {
+		if err := k.list(ctx, "/accounts", here, yield); err != nil {
 			return err
 		}
 	}
-	if err := k.list(ctx, "/buckets", none, remember(&buckets)); err != nil {
+	if err := k.list(ctx, "/buckets", here, remember(&buckets)); err != nil {
 		return err
 	}
 	for _, b := range buckets {
 		if !k.selected.Wants(b) {
 			continue
 		}
-		if err := k.list(ctx, b.Child("groups"), resume, yield); err != nil {
+		if err := k.list(ctx, b.Child("groups"), here, yield); err != nil {
 			return err
 		}
-		if err := k.list(ctx, b.Child("collections"), none, remember(&collections)); err != nil {
+		if err := k.list(ctx, b.Child("collections"), here, remember(&collections)); err != nil {
 			return err
 		}
 	}
 	for _, c := range collections {
-		if err := k.list(ctx, c.Child("records"), resume, yield); err != nil {
+		if err := k.list(ctx, c.Child("records"), here, yield); err != nil {
 			return err
 		}
 	}
@@ -227,12 +241,22 @@ func (k *kintoSource) Items(ctx context.Context, resume func(fsm.Path) (position
 
 // list passes the content of a list to yield, the oldest first, and then the timestamp that the
 // list had at the beginning.
-func (k *kintoSource) list(ctx context.Context, list fsm.Path, resume func(fsm.Path) (position, bool), yield func(*Item) error) error {
-	from, done := resume(list)
-	query := fmt.Sprintf("?_since=%d&_sort=last_modified&_limit=%d", max(from.LastModified-1, 0), pageObjects)
-	if done {
-		query = "?_limit=1"
+func (k *kintoSource) list(ctx context.Context, list fsm.Path, here *inventory, yield func(*Item) error) error {
+	var known map[uint64]bool
+	var read *part
+	if here.maySkip(list) {
+		known, read = map[uint64]bool{}, &part{read: here.of(list).spans()}
+		if err := here.each(ctx, list, read.read, func(i *Item) error { known[i.Version] = true; return nil }); err != nil {
+			return err
+		}
 	}
+	count := func(i *Item) error {
+		if read != nil {
+			read.sum.add(Sum{1, i.Version})
+		}
+		return yield(i)
+	}
+	query := fmt.Sprintf("?_since=0&_sort=last_modified&_limit=%d", pageObjects)
 	var stamp fsm.Timestamp
 	for query != "" {
 		var page struct {
@@ -250,14 +274,11 @@ func (k *kintoSource) list(ctx context.Context, list fsm.Path, resume func(fsm.P
 			stamp = fsm.Timestamp(etag)
 		}
 		query = nextQuery(header.Get("Next-Page"))
-		if done {
-			break
-		}
-		if err := k.page(ctx, list, page.Data, yield); err != nil {
+		if err := k.page(ctx, list, page.Data, known, count); err != nil {
 			return err
 		}
 	}
-	return yield(&Item{Path: list, List: true, LastModified: stamp})
+	return yield(&Item{Path: list, List: true, LastModified: stamp, part: read})
 }
 
 // nextQuery returns the query of a Next-Page URL. The host in it may be another name for the
@@ -270,8 +291,9 @@ func nextQuery(next string) string {
 	return "?" + u.RawQuery
 }
 
-// page reads all live objects of a page, several at a time, and passes them to yield in order.
-func (k *kintoSource) page(ctx context.Context, list fsm.Path, page []json.RawMessage, yield func(*Item) error) error {
+// page reads the live objects of a page whose version is not known, several at a time, and passes all
+// to yield in order.
+func (k *kintoSource) page(ctx context.Context, list fsm.Path, page []json.RawMessage, known map[uint64]bool, yield func(*Item) error) error {
 	items := make([]Item, len(page))
 	errs := make([]error, len(page))
 	slots := make(chan struct{}, readers)
@@ -285,8 +307,12 @@ func (k *kintoSource) page(ctx context.Context, list fsm.Path, page []json.RawMe
 		if err := json.Unmarshal(raw, &head); err != nil || head.ID == "" {
 			return fmt.Errorf("%s%s: an object without id", k.base, list)
 		}
-		items[i] = Item{Path: list.Child(head.ID), LastModified: head.LastModified, Deleted: head.Deleted}
-		if head.Deleted || !k.selected.Wants(items[i].Path) {
+		items[i] = Item{Path: list.Child(head.ID), LastModified: head.LastModified, Deleted: head.Deleted, Version: hashOf(raw)}
+		if items[i].skipped = known[items[i].Version]; items[i].skipped && !head.Deleted {
+			items[i].Data = raw // for its file
+			k.skipped++
+		}
+		if items[i].skipped || head.Deleted || !k.selected.Wants(items[i].Path) {
 			continue
 		}
 		slots <- struct{}{}

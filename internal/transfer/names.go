@@ -73,9 +73,12 @@ func taken(old *fsm.Object, i *Item, known []string) error {
 
 // reservations reserves the names of deleted buckets and groups of Kinto. A tombstone tells neither
 // who owned a bucket nor whether it had groups. A row has its time, so that imports are repeatable.
+// The name of an account needs a row only when its tombstone goes.
 func (p *Planner) reservations(ops []fsm.Op) (all []fsm.Op) {
 	for _, op := range ops {
-		if !p.Mode.Export && op.Type == fsm.OpPutTombstone && reserved.Concerns(op.Path) {
+		deletes := op.Type == fsm.OpPutTombstone || op.Type == fsm.OpDeleteTree
+		account := op.Path.Parent() == "" && !reserved.Concerns(op.Path)
+		if !p.Mode.Export && (deletes && reserved.Concerns(op.Path) || account && op.Type == fsm.OpDropTombstone) {
 			row := reserved.Reserve(op.Path, nil)
 			row.LastModified, row.HasTime, row.Exact = op.LastModified, true, true
 			all = append(all, row)

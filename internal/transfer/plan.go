@@ -21,6 +21,7 @@ type Planner struct {
 	Limits      canon.Limits
 	RecordBytes int // limit for the JSON of one object
 	Mode        Mode
+	Source      uint64 // as in Batch
 	// KeepsOld is the setting keep_old_files. It is nil on a node without attachments.
 	KeepsOld func(record fsm.Path) bool
 	// Creator returns who has created a bucket ("": not known), and whether he is an administrator.
@@ -57,6 +58,8 @@ type Done struct {
 	Refused   []Refusal `json:"refused"`
 	// Ignored are the indexes of timestamps of lists whose parent does not exist.
 	Ignored []int `json:"ignored"`
+	// Deleted are the indexes of the items that deleted an object.
+	Deleted []int `json:"deleted,omitempty"`
 	// Redacted are the items that were written without their secrets.
 	Redacted []Redacted `json:"redacted,omitempty"`
 	// Warnings are for the report.
@@ -67,81 +70,100 @@ type Done struct {
 const NewerHere = "it is newer here; delete it here to import it again"
 
 // Plan returns the operations that bring items into the state of r, and what happens to each
-// item. Items that are already there need no operation, and objects that are newer in r stay as
-// they are. With anyParent, the parent of an object need not exist. Errors are those of r and
+// item. Items that are already there need no operation, and objects that were written in r later
+// stay as they are. With anyParent, the parent of an object need not exist. Errors are those of r and
 // ErrTaken; an item that cannot be stored is refused in Done.
 func (p *Planner) Plan(r fsm.Reader, items []Item, anyParent bool) ([]fsm.Op, Done, error) {
 	done := Done{Refused: []Refusal{}, Ignored: []int{}}
 	var ops []fsm.Op
-	made := map[fsm.Path]bool{}
-	for i := range items {
-		op, err := p.item(r, &items[i], made, anyParent)
-		if errors.Is(err, errNoParent) && items[i].List {
-			done.Ignored = append(done.Ignored, i)
-			continue
-		}
-		var refused refusal
-		if errors.As(err, &refused) {
-			done.Refused = append(done.Refused, Refusal{i, err.Error()})
-			continue
-		}
+	exists := map[fsm.Path]bool{} // for the objects that earlier items have written or deleted
+	for n := range items {
+		i := &items[n]
+		old, more, err := p.item(r, i, exists, anyParent)
 		switch {
+		case errors.Is(err, errNoParent) && (i.List || i.Gone):
+			done.Ignored = append(done.Ignored, n)
+			continue
+		case errors.As(err, new(refusal)):
+			done.Refused = append(done.Refused, Refusal{n, err.Error()})
+			continue
 		case err != nil:
 			return nil, done, err
-		case op == nil:
+		case len(more) == 0:
 			done.Unchanged++
 		default:
-			ops = append(ops, *op)
+			ops = append(ops, more...)
 			done.Written++
+			done.Warnings = append(done.Warnings, p.loses(&old, i)...)
+			if old.Exists() && (i.Deleted || i.Gone) {
+				done.Deleted = append(done.Deleted, n)
+			}
 		}
-		if !items[i].List && !items[i].Deleted {
-			made[items[i].Path] = true
+		if !i.List && (!i.Gone || len(more) > 0) {
+			exists[i.Path] = !i.Deleted && !i.Gone
 		}
 	}
-	done.Warnings = p.favoured(ops)
+	done.Warnings = append(done.Warnings, p.favoured(ops)...)
 	unlinks, err := p.unlinks(r, ops)
 	return slices.Concat(p.reservations(ops), ops, unlinks), done, err
 }
 
-// item returns the operation for one item, or nil if the state already has it.
-func (p *Planner) item(r fsm.Reader, i *Item, made map[fsm.Path]bool, anyParent bool) (*fsm.Op, error) {
+// item returns the object at the path of an item, and the operations for it: none if the state already has it.
+func (p *Planner) item(r fsm.Reader, i *Item, exists map[fsm.Path]bool, anyParent bool) (old fsm.Object, ops []fsm.Op, err error) {
 	if i.List {
-		return p.list(r, i, made, anyParent)
+		ops, err = p.list(r, i, exists, anyParent)
+		return old, ops, err
 	}
 	kind, err := p.kindOf(i.Path)
-	if err != nil {
-		return nil, err
+	if err == nil {
+		err = hasParent(r, i, exists, anyParent)
 	}
-	if err := hasParent(r, i, made, anyParent); err != nil {
-		return nil, err
+	if err == nil {
+		old, err = r.Get(i.Path)
 	}
-	old, err := r.Get(i.Path)
-	if err != nil {
-		return nil, err
+	if err == nil {
+		ops, err = p.replace(r, kind, &old, i)
+	}
+	return old, ops, err
+}
+
+// replace returns the operations that put an item in the place of old.
+func (p *Planner) replace(r fsm.Reader, kind *kinds.Kind, old *fsm.Object, i *Item) ([]fsm.Op, error) {
+	if i.Gone {
+		if !p.owns(old) { // somebody has written it just now
+			return nil, nil
+		}
+		return p.removal(r, kind, old, i)
 	}
 	if i.list() == reserved.List && old.LastModified > i.LastModified {
 		return nil, nil // the name is reserved either way
 	}
-	yields := p.Mode.Overwrite || p.Mode.Revive && old.Deleted
+	// In Kinto, an object that is made again can have an earlier time. But an export may just be older.
+	yields := p.Mode.Overwrite || p.Mode.Revive && old.Deleted || p.owns(old) && !p.Mode.Export
 	kept := old.Revision != 0 && old.LastModified > i.LastModified && !yields
-	if err := p.checkOwner(r, &old, i, kept); err != nil {
+	if err := p.checkOwner(r, old, i, kept); err != nil {
 		return nil, err
 	}
 	if kept {
 		return nil, refusal{NewerHere}
 	}
 	if i.Deleted {
-		return tombstone(&old, i), nil
+		return p.removal(r, kind, old, i)
 	}
-	return p.object(kind, &old, i)
+	return p.object(kind, old, i)
 }
 
 // errNoParent is the reason to refuse an object whose parent does not exist.
 var errNoParent = refusal{"its parent does not exist"}
 
-func hasParent(r fsm.Reader, i *Item, made map[fsm.Path]bool, anyParent bool) error {
+func hasParent(r fsm.Reader, i *Item, exists map[fsm.Path]bool, anyParent bool) error {
 	parent := i.list().List()
-	if parent == "" || ofPersons(i.list()) || made[parent] || anyParent {
+	for above := parent; above != ""; above = above.Parent() {
+		if there, known := exists[above]; known && !there {
+			return fmt.Errorf("%w: %s", errNoParent, parent)
+		}
+	}
+	if parent == "" || ofPersons(i.list()) || exists[parent] || anyParent {
 		return nil
 	}
 	o, err := r.Get(parent)
@@ -151,14 +173,16 @@ func hasParent(r fsm.Reader, i *Item, made map[fsm.Path]bool, anyParent bool) er
 	return err
 }
 
-func tombstone(old *fsm.Object, i *Item) *fsm.Op {
-	if old.Deleted && old.LastModified == i.LastModified {
-		return nil
-	}
-	return &fsm.Op{Type: fsm.OpPutTombstone, Path: i.Path, LastModified: i.LastModified, HasTime: true}
+func (p *Planner) origin(i *Item) fsm.Origin { return fsm.Origin{Source: p.Source, Version: i.Version} }
+
+// same reports whether op would change nothing. An object from Kinto must also have its origin, because
+// the next import compares only that.
+func (p *Planner) same(old *fsm.Object, op *fsm.Op) bool {
+	return old.LastModified == op.LastModified && bytes.Equal(old.Data, op.Data) && bytes.Equal(old.ACL, op.ACL) &&
+		(op.Origin.Version == 0 || old.Origin == op.Origin)
 }
 
-func (p *Planner) object(kind *kinds.Kind, old *fsm.Object, i *Item) (*fsm.Op, error) {
+func (p *Planner) object(kind *kinds.Kind, old *fsm.Object, i *Item) ([]fsm.Op, error) {
 	data, err := i.canonical(p.Limits)
 	if err != nil {
 		return nil, refusal{err.Error()}
@@ -171,40 +195,40 @@ func (p *Planner) object(kind *kinds.Kind, old *fsm.Object, i *Item) (*fsm.Op, e
 			return nil, refusef("a %s has no permission %q", kind.Name, name)
 		}
 	}
-	op := &fsm.Op{Type: fsm.OpPut, Path: i.Path, Data: data, ACL: fsm.NewACL(i.Permissions), LastModified: i.LastModified, HasTime: true, Exact: true}
+	op := fsm.Op{Type: fsm.OpPut, Path: i.Path, Data: data, ACL: fsm.NewACL(i.Permissions), LastModified: i.LastModified, HasTime: true, Exact: true, Origin: p.origin(i)}
 	if ofPersons(i.list()) {
 		op.Type = fsm.OpPutEntry
 	}
 	if kind.Members != nil {
 		op.Members = kind.Members(data)
 	}
-	if old.Exists() && old.LastModified == i.LastModified && bytes.Equal(old.Data, op.Data) && bytes.Equal(old.ACL, op.ACL) {
+	if old.Exists() && p.same(old, &op) {
 		return nil, nil
 	}
-	return op, nil
+	return []fsm.Op{op}, nil
 }
 
 // list sets a list's timestamp. Without a parent there is no list.
-func (p *Planner) list(r fsm.Reader, i *Item, made map[fsm.Path]bool, anyParent bool) (*fsm.Op, error) {
-	if err := hasParent(r, i, made, anyParent); err != nil {
+func (p *Planner) list(r fsm.Reader, i *Item, exists map[fsm.Path]bool, anyParent bool) ([]fsm.Op, error) {
+	if err := hasParent(r, i, exists, anyParent); err != nil {
 		return nil, err
 	}
 	l, err := r.List(i.Path)
 	if err != nil {
 		return nil, err
 	}
-	op := &fsm.Op{Type: fsm.OpSetListTimestamp, Path: i.Path, LastModified: i.LastModified, HasTime: true}
+	op := fsm.Op{Type: fsm.OpSetListTimestamp, Path: i.Path, LastModified: i.LastModified, HasTime: true}
 	if i.LastModified == 0 { // as if its parent were created now
 		op.HasTime, op.IfAbsent = false, true
 	}
 	if p.Mode.Touch {
 		op.HasTime, op.IfAbsent, op.LastModified = false, false, 0
-		return op, i.Path.CheckList()
+		return []fsm.Op{op}, i.Path.CheckList()
 	}
 	if l.Timestamp >= i.LastModified && (l.Timestamp != 0 || l.Revision != 0) {
 		return nil, nil
 	}
-	return op, i.Path.CheckList()
+	return []fsm.Op{op}, i.Path.CheckList()
 }
 
 // ofPersons reports whether a list has the profiles, confirmed addresses or locks of users, or the

@@ -7,8 +7,10 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgtype"
 
 	"quinto/fsm"
 )
@@ -27,6 +29,8 @@ type postgresSource struct {
 	tx, acl     pgx.Tx
 	selected    Selection
 	leftOut     []string
+	identity    string
+	lists       map[fsm.Path]*pgList
 }
 
 func openPostgres(ctx context.Context, dsn, permissions string, selected Selection) (_ *postgresSource, err error) {
@@ -45,7 +49,7 @@ func openPostgres(ctx context.Context, dsn, permissions string, selected Selecti
 			return nil, fmt.Errorf("%s: %w", redact(permissions), err)
 		}
 	}
-	return p, p.countOthers(ctx)
+	return p, p.summarize(ctx)
 }
 
 func snapshotOf(ctx context.Context, dsn string) (*pgx.Conn, pgx.Tx, error) {
@@ -67,26 +71,25 @@ func redact(text string) string {
 }
 
 // lister says which list has the objects of one of Kinto's resources.
-type lister struct{ resource, plural string }
+type lister struct{ resource, plural, parent string }
 
-var listers = []lister{{"account", "accounts"}, {"bucket", "buckets"}, {"group", "groups"}, {"collection", "collections"}, {"record", "records"}, {"history", historyPlural}}
+var listers = []lister{{"account", "accounts", ""}, {"bucket", "buckets", ""}, {"group", "groups", "bucket"},
+	{"collection", "collections", "bucket"}, {"record", "records", "collection"}, {"history", historyPlural, "bucket"}}
 
-// countOthers notes what is in the database and cannot be imported.
-func (p *postgresSource) countOthers(ctx context.Context) error {
-	rows, err := p.tx.Query(ctx, "SELECT resource_name, count(*) FROM objects WHERE NOT deleted GROUP BY resource_name ORDER BY resource_name")
-	if err != nil {
-		return fmt.Errorf("it has none of Kinto's tables: %w", err)
+// list returns the list of the objects with this parent_id.
+func (l lister) list(parent string) fsm.Path {
+	if l.resource == "account" { // in Kinto, each account is in a list of its own
+		parent = ""
 	}
-	var name string
-	var count int64
-	_, err = pgx.ForEachRow(rows, []any{&name, &count}, func() error {
-		// Kinto's links between records and files are made again from the records.
-		if name != "attachments" && !slices.ContainsFunc(listers, func(l lister) bool { return l.resource == name }) {
-			p.leftOut = append(p.leftOut, fmt.Sprintf("%d objects of resource %q", count, name))
-		}
-		return nil
-	})
-	return err
+	return fsm.Path(parent).Child(l.plural)
+}
+
+// where is the condition for the objects of a list, with the resource as $1 and the parent as $2.
+func (l lister) where() string {
+	if l.resource == "account" {
+		return "resource_name = $1 AND $2 = ''"
+	}
+	return "resource_name = $1 AND parent_id = $2"
 }
 
 // Name implements Source.
@@ -96,40 +99,30 @@ func (p *postgresSource) Name() string { return p.name }
 func (p *postgresSource) LeftOut() []string { return p.leftOut }
 
 // Total implements Source.
-func (p *postgresSource) Total(ctx context.Context) (n int64, err error) {
-	err = p.tx.QueryRow(ctx, "SELECT count(*) FROM objects WHERE resource_name IN ('account', 'bucket', 'group', 'collection', 'record', 'history')").Scan(&n)
-	return n, err
+func (p *postgresSource) Total(context.Context) (n int64, _ error) {
+	for path, l := range p.lists {
+		if p.selected.Wants(path) {
+			n += l.sum.Count
+		}
+	}
+	return n, nil
 }
 
 // Items implements Source.
-func (p *postgresSource) Items(ctx context.Context, resume func(fsm.Path) (position, bool), yield func(*Item) error) error {
-	stamps, err := p.timestamps(ctx)
-	if err != nil {
+func (p *postgresSource) Items(ctx context.Context, here *inventory, yield func(*Item) error) error {
+	if err := here.load(ctx, p.identity); err != nil {
 		return err
 	}
-	var parents []string // first of groups and collections, later of records
-	var collections []string
-	remember := func(i *Item) error {
-		if !i.List && !i.Deleted && i.Refused == "" {
-			switch i.Path.List().ID() {
-			case "buckets":
-				parents = append(parents, string(i.Path))
-			case "collections":
-				collections = append(collections, string(i.Path))
-			}
-		}
-		return yield(i)
-	}
 	for _, l := range listers {
-		lists := []string{""}
-		switch l.resource {
-		case "group", "collection", "history":
-			lists = parents
-		case "record":
-			lists = collections
+		lists, err := p.listsOf(ctx, l)
+		if err != nil {
+			return err
 		}
-		for _, parent := range p.withOrphans(l, lists, stamps) {
-			if err := p.list(ctx, l, parent, stamps, resume, remember); err != nil {
+		for _, path := range slices.Concat(lists, p.orphans(l, lists)) {
+			if !p.selected.Wants(path) && path != "/buckets" {
+				continue
+			}
+			if err := p.list(ctx, l, path, here, yield); err != nil {
 				return err
 			}
 		}
@@ -137,108 +130,120 @@ func (p *postgresSource) Items(ctx context.Context, resume func(fsm.Path) (posit
 	return nil
 }
 
-// withOrphans adds parents that are only named by objects: Kinto leaves records behind when it
-// deletes more than 10,000 at once.
-func (p *postgresSource) withOrphans(l lister, lists []string, stamps map[stampKey]fsm.Timestamp) []string {
-	all := slices.Clone(lists)
-	known := map[string]bool{}
-	for _, parent := range lists {
-		known[parent] = true
+// listsOf returns the lists of a resource whose parent exists, also the empty ones.
+func (p *postgresSource) listsOf(ctx context.Context, l lister) ([]fsm.Path, error) {
+	if l.parent == "" {
+		return []fsm.Path{l.list("")}, nil
 	}
-	if l.resource == "account" {
-		return all
+	rows, err := p.tx.Query(ctx, "SELECT parent_id, id FROM objects WHERE resource_name = $1 AND NOT deleted ORDER BY last_modified, id", l.parent)
+	if err != nil {
+		return nil, err
 	}
-	var more []string
-	for k := range stamps {
-		if k.resource == l.resource && !known[k.parent] && k.parent != "" {
-			more = append(more, k.parent)
+	var lists []fsm.Path
+	var above, id string
+	_, err = pgx.ForEachRow(rows, []any{&above, &id}, func() error {
+		lists = append(lists, l.list(above+"/"+l.parent+"s/"+id))
+		return nil
+	})
+	return lists, err
+}
+
+// orphans returns the other lists of a resource: Kinto leaves records behind when it deletes more
+// than 10,000 at once.
+func (p *postgresSource) orphans(l lister, lists []fsm.Path) (more []fsm.Path) {
+	known := map[fsm.Path]bool{}
+	for _, path := range lists {
+		known[path] = true
+	}
+	for path, list := range p.lists {
+		if path.ID() == l.plural && !known[path] && list.sum.Count > 0 {
+			more, list.orphan = append(more, path), true
 		}
 	}
 	slices.Sort(more)
-	return append(all, more...)
-}
-
-type stampKey struct{ resource, parent string }
-
-// timestamps returns the timestamps of all lists: that of the newest object or tombstone, or
-// what Kinto noted when the list was empty.
-func (p *postgresSource) timestamps(ctx context.Context) (map[stampKey]fsm.Timestamp, error) {
-	rows, err := p.tx.Query(ctx, `SELECT resource_name, parent_id, MAX(at) FROM (
-		SELECT resource_name, parent_id, `+epoch+` AS at FROM objects
-		UNION ALL SELECT resource_name, parent_id, `+epoch+` FROM timestamps) AS both_tables GROUP BY 1, 2`)
-	if err != nil {
-		return nil, err
-	}
-	all := map[stampKey]fsm.Timestamp{}
-	var k stampKey
-	var at int64
-	_, err = pgx.ForEachRow(rows, []any{&k.resource, &k.parent, &at}, func() error {
-		if k.resource == "account" { // in Kinto, each account is in a list of its own
-			k.parent = ""
-		}
-		all[k] = max(all[k], fsm.Timestamp(at))
-		return nil
-	})
-	return all, err
+	return more
 }
 
 // list passes the content of one list to yield, and then its timestamp.
-func (p *postgresSource) list(ctx context.Context, l lister, parent string, stamps map[stampKey]fsm.Timestamp,
-	resume func(fsm.Path) (position, bool), yield func(*Item) error) error {
-	path := fsm.Path(parent).Child(l.plural)
-	if !p.selected.Wants(path) && path != "/buckets" {
-		return nil
-	}
-	from, done := resume(path)
-	if l.resource == "bucket" || l.resource == "collection" {
-		from, done = position{}, false // what is below them still has to be found
-	}
-	for !done {
-		items, err := p.page(ctx, l, parent, from)
+func (p *postgresSource) list(ctx context.Context, l lister, path fsm.Path, here *inventory, yield func(*Item) error) (err error) {
+	list, held := p.listAt(path), here.of(path)
+	end := &Item{Path: path, List: true, LastModified: list.timestamp}
+	skips := here.maySkip(path) && !list.orphan
+	empty := list.sum.Count == 0 && held.Sum.Count == 0 && held.Timestamp != 0 && p.selected.Wants(path)
+	if skips && here.files && l.resource == "record" {
+		err := p.readWhere(ctx, l, path, always, "data ? 'attachment'", func(i *Item) error {
+			i.onlyFile = true
+			return yield(i)
+		})
 		if err != nil {
 			return err
 		}
-		for i := range items {
-			if err := yield(&items[i]); err != nil {
-				return err
-			}
-		}
-		if done = len(items) < pageRows; !done {
-			last := items[len(items)-1]
-			from = position{last.LastModified, last.Path.ID()}
-		}
 	}
-	return yield(&Item{Path: path, List: true, LastModified: stamps[stampKey{l.resource, parent}]})
+	switch {
+	case empty:
+		end.part = &part{}
+	case skips && held.Sum == list.sum, here.noHistory && l.plural == historyPlural:
+		end.part = &part{sum: list.sum}
+	case skips && len(held.Pages) > 1:
+		end.part, err = p.changes(ctx, l, path, here, yield)
+	case list.sum.Count > 0:
+		err = p.read(ctx, l, path, always, yield)
+	}
+	if err != nil {
+		return err
+	}
+	return yield(end)
 }
 
-func (p *postgresSource) page(ctx context.Context, l lister, parent string, from position) ([]Item, error) {
-	where := "parent_id = $2"
-	if l.resource == "account" {
-		where = "$2 = ''"
+// timeOf returns the first time in the database that is rounded to t. Old versions of Kinto have stored
+// microseconds.
+func timeOf(t fsm.Timestamp) pgtype.Timestamp {
+	switch t {
+	case always.From:
+		return pgtype.Timestamp{InfinityModifier: pgtype.NegativeInfinity, Valid: true}
+	case always.To:
+		return pgtype.Timestamp{InfinityModifier: pgtype.Infinity, Valid: true}
 	}
-	rows, err := p.tx.Query(ctx, `SELECT id, `+epoch+`, deleted, data::text FROM objects
-		WHERE resource_name = $1 AND `+where+` AND (last_modified, id COLLATE "C") > (TIMESTAMP 'epoch' + $3::bigint * INTERVAL '1 millisecond', $4::text)
-		ORDER BY last_modified, id COLLATE "C" LIMIT `+fmt.Sprint(pageRows), l.resource, parent, int64(from.LastModified), from.ID)
-	if err != nil {
-		return nil, err
-	}
-	list := fsm.Path(parent).Child(l.plural)
-	var items []Item
-	var id, data string
-	var at int64
-	var deleted bool
-	_, err = pgx.ForEachRow(rows, []any{&id, &at, &deleted, &data}, func() error {
-		i := Item{Path: list.Child(id), LastModified: fsm.Timestamp(at), Deleted: deleted}
-		if !deleted {
-			i.Data = []byte(data)
+	return pgtype.Timestamp{Time: time.UnixMilli(int64(t)).Add(-time.Millisecond / 2).UTC(), Valid: true}
+}
+
+// read passes a part of a list to yield.
+func (p *postgresSource) read(ctx context.Context, l lister, list fsm.Path, span Span, yield func(*Item) error) error {
+	return p.readWhere(ctx, l, list, span, "TRUE", yield)
+}
+
+// readWhere is read for the objects that meet a condition in SQL.
+func (p *postgresSource) readWhere(ctx context.Context, l lister, list fsm.Path, span Span, condition string, yield func(*Item) error) error {
+	last, id := timeOf(span.From), ""
+	for {
+		rows, err := p.tx.Query(ctx, `SELECT id, last_modified, `+epoch+`, deleted, data::text, `+objectVersion+` FROM objects
+			WHERE `+l.where()+` AND `+condition+` AND (last_modified, id COLLATE "C") > ($3::timestamp, $4::text) AND last_modified < $5
+			ORDER BY last_modified, id COLLATE "C" LIMIT `+fmt.Sprint(pageRows), l.resource, string(list.List()), last, id, timeOf(span.To))
+		if err != nil {
+			return err
 		}
-		items = append(items, i)
-		return nil
-	})
-	if err != nil {
-		return nil, err
+		var items []Item
+		var data string
+		var at, version int64
+		var deleted bool
+		_, err = pgx.ForEachRow(rows, []any{&id, &last, &at, &deleted, &data, &version}, func() error {
+			i := Item{Path: list.Child(id), LastModified: fsm.Timestamp(at), Deleted: deleted, Version: uint64(version)}
+			if !deleted {
+				i.Data = []byte(data)
+			}
+			items = append(items, i)
+			return nil
+		})
+		if err == nil {
+			err = p.permissions(ctx, items)
+		}
+		for n := 0; n < len(items) && err == nil; n++ {
+			err = yield(&items[n])
+		}
+		if err != nil || len(items) < pageRows {
+			return err
+		}
 	}
-	return items, p.permissions(ctx, items)
 }
 
 // permissions adds the permissions to items.
@@ -246,18 +251,18 @@ func (p *postgresSource) permissions(ctx context.Context, items []Item) error {
 	at := make(map[string]*Item, len(items))
 	paths := make([]string, 0, len(items))
 	for i := range items {
-		if !items[i].Deleted {
-			at[string(items[i].Path)] = &items[i]
-			paths = append(paths, string(items[i].Path))
-		}
+		at[string(items[i].Path)] = &items[i]
+		paths = append(paths, string(items[i].Path))
 	}
-	rows, err := p.acl.Query(ctx, "SELECT object_id, permission, principal FROM access_control_entries WHERE object_id = ANY($1)", paths)
+	rows, err := p.acl.Query(ctx, "SELECT object_id, permission, principal, "+entryVersion+" FROM access_control_entries WHERE object_id = ANY($1)", paths)
 	if err != nil {
 		return err
 	}
 	var object, permission, principal string
-	_, err = pgx.ForEachRow(rows, []any{&object, &permission, &principal}, func() error {
+	var version int64
+	_, err = pgx.ForEachRow(rows, []any{&object, &permission, &principal, &version}, func() error {
 		i := at[object]
+		i.Version += uint64(version)
 		if i.Permissions == nil {
 			i.Permissions = map[string][]string{}
 		}

@@ -5,7 +5,6 @@ import (
 	"io"
 	"maps"
 	"slices"
-	"strings"
 	"text/tabwriter"
 
 	"quinto/fsm"
@@ -14,7 +13,7 @@ import (
 // Counts says what happened to the objects of one kind.
 type Counts struct {
 	Objects, Tombstones, Refused int64
-	Earlier                      int64 // handled by an earlier run that was interrupted
+	Earlier                      int64 // not read again, because an earlier import has brought them
 }
 
 // Refused is an object that was not accepted.
@@ -25,8 +24,8 @@ type Refused struct {
 
 // Difference is a list that differs between the source and the cluster.
 type Difference struct {
-	List         fsm.Path
-	Source, Here Digest
+	List   fsm.Path
+	Others []string // as in Held
 }
 
 // Report describes an import.
@@ -37,11 +36,11 @@ type Report struct {
 	Refused            []Refused
 	Written, Unchanged int64 // items, including timestamps of lists
 	LeftOut            []string
-	Notes              []string     // what the operator has to do
-	Warnings           []string     // what may be dangerous
-	Equal              int          // lists
-	Differ             []Difference // lists
-	Moved              []fsm.Path   // lists that changed between an interrupted run and this one
+	Notes              []string         // what the operator has to do
+	Warnings           []string         // what may be dangerous
+	Equal              int              // lists
+	Differ             []Difference     // lists
+	Deleted            map[fsm.Path]int // 1 for each deleted object; records and entries are counted by their list
 }
 
 func (r *Report) count(i *Item) *Counts {
@@ -60,20 +59,23 @@ func (r *Report) refuse(i *Item, reason string) {
 	r.Refused = append(r.Refused, Refused{i.Path, reason})
 }
 
-func (r *Report) sort() {
-	slices.SortFunc(r.Differ, func(a, b Difference) int { return strings.Compare(string(a.List), string(b.List)) })
+func (r *Report) deleted(p fsm.Path) {
+	if isRecord(p) || p.List().ID() == historyPlural {
+		p = p.List()
+	}
+	r.Deleted[p]++
 }
 
 // Whole reports whether the cluster has everything that was asked for.
 func (r *Report) Whole() bool {
-	return len(r.Refused) == 0 && len(r.Differ) == 0 && len(r.Moved) == 0
+	return len(r.Refused) == 0 && len(r.Differ) == 0
 }
 
 // Print writes the report as text.
 func (r *Report) Print(w io.Writer) error {
-	verb := "imported from"
+	verb, deleted := "imported from", "deleted"
 	if r.Dry {
-		verb = "would import from"
+		verb, deleted = "would import from", "would delete"
 	}
 	fmt.Fprintf(w, "%s %s\n\n", verb, r.Source)
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', tabwriter.AlignRight)
@@ -86,6 +88,13 @@ func (r *Report) Print(w io.Writer) error {
 		return err
 	}
 	fmt.Fprintf(w, "\n%d written, %d unchanged\n", r.Written, r.Unchanged)
+	for _, p := range slices.Sorted(maps.Keys(r.Deleted)) {
+		if p.IsObject() {
+			fmt.Fprintf(w, "%s, as in the source: %s\n", deleted, p)
+		} else {
+			fmt.Fprintf(w, "%s, as in the source: %d of %s\n", deleted, r.Deleted[p], p)
+		}
+	}
 	for _, f := range r.Refused {
 		fmt.Fprintf(w, "refused %s: %s\n", f.Path, f.Reason)
 	}
@@ -98,12 +107,12 @@ func (r *Report) Print(w io.Writer) error {
 	for _, warning := range r.Warnings {
 		fmt.Fprintf(w, "warning: %s\n", warning)
 	}
-	for _, list := range r.Moved {
-		fmt.Fprintf(w, "changed between the two runs: %s: import again\n", list)
-	}
 	for _, d := range r.Differ {
-		fmt.Fprintf(w, "differs: %s: the source has %d objects and %d tombstones up to %d, this cluster has %d and %d up to %d\n",
-			d.List, d.Source.Objects, d.Source.Tombstones, d.Source.Timestamp, d.Here.Objects, d.Here.Tombstones, d.Here.Timestamp)
+		why := "this cluster has other objects in it than the source"
+		if len(d.Others) > 0 {
+			why = "these did not come from the source, and stay: " + someOf(d.Others)
+		}
+		fmt.Fprintf(w, "differs: %s: %s\n", d.List, why)
 	}
 	if !r.Dry {
 		fmt.Fprintf(w, "compared: %d lists equal, %d differ\n", r.Equal, len(r.Differ))

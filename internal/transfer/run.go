@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/maphash"
 	"io"
 	"slices"
 	"strings"
 
 	"quinto/fsm"
 	"quinto/internal/canon"
-	"quinto/internal/reserved"
 )
 
 // Limits of one batch, so that its log entry does not delay others.
@@ -29,9 +29,8 @@ type Source interface {
 	Name() string
 	// Total returns the number of objects and tombstones, or -1 if it is unknown.
 	Total(ctx context.Context) (int64, error)
-	// Items calls yield for each item. resume returns how far an earlier run read a list, and
-	// whether it read all of it. A source may begin there, or earlier.
-	Items(ctx context.Context, resume func(list fsm.Path) (at position, whole bool), yield func(*Item) error) error
+	// Items calls yield for each item. It may skip what here says that the cluster has.
+	Items(ctx context.Context, here *inventory, yield func(*Item) error) error
 	// LeftOut lists what the source has and an import does not include.
 	LeftOut() []string
 	// Close frees what the source uses.
@@ -65,22 +64,25 @@ func Open(ctx context.Context, f From) (Source, error) {
 type Target interface {
 	// Plurals returns the kinds of objects that the cluster has, by their plural names.
 	Plurals(ctx context.Context) ([]string, error)
-	// Take writes items, and returns what happened to them. With dry it writes nothing.
-	Take(ctx context.Context, items []Item, dry bool) (Done, error)
-	// Export calls read with the content of the cluster, in the format of Export.
-	Export(ctx context.Context, selected Selection, read func(io.Reader) error) error
+	// Take writes items, and returns what happened to them.
+	Take(ctx context.Context, b Batch) (Done, error)
+	// Survey returns what Survey.Answer does.
+	Survey(ctx context.Context, s Survey) (map[fsm.Path]*Held, error)
+	// Export calls read with what ExportLists writes.
+	Export(ctx context.Context, lists []fsm.Path, read func(io.Reader) error) error
 }
 
 // Options say how to import.
 type Options struct {
-	Source     Source
-	Target     Target
-	Selected   Selection
-	Dry        bool
-	Limits     canon.Limits
-	Checkpoint *Checkpoint // nil: an interrupted import starts again
-	// Files is nil if files are left out. Otherwise there must be no Checkpoint, because the records
-	// that an earlier run has imported name files too.
+	Source   Source
+	Target   Target
+	Selected Selection
+	Dry      bool
+	Limits   canon.Limits
+	Mode     Mode
+	Notify   bool // event listeners get the changes
+	Full     bool // read also what an earlier import has brought
+	// Files is nil if files are left out.
 	Files *Files
 	// Progress is called with the number of objects and tombstones that were handled; it may be
 	// nil.
@@ -93,9 +95,12 @@ type run struct {
 	report         *Report
 	batch          []Item
 	bytes          int
-	sums           map[fsm.Path]*Digest
+	here           inventory
+	lists          map[fsm.Path]*progress
+	seen           map[fsm.Path]map[uint64]bool // hashes of the paths in lists that have not ended yet
+	seed           maphash.Seed
+	staying        map[fsm.Path]bool // parents whose deletion was refused
 	parents        map[fsm.Path]bool // objects that were seen in a dry run
-	noHistory      bool              // the cluster has no history
 	historyEntries int               // entries of the history that were left out
 	sourceRoots    map[fsm.Path]bool // objects of root lists, such as buckets, that the source has
 
@@ -106,8 +111,9 @@ type run struct {
 // Run imports everything that the source returns, and compares the result. The report is never
 // nil. The error is the one that stopped the import, which can be run again.
 func Run(ctx context.Context, o Options) (*Report, error) {
-	r := &run{Options: o, sums: map[fsm.Path]*Digest{}, parents: map[fsm.Path]bool{}, sourceRoots: map[fsm.Path]bool{},
-		report: &Report{Source: o.Source.Name(), Dry: o.Dry, LeftOut: o.Source.LeftOut(), Kinds: map[string]*Counts{}}}
+	r := &run{Options: o, lists: map[fsm.Path]*progress{}, parents: map[fsm.Path]bool{}, sourceRoots: map[fsm.Path]bool{},
+		seen: map[fsm.Path]map[uint64]bool{}, seed: maphash.MakeSeed(), staying: map[fsm.Path]bool{},
+		report: &Report{Source: o.Source.Name(), Dry: o.Dry, Kinds: map[string]*Counts{}, Deleted: map[fsm.Path]int{}}}
 	r.found.byKey = map[string]*Item{}
 	if o.Progress == nil {
 		r.Progress = func(int) {}
@@ -116,11 +122,13 @@ func Run(ctx context.Context, o Options) (*Report, error) {
 	if err != nil {
 		return r.report, err
 	}
-	r.noHistory = !slices.Contains(plurals, historyPlural)
-	err = o.Source.Items(ctx, r.resume, func(i *Item) error { return r.add(ctx, i) })
+	r.here = inventory{target: o.Target, selected: o.Selected, flush: r.flush, full: o.Full, files: o.Files != nil, dry: o.Dry,
+		noHistory: !slices.Contains(plurals, historyPlural)}
+	err = o.Source.Items(ctx, &r.here, func(i *Item) error { return r.add(ctx, i) })
 	if err == nil {
-		err = r.flush(ctx)
+		err = r.pruneStaying(ctx)
 	}
+	r.report.LeftOut = o.Source.LeftOut()
 	if r.historyEntries > 0 {
 		r.report.LeftOut = append(r.report.LeftOut, fmt.Sprintf("%d entries of the history: kinto.plugins.history is not in kinto.includes", r.historyEntries))
 	}
@@ -134,49 +142,78 @@ func Run(ctx context.Context, o Options) (*Report, error) {
 	return r.report, err
 }
 
-// resume tells a source where to go on. Root lists, such as the buckets, are always read
-// completely, because the comparison needs their objects.
-func (r *run) resume(list fsm.Path) (at position, whole bool) {
-	if list.Depth() == 1 {
-		return position{}, false
-	}
-	return r.Checkpoint.at(list)
-}
-
 func (r *run) add(ctx context.Context, i *Item) error {
-	if !r.Selected.Wants(i.Path) {
+	switch {
+	case i.List:
+		return r.endList(ctx, i)
+	case !r.Selected.Wants(i.Path):
 		return nil
-	}
-	if i.File != nil {
+	case i.File != nil:
 		r.found.listed = append(r.found.listed, i)
 		return nil
+	case r.leavesOut(i.list()):
+		r.historyEntries++
+		r.Progress(1)
+		return nil
+	case i.onlyFile:
+		r.claim(i)
+		r.progressOf(i.list()).claimed = true
+		return nil
+	case !r.see(i):
+		return nil
 	}
-	r.claim(i)
-	if r.noHistory && i.list().ID() == historyPlural {
-		if !i.List {
-			r.historyEntries++
-			r.Progress(1)
+	p := r.progressOf(i.list())
+	if !p.claimed {
+		r.claim(i)
+	}
+	if i.Path.Parent() == "" {
+		r.sourceRoots[i.Path] = true
+	}
+	if i.skipped {
+		return nil
+	}
+	r.Progress(1)
+	p.read++
+	if i.Refused == "" && len(i.Data) > maxObject {
+		i.Refused = fmt.Sprintf("%d bytes of JSON, the limit is %d", len(i.Data), maxObject)
+	}
+	if i.Refused != "" {
+		r.report.refuse(i, i.Refused)
+		return nil
+	}
+	return r.queue(ctx, i)
+}
+
+func (r *run) leavesOut(list fsm.Path) bool { return r.here.noHistory && list.ID() == historyPlural }
+
+// endList handles the timestamp that follows the objects of a list.
+func (r *run) endList(ctx context.Context, i *Item) error {
+	if r.leavesOut(i.Path) {
+		if i.part != nil {
+			r.historyEntries += int(i.part.sum.Count)
 		}
 		return nil
 	}
-	if !i.List {
-		if i.Path.Parent() == "" {
-			r.sourceRoots[i.Path] = true
-		}
-		at, whole := r.Checkpoint.at(i.list())
-		if whole || !(position{i.LastModified, i.Path.ID()}).after(at) && at != (position{}) {
-			r.report.count(i).Earlier++
-			r.Progress(1)
-			return nil
-		}
-		if i.Refused == "" && len(i.Data) > maxObject {
-			i.Refused = fmt.Sprintf("%d bytes of JSON, the limit is %d", len(i.Data), maxObject)
-		}
-		if i.Refused != "" {
-			r.report.refuse(i, i.Refused)
-			r.Progress(1)
-			return nil
-		}
+	if i.part != nil {
+		p := r.progressOf(i.Path)
+		p.part, p.written = i.part, p.written && !i.part.checked
+		earlier := max(i.part.sum.Count-p.read, 0)
+		r.report.count(i).Earlier += earlier
+		r.Progress(int(earlier))
+	}
+	if err := r.prune(ctx, i); err != nil || !r.Selected.Wants(i.Path) {
+		return err
+	}
+	if i.part != nil && r.here.of(i.Path).Timestamp >= i.LastModified {
+		return nil
+	}
+	return r.queue(ctx, i)
+}
+
+// queue adds an item to the batch.
+func (r *run) queue(ctx context.Context, i *Item) error {
+	if p := r.lists[i.list()]; p != nil && !i.List {
+		p.written = true
 	}
 	if len(r.batch) > 0 && r.bytes+len(i.Data) > batchBytes {
 		if err := r.flush(ctx); err != nil {
@@ -191,12 +228,12 @@ func (r *run) add(ctx context.Context, i *Item) error {
 	return nil
 }
 
-// flush writes the batch, and notes that it is written.
+// flush writes the batch.
 func (r *run) flush(ctx context.Context) error {
 	if len(r.batch) == 0 {
 		return nil
 	}
-	done, err := r.Target.Take(ctx, r.batch, r.Dry)
+	done, err := r.Target.Take(ctx, Batch{Dry: r.Dry, Notify: r.Notify, Mode: r.Mode, Source: r.here.source, Items: r.batch})
 	if err != nil {
 		return err
 	}
@@ -213,18 +250,12 @@ func (r *run) flush(ctx context.Context) error {
 	r.report.Warnings = append(r.report.Warnings, done.Warnings...)
 	r.report.Written += int64(done.Written)
 	r.report.Unchanged += int64(done.Unchanged)
-	lists := map[fsm.Path]bool{}
 	for n := range r.batch {
-		i := &r.batch[n]
-		if slices.Contains(done.Ignored, n) {
-			continue
+		if slices.Contains(done.Deleted, n) {
+			r.report.deleted(r.batch[n].Path)
 		}
-		lists[i.list()] = true
-		r.settle(i, reasons[n])
-	}
-	for list := range lists {
-		if err := r.Checkpoint.note(list, r.sums[list]); err != nil {
-			return err
+		if !slices.Contains(done.Ignored, n) {
+			r.settle(&r.batch[n], reasons[n])
 		}
 	}
 	r.batch, r.bytes = r.batch[:0], 0
@@ -233,22 +264,20 @@ func (r *run) flush(ctx context.Context) error {
 
 // settle counts an item that the node has handled.
 func (r *run) settle(i *Item, reason string) {
-	list := i.list()
-	d := r.sums[list]
-	if d == nil {
-		d = r.Checkpoint.digest(list)
-		r.sums[list] = d
+	if strings.HasPrefix(reason, holdsOthers) {
+		r.staying[i.Path] = true
 	}
-	if i.List {
-		if earlier, whole := r.Checkpoint.timestamp(list); whole && earlier != i.LastModified {
-			r.report.Moved = append(r.report.Moved, list)
+	if i.Gone {
+		if reason != "" {
+			r.report.refuse(i, reason)
 		}
-		d.Timestamp = i.LastModified
-		r.Checkpoint.finish(list)
 		return
 	}
-	r.Progress(1)
-	r.Checkpoint.reach(list, position{i.LastModified, i.Path.ID()})
+	d := &r.progressOf(i.list()).digest
+	if i.List {
+		d.Timestamp = i.LastModified
+		return
+	}
 	if r.Dry && reason == "" && !i.Deleted {
 		if parent := i.Path.Parent(); parent != "" && !r.parents[parent] {
 			reason = fmt.Sprintf("%s: %s", errNoParent, parent)
@@ -269,45 +298,12 @@ func (r *run) settle(i *Item, reason string) {
 	d.addItem(i, r.Limits)
 }
 
-// compares reports whether an item of the cluster must be compared with the source. Buckets
-// that the source does not have are no difference.
-func (r *run) compares(i *Item) bool {
-	if i.List || i.Path.Parent() != "" {
-		return r.Selected.Wants(i.Path)
-	}
-	return r.sourceRoots[i.Path]
-}
-
-// verify reads everything back, and compares it list by list.
-func (r *run) verify(ctx context.Context) error {
-	var here map[fsm.Path]*Digest
-	err := r.Target.Export(ctx, r.Selected, func(in io.Reader) (err error) {
-		here, err = digests(in, r.compares, r.Limits)
-		return err
-	})
-	if err != nil {
-		return fmt.Errorf("read back: %w", err)
-	}
-	delete(r.sums, reserved.List) // the cluster has more of these rows
-	for list, d := range r.sums {
-		h := here[list]
-		if h == nil {
-			h = &Digest{}
-		}
-		if d.Objects == h.Objects && d.Tombstones == h.Tombstones && d.Sum == h.Sum && h.Timestamp >= d.Timestamp {
-			r.report.Equal++
-			continue
-		}
-		r.report.Differ = append(r.report.Differ, Difference{list, *d, *h})
-	}
-	r.report.sort()
-	return nil
-}
-
 // Batch is what a command sends to a node.
 type Batch struct {
-	Dry    bool   `json:"dry"`
-	Notify bool   `json:"notify"` // event listeners get the changes
-	Mode   Mode   `json:"mode"`
+	Dry    bool `json:"dry"`
+	Notify bool `json:"notify"` // event listeners get the changes
+	Mode   Mode `json:"mode"`
+	// Source is stored in the fsm.Origin of the items. 0: they count as written here.
+	Source uint64 `json:"source,omitempty"`
 	Items  []Item `json:"items"`
 }

@@ -27,11 +27,13 @@ func (s state) List(fsm.Path) (fsm.ListInfo, error) {
 	return fsm.ListInfo{Timestamp: 50, Revision: 1}, nil
 }
 
+func (s state) ListsUnder(fsm.Path) ([]fsm.Path, error) { return nil, nil }
+
 func planner() *Planner { return &Planner{Kinds: kinds.Core(), RecordBytes: 100} }
 
 func TestPlan(t *testing.T) {
 	here := state{objects: map[fsm.Path]fsm.Object{
-		"/buckets/b": {Path: "/buckets/b", Revision: 1, LastModified: 10, Data: []byte(`{"a":1}`), ACL: fsm.NewACL(map[string][]string{"read": {"x"}})},
+		"/buckets/b": {Path: "/buckets/b", Revision: 1, LastModified: 10, Data: []byte(`{"a":1}`), ACL: fsm.NewACL(map[string][]string{"read": {"x"}}), Origin: fsm.Origin{Source: 1}},
 		"/buckets/d": {Path: "/buckets/d", Revision: 2, LastModified: 20, Deleted: true},
 	}}
 	read := map[string][]string{"read": {"x"}}
@@ -45,8 +47,11 @@ func TestPlan(t *testing.T) {
 		{"other data", Item{Path: "/buckets/b", LastModified: 10, Data: []byte(`{"a":2}`), Permissions: read}, fsm.OpPut, ""},
 		{"other permissions", Item{Path: "/buckets/b", LastModified: 10, Data: []byte(`{"a":1}`)}, fsm.OpPut, ""},
 		{"newer", Item{Path: "/buckets/b", LastModified: 11, Data: []byte(`{}`)}, fsm.OpPut, ""},
-		{"older", Item{Path: "/buckets/b", LastModified: 9, Data: []byte(`{}`)}, 0, NewerHere},
-		{"tombstone", Item{Path: "/buckets/b", LastModified: 12, Deleted: true}, fsm.OpPutTombstone, ""},
+		{"an older export", Item{Path: "/buckets/b", LastModified: 9, Data: []byte(`{}`)}, 0, NewerHere},
+		{"made again in Kinto, with an earlier time", Item{Path: "/buckets/b", LastModified: 9, Data: []byte(`{}`)}, fsm.OpPut, ""},
+		{"older than a deletion here", Item{Path: "/buckets/d", LastModified: 9, Data: []byte(`{}`)}, 0, "newer here"},
+		{"tombstone", Item{Path: "/buckets/b", LastModified: 12, Deleted: true}, fsm.OpDeleteTree, ""},
+		{"tombstone of nothing", Item{Path: "/buckets/e", LastModified: 12, Deleted: true}, fsm.OpPutTombstone, ""},
 		{"the same tombstone", Item{Path: "/buckets/d", LastModified: 20, Deleted: true}, 0, ""},
 		{"record of nothing", Item{Path: "/buckets/b/collections/c/records/r", Data: []byte(`{}`)}, 0, "does not exist"},
 		{"confirmed address", Item{Path: "/people/all/addresses/0a", Data: []byte(`{"user":"x"}`)}, fsm.OpPutEntry, ""},
@@ -61,8 +66,10 @@ func TestPlan(t *testing.T) {
 		{"newer list", Item{Path: "/buckets", List: true, LastModified: 60}, fsm.OpSetListTimestamp, ""},
 	}
 	for _, test := range tests {
-		ops, done, err := planner().Plan(here, []Item{test.item}, false)
-		if test.op == fsm.OpPutTombstone { // the name of the bucket may have rights
+		p := planner()
+		p.Source, p.Mode.Export = 1, test.why == NewerHere
+		ops, done, err := p.Plan(here, []Item{test.item}, false)
+		if test.op == fsm.OpPutTombstone || test.op == fsm.OpDeleteTree { // the name of the bucket may have rights
 			if len(ops) != 2 || ops[0].Path.List() != reserved.List {
 				t.Fatalf("%s: %v", test.name, ops)
 			}
@@ -90,6 +97,19 @@ func TestPlan(t *testing.T) {
 	}
 }
 
+// Kinto leaves records behind when it deletes many.
+func TestNothingIsWrittenBelowABucketThatTheBatchDeletes(t *testing.T) {
+	const bucket, collection = "/buckets/b", "/buckets/b/collections/c"
+	p, from := planner(), fsm.Origin{Source: 1}
+	p.Source = from.Source
+	here := state{objects: map[fsm.Path]fsm.Object{bucket: {Path: bucket, Revision: 1, Origin: from}, collection: {Path: collection, Revision: 2, Origin: from}}}
+	_, done, err := p.Plan(here, []Item{{Path: bucket, LastModified: 5, Deleted: true},
+		{Path: collection + "/records/r", Data: []byte(`{}`)}, {Path: collection + "/records", List: true, LastModified: 70}}, false)
+	if err != nil || done.Written != 1 || len(done.Deleted) != 1 || len(done.Refused) != 1 || len(done.Ignored) != 1 {
+		t.Errorf("%+v %v", done, err)
+	}
+}
+
 // memory is a Target that stores in memory what it gets.
 type memory struct {
 	items map[fsm.Path]Item
@@ -99,23 +119,27 @@ type memory struct {
 
 func (m *memory) Plurals(context.Context) ([]string, error) { return nil, nil }
 
-func (m *memory) Take(_ context.Context, items []Item, dry bool) (Done, error) {
+func (m *memory) Take(_ context.Context, b Batch) (Done, error) {
 	if m.fail--; m.fail == 0 {
 		return Done{}, io.ErrUnexpectedEOF
 	}
-	for _, i := range items {
+	for _, i := range b.Items {
 		key := i.Path
 		if i.List {
 			key += "/"
 		}
-		if !dry {
+		if !b.Dry {
 			m.items[key] = i
 		}
 	}
-	return Done{Written: len(items)}, nil
+	return Done{Written: len(b.Items)}, nil
 }
 
-func (m *memory) Export(_ context.Context, _ Selection, read func(io.Reader) error) error {
+func (m *memory) Survey(context.Context, Survey) (map[fsm.Path]*Held, error) {
+	return map[fsm.Path]*Held{}, nil
+}
+
+func (m *memory) Export(_ context.Context, _ []fsm.Path, read func(io.Reader) error) error {
 	var b bytes.Buffer
 	e := json.NewEncoder(&b)
 	_ = e.Encode(exportHead{Format: FormatVersion})
@@ -161,10 +185,9 @@ func data(i int) json.RawMessage {
 	return []byte(`{"n":1}`)
 }
 
-func TestRunResumesAndCompares(t *testing.T) {
+func TestRunCanBeRepeatedAndCompares(t *testing.T) {
 	ctx := context.Background()
 	file := writeFile(t, 3*batchItems)
-	mark := filepath.Join(t.TempDir(), "mark")
 	const other = "/buckets/other" // was there before, and is no difference
 	target := &memory{items: map[fsm.Path]Item{other: {Path: other, LastModified: 5, Data: []byte(`{}`)}}, fail: 3}
 	run := func() (*Report, error) {
@@ -172,15 +195,7 @@ func TestRunResumesAndCompares(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		c, err := OpenCheckpoint(mark, "job")
-		if err != nil {
-			t.Fatal(err)
-		}
-		r, err := Run(ctx, Options{Source: source, Target: target, Checkpoint: c})
-		if err := c.Close(err == nil); err != nil {
-			t.Fatal(err)
-		}
-		return r, err
+		return Run(ctx, Options{Source: source, Target: target})
 	}
 	if _, err := run(); err == nil {
 		t.Fatal("the target's error is lost")
@@ -189,11 +204,8 @@ func TestRunResumesAndCompares(t *testing.T) {
 	if err != nil || !r.Whole() || r.Equal != 3 {
 		t.Fatalf("%+v %v", r, err)
 	}
-	if c := r.Kinds["records"]; c.Earlier == 0 || c.Earlier+c.Objects+c.Tombstones != 3*batchItems {
+	if c := r.Kinds["records"]; c.Objects+c.Tombstones != 3*batchItems {
 		t.Errorf("%+v", c)
-	}
-	if _, err := os.Stat(mark); !os.IsNotExist(err) {
-		t.Errorf("a finished import leaves its checkpoint: %v", err)
 	}
 	target.wrong = true
 	if r, err = run(); err != nil || r.Whole() || len(r.Differ) != 1 || r.Differ[0].List != "/buckets/b/collections/c/records" {

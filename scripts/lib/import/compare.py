@@ -28,11 +28,13 @@ def whole_list(s, url, path):
     return items, etag
 
 
-def walk(s, url):
+def walk(s, url, skip=None):
     """Yields each list of a server: its path, its content and its ETag."""
     todo = ["/accounts", "/buckets"]
     while todo:
         path = todo.pop(0)
+        if path == skip:
+            continue
         items, etag = whole_list(s, url, path)
         yield path, items, etag
         for i in items:

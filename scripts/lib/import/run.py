@@ -14,6 +14,7 @@ import time
 import kinto_http
 import requests
 
+import again
 import compare
 import seed
 import servers
@@ -165,8 +166,10 @@ class Run:
         self.start_kinto()
         seed.fill(self.old, self.o.records, lambda text: self.pg.sql("kinto", text))
         print(f"       filled Kinto: {self.o.records} records in one collection, and the odd ones", flush=True)
-        tokens = self.synchronise()
+        again.before(self)
         self.move()
+        again.all_ways(self)
+        tokens = self.synchronise()
         self.same("over PostgreSQL")
         self.clients_go_on(tokens)
         self.again()
@@ -177,9 +180,6 @@ class Run:
     def synchronise(self):
         """A client of Kinto: returns its data and the ETag for each collection."""
         client = kinto_http.Client(server_url=self.old, auth=seed.ADMIN)
-        # Each list must be read once, because Kinto only then gives an empty one its timestamp.
-        for _ in compare.walk(compare.session(seed.ADMIN), self.old):
-            pass
         tokens = {}
         for bucket, collection in (("blog", "articles"), ("blog", "odd"), ("blog", "empty"), ("big", "bulk")):
             client.get_records(bucket=bucket, collection=collection, _limit=10, pages=1)
@@ -187,6 +187,9 @@ class Run:
         return tokens
 
     def move(self):
+        # Each list must be read once, because Kinto only then gives an empty one its timestamp.
+        for _ in compare.walk(compare.session(seed.ADMIN), self.old, skip=again.BULK):
+            pass
         code, out = self.step("refused", check=False)
         self.proofs.check(code == 2 and "quinto import --from" in out and out.count("\n") == 1, "quinto with Kinto's PostgreSQL settings is refused in one line that says what to do")
         self.step("settings")
@@ -208,17 +211,16 @@ class Run:
 
     def interrupted(self):
         """Kills the command in the middle, and runs it again."""
-        mark = os.path.join(self.folder, "data", "import.checkpoint")
         p = subprocess.Popen(["quinto", "import", "--ini", "quinto.ini", "--data", "data", "--from", self.pg.dsn], cwd=self.folder,
                              env=dict(os.environ, **self.env), stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         end = time.monotonic() + 300
         while p.poll() is None and time.monotonic() < end:
-            if os.path.exists(mark) and os.path.getsize(mark) > 10_000:
+            if requests.get(f"{self.url}{again.BULK}/bulk-10001", auth=seed.ADMIN).ok:
                 break
             time.sleep(0.01)
         p.send_signal(signal.SIGKILL)
         p.wait()
-        self.proofs.check(os.path.exists(mark), "an import that was killed left its checkpoint")
+        self.proofs.check(p.returncode == -signal.SIGKILL, "an import was killed in the middle")
 
     def same(self, how):
         most = 150 if self.o.records < 50_000 else 5000
@@ -246,7 +248,7 @@ class Run:
         code, out = self.step("import", check=False)
         written = int(out.split(" written")[0].split()[-1])
         self.proofs.check(written == 0, "the same import again writes nothing")
-        self.proofs.check(code == 1 and "differs: " in out, "and says which lists went on here meanwhile")
+        self.proofs.check(code == 1 and f"differs: {again.BULK}: these did not come from the source, and stay: new\n" in out, "and says what was written here meanwhile")
 
     def other_ways(self):
         """Exports and imports a file with stopped nodes, and imports over HTTP."""
@@ -283,10 +285,13 @@ class Run:
         admin.delete(f"{self.url}{path}/records/r1")
         self.proofs.check(requests.get(f"{self.url}/attachments/{first}").status_code == 404, "an imported file goes with its record")
         os.remove(os.path.join(self.folder, "cdn", first))
-        code, out = servers.shell(f"quinto import --ini quinto.ini --data sql --bucket photos --from {self.pg.dsn} --attachments-from cdn --attachments-base-url {self.cdn}",
-                                  self.folder, self.env, check=False)
+        files = f"quinto import --ini quinto.ini --data sql --bucket photos --from {self.pg.dsn} --attachments-from cdn --attachments-base-url {self.cdn}"
+        code, out = servers.shell(files, self.folder, self.env, check=False)
         self.proofs.check(code == 1 and "r1: its file" in out and "files 2 0 1" in " ".join(out.split()) and "left out" not in out,
                           "from PostgreSQL and Kinto's folder too, and a file that Kinto has lost is named")
+        admin.post(f"{self.old}{path}/records/later/attachment", files={"attachment": ("a.jpg", b"later", "image/jpeg")}).raise_for_status()
+        code, out = servers.shell(files, self.folder, self.env, check=False)
+        self.proofs.check("r1: its file" in out and "files 3 0 1" in " ".join(out.split()) and "same file" not in out, "a further import has the new file, and tries the lost one again")
 
     def refusals(self):
         names = seed.spoil(lambda text: self.pg.sql("kinto", text))
