@@ -267,13 +267,14 @@ test("the server takes the longest filters that the device takes, and refuses wh
   const beyond = [
     many,
     { a: "\0" },
-    { "\0": 1 },
     { a: { contains: [...Array(101).keys()] } },
     { id: { contains: "a" } },
   ];
   for (const where of [...beyond, { last_modified: { in: [1] } }, { last_modified: -1 }]) {
     await assert.rejects(tasks.api("GET", `/records?${filterOf(where).query}`), { status: 400 });
   }
+  // Each key that can be stored can be named.
+  await tasks.api("GET", `/records?${filterOf({ "\0": 1 }).query}`);
 });
 
 test("equal filters have equal texts", () => {
