@@ -3,6 +3,8 @@ package query
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
+	"net/url"
 	"regexp"
 	"slices"
 	"strings"
@@ -15,11 +17,12 @@ import (
 
 var (
 	// listParams are the parameters of a list that are no filters.
-	listParams = []string{"_limit", "_token", "_sort", "_fields", "_since", "_before", "_to", "_consistency"}
+	listParams = []string{"_limit", "_token", "_sort", "_fields", "_since", "_before", "_to"}
 	// groupParams only count with Options.Groups.
 	groupParams = []string{"_group", "_sum"}
-	// cacheBusters have no effect. Kinto's clients send the first, and jQuery adds the second.
-	cacheBusters = []string{"_expected", "_"}
+	// readParams do not change what a read shows. Kinto's clients add _expected to get past caches,
+	// and jQuery adds _.
+	readParams = []string{"_consistency", "_expected", "_"}
 )
 
 // checkNames refuses parameters that are neither filters nor known.
@@ -28,10 +31,21 @@ func (p *parse) checkNames() error {
 		switch {
 		case a.name != strings.TrimSpace(a.name):
 			return refuse(a.name, "White space at an end of a name. If the field has it, write its name as a JSON string")
-		case !strings.HasPrefix(a.name, "_"), slices.Contains(listParams, a.name), slices.Contains(cacheBusters, a.name):
+		case !strings.HasPrefix(a.name, "_"), slices.Contains(listParams, a.name), slices.Contains(readParams, a.name):
 		case p.Groups && slices.Contains(groupParams, a.name):
 		default:
 			return refuse(a.name, fmt.Sprintf("Unknown parameter '%s'. To compare a field of this name, write eq_%[1]s", a.name))
+		}
+	}
+	return nil
+}
+
+// CheckParams is for endpoints without filters. It returns an *Error about a parameter that is
+// neither known nor one that each read can have.
+func CheckParams(values url.Values, known ...string) error {
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		if !slices.Contains(known, name) && !slices.Contains(readParams, name) {
+			return refuse(name, fmt.Sprintf("Unknown parameter '%s'", name))
 		}
 	}
 	return nil

@@ -115,3 +115,13 @@ func TestDeleteRemovesExactlyWhatGetListed(t *testing.T) {
 		t.Errorf("only %d queries deleted something", deletions)
 	}
 }
+
+func TestStreamsAndFeedsRefuseUnknownParameters(t *testing.T) {
+	c, _ := newClient(t, nil)
+	c.withRecords(0)
+	for _, target := range []string{"/changes?_since_revison=1", "/buckets/b/changes?status=open", records + "?_snapshots=true"} {
+		if _, _, refusal := c.s.Watch(t.Context(), request("alice", "GET "+target, ""), "", 0); refusal == nil || refusal.Status != 400 {
+			t.Errorf("%s: %v", target, refusal)
+		}
+	}
+}

@@ -63,7 +63,7 @@ func TestSearch(t *testing.T) {
 func TestSearchRefuses(t *testing.T) {
 	c, _ := newClient(t, nil)
 	for query, want := range map[string]int{"": 400, "q=": 400, "q=%CC%81": 400, "q=a&_token=x": 400, "q=a&_limit=x": 400,
-		"q=" + strings.Repeat("a", 501): 400, "q=a&_consistency=x": 400, "q=%ff": 400} {
+		"q=" + strings.Repeat("a", 501): 400, "q=a&_consistency=x": 400, "q=%ff": 400, "q=a&bucket=b": 400} {
 		r := &protocol.Request{Method: "GET", Path: "/__search__", Query: query, Header: protocol.Header{}}
 		if s, refusal := c.s.Search(context.Background(), r); refusal == nil || refusal.Status != want {
 			t.Errorf("%s: %v", query, refusal)

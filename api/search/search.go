@@ -65,6 +65,9 @@ func New(r *protocol.Request, p *plan.Planner, v *fsm.View, who *identity.Identi
 	if err != nil {
 		return nil, protocol.QueryEncoding(r.Query)
 	}
+	if err := query.CheckParams(values, "q", "_limit", "_token"); err != nil {
+		return nil, plan.QueryError(err)
+	}
 	refuse := func(name, why string) (*Search, error) {
 		return nil, protocol.Invalid(protocol.Problem{Location: query.Location, Name: name, Description: why})
 	}

@@ -172,6 +172,9 @@ func (w *Watch) readQuery(ctx context.Context, v *fsm.View) error {
 		}
 	}
 	values.Del("_limit")
+	if err := query.CheckParams(values, "_fields"); feed && err != nil {
+		return plan.QueryError(err)
+	}
 	w.form = values.Get("_fields")
 	w.request.Query = values.Encode()
 	if !w.list {
