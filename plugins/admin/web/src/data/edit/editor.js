@@ -2,9 +2,8 @@
 import { defaultKeymap, history, historyKeymap } from '@codemirror/commands';
 import { json, jsonParseLinter } from '@codemirror/lang-json';
 import { bracketMatching, foldGutter, HighlightStyle, syntaxHighlighting } from '@codemirror/language';
-import { linter } from '@codemirror/lint';
 import { EditorState } from '@codemirror/state';
-import { drawSelection, EditorView, keymap, lineNumbers } from '@codemirror/view';
+import { Decoration, drawSelection, EditorView, keymap, lineNumbers } from '@codemirror/view';
 import { tags } from '@lezer/highlight';
 
 const colours = HighlightStyle.define([
@@ -23,8 +22,17 @@ const looks = EditorView.theme({
   '&.cm-focused > .cm-scroller > .cm-selectionLayer .cm-selectionBackground, .cm-selectionBackground': {
     backgroundColor: 'var(--chosen)',
   },
-  '.cm-tooltip': { backgroundColor: 'var(--raised)', border: '1px solid var(--line)' },
+  '.wrong': { textDecoration: 'underline wavy var(--bad)', boxShadow: 'inset 2px 0 var(--bad)' },
 });
+
+/** Marks the line with a syntax error. The package for lints does it too, but is a thirtieth of the whole page. */
+const wrongLine = EditorView.decorations.compute(['doc'], (state) =>
+  Decoration.set(
+    jsonParseLinter()({ state }).map(({ from, message }) =>
+      Decoration.line({ class: 'wrong', attributes: { title: message } }).range(state.doc.lineAt(from).from),
+    ),
+  ),
+);
 
 /**
  * @param {HTMLElement} host
@@ -49,7 +57,7 @@ export function editor(host, { text, label, readonly, onChange }) {
       syntaxHighlighting(colours),
       looks,
       json(),
-      linter(jsonParseLinter()),
+      wrongLine,
       EditorView.lineWrapping,
       EditorState.readOnly.of(readonly),
       EditorView.contentAttributes.of({ 'aria-label': label, tabindex: '0' }),
