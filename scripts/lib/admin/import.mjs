@@ -61,6 +61,34 @@ export default [
     },
   },
   {
+    name: "a CSV from Excel is asked for its encoding, loses no cell, and its export comes back equal",
+    async run(user, server) {
+      await server.api("PUT", "/buckets/excel");
+      await server.api("PUT", "/buckets/excel/collections/prices");
+      const { page } = user;
+      await user.visit("#/data/excel/prices");
+      const dialog = await open(user);
+      const buffer = Buffer.from("id;city;No.;phone\r\na;K\xf6ln;1,5;+15550100\r\nb;Lamp;brown;7;lost\r\n", "latin1");
+      await dialog.getByLabel("File").setInputFiles({ name: "prices.csv", mimeType: "text/csv", buffer });
+      await dialog.getByLabel("Encoding").selectOption("windows-1252");
+      await dialog.getByRole("button", { name: "Check" }).click();
+      await dialog.getByText("Line 3").waitFor();
+      await dialog.getByRole("button", { name: "Import 1 record" }).click();
+      await user.message("1 record imported.").waitFor();
+      const { data } = await server.json("/buckets/excel/collections/prices/records/a");
+      if (data.city !== "Köln" || data["No."] !== 1.5 || data.phone !== "+15550100") throw new Error(JSON.stringify(data));
+      await page.getByRole("button", { name: "More actions for this list" }).click();
+      await page.getByRole("menuitem", { name: "Export…" }).click();
+      await dialog.getByLabel("Format").selectOption("semicolons");
+      const [download] = await Promise.all([page.waitForEvent("download"), dialog.getByRole("button", { name: "Export" }).click()]);
+      const exported = Buffer.concat(await (await download.createReadStream()).toArray());
+      await open(user);
+      await dialog.getByLabel("File").setInputFiles({ name: "again.csv", mimeType: "text/csv", buffer: exported });
+      await dialog.getByRole("button", { name: "Check" }).click();
+      await dialog.getByText("stored already, with the same values").waitFor();
+    },
+  },
+  {
     name: "an import checks the schema also if the server does not",
     async run(user, { program }) {
       const server = (user.server = await Server.start(program, { validates: false }));

@@ -21,14 +21,15 @@ type description struct {
 var conditions = []string{"browser", "module", "import", "default"}
 
 // modules finds imported packages in one folder. By default, the bundler also looks for node_modules in
-// all parent folders, so the result would depend on the place of the sources.
+// all parent folders, so the result would depend on the place of the sources. A module that tests in
+// Node.js need too is imported by its path in vendor.
 func modules(folder string) api.Plugin {
 	return api.Plugin{Name: "modules", Setup: func(b api.PluginBuild) {
-		b.OnResolve(api.OnResolveOptions{Filter: `^[@a-z][^:]*$`}, func(args api.OnResolveArgs) (result api.OnResolveResult, err error) {
+		b.OnResolve(api.OnResolveOptions{Filter: `^[@a-z][^:]*$|^(\.\./)+vendor/`}, func(args api.OnResolveArgs) (result api.OnResolveResult, err error) {
 			if args.Kind == api.ResolveEntryPoint {
 				return result, nil
 			}
-			result.Path, result.SideEffects, err = find(folder, args.Path)
+			result.Path, result.SideEffects, err = find(folder, strings.TrimPrefix(strings.TrimLeft(args.Path, "./"), "vendor/"))
 			return result, err
 		})
 	}}

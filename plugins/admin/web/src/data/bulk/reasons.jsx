@@ -10,9 +10,8 @@ const listed = 50; // the file has all of them
  */
 export function Reasons({ items }) {
   const save = () => {
-    const { type, begin, part } = formats.csv;
-    const fields = Object.keys(items[0]);
-    download('skipped.csv', type, [begin(fields), part(items, fields, true)]);
+    const { type, write } = formats.csv;
+    download('skipped.csv', type, write(items));
   };
   return (
     <>

@@ -8,7 +8,7 @@ import { Check } from '../../ui/field.jsx';
 import { readIds } from '../bulk/read.js';
 import { Reasons } from '../bulk/reasons.jsx';
 import { start } from '../bulk/running.jsx';
-import { shaper } from './match.js';
+import { recordsOf } from './match.js';
 import { named, planner, validId } from './plan.js';
 
 const atOnce = 500; // records to check before the page can react again
@@ -27,10 +27,9 @@ async function checkOf(schema) {
 }
 
 /** Compares the records with the stored ones. */
-async function compare({ ids, schema, source, way, anyway }, signal) {
-  const { texts, lines, rows, fields } = source;
-  const shape = shaper(fields, schema, texts, rows);
-  const made = named(lines.flatMap(({ line, record }) => (record ? { line, ...shape(record) } : [])));
+async function compare({ ids, schema, source, choices, way, anyway }, signal) {
+  const lines = recordsOf(source, { ...choices, schema, stamped: Boolean(schema) && can('schema') });
+  const made = named(lines.filter(({ problem }) => !problem));
   const wanted = new Set(made.map(({ id }) => id).filter(validId));
   const stored = new Map();
   for await (const records of readIds(ids, wanted, signal)) for (const record of records) stored.set(record.id, record);
@@ -53,7 +52,8 @@ async function compare({ ids, schema, source, way, anyway }, signal) {
  * @param {object} props
  * @param {string[]} props.ids bucket and collection
  * @param {any} props.schema
- * @param {any} props.source the records, and the field of each column
+ * @param {import('./read.js').Source} props.source
+ * @param {{fields: string[], decimal?: string}} props.choices
  * @param {string} props.way what to do with records that exist
  * @param {() => void} props.back
  * @param {() => void} props.close

@@ -1,7 +1,10 @@
 import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
 import test from 'node:test';
-import { stringify } from '../../api/json.js';
-import { convert, guess, matchFields, shaper } from './match.js';
+import { parse, same, stringify } from '../../api/json.js';
+import { formats } from '../records/formats.js';
+import { candidates, decode } from './decode.js';
+import { decimalIn, matchFields, recordsOf } from './match.js';
 import { named, planner } from './plan.js';
 import { readRecords } from './read.js';
 
@@ -29,51 +32,93 @@ test('JSON in all its forms, with the line of each record', () => {
   ]);
 });
 
-test('CSV: quotes, line ends in a cell, other separators', () => {
-  const { texts, lines } = readRecords('\uFEFFid,note\r\na,"x ""y"",\nz"\r\n\r\nb,plain\r\n');
-  assert.ok(texts);
-  assert.deepEqual(lines, [
-    { line: 2, record: { id: 'a', note: 'x "y",\nz' } },
-    { line: 5, record: { id: 'b', note: 'plain' } },
-  ]);
-  assert.deepEqual(readRecords('a;b\n1,5;2').lines[0].record, { a: '1,5', b: '2' });
-  assert.deepEqual(readRecords('').lines, []);
+test('nothing in JSON is passed over', () => {
+  const wrong = (text) => read(text).flatMap(([line, record]) => (record === 'wrong' ? line : []));
+  assert.deepEqual(wrong('[{"a":1},\n7,\n"x",\n[{"a":2}],\nnull]'), [2, 3, 4, 5]);
+  assert.deepEqual(wrong('[{"a":1},\n{"a":2}'), [2]);
+  assert.deepEqual(wrong('[{"a":1}]\nmore'), [2]);
+  assert.deepEqual(wrong('{"a":\n{"a":1}\n{"a":2}'), [1]);
+  assert.deepEqual(read('{"data":[{"a":1}],"id":"x"}'), [[1, '{"data":[{"a":1}],"id":"x"}']]);
 });
 
-const schema = {
-  properties: {
-    total: { type: 'number', title: 'Total' },
-    paid: { type: ['boolean', 'null'] },
-    tags: { type: 'array', items: { type: 'string' } },
-    address: { type: 'object', properties: { zip: { type: 'string' } } },
-  },
-};
+/** Returns the records of a file as the page makes them; for one that is refused, its line. */
+function imported(file, { schema, fields, decimal, ...known } = {}) {
+  const source = readRecords(file, known);
+  fields ??= matchFields(source, schema);
+  decimal ??= source.separator && decimalIn(source);
+  return recordsOf(source, { fields, schema, decimal, stamped: Boolean(schema) }).map(({ line, id, data, problem }) =>
+    problem ? line : { ...(id && { id }), ...data },
+  );
+}
 
-test('columns find their field by name or title', () => {
-  const columns = ['ID', 'total', 'PAID', 'last_modified', 'other'];
-  assert.deepEqual(matchFields(columns, schema), {
-    ID: 'id',
-    total: 'total',
-    PAID: 'paid',
-    last_modified: '',
-    other: 'other',
+const equal = (got, want, note = '') => assert.ok(same(got, want), `${stringify(got)}\n${stringify(want)}\n${note}`);
+
+// The commands are tested with the same files, so that both follow the same rules.
+const examples = parse(readFileSync(new URL('../../../../../../internal/sheet/testdata/examples.json', import.meta.url), 'utf8'));
+
+for (const { name, file, records, written, ...options } of examples) {
+  test(name, () => {
+    equal(imported(file, options), records);
+    if (written) assert.equal(formats[written].write(records, options).join(''), file);
   });
-  assert.deepEqual(matchFields(['Total'], schema), { Total: 'total' });
+}
+
+test('a field that only the last of many records has is imported', () => {
+  assert.deepEqual(imported('{"a":1}\n'.repeat(2000) + '{"b":2}').at(-1), { b: 2 });
 });
 
-test('texts become what the schema says', () => {
-  const row = { id: '7', Total: '1.50', paid: 'yes', tags: 'a, b', 'address.zip': '0123', note: "'=1+1", none: '' };
-  const { id, data } = shaper(matchFields(Object.keys(row), schema), schema, true, [row])(row);
-  assert.equal(id, '7');
-  assert.equal(stringify(data), '{"total":1.5,"paid":true,"tags":["a","b"],"address":{"zip":"0123"},"note":"=1+1"}');
-  assert.equal(convert('many', 'number'), 'many');
-  assert.deepEqual([['1', ''], ['01'], ['true'], ['[1]'], ['']].map(guess), [
-    'number',
-    'string',
-    'boolean',
-    'object',
-    'string',
-  ]);
+test('fields are renamed or left out, but never overwritten', () => {
+  equal(imported('{"a":1,"b":2,"c":3}', { fields: ['x.y', '', 'c'] }), [{ 'x.y': 1, c: 3 }]);
+  equal(imported('{"a":1,"b":2}', { fields: ['b', 'b'] }), [1]);
+  equal(imported('a,a,b\n1,2,3', { fields: ['a', 'x.y', ''] }), [{ a: 1, x: { y: 2 } }]);
+});
+
+test('Unicode is recognised, and a code page is asked for', () => {
+  const text = 'city\nKöln €';
+  const little = Buffer.from(`\uFEFF${text}`, 'utf16le');
+  for (const bytes of [Buffer.from(text), little, little.subarray(2), Buffer.from(little).swap16()])
+    assert.equal(decode(bytes), text);
+  const windows = Buffer.from('city\nK\xf6ln \x80', 'latin1');
+  assert.equal(decode(windows), undefined);
+  assert.deepEqual(candidates(windows)[0], { name: 'windows-1252', sample: 'Köln €' });
+  assert.equal(decode(windows, 'windows-1252'), text);
+  const workbook = Buffer.from('PK\x03\x04\x14\0\xff', 'latin1');
+  assert.deepEqual([decode(workbook), candidates(workbook)], [undefined, []]);
+});
+
+test('random JSON with hostile names comes back equal through each export', () => {
+  let seed = Number(process.env.SEED ?? 1) % 2147483647 || 1;
+  const below = (n) => (seed = (seed * 48271) % 2147483647) % n;
+  const some = (most, make) => Array.from({ length: below(most + 1) }, make);
+  const pick = (all) => all[below(all.length)];
+  const pieces = parse(readFileSync(new URL('../../../../../../internal/sheet/testdata/pieces.json', import.meta.url), 'utf8'));
+  const text = () => some(2, () => pick(pieces.texts)).join('');
+  const object = (depth) => Object.fromEntries(some(3, () => [text(), value(depth)]));
+  const makers = [text, () => pick(pieces.values), (depth) => some(2, () => value(depth + 1)), (depth) => object(depth + 1)];
+  const value = (depth) => makers[below(depth < 2 ? 4 : 2)](depth);
+  for (let round = 0; round < 400; round++) {
+    const columns = some(4, () => [text(), pick([...makers, value])]);
+    const records = Array.from({ length: 1 + below(3) }, (_, i) => ({
+      ...Object.fromEntries(columns.filter(() => below(5)).map(([name, make]) => [name, make(0)])),
+      id: pick(['r', '0', '1']) + i,
+    }));
+    const types = ['string', 'number', 'boolean', 'array', 'object'];
+    const properties = Object.fromEntries(columns.map(([name]) => [pick([name, text()]), { type: pick(types), title: text() }]));
+    for (const { write, end } of Object.values(formats)) {
+      const file = decode(Buffer.from(write(records, { schema: { properties } }).join('')));
+      for (const schema of [undefined, { properties }]) equal(imported(file, { schema }), records, file);
+      if (end !== 'csv') continue;
+      const { columns: head, lines } = readRecords(file);
+      for (const cell of [head, ...lines.map(({ cells }) => cells)].flat())
+        assert.doesNotMatch(cell, /^(?!-[\d.,e+-]+$)[=+\-@\t\r]/i);
+    }
+  }
+});
+
+test('a column such as address.city is exported so that it nests again', () => {
+  const records = [{ id: 'a', address: { zip: '10001' } }];
+  const parts = formats.csv.write(records, { fields: ['id', 'address.zip'], at: ({ address }) => address.zip });
+  equal(imported(parts.join('')), records);
 });
 
 test('the plan: what is new, differs, is the same, or is refused', () => {

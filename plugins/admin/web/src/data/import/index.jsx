@@ -1,24 +1,29 @@
 // Imports records from a file or a text: first a check of what would happen, then the work.
-import { useState } from 'preact/hooks';
+import { useMemo, useState } from 'preact/hooks';
 import { isObject } from '../../api/json.js';
 import { common, importing as text } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
 import { Field } from '../../ui/field.jsx';
 import { shown } from '../collection/store.js';
 import { Checked } from './checked.jsx';
-import { matchFields } from './match.js';
+import { candidates, decode } from './decode.js';
+import { decimalIn, matchFields } from './match.js';
 import { ways } from './plan.js';
-import { readRecords } from './read.js';
+import { readRecords, separators } from './read.js';
 
 const mostBytes = 100 * 1024 * 1024; // kept in memory several times
-const sampled = 1000; // records in which to look for fields
+const mostListed = 500; // columns that can be renamed
 
-/** Reads a text, and proposes a field for each of its columns. */
-function sourceOf(content, schema) {
-  const { texts, lines } = readRecords(content);
-  const rows = lines.flatMap(({ record }) => record ?? []);
-  const columns = [...new Set(rows.slice(0, sampled).flatMap(Object.keys))];
-  return { texts, lines, rows, fields: matchFields(columns, schema) };
+/** Reads a file or a pasted text, as far as that is possible with what the user has chosen. */
+function readInput({ bytes, pasted = '', name, tooLarge, encoding, separator }) {
+  if (tooLarge) return { problem: text.tooLarge };
+  const unicode = bytes ? decode(bytes) : pasted;
+  const encodings = unicode === undefined ? candidates(bytes) : [];
+  const content = unicode ?? (encoding ? decode(bytes, encoding) : undefined);
+  if (content === undefined) return { encodings, problem: encodings.length ? text.notUnicode : text.noText };
+  const source = readRecords(content, { name, separator });
+  if (!source.lines.length) return { encodings, problem: content.trim() && text.nothing };
+  return { encodings, source, decimal: source.separator && decimalIn(source) };
 }
 
 /**
@@ -28,9 +33,12 @@ function sourceOf(content, schema) {
 export function Import({ ids, close, onEnd }) {
   const meta = shown.value?.data;
   const schema = isObject(meta?.schema) ? meta.schema : undefined;
-  const [source, setSource] = useState(null);
-  const [pasted, setPasted] = useState('');
-  const [problem, setProblem] = useState('');
+  const [input, setInput] = useState({});
+  const { source, encodings, decimal, problem } = useMemo(() => readInput(input), [input]);
+  const proposed = useMemo(() => ({ decimal, fields: source && matchFields(source, schema) }), [source]);
+  const [changed, setChanged] = useState({});
+  const choices = changed.source === source ? { ...proposed, ...changed } : proposed;
+  const change = (some) => setChanged({ ...choices, ...some, source });
   const [way, setWay] = useState(ways[0]);
   const [checking, setChecking] = useState(false);
   if (checking)
@@ -39,6 +47,7 @@ export function Import({ ids, close, onEnd }) {
         ids={ids}
         schema={schema}
         source={source}
+        choices={choices}
         way={way}
         back={() => setChecking(false)}
         close={close}
@@ -46,23 +55,12 @@ export function Import({ ids, close, onEnd }) {
       />
     );
 
-  const take = (content) => {
-    const found = sourceOf(content, schema);
-    setProblem(content.trim() && !found.lines.length ? text.nothing : '');
-    setSource(found.lines.length ? found : null);
-  };
   const choose = async (event) => {
     const [file] = event.target.files;
-    setPasted('');
-    if (!file) return setSource(null);
-    if (file.size <= mostBytes) return take(await file.text());
-    setSource(null);
-    setProblem(text.tooLarge);
+    if (!file || file.size > mostBytes) return setInput({ tooLarge: Boolean(file) });
+    setInput({ name: file.name, bytes: new Uint8Array(await file.arrayBuffer()) });
   };
-  const paste = (event) => {
-    setPasted(event.target.value);
-    take(event.target.value);
-  };
+  const paste = (event) => setInput({ pasted: event.target.value });
   const submit = (event) => {
     event.preventDefault();
     setChecking(true);
@@ -76,21 +74,37 @@ export function Import({ ids, close, onEnd }) {
       </Field>
       <Field label={text.paste}>
         {(props) => (
-          <textarea {...props} class="input mono" rows={4} spellcheck={false} value={pasted} onInput={paste} />
+          <textarea {...props} class="input mono" rows={4} spellcheck={false} value={input.pasted ?? ''} onInput={paste} />
         )}
       </Field>
-      {source && <Fields source={source} schema={schema} onChange={(fields) => setSource({ ...source, fields })} />}
-      <Field label={text.ways}>
-        {(props) => (
-          <select {...props} class="input" value={way} onChange={(event) => setWay(event.target.value)}>
-            {ways.map((one) => (
-              <option key={one} value={one}>
-                {text.way[one]}
-              </option>
-            ))}
-          </select>
-        )}
-      </Field>
+      {encodings?.length > 0 && (
+        <Choice
+          label={text.encoding}
+          value={input.encoding ?? ''}
+          options={[['', ''], ...encodings.map(({ name, sample }) => [name, `${sample} (${name})`])]}
+          onChange={(encoding) => setInput({ ...input, encoding })}
+        />
+      )}
+      {source?.separator && (
+        <div class="matches">
+          <Choice
+            label={text.separator}
+            value={source.separator}
+            options={separators.map((one) => [one, text.marks[one]])}
+            onChange={(separator) => setInput({ ...input, separator })}
+          />
+          <Choice
+            label={text.decimal}
+            value={choices.decimal}
+            options={['.', ','].map((one) => [one, text.marks[one]])}
+            onChange={(decimal) => change({ decimal })}
+          />
+        </div>
+      )}
+      {source && (
+        <Fields columns={source.columns} fields={choices.fields} schema={schema} onChange={(fields) => change({ fields })} />
+      )}
+      <Choice label={text.ways} value={way} options={ways.map((one) => [one, text.way[one]])} onChange={setWay} />
       <footer>
         <Button onClick={close}>{common.cancel}</Button>
         <Button type="submit" kind="main" disabled={!source}>
@@ -101,11 +115,26 @@ export function Import({ ids, close, onEnd }) {
   );
 }
 
+function Choice({ label, value, options, onChange }) {
+  return (
+    <Field label={label}>
+      {(props) => (
+        <select {...props} class="input" value={value} onChange={(event) => onChange(event.target.value)}>
+          {options.map(([one, title]) => (
+            <option key={one} value={one}>
+              {title}
+            </option>
+          ))}
+        </select>
+      )}
+    </Field>
+  );
+}
+
 /** Which field each column goes to. It is open if a column is not in the schema. */
-function Fields({ source, schema, onChange }) {
-  const { fields } = source;
+function Fields({ columns, fields, schema, onChange }) {
   const known = ['id', ...Object.keys(schema?.properties ?? {})];
-  const [open] = useState(Object.values(fields).some((field) => field && !known.includes(field)));
+  const [open] = useState(fields.some((field) => ![...known, 'last_modified', 'schema'].includes(field)));
   return (
     <details open={Boolean(schema) && open}>
       <summary>{text.fields}</summary>
@@ -116,8 +145,8 @@ function Fields({ source, schema, onChange }) {
         ))}
       </datalist>
       <div class="matches">
-        {Object.entries(fields).map(([column, field]) => (
-          <Field key={column} label={column}>
+        {fields.slice(0, mostListed).map((field, i) => (
+          <Field key={i} label={columns[i] || String(i + 1)}>
             {(props) => (
               <input
                 {...props}
@@ -125,7 +154,7 @@ function Fields({ source, schema, onChange }) {
                 list="import-fields"
                 value={field}
                 autocomplete="off"
-                onInput={(event) => onChange({ ...fields, [column]: event.target.value })}
+                onInput={(event) => onChange(fields.with(i, event.target.value))}
               />
             )}
           </Field>

@@ -1,85 +1,122 @@
-// Matches the columns of a file to the fields of a collection, and converts texts to their types.
-import { isNumber, isObject, number, parse, put } from '../../api/json.js';
+// Matches the columns of a file to the fields of a collection, and makes records of its lines.
+import { isNumber, isObject, put } from '../../api/json.js';
+import { importing as text } from '../../text.js';
 import { putAt } from '../edit/merge.js';
-import { mainType, memberAt, resolve } from '../form/schema.js';
+import { mainType, resolve } from '../form/schema.js';
+import { convert, decimalOf, guess, unescaped } from './cells.js';
 
-const own = ['last_modified', 'schema', 'deleted']; // the server sets these
+const own = (object, name) => (isObject(object) && Object.hasOwn(object, name) ? object[name] : undefined);
+const like = (name) => String(name).toLowerCase();
+
+/** Returns the name and the type in the head of a column, such as "zip:string". */
+function headOf(column) {
+  const [, name, type] = /^[ \t]*(.*?)(?::(string|json))?[ \t]*$/s.exec(unescaped(column));
+  return { name, type };
+}
 
 /**
- * Proposes a field for each column: the one with this name or this title, or a new one.
- * @param {string[]} columns
+ * Proposes a field for each column. JSON keeps its names. CSV gets the field with this name or this title.
+ * @param {{separator?: string, columns: string[]}} source
  * @param {any} schema of the collection
- * @returns {Record<string, string>} '' leaves the column out
+ * @returns {string[]}
  */
-export function matchFields(columns, schema) {
-  const fields = Object.entries(isObject(schema?.properties) ? schema.properties : {});
-  const like = (text) => String(text).trim().toLowerCase();
-  const found = (column) =>
-    fields.find(([name]) => name === column) ??
-    fields.find(([name, property]) => [name, property?.title ?? name].some((one) => like(one) === like(column)));
-  return Object.fromEntries(
-    columns.map((column) => {
-      const name = like(column) === 'id' ? 'id' : found(column)?.[0];
-      return [column, name ?? (own.includes(column) ? '' : column)];
-    }),
-  );
+export function matchFields({ separator, columns }, schema) {
+  if (!separator) return columns;
+  const known = [['id'], ...Object.entries(resolve(schema, schema).properties ?? {})];
+  const names = columns.map((column, i) => headOf(column).name || `column_${i + 1}`);
+  return names.map((name) => {
+    if (known.some(([field]) => field === name)) return name;
+    const fits = ([field, property]) => [field, property?.title ?? field].some((one) => like(one) === like(name));
+    return known.find((one) => !names.includes(one[0]) && fits(one))?.[0] ?? name;
+  });
 }
 
-const flags = { true: true, false: false, yes: true, no: false };
+/** Returns the schema of the member at a path. */
+const schemaAt = (schema, path) =>
+  path.reduce((outer, name) => resolve(own(outer.properties, name), schema), resolve(schema, schema));
 
-/** Reads a number without the zeros that spreadsheets add, as the server also stores it: 7.50 is 7.5. */
-const read = (text) => number(text.replace(/(\.\d+?)0+$/, '$1'));
-
-/** Converts a text of a CSV file. What does not fit the type stays a text, which the schema then refuses. */
-export function convert(typed, type, items = 'string') {
-  if (typed === '') return undefined;
-  const text = typed.replace(/^'(?=[=+\-@\t\r])/, ''); // an export writes it so that spreadsheets run no formula
-  if (type === 'number' || type === 'integer') return read(text) ?? text;
-  if (type === 'boolean') return flags[text.trim().toLowerCase()] ?? text;
-  if (type === 'object' || type === 'array') {
-    try {
-      return parse(text);
-    } catch {
-      return type === 'array' ? text.split(',').map((item) => convert(item.trim(), items)) : text;
-    }
+/** Returns where a field of CSV goes: 'address.city' nests, 'No.' and '"example.com"' do not. */
+export function pathOf(field, fields, schema) {
+  try {
+    if (field[0] === '"') return [JSON.parse(field)];
+  } catch {
+    // The quote is part of the name.
   }
-  return text;
+  const parts = field.split('.');
+  const nests =
+    !own(schemaAt(schema, []).properties, field) &&
+    !fields.some((other) => field.startsWith(`${other}.`)) &&
+    (parts.every((part) => /^[\p{L}_][\p{L}\p{M}\p{N}_-]*$/u.test(part)) || schemaAt(schema, [parts[0]]).properties);
+  return nests ? parts : [field];
 }
 
-/** Guesses the type of a column from its texts. */
-export function guess(texts) {
-  const there = texts.filter((text) => text !== '');
-  const all = (fits) => there.length > 0 && there.every(fits);
-  if (all((text) => isNumber(number(text)) && text.trim() === text)) return 'number';
-  if (all((text) => text === 'true' || text === 'false')) return 'boolean';
-  return all((text) => /^(\{.*\}|\[.*\])$/s.test(text)) ? 'object' : 'string';
+/** Returns the types that the schema gives to the cells for a path. */
+export function typesAt(schema, path) {
+  const property = schemaAt(schema, path);
+  return { type: mainType(property), items: mainType(resolve(property.items, schema)) };
+}
+
+const cellsOf = ({ lines }, i) => lines.map(({ cells }) => cells?.[i]);
+
+/** Returns the decimal mark of a CSV file. */
+export const decimalIn = (source) =>
+  decimalOf(
+    source.columns.flatMap((column, i) => (headOf(column).type ? [] : [cellsOf(source, i)])),
+    source.separator,
+  );
+
+/** Returns a function that gives the paths and values of a row. */
+function cellReader(source, { fields, schema, decimal }) {
+  const columns = fields.map((field, i) => {
+    const path = pathOf(field, fields, schema);
+    const { type, items } = field === 'id' ? { type: 'string' } : typesAt(schema, path);
+    return { path, items, decimal, type: headOf(source.columns[i]).type ?? type ?? guess(cellsOf(source, i), decimal) };
+  });
+  return ({ cells }) =>
+    columns.flatMap((column, i) => (fields[i] && cells[i] ? [[column.path, convert(cells[i], column)]] : []));
+}
+
+/** The same for an object of JSON. Only a name that the user has changed is changed. */
+function memberReader({ columns }, { fields }) {
+  const names = new Map(columns.map((column, i) => [column, fields[i]]));
+  return ({ record }) =>
+    Object.entries(record).flatMap(([name, value]) => (names.get(name) || !name ? [[[names.get(name)], value]] : []));
+}
+
+/** Puts a value where there is none yet. */
+function placed(data, [path, value]) {
+  let there = data;
+  for (const name of path) {
+    there = isObject(there) ? own(there, name) : there;
+    if (there === undefined) return putAt(data, path, value);
+  }
+  throw new Error(text.taken(path.join('.')));
 }
 
 /**
- * Returns a function that makes the data of a record from a row.
- * @param {Record<string, string>} fields as matchFields returns them
- * @param {any} schema
- * @param {boolean} texts whether the values are texts to convert
- * @param {any[]} rows all of them, to guess the types that the schema does not have
- * @returns {(row: any) => {id?: string, data: any}}
+ * Makes the records of a file.
+ * @param {import('./read.js').Source} source
+ * @param {object} choices
+ * @param {string[]} choices.fields one for each column; '' leaves it out
+ * @param {any} [choices.schema]
+ * @param {string} [choices.decimal]
+ * @param {boolean} [choices.stamped] the server writes the time of the schema into the field "schema"
+ * @returns {{line: number, id?: string, data?: any, problem?: string}[]}
  */
-export function shaper(fields, schema, texts, rows) {
-  const columns = Object.entries(fields)
-    .filter(([, field]) => field)
-    .map(([column, field]) => {
-      const { path, schema: property } = memberAt(schema, field);
-      const type = texts && field !== 'id' && (mainType(property) ?? guess(rows.map((row) => row[column] ?? '')));
-      return { column, field, path, type, items: mainType(resolve(property.items, schema)) };
-    });
-  return (row) => {
-    let data = {};
-    let id;
-    for (const { column, field, path, type, items } of columns) {
-      if (!Object.hasOwn(row, column)) continue;
-      const value = texts ? convert(row[column], type, items) : row[column];
-      if (field === 'id') id = value === undefined || value === null ? undefined : String(value);
-      else if (value !== undefined) data = path.length > 1 ? putAt(data, path, value) : put(data, field, value);
+export function recordsOf(source, choices) {
+  const members = (source.separator ? cellReader : memberReader)(source, choices);
+  return source.lines.map((one) => {
+    if (one.problem) return one;
+    try {
+      let { id, ...data } = members(one).reduce(placed, {});
+      for (const name of choices.stamped ? ['last_modified', 'schema'] : ['last_modified']) {
+        if (data[name] !== undefined && !isNumber(data[name])) throw new Error(text.reserved(name));
+        data = put(data, name, undefined);
+      }
+      if (id != null && typeof id !== 'string' && !isNumber(id)) throw new Error(text.wrongId);
+      return { line: one.line, id: id?.toString(), data };
+    } catch (error) {
+      return { line: one.line, problem: error.message };
     }
-    return { id, data };
-  };
+  });
 }

@@ -1,105 +1,120 @@
-// Reads records from JSON lines, JSON or CSV, and remembers the line of each.
-import { isObject, parse } from '../../api/json.js';
+// Reads JSON lines, JSON or CSV, and remembers the line of each record.
+import Papa from '../../../vendor/papaparse/papaparse.min.js'; // by its path, which tests in Node.js find too
+import { isObject } from '../../api/json.js';
 import { importing as text } from '../../text.js';
+import { parseWhole } from './cells.js';
 
 /**
  * @typedef {object} Line
  * @property {number} line where the record begins, from 1
- * @property {Record<string, any>} [record]
- * @property {string} [problem] why there is none
+ * @property {Record<string, any>} [record] of JSON
+ * @property {string[]} [cells] of CSV
+ * @property {string} [problem] why there is neither
  */
 
-const tokens = /"[^"\\]*(?:\\.[^"\\]*)*"|[{}\n]/g;
+/**
+ * @typedef {object} Source
+ * @property {string} [separator] only CSV has one
+ * @property {string[]} columns the first row of CSV, or all names in JSON
+ * @property {Line[]} lines
+ */
 
 /** Reads one object. */
 function read(json, line) {
   try {
-    const record = parse(json);
+    const record = parseWhole(json);
     return isObject(record) ? { line, record } : { line, problem: text.noObject };
   } catch (error) {
     return { line, problem: error.message };
   }
 }
 
-/** Reads the objects in a JSON array, or one after another, over any number of lines. */
-function objects(json) {
+const tokens = /"[^"\\\n]*(?:\\.[^"\\\n]*)*"|[{}[\]\n"]|[^\s,{}[\]"]+/g;
+
+/** Reads the values in a JSON array, or one after another, over any number of lines. */
+function values(json) {
   const found = [];
+  let open = /^\s*\[/.test(json);
+  const inner = open ? json.replace('[', ' ') : json;
   let [line, depth, start, begun] = [1, 0, 0, 1];
-  for (const { 0: token, index } of json.matchAll(tokens)) {
+  for (const { 0: token, index } of inner.matchAll(tokens)) {
     if (token === '\n') line++;
-    else if (token === '{' && !depth++) [start, begun] = [index, line];
-    else if (token === '}' && depth && !--depth) found.push(read(json.slice(start, index + 1), begun));
+    else if (token === ']' && open && !depth) open = false;
+    else {
+      if (!depth) [start, begun] = [index, line];
+      if (token === '{' || token === '[') depth++;
+      else if (depth && (token === '}' || token === ']')) depth--;
+      if (!depth) found.push(read(inner.slice(start, index + token.length), begun));
+    }
   }
-  if (depth) found.push(read(json.slice(start), begun));
+  if (depth || open) found.push({ line: depth ? begun : line, problem: text.unclosed(line) });
   return found;
 }
 
-/** Reads one object from each line. */
-const lines = (json) =>
-  json.split('\n').flatMap((one, i) => (one.trim() ? [read(one.replace(/^\s*[[,]|,\s*$/g, ''), i + 1)] : []));
+function readJSON(json) {
+  const answer = /^\s*\{\s*"data"\s*:\s*(?=\[)/;
+  if (answer.test(json) && Object.keys(read(json).record ?? {}).length === 1)
+    return values(json.replace(answer, (head) => head.replace(/\S/g, '')).trimEnd().slice(0, -1));
+  const all = json.split('\n');
+  const filled = all.filter((one) => one.trim());
+  const whole = (one) => one[0] === '{' && read(one).record;
+  if (/^\s*\[/.test(json) || !(whole(filled[0]) || whole(filled.at(-1)))) return values(json);
+  return all.flatMap((one, i) => (one.trim() ? read(one.replace(/,\s*$/, ''), i + 1) : []));
+}
 
-/** Returns the rows of a CSV file, each with its line. Quotes can contain line ends. */
-export function rows(csv, separator) {
+/** In the order in which they are preferred: a comma is also part of numbers and sentences. */
+export const separators = ['\t', ';', ',', '|'];
+
+const sampled = 50; // rows in which to look for the separator
+
+/** Returns the rows that are not empty. Quotes can contain line ends. */
+function rows(csv, separator, line = 1, preview = 0) {
+  // Papa Parse knows only one kind of line end in a file.
+  const ends = new RegExp(`(?<=^|[${separator}\r\n])("[^"]*(?:""[^"]*)*")|\r\n?`, 'g');
+  const even = csv.replace(ends, (_, quoted) => quoted ?? '\n');
   const found = [];
-  let [line, cells, cell, begun, at] = [1, [], '', 1, 0];
-  const end = () => {
-    cells.push(cell);
-    if (cells.length > 1 || cell) found.push({ line: begun, cells });
-    [cells, cell] = [[], ''];
+  let at = 0;
+  const step = ({ data: cells, errors, meta: { cursor } }) => {
+    const taken = even.slice(at, cursor);
+    if (errors.length) found.push({ line, problem: text.unclosed(line + taken.trimEnd().split('\n').length - 1) });
+    else if (cells.some((cell) => cell.trim())) found.push({ line, cells });
+    line += taken.split('\n').length - 1;
+    at = cursor;
   };
-  while (at < csv.length) {
-    const next = csv[at++];
-    if (next === '"' && !cell) {
-      let close = at;
-      while ((close = csv.indexOf('"', close)) >= 0 && csv[close + 1] === '"') close += 2;
-      const quoted = csv.slice(at, close < 0 ? undefined : close);
-      cell = quoted.replaceAll('""', '"');
-      line += quoted.split('\n').length - 1;
-      at = close < 0 ? csv.length : close + 1;
-    } else if (next === separator) {
-      cells.push(cell);
-      cell = '';
-    } else if (next === '\n') {
-      end();
-      begun = ++line;
-    } else if (next !== '\r') cell += next;
-  }
-  end();
+  Papa.parse(even, { delimiter: separator, newline: '\n', preview, step });
   return found;
 }
 
-/** The separator that is most frequent in the first line. */
+/** Of the separators in the first row, returns the one that gives most rows its length. */
 function separatorOf(csv) {
-  const [first] = csv.split('\n', 1);
-  const times = (separator) => first.split(separator).length;
-  return [',', ';', '\t'].reduce((best, one) => (times(one) > times(best) ? one : best));
-}
-
-function table(csv) {
-  const [head, ...rest] = rows(csv, separatorOf(csv));
-  return rest.map(({ line, cells }) => ({
-    line,
-    record: Object.fromEntries(head.cells.map((name, i) => [name.trim(), cells[i] ?? '']).filter(([name]) => name)),
-  }));
+  const begin = csv.slice(0, 1 << 20);
+  const [head] = /.*/.exec(begin.replace(/"[^"]*"/g, '_').replace(/^[\r\n]+/, ''));
+  const seen = separators.filter((one) => head.includes(one));
+  const even = (one) => {
+    const lengths = rows(begin, one, 1, sampled).map(({ cells }) => cells?.length);
+    return lengths.filter((length) => length && length === lengths[0]).length;
+  };
+  return (seen.length ? seen : separators).reduce((best, one) => (even(one) > even(best) ? one : best));
 }
 
 /**
  * Reads a file in any of the formats of an export, or an answer of the API.
  * @param {string} file its content
- * @returns {{texts: boolean, lines: Line[]}} texts: the values are texts, because the file is CSV
+ * @param {{name?: string, separator?: string}} [known] the name of the file, and the separator that the user chose
+ * @returns {Source}
  */
-export function readRecords(file) {
-  const plain = file.replace(/^\uFEFF/, '');
-  if (!/^\s*[[{]/.test(plain)) return { texts: true, lines: table(plain) };
-  const answer = /^\s*\{\s*"data"\s*:\s*(?=\[)/.exec(plain);
-  if (answer) {
-    const before = answer[0].split('\n').length - 1;
-    return {
-      texts: false,
-      lines: objects(plain.slice(answer[0].length)).map((one) => ({ ...one, line: one.line + before })),
-    };
+export function readRecords(file, { name = '', separator } = {}) {
+  const plain = file.replace(/^\uFEFF+/, '');
+  if (/^\s*[[{]/.test(plain) && !/\.[ct]sv$/i.test(name)) {
+    const lines = readJSON(plain.replace(/\r\n?/g, '\n'));
+    return { lines, columns: [...new Set(lines.flatMap(({ record = {} }) => Object.keys(record)))] };
   }
-  const [first] = plain.trimStart().split('\n', 1);
-  const whole = first.startsWith('{') && read(first.trim(), 1).record;
-  return { texts: false, lines: whole ? lines(plain) : objects(plain) };
+  const [hint = '', hinted] = /^"?sep=([\t;,|])"?(?:\r\n?|\n)/i.exec(plain) ?? []; // as Excel reads it
+  const csv = plain.slice(hint.length);
+  separator ||= hinted ?? separatorOf(csv);
+  const [head, ...lines] = rows(csv, separator, hint ? 2 : 1);
+  const columns = head?.cells ?? [];
+  const fitted = ({ line, cells = [] }, i) =>
+    cells.slice(columns.length).join('').trim() ? { line, problem: text.cells(cells.length, columns.length) } : lines[i];
+  return { separator, columns, lines: head?.problem ? [head] : lines.map(fitted) };
 }

@@ -8,16 +8,11 @@ import { Button } from '../../ui/button.jsx';
 import { Line } from '../../ui/copy.jsx';
 import { Dialog } from '../../ui/dialog.jsx';
 import { Check, Field } from '../../ui/field.jsx';
+import { shown } from '../collection/store.js';
 import { download, formats } from './formats.js';
+import { at } from './value.jsx';
 
 const mostBytes = 200 * 1024 * 1024; // kept in memory
-
-/** Returns all fields of the records. */
-function fieldsOf(records) {
-  const all = new Set(['id']);
-  for (const record of records) for (const field of Object.keys(record)) all.add(field);
-  return [...all];
-}
 
 /**
  * @param {object} props
@@ -29,7 +24,7 @@ function fieldsOf(records) {
  */
 export function Export({ ids, filter, fields, selected, onClose }) {
   const [format, setFormat] = useState('jsonl');
-  const [all, setAll] = useState(false);
+  const [all, setAll] = useState(true);
   const [running, setRunning] = useState(null);
   const [read, setRead] = useState(0);
   const [problem, setProblem] = useState(null);
@@ -56,9 +51,9 @@ export function Export({ ids, filter, fields, selected, onClose }) {
     setRunning(null);
   };
   const save = (records) => {
-    const { end, type, begin, part, finish } = formats[format];
-    const columns = all ? fieldsOf(records) : ['id', ...fields.filter((field) => field !== 'id'), 'last_modified'];
-    download(`${ids.join('-')}.${end}`, type, [begin(columns), part(records, columns, true), finish]);
+    const { end, type, write } = formats[format];
+    const columns = all ? undefined : [...new Set(['id', ...fields, 'last_modified'])];
+    download(`${ids.join('-')}.${end}`, type, write(records, { fields: columns, schema: shown.value?.data?.schema, at }));
   };
   return (
     <Dialog title={selected ? text.titleSelected(selected.size) : text.title} onClose={onClose}>
@@ -80,7 +75,7 @@ export function Export({ ids, filter, fields, selected, onClose }) {
             </select>
           )}
         </Field>
-        {format === 'csv' && (
+        {formats[format].end === 'csv' && (
           <Check label={text.allFields} checked={all} onChange={(event) => setAll(event.target.checked)} />
         )}
         {filter && !selected && <p class="dim">{text.filtered}</p>}

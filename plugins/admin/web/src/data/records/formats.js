@@ -1,27 +1,66 @@
-// The formats of an export.
-import { stringify } from '../../api/json.js';
-import { at } from './value.jsx';
+// The formats of an export. An import makes the same records of each.
+import { isNumber, same, stringify } from '../../api/json.js';
+import { convert, escaped, guess, swapped } from '../import/cells.js';
+import { matchFields, pathOf, typesAt } from '../import/match.js';
 
-/** Puts an apostrophe before texts that a spreadsheet would run as a formula. */
-function cell(value) {
-  if (value === undefined || value === null) return '';
-  const text =
-    typeof value === 'string'
-      ? value
-      : typeof value === 'object' && !('source' in value)
-        ? stringify(value)
-        : String(value);
-  const safe = typeof value === 'string' && /^[=+\-@\t\r]/.test(text) ? `'${text}` : text;
-  return /[",\n\r]/.test(safe) ? `"${safe.replaceAll('"', '""')}"` : safe;
+const unwritable = /[\0-\x08\v\f\x0e-\x1f\p{Cs}]/u;
+const decimals = ['.', ','];
+
+/** Returns the name of a field, in quotes if an import would change it. */
+function nameOf(field, schema) {
+  const stays = (known) =>
+    matchFields({ separator: ',', columns: [escaped(field)] }, known)[0] === field &&
+    same(pathOf(field, [], known), [field]);
+  return stays(schema) && stays() && !unwritable.test(field) ? field : stringify(field);
 }
+
+/** Returns the head and the cells of a column. The head names a type if an import would choose a wrong one. */
+function column(field, values, { schema, decimal, nested }) {
+  const name = nested ? field : nameOf(field, schema);
+  const write = (value, bare) => {
+    if (value === undefined) return '';
+    if (typeof value === 'string' && bare) return escaped(value);
+    return escaped(isNumber(value) ? swapped(String(value), decimal) : stringify(value));
+  };
+  const returns = (value, as) =>
+    !(typeof value === 'string' && unwritable.test(value)) && same(convert(write(value, true), as), value);
+  const all = (as) => values.every((value) => returns(value, { decimal, ...as }));
+  const cells = values.map((value) => write(value, true));
+  const type = guess(cells, decimal);
+  const declared = typesAt(schema, pathOf(name, [], schema));
+  const misleads = type === 'string' && decimals.some((mark) => guess(cells, mark) !== type);
+  if (field === 'id' || (!misleads && all({ type }) && (!declared.type || all(declared)))) return [escaped(name), ...cells];
+  if (all({ type: 'string' })) return [escaped(`${name}:string`), ...cells];
+  const bare = (value) => decimals.every((mark) => returns(value, { type: 'json', decimal: mark }));
+  return [escaped(`${name}:json`), ...values.map((value) => write(value, bare(value)))];
+}
+
+const quoted = (cell) => (/["\t;,|\r\n]/.test(cell) ? `"${cell.replaceAll('"', '""')}"` : cell);
+const member = (record, field) => (Object.hasOwn(record, field) ? record[field] : undefined);
+
+/** Returns all fields of the records. */
+export const fieldsOf = (records) => [...new Set(['id', ...records.flatMap(Object.keys)])];
+
+const csv = (separator, decimal) => ({
+  end: 'csv',
+  type: 'text/csv',
+  write(records, { fields = fieldsOf(records), schema, at = member } = {}) {
+    const columns = fields.map((field) => {
+      const nested = !records.some((record) => Object.hasOwn(record, field));
+      const values = records.map((record) => (nested ? at : member)(record, field));
+      return column(field, values, { schema, decimal, nested });
+    });
+    const lines = columns[0].map((_, i) => columns.map((cells) => quoted(cells[i])).join(separator) + '\r\n');
+    return ['\uFEFF', ...lines]; // without this mark, Excel reads the file in the system's code page
+  },
+});
 
 /**
  * @typedef {object} Format
  * @property {string} end of the file's name
  * @property {string} type
- * @property {(fields: string[]) => string} begin
- * @property {(records: any[], fields: string[], first: boolean) => string} part
- * @property {string} finish
+ * @property {(records: any[], options?: {fields?: string[], schema?: any, at?: Function}) => string[]} write returns
+ *   the parts of the file. The options are for CSV: `at` returns a member such as 'address.city'.
  */
 
 /** @type {Record<string, Format>} */
@@ -29,25 +68,15 @@ export const formats = {
   jsonl: {
     end: 'jsonl',
     type: 'application/x-ndjson',
-    begin: () => '',
-    part: (records) => records.map((record) => stringify(record) + '\n').join(''),
-    finish: '',
+    write: (records) => records.map((record) => stringify(record) + '\n'),
   },
   json: {
     end: 'json',
     type: 'application/json',
-    begin: () => '[\n',
-    part: (records, _, first) => records.map((record, i) => (first && !i ? '' : ',\n') + stringify(record)).join(''),
-    finish: '\n]\n',
+    write: (records) => ['[\n', records.map((record) => stringify(record)).join(',\n'), '\n]\n'],
   },
-  csv: {
-    end: 'csv',
-    type: 'text/csv',
-    begin: (fields) => fields.map(cell).join(',') + '\r\n',
-    part: (records, fields) =>
-      records.map((record) => fields.map((field) => cell(at(record, field))).join(',') + '\r\n').join(''),
-    finish: '',
-  },
+  csv: csv(',', '.'),
+  semicolons: csv(';', ','),
 };
 
 /** Downloads a file. */
