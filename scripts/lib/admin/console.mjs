@@ -52,6 +52,11 @@ export default [
       const script = (await copied(page, page.getByRole("button", { name: "Copy as: Read it" }), "fetch")).replace("$TOKEN", data.token);
       const fetched = run("node", ["--input-type=module", "-e", script]);
       if (!fetched.startsWith("200")) throw new Error(fetched);
+      const own = (await copied(page, page.getByRole("button", { name: "Copy as: Read it" }), "quinto"))
+        .replace("$TOKEN", data.token)
+        .replace('"quinto"', JSON.stringify(new URL("../../../clients/js/dist/quinto.min.js", import.meta.url)));
+      const read = run("node", ["--input-type=module", "-e", `${own}process.exit();`]);
+      if (!read.includes("SO-0")) throw new Error(read);
       const client = (await copied(page, page.getByRole("button", { name: "Copy as: Change some" }), "kinto.js"))
         .replace("$TOKEN", data.token)
         .replace('import Kinto from "kinto";', 'const Kinto = require("kinto").default;')

@@ -366,6 +366,7 @@ export const filter = {
 
 export const columns = {
   title: 'Columns',
+  hidden: (n) => `Columns: ${count(n)} hidden`,
   up: (field) => `Move ${field} to the front`,
   down: (field) => `Move ${field} to the back`,
   reset: 'Reset',
@@ -1016,7 +1017,8 @@ export const backups = {
 
 export const nodeSettings = {
   title: 'Settings',
-  help: (files) => `To change a setting, edit ${files.join(', ') || 'the settings file'} and restart the node.`,
+  help: (files) =>
+    `To change a setting, edit ${files.join(', ') || 'the settings file'} and run quinto reload. It says if a restart is needed.`,
   find: 'Find a setting',
   show: 'Show',
   choices: { '': 'Those that are set', all: 'All, with defaults' },
@@ -1088,6 +1090,8 @@ export const hooks = {
   },
   actions: 'Actions',
   none: 'No hooks yet',
+  noOther: 'No other hooks',
+  gatekeeper: 'A gatekeeper is asked before writes, and can refuse them. It is in the setting event_listeners.',
   noneText: 'A webhook tells another program about each change, such as a search index or a mailer.',
   denied: 'You cannot see the event listeners. This line in the settings of all nodes gives you access:',
   watcher: 'You can only look. The setting quinto.hooks_principals says who can pause, test and send again.',

@@ -28,6 +28,19 @@ console.log(response.status, await response.text());
 };
 
 /** @param {Request} request */
+const quinto = ({ method, path, body, headers }) => {
+  const parts = [stringify(method), stringify(path)];
+  if (body !== undefined || headers) parts.push(stringify(body, 2) ?? 'undefined');
+  if (headers) parts.push(stringify(headers));
+  return `import { connect } from "quinto";
+
+const q = connect(${stringify(origin.replace(/\/v1$/, ''))});
+await q.signInWithToken("$TOKEN");
+console.log(await q.request(${parts.join(', ')}));
+`;
+};
+
+/** @param {Request} request */
 const kintoJs = ({ method, path, body, headers }) => {
   const all = { Authorization: 'Bearer $TOKEN', ...headers }; // execute() does not add those of the client
   const parts = [`method: ${stringify(method)}`, `path: ${stringify(path)}`, `headers: ${stringify(all)}`];
@@ -62,6 +75,7 @@ export const snippets = {
     const line = curl(method, path, body, headers);
     return stream ? line.replace('curl', 'curl -N') : line;
   },
+  quinto,
   'kinto.js': kintoJs,
   'kinto-http.py': kintoPy,
   fetch: fetched,

@@ -40,8 +40,9 @@ function All() {
         {!all && !error && <Loading />}
         {!all && error && (error.status === 403 ? <Denied /> : <Failure error={error} retry={look} />)}
         {all && error && <p class="notice bad">{text.trouble(error.message)}</p>}
+        {all && can('gatekeeper') && <p class="notice">{text.gatekeeper}</p>}
         {all?.length === 0 && (
-          <Empty icon="hooks" title={text.none}>
+          <Empty icon="hooks" title={can('gatekeeper') ? text.noOther : text.none}>
             <p>{text.noneText}</p>
             {add}
           </Empty>

@@ -1,5 +1,8 @@
 // Lets the user choose and order the columns.
+import { useEffect, useState } from 'preact/hooks';
+import { get } from '../../api/client.js';
 import { put } from '../../api/json.js';
+import { list } from '../../api/paths.js';
 import { readonly } from '../../api/service.js';
 import { go, withQuery } from '../../app/router.js';
 import { columns as text } from '../../text.js';
@@ -9,14 +12,25 @@ import { Popover } from '../../ui/popover.jsx';
 import { share } from '../collection/store.js';
 import { allFields, chosenColumns, titleOf } from './columns.js';
 
+const probe = 20; // records in which to look for fields
+
 /** @param {{ids: string[], meta: any, fields: string[], rows: any[], sort: string}} props sort: chosen by the user */
 export function ColumnsMenu({ ids, meta, fields, rows, sort }) {
   const chosen = chosenColumns(...ids);
+  const [whole, setWhole] = useState([]); // the rows have only the fields that are shown
+  useEffect(() => {
+    if (!rows.length) return;
+    get(`${list('records', ...ids)}?_limit=${probe}`).then(
+      ({ json }) => setWhole(json.data),
+      () => {}, // the list shows the failure
+    );
+  }, [ids.join(), rows.length > 0]);
   const set = (next, rest = chosen.value) => {
     chosen.value = { ...rest, fields: next };
     go(withQuery({ cols: next?.join(',') }), { replace: true });
   };
-  const all = [...fields, ...allFields(meta, rows).filter((field) => !fields.includes(field))];
+  const all = [...fields, ...allFields(meta, [...rows, ...whole]).filter((field) => !fields.includes(field))];
+  const hidden = all.slice(fields.length).filter((field) => field !== 'id').length;
   const swap = (i, j) => set(fields.with(i, fields[j]).with(j, fields[i]));
 
   /** Stores the columns and the order in the metadata, where kinto-admin also reads them. */
@@ -25,7 +39,7 @@ export function ColumnsMenu({ ids, meta, fields, rows, sort }) {
     share(ids, (data) => put(put(data, 'displayFields', fields), 'sort', sort || data.sort), text.shared);
   };
   return (
-    <Popover icon="columns" kind="quiet small" only label={text.title}>
+    <Popover icon="columns" kind="quiet small" only={!hidden} name={text.title} label={hidden ? text.hidden(hidden) : text.title}>
       {(close) => (
         <div class="columns">
           <ul>

@@ -7,7 +7,8 @@ import { count, schema as text } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
 import { editable } from '../edit/save.js';
 
-const most = 10_000; // records to read
+/** How many records are read to check a schema, or to propose one. */
+export const most = 10_000;
 const listed = 20; // errors to show
 
 /**

@@ -55,8 +55,8 @@ const mostChoices = 8; // a field with more different texts is not a choice
 const enough = 20; // fewer records are not enough to propose a choice
 const noChoice = /@|^https?:|^\d{4}-\d\d-\d\d/; // addresses and dates
 
-/** Proposes a schema for these records. */
-export function propose(records) {
+/** Proposes a schema for these records. Unless they are `complete`, others can have other texts, or lack a field. */
+export function propose(records, complete = true) {
   const fields = new Map();
   for (const record of records) {
     for (const [key, value] of Object.entries(record)) {
@@ -66,10 +66,10 @@ export function propose(records) {
     }
   }
   const properties = Object.fromEntries(
-    [...fields].map(([key, values]) => [key, proposeField(values, records.length)]),
+    [...fields].map(([key, values]) => [key, proposeField(values, complete ? records.length : 0)]),
   );
   const required = [...fields].filter(([, values]) => values.length === records.length).map(([key]) => key);
-  return withRequired({ type: 'object', properties }, required);
+  return withRequired({ type: 'object', properties }, complete ? required : []);
 }
 
 function proposeField(values, all) {
@@ -80,7 +80,7 @@ function proposeField(values, all) {
   const there = values.filter((value) => value !== null);
   let property = { type };
   if (type === 'number' && there.every((value) => /^-?\d+$/.test(String(value)))) property = { type: 'integer' };
-  if (type === 'object') property = { type, properties: propose(there).properties };
+  if (type === 'object') property = { type, properties: propose(there, all > 0).properties };
   if (type === 'array') property = { type, items: there.flat().length ? proposeField(there.flat(), 0) : {} };
   if (type === 'string') property = proposeText(there, all);
   return found.includes('null') ? { ...property, type: [property.type, 'null'] } : property;

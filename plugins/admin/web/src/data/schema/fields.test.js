@@ -41,3 +41,9 @@ test('a schema made of records', () => {
   assert.deepEqual(properties.extra, { type: 'object', properties: { city: { type: 'string' } } });
   assert.deepEqual(required, ['n', 'price', 'mail', 'state', 'note', 'tags']);
 });
+
+test('a part of the records makes no closed list, and no field required', () => {
+  const records = Array.from({ length: 30 }, (_, i) => ({ country: i % 2 ? 'NO' : 'SE' }));
+  assert.deepEqual(propose(records).properties.country.enum, ['NO', 'SE']);
+  assert.deepEqual(propose(records, false), { type: 'object', properties: { country: { type: 'string' } } });
+});

@@ -1,9 +1,9 @@
 // The schema of a collection: a table of its fields, and its JSON. Both edit the same draft.
 import { useEffect, useState } from 'preact/hooks';
-import { get } from '../../api/client.js';
 import { isObject, put, same } from '../../api/json.js';
 import { list, path } from '../../api/paths.js';
 import { can, readonly } from '../../api/service.js';
+import { snapshot } from '../../api/snapshot.js';
 import { useKeys } from '../../app/keys.jsx';
 import { schema as text } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
@@ -16,11 +16,9 @@ import { Conflict } from '../edit/conflict.jsx';
 import { draftOf, release } from '../edit/draft.js';
 import { Foot } from '../edit/foot.jsx';
 import { useSaving } from '../edit/saving.js';
-import { Compare, useComparison } from './compare.jsx';
+import { Compare, most, useComparison } from './compare.jsx';
 import { propose } from './fields.js';
 import { Fields } from './table.jsx';
-
-const newest = 500; // records to make a schema from
 
 /** @param {{ids: string[]}} props bucket and collection */
 export function Schema({ ids }) {
@@ -53,9 +51,13 @@ export function Schema({ ids }) {
     draft.edit(put(put(data, 'schema', next), 'uiSchema', ui && Object.keys(ui).length ? ui : undefined));
   const make = async () => {
     try {
-      const { json } = await get(`${list('records', ...ids)}?_limit=${newest}`);
-      change(propose(json.data));
-      say(text.made(json.data.length));
+      let records = [];
+      for await (const { objects } of snapshot(list('records', ...ids), new AbortController().signal)) {
+        records = records.concat(objects);
+        if (records.length > most) break;
+      }
+      change(propose(records, records.length <= most));
+      say(text.made(records.length));
     } catch (error) {
       say(error.message, { bad: true });
     }
