@@ -3,6 +3,7 @@ package cluster
 import (
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -326,7 +327,7 @@ func diskSpace(dir string) (free, size uint64, err error) {
 // Disk says how much space a node has, and how much of it its data takes, in bytes.
 type Disk struct {
 	Free, Size uint64 // of the file system with the data directory
-	Data       uint64 // the database
+	Data       uint64 // the database and the log
 }
 
 // measureDisk keeps the numbers for the status. It has its own goroutine, because a disk that hangs
@@ -339,7 +340,11 @@ func (n *Node) measureDisk() {
 	defer tick.Stop()
 	for {
 		if free, size, err := diskSpace(n.cfg.DataDir); err == nil {
-			n.disk.Store(&Disk{Free: free, Size: size, Data: n.store.Stats().DiskBytes})
+			data := n.store.Stats().DiskBytes
+			if log, err := os.Stat(n.cfg.logPath()); err == nil { // new writes are only there, and in memory
+				data += uint64(log.Size())
+			}
+			n.disk.Store(&Disk{Free: free, Size: size, Data: data})
 		}
 		select {
 		case <-tick.C:
