@@ -16,6 +16,7 @@ import (
 
 	"quinto/api/identity"
 	"quinto/fsm"
+	"quinto/internal/basis"
 	"quinto/internal/shares"
 	"quinto/plugins"
 )
@@ -301,4 +302,16 @@ func dropOld(r *plugins.RouteRequest, _ *row) (ops []fsm.Op, err error) {
 		ops = append(ops, drop(opened, old...))
 	}
 	return ops, err
+}
+
+// Local returns the token of a session of the local administrator, for a command, and the operations
+// that begin and end it.
+func Local(now fsm.Timestamp, r fsm.Reader) (token string, begin, end fsm.Op, err error) {
+	one := &row{User: plugins.LocalAdministrator, Created: now, Renewed: now, Until: now + ms(Lifetime), Strong: true}
+	if one.Basis, err = basis.Of(basis.Session, one.User, r); err != nil {
+		return "", begin, end, err
+	}
+	token = one.newToken()
+	begin, err = put(one.at, one)
+	return token, begin, drop(one.at.List(), one.at.ID()), err
 }

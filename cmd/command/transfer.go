@@ -79,7 +79,7 @@ func importCommand() *cobra.Command {
 	flags.StringVar(&f.baseURL, "attachments-base-url", "", "like --attachments, for locations that begin with `URL` (default Kinto's base_url)")
 	_ = c.MarkFlagRequired("from") // the flag exists
 	f.add(c)
-	return c
+	return importingRecords(c, &f.adminFlags, &f.dry)
 }
 
 func (f *importFlags) run(ctx context.Context, c *cobra.Command, settings *config.Config) error {
@@ -207,7 +207,7 @@ func exportCommand() *cobra.Command {
 	c.Flags().StringVar(&folder, "attachments", "", "write the files of attachments to their locations below `FOLDER`")
 	c.Flags().StringSliceVar(&buckets, "bucket", nil, "export only the bucket `ID`; can be repeated")
 	f.add(c)
-	return c
+	return exportingRecords(c, &f)
 }
 
 func exportThrough(ctx context.Context, conn node.Conn, buckets []string, read func(io.Reader) error) error {

@@ -26,7 +26,7 @@ type importRule struct {
 // first rule that matches a package counts, and a package without a rule is refused.
 var importRules = []importRule{
 	{"cmd/quinto", []string{"cmd/command", "plugins/*"}, "main only calls cmd/command, so a binary with other plugins needs only ten lines"},
-	{"cmd/command", []string{"internal/node", "internal/files", "fsm", "fsm/store", "cluster", "api", "plugins", "plugins/*", "internal/config", "internal/certs", "internal/transfer", "internal/backup"}, "a command asks the running node, or uses the files of a stopped one"},
+	{"cmd/command", []string{"internal/node", "internal/files", "fsm", "fsm/store", "cluster", "api", "plugins", "plugins/*", "internal/config", "internal/certs", "internal/transfer", "internal/sheet", "internal/backup"}, "a command asks the running node, or uses the files of a stopped one"},
 	{"internal/node", []string{"internal/audit", "internal/index", "internal/files/links", "internal/files", "internal/files/*", "fsm", "fsm/store", "cluster", "api", "api/*", "plugins", "plugins/*", "internal/config", "internal/certs", "internal/transfer", "internal/backup", "internal/trace", "internal/acme"}, "the node connects all parts, but does not depend on scripts and test tools"},
 	{"internal/node/nodetest", []string{"internal/node", "internal/config", "internal/freeport", "plugins"}, "tests open a node in the same way as the program"},
 	{"fsm/store", nil, "the store is below everything else: it only knows bytes"},
@@ -81,6 +81,7 @@ var importRules = []importRule{
 	{"internal/trusted", nil, "whether a URL matches a pattern does not depend on what it is for"},
 	{"internal/outbound", nil, "a call to a receiver does not depend on who makes it"},
 	{"internal/transfer", []string{"internal/reserved", "internal/basis", "internal/persons", "internal/files", "internal/files/links", "fsm", "api/kinds"}, "imported data must follow Kinto's rules about kinds and ids, and go through the log"},
+	{"internal/sheet", []string{"api/schema"}, "what a file means depends on its text and on a schema, not on the node"},
 	{"internal/backup", []string{"internal/files", "internal/files/links", "fsm", "fsm/store"}, "an archive is bytes from the store; what happens with it is decided above"},
 	{"internal/testcluster", []string{"*"}, ""},
 	{"internal/servers", []string{"internal/freeport"}, "starting other programs must not depend on the code that is tested"},

@@ -49,6 +49,8 @@ const (
 	CallSurvey       = "import-survey"   // transfer.Survey, a transfer.Held for each list
 	CallImportFile   = "import-file"     // FileRequest and the bytes, transfer.FileDone
 	CallExportFile   = "export-file"     // files.File, its bytes
+	CallReadRecords  = "read-records"    // RecordsRequest, lines of JSON
+	CallWriteRecords = "write-records"   // a list of RecordWrite, a list of reasons
 	CallReady        = "ready"           // no input, no output; it fails unless the node is ready
 	CallStatus       = "cluster-status"  // no input, api.ClusterStatus
 	CallHash         = "cluster-hash"    // no input, HashReport
@@ -74,6 +76,7 @@ type adminCall struct {
 func adminCalls() []adminCall {
 	return []adminCall{flushCacheCall, purgeDeletedCall, createUserCall, lockUserCall, unlockUserCall, lockedUsersCall,
 		checkFilesCall, kindsCall, importCall, surveyCall, exportCall, importFileCall, exportFileCall,
+		readRecordsCall, writeRecordsCall,
 		readyCall, clusterStatusCall, clusterHashCall, clusterMembersCall, clusterChangeCall, backupCall, backupStatusCall, hooksCall, profileCall, linkCall, reloadCall}
 }
 

@@ -77,6 +77,7 @@ type Node struct {
 	meter      *plugins.Meter
 	monitor    *monitor      // nil without quinto.metrics_address
 	tracer     *trace.Tracer // nil without traces
+	resources  *resource.Service
 	hub        *live.Hub
 	dispatcher *dispatch.Dispatcher
 	server     *api.Server
@@ -205,7 +206,7 @@ func (n *Node) open(ctx context.Context, o Options) error {
 	n.cluster.Handle(service.Serve)
 	n.cluster.HandleQuestions(n.answer)
 	n.cluster.GuardProposals(n.confirmFiles)
-	n.turns = service.Turns
+	n.resources, n.turns = service, service.Turns
 	if err := n.cluster.Start(); err != nil {
 		n.cluster = nil // it closes itself if it does not start
 		n.hub.Close(ctx)

@@ -1,0 +1,293 @@
+package command
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"quinto/fsm"
+	"quinto/internal/backup"
+	"quinto/internal/canon"
+	"quinto/internal/config"
+	"quinto/internal/node"
+	"quinto/internal/sheet"
+)
+
+// bytesPerCall is when a call that writes records is full.
+const bytesPerCall = 1 << 20
+
+var collectionName = regexp.MustCompile(`^([\w-]+)/([\w-]+)$`)
+
+// recordsFlags make quinto import and quinto export work on the records of one collection.
+type recordsFlags struct {
+	admin                        *adminFlags
+	collection, format, existing string
+	encoding                     string
+	options                      sheet.Options
+}
+
+// with adds the flags that both commands have. With --collection, run takes the place of what c does.
+// own are the flags that need --collection, and others those that contradict it.
+func (f *recordsFlags) with(c *cobra.Command, file string, own, others []string, run func(*cobra.Command, *config.Config, node.Conn, string) error) *cobra.Command {
+	flags := c.Flags()
+	flags.StringVar(&f.collection, "collection", "", "only the records of `BUCKET/COLLECTION`, as CSV or plain JSON lines")
+	flags.StringVar(&f.format, "format", "", "with --collection: the file is `csv|jsonl` (default csv if its name ends with .csv, .tsv or .txt)")
+	for _, name := range others {
+		c.MarkFlagsMutuallyExclusive("collection", name)
+	}
+	whole := c.RunE
+	c.RunE = func(c *cobra.Command, args []string) error {
+		if !flags.Changed("collection") {
+			if i := slices.IndexFunc(own, flags.Changed); i >= 0 {
+				return fmt.Errorf("--%s needs --collection", own[i])
+			}
+			return whole(c, args)
+		}
+		path := flags.Lookup(file).Value.String()
+		if err := f.check(path); err != nil {
+			return err
+		}
+		settings, err := f.admin.load(c)
+		if err != nil {
+			return err
+		}
+		f.admin.existing = true
+		conn, err := f.admin.connect(c.Context(), settings)
+		if err != nil {
+			return err
+		}
+		if err := errors.Join(run(c, settings, conn, path), conn.Close()); err != nil {
+			return failure{err}
+		}
+		return nil
+	}
+	return c
+}
+
+// check refuses wrong flags, and chooses the format.
+func (f *recordsFlags) check(path string) error {
+	if f.format == "" {
+		f.format = "jsonl"
+		if slices.Contains([]string{".csv", ".tsv", ".txt"}, strings.ToLower(filepath.Ext(path))) {
+			f.format = "csv"
+		}
+	}
+	o := &f.options
+	if o.Separator == "tab" {
+		o.Separator = "\t"
+	}
+	switch {
+	case !collectionName.MatchString(f.collection):
+		return fmt.Errorf("--collection %q: write BUCKET/COLLECTION", f.collection)
+	case f.format != "csv" && f.format != "jsonl":
+		return fmt.Errorf("--format %q: choose csv or jsonl", f.format)
+	case f.format != "csv" && o.Separator+o.Decimal != "":
+		return errors.New("only CSV has a separator and a decimal mark: add --format csv")
+	case len(o.Separator) > 1 || !strings.Contains(sheet.Separators, o.Separator):
+		return fmt.Errorf("--separator %q: choose tab, or one of ; , |", o.Separator)
+	case !slices.Contains([]string{"", ".", ","}, o.Decimal):
+		return fmt.Errorf("--decimal %q: choose a point or a comma", o.Decimal)
+	case !slices.Contains([]string{sheet.Keep, sheet.Replace, sheet.Merge}, f.existing):
+		return fmt.Errorf("--existing %q: choose keep, replace or merge", f.existing)
+	}
+	return nil
+}
+
+func (f *recordsFlags) path() string {
+	return collectionName.ReplaceAllString(f.collection, "/buckets/$1/collections/$2")
+}
+
+// read calls begin once the schema of the collection is in the options, and then each for its records.
+func (f *recordsFlags) read(ctx context.Context, conn node.Conn, begin func(), each func(canon.Value) error) error {
+	body, err := json.Marshal(node.RecordsRequest{Collection: fsm.Path(f.path())})
+	if err != nil {
+		return err
+	}
+	return conn.Do(ctx, node.CallReadRecords, bytes.NewReader(body), func(in io.Reader) error {
+		lines := json.NewDecoder(in)
+		var collection json.RawMessage
+		if err := lines.Decode(&collection); err != nil {
+			return err
+		}
+		if schema, _ := canon.Value(collection).Get("schema"); schema.Kind() == canon.Object && schema.Len() > 0 {
+			f.options.Schema = schema
+		}
+		begin()
+		for {
+			var record json.RawMessage
+			if err := lines.Decode(&record); errors.Is(err, io.EOF) {
+				return nil
+			} else if err != nil {
+				return err
+			}
+			if err := each(canon.Value(record)); err != nil {
+				return err
+			}
+		}
+	})
+}
+
+// exportingRecords lets quinto export write one collection.
+func exportingRecords(c *cobra.Command, admin *adminFlags) *cobra.Command {
+	f := &recordsFlags{admin: admin, existing: sheet.Keep}
+	c.Long += "\n\nWith --collection it writes only the records of that collection, as CSV or plain JSON lines."
+	c.Flags().StringVar(&f.options.Separator, "separator", "", "with CSV: a comma, or a semicolon as `SIGN`, which also gives decimal commas")
+	return f.with(c, "to", []string{"format", "separator"}, []string{"bucket", "attachments"},
+		func(c *cobra.Command, _ *config.Config, conn node.Conn, path string) error {
+			write := func(w io.Writer) error { return f.export(c.Context(), conn, w) }
+			if path == "" {
+				return write(c.OutOrStdout())
+			}
+			return backup.WriteFile(path, write)
+		})
+}
+
+func (f *recordsFlags) export(ctx context.Context, conn node.Conn, w io.Writer) error {
+	if strings.ContainsAny(f.options.Separator, "\t|") {
+		return errors.New("--separator: an export has commas or semicolons")
+	}
+	out := bufio.NewWriter(w)
+	var records []canon.Value // the first line of CSV depends on all of them
+	err := f.read(ctx, conn, func() {}, func(record canon.Value) (err error) {
+		if f.format == "csv" {
+			records = append(records, record)
+		} else {
+			_, err = out.Write(append(record, '\n'))
+		}
+		return err
+	})
+	if err == nil && f.format == "csv" {
+		err = sheet.WriteCSV(out, records, f.options.Schema, f.options.Separator == ";")
+	}
+	return errors.Join(err, out.Flush())
+}
+
+// importingRecords lets quinto import read a file into one collection.
+func importingRecords(c *cobra.Command, admin *adminFlags, dry *bool) *cobra.Command {
+	f := &recordsFlags{admin: admin}
+	c.Long += "\n\nWith --collection, the file has records for that collection, as CSV or plain JSON lines. If a row\n" +
+		"cannot be read whole or does not fit the schema, the report names its line, and nothing is written."
+	flags := c.Flags()
+	flags.StringVar(&f.existing, "existing", sheet.Keep, "with --collection: `keep|replace|merge` records whose id exists")
+	flags.StringVar(&f.encoding, "encoding", "", "with --collection: the file has the code page `NAME`, such as windows-1252 (default UTF-8 or UTF-16)")
+	flags.StringVar(&f.options.Separator, "separator", "", "with CSV: the `SIGN` between cells, or tab (default: recognised)")
+	flags.StringVar(&f.options.Decimal, "decimal", "", "with CSV: the decimal `MARK`, a point or a comma (default: recognised)")
+	others := []string{"bucket", "auth", "permissions-from", "notify", "full", "attachments", "attachments-from", "attachments-base-url"}
+	return f.with(c, "from", []string{"format", "existing", "encoding", "separator", "decimal"}, others,
+		func(c *cobra.Command, settings *config.Config, conn node.Conn, path string) error {
+			text, err := f.text(c.InOrStdin(), path)
+			if err != nil {
+				return err
+			}
+			p, err := f.plan(c.Context(), conn, text, settings.SchemaValidation)
+			if err != nil {
+				return err
+			}
+			return f.carryOut(c, conn, p, *dry)
+		})
+}
+
+// text returns the content of a file. "-" is standard input.
+func (f *recordsFlags) text(stdin io.Reader, path string) (text string, err error) {
+	var file []byte
+	if path == "-" {
+		file, err = io.ReadAll(stdin)
+	} else {
+		file, err = os.ReadFile(path)
+	}
+	if err != nil {
+		return "", err
+	}
+	if text, err = sheet.Decode(file, f.encoding); err != nil {
+		return "", fmt.Errorf("%s: %w", path, err)
+	}
+	return text, nil
+}
+
+func (f *recordsFlags) plan(ctx context.Context, conn node.Conn, text string, validates bool) (sheet.Plan, error) {
+	var rows []sheet.Row
+	stored := map[string]canon.Value{}
+	err := f.read(ctx, conn, func() {
+		f.options.Stamped = validates && f.options.Schema != nil
+		read := sheet.ReadLines
+		if f.format == "csv" {
+			read = sheet.ReadCSV
+		}
+		rows = read(text, f.options)
+		for _, row := range rows {
+			stored[row.ID] = nil
+		}
+	}, func(record canon.Value) error {
+		v, _ := record.Get("id")
+		id, _ := v.String()
+		if _, wanted := stored[id]; wanted {
+			stored[id] = record
+		}
+		return nil
+	})
+	return sheet.Compare(rows, stored, f.existing, f.options), err
+}
+
+// carryOut writes the records unless a row is refused, and prints the report.
+func (f *recordsFlags) carryOut(c *cobra.Command, conn node.Conn, p sheet.Plan, dry bool) (err error) {
+	written, done := 0, "written"
+	switch {
+	case len(p.Refused) > 0:
+		err = errors.New("nothing was written: correct these lines")
+	case dry:
+		written, done = len(p.Writes), "to write"
+	default:
+		written, p.Refused, err = f.write(c.Context(), conn, p.Writes)
+	}
+	var report strings.Builder
+	for _, row := range p.Refused {
+		fmt.Fprintf(&report, "line %d: %v\n", row.Line, row.Err)
+	}
+	fmt.Fprintf(&report, "%d %s, %d the same, %d kept with other values, %d refused\n", written, done, p.Same, p.Kept, len(p.Refused))
+	if err == nil && len(p.Refused) > 0 {
+		err = errNotWhole
+	}
+	_, failed := io.WriteString(c.OutOrStdout(), report.String())
+	return errors.Join(err, failed)
+}
+
+func (f *recordsFlags) write(ctx context.Context, conn node.Conn, writes []sheet.Write) (written int, refused []sheet.Row, err error) {
+	for len(writes) > 0 {
+		var some []node.RecordWrite
+		for size := 0; size < bytesPerCall && len(some) < len(writes); {
+			w := writes[len(some)]
+			condition := map[string]string{"If-None-Match": "*"}
+			if w.Replaces != 0 {
+				condition = map[string]string{"If-Match": fmt.Sprintf(`"%d"`, w.Replaces)}
+			}
+			one := node.RecordWrite{Path: f.path() + "/records/" + w.ID, Headers: condition, Body: fmt.Appendf(nil, `{"data":%s}`, w.Data)}
+			some, size = append(some, one), size+len(one.Path)+len(one.Body)
+		}
+		var reasons []string
+		if err := node.Ask(ctx, conn, node.CallWriteRecords, some, &reasons); errors.Is(err, node.ErrStopped) {
+			return 0, nil, err
+		} else if err != nil {
+			return written, refused, fmt.Errorf("from line %d on, records may be missing: %w", writes[0].Line, err)
+		}
+		for i, reason := range reasons {
+			if reason == "" {
+				written++
+			} else {
+				refused = append(refused, sheet.Row{Line: writes[i].Line, Err: errors.New(reason)})
+			}
+		}
+		writes = writes[len(some):]
+	}
+	return written, refused, nil
+}

@@ -1,0 +1,97 @@
+package sheet
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+
+	"github.com/google/uuid"
+
+	"quinto/api/schema"
+	"quinto/internal/canon"
+)
+
+// What happens to records whose id exists already.
+const (
+	Keep    = "keep"
+	Replace = "replace"
+	Merge   = "merge" // only the fields in the file change
+)
+
+var (
+	validID    = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9_-]{0,511}$`)
+	errWrongID = errors.New("the id has characters other than letters, digits, _ and -, or is too long")
+)
+
+// Write is a record that an import stores.
+type Write struct {
+	Row
+	// Replaces is the last_modified of the stored record; 0: there is none.
+	Replaces int64
+}
+
+// Plan is what an import would do.
+type Plan struct {
+	Writes  []Write
+	Refused []Row
+	// Same and Kept count the stored records that stay: with the same values, and with others.
+	Same, Kept int
+}
+
+// Compare plans an import. stored has records by their ids, as the API shows them. existing is Keep,
+// Replace or Merge. Rows without an id get a random one.
+func Compare(all []Row, stored map[string]canon.Value, existing string, o Options) (p Plan) {
+	lines := map[string]int{}
+	schemas := &schema.Cache{Backtrack: true}
+	for _, row := range all {
+		row.ID = cmp.Or(row.ID, uuid.NewString())
+		if row.Err == nil && !validID.MatchString(row.ID) {
+			row.Err = errWrongID
+		} else if first := lines[row.ID]; row.Err == nil && first > 0 {
+			row.Err = fmt.Errorf("line %d has the same id", first)
+		}
+		lines[row.ID] = row.Line
+		w := Write{Row: row}
+		if old := (Row{Data: stored[row.ID]}); row.Err == nil && old.Data != nil {
+			modified, _ := old.Data.Get("last_modified")
+			w.Replaces, _ = modified.Int()
+			_ = old.finish(o) // it fails for a "schema" from before there was one: then the record differs
+			if existing == Merge {
+				w.Data = joined(old.Data, row.Data)
+			}
+			if canon.Equal(old.Data, w.Data) {
+				p.Same++
+				continue
+			} else if existing == Keep {
+				p.Kept++
+				continue
+			}
+		}
+		if w.Err == nil && o.Stamped {
+			w.Err = check(schemas, o.Schema, w.Row)
+		}
+		if w.Err != nil {
+			p.Refused = append(p.Refused, w.Row)
+		} else {
+			p.Writes = append(p.Writes, w)
+		}
+	}
+	return p
+}
+
+// check returns why the server would refuse a row by the schema. If the schema itself is wrong, only
+// the server can tell.
+func check(schemas *schema.Cache, text canon.Value, row Row) error {
+	ignored := []string{"id", "last_modified", "schema"}
+	if _, named := text.GetPath("properties", "id"); named {
+		ignored = slices.Delete(ignored, 0, 1)
+	}
+	data := canon.Set(row.Data, "id", canon.AppendString(nil, row.ID))
+	fault, _ := schemas.Validate(schema.Source{}, text, data, ignored, func(int) error { return nil })
+	if fault == nil {
+		return nil
+	}
+	return fmt.Errorf("%s: %s", fault.Field, fault.Message)
+}

@@ -1,0 +1,266 @@
+package sheet
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/csv"
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"golang.org/x/text/encoding/htmlindex"
+
+	"quinto/internal/canon"
+)
+
+// Separators are those that are recognised, in the order in which they are preferred: a comma is
+// also part of numbers and sentences.
+const Separators = "\t;,|"
+
+// The part of a file in which to look for its separator.
+const (
+	sampledRows  = 50
+	sampledBytes = 1 << 20
+)
+
+const byteOrderMark = "\uFEFF"
+
+var (
+	hint       = regexp.MustCompile(`^"?(?i:sep)=([\t;,|])"?(?:\r\n?|\n)`) // as Excel reads it
+	quotedText = regexp.MustCompile(`"[^"]*"`)
+	lineEnds   = strings.NewReplacer("\r\n", "\n", "\r", "\n")
+)
+
+// Options say what is known about a file and its collection.
+type Options struct {
+	// Separator is one of Separators, and Decimal is "." or ",". Empty: it is recognised.
+	Separator, Decimal string
+	// Schema is that of the collection, or nil.
+	Schema canon.Value
+	// Stamped says that the server writes the time of the schema into the field "schema".
+	Stamped bool
+}
+
+// Row is a record of a file, or why it cannot be read whole.
+type Row struct {
+	Line int         // where it begins, from 1
+	ID   string      // empty: it has none
+	Data canon.Value // without what the server sets
+	Err  error
+
+	cells []string
+}
+
+// Decode returns the text of a file. encoding is a name of the WHATWG Encoding Standard; empty: UTF-8
+// or UTF-16. The error names the first line that is no text in this encoding.
+func Decode(file []byte, encoding string) (string, error) {
+	name := cmp.Or(encoding, unicodeOf(file))
+	known, err := htmlindex.Get(name)
+	if err != nil {
+		return "", fmt.Errorf("%q is not the name of an encoding, such as windows-1252", name)
+	}
+	text, err := known.NewDecoder().Bytes(file)
+	if err != nil {
+		return "", err
+	}
+	// The decoder replaces what it does not understand, but a file in Unicode can have that sign too.
+	bad := bytes.IndexRune(text, utf8.RuneError)
+	if again, _ := known.NewEncoder().Bytes(text); bytes.Equal(again, file) {
+		bad = -1
+	}
+	switch {
+	case bytes.IndexByte(text, 0) >= 0:
+		return "", errors.New("it is not a text: in a spreadsheet, save it as CSV")
+	case bad >= 0:
+		return "", fmt.Errorf("line %d is not %s: name the encoding, such as --encoding windows-1252", 1+bytes.Count(text[:bad], []byte("\n")), name)
+	}
+	return strings.TrimLeft(string(text), byteOrderMark), nil
+}
+
+// unicodeOf returns the encoding by the byte order mark, or by the zero in the first letter of UTF-16.
+func unicodeOf(b []byte) string {
+	switch {
+	case len(b) < 2:
+	case b[0] == 0xff && b[1] == 0xfe, b[0] != 0 && b[1] == 0:
+		return "utf-16le"
+	case b[0] == 0xfe && b[1] == 0xff, b[0] == 0 && b[1] != 0:
+		return "utf-16be"
+	}
+	return "utf-8"
+}
+
+// ReadLines reads one JSON object from each line that is not empty.
+func ReadLines(text string, o Options) (all []Row) {
+	for i, line := range strings.Split(lineEnds.Replace(text), "\n") {
+		if strings.TrimSpace(line) == "" {
+			continue
+		}
+		row := Row{Line: i + 1}
+		if row.Data, row.Err = parseWhole(line); row.Err == nil {
+			row.Err = row.finish(o)
+		}
+		all = append(all, row)
+	}
+	return all
+}
+
+// finish takes the id, and what the server sets, out of the data.
+func (r *Row) finish(o Options) error {
+	if !isObject(r.Data) {
+		return errors.New("this is not a record")
+	}
+	own := []string{"last_modified"}
+	if o.Stamped {
+		own = append(own, "schema")
+	}
+	for _, name := range own {
+		if v, there := r.Data.Get(name); there && !isNumber(v) {
+			return fmt.Errorf("the server sets %q: rename it in the file", name)
+		}
+		r.Data = canon.Delete(r.Data, name)
+	}
+	if id, there := r.Data.Get("id"); isNumber(id) {
+		r.ID = string(id)
+	} else if text, ok := id.String(); ok {
+		r.ID = text
+	} else if there && string(id) != "null" {
+		return errWrongID
+	}
+	r.Data = canon.Delete(r.Data, "id")
+	return nil
+}
+
+// rows returns the rows that are not empty, at most limit of them unless that is 0.
+func rows(text, separator string, limit int) (all []Row) {
+	// Unlike spreadsheets, encoding/csv takes no single CR as a line end and no quote inside a bare
+	// cell. It also drops the last CR before each LF, even between quotes.
+	tokens := regexp.MustCompile(`"[^"]*(?:""[^"]*)*"|[^"\r\n` + separator + `][^\r\n` + separator + `]*|\r\n?`)
+	reader := csv.NewReader(strings.NewReader(tokens.ReplaceAllStringFunc(text, func(token string) string {
+		switch {
+		case token[0] == '\r':
+			return "\n"
+		case token[0] == '"':
+			return strings.ReplaceAll(token, "\r\n", "\r\r\n")
+		case strings.Contains(token, `"`):
+			return quoted(token)
+		}
+		return token
+	})))
+	reader.Comma, reader.FieldsPerRecord = rune(separator[0]), -1
+	for limit == 0 || len(all) < limit {
+		cells, err := reader.Read()
+		var broken *csv.ParseError
+		switch {
+		case errors.Is(err, io.EOF):
+			return all
+		case errors.As(err, &broken):
+			all = append(all, Row{Line: broken.StartLine, Err: errors.New("a quote is not closed, or text follows it")})
+		case filled(cells):
+			line, _ := reader.FieldPos(0)
+			all = append(all, Row{Line: line, cells: cells})
+		}
+	}
+	return all
+}
+
+func filled(cells []string) bool {
+	return slices.ContainsFunc(cells, func(cell string) bool { return strings.TrimSpace(cell) != "" })
+}
+
+// separatorOf returns the one of the separators in the first row that gives most rows its length.
+func separatorOf(text string) (best string) {
+	text = text[:min(len(text), sampledBytes)]
+	first, _, _ := strings.Cut(strings.TrimLeft(lineEnds.Replace(quotedText.ReplaceAllString(text, "_")), "\n"), "\n")
+	most := -1
+	for one := range strings.SplitSeq(Separators, "") {
+		if !strings.Contains(first, one) && strings.ContainsAny(first, Separators) {
+			continue
+		}
+		sample, even := rows(text, one, sampledRows), 0
+		for _, row := range sample {
+			if row.Err == nil && len(row.cells) == len(sample[0].cells) {
+				even++
+			}
+		}
+		if even > most {
+			best, most = one, even
+		}
+	}
+	return best
+}
+
+// ReadCSV reads the records of a text whose first row has the names of the fields.
+func ReadCSV(text string, o Options) []Row {
+	if found := hint.FindStringSubmatch(text); found != nil {
+		text, o.Separator = "\n"+text[len(found[0]):], cmp.Or(o.Separator, found[1])
+	}
+	if o.Separator == "" {
+		o.Separator = separatorOf(text)
+	}
+	all := rows(text, o.Separator, 0)
+	if len(all) == 0 || all[0].Err != nil {
+		return all[:min(len(all), 1)]
+	}
+	columns := columnsOf(all[0].cells, all[1:], o)
+	all = all[1:]
+	for i := range all {
+		if row := &all[i]; row.Err == nil {
+			if row.Err = row.fill(columns); row.Err == nil {
+				row.Err = row.finish(o)
+			}
+		}
+	}
+	return all
+}
+
+// column says where its cells go.
+type column struct {
+	reading
+	path []string
+}
+
+func columnsOf(heads []string, all []Row, o Options) []column {
+	cells, kinds := make([][]string, len(heads)), make([]string, len(heads))
+	for i := range heads {
+		_, kinds[i] = headOf(heads[i])
+		for _, row := range all {
+			if kinds[i] == "" && i < len(row.cells) && !filled(row.cells[min(len(heads), len(row.cells)):]) {
+				cells[i] = append(cells[i], row.cells[i])
+			}
+		}
+	}
+	mark := cmp.Or(o.Decimal, markOf(cells, o.Separator))
+	fields := matchFields(heads, o.Schema)
+	columns := make([]column, len(heads))
+	for i, field := range fields {
+		path := pathOf(field, fields, o.Schema)
+		r := declared(o.Schema, path, mark)
+		if field == "id" {
+			r.kind = "string"
+		}
+		r.kind = cmp.Or(kinds[i], r.kind, guess(cells[i], mark))
+		columns[i] = column{r, path}
+	}
+	return columns
+}
+
+// fill makes the data of a row from its cells.
+func (r *Row) fill(columns []column) error {
+	n := min(len(r.cells), len(columns))
+	if filled(r.cells[n:]) {
+		return fmt.Errorf("it has %d cells, but the first line has %d", len(r.cells), n)
+	}
+	r.Data = canon.Value("{}")
+	for i, c := range columns[:n] {
+		if v := c.convert(r.cells[i]); v != nil {
+			if r.Data = placed(r.Data, c.path, v); r.Data == nil {
+				return fmt.Errorf("two values would go to %q: rename a column", strings.Join(c.path, "."))
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,106 @@
+package sheet
+
+import (
+	"bufio"
+	"bytes"
+	"io"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"quinto/internal/canon"
+)
+
+var unwritable = regexp.MustCompile(`[\x00-\x08\v\f\x0e-\x1f]`)
+
+func writable(text string) bool { return utf8.ValidString(text) && !unwritable.MatchString(text) }
+
+func quoted(cell string) string { return `"` + strings.ReplaceAll(cell, `"`, `""`) + `"` }
+
+// WriteCSV writes records with their ids, so that ReadCSV makes the same ones of them. With semicolons
+// as separators, numbers have decimal commas. schema can be nil. The error is that of w.
+func WriteCSV(w io.Writer, records []canon.Value, schema canon.Value, semicolons bool) error {
+	separator, mark := comma, point
+	if semicolons {
+		separator, mark = ";", comma
+	}
+	fields, values := []string{"id"}, map[string][]canon.Value{"id": make([]canon.Value, len(records))}
+	for i, record := range records {
+		record.Each(func(name string, v canon.Value) bool {
+			if values[name] == nil {
+				fields, values[name] = append(fields, name), make([]canon.Value, len(records))
+			}
+			values[name][i] = v
+			return true
+		})
+	}
+	lines := make([][]string, 1+len(records))
+	for _, field := range fields {
+		name := nameOf(field, schema)
+		kind, cells := cellsOf(values[field], declared(schema, []string{field}, mark), field == "id")
+		for i, cell := range append([]string{escaped(name + kind)}, cells...) {
+			// encoding/csv would leave the other separators bare, which a spreadsheet may split at.
+			if strings.ContainsAny(cell, "\"\r\n"+Separators) {
+				cell = quoted(cell)
+			}
+			lines[i] = append(lines[i], cell)
+		}
+	}
+	out := bufio.NewWriter(w)             // it keeps an error for Flush
+	_, _ = out.WriteString(byteOrderMark) // without it, Excel reads the file in the system's code page
+	for _, cells := range lines {
+		_, _ = out.WriteString(strings.Join(cells, separator) + "\r\n")
+	}
+	return out.Flush()
+}
+
+// nameOf returns the name of a field, in quotes if an import would change it.
+func nameOf(field string, schema canon.Value) string {
+	stays := func(known canon.Value) bool {
+		return matchFields([]string{escaped(field)}, known)[0] == field && slices.Equal(pathOf(field, nil, known), []string{field})
+	}
+	if writable(field) && stays(schema) && stays(nil) {
+		return field
+	}
+	return string(canon.AppendString(nil, field))
+}
+
+// cellsOf returns the cells for the values of a field. If an import would choose a wrong type for
+// them, suffix names the right one.
+func cellsOf(values []canon.Value, bySchema reading, isID bool) (suffix string, cells []string) {
+	mark := bySchema.mark
+	cells = make([]string, len(values))
+	for i, v := range values {
+		text, isText := v.String()
+		if isNumber(v) {
+			text = swapped(string(v), mark)
+		} else if !isText {
+			text = string(v)
+		}
+		cells[i] = escaped(text)
+	}
+	returns := func(i int, r reading) bool { return writable(cells[i]) && bytes.Equal(r.convert(cells[i]), values[i]) }
+	all := func(r reading) bool {
+		for i := range values {
+			if !returns(i, r) {
+				return false
+			}
+		}
+		return true
+	}
+	kind := guess(cells, mark)
+	misleads := kind == "string" && guess(cells, swapped(mark, comma)) != kind
+	if isID || !misleads && all(reading{kind: kind, mark: mark}) && (bySchema.kind == "" || all(bySchema)) {
+		return "", cells
+	}
+	if all(reading{kind: "string"}) {
+		return ":string", cells
+	}
+	for i, v := range values {
+		if _, isText := v.String(); isText && (!returns(i, reading{kind: "json", mark: point}) || !returns(i, reading{kind: "json", mark: comma})) {
+			cells[i] = string(v)
+		}
+	}
+	return ":json", cells
+}
