@@ -171,23 +171,24 @@ func filled(cells []string) bool {
 	return slices.ContainsFunc(cells, func(cell string) bool { return strings.TrimSpace(cell) != "" })
 }
 
-// separatorOf returns the one of the separators in the first row that gives most rows its length.
+// separatorOf returns the one of the separators in the first row that leaves fewest rows with
+// another length.
 func separatorOf(text string) (best string) {
 	text = text[:min(len(text), sampledBytes)]
 	first, _, _ := strings.Cut(strings.TrimLeft(lineEnds.Replace(quotedText.ReplaceAllString(text, "_")), "\n"), "\n")
-	most := -1
+	fewest := sampledRows + 1
 	for one := range strings.SplitSeq(Separators, "") {
 		if !strings.Contains(first, one) && strings.ContainsAny(first, Separators) {
 			continue
 		}
-		sample, even := rows(text, one, sampledRows), 0
+		sample, uneven := rows(text, one, sampledRows), 0
 		for _, row := range sample {
-			if row.Err == nil && len(row.cells) == len(sample[0].cells) {
-				even++
+			if row.Err != nil || len(row.cells) != len(sample[0].cells) {
+				uneven++
 			}
 		}
-		if even > most {
-			best, most = one, even
+		if uneven < fewest {
+			best, fewest = one, uneven
 		}
 	}
 	return best

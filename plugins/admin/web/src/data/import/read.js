@@ -85,16 +85,16 @@ function rows(csv, separator, line = 1, preview = 0) {
   return found;
 }
 
-/** Of the separators in the first row, returns the one that gives most rows its length. */
+/** Of the separators in the first row, returns the one that leaves fewest rows with another length. */
 function separatorOf(csv) {
   const begin = csv.slice(0, 1 << 20);
   const [head] = /.*/.exec(begin.replace(/"[^"]*"/g, '_').replace(/^[\r\n]+/, ''));
   const seen = separators.filter((one) => head.includes(one));
-  const even = (one) => {
+  const uneven = (one) => {
     const lengths = rows(begin, one, 1, sampled).map(({ cells }) => cells?.length);
-    return lengths.filter((length) => length && length === lengths[0]).length;
+    return lengths.filter((length) => !length || length !== lengths[0]).length;
   };
-  return (seen.length ? seen : separators).reduce((best, one) => (even(one) > even(best) ? one : best));
+  return (seen.length ? seen : separators).reduce((best, one) => (uneven(one) < uneven(best) ? one : best));
 }
 
 /**
