@@ -1429,7 +1429,12 @@ export const exporting = {
   title: 'Export',
   titleSelected: (n) => `Export ${some(n, 'record')}`,
   format: 'Format',
-  formats: { jsonl: 'JSON lines', json: 'JSON', csv: 'CSV, for a spreadsheet that writes 1.5', semicolons: 'CSV, for a spreadsheet that writes 1,5' },
+  formats: {
+    jsonl: 'JSON lines',
+    json: 'JSON',
+    csv: 'CSV, for a spreadsheet that writes 1.5',
+    semicolons: 'CSV, for a spreadsheet that writes 1,5',
+  },
   allFields: 'Include fields that are not shown as columns',
   filtered: 'Only records that match the filter are exported.',
   progress: (n) => `${n} records so far…`,
