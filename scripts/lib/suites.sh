@@ -4,7 +4,7 @@
 # A line is a group, its suites, and those that only run with FULL=1.
 GROUPS_OF_SUITES="\
 source    | lint vuln race fuzz | indexes privacy timing packages
-kinto     | conformance conformance-plugins import schemathesis | conformance-attachments
+kinto     | conformance conformance-plugins import schemathesis | conformance-attachments csv
 browsers  | clients demo restore admin-test client-test model app-test live streams | model-mutants
 documents | docs-run alerts peers caches s3 full-disk | acme production
 clusters  | faults corruption faults-notify upgrade sim abuse | faults-files failover mutants sim-mutants slow"
@@ -96,6 +96,16 @@ suite_conformance_attachments() {
 
 suite_import() { scripts/import $(sized '--records 2000' '') $(page import); }
 suite_schemathesis() { scripts/schemathesis $(sized '--requests 600 --seconds 35' '--requests 10000') $(page schemathesis); }
+
+suite_csv() {
+  local venv
+  venv="$(tool venv)"
+  command -v soffice >/dev/null || bash -c '. scripts/lib/tools.sh && tools_add_package libreoffice-calc'
+  DATA_SETS="$(mktemp -d)"
+  trap 'rm -rf "$DATA_SETS"' EXIT
+  "$venv/bin/python" -m pip install --quiet --no-deps --target "$DATA_SETS" -r scripts/lib/csv/requirements.txt
+  "$venv/bin/python" -B scripts/lib/csv/compare.py --quinto "$QUINTO_BIN" --data-sets "$DATA_SETS"
+}
 
 # --- browsers
 
