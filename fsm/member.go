@@ -19,7 +19,7 @@ type Member struct {
 	// Started is when the node's process started, in ms by its own clock.
 	Started Timestamp `json:"started,omitempty"`
 	// FreeBytes and DiskBytes are the free space and the size of the disk with the node's data.
-	// DataBytes is the size of its database.
+	// DataBytes is the size of its database and its log.
 	FreeBytes uint64 `json:"free_bytes,omitempty"`
 	DiskBytes uint64 `json:"disk_bytes,omitempty"`
 	DataBytes uint64 `json:"data_bytes,omitempty"`
