@@ -1,12 +1,12 @@
 // Decides what happens to the edits at the front of the queue.
-import { type Edit, isFileEdit, join } from "./edits.js";
+import { type Edit, isFileEdit, join, overlap } from "./edits.js";
 import { batchesOf, drop, type Due, editsOf, recordOf, type Turn } from "./queue.js";
 import { Refused } from "./refused.js";
 import { type Batch, type Part, partOf } from "./requests.js";
 import { open, openEdit, seal } from "./sealing.js";
 import type { Transaction } from "./store.js";
 import type { Cipher } from "./types.js";
-import { type Fields, invalid, randomHex } from "./values.js";
+import { type Fields, invalid, randomHex, same } from "./values.js";
 
 /** A batch grows up to this size, which is what many proxies allow. */
 const BATCH_BYTES = 1_000_000;
@@ -41,11 +41,18 @@ export function refuse(edit: Edit, { status = 400, errno, message }: Partial<Ref
 /** Returns the step that joins an edit with refused ones, if it depends on any. */
 async function joining({ edit, entry, refused }: Due, keys?: Cipher): Promise<Step | undefined> {
   if (!refused[0]) return;
-  const reads = edit.kind === "update";
+  const reads = edit.kind === "update" || edit.restores;
   const related = refused.filter((other) => !reads || !other.sealed === !edit.sealed);
   const earlier = reads ? await Promise.all(related.map((e) => openEdit(e, keys))) : related;
   const row = reads && entry?.row ? await open(edit, entry.row, keys).catch(() => ({})) : undefined;
-  const sum = join(earlier, await openEdit(edit, keys), row);
+  const opened = await openEdit(edit, keys);
+  // Edits that have missed the record go again when it is back, and must not undo a later value.
+  const undoes = ({ kind, error, data }: Edit) =>
+    edit.restores && kind === "update" && error![0] === 404 && overlap(data, opened.data, same);
+  const outdone = related[earlier.findIndex(undoes)];
+  const message = "The record was put back with another value";
+  if (outdone) return refuse(outdone, { status: 409, errno: 122, message });
+  const sum = join(earlier, opened, row);
   if (!sum) return;
   const data = sum.edit?.data && (await seal(edit, sum.edit.data, keys));
   return (tx) => {

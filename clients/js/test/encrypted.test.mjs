@@ -181,6 +181,27 @@ test("a file stays with its record through edits, new keys and a restore", async
   assert.equal(await textOf(phone), "first");
 });
 
+test("an edit that has missed its record goes again, unless it was put back changed", async () => {
+  const tasks = await collection(alice);
+  const phone = await opened(tasks);
+  const { list } = phone;
+  const backup = await node.backup();
+  for (const id of ["a", "b"]) await list.create({ n: 1 }, id);
+  await settled(list);
+  await away(phone, list, async () => {
+    await node.restore(backup);
+    for (const id of ["a", "b"]) await list.update(id, { n: 2 });
+  });
+  let lost;
+  list.onRestored((found) => (lost = found))();
+  for (const record of lost)
+    await list.create({ ...record, ...(record.id === "b" && { n: 3 }) }, record.id);
+  await settled(list);
+  assert.deepEqual(refusals(list), [["b", 409, { n: 2 }]]);
+  await list.unsent[0].discard();
+  await shows(list, { a: { n: 2 }, b: { n: 3 } });
+});
+
 test("after two restores, a file that was taken away is not offered", async () => {
   const tasks = await collection(alice);
   const { list } = await opened(tasks);

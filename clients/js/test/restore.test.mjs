@@ -9,9 +9,11 @@ import {
   device,
   follow,
   numbered,
+  refusals,
   settled,
   shows,
   start,
+  until,
   user,
 } from "./harness.mjs";
 
@@ -294,4 +296,36 @@ test("a disk that was set back is noticed by an edit that no stream has seen", a
   const list = await follow(phone.q, tasks.path);
   assert.deepEqual(byID(list.records), { a: { n: 1 } });
   await offers(list, { a: { n: 2 } });
+});
+
+test("a record that is put back with a change is not overwritten by an older edit", async () => {
+  const { tasks, phone, list } = await lose({}, (list) => list.create({ title: "t" }, "new"));
+  await list.update("new", { title: "older" });
+  phone.online();
+  await settled(list);
+  await offers(list, { new: { title: "older" } });
+  await list.create({ ...offered(list)[0], title: "newer" }, "new");
+  await settled(list);
+  assert.deepEqual(await tasks.stored(), { new: { title: "newer" } });
+  assert.deepEqual(refusals(list), [["new", 409, { title: "older" }]]);
+});
+
+test("a version that only an answer has brought is put back over nobody's write", async () => {
+  const { tasks, phone, list } = await lose({ a: { n: 1 } }, (list) => list.update("a", { n: 2 }));
+  phone.online();
+  await offers(list, { a: { n: 2 } });
+  const [lost] = offered(list);
+  const q = await phone.reload();
+  await tasks.patch("a", { n: 3 });
+  const backup = await node.backup();
+  await tasks.put("b", {});
+  await q.list(tasks.path).create(lost, "a");
+  await (await until("it is refused", async () => (await q.unsent())[0])).discard();
+  await node.restore(backup);
+  await tasks.patch("a", { n: 4 });
+  const again = await follow(q, tasks.path);
+  // The device cannot know that the backup has it.
+  await offers(again, { a: { n: 3 } });
+  await putBack(again);
+  assert.deepEqual(await tasks.stored(), { a: { n: 4 } });
 });

@@ -14,7 +14,7 @@ import { gzipSync } from "node:zlib";
 
 /** The entries of the package, and how many bytes each may have after gzip. */
 const budgets = {
-  index: 25_400, // the aim is 20 KB: decision 27 says why it is missed
+  index: 25_500, // the aim is 20 KB: decision 27 says why it is missed
   react: 1024,
   kinto: 1536,
   files: 1536,

@@ -7,9 +7,11 @@
 // - `restores`: it puts back the version of that time, which a restore has lost.
 // - `status`: it was refused at `time`, and stays until the user decides. A 412 has the time of the
 //   version in `conflict`.
+// - `outdone`: it is refused because its record was put back with another value.
 // - `again`: it was refused before.
 // - `doneAt`: the server has done it at that time, but the device does not know.
-import { disagree, merge, overlap } from "./records.mjs";
+import { isDeepStrictEqual } from "node:util";
+import { disagree, isObject, merge, overlap } from "./records.mjs";
 import { MAX_SIZE, onlyWrittenBy, rightOf, store, writtenBetween } from "./server.mjs";
 
 /** The status of an edit that cannot be tried before a refused one. */
@@ -155,6 +157,17 @@ export function replace(device, edit, ...others) {
   device.edits = device.edits.flatMap((each) => (each === edit ? others : [each]));
 }
 
+const keeps = (after, before) =>
+  isObject(after) && isObject(before)
+    ? Object.keys(before).every((name) => keeps(after[name], before[name]))
+    : isDeepStrictEqual(after, before);
+
+/** Whether an update that has missed its record would change a value that is being put back. */
+function wouldUndo(edit, back) {
+  const fields = layOver(null, [back]);
+  return edit.kind === "update" && edit.status === 404 && !keeps(layOver(fields, [edit]), fields);
+}
+
 /**
  * Joins the next edit with the refused ones on which it depends. Returns whether there were any.
  */
@@ -163,6 +176,11 @@ export function joinNext(device) {
   if (!next || next.doneAt) return false;
   const before = device.edits.slice(0, device.edits.indexOf(next));
   const refused = before.filter((other) => other.status && keyOf(other) === keyOf(next));
+  const outdone = next.restores && refused.find((other) => wouldUndo(other, next));
+  if (outdone) {
+    replace(device, outdone, { ...outdone, status: 409, outdone: true });
+    return true;
+  }
   const [replaced, ...sum] = join(refused, next);
   if (!replaced.length && !sum[0].status) return false;
   // A creation keeps its place, before the edits that wait for it.

@@ -116,7 +116,7 @@ export const EDITS = {
       const { device, tab, realTab } = at;
       const edit = pick(refusedOf(at), which);
       const unsent = (await realTab.q.unsent())[refusedOf(at).indexOf(edit)];
-      const again = { ...edit, status: undefined, undecided: false, again: true };
+      const again = { ...edit, status: undefined, undecided: false, outdone: false, again: true };
       const hasFields = edit.patches && (tab.unlocked || edit.list !== "diary");
       const names = hasFields ? Object.keys(Object.assign({}, ...edit.patches)) : [];
       const own = names.filter((name) => name !== "owner" && name in unsent.data);

@@ -135,7 +135,9 @@ export class World {
     if (rightOf(server, device.user, "diary") === "write") server.kid++;
     if (this.model.bobWasRemoved && !tab.keys.members.includes("account:bob")) server.diary = null;
     device.edits = device.edits.map((edit) =>
-      edit.status === 409 && !edit.undecided ? { ...edit, status: undefined, again: true } : edit,
+      edit.status === 409 && !edit.undecided && !edit.outdone
+        ? { ...edit, status: undefined, again: true }
+        : edit,
     );
     await this.settle();
   }
