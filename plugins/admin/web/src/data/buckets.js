@@ -77,6 +77,15 @@ async function withCollections(ids) {
   return ids.map((id, i) => ({ id, ...collectionsOf(answers[i]) }));
 }
 
+/** Returns the buckets that are listed, all with their collections. It leaves the tree as it is. */
+export async function allOpened() {
+  const listed = buckets.value ?? [];
+  const all = listed.filter(({ collections }) => collections);
+  const closed = listed.filter(({ collections }) => !collections).map(({ id }) => id);
+  while (closed.length) all.push(...(await withCollections(closed.splice(0, opened))));
+  return all;
+}
+
 function collectionsOf(answer) {
   if (!answer) return { collections: null };
   const data = answer.status === 200 ? answer.body.data : [];

@@ -1,9 +1,9 @@
-// Finds collections by name at once, and records by their id in all known collections.
+// Finds collections by name at once, and records by their id in the collections of all listed buckets.
 import { batch } from '../api/client.js';
 import { groupPath, parsePath, path } from '../api/paths.js';
 import { sections } from '../app/sections.js';
 import { href } from '../app/router.js';
-import { buckets, recent } from '../data/buckets.js';
+import { allOpened, buckets, recent } from '../data/buckets.js';
 import { common, search as text } from '../text.js';
 
 /**
@@ -65,9 +65,9 @@ export function byUrl(query) {
  */
 export async function* byId(id, signal) {
   if (!/^[a-zA-Z0-9][\w-]*$/.test(id) || id.length < shortest) return;
-  const places = (buckets.value ?? []).flatMap(({ id: bucket, collections, shared }) => [
+  const places = (await allOpened()).flatMap(({ id: bucket, collections, shared }) => [
     ...(shared ? [] : [{ bucket, path: groupPath(bucket, id) }]),
-    ...(collections ?? []).map((collection) => ({ bucket, collection, path: path(bucket, collection, id) })),
+    ...collections.map((collection) => ({ bucket, collection, path: path(bucket, collection, id) })),
   ]);
   const step = 25;
   for (let from = 0; from < places.length; from += step) {
