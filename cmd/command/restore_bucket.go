@@ -124,12 +124,8 @@ func (s *scratch) has(buckets []string) error {
 		return err
 	}
 	defer v.Close()
-	for _, b := range buckets {
-		if o, err := v.Get(fsm.Path("/buckets/" + b)); err != nil {
-			return err
-		} else if !o.Exists() {
-			return fmt.Errorf("the archive, at revision %d, has no bucket %q", v.Revision(), b)
-		}
+	if err := transfer.Selection(buckets).Check(v); err != nil {
+		return fmt.Errorf("the archive: %w", err)
 	}
 	return nil
 }

@@ -78,6 +78,7 @@ func importCommand() *cobra.Command {
 	flags.StringVar(&f.filesFrom, "attachments-from", "", "like --attachments, but read the files from this `URL|FOLDER` (default Kinto's base_url)")
 	flags.StringVar(&f.baseURL, "attachments-base-url", "", "like --attachments, for locations that begin with `URL` (default Kinto's base_url)")
 	_ = c.MarkFlagRequired("from") // the flag exists
+	c.PreRunE = needsBucket
 	f.add(c)
 	return importingRecords(c, &f.adminFlags, &f.dry)
 }
@@ -205,9 +206,18 @@ func exportCommand() *cobra.Command {
 	}
 	c.Flags().StringVar(&path, "to", "", "write `FILE`, which only its owner can read (default standard output)")
 	c.Flags().StringVar(&folder, "attachments", "", "write the files of attachments to their locations below `FOLDER`")
+	c.PreRunE = needsBucket
 	c.Flags().StringSliceVar(&buckets, "bucket", nil, "export only the bucket `ID`; can be repeated")
 	f.add(c)
 	return exportingRecords(c, &f)
+}
+
+// needsBucket refuses --bucket "", which a variable that is not set gives. It would mean everything.
+func needsBucket(c *cobra.Command, _ []string) error {
+	if buckets, _ := c.Flags().GetStringSlice("bucket"); len(buckets) == 0 && c.Flags().Changed("bucket") {
+		return errors.New("--bucket needs an id")
+	}
+	return nil
 }
 
 func exportThrough(ctx context.Context, conn node.Conn, buckets []string, read func(io.Reader) error) error {

@@ -43,8 +43,11 @@ type exportEnd struct {
 // Export writes everything that v shows as JSON lines: the state at one revision, each list
 // with its content, and parents first. Where a kind stores a part of its data elsewhere, like
 // the history, the export includes that. selected works as in an import. Errors are those of
-// ctx, v and w.
+// Selection.Check, ctx and w.
 func Export(ctx context.Context, v *fsm.View, all []*kinds.Kind, selected Selection, w io.Writer) error {
+	if err := selected.Check(v); err != nil {
+		return err
+	}
 	lists, err := listsOf(ctx, v, all, selected)
 	if err != nil {
 		return err

@@ -124,6 +124,18 @@ func (d *Digest) addItem(i *Item, lim canon.Limits) bool {
 // Selection lists the buckets to import or export. Empty means everything, including accounts.
 type Selection []string
 
+// Check returns an error that names the first bucket which v does not have, or the error of v.
+func (s Selection) Check(v *fsm.View) error {
+	for _, b := range s {
+		if o, err := v.Get(fsm.Path("/buckets/" + b)); err != nil {
+			return err
+		} else if !o.Exists() || strings.Contains(b, "/") {
+			return fmt.Errorf("at revision %d there is no bucket %q", v.Revision(), b)
+		}
+	}
+	return nil
+}
+
 // Wants reports whether the object or list at path belongs to the selection.
 func (s Selection) Wants(path fsm.Path) bool {
 	if len(s) == 0 {

@@ -53,8 +53,9 @@ def http(run, *more):
 
 def exported(run, data):
     """Returns the objects and tombstones of the buckets that http imports."""
-    _, out = servers.shell(f"quinto export -q --ini quinto.ini --data {data} --bucket deleted,remade,purged,inner", run.folder, run.env)
-    return [line for line in out.splitlines() if line.startswith('{"path"') and '"list":true' not in line and "/history" not in line.split(",")[0]]
+    _, out = servers.shell(f"quinto export -q --ini quinto.ini --data {data}", run.folder, run.env)
+    wanted = re.compile(r'{"path":"/buckets/(deleted|remade|purged|inner)["/]')
+    return [line for line in out.splitlines() if wanted.match(line) and '"list":true' not in line and "/history" not in line.split(",")[0]]
 
 
 def further(run, what, most):
