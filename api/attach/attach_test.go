@@ -79,6 +79,12 @@ func TestOnlyPlayersKeepTheirOrigin(t *testing.T) {
 	}
 }
 
+func TestAVideoWithoutItsTypePlays(t *testing.T) {
+	if media, disposition := presentation(&links.Row{Type: anyBytes, Filename: "a.MP4"}); media != "video/mp4" || !strings.HasPrefix(disposition, "inline") {
+		t.Errorf("%s, %s", media, disposition)
+	}
+}
+
 func TestNamesAreReadAsFormsWriteThem(t *testing.T) {
 	for params, want := range map[string]string{
 		`filename="27%22 monitor.txt"`:                       `27" monitor.txt`,
@@ -89,6 +95,7 @@ func TestNamesAreReadAsFormsWriteThem(t *testing.T) {
 		`filename="a; name=b; 100%25.txt"`:                   "a; name=b; 100%25.txt",
 		`filename="C:\(1).txt"`:                              `C:\(1).txt`,
 		`filename*=UTF-8''%C3%A9(%2522).txt; filename=e.txt`: "é(%22).txt",
+		`filename="=?utf-8?B?w6kudHh0?="`:                    "é.txt",
 		`filename*=bad; filename=e.txt`:                      "e.txt",
 	} {
 		if name, filename := readDisposition(`form-data; name="attachment"; ` + params); name != "attachment" || filename != want {

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"quinto/api/cors"
 	"quinto/api/protocol"
@@ -32,7 +33,7 @@ const (
 
 // shownTypes are what a browser may show instead of saving it, besides audio and video. SVG is not
 // among them, because it can have scripts.
-var shownTypes = []string{"image/png", "image/jpeg", "image/gif", "image/webp", "text/plain"}
+var shownTypes = []string{"image/png", "image/jpeg", "image/gif", "image/webp", "image/avif", "text/plain"}
 
 var errChanged = &protocol.Error{Status: http.StatusPreconditionFailed, Errno: protocol.ErrnoModifiedMeanwhile, Message: "Resource was modified meanwhile"}
 
@@ -85,36 +86,60 @@ func (c *call) download() (*protocol.Response, error) {
 		offset, length, answer.Status = first, end-first, http.StatusPartialContent
 		answer.Header = append(answer.Header, protocol.Field("Content-Range", fmt.Sprintf("bytes %d-%d/%d", first, end-1, file.Size)))
 	}
+	var begin []byte
+	if c.r.Method != http.MethodHead && length > 0 {
+		if begin, err = c.open(file, offset, length); err != nil {
+			return nil, err
+		}
+	}
+	// Browsers upload a text without its charset. They recognise code pages by themselves, but not UTF-8.
+	if media == "text/plain" && (offset > 0 || beginsAsUTF8(begin)) {
+		media += "; charset=utf-8"
+	}
 	answer.Header = append(answer.Header, protocol.Field("Content-Type", media), protocol.Field("Content-Disposition", disposition),
 		protocol.Field("Accept-Ranges", "bytes"), number("Content-Length", length))
-	if c.r.Method == http.MethodHead || length == 0 {
-		return answer, nil
+	return answer, nil
+}
+
+// beginsAsUTF8 reports whether the first bytes of a file are UTF-8. They can end inside a letter.
+func beginsAsUTF8(begin []byte) bool {
+	for len(begin) > 0 && utf8.FullRune(begin) {
+		letter, size := utf8.DecodeRune(begin)
+		if letter == utf8.RuneError && size == 1 {
+			return false
+		}
+		begin = begin[size:]
 	}
-	return answer, c.open(file, offset, length)
+	return true
 }
 
 func number(name string, n int64) protocol.HeaderField {
 	return protocol.Field(name, strconv.FormatInt(n, 10))
 }
 
-// open makes a part of a file the body of the answer.
-func (c *call) open(file files.File, offset, length int64) error {
+// peekedBytes are read before the head of an answer is sent.
+const peekedBytes = 4096
+
+// open makes a part of a file the body of the answer. It returns the first bytes, which are valid until
+// that is read.
+func (c *call) open(file files.File, offset, length int64) ([]byte, error) {
 	if err := c.client.Hold(c.downloads, shares.By(c.r.Client, c.r.Header["authorization"])); err != nil {
-		return err
+		return nil, err
 	}
 	content, err := c.store.Open(c.ctx, file, offset, length)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	ahead := bufio.NewReader(content)
-	if _, err := ahead.Peek(1); err != nil { // while there can still be an answer that says why
-		return errors.Join(err, content.Close())
+	ahead := bufio.NewReaderSize(content, peekedBytes)
+	begin, err := ahead.Peek(int(min(length, peekedBytes))) // while there can still be an answer that says why
+	if err != nil {
+		return nil, errors.Join(err, content.Close())
 	}
 	c.content = struct {
 		io.Reader
 		io.Closer
 	}{ahead, content}
-	return nil
+	return begin, nil
 }
 
 // cacheControl never lets a shared cache keep a file that needs a permission.
@@ -158,11 +183,10 @@ func parseRange(header string, size int64) (first, end int64, ok bool) {
 // the admin page trusts those of its own origin, and a script could become a service worker.
 func presentation(row *links.Row) (media, disposition string) {
 	media, params, _ := strings.Cut(fileType(row.Type), ";")
-	switch ext := path.Ext(row.Filename); {
-	case media == "":
-		media = mediaType(mime.TypeByExtension(ext))
-	case media == anyBytes && strings.EqualFold(ext, ".svg"): // browsers recognise all other pictures by their bytes
-		media = "image/svg+xml"
+	// curl sends most files as anyBytes. Browsers recognise pictures by their bytes, but not SVG.
+	named := mediaType(mime.TypeByExtension(path.Ext(row.Filename)))
+	if media == "" || media == anyBytes && (named == "image/svg+xml" || plays(named)) {
+		media = named
 	}
 	if media == "" || media == "text/css" || scriptType.MatchString(media) {
 		media, params = anyBytes, ""
@@ -173,8 +197,6 @@ func presentation(row *links.Row) (media, disposition string) {
 	}
 	if params != "" {
 		media += ";" + params
-	} else if media == "text/plain" { // browsers upload it without one, and would show it as Windows-1252
-		media += "; charset=utf-8"
 	}
 	return media, mime.FormatMediaType(disposition, map[string]string{"filename": row.Filename})
 }

@@ -4,8 +4,10 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"strconv"
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestRangesAndConditions(t *testing.T) {
@@ -51,6 +53,18 @@ func TestPrivateFilesAndSignedLinks(t *testing.T) {
 	s.do("GET", link, "", nobody).want(403)
 }
 
+func TestALinkCanLastAsLongAsAFilm(t *testing.T) {
+	s := open(t, 1, "quinto.attachments_access = record", "quinto.attachments_link_seconds = 7200")
+	ask := strings.Replace(s.post(file("a.txt", "secret")).file(), "attachments", "attachment-links", 1)
+	_, signature, _ := strings.Cut(s.do("GET", ask, "").field("url"), "=")
+	end, _, _ := strings.Cut(signature, ".")
+	until, err := strconv.ParseInt(end, 10, 64)
+	s.must(err)
+	if left := time.Until(time.Unix(until, 0)); left < 119*time.Minute || left > 125*time.Minute {
+		t.Errorf("it lasts %v", left)
+	}
+}
+
 func TestADamagedFileIsNotDelivered(t *testing.T) {
 	for _, size := range []int{10, 1 << 20} {
 		s := open(t, 1)
@@ -81,4 +95,14 @@ func TestTextsHaveACharsetAndSoundsAPlayer(t *testing.T) {
 	at := send("audio/wav").file()
 	s.do("GET", at, "").want(200, "nosniff", "media-src 'self'; sandbox allow-same-origin")
 	s.do("GET", at, "", "If-None-Match: *").want(304, "sandbox allow-same-origin") // it replaces the header that the browser has kept
+}
+
+func TestATextInACodePageIsNotCalledUTF8(t *testing.T) {
+	s := open(t, 1)
+	for text, want := range map[string]string{"K\xf6ln": "text/plain", strings.Repeat("€", 2000): "text/plain; charset=utf-8"} {
+		at := s.post(part("attachment", "; filename=a.txt\r\nContent-Type: text/plain", text)).file()
+		if got := s.do("GET", at, "").is(200, text).Header.Get("Content-Type"); got != want {
+			t.Errorf("%.9q: %s", text, got)
+		}
+	}
 }

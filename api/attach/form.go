@@ -81,6 +81,10 @@ func readDisposition(header string) (name, filename string) {
 			name = unescape.Replace(value)
 		case "filename":
 			filename = unescape.Replace(value)
+			if strings.HasSuffix(value, "?=") { // RFC 2047, as .NET Framework writes it
+				decoded, _ := new(mime.WordDecoder).DecodeHeader(value) // a bad one stays as it is
+				filename = cmp.Or(decoded, filename)
+			}
 		case "filename*": // RFC 8187, as .NET writes it
 			_, params, _ := mime.ParseMediaType(`a; filename*="` + value + `"`) // a bad one leaves the plain name
 			extended = params["filename"]

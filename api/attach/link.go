@@ -16,12 +16,8 @@ import (
 	"quinto/internal/files/links"
 )
 
-const (
-	// A link works for at least linkTime. It stays the same for linkStep, so that browsers find it in
-	// their caches.
-	linkTime = 10 * time.Minute
-	linkStep = 5 * time.Minute
-)
+// A link stays the same for linkStep, so that browsers find it in their caches.
+const linkStep = 5 * time.Minute
 
 var errLink = &protocol.Error{Status: http.StatusForbidden, Errno: protocol.ErrnoForbidden, Message: "The link has expired, or is not for this file."}
 
@@ -32,7 +28,7 @@ func (c *call) link() (*protocol.Response, error) {
 		return nil, err
 	}
 	now := time.Now()
-	until := now.Truncate(linkStep).Add(linkStep + linkTime).Unix()
+	until := now.Truncate(linkStep).Add(linkStep + c.config.Attachments.LinkTime).Unix()
 	link := c.url(downloadPath+row.Location) + "?" + protocol.SignatureParam + "=" + sign(c.config.Auth.UserIDSecret, row.File, until)
 	return &protocol.Response{Status: http.StatusOK, Header: []protocol.HeaderField{protocol.ContentTypeJSON, protocol.NoStore},
 		Body: fmt.Appendf(nil, `{"url":%s,"expires_in":%d}`, canon.AppendString(nil, link), until-now.Unix())}, nil

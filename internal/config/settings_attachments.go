@@ -23,6 +23,8 @@ type Attachments struct {
 	BusyBytes int64
 	// CacheControl is the header of a download. Empty: the port chooses it.
 	CacheControl string
+	// LinkTime is how long a signed link works at least.
+	LinkTime time.Duration
 	// Store is s3://BUCKET/PREFIX, at the server S3Endpoint in S3Region. Empty: the nodes keep the files.
 	Store, S3Endpoint, S3Region string
 	// GoneFor is how long a file that nothing names stays on the disk.
@@ -60,6 +62,8 @@ func attachmentSettings() []Setting {
 			field: func(c *Config) any { return &c.Attachments.BusyBytes }},
 		{Name: "quinto.attachments_cache_control", Doc: "The `Cache-Control` header of public downloads. Empty: caches have to ask each time.",
 			field: func(c *Config) any { return &c.Attachments.CacheControl }},
+		{Name: "quinto.attachments_link_seconds", Default: "600", Min: 1, Max: 7 * 24 * 3600, Unit: time.Second, Doc: "How long a signed link works, and up to 5 minutes more. A player needs it for the whole length of a video. A link outlasts the permission of its user.",
+			field: func(c *Config) any { return &c.Attachments.LinkTime }},
 		{Name: "quinto.attachments_sweep_seconds", Default: "3600", Min: 1, Max: 7 * 24 * 3600, Unit: time.Second, Doc: "How often a node looks for files that no record has. It spares those that are younger than this. At most a sixteenth of `quinto.erasure_seconds` counts.",
 			field: func(c *Config) any { return &c.Attachments.SweepEvery }},
 		{Name: StoreSetting, check: s3OrEmpty, Doc: "`s3://BUCKET/PREFIX` keeps the files in S3. Empty: every node keeps all of them.",
