@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/url"
 	"slices"
+	"sort"
 	"strings"
 	"unicode/utf8"
 
@@ -121,11 +122,11 @@ func (t templates) fill(d *plugins.Delivery) message {
 	}
 	m := message{cmp.Or(text(t.Title, maxTitle), text(defaults.Title, maxTitle)), text(t.Body, maxBody), "", newsOf(d.Event.Path.Parent()).ID()}
 	if strings.LastIndex(t.URL, "{") == 0 && strings.Index(t.URL, "}") == len(t.URL)-1 { // the value is the link, and no part of one
-		m.URL = text(t.URL, maxURL)
+		m.URL = text(t.URL, maxURL+utf8.UTFMax)
 	} else {
-		m.URL = mailer.OneLine(mailer.FormatWith(t.URL, values, maxURL, escaped))
+		m.URL = link(t.URL, values)
 	}
-	if m.URL = wholeLetters(m.URL); m.URL == "" || !staysHere(m.URL) {
+	if m.URL == "" || len(m.URL) > maxURL || !staysHere(m.URL) {
 		m.URL = defaults.URL
 	}
 	return m
@@ -149,21 +150,34 @@ func readable(field string, v canon.Value) string {
 	return strings.Join(parts, ", ")
 }
 
-// escaped returns a value for any part of a URL. A plus would only be a space in its query.
-func escaped(field string, v canon.Value) string {
-	text := strings.ReplaceAll(url.QueryEscape(readable(field, v)), "+", "%20")
-	if field == "uri" {
-		return strings.ReplaceAll(text, "%2F", "/")
+// link fills in the template of a link. If it gets too long, the longest values are cut, so that the
+// others and the rest of the template stay.
+func link(template string, values map[string]canon.Value) string {
+	texts := map[string]string{} // a value can be large, so it is read once for all attempts
+	with := func(most int) string {
+		return mailer.FormatWith(template, values, maxURL+1, func(field string, v canon.Value) string {
+			if _, known := texts[field]; !known {
+				texts[field] = readable(field, v)
+			}
+			return escaped(field, texts[field], most)
+		})
 	}
-	return text
+	return mailer.OneLine(with(sort.Search(maxURL, func(most int) bool { return len(with(most+1)) > maxURL })))
 }
 
-// wholeLetters takes from a link that was cut what is left of its last, escaped letter.
-func wholeLetters(link string) string {
-	for end := len(link); len(link) == maxURL && end > maxURL-utf8.UTFMax*len("%00"); end-- {
-		if text, err := url.PathUnescape(link[:end]); err == nil && utf8.ValidString(text) {
-			return link[:end]
+// escaped returns a text for any part of a URL: as many whole letters as fit into most bytes. A plus
+// would only be a space in its query.
+func escaped(field, text string, most int) string {
+	var b strings.Builder
+	for _, letter := range text {
+		one := strings.ReplaceAll(url.QueryEscape(string(letter)), "+", "%20")
+		if field == "uri" && letter == '/' {
+			one = "/"
 		}
+		if b.Len()+len(one) > most {
+			break
+		}
+		b.WriteString(one)
 	}
-	return link
+	return b.String()
 }
