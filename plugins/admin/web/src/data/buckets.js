@@ -62,7 +62,8 @@ export async function moreBuckets() {
 /** Adds buckets with this text in their id, if not all buckets have been read yet. */
 export async function findBuckets(text) {
   if (!nextBuckets.value) return;
-  const { json } = await get(`/buckets?like_id=${encodeURIComponent(text)}&_limit=${opened}&_sort=id&_fields=id`);
+  const like = encodeURIComponent(JSON.stringify(text)); // 2024 would be a number
+  const { json } = await get(`/buckets?like_id=${like}&_limit=${opened}&_sort=id&_fields=id`);
   const known = new Set(buckets.value.map(({ id }) => id));
   const found = await withCollections(json.data.map(({ id }) => id).filter((id) => !known.has(id)));
   buckets.value = [...buckets.value, ...found];

@@ -23,7 +23,7 @@ const personOf = ({ id }) => href(['users', `account:${id}`]);
 function useAccounts(search) {
   const [state, setState] = useState({ rows: null, next: null, failure: null });
   const [loading, setLoading] = useState(false);
-  const first = `/accounts?${fields}&_sort=id&_limit=${page}${search && `&like_id=${encodeURIComponent(search)}`}`;
+  const first = `/accounts?${fields}&_sort=id&_limit=${page}${search && `&like_id=${encodeURIComponent(JSON.stringify(search))}`}`;
   const load = async (path, rows) => {
     setLoading(true);
     try {

@@ -13,8 +13,8 @@ import { moment } from './value.jsx';
 import { comparisons, decodeValue, encodeValue, formatFilters, parseFilters } from './filters.js';
 
 /** Returns the value of a condition for users. */
-const seen = ({ field, value }) =>
-  field === 'last_modified' && Number(value) ? moment(Number(value)) : decodeValue(value);
+const seen = ({ field, value, comparison }) =>
+  field === 'last_modified' && Number(value) ? moment(Number(value)) : decodeValue(value, comparison);
 
 /** Changes the filter. */
 export const setFilter = (query) => go(withQuery({ q: query }));
@@ -73,13 +73,15 @@ export function FilterBar({ query, meta, rows }) {
 function Editor({ meta, rows, fields, filter, query, close, onDone }) {
   const [field, setField] = useState(filter?.field ?? fields[1] ?? 'id');
   const [comparison, setComparison] = useState(filter?.comparison ?? '');
-  const [value, setValue] = useState(filter ? decodeValue(filter.value) : '');
+  const before = filter && decodeValue(filter.value, filter.comparison);
+  const [value, setValue] = useState(before ?? '');
   const [asText, setAsText] = useState(null);
   const submit = (event) => {
     event.preventDefault();
     close();
     if (asText !== null) return setFilter(asText.replace(/^\?/, ''));
     const name = field === filter?.field && comparison === filter.comparison ? filter.name : undefined;
+    if (name && value === before) return onDone(filter); // what is shown has no types, and no commas in items
     onDone({ name, field, comparison, value: encodeValue(value, valueType(meta, field, rows), comparison) });
   };
   if (asText !== null) {

@@ -80,15 +80,14 @@ export function formatFilters(filters) {
  * @param {string} type of the field, as in a schema
  */
 export function encodeValue(typed, type, comparison = '') {
-  if (comparison === 'has_' || comparison === 'like_') return typed;
+  if (comparison === 'has_') return typed;
+  if (comparison === 'like_') return one(typed, 'string');
   if (listed.includes(comparison)) {
     const items = typed
       .split(',')
       .map((item) => item.trim())
       .filter(Boolean);
-    return comparison === 'contains_any_' || comparison === 'contains_'
-      ? list(items, type)
-      : items.map((item) => one(item, type)).join(',');
+    return comparison === 'contains_any_' ? list(items, type) : items.map((item) => one(item, type)).join(',');
   }
   if (comparison === 'contains_') return list([typed], type);
   return one(typed, type);
@@ -97,18 +96,12 @@ export function encodeValue(typed, type, comparison = '') {
 const list = (items, type) => `[${items.map((item) => (type === 'number' ? item : stringify(item))).join(',')}]`;
 
 function one(typed, type) {
-  const looksOther = /^(-?\d|true$|false$|null$|["[{])/.test(typed);
+  const looksOther = /^(-?\d|true$|false$|null$|["[{])/.test(typed.trim());
   return type === 'string' && looksOther ? stringify(typed) : typed;
 }
 
 /** Returns a value of a query string as users type it. */
-export function decodeValue(value) {
-  const quoted = /^"(.*)"$/s.exec(value);
-  const inner = /^\[(.*)\]$/s.exec(value);
-  if (inner)
-    return inner[1]
-      .split(',')
-      .map((item) => decodeValue(item.trim()))
-      .join(', ');
-  return quoted ? quoted[1].replace(/\\(.)/g, '$1') : value;
+export function decodeValue(value, comparison) {
+  if (!listed.includes(comparison) && comparison !== 'contains_') return unquoted(value);
+  return splitNames(value.replace(/^\[(.*)\]$/s, '$1')).map(unquoted).join(', ');
 }

@@ -42,3 +42,11 @@ test('values as the API reads them', () => {
   assert.equal(encodeValue('true', 'boolean'), 'true');
   for (const text of ['100', 'paid', 'a "b"', '{x']) assert.equal(decodeValue(encodeValue(text, 'string')), text);
 });
+
+test('a part of a text can look like a number, and a list is shown as it was typed', () => {
+  assert.equal(encodeValue('2024', 'string', 'like_'), '"2024"');
+  assert.equal(encodeValue('true', undefined, 'like_'), '"true"');
+  for (const comparison of ['in_', 'exclude_', 'contains_any_', 'contains_', 'like_', ''])
+    for (const text of ['10001, 10002', 'a, 2', '"x"', '[1]'])
+      assert.equal(decodeValue(encodeValue(text, 'string', comparison), comparison), text, comparison);
+});
