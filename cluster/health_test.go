@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"errors"
+	"os"
 	"testing"
 	"time"
 )
@@ -48,4 +49,16 @@ func TestALeaderThatHasRecoveredIsNotCutOff(t *testing.T) {
 	l.cutOff()
 	waitFor(t, "the watchdog to see that the disk answers", func() bool { return !l.mux.cut() && l.Err() == nil })
 	mustPut(t, leaderOf(t, nodes...), "after")
+}
+
+func TestTheSizeOfTheDataIncludesTheLog(t *testing.T) {
+	n := startNode(t, testConfig(t, "n1"))
+	log, err := os.Stat(n.Node.cfg.logPath())
+	if err != nil {
+		t.Fatal(err)
+	}
+	waitFor(t, "a size with the log", func() bool {
+		disk := n.disk.Load()
+		return disk != nil && disk.Data >= uint64(log.Size())
+	})
 }

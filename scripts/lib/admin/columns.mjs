@@ -99,9 +99,11 @@ export default [
       await server.api("PUT", "/buckets/wide/collections/rows/records/r", { data: { a: 1, b: 2, c: 3, d: 4, e: 5, f: 6, g: 7 } });
       const page = await user.visit("#/data/wide/rows");
       await page.getByRole("button", { name: "Columns: 3 hidden" }).waitFor();
-      await page.setViewportSize({ width: 360, height: 700 });
-      const beyond = await page.locator("nav.sections").evaluate((bar) => bar.scrollWidth - bar.clientWidth);
-      if (beyond > 0) throw new Error(`${beyond} px of the sections are cut off`);
+      for (const width of [390, 360]) {
+        await page.setViewportSize({ width, height: 700 });
+        const beyond = await page.locator("nav.sections").evaluate((bar) => bar.scrollWidth - bar.clientWidth);
+        if (beyond > 0) throw new Error(`${beyond} px of the sections are cut off at ${width}`);
+      }
     },
   },
   {

@@ -102,6 +102,25 @@ export default [
     },
   },
   {
+    name: "the JSON editor marks the line with a syntax error, until it is corrected",
+    async run(user, server) {
+      await server.orders("wrong", 1);
+      const page = await user.visit("#/data/wrong/orders/o0?tab=json");
+      const write = async (text) => {
+        await page.locator(".cm-content").click();
+        await page.keyboard.press("Control+a");
+        await page.keyboard.insertText(text);
+      };
+      await write('{\n"number": "a",\n"total" 1,\n"express": true\n}');
+      await page.locator(".cm-line.wrong[title]").filter({ hasText: '"total" 1' }).waitFor();
+      await write('{\n"number": "a",\n"total": one,\n"express": true\n}');
+      await page.locator(".cm-line.wrong[title]").filter({ hasText: '"total": one' }).waitFor();
+      await write('{"number": "a"}');
+      await page.locator(".cm-line.wrong").waitFor({ state: "detached" });
+      await save(user);
+    },
+  },
+  {
     name: "the JSON editor and the form edit one draft, which stays when the page is loaded again",
     async run(user, server) {
       const records = await server.orders("json", 2);

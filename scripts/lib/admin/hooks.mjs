@@ -60,6 +60,23 @@ async function foreignSite(port) {
 
 export default [
   {
+    name: "hooks: a gatekeeper is named, also if there is no other hook",
+    async run(user, { program }) {
+      const gate = { use: "quinto.gatekeeper", url: "http://127.0.0.1:1/", secret };
+      const lines = Object.entries(gate).map(([name, value]) => `event_listeners.gate.${name} = ${value}\n`);
+      const ini = `${accounts}quinto.hooks_principals = account:alice\nevent_listeners = gate\n${lines.join("")}`;
+      const server = (user.server = await Server.start(program, { ini }));
+      try {
+        await server.createUser("alice");
+        await user.visit("#/hooks");
+        await user.sees("A gatekeeper is asked before writes");
+        await user.sees("No other hooks");
+      } finally {
+        server.stop();
+      }
+    },
+  },
+  {
     name: "hooks: on call at night, a receiver was down: find it, see why, send again",
     small: true,
     run: withHooks(async (user, { server, mailer }) => {

@@ -93,6 +93,7 @@ export default [
         if ((await nodes[0].text("/__settings__")).includes("hush")) throw new Error("a secret was sent");
         await page.getByLabel("Find a setting").fill("batch max");
         await user.sees("25 by default");
+        await user.sees("run quinto reload");
 
         await page.getByRole("link", { name: "Log" }).click();
         await user.sees("entering leader state");

@@ -1,5 +1,20 @@
 export default [
   {
+    name: "a schema that is made from the data also fits the oldest of many records",
+    async run(user, server) {
+      await server.api("PUT", "/buckets/airports");
+      await server.api("PUT", "/buckets/airports/collections/all");
+      const path = "/buckets/airports/collections/all/records";
+      await server.api("POST", path, { data: { country: "Palau" } });
+      const requests = Array.from({ length: 25 }, (_, i) => ({ path, body: { data: { country: i % 2 ? "USA" : "Thailand" } } }));
+      for (let i = 0; i < 21; i++) await server.api("POST", "/batch", { defaults: { method: "POST" }, requests });
+      const page = await user.visit("#/data/airports/all/-/schema");
+      await page.getByRole("button", { name: "Make it from the data" }).click();
+      await page.getByRole("button", { name: "Check existing records" }).click();
+      await user.sees("All of them fit.");
+    },
+  },
+  {
     name: "a schema is made from the data, changed in the table, and makes the form",
     async run(user, server) {
       await server.api("PUT", "/buckets/makes");

@@ -1,7 +1,7 @@
 // The JSON editor. In a shadow root, its styles need no exception in the Content-Security-Policy.
 import { defaultKeymap, history, historyKeymap } from '@codemirror/commands';
 import { json, jsonParseLinter } from '@codemirror/lang-json';
-import { bracketMatching, foldGutter, HighlightStyle, syntaxHighlighting } from '@codemirror/language';
+import { bracketMatching, foldGutter, HighlightStyle, syntaxHighlighting, syntaxTree } from '@codemirror/language';
 import { EditorState } from '@codemirror/state';
 import { Decoration, drawSelection, EditorView, keymap, lineNumbers } from '@codemirror/view';
 import { tags } from '@lezer/highlight';
@@ -25,11 +25,18 @@ const looks = EditorView.theme({
   '.wrong': { textDecoration: 'underline wavy var(--bad)', boxShadow: 'inset 2px 0 var(--bad)' },
 });
 
+/** Browsers do not name the place of every error. */
+function firstError(state) {
+  const cursor = syntaxTree(state).cursor();
+  while (cursor.next() && !cursor.type.isError);
+  return cursor.from;
+}
+
 /** Marks the line with a syntax error. The package for lints does it too, but is a thirtieth of the whole page. */
 const wrongLine = EditorView.decorations.compute(['doc'], (state) =>
   Decoration.set(
     jsonParseLinter()({ state }).map(({ from, message }) =>
-      Decoration.line({ class: 'wrong', attributes: { title: message } }).range(state.doc.lineAt(from).from),
+      Decoration.line({ class: 'wrong', attributes: { title: message } }).range(state.doc.lineAt(from || firstError(state)).from),
     ),
   ),
 );
