@@ -99,6 +99,28 @@ func (t *Tally) scopesOf(op *Op, bucket, collection Path) (all [3]*tallied, err 
 	return all, err
 }
 
+// Used returns how much the scopes that t has met would contain after the transaction.
+func (t *Tally) Used() map[string]Usage {
+	used := map[string]Usage{}
+	for _, s := range t.scopes {
+		used[s.name] = s.used
+	}
+	return used
+}
+
+// Assume makes t count on from the Used of a transaction that was not applied. Its own transaction
+// must then not be proposed either. Errors are those of the view and of limits.
+func (t *Tally) Assume(used map[string]Usage) error {
+	for name, usage := range used {
+		s, err := t.scope(name)
+		if err != nil {
+			return err
+		}
+		s.used = usage
+	}
+	return nil
+}
+
 // Add counts op, before the overlay stages it. If op would pass a limit, Add counts nothing, and
 // returns that limit. What adds nothing always passes, and so does a history. Errors are those of
 // Stage and of limits.

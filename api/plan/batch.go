@@ -11,6 +11,7 @@ import (
 
 	"quinto/api/batch"
 	"quinto/api/colander"
+	"quinto/api/identity"
 	"quinto/api/protocol"
 	"quinto/api/reply"
 	"quinto/fsm"
@@ -88,6 +89,34 @@ func (p *Plan) decideBatch(outer *protocol.Request, b *batch.Batch) (*reply.Repl
 			return failedTransaction(out.Batch, b, outer), nil
 		}
 	}
+	return out, nil
+}
+
+// DryRun is what stands in for the credentials and the effects of batches that are only decided.
+type DryRun struct {
+	User string               // the sender
+	Used map[string]fsm.Usage // by scope, what quotas would count after the batches so far
+}
+
+// DecideDry is Decide for a batch that will not be proposed. Hooks are asked, and quotas count on
+// from d, which it updates. Parts that would succeed have only their status.
+func (p *Plan) DecideDry(r *protocol.Request, b *batch.Batch, d *DryRun) (*reply.Reply, error) {
+	p.SetIdentity(identity.New(d.User, p.state), "")
+	p.tally = fsm.NewTally(p.view, p.overlay, p.quotaOf)
+	if err := p.tally.Assume(d.Used); err != nil {
+		return nil, err
+	}
+	out, err := p.Decide(r, b)
+	if err != nil {
+		return nil, err
+	}
+	for i := range out.Batch {
+		if e := &out.Batch[i]; e.Out.Status < http.StatusMultipleChoices {
+			e.Out = &reply.Reply{Status: e.Out.Status}
+			e.Out.Literal([]byte("{}"))
+		}
+	}
+	d.Used = p.tally.Used()
 	return out, nil
 }
 

@@ -3,11 +3,13 @@ package command
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -19,13 +21,20 @@ import (
 	"quinto/fsm"
 	"quinto/internal/backup"
 	"quinto/internal/canon"
-	"quinto/internal/config"
 	"quinto/internal/node"
 	"quinto/internal/sheet"
 )
 
-// bytesPerCall is when a call that writes records is full.
-const bytesPerCall = 1 << 20
+const (
+	// bytesPerCall is when a call that writes records is full. Each takes bytesPerWrite besides its id
+	// and its data.
+	bytesPerCall  = 1 << 20
+	bytesPerWrite = 64
+	// maxImportBytes bounds a file, and maxExportBytes the JSON of the records for a CSV file. Both are
+	// kept in memory several times. The admin page has the same limits.
+	maxImportBytes = 100 << 20
+	maxExportBytes = 200 << 20
+)
 
 var collectionName = regexp.MustCompile(`^([\w-]+)/([\w-]+)$`)
 
@@ -39,7 +48,7 @@ type recordsFlags struct {
 
 // with adds the flags that both commands have. With --collection, run takes the place of what c does.
 // own are the flags that need --collection, and others those that contradict it.
-func (f *recordsFlags) with(c *cobra.Command, file string, own, others []string, run func(*cobra.Command, *config.Config, node.Conn, string) error) *cobra.Command {
+func (f *recordsFlags) with(c *cobra.Command, file string, own, others []string, run func(*cobra.Command, node.Conn, string) error) *cobra.Command {
 	flags := c.Flags()
 	flags.StringVar(&f.collection, "collection", "", "only the records of `BUCKET/COLLECTION`, as CSV or plain JSON lines")
 	flags.StringVar(&f.format, "format", "", "with --collection: the file is `csv|jsonl` (default csv if its name ends with .csv, .tsv or .txt)")
@@ -67,7 +76,7 @@ func (f *recordsFlags) with(c *cobra.Command, file string, own, others []string,
 		if err != nil {
 			return err
 		}
-		if err := errors.Join(run(c, settings, conn, path), conn.Close()); err != nil {
+		if err := errors.Join(run(c, conn, path), conn.Close()); err != nil {
 			return failure{err}
 		}
 		return nil
@@ -116,13 +125,11 @@ func (f *recordsFlags) read(ctx context.Context, conn node.Conn, begin func(), e
 	}
 	return conn.Do(ctx, node.CallReadRecords, bytes.NewReader(body), func(in io.Reader) error {
 		lines := json.NewDecoder(in)
-		var collection json.RawMessage
-		if err := lines.Decode(&collection); err != nil {
+		var head node.RecordsHead
+		if err := lines.Decode(&head); err != nil {
 			return err
 		}
-		if schema, _ := canon.Value(collection).Get("schema"); schema.Kind() == canon.Object && schema.Len() > 0 {
-			f.options.Schema = schema
-		}
+		f.options.Schema, f.options.Stamped = canon.Value(head.Schema), head.Stamped
 		begin()
 		for {
 			var record json.RawMessage
@@ -144,7 +151,7 @@ func exportingRecords(c *cobra.Command, admin *adminFlags) *cobra.Command {
 	c.Long += "\n\nWith --collection it writes only the records of that collection, as CSV or plain JSON lines."
 	c.Flags().StringVar(&f.options.Separator, "separator", "", "with CSV: a comma, or a semicolon as `SIGN`, which also gives decimal commas")
 	return f.with(c, "to", []string{"format", "separator"}, []string{"bucket", "attachments"},
-		func(c *cobra.Command, _ *config.Config, conn node.Conn, path string) error {
+		func(c *cobra.Command, conn node.Conn, path string) error {
 			write := func(w io.Writer) error { return f.export(c.Context(), conn, w) }
 			if path == "" {
 				return write(c.OutOrStdout())
@@ -159,13 +166,17 @@ func (f *recordsFlags) export(ctx context.Context, conn node.Conn, w io.Writer) 
 	}
 	out := bufio.NewWriter(w)
 	var records []canon.Value // the first line of CSV depends on all of them
-	err := f.read(ctx, conn, func() {}, func(record canon.Value) (err error) {
-		if f.format == "csv" {
-			records = append(records, record)
-		} else {
-			_, err = out.Write(append(record, '\n'))
+	size := 0
+	err := f.read(ctx, conn, func() {}, func(record canon.Value) error {
+		if f.format != "csv" {
+			_, err := out.Write(append(record, '\n'))
+			return err
 		}
-		return err
+		if size += len(record); size > maxExportBytes {
+			return fmt.Errorf("the records have more than %d MiB, the limit for CSV: export them as JSON lines", maxExportBytes>>20)
+		}
+		records = append(records, record)
+		return nil
 	})
 	if err == nil && f.format == "csv" {
 		err = sheet.WriteCSV(out, records, f.options.Schema, f.options.Separator == ";")
@@ -177,7 +188,7 @@ func (f *recordsFlags) export(ctx context.Context, conn node.Conn, w io.Writer) 
 func importingRecords(c *cobra.Command, admin *adminFlags, dry *bool) *cobra.Command {
 	f := &recordsFlags{admin: admin}
 	c.Long += "\n\nWith --collection, the file has records for that collection, as CSV or plain JSON lines. If a row\n" +
-		"cannot be read whole or does not fit the schema, the report names its line, and nothing is written."
+		"cannot be read whole or the node would refuse it, the report names its line, and nothing is written."
 	flags := c.Flags()
 	flags.StringVar(&f.existing, "existing", sheet.Keep, "with --collection: `keep|replace|merge` records whose id exists")
 	flags.StringVar(&f.encoding, "encoding", "", "with --collection: the file has the code page `NAME`, such as windows-1252 (default UTF-8 or UTF-16)")
@@ -185,12 +196,12 @@ func importingRecords(c *cobra.Command, admin *adminFlags, dry *bool) *cobra.Com
 	flags.StringVar(&f.options.Decimal, "decimal", "", "with CSV: the decimal `MARK`, a point or a comma (default: recognised)")
 	others := []string{"bucket", "auth", "permissions-from", "notify", "full", "attachments", "attachments-from", "attachments-base-url"}
 	return f.with(c, "from", []string{"format", "existing", "encoding", "separator", "decimal"}, others,
-		func(c *cobra.Command, settings *config.Config, conn node.Conn, path string) error {
+		func(c *cobra.Command, conn node.Conn, path string) error {
 			text, err := f.text(c.InOrStdin(), path)
 			if err != nil {
 				return err
 			}
-			p, err := f.plan(c.Context(), conn, text, settings.SchemaValidation)
+			p, err := f.plan(c.Context(), conn, text)
 			if err != nil {
 				return err
 			}
@@ -199,15 +210,21 @@ func importingRecords(c *cobra.Command, admin *adminFlags, dry *bool) *cobra.Com
 }
 
 // text returns the content of a file. "-" is standard input.
-func (f *recordsFlags) text(stdin io.Reader, path string) (text string, err error) {
-	var file []byte
-	if path == "-" {
-		file, err = io.ReadAll(stdin)
-	} else {
-		file, err = os.ReadFile(path)
+func (f *recordsFlags) text(in io.Reader, path string) (text string, err error) {
+	if path != "-" {
+		opened, err := os.Open(path)
+		if err != nil {
+			return "", err
+		}
+		defer func() { _ = opened.Close() }() // it was only read from
+		in = opened
 	}
+	file, err := io.ReadAll(io.LimitReader(in, maxImportBytes+1))
 	if err != nil {
 		return "", err
+	}
+	if len(file) > maxImportBytes {
+		return "", fmt.Errorf("%s has more than %d MiB, the limit for one import: split it", path, maxImportBytes>>20)
 	}
 	if text, err = sheet.Decode(file, f.encoding); err != nil {
 		return "", fmt.Errorf("%s: %w", path, err)
@@ -215,11 +232,10 @@ func (f *recordsFlags) text(stdin io.Reader, path string) (text string, err erro
 	return text, nil
 }
 
-func (f *recordsFlags) plan(ctx context.Context, conn node.Conn, text string, validates bool) (sheet.Plan, error) {
+func (f *recordsFlags) plan(ctx context.Context, conn node.Conn, text string) (sheet.Plan, error) {
 	var rows []sheet.Row
 	stored := map[string]canon.Value{}
 	err := f.read(ctx, conn, func() {
-		f.options.Stamped = validates && f.options.Schema != nil
 		read := sheet.ReadLines
 		if f.format == "csv" {
 			read = sheet.ReadCSV
@@ -236,58 +252,78 @@ func (f *recordsFlags) plan(ctx context.Context, conn node.Conn, text string, va
 		}
 		return nil
 	})
+	if err == nil && len(rows) == 0 {
+		err = errors.New("the file has no records")
+	}
 	return sheet.Compare(rows, stored, f.existing, f.options), err
 }
 
-// carryOut writes the records unless a row is refused, and prints the report.
-func (f *recordsFlags) carryOut(c *cobra.Command, conn node.Conn, p sheet.Plan, dry bool) (err error) {
+// carryOut asks the node about all records, writes them unless a row is refused, and prints the report.
+func (f *recordsFlags) carryOut(c *cobra.Command, conn node.Conn, p sheet.Plan, dry bool) error {
 	written, done := 0, "written"
+	_, refused, err := f.write(c.Context(), conn, p.Writes, true)
+	p.Refused = append(p.Refused, refused...)
+	slices.SortStableFunc(p.Refused, func(a, b sheet.Row) int { return a.Line - b.Line })
 	switch {
+	case err != nil:
+		err = fmt.Errorf("nothing was written: %w", err)
 	case len(p.Refused) > 0:
 		err = errors.New("nothing was written: correct these lines")
 	case dry:
 		written, done = len(p.Writes), "to write"
 	default:
-		written, p.Refused, err = f.write(c.Context(), conn, p.Writes)
+		written, p.Refused, err = f.write(c.Context(), conn, p.Writes, false)
 	}
 	var report strings.Builder
+	for _, warning := range p.Warnings {
+		fmt.Fprintf(&report, "warning: %s\n", warning)
+	}
 	for _, row := range p.Refused {
 		fmt.Fprintf(&report, "line %d: %v\n", row.Line, row.Err)
 	}
 	fmt.Fprintf(&report, "%d %s, %d the same, %d kept with other values, %d refused\n", written, done, p.Same, p.Kept, len(p.Refused))
-	if err == nil && len(p.Refused) > 0 {
-		err = errNotWhole
-	}
 	_, failed := io.WriteString(c.OutOrStdout(), report.String())
 	return errors.Join(err, failed)
 }
 
-func (f *recordsFlags) write(ctx context.Context, conn node.Conn, writes []sheet.Write) (written int, refused []sheet.Row, err error) {
-	for len(writes) > 0 {
-		var some []node.RecordWrite
-		for size := 0; size < bytesPerCall && len(some) < len(writes); {
-			w := writes[len(some)]
-			condition := map[string]string{"If-None-Match": "*"}
-			if w.Replaces != 0 {
-				condition = map[string]string{"If-Match": fmt.Sprintf(`"%d"`, w.Replaces)}
-			}
-			one := node.RecordWrite{Path: f.path() + "/records/" + w.ID, Headers: condition, Body: fmt.Appendf(nil, `{"data":%s}`, w.Data)}
-			some, size = append(some, one), size+len(one.Path)+len(one.Body)
+// write sends records to the node in order. Unless it is a dry run, it stops at the first that is
+// refused, and the error says which lines are written.
+func (f *recordsFlags) write(ctx context.Context, conn node.Conn, writes []sheet.Write, dry bool) (written int, refused []sheet.Row, err error) {
+	q := node.RecordWrites{Collection: fsm.Path(f.path()), Dry: dry}
+	for written < len(writes) {
+		rest := writes[written:]
+		q.Records = nil
+		for size := 0; size < bytesPerCall && len(q.Records) < len(rest); {
+			w := rest[len(q.Records)]
+			q.Records, size = append(q.Records, node.RecordWrite{ID: w.ID, Replaces: w.Replaces, Data: w.Data}), size+bytesPerWrite+len(w.ID)+len(w.Data)
 		}
-		var reasons []string
-		if err := node.Ask(ctx, conn, node.CallWriteRecords, some, &reasons); errors.Is(err, node.ErrStopped) {
-			return 0, nil, err
-		} else if err != nil {
-			return written, refused, fmt.Errorf("from line %d on, records may be missing: %w", writes[0].Line, err)
+		var d node.RecordsDone
+		if err := node.Ask(ctx, conn, node.CallWriteRecords, q, &d); err != nil {
+			d = node.RecordsDone{Failure: err.Error(), Unsure: len(q.Records)}
 		}
-		for i, reason := range reasons {
-			if reason == "" {
-				written++
-			} else {
-				refused = append(refused, sheet.Row{Line: writes[i].Line, Err: errors.New(reason)})
-			}
+		for _, i := range slices.Sorted(maps.Keys(d.Refused)) {
+			refused = append(refused, sheet.Row{Line: rest[i].Line, Err: errors.New(d.Refused[i])})
 		}
-		writes = writes[len(some):]
+		if written, q.Used = written+d.Done, d.Used; d.Done == len(q.Records) {
+			continue
+		}
+		if dry {
+			return 0, refused, errors.New(d.Failure)
+		}
+		why := cmp.Or(d.Failure, "a record was refused that had passed the check")
+		return written, refused, fmt.Errorf("%s; %s", why, howFar(writes, written, d.Unsure))
 	}
 	return written, refused, nil
+}
+
+// howFar says which lines are stored if an import has stopped after some writes.
+func howFar(writes []sheet.Write, written, unsure int) string {
+	sure := fmt.Sprintf("the rows before line %d are written", writes[written].Line)
+	switch {
+	case unsure > 0:
+		return fmt.Sprintf("%s, lines %d to %d may be, and no others", sure, writes[written].Line, writes[written+unsure-1].Line)
+	case written == 0:
+		return "nothing was written"
+	}
+	return sure + ", and no others"
 }

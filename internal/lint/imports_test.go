@@ -81,7 +81,7 @@ var importRules = []importRule{
 	{"internal/trusted", nil, "whether a URL matches a pattern does not depend on what it is for"},
 	{"internal/outbound", nil, "a call to a receiver does not depend on who makes it"},
 	{"internal/transfer", []string{"internal/reserved", "internal/basis", "internal/persons", "internal/files", "internal/files/links", "fsm", "api/kinds"}, "imported data must follow Kinto's rules about kinds and ids, and go through the log"},
-	{"internal/sheet", []string{"api/schema"}, "what a file means depends on its text and on a schema, not on the node"},
+	{"internal/sheet", nil, "what a file means depends on its text and on a schema, not on the node"},
 	{"internal/backup", []string{"internal/files", "internal/files/links", "fsm", "fsm/store"}, "an archive is bytes from the store; what happens with it is decided above"},
 	{"internal/testcluster", []string{"*"}, ""},
 	{"internal/servers", []string{"internal/freeport"}, "starting other programs must not depend on the code that is tested"},

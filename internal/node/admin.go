@@ -50,7 +50,7 @@ const (
 	CallImportFile   = "import-file"     // FileRequest and the bytes, transfer.FileDone
 	CallExportFile   = "export-file"     // files.File, its bytes
 	CallReadRecords  = "read-records"    // RecordsRequest, lines of JSON
-	CallWriteRecords = "write-records"   // a list of RecordWrite, a list of reasons
+	CallWriteRecords = "write-records"   // RecordWrites, RecordsDone
 	CallReady        = "ready"           // no input, no output; it fails unless the node is ready
 	CallStatus       = "cluster-status"  // no input, api.ClusterStatus
 	CallHash         = "cluster-hash"    // no input, HashReport

@@ -9,16 +9,22 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"slices"
+	"strings"
+	"time"
 
+	"quinto/api/plan"
 	"quinto/api/protocol"
 	"quinto/api/session"
 	"quinto/fsm"
 	"quinto/internal/canon"
 )
 
-// recordsPerBatch is the default limit of a batch. One that is refused is halved.
-const recordsPerBatch = 25
+const (
+	// recordsPerBatch is the default limit of a batch. One that is refused as a whole is halved.
+	recordsPerBatch = 25
+	// ratePause is how long an import waits when it has reached a rate limit.
+	ratePause = time.Second
+)
 
 // ErrStopped means that records were to be written to a node that only a command has opened.
 var ErrStopped = errors.New("records are written through the API: start the node first")
@@ -28,7 +34,15 @@ type RecordsRequest struct {
 	Collection fsm.Path `json:"collection"`
 }
 
-// readRecordsCall writes JSON lines: the data of the collection, and then its records, the oldest first.
+// RecordsHead describes the records of a collection.
+type RecordsHead struct {
+	// Schema is that of the collection, or else the one that its bucket has for records.
+	Schema json.RawMessage `json:"schema,omitempty"`
+	// Stamped says that the node writes the time of the collection's schema into each record.
+	Stamped bool `json:"stamped"`
+}
+
+// readRecordsCall writes JSON lines: a RecordsHead, and then the records, the oldest first.
 var readRecordsCall = adminCall{name: CallReadRecords, run: func(ctx context.Context, n *Node, in io.Reader, out io.Writer) error {
 	var q RecordsRequest
 	if err := readAdmin(in, &q); err != nil {
@@ -46,33 +60,71 @@ var readRecordsCall = adminCall{name: CallReadRecords, run: func(ctx context.Con
 	if collection.Deleted || len(collection.Data) == 0 {
 		return fmt.Errorf("there is no collection %s: create it first", q.Collection)
 	}
+	bucket, err := v.Get(q.Collection.Parent())
+	if err != nil {
+		return err
+	}
+	var head RecordsHead
+	if schema, _ := canon.Value(collection.Data).Get("schema"); schema.Kind() == canon.Object && schema.Len() > 0 {
+		head = RecordsHead{json.RawMessage(schema), n.config.Current().SchemaValidation}
+	} else if schema, _ := canon.Value(bucket.Data).Get("record:schema"); schema.Kind() == canon.Object {
+		head.Schema = json.RawMessage(schema)
+	}
 	w := bufio.NewWriter(out) // it keeps an error for Flush
+	lines := json.NewEncoder(w)
+	lines.SetEscapeHTML(false) // the schema stays canonical
+	if err := lines.Encode(head); err != nil {
+		return err
+	}
 	write := func(o *fsm.Object) bool {
 		_, err := w.Write(append(canon.Splice(nil, o.Path.ID(), int64(o.LastModified), o.Data), '\n'))
 		return err == nil && ctx.Err() == nil
 	}
-	write(&collection)
 	err = v.Scan(q.Collection+"/records", fsm.ScanOptions{}, write)
 	return errors.Join(err, ctx.Err(), w.Flush())
 }}
 
-// RecordWrite is the PUT of a record, as a part of a batch.
-type RecordWrite struct {
-	Path    string            `json:"path"`
-	Headers map[string]string `json:"headers"`
-	Body    json.RawMessage   `json:"body"`
+// RecordWrites are records for one collection.
+type RecordWrites struct {
+	Collection fsm.Path      `json:"collection"`
+	Records    []RecordWrite `json:"records"`
+	// Dry only asks which would be refused. Used is then that of the answer to the records before.
+	Dry  bool                 `json:"dry"`
+	Used map[string]fsm.Usage `json:"used"`
 }
 
-// writeRecordsCall sends writes through the API as the local administrator, so that schemas, hooks and
-// the history count as they do on the admin page. It answers with the reason for each that was refused,
-// and "" for the others.
+// RecordWrite is the PUT of a record.
+type RecordWrite struct {
+	ID       string `json:"id"`
+	Replaces int64  `json:"replaces"` // the last_modified of the stored record; 0: there is none
+	Data     []byte `json:"data"`
+}
+
+// RecordsDone says how far RecordWrites came. They are written in order, up to the first batch that
+// is refused. A dry run goes on after that.
+type RecordsDone struct {
+	Done    int                  `json:"done"`    // so many are written, or were tried in a dry run
+	Refused map[int]string       `json:"refused"` // reasons, by the index of the record
+	Failure string               `json:"failure"` // why the node could not go on
+	Unsure  int                  `json:"unsure"`  // so many behind Done may be written despite Failure
+	Used    map[string]fsm.Usage `json:"used"`
+}
+
+// writeRecordsCall sends writes through the API as the local administrator, so that schemas, hooks,
+// quotas and the history count as they do on the admin page.
 var writeRecordsCall = adminCall{name: CallWriteRecords, run: func(ctx context.Context, n *Node, in io.Reader, out io.Writer) (err error) {
-	var writes []RecordWrite
-	if err := readAdmin(in, &writes); err != nil {
+	var q RecordWrites
+	if err := readAdmin(in, &q); err != nil {
 		return err
 	}
 	if n.resources == nil {
 		return ErrStopped
+	}
+	if q.Dry {
+		dry := plan.DryRun{User: adminUser, Used: q.Used}
+		done := q.send(ctx, func(r *protocol.Request) *protocol.Response { return n.resources.DryRun(ctx, r, &dry) })
+		done.Used = dry.Used
+		return json.NewEncoder(out).Encode(done)
 	}
 	var token string
 	var begin, end fsm.Op
@@ -81,63 +133,90 @@ var writeRecordsCall = adminCall{name: CallWriteRecords, run: func(ctx context.C
 		return []fsm.Op{begin}, err
 	})
 	if err != nil {
-		return err
+		return json.NewEncoder(out).Encode(RecordsDone{Failure: err.Error()})
 	}
 	defer func() { // if this fails, the session runs out, and nobody has its token
 		_, _ = n.Write(context.WithoutCancel(ctx), func(*fsm.View) ([]fsm.Op, error) { return []fsm.Op{end}, nil })
 	}()
-	var reasons []string
-	for some := range slices.Chunk(writes, recordsPerBatch) {
-		more, err := n.writeRecords(ctx, token, some)
-		if err != nil {
-			return err
-		}
-		reasons = append(reasons, more...)
-	}
-	return json.NewEncoder(out).Encode(reasons)
+	return json.NewEncoder(out).Encode(q.send(ctx, func(r *protocol.Request) *protocol.Response {
+		r.Header["authorization"] = "Bearer " + token
+		return n.resources.Do(ctx, r)
+	}))
 }}
 
-func (n *Node) writeRecords(ctx context.Context, token string, writes []RecordWrite) (reasons []string, err error) {
-	body, err := json.Marshal(map[string]any{"defaults": map[string]string{"method": http.MethodPut}, "requests": writes})
-	if err != nil {
-		return nil, err
+// batchAnswer is the answer to a batch, or the error that has refused it as a whole.
+type batchAnswer struct {
+	Message   string
+	Responses []struct {
+		Status int
+		Body   partBody
 	}
-	r := &protocol.Request{ID: make([]byte, 16), Method: http.MethodPost, Path: "/batch", Body: body,
-		Scheme: "http", Host: "localhost", Prefix: "/v1", Client: "127.0.0.1",
-		Header: protocol.Header{"authorization": "Bearer " + token, "content-type": "application/json"}}
-	_, _ = rand.Read(r.ID) // never fails
-	resp := n.resources.Do(ctx, r)
-	var answer struct {
-		Message   string
-		Responses []struct {
-			Status int
-			Body   struct{ Error, Message string }
-		}
+}
+
+// partBody is what a reason needs of the answer to one record.
+type partBody struct {
+	Error, Message string
+	Details        json.RawMessage
+}
+
+// reason returns the message with the name of the field, which that of a schema lacks.
+func (b partBody) reason() string {
+	var details []struct{ Name string }
+	_ = json.Unmarshal(b.Details, &details) // only those of a 400 are a list
+	if len(details) > 0 && details[0].Name != "" && !strings.HasPrefix(b.Message, details[0].Name+" in ") {
+		return b.Error + ": " + details[0].Name + ": " + b.Message
 	}
-	if err := json.Unmarshal(resp.Body, &answer); err != nil {
-		return nil, err
-	}
-	switch {
-	case resp.Status == http.StatusOK:
-		for _, one := range answer.Responses {
-			reason := ""
-			if one.Status >= http.StatusMultipleChoices {
-				reason = fmt.Sprintf("%d %s: %s", one.Status, one.Body.Error, one.Body.Message)
+	return b.Error + ": " + b.Message
+}
+
+// send gives the records to do, in batches.
+func (q *RecordWrites) send(ctx context.Context, do func(*protocol.Request) *protocol.Response) RecordsDone {
+	d := RecordsDone{Refused: map[int]string{}}
+	for size := recordsPerBatch; d.Done < len(q.Records); {
+		some := q.Records[d.Done:min(d.Done+size, len(q.Records))]
+		resp := do(q.batch(some))
+		var answer batchAnswer
+		err := errors.Join(json.Unmarshal(resp.Body, &answer), ctx.Err())
+		switch {
+		case err == nil && answer.Responses != nil:
+			for i, one := range answer.Responses {
+				if one.Status >= http.StatusMultipleChoices && (q.Dry || one.Status == resp.Status) {
+					d.Refused[d.Done+i] = fmt.Sprintf("%d %s", one.Status, one.Body.reason())
+				}
 			}
-			reasons = append(reasons, reason)
+		case err != nil || resp.Status >= http.StatusInternalServerError:
+			d.Failure, d.Unsure = fmt.Sprintf("%d: %s", resp.Status, answer.Message), len(some)
+			return d
+		case resp.Status == http.StatusTooManyRequests:
+			time.Sleep(ratePause)
+			continue
+		case len(some) > 1:
+			size = len(some) / 2
+			continue
+		default:
+			d.Refused[d.Done] = fmt.Sprintf("%d: %s", resp.Status, answer.Message)
 		}
-		return reasons, nil
-	case resp.Status >= http.StatusInternalServerError || resp.Status == http.StatusTooManyRequests:
-		return nil, fmt.Errorf("%d: %s", resp.Status, answer.Message)
-	case len(writes) == 1:
-		return []string{fmt.Sprintf("%d: %s", resp.Status, answer.Message)}, nil
-	}
-	for half := range slices.Chunk(writes, (len(writes)+1)/2) {
-		more, err := n.writeRecords(ctx, token, half)
-		if err != nil {
-			return nil, err
+		if !q.Dry && resp.Status != http.StatusOK {
+			return d
 		}
-		reasons = append(reasons, more...)
+		d.Done += len(some)
 	}
-	return reasons, nil
+	return d
+}
+
+// batch returns the request that writes all of some records or none. A dry run wants each refusal.
+func (q *RecordWrites) batch(some []RecordWrite) *protocol.Request {
+	body := fmt.Appendf(nil, `{"transaction":%t,"defaults":{"method":"PUT"},"requests":[`, !q.Dry)
+	for _, w := range some {
+		condition := `"If-None-Match":"*"`
+		if w.Replaces != 0 {
+			condition = fmt.Sprintf(`"If-Match":"\"%d\""`, w.Replaces)
+		}
+		path := canon.AppendString(nil, string(q.Collection)+"/records/"+w.ID)
+		body = fmt.Appendf(body, `{"path":%s,"headers":{%s},"body":{"data":%s}},`, path, condition, w.Data)
+	}
+	r := &protocol.Request{ID: make([]byte, 16), Method: http.MethodPost, Path: "/batch", Body: append(body[:len(body)-1], "]}"...),
+		Scheme: "http", Host: "localhost", Prefix: "/v1", Client: "127.0.0.1", Header: protocol.Header{"content-type": protocol.JSON}}
+	_, _ = rand.Read(r.ID) // never fails
+	return r
 }

@@ -23,19 +23,25 @@ const (
 	comma = ","
 )
 
+// keptDigits is how many digits of a number a spreadsheet keeps.
+const keptDigits = 15
+
 // maxSafe is the largest integer that JavaScript reads exactly.
 const maxSafe = 1<<53 - 1
 
 var (
 	// A spreadsheet would run these as a formula, or drop digits of them.
-	risky    = regexp.MustCompile(`^'*(?:[\t\r\n]| *[=+\-@＝＋－＠]|0\d+$|\d{16,}$)`)
-	negative = regexp.MustCompile(`^-\d{1,15}([.,]\d+)?([eE][+-]?\d+)?$`)
+	risky = regexp.MustCompile(`^'*(?:[\t\r\n]| *[=+\-@＝＋－＠]|(?:0\d+|\d{12,}|\d+[eE][+-]?\d+|\d+[.,]\d+0)$)`)
+	// The same inside a cell, where a spreadsheet may split it.
+	riskyPart = regexp.MustCompile(`[\t\r\n;,]'*[ "]*[=+\-@＝＋－＠]`)
+	negative  = regexp.MustCompile(`^-\d{1,15}([.,]\d+)?([eE][+-]?\d+)?$`)
 
 	jsonString = regexp.MustCompile(`"[^"\\]*(?:\\.[^"\\]*)*"`)
 	jsonNumber = regexp.MustCompile(`-?\d[\d.eE+-]*`)
 	decimal    = regexp.MustCompile(`^-?(0|[1-9]\d*)(\.\d+)?$`)
 	padded     = regexp.MustCompile(`(\.\d+?)0+$`)
 	grouped    = regexp.MustCompile(`^-?[1-9]\d{0,2}[.,]\d{3}$`)
+	bothMarks  = regexp.MustCompile(`^-?\d{1,3}(,\d{3})+\.\d+$`)
 	marks      = strings.NewReplacer(point, comma, comma, point)
 )
 
@@ -52,6 +58,21 @@ func unescaped(cell string) string {
 		return cell[1:]
 	}
 	return cell
+}
+
+// guarded puts an apostrophe where a formula would begin inside a cell. A spreadsheet that splits a file
+// at the separator of its own locale finds no quotes there, so it also splits at line ends.
+func guarded(cell, separator string) string {
+	return riskyPart.ReplaceAllStringFunc(cell, func(part string) string {
+		if part[:1] == separator && part[1] != '\'' {
+			return part
+		}
+		return part[:1] + "'" + part[1:]
+	})
+}
+
+func unguarded(cell string) string {
+	return riskyPart.ReplaceAllStringFunc(cell, func(part string) string { return part[:1] + strings.TrimPrefix(part[1:], "'") })
 }
 
 // swapped exchanges commas and points, if mark is the comma.
@@ -200,18 +221,33 @@ func guess(cells []string, mark string) string {
 	return "string"
 }
 
+// mayBeThousands reports whether cells have a mark, but only as in 1.234 and 12.500.
+func mayBeThousands(cells []string, mark string) (may bool) {
+	for _, cell := range cells {
+		if strings.Contains(cell, mark) {
+			if may = grouped.MatchString(cell); !may {
+				break
+			}
+		}
+	}
+	return may
+}
+
+// shows reports whether the cells of a column speak for a decimal mark.
+func shows(cells []string, mark string) bool {
+	fraction := func(cell string) bool { return strings.Contains(cell, mark) && !grouped.MatchString(cell) }
+	both := func(cell string) bool { return fraction(cell) && bothMarks.MatchString(swapped(cell, mark)) }
+	return slices.ContainsFunc(cells, both) || slices.ContainsFunc(cells, fraction) && guess(cells, mark) == "number"
+}
+
 // markOf returns the decimal mark that these columns show, or else the one that is usual with the
-// separator.
-func markOf(columns [][]string, separator string) string {
-	shown := func(mark string) bool {
-		proves := func(cell string) bool { return strings.Contains(cell, mark) && !grouped.MatchString(cell) }
-		return slices.ContainsFunc(columns, func(cells []string) bool {
-			return slices.ContainsFunc(cells, proves) && guess(cells, mark) == "number"
-		})
-	}
-	commas, points := shown(comma), shown(point)
+// separator. It is sure if one of them speaks for it, and none against it.
+func markOf(columns [][]string, separator string) (mark string, sure bool) {
+	commas := slices.ContainsFunc(columns, func(cells []string) bool { return shows(cells, comma) })
+	points := slices.ContainsFunc(columns, func(cells []string) bool { return shows(cells, point) })
+	sure = (commas || separator == ";") != (points || separator == comma)
 	if commas && !points || commas == points && separator == ";" {
-		return comma
+		return comma, sure
 	}
-	return point
+	return point, sure
 }

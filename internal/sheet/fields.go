@@ -23,7 +23,10 @@ var (
 // headOf returns the name and the type in the head of a column, such as "zip:string".
 func headOf(column string) (name, kind string) {
 	found := head.FindStringSubmatch(unescaped(column))
-	return found[1], found[2]
+	if found[2] != "" {
+		return unguarded(found[1]), found[2]
+	}
+	return found[1], ""
 }
 
 func textAt(v canon.Value, key string) string {
@@ -89,11 +92,33 @@ func mainType(schema canon.Value) string {
 	return ""
 }
 
+// onlyTexts reports whether the choices in enum or anyOf are all texts or null.
+func onlyTexts(property canon.Value) bool {
+	var choices struct {
+		Enum  []any
+		AnyOf []struct{ Type any }
+	}
+	_ = json.Unmarshal(property, &choices) // there may be none
+	only := len(choices.Enum)+len(choices.AnyOf) > 0
+	for _, value := range choices.Enum {
+		_, text := value.(string)
+		only = only && (text || value == nil)
+	}
+	for _, one := range choices.AnyOf {
+		only = only && (one.Type == "string" || one.Type == "null")
+	}
+	return only
+}
+
 // declared returns how the schema wants the cells for a path to be read.
 func declared(schema canon.Value, path []string, mark string) reading {
 	property := schemaAt(schema, path...)
 	items, _ := property.Get("items")
-	return reading{kind: mainType(property), items: mainType(resolve(items, schema)), mark: mark}
+	kind := mainType(property)
+	if kind == "" && onlyTexts(property) {
+		kind = "string"
+	}
+	return reading{kind: kind, items: mainType(resolve(items, schema)), mark: mark}
 }
 
 // matchFields returns the field of each column: the one with its name or title, or a new one.

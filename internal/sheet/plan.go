@@ -5,11 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
-	"slices"
 
 	"github.com/google/uuid"
 
-	"quinto/api/schema"
 	"quinto/internal/canon"
 )
 
@@ -19,6 +17,9 @@ const (
 	Replace = "replace"
 	Merge   = "merge" // only the fields in the file change
 )
+
+// maxRecordBytes is more than a transaction holds, and less than a command can send.
+const maxRecordBytes = 8 << 20
 
 var (
 	validID    = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9_-]{0,511}$`)
@@ -36,6 +37,8 @@ type Write struct {
 type Plan struct {
 	Writes  []Write
 	Refused []Row
+	// Warnings name the lines that can be read, but perhaps not as they were meant.
+	Warnings []string
 	// Same and Kept count the stored records that stay: with the same values, and with others.
 	Same, Kept int
 }
@@ -44,8 +47,10 @@ type Plan struct {
 // Replace or Merge. Rows without an id get a random one.
 func Compare(all []Row, stored map[string]canon.Value, existing string, o Options) (p Plan) {
 	lines := map[string]int{}
-	schemas := &schema.Cache{Backtrack: true}
 	for _, row := range all {
+		for _, warning := range row.Warnings {
+			p.Warnings = append(p.Warnings, fmt.Sprintf("line %d: %s", row.Line, warning))
+		}
 		row.ID = cmp.Or(row.ID, uuid.NewString())
 		if row.Err == nil && !validID.MatchString(row.ID) {
 			row.Err = errWrongID
@@ -69,8 +74,8 @@ func Compare(all []Row, stored map[string]canon.Value, existing string, o Option
 				continue
 			}
 		}
-		if w.Err == nil && o.Stamped {
-			w.Err = check(schemas, o.Schema, w.Row)
+		if w.Err == nil && len(w.Data) > maxRecordBytes {
+			w.Err = fmt.Errorf("the record has %d bytes, more than a node can store", len(w.Data))
 		}
 		if w.Err != nil {
 			p.Refused = append(p.Refused, w.Row)
@@ -79,19 +84,4 @@ func Compare(all []Row, stored map[string]canon.Value, existing string, o Option
 		}
 	}
 	return p
-}
-
-// check returns why the server would refuse a row by the schema. If the schema itself is wrong, only
-// the server can tell.
-func check(schemas *schema.Cache, text canon.Value, row Row) error {
-	ignored := []string{"id", "last_modified", "schema"}
-	if _, named := text.GetPath("properties", "id"); named {
-		ignored = slices.Delete(ignored, 0, 1)
-	}
-	data := canon.Set(row.Data, "id", canon.AppendString(nil, row.ID))
-	fault, _ := schemas.Validate(schema.Source{}, text, data, ignored, func(int) error { return nil })
-	if fault == nil {
-		return nil
-	}
-	return fmt.Errorf("%s: %s", fault.Field, fault.Message)
 }

@@ -32,6 +32,8 @@ const byteOrderMark = "\uFEFF"
 var (
 	hint       = regexp.MustCompile(`^"?(?i:sep)=([\t;,|])"?(?:\r\n?|\n)`) // as Excel reads it
 	quotedText = regexp.MustCompile(`"[^"]*"`)
+	filledLine = regexp.MustCompile(`[^\r\n]+`)
+	prose      = regexp.MustCompile(`^-?[\d.]+,\d+\W*$|[,;] `)
 	lineEnds   = strings.NewReplacer("\r\n", "\n", "\r", "\n")
 )
 
@@ -45,20 +47,36 @@ type Options struct {
 	Stamped bool
 }
 
+// serverFields returns the fields into which the server writes a time.
+func (o Options) serverFields() []string {
+	if o.Stamped {
+		return []string{"last_modified", "schema"}
+	}
+	return []string{"last_modified"}
+}
+
 // Row is a record of a file, or why it cannot be read whole.
 type Row struct {
 	Line int         // where it begins, from 1
 	ID   string      // empty: it has none
 	Data canon.Value // without what the server sets
 	Err  error
+	// Warnings say what was read, but perhaps not as it was meant.
+	Warnings []string
 
 	cells []string
 }
 
 // Decode returns the text of a file. encoding is a name of the WHATWG Encoding Standard; empty: UTF-8
-// or UTF-16. The error names the first line that is no text in this encoding.
+// or UTF-16. A byte order mark counts before it. The error names the first line that is no text in
+// this encoding.
 func Decode(file []byte, encoding string) (string, error) {
 	name := cmp.Or(encoding, unicodeOf(file))
+	for _, mark := range []string{byteOrderMark, "\xff\xfe", "\xfe\xff"} {
+		if bytes.HasPrefix(file, []byte(mark)) {
+			name = unicodeOf(file)
+		}
+	}
 	known, err := htmlindex.Get(name)
 	if err != nil {
 		return "", fmt.Errorf("%q is not the name of an encoding, such as windows-1252", name)
@@ -113,11 +131,7 @@ func (r *Row) finish(o Options) error {
 	if !isObject(r.Data) {
 		return errors.New("this is not a record")
 	}
-	own := []string{"last_modified"}
-	if o.Stamped {
-		own = append(own, "schema")
-	}
-	for _, name := range own {
+	for _, name := range o.serverFields() {
 		if v, there := r.Data.Get(name); there && !isNumber(v) {
 			return fmt.Errorf("the server sets %q: rename it in the file", name)
 		}
@@ -137,8 +151,9 @@ func (r *Row) finish(o Options) error {
 // rows returns the rows that are not empty, at most limit of them unless that is 0.
 func rows(text, separator string, limit int) (all []Row) {
 	// Unlike spreadsheets, encoding/csv takes no single CR as a line end and no quote inside a bare
-	// cell. It also drops the last CR before each LF, even between quotes.
-	tokens := regexp.MustCompile(`"[^"]*(?:""[^"]*)*"|[^"\r\n` + separator + `][^\r\n` + separator + `]*|\r\n?`)
+	// cell. It also drops the last CR before each LF, even between quotes. A token is a whole cell,
+	// so that text behind a closing quote stays an error.
+	tokens := regexp.MustCompile(`(?:"[^"]*(?:""[^"]*)*"|[^"\r\n` + separator + `])[^\r\n` + separator + `]*|\r\n?`)
 	reader := csv.NewReader(strings.NewReader(tokens.ReplaceAllStringFunc(text, func(token string) string {
 		switch {
 		case token[0] == '\r':
@@ -172,15 +187,20 @@ func filled(cells []string) bool {
 }
 
 // separatorOf returns the one of the separators in the first row that leaves fewest rows with
-// another length.
+// another length. If that row has none, it may be a title: then those count that most other rows have,
+// outside numbers and sentences.
 func separatorOf(text string) (best string) {
 	text = text[:min(len(text), sampledBytes)]
-	first, _, _ := strings.Cut(strings.TrimLeft(lineEnds.Replace(quotedText.ReplaceAllString(text, "_")), "\n"), "\n")
-	fewest := sampledRows + 1
-	for one := range strings.SplitSeq(Separators, "") {
-		if !strings.Contains(first, one) && strings.ContainsAny(first, Separators) {
-			continue
+	lines := filledLine.FindAllString(quotedText.ReplaceAllString(text, "_"), 1+sampledRows)
+	seen := separatorsIn(lines[:min(len(lines), 1)])
+	if seen == "" && len(lines) > 1 {
+		for i, line := range lines {
+			lines[i] = prose.ReplaceAllString(line, "")
 		}
+		seen = separatorsIn(lines[1:])
+	}
+	fewest := sampledRows + 1
+	for one := range strings.SplitSeq(cmp.Or(seen, Separators), "") {
 		sample, uneven := rows(text, one, sampledRows), 0
 		for _, row := range sample {
 			if row.Err != nil || len(row.cells) != len(sample[0].cells) {
@@ -192,6 +212,17 @@ func separatorOf(text string) (best string) {
 		}
 	}
 	return best
+}
+
+// separatorsIn returns the separators that most of the lines have.
+func separatorsIn(lines []string) (seen string) {
+	for one := range strings.SplitSeq(Separators, "") {
+		with := slices.DeleteFunc(slices.Clone(lines), func(line string) bool { return !strings.Contains(line, one) })
+		if 2*len(with) > len(lines) {
+			seen += one
+		}
+	}
+	return seen
 }
 
 // ReadCSV reads the records of a text whose first row has the names of the fields.
@@ -207,9 +238,12 @@ func ReadCSV(text string, o Options) []Row {
 		return all[:min(len(all), 1)]
 	}
 	columns := columnsOf(all[0].cells, all[1:], o)
-	all = all[1:]
+	heads, all := all[0].cells, all[1:]
 	for i := range all {
 		if row := &all[i]; row.Err == nil {
+			if filled(heads[min(len(row.cells), len(heads)):]) { // Excel can leave out empty ones, but a file can also be cut off
+				row.Warnings = append(row.Warnings, fmt.Sprintf("it has only %d of %d cells", len(row.cells), len(heads)))
+			}
 			if row.Err = row.fill(columns); row.Err == nil {
 				row.Err = row.finish(o)
 			}
@@ -221,7 +255,9 @@ func ReadCSV(text string, o Options) []Row {
 // column says where its cells go.
 type column struct {
 	reading
-	path []string
+	path    []string
+	typed   bool // its head names a type
+	unclear bool // it may have thousands, and no row has said so yet
 }
 
 func columnsOf(heads []string, all []Row, o Options) []column {
@@ -234,17 +270,24 @@ func columnsOf(heads []string, all []Row, o Options) []column {
 			}
 		}
 	}
-	mark := cmp.Or(o.Decimal, markOf(cells, o.Separator))
+	mark, sure := o.Decimal, true
+	if mark == "" {
+		mark, sure = markOf(cells, o.Separator)
+	}
 	fields := matchFields(heads, o.Schema)
 	columns := make([]column, len(heads))
 	for i, field := range fields {
 		path := pathOf(field, fields, o.Schema)
 		r := declared(o.Schema, path, mark)
-		if field == "id" {
+		unclear := !sure && r.kind != "string" && mayBeThousands(cells[i], mark)
+		if field == "id" || unclear {
 			r.kind = "string"
 		}
+		if slices.Contains(o.serverFields(), field) { // Excel saves them as 1.79833E+12
+			r.kind = "number"
+		}
 		r.kind = cmp.Or(kinds[i], r.kind, guess(cells[i], mark))
-		columns[i] = column{r, path}
+		columns[i] = column{r, path, kinds[i] != "", unclear}
 	}
 	return columns
 }
@@ -257,7 +300,15 @@ func (r *Row) fill(columns []column) error {
 	}
 	r.Data = canon.Value("{}")
 	for i, c := range columns[:n] {
-		if v := c.convert(r.cells[i]); v != nil {
+		cell := r.cells[i]
+		if c.typed {
+			cell = unguarded(cell)
+		}
+		if c.unclear && strings.Contains(cell, c.mark) {
+			columns[i].unclear = false
+			r.Warnings = append(r.Warnings, fmt.Sprintf("%s may be a fraction or have thousands, so its column has texts: name the mark with --decimal", cell))
+		}
+		if v := c.convert(cell); v != nil {
 			if r.Data = placed(r.Data, c.path, v); r.Data == nil {
 				return fmt.Errorf("two values would go to %q: rename a column", strings.Join(c.path, "."))
 			}

@@ -93,6 +93,8 @@ func TestNoByteIsReplaced(t *testing.T) {
 		{"a\uFFFD", "", "a\uFFFD"},
 		{"a\x81", "shift_jis", "line 1 is not shift_jis"},
 		{"PK\x03\x04\x14\x00", "", "it is not a text"},
+		{"\uFEFFKöln", "windows-1252", "Köln"},
+		{"\xfe\xff\x00a", "utf-16", "a"},
 		{"a", "klingon", `"klingon" is not`},
 	} {
 		got, err := Decode([]byte(c.file), c.encoding)
@@ -152,5 +154,22 @@ func TestRandomJSONComesBackEqual(t *testing.T) {
 		expect(t, file, ReadCSV(file, Options{}), records)
 		expect(t, file, ReadCSV(file, Options{Schema: schema}), records)
 		expect(t, "a line", ReadLines(string(records[0]), Options{Schema: schema}), records[:1])
+	}
+}
+
+func TestShortRowsAndUnclearNumbersGetAWarning(t *testing.T) {
+	got := Compare(ReadCSV("id\tn\tx\na\t7\t\nb\t1.234\t\nc\t2.500", Options{}), nil, Keep, Options{}).Warnings
+	if len(got) != 2 || !strings.HasPrefix(got[0], "line 3: 1.234 may be") || got[1] != "line 4: it has only 2 of 3 cells" {
+		t.Errorf("%q", got)
+	}
+}
+
+func TestATableHasALimit(t *testing.T) {
+	records := make([]canon.Value, 6000)
+	for i := range records {
+		records[i] = fmt.Appendf(nil, `{"id":"r","f%d":1}`, i)
+	}
+	if err := WriteCSV(new(bytes.Buffer), records, nil, false); err == nil {
+		t.Error("no error")
 	}
 }

@@ -3,6 +3,7 @@ package sheet
 import (
 	"bufio"
 	"bytes"
+	"fmt"
 	"io"
 	"regexp"
 	"slices"
@@ -12,6 +13,10 @@ import (
 	"quinto/internal/canon"
 )
 
+// maxCells bounds the memory for a table. Records with names of their own make it grow with the square
+// of their number.
+const maxCells = 25_000_000
+
 var unwritable = regexp.MustCompile(`[\x00-\x08\v\f\x0e-\x1f]`)
 
 func writable(text string) bool { return utf8.ValidString(text) && !unwritable.MatchString(text) }
@@ -19,18 +24,30 @@ func writable(text string) bool { return utf8.ValidString(text) && !unwritable.M
 func quoted(cell string) string { return `"` + strings.ReplaceAll(cell, `"`, `""`) + `"` }
 
 // WriteCSV writes records with their ids, so that ReadCSV makes the same ones of them. With semicolons
-// as separators, numbers have decimal commas. schema can be nil. The error is that of w.
+// as separators, numbers have decimal commas. schema can be nil. The error is that of w, or says that
+// the table would have more than maxCells.
 func WriteCSV(w io.Writer, records []canon.Value, schema canon.Value, semicolons bool) error {
 	separator, mark := comma, point
 	if semicolons {
 		separator, mark = ";", comma
 	}
-	fields, values := []string{"id"}, map[string][]canon.Value{"id": make([]canon.Value, len(records))}
+	fields, values := []string{"id"}, map[string][]canon.Value{"id": nil}
+	for _, record := range records {
+		record.Each(func(name string, _ canon.Value) bool {
+			if _, known := values[name]; !known {
+				fields, values[name] = append(fields, name), nil
+			}
+			return true
+		})
+	}
+	if len(fields)*len(records) > maxCells {
+		return fmt.Errorf("%d records with %d fields are more than %d cells, the limit for CSV: export them as JSON lines", len(records), len(fields), maxCells)
+	}
+	for _, field := range fields {
+		values[field] = make([]canon.Value, len(records))
+	}
 	for i, record := range records {
 		record.Each(func(name string, v canon.Value) bool {
-			if values[name] == nil {
-				fields, values[name] = append(fields, name), make([]canon.Value, len(records))
-			}
 			values[name][i] = v
 			return true
 		})
@@ -38,8 +55,9 @@ func WriteCSV(w io.Writer, records []canon.Value, schema canon.Value, semicolons
 	lines := make([][]string, 1+len(records))
 	for _, field := range fields {
 		name := nameOf(field, schema)
-		kind, cells := cellsOf(values[field], declared(schema, []string{field}, mark), field == "id")
+		kind, cells := cellsOf(name, values[field], declared(schema, []string{field}, mark), separator)
 		for i, cell := range append([]string{escaped(name + kind)}, cells...) {
+			cell = guarded(cell, separator)
 			// encoding/csv would leave the other separators bare, which a spreadsheet may split at.
 			if strings.ContainsAny(cell, "\"\r\n"+Separators) {
 				cell = quoted(cell)
@@ -67,8 +85,8 @@ func nameOf(field string, schema canon.Value) string {
 }
 
 // cellsOf returns the cells for the values of a field. If an import would choose a wrong type for
-// them, suffix names the right one.
-func cellsOf(values []canon.Value, bySchema reading, isID bool) (suffix string, cells []string) {
+// them, or has to take apostrophes out of them, suffix names the right one.
+func cellsOf(name string, values []canon.Value, bySchema reading, separator string) (suffix string, cells []string) {
 	mark := bySchema.mark
 	cells = make([]string, len(values))
 	for i, v := range values {
@@ -78,7 +96,9 @@ func cellsOf(values []canon.Value, bySchema reading, isID bool) (suffix string, 
 		} else if !isText {
 			text = string(v)
 		}
-		cells[i] = escaped(text)
+		if cells[i] = text; !isNumber(v) || len(text) > keptDigits {
+			cells[i] = escaped(text)
+		}
 	}
 	returns := func(i int, r reading) bool { return writable(cells[i]) && bytes.Equal(r.convert(cells[i]), values[i]) }
 	all := func(r reading) bool {
@@ -90,8 +110,9 @@ func cellsOf(values []canon.Value, bySchema reading, isID bool) (suffix string, 
 		return true
 	}
 	kind := guess(cells, mark)
-	misleads := kind == "string" && guess(cells, swapped(mark, comma)) != kind
-	if isID || !misleads && all(reading{kind: kind, mark: mark}) && (bySchema.kind == "" || all(bySchema)) {
+	changes := func(cell string) bool { return guarded(cell, separator) != cell }
+	misleads := shows(cells, swapped(mark, comma)) || changes(name) || slices.ContainsFunc(cells, changes)
+	if name == "id" || !misleads && all(reading{kind: kind, mark: mark}) && (bySchema.kind == "" || all(bySchema)) {
 		return "", cells
 	}
 	if all(reading{kind: "string"}) {

@@ -104,7 +104,7 @@ suite_csv() {
   DATA_SETS="$(mktemp -d)"
   trap 'rm -rf "$DATA_SETS"' EXIT
   "$venv/bin/python" -m pip install --quiet --no-deps --target "$DATA_SETS" -r scripts/lib/csv/requirements.txt
-  "$venv/bin/python" -B scripts/lib/csv/compare.py --quinto "$QUINTO_BIN" --data-sets "$DATA_SETS"
+  "$venv/bin/python" -B scripts/lib/csv/compare.py --quinto "$QUINTO_BIN" --data-sets "$DATA_SETS" $(page csv)
 }
 
 # --- browsers

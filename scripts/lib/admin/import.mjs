@@ -89,6 +89,39 @@ export default [
     },
   },
   {
+    name: "an import asks for a decimal mark that is not clear, and names short rows",
+    async run(user, server) {
+      await server.api("PUT", "/buckets/unclear");
+      await server.api("PUT", "/buckets/unclear/collections/prices");
+      await user.visit("#/data/unclear/prices");
+      const dialog = await open(user);
+      await dialog.getByLabel("Or paste").fill("id|n|note\na|1.234|x\nb|7");
+      await dialog.getByRole("option", { name: "Not clear" }).waitFor({ state: "attached" });
+      await dialog.getByLabel("Decimal mark").selectOption(".");
+      await dialog.getByRole("button", { name: "Check" }).click();
+      await dialog.getByText("Cells are missing in 1 row. Is the file cut off? See line 3.").waitFor();
+      await dialog.getByRole("button", { name: "Import 2 records" }).click();
+      await user.message("2 records imported.").waitFor();
+      const { data } = await server.json("/buckets/unclear/collections/prices/records/a");
+      if (data.n !== 1.234) throw new Error(JSON.stringify(data));
+    },
+  },
+  {
+    name: "an import follows the schema that the bucket has for records",
+    async run(user, server) {
+      await server.api("PUT", "/buckets/zips", { data: { "record:schema": { properties: { zip: { type: "string", title: "Code", minLength: 5 } } } } });
+      await server.api("PUT", "/buckets/zips/collections/all");
+      await user.visit("#/data/zips/all");
+      const dialog = await open(user);
+      await dialog.getByLabel("Or paste").fill("id,Code\na,10001\nb,7");
+      await user.until("the column has its field", async () => (await dialog.getByLabel("Code", { exact: true }).inputValue()) === "zip");
+      await dialog.getByRole("button", { name: "Check" }).click();
+      await dialog.getByText("Line 3").waitFor();
+      await dialog.getByRole("button", { name: "Import 1 record" }).click();
+      await user.message("1 record imported.").waitFor();
+    },
+  },
+  {
     name: "an import checks the schema also if the server does not",
     async run(user, { program }) {
       const server = (user.server = await Server.start(program, { validates: false }));

@@ -1,6 +1,6 @@
 """Compares imports of real CSV files with what Python's csv reads.
 
-    compare.py --quinto PROGRAM --data-sets FOLDER
+    compare.py --quinto PROGRAM --data-sets FOLDER [--out FILE]
 
 The files are those below FOLDER, and some that LibreOffice writes in several locales and encodings.
 Each goes through `quinto import` and through the code of the admin page. LibreOffice also opens
@@ -27,6 +27,21 @@ LOCALES = [
     ("fr-FR", ",", ",", 65535, "utf-16", "cœur"),
 ]
 PAGE = pathlib.Path(__file__).parent / "page.mjs"
+RESULTS = """# CSV
+
+`make soak ONLY=csv` writes this page. Each file is imported by `quinto import` and by the code of the
+admin page. Both must have all the cells that Python's `csv` reads, and nothing else. {office} wrote
+the first files, and opened and saved their exports. The others are data sets from packages.
+
+| file | result |
+| --- | --- |
+"""
+passed = []
+
+
+def ok(file, what):
+    passed.append(f"| {file.name} | {what} |\n")
+    print(f"ok {file.name}: {what}", flush=True)
 
 
 def run(*command):
@@ -90,7 +105,7 @@ def compare(node, file, separator=",", mark=".", encoding="utf-8"):
         for name, cell in cells.items():
             value = record[name]
             assert value == (cell if isinstance(value, str) else Decimal(cell.replace(mark, "."))), (file, row, record)
-    print(f"ok {file.name}: {len(rows)} rows", flush=True)
+    ok(file, f"{len(rows)} rows in {encoding} are equal")
     return stored
 
 
@@ -126,6 +141,7 @@ def main():
     flags = argparse.ArgumentParser(description=__doc__)
     flags.add_argument("--quinto", required=True)
     flags.add_argument("--data-sets", required=True, type=pathlib.Path)
+    flags.add_argument("--out", type=pathlib.Path)
     args = flags.parse_args()
     sets = sorted(args.data_sets.rglob("*.csv"))
     assert len(sets) >= 10, sets
@@ -142,9 +158,11 @@ def main():
             node.ask("export", "--collection", node.last, "--separator", sign, "--to", export)
             saved = office(work, locale, export, sign, UTF8, f"--infilter={FILTER}:{ord(sign)},34,{UTF8}")
             assert node.take(saved) == stored, saved.read_text("utf-8")
-            print(f"ok {export.name}: opened and saved", flush=True)
+            ok(export, "opened and saved, with the same records")
         for file in sets:
             compare(node, file)
+    if args.out:
+        args.out.write_text(RESULTS.format(office=" ".join(run("soffice", "--version").split()[:2])) + "".join(passed))
 
 
 if __name__ == "__main__":

@@ -3,7 +3,7 @@ import { Exact, isObject, number, parse } from '../../api/json.js';
 import { importing as text } from '../../text.js';
 
 // A spreadsheet would run these as a formula, or drop digits of them.
-const risky = /^'*(?:[\t\r\n]| *[=+\-@＝＋－＠]|0\d+$|\d{16,}$)/;
+const risky = /^'*(?:[\t\r\n]| *[=+\-@＝＋－＠]|(?:0\d+|\d{12,}|\d+[eE][+-]?\d+|\d+[.,]\d+0)$)/;
 const negative = /^-\d{1,15}([.,]\d+)?([eE][+-]?\d+)?$/;
 
 /** Puts an apostrophe before a text that a spreadsheet must leave alone. */
@@ -11,6 +11,18 @@ export const escaped = (cell) => (risky.test(cell) && !negative.test(cell) ? `'$
 
 /** Takes that apostrophe away again. */
 export const unescaped = (cell) => (cell[0] === "'" && risky.test(cell) ? cell.slice(1) : cell);
+
+const riskyPart = /([\t\r\n;,])('?)('*[ "]*[=+\-@＝＋－＠])/g;
+
+/**
+ * Puts an apostrophe where a formula would begin inside a cell. A spreadsheet that splits a file at the
+ * separator of its own locale finds no quotes there, so it also splits at line ends.
+ */
+export const guarded = (cell, separator) =>
+  cell.replace(riskyPart, (part, before, there, rest) => (before === separator && !there ? part : `${before}'${there}${rest}`));
+
+/** Takes these away again. */
+export const unguarded = (cell) => cell.replace(riskyPart, '$1$3');
 
 /** With a decimal comma, exchanges commas and points. */
 export const swapped = (cell, decimal) =>
@@ -87,14 +99,27 @@ export function guess(cells, decimal) {
   return there.every((cell) => /^[[{]/.test(cell) && jsonIn(cell)) ? 'json' : 'string';
 }
 
-/** Returns the decimal mark that these columns show, or else the one that is usual with the separator. */
+const grouped = /^-?[1-9]\d{0,2}[.,]\d{3}$/;
+const marked = (cells, mark) => cells.filter((cell) => cell?.includes(mark));
+const fractions = (cells, mark) => marked(cells, mark).filter((cell) => !grouped.test(cell));
+
+/** Whether cells have a mark, but only as in 1.234 and 12.500. */
+export const mayBeThousands = (cells, mark) => marked(cells, mark).length && !fractions(cells, mark).length;
+
+/** Whether the cells of a column speak for a decimal mark. */
+export function shows(cells, mark) {
+  const some = fractions(cells, mark);
+  const both = (cell) => /^-?\d{1,3}(,\d{3})+\.\d+$/.test(swapped(cell, mark));
+  return some.some(both) || (some.length > 0 && guess(cells, mark) === 'number');
+}
+
+/**
+ * Returns the decimal mark that these columns show, or else the one that is usual with the separator, and
+ * whether it is sure: one of them speaks for it, and none against it, or no column may have thousands.
+ */
 export function decimalOf(columns, separator) {
-  const grouped = /^-?[1-9]\d{0,2}[.,]\d{3}$/; // 1,234 proves nothing
-  const shown = ['.', ','].filter((mark) =>
-    columns.some(
-      (cells) => cells.some((cell) => cell?.includes(mark) && !grouped.test(cell)) && guess(cells, mark) === 'number',
-    ),
-  );
-  if (shown.length === 1) return shown[0];
-  return separator === ';' ? ',' : '.';
+  const [points, commas] = ['.', ','].map((mark) => columns.some((cells) => shows(cells, mark)));
+  const mark = (points === commas ? separator === ';' : commas) ? ',' : '.';
+  const agreed = (commas || separator === ';') !== (points || separator === ',');
+  return [mark, agreed || !columns.some((cells) => mayBeThousands(cells, mark))];
 }

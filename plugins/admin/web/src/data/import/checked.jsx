@@ -12,6 +12,7 @@ import { recordsOf } from './match.js';
 import { named, planner, validId } from './plan.js';
 
 const atOnce = 500; // records to check before the page can react again
+const listed = 20; // short rows whose line is named
 
 /** Returns the check of a record against a schema. */
 async function checkOf(schema) {
@@ -27,8 +28,8 @@ async function checkOf(schema) {
 }
 
 /** Compares the records with the stored ones. */
-async function compare({ ids, schema, source, choices, way, anyway }, signal) {
-  const lines = recordsOf(source, { ...choices, schema, stamped: Boolean(schema) && can('schema') });
+async function compare({ ids, schema, own, source, choices, way, anyway }, signal) {
+  const lines = recordsOf(source, { ...choices, schema, stamped: own && can('schema') });
   const made = named(lines.filter(({ problem }) => !problem));
   const wanted = new Set(made.map(({ id }) => id).filter(validId));
   const stored = new Map();
@@ -52,6 +53,7 @@ async function compare({ ids, schema, source, choices, way, anyway }, signal) {
  * @param {object} props
  * @param {string[]} props.ids bucket and collection
  * @param {any} props.schema
+ * @param {boolean} props.own the schema is that of the collection, not of its bucket
  * @param {import('./read.js').Source} props.source
  * @param {{fields: string[], decimal?: string}} props.choices
  * @param {string} props.way what to do with records that exist
@@ -69,6 +71,9 @@ export function Checked({ back, close, onEnd, ...question }) {
     compare({ ...question, anyway }, stop.signal).then(setPlan, (error) => stop.signal.aborted || setFailure(error));
     return () => stop.abort();
   }, [anyway]);
+  // Excel can leave out empty cells, but a file can also be cut off.
+  const { lines, columns } = question.source;
+  const short = lines.flatMap(({ line, cells }) => (cells && columns.slice(cells.length).join('').trim() ? line : []));
   const run = () => {
     close();
     start(plan.writes, 'import', { onEnd });
@@ -87,6 +92,7 @@ export function Checked({ back, close, onEnd, ...question }) {
             {(plan.fresh > 0 || !plan.same) && <p>{text.fresh(plan.fresh)}</p>}
             {plan.different > 0 && <p>{text.different[question.way](plan.different)}</p>}
             {plan.same > 0 && <p>{text.same(plan.same)}</p>}
+            {short.length > 0 && <p class="bad">{text.short(short.length, short.slice(0, listed))}</p>}
             {plan.refused.length > 0 && <p class="bad">{text.refused(plan.refused.length)}</p>}
           </>
         )}

@@ -108,7 +108,8 @@ test('random JSON with hostile names comes back equal through each export', () =
       const file = decode(Buffer.from(write(records, { schema: { properties } }).join('')));
       for (const schema of [undefined, { properties }]) equal(imported(file, { schema }), records, file);
       if (end !== 'csv') continue;
-      const { columns: head, lines } = readRecords(file);
+      const { columns: head, lines, separator } = readRecords(file);
+      assert.doesNotMatch(file, new RegExp(`[${';,'.replace(separator, '')}\t\r\n] *[=+@]`));
       for (const cell of [head, ...lines.map(({ cells }) => cells)].flat())
         assert.doesNotMatch(cell, /^(?!-[\d.,e+-]+$)[=+\-@\t\r]/i);
     }

@@ -1,6 +1,8 @@
 // Imports records from a file or a text: first a check of what would happen, then the work.
-import { useMemo, useState } from 'preact/hooks';
+import { useEffect, useMemo, useState } from 'preact/hooks';
+import { get } from '../../api/client.js';
 import { isObject } from '../../api/json.js';
+import { path } from '../../api/paths.js';
 import { common, importing as text } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
 import { Field } from '../../ui/field.jsx';
@@ -32,10 +34,17 @@ function readInput({ bytes, pasted = '', name, tooLarge, encoding, separator }) 
  */
 export function Import({ ids, close, onEnd }) {
   const meta = shown.value?.data;
-  const schema = isObject(meta?.schema) ? meta.schema : undefined;
+  const [inherited, setInherited] = useState();
+  useEffect(() => {
+    get(path(ids[0])).then(
+      ({ json }) => setInherited(json.data['record:schema']),
+      () => {}, // the user may not read the bucket: then only the server can tell
+    );
+  }, []);
+  const schema = [meta?.schema, inherited].find(isObject);
   const [input, setInput] = useState({});
   const { source, encodings, decimal, problem } = useMemo(() => readInput(input), [input]);
-  const proposed = useMemo(() => ({ decimal, fields: source && matchFields(source, schema) }), [source]);
+  const proposed = useMemo(() => ({ decimal, fields: source && matchFields(source, schema) }), [source, inherited]);
   const [changed, setChanged] = useState({});
   const choices = changed.source === source ? { ...proposed, ...changed } : proposed;
   const change = (some) => setChanged({ ...choices, ...some, source });
@@ -46,6 +55,7 @@ export function Import({ ids, close, onEnd }) {
       <Checked
         ids={ids}
         schema={schema}
+        own={isObject(meta?.schema)}
         source={source}
         choices={choices}
         way={way}
@@ -96,7 +106,7 @@ export function Import({ ids, close, onEnd }) {
           <Choice
             label={text.decimal}
             value={choices.decimal}
-            options={['.', ','].map((one) => [one, text.marks[one]])}
+            options={[...(decimal ? [] : ['']), '.', ','].map((one) => [one, text.marks[one] ?? text.unclear])}
             onChange={(decimal) => change({ decimal })}
           />
         </div>

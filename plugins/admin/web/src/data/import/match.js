@@ -3,7 +3,7 @@ import { isNumber, isObject, put } from '../../api/json.js';
 import { importing as text } from '../../text.js';
 import { putAt } from '../edit/merge.js';
 import { mainType, resolve } from '../form/schema.js';
-import { convert, decimalOf, guess, unescaped } from './cells.js';
+import { convert, decimalOf, guess, mayBeThousands, unescaped, unguarded } from './cells.js';
 
 const own = (object, name) => (isObject(object) && Object.hasOwn(object, name) ? object[name] : undefined);
 const like = (name) => String(name).toLowerCase();
@@ -11,7 +11,7 @@ const like = (name) => String(name).toLowerCase();
 /** Returns the name and the type in the head of a column, such as "zip:string". */
 function headOf(column) {
   const [, name, type] = /^[ \t]*(.*?)(?::(string|json))?[ \t]*$/s.exec(unescaped(column));
-  return { name, type };
+  return { name: type ? unguarded(name) : name, type };
 }
 
 /**
@@ -53,27 +53,42 @@ export function pathOf(field, fields, schema) {
 /** Returns the types that the schema gives to the cells for a path. */
 export function typesAt(schema, path) {
   const property = schemaAt(schema, path);
-  return { type: mainType(property), items: mainType(resolve(property.items, schema)) };
+  const { enum: values = [], anyOf = [] } = property;
+  const choices = [...[values].flat().map((value) => typeof (value ?? '')), ...[anyOf].flat().map((one) => one?.type)];
+  const texts = choices.length && choices.every((type) => type === 'string' || type === 'null');
+  return { type: mainType(property) ?? (texts ? 'string' : undefined), items: mainType(resolve(property.items, schema)) };
 }
 
 const cellsOf = ({ lines }, i) => lines.map(({ cells }) => cells?.[i]);
 
-/** Returns the decimal mark of a CSV file. */
-export const decimalIn = (source) =>
+const serverFields = (stamped) => (stamped ? ['last_modified', 'schema'] : ['last_modified']);
+
+const markIn = (source) =>
   decimalOf(
     source.columns.flatMap((column, i) => (headOf(column).type ? [] : [cellsOf(source, i)])),
     source.separator,
   );
 
+/** Returns the decimal mark of a CSV file, or '' if it has to be asked for. */
+export function decimalIn(source) {
+  const [mark, sure] = markIn(source);
+  return sure ? mark : '';
+}
+
 /** Returns a function that gives the paths and values of a row. */
-function cellReader(source, { fields, schema, decimal }) {
+function cellReader(source, { fields, schema, stamped, decimal: chosen }) {
+  const decimal = chosen || markIn(source)[0];
   const columns = fields.map((field, i) => {
     const path = pathOf(field, fields, schema);
-    const { type, items } = field === 'id' ? { type: 'string' } : typesAt(schema, path);
-    return { path, items, decimal, type: headOf(source.columns[i]).type ?? type ?? guess(cellsOf(source, i), decimal) };
+    const cells = cellsOf(source, i);
+    const unclear = !chosen && mayBeThousands(cells, decimal);
+    const { type, items } = field === 'id' || unclear ? { type: 'string' } : typesAt(schema, path);
+    const typed = headOf(source.columns[i]).type;
+    const time = serverFields(stamped).includes(field) ? 'number' : undefined; // Excel saves it as 1.79833E+12
+    return { path, items, decimal, typed, type: typed ?? time ?? type ?? guess(cells, decimal) };
   });
-  return ({ cells }) =>
-    columns.flatMap((column, i) => (fields[i] && cells[i] ? [[column.path, convert(cells[i], column)]] : []));
+  const read = (cell, column) => [column.path, convert(column.typed ? unguarded(cell) : cell, column)];
+  return ({ cells }) => columns.flatMap((column, i) => (fields[i] && cells[i] ? [read(cells[i], column)] : []));
 }
 
 /** The same for an object of JSON. Only a name that the user has changed is changed. */
@@ -109,7 +124,7 @@ export function recordsOf(source, choices) {
     if (one.problem) return one;
     try {
       let { id, ...data } = members(one).reduce(placed, {});
-      for (const name of choices.stamped ? ['last_modified', 'schema'] : ['last_modified']) {
+      for (const name of serverFields(choices.stamped)) {
         if (data[name] !== undefined && !isNumber(data[name])) throw new Error(text.reserved(name));
         data = put(data, name, undefined);
       }

@@ -85,11 +85,16 @@ function rows(csv, separator, line = 1, preview = 0) {
   return found;
 }
 
-/** Of the separators in the first row, returns the one that leaves fewest rows with another length. */
+/**
+ * Of the separators in the first row, returns the one that leaves fewest rows with another length. If that row
+ * has none, it may be a title: then those count that most other rows have, outside numbers and sentences.
+ */
 function separatorOf(csv) {
   const begin = csv.slice(0, 1 << 20);
-  const [head] = /.*/.exec(begin.replace(/"[^"]*"/g, '_').replace(/^[\r\n]+/, ''));
-  const seen = separators.filter((one) => head.includes(one));
+  const [head = '', ...rest] = begin.replace(/"[^"]*"/g, '_').match(/[^\r\n]+/g) ?? [];
+  const others = rest.slice(0, sampled).map((line) => line.replace(/^-?[\d.]+,\d+\W*$|[,;] /g, ''));
+  let seen = separators.filter((one) => head.includes(one));
+  if (!seen.length) seen = separators.filter((one) => 2 * others.filter((line) => line.includes(one)).length > others.length);
   const uneven = (one) => {
     const lengths = rows(begin, one, 1, sampled).map(({ cells }) => cells?.length);
     return lengths.filter((length) => !length || length !== lengths[0]).length;

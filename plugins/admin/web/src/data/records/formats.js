@@ -1,9 +1,10 @@
 // The formats of an export. An import makes the same records of each.
 import { isNumber, same, stringify } from '../../api/json.js';
-import { convert, escaped, guess, swapped } from '../import/cells.js';
+import { convert, escaped, guarded, guess, shows, swapped } from '../import/cells.js';
 import { matchFields, pathOf, typesAt } from '../import/match.js';
 
 const unwritable = /[\0-\x08\v\f\x0e-\x1f\p{Cs}]/u;
+const keptDigits = 15; // of a number, in a spreadsheet
 const decimals = ['.', ','];
 
 /** Returns the name of a field, in quotes if an import would change it. */
@@ -14,13 +15,17 @@ function nameOf(field, schema) {
   return stays(schema) && stays() && !unwritable.test(field) ? field : stringify(field);
 }
 
-/** Returns the head and the cells of a column. The head names a type if an import would choose a wrong one. */
-function column(field, values, { schema, decimal, nested }) {
+/**
+ * Returns the head and the cells of a column. The head names a type if an import would choose a wrong one,
+ * or has to take apostrophes out of them.
+ */
+function column(field, values, { schema, separator, decimal, nested }) {
   const name = nested ? field : nameOf(field, schema);
   const write = (value, bare) => {
     if (value === undefined) return '';
     if (typeof value === 'string' && bare) return escaped(value);
-    return escaped(isNumber(value) ? swapped(String(value), decimal) : stringify(value));
+    const cell = isNumber(value) ? swapped(String(value), decimal) : stringify(value);
+    return cell.length > keptDigits ? escaped(cell) : cell;
   };
   const returns = (value, as) =>
     !(typeof value === 'string' && unwritable.test(value)) && same(convert(write(value, true), as), value);
@@ -28,7 +33,7 @@ function column(field, values, { schema, decimal, nested }) {
   const cells = values.map((value) => write(value, true));
   const type = guess(cells, decimal);
   const declared = typesAt(schema, pathOf(name, [], schema));
-  const misleads = type === 'string' && decimals.some((mark) => guess(cells, mark) !== type);
+  const misleads = shows(cells, swapped(decimal, ',')) || [name, ...cells].some((cell) => guarded(cell, separator) !== cell);
   if (field === 'id' || (!misleads && all({ type }) && (!declared.type || all(declared)))) return [escaped(name), ...cells];
   if (all({ type: 'string' })) return [escaped(`${name}:string`), ...cells];
   const bare = (value) => decimals.every((mark) => returns(value, { type: 'json', decimal: mark }));
@@ -48,7 +53,7 @@ const csv = (separator, decimal) => ({
     const columns = fields.map((field) => {
       const nested = !records.some((record) => Object.hasOwn(record, field));
       const values = records.map((record) => (nested ? at : member)(record, field));
-      return column(field, values, { schema, decimal, nested });
+      return column(field, values, { schema, separator, decimal, nested }).map((cell) => guarded(cell, separator));
     });
     const lines = columns[0].map((_, i) => columns.map((cells) => quoted(cells[i])).join(separator) + '\r\n');
     return ['\uFEFF', ...lines]; // without this mark, Excel reads the file in the system's code page
