@@ -53,6 +53,8 @@ type loader struct {
 	values  map[string]entry
 	logging Logging
 
+	ofWaitress []string // keys of [server:main] for Kinto's own HTTP server
+
 	adopted       atomic.Pointer[Config] // see Config.Current
 	formerSecrets []string               // from before reloads; kept lines of the log may have them
 
@@ -138,10 +140,11 @@ func (l *loader) readFile() error {
 	if use := l.values["use"]; strings.HasPrefix(use.text, "config:") {
 		return &SettingError{Source: f.path, Section: appSection, Key: use.key, Problem: "other files cannot be included", Allowed: "egg:kinto"}
 	}
-	// The other keys of this section are for Kinto's own HTTP server.
-	for _, key := range []string{"host", "port"} {
-		if text, ok := f.server[key]; ok {
+	for key, text := range f.server {
+		if key == "host" || key == "port" {
 			l.values[serverPrefix+key] = entry{text: text, source: f.path, section: serverSection, key: key}
+		} else if key != "use" && text != "" {
+			l.ofWaitress = append(l.ofWaitress, key)
 		}
 	}
 	return nil
@@ -237,6 +240,9 @@ func (l *loader) sortOut(c *Config) {
 		}
 	}
 	l.sortOutEnvironment(c)
+	for _, key := range l.ofWaitress {
+		c.noteNoEffect("["+serverSection+"] "+key, adviceForServer(key))
+	}
 	for _, plugin := range c.Includes {
 		if !slices.Contains(l.opts.Plugins, plugin) {
 			c.noteNoEffect("includes "+plugin, noSuchPlugin)

@@ -43,6 +43,23 @@ func adviceFor(name string) string {
 	return ""
 }
 
+// adviceForServer returns what to do instead of a key of [server:main].
+func adviceForServer(key string) string {
+	switch {
+	case key == "listen" || key == "bind" || strings.HasPrefix(key, "unix_socket"):
+		return "set host and port instead"
+	case strings.HasPrefix(key, "trusted_proxy"):
+		return "set quinto.trusted_proxies instead"
+	case key == "url_scheme":
+		return "set http_scheme instead"
+	case key == "url_prefix":
+		return "quinto serves /v1 at the root of its host; give it a host of its own"
+	case key == "max_request_body_size":
+		return "set quinto.limit_body_bytes instead"
+	}
+	return "only a server in Python needs that; remove the setting"
+}
+
 // matchesVariable reports whether a name matches one of patterns, if both are spelled as variables.
 func matchesVariable(patterns []string, name string) bool {
 	return slices.ContainsFunc(patterns, func(pattern string) bool {

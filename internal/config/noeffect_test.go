@@ -33,3 +33,13 @@ func TestAdviceNamesSettingsThatExist(t *testing.T) {
 		}
 	}
 }
+
+func TestSettingsOfKintosHTTPServerAreNamed(t *testing.T) {
+	c := mustLoad(t, Options{Path: write(t, "[DEFAULT]\nname = x\n[server:main]\nuse = egg:waitress#main\nport = 1\nlisten = *:80\nthreads = 4\n[app:main]\n")})
+	if want := []string{"[server:main] listen", "[server:main] threads"}; !slices.Equal(c.NoEffect, want) {
+		t.Errorf("without effect: %q", c.NoEffect)
+	}
+	if all := strings.Join(c.Warnings(), "\n"); !strings.Contains(all, "[server:main] listen: set host and port instead") {
+		t.Error(all)
+	}
+}

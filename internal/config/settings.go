@@ -108,7 +108,7 @@ const (
 ~make docs~ writes this page from the tables in ~internal/config~.
 
 The settings file has Kinto's INI format: ~[server:main]~ has the host and the port, and
-~[app:main]~ everything else.
+~[app:main]~ everything else. A warning names each other key of ~[server:main]~.
 
 - ~%(name)s~ inserts another key of the section or of ~[DEFAULT]~. ~%(here)s~ is the folder of the
   file.
