@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"path"
 	"slices"
 	"strings"
 
@@ -324,9 +323,35 @@ func (c *call) authorizeList() error {
 	return c.denied(ok, err)
 }
 
-// wildcards turns a path into a pattern for path.Match, in which only the star is special. As in
-// Kinto, it stands for one character or more.
-var wildcards = strings.NewReplacer("*", "?*", "?", `\?`, "[", `\[`, `\`, `\\`)
+// A wildcard is a path that is split at its stars. As in Kinto, each stands for one character or more
+// of an id.
+type wildcard struct {
+	pieces []string
+	depth  int
+}
+
+func newWildcard(p fsm.Path) wildcard { return wildcard{strings.Split(string(p), "*"), p.Depth()} }
+
+// matches takes the first match of each piece, which is always right, so there is no backtracking.
+func (w wildcard) matches(p fsm.Path) bool {
+	rest, ok := strings.CutPrefix(string(p), w.pieces[0])
+	if !ok || p.Depth() != w.depth {
+		return false
+	}
+	last := len(w.pieces) - 1
+	if last == 0 {
+		return rest == ""
+	}
+	for _, piece := range w.pieces[1:last] {
+		if rest == "" {
+			return false
+		}
+		if _, rest, ok = strings.Cut(rest[1:], piece); !ok {
+			return false
+		}
+	}
+	return rest != "" && strings.HasSuffix(rest[1:], w.pieces[last])
+}
 
 // checkWildcard answers for a list below an id with a star, which no object has. Kinto reads it as a
 // pattern while it looks for shared objects. So a sender who has one of grants on an object that
@@ -337,24 +362,23 @@ func (c *call) checkWildcard(grants []plugins.Grant) error {
 	if at < 0 {
 		return nil
 	}
-	patterns := map[string][]string{} // by permission
+	patterns := map[string][]wildcard{} // by permission
 	for _, w := range permits(parents, grants) {
-		patterns[w.permission] = append(patterns[w.permission], wildcards.Replace(string(parents[w.at].Path)))
+		patterns[w.permission] = append(patterns[w.permission], newWildcard(parents[w.at].Path))
 	}
 	for _, permission := range c.shared.Permissions {
-		patterns[permission] = append(patterns[permission], wildcards.Replace(string(c.List)+"/*"))
+		patterns[permission] = append(patterns[permission], newWildcard(c.List+"/*"))
 	}
-	found := false
+	var found bool
+	var spent error
 	err := c.state.Granted(c.who.All(), func(p fsm.Path, permissions []string) bool {
 		for _, permission := range permissions {
-			found = found || slices.ContainsFunc(patterns[permission], func(pattern string) bool {
-				match, _ := path.Match(pattern, string(p)) // wildcards makes no bad pattern
-				return match
-			})
+			found = found || slices.ContainsFunc(patterns[permission], func(w wildcard) bool { return w.matches(p) })
 		}
-		return !found
+		spent = c.view.Work().Spend(len(p))
+		return !found && spent == nil
 	})
-	if err == nil && found {
+	if err = errors.Join(err, spent); err == nil && found {
 		return protocol.NoParent(parents[at].Kind.Name, parents[at].ID)
 	}
 	return err
