@@ -69,6 +69,20 @@ const SchemaField = "schema"
 // BucketSchemas are the fields of a bucket that have schemas of what is in it.
 var BucketSchemas = []string{"collection:schema", "group:schema", "record:schema"}
 
+// UnusableSchemas returns the flaws of the schemas in a bucket or a collection, which plural says, if
+// their patterns have to be those of RE2.
+func UnusableSchemas(plural string, data []byte) (flaws []plugins.Flaw) {
+	switch plural {
+	case "buckets":
+		for _, name := range BucketSchemas {
+			flaws = append(flaws, schema.Check(data, name, true)...)
+		}
+	case "collections":
+		flaws = schema.Check(data, SchemaField, true)
+	}
+	return flaws
+}
+
 func checkBucket(data []byte) ([]byte, []plugins.Flaw) {
 	var flaws []plugins.Flaw
 	for _, name := range BucketSchemas {

@@ -194,7 +194,8 @@ func importingRecords(c *cobra.Command, admin *adminFlags, dry *bool) *cobra.Com
 	flags.StringVar(&f.encoding, "encoding", "", "with --collection: the file has the code page `NAME`, such as windows-1252 (default UTF-8 or UTF-16)")
 	flags.StringVar(&f.options.Separator, "separator", "", "with CSV: the `SIGN` between cells, or tab (default: recognised)")
 	flags.StringVar(&f.options.Decimal, "decimal", "", "with CSV: the decimal `MARK`, a point or a comma (default: recognised)")
-	others := []string{"bucket", "auth", "permissions-from", "notify", "full", "attachments", "attachments-from", "attachments-base-url"}
+	others := []string{"bucket", "auth", "permissions-from", "notify", "full", "overwrite", "allow-hidden-permissions",
+		"attachments", "attachments-from", "attachments-base-url"}
 	return f.with(c, "from", []string{"format", "existing", "encoding", "separator", "decimal"}, others,
 		func(c *cobra.Command, conn node.Conn, path string) error {
 			text, err := f.text(c.InOrStdin(), path)

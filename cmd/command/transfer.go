@@ -37,6 +37,8 @@ type importFlags struct {
 	notify  bool
 	full    bool
 
+	overwrite bool
+
 	files              bool
 	filesFrom, baseURL string
 }
@@ -50,9 +52,9 @@ func importCommand() *cobra.Command {
 			"synchronisation.\n\n" +
 			"--from is the URL of a running Kinto, the postgresql:// address of its database, or a file. You\n" +
 			"can repeat an import, also an interrupted one. It then reads only what has changed in Kinto, and\n" +
-			"deletes what came from this source and is gone there. What was written here later stays. At the\n" +
-			"end each list is compared. If something was refused or differs, the report names it, and the exit\n" +
-			"code is 1.",
+			"deletes what came from this source and is gone there. What was written here later stays, unless\n" +
+			"you add --overwrite. At the end each list is compared. If something was refused or differs, the\n" +
+			"report names it, and the exit code is 1.",
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			settings, err := f.load(c)
@@ -73,6 +75,8 @@ func importCommand() *cobra.Command {
 	flags.StringSliceVar(&f.buckets, "bucket", nil, "import only the bucket `ID`; can be repeated")
 	flags.BoolVar(&f.notify, "notify", false, "also send the imported changes to webhooks and other event listeners; by default only live streams get them")
 	flags.BoolVar(&f.full, "full", false, "read and compare everything again, also what has not changed since the last import")
+	flags.BoolVar(&f.from.AllowHidden, "allow-hidden-permissions", false, "import objects whose permissions the URL does not show, without permissions")
+	flags.BoolVar(&f.overwrite, "overwrite", false, "also replace or delete what was changed here, or is in the way of the source's objects")
 	flags.BoolVar(&f.dry, "dry-run", false, "read and check everything, but write nothing")
 	flags.BoolVar(&f.files, "attachments", false, "also import the files of attachments, and check their hashes")
 	flags.StringVar(&f.filesFrom, "attachments-from", "", "like --attachments, but read the files from this `URL|FOLDER` (default Kinto's base_url)")
@@ -109,7 +113,7 @@ func (f *importFlags) run(ctx context.Context, c *cobra.Command, settings *confi
 func (f *importFlags) transfer(ctx context.Context, source transfer.Source, conn node.Conn, settings *config.Config) (report *transfer.Report, err error) {
 	target := &importTarget{conn: conn}
 	o := transfer.Options{Source: source, Target: target, Selected: f.buckets, Dry: f.dry, Limits: node.JSONLimits(settings),
-		Mode: transfer.Mode{Export: !strings.Contains(f.from.Address, "://")}, Notify: f.notify, Full: f.full}
+		Mode: transfer.Mode{Export: !strings.Contains(f.from.Address, "://"), Overwrite: f.overwrite}, Notify: f.notify, Full: f.full}
 	if f.files || f.filesFrom != "" || f.baseURL != "" {
 		if o.Files, err = transfer.FilesFrom(source, f.filesFrom, f.baseURL); err != nil {
 			return nil, err

@@ -1,12 +1,14 @@
 package transfer
 
 import (
+	"bytes"
 	"errors"
 	"io/fs"
 	"strings"
 	"unicode"
 
 	"quinto/fsm"
+	"quinto/internal/canon"
 	"quinto/internal/files"
 	"quinto/internal/files/links"
 )
@@ -36,7 +38,7 @@ const maxFileText = 16 << 10
 func (a *Attachment) check() error {
 	switch {
 	case !fs.ValidPath(a.Location) || a.Location == "." || strings.Contains(a.Location, `\`):
-		return refusef("the location %.200q is not below the base_url", a.Location)
+		return refusef("the location %.200q is not below the base_url (see --attachments-base-url)", a.Location)
 	case !files.ValidName(a.Hash+"-0000000000000000") || a.Size < 0:
 		return refusef("it has no SHA-256, or no size")
 	case len(a.Location)+len(a.Mimetype)+len(a.Filename)+len(a.User) > maxFileText:
@@ -167,8 +169,18 @@ func clearLocation(r fsm.Reader, c *links.Change, i *Item, lost func(files.File)
 	return false, nil
 }
 
-// unlinks returns the operations that take the files from the records that ops delete, and leftovers
-// from those that ops create.
+// fileHash returns the hash of the file that the data of a record describe, as JSON, or nil.
+func fileHash(data canon.Value) canon.Value {
+	attachment, ok := data.Get("attachment")
+	if !ok || attachment.Kind() != canon.Object {
+		return nil
+	}
+	hash, _ := attachment.Get("hash")
+	return hash
+}
+
+// unlinks returns the operations that take the files from the records that ops delete, or that no longer
+// name them, and leftovers from those that ops create.
 func (p *Planner) unlinks(r fsm.Reader, ops []fsm.Op) ([]fsm.Op, error) {
 	var c links.Change
 	seen := map[fsm.Path]bool{}
@@ -178,7 +190,7 @@ func (p *Planner) unlinks(r fsm.Reader, ops []fsm.Op) ([]fsm.Op, error) {
 			continue
 		}
 		old, err := r.Get(path)
-		if err == nil && old.Exists() && ops[i].Type == fsm.OpPut {
+		if err == nil && old.Exists() && ops[i].Type == fsm.OpPut && bytes.Equal(fileHash(old.Data), fileHash(ops[i].Data)) {
 			continue
 		}
 		row, cause := links.Of(r, path)

@@ -32,7 +32,8 @@ func (p *Planner) removal(r fsm.Reader, kind *kinds.Kind, old *fsm.Object, i *It
 	if i.Gone {
 		ops = append(ops, fsm.Op{Type: fsm.OpDropTombstone, Path: i.Path, LastModified: i.LastModified})
 	}
-	return ops, nil
+	row, err := p.reservation(r, old)
+	return append(row, ops...), err
 }
 
 // holdsOthers begins the reason to refuse the deletion of a bucket or a collection.
@@ -43,7 +44,15 @@ func (p *Planner) checkTree(r fsm.Reader, root *fsm.Object) error {
 	if p.Mode.Overwrite {
 		return nil
 	}
-	var others []string
+	others, err := p.othersIn(r, root)
+	if err != nil || len(others) == 0 {
+		return err
+	}
+	return refusef("%s%s; add --overwrite if nobody needs that", holdsOthers, someOf(others))
+}
+
+// othersIn returns the first objects, of root and all below it, that did not come from the source.
+func (p *Planner) othersIn(r fsm.Reader, root *fsm.Object) (others []string, _ error) {
 	note := func(o *fsm.Object) bool {
 		if !p.owns(o) && o.Of == nil { // the history only tells of other objects
 			others = append(others, string(o.Path))
@@ -57,10 +66,7 @@ func (p *Planner) checkTree(r fsm.Reader, root *fsm.Object) error {
 			err = r.Scan(list, fsm.ScanOptions{Borrow: true}, note)
 		}
 	}
-	if err != nil || len(others) == 0 {
-		return err
-	}
-	return refusef("%s%s; delete it here if nobody needs that", holdsOthers, someOf(others))
+	return others, err
 }
 
 // someOf joins names, of which there may be more than maxNamed.
@@ -110,7 +116,7 @@ func (r *run) prune(ctx context.Context, end *Item) error {
 		if olderFile || seen[maphash.String(r.seed, string(i.Path))] {
 			return nil
 		}
-		i.Gone = true
+		i.Gone, i.Permissions = true, nil
 		return r.queue(ctx, i)
 	})
 }

@@ -27,6 +27,8 @@ type inventory struct {
 	dry       bool
 	noHistory bool // the cluster takes no history
 
+	permissions bool // the source needs Survey.Permissions, except from load
+
 	source uint64 // 0: the source has no identity, so nothing came from it
 	lists  map[fsm.Path]*Held
 }
@@ -50,7 +52,7 @@ func (v *inventory) refresh(ctx context.Context, lists ...fsm.Path) error {
 		return err
 	}
 	for some := range slices.Chunk(lists, askedLists) {
-		now, err := v.target.Survey(ctx, Survey{Source: v.source, Selected: v.selected, Lists: some})
+		now, err := v.target.Survey(ctx, Survey{Source: v.source, Selected: v.selected, Lists: some, Permissions: v.permissions})
 		if err != nil {
 			return err
 		}
@@ -77,7 +79,7 @@ func (v *inventory) maySkip(list fsm.Path) bool {
 // each calls f for what came from the source, in some parts of a list.
 func (v *inventory) each(ctx context.Context, list fsm.Path, spans []Span, f func(*Item) error) error {
 	for some := range slices.Chunk(spans, askedSpans) {
-		answer, err := v.target.Survey(ctx, Survey{Source: v.source, Selected: v.selected, Lists: []fsm.Path{list}, Spans: some})
+		answer, err := v.target.Survey(ctx, Survey{Source: v.source, Selected: v.selected, Lists: []fsm.Path{list}, Spans: some, Permissions: v.permissions})
 		if err != nil {
 			return err
 		}

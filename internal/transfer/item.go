@@ -33,6 +33,8 @@ type Item struct {
 	File         *Attachment         `json:"file,omitempty"`
 	// Version changes with the object or its permissions in Kinto. An export has none.
 	Version uint64 `json:"version,omitempty"`
+	// Revision is that of the write in this cluster. Only the answer to a Survey has it.
+	Revision fsm.Revision `json:"revision,omitempty"`
 	// Gone says that the source has neither the object nor a tombstone any more. No source returns it.
 	Gone bool `json:"gone,omitempty"`
 	// Refused says why a source could not read the object. It is only for the report.

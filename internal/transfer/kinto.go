@@ -1,6 +1,7 @@
 package transfer
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -11,8 +12,9 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"quinto/fsm"
 )
@@ -31,17 +33,26 @@ const (
 // kintoSource is any Kinto server, over HTTP. Lists do not contain permissions, so each object
 // is read once more, unless the cluster has it as the list shows it.
 type kintoSource struct {
-	base       string // with the version, without a slash at the end
-	user       string // "name:password"
-	selected   Selection
-	client     http.Client
-	leftOut    []string
-	noAccounts bool
-	skipped    int    // objects that were not read once more
-	filesURL   string // the base_url of its attachments, or empty
+	base        string // with the version, without a slash at the end
+	user        string // "name:password"
+	userID      string // as the server calls that user
+	selected    Selection
+	allowHidden bool
+	client      http.Client
+	leftOut     []string
+	noAccounts  bool
+	filesURL    string // the base_url of its attachments, or empty
+
+	// unchanged are the collections that are as the cluster has them. Others may have been made again,
+	// with other records of the same times.
+	unchanged map[fsm.Path]bool
+	confirmed confirmations
+	groups    bool // the server has some
+	shortened int  // lists of which only the end was read
 }
 
-func openKinto(ctx context.Context, base, user string, selected Selection) (*kintoSource, error) {
+func openKinto(ctx context.Context, f From) (*kintoSource, error) {
+	base, user := f.Address, f.User
 	u, err := url.Parse(strings.TrimRight(base, "/"))
 	if err != nil || u.Host == "" {
 		return nil, fmt.Errorf("%q is not the URL of a server", redact(base))
@@ -54,15 +65,22 @@ func openKinto(ctx context.Context, base, user string, selected Selection) (*kin
 	if !strings.HasSuffix(u.Path, "/v1") {
 		u.Path += "/v1"
 	}
-	k := &kintoSource{base: u.String(), user: user, selected: selected}
+	k := &kintoSource{base: u.String(), user: user, selected: f.Selected, allowHidden: f.AllowHidden, unchanged: map[fsm.Path]bool{}}
 	k.client.Transport = &http.Transport{MaxIdleConnsPerHost: readers, Proxy: http.ProxyFromEnvironment}
 	var hello struct {
 		Capabilities map[string]json.RawMessage `json:"capabilities"`
-		Version      string                     `json:"project_version"`
+		User         struct{ ID string }        `json:"user"`
 	}
 	if _, err := k.get(ctx, "/", &hello); err != nil {
 		return nil, err
 	}
+	// Kinto takes a wrong password for none, and then all that is private would seem deleted.
+	if user != "" && hello.User.ID == "" {
+		return nil, fmt.Errorf("%s does not know this user, or the password is wrong", k.base)
+	}
+	k.userID = cmp.Or(hello.User.ID, "an anonymous user")
+	k.leftOut = append(k.leftOut, "all that "+k.userID+" cannot list, which looks like deleted: "+
+		"to list everything, a user must be in Kinto's bucket_read_principals and account_read_principals")
 	if _, ok := hello.Capabilities["history"]; ok {
 		k.leftOut = append(k.leftOut, "the history: over HTTP, the server does not say who may read an entry")
 	}
@@ -83,11 +101,14 @@ func (k *kintoSource) Name() string { return k.base }
 
 // LeftOut implements Source.
 func (k *kintoSource) LeftOut() []string {
-	if k.skipped == 0 {
-		return k.leftOut
+	all := slices.Clip(k.leftOut)
+	if k.groups {
+		all = append(all, "whom DELETE /__user_data__ has taken out of groups: Kinto still shows him in their members, so remove him there")
 	}
-	return append(slices.Clip(k.leftOut), fmt.Sprintf("the permissions of %d unchanged objects were not read again: "+
-		"if DELETE /__user_data__ has changed some since the last import, add --full", k.skipped))
+	if k.shortened > 0 {
+		all = append(all, fmt.Sprintf("in %d long lists, changes that a client has given a last_modified in the past: --full finds them", k.shortened))
+	}
+	return all
 }
 
 // Total implements Source. It is unknown, because it would take one request for each
@@ -115,7 +136,7 @@ func (e *statusError) passing() bool {
 	return e.status >= 500 || e.status == http.StatusTooManyRequests
 }
 
-// get reads a path below the version, and returns the headers.
+// get reads a path below the version, and returns the headers. Without v, it only asks for those.
 func (k *kintoSource) get(ctx context.Context, path string, v any) (header http.Header, err error) {
 	err = retry(ctx, k.base+path, func() (err error) {
 		header, err = k.try(ctx, path, v)
@@ -136,7 +157,7 @@ func retry(ctx context.Context, address string, try func() error) error {
 		var s *statusError
 		if errors.As(err, &s) {
 			if !s.passing() {
-				return err
+				return fmt.Errorf("%s %w", address, err)
 			}
 			wait = max(wait, min(s.after, longestPause))
 		}
@@ -154,21 +175,25 @@ func retry(ctx context.Context, address string, try func() error) error {
 func (k *kintoSource) try(ctx context.Context, path string, v any) (http.Header, error) {
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
-	answer, err := send(ctx, &k.client, k.base+path, k.user)
+	method := http.MethodGet
+	if v == nil {
+		method = http.MethodHead
+	}
+	answer, err := send(ctx, &k.client, method, k.base+path, k.user)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = answer.Body.Close() }() // only read
 	body, err := io.ReadAll(io.LimitReader(answer.Body, maxAnswer))
-	if err != nil {
-		return nil, err
+	if err != nil || v == nil {
+		return answer.Header, err
 	}
 	return answer.Header, json.Unmarshal(body, v)
 }
 
-// send sends a GET. An answer other than 200 is a *statusError.
-func send(ctx context.Context, client *http.Client, address, user string) (*http.Response, error) {
-	r, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
+// send sends a request without a body. An answer other than 200 is a *statusError.
+func send(ctx context.Context, client *http.Client, method, address, user string) (*http.Response, error) {
+	r, err := http.NewRequestWithContext(ctx, method, address, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -196,13 +221,10 @@ func send(ctx context.Context, client *http.Client, address, user string) (*http
 
 // Items implements Source.
 func (k *kintoSource) Items(ctx context.Context, here *inventory, yield func(*Item) error) error {
-	name, _, ok := strings.Cut(k.user, ":")
-	if !ok {
-		name = "" // a token changes
-	}
-	if err := here.load(ctx, k.base+" "+name); err != nil { // what another user cannot see is not gone
+	if err := here.load(ctx, k.base+" "+k.userID); err != nil { // what another user cannot see is not gone
 		return err
 	}
+	here.permissions = true
 	var buckets, collections []fsm.Path
 	remember := func(into *[]fsm.Path) func(*Item) error {
 		return func(i *Item) error {
@@ -241,44 +263,58 @@ func (k *kintoSource) Items(ctx context.Context, here *inventory, yield func(*It
 
 // list passes the content of a list to yield, the oldest first, and then the timestamp that the
 // list had at the beginning.
-func (k *kintoSource) list(ctx context.Context, list fsm.Path, here *inventory, yield func(*Item) error) error {
-	var known map[uint64]bool
-	var read *part
+func (k *kintoSource) list(ctx context.Context, list fsm.Path, here *inventory, yield func(*Item) error) (err error) {
+	end := &Item{Path: list, List: true}
+	if k.mayShorten(list, here) {
+		if err := k.changes(ctx, end, here, yield); err != nil {
+			return err
+		}
+		if end.part != nil {
+			k.shortened++
+			return yield(end)
+		}
+	}
+	var known map[uint64]*Item
 	if here.maySkip(list) {
-		known, read = map[uint64]bool{}, &part{read: here.of(list).spans()}
-		if err := here.each(ctx, list, read.read, func(i *Item) error { known[i.Version] = true; return nil }); err != nil {
+		end.part = &part{read: here.of(list).spans()}
+		if known, err = versions(ctx, here, list, end.part.read); err != nil {
 			return err
 		}
 	}
-	count := func(i *Item) error {
-		if read != nil {
-			read.sum.add(Sum{1, i.Version})
+	end.LastModified, err = k.since(ctx, list, 0, known, func(i *Item) error {
+		if end.part != nil {
+			end.part.sum.add(Sum{1, i.Version})
 		}
 		return yield(i)
+	})
+	if err != nil {
+		return err
 	}
-	query := fmt.Sprintf("?_since=0&_sort=last_modified&_limit=%d", pageObjects)
-	var stamp fsm.Timestamp
+	return yield(end)
+}
+
+// since passes to yield what a list has after a time. It returns the timestamp that the list had at the
+// beginning. known is what the cluster has, by version.
+func (k *kintoSource) since(ctx context.Context, list fsm.Path, after fsm.Timestamp, known map[uint64]*Item, yield func(*Item) error) (stamp fsm.Timestamp, _ error) {
+	query := fmt.Sprintf("?_since=%d&_sort=last_modified&_limit=%d", after, pageObjects)
 	for query != "" {
 		var page struct {
 			Data []json.RawMessage `json:"data"`
 		}
 		header, err := k.get(ctx, string(list)+query, &page)
 		if err != nil {
-			return err
+			return 0, err
 		}
 		etag, err := strconv.ParseInt(strings.Trim(header.Get("ETag"), `"`), 10, 64)
 		if err != nil {
-			return fmt.Errorf("%s%s: the list has no ETag", k.base, list)
+			return 0, fmt.Errorf("%s%s: the list has no ETag", k.base, list)
 		}
-		if stamp == 0 {
-			stamp = fsm.Timestamp(etag)
-		}
-		query = nextQuery(header.Get("Next-Page"))
-		if err := k.page(ctx, list, page.Data, known, count); err != nil {
-			return err
+		stamp, query = cmp.Or(stamp, fsm.Timestamp(etag)), nextQuery(header.Get("Next-Page"))
+		if err := k.page(ctx, list, page.Data, known, yield); err != nil {
+			return 0, err
 		}
 	}
-	return yield(&Item{Path: list, List: true, LastModified: stamp, part: read})
+	return stamp, nil
 }
 
 // nextQuery returns the query of a Next-Page URL. The host in it may be another name for the
@@ -291,49 +327,57 @@ func nextQuery(next string) string {
 	return "?" + u.RawQuery
 }
 
-// page reads the live objects of a page whose version is not known, several at a time, and passes all
-// to yield in order.
-func (k *kintoSource) page(ctx context.Context, list fsm.Path, page []json.RawMessage, known map[uint64]bool, yield func(*Item) error) error {
-	items := make([]Item, len(page))
-	errs := make([]error, len(page))
-	slots := make(chan struct{}, readers)
-	var wg sync.WaitGroup
-	for i, raw := range page {
-		var head struct {
-			ID           string        `json:"id"`
-			LastModified fsm.Timestamp `json:"last_modified"`
-			Deleted      bool          `json:"deleted"`
-		}
-		if err := json.Unmarshal(raw, &head); err != nil || head.ID == "" {
-			return fmt.Errorf("%s%s: an object without id", k.base, list)
-		}
-		items[i] = Item{Path: list.Child(head.ID), LastModified: head.LastModified, Deleted: head.Deleted, Version: hashOf(raw)}
-		if items[i].skipped = known[items[i].Version]; items[i].skipped && !head.Deleted {
-			items[i].Data = raw // for its file
-			k.skipped++
-		}
-		if items[i].skipped || head.Deleted || !k.selected.Wants(items[i].Path) {
-			continue
-		}
-		slots <- struct{}{}
-		wg.Go(func() {
-			errs[i] = k.object(ctx, &items[i])
-			<-slots
-		})
-	}
-	wg.Wait()
-	for i := range items {
-		if errs[i] != nil {
-			return errs[i]
-		}
-		if err := yield(&items[i]); err != nil {
-			return err
-		}
-	}
-	return nil
+// listed returns an element of a list, without its data.
+func listed(list fsm.Path, raw json.RawMessage) (_ Item, ok bool) {
+	var fields map[string]json.RawMessage
+	var id string
+	i := Item{Version: hashOf(raw)}
+	ok = json.Unmarshal(raw, &fields) == nil && json.Unmarshal(fields["id"], &id) == nil && id != "" &&
+		json.Unmarshal(fields["last_modified"], &i.LastModified) == nil
+	// An object can have a field "deleted" too. A tombstone has no others.
+	i.Path, i.Deleted = list.Child(id), string(fields["deleted"]) == "true" && len(fields) == 3
+	return i, ok
 }
 
-func (k *kintoSource) object(ctx context.Context, i *Item) error {
+// page reads those live objects of a page that may have changed, several at a time, and passes all to
+// yield in order.
+func (k *kintoSource) page(ctx context.Context, list fsm.Path, page []json.RawMessage, known map[uint64]*Item, yield func(*Item) error) error {
+	items := make([]Item, len(page))
+	g, running := errgroup.WithContext(ctx)
+	g.SetLimit(readers)
+	for n, raw := range page {
+		g.Go(func() error {
+			i, ok := listed(list, raw)
+			defer func() { items[n] = i }()
+			switch held := known[i.Version]; {
+			case !ok:
+				return fmt.Errorf("%s%s: an object without id or last_modified", k.base, list)
+			case held != nil && k.confirmed.cover(held):
+				i.skipped, i.Data = true, raw // for its file
+			case !i.Deleted && k.selected.Wants(i.Path):
+				return k.object(running, &i, held)
+			}
+			return nil
+		})
+	}
+	err := g.Wait()
+	for n := 0; n < len(items) && err == nil; n++ {
+		i := &items[n]
+		if known[i.Version] != nil && list.ID() == "collections" {
+			k.unchanged[i.Path] = true
+		}
+		k.groups = k.groups || list.ID() == "groups" && !i.Deleted
+		err = yield(i)
+	}
+	return err
+}
+
+// hiddenPermissions is the reason to refuse an object that would arrive without its permissions.
+const hiddenPermissions = "the server shows its permissions only to those who are in its own \"write\": " +
+	"import from the database, or without them by --allow-hidden-permissions"
+
+// object reads the data and permissions of i. held is the same version in the cluster, or nil.
+func (k *kintoSource) object(ctx context.Context, i, held *Item) error {
 	var whole struct {
 		Data        json.RawMessage     `json:"data"`
 		Permissions map[string][]string `json:"permissions"`
@@ -348,20 +392,25 @@ func (k *kintoSource) object(ctx context.Context, i *Item) error {
 	if err != nil {
 		return err
 	}
-	i.Data, i.Permissions = whole.Data, whole.Permissions
 	var head struct {
-		LastModified fsm.Timestamp `json:"last_modified"`
-		Password     *string       `json:"password"`
+		LastModified fsm.Timestamp   `json:"last_modified"`
+		Password     json.RawMessage `json:"password"`
 	}
 	if err := json.Unmarshal(whole.Data, &head); err != nil {
 		return err
 	}
-	i.LastModified = head.LastModified
-	switch {
-	case whole.Permissions == nil:
-		i.Refused = "the server hides its permissions from this user, who may not write the object"
-	case i.Path.List() == "/accounts" && head.Password == nil:
+	i.Data, i.Permissions, i.LastModified = whole.Data, whole.Permissions, head.LastModified
+	if held != nil {
+		k.confirmed.note(held, i)
+	}
+	// Kinto answers {} also to writers of the bucket, and to those whom its settings let write.
+	switch hidden, account := len(i.Permissions) == 0, i.Path.List() == "/accounts"; {
+	case account && head.Password == nil:
 		i.Refused = "the server hides its password hash"
+	case account && hidden: // what Kinto gives to each account
+		i.Permissions = map[string][]string{"write": {"account:" + i.Path.ID()}}
+	case hidden && !k.allowHidden:
+		i.Refused = hiddenPermissions
 	}
 	return nil
 }

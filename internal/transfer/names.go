@@ -68,7 +68,39 @@ func taken(old *fsm.Object, i *Item, known []string) error {
 		return nil
 	}
 	return fmt.Errorf("%s: %w, and it has %s, so the rest was not written: delete it, or if it is the right one, "+
-		"take that away until the command has run", i.Path, ErrTaken, added[0])
+		"take that away until the command has run, or add --overwrite", i.Path, ErrTaken, added[0])
+}
+
+// checkHeir keeps what was written here from a stranger who has taken a deleted name in the source. An
+// account is refused. A bucket or a collection is ErrTaken, as its content must not go to the old owner.
+func (p *Planner) checkHeir(r fsm.Reader, kind *kinds.Kind, old *fsm.Object, i *Item) (err error) {
+	var others []string
+	switch {
+	case p.Mode.Overwrite || !p.owns(old):
+	case old.Deleted && kind.User != nil:
+		var failed error
+		err = r.Granted([]string{kind.User(i.Path.ID())}, func(path fsm.Path, _ []string) bool {
+			var o fsm.Object
+			if o, failed = r.Get(path); o.Exists() && !p.owns(&o) && o.Of == nil {
+				others = append(others, string(path))
+			}
+			return failed == nil && len(others) < maxNamed
+		})
+		if err = errors.Join(err, failed); err == nil && len(others) > 0 {
+			err = refusef("it was deleted and made again, and would get the rights of the old account on %s; "+
+				"take those away, or add --overwrite", someOf(others))
+		}
+	case old.Exists() && len(kind.Children) > 0:
+		writers := old.ACL.Map()["write"]
+		if len(writers) == 0 || slices.ContainsFunc(writers, func(w string) bool { return slices.Contains(i.Permissions["write"], w) }) {
+			return nil
+		}
+		if others, err = p.othersIn(r, old); err == nil && len(others) > 0 {
+			err = fmt.Errorf("%s: %w in the source, where it has none of its old writers, so the rest was not written. They would get %s: "+
+				"delete that, or add --overwrite", i.Path, ErrTaken, someOf(others))
+		}
+	}
+	return err
 }
 
 // reservations reserves the names of deleted buckets and groups of Kinto. A tombstone tells neither
@@ -85,6 +117,20 @@ func (p *Planner) reservations(ops []fsm.Op) (all []fsm.Op) {
 		}
 	}
 	return all
+}
+
+// reservation reserves the name of an object that an export deletes, because a selection of buckets lacks
+// the reserved names. The row has the earliest time, so that the source's own replaces it.
+func (p *Planner) reservation(r fsm.Reader, old *fsm.Object) ([]fsm.Op, error) {
+	if !p.Mode.Export || p.Source == 0 || !old.Exists() || !reserved.Concerns(old.Path) {
+		return nil, nil
+	}
+	if found, _, err := reserved.Find(r, old.Path, ""); found || err != nil {
+		return nil, err
+	}
+	row := reserved.Reserve(old.Path, old.ACL.Map()["write"])
+	row.LastModified, row.HasTime, row.Exact = 1, true, true
+	return []fsm.Op{row}, nil
 }
 
 // favoured returns a warning for each account and group in ops that the settings give rights to. In the

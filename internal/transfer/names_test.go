@@ -67,3 +67,24 @@ func TestReservedNamesTravel(t *testing.T) {
 		t.Errorf("%v %v", ops, err)
 	}
 }
+
+// granting is a state in which each object names each principal.
+type granting struct{ state }
+
+func (g granting) Granted(_ []string, f func(fsm.Path, []string) bool) error {
+	for path := range g.objects {
+		f(path, nil)
+	}
+	return nil
+}
+
+func TestAnAccountThatIsMadeAgainGetsNoRightsFromHere(t *testing.T) {
+	account := &kinds.Kind{Kind: plugins.Kind{User: func(id string) string { return "account:" + id }}}
+	p, deleted := &Planner{Source: 1}, &fsm.Object{Revision: 1, Deleted: true, Origin: fsm.Origin{Source: 1}}
+	for source, refused := range map[uint64]bool{0: true, 1: false} {
+		here := granting{state{objects: map[fsm.Path]fsm.Object{"/buckets/b": {Revision: 1, Origin: fsm.Origin{Source: source}}}}}
+		if err := p.checkHeir(here, account, deleted, &Item{Path: "/accounts/ann"}); (err != nil) != refused {
+			t.Errorf("a bucket from source %d: %v", source, err)
+		}
+	}
+}

@@ -79,7 +79,7 @@ func (o *webOrigin) try(ctx context.Context, address string) (io.ReadCloser, err
 	ctx, cancel := context.WithCancelCause(ctx)
 	d := &download{cancel: cancel, silence: time.AfterFunc(answerTimeout, func() { cancel(os.ErrDeadlineExceeded) })}
 	defer d.silence.Stop()
-	answer, err := send(ctx, fileClient, address, o.user) //nolint:bodyclose // by download.Close
+	answer, err := send(ctx, fileClient, http.MethodGet, address, o.user) //nolint:bodyclose // by download.Close
 	if err != nil {
 		cancel(nil)
 		return nil, err

@@ -31,6 +31,8 @@ type Planner struct {
 	OthersCreate bool
 	// Favoured are the principals that the settings give rights to.
 	Favoured []string
+	// StrictSchemas says that writes are checked by schemas, whose patterns must be those of RE2.
+	StrictSchemas bool
 }
 
 // Mode says what to do with objects that are newer in the cluster.
@@ -67,7 +69,7 @@ type Done struct {
 }
 
 // NewerHere is the reason to refuse an object that has changed in the cluster since its import.
-const NewerHere = "it is newer here; delete it here to import it again"
+const NewerHere = "it is newer here; --overwrite replaces it"
 
 // Plan returns the operations that bring items into the state of r, and what happens to each
 // item. Items that are already there need no operation, and objects that were written in r later
@@ -103,7 +105,7 @@ func (p *Planner) Plan(r fsm.Reader, items []Item, anyParent bool) ([]fsm.Op, Do
 			exists[i.Path] = !i.Deleted && !i.Gone
 		}
 	}
-	done.Warnings = append(done.Warnings, p.favoured(ops)...)
+	done.Warnings = slices.Concat(done.Warnings, p.favoured(ops), p.unusable(ops))
 	unlinks, err := p.unlinks(r, ops)
 	return slices.Concat(p.reservations(ops), ops, unlinks), done, err
 }
@@ -149,6 +151,9 @@ func (p *Planner) replace(r fsm.Reader, kind *kinds.Kind, old *fsm.Object, i *It
 	}
 	if i.Deleted {
 		return p.removal(r, kind, old, i)
+	}
+	if err := p.checkHeir(r, kind, old, i); err != nil {
+		return nil, err
 	}
 	return p.object(kind, old, i)
 }
@@ -206,6 +211,20 @@ func (p *Planner) object(kind *kinds.Kind, old *fsm.Object, i *Item) ([]fsm.Op, 
 		return nil, nil
 	}
 	return []fsm.Op{op}, nil
+}
+
+// unusable returns a warning for each schema in ops that Kinto can use, but not this cluster.
+func (p *Planner) unusable(ops []fsm.Op) (warnings []string) {
+	for _, op := range ops {
+		if !p.StrictSchemas || op.Type != fsm.OpPut {
+			continue
+		}
+		for _, flaw := range kinds.UnusableSchemas(op.Path.List().ID(), op.Data) {
+			warnings = append(warnings, fmt.Sprintf("%s: each write that its %q checks will be refused (see quinto.schema_backtracking): %s",
+				op.Path, flaw.Name, flaw.Description))
+		}
+	}
+	return warnings
 }
 
 // list sets a list's timestamp. Without a parent there is no list.

@@ -2,9 +2,11 @@ package transfer
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -63,11 +65,15 @@ func snapshotOf(ctx context.Context, dsn string) (*pgx.Conn, pgx.Tx, error) {
 	return conn, tx, err
 }
 
+// passwordParameter is how PostgreSQL also takes passwords.
+var passwordParameter = regexp.MustCompile(`(password=)[^&]*`)
+
+// redact returns an address without its passwords.
 func redact(text string) string {
 	if u, err := url.Parse(text); err == nil && u.User != nil {
-		return u.Redacted()
+		text = u.Redacted()
 	}
-	return text
+	return passwordParameter.ReplaceAllString(text, "${1}xxxxx")
 }
 
 // lister says which list has the objects of one of Kinto's resources.
@@ -235,9 +241,12 @@ func (p *postgresSource) readWhere(ctx context.Context, l lister, list fsm.Path,
 			return nil
 		})
 		if err == nil {
-			err = p.permissions(ctx, items)
+			err = p.permissions(ctx, l, items)
 		}
 		for n := 0; n < len(items) && err == nil; n++ {
+			if l.resource == "group" {
+				p.dropFormerMembers(&items[n])
+			}
 			err = yield(&items[n])
 		}
 		if err != nil || len(items) < pageRows {
@@ -247,14 +256,14 @@ func (p *postgresSource) readWhere(ctx context.Context, l lister, list fsm.Path,
 }
 
 // permissions adds the permissions to items.
-func (p *postgresSource) permissions(ctx context.Context, items []Item) error {
+func (p *postgresSource) permissions(ctx context.Context, l lister, items []Item) error {
 	at := make(map[string]*Item, len(items))
 	paths := make([]string, 0, len(items))
 	for i := range items {
 		at[string(items[i].Path)] = &items[i]
 		paths = append(paths, string(items[i].Path))
 	}
-	rows, err := p.acl.Query(ctx, "SELECT object_id, permission, principal, "+entryVersion+" FROM access_control_entries WHERE object_id = ANY($1)", paths)
+	rows, err := p.acl.Query(ctx, "SELECT object_id, permission, principal, "+entryVersion+" FROM "+l.entries()+" WHERE object_id = ANY($1)", paths)
 	if err != nil {
 		return err
 	}
@@ -270,6 +279,32 @@ func (p *postgresSource) permissions(ctx context.Context, items []Item) error {
 		return nil
 	})
 	return err
+}
+
+// dropFormerMembers removes those from the data of a group who have no membership. Here the data decide,
+// so they would get the group's rights back.
+func (p *postgresSource) dropFormerMembers(group *Item) {
+	current := group.Permissions[membership]
+	delete(group.Permissions, membership)
+	slices.Sort(current)
+	var data map[string]json.RawMessage
+	var members, former []string
+	if json.Unmarshal(group.Data, &data) != nil || json.Unmarshal(data["members"], &members) != nil {
+		return // a tombstone, or the node will refuse it
+	}
+	members = slices.DeleteFunc(members, func(m string) bool {
+		_, is := slices.BinarySearch(current, m)
+		if !is {
+			former = append(former, m)
+		}
+		return !is
+	})
+	if len(former) > 0 && p.selected.Wants(group.Path) {
+		data["members"], _ = json.Marshal(members) // these cannot fail
+		group.Data, _ = json.Marshal(data)
+		p.leftOut = append(p.leftOut, fmt.Sprintf("members of %s who no longer have its rights in Kinto, as after DELETE /__user_data__: %s",
+			group.Path, someOf(former[:min(len(former), maxNamed)])))
+	}
 }
 
 // Close implements Source.

@@ -20,6 +20,22 @@ const (
 	entryVersion  = "(hashtextextended(object_id, xmin::text::bigint) >> 16)"
 )
 
+// entriesWithMembers is the table of permissions, with a row for each membership in a group too. Kinto
+// decides by those rows. DELETE /__user_data__ removes them, but leaves the user in the group's data.
+const entriesWithMembers = `(SELECT object_id, permission, principal, xmin FROM access_control_entries
+	UNION ALL SELECT principal, '` + membership + `', user_id, xmin FROM user_principals) AS granted`
+
+// membership is the permission of such a row.
+const membership = "(member)"
+
+// entries returns the table with the permissions of a resource.
+func (l lister) entries() string {
+	if l.resource == "group" {
+		return entriesWithMembers
+	}
+	return "access_control_entries"
+}
+
 // pgList is a list in the database.
 type pgList struct {
 	sum       Sum
@@ -76,7 +92,7 @@ func (p *postgresSource) summarize(ctx context.Context) error {
 // addEntries adds the permissions to the sums of the lists.
 func (p *postgresSource) addEntries(ctx context.Context) error {
 	rows, err := p.acl.Query(ctx, `SELECT left(object_id, -strpos(reverse(object_id), '/')), sum(`+entryVersion+`)::bigint
-		FROM access_control_entries GROUP BY 1`)
+		FROM `+entriesWithMembers+` GROUP BY 1`)
 	if err != nil {
 		return err
 	}
@@ -129,7 +145,7 @@ func (p *postgresSource) pageSums(ctx context.Context, l lister, list fsm.Path, 
 	}
 	rows, err := p.tx.Query(ctx, `SELECT width_bucket(last_modified, $4::timestamp[]) - 1, count(*), sum(version + COALESCE(entries, 0))::bigint
 		FROM (SELECT $3::text || '/' || id AS object_id, last_modified, `+objectVersion+` AS version FROM objects WHERE `+l.where()+`) AS o
-		LEFT JOIN (SELECT object_id, sum(`+entryVersion+`)::bigint AS entries FROM access_control_entries
+		LEFT JOIN (SELECT object_id, sum(`+entryVersion+`)::bigint AS entries FROM `+l.entries()+`
 			WHERE object_id > $3::text || '/' AND object_id < $3::text || '0' GROUP BY 1) AS e USING (object_id)
 		GROUP BY 1`, l.resource, string(list.List()), string(list), starts)
 	if err != nil {

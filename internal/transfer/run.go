@@ -43,6 +43,8 @@ type From struct {
 	Permissions string // DSN of the permissions, if they are in another database
 	User        string // "name:password" for HTTP
 	Selected    Selection
+	// AllowHidden takes objects whose permissions a server hides, as if they had none.
+	AllowHidden bool
 }
 
 // Open opens a source by its address. It fails if the address has another form, or if the
@@ -55,7 +57,7 @@ func Open(ctx context.Context, f From) (Source, error) {
 	case strings.HasPrefix(scheme, "postgres"):
 		return openPostgres(ctx, f.Address, f.Permissions, f.Selected)
 	case scheme == "http" || scheme == "https":
-		return openKinto(ctx, f.Address, f.User, f.Selected)
+		return openKinto(ctx, f)
 	}
 	return nil, fmt.Errorf("--from %s: a URL (http, https), postgresql://…, or a file of quinto export", redact(f.Address))
 }
@@ -127,6 +129,11 @@ func Run(ctx context.Context, o Options) (*Report, error) {
 	err = o.Source.Items(ctx, &r.here, func(i *Item) error { return r.add(ctx, i) })
 	if err == nil {
 		err = r.pruneStaying(ctx)
+	}
+	for _, id := range o.Selected {
+		if b := fsm.Path("/buckets").Child(id); err == nil && !r.sourceRoots[b] && r.report.Deleted[b] == 0 && !r.staying[b] {
+			r.report.refuse(&Item{Path: b}, "the source has no such bucket")
+		}
 	}
 	r.report.LeftOut = o.Source.LeftOut()
 	if r.historyEntries > 0 {

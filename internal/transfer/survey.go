@@ -45,16 +45,22 @@ type Survey struct {
 	Lists    []fsm.Path `json:"lists"` // none: all of the selection
 	// With Spans, the answer has the Items in these parts of the lists, and nothing else.
 	Spans []Span `json:"spans"`
+	// With Permissions, the Items have theirs, or else the answer has Named.
+	Permissions bool `json:"permissions,omitempty"`
 }
 
 // Held is what a cluster has in one list.
 type Held struct {
 	Timestamp fsm.Timestamp `json:"timestamp"`
 	// These are about the objects and tombstones that came from the source.
-	Sum    Sum           `json:"sum"`
-	Newest fsm.Timestamp `json:"newest"`
-	Pages  []Page        `json:"pages,omitempty"`
-	Items  []Item        `json:"items,omitempty"` // without data and permissions
+	Sum            Sum           `json:"sum"`
+	Live           int64         `json:"live"` // objects, without tombstones
+	Newest         fsm.Timestamp `json:"newest"`
+	FirstTombstone fsm.Timestamp `json:"first_tombstone"` // 0: there is none
+	Pages          []Page        `json:"pages,omitempty"`
+	Items          []Item        `json:"items,omitempty"` // without data
+	// Named has, for each principal, the first object that was written with a permission for him.
+	Named map[string]*Item `json:"named,omitempty"`
 	// Others are the ids of the first objects and tombstones that did not come from the source.
 	Others []string `json:"others,omitempty"`
 }
@@ -74,10 +80,17 @@ func (s *Survey) Answer(ctx context.Context, r fsm.Reader, all []*kinds.Kind) (a
 		h := &Held{Timestamp: l.Timestamp}
 		answer[list] = h
 		if len(s.Spans) == 0 {
-			err = s.scan(r, list, always, h, h.count)
+			err = s.scan(r, list, always, h, func(o *fsm.Object) {
+				h.count(o)
+				if s.Permissions {
+					h.notePrincipals(o)
+				}
+			})
 		}
 		for _, span := range s.Spans {
-			err = errors.Join(err, s.scan(r, list, span, h, h.name))
+			err = errors.Join(err, s.scan(r, list, span, h, func(o *fsm.Object) {
+				h.Items = append(h.Items, outline(o, s.Permissions))
+			}))
 		}
 	}
 	return answer, err
@@ -109,10 +122,34 @@ func (h *Held) count(o *fsm.Object) {
 	h.Pages[len(h.Pages)-1].add(one)
 	h.Sum.add(one)
 	h.Newest = o.LastModified
+	if !o.Deleted {
+		h.Live++
+	} else if h.FirstTombstone == 0 {
+		h.FirstTombstone = o.LastModified
+	}
 }
 
-func (h *Held) name(o *fsm.Object) {
-	h.Items = append(h.Items, Item{Path: o.Path, LastModified: o.LastModified, Deleted: o.Deleted, Version: o.Origin.Version})
+func (h *Held) notePrincipals(o *fsm.Object) {
+	if h.Named == nil {
+		h.Named = map[string]*Item{}
+	}
+	o.ACL.Each(func(permission, principal []byte) bool {
+		if first := h.Named[string(principal)]; first == nil || first.Revision > o.Revision {
+			i := outline(o, false)
+			i.Revision, i.Permissions = o.Revision, map[string][]string{string(permission): {string(principal)}}
+			h.Named[string(principal)] = &i
+		}
+		return true
+	})
+}
+
+// outline returns an object without its data.
+func outline(o *fsm.Object, permissions bool) Item {
+	i := Item{Path: o.Path, LastModified: o.LastModified, Deleted: o.Deleted, Version: o.Origin.Version}
+	if permissions {
+		i.Revision, i.Permissions = o.Revision, o.ACL.Map()
+	}
+	return i
 }
 
 // spans returns the spans of all pages.

@@ -259,3 +259,32 @@ func TestSelection(t *testing.T) {
 		}
 	}
 }
+
+// scripts/import does it with Kinto's DELETE /__user_data__.
+func TestAnErasedMemberGetsNoRightsBack(t *testing.T) {
+	p := &postgresSource{}
+	group := &Item{Path: "/buckets/b/groups/g", Data: []byte(`{"members": ["erased", "bob"], "n": 1.0}`),
+		Permissions: map[string][]string{"write": {"ann"}, membership: {"zoe", "bob"}}}
+	p.dropFormerMembers(group)
+	if string(group.Data) != `{"members":["bob"],"n":1.0}` || len(group.Permissions) != 1 || len(p.leftOut) != 1 {
+		t.Errorf("%s %v %v", group.Data, group.Permissions, p.leftOut)
+	}
+}
+
+// An erased user can have got a permission again before an import was cut off.
+func TestALaterObjectConfirmsNoEarlierPermission(t *testing.T) {
+	at := func(r fsm.Revision) *Item {
+		return &Item{Revision: r, Permissions: map[string][]string{"read": {"ann"}}}
+	}
+	var c confirmations
+	c.note(at(5), at(0))
+	if c.cover(at(4)) || !c.cover(at(5)) || !c.cover(at(6)) {
+		t.Error(c.since)
+	}
+}
+
+func TestAddressesAreShownWithoutPasswords(t *testing.T) {
+	if got := redact("postgresql://kinto:secret@host/db?password=secret&sslpassword=secret&sslmode=require"); strings.Contains(got, "secret") {
+		t.Error(got)
+	}
+}

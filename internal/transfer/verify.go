@@ -64,6 +64,7 @@ func (r *run) verify(ctx context.Context) error {
 			differ = append(differ, list)
 		}
 	}
+	differ = slices.DeleteFunc(differ, r.onlyOwnHistory)
 	slices.Sort(differ)
 	for _, list := range differ {
 		d := Difference{List: list}
@@ -74,6 +75,19 @@ func (r *run) verify(ctx context.Context) error {
 	}
 	r.report.Equal = len(r.lists) - len(differ)
 	return nil
+}
+
+// onlyOwnHistory reports whether a list is a history that has all entries of the source, and some about
+// writes in this cluster. Those are no difference, or a trial would count for ever.
+func (r *run) onlyOwnHistory(list fsm.Path) bool {
+	p, h := r.lists[list], r.here.of(list)
+	if list.ID() != historyPlural || len(h.Others) == 0 {
+		return false
+	}
+	if p.part != nil {
+		return h.Sum == p.part.sum
+	}
+	return h.Sum.Count == p.digest.Objects+p.digest.Tombstones
 }
 
 // readBack returns those lists whose content in the cluster is not what was read.

@@ -45,6 +45,7 @@ kinto.account_write_principals = account:admin
 kinto.bucket_create_principals = account:admin
 kinto.bucket_read_principals = account:admin
 kinto.bucket_write_principals = account:admin
+kinto.user-data_delete_principals = account:admin
 kinto.storage_backend = kinto.core.storage.postgresql
 kinto.storage_url = {dsn}
 kinto.permission_backend = kinto.core.permission.postgresql
