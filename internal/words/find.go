@@ -25,10 +25,7 @@ func (q *Query) Possible(t *Text, id string, data canon.Value) bool {
 	*t = Text{words: t.words[:0], unlimited: true, uncut: true}
 	t.add(id, nil)
 	for _, c := range data {
-		if c >= 'A' && c <= 'Z' {
-			c += 'a' - 'A'
-		}
-		t.words = append(t.words, c)
+		t.words = append(t.words, lowerASCII(c))
 	}
 	return !slices.ContainsFunc(q.terms, func(term Term) bool { return !bytes.Contains(t.words, []byte(term.Text)) })
 }

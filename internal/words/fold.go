@@ -1,7 +1,6 @@
 package words
 
 import (
-	"iter"
 	"regexp"
 	"strings"
 	"sync"
@@ -42,6 +41,8 @@ var typed = map[rune]string{
 const (
 	// The marks that make が of か and ぱ of は. They are Inherited, but never left out.
 	voiced, semiVoiced = '\u3099', '\u309A'
+	// nukta is the dot of Hindi's borrowed letters, which most people leave out.
+	nukta = '\u093C'
 	// maxExpansion bounds the letters that one character becomes, and so the work for a text. Two
 	// Arabic signs for whole phrases would have more, and stay as they are.
 	maxExpansion = 6
@@ -83,7 +84,7 @@ var folded = sync.OnceValue(func() map[rune]string {
 
 // keep returns r, or -1 if it is left out.
 func keep(r rune) rune {
-	if unicode.In(r, invisible...) || unicode.Is(unicode.M, r) && unicode.In(r, optional...) && r != voiced && r != semiVoiced {
+	if r == nukta || unicode.In(r, invisible...) || unicode.Is(unicode.M, r) && unicode.In(r, optional...) && r != voiced && r != semiVoiced {
 		return -1
 	}
 	return r
@@ -110,43 +111,59 @@ func plainLetters() map[rune]string {
 // Span is a part of a text, in bytes.
 type Span struct{ From, To int }
 
-// fold returns the letters of the folded form of a text, each with the part that it comes from.
-func fold(text string) iter.Seq2[rune, Span] {
-	return func(yield func(rune, Span) bool) {
-		for from, to := 0, 0; from < len(text); from = to {
-			if c := text[from]; c < utf8.RuneSelf && (from+1 == len(text) || text[from+1] < utf8.RuneSelf) {
-				if to++; !yield(unicode.ToLower(rune(c)), Span{from, to}) {
-					return
-				}
-				continue
-			}
-			letters, size := foldFirst(text[from:])
-			to += size
-			for _, r := range letters {
-				if !yield(r, Span{from, to}) {
-					return
-				}
-			}
-		}
-	}
+// standsAlone reports whether a text begins with an ASCII character that nothing combines with.
+func standsAlone(text string) bool {
+	return text[0] < utf8.RuneSelf && (len(text) == 1 || text[1] < utf8.RuneSelf)
 }
+
+// lowerASCII is the folded form of such a character.
+func lowerASCII(c byte) byte {
+	if c >= 'A' && c <= 'Z' {
+		return c + 'a' - 'A'
+	}
+	return c
+}
+
+// form is a folded character.
+type form struct {
+	letters string
+	joins   bool // it combines with the one before it, or is left out
+}
+
+// formOf folds the character r, which is written as text.
+func formOf(r rune, text string) form {
+	if other, changes := folded()[r]; changes {
+		text = other
+	}
+	return form{text, text == "" || !norm.NFC.PropertiesString(text).BoundaryBefore()}
+}
+
+// commonForms has formOf of the characters with up to two bytes: the alphabets from Latin to Arabic.
+var commonForms = sync.OnceValue(func() []form {
+	all := make([]form, 0x800)
+	for r := range rune(len(all)) {
+		all[r] = formOf(r, string(r))
+	}
+	return all
+})
 
 // foldFirst folds the first character of a text, together with those that combine with it or are
 // left out. It also returns how many bytes that were.
 func foldFirst(text string) (letters string, size int) {
 	var combined []byte
-	for table := folded(); size < len(text); {
+	for table := commonForms(); size < len(text); {
 		r, n := utf8.DecodeRuneInString(text[size:])
-		next, changes := table[r]
-		if !changes {
-			next = text[size : size+n]
+		var next form
+		if int(r) < len(table) {
+			next = table[r]
+		} else {
+			next = formOf(r, text[size:size+n])
 		}
 		switch {
 		case size == 0:
-			letters = next
-		case next == "":
-		case !norm.NFC.PropertiesString(next).BoundaryBefore():
-			combined = append(combined, next...)
+			letters = next.letters
+		case next.joins:
+			combined = append(combined, next.letters...)
 		default:
 			text, n = text[:size], 0
 		}
@@ -161,8 +178,10 @@ func foldFirst(text string) (letters string, size int) {
 // foldString returns the folded form of a text.
 func foldString(text string) string {
 	var b strings.Builder
-	for r := range fold(text) {
-		b.WriteRune(r)
+	for text != "" {
+		letters, size := foldFirst(text)
+		b.WriteString(letters)
+		text = text[size:]
 	}
 	return b.String()
 }

@@ -1,6 +1,7 @@
 package words
 
 import (
+	"strings"
 	"testing"
 	"unicode"
 
@@ -16,6 +17,7 @@ func TestBothSearchesFindWhatPeopleType(t *testing.T) {
 		norm.NFD.String("테스트 がぎ"): "테스트 がぎ", "𝐁𝐨𝐥𝐝": "bold", "葛\U000E0100城": "葛城", "O’Brien": "o'brien", "пʼять": "п'ять",
 		"ألبانيا": "البانيا", "مـــدرسة": "مدرسه", "ﻻ": "لا", "کتاب\u200cها": "كتابها", "٢٠٢٤": "2024",
 		"שָׁלוֹם": "שלום", "I ❤️ 🍕!": "🍕 ❤", "the brown fox": "“brown fox”",
+		"कॉफ\u093Cी": "कॉफी", "⏰│⌚": "⏰ ⌚",
 	} {
 		for _, pair := range [][2]string{{text, search}, {search, text}} {
 			if pair[1] == "I ❤️ 🍕!" || pair[1] == "the brown fox" { // they have more words
@@ -57,4 +59,19 @@ func TestEveryCharacterFoldsLikeItsOtherForms(t *testing.T) {
 			}
 		}
 	})
+}
+
+// An invisible character after each one keeps a text from the fast path for ASCII.
+func TestASCIIIsSplitLikeOtherText(t *testing.T) {
+	var all []byte
+	for c := range byte(128) {
+		all = append(all, c, 'X')
+	}
+	for _, text := range []string{string(all), strings.Repeat("Long", 40) + " é a東b🍕c", strings.Repeat("a-", 3000)} {
+		var fast, slow Text
+		fast.add(text, nil)
+		if slow.add(strings.Join(strings.Split(text, ""), "\u00ad")+"\u00ad", nil); string(fast.words) != string(slow.words) {
+			t.Errorf("%.300q, want %.300q", fast.words, slow.words)
+		}
+	}
 }

@@ -117,9 +117,10 @@ var unspaced = []*unicode.RangeTable{unicode.Han, unicode.Hiragana, unicode.Kata
 	unicode.Khmer, unicode.Myanmar}
 
 const (
-	firstUnspaced   = '\u0E00' // Thai
-	firstPictograph = '\u2600' // the symbols before it, such as ° and ®, stand between words
-	longVowel       = 'ー'      // Japanese, though Unicode gives it to no script
+	firstUnspaced     = '\u0E00'           // Thai
+	firstPictograph   = '\u2300'           // the symbols before it, such as ° and ®, stand between words
+	firstBox, lastBox = '\u2500', '\u259F' // so do the lines of tables
+	longVowel         = 'ー'                // Japanese, though Unicode gives it to no script
 )
 
 // classOf returns the class of a folded character.
@@ -130,7 +131,7 @@ func classOf(r rune) class {
 	case r < utf8.RuneSelf:
 		return gap
 	case !unicode.In(r, unicode.L, unicode.N, unicode.M):
-		if r >= firstPictograph && r != utf8.RuneError && unicode.Is(unicode.So, r) {
+		if r >= firstPictograph && (r < firstBox || r > lastBox) && r != utf8.RuneError && unicode.Is(unicode.So, r) {
 			return single
 		}
 		return gap
@@ -154,19 +155,36 @@ func (t *Text) add(text string, note func(at int, source Span)) {
 		}
 		t.words = utf8.AppendRune(t.words, r)
 	}
-	for r, source := range fold(text) {
-		c := classOf(r)
-		if c == paired && last == paired {
-			put(r, source)
+	full := func() bool { return t.count >= MaxTextWords && !t.unlimited }
+	for from, size := 0, 0; from < len(text) && !full(); from += size {
+		if size = 1; last <= letter && standsAlone(text[from:]) { // most of most texts, and it needs no table
+			switch c := lowerASCII(text[from]); {
+			case (c < 'a' || c > 'z') && (c < '0' || c > '9'):
+				start, last, cut = t.endWord(start), gap, false
+			case note == nil && !cut && len(t.words)-start < MaxWordBytes:
+				t.words, last = append(t.words, c), letter
+			default:
+				put(rune(c), Span{from, from + 1})
+				last = letter
+			}
+			continue
 		}
-		if c != last || c != letter {
-			start, cut = t.endWord(start), false
-		}
-		if t.count >= MaxTextWords && !t.unlimited {
-			return
-		}
-		if last = c; c != gap {
-			put(r, source)
+		var letters string
+		letters, size = foldFirst(text[from:])
+		for _, r := range letters {
+			c, source := classOf(r), Span{from, from + size}
+			if c == paired && last == paired {
+				put(r, source)
+			}
+			if c != last || c != letter {
+				start, cut = t.endWord(start), false
+			}
+			if full() {
+				return
+			}
+			if last = c; c != gap {
+				put(r, source)
+			}
 		}
 	}
 	t.endWord(start)
