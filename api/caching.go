@@ -29,22 +29,14 @@ const (
 //   - What may be kept names each header that it can depend on.
 //
 // control and vary are what the endpoint has said.
-func (s *Server) caching(ctx *fasthttp.RequestCtx, r *protocol.Response, control, vary string) (string, string) {
+func caching(ctx *fasthttp.RequestCtx, r *protocol.Response, control, vary string) (string, string) {
 	if !ctx.IsGet() && !ctx.IsHead() || strings.Contains(control, "no-store") {
 		return control, vary
 	}
-	sent := &ctx.Request.Header
-	switch {
-	case s.options.Config.AsKinto:
-		if control != "" && r.UserID != "" {
-			control = private(control)
-		}
-		if len(sent.Peek(fasthttp.HeaderAcceptEncoding)) == 0 { // Kinto has no Vary, but neither does it compress
-			return control, vary
-		}
-	case control == "" && r.Status != fasthttp.StatusNotModified: // a 304 would change what is kept
+	switch personal := r.UserID != "" || len(ctx.Request.Header.Peek(fasthttp.HeaderAuthorization)) > 0; {
+	case control == "" && (personal || r.Status != fasthttp.StatusNotModified): // a public 304 leaves what is kept as it is
 		return protocol.NoStore.Value, vary
-	case r.UserID != "" || len(sent.Peek(fasthttp.HeaderAuthorization)) > 0:
+	case personal:
 		control = private(control)
 	}
 	if vary != "" { // of a plugin; in one line, because nginx reads only the last

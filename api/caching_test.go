@@ -10,7 +10,7 @@ import (
 
 func TestSharedCachesKeepNothingOfUsers(t *testing.T) {
 	const never = "no-cache, no-store"
-	password, gzip := http.Header{"Authorization": {"Basic YTpi"}}, http.Header{"Accept-Encoding": {"gzip"}}
+	password := http.Header{"Authorization": {"Basic YTpi"}}
 	for _, test := range []struct {
 		name, method        string
 		asKinto             bool
@@ -28,13 +28,12 @@ func TestSharedCachesKeepNothingOfUsers(t *testing.T) {
 		{name: "nothing said to a user", user: "a", wantCache: never},
 		{name: "an error", status: 404, wantCache: never},
 		{name: "not modified", status: 304, wantVary: varyAPI},
-		{name: "not modified for a user", status: 304, user: "a", wantCache: "private", wantVary: varyAPI},
+		{name: "not modified for a user", status: 304, user: "a", wantCache: never},
 		{name: "a plugin's Vary", says: "max-age=1", varies: "Cookie", wantCache: "max-age=1", wantVary: "Cookie, " + varyAPI},
 		{name: "a write", method: "DELETE", user: "a"},
-		// With a GET, the client would add Accept-Encoding.
-		{name: "as Kinto", method: "HEAD", asKinto: true, user: "a"},
-		{name: "as Kinto, with a time", method: "HEAD", asKinto: true, user: "a", says: "max-age=60", wantCache: "private, max-age=60"},
-		{name: "as Kinto, with compression", asKinto: true, sent: gzip, wantVary: varyAPI},
+		{name: "as Kinto", method: "HEAD", asKinto: true, user: "a", wantCache: never},
+		{name: "as Kinto, with a time", method: "HEAD", asKinto: true, user: "a", says: "max-age=60", wantCache: "private, max-age=60", wantVary: varyAPI},
+		{name: "as Kinto, public", method: "HEAD", asKinto: true, says: "max-age=60", wantCache: "max-age=60", wantVary: varyAPI},
 	} {
 		answer := &protocol.Response{Status: max(test.status, 200), UserID: test.user,
 			Header: []protocol.HeaderField{protocol.Field("cache-control", test.says), protocol.Field("Vary", test.varies)}}

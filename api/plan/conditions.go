@@ -31,6 +31,11 @@ func (c *call) unmodified(current fsm.Timestamp) *reply.Reply {
 	if !c.ifNoneMatch.Names(current) {
 		return nil
 	}
+	// Only caches add this header, and they keep no answer to a user. So theirs is the anonymous one,
+	// which has the same ETag, but less in it.
+	if c.who.User != "" && c.r.Header["if-modified-since"] != "" {
+		return nil
+	}
 	return &reply.Reply{Status: 304, Header: protocol.Stamp(current), Raised: true}
 }
 

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"fmt"
+	"net/http"
 	"os"
 	"regexp"
 	"strings"
@@ -118,4 +119,29 @@ func explainQueries(o *Outcome, d Difference) *Deviation {
 	}
 	return &Deviation{Scenario: o.Scenario.Name, Request: o.Request.Label, Field: d.Field,
 		Kinto: "absent", Quinto: "a description and a URL", Reason: "quinto has more queries than Kinto"}
+}
+
+// varyOfReads is what quinto's answers depend on if a cache may keep them.
+const varyOfReads = "Accept, Accept-Encoding, Host, Authorization, Origin, Upgrade, Quinto-Consistency, Quinto-Revision, Quinto-Sync"
+
+// explainCaching returns the deviation of reads for which Kinto leaves out Cache-Control, its private,
+// or Vary. quinto must then send exactly the value that fits the answer. Otherwise the result is nil.
+func explainCaching(o *Outcome, d Difference) *Deviation {
+	answer, personal := o.Answers[1], o.Request.User != "" || headerOf(o.Request, "Authorization") != ""
+	var want string
+	switch {
+	case o.Request.Method != http.MethodGet && o.Request.Method != http.MethodHead:
+	case d.Field == "header:Vary" && d.Kinto == absent && !strings.Contains(answer.Header.Get("Cache-Control"), "no-store"):
+		want = varyOfReads
+	case d.Field != "header:Cache-Control":
+	case d.Kinto == absent && (personal || answer.Status != http.StatusNotModified):
+		want = "no-cache, no-store"
+	case personal && strings.HasPrefix(d.Kinto, "max-age="):
+		want = "private, " + d.Kinto
+	}
+	if want == "" || d.Target != want {
+		return nil
+	}
+	return &Deviation{Scenario: o.Scenario.Name, Request: o.Request.Label, Field: d.Field,
+		Kinto: d.Kinto, Quinto: want, Reason: "a shared cache must not give an answer to another client"}
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -259,7 +260,7 @@ func (s *Suite) judge(o *Outcome, rel *relations, times [2][]int64, before []Out
 	for _, d := range compareAnswers(rel, o.Request, o.Answers[0], o.Answers[1], s.IsQuinto) {
 		on := explain(s.Deviations, s.Backend, o.Scenario.Name, o.Request.Label, d.Field)
 		if on == nil && s.IsQuinto {
-			on = explainQueries(o, d)
+			on = cmp.Or(explainQueries(o, d), explainCaching(o, d))
 		}
 		if on == nil && o.Scenario.Generated && s.IsQuinto {
 			on = s.explainByRule(o, d, before)
