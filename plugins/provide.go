@@ -196,6 +196,9 @@ type Route struct {
 	Name string
 	// Doc describes the route in the API document. Nil: it is not shown there.
 	Doc *Doc
+	// Query names the parameters that the query string can have, each once. Others get a 400, except
+	// for those that clients add to get past caches. With AnyParameter, the route itself decides.
+	Query []string
 	// Listing means that the route answers like a list of objects, with ETag, Next-Page and
 	// similar headers. Scripts of other sites may then read these headers.
 	Listing bool
@@ -215,6 +218,9 @@ type Route struct {
 	// path is locked, and a Plan that takes more than 100 ms is thrown away and called again.
 	Concurrent bool
 }
+
+// AnyParameter in Route.Query lets every query string through.
+const AnyParameter = "*"
 
 // RouteRequest is the input of a Route. It owns its bytes.
 type RouteRequest struct {

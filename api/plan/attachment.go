@@ -80,6 +80,9 @@ func (p *Plan) attachmentCall(r *protocol.Request) (*call, error) {
 	if err := p.CheckOrigin(r); err != nil {
 		return nil, err
 	}
+	if err := checkParams(r.Query, "gzipped"); err != nil { // of kinto-http.js; kinto-attachment ignores it too
+		return nil, err
+	}
 	return c, c.checkParents()
 }
 

@@ -33,6 +33,9 @@ func (p *Planner) ReadBatch(r *protocol.Request) (*batch.Batch, error) {
 	if err := protocol.CheckMedia(protocol.MediaType(r.Header["content-type"]), protocol.JSON); err != nil {
 		return nil, err
 	}
+	if err := checkParams(r.Query); err != nil {
+		return nil, err
+	}
 	var problems []protocol.Problem
 	if bad := p.cors.Refuse(r); bad != nil {
 		problems = append(problems, *bad)

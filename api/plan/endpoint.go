@@ -34,6 +34,9 @@ func (p *Plan) endpoint(r *protocol.Request, at *routes.Endpoint) (*reply.Reply,
 	if err != nil {
 		return nil, err
 	}
+	if err := checkParams(r.Query, route.Query...); err != nil {
+		return nil, err
+	}
 	if at == p.indexes {
 		return p.showIndexes(r, who)
 	}

@@ -49,7 +49,7 @@ type reason struct {
 const hiddenSettings = "settings"
 
 func (p *Planner) explainRoute() plugins.Route {
-	return plugins.Route{Method: http.MethodGet, Path: "/__access__", Name: "access", Handle: p.explain, Doc: &plugins.Doc{Tag: "Permissions",
+	return plugins.Route{Method: http.MethodGet, Path: "/__access__", Name: "access", Query: []string{"uri", "principal"}, Handle: p.explain, Doc: &plugins.Doc{Tag: "Permissions",
 		Parameters: []string{`{"in":"query","name":"uri","required":true,"type":"string","description":"Of a bucket, group, collection or record, such as /buckets/blog."}`,
 			`{"in":"query","name":"principal","type":"string","description":"Such as account:bob. Without it, the answer is about everybody."}`},
 		Responses: `{"200":{"description":"The permissions on the object, and why the principal has them.","schema":{"type":"array","items":{"type":"object",` +
@@ -69,7 +69,7 @@ func (p *Planner) explain(ctx context.Context, r *plugins.RouteRequest) *plugins
 }
 
 func (p *Planner) explainAccess(ctx context.Context, r *plugins.RouteRequest) ([]explained, error) {
-	values, _ := url.ParseQuery(r.Query) // invalid pairs are ignored
+	values, _ := url.ParseQuery(r.Query) // see checkParams
 	rt, err := p.explicable(r, values.Get("uri"))
 	if err != nil {
 		return nil, err

@@ -175,13 +175,13 @@ func (l *listing) stream(out *reply.Reply, info *fsm.ListInfo, from *source) err
 	buffer := buffers.Get().(*[]byte) // the pool makes nothing else
 	b, n, more, large := append((*buffer)[:0], `{"data":[`...), 0, false, false
 	var last query.Object
-	most := l.bytesLeft()
+	size, most := 0, l.bytesLeft()
 	var noPlace error
 	err := l.scanShown(from, func(o *fsm.Object, v query.Object) bool {
 		if !l.q.After(v) {
 			return true
 		}
-		if more = n == l.q.Limit || n > 0 && len(b) >= most; more {
+		if more = n == l.q.Limit || size >= most; more {
 			return false
 		}
 		if noPlace = admission.Grow(l.ctx, l.listed+len(b)+len(v.Data)); noPlace != nil {
@@ -194,9 +194,11 @@ func (l *listing) stream(out *reply.Reply, info *fsm.ListInfo, from *source) err
 		if n++; n > 1 {
 			b = append(b, ',')
 		}
-		if l.q.Fields != nil {
+		if before := len(b); l.q.Fields != nil {
 			b = AppendProjected(b, l.q.Fields, &v)
+			size += min(v.Size(), len(b)-before) // so a page of a few fields has more objects
 		} else {
+			size += v.Size()
 			row := *o
 			row.Data = v.Data
 			b = reply.AppendObject(b, &row)
@@ -232,11 +234,7 @@ func (p *Plan) bytesLeft() int {
 
 // page returns the objects of the page. Of an ordered source it reads no more than these.
 func (l *listing) page(from *source) (objects []query.Object, more bool, err error) {
-	most, deletes := l.bytesLeft(), l.r.Method == http.MethodDelete
-	if deletes {
-		most = l.cfg.Current().Limits.PageBytes // of what the order depends on
-	}
-	page := l.q.NewPage(most)
+	page, deletes := l.q.NewPage(l.bytesLeft()), l.r.Method == http.MethodDelete
 	l.filling = page
 	var noPlace error
 	err = l.scanShown(from, func(o *fsm.Object, v query.Object) bool {

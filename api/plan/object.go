@@ -195,12 +195,12 @@ func (c *call) delete(problems []protocol.Problem) (*reply.Reply, error) {
 // givenTime reads ?last_modified= of a DELETE (conformance row 3.8); 0 if absent. If it is not an
 // integer, Kinto answers 500, and this server 400.
 func (c *call) givenTime() (fsm.Timestamp, error) {
-	const name = "last_modified"
-	values, _ := url.ParseQuery(c.r.Query) // what cannot be parsed is no parameter
+	const name = timeParam
+	values, _ := url.ParseQuery(c.r.Query) // see checkParams
 	if !values.Has(name) {
 		return 0, nil
 	}
-	text := values[name][len(values[name])-1]
+	text := values.Get(name)
 	n, err := strconv.ParseInt(text, 10, 64)
 	if err != nil {
 		return 0, protocol.Invalid(protocol.Problem{Location: "querystring", Name: name, Description: fmt.Sprintf(`"%s" is not a number`, text)})

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/binary"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"quinto/api/query"
 	"quinto/api/reply"
 	"quinto/fsm"
+	"quinto/internal/canon"
 	"quinto/plugins"
 )
 
@@ -68,6 +70,9 @@ func (l *listing) checkNonce(nonce string) error {
 
 // delete answers DELETE of a list. It deletes what a GET would show, page by page.
 func (l *listing) delete(info *fsm.ListInfo) (*reply.Reply, error) {
+	if err := l.checkNoCondition(); err != nil {
+		return nil, err
+	}
 	var nonces []fsm.Op
 	if l.q.Token != nil {
 		if err := l.checkNonce(l.q.Token.Nonce); err != nil {
@@ -114,12 +119,32 @@ func (l *listing) delete(info *fsm.ListInfo) (*reply.Reply, error) {
 	return out, nil
 }
 
-// pageToDelete returns the page of a DELETE. With _limit it is the page of the same GET, in which
-// tombstones and what the sender may only read take up places too. Otherwise the DELETE would reach
-// objects that the GET does not show.
+// checkNoCondition refuses a DELETE of a list whose body says something. Other servers take a filter
+// or ids from there. kinto-http.py sends {}, and the defaults of a batch can add data and permissions.
+func (l *listing) checkNoCondition() error {
+	if len(bytes.TrimSpace(l.r.Body)) == 0 {
+		return nil
+	}
+	var sent body
+	sent.parse(l.r.Body, l.jsonLimits())
+	says := sent.value.Kind() != canon.Object
+	for name, value := range sent.value.Each {
+		says = says || name != "data" && name != "permissions" || !l.parts && !canon.Falsy(value)
+	}
+	if says {
+		return protocol.Invalid(protocol.Problem{Location: "body", Description: "A DELETE of a list takes its filters from the query string, not from a body"})
+	}
+	return nil
+}
+
+// pagesAsGet reports whether tombstones and what the sender may only read take up places in the page
+// of a DELETE, as they do in the same GET. Otherwise it can reach objects of later pages, as in Kinto.
+func (l *listing) pagesAsGet() bool { return l.q.Limited || !l.cfg.AsKinto }
+
+// pageToDelete returns the page of a DELETE.
 func (l *listing) pageToDelete() (objects []query.Object, more bool, err error) {
 	reader := l
-	if l.q.Limited && l.shared != nil {
+	if l.pagesAsGet() && l.shared != nil {
 		c, get := *l.call, *l.r
 		get.Method, c.r, c.shared, c.grantees = http.MethodGet, &get, nil, nil
 		if err := c.authorizeList(); err != nil {
@@ -127,7 +152,7 @@ func (l *listing) pageToDelete() (objects []query.Object, more bool, err error) 
 		}
 		c.r, reader = l.r, &listing{call: &c, q: l.q}
 	}
-	from, err := reader.pageSource(l.q.Limited && l.q.IncludesTombstones())
+	from, err := reader.pageSource(l.pagesAsGet() && l.q.IncludesTombstones())
 	if err != nil {
 		return nil, false, err
 	}
@@ -138,7 +163,7 @@ func (l *listing) pageToDelete() (objects []query.Object, more bool, err error) 
 func (l *listing) deletable(page []query.Object) (objects []query.Object, err error) {
 	for _, v := range page {
 		allowed := !v.Deleted
-		if allowed && l.q.Limited && l.shared != nil {
+		if allowed && l.pagesAsGet() && l.shared != nil {
 			o, err := l.state.Get(l.List.Child(v.ID))
 			if err != nil {
 				return nil, err

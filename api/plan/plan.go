@@ -304,6 +304,11 @@ func (p *Plan) dispatch(r *protocol.Request) (*reply.Reply, error) {
 	if err := c.prepare(); err != nil {
 		return nil, err
 	}
+	if r.Query != "" {
+		if err := checkParams(r.Query, c.params()...); err != nil {
+			return nil, err
+		}
+	}
 	out, err := c.answer()
 	if err != nil {
 		return nil, err

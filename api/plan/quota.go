@@ -145,14 +145,18 @@ func (w *write) checkSize(op *fsm.Op) error {
 // showQuota adds the usage of a bucket or a collection to the answer of its GET, if that asks for it.
 // The bucket's creator also sees his own.
 func (c *call) showQuota(out *reply.Reply) error {
-	if !c.hasQuotas() || !c.view.CountsUsage() || !strings.Contains(c.r.Query, quotaParam) {
+	if c.r.Query == "" {
+		return nil
+	}
+	values, _ := url.ParseQuery(c.r.Query) // see checkParams
+	switch value := values.Get(quotaParam); {
+	case value != "" && value != "true" && value != "false":
+		return protocol.Invalid(protocol.Problem{Location: "querystring", Name: quotaParam, Description: "true or false is needed"})
+	case value != "true" || !c.hasQuotas() || !c.view.CountsUsage():
 		return nil
 	}
 	at := c.last().Path
-	bucket, collection := fsm.Scopes(at)
-	if values, _ := url.ParseQuery(c.r.Query); values.Get(quotaParam) != "true" || at != bucket && at != collection {
-		return nil
-	}
+	bucket, _ := fsm.Scopes(at)
 	if may, err := c.May(c.who, "read", at); !may { // he may see the attributes, but not what is below
 		return err
 	}

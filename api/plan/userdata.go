@@ -52,7 +52,7 @@ func (p *Plan) deleteUserData(r *protocol.Request, rt kinds.Route) (*reply.Reply
 	if !c.bySettings("delete") {
 		return nil, p.deny(c.who)
 	}
-	if err := c.checkNoPayload(c.readConditions()); err != nil {
+	if err := cmp.Or(checkParams(r.Query), c.checkNoPayload(c.readConditions())); err != nil {
 		return nil, err
 	}
 	principal := rt.Links[0].ID
@@ -107,13 +107,13 @@ func (c *call) wantsErasure() (bool, error) {
 	if c.Kind.User == nil {
 		return false, nil
 	}
-	values, _ := url.ParseQuery(c.r.Query) // what cannot be parsed is no parameter
-	switch values.Get("data") {
+	values, _ := url.ParseQuery(c.r.Query) // see checkParams
+	switch values.Get(erasureParam) {
 	case "", "false":
 		return false, nil
 	case "true":
 	default: // after a deletion without the data, the user could not try again
-		return false, protocol.Invalid(protocol.Problem{Location: "querystring", Name: "data", Description: "true or false is needed"})
+		return false, protocol.Invalid(protocol.Problem{Location: "querystring", Name: erasureParam, Description: "true or false is needed"})
 	}
 	if c.Kind.User(c.last().ID) != c.who.User && !newAccess(c.Plan, kinds.Route{Kind: userDataKind()}, c.who).bySettings("delete") {
 		return false, c.deny(c.who)

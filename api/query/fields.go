@@ -20,7 +20,7 @@ type fieldNode struct {
 	children map[string]*fieldNode
 }
 
-// ParseFields reads only _fields, for the GET of one object, which ignores the other parameters. It
+// ParseFields reads only _fields, for the GET of one object. CheckParams is for the others. It
 // returns nil if the parameter is absent or empty, and the same errors as Parse.
 func ParseFields(rawQuery string, opt Options) (*Fields, error) {
 	params, err := parseParams(rawQuery)
@@ -34,7 +34,7 @@ func ParseFields(rawQuery string, opt Options) (*Fields, error) {
 
 func (p *parse) fields() error {
 	names := p.names("_fields")
-	if len(names) == 0 || p.Delete {
+	if len(names) == 0 {
 		return nil
 	}
 	var unknown []string
@@ -56,7 +56,9 @@ func (p *parse) fields() error {
 		return newError(Detail{Name: "Invalid _fields parameter", Location: "body", // in Kinto's words
 			Description: fmt.Sprintf("Fields %s do not exist", strings.Join(slices.Compact(unknown), ","))})
 	}
-	p.q.Fields = f
+	if !p.Delete { // it answers with tombstones, but refuses what the GET refuses
+		p.q.Fields = f
+	}
 	return nil
 }
 

@@ -88,7 +88,9 @@ func (p *parse) parameter(filters []Filter, a *param, value canon.Value) ([]Filt
 	case strings.HasPrefix(name, "_") && !bound:
 		return filters, nil
 	case len(a.values) > 1 && !op.takesList(): // Kinto compares with the list, so not_ matches all
-		return nil, refuse(name, `Given more than once: put them into one "all"`)
+		return nil, refuse(name, `Given more than once: put each into an object of its own in one "all"`)
+	case tree && value.Kind() == canon.Array && tokens(a.values[0]) != tokens(string(value)): // only the last would count
+		return nil, refuse(name, "An object has a name twice: put each into an object of its own")
 	case tree:
 		return p.tree(filters, name, value, 1)
 	}

@@ -25,6 +25,7 @@ type Grouping struct {
 
 	paths   []fieldpath.Path
 	sumPath fieldpath.Path
+	limit   int64 // _limit; 0: none. Groups have no pages, so more of them are an error.
 }
 
 // group reads _group and _sum.
@@ -37,7 +38,10 @@ func (p *parse) group() error {
 	if err != nil || fields == nil && summed == nil {
 		return err
 	}
-	g := &Grouping{paths: fields}
+	if name := p.paging(); name != "" {
+		return refuse(name, "Not allowed with _group or _sum: all rows come in one answer, in the order of their values")
+	}
+	g := &Grouping{paths: fields, limit: p.ints["_limit"]}
 	for _, path := range fields {
 		g.Fields = append(g.Fields, path.Name)
 	}
@@ -46,6 +50,20 @@ func (p *parse) group() error {
 	}
 	p.q.Group = g
 	return nil
+}
+
+// paging returns a parameter that shapes a page of objects; "": there is none. kinto.js adds
+// _sort=-last_modified to each request, which is the default anyway.
+func (p *parse) paging() string {
+	switch order := p.names("_sort"); {
+	case len(order) > 0 && !slices.Equal(order, []string{"-" + fieldModified}):
+		return "_sort"
+	case p.q.Fields != nil:
+		return "_fields"
+	case p.q.Token != nil:
+		return "_token"
+	}
+	return ""
 }
 
 // fieldNames reads a parameter with up to most fields; nil: it is absent.
@@ -168,6 +186,8 @@ func (g *Groups) find(values []canon.Value) *group {
 	g.all[one.id] = one
 	if g.size += groupBytes + 2*len(one.id); len(g.all) > MaxGroups || g.size > g.most {
 		g.err = refuse("_group", fmt.Sprintf("More than %d groups, or more than a page of %d bytes", MaxGroups, g.most))
+	} else if limit := g.by.limit; limit > 0 && int64(len(g.all)) > limit {
+		g.err = refuse("_limit", fmt.Sprintf("There are more than %d groups, and groups have no pages", limit))
 	}
 	return one
 }

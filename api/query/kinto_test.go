@@ -67,9 +67,10 @@ var deviations = map[string]string{
 	"min_id=null": "the same",
 	"gt_id=null":  "the same",
 
-	"gt_foo-bar=1":     "an operator works with each name",
-	"gt_%20v=1":        "the same",
-	"_sort=v&_sort=-n": "the next page keeps all values of a parameter",
+	"gt_foo-bar=1":         "an operator works with each name",
+	"_limit=50&_fields= v": "blanks around a name in a list do not count",
+	"gt_%20v=1":            "the same",
+	"_sort=v&_sort=-n":     "the next page keeps all values of a parameter",
 	"contains_any_tags=a&contains_any_tags=b": "the same",
 	"_limit=50&_fields=g&_fields=n":           "the same",
 	"_sort=v,n&_sort=g":                       "the same, and each value is a list",
@@ -81,8 +82,9 @@ var refusals = regexp.MustCompile(strings.Join([]string{
 	`^(in_|contains_|like_)?=`, // no field
 	`^(%20|\+)|^v%20=`,         // a blank at an end of a name
 	`^(v|like_v|has_v)(=.)?&`,  // a parameter that is given twice
-	`^(in|exclude)_[\w.]+=(\[([^%]|%22)*\]|\{[^%]*\})$`,          // JSON in place of a list
-	`^has_(v|n|id|tags|deep[\w.]*)($|=($|[^tf01-]|t0|[01][^&]))`, // neither true nor false
+	`^(in|exclude)_[\w.]+=(\[([^%]|%22)*\]|\{[^%]*\})$`,             // JSON in place of a list
+	`^(in|exclude)_[\w.]+=\["%00"\]$|^in_last_modified=%221%22%22$`, // Kinto refuses them too, in other words
+	`^has_(v|n|id|tags|deep[\w.]*)($|=($|[^tf01-]|t0|[01][^&]))`,    // neither true nor false
 }, "|"))
 
 // The same requests for the same objects have the same pages, counts, tokens, fields and errors as

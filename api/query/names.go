@@ -1,6 +1,7 @@
 package query
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -9,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"quinto/internal/canon"
 	"quinto/internal/fieldpath"
 )
 
@@ -18,11 +20,22 @@ import (
 var (
 	// listParams are the parameters of a list that are no filters.
 	listParams = []string{"_limit", "_token", "_sort", "_fields", "_since", "_before", "_to"}
+	// narrowingParams are those of them that keep objects out of a DELETE.
+	narrowingParams = []string{"_limit", "_since", "_before", "_to"}
 	// groupParams only count with Options.Groups.
 	groupParams = []string{"_group", "_sum"}
-	// readParams do not change what a read shows. Kinto's clients add _expected to get past caches,
+	// readParams do not change what a request does. Kinto's clients add _expected to get past caches,
 	// and jQuery adds _.
 	readParams = []string{"_consistency", "_expected", "_"}
+)
+
+var (
+	// foreignSyntax matches how axios, jQuery and other servers write lists and comparisons:
+	// exclude_id[]=a, exclude_id[0]=a, age[gte]=3, age>=3. No record has such a field, so exclude_ or
+	// min_ would match them all.
+	foreignSyntax = regexp.MustCompile(`(\[(\$?(eq|ne|[gl]te?|n?in))?\]|[<>!])$|^(in|exclude|contains|not)_.*\[\d+\]$`)
+	// bareComparison matches age>3, which has no value.
+	bareComparison = regexp.MustCompile(`[<>][^"]*$`)
 )
 
 // checkNames refuses parameters that are neither filters nor known.
@@ -31,6 +44,10 @@ func (p *parse) checkNames() error {
 		switch {
 		case a.name != strings.TrimSpace(a.name):
 			return refuse(a.name, "White space at an end of a name. If the field has it, write its name as a JSON string")
+		case strings.ContainsAny(a.name, "]<>!") && (foreignSyntax.MatchString(a.name) || a.values[0] == "" && bareComparison.MatchString(a.name)):
+			return refuse(a.name, "Write lists with commas, and comparisons like min_age=3. If the field has this name, write it as a JSON string")
+		case p.Delete && slices.Contains(narrowingParams, a.name) && p.lifts(a.name):
+			return refuse(a.name, "This value would delete everything. If you mean that, leave the parameter out")
 		case !strings.HasPrefix(a.name, "_"), slices.Contains(listParams, a.name), slices.Contains(readParams, a.name):
 		case p.Groups && slices.Contains(groupParams, a.name):
 		default:
@@ -40,12 +57,33 @@ func (p *parse) checkNames() error {
 	return nil
 }
 
-// CheckParams is for endpoints without filters. It returns an *Error about a parameter that is
-// neither known nor one that each read can have.
-func CheckParams(values url.Values, known ...string) error {
+// lifts reports whether one of narrowingParams has a value that means no limit, such as null or
+// _limit=0. Mostly a program has computed it by mistake.
+func (p *parse) lifts(name string) bool {
+	if name == "_limit" {
+		return p.ints[name] == 0
+	}
+	return p.values[p.index(name)].Kind() == canon.Null
+}
+
+// CheckParams is for requests without filters. It returns an *Error unless url.ParseQuery reads all
+// of the query string, and each parameter is known or one that any request can have. Only a list of
+// fields can be repeated.
+func CheckParams(rawQuery string, known ...string) error {
+	if rawQuery == "" {
+		return nil
+	}
+	values, err := url.ParseQuery(rawQuery)
+	if err != nil {
+		return refuseUnnamed("The query is not well formed: " + err.Error())
+	}
 	for _, name := range slices.Sorted(maps.Keys(values)) {
-		if !slices.Contains(known, name) && !slices.Contains(readParams, name) {
-			return refuse(name, fmt.Sprintf("Unknown parameter '%s'", name))
+		switch {
+		case slices.Contains(readParams, name):
+		case !slices.Contains(known, name):
+			return refuse(name, fmt.Sprintf("Unknown parameter '%s'. This request can have: %s", name, cmp.Or(strings.Join(known, ", "), "none")))
+		case len(values[name]) > 1 && name != "_fields":
+			return refuse(name, "Given more than once")
 		}
 	}
 	return nil
@@ -107,5 +145,9 @@ func (p *parse) names(param string) (names []string) {
 	if text := a.values[0]; len(a.values) == 1 && strings.HasPrefix(text, "[") && json.Unmarshal([]byte(text), &names) == nil {
 		return names
 	}
-	return a.items()
+	names = a.items()
+	for i := range names {
+		names[i] = strings.TrimSpace(names[i]) // as in "a, b"; the + of a URL is a blank too
+	}
+	return slices.DeleteFunc(names, func(name string) bool { return name == "" })
 }

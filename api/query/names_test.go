@@ -51,3 +51,39 @@ func TestLeanObjectsKeepTheirOrder(t *testing.T) {
 		t.Errorf("%s became %s", a.keys, b.keys)
 	}
 }
+
+func TestGroupsRefuseWhatShapesAPage(t *testing.T) {
+	for query, name := range map[string]string{
+		"_group=a&_sort=-count": "_sort", "_sum=a&_sort=a": "_sort", "_group=a&_fields=count": "_fields",
+	} {
+		var bad *Error
+		if _, err := Parse(query, fullOptions()); !errors.As(err, &bad) || bad.Details[0].Name != name {
+			t.Errorf("%s: %v, want an error at %q", query, err, name)
+		}
+	}
+	if _, err := Parse("_sort=-last_modified&_group=a", fullOptions()); err != nil {
+		t.Errorf("as kinto.js sends it: %v", err)
+	}
+}
+
+func TestDeleteRefusesWhatWouldSpareNothing(t *testing.T) {
+	o := testOptions
+	o.Delete = true
+	for query, name := range map[string]string{
+		`exclude_id[]=a&exclude_id[]=b`: "exclude_id[]", `exclude_id[0]=a`: "exclude_id[0]", `not_s[]=x`: "not_s[]",
+		`min_n[gte]=2`: "min_n[gte]", `gt_n>=2`: "gt_n>", `has_s!=false`: "has_s!", `gt_n>2`: "gt_n>2",
+		`all=[{"not_s":"x","not_s":"y"}]`: "all", `none=[{"any":[{"a":1,"\u0061":2}]}]`: "none",
+		`exclude_id=a,+b`: "exclude_id", `exclude_id=['a','b']`: "exclude_id", `exclude_id="a,b`: "exclude_id",
+		`_limit=0`: "_limit", `_limit=`: "_limit", `_limit=null`: "_limit", `_before=null`: "_before", `_fields="x`: "_fields",
+	} {
+		var bad *Error
+		if _, err := Parse(query, o); !errors.As(err, &bad) || bad.Details[0].Name != name {
+			t.Errorf("%s: %v, want an error at %q", query, err, name)
+		}
+	}
+	for _, query := range []string{`exclude_"id[]"=a`, `min_weight[kg]=1`, `tags[0]=a`, `"a>b"=`, `exclude_n=1,+2`, `_since=0&_before="1"`, `all=[{"not_s[]":1e2}]`} {
+		if _, err := Parse(query, o); err != nil {
+			t.Errorf("%s: %v", query, err)
+		}
+	}
+}

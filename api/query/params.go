@@ -115,14 +115,18 @@ func (a *param) elements() (canon.Value, error) {
 func (a *param) listValues() (canon.Value, error) {
 	for _, text := range a.values {
 		// It would be cut at its commas, and exclude_ would exclude nothing.
-		if text = strings.TrimSpace(text); strings.IndexAny(text, "[{") == 0 && json.Valid([]byte(text)) {
-			return nil, refuse(a.name, `Write the values with commas between them. JSON arrays only work in "all"`)
+		text = strings.TrimSpace(text)
+		if strings.HasPrefix(text, "[") && strings.HasSuffix(text, "]") || strings.HasPrefix(text, "{") && json.Valid([]byte(text)) {
+			return nil, refuse(a.name, `Write the values with commas between them, and without brackets. JSON arrays only work in "all"`)
 		}
 	}
 	list := []byte{'['}
 	for i, item := range a.items() {
 		if i == MaxInValues {
 			return nil, refuse(a.name, fmt.Sprintf("More than %d values for %s", MaxInValues, a.name))
+		}
+		if (i > 0 && item[0] == ' ' || item[0] == '"') && !json.Valid([]byte(item)) { // as in a, b or "a,b
+			return nil, refuse(a.name, "A value begins with a blank or an open quote. If it has that, write it as a JSON string")
 		}
 		v, err := nativeText(a.name, item)
 		if err != nil {

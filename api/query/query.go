@@ -67,7 +67,7 @@ type Options struct {
 	SearchFields *words.Fields
 	// Groups says that the caller answers _group and _sum. Otherwise they are refused.
 	Groups bool
-	// Delete says that the request is a DELETE, for which _fields is ignored. See also checkMeaning.
+	// Delete says that the request is a DELETE, which refuses more: see checkNames and checkMeaning.
 	Delete bool
 	// Spend is called with a number of bytes before a query reads them. If it returns false,
 	// nothing matches or is sorted any more, and the caller has to find out why. With Spend, a Query
@@ -89,7 +89,15 @@ type Object struct {
 
 	score canon.Value // nil: not computed
 	lean  bool        // Data only has the values to sort by: see Query.Lean
+	shed  int         // bytes that Data has lost by that
 }
+
+// stampBytes is enough for what an object has in an answer besides its data and its id.
+const stampBytes = 48
+
+// Size returns the bytes that an object counts for the limit of a page. However a page is read, and
+// also for a DELETE, this decides where it ends.
+func (o *Object) Size() int { return len(o.Data) + o.shed + len(o.ID) + stampBytes }
 
 // Query is a parsed query. It does not change, and can be used by several goroutines.
 type Query struct {

@@ -170,14 +170,15 @@ func (q *Query) compareValues(a, b canon.Value) int {
 type Page struct {
 	q    *Query
 	heap rows
-	size int  // of the data in heap, in bytes
+	size int  // the sum of Object.Size in heap
+	held int  // bytes of the data in heap
 	most int  // the object that reaches this size is the last one
 	more bool // there was an object that belongs after the page
 
 	refused int
 }
 
-// NewPage returns an empty page. The object with which its data reaches this many bytes is the last
+// NewPage returns an empty page. The object with which its size reaches this many bytes is the last
 // one; 0: there is no limit.
 func (q *Query) NewPage(bytes int) *Page {
 	return &Page{q: q, heap: rows{q: q}, most: cmp.Or(bytes, math.MaxInt)}
@@ -197,9 +198,9 @@ func (p *Page) Add(obj Object) {
 	}
 	obj.Data, obj.Words, obj.score = slices.Clone(obj.Data), nil, r.score
 	heap.Push(&p.heap, p.q.row(obj))
-	p.size += len(obj.Data)
-	for p.ends(len(p.heap.rows)-1, p.size-len(p.heap.rows[0].Data)) { // is the page complete without its last object?
-		p.size -= len(p.heap.rows[0].Data)
+	p.size, p.held = p.size+obj.Size(), p.held+len(obj.Data)
+	for p.ends(len(p.heap.rows)-1, p.size-p.heap.rows[0].Size()) { // is the page complete without its last object?
+		p.size, p.held = p.size-p.heap.rows[0].Size(), p.held-len(p.heap.rows[0].Data)
 		heap.Pop(&p.heap)
 		p.more = true
 	}
@@ -209,7 +210,7 @@ func (p *Page) Add(obj Object) {
 func (p *Page) ends(objects, size int) bool { return objects >= p.q.Limit || size >= p.most }
 
 // Bytes returns the size of the data in the page so far.
-func (p *Page) Bytes() int { return p.size }
+func (p *Page) Bytes() int { return p.held }
 
 // Full reports whether no further object of an ordered scan can belong to the page.
 func (p *Page) Full() bool { return p.more }

@@ -65,6 +65,7 @@ func (q *Query) Lean(obj Object) Object {
 			data = canon.Set(data, s.Field, value)
 		}
 	}
+	obj.shed += max(0, len(obj.Data)-len(data))
 	obj.Data, obj.lean = data, true
 	return obj
 }

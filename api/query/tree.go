@@ -3,6 +3,7 @@ package query
 import (
 	"bytes"
 	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -26,6 +27,16 @@ func isWord(name string) bool { return name == wordAny || name == wordAll || nam
 func holdsFilters(value string) bool {
 	rest, ok := strings.CutPrefix(strings.TrimSpace(value), "[")
 	return ok && strings.HasPrefix(strings.TrimSpace(rest), "{")
+}
+
+// tokens counts the tokens of a JSON text.
+func tokens(text string) (n int) {
+	d := json.NewDecoder(strings.NewReader(text))
+	for d.UseNumber(); ; n++ {
+		if _, err := d.Token(); err != nil {
+			return n
+		}
+	}
 }
 
 // tree reads any, all or none, and appends the result to filters. level is 1 in the query string.

@@ -199,6 +199,9 @@ func TestGroupsAndSums(t *testing.T) {
 		{"_sum=a", `18446744073709551615 -1.0`, `"sum":18446744073709551614,`},
 		{"_sum=a", `1e308 1e308`, `"sum":null,`},
 		{"_group=a", ``, `[]`},
+		{"_group=a&_limit=2", `1 2 2`, `"count":2`},
+		{"_group=a&_limit=2", `1 2 3`, "more than 2 groups"},
+		{"_group=b,+a", `1`, `"group":{"a":1}`},
 		{"_group=a", `1.0 "1" 1`, `[{"id":"\"1\"","group":{"a":"1"},"count":1},{"id":"1","group":{"a":1},"count":2}]`},
 		{"_group=a", `{"y":[-0.0],"x":1} {"x":1,"y":[0]}`, `"group":{"a":{"x":1,"y":[0]}},"count":2`},
 		{"_group=b,a", `null`, `[{"id":"missing,null","group":{"a":null},"count":1}]`},
@@ -231,11 +234,12 @@ func TestAMistakeInsideNoneDoesNotMatchEverything(t *testing.T) {
 func TestSortingAsksForTime(t *testing.T) {
 	o, spent := fullOptions(), 0
 	o.Spend = func(n int) bool { spent += n; return true }
-	q, err := Parse("_group=a&_sort=a", o)
-	if err != nil {
-		t.Fatal(err)
+	grouped, err := Parse("_group=a", o)
+	sorted, failed := Parse("_sort=a", o)
+	if err != nil || failed != nil {
+		t.Fatal(err, failed)
 	}
-	groups, page := q.NewGroups(1<<20), q.NewPage(0)
+	groups, page := grouped.NewGroups(1<<20), sorted.NewPage(0)
 	for i := range 3 {
 		obj := Object{Data: fmt.Appendf(nil, `{"a":[[%d]]}`, i)}
 		groups.Add(obj)

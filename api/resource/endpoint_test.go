@@ -95,7 +95,7 @@ func TestKindsAndHooksOfPlugins(t *testing.T) {
 // A plugin that shows past changes asks who could write at that time. The owner of a new object
 // could not write an earlier one with the same path.
 func TestEndpointsAskAboutThePast(t *testing.T) {
-	ask := plugins.Route{Method: "GET", Path: "/could/:id", Handle: func(_ context.Context, r *plugins.RouteRequest) *plugins.RouteResponse {
+	ask := plugins.Route{Method: "GET", Path: "/could/:id", Query: []string{plugins.AnyParameter}, Handle: func(_ context.Context, r *plugins.RouteRequest) *plugins.RouteResponse {
 		at, err := strconv.ParseUint(r.Query, 10, 64)
 		if err != nil {
 			return &plugins.RouteResponse{Err: err}

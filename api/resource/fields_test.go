@@ -119,9 +119,55 @@ func TestDeleteRemovesExactlyWhatGetListed(t *testing.T) {
 func TestStreamsAndFeedsRefuseUnknownParameters(t *testing.T) {
 	c, _ := newClient(t, nil)
 	c.withRecords(0)
-	for _, target := range []string{"/changes?_since_revison=1", "/buckets/b/changes?status=open", records + "?_snapshots=true"} {
+	for _, target := range []string{"/changes?_since_revison=1", "/buckets/b/changes?status=open", records + "?_snapshots=true", "/buckets/b?status=open", "/buckets/b?_limit=1"} {
 		if _, _, refusal := c.s.Watch(t.Context(), request("alice", "GET "+target, ""), "", 0); refusal == nil || refusal.Status != 400 {
 			t.Errorf("%s: %v", target, refusal)
 		}
 	}
+}
+
+func TestRequestsWithoutFiltersRefuseUnknownParameters(t *testing.T) {
+	c, _ := newClient(t, nil)
+	c.withRecords(0)
+	const one = records + "/r"
+	etag := c.want(201, "", "alice", "PUT "+one, `{"data":{"status":"new"}}`).Get("ETag")
+	for request, says := range map[string]string{
+		"DELETE " + one + "?status=old":                      `"name":"status"`,
+		"DELETE " + one + "?status=old;":                     "not well formed",
+		"DELETE " + one + "?last_modified=%zz":               "not well formed",
+		"DELETE " + one + "?last_modified=1&last_modified=2": "more than once",
+		"DELETE " + one + "?data=true":                       `"name":"data"`,
+		"DELETE /buckets/b/collections/c?status=old":         `"name":"status"`,
+		"DELETE " + records + "?_consistency=bad":            `"name":"_consistency"`,
+		"PUT " + one + "?_foo":                               `"name":"_foo"`,
+		"PATCH " + one + "?_fields=status":                   `"name":"_fields"`,
+		"POST " + records + "?id=r":                          `"name":"id"`,
+		"GET " + one + "?_field=status":                      "This request can have: _fields",
+		"GET " + one + "?_quota=true":                        `"name":"_quota"`,
+		"GET /buckets/b?_quota=yes":                          "true or false",
+		"POST /batch?transaction=true":                       `"name":"transaction"`,
+		"POST /sessions?short=1":                             "true or false",
+		"DELETE /sessions/current?all=true":                  `"name":"all"`,
+		"GET /buckets/b/collections/c/indexes?state=ready":   `"name":"state"`,
+		"GET /__access__?uri=/buckets/b&principle=x":         `"name":"principle"`,
+	} {
+		c.want(400, says, "alice", request, `{"data":{}}`)
+	}
+	c.want(200, `"status":400`, "alice", "POST /batch", `{"requests":[{"method":"DELETE","path":"`+one+`?status=old"}]}`)
+	c.want(401, "", "", "DELETE "+one+"?status=old", "")
+	if now := c.want(200, "new", "alice", "GET "+one+`?_expected="1"&_=2&_fields=a&_fields=status`, "").Get("ETag"); now != etag {
+		t.Errorf("the record has changed: %s, then %s", etag, now)
+	}
+	c.want(200, "", "alice", "DELETE "+one+"?last_modified=1&_expected=1", "")
+}
+
+func TestDeleteOfAListRefusesAConditionInItsBody(t *testing.T) {
+	c, _ := newClient(t, nil)
+	c.withRecords(2)
+	for _, body := range []string{`{"filter":{"n":1}}`, `["r1"]`, `{"data":{"n":1}}`} {
+		c.want(400, "not from a body", "alice", "DELETE "+records, body)
+	}
+	c.want(400, "not from a body", "alice", "DELETE "+records, "n=1", "content-type", "application/x-www-form-urlencoded")
+	c.want(200, `"status":400`, "alice", "POST /batch", `{"requests":[{"method":"DELETE","path":"`+records+`","body":{"ids":["r1"]}}]}`)
+	c.want(200, `"deleted":true`, "alice", "DELETE "+records, "{}")
 }

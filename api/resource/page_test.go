@@ -65,10 +65,23 @@ func TestPagesEndByBytes(t *testing.T) {
 	if r := c.do("alice", "HEAD "+records+"?odd=true", ""); r.Get("Total-Records") != "20" {
 		t.Errorf("HEAD: %v", r.Header)
 	}
-	// A deletion only keeps in memory what it needs for the sort order.
-	if pages := c.follow("DELETE " + records + "?odd=false"); len(pages) != 1 || ids(t, c.do("alice", "GET "+records+"?odd=false", "").Body) != "" {
-		t.Errorf("deleted %q", pages)
+}
+
+func TestDeleteEndsWhereThePageOfGetEnds(t *testing.T) {
+	c, _ := newClient(t, map[string]string{"quinto.limit_page_bytes": "2000", "paginate_by": "8"})
+	c.withRecords(0)
+	for _, query := range []string{"", "odd=true", "_sort=n", "_sort=-id", "_sort=x"} {
+		for i := range 30 {
+			c.do("alice", fmt.Sprintf("PUT %s/r%02d", records, i), fmt.Sprintf(`{"data":{"n":%d,"odd":%v,"x":%q}}`, i*7%30, i%2 == 1, strings.Repeat("x", i*i)))
+		}
+		listed := c.follow("GET " + records + "?" + query)
+		if deleted := c.follow("DELETE " + records + "?" + query); len(listed) < 3 || !slices.Equal(deleted, listed) {
+			t.Errorf("%s: deleted %q, listed %q", query, deleted, listed)
+		}
 	}
+	// The first page only has tombstones.
+	c.want(201, "", "alice", "PUT "+records+"/z", "{}")
+	c.want(200, `{"data":[]}`, "alice", "DELETE "+records+"?_since=0&_sort=id", "")
 }
 
 func reversed(ids []string) []string {

@@ -283,7 +283,7 @@ func TestBatch(t *testing.T) {
 	c, _ := newClient(t, nil)
 	c.withRecords(1)
 	r := c.want(200, "", "alice", "POST /batch", `{"defaults":{"method":"PUT","body":{"data":{"q":1}}},"requests":[
-		{"path":"`+records+`/a"},{"path":"/v1`+records+`/b?x=1","body":{"data":{"z":2}}},{"path":"/buckets/none/collections/x"},
+		{"path":"`+records+`/a"},{"path":"/v1`+records+`/b?_=1","body":{"data":{"z":2}}},{"path":"/buckets/none/collections/x"},
 		{"path":"`+records+`/a","method":"GET","body":{}},{"path":"`+records+`","method":"HEAD"},{"path":"`+records+`?_sort=id","method":"GET"}]}`)
 	var out struct {
 		Responses []struct {

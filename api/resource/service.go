@@ -143,6 +143,11 @@ func (s *Service) do(ctx context.Context, r *protocol.Request) *protocol.Respons
 	if s.Reads(r, b) && (b == nil || r.Header["idempotency-key"] == "") {
 		return s.read(ctx, r, b)
 	}
+	if r.Query != "" { // a DELETE is refused where its GET is
+		if _, err := freshness(r); err != nil {
+			return s.refuse(ctx, err)
+		}
+	}
 	return s.submit(ctx, r)
 }
 

@@ -118,7 +118,7 @@ func TestIdempotencyKey(t *testing.T) {
 		if n.machine.Revision() != before {
 			t.Errorf("%s: the second one had an effect", tc.line)
 		}
-		c.want(400, "The key was used for another request", "alice", tc.line+"?x=1", tc.body, headers...)
+		c.want(400, "The key was used for another request", "alice", tc.line+"?_=1", tc.body, headers...)
 	}
 	c.want(404, "", "bob", cases[0].line, cases[0].body, "idempotency-key", "key0") // each user has keys of their own, so this one is new
 	c.want(400, "Longer than 256 bytes", "alice", cases[0].line, cases[0].body, "idempotency-key", strings.Repeat("k", 257))

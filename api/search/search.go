@@ -65,7 +65,7 @@ func New(r *protocol.Request, p *plan.Planner, v *fsm.View, who *identity.Identi
 	if err != nil {
 		return nil, protocol.QueryEncoding(r.Query)
 	}
-	if err := query.CheckParams(values, "q", "_limit", "_token"); err != nil {
+	if err := query.CheckParams(r.Query, "q", "_limit", "_token"); err != nil {
 		return nil, plan.QueryError(err)
 	}
 	refuse := func(name, why string) (*Search, error) {

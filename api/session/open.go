@@ -122,7 +122,10 @@ func (s *Sessions) open(_ context.Context, r *plugins.RouteRequest) (*plugins.Ro
 	if err != nil {
 		return nil, err
 	}
-	values, _ := url.ParseQuery(r.Query)
+	values, _ := url.ParseQuery(r.Query) // the server has checked it
+	if short := values.Get("short"); short != "" && short != "true" && short != "false" {
+		return nil, &plugins.Veto{Status: http.StatusBadRequest, Location: "querystring", Name: "short", Message: "true or false is needed"}
+	}
 	w.short = link || values.Get("short") == "true"
 	switch err := s.check(w, r); {
 	case err != nil:

@@ -11,7 +11,6 @@ import (
 	"strings"
 
 	"quinto/api/identity"
-	"quinto/api/protocol"
 	"quinto/fsm"
 	"quinto/plugins"
 )
@@ -66,13 +65,13 @@ func (s *Sessions) Routes() []plugins.Route {
 		return d
 	}
 	return append([]plugins.Route{
-		{Method: http.MethodPost, Path: Path, Name: "sessions", Plan: s.open,
+		{Method: http.MethodPost, Path: Path, Name: "sessions", Plan: s.open, Query: []string{"short"},
 			Doc: doc("create_session", responses("201", "A token that replaces the credentials until the session ends."),
 				bodyParameter("session", false, nameProperty+`,"code":{"type":"string"},"sudo":{"type":"boolean"},"until":{"type":"integer"},"grants":{"type":"array","minItems":1,"maxItems":20,"items":`+
 					`{"type":"object","required":["uri","right"],"properties":{"uri":{"type":"string"},"right":{"type":"string","enum":["read","write"]}}}}`),
 				`{"in":"query","name":"short","required":false,"type":"string","description":"true: a session like those of the admin page"}`)},
 		{Method: http.MethodGet, Path: Path, Name: "sessions", Handle: s.list, Doc: doc("get_sessions", responses("200", "The sessions of the user."))},
-		{Method: http.MethodDelete, Path: Path, Name: "sessions", Plan: s.endOthers, Doc: doc("delete_sessions", responses("200", "All other sessions of the user have ended."),
+		{Method: http.MethodDelete, Path: Path, Name: "sessions", Plan: s.endOthers, Query: []string{"user"}, Doc: doc("delete_sessions", responses("200", "All other sessions of the user have ended."),
 			`{"in":"query","name":"user","required":false,"type":"string","description":"for administrators: end all sessions, API keys and passkeys of this user"}`)},
 		{Method: http.MethodPatch, Path: Path + "/:id", Name: "session", Plan: s.renew, Doc: doc("renew_session", responses("200", "The session lasts longer."), id)},
 		{Method: http.MethodDelete, Path: Path + "/:id", Name: "session", Plan: s.end, Doc: doc("delete_session", responses("200", "The session has ended."), id)},
@@ -178,28 +177,17 @@ func (s *Sessions) end(_ context.Context, r *plugins.RouteRequest) (*plugins.Rou
 	return &plugins.RoutePlan{Ops: remove(one), Response: out, Audit: ended}, err
 }
 
-// userParam returns the parameter user; "": there is none. It refuses all others: an administrator who
-// mistypes it would end the wrong sessions.
-func userParam(query string) (string, error) {
-	values, err := url.ParseQuery(query)
-	values.Del(protocol.ConsistencyParam)
-	if err != nil || len(values) > 1 || len(values) == 1 && (len(values["user"]) != 1 || values.Get("user") == "") {
-		return "", &plugins.Veto{Status: http.StatusBadRequest, Location: "querystring", Message: "The only parameter is user, with the id of one user"}
-	}
-	return values.Get("user"), nil
-}
-
 // endOthers ends all sessions of the user, except the one that asks. API keys stay. With the parameter
 // user, an administrator ends all that this user has.
 func (s *Sessions) endOthers(_ context.Context, r *plugins.RouteRequest) (*plugins.RoutePlan, error) {
 	if r.UserID == "" {
 		return nil, plugins.ErrDenied
 	}
-	switch user, err := userParam(r.Query); {
-	case err != nil:
-		return nil, err
-	case user != "":
-		return s.revoke(r, user, false)
+	switch values, _ := url.ParseQuery(r.Query); { // the server has checked it
+	case values.Get("user") != "":
+		return s.revoke(r, values.Get("user"), false)
+	case values.Has("user"): // it would end the administrator's own sessions
+		return nil, &plugins.Veto{Status: http.StatusBadRequest, Location: "querystring", Name: "user", Message: "The id of a user is needed"}
 	}
 	mine, err := find(r.Header["authorization"], r.View)
 	all, failed := of(r.UserID, r.View)

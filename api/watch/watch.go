@@ -167,19 +167,18 @@ func (w *Watch) readQuery(ctx context.Context, v *fsm.View) error {
 		w.scope = rt.Links[len(rt.Links)-1].Path
 	}
 	for _, name := range []string{"_sort", "_limit", "_token", "_since", "_before", "_to", "_group", "_sum"} {
-		if values.Has(name) && (w.list || feed && name != "_limit") {
+		if values.Has(name) && (!feed || name != "_limit") {
 			return refuse(name, "not for a stream or a feed of changes")
 		}
 	}
 	values.Del("_limit")
-	if err := query.CheckParams(values, "_fields"); feed && err != nil {
-		return plan.QueryError(err)
-	}
 	w.form = values.Get("_fields")
 	w.request.Query = values.Encode()
 	if !w.list {
-		var err error
-		w.fields, err = query.ParseFields(w.request.Query, query.Options{})
+		err := query.CheckParams(w.request.Query, "_fields")
+		if err == nil {
+			w.fields, err = query.ParseFields(w.request.Query, query.Options{})
+		}
 		return plan.QueryError(err)
 	}
 	q, err := w.parse(ctx, v)

@@ -172,7 +172,7 @@ kinto.monitor.changes.record_cache_maximum_expires_seconds = 1234
 	if _, _, body := get(t, set+"?_expected=42&_limit=1", "alice"); len(body["changes"].([]any)) != 1 {
 		t.Errorf("limit: %v", body)
 	}
-	for query, want := range map[string]int{"": 400, "?_expected=1&_since=abc": 400, "?_expected=1&_since=42": 200, "?_expected=1&_limit=-1": 400, `?_expected=1&_since="42"&_extra=x`: 200} {
+	for query, want := range map[string]int{"": 400, "?_expected=1&_since=abc": 400, "?_expected=1&_since=42": 200, "?_expected=1&_limit=-1": 400, `?_expected=1&_since="42"&_extra=x`: 400} {
 		if status, _, body := get(t, set+query, "alice"); status != want {
 			t.Errorf("%s: %d %v, want %d", query, status, body, want)
 		}

@@ -148,7 +148,9 @@ func (r *run) step() {
 		q, group := r.query(r.declared[collection])
 		list, user := collection+"/records", pick(r.dice, "alice", "alice", "alice", "alice", "bob", "carol")
 		r.compare(user, "HEAD "+list+"?"+r.bounds(q).Encode(), "")
-		r.compare(user, "GET "+list+"?"+q.Encode()+"&_group="+group+pick(r.dice, "", "", "", "&_sum=c"), "")
+		filters := maps.Clone(q)
+		maps.DeleteFunc(filters, func(name string, _ []string) bool { return name == "_sort" || name == "_limit" || name == "_fields" })
+		r.compare(user, "GET "+list+"?"+filters.Encode()+"&_group="+group+pick(r.dice, "", "", "", "&_sum=c"), "")
 		r.pages(list, q, user)
 	}
 	for _, n := range r.nodes {

@@ -138,17 +138,12 @@ func auditQuery(raw string) (q audit.Query, err error) {
 	wrong := func(name, message string) error {
 		return &plugins.Veto{Status: http.StatusBadRequest, Location: "querystring", Name: name, Message: message}
 	}
-	values, err := url.ParseQuery(raw)
-	if err != nil {
-		return q, wrong("", err.Error())
-	}
+	values, _ := url.ParseQuery(raw) // the server has checked it
 	q.Limit = auditPage
 	texts := map[string]*string{"q": &q.Words, "user": &q.User, "action": &q.Action, "result": &q.Result}
 	times := map[string]*time.Time{"since": &q.Since, "before": &q.Before}
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		switch text := values.Get(name); {
-		case len(values[name]) > 1:
-			return q, wrong(name, "is given twice")
 		case texts[name] != nil:
 			*texts[name] = text
 		case times[name] != nil:
@@ -160,8 +155,6 @@ func auditQuery(raw string) (q audit.Query, err error) {
 			if q.Limit, err = strconv.Atoi(text); err != nil || q.Limit < 1 || q.Limit > maxAuditPage {
 				return q, wrong(name, "must be a number from 1 to "+strconv.Itoa(maxAuditPage))
 			}
-		default:
-			return q, wrong(name, "is not one of q, user, action, result, since, before, _limit")
 		}
 	}
 	if !slices.Contains([]string{"", audit.OK, audit.Refused, audit.Failed, audit.Unknown}, q.Result) {

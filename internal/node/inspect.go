@@ -191,10 +191,7 @@ func logQuery(raw string) (level string, since map[string]int64, err error) {
 	wrong := func(name, message string) error {
 		return &plugins.Veto{Status: http.StatusBadRequest, Location: "querystring", Name: name, Message: message}
 	}
-	query, err := url.ParseQuery(raw)
-	if err != nil {
-		return "", nil, wrong("", err.Error())
-	}
+	query, _ := url.ParseQuery(raw) // the server has checked it
 	level = cmp.Or(query.Get("level"), "debug")
 	if !slices.Contains([]string{"debug", "info", "warn", "error"}, level) {
 		return "", nil, wrong("level", "must be debug, info, warn or error")

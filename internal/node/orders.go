@@ -34,8 +34,9 @@ func (n *Node) operatorRoutes() []plugins.Route {
 		n.operatorRoute(http.MethodPost, "/__backups__", "backup", takenDoc, http.StatusAccepted, n.backupOrder),
 		n.operatorRoute(http.MethodPost, "/__backups__/:name/verify", "backup_verify", takenDoc, http.StatusAccepted, n.verifyOrder),
 		n.operatorRoute(http.MethodGet, "/__settings__", "settings", settingsDoc, http.StatusOK, n.settingsView),
-		n.operatorRoute(http.MethodGet, "/__log__", "log", logDoc, http.StatusOK, n.logView),
-		n.operatorRoute(http.MethodGet, "/__audit__", "audit", auditDoc, http.StatusOK, n.auditView),
+		n.operatorRoute(http.MethodGet, "/__log__", "log", logDoc, http.StatusOK, n.logView, "level", "_since"),
+		n.operatorRoute(http.MethodGet, "/__audit__", "audit", auditDoc, http.StatusOK, n.auditView,
+			"q", "user", "action", "result", "since", "before", "_limit"),
 	}
 	for _, action := range []cluster.Action{cluster.ActionPromote, cluster.ActionDemote, cluster.ActionRemove, cluster.ActionForget} {
 		all = append(all, n.operatorRoute(http.MethodPost, "/__cluster__/members/:name/"+string(action), "member_"+string(action), doneDoc, http.StatusOK,
@@ -49,9 +50,9 @@ func (n *Node) operatorRoutes() []plugins.Route {
 	return all
 }
 
-// operatorRoute returns an endpoint that answers with what do returns.
-func (n *Node) operatorRoute(method, path, name, responses string, status int, do func(context.Context, *plugins.RouteRequest) (any, error)) plugins.Route {
-	route := plugins.Route{Method: method, Path: path, Name: name, Here: true}
+// operatorRoute returns an endpoint that answers with what do returns. query is its Route.Query.
+func (n *Node) operatorRoute(method, path, name, responses string, status int, do func(context.Context, *plugins.RouteRequest) (any, error), query ...string) plugins.Route {
+	route := plugins.Route{Method: method, Path: path, Name: name, Query: query, Here: true}
 	if len(n.config.ClusterPrincipals) > 0 { // otherwise clients cannot use it
 		route.Doc = &plugins.Doc{Tag: "Operation", Responses: responses}
 		if method == http.MethodPost {

@@ -80,8 +80,8 @@ func (a *Admin) Capabilities() []plugins.Capability {
 // Routes implements plugins.RouteProvider.
 func (a *Admin) Routes() []plugins.Route {
 	return []plugins.Route{
-		{Method: http.MethodGet, Path: "/admin", Name: "admin_redirect", Local: true, Handle: redirect},
-		{Method: http.MethodGet, Path: "/admin/*subpath", Name: "catchall_static", Local: true, Handle: a.serve},
+		{Method: http.MethodGet, Path: "/admin", Name: "admin_redirect", Local: true, Query: []string{plugins.AnyParameter}, Handle: redirect},
+		{Method: http.MethodGet, Path: "/admin/*subpath", Name: "catchall_static", Local: true, Query: []string{plugins.AnyParameter}, Handle: a.serve},
 	}
 }
 

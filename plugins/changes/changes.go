@@ -117,8 +117,10 @@ func (c *Changes) Capabilities() []plugins.Capability {
 func (c *Changes) Routes() []plugins.Route {
 	return []plugins.Route{
 		{Method: http.MethodGet, Path: "/buckets/" + monitorBucket + "/collections/" + changesCollection + "/records", Name: "changes-plural", Listing: true, Handle: answering(c.list),
-			Doc: &plugins.Doc{ID: "get_changes", Tag: "Changes", Open: true, Responses: `{"200":{"description":"The published collections and their timestamps.","schema":{"type":"object"}}}`}},
+			Query: []string{plugins.AnyParameter}, // filters
+			Doc:   &plugins.Doc{ID: "get_changes", Tag: "Changes", Open: true, Responses: `{"200":{"description":"The published collections and their timestamps.","schema":{"type":"object"}}}`}},
 		{Method: http.MethodGet, Path: "/buckets/:bid/collections/:cid/changeset", Name: "collection-changeset", Handle: answering(c.changeset),
+			Query: []string{"_since", "_limit", "bucket", "collection"},
 			Doc: &plugins.Doc{ID: "get_collection-changeset", Tag: "Changes",
 				Parameters: []string{`{"in":"query","name":"_expected","required":true,"type":"string"}`, `{"in":"query","name":"_since","type":"string"}`},
 				Responses:  `{"200":{"description":"Metadata, timestamp and records of a collection.","schema":{"type":"object"}}}`}},

@@ -29,9 +29,7 @@ func invalid(name, description string) error {
 }
 
 func readQuery(raw string) (a asked, err error) {
-	if a.more, err = url.ParseQuery(raw); err != nil {
-		return a, invalid("", "The query is not well formed.")
-	}
+	a.more, _ = url.ParseQuery(raw) // the server has checked it
 	a.since = -1
 	if text := a.more.Get("_since"); text != "" { // empty means absent
 		var ok bool

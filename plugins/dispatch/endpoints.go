@@ -37,7 +37,7 @@ func (d *Dispatcher) Routes() []plugins.Route {
 	all = append(all,
 		plugins.Route{Method: http.MethodGet, Path: "/__hooks__", Name: "hooks", Plan: d.planLook},
 		plugins.Route{Method: http.MethodGet, Path: "/__hooks__/:name", Name: "hook", Plan: d.planLook},
-		plugins.Route{Method: http.MethodGet, Path: "/__hooks__/:name/replay", Name: "hook-replay-preview", Plan: d.planPreview})
+		plugins.Route{Method: http.MethodGet, Path: "/__hooks__/:name/replay", Name: "hook-replay-preview", Query: []string{"from", "since"}, Plan: d.planPreview})
 	return append(all, d.declaredRoutes()...)
 }
 

@@ -141,14 +141,15 @@ func (o *OpenID) Routes() []plugins.Route {
 		}
 		return string(b) + `,"required":false,"type":"string"` + more + `}`
 	}
+	foreign := []string{plugins.AnyParameter} // OAuth wants unknown ones ignored (RFC 6749, 3.1 and 4.1.2)
 	return []plugins.Route{
-		{Method: http.MethodGet, Path: "/openid/:provider/login", Name: "openid_login", Plan: o.login, Doc: &plugins.Doc{
+		{Method: http.MethodGet, Path: "/openid/:provider/login", Name: "openid_login", Plan: o.login, Query: foreign, Doc: &plugins.Doc{
 			Path: "/openid/{provider}/login", Tag: "Openid_login",
 			Parameters: []string{query("callback", true, `,"format":"url","maxLength":2048,"minLength":1`), query("scope", true, ""),
 				query("prompt", false, `,"pattern":"none"`)},
 			Responses: `{"307":{"description":"Successful redirection.","headers":{"Location":{"type":"string"}}},` +
 				`"400":{"description":"The request is invalid.","schema":` + failureSchema + `}}`}},
-		{Method: http.MethodGet, Path: "/openid/:provider/token", Name: "openid_token", Plan: o.token, Doc: &plugins.Doc{
+		{Method: http.MethodGet, Path: "/openid/:provider/token", Name: "openid_token", Plan: o.token, Query: foreign, Doc: &plugins.Doc{
 			Path: "/openid/{provider}/token", Tag: "Openid_token",
 			Parameters: []string{query("code", false, ""), query("state", true, ""), query("error", false, ""), query("error_description", false, "")},
 			Responses:  `{"default":{"description":"UNDOCUMENTED RESPONSE"}}`}},

@@ -67,8 +67,10 @@ func (p *plugin) Routes() []plugins.Route {
 	}
 	erasure := route("DELETE /people/me", erase, "delete_profile", "200 All data of the sender are deleted.|202 Some are left: ask again.")
 	erasure.Concurrent = true // thousands of objects take longer than a lock lasts
+	find := route("GET /people", p.find, "get_people", "200 The user with exactly this id or address, or nobody.", query("id"), query("email"))
+	find.Query = []string{"id", "email"}
 	return []plugins.Route{
-		route("GET /people", p.find, "get_people", "200 The user with exactly this id or address, or nobody.", query("id"), query("email")),
+		find,
 		route("GET /people/me", p.show, "get_profile", "200 The sender's profile."),
 		route("PATCH /people/me", p.publish, "patch_profile", "200 The new profile.",
 			body(`"data":`+object(`"name":`+text+`,"email":`+text+`,"findable":{"type":"boolean"},"key":{"type":"object"}`))),
