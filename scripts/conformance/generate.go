@@ -66,10 +66,12 @@ func generate(seed uint64, backend string) sequence {
 	for n := minSteps + m.r.IntN(maxSteps-minSteps); len(m.steps) < n; {
 		m.add(m.any())
 	}
-	q := sequence{seed: seed, steps: m.steps}
+	q := sequence{seed: seed}
 	if m.r.IntN(4) == 0 {
 		q.settings = "paginate_by=3"
 	}
+	m.add(m.misread())
+	q.steps = m.steps
 	return q
 }
 
@@ -264,7 +266,7 @@ func (m *maker) mayDelete(kind, path string) bool {
 }
 
 // mayAsk reports whether a filter may be added to a query. quinto refuses two values for one name
-// (see avoided).
+// (see misread).
 func mayAsk(query [][2]string, name string) bool {
 	return !slices.ContainsFunc(query, func(q [2]string) bool { return q[0] == name })
 }
@@ -368,7 +370,7 @@ func (m *maker) part(s step, fallback string) map[string]any {
 	}
 	part := map[string]any{"path": path + queryText(s.query), "method": s.method}
 	small := strings.Contains(s.path, "/records/") || strings.Contains(s.path, "/groups/") // only these may be deleted in a batch
-	if fallback != "" && small && m.chance(2) || fallback == "" && s.method == "GET" && m.chance(4) {
+	if fallback != "" && small && m.chance(2) && len(s.query) == 0 || fallback == "" && s.method == "GET" && m.chance(4) {
 		delete(part, "method")
 	}
 	headers := map[string]any{}

@@ -191,3 +191,22 @@ func TestRulesNameScenariosThatShowTheSame(t *testing.T) {
 		t.Error("nothing is avoided")
 	}
 }
+
+func TestEachSequenceEndsWithAFilterThatHasToBeRefused(t *testing.T) {
+	for seed := range uint64(200) {
+		requests := generate(seed, "postgresql").scenario().Requests
+		for i, r := range requests {
+			if name := misreadFilter(r.Target); (name != "") != (i == len(requests)-1) {
+				t.Fatalf("seed %d, request %d: %s has %q", seed, i+1, r.Target, name)
+			}
+		}
+	}
+	for name, right := range map[string]bool{"has_n": true, "n": false} {
+		o := &Outcome{Scenario: &Scenario{}, Request: &Request{}}
+		o.Sent[1].Target = "/buckets?has_n=no"
+		o.Answers[1] = Answer{Status: 400, Body: []byte(`{"errno":107,"details":[{"location":"querystring","name":"` + name + `"}]}`)}
+		if !judgeMisread(o) || (len(o.Diffs) == 0) != right {
+			t.Errorf("an error about %s: %v", name, o.Diffs)
+		}
+	}
+}

@@ -253,6 +253,9 @@ func (s *Suite) judge(o *Outcome, rel *relations, times [2][]int64, before []Out
 		}
 		return
 	}
+	if o.Scenario.Generated && s.IsQuinto && judgeMisread(o) {
+		return
+	}
 	for i := range min(len(times[0]), len(times[1])) {
 		rel.learnTime(o.Request.Label, times[0][i], times[1][i])
 	}
