@@ -59,6 +59,21 @@ export default [
     },
   },
   {
+    name: "a column with a line break in its name is filtered",
+    async run(user, server) {
+      await server.api("PUT", "/buckets/breaks");
+      await server.api("PUT", "/buckets/breaks/collections/prices");
+      for (const n of [1, 2]) await server.api("POST", "/buckets/breaks/collections/prices/records", { data: { "Price\n(EUR)": n } });
+      const page = await user.visit("#/data/breaks/prices");
+      await user.sees("2 records");
+      await page.getByRole("button", { name: "Filter", exact: true }).click();
+      await page.getByLabel("Field", { exact: true }).fill(await page.locator('datalist option[value^="Price"]').getAttribute("value"));
+      await page.getByLabel("Value", { exact: true }).fill("2");
+      await page.keyboard.press("Enter");
+      await page.locator(".total").filter({ hasText: /(^|\D)1 record$/ }).waitFor();
+    },
+  },
+  {
     name: "columns, their order and a view are saved for everybody",
     async run(user, server) {
       await server.orders("views", 6);
@@ -124,7 +139,7 @@ export default [
     async run(user, server) {
       const records = await server.orders("dates", 3);
       const old = Date.now() - 10 * 86_400_000;
-      await server.api("PUT", `${records}/old`, { data: { number: "old", last_modified: old } });
+      await server.api("PUT", `${records}/old`, { data: { number: "old", deleted: false, last_modified: old } });
       await server.api("PUT", `${records}/gone`, { data: { number: "gone", last_modified: old - 1 } });
       await server.api("DELETE", `${records}/gone?last_modified=${old + 1}`);
       const { page } = user;

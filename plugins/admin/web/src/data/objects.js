@@ -62,8 +62,8 @@ export class ObjectList {
     this.filter = filter;
     this.url = query(filter);
     const { rest, dated, fits } = splitDates(filter);
-    // With a condition on the time, the API also lists what was deleted.
-    const present = dated && 'has_deleted=false';
+    // With a condition on the time, the API also lists what was deleted. A record can have `deleted: false`.
+    const present = dated && 'not_deleted=true';
     this.first = query(filter, present, chosen, sort && `_sort=${encodeURIComponent(sort)}`, `_limit=${pageSize}`);
     this.stream = query(rest, chosen);
     this.#fits = fits;

@@ -9,6 +9,7 @@ import { Member } from '../form/member.jsx';
 import { kinds } from '../form/members.jsx';
 import { initial, mainType, memberAt, schemaFor } from '../form/schema.js';
 import { plain } from '../records/columns.js';
+import { fromInput, toInput } from '../records/filters.js';
 
 /** @typedef {import('./writes.js').Edit & {kind?: string}} Step kind: of a field that no record has yet */
 
@@ -58,7 +59,7 @@ export function Steps({ meta, like, steps, onChange, invalid, onInvalid }) {
     <FormContext.Provider value={context}>
       <datalist id={fields}>
         {names.map((name) => (
-          <option key={name} value={name}>
+          <option key={name} value={toInput(name)}>
             {root.properties?.[name]?.title}
           </option>
         ))}
@@ -87,7 +88,14 @@ function Step({ number, step, fields, known, onChange, onDrop }) {
   const { action, field, kind, value, to } = step;
   const property = kind ? schemaFor(kinds[kind]) : find(field, known).schema;
   const input = (props, shown, set) => (
-    <input {...props} class="input" value={shown} required autocomplete="off" onInput={(e) => set(e.target.value)} />
+    <input
+      {...props}
+      class="input"
+      value={toInput(shown)}
+      required
+      autocomplete="off"
+      onInput={(event) => set(fromInput(event.target.value))}
+    />
   );
   const isText = mainType(property) === 'string';
   return (

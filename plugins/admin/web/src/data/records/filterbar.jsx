@@ -10,7 +10,7 @@ import { Popover } from '../../ui/popover.jsx';
 import { choices } from '../form/schema.js';
 import { allFields, titleOf, typeOf } from './columns.js';
 import { moment } from './value.jsx';
-import { comparisons, decodeValue, encodeValue, formatFilters, parseFilters } from './filters.js';
+import { comparisons, decodeValue, encodeValue, formatFilters, fromInput, parseFilters, toInput } from './filters.js';
 
 /** Returns the value of a condition for users. */
 const seen = ({ field, value, comparison }) =>
@@ -112,14 +112,14 @@ function Editor({ meta, rows, fields, filter, query, close, onDone }) {
               {...props}
               class="input"
               list={`${props.id}-list`}
-              value={field}
+              value={toInput(field)}
               required
               autocomplete="off"
-              onInput={(event) => setField(event.target.value)}
+              onInput={(event) => setField(fromInput(event.target.value))}
             />
             <datalist id={`${props.id}-list`}>
               {[...fields, 'last_modified'].map((name) => (
-                <option key={name} value={name}>
+                <option key={name} value={toInput(name)}>
                   {titleOf(meta, name)}
                 </option>
               ))}

@@ -43,6 +43,12 @@ export function unquoted(name) {
   }
 }
 
+/** Returns a field for an <input>, which drops line breaks. Headings of spreadsheets often have one. */
+export const toInput = (field) => field.replaceAll('\n', '↵');
+
+/** The reverse of toInput. */
+export const fromInput = (typed) => typed.replaceAll('↵', '\n');
+
 /** Splits a list of names at the commas that are not in quotes. */
 export const splitNames = (text) =>
   (text.match(/\s*[-+]?"(?:[^"\\]|\\.)*"\s*(?=,|$)|[^,]+/g) ?? []).map((name) => name.trim()).filter(Boolean);
