@@ -26,6 +26,8 @@ func TestCommandsAreAudited(t *testing.T) {
 	archive := filepath.Join(t.TempDir(), "all.backup")
 	s := newSite(t, "quinto.backup_to = "+t.TempDir()).start()
 	send(t, "PUT", s.url+"buckets/b", "")
+	send(t, "PUT", s.url+"buckets/b/collections/c", "")
+	s.do("", "export", "--collection", "b/c")
 	s.do("", "backup", "--to", archive)
 	until(t, "the line of a scheduled backup", func() bool { return audited(s.data, `"backup.create".*"ok"`) })
 	s.end(t)
@@ -33,9 +35,10 @@ func TestCommandsAreAudited(t *testing.T) {
 	restored := newSite(t).do("", "restore", "--from", archive)
 	by := fmt.Sprintf(`"user":"quinto:admin".*"uid=%d.*`, os.Getuid())
 	for line, data := range map[string]string{
-		`"command.backup".*"ok","detail":"quinto backup"`: s.data,
-		`"command.export","object":"b","result":"ok"`:     s.data,
-		`"command.restore".*all.backup","result":"ok"`:    restored.data,
+		`"command.backup".*"ok","detail":"quinto backup"`:            s.data,
+		`"command.export","object":"b","result":"ok"`:                s.data,
+		`"command.read-records","object":"/buckets/b/collections/c"`: s.data,
+		`"command.restore".*all.backup","result":"ok"`:               restored.data,
 	} {
 		if !audited(data, by+line) {
 			t.Errorf("no line %s", line)

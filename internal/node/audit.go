@@ -245,10 +245,10 @@ func (h *head) Write(p []byte) (int, error) {
 // object returns what a call is about, from those members of its input that never have a secret.
 func (h head) object() string {
 	var named struct {
-		Action, Do, Kind, Name, User, Account string
-		Buckets, Resources                    []string
+		Action, Do, Kind, Name, User, Account, Collection string
+		Buckets, Resources                                []string
 	}
 	_ = json.Unmarshal(h, &named) // other input names nothing
-	words := slices.Concat([]string{named.Action, named.Do, named.Kind, named.Name, named.User, named.Account}, named.Buckets, named.Resources)
+	words := slices.Concat([]string{named.Action, named.Do, named.Kind, named.Name, named.User, named.Account, named.Collection}, named.Buckets, named.Resources)
 	return strings.Join(slices.DeleteFunc(words, func(word string) bool { return word == "" }), " ")
 }

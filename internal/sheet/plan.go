@@ -55,7 +55,7 @@ func Compare(all []Row, stored map[string]canon.Value, existing string, o Option
 		if row.Err == nil && !validID.MatchString(row.ID) {
 			row.Err = errWrongID
 		} else if first := lines[row.ID]; row.Err == nil && first > 0 {
-			row.Err = fmt.Errorf("line %d has the same id", first)
+			row.Err = fmt.Errorf("line %d has the same id: if these are no ids, rename the field in the file", first)
 		}
 		lines[row.ID] = row.Line
 		w := Write{Row: row}

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/csv"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -113,6 +114,9 @@ func unicodeOf(b []byte) string {
 
 // ReadLines reads one JSON object from each line that is not empty.
 func ReadLines(text string, o Options) (all []Row) {
+	if list := listIn(text); list != "" {
+		return []Row{{Line: 1, Err: fmt.Errorf("this is one list, not a record in each line: convert it with jq -c '%s[]'", list)}}
+	}
 	for i, line := range strings.Split(lineEnds.Replace(text), "\n") {
 		if strings.TrimSpace(line) == "" {
 			continue
@@ -124,6 +128,19 @@ func ReadLines(text string, o Options) (all []Row) {
 		all = append(all, row)
 	}
 	return all
+}
+
+// listIn returns where a text has a list of records, as an array or as an answer of the API, in the
+// notation of jq.
+func listIn(text string) string {
+	var answer map[string][]map[string]json.RawMessage
+	switch text = strings.TrimSpace(text); {
+	case strings.HasPrefix(text, "[") && json.Valid([]byte(text)):
+		return "."
+	case json.Unmarshal([]byte(text), &answer) == nil && len(answer) == 1 && answer["data"] != nil:
+		return ".data"
+	}
+	return ""
 }
 
 // finish takes the id, and what the server sets, out of the data.
@@ -274,11 +291,12 @@ func columnsOf(heads []string, all []Row, o Options) []column {
 	if mark == "" {
 		mark, sure = markOf(cells, o.Separator)
 	}
-	fields := matchFields(heads, o.Schema)
+	s := readSchema(o.Schema)
+	fields := matchFields(heads, s)
 	columns := make([]column, len(heads))
 	for i, field := range fields {
-		path := pathOf(field, fields, o.Schema)
-		r := declared(o.Schema, path, mark)
+		path := pathOf(field, fields, s)
+		r := s.at(path...).reading(mark)
 		unclear := !sure && r.kind != "string" && mayBeThousands(cells[i], mark)
 		if field == "id" || unclear {
 			r.kind = "string"
@@ -298,7 +316,9 @@ func (r *Row) fill(columns []column) error {
 	if filled(r.cells[n:]) {
 		return fmt.Errorf("it has %d cells, but the first line has %d", len(r.cells), n)
 	}
-	r.Data = canon.Value("{}")
+	// Each member is an object of its own at first. Adding it to all others would copy them each time.
+	var names []string
+	members := map[string]canon.Value{}
 	for i, c := range columns[:n] {
 		cell := r.cells[i]
 		if c.typed {
@@ -309,10 +329,19 @@ func (r *Row) fill(columns []column) error {
 			r.Warnings = append(r.Warnings, fmt.Sprintf("%s may be a fraction or have thousands, so its column has texts: name the mark with --decimal", cell))
 		}
 		if v := c.convert(cell); v != nil {
-			if r.Data = placed(r.Data, c.path, v); r.Data == nil {
+			name := c.path[0]
+			if members[name] == nil {
+				names, members[name] = append(names, name), canon.Value("{}")
+			}
+			if members[name] = placed(members[name], c.path, v); members[name] == nil {
 				return fmt.Errorf("two values would go to %q: rename a column", strings.Join(c.path, "."))
 			}
 		}
 	}
+	inner := make([][]byte, len(names))
+	for i, name := range names {
+		inner[i] = members[name][1 : len(members[name])-1]
+	}
+	r.Data = slices.Concat([]byte("{"), bytes.Join(inner, []byte(comma)), []byte("}"))
 	return nil
 }

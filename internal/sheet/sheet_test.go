@@ -173,3 +173,24 @@ func TestATableHasALimit(t *testing.T) {
 		t.Error("no error")
 	}
 }
+
+// It took minutes when the schema was merged for each column, and each cell copied its row.
+func TestLargeSchemasAndWideRowsTakeLittleTime(t *testing.T) {
+	var properties, members []string
+	for i := range 4000 {
+		properties, members = append(properties, fmt.Sprintf(`"f%d":{"type":"string"}`, i)), append(members, fmt.Sprintf(`"f%d":"7"`, i))
+	}
+	ref := `{"$ref":"#/definitions/d"}`
+	schema := fmt.Appendf(nil, `{"definitions":{"d":{"properties":{%s}}},"allOf":[%s{"$ref":"#"}]}`, strings.Join(properties, ","), strings.Repeat(ref+",", 30))
+	records := []canon.Value{fmt.Appendf(nil, `{%s,"id":"a"}`, strings.Join(members, ","))}
+	file, _ := Decode(written(t, records, schema, false), "")
+	expect(t, "a wide file", ReadCSV(file, Options{Schema: schema}), records)
+}
+
+func TestAListIsNotTakenForOneRecord(t *testing.T) {
+	for text, want := range map[string]string{`{"data":[{"id":"a"}]}`: "'.data[]'", "[\n{}\n]\n": "'.[]'"} {
+		if got := ReadLines(text, Options{}); len(got) != 1 || got[0].Err == nil || !strings.Contains(got[0].Err.Error(), want) {
+			t.Errorf("%s: %v", text, got)
+		}
+	}
+}

@@ -13,8 +13,7 @@ import (
 	"quinto/internal/canon"
 )
 
-// maxCells bounds the memory for a table. Records with names of their own make it grow with the square
-// of their number.
+// maxCells bounds a table. Records with names of their own make it grow with the square of their number.
 const maxCells = 25_000_000
 
 var unwritable = regexp.MustCompile(`[\x00-\x08\v\f\x0e-\x1f]`)
@@ -31,54 +30,52 @@ func WriteCSV(w io.Writer, records []canon.Value, schema canon.Value, semicolons
 	if semicolons {
 		separator, mark = ";", comma
 	}
-	fields, values := []string{"id"}, map[string][]canon.Value{"id": nil}
-	for _, record := range records {
-		record.Each(func(name string, _ canon.Value) bool {
+	fields, values, lineOf := []string{"id"}, map[string][]canon.Value{"id": nil}, map[string][]int{}
+	for i, record := range records {
+		record.Each(func(name string, v canon.Value) bool {
 			if _, known := values[name]; !known {
-				fields, values[name] = append(fields, name), nil
+				fields = append(fields, name)
 			}
+			values[name], lineOf[name] = append(values[name], v), append(lineOf[name], 1+i)
 			return true
 		})
 	}
 	if len(fields)*len(records) > maxCells {
 		return fmt.Errorf("%d records with %d fields are more than %d cells, the limit for CSV: export them as JSON lines", len(records), len(fields), maxCells)
 	}
-	for _, field := range fields {
-		values[field] = make([]canon.Value, len(records))
+	s, lines := readSchema(schema), make([][]byte, 1+len(records))
+	put := func(line int, cell string) {
+		// encoding/csv would leave the other separators bare, which a spreadsheet may split at.
+		if cell = guarded(cell, separator); strings.ContainsAny(cell, "\"\r\n"+Separators) {
+			cell = quoted(cell)
+		}
+		lines[line] = append(lines[line], cell...)
 	}
-	for i, record := range records {
-		record.Each(func(name string, v canon.Value) bool {
-			values[name][i] = v
-			return true
-		})
-	}
-	lines := make([][]string, 1+len(records))
 	for _, field := range fields {
-		name := nameOf(field, schema)
-		kind, cells := cellsOf(name, values[field], declared(schema, []string{field}, mark), separator)
-		for i, cell := range append([]string{escaped(name + kind)}, cells...) {
-			cell = guarded(cell, separator)
-			// encoding/csv would leave the other separators bare, which a spreadsheet may split at.
-			if strings.ContainsAny(cell, "\"\r\n"+Separators) {
-				cell = quoted(cell)
-			}
-			lines[i] = append(lines[i], cell)
+		name := nameOf(field, s)
+		kind, cells := cellsOf(name, values[field], s.at(field).reading(mark), separator)
+		put(0, escaped(name+kind))
+		for i, cell := range cells {
+			put(lineOf[field][i], cell)
+		}
+		for i := range lines {
+			lines[i] = append(lines[i], separator...)
 		}
 	}
 	out := bufio.NewWriter(w)             // it keeps an error for Flush
 	_, _ = out.WriteString(byteOrderMark) // without it, Excel reads the file in the system's code page
-	for _, cells := range lines {
-		_, _ = out.WriteString(strings.Join(cells, separator) + "\r\n")
+	for _, line := range lines {
+		_, _ = out.Write(append(line[:len(line)-len(separator)], "\r\n"...))
 	}
 	return out.Flush()
 }
 
 // nameOf returns the name of a field, in quotes if an import would change it.
-func nameOf(field string, schema canon.Value) string {
-	stays := func(known canon.Value) bool {
+func nameOf(field string, s schema) string {
+	stays := func(known schema) bool {
 		return matchFields([]string{escaped(field)}, known)[0] == field && slices.Equal(pathOf(field, nil, known), []string{field})
 	}
-	if writable(field) && stays(schema) && stays(nil) {
+	if writable(field) && stays(s) && stays(readSchema(nil)) {
 		return field
 	}
 	return string(canon.AppendString(nil, field))

@@ -1428,6 +1428,7 @@ export const apiConsole = {
 };
 
 export const exporting = {
+  tooWide: 'Too many cells for CSV. Choose JSON lines.',
   title: 'Export',
   titleSelected: (n) => `Export ${some(n, 'record')}`,
   format: 'Format',

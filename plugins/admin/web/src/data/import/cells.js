@@ -32,6 +32,7 @@ const strings = /"[^"\\]*(?:\\.[^"\\]*)*"/g;
 
 /** Like parse, but throws if the server would store less than the text says. */
 export function parseWhole(json) {
+  JSON.parse(json); // regular expressions take very long over a string that is not closed
   const parsed = parse(json);
   let members = json.replace(strings, '').split(':').length - 1;
   const visit = (value) => {

@@ -116,6 +116,13 @@ test('random JSON with hostile names comes back equal through each export', () =
   }
 });
 
+test('what a user has stored cannot stall an export', () => {
+  const records = [{ id: 'a', note: `[${'"\\'.repeat(200_000)}` }];
+  assert.equal(formats.csv.write(records).length, 3);
+  const wide = Array.from({ length: 6000 }, (_, i) => ({ id: 'a', [i]: 1 }));
+  assert.throws(() => formats.csv.write(wide), /Too many cells/);
+});
+
 test('a column such as address.city is exported so that it nests again', () => {
   const records = [{ id: 'a', address: { zip: '10001' } }];
   const parts = formats.csv.write(records, { fields: ['id', 'address.zip'], at: ({ address }) => address.zip });

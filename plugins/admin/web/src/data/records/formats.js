@@ -1,10 +1,12 @@
 // The formats of an export. An import makes the same records of each.
 import { isNumber, same, stringify } from '../../api/json.js';
+import { exporting as text } from '../../text.js';
 import { convert, escaped, guarded, guess, shows, swapped } from '../import/cells.js';
 import { matchFields, pathOf, typesAt } from '../import/match.js';
 
 const unwritable = /[\0-\x08\v\f\x0e-\x1f\p{Cs}]/u;
 const keptDigits = 15; // of a number, in a spreadsheet
+const mostCells = 25e6; // records with names of their own make a table grow with the square of their number
 const decimals = ['.', ','];
 
 /** Returns the name of a field, in quotes if an import would change it. */
@@ -50,6 +52,7 @@ const csv = (separator, decimal) => ({
   end: 'csv',
   type: 'text/csv',
   write(records, { fields = fieldsOf(records), schema, at = member } = {}) {
+    if (fields.length * records.length > mostCells) throw new Error(text.tooWide);
     const columns = fields.map((field) => {
       const nested = !records.some((record) => Object.hasOwn(record, field));
       const values = records.map((record) => (nested ? at : member)(record, field));
