@@ -129,7 +129,7 @@ func (f *recordsFlags) read(ctx context.Context, conn node.Conn, begin func(), e
 		if err := lines.Decode(&head); err != nil {
 			return err
 		}
-		f.options.Schema, f.options.Stamped = canon.Value(head.Schema), head.Stamped
+		f.options.Schema, f.options.Stamped, f.options.Stored = canon.Value(head.Schema), head.Stamped, head.Stored
 		begin()
 		for {
 			var record json.RawMessage

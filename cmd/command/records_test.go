@@ -175,3 +175,15 @@ func TestAnImportFollowsTheSchemaOfTheBucket(t *testing.T) {
 	s.stops(rowsIn(t, 1, "7"), 0, "line 2: 400", "too short")
 	s.do("1 written", "import", "--collection", "b/c", "--from", rowsIn(t, 1, "10001"))
 }
+
+func TestAFurtherSheetKeepsTheNamesAndTextsOfStoredRecords(t *testing.T) {
+	t.Parallel()
+	s, file := withCollection(t), filepath.Join(t.TempDir(), "a.csv")
+	defer s.end(t)
+	send(t, "PUT", s.url+"buckets/b/collections/c/records/a", `{"data":{"zip":"01234","Sepal.Length":5,"n":1}}`)
+	if err := os.WriteFile(file, []byte("id,zip,Sepal.Length,n\nb,10002,6,2"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	s.do("1 written", "import", "--collection", "b/c", "--from", file)
+	s.do(`"zip":"10002","Sepal.Length":6,"n":2`, "export", "--collection", "b/c")
+}

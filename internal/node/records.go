@@ -22,6 +22,8 @@ import (
 const (
 	// recordsPerBatch is the default limit of a batch. One that is refused as a whole is halved.
 	recordsPerBatch = 25
+	// sampledRecords are read for RecordsHead.Stored.
+	sampledRecords = 100
 	// ratePause is how long an import waits when it has reached a rate limit.
 	ratePause = time.Second
 )
@@ -40,6 +42,8 @@ type RecordsHead struct {
 	Schema json.RawMessage `json:"schema,omitempty"`
 	// Stamped says that the node writes the time of the collection's schema into each record.
 	Stamped bool `json:"stamped"`
+	// Stored has the fields of the newest records, and says of each whether all its values are texts.
+	Stored map[string]bool `json:"stored"`
 }
 
 // readRecordsCall writes JSON lines: a RecordsHead, and then the records, the oldest first.
@@ -60,15 +64,9 @@ var readRecordsCall = adminCall{name: CallReadRecords, run: func(ctx context.Con
 	if collection.Deleted || len(collection.Data) == 0 {
 		return fmt.Errorf("there is no collection %s: create it first", q.Collection)
 	}
-	bucket, err := v.Get(q.Collection.Parent())
+	head, err := n.recordsHead(v, &collection)
 	if err != nil {
 		return err
-	}
-	var head RecordsHead
-	if schema, _ := canon.Value(collection.Data).Get("schema"); schema.Kind() == canon.Object && schema.Len() > 0 {
-		head = RecordsHead{json.RawMessage(schema), n.config.Current().SchemaValidation}
-	} else if schema, _ := canon.Value(bucket.Data).Get("record:schema"); schema.Kind() == canon.Object {
-		head.Schema = json.RawMessage(schema)
 	}
 	w := bufio.NewWriter(out) // it keeps an error for Flush
 	lines := json.NewEncoder(w)
@@ -83,6 +81,29 @@ var readRecordsCall = adminCall{name: CallReadRecords, run: func(ctx context.Con
 	err = v.Scan(q.Collection+"/records", fsm.ScanOptions{}, write)
 	return errors.Join(err, ctx.Err(), w.Flush())
 }}
+
+func (n *Node) recordsHead(v *fsm.View, collection *fsm.Object) (RecordsHead, error) {
+	head := RecordsHead{Stored: map[string]bool{}}
+	bucket, err := v.Get(collection.Path.Parent())
+	if err != nil {
+		return head, err
+	}
+	if schema, _ := canon.Value(collection.Data).Get("schema"); schema.Kind() == canon.Object && schema.Len() > 0 {
+		head.Schema, head.Stamped = json.RawMessage(schema), n.config.Current().SchemaValidation
+	} else if schema, _ := canon.Value(bucket.Data).Get("record:schema"); schema.Kind() == canon.Object {
+		head.Schema = json.RawMessage(schema)
+	}
+	left := sampledRecords
+	return head, v.Scan(collection.Path+"/records", fsm.ScanOptions{Reverse: true}, func(o *fsm.Object) bool {
+		canon.Value(o.Data).Each(func(name string, value canon.Value) bool {
+			texts, known := head.Stored[name]
+			head.Stored[name] = (texts || !known) && value.Kind() == canon.String
+			return true
+		})
+		left--
+		return left > 0
+	})
+}
 
 // RecordWrites are records for one collection.
 type RecordWrites struct {

@@ -46,6 +46,8 @@ type Options struct {
 	Schema canon.Value
 	// Stamped says that the server writes the time of the schema into the field "schema".
 	Stamped bool
+	// Stored has fields of stored records, and says of each whether all its values are texts.
+	Stored map[string]bool
 }
 
 // serverFields returns the fields into which the server writes a time.
@@ -296,7 +298,13 @@ func columnsOf(heads []string, all []Row, o Options) []column {
 	columns := make([]column, len(heads))
 	for i, field := range fields {
 		path := pathOf(field, fields, s)
+		if _, stored := o.Stored[field]; stored && len(path) > 1 {
+			path = []string{field}
+		}
 		r := s.at(path...).reading(mark)
+		if r.kind == "" && o.Stored[field] {
+			r.kind = "string"
+		}
 		unclear := !sure && r.kind != "string" && mayBeThousands(cells[i], mark)
 		if field == "id" || unclear {
 			r.kind = "string"

@@ -1,6 +1,7 @@
 // The check before an import: nothing is written before the user has seen what will happen.
 import { useEffect, useState } from 'preact/hooks';
-import { path } from '../../api/paths.js';
+import { get } from '../../api/client.js';
+import { list, path } from '../../api/paths.js';
 import { can } from '../../api/service.js';
 import { importing as text } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
@@ -12,6 +13,7 @@ import { recordsOf } from './match.js';
 import { named, planner, validId } from './plan.js';
 
 const atOnce = 500; // records to check before the page can react again
+const sampled = 100; // stored records that show the fields
 const listed = 20; // short rows whose line is named
 
 /** Returns the check of a record against a schema. */
@@ -29,7 +31,8 @@ async function checkOf(schema) {
 
 /** Compares the records with the stored ones. */
 async function compare({ ids, schema, own, source, choices, way, anyway }, signal) {
-  const lines = recordsOf(source, { ...choices, schema, stamped: own && can('schema') });
+  const { json } = await get(`${list('records', ...ids)}?_limit=${sampled}`);
+  const lines = recordsOf(source, { ...choices, schema, newest: json.data, stamped: own && can('schema') });
   const made = named(lines.filter(({ problem }) => !problem));
   const wanted = new Set(made.map(({ id }) => id).filter(validId));
   const stored = new Map();

@@ -42,11 +42,11 @@ test('nothing in JSON is passed over', () => {
 });
 
 /** Returns the records of a file as the page makes them; for one that is refused, its line. */
-function imported(file, { schema, fields, decimal, ...known } = {}) {
+function imported(file, { schema, fields, decimal, newest, ...known } = {}) {
   const source = readRecords(file, known);
   fields ??= matchFields(source, schema);
   decimal ??= source.separator && decimalIn(source);
-  return recordsOf(source, { fields, schema, decimal, stamped: Boolean(schema) }).map(({ line, id, data, problem }) =>
+  return recordsOf(source, { fields, schema, decimal, newest, stamped: Boolean(schema) }).map(({ line, id, data, problem }) =>
     problem ? line : { ...(id && { id }), ...data },
   );
 }
@@ -71,6 +71,11 @@ test('fields are renamed or left out, but never overwritten', () => {
   equal(imported('{"a":1,"b":2,"c":3}', { fields: ['x.y', '', 'c'] }), [{ 'x.y': 1, c: 3 }]);
   equal(imported('{"a":1,"b":2}', { fields: ['b', 'b'] }), [1]);
   equal(imported('a,a,b\n1,2,3', { fields: ['a', 'x.y', ''] }), [{ a: 1, x: { y: 2 } }]);
+});
+
+test('a further sheet keeps the names and texts of stored records', () => {
+  const newest = [{ zip: '01234', 'Sepal.Length': 5, n: 1 }];
+  equal(imported('zip,Sepal.Length,n\n10002,6,2', { newest }), [{ zip: '10002', 'Sepal.Length': 6, n: 2 }]);
 });
 
 test('Unicode is recognised, and a code page is asked for', () => {

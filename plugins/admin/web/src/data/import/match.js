@@ -76,16 +76,18 @@ export function decimalIn(source) {
 }
 
 /** Returns a function that gives the paths and values of a row. */
-function cellReader(source, { fields, schema, stamped, decimal: chosen }) {
+function cellReader(source, { fields, schema, stamped, newest = [], decimal: chosen }) {
   const decimal = chosen || markIn(source)[0];
   const columns = fields.map((field, i) => {
-    const path = pathOf(field, fields, schema);
+    const known = newest.filter((record) => Object.hasOwn(record, field));
+    const path = known.length && field[0] !== '"' ? [field] : pathOf(field, fields, schema);
+    const texts = known.length && known.every((record) => typeof record[field] === 'string');
     const cells = cellsOf(source, i);
     const unclear = !chosen && mayBeThousands(cells, decimal);
     const { type, items } = field === 'id' || unclear ? { type: 'string' } : typesAt(schema, path);
     const typed = headOf(source.columns[i]).type;
     const time = serverFields(stamped).includes(field) ? 'number' : undefined; // Excel saves it as 1.79833E+12
-    return { path, items, decimal, typed, type: typed ?? time ?? type ?? guess(cells, decimal) };
+    return { path, items, decimal, typed, type: typed ?? time ?? type ?? (texts ? 'string' : guess(cells, decimal)) };
   });
   const read = (cell, column) => [column.path, convert(column.typed ? unguarded(cell) : cell, column)];
   return ({ cells }) => columns.flatMap((column, i) => (fields[i] && cells[i] ? [read(cells[i], column)] : []));
@@ -115,6 +117,7 @@ function placed(data, [path, value]) {
  * @param {string[]} choices.fields one for each column; '' leaves it out
  * @param {any} [choices.schema]
  * @param {string} [choices.decimal]
+ * @param {any[]} [choices.newest] stored records: their names do not nest, and their texts stay texts
  * @param {boolean} [choices.stamped] the server writes the time of the schema into the field "schema"
  * @returns {{line: number, id?: string, data?: any, problem?: string}[]}
  */
