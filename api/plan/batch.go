@@ -105,6 +105,7 @@ type DryRun struct {
 // from d, which it updates. Parts that would succeed have only their status.
 func (p *Plan) DecideDry(r *protocol.Request, b *batch.Batch, d *DryRun) (*reply.Reply, error) {
 	p.SetIdentity(identity.New(d.User, p.state), "")
+	p.sender.assumed = true
 	p.tally = fsm.NewTally(p.view, p.overlay, p.quotaOf)
 	if err := p.tally.Assume(d.Used); err != nil {
 		return nil, err

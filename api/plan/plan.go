@@ -51,6 +51,7 @@ type Plan struct {
 		*identity.Identity
 		authorization string // the header that he was identified by
 		ops           int    // how many ops there were then
+		assumed       bool   // he is that of a DryRun, and has no credentials to be identified by again
 	}
 }
 
@@ -202,7 +203,7 @@ const recordDepth = 6
 // identityChanged reports whether the batch has written, since the sender was identified, what can
 // change who he is or which groups he has.
 func (p *Plan) identityChanged() bool {
-	return slices.ContainsFunc(p.ops[p.sender.ops:], func(o fsm.Op) bool { return o.Path.Depth() < recordDepth })
+	return !p.sender.assumed && slices.ContainsFunc(p.ops[p.sender.ops:], func(o fsm.Op) bool { return o.Path.Depth() < recordDepth })
 }
 
 // spend counts bytes that are about to be read. It returns false if there is no time left. A caller

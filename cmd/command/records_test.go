@@ -19,6 +19,7 @@ func TestImportAndExportOfOneCollection(t *testing.T) {
 	plainINI(t, ini)
 	t.Setenv("KINTO_EXPERIMENTAL_COLLECTION_SCHEMA_VALIDATION", "true")
 	t.Setenv("KINTO_BATCH_MAX_REQUESTS", "2")
+	t.Setenv("KINTO_INCLUDES", "kinto.plugins.history") // its entries lie between the records of a batch
 	p := startProgram(t, "--ini", ini, "--data", data, "--port", "0")
 	send(t, "PUT", p.url+"buckets/b", "")
 	send(t, "PUT", p.url+"buckets/b/collections/c", "")
