@@ -1,6 +1,8 @@
 package plan
 
 import (
+	"strings"
+
 	"quinto/api/protocol"
 	"quinto/api/reply"
 	"quinto/fsm"
@@ -28,15 +30,20 @@ func (c *call) readConditions() (problems []protocol.Problem) {
 // unmodified returns a 304 if If-None-Match names the current time (conformance row 3.10), and nil
 // otherwise.
 func (c *call) unmodified(current fsm.Timestamp) *reply.Reply {
-	if !c.ifNoneMatch.Names(current) {
-		return nil
-	}
-	// Only caches add this header, and they keep no answer to a user. So theirs is the anonymous one,
-	// which has the same ETag, but less in it.
-	if c.who.User != "" && c.r.Header["if-modified-since"] != "" {
+	if !c.ifNoneMatch.Names(current) || c.mayHoldAnonymous() {
 		return nil
 	}
 	return &reply.Reply{Status: 304, Header: protocol.Stamp(current), Raised: true}
+}
+
+// mayHoldAnonymous reports whether a user's ETag can be of the answer that his browser has kept from
+// before he signed in. That has the same ETag, but less in it. Browsers ask with it despite Vary.
+func (c *call) mayHoldAnonymous() bool {
+	if c.who.User == "" || !strings.HasPrefix(c.r.Header["user-agent"], "Mozilla/") {
+		return false
+	}
+	seconds, _, err := c.anonymousCaching()
+	return seconds > 0 || err != nil
 }
 
 // checkObject returns a 412 if the conditions do not hold for the object of the request, which may

@@ -107,18 +107,20 @@ func (c *call) appendCaching(header []protocol.HeaderField) ([]protocol.HeaderFi
 	if c.who.User != "" {
 		return append(header, protocol.NoStore), nil
 	}
-	seconds, set := c.cfg.CacheExpires[c.Kind.Name]
-	set = set && seconds != 0
-	if c.Kind.Name == "record" {
-		var err error
-		if seconds, set, err = c.recordCaching(); err != nil {
-			return nil, err
-		}
-	}
+	seconds, set, err := c.anonymousCaching()
 	if !set {
-		return append(header, protocol.NoStore), nil
+		return append(header, protocol.NoStore), err
 	}
 	return append(header, protocol.CacheFor(seconds, c.now)...), nil
+}
+
+// anonymousCaching returns for how long the answer to an anonymous read can be cached.
+func (c *call) anonymousCaching() (seconds int64, set bool, err error) {
+	if c.Kind.Name == "record" {
+		return c.recordCaching()
+	}
+	seconds = c.cfg.CacheExpires[c.Kind.Name]
+	return seconds, seconds != 0, nil
 }
 
 // recordCaching returns the most specific setting, or the cache_expires of the collection if that
