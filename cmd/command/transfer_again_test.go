@@ -264,3 +264,18 @@ func TestImportOfSomeBucketsReservesADeletedNameAndRefusesAnUnknownOne(t *testin
 	to.has(`"/names/all/reserved/`, true)
 	to.put("buckets/b", "") // its owner can have it again
 }
+
+func TestImportOverHTTPIsNotMisledByNamesOfFields(t *testing.T) {
+	t.Parallel()
+	s, to := newSite(t).start(), newSite(t).start()
+	s.put("buckets/b", "")
+	s.put("buckets/b/collections/c", `{"data":{"deleted":true}}`)
+	for n, data := range []string{`"Deleted":true`, `"deleted":0`, `"ID":7`, `"Last_Modified":"x"`, `"password":1234`} {
+		s.put(fmt.Sprint(records, "/r", n), `{"data":{`+data+`}}`)
+	}
+	to.imports(ExitOK, s.url, nil)
+	to.imports(ExitOK, s.url, nil, "\n0 written")
+	if _, list := send(t, "GET", to.url+records, ""); strings.Count(list, `"id"`) != 5 {
+		t.Error(list)
+	}
+}

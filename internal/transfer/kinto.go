@@ -133,7 +133,12 @@ func (e *statusError) Error() string { return fmt.Sprintf("answered %d: %s", e.s
 
 // passing reports whether a later try may work.
 func (e *statusError) passing() bool {
-	return e.status >= 500 || e.status == http.StatusTooManyRequests
+	return e.status >= 500 && !e.neverRead() || e.status == http.StatusTooManyRequests
+}
+
+// neverRead reports whether this is what a read-only Kinto says of an empty list that has no timestamp yet.
+func (e *statusError) neverRead() bool {
+	return e.status == http.StatusServiceUnavailable && strings.Contains(e.text, "timestamp cannot be written")
 }
 
 // get reads a path below the version, and returns the headers. Without v, it only asks for those.
@@ -302,6 +307,9 @@ func (k *kintoSource) since(ctx context.Context, list fsm.Path, after fsm.Timest
 			Data []json.RawMessage `json:"data"`
 		}
 		header, err := k.get(ctx, string(list)+query, &page)
+		if s := new(statusError); errors.As(err, &s) && s.neverRead() {
+			return 0, nil
+		}
 		if err != nil {
 			return 0, err
 		}
@@ -334,12 +342,12 @@ func listed(list fsm.Path, raw json.RawMessage) (_ Item, ok bool) {
 	i := Item{Version: hashOf(raw)}
 	ok = json.Unmarshal(raw, &fields) == nil && json.Unmarshal(fields["id"], &id) == nil && id != "" &&
 		json.Unmarshal(fields["last_modified"], &i.LastModified) == nil
-	// An object can have a field "deleted" too. A tombstone has no others.
+	// An object can have a field "deleted" too. If it has no others, only a GET tells it from a tombstone.
 	i.Path, i.Deleted = list.Child(id), string(fields["deleted"]) == "true" && len(fields) == 3
 	return i, ok
 }
 
-// page reads those live objects of a page that may have changed, several at a time, and passes all to
+// page reads those objects of a page that may have changed, several at a time, and passes all to
 // yield in order.
 func (k *kintoSource) page(ctx context.Context, list fsm.Path, page []json.RawMessage, known map[uint64]*Item, yield func(*Item) error) error {
 	items := make([]Item, len(page))
@@ -353,8 +361,8 @@ func (k *kintoSource) page(ctx context.Context, list fsm.Path, page []json.RawMe
 			case !ok:
 				return fmt.Errorf("%s%s: an object without id or last_modified", k.base, list)
 			case held != nil && k.confirmed.cover(held):
-				i.skipped, i.Data = true, raw // for its file
-			case !i.Deleted && k.selected.Wants(i.Path):
+				i.skipped, i.Deleted, i.Data = true, held.Deleted, raw // the data for its file
+			case k.selected.Wants(i.Path):
 				return k.object(running, &i, held)
 			}
 			return nil
@@ -385,27 +393,29 @@ func (k *kintoSource) object(ctx context.Context, i, held *Item) error {
 	path := (&url.URL{Path: string(i.Path)}).EscapedPath()
 	_, err := k.get(ctx, path, &whole)
 	var s *statusError
-	if errors.As(err, &s) && s.status < 500 {
-		i.Refused = "the server " + s.Error()
+	if errors.As(err, &s) && !s.passing() {
+		if !i.Deleted {
+			i.Refused = "the server " + s.Error()
+		}
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	var head struct {
-		LastModified fsm.Timestamp   `json:"last_modified"`
-		Password     json.RawMessage `json:"password"`
+	var fields map[string]json.RawMessage // a struct would take "Last_Modified" too
+	if err = json.Unmarshal(whole.Data, &fields); err == nil {
+		err = json.Unmarshal(fields["last_modified"], &i.LastModified)
 	}
-	if err := json.Unmarshal(whole.Data, &head); err != nil {
-		return err
+	if err != nil {
+		return fmt.Errorf("%s%s: %w", k.base, path, err)
 	}
-	i.Data, i.Permissions, i.LastModified = whole.Data, whole.Permissions, head.LastModified
+	i.Data, i.Permissions, i.Deleted = whole.Data, whole.Permissions, false
 	if held != nil {
 		k.confirmed.note(held, i)
 	}
 	// Kinto answers {} also to writers of the bucket, and to those whom its settings let write.
 	switch hidden, account := len(i.Permissions) == 0, i.Path.List() == "/accounts"; {
-	case account && head.Password == nil:
+	case account && fields["password"] == nil:
 		i.Refused = "the server hides its password hash"
 	case account && hidden: // what Kinto gives to each account
 		i.Permissions = map[string][]string{"write": {"account:" + i.Path.ID()}}

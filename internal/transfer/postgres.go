@@ -51,7 +51,25 @@ func openPostgres(ctx context.Context, dsn, permissions string, selected Selecti
 			return nil, fmt.Errorf("%s: %w", redact(permissions), err)
 		}
 	}
-	return p, p.summarize(ctx)
+	if err = p.summarize(ctx); err == nil && permissions == "" {
+		err = p.checkPermissions(ctx)
+	}
+	return p, err
+}
+
+// wherePermissions is the advice if the permissions are not found.
+const wherePermissions = "name Kinto's permission_url with --permissions-from"
+
+// checkPermissions fails if there are objects, but no permissions. kinto migrate leaves such empty tables
+// behind when the permissions move to another database.
+func (p *postgresSource) checkPermissions(ctx context.Context) error {
+	var missing bool
+	err := p.tx.QueryRow(ctx, `SELECT EXISTS (SELECT FROM objects WHERE NOT deleted)
+		AND NOT EXISTS (SELECT FROM access_control_entries)`).Scan(&missing)
+	if missing {
+		return fmt.Errorf("%s has objects, but no permissions: %s, also if it is this database", p.name, wherePermissions)
+	}
+	return err
 }
 
 func snapshotOf(ctx context.Context, dsn string) (*pgx.Conn, pgx.Tx, error) {

@@ -86,7 +86,10 @@ func (p *postgresSource) summarize(ctx context.Context) error {
 	for _, name := range slices.Sorted(maps.Keys(others)) {
 		p.leftOut = append(p.leftOut, fmt.Sprintf("%d objects of resource %q", others[name], name))
 	}
-	return p.addEntries(ctx)
+	if err := p.addEntries(ctx); err != nil {
+		return fmt.Errorf("the permissions cannot be read: %w; %s", err, wherePermissions)
+	}
+	return nil
 }
 
 // addEntries adds the permissions to the sums of the lists.

@@ -5,6 +5,8 @@ import (
 	"context"
 	"encoding/json"
 	"io"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -286,5 +288,19 @@ func TestALaterObjectConfirmsNoEarlierPermission(t *testing.T) {
 func TestAddressesAreShownWithoutPasswords(t *testing.T) {
 	if got := redact("postgresql://kinto:secret@host/db?password=secret&sslpassword=secret&sslmode=require"); strings.Contains(got, "secret") {
 		t.Error(got)
+	}
+}
+
+func TestAListThatAReadOnlyKintoHasNeverShownIsEmpty(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, `{"code":503,"errno":201,"error":"Service Unavailable","message":"Resource timestamp cannot be written. `+
+			`Plural endpoint must be hit at least once from a writable instance."}`, http.StatusServiceUnavailable)
+	}))
+	defer server.Close()
+	var got []Item
+	k := &kintoSource{base: server.URL}
+	err := k.list(t.Context(), "/buckets/b/groups", &inventory{}, func(i *Item) error { got = append(got, *i); return nil })
+	if err != nil || len(got) != 1 || !got[0].List {
+		t.Error(got, err)
 	}
 }

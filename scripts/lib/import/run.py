@@ -302,6 +302,9 @@ class Run:
                           f"{len(names)} records that cannot come over are named with the reason, exit code 1")
         for line in refused:
             print("      ", line[:160])
+        self.pg.sql("kinto", "DELETE FROM access_control_entries")
+        code, out = self.step("import", check=False)
+        self.proofs.check(code == 1 and "no permissions" in out and "--permissions-from" in out, "a database without permissions is refused")
 
 
 def write_page(options, proofs):
