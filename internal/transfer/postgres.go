@@ -238,39 +238,52 @@ func (p *postgresSource) read(ctx context.Context, l lister, list fsm.Path, span
 
 // readWhere is read for the objects that meet a condition in SQL.
 func (p *postgresSource) readWhere(ctx context.Context, l lister, list fsm.Path, span Span, condition string, yield func(*Item) error) error {
-	last, id := timeOf(span.From), ""
-	for {
-		rows, err := p.tx.Query(ctx, `SELECT id, last_modified, `+epoch+`, deleted, data::text, `+objectVersion+` FROM objects
-			WHERE `+l.where()+` AND `+condition+` AND (last_modified, id COLLATE "C") > ($3::timestamp, $4::text) AND last_modified < $5
-			ORDER BY last_modified, id COLLATE "C" LIMIT `+fmt.Sprint(pageRows), l.resource, string(list.List()), last, id, timeOf(span.To))
-		if err != nil {
-			return err
-		}
-		var items []Item
-		var data string
-		var at, version int64
-		var deleted bool
-		_, err = pgx.ForEachRow(rows, []any{&id, &last, &at, &deleted, &data, &version}, func() error {
-			i := Item{Path: list.Child(id), LastModified: fsm.Timestamp(at), Deleted: deleted, Version: uint64(version)}
-			if !deleted {
-				i.Data = []byte(data)
-			}
-			items = append(items, i)
-			return nil
-		})
-		if err == nil {
-			err = p.permissions(ctx, l, items)
-		}
-		for n := 0; n < len(items) && err == nil; n++ {
-			if l.resource == "group" {
-				p.dropFormerMembers(&items[n])
-			}
-			err = yield(&items[n])
-		}
-		if err != nil || len(items) < pageRows {
-			return err
-		}
+	query := `SELECT id, ` + epoch + `, deleted, data::text, ` + objectVersion + ` FROM objects
+		WHERE ` + l.where() + ` AND ` + condition + ` AND last_modified >= $3 AND last_modified < $4 ORDER BY last_modified, id COLLATE "C"`
+	args := []any{l.resource, string(list.List()), timeOf(span.From), timeOf(span.To)}
+	if p.listAt(list).sum.Count <= pageRows {
+		_, err := p.readRows(ctx, l, list, yield, query, args...)
+		return err
 	}
+	// With a query for each page and old statistics, PostgreSQL would sort the rest of the list each time.
+	_, err := p.tx.Exec(ctx, "DECLARE list NO SCROLL CURSOR FOR "+query, args...)
+	for n := pageRows; n == pageRows && err == nil; {
+		n, err = p.readRows(ctx, l, list, yield, fmt.Sprint("FETCH ", pageRows, " FROM list"))
+	}
+	if err == nil {
+		_, err = p.tx.Exec(ctx, "CLOSE list")
+	}
+	return err
+}
+
+// readRows passes the objects that a query returns to yield, and returns their number.
+func (p *postgresSource) readRows(ctx context.Context, l lister, list fsm.Path, yield func(*Item) error, query string, args ...any) (int, error) {
+	rows, err := p.tx.Query(ctx, query, args...)
+	if err != nil {
+		return 0, err
+	}
+	var items []Item
+	var id, data string
+	var at, version int64
+	var deleted bool
+	_, err = pgx.ForEachRow(rows, []any{&id, &at, &deleted, &data, &version}, func() error {
+		i := Item{Path: list.Child(id), LastModified: fsm.Timestamp(at), Deleted: deleted, Version: uint64(version)}
+		if !deleted {
+			i.Data = []byte(data)
+		}
+		items = append(items, i)
+		return nil
+	})
+	if err == nil {
+		err = p.permissions(ctx, l, items)
+	}
+	for n := 0; n < len(items) && err == nil; n++ {
+		if l.resource == "group" {
+			p.dropFormerMembers(&items[n])
+		}
+		err = yield(&items[n])
+	}
+	return len(items), err
 }
 
 // permissions adds the permissions to items.
