@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 )
 
 // scripts/import does the same and more with Kinto and PostgreSQL.
@@ -241,7 +242,25 @@ func TestImportGivesNothingOfThisClusterToANewOwner(t *testing.T) {
 	s.put("buckets/b", "")
 	l.shows(func(_, body string) string { return strings.ReplaceAll(body, `["basicauth:`, `["eve:`) })
 	to.imports(ExitFailure, l.url, nil, "none of its old writers", "/buckets/b/collections/c")
+	l.shows(func(_, body string) string { return strings.ReplaceAll(body, `["basicauth:`, `["eve:","basicauth:`) })
+	to.put("buckets/b", `{"data":{"changed":"here"}}`)
+	time.Sleep(2 * time.Millisecond) // so that the source is later
+	s.put("buckets/b", "")
+	to.imports(ExitFailure, l.url, nil, "refused /buckets/b: its new permissions", "/buckets/b/collections/c")
 	to.has(`"eve:`, false)
+}
+
+func TestImportGivesNoOldRightsToAGroupOfANewBucket(t *testing.T) {
+	t.Parallel()
+	s, to := newSite(t).start(), newSite(t).start()
+	s.put("buckets/team", "")
+	to.imports(ExitOK, s.url, nil)
+	to.put("buckets/own", `{"permissions":{"read":["/buckets/team/groups/g"]}}`)
+	send(t, "DELETE", s.url+"buckets/team", "")
+	to.imports(ExitOK, s.url, nil, "warning: /buckets/team counts as deleted")
+	s.put("buckets/team", "")
+	s.put("buckets/team/groups/g", `{"data":{"members":["eve"]}}`)
+	to.imports(ExitFailure, s.url, nil, "would get the old rights on /buckets/own;")
 }
 
 func TestImportWarnsOfSchemasThatCannotBeUsed(t *testing.T) {

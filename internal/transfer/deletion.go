@@ -116,6 +116,10 @@ func (r *run) prune(ctx context.Context, end *Item) error {
 		if olderFile || seen[maphash.String(r.seed, string(i.Path))] {
 			return nil
 		}
+		if k, ok := r.Source.(*kintoSource); ok && !i.Deleted && !isRecord(i.Path) {
+			r.report.Warnings = append(r.report.Warnings, fmt.Sprintf("%s counts as deleted, because %s no longer sees it: "+
+				"if it is still in the source, give him the right back and import again", i.Path, k.userID))
+		}
 		i.Gone, i.Permissions = true, nil
 		return r.queue(ctx, i)
 	})

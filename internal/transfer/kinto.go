@@ -131,6 +131,8 @@ type statusError struct {
 // Error returns the status and what the server said.
 func (e *statusError) Error() string { return fmt.Sprintf("answered %d: %s", e.status, e.text) }
 
+var errTooLarge = &statusError{status: http.StatusRequestEntityTooLarge, text: fmt.Sprint("more than ", maxAnswer, " bytes")}
+
 // passing reports whether a later try may work.
 func (e *statusError) passing() bool {
 	return e.status >= 500 && !e.neverRead() || e.status == http.StatusTooManyRequests
@@ -189,7 +191,10 @@ func (k *kintoSource) try(ctx context.Context, path string, v any) (http.Header,
 		return nil, err
 	}
 	defer func() { _ = answer.Body.Close() }() // only read
-	body, err := io.ReadAll(io.LimitReader(answer.Body, maxAnswer))
+	body, err := io.ReadAll(io.LimitReader(answer.Body, maxAnswer+1))
+	if len(body) > maxAnswer {
+		err = errTooLarge
+	}
 	if err != nil || v == nil {
 		return answer.Header, err
 	}
@@ -301,12 +306,17 @@ func (k *kintoSource) list(ctx context.Context, list fsm.Path, here *inventory, 
 // since passes to yield what a list has after a time. It returns the timestamp that the list had at the
 // beginning. known is what the cluster has, by version.
 func (k *kintoSource) since(ctx context.Context, list fsm.Path, after fsm.Timestamp, known map[uint64]*Item, yield func(*Item) error) (stamp fsm.Timestamp, _ error) {
-	query := fmt.Sprintf("?_since=%d&_sort=last_modified&_limit=%d", after, pageObjects)
-	for query != "" {
+	query, limit := url.Values{"_since": {fmt.Sprint(after)}, "_sort": {"last_modified"}}, pageObjects
+	for len(query) > 0 {
 		var page struct {
 			Data []json.RawMessage `json:"data"`
 		}
-		header, err := k.get(ctx, string(list)+query, &page)
+		query.Set("_limit", strconv.Itoa(limit))
+		header, err := k.get(ctx, string(list)+"?"+query.Encode(), &page)
+		if errors.Is(err, errTooLarge) && limit > 1 {
+			limit = max(limit/8, 1)
+			continue
+		}
 		if s := new(statusError); errors.As(err, &s) && s.neverRead() {
 			return 0, nil
 		}
@@ -327,12 +337,12 @@ func (k *kintoSource) since(ctx context.Context, list fsm.Path, after fsm.Timest
 
 // nextQuery returns the query of a Next-Page URL. The host in it may be another name for the
 // same server.
-func nextQuery(next string) string {
+func nextQuery(next string) url.Values {
 	u, err := url.Parse(next)
-	if err != nil || u.RawQuery == "" {
-		return ""
+	if err != nil {
+		return nil
 	}
-	return "?" + u.RawQuery
+	return u.Query()
 }
 
 // listed returns an element of a list, without its data.

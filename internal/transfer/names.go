@@ -71,36 +71,62 @@ func taken(old *fsm.Object, i *Item, known []string) error {
 		"take that away until the command has run, or add --overwrite", i.Path, ErrTaken, added[0])
 }
 
-// checkHeir keeps what was written here from a stranger who has taken a deleted name in the source. An
-// account is refused. A bucket or a collection is ErrTaken, as its content must not go to the old owner.
-func (p *Planner) checkHeir(r fsm.Reader, kind *kinds.Kind, old *fsm.Object, i *Item) (err error) {
-	var others []string
+// checkHeir keeps what was written here from a stranger who has taken a deleted name in the source.
+func (p *Planner) checkHeir(r fsm.Reader, kind *kinds.Kind, old *fsm.Object, i *Item) error {
 	switch {
-	case p.Mode.Overwrite || !p.owns(old):
-	case old.Deleted && kind.User != nil:
-		var failed error
-		err = r.Granted([]string{kind.User(i.Path.ID())}, func(path fsm.Path, _ []string) bool {
-			var o fsm.Object
-			if o, failed = r.Get(path); o.Exists() && !p.owns(&o) && o.Of == nil {
-				others = append(others, string(path))
-			}
-			return failed == nil && len(others) < maxNamed
-		})
-		if err = errors.Join(err, failed); err == nil && len(others) > 0 {
-			err = refusef("it was deleted and made again, and would get the rights of the old account on %s; "+
-				"take those away, or add --overwrite", someOf(others))
-		}
+	case p.Mode.Overwrite || p.Source == 0:
 	case old.Exists() && len(kind.Children) > 0:
-		writers := old.ACL.Map()["write"]
-		if len(writers) == 0 || slices.ContainsFunc(writers, func(w string) bool { return slices.Contains(i.Permissions["write"], w) }) {
-			return nil
+		return p.checkSharing(r, old, i)
+	case old.Deleted && kind.User != nil:
+		return p.checkRights(r, kind.User(i.Path.ID()))
+	case !old.Exists() && kind.Members != nil: // a group leaves no tombstone if its bucket is deleted
+		wasDeleted, _, err := reserved.Find(r, i.Path.Parent(), "")
+		if err != nil || !wasDeleted && !old.Deleted {
+			return err
 		}
-		if others, err = p.othersIn(r, old); err == nil && len(others) > 0 {
-			err = fmt.Errorf("%s: %w in the source, where it has none of its old writers, so the rest was not written. They would get %s: "+
-				"delete that, or add --overwrite", i.Path, ErrTaken, someOf(others))
-		}
+		return p.checkRights(r, string(i.Path))
 	}
-	return err
+	return nil
+}
+
+// checkRights refuses a principal whom objects name that did not come from the source.
+func (p *Planner) checkRights(r fsm.Reader, principal string) error {
+	var others []string
+	var failed error
+	err := r.Granted([]string{principal}, func(path fsm.Path, _ []string) bool {
+		var o fsm.Object
+		if o, failed = r.Get(path); o.Exists() && !p.owns(&o) && o.Of == nil {
+			others = append(others, string(path))
+		}
+		return failed == nil && len(others) < maxNamed
+	})
+	if err = errors.Join(err, failed); err != nil || len(others) == 0 {
+		return err
+	}
+	return refusef("it was deleted and made again, and would get the old rights on %s; take those away, or add --overwrite", someOf(others))
+}
+
+// checkSharing refuses new permissions on a parent with objects that did not come from the source. Nothing
+// tells sharing from a stranger who has made it again. If no writer stays, the error is ErrTaken, so that
+// the stranger's content does not go to the old owner.
+func (p *Planner) checkSharing(r fsm.Reader, old *fsm.Object, i *Item) error {
+	acl, gains := old.ACL.Map(), false
+	isWriter := func(principal string) bool { return slices.Contains(acl["write"], principal) }
+	for permission, principals := range i.Permissions {
+		gains = gains || slices.ContainsFunc(principals, func(who string) bool { return !isWriter(who) && !slices.Contains(acl[permission], who) })
+	}
+	if !gains {
+		return nil
+	}
+	others, err := p.othersIn(r, old)
+	if others = slices.DeleteFunc(others, func(path string) bool { return path == string(old.Path) }); err != nil || len(others) == 0 {
+		return err
+	}
+	what := "would give away what did not come from there: " + someOf(others) + "; delete that, or add --overwrite"
+	if len(acl["write"]) > 0 && !slices.ContainsFunc(i.Permissions["write"], isWriter) {
+		return fmt.Errorf("%s: %w in the source, so the rest was not written: it has none of its old writers, and %s", i.Path, ErrTaken, what)
+	}
+	return refusef("its new permissions in the source %s", what)
 }
 
 // reservations reserves the names of deleted buckets and groups of Kinto. A tombstone tells neither

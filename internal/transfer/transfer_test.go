@@ -304,3 +304,18 @@ func TestAListThatAReadOnlyKintoHasNeverShownIsEmpty(t *testing.T) {
 		t.Error(got, err)
 	}
 }
+
+func TestAPageThatIsTooLargeIsAskedForInSmallerOnes(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("ETag", `"5"`)
+		if r.FormValue("_limit") == "500" {
+			_, _ = w.Write(make([]byte, maxAnswer))
+		}
+		_, _ = io.WriteString(w, `{"data":[]}`)
+	}))
+	defer server.Close()
+	k := &kintoSource{base: server.URL}
+	if stamp, err := k.since(t.Context(), "/buckets", 0, nil, nil); stamp != 5 || err != nil {
+		t.Error(stamp, err)
+	}
+}
