@@ -298,3 +298,15 @@ func TestImportOverHTTPIsNotMisledByNamesOfFields(t *testing.T) {
 		t.Error(list)
 	}
 }
+
+func TestImportOverHTTPGoesOnAfterAClosedList(t *testing.T) {
+	t.Parallel()
+	s, to := newSite(t).start(), newSite(t).start()
+	r, _ := http.NewRequest("PUT", s.url+"buckets/a", strings.NewReader(`{"permissions":{"collection:create":["system.Authenticated"]}}`))
+	r.SetBasicAuth("eve", "secret")
+	r.Header.Set("Content-Type", "application/json")
+	answerTo(t, r)
+	s.attach("a", "text")
+	to.imports(ExitFailure, s.url, nil, "refused /buckets/a/groups: the server answered 403")
+	to.has(`/records/a"`, true)
+}

@@ -297,7 +297,9 @@ func (k *kintoSource) list(ctx context.Context, list fsm.Path, here *inventory, 
 		}
 		return yield(i)
 	})
-	if err != nil {
+	if s := new(statusError); errors.As(err, &s) && s.status == http.StatusForbidden {
+		end.Refused = "the server " + s.Error() // anybody can make a bucket that is listed, but closed
+	} else if err != nil {
 		return err
 	}
 	return yield(end)

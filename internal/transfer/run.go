@@ -151,6 +151,9 @@ func Run(ctx context.Context, o Options) (*Report, error) {
 
 func (r *run) add(ctx context.Context, i *Item) error {
 	switch {
+	case i.List && i.Refused != "": // so nothing in it counts as deleted
+		r.report.refuse(i, i.Refused)
+		return nil
 	case i.List:
 		return r.endList(ctx, i)
 	case !r.Selected.Wants(i.Path):
