@@ -42,7 +42,7 @@ async function cook(server) {
 const nodes = await Server.cluster(options.quinto);
 const [server] = nodes;
 const browser = await startChromium(options.browser);
-const user = await User.open(browser, server, 60_000, { viewport: { width: 1200, height: 640 }, colorScheme: "light" });
+const user = await User.open(browser, server, 60_000, { viewport: { width: 1280, height: 640 }, colorScheme: "light" });
 
 async function picture(name, hash, text) {
   await user.visit(hash);
