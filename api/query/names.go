@@ -33,7 +33,7 @@ var (
 	// foreignSyntax matches how axios, jQuery and other servers write lists and comparisons:
 	// exclude_id[]=a, exclude_id[0]=a, age[gte]=3, age>=3. No record has such a field, so exclude_ or
 	// min_ would match them all.
-	foreignSyntax = regexp.MustCompile(`(\[(\$?(eq|ne|[gl]te?|n?in))?\]|[<>!])$|^(in|exclude|contains|not)_.*\[\d+\]$`)
+	foreignSyntax = regexp.MustCompile(`(\[(\$?(eq|ne|[gl]te?|n?in))?\]|[<>!])$|^(in|exclude|contains|not)_.*\[\d+\](\[[^\]]*\])*$`)
 	// bareComparison matches age>3, which has no value.
 	bareComparison = regexp.MustCompile(`[<>][^"]*$`)
 )

@@ -73,7 +73,8 @@ func TestDeleteRefusesWhatWouldSpareNothing(t *testing.T) {
 		`exclude_id[]=a&exclude_id[]=b`: "exclude_id[]", `exclude_id[0]=a`: "exclude_id[0]", `not_s[]=x`: "not_s[]",
 		`min_n[gte]=2`: "min_n[gte]", `gt_n>=2`: "gt_n>", `has_s!=false`: "has_s!", `gt_n>2`: "gt_n>2",
 		`all=[{"not_s":"x","not_s":"y"}]`: "all", `none=[{"any":[{"a":1,"\u0061":2}]}]`: "none",
-		`exclude_id=a,+b`: "exclude_id", `exclude_id=['a','b']`: "exclude_id", `exclude_id="a,b`: "exclude_id",
+		`exclude_id=a,+b`: "exclude_id", `exclude_id=a+,b`: "exclude_id", `exclude_id[0][id]=a`: "exclude_id[0][id]",
+		`exclude_id=['a','b']`: "exclude_id", `exclude_id="a,b`: "exclude_id",
 		`_limit=0`: "_limit", `_limit=`: "_limit", `_limit=null`: "_limit", `_before=null`: "_before", `_fields="x`: "_fields",
 	} {
 		var bad *Error

@@ -121,12 +121,14 @@ func (a *param) listValues() (canon.Value, error) {
 		}
 	}
 	list := []byte{'['}
-	for i, item := range a.items() {
+	items := a.items()
+	for i, item := range items {
 		if i == MaxInValues {
 			return nil, refuse(a.name, fmt.Sprintf("More than %d values for %s", MaxInValues, a.name))
 		}
-		if (i > 0 && item[0] == ' ' || item[0] == '"') && !json.Valid([]byte(item)) { // as in a, b or "a,b
-			return nil, refuse(a.name, "A value begins with a blank or an open quote. If it has that, write it as a JSON string")
+		blank := i > 0 && item[0] == ' ' || i < len(items)-1 && strings.HasSuffix(item, " ")
+		if (blank || item[0] == '"') && !json.Valid([]byte(item)) { // as in a, b or "a,b
+			return nil, refuse(a.name, "A blank beside a comma, or an open quote. If the value has that, write it as a JSON string")
 		}
 		v, err := nativeText(a.name, item)
 		if err != nil {

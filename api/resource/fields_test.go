@@ -168,6 +168,6 @@ func TestDeleteOfAListRefusesAConditionInItsBody(t *testing.T) {
 		c.want(400, "not from a body", "alice", "DELETE "+records, body)
 	}
 	c.want(400, "not from a body", "alice", "DELETE "+records, "n=1", "content-type", "application/x-www-form-urlencoded")
-	c.want(200, `"status":400`, "alice", "POST /batch", `{"requests":[{"method":"DELETE","path":"`+records+`","body":{"ids":["r1"]}}]}`)
+	c.want(200, `"status":400`, "alice", "POST /batch", `{"requests":[{"method":"DELETE","path":"`+records+`","body":{"data":{"id":"r1"}}}]}`)
 	c.want(200, `"deleted":true`, "alice", "DELETE "+records, "{}")
 }
