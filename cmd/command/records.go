@@ -14,7 +14,9 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
+	"unicode"
 
 	"github.com/spf13/cobra"
 
@@ -277,14 +279,22 @@ func (f *recordsFlags) carryOut(c *cobra.Command, conn node.Conn, p sheet.Plan, 
 	}
 	var report strings.Builder
 	for _, warning := range p.Warnings {
-		fmt.Fprintf(&report, "warning: %s\n", warning)
+		fmt.Fprintf(&report, "warning: %s\n", printable(warning))
 	}
 	for _, row := range p.Refused {
-		fmt.Fprintf(&report, "line %d: %v\n", row.Line, row.Err)
+		fmt.Fprintf(&report, "line %d: %s\n", row.Line, printable(row.Err.Error()))
 	}
 	fmt.Fprintf(&report, "%d %s, %d the same, %d kept with other values, %d refused\n", written, done, p.Same, p.Kept, len(p.Refused))
 	_, failed := io.WriteString(c.OutOrStdout(), report.String())
 	return errors.Join(err, failed)
+}
+
+// printable keeps the authors of a file or a schema from steering the operator's terminal.
+func printable(text string) string {
+	if strings.ContainsFunc(text, unicode.IsControl) {
+		return strconv.Quote(text)
+	}
+	return text
 }
 
 // write sends records to the node in order. Unless it is a dry run, it stops at the first that is

@@ -188,3 +188,11 @@ func TestAFurtherSheetKeepsTheNamesAndTextsOfStoredRecords(t *testing.T) {
 	s.do("1 written", "import", "--collection", "b/c", "--from", file)
 	s.do(`"zip":"10002","Sepal.Length":6,"n":2`, "export", "--collection", "b/c")
 }
+
+func TestASchemaCannotSteerTheTerminalOfAnImport(t *testing.T) {
+	t.Parallel()
+	s := withCollection(t, "kinto.experimental_collection_schema_validation = true")
+	defer s.end(t)
+	send(t, "PUT", s.url+"buckets/b/collections/c", `{"data":{"schema":{"required":["\u001b[2J"]}}}`)
+	s.stops(rowsIn(t, 1, "x"), 0, `line 2: "400`)
+}
