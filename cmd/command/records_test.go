@@ -185,7 +185,7 @@ func TestAFurtherSheetKeepsTheNamesAndTextsOfStoredRecords(t *testing.T) {
 	if err := os.WriteFile(file, []byte("id,zip,Sepal.Length,n\nb,10002,6,2"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	s.do("1 written", "import", "--collection", "b/c", "--from", file)
+	s.do(`"zip" has texts, as in the stored records`, "import", "--collection", "b/c", "--from", file)
 	s.do(`"zip":"10002","Sepal.Length":6,"n":2`, "export", "--collection", "b/c")
 }
 

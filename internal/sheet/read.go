@@ -275,8 +275,9 @@ func ReadCSV(text string, o Options) []Row {
 type column struct {
 	reading
 	path    []string
-	typed   bool // its head names a type
-	unclear bool // it may have thousands, and no row has said so yet
+	typed   bool   // its head names a type
+	unclear bool   // it may have thousands, and no row has said so yet
+	warning string // for the first row
 }
 
 func columnsOf(heads []string, all []Row, o Options) []column {
@@ -301,9 +302,12 @@ func columnsOf(heads []string, all []Row, o Options) []column {
 		if _, stored := o.Stored[field]; stored && len(path) > 1 {
 			path = []string{field}
 		}
-		r := s.at(path...).reading(mark)
+		r, warning := s.at(path...).reading(mark), ""
 		if r.kind == "" && o.Stored[field] {
 			r.kind = "string"
+			if guess(cells[i], mark) != "string" {
+				warning = fmt.Sprintf("%q has texts, as in the stored records: name the column %s:json to change that", field, field)
+			}
 		}
 		unclear := !sure && r.kind != "string" && mayBeThousands(cells[i], mark)
 		if field == "id" || unclear {
@@ -313,7 +317,7 @@ func columnsOf(heads []string, all []Row, o Options) []column {
 			r.kind = "number"
 		}
 		r.kind = cmp.Or(kinds[i], r.kind, guess(cells[i], mark))
-		columns[i] = column{r, path, kinds[i] != "", unclear}
+		columns[i] = column{r, path, kinds[i] != "", unclear, warning}
 	}
 	return columns
 }
@@ -331,6 +335,9 @@ func (r *Row) fill(columns []column) error {
 		cell := r.cells[i]
 		if c.typed {
 			cell = unguarded(cell)
+		}
+		if c.warning != "" {
+			r.Warnings, columns[i].warning = append(r.Warnings, c.warning), ""
 		}
 		if c.unclear && strings.Contains(cell, c.mark) {
 			columns[i].unclear = false

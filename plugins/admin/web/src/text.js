@@ -464,7 +464,7 @@ export const importing = {
   marks: { '\t': 'Tab', ';': 'Semicolon', ',': 'Comma', '|': 'Bar', '.': 'Point' },
   unclear: 'Not clear: 1.234 stays a text',
   fields: 'Fields',
-  fieldsHelp: 'Which field gets the values of each column. Leave it empty to ignore the column.',
+  fieldsHelp: 'Which field gets the values of each column. Leave it empty to ignore the column. A stored field with texts gets texts.',
   ways: 'Records that exist already',
   way: { skip: 'Keep them as they are', replace: 'Replace them', merge: 'Change only the fields that are in the file' },
   check: 'Check',
