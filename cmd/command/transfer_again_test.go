@@ -227,7 +227,11 @@ func TestImportWithOverwriteUndoesATrial(t *testing.T) {
 	send(t, "DELETE", to.url+"buckets/b/collections/c", "")
 	to.imports(ExitFailure, s.url, nil, "--overwrite replaces it")
 	to.imports(ExitOK, s.url, []string{"--overwrite"})
+	to.put(records+"/trial", "")
+	to.imports(ExitFailure, s.url, nil, "and stay: trial")
+	send(t, "DELETE", to.url+records+"/trial", "")
 	to.imports(ExitOK, s.url, nil, "\n0 written")
+	to.imports(ExitOK, s.url, []string{"--full"}, "\n0 written")
 	to.has(`/records/a"`, true)
 }
 

@@ -86,7 +86,7 @@ func (p *Planner) loses(old *fsm.Object, i *Item) []string {
 	if i.Deleted {
 		what = "deletion"
 	}
-	return []string{fmt.Sprintf("%s did not come from this source, and gives way to its later %s", i.Path, what)}
+	return []string{fmt.Sprintf("%s did not come from this source, and gives way to its %s", i.Path, what)}
 }
 
 // see notes that the source has an object or tombstone, and reports whether that is new.

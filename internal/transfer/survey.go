@@ -61,8 +61,9 @@ type Held struct {
 	Items          []Item        `json:"items,omitempty"` // without data
 	// Named has, for each principal, the first object that was written with a permission for him.
 	Named map[string]*Item `json:"named,omitempty"`
-	// Others are the ids of the first objects and tombstones that did not come from the source.
+	// Others are the ids of the first objects that did not come from the source. Mixed also counts tombstones.
 	Others []string `json:"others,omitempty"`
+	Mixed  bool     `json:"mixed,omitempty"`
 }
 
 // Answer reads the lists in r. Errors are those of ctx and r.
@@ -104,8 +105,10 @@ func (s *Survey) scan(r fsm.Reader, list fsm.Path, span Span, h *Held, own func(
 		case !s.Selected.Wants(o.Path):
 		case o.Origin.Source == s.Source:
 			own(o)
+		case o.Deleted:
+			h.Mixed = true
 		case len(h.Others) < maxNamed:
-			h.Others = append(h.Others, o.Path.ID())
+			h.Mixed, h.Others = true, append(h.Others, o.Path.ID())
 		}
 		return true
 	})

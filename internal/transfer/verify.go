@@ -64,7 +64,7 @@ func (r *run) verify(ctx context.Context) error {
 			differ = append(differ, list)
 		}
 	}
-	differ = slices.DeleteFunc(differ, r.onlyOwnHistory)
+	differ = slices.DeleteFunc(differ, r.onlyTraces)
 	slices.Sort(differ)
 	for _, list := range differ {
 		d := Difference{List: list}
@@ -77,11 +77,11 @@ func (r *run) verify(ctx context.Context) error {
 	return nil
 }
 
-// onlyOwnHistory reports whether a list is a history that has all entries of the source, and some about
-// writes in this cluster. Those are no difference, or a trial would count for ever.
-func (r *run) onlyOwnHistory(list fsm.Path) bool {
+// onlyTraces reports whether a list has all of the source, and beside it only what is left of writes in this
+// cluster: tombstones, or entries of the history. Those are no difference, or a trial would count for ever.
+func (r *run) onlyTraces(list fsm.Path) bool {
 	p, h := r.lists[list], r.here.of(list)
-	if list.ID() != historyPlural || len(h.Others) == 0 {
+	if !h.Mixed || len(h.Others) > 0 && list.ID() != historyPlural {
 		return false
 	}
 	if p.part != nil {

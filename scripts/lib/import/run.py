@@ -248,7 +248,9 @@ class Run:
     def again(self):
         code, out = self.step("import", check=False)
         written = int(out.split(" written")[0].split()[-1])
-        self.proofs.check(written == 0, "the same import again writes nothing")
+        self.proofs.check(written == 0 and code == 0, "the same import again writes nothing, and what was made and deleted here is no difference")
+        again.ask(self.url, "PUT", again.BULK + "/new")
+        code, out = self.step("import", check=False)
         self.proofs.check(code == 1 and f"differs: {again.BULK}: these did not come from the source, and stay: new\n" in out, "and says what was written here meanwhile")
 
     def other_ways(self):
