@@ -120,8 +120,8 @@ func (l *listing) delete(info *fsm.ListInfo) (*reply.Reply, error) {
 }
 
 // checkNoCondition refuses a DELETE of a list whose body says something. Other servers take a filter
-// or ids from there. kinto-http.py sends {}. With Kinto's rules, a part of a batch can have data and
-// permissions, which may come from its defaults.
+// or ids from there. kinto-http.py sends {}. Kinto's own tests send data and permissions, so its
+// rules allow these.
 func (l *listing) checkNoCondition() error {
 	if len(bytes.TrimSpace(l.r.Body)) == 0 {
 		return nil
@@ -130,7 +130,7 @@ func (l *listing) checkNoCondition() error {
 	sent.parse(l.r.Body, l.jsonLimits())
 	says := sent.value.Kind() != canon.Object
 	for name, value := range sent.value.Each {
-		says = says || name != "data" && name != "permissions" || !(l.parts && l.cfg.AsKinto) && !canon.Falsy(value)
+		says = says || name != "data" && name != "permissions" || !l.cfg.AsKinto && !canon.Falsy(value)
 	}
 	if says {
 		return protocol.Invalid(protocol.Problem{Location: "body", Description: "A DELETE of a list takes its filters from the query string, not from a body"})

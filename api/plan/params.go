@@ -32,6 +32,8 @@ func (c *call) params() []string {
 		return []string{timeParam, erasureParam}
 	case deletes:
 		return []string{timeParam}
+	case c.cfg.AsKinto: // its own tests need this, and a read loses nothing
+		return []string{plugins.AnyParameter}
 	}
 	if bucket, collection := fsm.Scopes(c.last().Path); c.last().Path == bucket || c.last().Path == collection {
 		return []string{"_fields", quotaParam}

@@ -171,3 +171,12 @@ func TestDeleteOfAListRefusesAConditionInItsBody(t *testing.T) {
 	c.want(200, `"status":400`, "alice", "POST /batch", `{"requests":[{"method":"DELETE","path":"`+records+`","body":{"data":{"id":"r1"}}}]}`)
 	c.want(200, `"deleted":true`, "alice", "DELETE "+records, "{}")
 }
+
+func TestKintosRulesIgnoreWhatItsOwnTestsSend(t *testing.T) {
+	c, _ := newClient(t, map[string]string{"quinto.accounts_as_kinto": "true"})
+	c.withRecords(1)
+	c.want(200, "", "alice", "GET "+records+"/r1?data=x", "")
+	c.want(400, "", "alice", "DELETE "+records+"/r1?status=old", "")
+	c.want(400, "", "alice", "DELETE "+records, `{"ids":["r2"]}`)
+	c.want(200, `"deleted":true`, "alice", "DELETE "+records, `{"data":{"foo":"bar"}}`)
+}
