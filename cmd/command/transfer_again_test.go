@@ -261,7 +261,7 @@ func TestImportGivesNoOldRightsToAGroupOfANewBucket(t *testing.T) {
 	to.imports(ExitOK, s.url, nil)
 	to.put("buckets/own", `{"permissions":{"read":["/buckets/team/groups/g"]}}`)
 	send(t, "DELETE", s.url+"buckets/team", "")
-	to.imports(ExitOK, s.url, nil, "warning: /buckets/team counts as deleted")
+	to.imports(ExitOK, s.url, nil)
 	s.put("buckets/team", "")
 	s.put("buckets/team/groups/g", `{"data":{"members":["eve"]}}`)
 	to.imports(ExitFailure, s.url, nil, "would get the old rights on /buckets/own;")
@@ -313,4 +313,15 @@ func TestImportOverHTTPGoesOnAfterAClosedList(t *testing.T) {
 	s.attach("a", "text")
 	to.imports(ExitFailure, s.url, nil, "refused /buckets/a/groups: the server answered 403")
 	to.has(`/records/a"`, true)
+}
+
+func TestImportOverHTTPKeepsABucketThatAnotherWriterMayHaveClosed(t *testing.T) {
+	t.Parallel()
+	s, to := newSite(t).start(), newSite(t).start()
+	s.put("buckets/b", `{"permissions":{"write":["ann"]}}`)
+	to.imports(ExitOK, s.url, nil)
+	send(t, "DELETE", s.url+"buckets/b", "") // to alice that looks the same
+	to.imports(ExitFailure, s.url, nil, "no longer sees it")
+	to.has(`"ann"`, true)
+	to.imports(ExitOK, s.url, []string{"--overwrite"}, "deleted, as in the source: /buckets/b\n")
 }

@@ -116,9 +116,11 @@ func (r *run) prune(ctx context.Context, end *Item) error {
 		if olderFile || seen[maphash.String(r.seed, string(i.Path))] {
 			return nil
 		}
-		if k, ok := r.Source.(*kintoSource); ok && !i.Deleted && !isRecord(i.Path) {
-			r.report.Warnings = append(r.report.Warnings, fmt.Sprintf("%s counts as deleted, because %s no longer sees it: "+
-				"if it is still in the source, give him the right back and import again", i.Path, k.userID))
+		if k, ok := r.Source.(*kintoSource); ok && !i.Deleted && !isRecord(i.Path) && !r.Mode.Overwrite {
+			if gone, err := k.isGone(ctx, i); !gone {
+				r.report.refuse(i, k.userID+" no longer sees it: if the source has deleted it, add --overwrite, or else give him the right back")
+				return err
+			}
 		}
 		i.Gone, i.Permissions = true, nil
 		return r.queue(ctx, i)

@@ -79,7 +79,7 @@ func openKinto(ctx context.Context, f From) (*kintoSource, error) {
 		return nil, fmt.Errorf("%s does not know this user, or the password is wrong", k.base)
 	}
 	k.userID = cmp.Or(hello.User.ID, "an anonymous user")
-	k.leftOut = append(k.leftOut, "all that "+k.userID+" cannot list, which looks like deleted: "+
+	k.leftOut = append(k.leftOut, "all that "+k.userID+" cannot list: "+
 		"to list everything, a user must be in Kinto's bucket_read_principals and account_read_principals")
 	if _, ok := hello.Capabilities["history"]; ok {
 		k.leftOut = append(k.leftOut, "the history: over HTTP, the server does not say who may read an entry")
