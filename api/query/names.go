@@ -34,6 +34,9 @@ var (
 	// exclude_id[]=a, exclude_id[0]=a, age[gte]=3, age>=3. No record has such a field, so exclude_ or
 	// min_ would match them all.
 	foreignSyntax = regexp.MustCompile(`(\[(\$?(eq|ne|[gl]te?|n?in))?\]|[<>!])$|^(in|exclude|contains|not)_.*\[\d+\](\[[^\]]*\])*$`)
+	// foreignMember matches not_a[x] and exclude_id.0, as qs writes them. They can be fields, so only
+	// a DELETE asks for quotes, and only with the operators that match a missing field.
+	foreignMember = regexp.MustCompile(`^(not|exclude|min|gt)_(id\.|[^"].*\[[^\]]*\]$)`)
 	// bareComparison matches age>3, which has no value.
 	bareComparison = regexp.MustCompile(`[<>][^"]*$`)
 )
@@ -46,6 +49,10 @@ func (p *parse) checkNames() error {
 			return refuse(a.name, "White space at an end of a name. If the field has it, write its name as a JSON string")
 		case strings.ContainsAny(a.name, "]<>!") && (foreignSyntax.MatchString(a.name) || a.values[0] == "" && bareComparison.MatchString(a.name)):
 			return refuse(a.name, "Write lists with commas, and comparisons like min_age=3. If the field has this name, write it as a JSON string")
+		case p.Delete && foreignMember.MatchString(a.name):
+			return refuse(a.name, "This looks like a list or an object. If the field has this name, write it as a JSON string")
+		case a.name == "_consistency" && !slices.Contains([]string{"", "linearizable", "session", "stale"}, a.values[0]): // in a batch, nobody else reads it
+			return refuse(a.name, `"`+a.values[0]+`" is not one of linearizable, session, stale`)
 		case p.Delete && slices.Contains(narrowingParams, a.name) && p.lifts(a.name):
 			return refuse(a.name, "This value would delete everything. If you mean that, leave the parameter out")
 		case !strings.HasPrefix(a.name, "_"), slices.Contains(listParams, a.name), slices.Contains(readParams, a.name):

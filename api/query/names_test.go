@@ -75,6 +75,7 @@ func TestDeleteRefusesWhatWouldSpareNothing(t *testing.T) {
 		`all=[{"not_s":"x","not_s":"y"}]`: "all", `none=[{"any":[{"a":1,"\u0061":2}]}]`: "none",
 		`exclude_id=a,+b`: "exclude_id", `exclude_id=a+,b`: "exclude_id", `exclude_id[0][id]=a`: "exclude_id[0][id]",
 		`exclude_id=['a','b']`: "exclude_id", `exclude_id="a,b`: "exclude_id",
+		`not_a[x]=1`: "not_a[x]", `exclude_id.0=a`: "exclude_id.0", `_consistency=bad`: "_consistency",
 		`_limit=0`: "_limit", `_limit=`: "_limit", `_limit=null`: "_limit", `_before=null`: "_before", `_fields="x`: "_fields",
 	} {
 		var bad *Error
@@ -82,7 +83,7 @@ func TestDeleteRefusesWhatWouldSpareNothing(t *testing.T) {
 			t.Errorf("%s: %v, want an error at %q", query, err, name)
 		}
 	}
-	for _, query := range []string{`exclude_"id[]"=a`, `min_weight[kg]=1`, `tags[0]=a`, `"a>b"=`, `exclude_n=1,+2`, `_since=0&_before="1"`, `all=[{"not_s[]":1e2}]`} {
+	for _, query := range []string{`exclude_"id[]"=a`, `min_"weight[kg]"=1`, `max_weight[kg]=1`, `tags[0]=a`, `"a>b"=`, `exclude_n=1,+2`, `_since=0&_before="1"`, `all=[{"not_s[]":1e2}]`} {
 		if _, err := Parse(query, o); err != nil {
 			t.Errorf("%s: %v", query, err)
 		}
