@@ -13,11 +13,14 @@ import (
 	"time"
 )
 
+// readsAll lets an import over HTTP see the tombstones of buckets.
+const readsAll = "kinto.bucket_read_principals = system.Authenticated"
+
 // scripts/import does the same and more with Kinto and PostgreSQL.
 func TestImportAgainAfterDeletions(t *testing.T) {
 	t.Parallel()
 	for _, way := range []string{"file", "HTTP"} {
-		s, to, file := newSite(t).start(), newSite(t).start(), filepath.Join(t.TempDir(), "export")
+		s, to, file := newSite(t, readsAll).start(), newSite(t).start(), filepath.Join(t.TempDir(), "export")
 		each := func(at *site, method string, paths ...string) {
 			t.Helper()
 			for _, path := range paths {
@@ -59,9 +62,7 @@ func TestImportAgainAfterDeletions(t *testing.T) {
 		each(s, "PUT", "own")
 		each(s, "DELETE", "used", "own")
 		move(ExitFailure, "did not come from there: /buckets/used/collections/c/records/own;")
-		if way == "file" { // over HTTP, alice does not see the tombstones of buckets
-			move(ExitFailure, "did not come from there: /buckets/own;")
-		}
+		move(ExitFailure, "did not come from there: /buckets/own;")
 		out := good(t, "export", "--data", to.data)
 		if strings.Contains(out, "/records/old") || strings.Contains(out, "/buckets/deleted/") || strings.Contains(out, "/groups/g") {
 			t.Errorf("%s: %s", way, out)
@@ -256,7 +257,7 @@ func TestImportGivesNothingOfThisClusterToANewOwner(t *testing.T) {
 
 func TestImportGivesNoOldRightsToAGroupOfANewBucket(t *testing.T) {
 	t.Parallel()
-	s, to := newSite(t).start(), newSite(t).start()
+	s, to := newSite(t, readsAll).start(), newSite(t).start()
 	s.put("buckets/team", "")
 	to.imports(ExitOK, s.url, nil)
 	to.put("buckets/own", `{"permissions":{"read":["/buckets/team/groups/g"]}}`)
@@ -315,13 +316,13 @@ func TestImportOverHTTPGoesOnAfterAClosedList(t *testing.T) {
 	to.has(`/records/a"`, true)
 }
 
-func TestImportOverHTTPKeepsABucketThatAnotherWriterMayHaveClosed(t *testing.T) {
+func TestImportOverHTTPKeepsABucketThatMayOnlyBeHidden(t *testing.T) {
 	t.Parallel()
 	s, to := newSite(t).start(), newSite(t).start()
-	s.put("buckets/b", `{"permissions":{"write":["ann"]}}`)
+	s.put("buckets/b", "")
 	to.imports(ExitOK, s.url, nil)
 	send(t, "DELETE", s.url+"buckets/b", "") // to alice that looks the same
 	to.imports(ExitFailure, s.url, nil, "no longer sees it")
-	to.has(`"ann"`, true)
+	to.has(`"deleted":true`, false)
 	to.imports(ExitOK, s.url, []string{"--overwrite"}, "deleted, as in the source: /buckets/b\n")
 }

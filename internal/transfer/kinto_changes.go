@@ -134,11 +134,8 @@ func (k *kintoSource) confirm(ctx context.Context, objects map[string]*Item) (bo
 }
 
 // isGone reports whether an object of the cluster that is no longer listed was deleted. To most users Kinto
-// says 403 of a deleted bucket too. Then it counts only if no other writer can have shut the user out.
+// says 403 of a deleted bucket too. That proves nothing: the user may have lost his right.
 func (k *kintoSource) isGone(ctx context.Context, held *Item) (bool, error) {
-	if slices.Equal(held.Permissions["write"], []string{k.userID}) {
-		return true, nil
-	}
 	_, err := k.get(ctx, (&url.URL{Path: string(held.Path)}).EscapedPath(), nil)
 	if s := new(statusError); errors.As(err, &s) && !s.passing() {
 		return s.status == http.StatusNotFound, nil
