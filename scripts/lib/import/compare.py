@@ -28,6 +28,28 @@ def whole_list(s, url, path):
     return items, etag
 
 
+def same(one, two):
+    """Is ==, except that true is not 1."""
+    if isinstance(one, dict) and isinstance(two, dict):
+        return one.keys() == two.keys() and all(same(one[k], two[k]) for k in one)
+    if isinstance(one, list) and isinstance(two, list):
+        return len(one) == len(two) and all(map(same, one, two))
+    return one == two and isinstance(one, bool) == isinstance(two, bool)
+
+
+def as_others(old, new, admin, users, skip):
+    """Returns the lists in which one of the users sees something else. Who may read the history differs on purpose."""
+    paths = [path for path, _, _ in walk(session(admin), old, skip) if not path.endswith("/history")]
+    differences = []
+    for user in users:
+        s = session(user)
+        for path in paths:
+            one, two = (s.get(f"{url}{path}?_sort=id&_limit=50") for url in (old, new))
+            if one.status_code != two.status_code or not same(one.json().get("data"), two.json().get("data")):
+                differences.append(f"{path} as {user and user[0]}: {one.text[:200]} and {two.text[:200]}")
+    return differences
+
+
 def walk(s, url, skip=None):
     """Yields each list of a server: its path, its content and its ETag."""
     todo = ["/accounts", "/buckets"]
@@ -57,9 +79,9 @@ def compare(old, new, auth, most):
             etag2 = etag1
         if etag1 != etag2:
             differences.append(f"{path}: ETag {etag1} and {etag2}")
-        if one != two:
+        if not same(one, two):
             here = {i["id"]: i for i in two}
-            differences += [f"{path}/{i['id']}: {str(i)[:200]} and {str(here.get(i['id']))[:200]}" for i in one if here.get(i["id"]) != i][:5]
+            differences += [f"{path}/{i['id']}: {str(i)[:200]} and {str(here.get(i['id']))[:200]}" for i in one if not same(here.get(i["id"]), i)][:5]
             differences.append(f"{path}: {len(one)} and {len(two)} objects, or the order differs")
         if path.endswith("/history"):
             continue  # entries have no URL

@@ -229,6 +229,8 @@ class Run:
         for d in differences[:20]:
             print("      ", d)
         self.proofs.check(not differences, f"{how}: {lists} lists with {items} objects and tombstones, {objects} objects with their permissions: no difference between the two servers")
+        differences = compare.as_others(self.old, self.url, seed.ADMIN, (seed.ALICE, seed.BOB, None), again.BULK)
+        self.proofs.check(not differences, "alice, bob and a visitor see the same lists on both" + "".join("\n       " + d for d in differences[:5]))
         for who in (seed.ALICE, seed.BOB):
             user = requests.get(self.url + "/", auth=who).json().get("user", {}).get("id")
             self.proofs.check(user == "account:" + who[0], f"{who[0]} is known by the same password")

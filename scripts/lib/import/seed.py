@@ -53,6 +53,9 @@ def fill(url, records, sql):
         put(f"/buckets/blog/collections/odd/records/odd_{n}-", data)
     put("/buckets/blog/collections/odd/records/past", {"last_modified": 1234567890123, "from": "the past"})
     put("/buckets/blog/collections/odd/records/" + "i" * 500, {"long": "id"})
+    put("/buckets/big/collections/open", {}, {"record:create": ["system.Authenticated"]})
+    put("/buckets/big/collections/open/records/private", {"done": True}, auth=ALICE)
+    put("/buckets/big/collections/open/records/public", {"done": 1}, {"read": ["system.Everyone"]}, auth=BOB)
     put("/buckets/big/collections/bulk", {}, {"read": ["account:alice"]})
     sql(f"""
         INSERT INTO objects (id, parent_id, resource_name, last_modified, data, deleted)
