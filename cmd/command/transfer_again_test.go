@@ -326,3 +326,20 @@ func TestImportOverHTTPKeepsABucketThatMayOnlyBeHidden(t *testing.T) {
 	to.has(`"deleted":true`, false)
 	to.imports(ExitOK, s.url, []string{"--overwrite"}, "deleted, as in the source: /buckets/b\n")
 }
+
+func TestImportFromAnEmptiedSourceDeletesNothing(t *testing.T) {
+	t.Parallel()
+	s, to := newSite(t, readsAll).start(), newSite(t).start()
+	s.put("buckets/b", "")
+	l := newLens(s)
+	to.imports(ExitOK, l.url, nil)
+	send(t, "DELETE", s.url+"buckets/b", "")
+	l.shows(func(path, body string) string {
+		if path == "/v1/buckets" {
+			return `{"data":[]}`
+		}
+		return body
+	})
+	to.imports(ExitFailure, l.url, nil, "no buckets at all")
+	to.imports(ExitOK, l.url, []string{"--overwrite"}, "deleted, as in the source: /buckets/b\n")
+}

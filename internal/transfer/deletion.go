@@ -111,6 +111,8 @@ func (r *run) prune(ctx context.Context, end *Item) error {
 	if end.part != nil {
 		spans = end.part.read
 	}
+	// Without even a tombstone, it was flushed, or a restore of it is under way.
+	emptied := end.Path.Depth() == 1 && len(r.Selected) == 0 && len(seen) == 0 && (end.part == nil || end.part.sum.Count == 0)
 	return r.here.each(ctx, end.Path, spans, func(i *Item) error {
 		olderFile := r.Mode.Export && i.LastModified > end.LastModified
 		if olderFile || seen[maphash.String(r.seed, string(i.Path))] {
@@ -121,6 +123,10 @@ func (r *run) prune(ctx context.Context, end *Item) error {
 				r.report.refuse(i, k.userID+" no longer sees it: if the source has deleted it, add --overwrite, or else give him the right back")
 				return err
 			}
+		}
+		if emptied && !i.Deleted && !r.Mode.Overwrite {
+			r.report.refuse(i, "the source has no "+end.Path.ID()+" at all any more: if that is right, --overwrite deletes them here")
+			return nil
 		}
 		i.Gone, i.Permissions = true, nil
 		return r.queue(ctx, i)
