@@ -63,8 +63,12 @@ func Compare(all []Row, stored map[string]canon.Value, existing string, o Option
 			modified, _ := old.Data.Get("last_modified")
 			w.Replaces, _ = modified.Int()
 			_ = old.finish(o) // it fails for a "schema" from before there was one: then the record differs
-			if existing == Merge {
+			file, _ := old.Data.Get("attachment")
+			_, attached := file.Get("hash")
+			if _, named := row.Data.Get("attachment"); existing == Merge {
 				w.Data = joined(old.Data, row.Data)
+			} else if attached && !named { // the file would stay on the server, and nobody would see it
+				w.Data = canon.Set(row.Data, "attachment", file)
 			}
 			if canon.Equal(old.Data, w.Data) {
 				p.Same++
@@ -72,6 +76,9 @@ func Compare(all []Row, stored map[string]canon.Value, existing string, o Option
 			} else if existing == Keep {
 				p.Kept++
 				continue
+			}
+			if row.modified > 0 && row.modified < float64(w.Replaces) {
+				p.Warnings = append(p.Warnings, fmt.Sprintf("line %d: it undoes changes of the record since the export", row.Line))
 			}
 		}
 		if w.Err == nil && len(w.Data) > maxRecordBytes {

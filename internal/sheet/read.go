@@ -10,6 +10,7 @@ import (
 	"io"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"unicode/utf8"
 
@@ -67,7 +68,8 @@ type Row struct {
 	// Warnings say what was read, but perhaps not as it was meant.
 	Warnings []string
 
-	cells []string
+	cells    []string
+	modified float64 // its last_modified in the file; 0: it has none
 }
 
 // Decode returns the text of a file. encoding is a name of the WHATWG Encoding Standard; empty: UTF-8
@@ -150,8 +152,10 @@ func (r *Row) finish(o Options) error {
 	if !isObject(r.Data) {
 		return errors.New("this is not a record")
 	}
+	modified, _ := r.Data.Get("last_modified")
+	r.modified, _ = strconv.ParseFloat(string(modified), 64) // there may be none
 	for _, name := range o.serverFields() {
-		if v, there := r.Data.Get(name); there && !isNumber(v) {
+		if v, there := r.Data.Get(name); there && !isTime(v) {
 			return fmt.Errorf("the server sets %q: rename it in the file", name)
 		}
 		r.Data = canon.Delete(r.Data, name)
@@ -165,6 +169,13 @@ func (r *Row) finish(o Options) error {
 	}
 	r.Data = canon.Delete(r.Data, "id")
 	return nil
+}
+
+// isTime reports whether the server can have written v. A date such as 20240101, or a time in seconds,
+// is the user's own.
+func isTime(v canon.Value) bool {
+	n, err := strconv.ParseFloat(string(v), 64)
+	return err == nil && (n < 1e7 || n >= 1e11)
 }
 
 // rows returns the rows that are not empty, at most limit of them unless that is 0.

@@ -194,3 +194,11 @@ func TestAListIsNotTakenForOneRecord(t *testing.T) {
 		}
 	}
 }
+
+func TestReplacingNamesAnOldRowAndKeepsTheFile(t *testing.T) {
+	stored := map[string]canon.Value{"a": canon.Value(`{"n":0,"attachment":{"hash":"h"},"id":"a","last_modified":6}`)}
+	p := Compare(ReadCSV("id,n,last_modified\na,5,5", Options{}), stored, Replace, Options{})
+	if len(p.Warnings) != 1 || string(p.Writes[0].Data) != `{"n":5,"attachment":{"hash":"h"}}` {
+		t.Errorf("%q, %s", p.Warnings, p.Writes[0].Data)
+	}
+}

@@ -485,6 +485,8 @@ export const importing = {
   unclosed: (line) => `A quote or a bracket is not closed, or text follows it. Nothing up to line ${count(line)} can be read.`,
   cells: (n, columns) => `It has ${n} cells, but the first line has ${columns}.`,
   short: (n, lines) => `Cells are missing in ${some(n, 'row')}. Is the file cut off? See line ${lines.join(', ')}.`,
+  stale: (n, lines) => `This undoes changes of ${some(n, 'record')} since the export. See line ${lines.join(', ')}.`,
+  tombstone: 'This only says that a record was deleted.',
   taken: (field) => `Two values would go to "${field}". Rename one under Fields.`,
   reserved: (field) => `The server sets "${field}". Rename it under Fields.`,
   sameName: 'An object has the same name twice.',

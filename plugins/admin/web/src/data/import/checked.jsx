@@ -14,7 +14,7 @@ import { named, planner, validId } from './plan.js';
 
 const atOnce = 500; // records to check before the page can react again
 const sampled = 100; // stored records that show the fields
-const listed = 20; // short rows whose line is named
+const listed = 20; // lines that a warning names
 
 /** Returns the check of a record against a schema. */
 async function checkOf(schema) {
@@ -95,6 +95,7 @@ export function Checked({ back, close, onEnd, ...question }) {
             {(plan.fresh > 0 || !plan.same) && <p>{text.fresh(plan.fresh)}</p>}
             {plan.different > 0 && <p>{text.different[question.way](plan.different)}</p>}
             {plan.same > 0 && <p>{text.same(plan.same)}</p>}
+            {plan.stale.length > 0 && <p class="bad">{text.stale(plan.stale.length, plan.stale.slice(0, listed))}</p>}
             {short.length > 0 && <p class="bad">{text.short(short.length, short.slice(0, listed))}</p>}
             {plan.refused.length > 0 && <p class="bad">{text.refused(plan.refused.length)}</p>}
           </>

@@ -36,6 +36,7 @@ test('nothing in JSON is passed over', () => {
   const wrong = (text) => read(text).flatMap(([line, record]) => (record === 'wrong' ? line : []));
   assert.deepEqual(wrong('[{"a":1},\n7,\n"x",\n[{"a":2}],\nnull]'), [2, 3, 4, 5]);
   assert.deepEqual(wrong('[{"a":1},\n{"a":2}'), [2]);
+  assert.deepEqual(wrong('{"data":[{"id":"a"},\n{"id":"b","last_modified":5,"deleted":true}]}'), [2]);
   assert.deepEqual(wrong('[{"a":1}]\nmore'), [2]);
   assert.deepEqual(wrong('{"a":\n{"a":1}\n{"a":2}'), [1]);
   assert.deepEqual(read('{"data":[{"a":1}],"id":"x"}'), [[1, '{"data":[{"a":1}],"id":"x"}']]);
@@ -156,7 +157,7 @@ test('the plan: what is new, differs, is the same, or is refused', () => {
     rows.forEach(made.add);
     return made.plan;
   };
-  const { refused, writes, ...numbers } = plan('replace');
+  const { refused, writes, stale, ...numbers } = plan('replace');
   assert.deepEqual(numbers, { fresh: 2, different: 1, same: 1 });
   assert.deepEqual(
     refused.map(({ line }) => line),
@@ -166,4 +167,11 @@ test('the plan: what is new, differs, is the same, or is refused', () => {
   assert.match(rows[6].id, /^[0-9a-f]{32}$/);
   assert.deepEqual(plan('merge').writes[1].body, { data: { a: 2, b: { c: 2, d: 1 } } });
   assert.equal(plan('skip').writes.length, 2);
+});
+
+test('replacing names rows that are older than their record, and keeps its file', () => {
+  const data = { n: 0, attachment: { hash: 'h' } };
+  const { plan, add } = planner(new Map([['a', { id: 'a', modified: 6, data }]]), { way: 'replace', check: () => ({}) });
+  recordsOf(readRecords('id,n,last_modified\na,5,5'), { fields: ['id', 'n', 'last_modified'] }).forEach(add);
+  assert.deepEqual([plan.stale, plan.writes[0].body.data], [[2], { ...data, n: 5 }]);
 });

@@ -61,6 +61,8 @@ export function typesAt(schema, path) {
 
 const cellsOf = ({ lines }, i) => lines.map(({ cells }) => cells?.[i]);
 
+// A date such as 20240101, or a time in seconds, is the user's own.
+const isTime = (value) => isNumber(value) && (value < 1e7 || value >= 1e11);
 const serverFields = (stamped) => (stamped ? ['last_modified', 'schema'] : ['last_modified']);
 
 const markIn = (source) =>
@@ -127,12 +129,13 @@ export function recordsOf(source, choices) {
     if (one.problem) return one;
     try {
       let { id, ...data } = members(one).reduce(placed, {});
+      const modified = data.last_modified;
       for (const name of serverFields(choices.stamped)) {
-        if (data[name] !== undefined && !isNumber(data[name])) throw new Error(text.reserved(name));
+        if (data[name] !== undefined && !isTime(data[name])) throw new Error(text.reserved(name));
         data = put(data, name, undefined);
       }
       if (id != null && typeof id !== 'string' && !isNumber(id)) throw new Error(text.wrongId);
-      return { line: one.line, id: id?.toString(), data };
+      return { line: one.line, id: id?.toString(), data, modified };
     } catch (error) {
       return { line: one.line, problem: error.message };
     }

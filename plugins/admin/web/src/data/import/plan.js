@@ -14,6 +14,7 @@ export const validId = (id) => /^[a-zA-Z0-9][a-zA-Z0-9_-]{0,511}$/.test(id);
  * @property {number} line
  * @property {string} [id]
  * @property {any} data
+ * @property {number} [modified] its last_modified in the file
  */
 
 /** Gives an id to each row that has none, so that sending it twice creates one record. */
@@ -33,6 +34,7 @@ const joined = (old, data) =>
  * @property {number} different records that exist with other values
  * @property {number} same records that exist with the same values
  * @property {{line: number, id: string, message: string}[]} refused
+ * @property {number[]} stale the lines that overwrite a record which is newer than they are
  * @property {import('../bulk/work.js').Write[]} writes
  */
 
@@ -45,20 +47,23 @@ const joined = (old, data) =>
  * @returns {{plan: Plan, add: (row: Row) => void}}
  */
 export function planner(stored, { way, check, path }) {
-  const plan = { fresh: 0, different: 0, same: 0, refused: [], writes: [] };
+  const plan = { fresh: 0, different: 0, same: 0, refused: [], stale: [], writes: [] };
   const lines = new Map();
-  const add = ({ line, id, data }) => {
+  const add = ({ line, id, data, modified }) => {
     const refuse = (message) => void plan.refused.push({ line, id, message });
     if (!validId(id)) return refuse(text.wrongId);
     if (lines.has(id)) return refuse(text.twice(lines.get(id)));
     lines.set(id, line);
     const old = stored.get(id);
-    const next = old && way === 'merge' ? joined(old.data, data) : data;
+    // Without this field the file would stay on the server, and nobody would see it.
+    const whole = old?.data.attachment?.hash ? { attachment: old.data.attachment, ...data } : data;
+    const next = old && way === 'merge' ? joined(old.data, data) : whole;
     if (old && same(old.data, next)) return void plan.same++;
     const kept = old && way === 'skip';
     const [error] = kept ? [] : Object.entries(check(next));
     if (error) return refuse(error.filter(Boolean).join(': '));
     plan[old ? 'different' : 'fresh']++;
+    if (!kept && modified < old?.modified) plan.stale.push(line);
     if (!kept) plan.writes.push(old ? replace(old, next) : create(id, path(id), next));
   };
   return { plan, add };

@@ -51,10 +51,16 @@ function values(json) {
   return found;
 }
 
+/** Refuses a tombstone. Only an answer of the API has them: in an export, this is a record. */
+const living = (one) =>
+  one.record?.deleted === true && Object.keys(one.record).sort().join() === 'deleted,id,last_modified'
+    ? { line: one.line, problem: text.tombstone }
+    : one;
+
 function readJSON(json) {
   const answer = /^\s*\{\s*"data"\s*:\s*(?=\[)/;
   if (answer.test(json) && Object.keys(read(json).record ?? {}).length === 1)
-    return values(json.replace(answer, (head) => head.replace(/\S/g, '')).trimEnd().slice(0, -1));
+    return values(json.replace(answer, (head) => head.replace(/\S/g, '')).trimEnd().slice(0, -1)).map(living);
   const all = json.split('\n');
   const filled = all.filter((one) => one.trim());
   const whole = (one) => one[0] === '{' && read(one).record;
