@@ -317,6 +317,7 @@ export const indexes = {
     each: 'The field with the list, such as tags.',
     text: 'Up to 8, with commas, the most important first.',
   },
+  several: (n) => `These are ${n} fields. A name with a comma needs quotes: "City, state".`,
   count: 'Keep a count for each value',
   counted: 'with counts',
   states: { ready: () => 'Ready', building: (done) => `Building: ${done} %` },

@@ -41,7 +41,7 @@ export function Form({ taken, onSave, onClose }) {
             </select>
           )}
         </Field>
-        <Field label={text.fields} help={text.fieldsHelp[kind]}>
+        <Field label={text.fields} help={fields.length > 1 ? `${text.fieldsHelp[kind]} ${text.several(fields.length)}` : text.fieldsHelp[kind]}>
           {input(typed, setTyped)}
         </Field>
         <Field label={text.name} help={text.nameHelp}>
