@@ -18,6 +18,7 @@ export function Form({ taken, onSave, onClose }) {
   const [problem, setProblem] = useState('');
   const fields = splitNames(typed);
   const name = ownName ?? (kind === 'text' ? 'search' : nameFor(fields, taken));
+  const help = text.fieldsHelp[kind] + (fields.length > 1 ? ` ${text.several(fields.length)}` : '');
   const submit = (event) => {
     event.preventDefault();
     if (taken.includes(name)) return setProblem(text.taken);
@@ -41,7 +42,7 @@ export function Form({ taken, onSave, onClose }) {
             </select>
           )}
         </Field>
-        <Field label={text.fields} help={fields.length > 1 ? `${text.fieldsHelp[kind]} ${text.several(fields.length)}` : text.fieldsHelp[kind]}>
+        <Field label={text.fields} help={help}>
           {input(typed, setTyped)}
         </Field>
         <Field label={text.name} help={text.nameHelp}>
