@@ -307,7 +307,7 @@ func TestImportOverHTTPIsNotMisledByNamesOfFields(t *testing.T) {
 func TestImportOverHTTPGoesOnAfterAClosedList(t *testing.T) {
 	t.Parallel()
 	s, to := newSite(t).start(), newSite(t).start()
-	r, _ := http.NewRequest("PUT", s.url+"buckets/a", strings.NewReader(`{"permissions":{"collection:create":["system.Authenticated"]}}`))
+	r, _ := http.NewRequest(http.MethodPut, s.url+"buckets/a", strings.NewReader(`{"permissions":{"collection:create":["system.Authenticated"]}}`))
 	r.SetBasicAuth("eve", "secret")
 	r.Header.Set("Content-Type", "application/json")
 	answerTo(t, r)

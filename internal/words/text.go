@@ -156,7 +156,8 @@ func (t *Text) add(text string, note func(at int, source Span)) {
 		t.words = utf8.AppendRune(t.words, r)
 	}
 	full := func() bool { return t.count >= MaxTextWords && !t.unlimited }
-	for from, size := 0, 0; from < len(text) && !full(); from += size {
+	var size int
+	for from := 0; from < len(text) && !full(); from += size {
 		if size = 1; last <= letter && standsAlone(text[from:]) { // most of most texts, and it needs no table
 			switch c := lowerASCII(text[from]); {
 			case (c < 'a' || c > 'z') && (c < '0' || c > '9'):
