@@ -101,6 +101,20 @@ func staysHere(link string) bool {
 	return err == nil && u.Scheme == "" && !strings.HasPrefix(link, "//") && !strings.Contains(link, `\`)
 }
 
+// dotSegments counts "." and ".." in the path of a link. No escape keeps a browser from following
+// them, so a value must not add one.
+func dotSegments(link string) (n int) {
+	if end := strings.IndexAny(link, "?#"); end >= 0 {
+		link = link[:end]
+	}
+	for segment := range strings.SplitSeq(link, "/") {
+		if segment == "." || segment == ".." {
+			n++
+		}
+	}
+	return n
+}
+
 func (t templates) wants(e *fsm.Event) bool { return slices.Contains(t.Actions, e.Action.String()) }
 
 // fill returns the message about a change of a record.
@@ -126,7 +140,7 @@ func (t templates) fill(d *plugins.Delivery) message {
 	} else {
 		m.URL = link(t.URL, values)
 	}
-	if m.URL == "" || len(m.URL) > maxURL || !staysHere(m.URL) {
+	if m.URL == "" || len(m.URL) > maxURL || !staysHere(m.URL) || dotSegments(m.URL) > dotSegments(t.URL) {
 		m.URL = defaults.URL
 	}
 	return m

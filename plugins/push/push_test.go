@@ -98,7 +98,7 @@ func TestMessages(t *testing.T) {
 
 func TestValuesAreEscapedInLinksAndReadableInTexts(t *testing.T) {
 	d := &plugins.Delivery{Event: &fsm.Event{Action: fsm.ActionCreate, Path: tasks + "/records/r"}, New: &fsm.Object{Data: []byte(
-		`{"done":true,"link":"/a?b=c%20d","long":"` + strings.Repeat(`\u20ac`, 99) + `","none":null,"tags":["a",2],"x":"Salt & 5%+/#?"}`)}}
+		`{"done":true,"dots":"..","link":"/a?b=c%20d","long":"` + strings.Repeat(`\u20ac`, 99) + `","none":null,"tags":["a",2],"x":"Salt & 5%+/#?"}`)}}
 	for template, want := range map[string]string{
 		"/{data[x]}?q={data[x]}":          "/Salt%20%26%205%25%2B%2F%23%3F?q=Salt%20%26%205%25%2B%2F%23%3F",
 		"/#{uri}":                         "/#" + string(tasks) + "/records/r",
@@ -106,6 +106,9 @@ func TestValuesAreEscapedInLinksAndReadableInTexts(t *testing.T) {
 		"/a/{data[long]}/b":               "/a/" + strings.Repeat("%E2%82%AC", 32) + "/b",
 		"/?q={data[long]}&id={record_id}": "/?q=" + strings.Repeat("%E2%82%AC", 32) + "&id=r",
 		"/?q={data[long]}":                "/?q=" + strings.Repeat("%E2%82%AC", 32),
+		"/tasks/{data[dots]}/edit":        "/",
+		"/tasks?q={data[dots]}":           "/tasks?q=..",
+		"../tasks/{record_id}":            "../tasks/r",
 		"/{data[missing]}/evil.example":   "/",
 	} {
 		if got := (templates{URL: template}).fill(d).URL; got != want {
