@@ -268,6 +268,30 @@ func TestImportGivesNoOldRightsToAGroupOfANewBucket(t *testing.T) {
 	to.imports(ExitFailure, s.url, nil, "would get the old rights on /buckets/own;")
 }
 
+// Between two imports no tombstone is seen. Only the writers tell that it is another group.
+func TestImportGivesNoOldRightsToAGroupOfANewOwner(t *testing.T) {
+	t.Parallel()
+	s, to := newSite(t).start(), newSite(t).start()
+	s.put("buckets/team", "")
+	s.put("buckets/team/groups/g", "")
+	l := newLens(s)
+	to.imports(ExitOK, l.url, nil)
+	to.put("buckets/own", `{"permissions":{"read":["/buckets/team/groups/g"]}}`)
+	s.put("buckets/team/groups/g", `{"data":{"members":["bob"]}}`)
+	to.imports(ExitOK, l.url, nil)
+	to.has(`"bob"`, true)
+	send(t, "DELETE", s.url+"buckets/team/groups/g", "")
+	s.put("buckets/team/groups/g", `{"data":{"members":["eve"]}}`)
+	l.shows(func(path, body string) string {
+		if strings.HasSuffix(path, "/groups/g") {
+			return strings.ReplaceAll(body, `["basicauth:`, `["eve:`)
+		}
+		return body
+	})
+	to.imports(ExitFailure, l.url, nil, "would get the old rights on /buckets/own;")
+	to.has(`"eve"`, false)
+}
+
 func TestImportWarnsOfSchemasThatCannotBeUsed(t *testing.T) {
 	t.Parallel()
 	s, to := newSite(t).start(), newSite(t, "kinto.experimental_collection_schema_validation = true").start()

@@ -79,6 +79,8 @@ func (p *Planner) checkHeir(r fsm.Reader, kind *kinds.Kind, old *fsm.Object, i *
 		return p.checkSharing(r, old, i)
 	case old.Deleted && kind.User != nil:
 		return p.checkRights(r, kind.User(i.Path.ID()))
+	case old.Exists() && kind.Members != nil && changesHands(old, i):
+		return p.checkRights(r, string(i.Path))
 	case !old.Exists() && kind.Members != nil: // a group leaves no tombstone if its bucket is deleted
 		wasDeleted, _, err := reserved.Find(r, i.Path.Parent(), "")
 		if err != nil || !wasDeleted && !old.Deleted {
@@ -87,6 +89,12 @@ func (p *Planner) checkHeir(r fsm.Reader, kind *kinds.Kind, old *fsm.Object, i *
 		return p.checkRights(r, string(i.Path))
 	}
 	return nil
+}
+
+// changesHands reports whether old has writers, and none of them is a writer of i.
+func changesHands(old *fsm.Object, i *Item) bool {
+	writers := old.ACL.Map()["write"]
+	return len(writers) > 0 && !slices.ContainsFunc(i.Permissions["write"], func(who string) bool { return slices.Contains(writers, who) })
 }
 
 // checkRights refuses a principal whom objects name that did not come from the source.
@@ -123,7 +131,7 @@ func (p *Planner) checkSharing(r fsm.Reader, old *fsm.Object, i *Item) error {
 		return err
 	}
 	what := "would give away what did not come from there: " + someOf(others) + "; delete that, or add --overwrite"
-	if len(acl["write"]) > 0 && !slices.ContainsFunc(i.Permissions["write"], isWriter) {
+	if changesHands(old, i) {
 		return fmt.Errorf("%s: %w in the source, so the rest was not written: it has none of its old writers, and %s", i.Path, ErrTaken, what)
 	}
 	return refusef("its new permissions in the source %s", what)
