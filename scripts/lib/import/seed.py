@@ -57,7 +57,9 @@ def fill(url, records, sql):
     put("/buckets/big/collections/open/records/private", {"done": True}, auth=ALICE)
     put("/buckets/big/collections/open/records/public", {"done": 1}, {"read": ["system.Everyone"]}, auth=BOB)
     put("/buckets/big/collections/bulk", {}, {"read": ["account:alice"]})
+    # Kinto's trigger would leave these times as they are, but can read the whole list for each row.
     sql(f"""
+        SET session_replication_role = replica;
         INSERT INTO objects (id, parent_id, resource_name, last_modified, data, deleted)
         SELECT 'bulk-' || n, '/buckets/big/collections/bulk', 'record', from_epoch(1700000000000 + n),
                CASE WHEN n % 10 = 0 THEN '{{"deleted": true}}'::jsonb ELSE
