@@ -137,6 +137,16 @@ func TestFailedAppendLeavesNoEntries(t *testing.T) {
 	}
 }
 
+// A leader goes by a new list of members even if it could not store it. After the next election
+// another entry took that index, and the leader counted a voter that nobody else knew of.
+func TestAppendOfMembersDoesNotFail(t *testing.T) {
+	f := &failingAppend{LogStore: raft.NewInmemStore()}
+	members := &raft.Log{Index: 1, Term: 1, Type: raft.LogConfiguration}
+	if err := newLog(f, &Options{}).StoreLog(members); err != nil || f.calls != 2 {
+		t.Errorf("%v after %d attempts", err, f.calls)
+	}
+}
+
 // Shrink frees the space of removed entries, and keeps the vote and what is appended meanwhile.
 func TestShrinkGivesSpaceBack(t *testing.T) {
 	t.Parallel()

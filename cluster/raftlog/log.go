@@ -161,21 +161,24 @@ func (s *Log) StoreLogs(logs []*raft.Log) error {
 // retryPause is the time between two attempts of an append that must not fail.
 const retryPause = 20 * time.Millisecond
 
-// append stores entries. After an error, Raft assumes that the log ends where it did before. If
-// that is not true, the append is repeated until it succeeds or the node closes, and the watchdog
-// sees a disk that hangs. There are two such cases:
+// append stores entries. If an error would leave Raft with a wrong picture of the log, the append
+// is repeated until it succeeds or the node closes, and the watchdog sees a disk that hangs. There
+// are three such cases:
 //
 //   - The end was deleted just before. Raft would accept no more entries, and would tell a leader
 //     with the same old end that it has entries which are gone.
 //   - bolt's last sync failed, and the entries are in the file all the same. They would stay behind
 //     those of a later term.
+//   - The entry is a list of members, which a leader appends alone. Raft goes by that list even
+//     after an error, and takes it for committed once another entry is committed at its index.
 func (s *Log) append(logs []*raft.Log) error {
+	mustSucceed := s.headless || len(logs) == 1 && logs[0].Type == raft.LogConfiguration
 	for {
 		err := s.inner.StoreLogs(logs)
 		if err == nil {
 			return nil
 		}
-		if last, unknown := s.inner.LastIndex(); !s.headless && unknown == nil && last < logs[0].Index {
+		if last, unknown := s.inner.LastIndex(); !mustSucceed && unknown == nil && last < logs[0].Index {
 			return err
 		}
 		select {

@@ -254,7 +254,7 @@ func (r raftLog) DeleteRange(from, to uint64) error {
 	}
 	f := r.f
 	if to >= f.last {
-		f.fails = fails // Raft cannot handle that: see insist in cluster/raftlog
+		f.fails = fails // Raft cannot handle that: see append in cluster/raftlog
 	}
 	for i := from; i <= to; i++ {
 		delete(f.entries, i)
