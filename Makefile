@@ -75,7 +75,7 @@ bench-client: build ## the package for browsers beside kinto.js, with 50,000 rec
 
 .PHONY: rules
 rules: ## the format of Go files, and the project's own rules
-	@files="$$(gofmt -l api cluster cmd fsm internal plugins scripts)"; \
+	@files="$$(gofmt -l api cluster cmd fsm internal node plugins scripts)"; \
 	  [[ -z $$files ]] || { echo "not formatted (make fmt):"; echo "$$files"; exit 1; }
 	go test -count=1 ./internal/lint
 

@@ -3,7 +3,7 @@ package api
 import (
 	"time"
 
-	"quinto/internal/canon"
+	"quinto/fsm/canon"
 	"quinto/internal/config"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"quinto/internal/shares"
+	"quinto/plugins/kit/fairqueue"
 )
 
 // client returns the address that a request comes from. If the connection is from a proxy in
@@ -39,19 +39,19 @@ func peer(c net.Conn) netip.Addr {
 
 // sender returns who sends a request, for sharing resources. The Authorization header stands for
 // the user, although nobody has checked it yet.
-func (s *Server) sender(ctx *fasthttp.RequestCtx) shares.Who {
+func (s *Server) sender(ctx *fasthttp.RequestCtx) fairqueue.Who {
 	forwarded := string(bytes.Join(ctx.Request.Header.PeekAll(fasthttp.HeaderXForwardedFor), []byte(",")))
-	return shares.By(s.client(peer(ctx.Conn()), forwarded), string(ctx.Request.Header.Peek(fasthttp.HeaderAuthorization)))
+	return fairqueue.By(s.client(peer(ctx.Conn()), forwarded), string(ctx.Request.Header.Peek(fasthttp.HeaderAuthorization)))
 }
 
 // connectionOwner returns who has opened a connection. The connections of a trusted proxy belong to
 // nobody in particular, because they carry the requests of many clients.
-func (s *Server) connectionOwner(c net.Conn) shares.Who {
+func (s *Server) connectionOwner(c net.Conn) fairqueue.Who {
 	from := peer(c).Unmap().WithZone("")
 	if s.trusts(from) {
-		return shares.Who{}
+		return fairqueue.Who{}
 	}
-	return shares.By(from.String(), "")
+	return fairqueue.By(from.String(), "")
 }
 
 func (s *Server) trusts(ip netip.Addr) bool {

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"quinto/internal/shares"
+	"quinto/plugins/kit/fairqueue"
 )
 
 const (
@@ -30,7 +30,7 @@ const (
 type countedConn struct {
 	net.Conn
 	listener *countedListener
-	place    *shares.Place
+	place    *fairqueue.Place
 	linger   atomic.Int64 // bytes to read before it is closed
 	// readingSince is when the current Read began to wait for the client, in nanoseconds since
 	// 1970. 0: there is no Read; evicted: another client got the place of the connection.
@@ -41,7 +41,7 @@ type countedConn struct {
 	// not apply.
 	detached atomic.Bool
 	// memory is what the request body takes, and after that the answer until it is sent.
-	memory atomic.Pointer[shares.Place]
+	memory atomic.Pointer[fairqueue.Place]
 	// cutOff is set when the memory was given to another client.
 	cutOff atomic.Bool
 	// answering is set while an answer may still be on its way.
@@ -59,7 +59,7 @@ const evicted = -1
 // progress tells how fast data flows in one direction. Only the goroutine that serves the
 // connection uses it.
 type progress struct {
-	begun int64         // when the deadline was set, by shares.Nanos
+	begun int64         // when the deadline was set, by fairqueue.Nanos
 	last  int64         // when data was last sent or received
 	span  time.Duration // how long no data may flow
 	bytes int64         // since begun
@@ -67,7 +67,7 @@ type progress struct {
 
 // start begins again with a new deadline from the server.
 func (p *progress) start(deadline time.Time) {
-	now := shares.Nanos()
+	now := fairqueue.Nanos()
 	*p = progress{begun: now, last: now}
 	if !deadline.IsZero() {
 		p.span = time.Until(deadline)
@@ -76,20 +76,20 @@ func (p *progress) start(deadline time.Time) {
 
 func (p *progress) moved(n int) {
 	p.bytes += int64(n)
-	p.last = shares.Nanos()
+	p.last = fairqueue.Nanos()
 }
 
 // resume says that the server turns to the client again. The time in which it was busy with a disk
 // or with other nodes is not the client's silence.
 func (p *progress) resume() {
-	p.bytes, p.last = max(p.bytes, 1), shares.Nanos()
+	p.bytes, p.last = max(p.bytes, 1), fairqueue.Nanos()
 }
 
 // extension returns a new deadline for a client that has made progress. ok is false if it has not,
 // or is too slow.
 func (p *progress) extension() (time.Time, bool) {
 	earned := time.Duration(min(p.bytes, math.MaxInt32)) * time.Second / minBytesPerSecond // more bytes could overflow
-	left := time.Duration(min(p.last+int64(p.span), p.begun+int64(slowGrace+earned)) - shares.Nanos())
+	left := time.Duration(min(p.last+int64(p.span), p.begun+int64(slowGrace+earned)) - fairqueue.Nanos())
 	return time.Now().Add(left), p.bytes > 0 && left > 0
 }
 
@@ -122,7 +122,7 @@ func (c *countedConn) Read(b []byte) (int, error) {
 	if c.answering.Swap(false) { // the server reads again only after it has sent the answer
 		c.freeMemory()
 	}
-	if !c.readingSince.CompareAndSwap(0, shares.Nanos()) && c.readingSince.Load() == evicted {
+	if !c.readingSince.CompareAndSwap(0, fairqueue.Nanos()) && c.readingSince.Load() == evicted {
 		return 0, net.ErrClosed
 	}
 	n, err := c.Conn.Read(b)
@@ -146,7 +146,7 @@ func (c *countedConn) Write(b []byte) (n int, err error) {
 	}
 	defer c.writingSince.Store(0)
 	for {
-		c.writingSince.Store(shares.Nanos())
+		c.writingSince.Store(fairqueue.Nanos())
 		m, err := c.Conn.Write(b[n:min(n+writePiece, len(b))])
 		if n += m; m > 0 {
 			c.out.moved(m)
@@ -167,10 +167,10 @@ func (c *countedConn) extend(p *progress, set func(time.Time) error) bool {
 	return ok && !c.listener.closed.Load() && set(deadline) == nil && !c.cutOff.Load()
 }
 
-// Idle implements shares.Use, for the place of the connection.
+// Idle implements fairqueue.Use, for the place of the connection.
 func (c *countedConn) Idle() int64 { return max(c.readingSince.Load(), 0) }
 
-// End implements shares.Use. It closes the connection if it is idle.
+// End implements fairqueue.Use. It closes the connection if it is idle.
 func (c *countedConn) End() bool {
 	if since := c.readingSince.Load(); since <= 0 || !c.readingSince.CompareAndSwap(since, evicted) {
 		return false
@@ -182,11 +182,11 @@ func (c *countedConn) End() bool {
 // memoryUse is the use of the memory for a request body or an answer.
 type memoryUse struct{ c *countedConn }
 
-// Idle implements shares.Use. The memory is idle while the client neither sends its request nor
+// Idle implements fairqueue.Use. The memory is idle while the client neither sends its request nor
 // reads its answer.
 func (m memoryUse) Idle() int64 { return max(m.c.readingSince.Load(), m.c.writingSince.Load()) }
 
-// End implements shares.Use. The Read or Write that waits returns an error.
+// End implements fairqueue.Use. The Read or Write that waits returns an error.
 func (m memoryUse) End() bool {
 	if m.Idle() <= 0 {
 		return false
@@ -198,7 +198,7 @@ func (m memoryUse) End() bool {
 
 // takeMemory takes n more bytes of memory for a body or an answer. It reports whether there was
 // enough.
-func (c *countedConn) takeMemory(bodies *shares.Places, who shares.Who, n int) bool {
+func (c *countedConn) takeMemory(bodies *fairqueue.Places, who fairqueue.Who, n int) bool {
 	if place := c.memory.Load(); place != nil {
 		return place.More(n)
 	}

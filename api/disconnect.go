@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"quinto/internal/shares"
+	"quinto/plugins/kit/fairqueue"
 )
 
 // checkInterval is how often the connection of a running request is checked.
@@ -19,13 +19,13 @@ type clientContext struct {
 	context.Context
 	cancel    context.CancelFunc
 	conn      net.Conn
-	nextCheck atomic.Int64 // by shares.Nanos
+	nextCheck atomic.Int64 // by fairqueue.Nanos
 }
 
 // withClient returns a context that ends with ctx, or when conn does. cancel has to cancel ctx.
 func withClient(ctx context.Context, end context.CancelFunc, conn net.Conn) context.Context {
 	a := &clientContext{Context: ctx, cancel: end, conn: conn}
-	a.nextCheck.Store(shares.Nanos() + int64(checkInterval))
+	a.nextCheck.Store(fairqueue.Nanos() + int64(checkInterval))
 	return a
 }
 
@@ -34,7 +34,7 @@ func (a *clientContext) Err() error {
 	if err := a.Context.Err(); err != nil {
 		return err // the connection may already serve another request
 	}
-	now, next := shares.Nanos(), a.nextCheck.Load()
+	now, next := fairqueue.Nanos(), a.nextCheck.Load()
 	if now >= next && a.nextCheck.CompareAndSwap(next, now+int64(checkInterval)) && disconnected(a.conn) {
 		a.cancel()
 	}

@@ -13,7 +13,7 @@ import (
 	"quinto/api/protocol"
 	"quinto/api/search"
 	"quinto/api/watch"
-	"quinto/internal/canon"
+	"quinto/fsm/canon"
 )
 
 // DocumentPath is where the API is described, without the version prefix: as Kinto's Swagger 2.0,

@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"time"
 
-	"quinto/internal/shares"
+	"quinto/plugins/kit/fairqueue"
 )
 
 // refusalTimeout limits how long the answer to a connection beyond the limit may take.
@@ -20,15 +20,15 @@ const connectionsLimit = "quinto.limit_connections"
 // an idle one: among those of the client that has most, the one that has been idle longest.
 type countedListener struct {
 	net.Listener
-	places  *shares.Places
-	who     func(net.Conn) shares.Who // returns who has opened a connection
+	places  *fairqueue.Places
+	who     func(net.Conn) fairqueue.Who // returns who has opened a connection
 	refusal []byte
 	closed  atomic.Bool
 }
 
 // limitConnections returns a listener that sends refusal to every connection for which there is no
 // place.
-func limitConnections(ln net.Listener, places *shares.Places, who func(net.Conn) shares.Who, refusal []byte) net.Listener {
+func limitConnections(ln net.Listener, places *fairqueue.Places, who func(net.Conn) fairqueue.Who, refusal []byte) net.Listener {
 	return &countedListener{Listener: ln, places: places, who: who, refusal: refusal}
 }
 
@@ -44,7 +44,7 @@ func (l *countedListener) Accept() (net.Conn, error) {
 			return nil, err
 		}
 		c := &countedConn{Conn: accepted, listener: l}
-		c.readingSince.Store(shares.Nanos())
+		c.readingSince.Store(fairqueue.Nanos())
 		if c.place = l.places.Take(l.who(accepted), 1, c); c.place != nil {
 			return c, nil
 		}

@@ -15,7 +15,7 @@ import (
 	"quinto/api/plan"
 	"quinto/api/protocol"
 	"quinto/api/ticket"
-	"quinto/internal/canon"
+	"quinto/fsm/canon"
 	"quinto/internal/config"
 )
 

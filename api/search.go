@@ -12,7 +12,7 @@ import (
 
 	"quinto/api/protocol"
 	"quinto/api/search"
-	"quinto/internal/shares"
+	"quinto/plugins/kit/fairqueue"
 )
 
 const (
@@ -40,8 +40,8 @@ func (s *Server) search(ctx *fasthttp.RequestCtx, r *protocol.Request) {
 		if refusal != nil {
 			return refusal
 		}
-		use := &searchUse{begun: shares.Nanos()}
-		place := s.searches.Take(shares.By(r.Client, r.Header["authorization"]), 1, use)
+		use := &searchUse{begun: fairqueue.Nanos()}
+		place := s.searches.Take(fairqueue.By(r.Client, r.Header["authorization"]), 1, use)
 		if place == nil {
 			found.Close()
 			return s.problem(busy(searchesLimit))
@@ -149,10 +149,10 @@ type searchUse struct {
 	ended atomic.Bool
 }
 
-// Idle implements shares.Use. If a user has to give up a search, it is the oldest.
+// Idle implements fairqueue.Use. If a user has to give up a search, it is the oldest.
 func (u *searchUse) Idle() int64 { return u.begun }
 
-// End implements shares.Use. The answer then ends early, with a token to go on.
+// End implements fairqueue.Use. The answer then ends early, with a token to go on.
 func (u *searchUse) End() bool {
 	u.ended.Store(true)
 	return true

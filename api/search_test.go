@@ -19,7 +19,7 @@ import (
 	"quinto/api/search"
 	"quinto/fsm"
 	"quinto/internal/config"
-	"quinto/internal/shares"
+	"quinto/plugins/kit/fairqueue"
 )
 
 // searchable starts a server on which everybody may read n records with the text "apple".
@@ -121,7 +121,7 @@ func TestSearchesEndWithTheirClients(t *testing.T) {
 	if taken, _ := s.searches.Counts(); taken != 1 {
 		t.Errorf("%d searches", taken)
 	}
-	other := s.searches.Take(shares.Who{}, MaxSearches-1, &searchUse{})
+	other := s.searches.Take(fairqueue.Who{}, MaxSearches-1, &searchUse{})
 	if other == nil {
 		t.Fatal("no room")
 	}

@@ -39,9 +39,9 @@ import (
 	"quinto/fsm"
 	"quinto/internal/audit"
 	"quinto/internal/config"
-	"quinto/internal/shares"
 	"quinto/internal/trace"
 	"quinto/plugins"
+	"quinto/plugins/kit/fairqueue"
 )
 
 // Service answers the requests that need to know the meaning of Kinto's API. *resource.Service
@@ -136,10 +136,10 @@ type Server struct {
 	options         Options
 	app             *fiber.App
 	routed          fasthttp.RequestHandler // the handler of Fiber
-	connections     *shares.Places
-	searches        *shares.Places
-	bodies, answers *shares.Places // memory in bytes
-	compressing     *shares.Shares // for large answers
+	connections     *fairqueue.Places
+	searches        *fairqueue.Places
+	bodies, answers *fairqueue.Places // memory in bytes
+	compressing     *fairqueue.Shares // for large answers
 	utility         map[string]utility
 	cors            *cors.Policy
 	trial           bool // see config.Config.Trial
@@ -160,10 +160,10 @@ const spareBuffer = 8 << 10
 // New returns a Server. Serve starts it.
 func New(o Options) *Server {
 	s := &Server{options: o, logger: o.Logger,
-		bodies: shares.NewPlaces(bodiesLimit, bodiesInFlight*o.Config.Limits.BodyBytes, idleLimit), answers: shares.NewPlaces(answersLimit, answerBytes, idleAnswerLimit),
-		searches:    shares.NewPlaces(searchesLimit, MaxSearches, 0),
-		compressing: shares.New(max(1, runtime.GOMAXPROCS(0)/2)),
-		connections: shares.NewPlaces(connectionsLimit, o.Config.Limits.Connections, idleLimit),
+		bodies: fairqueue.NewPlaces(bodiesLimit, bodiesInFlight*o.Config.Limits.BodyBytes, idleLimit), answers: fairqueue.NewPlaces(answersLimit, answerBytes, idleAnswerLimit),
+		searches:    fairqueue.NewPlaces(searchesLimit, MaxSearches, 0),
+		compressing: fairqueue.New(max(1, runtime.GOMAXPROCS(0)/2)),
+		connections: fairqueue.NewPlaces(connectionsLimit, o.Config.Limits.Connections, idleLimit),
 		cors:        cors.New(o.Config), trial: o.Config.Trial(), alerts: newAlerts(o.Config)}
 	if s.logger == nil {
 		s.logger = hclog.NewNullLogger()
@@ -238,8 +238,8 @@ func (s *Server) Resize() {
 }
 
 // Places returns the limits of this port, for the metrics.
-func (s *Server) Places() []*shares.Places {
-	all := []*shares.Places{s.connections, s.bodies, s.answers, s.searches}
+func (s *Server) Places() []*fairqueue.Places {
+	all := []*fairqueue.Places{s.connections, s.bodies, s.answers, s.searches}
 	if s.options.Live != nil {
 		all = append(all, s.options.Live.Places()...)
 	}

@@ -5,7 +5,7 @@ import (
 	"net"
 	"testing"
 
-	"quinto/internal/shares"
+	"quinto/plugins/kit/fairqueue"
 )
 
 // A stream frees its place among the connections once, also with TLS.
@@ -15,9 +15,9 @@ func TestStreamsDoNotCountAsConnections(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		places := shares.NewPlaces("test", 1, idleLimit)
+		places := fairqueue.NewPlaces("test", 1, idleLimit)
 		taken := func() int { n, _ := places.Counts(); return n }
-		limited := limitConnections(ln, places, func(net.Conn) shares.Who { return shares.Who{} }, nil)
+		limited := limitConnections(ln, places, func(net.Conn) fairqueue.Who { return fairqueue.Who{} }, nil)
 		client, err := net.Dial("tcp", ln.Addr().String())
 		if err != nil {
 			t.Fatal(err)

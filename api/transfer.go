@@ -14,7 +14,7 @@ import (
 	"quinto/api/attach"
 	"quinto/api/protocol"
 	"quinto/api/query"
-	"quinto/internal/shares"
+	"quinto/plugins/kit/fairqueue"
 )
 
 // Files answers the requests whose bodies or answers need not fit into memory. *attach.Files
@@ -28,7 +28,7 @@ type Files interface {
 	// called. ctx has no deadline, and lasts until the answer is sent.
 	Begin(ctx context.Context, r *protocol.Request, c attach.Client) (answer *protocol.Response, rest attach.Transfer)
 	// Places returns the limits, for the metrics.
-	Places() []*shares.Places
+	Places() []*fairqueue.Places
 }
 
 // contentPiece is how many bytes of a streamed answer are in memory at a time.
@@ -57,11 +57,11 @@ func (s *Server) fileEndpoint(h *fasthttp.RequestHeader) string {
 type transfer struct {
 	server  *Server
 	conn    *countedConn
-	sender  shares.Who
+	sender  fairqueue.Who
 	request *protocol.Request
 	rest    attach.Transfer
 	cancel  context.CancelFunc
-	place   *shares.Place
+	place   *fairqueue.Place
 	limit   string // the name of the limit that others can take from this request
 
 	body         io.Reader
@@ -171,7 +171,7 @@ func (t *transfer) Read(p []byte) (int, error) {
 func (t *transfer) Length() int64 { return t.length }
 
 // Hold implements attach.Client.
-func (t *transfer) Hold(places *shares.Places, who shares.Who) error {
+func (t *transfer) Hold(places *fairqueue.Places, who fairqueue.Who) error {
 	t.limit = places.Limit()
 	if t.place = places.Take(who, 1, memoryUse{t.conn}); t.place == nil {
 		return t.busy(t.limit)

@@ -17,14 +17,14 @@ import (
 
 	"quinto/api/attach"
 	"quinto/api/protocol"
-	"quinto/internal/shares"
+	"quinto/plugins/kit/fairqueue"
 )
 
 // fakeFiles does what the query says. Without one, it answers with the length of the body.
-type fakeFiles struct{ places *shares.Places }
+type fakeFiles struct{ places *fairqueue.Places }
 
 func withFiles(o *Options) {
-	o.Files = &fakeFiles{shares.NewPlaces("uploads", 4, 0)}
+	o.Files = &fakeFiles{fairqueue.NewPlaces("uploads", 4, 0)}
 	o.Config.Limits.BodyBytes = 1 << 20
 }
 
@@ -35,10 +35,10 @@ func (*fakeFiles) Endpoint(_, path string) string {
 	return ""
 }
 
-func (f *fakeFiles) Places() []*shares.Places { return []*shares.Places{f.places} }
+func (f *fakeFiles) Places() []*fairqueue.Places { return []*fairqueue.Places{f.places} }
 
 func (f *fakeFiles) Begin(_ context.Context, r *protocol.Request, c attach.Client) (*protocol.Response, attach.Transfer) {
-	if e, ok := errors.AsType[*protocol.Error](c.Hold(f.places, shares.By("", "user"))); ok {
+	if e, ok := errors.AsType[*protocol.Error](c.Hold(f.places, fairqueue.By("", "user"))); ok {
 		return e.Response(), nil
 	}
 	switch r.Query {

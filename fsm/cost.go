@@ -3,7 +3,7 @@ package fsm
 import (
 	"bytes"
 
-	"quinto/internal/canon"
+	"quinto/fsm/canon"
 )
 
 // This file says what each row costs, for quotas (docs/adr/0039-what-a-quota-counts.md). The numbers

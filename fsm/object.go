@@ -7,7 +7,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"quinto/internal/canon"
+	"quinto/fsm/canon"
 )
 
 // Revision counts changed objects in the order of the log, over the whole store. It defines the

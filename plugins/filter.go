@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"quinto/fsm"
-	"quinto/internal/canon"
+	"quinto/fsm/canon"
 )
 
 // FilterSettings are the names in Settings.Params that NewFilter reads.

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"quinto/fsm"
-	"quinto/internal/canon"
+	"quinto/fsm/canon"
 )
 
 // GroupNotifier is a Notifier that can get Kinto's events. Kinto has one event for all objects

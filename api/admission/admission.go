@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"quinto/fsm"
-	"quinto/internal/shares"
 	"quinto/plugins"
+	"quinto/plugins/kit/fairqueue"
 )
 
 // turnsLimit is the name of the limit that a request meets if its time ends before its turn comes.
@@ -30,7 +30,7 @@ type Control struct {
 	// Processors has the turns to compute, LargeAnswers the places for large answers that are being
 	// made, LargeWrites and Batches the places for writes on their way into the log. Tests replace
 	// them.
-	Processors, LargeAnswers, LargeWrites, Batches *shares.Shares
+	Processors, LargeAnswers, LargeWrites, Batches *fairqueue.Shares
 
 	meter *plugins.Meter
 	small smallWrites
@@ -41,12 +41,12 @@ type Control struct {
 
 // New returns a Control. It measures with meter how long requests wait.
 func New(meter *plugins.Meter) *Control {
-	return &Control{Processors: shares.ForProcessors(), LargeAnswers: shares.New(max(2, runtime.GOMAXPROCS(0))),
-		LargeWrites: shares.New(1), Batches: shares.New(batchPlaces), meter: meter}
+	return &Control{Processors: fairqueue.ForProcessors(), LargeAnswers: fairqueue.New(max(2, runtime.GOMAXPROCS(0))),
+		LargeWrites: fairqueue.New(1), Batches: fairqueue.New(batchPlaces), meter: meter}
 }
 
 // Charge counts a write as processor time that who has had.
-func (c *Control) Charge(who shares.Who, t *fsm.Txn) {
+func (c *Control) Charge(who fairqueue.Who, t *fsm.Txn) {
 	c.Processors.Charge(who, time.Duration(t.Weight())*rowCost)
 }
 

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"quinto/fsm"
-	"quinto/internal/shares"
+	"quinto/plugins/kit/fairqueue"
 )
 
 // LargeAnswer is the size in bytes from which on an answer needs a place. There is one for each
@@ -19,11 +19,11 @@ type turnKey struct{}
 // turn is the right of one request to compute, and the context of what it computes.
 type turn struct {
 	context.Context
-	shares.Turn
+	fairqueue.Turn
 	control *Control
-	who     shares.Who
-	large   *shares.Turn // the place of a large answer; nil: it has none
-	again   bool         // the answer became a large one, and no place was free
+	who     fairqueue.Who
+	large   *fairqueue.Turn // the place of a large answer; nil: it has none
+	again   bool            // the answer became a large one, and no place was free
 }
 
 // Value implements context.Context.
@@ -43,7 +43,7 @@ func turnOf(ctx context.Context) *turn {
 // Compute calls f when it is the turn of who, and once more if f makes a large answer. f must wait
 // for nothing: it has Rest for that. If Compute returns an error, f had no effect. Inside a turn, f
 // is called at once.
-func (c *Control) Compute(ctx context.Context, who shares.Who, f func(ctx context.Context)) error {
+func (c *Control) Compute(ctx context.Context, who fairqueue.Who, f func(ctx context.Context)) error {
 	if turnOf(ctx) != nil { // a part of a batch that sends a request itself
 		f(ctx)
 		return nil

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"quinto/internal/shares"
+	"quinto/plugins/kit/fairqueue"
 )
 
 // LockTime is how long a request can keep others from planning a write of the same object. After
@@ -20,7 +20,7 @@ type Locks struct {
 }
 
 type lock struct {
-	place *shares.Shares // one place: the request whose sender had it least goes next
+	place *fairqueue.Shares // one place: the request whose sender had it least goes next
 	users int
 }
 
@@ -35,7 +35,7 @@ type heldLock struct {
 // Hold takes the locks of keys. All requests have to take them in the same order: sort the keys. A
 // key that begins with a slash is the path of an object: its lock ends after LockTime, unless Keep
 // is called. The error is the context's. The locks have to be freed even then.
-func (l *Locks) Hold(ctx context.Context, who shares.Who, keys []string) (held Held, err error) {
+func (l *Locks) Hold(ctx context.Context, who fairqueue.Who, keys []string) (held Held, err error) {
 	for _, key := range keys {
 		free, err := l.lock(ctx, who, key)
 		if err != nil {
@@ -73,14 +73,14 @@ func (h Held) Free() {
 }
 
 // lock waits for the lock of a key, and returns what frees it. The error is the context's.
-func (l *Locks) lock(ctx context.Context, who shares.Who, key string) (free func(), err error) {
+func (l *Locks) lock(ctx context.Context, who fairqueue.Who, key string) (free func(), err error) {
 	l.mu.Lock()
 	if l.m == nil {
 		l.m = map[string]*lock{}
 	}
 	k := l.m[key]
 	if k == nil {
-		k = &lock{place: shares.New(1)}
+		k = &lock{place: fairqueue.New(1)}
 		l.m[key] = k
 	}
 	k.users++

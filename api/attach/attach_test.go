@@ -8,14 +8,14 @@ import (
 	"testing/synctest"
 	"time"
 
+	"quinto/api/attach/links"
 	"quinto/fsm"
-	"quinto/internal/files/links"
-	"quinto/internal/shares"
+	"quinto/plugins/kit/fairqueue"
 )
 
 func TestAUsersFurtherUploadsWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		all := turns{most: 1, users: map[shares.Who]*queue{}}
+		all := turns{most: 1, users: map[fairqueue.Who]*queue{}}
 		for _, step := range []struct {
 			user          string
 			keeps, waited time.Duration
@@ -23,7 +23,7 @@ func TestAUsersFurtherUploadsWait(t *testing.T) {
 		}{{"a", 3, 0, nil}, {"b", 1, 0, nil}, {"a", 20, 3, nil}, {"a", 0, 10, fsm.ErrOverloaded}} {
 			ctx, cancel := context.WithTimeout(t.Context(), 10)
 			begun := time.Now()
-			leave, err := all.enter(ctx, shares.By("", step.user))
+			leave, err := all.enter(ctx, fairqueue.By("", step.user))
 			if cancel(); !errors.Is(err, step.err) || time.Since(begun) != step.waited {
 				t.Fatalf("%v: %v after %s", step, err, time.Since(begun))
 			}

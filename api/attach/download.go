@@ -15,11 +15,11 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"quinto/api/attach/files"
+	"quinto/api/attach/links"
 	"quinto/api/cors"
 	"quinto/api/protocol"
-	"quinto/internal/files"
-	"quinto/internal/files/links"
-	"quinto/internal/shares"
+	"quinto/plugins/kit/fairqueue"
 )
 
 const (
@@ -123,7 +123,7 @@ const peekedBytes = 4096
 // open makes a part of a file the body of the answer. It returns the first bytes, which are valid until
 // that is read.
 func (c *call) open(file files.File, offset, length int64) ([]byte, error) {
-	if err := c.client.Hold(c.downloads, shares.By(c.r.Client, c.r.Header["authorization"])); err != nil {
+	if err := c.client.Hold(c.downloads, fairqueue.By(c.r.Client, c.r.Header["authorization"])); err != nil {
 		return nil, err
 	}
 	content, err := c.store.Open(c.ctx, file, offset, length)

@@ -9,15 +9,15 @@ import (
 	"slices"
 	"strings"
 
+	"quinto/api/attach/files"
+	"quinto/api/attach/links"
 	"quinto/api/cors"
 	"quinto/api/plan"
 	"quinto/api/protocol"
 	"quinto/fsm"
 	"quinto/internal/config"
-	"quinto/internal/files"
-	"quinto/internal/files/links"
-	"quinto/internal/shares"
 	"quinto/plugins"
+	"quinto/plugins/kit/fairqueue"
 )
 
 // Service decides about files. *resource.Service implements it. Its refusals lack the headers of CORS.
@@ -79,7 +79,7 @@ type Files struct {
 	store              Store
 	config             *config.Config
 	cors               *cors.Policy
-	uploads, downloads *shares.Places
+	uploads, downloads *fairqueue.Places
 	turns              turns
 	intake             intake
 	brake              *brake
@@ -88,13 +88,13 @@ type Files struct {
 // New returns a Files. It does not change c. revision returns that of this node's state.
 func New(service Service, store Store, c *config.Config, revision func() fsm.Revision) *Files {
 	return &Files{service: service, store: store, config: c, cors: cors.New(c),
-		uploads: shares.NewPlaces(uploadsLimit, c.Attachments.Uploads, 0), downloads: shares.NewPlaces(downloadsLimit, MaxDownloads, 0),
+		uploads: fairqueue.NewPlaces(uploadsLimit, c.Attachments.Uploads, 0), downloads: fairqueue.NewPlaces(downloadsLimit, MaxDownloads, 0),
 		brake: newBrake(revision, c.Attachments.BusyBytes, runtime.GOMAXPROCS(0)),
-		turns: turns{most: c.Attachments.UserUploads, users: map[shares.Who]*queue{}}}
+		turns: turns{most: c.Attachments.UserUploads, users: map[fairqueue.Who]*queue{}}}
 }
 
 // Places implements api.Files.
-func (f *Files) Places() []*shares.Places { return []*shares.Places{f.uploads, f.downloads} }
+func (f *Files) Places() []*fairqueue.Places { return []*fairqueue.Places{f.uploads, f.downloads} }
 
 // Endpoint implements api.Files.
 func (*Files) Endpoint(method, path string) string {

@@ -12,8 +12,8 @@ import (
 	"regexp"
 	"strings"
 
+	"quinto/api/attach/files"
 	"quinto/api/protocol"
-	"quinto/internal/files"
 )
 
 const (

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"quinto/internal/node"
-	"quinto/internal/node/nodetest"
+	"quinto/node"
+	"quinto/node/nodetest"
 	_ "quinto/plugins/attachment"
 	_ "quinto/plugins/defaultbucket"
 )

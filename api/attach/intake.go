@@ -5,9 +5,9 @@ import (
 	"sync"
 	"time"
 
+	"quinto/api/attach/files"
+	"quinto/api/attach/links"
 	"quinto/fsm"
-	"quinto/internal/files"
-	"quinto/internal/files/links"
 )
 
 // Files that were refused, replaced or deleted count for no quota, but stay on all disks until they

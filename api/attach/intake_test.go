@@ -7,10 +7,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"quinto/api/attach/files"
 	"quinto/api/plan"
 	"quinto/fsm"
 	"quinto/internal/config"
-	"quinto/internal/files"
 )
 
 // smallDisk is a Store that never sweeps.

@@ -11,9 +11,9 @@ import (
 	"strings"
 	"time"
 
+	"quinto/api/attach/links"
 	"quinto/api/protocol"
-	"quinto/internal/canon"
-	"quinto/internal/files/links"
+	"quinto/fsm/canon"
 )
 
 // A link stays the same for linkStep, so that browsers find it in their caches.

@@ -9,10 +9,10 @@ import (
 	"slices"
 	"time"
 
+	"quinto/api/attach/files"
+	"quinto/api/attach/links"
 	"quinto/api/plan"
 	"quinto/api/protocol"
-	"quinto/internal/files"
-	"quinto/internal/files/links"
 )
 
 // A long PATCH is committed in pieces of at most pieceBytes and pieceTime. So the client loses little

@@ -7,7 +7,7 @@ import (
 	"io"
 
 	"quinto/api/protocol"
-	"quinto/internal/shares"
+	"quinto/plugins/kit/fairqueue"
 )
 
 // Word is in every path that this package answers. The port tells other requests by it, at almost
@@ -24,7 +24,7 @@ type Client interface {
 	Length() int64
 	// Hold takes one of places, at most once, or returns a *protocol.Error. If the place goes to
 	// another client, the body or the answer breaks off.
-	Hold(places *shares.Places, who shares.Who) error
+	Hold(places *fairqueue.Places, who fairqueue.Who) error
 	// Memory takes n more bytes of the memory for bodies, or returns a *protocol.Error.
 	Memory(n int) error
 }

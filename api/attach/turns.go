@@ -5,7 +5,7 @@ import (
 	"sync"
 
 	"quinto/fsm"
-	"quinto/internal/shares"
+	"quinto/plugins/kit/fairqueue"
 )
 
 // turns limits the uploads of each user. Further ones wait, because a page that sends an album sends
@@ -13,7 +13,7 @@ import (
 type turns struct {
 	most  int
 	mu    sync.Mutex
-	users map[shares.Who]*queue
+	users map[fairqueue.Who]*queue
 }
 
 type queue struct {
@@ -25,7 +25,7 @@ type queue struct {
 const maxWaiting = 256
 
 // enter waits for a turn until ctx ends. The error is an *fsm.Overload.
-func (t *turns) enter(ctx context.Context, who shares.Who) (leave func(), err error) {
+func (t *turns) enter(ctx context.Context, who fairqueue.Who) (leave func(), err error) {
 	if q, calls := t.count(who, 1); calls <= t.most+maxWaiting {
 		select {
 		case q.running <- struct{}{}:
@@ -38,7 +38,7 @@ func (t *turns) enter(ctx context.Context, who shares.Who) (leave func(), err er
 }
 
 // count adds to the calls of a user, and returns how many there are.
-func (t *turns) count(who shares.Who, more int) (q *queue, calls int) {
+func (t *turns) count(who fairqueue.Who, more int) (q *queue, calls int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if q = t.users[who]; q == nil {

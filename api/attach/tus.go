@@ -12,9 +12,9 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"quinto/api/attach/files"
 	"quinto/api/plan"
 	"quinto/api/protocol"
-	"quinto/internal/files"
 )
 
 // Resumable uploads speak tus 1.0.0 (https://tus.io/protocols/resumable-upload), at

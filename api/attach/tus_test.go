@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
+	"quinto/api/attach/links"
 	"quinto/api/plan"
 	"quinto/fsm"
-	"quinto/internal/files/links"
 )
 
 const (

@@ -7,9 +7,9 @@ import (
 	"regexp"
 	"strings"
 
+	"quinto/api/attach/files"
 	"quinto/api/protocol"
-	"quinto/internal/files"
-	"quinto/internal/shares"
+	"quinto/plugins/kit/fairqueue"
 )
 
 // beginForm refuses the POST of an attachment for everything that its head shows.
@@ -60,9 +60,9 @@ func (c *call) makeRoom(bytes int64) error {
 	if err := c.checkIntake(max(bytes, 0)); err != nil {
 		return err
 	}
-	user := shares.By("", c.allowed.User)
+	user := fairqueue.By("", c.allowed.User)
 	if c.allowed.User == "" {
-		user = shares.By(c.r.Client, "")
+		user = fairqueue.By(c.r.Client, "")
 	}
 	ctx, cancel := c.brief()
 	defer cancel()
@@ -71,7 +71,7 @@ func (c *call) makeRoom(bytes int64) error {
 		return err
 	}
 	context.AfterFunc(c.ctx, leave)
-	return c.client.Hold(c.uploads, shares.By(c.r.Client, c.allowed.User))
+	return c.client.Hold(c.uploads, fairqueue.By(c.r.Client, c.allowed.User))
 }
 
 // commit spreads a file, unless it is the zero File, and has the leader name it. If the leader

@@ -14,7 +14,7 @@ import (
 	"quinto/api/colander"
 	"quinto/api/cors"
 	"quinto/api/protocol"
-	"quinto/internal/canon"
+	"quinto/fsm/canon"
 	"quinto/plugins"
 )
 

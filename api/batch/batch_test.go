@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"quinto/api/protocol"
-	"quinto/internal/canon"
+	"quinto/fsm/canon"
 )
 
 func parse(t *testing.T, text string) (*Batch, string) {

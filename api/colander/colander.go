@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strconv"
 
-	"quinto/internal/canon"
+	"quinto/fsm/canon"
 	"quinto/plugins"
 )
 

@@ -11,8 +11,8 @@ import (
 
 	"quinto/api/protocol"
 	"quinto/fsm"
-	"quinto/internal/basis"
 	"quinto/plugins"
+	"quinto/plugins/kit/basis"
 )
 
 // Identity is the sender of a request. To decide what permissions allow the user, it never lists

@@ -1,6 +1,6 @@
 package jsonpatch
 
-import "quinto/internal/canon"
+import "quinto/fsm/canon"
 
 // Merge applies a JSON Merge Patch that is an object. It recurses as deep as the patch is nested,
 // which the parser of the body bounds.

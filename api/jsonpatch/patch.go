@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"quinto/api/colander"
-	"quinto/internal/canon"
+	"quinto/fsm/canon"
 	"quinto/plugins"
 )
 

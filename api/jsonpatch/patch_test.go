@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"quinto/internal/canon"
+	"quinto/fsm/canon"
 )
 
 // The examples in RFC 7396, appendix A, in which the patch is an object.

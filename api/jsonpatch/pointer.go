@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"quinto/internal/canon"
+	"quinto/fsm/canon"
 )
 
 // pointer is a JSON Pointer (RFC 6901): its steps, unescaped.

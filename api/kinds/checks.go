@@ -10,7 +10,7 @@ import (
 	"quinto/api/colander"
 	"quinto/api/schema"
 	"quinto/fsm"
-	"quinto/internal/canon"
+	"quinto/fsm/canon"
 	"quinto/plugins"
 )
 

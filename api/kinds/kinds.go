@@ -6,7 +6,7 @@ package kinds
 import (
 	"slices"
 
-	"quinto/internal/canon"
+	"quinto/fsm/canon"
 	"quinto/plugins"
 )
 

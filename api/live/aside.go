@@ -3,7 +3,7 @@ package live
 import (
 	"time"
 
-	"quinto/internal/shares"
+	"quinto/plugins/kit/fairqueue"
 )
 
 // The reader holds up all streams of the node while it decides for one, and a user can make that
@@ -16,7 +16,7 @@ const (
 )
 
 // debts has the clients of one pass whose decisions were slow.
-type debts map[shares.Who]time.Duration
+type debts map[fairqueue.Who]time.Duration
 
 // each decides for a set of streams.
 func (d *delivery) each(set map[*Stream]struct{}, decide func(*Stream)) {

@@ -11,7 +11,7 @@ import (
 	"quinto/api/protocol"
 	"quinto/api/watch"
 	"quinto/fsm"
-	"quinto/internal/shares"
+	"quinto/plugins/kit/fairqueue"
 )
 
 // catchUp writes head and all that the client has missed, and then joins the streams that the
@@ -346,7 +346,7 @@ type catchUpWriter struct {
 	st    *Stream
 	b     []byte
 	until time.Time
-	turn  *shares.Turn // the right to read the log; nil: the hub is closing, or the work is over
+	turn  *fairqueue.Turn // the right to read the log; nil: the hub is closing, or the work is over
 
 	id     EventID // up to which the changes are written
 	count  int     // of the objects that a snapshot has sent

@@ -8,7 +8,7 @@ import (
 	"quinto/api/protocol"
 	"quinto/api/watch"
 	"quinto/fsm"
-	"quinto/internal/shares"
+	"quinto/plugins/kit/fairqueue"
 )
 
 // errEvicted ends the wait of a feed whose place another client got.
@@ -18,7 +18,7 @@ var errEvicted = errors.New("live: the place is needed for others")
 // return too early. address is the address of the client. If too many feeds wait, the error is an
 // *fsm.Overload.
 func (h *Hub) Await(ctx context.Context, w *watch.Watch, address string, after fsm.Revision) error {
-	st := &Stream{hub: h, watch: w, user: w.User(), who: shares.By(address, w.User()), wake: make(chan struct{}, 1), opened: shares.Nanos()}
+	st := &Stream{hub: h, watch: w, user: w.User(), who: fairqueue.By(address, w.User()), wake: make(chan struct{}, 1), opened: fairqueue.Nanos()}
 	place := h.feeds.Take(st.who, 1, st)
 	if place == nil {
 		return &fsm.Overload{Limit: h.feeds.Limit()}

@@ -12,7 +12,7 @@ import (
 
 	"quinto/api/watch"
 	"quinto/fsm"
-	"quinto/internal/canon"
+	"quinto/fsm/canon"
 )
 
 // The names of events.

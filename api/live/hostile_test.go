@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"quinto/fsm"
-	"quinto/internal/shares"
 	"quinto/plugins"
+	"quinto/plugins/kit/fairqueue"
 )
 
 // Whether a filter matches a version that bob could not read must make no difference to him.
@@ -77,7 +77,7 @@ func TestSlowDecisionsHoldUpNobodyElse(t *testing.T) {
 			joined(t, h, c.streams)
 			var leave []func() // with all turns taken, the streams stay aside
 			for range maxCatchUps {
-				turn, _ := h.catchUps.Enter(t.Context(), shares.By("", carol))
+				turn, _ := h.catchUps.Enter(t.Context(), fairqueue.By("", carol))
 				leave = append(leave, turn.Leave)
 			}
 			n.write(shared(list+"/a", "read "+bob), c.change, shared(list+"/b", "read "+bob))

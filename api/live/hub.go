@@ -17,8 +17,8 @@ import (
 	"quinto/api/protocol"
 	"quinto/api/watch"
 	"quinto/fsm"
-	"quinto/internal/basis"
-	"quinto/internal/shares"
+	"quinto/plugins/kit/basis"
+	"quinto/plugins/kit/fairqueue"
 )
 
 // Limits that have no setting.
@@ -93,11 +93,11 @@ type Hub struct {
 
 	cancel      context.CancelFunc
 	wg          sync.WaitGroup
-	firstStream chan struct{}  // holds one value; wakes the reader for the first stream
-	firstBeat   chan int       // holds one value; wakes sendHeartbeats, with the beat of the first stream
-	catchUps    *shares.Shares // limits how many streams read the log
-	feeds       *shares.Places // limits how many feeds wait
-	queued      atomic.Int64   // bytes of frames that are not written yet
+	firstStream chan struct{}     // holds one value; wakes the reader for the first stream
+	firstBeat   chan int          // holds one value; wakes sendHeartbeats, with the beat of the first stream
+	catchUps    *fairqueue.Shares // limits how many streams read the log
+	feeds       *fairqueue.Places // limits how many feeds wait
+	queued      atomic.Int64      // bytes of frames that are not written yet
 
 	mu       sync.Mutex
 	closed   bool
@@ -120,7 +120,7 @@ type Hub struct {
 
 // New returns a Hub and starts its goroutines. Close ends them.
 func New(o Options) *Hub {
-	h := &Hub{options: o, log: o.Log, firstStream: make(chan struct{}, 1), firstBeat: make(chan int, 1), poll: newPoller(), catchUps: shares.New(maxCatchUps), feeds: shares.NewPlaces("feeds that wait", MaxWaits, 0),
+	h := &Hub{options: o, log: o.Log, firstStream: make(chan struct{}, 1), firstBeat: make(chan int, 1), poll: newPoller(), catchUps: fairqueue.New(maxCatchUps), feeds: fairqueue.NewPlaces("feeds that wait", MaxWaits, 0),
 		byScope: map[fsm.Path]map[*Stream]struct{}{}, byUser: map[string]map[*Stream]struct{}{}, muxes: map[*Mux]struct{}{}}
 	h.readers = o.Service.ReadersMarks()
 	h.limits = newStreamLimits(o.Streams, o.PerUser)
@@ -176,7 +176,7 @@ func (h *Hub) Streams() int {
 }
 
 // Places returns the limits of the hub, for the metrics.
-func (h *Hub) Places() []*shares.Places { return []*shares.Places{h.limits.total, h.feeds} }
+func (h *Hub) Places() []*fairqueue.Places { return []*fairqueue.Places{h.limits.total, h.feeds} }
 
 // each calls f for every stream and feed that has joined. The caller holds the lock.
 func (h *Hub) each(f func(*Stream)) {

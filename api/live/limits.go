@@ -3,7 +3,7 @@ package live
 import (
 	"sync"
 
-	"quinto/internal/shares"
+	"quinto/plugins/kit/fairqueue"
 )
 
 // The names of the limits on streams.
@@ -14,7 +14,7 @@ const (
 
 // streamLimits limits the streams of the node and of each user.
 type streamLimits struct {
-	total   *shares.Places
+	total   *fairqueue.Places
 	perUser int
 
 	mu    sync.Mutex
@@ -22,12 +22,12 @@ type streamLimits struct {
 }
 
 func newStreamLimits(most, perUser int) *streamLimits {
-	return &streamLimits{total: shares.NewPlaces(streamsLimit, most, 0), perUser: perUser, users: map[string]int{}}
+	return &streamLimits{total: fairqueue.NewPlaces(streamsLimit, most, 0), perUser: perUser, users: map[string]int{}}
 }
 
 // take reserves a place for a stream and returns a function that frees it. If there is no place, it
 // returns the name of the limit. user is "" for clients without credentials.
-func (p *streamLimits) take(user string, who shares.Who, use shares.Use) (free func(), limit string) {
+func (p *streamLimits) take(user string, who fairqueue.Who, use fairqueue.Use) (free func(), limit string) {
 	if !p.addStream(user) {
 		return nil, userStreamsLimit
 	}
@@ -60,10 +60,10 @@ func (p *streamLimits) removeStream(user string) {
 	}
 }
 
-// Idle implements shares.Use. If a user has to give up a stream, it is the oldest.
+// Idle implements fairqueue.Use. If a user has to give up a stream, it is the oldest.
 func (st *Stream) Idle() int64 { return st.opened }
 
-// End implements shares.Use. A feed that waits answers at once, without changes.
+// End implements fairqueue.Use. A feed that waits answers at once, without changes.
 func (st *Stream) End() bool {
 	if st.wake != nil {
 		st.evicted.Store(true)

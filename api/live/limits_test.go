@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"quinto/api/protocol"
-	"quinto/internal/shares"
+	"quinto/plugins/kit/fairqueue"
 )
 
 // from returns a request for the list from an address.
@@ -42,7 +42,7 @@ func TestStreamsGiveWay(t *testing.T) {
 
 func TestFeedsThatWaitGiveWay(t *testing.T) {
 	_, h := begin(t)
-	h.feeds = shares.NewPlaces("test", 2, 0)
+	h.feeds = fairqueue.NewPlaces("test", 2, 0)
 	wait := func(ctx context.Context, address string) error {
 		w, v, refusal := h.Watch(ctx, from(address), 0)
 		if refusal != nil {

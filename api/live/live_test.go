@@ -24,8 +24,8 @@ import (
 	"quinto/fsm"
 	"quinto/fsm/store"
 	"quinto/internal/config"
-	"quinto/internal/shares"
 	"quinto/plugins"
+	"quinto/plugins/kit/fairqueue"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -361,7 +361,7 @@ func TestPlaces(t *testing.T) {
 	p := newStreamLimits(8, 2)
 	var free []func()
 	take := func(user, address string) string {
-		f, limit := p.take(user, shares.By(address, user), &Stream{})
+		f, limit := p.take(user, fairqueue.By(address, user), &Stream{})
 		if f != nil {
 			free = append(free, f)
 		}

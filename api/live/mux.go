@@ -16,7 +16,7 @@ import (
 	"github.com/gobwas/ws"
 
 	"quinto/api/protocol"
-	"quinto/internal/shares"
+	"quinto/plugins/kit/fairqueue"
 )
 
 // Limits of a Mux.
@@ -78,7 +78,7 @@ func (h *Hub) OpenMux(r *protocol.Request, open Opener) (*Mux, *protocol.Respons
 
 func (h *Hub) openMux(r *protocol.Request, open Opener, socket bool) (*Mux, *protocol.Response) {
 	m := &Mux{open: open, lists: map[int32]*Stream{}}
-	m.carrier = &Stream{hub: h, mux: m, socket: socket, who: shares.By(r.Client, ""), opened: shares.Nanos()}
+	m.carrier = &Stream{hub: h, mux: m, socket: socket, who: fairqueue.By(r.Client, ""), opened: fairqueue.Nanos()}
 	if refusal := h.takePlace(m.carrier, r); refusal != nil {
 		return nil, refusal
 	}

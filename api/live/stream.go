@@ -15,7 +15,7 @@ import (
 	"quinto/api/protocol"
 	"quinto/api/watch"
 	"quinto/fsm"
-	"quinto/internal/shares"
+	"quinto/plugins/kit/fairqueue"
 )
 
 // Stream is a client that stays connected. A feed that waits is one too, without a connection.
@@ -30,7 +30,7 @@ type Stream struct {
 	seen     []EventID // Request.Seen, until the stream has started
 	aside    bool      // the next catch-up goes on after skip: see putAside
 	conn     net.Conn
-	who      shares.Who
+	who      fairqueue.Who
 	opened   int64         // in nanoseconds since 1970
 	release  func()        // frees the place of the stream
 	wake     chan struct{} // of a feed that waits; nil: a stream
@@ -85,7 +85,7 @@ func (h *Hub) Open(ctx context.Context, r *Request) (*Stream, *protocol.Response
 	}
 	v.Close()
 	st := &Stream{hub: h, watch: w, user: w.User(), socket: r.Socket, snapshot: r.Snapshot, since: r.Since, resumes: r.Resumes,
-		seen: r.Seen, who: shares.By(r.Client, w.User()), opened: shares.Nanos()}
+		seen: r.Seen, who: fairqueue.By(r.Client, w.User()), opened: fairqueue.Nanos()}
 	if refusal := h.takePlace(st, r.Request); refusal != nil {
 		return nil, refusal
 	}

@@ -12,7 +12,7 @@ import (
 	"quinto/api/protocol"
 	"quinto/api/reply"
 	"quinto/fsm"
-	"quinto/internal/canon"
+	"quinto/fsm/canon"
 	"quinto/plugins"
 )
 

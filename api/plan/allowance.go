@@ -7,9 +7,9 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"quinto/api/attach/links"
 	"quinto/api/protocol"
 	"quinto/fsm"
-	"quinto/internal/files/links"
 )
 
 // MaxFilenameBytes bounds the name of a file, and its media type.

@@ -10,12 +10,12 @@ import (
 	"strconv"
 	"strings"
 
+	"quinto/api/attach/links"
 	"quinto/api/kinds"
 	"quinto/api/protocol"
 	"quinto/api/reply"
 	"quinto/fsm"
-	"quinto/internal/canon"
-	"quinto/internal/files/links"
+	"quinto/fsm/canon"
 	"quinto/plugins"
 )
 

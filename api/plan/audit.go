@@ -13,8 +13,8 @@ import (
 	"quinto/api/routes"
 	"quinto/api/session"
 	"quinto/fsm"
+	"quinto/fsm/canon"
 	"quinto/internal/audit"
-	"quinto/internal/canon"
 	"quinto/internal/config"
 	"quinto/plugins"
 )

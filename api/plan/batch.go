@@ -15,7 +15,7 @@ import (
 	"quinto/api/protocol"
 	"quinto/api/reply"
 	"quinto/fsm"
-	"quinto/internal/canon"
+	"quinto/fsm/canon"
 )
 
 const batchPath = "/batch"

@@ -9,7 +9,7 @@ import (
 	"quinto/api/colander"
 	"quinto/api/kinds"
 	"quinto/api/protocol"
-	"quinto/internal/canon"
+	"quinto/fsm/canon"
 	"quinto/plugins"
 )
 

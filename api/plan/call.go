@@ -5,13 +5,13 @@ import (
 	"net/http"
 	"slices"
 
+	"quinto/api/attach/links"
 	"quinto/api/identity"
 	"quinto/api/kinds"
 	"quinto/api/protocol"
 	"quinto/api/reply"
 	"quinto/fsm"
-	"quinto/internal/canon"
-	"quinto/internal/files/links"
+	"quinto/fsm/canon"
 	"quinto/plugins"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"quinto/api/protocol"
-	"quinto/internal/canon"
+	"quinto/fsm/canon"
 )
 
 // declarationsField is the member of a bucket's or a collection's data that tells the server what

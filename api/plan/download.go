@@ -3,9 +3,9 @@ package plan
 import (
 	"net/http"
 
+	"quinto/api/attach/links"
 	"quinto/api/identity"
 	"quinto/api/protocol"
-	"quinto/internal/files/links"
 )
 
 // File returns the file at a location, if the sender of r may download it. With open, everybody may.

@@ -5,7 +5,7 @@ import (
 
 	"quinto/api/kinds"
 	"quinto/api/protocol"
-	"quinto/internal/canon"
+	"quinto/fsm/canon"
 )
 
 // Clients encrypt the records of a collection that has data.quinto.encrypted. The server has no key.

@@ -10,7 +10,7 @@ import (
 	"quinto/api/identity"
 	"quinto/api/protocol"
 	"quinto/api/reply"
-	"quinto/internal/canon"
+	"quinto/fsm/canon"
 	"quinto/plugins"
 )
 

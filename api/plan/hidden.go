@@ -3,7 +3,7 @@ package plan
 import (
 	"quinto/api/reply"
 	"quinto/fsm"
-	"quinto/internal/canon"
+	"quinto/fsm/canon"
 )
 
 // Some kinds have hidden fields: they are stored, and no answer shows them.

@@ -7,11 +7,11 @@ import (
 	"quinto/api/identity"
 	"quinto/api/protocol"
 	"quinto/api/query"
+	"quinto/api/query/index"
+	"quinto/api/query/words"
 	"quinto/api/reply"
 	"quinto/fsm"
-	"quinto/internal/canon"
-	"quinto/internal/index"
-	"quinto/internal/words"
+	"quinto/fsm/canon"
 	"quinto/plugins"
 )
 

@@ -9,8 +9,8 @@ import (
 	"quinto/api/session"
 	"quinto/api/ticket"
 	"quinto/fsm"
-	"quinto/internal/basis"
 	"quinto/plugins"
+	"quinto/plugins/kit/basis"
 )
 
 var errNotGranted = &protocol.Error{Status: http.StatusForbidden, Errno: protocol.ErrnoForbidden, Message: "This API key has no grant for that."}

@@ -6,7 +6,7 @@ import (
 
 	"quinto/api/protocol"
 	"quinto/api/reply"
-	"quinto/internal/canon"
+	"quinto/fsm/canon"
 	"quinto/plugins"
 )
 

@@ -9,8 +9,8 @@ import (
 	"quinto/api/kinds"
 	"quinto/api/protocol"
 	"quinto/fsm"
-	"quinto/internal/reserved"
 	"quinto/plugins"
+	"quinto/plugins/kit/reserved"
 )
 
 // Buckets and groups follow the rule of package reserved: every creation passes checkName, and every

@@ -11,7 +11,7 @@ import (
 	"quinto/api/query"
 	"quinto/api/reply"
 	"quinto/fsm"
-	"quinto/internal/canon"
+	"quinto/fsm/canon"
 )
 
 // get answers GET and HEAD of an object.

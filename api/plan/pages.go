@@ -15,7 +15,7 @@ import (
 	"quinto/api/query"
 	"quinto/api/reply"
 	"quinto/fsm"
-	"quinto/internal/canon"
+	"quinto/fsm/canon"
 	"quinto/plugins"
 )
 

@@ -13,7 +13,7 @@ import (
 	"quinto/api/query"
 	"quinto/api/reply"
 	"quinto/fsm"
-	"quinto/internal/canon"
+	"quinto/fsm/canon"
 	"quinto/plugins"
 )
 

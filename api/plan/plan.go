@@ -16,8 +16,8 @@ import (
 	"quinto/api/reply"
 	"quinto/api/session"
 	"quinto/fsm"
-	"quinto/internal/basis"
 	"quinto/plugins"
+	"quinto/plugins/kit/basis"
 )
 
 // Plan is the decision on one request, or on all of a batch. It is for one goroutine.

@@ -26,11 +26,11 @@ import (
 	"quinto/api/schema"
 	"quinto/api/session"
 	"quinto/api/ticket"
+	"quinto/fsm/canon"
 	"quinto/internal/audit"
-	"quinto/internal/canon"
 	"quinto/internal/config"
 	"quinto/plugins"
-	"quinto/plugins/rate"
+	"quinto/plugins/kit/rate"
 )
 
 // Options of a Planner. Config is needed.

@@ -7,10 +7,10 @@ import (
 	"strconv"
 	"time"
 
+	"quinto/api/attach/links"
 	"quinto/api/protocol"
 	"quinto/api/reply"
 	"quinto/fsm"
-	"quinto/internal/files/links"
 )
 
 // Each step of a resumable upload reaches the leader as a POST of the record's attachment, and so

@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"quinto/api/query"
+	"quinto/api/query/words"
 	"quinto/fsm"
-	"quinto/internal/words"
 )
 
 // source yields the candidates of a query. It may yield too many, but never too few, and none twice:

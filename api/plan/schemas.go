@@ -9,9 +9,9 @@ import (
 	"quinto/api/kinds"
 	"quinto/api/protocol"
 	"quinto/api/schema"
+	"quinto/api/schema/jsonschema"
 	"quinto/fsm"
-	"quinto/internal/canon"
-	"quinto/internal/jsonschema"
+	"quinto/fsm/canon"
 )
 
 // checkSchemas checks data by the JSON Schemas for it (conformance row 4.9): that of the collection

@@ -13,10 +13,10 @@ import (
 	"quinto/api/reply"
 	"quinto/api/session"
 	"quinto/fsm"
-	"quinto/internal/basis"
-	"quinto/internal/canon"
-	"quinto/internal/persons"
+	"quinto/fsm/canon"
 	"quinto/plugins"
+	"quinto/plugins/kit/basis"
+	"quinto/plugins/kit/profiles"
 )
 
 // DELETE /__user_data__/{principal} (conformance row 1.18) deletes the objects that only this
@@ -134,7 +134,7 @@ func (c *call) deleteUser() (*reply.Reply, error) {
 	}
 	done, err := (&actor{c.Plan, c.r, c.who}).erase(user, c.current.Path)
 	if done || err != nil {
-		c.also = append(c.also, persons.NoteErased(user))
+		c.also = append(c.also, profiles.NoteErased(user))
 		return nil, err
 	}
 	c.also = nil // it belongs to the deletion of the object
@@ -176,7 +176,7 @@ func (a *actor) eraseWithAccount(principal string) (done bool, err error) {
 		err = c.stageChange(fsm.ActionDelete, c.removal(account.Path))
 	}
 	if err == nil {
-		_, err = p.stage(persons.NoteErased(principal))
+		_, err = p.stage(profiles.NoteErased(principal))
 	}
 	return true, err
 }
@@ -268,7 +268,7 @@ func (p *Plan) accountOf(user string) (fsm.Object, error) {
 
 // forget deletes the rows that the server keeps about a user.
 func (p *Plan) forget(user string) error {
-	ops, err := persons.Forget(user, p.state)
+	ops, err := profiles.Forget(user, p.state)
 	sessions, failed := session.Forget(user, p.state)
 	codes, unread := basis.DropSecondFactor(user, p.state)
 	if err = errors.Join(err, failed, unread); err != nil {

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"quinto/internal/canon"
+	"quinto/fsm/canon"
 )
 
 // The errnos of Kinto's errors that this server sends (kinto/core/errors.py).

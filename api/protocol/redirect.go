@@ -5,7 +5,7 @@ import (
 	"html"
 	"strings"
 
-	"quinto/internal/canon"
+	"quinto/fsm/canon"
 )
 
 // RedirectPage returns the body of a 307 as Kinto's framework writes it, in a type that an Accept

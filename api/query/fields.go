@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"quinto/internal/canon"
+	"quinto/fsm/canon"
 )
 
 // Fields are the fields that _fields asks for. Every object also has its id and last_modified.

@@ -12,9 +12,9 @@ import (
 	"golang.org/x/text/cases"
 	"golang.org/x/text/language"
 
-	"quinto/internal/canon"
-	"quinto/internal/fieldpath"
-	"quinto/internal/words"
+	"quinto/api/query/fieldpath"
+	"quinto/api/query/words"
+	"quinto/fsm/canon"
 )
 
 // Op is the operator of a filter.

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strconv"
 
-	"quinto/internal/canon"
-	"quinto/internal/fieldpath"
+	"quinto/api/query/fieldpath"
+	"quinto/fsm/canon"
 )
 
 // Limits of _group.

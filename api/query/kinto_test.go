@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"quinto/internal/canon"
+	"quinto/fsm/canon"
 )
 
 // answer is a line of testdata/kinto.txt. Kinto has written these answers, with PostgreSQL.

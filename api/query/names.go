@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strings"
 
-	"quinto/internal/canon"
-	"quinto/internal/fieldpath"
+	"quinto/api/query/fieldpath"
+	"quinto/fsm/canon"
 )
 
 // What the parts of a query string are called. Kinto ignores what it does not know, so that a

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"quinto/internal/canon"
+	"quinto/fsm/canon"
 )
 
 // param is a parameter of the query string with all its values. Parameters are in the order of

@@ -16,9 +16,9 @@ import (
 	"slices"
 	"strings"
 
-	"quinto/internal/canon"
-	"quinto/internal/fieldpath"
-	"quinto/internal/words"
+	"quinto/api/query/fieldpath"
+	"quinto/api/query/words"
+	"quinto/fsm/canon"
 )
 
 // Limits of a query string. Parse refuses more.

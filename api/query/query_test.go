@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"quinto/internal/canon"
+	"quinto/fsm/canon"
 )
 
 var testOptions = Options{Now: 1_800_000_000_000, MaxFetch: 1000}

@@ -3,9 +3,9 @@ package query
 import (
 	"strconv"
 
-	"quinto/internal/canon"
-	"quinto/internal/fieldpath"
-	"quinto/internal/words"
+	"quinto/api/query/fieldpath"
+	"quinto/api/query/words"
+	"quinto/fsm/canon"
 )
 
 // wordSearch means a search with the text index of a list, whatever that is called.

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"quinto/internal/canon"
-	"quinto/internal/fieldpath"
+	"quinto/api/query/fieldpath"
+	"quinto/fsm/canon"
 )
 
 // Sort is a field to sort by.

@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	"quinto/internal/canon"
+	"quinto/fsm/canon"
 )
 
 // sum adds numbers as the decimals that they are written as, and rounds once at the end. So 0.1 and

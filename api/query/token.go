@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"strconv"
 
-	"quinto/internal/canon"
+	"quinto/fsm/canon"
 )
 
 // MaxTokenBytes is the length of the longest token. It has to fit into a URL with the other

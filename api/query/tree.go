@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"quinto/internal/canon"
+	"quinto/fsm/canon"
 )
 
 // Filters that hold filters. Their names do not begin with "_": a server that does not know them

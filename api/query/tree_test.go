@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"quinto/internal/words"
+	"quinto/api/query/words"
 )
 
 // fullOptions are those of a list of records with a text index.

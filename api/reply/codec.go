@@ -11,7 +11,7 @@ import (
 	"quinto/api/protocol"
 	"quinto/api/wire"
 	"quinto/fsm"
-	"quinto/internal/canon"
+	"quinto/fsm/canon"
 )
 
 // maxDepth bounds how deep answers are nested: a batch has answers, but no batches.

@@ -12,7 +12,7 @@ import (
 	"quinto/api/cors"
 	"quinto/api/protocol"
 	"quinto/fsm"
-	"quinto/internal/canon"
+	"quinto/fsm/canon"
 )
 
 // Reply is an answer with references to operations of the transaction, and to stored objects.

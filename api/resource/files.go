@@ -5,10 +5,10 @@ import (
 	"context"
 	"net/http"
 
+	"quinto/api/attach/links"
 	"quinto/api/plan"
 	"quinto/api/protocol"
 	"quinto/fsm"
-	"quinto/internal/files/links"
 	"quinto/plugins"
 )
 

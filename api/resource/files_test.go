@@ -8,11 +8,11 @@ import (
 	"strings"
 	"testing"
 
+	"quinto/api/attach/links"
 	"quinto/api/plan"
 	"quinto/api/protocol"
 	"quinto/fsm"
-	"quinto/internal/canon"
-	"quinto/internal/files/links"
+	"quinto/fsm/canon"
 	"quinto/plugins"
 	"quinto/plugins/attachment"
 	"quinto/plugins/defaultbucket"

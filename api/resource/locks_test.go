@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"quinto/internal/shares"
 	"quinto/plugins"
+	"quinto/plugins/kit/fairqueue"
 )
 
 func TestBatchesLockWhatTheyWriteInOrder(t *testing.T) {
@@ -57,7 +57,7 @@ func TestOvertakenRequestsLockTheirObjects(t *testing.T) {
 	overtaken(t, c, n, 1, func(int) {
 		brief, cancel := context.WithTimeout(context.Background(), time.Millisecond)
 		defer cancel()
-		held, err := c.s.locks.Hold(brief, shares.Who{}, []string{records + "/r1"})
+		held, err := c.s.locks.Hold(brief, fairqueue.Who{}, []string{records + "/r1"})
 		held.Free()
 		had = append(had, err != nil)
 	})

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"quinto/api/plan"
-	"quinto/internal/canon"
+	"quinto/fsm/canon"
 )
 
 // TestPermissionsInABatch checks that the list shows the changes of earlier parts.

@@ -28,7 +28,7 @@ func withQuotas(t *testing.T, n *loneNode, settings ...string) *client {
 	return &client{t, newServiceOf(t, n, Options{Config: cfg, Quotas: p.(plan.QuotaRules)})}
 }
 
-// ofTheDisk matches the numbers that internal/node tests.
+// ofTheDisk matches the numbers that node tests.
 var ofTheDisk = regexp.MustCompile(`, (user-)?(stored|history)=\d+`)
 
 func (c *client) uses(user, path, want string) {

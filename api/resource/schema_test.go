@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"testing"
 
-	"quinto/internal/canon"
+	"quinto/fsm/canon"
 )
 
 // TestSchemaStampUnderContention checks a batch that creates a collection with a schema and a

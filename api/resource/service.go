@@ -25,9 +25,9 @@ import (
 	"quinto/fsm"
 	"quinto/internal/audit"
 	"quinto/internal/config"
-	"quinto/internal/shares"
 	"quinto/internal/trace"
 	"quinto/plugins"
+	"quinto/plugins/kit/fairqueue"
 )
 
 // Node is the node of the cluster on which a Service runs; *cluster.Node is one.
@@ -159,7 +159,9 @@ func namesWrite(body []byte) bool {
 }
 
 // sender is who a request is charged to.
-func sender(r *protocol.Request) shares.Who { return shares.By(r.Client, r.Header["authorization"]) }
+func sender(r *protocol.Request) fairqueue.Who {
+	return fairqueue.By(r.Client, r.Header["authorization"])
+}
 
 // answer renders the answer of a plan that wrote nothing, or that of its error.
 func (s *Service) answer(out *reply.Reply, err error, revision fsm.Revision) *protocol.Response {

@@ -8,7 +8,7 @@ import (
 
 	"quinto/api/admission"
 	"quinto/api/protocol"
-	"quinto/internal/shares"
+	"quinto/plugins/kit/fairqueue"
 )
 
 // If a request does not get its turn in time, nothing was done, and the client is told the name of
@@ -17,7 +17,7 @@ func TestNoTurnInTime(t *testing.T) {
 	c, n := newClient(t, nil)
 	c.withRecords(1)
 	done := n.proposed
-	c.s.admission.Processors = shares.New(0)
+	c.s.admission.Processors = fairqueue.New(0)
 	for _, line := range []string{"GET " + records, "PUT " + records + "/r1"} {
 		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Millisecond)
 		r := c.s.Do(ctx, request("alice", line, ""))
@@ -37,13 +37,13 @@ func TestPartsTakeNoTurnOfTheirOwn(t *testing.T) {
 	c = &client{t, newServiceOf(t, newNode(t), Options{Other: func(ctx context.Context, _ *protocol.Request) *protocol.Response {
 		return c.s.Do(ctx, request("alice", "GET /", ""))
 	}})}
-	c.s.admission.Processors = shares.New(1)
+	c.s.admission.Processors = fairqueue.New(1)
 	c.want(200, `"status":200`, "alice", "POST /batch", `{"requests":[{"path":"/__asks__"},{"path":"/buckets/b","method":"PUT"},{"path":"/__asks__"}]}`)
 	c.want(200, "", "alice", "GET /buckets/b", "")
 }
 
 // waits starts a request and returns when it waits for a place of s. done receives its status.
-func (c *client) waits(s *shares.Shares, line, body string) (done chan int) {
+func (c *client) waits(s *fairqueue.Shares, line, body string) (done chan int) {
 	c.t.Helper()
 	done = make(chan int, 1)
 	go func() { done <- c.s.Do(context.Background(), request("alice", line, body)).Status }()
@@ -61,10 +61,10 @@ func (c *client) waits(s *shares.Shares, line, body string) (done chan int) {
 }
 
 // full returns shares of which the only place is taken, and a function that frees it.
-func full(t *testing.T) (s *shares.Shares, free func()) {
+func full(t *testing.T) (s *fairqueue.Shares, free func()) {
 	t.Helper()
-	s = shares.New(1)
-	turn, err := s.Enter(context.Background(), shares.Who{})
+	s = fairqueue.New(1)
+	turn, err := s.Enter(context.Background(), fairqueue.Who{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -82,7 +82,7 @@ func TestLargeAnswersAreMadeOneByOne(t *testing.T) {
 	for _, query := range []string{"", "?_sort=id"} {
 		var free func()
 		c.s.admission.LargeAnswers, free = full(t)
-		c.s.admission.Processors = shares.New(1)
+		c.s.admission.Processors = fairqueue.New(1)
 		done := c.waits(c.s.admission.LargeAnswers, "GET "+records+query, "")
 		c.want(200, "", "alice", "GET "+records+"?_limit=1", "") // in the turn of the request that waits
 		free()

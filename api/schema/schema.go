@@ -8,9 +8,9 @@ import (
 	"sync"
 
 	"quinto/api/colander"
+	"quinto/api/schema/jsonschema"
 	"quinto/fsm"
-	"quinto/internal/canon"
-	"quinto/internal/jsonschema"
+	"quinto/fsm/canon"
 	"quinto/plugins"
 )
 

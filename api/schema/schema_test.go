@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"quinto/api/schema/jsonschema"
 	"quinto/fsm"
-	"quinto/internal/canon"
-	"quinto/internal/jsonschema"
+	"quinto/fsm/canon"
 )
 
 // TestCacheIsBounded checks that old schemas are forgotten. Kinto keeps all of them.

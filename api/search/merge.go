@@ -9,8 +9,8 @@ import (
 
 	"quinto/api/identity"
 	"quinto/api/plan"
+	"quinto/api/query/words"
 	"quinto/fsm"
-	"quinto/internal/words"
 )
 
 const (

@@ -19,9 +19,9 @@ import (
 	"quinto/api/plan"
 	"quinto/api/protocol"
 	"quinto/api/query"
+	"quinto/api/query/words"
 	"quinto/fsm"
-	"quinto/internal/canon"
-	"quinto/internal/words"
+	"quinto/fsm/canon"
 )
 
 // Path is the endpoint, below the version prefix.

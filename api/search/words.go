@@ -3,8 +3,8 @@ package search
 import (
 	"unicode/utf8"
 
-	"quinto/internal/canon"
-	"quinto/internal/words"
+	"quinto/api/query/words"
+	"quinto/fsm/canon"
 )
 
 // Limits of what a hit shows: how many fields, how much of a field's name, and how many letters

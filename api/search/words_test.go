@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"quinto/internal/canon"
-	"quinto/internal/words"
+	"quinto/api/query/words"
+	"quinto/fsm/canon"
 )
 
 func TestWords(t *testing.T) {

@@ -18,8 +18,8 @@ import (
 	"github.com/go-webauthn/webauthn/webauthn"
 
 	"quinto/fsm"
-	"quinto/internal/basis"
 	"quinto/plugins"
+	"quinto/plugins/kit/basis"
 )
 
 const (

@@ -16,8 +16,8 @@ import (
 	"github.com/pquerna/otp/totp"
 
 	"quinto/fsm"
-	"quinto/internal/basis"
 	"quinto/plugins"
+	"quinto/plugins/kit/basis"
 )
 
 const (

@@ -11,8 +11,8 @@ import (
 	"unicode/utf8"
 
 	"quinto/fsm"
-	"quinto/internal/basis"
 	"quinto/plugins"
+	"quinto/plugins/kit/basis"
 )
 
 const (

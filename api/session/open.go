@@ -16,9 +16,9 @@ import (
 
 	"quinto/api/identity"
 	"quinto/fsm"
-	"quinto/internal/basis"
-	"quinto/internal/shares"
 	"quinto/plugins"
+	"quinto/plugins/kit/basis"
+	"quinto/plugins/kit/fairqueue"
 )
 
 const (
@@ -178,7 +178,7 @@ func (s *Sessions) begin(r *plugins.RouteRequest, user string, w *wish, ops ...f
 		}
 		ops = append(ops, more...)
 	}
-	place := s.places.Take(shares.By(r.Client, user), 1, begun(r.Now))
+	place := s.places.Take(fairqueue.By(r.Client, user), 1, begun(r.Now))
 	if place == nil {
 		return nil, &fsm.Overload{Limit: s.places.Limit()}
 	}
@@ -217,10 +217,10 @@ func (s *Sessions) announce(r *plugins.RouteRequest, one *row) ([]fsm.Op, error)
 // begun is the use of a place by a new session.
 type begun fsm.Timestamp
 
-// Idle implements shares.Use.
+// Idle implements fairqueue.Use.
 func (b begun) Idle() int64 { return int64(b) }
 
-// End implements shares.Use. The session lasts; only its place goes to somebody else.
+// End implements fairqueue.Use. The session lasts; only its place goes to somebody else.
 func (begun) End() bool { return true }
 
 // extend renews a session.

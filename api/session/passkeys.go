@@ -17,9 +17,9 @@ import (
 	"github.com/go-webauthn/webauthn/webauthn"
 
 	"quinto/fsm"
-	"quinto/internal/basis"
 	"quinto/internal/config"
 	"quinto/plugins"
+	"quinto/plugins/kit/basis"
 )
 
 const (

@@ -12,8 +12,8 @@ import (
 
 	"quinto/api/identity"
 	"quinto/fsm"
-	"quinto/internal/basis"
-	"quinto/internal/canon"
+	"quinto/fsm/canon"
+	"quinto/plugins/kit/basis"
 )
 
 // A session is a replicated row /sessions/<user>/tokens/<id>. The row causes no event: hooks,

@@ -20,10 +20,10 @@ import (
 
 	"quinto/api/identity"
 	"quinto/fsm"
-	"quinto/internal/basis"
 	"quinto/internal/config"
-	"quinto/internal/shares"
 	"quinto/plugins"
+	"quinto/plugins/kit/basis"
+	"quinto/plugins/kit/fairqueue"
 )
 
 const (
@@ -57,13 +57,13 @@ type Sessions struct {
 	idle     time.Duration // of short sessions
 	long     config.Sessions
 	now      func() fsm.Timestamp
-	places   *shares.Places
+	places   *fairqueue.Places
 }
 
 // New returns the sessions of users whom policies authenticate. now is the clock.
 func New(policies []plugins.Authenticator, c *config.Config, now func() fsm.Timestamp) *Sessions {
 	return &Sessions{policies: policies, admins: c.Admins, secret: c.Auth.UserIDSecret, issuer: c.Project.Name,
-		idle: c.SessionIdle, long: c.Sessions, now: now, places: shares.NewPlaces("new sessions", perHour, 0)}
+		idle: c.SessionIdle, long: c.Sessions, now: now, places: fairqueue.NewPlaces("new sessions", perHour, 0)}
 }
 
 func ms(d time.Duration) fsm.Timestamp { return fsm.Timestamp(d.Milliseconds()) }

@@ -19,8 +19,8 @@ import (
 	"github.com/pquerna/otp/hotp"
 
 	"quinto/fsm"
-	"quinto/internal/basis"
 	"quinto/plugins"
+	"quinto/plugins/kit/basis"
 )
 
 const (

@@ -24,10 +24,10 @@ import (
 	"quinto/api/protocol"
 	"quinto/api/session"
 	"quinto/fsm"
-	"quinto/internal/basis"
-	"quinto/internal/canon"
-	"quinto/internal/shares"
+	"quinto/fsm/canon"
 	"quinto/plugins"
+	"quinto/plugins/kit/basis"
+	"quinto/plugins/kit/fairqueue"
 )
 
 const (
@@ -50,10 +50,10 @@ const (
 var errUnknown = &protocol.Error{Status: http.StatusUnauthorized, Errno: protocol.ErrnoMissingAuth, Title: "Unauthorized", Message: "The ticket is not known: it works once, and not for long."}
 
 // Tickets gives tickets, on the leader. It is safe for concurrent use.
-type Tickets struct{ places *shares.Places }
+type Tickets struct{ places *fairqueue.Places }
 
 // New returns a Tickets.
-func New() *Tickets { return &Tickets{shares.NewPlaces("tickets", slots/2, 0)} }
+func New() *Tickets { return &Tickets{fairqueue.NewPlaces("tickets", slots/2, 0)} }
 
 // Routes returns the endpoints: one gives a ticket, by the other a node asks the leader to use one.
 func (t *Tickets) Routes() []plugins.Route {
@@ -85,7 +85,7 @@ func (t *Tickets) give(_ context.Context, r *plugins.RouteRequest) (*plugins.Rou
 	if err != nil {
 		return nil, err
 	}
-	place := t.places.Take(shares.By(r.Client, r.UserID), 1, given(r.Now))
+	place := t.places.Take(fairqueue.By(r.Client, r.UserID), 1, given(r.Now))
 	if place == nil {
 		return nil, &fsm.Overload{Limit: t.places.Limit()}
 	}
@@ -112,10 +112,10 @@ func (t *Tickets) give(_ context.Context, r *plugins.RouteRequest) (*plugins.Rou
 // given is the use of a place by a ticket that was given at this time.
 type given fsm.Timestamp
 
-// Idle implements shares.Use.
+// Idle implements fairqueue.Use.
 func (g given) Idle() int64 { return int64(g) }
 
-// End implements shares.Use. The ticket works until another one overwrites it.
+// End implements fairqueue.Use. The ticket works until another one overwrites it.
 func (given) End() bool { return true }
 
 // draw makes a ticket. It looks for a setting without a valid ticket, and gives up after some

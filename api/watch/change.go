@@ -10,10 +10,10 @@ import (
 
 	"quinto/api/plan"
 	"quinto/api/query"
+	"quinto/api/query/words"
 	"quinto/api/reply"
 	"quinto/fsm"
-	"quinto/internal/canon"
-	"quinto/internal/words"
+	"quinto/fsm/canon"
 	"quinto/plugins"
 )
 

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"quinto/api/query"
+	"quinto/api/query/index"
 	"quinto/fsm"
-	"quinto/internal/index"
 )
 
 // parse reads the query of a list. What a search in it means depends on the state.

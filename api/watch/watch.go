@@ -20,7 +20,7 @@ import (
 	"quinto/api/session"
 	"quinto/api/ticket"
 	"quinto/fsm"
-	"quinto/internal/basis"
+	"quinto/plugins/kit/basis"
 )
 
 // Parameters of streams and feeds, besides those of a GET.

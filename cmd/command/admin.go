@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"quinto/internal/node"
+	"quinto/node"
 )
 
 func adminCommand() *cobra.Command {

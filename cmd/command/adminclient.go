@@ -14,7 +14,7 @@ import (
 
 	"quinto/api"
 	"quinto/internal/config"
-	"quinto/internal/node"
+	"quinto/node"
 	"quinto/plugins"
 )
 

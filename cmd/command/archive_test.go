@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"quinto/internal/backup"
-	"quinto/internal/node"
+	"quinto/node"
+	"quinto/node/backup"
 )
 
 // archived waits until the whole log is archived, and returns the state of the archive.

@@ -10,8 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"quinto/internal/files"
-	"quinto/internal/node"
+	"quinto/api/attach/files"
+	"quinto/node"
 )
 
 func attachmentsCommand() *cobra.Command {

@@ -7,7 +7,7 @@ import (
 	"regexp"
 	"testing"
 
-	"quinto/internal/node"
+	"quinto/node"
 )
 
 // audited reports whether the audit log of a data folder has a line that matches.

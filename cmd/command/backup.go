@@ -18,9 +18,9 @@ import (
 	"github.com/schollz/progressbar/v3"
 	"github.com/spf13/cobra"
 
-	"quinto/internal/backup"
 	"quinto/internal/config"
-	"quinto/internal/node"
+	"quinto/node"
+	"quinto/node/backup"
 )
 
 type backupFlags struct {

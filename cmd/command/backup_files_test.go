@@ -12,9 +12,9 @@ import (
 	"testing"
 	"time"
 
-	"quinto/internal/backup"
-	"quinto/internal/node"
-	"quinto/internal/node/nodetest"
+	"quinto/node"
+	"quinto/node/backup"
+	"quinto/node/nodetest"
 	_ "quinto/plugins/attachment"
 )
 

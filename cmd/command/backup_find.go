@@ -13,8 +13,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"quinto/fsm"
-	"quinto/internal/backup"
 	"quinto/internal/config"
+	"quinto/node/backup"
 )
 
 // found is what `quinto backup find --json` prints. The format is stable.

@@ -8,9 +8,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"quinto/internal/backup"
+	"quinto/api/attach/files"
 	"quinto/internal/config"
-	"quinto/internal/files"
+	"quinto/node/backup"
 )
 
 // listed is what `quinto backup list --json` prints. The format is stable.

@@ -3,7 +3,7 @@ package command
 import (
 	"github.com/spf13/cobra"
 
-	"quinto/internal/node"
+	"quinto/node"
 )
 
 func backupStatusCommand() *cobra.Command {

@@ -17,7 +17,7 @@ import (
 
 	"quinto/api"
 	"quinto/fsm"
-	"quinto/internal/node"
+	"quinto/node"
 )
 
 const records = "buckets/b/collections/c/records"

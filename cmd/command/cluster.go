@@ -21,7 +21,7 @@ import (
 	"quinto/api"
 	"quinto/fsm"
 	"quinto/internal/config"
-	"quinto/internal/node"
+	"quinto/node"
 )
 
 const (

@@ -18,7 +18,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"quinto/api"
-	"quinto/internal/node"
+	"quinto/node"
 	_ "quinto/plugins/webhook" // the notifier that every binary includes
 )
 

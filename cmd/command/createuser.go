@@ -13,7 +13,7 @@ import (
 	"golang.org/x/term"
 
 	"quinto/internal/config"
-	"quinto/internal/node"
+	"quinto/node"
 	"quinto/plugins"
 	"quinto/plugins/accounts"
 )

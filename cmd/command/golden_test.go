@@ -20,7 +20,7 @@ import (
 
 	"quinto/fsm"
 	"quinto/fsm/store"
-	"quinto/internal/node"
+	"quinto/node"
 )
 
 // goldenFolder is a data folder that was written at the feature level in its name. After a release

@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"quinto/fsm"
-	"quinto/internal/node"
+	"quinto/node"
 	"quinto/plugins/dispatch"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"quinto/internal/node"
+	"quinto/node"
 )
 
 const userHelp = "USER is the name of an account, or the id of any user with its prefix, such as google:bob@example.com.\n" +

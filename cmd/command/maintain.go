@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"quinto/internal/node"
+	"quinto/node"
 )
 
 func flushCacheCommand() *cobra.Command {

@@ -13,7 +13,7 @@ import (
 	"quinto/cluster"
 	"quinto/fsm"
 	"quinto/internal/config"
-	"quinto/internal/node"
+	"quinto/node"
 )
 
 // Additional exit codes of the commands that change a cluster.

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"quinto/api"
-	"quinto/internal/node"
+	"quinto/node"
 )
 
 // ended waits until p ends by itself, and returns its exit code.

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
+	"quinto/api/attach/links"
 	"quinto/fsm"
-	"quinto/internal/files/links"
-	"quinto/internal/node/nodetest"
+	"quinto/node/nodetest"
 )
 
 const privateFiles = "quinto.attachments_access = record"

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"quinto/internal/backup"
+	"quinto/node/backup"
 )
 
 // olderPlace has an archive and a segment of the log that a program of the older format has made.

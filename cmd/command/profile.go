@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"quinto/internal/node"
+	"quinto/node"
 )
 
 func profileCommand() *cobra.Command {

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"quinto/internal/node"
+	"quinto/node"
 )
 
 func TestProfile(t *testing.T) {

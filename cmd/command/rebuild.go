@@ -11,7 +11,7 @@ import (
 	"quinto/api"
 	"quinto/cluster"
 	"quinto/internal/config"
-	"quinto/internal/node"
+	"quinto/node"
 )
 
 func rebuildCommand() *cobra.Command {

@@ -21,10 +21,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"quinto/fsm"
-	"quinto/internal/backup"
-	"quinto/internal/canon"
-	"quinto/internal/node"
-	"quinto/internal/sheet"
+	"quinto/fsm/canon"
+	"quinto/node"
+	"quinto/node/backup"
+	"quinto/node/transfer/sheet"
 )
 
 const (

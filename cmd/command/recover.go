@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"quinto/internal/node"
+	"quinto/node"
 )
 
 func recoverCommand() *cobra.Command {

@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"quinto/internal/config"
-	"quinto/internal/node"
+	"quinto/node"
 )
 
 func reloadCommand() *cobra.Command {

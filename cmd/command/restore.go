@@ -18,9 +18,9 @@ import (
 	"quinto/cluster"
 	"quinto/fsm"
 	"quinto/fsm/store"
-	"quinto/internal/backup"
 	"quinto/internal/config"
-	"quinto/internal/node"
+	"quinto/node"
+	"quinto/node/backup"
 )
 
 type restoreFlags struct {

@@ -12,14 +12,14 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/spf13/cobra"
 
+	"quinto/api/attach/files"
 	"quinto/cluster"
 	"quinto/fsm"
 	"quinto/fsm/store"
-	"quinto/internal/backup"
 	"quinto/internal/config"
-	"quinto/internal/files"
-	"quinto/internal/node"
-	"quinto/internal/transfer"
+	"quinto/node"
+	"quinto/node/backup"
+	"quinto/node/transfer"
 )
 
 // bucket brings buckets back into the running cluster. It unpacks the archive into a temporary

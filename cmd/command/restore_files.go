@@ -10,10 +10,10 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
-	"quinto/internal/backup"
+	"quinto/api/attach/files"
 	"quinto/internal/config"
-	"quinto/internal/files"
-	"quinto/internal/transfer"
+	"quinto/node/backup"
+	"quinto/node/transfer"
 )
 
 // archivedFiles brings back the files of attachments, from inside an archive and from beside it. The

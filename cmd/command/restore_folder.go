@@ -10,7 +10,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"quinto/internal/node"
+	"quinto/node"
 )
 
 // errNotEmptyFolder is the error for a folder that is not empty.

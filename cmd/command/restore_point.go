@@ -20,9 +20,9 @@ import (
 
 	"quinto/api"
 	"quinto/fsm"
-	"quinto/internal/backup"
 	"quinto/internal/config"
-	"quinto/internal/node"
+	"quinto/node"
+	"quinto/node/backup"
 )
 
 // replayFolder is the folder in the data folder in which the log is replayed. It is deleted at the

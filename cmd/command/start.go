@@ -23,7 +23,7 @@ import (
 	"quinto/api"
 	"quinto/cluster"
 	"quinto/internal/config"
-	"quinto/internal/node"
+	"quinto/node"
 	"quinto/plugins"
 )
 

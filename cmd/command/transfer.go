@@ -16,10 +16,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"quinto/fsm"
-	"quinto/internal/backup"
 	"quinto/internal/config"
-	"quinto/internal/node"
-	"quinto/internal/transfer"
+	"quinto/node"
+	"quinto/node/backup"
+	"quinto/node/transfer"
 )
 
 // progressInterval is the time between updates of a progress bar.

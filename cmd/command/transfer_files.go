@@ -10,10 +10,10 @@ import (
 	"os"
 	"path/filepath"
 
-	"quinto/internal/backup"
-	"quinto/internal/files"
-	"quinto/internal/node"
-	"quinto/internal/transfer"
+	"quinto/api/attach/files"
+	"quinto/node"
+	"quinto/node/backup"
+	"quinto/node/transfer"
 )
 
 // takeFile is transfer.Files.Take.

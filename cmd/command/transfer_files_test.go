@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"quinto/internal/node/nodetest"
+	"quinto/node/nodetest"
 )
 
 func TestExportAndImportFiles(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"github.com/gobwas/ws"
 
 	"quinto/fsm"
-	"quinto/internal/node/nodetest"
+	"quinto/node/nodetest"
 )
 
 // trimmedNode starts a node with a collection that everyone can read, and whose first events are no

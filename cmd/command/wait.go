@@ -13,7 +13,7 @@ import (
 
 	"quinto/api"
 	"quinto/fsm"
-	"quinto/internal/node"
+	"quinto/node"
 )
 
 const waitPause = 200 * time.Millisecond

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"quinto/internal/config"
-	"quinto/internal/node"
+	"quinto/node"
 	"quinto/plugins"
 )
 

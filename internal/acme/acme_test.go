@@ -26,7 +26,7 @@ import (
 	"quinto/internal/acme"
 	"quinto/internal/config"
 	"quinto/internal/freeport"
-	"quinto/internal/node"
+	"quinto/node"
 )
 
 // authority is Let's Encrypt's server for tests. It sends its challenges to address.

@@ -2,6 +2,7 @@ package servers
 
 import (
 	"os"
+	"path/filepath"
 	"testing"
 )
 
@@ -14,4 +15,18 @@ func Missing(t testing.TB, what string) {
 		t.Fatal("missing:", what)
 	}
 	t.Skip("only in make e2e:", what)
+}
+
+// Cache returns the folder in which scripts/lib/tools.sh installs peers: QUINTO_CACHE, or the nearest
+// .cache at or above the working directory. It may not exist.
+func Cache() string {
+	if dir := os.Getenv("QUINTO_CACHE"); dir != "" {
+		return dir
+	}
+	for dir, _ := os.Getwd(); dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		if info, err := os.Stat(filepath.Join(dir, ".cache")); err == nil && info.IsDir() {
+			return filepath.Join(dir, ".cache")
+		}
+	}
+	return ".cache"
 }

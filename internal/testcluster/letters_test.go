@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"quinto/internal/mailer/mailtest"
+	"quinto/plugins/kit/mailer/mailtest"
 )
 
 // The leader dies after it has accepted a sign-up, a reset and an invitation, and before it could mail

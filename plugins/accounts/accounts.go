@@ -14,11 +14,11 @@ import (
 	"strings"
 
 	"quinto/fsm"
-	"quinto/internal/canon"
+	"quinto/fsm/canon"
 	"quinto/internal/config"
-	"quinto/internal/letters"
 	"quinto/plugins"
-	"quinto/plugins/rate"
+	"quinto/plugins/kit/accountmail"
+	"quinto/plugins/kit/rate"
 )
 
 const (
@@ -53,7 +53,7 @@ type Accounts struct {
 	admins   []string // account_write_principals, and the administrators of all data
 	hide     bool
 	anyName  bool // see AnyName
-	office   *letters.Office
+	office   *accountmail.Office
 	signUps  *rate.Limit
 	policy   PasswordPolicy
 }
@@ -72,7 +72,7 @@ func (a *Accounts) Provision(_ context.Context, s plugins.Settings) (err error) 
 	if a.settings.Log == nil {
 		a.settings.Log = slog.New(slog.DiscardHandler)
 	}
-	if a.office, err = letters.Open(&s); err != nil {
+	if a.office, err = accountmail.Open(&s); err != nil {
 		return err
 	}
 	if a.signUps, err = rate.Open(&s, config.RateSignup); err != nil {
@@ -191,7 +191,7 @@ func empty(v canon.Value) bool {
 // scope isolates the accounts of users as Kinto does: an admin reaches all accounts, another
 // user only their own, and an anonymous client only the one that the request names.
 func (a *Accounts) scope(r *plugins.ScopeRequest) (plugins.Scope, error) {
-	name, err := letters.AccountName(a.office.Required, r.ID, r.View)
+	name, err := accountmail.AccountName(a.office.Required, r.ID, r.View)
 	if err != nil {
 		return plugins.Scope{}, err
 	}
@@ -212,7 +212,7 @@ func (a *Accounts) scope(r *plugins.ScopeRequest) (plugins.Scope, error) {
 	// That a name is taken must not be told if the name is an address.
 	blind := a.office.Required && !admin && strings.Contains(r.ID, "@") && (r.Method == http.MethodPut || r.Method == http.MethodPost)
 	if blind {
-		name = letters.Fold(r.ID)
+		name = accountmail.Fold(r.ID)
 	}
 	// An account that is created by an admin or an anonymous client belongs to its user.
 	return plugins.Scope{All: admin, ID: name, Means: name, Principal: userOf(name), Blind: blind}, nil

@@ -15,8 +15,8 @@ import (
 	"golang.org/x/crypto/bcrypt"
 
 	"quinto/fsm"
-	"quinto/internal/shares"
 	"quinto/plugins"
+	"quinto/plugins/kit/fairqueue"
 )
 
 // settings returns the settings that a plugin gets from the lines of a file.
@@ -215,8 +215,8 @@ func TestVerifiedPairsAreBounded(t *testing.T) {
 // A client that guesses passwords waits behind those that log in, no matter how many connections
 // it uses.
 func TestFloodWaitsBehindOthers(t *testing.T) {
-	defer func(was *shares.Shares) { processors = was }(processors)
-	processors = shares.New(1)
+	defer func(was *fairqueue.Shares) { processors = was }(processors)
+	processors = fairqueue.New(1)
 	const flood = 60
 	var mu sync.Mutex
 	var order []string
@@ -231,7 +231,7 @@ func TestFloodWaitsBehindOthers(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	turn, err := processors.Enter(t.Context(), shares.By("", "holder"))
+	turn, err := processors.Enter(t.Context(), fairqueue.By("", "holder"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -259,8 +259,8 @@ func TestFloodWaitsBehindOthers(t *testing.T) {
 }
 
 func TestPasswordRunsOutOfTime(t *testing.T) {
-	defer func(was *shares.Shares) { processors = was }(processors)
-	processors = shares.New(0)
+	defer func(was *fairqueue.Shares) { processors = was }(processors)
+	processors = fairqueue.New(0)
 	ctx, cancel := context.WithTimeout(context.Background(), time.Millisecond)
 	defer cancel()
 	var full *fsm.Overload
@@ -321,8 +321,8 @@ func TestCheck(t *testing.T) {
 // Guesses of a user's password occupy all places and count against that user. The owner still
 // gets in with the password that was right before.
 func TestGuessesDoNotLockOutTheOwner(t *testing.T) {
-	defer func(was *shares.Shares) { processors = was }(processors)
-	processors = shares.New(0)
+	defer func(was *fairqueue.Shares) { processors = was }(processors)
+	processors = fairqueue.New(0)
 	v := newVerifier(0) // remembers only who has logged in
 	hash, err := bcrypt.GenerateFromPassword([]byte("pw"), bcrypt.MinCost)
 	if err != nil {

@@ -10,12 +10,12 @@ import (
 	"strings"
 
 	"quinto/fsm"
-	"quinto/internal/basis"
-	"quinto/internal/canon"
-	"quinto/internal/letters"
-	"quinto/internal/mailer"
-	"quinto/internal/persons"
+	"quinto/fsm/canon"
 	"quinto/plugins"
+	"quinto/plugins/kit/accountmail"
+	"quinto/plugins/kit/basis"
+	"quinto/plugins/kit/mailer"
+	"quinto/plugins/kit/profiles"
 )
 
 // If the server sends mails, it owns these fields of an account.
@@ -54,7 +54,7 @@ func (a *Accounts) BeforeCommit(ctx context.Context, asked *plugins.Change) (err
 	case c.Old != nil && c.BySession && !c.admin && c.needsPassword():
 		return errNeedsPassword
 	case c.New == nil:
-		return errors.Join(c.add(persons.Forget(userOf(c.name), c.View)), c.add(basis.DropSecondFactor(userOf(c.name), c.View)))
+		return errors.Join(c.add(profiles.Forget(userOf(c.name), c.View)), c.add(basis.DropSecondFactor(userOf(c.name), c.View)))
 	case c.Old == nil:
 		return c.create(ctx)
 	}
@@ -103,7 +103,7 @@ func (c *change) takeAddress() (address string, given bool, err error) {
 	value, given := canon.Value(c.New.Data).Get(emailField)
 	address, isText := value.String()
 	if given && !isText && value.Kind() != canon.Null {
-		return "", true, letters.Invalid("data."+emailField, "A text or null is needed")
+		return "", true, accountmail.Invalid("data."+emailField, "A text or null is needed")
 	}
 	c.keep(emailField)
 	c.keep(pendingField)
@@ -162,7 +162,7 @@ func (c *change) firstAddress(ctx context.Context) error {
 	if c.office.Required && string(validated) != "true" {
 		if strings.Contains(c.name, "@") { // others will take the name for the user's address
 			if address != "" && !strings.EqualFold(address, c.name) {
-				return letters.Invalid("data."+emailField, "The name is an address, so both must be the same")
+				return accountmail.Invalid("data."+emailField, "The name is an address, so both must be the same")
 			}
 			address = c.name
 		}
@@ -199,38 +199,38 @@ func (c *change) askToConfirm(ctx context.Context, address string) error {
 
 // confirmation returns the letter for a pending address. If the name is taken by an account that waits
 // for the same address, it has the key of that account: a stranger may have been first.
-func (c *change) confirmation(address string) (letters.Letter, error) {
+func (c *change) confirmation(address string) (accountmail.Letter, error) {
 	if !c.Discard {
-		return letterTo(address, letters.Validate, c.name, c.New.Data, c.View)
+		return letterTo(address, accountmail.Validate, c.name, c.New.Data, c.View)
 	}
 	first, err := load(c.name, c.View)
-	purpose := letters.Exists
-	if persons.Waits(first.Data) && field(first.Data, pendingField) == address {
-		purpose = letters.Validate
+	purpose := accountmail.Exists
+	if profiles.Waits(first.Data) && field(first.Data, pendingField) == address {
+		purpose = accountmail.Validate
 	}
 	l, failed := letterTo(address, purpose, c.name, first.Data, c.View)
 	return l, errors.Join(err, failed)
 }
 
 // notify sends a notice to the confirmed address.
-func (c *change) notify(p *persons.Person, purpose letters.Purpose) error {
+func (c *change) notify(p *profiles.Person, purpose accountmail.Purpose) error {
 	return c.add(c.office.Notify(c.View, c.Now, p, purpose, storedContext(c.office, c.Old.Data)))
 }
 
 // update handles a new password and a new address.
 func (c *change) update(ctx context.Context) error {
-	p, err := persons.Load(userOf(c.name), c.View)
+	p, err := profiles.Load(userOf(c.name), c.View)
 	if err != nil {
 		return err
 	}
-	withdrawn := field(c.New.Data, pendingField) == "" && !persons.Waits(c.Old.Data)
+	withdrawn := field(c.New.Data, pendingField) == "" && !profiles.Waits(c.Old.Data)
 	address, given, err := c.takeAddress()
 	changed := address != mailer.Normal(field(c.Old.Data, emailField))
 	if withdrawn {
 		c.New.Data = canon.Delete(c.New.Data, pendingField)
 	}
 	if err == nil && c.changes(passwordField) {
-		err = c.notify(&p, letters.Changed)
+		err = c.notify(&p, accountmail.Changed)
 	}
 	// An address from the time before the server sent mails is not confirmed yet.
 	old := p.Email == "" && !c.BySession && field(c.Old.Data, pendingField) == "" && c.office.CheckAddress("", address) == nil
@@ -241,10 +241,10 @@ func (c *change) update(ctx context.Context) error {
 		if err := c.askToConfirm(ctx, address); err != nil {
 			return err
 		}
-		return c.notify(&p, letters.Address)
+		return c.notify(&p, accountmail.Address)
 	}
 	c.New.Data = canon.Delete(canon.Delete(c.New.Data, emailField), pendingField)
-	if err := c.notify(&p, letters.Address); err != nil {
+	if err := c.notify(&p, accountmail.Address); err != nil {
 		return err
 	}
 	return c.add(p.Save(""))
@@ -264,7 +264,7 @@ func (c *change) reset() error {
 	if err := c.add(p.Save(l.To)); err != nil {
 		return err
 	}
-	return c.notify(&p, letters.Changed)
+	return c.notify(&p, accountmail.Changed)
 }
 
 // confirmed returns the data of an account with a confirmed address.

@@ -7,11 +7,11 @@ import (
 	"net/http"
 	"strings"
 
-	"quinto/internal/canon"
+	"quinto/fsm/canon"
 	"quinto/internal/config"
-	"quinto/internal/letters"
-	"quinto/internal/persons"
 	"quinto/plugins"
+	"quinto/plugins/kit/accountmail"
+	"quinto/plugins/kit/profiles"
 )
 
 // A key proves the mailbox, and credentials prove the user. Anybody can enter somebody else's address,
@@ -32,16 +32,16 @@ func readKeyAlone(s *plugins.Settings) (func(context.Context) bool, error) {
 
 // validate confirms the pending address of an account, or of a user of another policy.
 func (m *mails) validate(ctx context.Context, r *plugins.RouteRequest) (*plugins.RoutePlan, error) {
-	if digest, ok := strings.CutPrefix(r.Params["id"], letters.PersonPrefix); ok && persons.IsDigest(digest) {
+	if digest, ok := strings.CutPrefix(r.Params["id"], accountmail.PersonPrefix); ok && profiles.IsDigest(digest) {
 		return m.validatePerson(ctx, r, digest)
 	}
-	name, err := letters.AccountName(m.office.Required, r.Params["id"], r.View)
+	name, err := accountmail.AccountName(m.office.Required, r.Params["id"], r.View)
 	if err != nil {
 		return nil, err
 	}
 	account, err := load(name, r.View)
-	p, failed := persons.Load(userOf(name), r.View)
-	l, unread := letterTo(field(account.Data, pendingField), letters.Validate, name, account.Data, r.View)
+	p, failed := profiles.Load(userOf(name), r.View)
+	l, unread := letterTo(field(account.Data, pendingField), accountmail.Validate, name, account.Data, r.View)
 	if err = errors.Join(err, failed, unread); err != nil {
 		return nil, err
 	}
@@ -55,11 +55,11 @@ func (m *mails) validate(ctx context.Context, r *plugins.RouteRequest) (*plugins
 }
 
 func (m *mails) validatePerson(ctx context.Context, r *plugins.RouteRequest, digest string) (*plugins.RoutePlan, error) {
-	p, err := persons.ByDigest(digest, r.View)
+	p, err := profiles.ByDigest(digest, r.View)
 	if err != nil {
 		return nil, err
 	}
-	out, err := m.confirm(ctx, r, &p, letters.ToPerson(&p), nil)
+	out, err := m.confirm(ctx, r, &p, accountmail.ToPerson(&p), nil)
 	if err == nil {
 		out.Response.Body, err = json.Marshal(map[string]any{"id": p.User, emailField: p.Email, validatedField: true})
 	}
@@ -68,23 +68,23 @@ func (m *mails) validatePerson(ctx context.Context, r *plugins.RouteRequest, dig
 
 // confirm gives p the address of a letter, if the request has its key and comes from p. account has
 // the data of p's account, if there is one.
-func (m *mails) confirm(ctx context.Context, r *plugins.RouteRequest, p *persons.Person, l letters.Letter, account canon.Value) (*plugins.RoutePlan, error) {
+func (m *mails) confirm(ctx context.Context, r *plugins.RouteRequest, p *profiles.Person, l accountmail.Letter, account canon.Value) (*plugins.RoutePlan, error) {
 	if !m.office.Fits(r.Params["key"], l, r.Now) || l.To == "" {
 		return nil, errWrongKey
 	}
 	if err := m.checkSender(ctx, r, &l, account); err != nil {
 		return nil, err
 	}
-	owner, err := persons.Owner(l.To, r.View)
+	owner, err := profiles.Owner(l.To, r.View)
 	if err != nil {
 		return nil, err
 	}
 	if owner != "" && owner != p.User {
 		return nil, errWrongKey
 	}
-	purpose := letters.Changed
+	purpose := accountmail.Changed
 	if p.Pending = ""; p.Email == "" {
-		purpose = letters.Validated
+		purpose = accountmail.Validated
 	}
 	ops, err := p.Save(l.To)
 	notice, failed := m.office.Notify(r.View, r.Now, p, purpose, l.Context)
@@ -92,7 +92,7 @@ func (m *mails) confirm(ctx context.Context, r *plugins.RouteRequest, p *persons
 }
 
 // checkSender refuses a request that does not come from the user of a letter.
-func (m *mails) checkSender(ctx context.Context, r *plugins.RouteRequest, l *letters.Letter, account canon.Value) error {
+func (m *mails) checkSender(ctx context.Context, r *plugins.RouteRequest, l *accountmail.Letter, account canon.Value) error {
 	// Wrong credentials are always refused: that is how a client learns that a stranger was first.
 	if r.UserID == l.User || account != nil && r.Header["authorization"] == "" && m.keyAlone(ctx) {
 		return nil
@@ -101,12 +101,12 @@ func (m *mails) checkSender(ctx context.Context, r *plugins.RouteRequest, l *let
 	if r.UserID != "" {
 		refusal.Status = http.StatusForbidden
 	}
-	if !m.office.Required || !persons.Waits(account) {
+	if !m.office.Required || !profiles.Waits(account) {
 		return refusal
 	}
 	// No policy takes the password of an account that waits.
 	sent, password, _ := plugins.Credentials(r.Header["authorization"])
-	if name, err := letters.AccountName(true, sent, r.View); err != nil {
+	if name, err := accountmail.AccountName(true, sent, r.View); err != nil {
 		return err
 	} else if name == l.Name {
 		if right, err := m.verifier.check(ctx, name, field(account, passwordField), password); right || err != nil {

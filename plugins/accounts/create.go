@@ -5,10 +5,10 @@ import (
 	"fmt"
 
 	"quinto/fsm"
-	"quinto/internal/basis"
-	"quinto/internal/canon"
-	"quinto/internal/letters"
+	"quinto/fsm/canon"
 	"quinto/plugins"
+	"quinto/plugins/kit/accountmail"
+	"quinto/plugins/kit/basis"
 )
 
 // ModuleName is the name of this plugin in `includes`.
@@ -32,8 +32,8 @@ func Hash(password string) (string, error) {
 // CheckSpelling refuses a name under which another account signs in. A second account would hide the
 // first one, and leave it the old password.
 func CheckSpelling(s *plugins.Settings, r fsm.Reader, name string) error {
-	addresses, err := s.Flag(letters.RequiredSetting, false)
-	meant, failed := letters.AccountName(addresses, name, r)
+	addresses, err := s.Flag(accountmail.RequiredSetting, false)
+	meant, failed := accountmail.AccountName(addresses, name, r)
 	if err = errors.Join(err, failed); err != nil || meant == name {
 		return err
 	}

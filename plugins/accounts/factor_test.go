@@ -12,7 +12,7 @@ import (
 
 	"github.com/pquerna/otp/totp"
 
-	"quinto/internal/node/nodetest"
+	"quinto/node/nodetest"
 	"quinto/plugins/accounts"
 	_ "quinto/plugins/defaultbucket"
 )

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"quinto/plugins"
-	"quinto/plugins/rate"
+	"quinto/plugins/kit/rate"
 )
 
 const (

@@ -8,34 +8,34 @@ import (
 	"strings"
 
 	"quinto/fsm"
-	"quinto/internal/basis"
-	"quinto/internal/canon"
+	"quinto/fsm/canon"
 	"quinto/internal/config"
-	"quinto/internal/letters"
-	"quinto/internal/mailer"
-	"quinto/internal/persons"
 	"quinto/plugins"
-	"quinto/plugins/rate"
+	"quinto/plugins/kit/accountmail"
+	"quinto/plugins/kit/basis"
+	"quinto/plugins/kit/mailer"
+	"quinto/plugins/kit/profiles"
+	"quinto/plugins/kit/rate"
 )
 
 // LettersModule sends the mails to users, and has the endpoints for their keys. It needs no line in
 // `includes`: the node loads it if SendsLetters says so.
-const LettersModule = letters.Name
+const LettersModule = accountmail.Name
 
 // maxResetBytes limits the body of a request for a new password.
 const maxResetBytes = 16 << 10
 
 func init() {
-	plugins.Register(plugins.Module{Name: LettersModule, Settings: letters.Settings + " " + config.ConfirmSetting, New: func() any { return new(mails) }})
+	plugins.Register(plugins.Module{Name: LettersModule, Settings: accountmail.Settings + " " + config.ConfirmSetting, New: func() any { return new(mails) }})
 }
 
 // SendsLetters reports whether the settings turn mails to users on.
-func SendsLetters(s *plugins.Settings) bool { return letters.Wanted(s) }
+func SendsLetters(s *plugins.Settings) bool { return accountmail.Wanted(s) }
 
 // mails is the plugin LettersModule.
 type mails struct {
-	*letters.Postman
-	office   *letters.Office
+	*accountmail.Postman
+	office   *accountmail.Office
 	verifier *verifier // for accounts that wait
 	// keyAlone says whether the client of a request can confirm without credentials.
 	keyAlone func(context.Context) bool
@@ -52,8 +52,8 @@ func (m *mails) Provision(_ context.Context, s plugins.Settings) (err error) {
 	}
 	m.verifier = newVerifier(0)
 	m.verifier.guesses.limit(logins)
-	if m.office, err = letters.Open(&s); err == nil {
-		m.Postman, err = letters.NewPostman(m.office, &s)
+	if m.office, err = accountmail.Open(&s); err == nil {
+		m.Postman, err = accountmail.NewPostman(m.office, &s)
 	}
 	return err
 }
@@ -77,23 +77,23 @@ func (m *mails) Routes() []plugins.Route {
 }
 
 // letterTo returns a letter about an account with these data. Its key ends with the user's basis.
-func letterTo(address string, purpose letters.Purpose, name string, data canon.Value, r fsm.Reader) (letters.Letter, error) {
+func letterTo(address string, purpose accountmail.Purpose, name string, data canon.Value, r fsm.Reader) (accountmail.Letter, error) {
 	way := basis.ConfirmLink
-	if purpose == letters.Reset {
+	if purpose == accountmail.Reset {
 		way = basis.ResetLink
 	}
 	noted, err := basis.With(way, userOf(name), field(data, passwordField), r)
-	return letters.Letter{Purpose: purpose, To: address, User: userOf(name), Name: name, Basis: noted}, err
+	return accountmail.Letter{Purpose: purpose, To: address, User: userOf(name), Name: name, Basis: noted}, err
 }
 
 // contextOf returns the placeholders in the data of a request.
-func contextOf(o *letters.Office, data canon.Value) (map[string]string, error) {
-	given, _ := data.Get(letters.ContextField)
+func contextOf(o *accountmail.Office, data canon.Value) (map[string]string, error) {
+	given, _ := data.Get(accountmail.ContextField)
 	return o.Context(given)
 }
 
 // storedContext returns the placeholders of an account, unless they are not allowed.
-func storedContext(o *letters.Office, data canon.Value) map[string]string {
+func storedContext(o *accountmail.Office, data canon.Value) map[string]string {
 	if values, err := contextOf(o, data); err == nil {
 		return values
 	}
@@ -111,7 +111,7 @@ func (m *mails) askReset(ctx context.Context, r *plugins.RouteRequest) (*plugins
 	if err := m.office.Allow(ctx, "", name); err != nil {
 		return nil, err
 	}
-	l, err := letters.Evenly(ctx, r, func() (letters.Letter, error) { return m.findReset(name, r.View) })
+	l, err := accountmail.Evenly(ctx, r, func() (accountmail.Letter, error) { return m.findReset(name, r.View) })
 	if err != nil {
 		return nil, err
 	}
@@ -124,11 +124,11 @@ func (m *mails) askReset(ctx context.Context, r *plugins.RouteRequest) (*plugins
 }
 
 // findReset returns the resetLetter for a name or a confirmed address.
-func (m *mails) findReset(name string, r fsm.Reader) (letters.Letter, error) {
-	owner, err := persons.Owner(mailer.Normal(name), r)
-	name, failed := letters.AccountName(m.office.Required, name, r)
+func (m *mails) findReset(name string, r fsm.Reader) (accountmail.Letter, error) {
+	owner, err := profiles.Owner(mailer.Normal(name), r)
+	name, failed := accountmail.AccountName(m.office.Required, name, r)
 	if err = errors.Join(err, failed); err != nil {
-		return letters.Letter{}, err
+		return accountmail.Letter{}, err
 	}
 	if own, ok := strings.CutPrefix(owner, userOf("")); ok {
 		name = own
@@ -146,7 +146,7 @@ func (m *mails) sentContext(body []byte) (map[string]string, error) {
 	}
 	value, err := canon.Canonical(body[:min(len(body), maxResetBytes)], canon.Limits{})
 	if err != nil {
-		return nil, letters.Invalid("", "JSON of at most 16 KiB is needed, or no body")
+		return nil, accountmail.Invalid("", "JSON of at most 16 KiB is needed, or no body")
 	}
 	data, _ := canon.Value(value).Get("data")
 	return contextOf(m.office, data)
@@ -154,17 +154,17 @@ func (m *mails) sentContext(body []byte) (map[string]string, error) {
 
 // resetLetter returns the letter with the key for a new password, and the user. It has no recipient
 // if there is no address that can be trusted with the account.
-func resetLetter(o *letters.Office, name string, r fsm.Reader) (letters.Letter, persons.Person, error) {
+func resetLetter(o *accountmail.Office, name string, r fsm.Reader) (accountmail.Letter, profiles.Person, error) {
 	account, err := load(name, r)
-	p, failed := persons.Load(userOf(name), r)
-	l, unknown := letterTo("", letters.Reset, name, account.Data, r)
-	l.Context, l.Known = storedContext(o, account.Data), !persons.Waits(account.Data)
+	p, failed := profiles.Load(userOf(name), r)
+	l, unknown := letterTo("", accountmail.Reset, name, account.Data, r)
+	l.Context, l.Known = storedContext(o, account.Data), !profiles.Waits(account.Data)
 	switch {
 	case !account.Exists():
 	case p.Email != "":
 		l.To = p.Email
 	case !o.Required || p.HadAddress:
-	case persons.Waits(account.Data): // nobody has used it yet, and its first mail may be lost
+	case profiles.Waits(account.Data): // nobody has used it yet, and its first mail may be lost
 		l.To = cmp.Or(field(account.Data, pendingField), name)
 	case cmp.Or(field(account.Data, emailField), name) == name: // as in Kinto, where the name is the address
 		l.To = name
@@ -172,7 +172,7 @@ func resetLetter(o *letters.Office, name string, r fsm.Reader) (letters.Letter, 
 	if p.Email == "" {
 		l.To = mailer.Normal(l.To)
 	}
-	owner, unread := persons.Owner(l.To, r)
+	owner, unread := profiles.Owner(l.To, r)
 	if p.Email == "" && (owner != "" || o.CheckAddress("", l.To) != nil) {
 		l.To = ""
 	}
@@ -195,7 +195,7 @@ func (a *Accounts) resets(r *plugins.ScopeRequest, name string) (bool, error) {
 		return true, nil
 	}
 	// A stranger may have made the account, so the key that confirms its first address works too.
-	l.Purpose = letters.Validate
+	l.Purpose = accountmail.Validate
 	l.Basis, err = basis.Of(basis.ConfirmLink, l.User, r.View)
 	return !l.Known && p.Email == "" && a.office.Fits(key, l, r.Now), err
 }

@@ -7,9 +7,9 @@ import (
 
 	"quinto/fsm"
 	"quinto/internal/config"
-	"quinto/internal/persons"
-	"quinto/internal/reserved"
 	"quinto/plugins"
+	"quinto/plugins/kit/profiles"
+	"quinto/plugins/kit/reserved"
 )
 
 // Account names are principals: a new account gets everything that its name was granted, by the
@@ -56,7 +56,7 @@ func notFree(r fsm.Reader, favoured []string, name string, address bool) (string
 		return why, err
 	}
 	tombstone, err := r.Get(account.Path)
-	erased, failed := persons.Erased(account.Principal, &tombstone, r)
+	erased, failed := profiles.Erased(account.Principal, &tombstone, r)
 	if erased {
 		why = ""
 	}

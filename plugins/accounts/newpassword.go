@@ -2,10 +2,10 @@ package accounts
 
 import (
 	"quinto/fsm"
-	"quinto/internal/canon"
-	"quinto/internal/letters"
-	"quinto/internal/persons"
+	"quinto/fsm/canon"
 	"quinto/plugins"
+	"quinto/plugins/kit/accountmail"
+	"quinto/plugins/kit/profiles"
 )
 
 // passwordChange says how an account gets a new password.
@@ -25,13 +25,13 @@ func newPassword(old, now *fsm.Object, how passwordChange, r fsm.Reader) ([]fsm.
 	if !how.keepPermissions {
 		now.ACL = onlyOwner(name)
 	}
-	if how.mails && !persons.Waits(now.Data) && field(now.Data, pendingField) == field(old.Data, pendingField) {
+	if how.mails && !profiles.Waits(now.Data) && field(now.Data, pendingField) == field(old.Data, pendingField) {
 		now.Data = canon.Delete(now.Data, pendingField)
 	}
 	if !how.byOperator {
 		return nil, nil
 	}
-	p, err := persons.Load(userOf(name), r)
+	p, err := profiles.Load(userOf(name), r)
 	switch {
 	case err != nil:
 		return nil, err
@@ -49,21 +49,21 @@ var _ plugins.Announcer = (*mails)(nil)
 
 // NewAPIKey implements plugins.Announcer.
 func (m *mails) NewAPIKey(r *plugins.RouteRequest) ([]fsm.Op, error) {
-	return m.announce(r, letters.APIKey)
+	return m.announce(r, accountmail.APIKey)
 }
 
 // NewPasskey implements plugins.Announcer.
 func (m *mails) NewPasskey(r *plugins.RouteRequest) ([]fsm.Op, error) {
-	return m.announce(r, letters.Passkey)
+	return m.announce(r, accountmail.Passkey)
 }
 
 // ChangedCodes implements plugins.Announcer.
 func (m *mails) ChangedCodes(r *plugins.RouteRequest) ([]fsm.Op, error) {
-	return m.announce(r, letters.Codes)
+	return m.announce(r, accountmail.Codes)
 }
 
-func (m *mails) announce(r *plugins.RouteRequest, purpose letters.Purpose) ([]fsm.Op, error) {
-	p, err := persons.Load(r.UserID, r.View)
+func (m *mails) announce(r *plugins.RouteRequest, purpose accountmail.Purpose) ([]fsm.Op, error) {
+	p, err := profiles.Load(r.UserID, r.View)
 	if err != nil {
 		return nil, err
 	}

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"quinto/internal/node/nodetest"
+	"quinto/node/nodetest"
 	"quinto/plugins/accounts"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"quinto/internal/config"
 	"quinto/plugins"
-	"quinto/plugins/rate"
+	"quinto/plugins/kit/rate"
 )
 
 func TestShortPasswordsAreRefused(t *testing.T) {

@@ -7,12 +7,12 @@ import (
 	"time"
 
 	"quinto/fsm"
-	"quinto/internal/canon"
+	"quinto/fsm/canon"
 	"quinto/internal/config"
-	"quinto/internal/letters"
-	"quinto/internal/persons"
 	"quinto/plugins"
-	"quinto/plugins/rate"
+	"quinto/plugins/kit/accountmail"
+	"quinto/plugins/kit/profiles"
+	"quinto/plugins/kit/rate"
 )
 
 // maxCacheSeconds bounds account_cache_ttl_seconds: a day.
@@ -50,7 +50,7 @@ func (p *Policy) Provision(_ context.Context, s plugins.Settings) error {
 	}
 	p.verifier.guesses.limit(logins)
 	p.favoured = s.Principals
-	if p.validation, err = s.Flag(letters.RequiredSetting, false); err != nil {
+	if p.validation, err = s.Flag(accountmail.RequiredSetting, false); err != nil {
 		return err
 	}
 	p.firstUse = s.Trial && !p.validation // a login has no address
@@ -73,7 +73,7 @@ func (p *Policy) Authenticate(ctx context.Context, authorization string, r fsm.R
 	if !ok || user == "" {
 		return "", false, nil
 	}
-	user, err := letters.AccountName(p.validation, user, r)
+	user, err := accountmail.AccountName(p.validation, user, r)
 	if err != nil {
 		return "", false, err
 	}
@@ -141,7 +141,7 @@ func create(ctx context.Context, user, password string) error {
 // storedHash returns the hash of an account, or "" if there is none that can be used.
 func (p *Policy) storedHash(user string, r fsm.Reader) (string, error) {
 	o, err := load(user, r)
-	if err != nil || p.validation && persons.Waits(o.Data) {
+	if err != nil || p.validation && profiles.Waits(o.Data) {
 		return "", err
 	}
 	return field(o.Data, passwordField), nil

@@ -1,6 +1,6 @@
 // Package attachment is Kinto's plugin kinto_attachment: files on records. It has the plugin's
 // settings, which say what a file may be called and where it is found. With it in `includes`, a node
-// stores files (internal/files), receives and serves them (api), and ties them to records (api/plan).
+// stores files (api/attach/files), receives and serves them (api), and ties them to records (api/plan).
 package attachment
 
 import (
@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"quinto/fsm"
-	"quinto/internal/canon"
+	"quinto/fsm/canon"
 	"quinto/internal/config"
 	"quinto/plugins"
 )

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"quinto/internal/node/nodetest"
+	"quinto/node/nodetest"
 	_ "quinto/plugins/counters"
 	_ "quinto/plugins/flush"
 )

@@ -25,7 +25,7 @@ import (
 
 	"quinto/api/query"
 	"quinto/fsm"
-	"quinto/internal/canon"
+	"quinto/fsm/canon"
 	"quinto/plugins"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/google/uuid"
 
 	"quinto/fsm"
-	"quinto/internal/canon"
+	"quinto/fsm/canon"
 	"quinto/plugins"
 )
 

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"quinto/fsm"
-	"quinto/internal/canon"
+	"quinto/fsm/canon"
 	"quinto/plugins"
 )
 

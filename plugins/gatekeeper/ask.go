@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"quinto/fsm"
-	"quinto/internal/canon"
-	"quinto/internal/outbound"
+	"quinto/fsm/canon"
 	"quinto/plugins"
+	"quinto/plugins/kit/outbound"
 )
 
 // query is a question about a change.

@@ -27,9 +27,9 @@ import (
 	"time"
 
 	"quinto/fsm"
-	"quinto/internal/canon"
-	"quinto/internal/outbound"
+	"quinto/fsm/canon"
 	"quinto/plugins"
+	"quinto/plugins/kit/outbound"
 )
 
 // Name is the name of the module in the configuration.

@@ -14,7 +14,7 @@ import (
 
 	standardwebhooks "github.com/standard-webhooks/standard-webhooks/libraries/go"
 
-	"quinto/internal/node/nodetest"
+	"quinto/node/nodetest"
 	_ "quinto/plugins/gatekeeper"
 )
 

@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 
 	"quinto/fsm"
-	"quinto/internal/canon"
+	"quinto/fsm/canon"
 )
 
 // An erasure takes the data out of the versions that entries refer to. The entries stay, and still

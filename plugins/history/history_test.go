@@ -12,8 +12,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"quinto/fsm"
+	"quinto/fsm/canon"
 	"quinto/fsm/store"
-	"quinto/internal/canon"
 	"quinto/plugins"
 )
 

@@ -9,8 +9,8 @@ import (
 	"github.com/dlclark/regexp2"
 
 	"quinto/fsm"
-	"quinto/internal/canon"
-	"quinto/internal/mailer"
+	"quinto/fsm/canon"
+	"quinto/plugins/kit/mailer"
 )
 
 // metadata is the member of a collection or bucket that has the hooks.

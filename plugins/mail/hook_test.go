@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"quinto/fsm"
-	"quinto/internal/canon"
-	"quinto/internal/mailer"
+	"quinto/fsm/canon"
 	"quinto/plugins"
+	"quinto/plugins/kit/mailer"
 )
 
 // The mistakes that kinto_emailer._validate_emailer_settings refuses, and those that

@@ -18,9 +18,9 @@ import (
 	"sync"
 
 	"quinto/fsm"
-	"quinto/internal/canon"
-	"quinto/internal/mailer"
+	"quinto/fsm/canon"
 	"quinto/plugins"
+	"quinto/plugins/kit/mailer"
 )
 
 // Name is the name of the plugin in `includes`.

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"quinto/fsm"
-	"quinto/internal/mailer"
-	"quinto/internal/mailer/mailtest"
 	"quinto/plugins"
+	"quinto/plugins/kit/mailer"
+	"quinto/plugins/kit/mailer/mailtest"
 )
 
 func load(t testing.TB, settings map[string]string) *Mail {

@@ -8,10 +8,10 @@ import (
 	"slices"
 	"strings"
 
-	"quinto/internal/canon"
-	"quinto/internal/letters"
-	"quinto/internal/mailer"
+	"quinto/fsm/canon"
 	"quinto/plugins"
+	"quinto/plugins/kit/accountmail"
+	"quinto/plugins/kit/mailer"
 )
 
 // A hook makes the server send in the operator's name. So the operator says who can write hooks and
@@ -28,7 +28,7 @@ const (
 type rules struct {
 	authors []string // principals
 	senders []string // addresses
-	office  *letters.Office
+	office  *accountmail.Office
 }
 
 func readRules(s *plugins.Settings) (r *rules, err error) {
@@ -43,7 +43,7 @@ func readRules(s *plugins.Settings) (r *rules, err error) {
 		}
 		r.senders = append(r.senders, strings.ToLower(a.Address))
 	}
-	r.office, err = letters.Open(s)
+	r.office, err = accountmail.Open(s)
 	return r, err
 }
 

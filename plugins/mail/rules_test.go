@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"quinto/fsm"
-	"quinto/internal/mailer/mailtest"
 	"quinto/plugins"
+	"quinto/plugins/kit/mailer/mailtest"
 )
 
 func TestOnlyTheOperatorsChoiceCanWriteHooks(t *testing.T) {

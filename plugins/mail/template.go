@@ -3,7 +3,7 @@ package mail
 import (
 	"fmt"
 
-	"quinto/internal/canon"
+	"quinto/fsm/canon"
 	"quinto/plugins"
 )
 

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"quinto/internal/canon"
+	"quinto/fsm/canon"
 )
 
 // A provider tells the user of any token, whichever application it was issued to. Without the check

@@ -8,9 +8,9 @@ import (
 	"strings"
 
 	"quinto/fsm"
-	"quinto/internal/canon"
-	"quinto/internal/trusted"
+	"quinto/fsm/canon"
 	"quinto/plugins"
+	"quinto/plugins/kit/trusted"
 )
 
 // errnoInvalidAuthToken is Kinto's errno in the details about an invalid state.

@@ -24,7 +24,7 @@ import (
 	"github.com/coreos/go-oidc/v3/oidc"
 	"github.com/coreos/go-oidc/v3/oidc/oidctest"
 
-	"quinto/internal/node/nodetest"
+	"quinto/node/nodetest"
 	_ "quinto/plugins/accounts"
 	_ "quinto/plugins/admin"
 	_ "quinto/plugins/attachment"

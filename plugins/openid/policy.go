@@ -15,8 +15,8 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"quinto/fsm"
-	"quinto/internal/basis"
 	"quinto/plugins"
+	"quinto/plugins/kit/basis"
 )
 
 // Limits for verifying tokens.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"quinto/internal/canon"
+	"quinto/fsm/canon"
 )
 
 // maxUserIDBytes limits the length of the value of userid_field.

@@ -16,7 +16,7 @@ import (
 	"github.com/coreos/go-oidc/v3/oidc"
 	"golang.org/x/sync/singleflight"
 
-	"quinto/internal/canon"
+	"quinto/fsm/canon"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"quinto/internal/outbound"
+	"quinto/plugins/kit/outbound"
 )
 
 // Limits for calls to a provider.

@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	"quinto/internal/canon"
-	"quinto/internal/mailer/mailtest"
-	"quinto/internal/node/nodetest"
+	"quinto/fsm/canon"
+	"quinto/node/nodetest"
+	"quinto/plugins/kit/mailer/mailtest"
 
 	_ "quinto/plugins/history"
 )

@@ -11,17 +11,17 @@ import (
 	"strings"
 
 	"quinto/fsm"
-	"quinto/internal/basis"
-	"quinto/internal/canon"
-	"quinto/internal/letters"
-	"quinto/internal/persons"
+	"quinto/fsm/canon"
 	"quinto/plugins"
+	"quinto/plugins/kit/accountmail"
+	"quinto/plugins/kit/basis"
+	"quinto/plugins/kit/profiles"
 )
 
 const (
 	// MaxInvitations is how many open invitations a user can have.
 	MaxInvitations = 100
-	invitationTime = 7 * letters.Day
+	invitationTime = 7 * accountmail.Day
 	// ownLength is the length of the random part of an id. The Digest of the user comes before it.
 	ownLength = 16
 	// member is the right to be in a group.
@@ -61,8 +61,8 @@ func (o *offer) markAt() fsm.Path {
 	return bucket + "/invitations/mark"
 }
 
-func (i *invitation) letter() letters.Letter {
-	return letters.Letter{Purpose: letters.Invite, To: i.Email, User: i.By, Name: i.at.Parent().ID() + i.at.ID(), Until: i.Until, Basis: i.Basis}
+func (i *invitation) letter() accountmail.Letter {
+	return accountmail.Letter{Purpose: accountmail.Invite, To: i.Email, User: i.By, Name: i.at.Parent().ID() + i.at.ID(), Until: i.Until, Basis: i.Basis}
 }
 
 // shown is an invitation as its author sees it.
@@ -91,12 +91,12 @@ func mine(r *plugins.RouteRequest) (open []invitation, ended []fsm.Op, err error
 	if failed != nil {
 		return nil, nil, failed
 	}
-	err = r.View.Scan(persons.Invitations(persons.Digest(r.UserID)), fsm.ScanOptions{}, func(o *fsm.Object) bool {
+	err = r.View.Scan(profiles.Invitations(profiles.Digest(r.UserID)), fsm.ScanOptions{}, func(o *fsm.Object) bool {
 		i := invitation{at: o.Path}
 		if failed = json.Unmarshal(o.Data, &i); i.Until > r.Now && i.Basis == now {
 			open = append(open, i)
 		} else {
-			ended = append(ended, persons.Drop(i.at))
+			ended = append(ended, profiles.Drop(i.at))
 		}
 		return failed == nil
 	})
@@ -120,9 +120,9 @@ func readOffer(r *plugins.RouteRequest, data map[string]canon.Value) (o offer, e
 	o.Right, _ = data["right"].String()
 	switch {
 	case !o.URI.IsObject() || !o.URI.Under("/buckets"):
-		return o, letters.Invalid("data.uri", "The URI of a bucket, group, collection or record is needed")
+		return o, accountmail.Invalid("data.uri", "The URI of a bucket, group, collection or record is needed")
 	case o.Right != "read" && o.Right != "write" && (o.Right != member || plugins.KindName(o.URI) != "group"):
-		return o, letters.Invalid("data.right", "read or write is needed, or member for a group")
+		return o, accountmail.Invalid("data.right", "read or write is needed, or member for a group")
 	}
 	may, err := r.May("write", o.URI)
 	target, failed := r.View.Get(o.URI)
@@ -132,18 +132,18 @@ func readOffer(r *plugins.RouteRequest, data map[string]canon.Value) (o offer, e
 	case !may:
 		return o, plugins.ErrDenied
 	case !target.Exists():
-		return o, letters.Invalid("data.uri", "There is no such object")
+		return o, accountmail.Invalid("data.uri", "There is no such object")
 	}
 	return o, nil
 }
 
 // invite makes an invitation. It never looks whether the address has an account.
 func (p *plugin) invite(ctx context.Context, r *plugins.RouteRequest) (*plugins.RoutePlan, error) {
-	data, err := readData(r, "uri", "right", "email", letters.ContextField)
+	data, err := readData(r, "uri", "right", "email", accountmail.ContextField)
 	if err != nil {
 		return nil, err
 	}
-	i := &invitation{at: persons.Invitations(persons.Digest(r.UserID)).Child(strings.ToLower(rand.Text()[:ownLength])),
+	i := &invitation{at: profiles.Invitations(profiles.Digest(r.UserID)).Child(strings.ToLower(rand.Text()[:ownLength])),
 		By: r.UserID, Until: r.Now + invitationTime}
 	i.Email = addressIn(data)
 	if i.offer, err = readOffer(r, data); err != nil {
@@ -183,22 +183,22 @@ func (i *invitation) add(r *plugins.RouteRequest) ([]fsm.Op, error) {
 		return nil, err
 	}
 	m := mark{rand.Text()}
-	found, err := persons.Read(r.View, i.markAt(), &m)
+	found, err := profiles.Read(r.View, i.markAt(), &m)
 	if !found {
-		op, failed := persons.Put(i.markAt(), m)
+		op, failed := profiles.Put(i.markAt(), m)
 		ops, err = append(ops, op), errors.Join(err, failed)
 	}
 	i.Mark = m.Mark
-	op, failed := persons.Put(i.at, i)
+	op, failed := profiles.Put(i.at, i)
 	return append(ops, op), errors.Join(err, failed)
 }
 
 // named returns the invitation in the path of a request. By is empty if there is none.
 func named(r *plugins.RouteRequest) (i invitation, err error) {
 	id := r.Params["id"]
-	if len(id) == persons.DigestLength+ownLength {
-		if i.at = persons.Invitations(id[:persons.DigestLength]).Child(id[persons.DigestLength:]); i.at.IsObject() {
-			_, err = persons.Read(r.View, i.at, &i)
+	if len(id) == profiles.DigestLength+ownLength {
+		if i.at = profiles.Invitations(id[:profiles.DigestLength]).Child(id[profiles.DigestLength:]); i.at.IsObject() {
+			_, err = profiles.Read(r.View, i.at, &i)
 		}
 	}
 	return i, err
@@ -209,7 +209,7 @@ func withdraw(_ context.Context, r *plugins.RouteRequest) (*plugins.RoutePlan, e
 	if err == nil && i.By != r.UserID {
 		err = &plugins.Veto{Status: http.StatusNotFound, Message: "You have no such invitation."}
 	}
-	return answer(http.StatusOK, map[string]string{"id": r.Params["id"]}, persons.Drop(i.at)), err
+	return answer(http.StatusOK, map[string]string{"id": r.Params["id"]}, profiles.Drop(i.at)), err
 }
 
 // accept gives the sender what an invitation offers, if its author could still give it.
@@ -221,7 +221,7 @@ func (p *plugin) accept(_ context.Context, r *plugins.RouteRequest) (*plugins.Ro
 	sent, _ := body.Get("key")
 	key, ok := sent.String()
 	if !ok {
-		return nil, letters.Invalid("key", "Required")
+		return nil, accountmail.Invalid("key", "Required")
 	}
 	i, err := named(r)
 	if err != nil {
@@ -234,7 +234,7 @@ func (p *plugin) accept(_ context.Context, r *plugins.RouteRequest) (*plugins.Ro
 	author := r.As(i.By)
 	may, err := author.May("write", i.URI)
 	target, failed := r.View.Get(i.URI)
-	_, unread := persons.Read(r.View, i.markAt(), &m)
+	_, unread := profiles.Read(r.View, i.markAt(), &m)
 	holds, unknown := basis.Holds(basis.Invitation, i.By, i.Basis, r.View)
 	switch err = errors.Join(err, failed, unread, unknown); {
 	case err != nil:
@@ -245,7 +245,7 @@ func (p *plugin) accept(_ context.Context, r *plugins.RouteRequest) (*plugins.Ro
 		return answer(http.StatusOK, i.offer), nil
 	}
 	data, acl := i.given(&target, r.UserID)
-	out := answer(http.StatusOK, i.offer, persons.Drop(i.at))
+	out := answer(http.StatusOK, i.offer, profiles.Drop(i.at))
 	out.Audit = i.audit("accept")
 	return out, author.Update(&target, data, acl)
 }

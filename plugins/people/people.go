@@ -12,11 +12,11 @@ import (
 	"strings"
 
 	"quinto/fsm"
-	"quinto/internal/canon"
+	"quinto/fsm/canon"
 	"quinto/internal/config"
-	"quinto/internal/letters"
 	"quinto/plugins"
-	"quinto/plugins/rate"
+	"quinto/plugins/kit/accountmail"
+	"quinto/plugins/kit/rate"
 )
 
 // Name is the name of the plugin in `includes`.
@@ -26,20 +26,20 @@ const Name = "quinto.people"
 const maxBodyBytes = 16 << 10
 
 func init() {
-	plugins.Register(plugins.Module{Name: Name, Settings: letters.Settings, New: func() any { return new(plugin) }})
+	plugins.Register(plugins.Module{Name: Name, Settings: accountmail.Settings, New: func() any { return new(plugin) }})
 }
 
 type plugin struct {
-	office   *letters.Office
+	office   *accountmail.Office
 	searches *rate.Limit
 }
 
 // Provision reads the settings.
 func (p *plugin) Provision(_ context.Context, s plugins.Settings) (err error) {
 	if s.Text("userid_hmac_secret", "") == "" {
-		return letters.ErrNoSecret
+		return accountmail.ErrNoSecret
 	}
-	if p.office, err = letters.Open(&s); err == nil {
+	if p.office, err = accountmail.Open(&s); err == nil {
 		p.searches, err = rate.Open(&s, config.RatePeople)
 	}
 	return err
@@ -136,7 +136,7 @@ func readBody(r *plugins.RouteRequest) (canon.Value, error) {
 	}
 	body, err := canon.Canonical(r.Body[:min(len(r.Body), maxBodyBytes)], canon.Limits{})
 	if err != nil {
-		return nil, letters.Invalid("", "JSON of at most 16 KiB is needed")
+		return nil, accountmail.Invalid("", "JSON of at most 16 KiB is needed")
 	}
 	return body, nil
 }
@@ -154,7 +154,7 @@ func readData(r *plugins.RouteRequest, allowed ...string) (map[string]canon.Valu
 		return known
 	})
 	if !known {
-		return nil, letters.Invalid("data", "An object is needed, with nothing but "+strings.Join(allowed, ", "))
+		return nil, accountmail.Invalid("data", "An object is needed, with nothing but "+strings.Join(allowed, ", "))
 	}
 	return data.Members(), nil
 }

@@ -13,11 +13,11 @@ import (
 	"unicode/utf8"
 
 	"quinto/fsm"
-	"quinto/internal/canon"
-	"quinto/internal/letters"
-	"quinto/internal/mailer"
-	"quinto/internal/persons"
+	"quinto/fsm/canon"
 	"quinto/plugins"
+	"quinto/plugins/kit/accountmail"
+	"quinto/plugins/kit/mailer"
+	"quinto/plugins/kit/profiles"
 )
 
 const (
@@ -39,7 +39,7 @@ type public struct {
 }
 
 // nameOf returns the name that a user has chosen, or the id without its prefix.
-func nameOf(p *persons.Person) string {
+func nameOf(p *profiles.Person) string {
 	_, id, _ := strings.Cut(p.User, ":")
 	return cmp.Or(p.Name, id)
 }
@@ -64,28 +64,28 @@ func (p *plugin) find(ctx context.Context, r *plugins.RouteRequest) (*plugins.Ro
 	if err := p.searches.Take(ctx, r.UserID, r.Query); err != nil {
 		return nil, err
 	}
-	found, err := letters.Evenly(ctx, r, func() ([]public, error) { return p.lookUp(r, user, address) })
+	found, err := accountmail.Evenly(ctx, r, func() ([]public, error) { return p.lookUp(r, user, address) })
 	return answer(http.StatusOK, found), err
 }
 
 // lookUp returns the user with an id or an address, if the sender may know.
 func (p *plugin) lookUp(r *plugins.RouteRequest, user, address string) (_ []public, err error) {
 	if address != "" {
-		if user, err = persons.Owner(mailer.Normal(address), r.View); err != nil {
+		if user, err = profiles.Owner(mailer.Normal(address), r.View); err != nil {
 			return nil, err
 		}
 	}
 	if name := strings.TrimPrefix(user, accountPrefix); !strings.Contains(name, ":") {
-		if name, err = letters.AccountName(p.office.Required, name, r.View); err != nil {
+		if name, err = accountmail.AccountName(p.office.Required, name, r.View); err != nil {
 			return nil, err
 		}
 		user = accountPrefix + name
 	}
-	person, err := persons.ByDigest(persons.Digest(user), r.View)
+	person, err := profiles.ByDigest(profiles.Digest(user), r.View)
 	account, failed := accountOf(user, r.View)
 	exists := person.User != ""
 	if person.User = user; strings.HasPrefix(user, accountPrefix) {
-		exists = account.Exists() && !(p.office.Required && persons.Waits(account.Data))
+		exists = account.Exists() && !(p.office.Required && profiles.Waits(account.Data))
 	}
 	// An id can be an address.
 	secret := (address != "" || strings.Contains(user, "@")) && !person.Findable
@@ -98,14 +98,14 @@ func (p *plugin) lookUp(r *plugins.RouteRequest, user, address string) (_ []publ
 
 // show answers with the sender's profile.
 func (p *plugin) show(_ context.Context, r *plugins.RouteRequest) (*plugins.RoutePlan, error) {
-	person, err := persons.Load(r.UserID, r.View)
+	person, err := profiles.Load(r.UserID, r.View)
 	if err != nil {
 		return nil, err
 	}
 	return p.profile(r, person)
 }
 
-func (p *plugin) profile(r *plugins.RouteRequest, person persons.Person, ops ...fsm.Op) (*plugins.RoutePlan, error) {
+func (p *plugin) profile(r *plugins.RouteRequest, person profiles.Person, ops ...fsm.Op) (*plugins.RoutePlan, error) {
 	account, err := accountOf(r.UserID, r.View)
 	if pending, ok := canon.Value(account.Data).Get("email_pending"); ok && p.office.Mails {
 		person.Pending, _ = pending.String()
@@ -116,11 +116,11 @@ func (p *plugin) profile(r *plugins.RouteRequest, person persons.Person, ops ...
 
 // publish changes the fields of the sender's profile that the request has.
 func (p *plugin) publish(ctx context.Context, r *plugins.RouteRequest) (*plugins.RoutePlan, error) {
-	data, err := readData(r, "name", "findable", "key", "email", letters.ContextField)
+	data, err := readData(r, "name", "findable", "key", "email", accountmail.ContextField)
 	if err != nil {
 		return nil, err
 	}
-	person, err := persons.Load(r.UserID, r.View)
+	person, err := profiles.Load(r.UserID, r.View)
 	if err == nil {
 		err = setFields(&person, data)
 	}
@@ -145,16 +145,16 @@ func (p *plugin) publish(ctx context.Context, r *plugins.RouteRequest) (*plugins
 }
 
 // setFields sets what a user can publish without a mail.
-func setFields(p *persons.Person, data map[string]canon.Value) error {
+func setFields(p *profiles.Person, data map[string]canon.Value) error {
 	if v, ok := data["name"]; ok {
 		p.Name, ok = v.String()
 		if !ok && v.Kind() != canon.Null || utf8.RuneCountInString(p.Name) > maxName || strings.ContainsFunc(p.Name, unicode.IsControl) {
-			return letters.Invalid("data.name", fmt.Sprintf("One line of up to %d characters is needed", maxName))
+			return accountmail.Invalid("data.name", fmt.Sprintf("One line of up to %d characters is needed", maxName))
 		}
 	}
 	if v, ok := data["findable"]; ok {
 		if p.Findable, ok = v.Bool(); !ok {
-			return letters.Invalid("data.findable", "true or false is needed")
+			return accountmail.Invalid("data.findable", "true or false is needed")
 		}
 	}
 	key := data["key"]
@@ -165,7 +165,7 @@ func setFields(p *persons.Person, data map[string]canon.Value) error {
 	case key.Kind() == canon.Null:
 		p.Key = nil
 	case key.Kind() != canon.Object || len(key) > maxKeyBytes || private || symmetric || tooDeep(key):
-		return letters.Invalid("data.key", fmt.Sprintf("A public JSON Web Key of up to %d bytes is needed", maxKeyBytes))
+		return accountmail.Invalid("data.key", fmt.Sprintf("A public JSON Web Key of up to %d bytes is needed", maxKeyBytes))
 	default:
 		p.Key = json.RawMessage(key)
 	}
@@ -190,7 +190,7 @@ func needsCredentials(r *plugins.RouteRequest) error {
 }
 
 // changeAddress sets the pending address of a user without an account, and returns the mails.
-func (p *plugin) changeAddress(ctx context.Context, r *plugins.RouteRequest, person *persons.Person, data map[string]canon.Value) ([]fsm.Op, error) {
+func (p *plugin) changeAddress(ctx context.Context, r *plugins.RouteRequest, person *profiles.Person, data map[string]canon.Value) ([]fsm.Op, error) {
 	if err := needsCredentials(r); err != nil {
 		return nil, err
 	}
@@ -198,11 +198,11 @@ func (p *plugin) changeAddress(ctx context.Context, r *plugins.RouteRequest, per
 		person.Pending = ""
 		return nil, nil
 	}
-	notice, err := p.office.Notify(r.View, r.Now, person, letters.Address, nil)
+	notice, err := p.office.Notify(r.View, r.Now, person, accountmail.Address, nil)
 	if err != nil || data["email"].Kind() == canon.Null {
 		return notice, err
 	}
-	l := letters.ToPerson(person)
+	l := accountmail.ToPerson(person)
 	if err := p.prepare(ctx, r, &l, data); err != nil {
 		return nil, err
 	}
@@ -217,11 +217,11 @@ func addressIn(data map[string]canon.Value) string {
 }
 
 // prepare checks that the sender may have a letter sent, and adds the placeholders in data.
-func (p *plugin) prepare(ctx context.Context, r *plugins.RouteRequest, l *letters.Letter, data map[string]canon.Value) (err error) {
+func (p *plugin) prepare(ctx context.Context, r *plugins.RouteRequest, l *accountmail.Letter, data map[string]canon.Value) (err error) {
 	if err := p.office.CheckAddress("data.email", l.To); err != nil {
 		return err
 	}
-	if l.Context, err = p.office.Context(data[letters.ContextField]); err != nil {
+	if l.Context, err = p.office.Context(data[accountmail.ContextField]); err != nil {
 		return err
 	}
 	return p.office.AllowTo(ctx, r.UserID, l.To)

@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"quinto/fsm"
-	"quinto/internal/outbound"
-	"quinto/internal/shares"
+	"quinto/plugins/kit/fairqueue"
+	"quinto/plugins/kit/outbound"
 )
 
 const (
@@ -31,7 +31,7 @@ func (s *sender) attempt(d device, one *notice) *retry {
 	if s.host.Now()-one.Time > fsm.Timestamp(Lifetime.Milliseconds()) {
 		return nil
 	}
-	turn, err := s.requests.Enter(s.ctx, shares.By("", d.user()))
+	turn, err := s.requests.Enter(s.ctx, fairqueue.By("", d.user()))
 	if err != nil {
 		return &retry{}
 	}

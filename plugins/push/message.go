@@ -13,9 +13,9 @@ import (
 	"unicode/utf8"
 
 	"quinto/fsm"
-	"quinto/internal/canon"
-	"quinto/internal/mailer"
+	"quinto/fsm/canon"
 	"quinto/plugins"
+	"quinto/plugins/kit/mailer"
 )
 
 // metadata is the member of a collection that has its templates.

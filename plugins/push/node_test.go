@@ -15,10 +15,10 @@ import (
 
 	"quinto/api/session"
 	"quinto/fsm"
-	"quinto/internal/canon"
-	"quinto/internal/node"
-	"quinto/internal/node/nodetest"
-	"quinto/internal/transfer"
+	"quinto/fsm/canon"
+	"quinto/node"
+	"quinto/node/nodetest"
+	"quinto/node/transfer"
 )
 
 const tasks = "/buckets/family/collections/tasks"

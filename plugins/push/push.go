@@ -24,9 +24,9 @@ import (
 	"time"
 
 	"quinto/fsm"
-	"quinto/internal/outbound"
-	"quinto/internal/shares"
 	"quinto/plugins"
+	"quinto/plugins/kit/fairqueue"
+	"quinto/plugins/kit/outbound"
 )
 
 // Name is the name of the plugin in `includes`, and of its notifier.
@@ -55,7 +55,7 @@ type Push struct {
 	hosts   []string // patterns for the names of push services; empty: any
 	guard   *outbound.Guard
 	client  *http.Client
-	turns   *shares.Shares         // for all that computes, so that push takes one processor at most
+	turns   *fairqueue.Shares      // for all that computes, so that push takes one processor at most
 	sending atomic.Pointer[sender] // nil: this node does not lead
 }
 
@@ -81,7 +81,7 @@ func (p *Push) Provision(_ context.Context, s plugins.Settings) error {
 	if p.guard, err = outbound.NewGuard(s.List("quinto.push_allow")); err != nil {
 		return fmt.Errorf("quinto.push_allow: %w", err)
 	}
-	p.log, p.client, p.turns = s.Log, outbound.NewClient(p.guard), shares.New(1)
+	p.log, p.client, p.turns = s.Log, outbound.NewClient(p.guard), fairqueue.New(1)
 	if t, ok := p.client.Transport.(outbound.Transport); ok {
 		t.MaxIdleConns = maxRequests // users choose the hosts, so there can be any number of them
 	}
@@ -121,7 +121,7 @@ func (p *Push) Capabilities() []plugins.Capability {
 
 // compute calls f with the current state when it is who's turn. Long reads let others go first.
 func (p *Push) compute(ctx context.Context, who string, f func(*fsm.View) error) error {
-	turn, err := p.turns.Enter(ctx, shares.By("", who))
+	turn, err := p.turns.Enter(ctx, fairqueue.By("", who))
 	if err != nil {
 		return err
 	}

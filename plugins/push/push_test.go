@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"quinto/fsm"
-	"quinto/internal/outbound"
 	"quinto/plugins"
+	"quinto/plugins/kit/outbound"
 )
 
 func must[T any](value T, err error) T {

@@ -15,8 +15,8 @@ import (
 	"strings"
 
 	"quinto/fsm"
-	"quinto/internal/outbound"
 	"quinto/plugins"
+	"quinto/plugins/kit/outbound"
 )
 
 var collectionURI = regexp.MustCompile(`^/buckets/[\w-]{1,255}/collections/[\w-]{1,255}$`)

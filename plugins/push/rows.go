@@ -7,7 +7,7 @@ import (
 	"fmt"
 
 	"quinto/fsm"
-	"quinto/internal/canon"
+	"quinto/fsm/canon"
 )
 
 // All rows are entries: they cause no event, and clients cannot read them.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"quinto/fsm"
-	"quinto/internal/shares"
+	"quinto/plugins/kit/fairqueue"
 )
 
 const (
@@ -28,7 +28,7 @@ type sender struct {
 	*Push
 	ctx      context.Context
 	wg       sync.WaitGroup
-	requests *shares.Shares
+	requests *fairqueue.Shares
 
 	mu       sync.Mutex          // also guards all rounds and tasks
 	rounds   map[fsm.Path]*round // by the path of their news
@@ -56,7 +56,7 @@ type task struct {
 
 // Lead implements plugins.Resident.
 func (p *Push) Lead(ctx context.Context) {
-	s := &sender{Push: p, ctx: ctx, requests: shares.New(maxRequests), rounds: map[fsm.Path]*round{}, due: map[string][]*task{}, refusals: map[device]int{}}
+	s := &sender{Push: p, ctx: ctx, requests: fairqueue.New(maxRequests), rounds: map[fsm.Path]*round{}, due: map[string][]*task{}, refusals: map[device]int{}}
 	p.sending.Store(s)
 	defer p.sending.Store(nil)
 	for s.resume() != nil && s.pause(roundPause) {

@@ -26,11 +26,7 @@ type server struct {
 // program finds a server that scripts/lib/tools.sh has installed.
 func program(t testing.TB, name, tool string) string {
 	t.Helper()
-	cache := os.Getenv("QUINTO_CACHE")
-	if cache == "" {
-		cache = filepath.Join("..", "..", ".cache")
-	}
-	if path, err := filepath.Abs(filepath.Join(cache, "bin", name)); err == nil {
+	if path, err := filepath.Abs(filepath.Join(servers.Cache(), "bin", name)); err == nil {
 		if _, err := os.Stat(path); err == nil {
 			return path
 		}

@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 
 	"quinto/fsm"
-	"quinto/internal/outbound"
 	"quinto/plugins"
+	"quinto/plugins/kit/outbound"
 )
 
 // declaredHash is the FilterHash of all declared webhooks, because their filters may change at

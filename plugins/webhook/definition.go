@@ -13,9 +13,9 @@ import (
 	"strings"
 
 	"quinto/fsm"
-	"quinto/internal/canon"
-	"quinto/internal/outbound"
+	"quinto/fsm/canon"
 	"quinto/plugins"
+	"quinto/plugins/kit/outbound"
 )
 
 // Limits of the webhooks in the metadata of one bucket or collection.

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"quinto/fsm"
-	"quinto/internal/outbound"
 	"quinto/plugins"
+	"quinto/plugins/kit/outbound"
 )
 
 // MetadataName is the name of the plugin for webhooks in metadata, for `includes`.

@@ -21,8 +21,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 	standardwebhooks "github.com/standard-webhooks/standard-webhooks/libraries/go"
 
-	"quinto/internal/node"
-	"quinto/internal/node/nodetest"
+	"quinto/node"
+	"quinto/node/nodetest"
 	_ "quinto/plugins/flush"
 	_ "quinto/plugins/history"
 	_ "quinto/plugins/webhook"

@@ -10,8 +10,8 @@ import (
 	"net/url"
 	"time"
 
-	"quinto/internal/outbound"
 	"quinto/plugins"
+	"quinto/plugins/kit/outbound"
 )
 
 const userAgent = "quinto-webhook"

@@ -1,7 +1,7 @@
 package webhook
 
 import (
-	"quinto/internal/canon"
+	"quinto/fsm/canon"
 	"quinto/plugins"
 )
 

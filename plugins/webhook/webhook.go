@@ -33,8 +33,8 @@ import (
 	"time"
 
 	"quinto/fsm"
-	"quinto/internal/outbound"
 	"quinto/plugins"
+	"quinto/plugins/kit/outbound"
 )
 
 // Names under which the module is registered.

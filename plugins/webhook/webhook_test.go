@@ -20,8 +20,8 @@ import (
 	"go.uber.org/goleak"
 
 	"quinto/fsm"
-	"quinto/internal/outbound"
 	"quinto/plugins"
+	"quinto/plugins/kit/outbound"
 )
 
 // TestMain ignores two goroutines of fasthttp: a cleaner that ends some seconds after its

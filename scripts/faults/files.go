@@ -17,8 +17,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"quinto/api/attach/files"
 	"quinto/internal/clients"
-	"quinto/internal/files"
 	"quinto/internal/testcluster"
 )
 

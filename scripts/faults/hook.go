@@ -24,7 +24,7 @@ import (
 	"quinto/internal/checker"
 	"quinto/internal/clients"
 	"quinto/internal/freeport"
-	"quinto/internal/outbound"
+	"quinto/plugins/kit/outbound"
 )
 
 // hook is an HTTP server that receives a webhook. Its mood says how it answers.

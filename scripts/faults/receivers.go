@@ -19,8 +19,8 @@ import (
 
 	"quinto/internal/checker"
 	"quinto/internal/freeport"
-	"quinto/internal/mailer/mailtest"
 	"quinto/internal/servers"
+	"quinto/plugins/kit/mailer/mailtest"
 )
 
 // channel is one way for changes to leave the cluster. read returns what has arrived, the

@@ -8,7 +8,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
 log="$(mktemp)"
 trap 'rm -f "$log"' EXIT
-SEED="$1" go test -v -count=1 -timeout 60m ./internal/index \
+SEED="$1" go test -v -count=1 -timeout 60m ./api/query/index \
   -run 'TestAnswersEqualAScan|TestPlantedBugsAreFound' -plant -seeds "$2" | tee "$log"
 
 rows() { sed -nE "s/^ *$1:[0-9]+: (\|.*)/\1/p" "$log"; }

@@ -19,4 +19,4 @@ done
 [[ -n ${url:-} ]] || { echo "s3: the server does not start" >&2; cat "$log" >&2; exit 1; }
 curl -fsS -X PUT "$url/test" >/dev/null
 export AWS_ACCESS_KEY_ID=test AWS_SECRET_ACCESS_KEY=test QUINTO_TEST_S3="$url"
-go test -count=1 -run 'S3' -v ./internal/backup ./cmd/command
+go test -count=1 -run 'S3' -v ./node/backup ./cmd/command

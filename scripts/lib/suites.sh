@@ -54,7 +54,7 @@ suite_vuln() { go run ./scripts/vuln "$QUINTO_BIN"; }
 suite_race() {
   local core others
   tool redis nats age mailpit >/dev/null
-  core="$(go list ./cluster ./fsm ./internal/node ./cmd/command ./api/resource)"
+  core="$(go list ./cluster ./fsm ./node ./cmd/command ./api/resource)"
   others="$(go list ./... | grep -v -e /internal/testcluster -e /internal/lint -e /scripts/conformance | grep -vxF "$core")"
   scripts/lib/sample.sh "$SEED" "$(sized 4 1)" "$core" "$(xargs <<<"$others")" -count=1 -race -short -timeout 30m
 }
@@ -167,7 +167,7 @@ suite_alerts() {
 suite_peers() {
   local tests folder
   tool redis nats age mailpit >/dev/null
-  tests="$(grep -rlE --include='*_test.go' 'servers\.Missing\(|mailtest\.Open\(' api cluster cmd fsm internal plugins scripts |
+  tests="$(grep -rlE --include='*_test.go' 'servers\.Missing\(|mailtest\.Open\(' api cluster cmd fsm internal node plugins scripts |
     xargs awk '/^func / { name = $2 ~ /^Test/ ? substr($2, 1, index($2, "(") - 1) : "." }
       /servers\.Missing\(|mailtest\.Open\(/ { folder = FILENAME; sub(/\/[^\/]*$/, "", folder); print folder, name }')"
   for folder in $(cut -d ' ' -f 1 <<<"$tests" | sort -u); do
@@ -221,7 +221,7 @@ suite_failover() { faults failover --count "${KILLS:-100}" $(page failover); }
 
 suite_mutants() {
   faults mutants $(page mutants)
-  go test -count=1 -v ./internal/files -run TestPlantedBugsAreFound -plant
+  go test -count=1 -v ./api/attach/files -run TestPlantedBugsAreFound -plant
 }
 
 suite_sim_mutants() { go run ./scripts/sim --mutants $(page sim-mutants); }

@@ -19,7 +19,7 @@ import (
 	"quinto/fsm/store"
 	"quinto/internal/clients"
 	"quinto/internal/config"
-	"quinto/internal/node"
+	"quinto/node"
 	"quinto/plugins"
 	"quinto/plugins/dispatch"
 )

@@ -1,5 +1,5 @@
 // Filters, with the same meaning on the device as on the server. The server's side of this file is
-// in api/query and internal/canon; test/where.test.mjs compares the two.
+// in api/query and fsm/canon; test/where.test.mjs compares the two.
 import { invalid, isObject, json, member, same } from "./values.js";
 
 type Scalar = null | string | number | boolean;

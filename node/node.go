@@ -1,0 +1,403 @@
+// Package node is the running node: it opens all parts, connects them, and closes them in order.
+// Commands talk to a running node through a socket in its data folder
+// (docs/adr/0010-admin-channel.md).
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/hashicorp/go-hclog"
+
+	"quinto/api"
+	"quinto/api/attach/files"
+	"quinto/api/auth"
+	"quinto/api/live"
+	"quinto/api/query/index"
+	"quinto/api/resource"
+	"quinto/cluster"
+	"quinto/fsm"
+	"quinto/fsm/store"
+	"quinto/internal/audit"
+	"quinto/internal/config"
+	"quinto/internal/trace"
+	"quinto/plugins"
+	"quinto/plugins/accounts"
+	"quinto/plugins/dispatch"
+)
+
+// Options are the options of Open.
+type Options struct {
+	Config *config.Config
+	// Version is the version of the program, for the hello view and archives.
+	Version api.Version
+	// Logger gets the log messages of all parts. nil: no log.
+	Logger hclog.Logger
+	// Plugins are the plugins that the configuration can use. nil: plugins.Registered().
+	Plugins *plugins.Registry
+	// Stdout and Stderr get the log of requests. nil: it is dropped.
+	Stdout, Stderr io.Writer
+	// Simulation is for scripts/sim. nil: the node runs on this machine.
+	Simulation *Simulation
+}
+
+// Node is a running node: its state, its part in the cluster, its plugins and its
+// HTTP port.
+type Node struct {
+	examples accounts.Examples
+
+	config     *config.Config
+	below      *Simulation
+	version    api.Version
+	known      *plugins.Registry
+	name       string
+	log        hclog.Logger
+	recent     *recentLog
+	audit      *audit.Log // nil: off
+	stderr     io.Writer  // can be nil
+	listener   net.Listener
+	store      *store.Store
+	state      *fsm.FSM
+	indexes    *index.Keeper
+	cluster    *cluster.Node
+	files      *files.Store // nil without attachments
+	plugins    *plugins.Set
+	listeners  eventListeners
+	reloads    reloads
+	meter      *plugins.Meter
+	monitor    *monitor      // nil without quinto.metrics_address
+	tracer     *trace.Tracer // nil without traces
+	resources  *resource.Service
+	hub        *live.Hub
+	dispatcher *dispatch.Dispatcher
+	server     *api.Server
+	turns      func() (waiting, refused map[string]int)
+	admin      *adminServer // nil with the memory backend
+	wires      wires
+	backups    *scheduler // nil without a schedule
+	archive    *archiver  // nil unless the log is archived
+	needs      needState
+	chores     []*chore // of erasures
+
+	failed    chan struct{}
+	failOnce  sync.Once
+	err       error // set before failed is closed
+	stopped   chan struct{}
+	wg        sync.WaitGroup
+	closeOnce sync.Once
+	closeErr  error
+}
+
+// Open opens a node and starts to serve. After an error, nothing is left open. The error is
+// about a setting, a port or a folder. ctx only limits the start.
+func Open(ctx context.Context, o Options) (*Node, error) {
+	n := newNode(o)
+	if err := n.open(ctx, o); err != nil {
+		if n.listener != nil {
+			err = errors.Join(err, n.listener.Close())
+		}
+		return nil, errors.Join(n.config.Hide(err), n.release())
+	}
+	n.indexes.Start()
+	n.wg.Go(n.watch)
+	n.wg.Go(n.settleNeeds)
+	n.wg.Go(n.serveMonitor)
+	n.wg.Go(n.sweepLinks)
+	n.wg.Go(n.expireUploads)
+	n.startErasing()
+	for _, p := range n.plugins.Residents {
+		n.wg.Go(func() { n.keepResident(p) })
+	}
+	n.wg.Go(func() {
+		if err := n.server.Serve(n.wires.gated(n.listener)); err != nil {
+			n.fail(fmt.Errorf("HTTP port: %w", err))
+		}
+	})
+	if n.wires.acme != nil { // last, because the authority will call the port
+		if err := n.wires.acme.Start(); err != nil {
+			return nil, errors.Join(err, n.Close())
+		}
+	}
+	return n, nil
+}
+
+func newNode(o Options) *Node {
+	if o.Logger == nil {
+		o.Logger = hclog.NewNullLogger()
+	}
+	if o.Plugins == nil {
+		o.Plugins = plugins.Registered()
+	}
+	if o.Simulation == nil {
+		o.Simulation = &noSimulation
+	}
+	log, recent := keepLog(o.Logger)
+	return &Node{config: o.Config, below: o.Simulation, version: o.Version, known: o.Plugins, log: log, recent: recent, stderr: o.Stderr, failed: make(chan struct{}), stopped: make(chan struct{})}
+}
+
+// listen opens the HTTP port. The server's origins need its number.
+func (n *Node) listen() (err error) {
+	c := &n.config.HTTP
+	address := net.JoinHostPort(c.Host, strconv.Itoa(c.Port))
+	if n.listener, err = n.below.Listen(address); err != nil {
+		return fmt.Errorf("HTTP address %s: %w", address, err)
+	}
+	if bound, ok := n.listener.Addr().(*net.TCPAddr); ok {
+		c.BoundPort = bound.Port
+	}
+	return nil
+}
+
+func (n *Node) open(ctx context.Context, o Options) error {
+	c := n.config
+	err := n.listen() // first, because it is the most frequent problem, and easy to close again
+	if err != nil {
+		return err
+	}
+	if err = cmp.Or(c.CheckAppDir(), checkRecipients(c)); err != nil {
+		return err
+	}
+	if n.name, err = NameOf(c); err != nil {
+		return err
+	}
+	if n.wires, err = openWires(c, n.name, n.listener.Addr(), n.log); err != nil {
+		return err
+	}
+	if err := n.openPlugins(ctx); err != nil {
+		return err
+	}
+	n.tracer = trace.Open(trace.Options{URL: c.TracesURL, OneIn: c.TracesOneIn, Node: n.name, Version: n.version.Version, Log: n.log.Named("traces")})
+	events := new(cluster.StoreEvents)
+	if err := n.openState(events); err != nil {
+		return err
+	}
+	if n.cluster, err = cluster.Open(n.clusterConfig(events), n.state, n.store); err != nil {
+		return err
+	}
+	if err := cmp.Or(n.checkNeeds(), n.openFiles()); err != nil {
+		return err
+	}
+	var service *resource.Service
+	if n.dispatcher, err = n.newDispatcher(); err == nil {
+		service, err = n.service()
+	}
+	if err == nil {
+		n.backups, err = newScheduler(n, n.log.Named("backup"))
+		n.archive = newArchiver(n.backups, n.log.Named("archive"))
+	}
+	if err != nil { // not because of a setting: openPlugins has checked them
+		return errors.Join(err, n.cluster.Start())
+	}
+	service.UseTracer(n.tracer)
+	n.hub = live.New(live.Options{Service: service, State: n.state, Streams: c.Limits.Streams, PerUser: c.Limits.UserStreams, Log: n.log.Named("live")})
+	n.server = api.New(api.Options{Service: service, Node: n.cluster, State: n.state, Config: c, Name: n.name, Live: n.hub, Tracer: n.tracer, Audit: n.audit,
+		Version: n.version, Meter: n.meter, RequestLog: requestLog(&o), Logger: n.log.Named("api"),
+		TLS: n.wires.serverTLS(), SettingsDiffer: n.cluster.SettingsDiffer, Files: n.transfers(service), FilesHealth: n.filesHealth()})
+	n.cluster.Handle(service.Serve)
+	n.cluster.HandleQuestions(n.answer)
+	n.cluster.GuardProposals(n.confirmFiles)
+	n.resources, n.turns = service, service.Turns
+	if err := n.cluster.Start(); err != nil {
+		n.cluster = nil // it closes itself if it does not start
+		n.hub.Close(ctx)
+		return err
+	}
+	n.dispatcher.Start()
+	if n.files != nil {
+		n.files.Start()
+	}
+	if !c.Memory {
+		if n.admin, err = serveAdmin(n, c.Cluster.DataDir, n.log.Named("admin")); err != nil { // the file system may not support sockets
+			n.log.Error("no admin channel: commands on this node will not work", "error", err)
+		}
+	}
+	n.backups.start()
+	n.archive.start()
+	n.chores = n.erasureChores()
+	n.meter.Figures(n.figures)
+	return nil
+}
+
+// openPlugins loads the plugins in the settings, and checks everything that depends on nothing
+// else, so that an invalid setting is found before anything is written.
+func (n *Node) openPlugins(ctx context.Context) error {
+	if err := n.loadPlugins(ctx); err != nil {
+		return err
+	}
+	if err := n.openMonitor(ctx); err != nil {
+		return err
+	}
+	n.meter = plugins.NewMeter(n.plugins.Metrics)
+	if err := n.addPolicies(ctx); err != nil {
+		return err
+	}
+	if _, err := n.kinds(); err != nil {
+		return err
+	}
+	_, err := n.newDispatcher()
+	return err
+}
+
+// addPolicies creates the authentication policies, in their order.
+func (n *Node) addPolicies(ctx context.Context) error {
+	reserved, _, _ := strings.Cut(plugins.LocalAdministrator, ":")
+	for _, p := range n.config.Auth.Policies {
+		if strings.EqualFold(p.Name, reserved) {
+			return fmt.Errorf("multiauth.policies: no policy can be called %s, because %s is whoever runs commands on the node's machine", p.Name, plugins.LocalAdministrator)
+		}
+		if p.Use == config.BasicAuthPolicy {
+			n.plugins.Add(auth.NewBasic(p.Name, n.config.Auth.UserIDSecret))
+			continue
+		}
+		s := n.settings(p.Name, p.Use)
+		s.Params = p.Params
+		policy, err := n.known.Load(ctx, s)
+		if err != nil {
+			return err
+		}
+		n.plugins.Add(policy)
+	}
+	return nil
+}
+
+func (n *Node) openState(events *cluster.StoreEvents) error {
+	options := store.Options{Dir: StoreFolder, FS: vfs.NewMem(), CacheBytes: n.config.Store.CacheBytes, OnEvent: events.On, Prepare: fsm.CheckReceived}
+	if !n.config.Memory {
+		if err := cmp.Or(checkRoom(n.config.Cluster.DataDir), CheckRestored(n.config.Cluster.DataDir)); err != nil {
+			return err
+		}
+		options.FS, options.Dir = nil, filepath.Join(n.config.Cluster.DataDir, StoreFolder)
+	}
+	n.below.Store(&options)
+	var err error
+	if n.store, err = store.Open(options); err != nil {
+		return fmt.Errorf("data folder %q: %w", n.config.Cluster.DataDir, err)
+	}
+	if n.state, err = fsm.Open(n.store); err != nil {
+		return err
+	}
+	if err := n.openAudit(); err != nil { // only now does the folder belong to this process
+		return err
+	}
+	n.indexes, err = index.Open(n.state, index.Options{Log: n.log.Named("index"), HasRoom: n.hasRoomForIndexes})
+	return err
+}
+
+// watch waits until the node's part in the cluster, or its state, fails.
+func (n *Node) watch() {
+	select {
+	case <-n.cluster.Failed():
+		n.fail(n.cluster.Err())
+	case <-n.state.Halted():
+		n.fail(n.state.HaltError())
+	case <-n.stopped:
+	}
+}
+
+func (n *Node) fail(err error) {
+	n.failOnce.Do(func() {
+		n.err = err
+		close(n.failed)
+	})
+}
+
+// Failed returns a channel that is closed when the node has failed for good. Err says why.
+func (n *Node) Failed() <-chan struct{} { return n.failed }
+
+// Err returns why the node failed. Call it only after Failed is closed.
+func (n *Node) Err() error { return n.err }
+
+// Name returns the node's name in the cluster.
+func (n *Node) Name() string { return n.name }
+
+// URL returns the root of the API for clients on this machine.
+func (n *Node) URL() string {
+	if domains := n.config.HTTP.ACME.Domains; len(domains) > 0 { // the certificate fits no other name
+		_, port, _ := net.SplitHostPort(n.listener.Addr().String())
+		return "https://" + strings.TrimSuffix(net.JoinHostPort(domains[0], port), ":443") + "/v1/"
+	}
+	scheme := "http://"
+	if n.wires.public != nil {
+		scheme = "https://"
+	}
+	return scheme + reachable(n.listener.Addr()) + "/v1/"
+}
+
+// WaitReady waits until the node serves linearizable reads. The error is that of ctx.
+func (n *Node) WaitReady(ctx context.Context) error { return n.cluster.WaitReady(ctx) }
+
+// Close stops the node. It hands leadership over, waits for running requests within the
+// configured time, and releases the port and the folder. It may be called more than once.
+func (n *Node) Close() error {
+	n.closeOnce.Do(func() { n.closeErr = n.close() })
+	return n.closeErr
+}
+
+// failedGrace is how long a node that has failed for good, for example because it was removed,
+// waits for running requests. They cannot succeed here, and their clients can ask another node.
+const failedGrace = 2 * time.Second
+
+func (n *Node) close() error {
+	close(n.stopped)
+	limit := n.config.Timeouts.Shutdown
+	select {
+	case <-n.cluster.Failed():
+		limit = min(limit, failedGrace)
+	default:
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), limit)
+	defer cancel()
+	n.archive.close()
+	n.backups.close()
+	closing := n.admin.close(ctx)
+	n.dispatcher.Close() // first, while this node may still lead and can log its cursors
+	if n.cluster.IsLeader() {
+		if err := n.cluster.TransferLeadership("shutdown"); err != nil {
+			n.log.Debug("no other node takes over leadership", "error", err)
+		}
+	}
+	err := n.server.Shutdown(ctx) // running writes go to the new leader
+	if err != nil {
+		n.log.Warn("some requests were cut off", "error", err)
+	}
+	n.indexes.Close(ctx)
+	n.monitor.close()
+	n.wg.Wait()
+	return errors.Join(closing, n.release())
+}
+
+// release closes everything that is open, in the right order.
+func (n *Node) release() error {
+	var errs []error
+	n.monitor.close()
+	if n.files != nil {
+		n.files.Close()
+	}
+	if n.cluster != nil {
+		ctx, cancel := context.WithTimeout(context.Background(), n.config.Timeouts.Shutdown)
+		defer cancel()
+		errs = append(errs, n.cluster.Shutdown(ctx))
+	}
+	n.tracer.Close()
+	n.audit.Close()
+	errs = append(errs, n.closePlugins())
+	if n.store != nil {
+		select {
+		case <-n.failed: // the reason may be a disk that is full or hangs
+		default: // orderly: the next start continues where this one ended
+			errs = append(errs, n.store.Flush())
+		}
+		errs = append(errs, n.store.Close())
+	}
+	return errors.Join(append(errs, n.wires.close())...)
+}

@@ -1,0 +1,204 @@
+package node_test
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"quinto/api"
+	"quinto/node"
+	"quinto/node/nodetest"
+)
+
+// lines keeps what is logged.
+type lines struct {
+	mu   sync.Mutex
+	text strings.Builder
+}
+
+// Write implements io.Writer.
+func (l *lines) Write(p []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.text.Write(p)
+}
+
+func (l *lines) count(part string) int {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return strings.Count(l.text.String(), part)
+}
+
+// operated returns nodes that take orders from account:op.
+func operated(t *testing.T, count int, log io.Writer) []*node.Node {
+	t.Helper()
+	dir := t.TempDir()
+	return nodetest.Open(t, nodetest.Options{Nodes: count, Dir: dir, Logger: hclog.New(&hclog.LoggerOptions{Level: hclog.Info, Output: log}), INI: `[app:main]
+kinto.userid_hmac_secret = a
+kinto.includes = kinto.plugins.accounts
+kinto.account_create_principals = system.Everyone
+quinto.accounts_as_kinto = true
+multiauth.policies = account
+multiauth.policy.account.use = kinto.plugins.accounts.AccountsPolicy
+quinto.cluster_principals = account:op
+quinto.backup_to = ` + filepath.Join(dir, "archives") + "\n"})
+}
+
+// ask sends a request to a node, and fails unless the answer has the status. v gets the body.
+func ask(t *testing.T, n *node.Node, status int, method, path, body string, v any, headers ...string) {
+	t.Helper()
+	r, err := http.NewRequestWithContext(t.Context(), method, strings.TrimSuffix(n.URL(), "/")+path, strings.NewReader(body))
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.SetBasicAuth("op", "secret")
+	r.Header.Set("Content-Type", "application/json")
+	for i := 0; i < len(headers); i += 2 {
+		r.Header.Set(headers[i], headers[i+1])
+	}
+	a, err := http.DefaultClient.Do(r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	text, err := io.ReadAll(a.Body)
+	if err = cmp.Or(err, a.Body.Close()); err != nil {
+		t.Fatal(err)
+	}
+	if a.StatusCode != status {
+		t.Fatalf("%s %s: %d %s, want %d", method, path, a.StatusCode, text, status)
+	}
+	if v != nil {
+		if err := json.Unmarshal(text, v); err != nil {
+			t.Fatalf("%s %s: %s: %v", method, path, text, err)
+		}
+	}
+}
+
+func until(t *testing.T, what string, f func() bool) {
+	t.Helper()
+	for end := time.Now().Add(time.Minute); !f(); time.Sleep(20 * time.Millisecond) {
+		if time.Now().After(end) {
+			t.Fatalf("waited in vain until %s", what)
+		}
+	}
+}
+
+// Only the users in quinto.cluster_principals steer the cluster, and no page of another site does
+// it in their name.
+func TestOrdersAreGuarded(t *testing.T) {
+	var log lines
+	n := operated(t, 1, &log)[0]
+	const order, backups = "/__cluster__/members/nobody/remove", "/__backups__"
+	ask(t, n, 401, "POST", order, "", nil, "Authorization", "")
+	ask(t, n, 201, "PUT", "/accounts/op", `{"data": {"password": "secret"}}`, nil, "Authorization", "")
+	ask(t, n, 201, "PUT", "/accounts/eve", `{"data": {"password": "secret"}}`, nil, "Authorization", "")
+	for _, path := range []string{order, backups, "/__cluster__/transfer", "/__cluster__/members/x/forget", "/__backups__/x/verify"} {
+		ask(t, n, 403, "POST", path, "", nil, "Authorization", "Basic ZXZlOnNlY3JldA==")
+		ask(t, n, 403, "POST", path, "", nil, "Origin", "https://evil.example", "Sec-Fetch-Site", "cross-site")
+		ask(t, n, 415, "POST", path, "a=b", nil, "Content-Type", "application/x-www-form-urlencoded")
+		ask(t, n, 400, "POST", path, `{"force": true}`, nil)
+	}
+	for _, path := range []string{backups, "/__settings__", "/__log__"} {
+		ask(t, n, 401, "GET", path, "", nil, "Authorization", "")
+		ask(t, n, 403, "GET", path, "", nil, "Authorization", "Basic ZXZlOnNlY3JldA==")
+	}
+	ask(t, n, 403, "GET", api.ClusterPath, "", nil, "Authorization", "Basic ZXZlOnNlY3JldA==", "Origin", "https://evil.example")
+	ask(t, n, 200, "GET", api.ClusterPath, "", nil)
+	ask(t, n, 405, "GET", order, "", nil)
+	var batch struct {
+		Responses []struct{ Status int }
+	}
+	ask(t, n, 200, "POST", "/batch", fmt.Sprintf(`{"requests": [{"method": "POST", "path": %q}, {"path": %q}]}`, order, backups), &batch)
+	if fmt.Sprint(batch.Responses) != "[{404} {404}]" {
+		t.Errorf("in a batch: %v", batch.Responses)
+	}
+	if log.count("order") > 0 {
+		t.Error("an order was given")
+	}
+	ask(t, n, 404, "POST", order, "", nil)
+	ask(t, n, 409, "POST", "/__cluster__/members/"+n.Name()+"/remove", "", nil)
+	if log.count("order refused: user=account:op from=127.0.0.1 order=remove on=nobody") != 1 {
+		t.Errorf("the log has no line about the order:\n%s", log.text.String())
+	}
+}
+
+// The orders do what the commands do, from any node.
+func TestOrdersSteerTheCluster(t *testing.T) {
+	var log lines
+	nodes := operated(t, 3, &log)
+	ask(t, nodes[0], 201, "PUT", "/accounts/op", `{"data": {"password": "secret"}}`, nil, "Authorization", "")
+	var done node.ChangeStep
+	ask(t, nodes[0], 200, "POST", "/__cluster__/transfer", fmt.Sprintf(`{"to": %q}`, nodes[1].Name()), &done)
+	if !strings.Contains(done.Done, nodes[1].Name()+" ") {
+		t.Errorf("handed over: %+v", done)
+	}
+	var status api.ClusterStatus
+	until(t, "each node has said how it is", func() bool {
+		ask(t, nodes[2], 200, "GET", api.ClusterPath, "", &status)
+		for _, m := range status.Members {
+			if m.Version == "" || m.Started == 0 || m.Gossip == "" || m.FreeBytes == 0 || m.DiskBytes < m.FreeBytes || m.DataBytes == 0 || (m.LeaderSince > 0) != (m.Name == nodes[1].Name()) {
+				return false
+			}
+		}
+		return len(status.Members) == 3 && status.Leader == nodes[1].Name()
+	})
+	ask(t, nodes[2], 200, "POST", "/__cluster__/members/"+nodes[0].Name()+"/demote", "{}", &done)
+	ask(t, nodes[2], 200, "POST", "/__cluster__/members/"+nodes[0].Name()+"/promote", "", &done)
+	if err := nodes[0].Close(); err != nil {
+		t.Error(err)
+	}
+	var refusal struct{ Errno int }
+	if ask(t, nodes[1], 409, "POST", "/__cluster__/members/"+nodes[2].Name()+"/remove", "", &refusal); refusal.Errno != 122 {
+		t.Errorf("errno %d", refusal.Errno)
+	}
+	ask(t, nodes[2], 200, "POST", "/__cluster__/members/"+nodes[0].Name()+"/remove", "", &done)
+	var known node.MemberList
+	ask(t, nodes[1], 200, "GET", "/__cluster__/members", "", &known)
+	if len(known.Members) != 2 || len(known.Former) != 1 || known.Former[0].Name != nodes[0].Name() {
+		t.Errorf("%+v", known)
+	}
+	ask(t, nodes[2], 200, "POST", "/__cluster__/members/"+nodes[0].Name()+"/forget", "", &done)
+	if log.count("order: user=account:op") != 5 || log.count("order refused: ") != 1 {
+		t.Errorf("not each order has one line:\n%s", log.text.String())
+	}
+}
+
+// Any node shows, makes and checks the archives, through the one that makes them.
+func TestBackupsOnAnyNode(t *testing.T) {
+	nodes := operated(t, 2, io.Discard)
+	ask(t, nodes[0], 201, "PUT", "/accounts/op", `{"data": {"password": "secret"}}`, nil, "Authorization", "")
+	for _, n := range nodes {
+		var r node.BackupReport
+		look := func() *node.BackupReport {
+			r = node.BackupReport{}
+			ask(t, n, 200, "GET", "/__backups__", "", &r)
+			return &r
+		}
+		until(t, "the schedule has made an archive", func() bool { return len(look().Archives) > 0 && !r.Making })
+		before := r.Made
+		ask(t, n, 202, "POST", "/__backups__", "", nil)
+		until(t, "there is another one", func() bool { return look().Made == before+1 && !r.Making })
+		if len(r.Windows) == 0 || r.Archives[0].Bytes == 0 || r.Archives[0].Check == nil || r.Next.Before(time.Now()) {
+			t.Errorf("%+v", r)
+		}
+		oldest := r.Archives[len(r.Archives)-1].Name
+		begun := time.Now().UnixMilli()
+		ask(t, n, 202, "POST", "/__backups__/"+oldest+"/verify", "", nil)
+		until(t, "it is checked", func() bool {
+			look()
+			c := r.Archives[len(r.Archives)-1].Check
+			return r.Checking == "" && c != nil && int64(c.Time) >= begun && c.Fault == ""
+		})
+		ask(t, n, 404, "POST", "/__backups__/quinto-00000000-20200101T000000Z-1.backup/verify", "", nil)
+		ask(t, n, 404, "POST", "/__backups__/..%2F..%2Fquinto.ini/verify", "", nil)
+	}
+}

@@ -1,0 +1,94 @@
+package accountmail
+
+import (
+	"cmp"
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/base32"
+	"encoding/binary"
+
+	"quinto/fsm"
+)
+
+// Purpose says what a letter is for. It is the name of its template. The texts are in the log.
+type Purpose string
+
+// The purposes of letters. The first three have a key.
+const (
+	Validate  Purpose = "validate"  // confirm this address
+	Reset     Purpose = "reset"     // choose a new password
+	Invite    Purpose = "invite"    // somebody shares something
+	Validated Purpose = "validated" // the first address is confirmed
+	Exists    Purpose = "exists"    // instead of Validate: this address has an account already
+	Changed   Purpose = "changed"   // the password or the address has changed
+	Address   Purpose = "address"   // to the old address: it is to be replaced
+	APIKey    Purpose = "api-key"   // there is a new API key
+	Passkey   Purpose = "passkey"   // there is a new passkey
+	Codes     Purpose = "codes"     // one-time codes were turned on or off
+)
+
+// Letter is the order for one mail, as the log has it.
+type Letter struct {
+	Purpose Purpose `json:"purpose"`
+	To      string  `json:"to"`   // empty: no mail is sent
+	User    string  `json:"user"` // whom it is about, or who invites; with the prefix
+	Name    string  `json:"name"` // in the link: of the account or the invitation
+	// Basis is a text that changes when the key must stop working: see package basis. Without one,
+	// the user is locked out: the letter is not sent, and no key fits.
+	Basis string `json:"basis,omitempty"`
+	// Known says that User has confirmed To. Otherwise the recipient may be a stranger.
+	Known   bool              `json:"known,omitempty"`
+	Until   fsm.Timestamp     `json:"until"`             // ms; the key ends, and the mail is no longer sent
+	Context map[string]string `json:"context,omitempty"` // from Office.Context
+}
+
+// A key is the time at which it ends, and a signature.
+const (
+	untilBytes     = 5 // seconds since 1970
+	signatureBytes = 20
+)
+
+var keyEncoding = base32.NewEncoding("abcdefghijklmnopqrstuvwxyz234567").WithPadding(base32.NoPadding)
+
+// sign returns an HMAC of texts that cannot be moved from one to another.
+func (o *Office) sign(texts ...string) []byte {
+	mac := hmac.New(sha256.New, o.secret)
+	for _, text := range texts {
+		mac.Write(binary.BigEndian.AppendUint32(nil, uint32(len(text))))
+		mac.Write([]byte(text))
+	}
+	return mac.Sum(nil)[:signatureBytes]
+}
+
+// Key returns the key of a letter: 40 small letters and digits.
+func (o *Office) Key(l *Letter) string {
+	until := binary.BigEndian.AppendUint64(nil, uint64(l.Until/1000))[8-untilBytes:]
+	return keyEncoding.EncodeToString(append(until, o.sign(string(l.Purpose), l.User, l.Name, l.To, l.Basis, string(until))...))
+}
+
+// Fits reports whether key is that of a letter like l, and has not ended. l.Until does not count.
+// The keys are compared in constant time.
+func (o *Office) Fits(key string, l Letter, now fsm.Timestamp) bool {
+	raw, err := keyEncoding.DecodeString(key)
+	if err != nil || len(raw) != untilBytes+signatureBytes {
+		return false
+	}
+	var seconds [8]byte
+	copy(seconds[8-untilBytes:], raw)
+	l.Until = fsm.Timestamp(binary.BigEndian.Uint64(seconds[:]) * 1000)
+	return hmac.Equal([]byte(key), []byte(o.Key(&l))) && now < l.Until && l.Basis != ""
+}
+
+func (l *Letter) hasKey() bool {
+	return l.Purpose == Validate || l.Purpose == Reset || l.Purpose == Invite
+}
+
+// URL returns the link of a letter. It leads to the application, or to otherwise if the settings
+// name none. The key is behind a #, so that it is in no log and no Referer.
+func (o *Office) URL(l *Letter, otherwise string) string {
+	page := pageOf(l.Context[formURL]) // a query could make the page redirect, with the key
+	if page = cmp.Or(page, o.home, otherwise); !l.hasKey() {
+		return page
+	}
+	return page + "#quinto=" + string(l.Purpose) + ":" + l.Name + ":" + o.Key(l)
+}

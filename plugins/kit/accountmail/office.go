@@ -1,0 +1,114 @@
+// Package accountmail has the mails that the server sends to its users: to confirm an address, to reset
+// a password, to invite somebody.
+//
+// A request puts a Letter into the log, and the Postman on the leader mails it, at least once. A
+// letter contains no secret: the node that sends a key and the node that checks it both compute it.
+// docs/adr/0025-letters-and-people.md has the reasons.
+package accountmail
+
+import (
+	"crypto/hkdf"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"net/http"
+	"regexp"
+	"strings"
+
+	"quinto/fsm"
+	"quinto/internal/config"
+	"quinto/plugins"
+	"quinto/plugins/kit/rate"
+	"quinto/plugins/kit/trusted"
+)
+
+const (
+	// RequiredSetting is the setting of Office.Required.
+	RequiredSetting = "account_validation"
+	// Settings are the patterns of the settings that this package reads.
+	Settings = RequiredSetting + " " + kinto + "* mail.* " + urlsSetting + " " + templatesSetting
+	// Day is a day in milliseconds.
+	Day = fsm.Timestamp(daySeconds * 1000)
+
+	kinto            = RequiredSetting + "." // begins the names of Kinto's settings
+	urlsSetting      = "quinto.app_urls"
+	templatesSetting = "quinto.mail_templates"
+
+	daySeconds = 24 * 3600
+	// senderShare multiplies quinto.rate_mail for the mails that one user or one client asks for.
+	senderShare = 10
+	// hookShare does the same for the mails of hooks that one user causes. A hook has many recipients.
+	hookShare = 100
+)
+
+// ErrNoSecret says that keys cannot be made.
+var ErrNoSecret = errors.New("userid_hmac_secret is empty, but the keys in mails and invitations are made from it")
+
+// Office has the rules for letters. It is safe for concurrent use.
+type Office struct {
+	// Mails says that the server sends mails. Otherwise no letter may be posted.
+	Mails bool
+	// Required says that an account cannot be used before its address is confirmed.
+	Required bool
+
+	secret  []byte
+	urls    []string // patterns
+	home    string   // the first of them as a URL
+	pattern *regexp.Regexp
+	lasts   map[Purpose]fsm.Timestamp // ms
+	mailbox *rate.Limit               // counts the mails of hooks; the counts of letters are in the state
+	senders *rate.Limit
+	hooks   *rate.Limit
+}
+
+// Wanted reports whether the settings turn mails to users on.
+func Wanted(s *plugins.Settings) bool {
+	required, _ := s.Flag(RequiredSetting, false) // Open reports the error
+	return required || len(s.List(urlsSetting)) > 0 && sender(s) != ""
+}
+
+func sender(s *plugins.Settings) string {
+	return s.Text(kinto+"email_sender", s.Text("mail.default_sender", ""))
+}
+
+// Open reads the settings. The error names the one that is wrong.
+func Open(s *plugins.Settings) (o *Office, err error) {
+	o = &Office{Mails: Wanted(s), urls: s.List(urlsSetting)}
+	if o.Required, err = s.Flag(RequiredSetting, false); err != nil {
+		return nil, err
+	}
+	secret := s.Text("userid_hmac_secret", "")
+	if secret == "" && o.Mails {
+		return nil, ErrNoSecret
+	}
+	if o.secret, err = hkdf.Key(sha256.New, []byte(secret), nil, "letters", sha256.Size); err != nil {
+		return nil, err
+	}
+	for _, pattern := range o.urls {
+		if !trusted.URL(pattern, []string{pattern}) {
+			return nil, fmt.Errorf("%s: %q is not a URL like https://app.example.com/", urlsSetting, pattern)
+		}
+	}
+	if len(o.urls) > 0 {
+		if o.home = strings.TrimSuffix(o.urls[0], "*"); strings.ContainsAny(o.home, "*#") {
+			return nil, fmt.Errorf("%s: links lead to the first URL, so it can have no #, and * only at its end", urlsSetting)
+		}
+	}
+	// Like Python's re.match, the pattern has to match at the beginning.
+	if o.pattern, err = regexp.Compile("^(?:" + s.Text(kinto+"email_regexp", anyAddress) + ")"); err != nil {
+		return nil, fmt.Errorf("%semail_regexp: %w", kinto, err)
+	}
+	if o.mailbox, err = rate.Open(s, config.RateMail); err != nil {
+		return nil, err
+	}
+	o.senders, o.hooks = o.mailbox.Times(senderShare), o.mailbox.Times(hookShare)
+	validate, err := s.Number(kinto+"validation_key_cache_ttl_seconds", 7*daySeconds, 1, 365*daySeconds)
+	reset, failed := s.Number(kinto+"reset_password_cache_ttl_seconds", 3600, 1, 365*daySeconds)
+	o.lasts = map[Purpose]fsm.Timestamp{Validate: fsm.Timestamp(validate * 1000), Reset: fsm.Timestamp(reset * 1000)}
+	return o, errors.Join(err, failed)
+}
+
+// Invalid returns the *plugins.Veto for a wrong field of a request's body.
+func Invalid(field, why string) error {
+	return &plugins.Veto{Status: http.StatusBadRequest, Location: "body", Name: field, Message: why}
+}

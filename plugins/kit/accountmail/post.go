@@ -1,0 +1,178 @@
+package accountmail
+
+import (
+	"cmp"
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"time"
+
+	"quinto/fsm"
+	"quinto/plugins"
+	"quinto/plugins/kit/mailer"
+	"quinto/plugins/kit/profiles"
+)
+
+// A letter is an object /letters/<slot> that is created and deleted in one transaction. Its event
+// stays until the mail is sent, and the state keeps nothing but a tombstone for each slot. The rows
+// /letters/<slot>/counts/<hash> count the mails to each mailbox.
+const (
+	// slots is how many paths letters have, so that two requests rarely conflict.
+	slots = 256
+	// maxSwept is how many old counts a letter removes.
+	maxSwept = 8
+	// noticeTime is how long a mail without a key is worth sending.
+	noticeTime = 3 * Day
+)
+
+func slot(n int) fsm.Path { return plugins.Letters.Child(fmt.Sprintf("%02x", n)) }
+
+// count is a token bucket.
+type count struct {
+	Full fsm.Timestamp `json:"full"` // when it is full again, ms
+}
+
+// Allow counts that the client of a request, and its user unless that is "", asks for a mail about
+// a subject. The error is a 429. It depends only on the sender, so it tells nothing about others.
+func (o *Office) Allow(ctx context.Context, user, subject string) error {
+	if err := o.senders.Take(ctx, user, subject); err != nil {
+		return err
+	}
+	return o.senders.Take(ctx, o.senders.Address(plugins.Client(ctx)), subject)
+}
+
+// AllowTo is Allow for a mail to an address that the sender has chosen. Clients that cannot be told
+// apart share one count for its mailbox, or they could send it a mail for each new account.
+func (o *Office) AllowTo(ctx context.Context, user, address string) error {
+	if err := o.Allow(ctx, user, address); err != nil || o.senders.Address(plugins.Client(ctx)) != "" {
+		return err
+	}
+	return o.senders.Take(ctx, " "+mailbox(address), "")
+}
+
+// Admit counts the mail of a hook to a recipient, which a change of user has caused. The error says
+// that one of them has had their share. A delivery cannot write, so the counts are in memory.
+func (o *Office) Admit(user, recipient string) error {
+	ctx := context.Background() // without a memo, each call counts
+	if err := o.hooks.Take(ctx, cmp.Or(user, plugins.Everyone), ""); err != nil {
+		return err
+	}
+	err := o.mailbox.Take(ctx, mailbox(recipient), "")
+	if err != nil {
+		o.hooks.Return(cmp.Or(user, plugins.Everyone))
+	}
+	return err
+}
+
+// Refund undoes Admit, for a mail that will be tried again.
+func (o *Office) Refund(user, recipient string) {
+	o.hooks.Return(cmp.Or(user, plugins.Everyone))
+	o.mailbox.Return(mailbox(recipient))
+}
+
+// Post returns the operations that send a letter. If the mailbox has had its share, an invitation is
+// refused with a 429. Any other letter loses its recipient, because a refusal would tell that the
+// address is in use. A letter without a recipient takes the same work as any other.
+func (o *Office) Post(r fsm.Reader, now fsm.Timestamp, l Letter) ([]fsm.Op, error) {
+	if l.Until == 0 {
+		l.Until = now + cmp.Or(o.lasts[l.Purpose], noticeTime)
+	}
+	if l.hasKey() && l.Basis == "" {
+		l.To = ""
+	}
+	at := slot(rand.IntN(slots))
+	ops, err := o.sweep(r, now, at.Child("counts"))
+	if err != nil {
+		return nil, err
+	}
+	counted, wait, err := o.count(r, now, &l)
+	switch {
+	case err != nil:
+		return nil, err
+	case wait > 0 && l.Purpose == Invite:
+		return nil, o.mailbox.Refusal(wait)
+	case wait > 0:
+		l.To = ""
+	}
+	put, err := profiles.Put(at, l)
+	// As its only writer, the user takes the letter's event with him when he is erased.
+	put.Type, put.ACL = fsm.OpPut, fsm.NewACL(map[string][]string{"write": {l.User}})
+	// The first leader may take requests before it has registered the notifier.
+	register := fsm.Op{Type: fsm.OpRegisterNotifier, Name: Name, Value: filterHash}
+	return append(append(ops, counted...), register, put, fsm.Op{Type: fsm.OpDelete, Path: at}), err
+}
+
+// count counts a letter, or returns how long its mailbox has to wait. Each purpose has its own count,
+// and so has each user that a letter is about. Otherwise strangers could hold back a mail in silence.
+func (o *Office) count(r fsm.Reader, now fsm.Timestamp, l *Letter) (_ []fsm.Op, wait time.Duration, err error) {
+	limit := o.mailbox.Rate()
+	if limit.Count == 0 {
+		return nil, 0, nil
+	}
+	box := mailbox(l.To)
+	if l.Purpose != Invite || l.To == "" { // an invitation is refused aloud
+		box = fmt.Sprint(l.Known, " ", l.User, " ", box)
+	}
+	hash := o.sign("count", string(l.Purpose), box)
+	at := slot(int(hash[0])).Child("counts").Child(hex.EncodeToString(hash[1:]))
+	var c count
+	_, err = profiles.Read(r, at, &c)
+	full := max(c.Full, now) + fsm.Timestamp(limit.Per.Milliseconds()/int64(limit.Count))
+	if wait = time.Duration(full-now)*time.Millisecond - limit.Per; wait <= 0 {
+		c.Full = full
+	}
+	op, failed := profiles.Put(at, c)
+	return []fsm.Op{op}, wait, errors.Join(err, failed)
+}
+
+// mailbox returns one text for all addresses that large providers deliver to the same mailbox.
+func mailbox(address string) string {
+	if a, err := mailer.ParseAddress(address); err == nil { // it may have a name
+		address = a.Address
+	}
+	local, domain, _ := strings.Cut(strings.ToLower(address), "@")
+	local, _, _ = strings.Cut(local, "+")
+	return strings.ReplaceAll(local, ".", "") + "@" + domain
+}
+
+// sweep removes some counts of a list that are full again.
+func (o *Office) sweep(r fsm.Reader, now fsm.Timestamp, list fsm.Path) (ops []fsm.Op, err error) {
+	end := fsm.Position{LastModified: now - fsm.Timestamp(o.mailbox.Rate().Per.Milliseconds())}
+	err = r.Scan(list, fsm.ScanOptions{End: &end}, func(old *fsm.Object) bool {
+		ops = append(ops, profiles.Drop(old.Path))
+		return len(ops) < maxSwept
+	})
+	return ops, err
+}
+
+// Notify returns the operations that send a notice to the confirmed address of p, if there is one.
+func (o *Office) Notify(r fsm.Reader, now fsm.Timestamp, p *profiles.Person, purpose Purpose, values map[string]string) ([]fsm.Op, error) {
+	if p.Email == "" || !o.Mails {
+		return nil, nil
+	}
+	return o.Post(r, now, Letter{Purpose: purpose, To: p.Email, User: p.User, Known: true, Context: values})
+}
+
+// AskToConfirm is Post for a letter of Validate. If the address is somebody else's, the mail says so
+// instead, and has no key.
+func (o *Office) AskToConfirm(r fsm.Reader, now fsm.Timestamp, l Letter) ([]fsm.Op, error) {
+	owner, err := profiles.Owner(l.To, r)
+	if err != nil {
+		return nil, err
+	}
+	if owner != "" && owner != l.User {
+		l.Purpose, l.User = Exists, owner
+	}
+	return o.Post(r, now, l)
+}
+
+// PersonPrefix begins the name in the link for a user without an account. No account has such a name.
+const PersonPrefix = "_"
+
+// ToPerson returns the letter with which a user without an account confirms the pending address.
+func ToPerson(p *profiles.Person) Letter {
+	return Letter{Purpose: Validate, To: p.Pending, User: p.User, Name: PersonPrefix + profiles.Digest(p.User), Basis: p.Basis() + profiles.Digest(p.Email)}
+}

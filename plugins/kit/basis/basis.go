@@ -1,0 +1,106 @@
+// Package basis ends what gives access later. Each such thing, from a session to a link in a mail,
+// notes the basis of its user when it is made, and only works while the user has the same one. The
+// basis changes with the password, and when an operator ends the user's sessions or locks the user
+// out. So nothing has to be found and deleted for that, and it holds on every node at once.
+package basis
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/hex"
+	"errors"
+	"slices"
+	"strings"
+
+	"quinto/fsm"
+	"quinto/fsm/canon"
+)
+
+// Way is a way to get access later. Only those below exist, and a test fails for one that has no row
+// in the table of table_test.go.
+type Way struct{ name string }
+
+// The ways to get access later.
+var (
+	Session     = declare("session")
+	APIKey      = declare("API key")
+	AdminLink   = declare("admin link")
+	Passkey     = declare("passkey")
+	PendingTOTP = declare("pending authenticator")
+	Token       = declare("OpenID token")
+	Ticket      = declare("ticket")
+	Stream      = declare("open stream")
+	Invitation  = declare("invitation")
+	ResetLink   = declare("reset link")
+	ConfirmLink = declare("pending address")
+	ProfileKey  = declare("profile key")
+)
+
+var ways []Way
+
+func declare(name string) Way {
+	ways = append(ways, Way{name})
+	return Way{name}
+}
+
+// Ways returns all ways.
+func Ways() []Way { return slices.Clone(ways) }
+
+// String returns the name of a way.
+func (w Way) String() string { return w.name }
+
+var errNoWay = errors.New("basis: this way is not declared")
+
+const digestBytes = 16
+
+// Of returns the basis of a user of any policy, for something that is made or used now. It is "" while
+// the user is locked out: nothing may be made or accepted then. Errors come from r.
+func Of(w Way, user string, r fsm.Reader) (string, error) {
+	account, err := accountOf(user, r)
+	if err != nil {
+		return "", err
+	}
+	password, _ := canon.Value(account.Data).Get("password")
+	hash, _ := password.String()
+	return With(w, user, hash, r)
+}
+
+// With is Of for a caller that has the user's credentials: the hash of a password that is about to be
+// stored, or what a plugins.SessionBasis returned.
+func With(w Way, user, credentials string, r fsm.Reader) (string, error) {
+	l, err := load(w, user, r)
+	if err != nil || l.Locked {
+		return "", err
+	}
+	sum := sha256.Sum256(append(binary.BigEndian.AppendUint64(make([]byte, 0, 128), uint64(l.NotBefore)), credentials...))
+	return hex.EncodeToString(sum[:digestBytes]), nil
+}
+
+// Holds reports whether something that has noted a result of Of still works.
+func Holds(w Way, user, noted string, r fsm.Reader) (bool, error) {
+	now, err := Of(w, user, r)
+	return now != "" && now == noted, err
+}
+
+// NotBefore returns when an operator has last ended the access of a user, in ms; 0: never. It is for
+// what cannot note a basis, such as the token of another server.
+func NotBefore(w Way, user string, r fsm.Reader) (fsm.Timestamp, error) {
+	l, err := load(w, user, r)
+	return l.NotBefore, err
+}
+
+func load(w Way, user string, r fsm.Reader) (Lock, error) {
+	if w == (Way{}) {
+		return Lock{}, errNoWay
+	}
+	return peek(user, r)
+}
+
+// accountOf returns the account of a user. It does not exist for users of other policies.
+func accountOf(user string, r fsm.Reader) (fsm.Object, error) {
+	name, ok := strings.CutPrefix(user, "account:")
+	if !ok || strings.Contains(name, "/") {
+		return fsm.Object{}, nil
+	}
+	return r.Get(fsm.Path("/accounts").Child(name))
+}

@@ -1,0 +1,105 @@
+package basis
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+
+	"quinto/fsm"
+	"quinto/fsm/canon"
+)
+
+// Locks is the list with a row for each user whose access an operator has ended, by a hash of the
+// user. The rows cause no events. They outlive the account and an erasure: otherwise those would
+// undo a lock.
+const Locks = fsm.Path("/people/all/locks")
+
+// Lock is a row of Locks.
+type Lock struct {
+	User      string        `json:"user,omitempty"` // only while the user is locked out
+	Locked    bool          `json:"locked"`
+	NotBefore fsm.Timestamp `json:"not_before"` // ms; it rises each time
+}
+
+func rowOf(user string) fsm.Path {
+	sum := sha256.Sum256([]byte(user))
+	return Locks.Child(hex.EncodeToString(sum[:digestBytes]))
+}
+
+func read(user string, r fsm.Reader) (l Lock, err error) {
+	o, err := r.Get(rowOf(user))
+	if err == nil && o.Exists() {
+		err = json.Unmarshal(o.Data, &l)
+	}
+	return l, err
+}
+
+// peek is read for each request: it costs one look into a map while Locks is empty. A write then does
+// not depend on the result, unless it compares the list.
+func peek(user string, r fsm.Reader) (Lock, error) {
+	if l, err := r.List(Locks); err != nil || l.Count == 0 {
+		return Lock{}, err
+	}
+	return read(user, r)
+}
+
+// Locked reports whether a user is locked out.
+func Locked(user string, r fsm.Reader) (bool, error) {
+	l, err := peek(user, r)
+	return l.Locked, err
+}
+
+// All returns the users who are locked out, the latest first.
+func All(r fsm.Reader) (all []Lock, err error) {
+	var failed error
+	err = r.Scan(Locks, fsm.ScanOptions{Reverse: true}, func(o *fsm.Object) bool {
+		var l Lock
+		if failed = json.Unmarshal(o.Data, &l); l.Locked {
+			all = append(all, l)
+		}
+		return failed == nil
+	})
+	return all, errors.Join(err, failed)
+}
+
+// End returns the operations that give a user a new basis, and leave only the user in the permissions
+// of the account. With lock, the user cannot sign in until Unlock. Without it, a lock stays as it is.
+func End(user string, lock bool, now fsm.Timestamp, r fsm.Reader) ([]fsm.Op, error) {
+	l, err := read(user, r)
+	account, failed := accountOf(user, r)
+	if err = errors.Join(err, failed); err != nil {
+		return nil, err
+	}
+	l.Locked, l.NotBefore = l.Locked || lock, max(now, l.NotBefore+1)
+	ops, err := l.store(user)
+	if acl := OnlyOwner(user); account.Exists() && !bytes.Equal(account.ACL, acl) {
+		ops = append(ops, fsm.Op{Type: fsm.OpPut, Path: account.Path, Data: account.Data, ACL: acl})
+	}
+	return ops, err
+}
+
+// Unlock returns the operations that let a user sign in again; none: the user is not locked out. What
+// the lock has ended stays ended, and so does a token that another server has issued meanwhile.
+func Unlock(user string, now fsm.Timestamp, r fsm.Reader) ([]fsm.Op, error) {
+	l, err := read(user, r)
+	if err != nil || !l.Locked {
+		return nil, err
+	}
+	return Lock{NotBefore: max(now, l.NotBefore+1)}.store(user)
+}
+
+func (l Lock) store(user string) ([]fsm.Op, error) {
+	if l.Locked {
+		l.User = user
+	}
+	data, err := json.Marshal(l)
+	if err == nil {
+		data, err = canon.Canonical(data, canon.Limits{})
+	}
+	return []fsm.Op{{Type: fsm.OpPutEntry, Path: rowOf(user), Data: data}}, err
+}
+
+// OnlyOwner returns the permissions of an account that only its user may read and write.
+func OnlyOwner(user string) fsm.ACL { return fsm.NewACL(map[string][]string{"write": {user}}) }

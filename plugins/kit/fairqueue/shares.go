@@ -1,0 +1,264 @@
+// Package fairqueue divides something scarce, above all the processors, between those who ask for
+// it. Only a few have a place at the same time. Of those who wait, the one who has used least
+// lately goes first. The address counts first, and then the user, so many logins from one
+// address get no more than one. Nobody is refused, and there is no fixed rate: an idle machine
+// serves everybody.
+package fairqueue
+
+import (
+	"container/heap"
+	"container/list"
+	"math"
+	"runtime"
+	"sync"
+	"time"
+)
+
+const (
+	// MaxNames bounds the users that one Shares remembers. If all of them are waiting, further
+	// users count as one user.
+	MaxNames = 10_000
+	// Slice is how long a turn lasts before others may go first.
+	Slice = 5 * time.Millisecond
+	// halfLife is the time after which earlier use counts only half.
+	halfLife = time.Second
+	// oldestEvery: one in so many places goes to whoever has waited longest, however much they
+	// have used. Otherwise somebody who invents a new name for each request would always go
+	// first.
+	oldestEvery = 4
+	// sample is how many users are checked to find one that can be forgotten.
+	sample = 8
+	// maxUnit is where the unit starts again at 1, far below the limit of a float64.
+	maxUnit = 1e100
+)
+
+// Shares is a number of places, and those who wait for them. Several goroutines may use it at
+// once.
+type Shares struct {
+	long *Shares // for turns that last longer than a Slice; nil: they stay here
+	now  func() time.Time
+
+	mu        sync.Mutex
+	free      int       // above 0 only if nobody is waiting
+	all       list.List // of *waiter, the oldest first
+	root      claimant  // parent of the addresses
+	addresses map[uint64]*claimant
+	users     map[Who]*claimant
+	given     uint // places given to somebody who was waiting
+	order     uint64
+	// unit is what a second of use counts. It doubles in each halfLife, so earlier use counts
+	// half without being changed.
+	unit float64
+	aged time.Time // when unit was doubled
+}
+
+// New returns Shares with this many places.
+func New(places int) *Shares { return &Shares{free: places, now: time.Now, unit: 1} }
+
+// ForProcessors returns Shares for work that computes. There are two places for each processor.
+// Work that takes longer than a Slice gets half as many places as there are processors, at
+// least one, so that the others stay free for short work.
+func ForProcessors() *Shares {
+	s := New(2 * runtime.GOMAXPROCS(0))
+	s.long = New(max(1, runtime.GOMAXPROCS(0)/2))
+	return s
+}
+
+// claimant is an address or one of its users.
+type claimant struct {
+	parent  *claimant // a user's address, or the root for an address
+	used    float64   // in units of its time
+	order   uint64    // among those with equal use, the lowest goes first
+	at      int       // index in parent.waiting; -1: it is not waiting
+	waiting claimants // claimants below that are waiting
+	turns   list.List // of a user: of *waiter, the oldest first
+	users   int       // of an address: number of its users
+}
+
+// waits reports whether p, or anybody below it, is waiting.
+func (p *claimant) waits() bool { return p.turns.Len() > 0 || len(p.waiting) > 0 }
+
+// claimants is a heap of those who are waiting. The one who has used least comes first.
+type claimants []*claimant
+
+func (h claimants) Len() int { return len(h) }
+func (h claimants) Less(i, j int) bool {
+	return h[i].used < h[j].used || h[i].used == h[j].used && h[i].order < h[j].order
+}
+func (h claimants) Swap(i, j int) {
+	h[i], h[j] = h[j], h[i]
+	h[i].at, h[j].at = i, j
+}
+
+// Push implements heap.Interface.
+func (h *claimants) Push(x any) {
+	p := x.(*claimant)
+	p.at = len(*h)
+	*h = append(*h, p)
+}
+
+// Pop implements heap.Interface.
+func (h *claimants) Pop() any {
+	last := len(*h) - 1
+	p := (*h)[last]
+	(*h)[last], p.at = nil, -1
+	*h = (*h)[:last]
+	return p
+}
+
+// waiter is one turn that waits for a place.
+type waiter struct {
+	user     *claimant
+	own, all *list.Element // in user.turns and Shares.all
+	ready    chan struct{} // closed when it has a place
+}
+
+// Waiting returns how many wait for a place, including long turns.
+func (s *Shares) Waiting() int {
+	s.mu.Lock()
+	n := s.all.Len()
+	s.mu.Unlock()
+	if s.long != nil {
+		n += s.long.Waiting()
+	}
+	return n
+}
+
+// Charge adds a cost to what who has used, such as the work that a change makes for all nodes.
+func (s *Shares) Charge(who Who, cost time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.charge(s.user(who), cost)
+}
+
+func (s *Shares) charge(u *claimant, cost time.Duration) {
+	s.age()
+	for p := u; p.parent != nil; p = p.parent {
+		p.used += cost.Seconds() * s.unit
+		if p.at >= 0 {
+			heap.Fix(&p.parent.waiting, p.at)
+		}
+	}
+}
+
+// age makes earlier use count less. The order of those who wait does not change.
+func (s *Shares) age() {
+	n := int(s.now().Sub(s.aged) / halfLife)
+	if n <= 0 {
+		return
+	}
+	s.aged = s.now()
+	s.unit = math.Ldexp(s.unit, min(n, 64)) // after a minute nothing is left anyway
+	if s.unit < maxUnit {
+		return
+	}
+	for _, p := range s.addresses {
+		p.used /= s.unit
+	}
+	for _, p := range s.users {
+		p.used /= s.unit
+	}
+	s.unit = 1
+}
+
+// user returns the claimant for who. It makes one if there is none.
+func (s *Shares) user(who Who) *claimant {
+	u := s.users[who]
+	if u == nil && len(s.users) >= MaxNames && !s.forget() {
+		who = Who{}
+		u = s.users[who]
+	}
+	if u != nil {
+		return u
+	}
+	if s.users == nil {
+		s.users, s.addresses = map[Who]*claimant{}, map[uint64]*claimant{}
+	}
+	a := s.addresses[who.site()]
+	if a == nil {
+		a = &claimant{parent: &s.root, at: -1}
+		s.addresses[who.site()] = a
+	}
+	a.users++
+	u = &claimant{parent: a, at: -1}
+	s.users[who] = u
+	return u
+}
+
+// forget makes room for a new name. Of a few users that are not waiting, it removes the one who
+// has used least, who loses nothing by that. It returns false if there is none.
+func (s *Shares) forget() bool {
+	var least Who
+	var found *claimant
+	seen := 0
+	for who, u := range s.users {
+		if u.at < 0 && (found == nil || u.used < found.used) {
+			least, found = who, u
+		}
+		if seen++; seen == sample {
+			break
+		}
+	}
+	if found == nil {
+		return false
+	}
+	delete(s.users, least)
+	if found.parent.users--; found.parent.users == 0 {
+		delete(s.addresses, least.site())
+	}
+	return true
+}
+
+// wait puts a turn of who at the end of the queue.
+func (s *Shares) wait(who Who) *waiter {
+	u := s.user(who)
+	w := &waiter{user: u, ready: make(chan struct{})}
+	w.own, w.all = u.turns.PushBack(w), s.all.PushBack(w)
+	for p := u; p.parent != nil && p.at < 0; p = p.parent {
+		s.order++
+		p.order = s.order
+		heap.Push(&p.parent.waiting, p)
+	}
+	return w
+}
+
+// take removes w from the queue. It returns false if w already has its place. The user of w
+// then comes after others who have used as much.
+func (s *Shares) take(w *waiter) bool {
+	if w.own == nil {
+		return false
+	}
+	w.user.turns.Remove(w.own)
+	s.all.Remove(w.all)
+	w.own = nil
+	for p := w.user; p.parent != nil; p = p.parent {
+		if !p.waits() {
+			heap.Remove(&p.parent.waiting, p.at)
+			continue
+		}
+		s.order++
+		p.order = s.order
+		heap.Fix(&p.parent.waiting, p.at)
+	}
+	return true
+}
+
+// pass gives a free place to the next one.
+func (s *Shares) pass() {
+	if s.all.Len() == 0 {
+		s.free++
+		return
+	}
+	s.given++
+	next := s.all.Front()
+	if s.given%oldestEvery != 0 {
+		p := &s.root
+		for len(p.waiting) > 0 {
+			p = p.waiting[0]
+		}
+		next = p.turns.Front()
+	}
+	w := next.Value.(*waiter)
+	s.take(w)
+	close(w.ready)
+}
