@@ -14,84 +14,34 @@ import (
 
 const module = "quinto"
 
-// importRule says what a package may import from the project. With `/*`, the rule is for each
-// package directly below a folder, and `*` in allowed stands for every package.
-type importRule struct {
-	from    string
-	allowed []string
-	why     string
+// floors are the top folders. A package may import those of its own folder and of lower floors.
+// docs/explanation/architecture.md has the picture.
+var floors = map[string]int{"internal": 1, "fsm": 2, "plugins": 3, "api": 4, "cluster": 4, "node": 5, "cmd": 6, "scripts": 7, "examples": 7}
+
+// rule forbids imports that the floors would allow. A pattern that ends with /... is a folder and all
+// below it.
+type rule struct {
+	from, to []string
+	except   []string // these may be imported all the same
+	why      string
 }
 
-// importRules say which package may import which. Every package may use fsm/canon. The
-// first rule that matches a package counts, and a package without a rule is refused.
-var importRules = []importRule{
-	{"cmd/quinto", []string{"cmd/command", "plugins/*"}, "main only calls cmd/command, so a binary with other plugins needs only ten lines"},
-	{"cmd/command", []string{"node", "api/attach/files", "fsm", "fsm/store", "cluster", "api", "plugins", "plugins/*", "internal/config", "internal/certs", "node/transfer", "node/transfer/sheet", "node/backup"}, "a command asks the running node, or uses the files of a stopped one"},
-	{"node", []string{"internal/audit", "api/query/index", "api/attach/links", "api/attach/files", "fsm", "fsm/store", "cluster", "api", "api/*", "plugins", "plugins/*", "internal/config", "internal/certs", "node/transfer", "node/backup", "internal/trace", "internal/acme"}, "the node connects all parts, but does not depend on scripts and test tools"},
-	{"node/nodetest", []string{"node", "internal/config", "internal/freeport", "plugins"}, "tests open a node in the same way as the program"},
-	{"fsm/store", nil, "the store is below everything else: it only knows bytes"},
-	{"fsm", []string{"fsm/store"}, "everything that decides or serves is above the state machine; otherwise it could make replicas differ"},
-	{"cluster/raftlog", []string{"fsm"}, "the log on the disk only knows records and checksums"},
-	{"cluster", []string{"cluster/raftlog", "fsm", "fsm/store", "internal/config", "internal/certs", "internal/trace"}, "cluster replicates commands, serves views, and passes the store's snapshots to Raft; it uses api only through interfaces that the caller declares"},
-	{"api", []string{"internal/audit", "api/*", "plugins", "fsm", "internal/config", "plugins/kit/fairqueue", "internal/trace"}, "api uses cluster only through small interfaces of its own, so that it can be tested without a cluster"},
-	{"api/attach", []string{"api/plan", "api/cors", "plugins", "fsm", "internal/config", "api/attach/files", "api/attach/links", "api/protocol", "plugins/kit/fairqueue"}, "files pass between a connection and the store; what is allowed is decided by a plan"},
-	{"api/live", []string{"plugins/kit/basis", "api/watch", "api/cors", "api/protocol", "plugins", "fsm", "plugins/kit/fairqueue"}, "streams decide what is visible and send it; the HTTP port passes them connections"},
-	{"api/resource", []string{"internal/audit", "api/attach/links", "api/watch", "api/search", "api/plan", "api/reply", "api/batch", "api/session", "api/ticket", "api/identity", "api/admission", "api/query", "api/cors", "api/protocol", "plugins", "fsm", "internal/config", "plugins/kit/fairqueue", "internal/trace"}, "what Kinto's requests mean is in one place, without HTTP and without the cluster"},
-	{"api/watch", []string{"plugins/kit/basis", "api/query/index", "api/query/words", "api/plan", "api/reply", "api/kinds", "api/session", "api/ticket", "api/identity", "api/query", "api/protocol", "plugins", "fsm"}, "who may see a change follows from who may GET the object"},
-	{"api/search", []string{"api/query/words", "api/plan", "api/identity", "api/admission", "api/query", "api/protocol", "fsm"}, "a search reads what a GET may, and finds it in texts"},
-	{"api/plan", []string{"plugins/kit/reserved", "internal/audit", "plugins/kit/basis", "plugins/kit/profiles", "plugins/kit/rate", "api/query/words", "api/query/index", "api/attach/links", "api/reply", "api/batch", "api/kinds", "api/routes", "api/schema", "api/jsonpatch", "api/session", "api/ticket", "api/identity", "api/admission", "api/query", "api/openapi", "api/colander", "api/cors", "api/protocol", "plugins", "fsm", "internal/config", "api/schema/jsonschema"}, "what a request does is decided in one place, on one state, without effects"},
-	{"api/reply", []string{"api/cors", "api/protocol", "api/wire", "fsm"}, "an answer in the log has to be complete without the request"},
-	{"api/batch", []string{"api/colander", "api/cors", "api/protocol", "plugins"}, "a batch is several requests, and knows nothing about their meaning"},
-	{"api/kinds", []string{"api/colander", "api/schema", "plugins", "fsm", "internal/config"}, "the kinds are a table: data that comes from a file has to fit it too"},
-	{"api/schema", []string{"api/colander", "plugins", "fsm", "api/schema/jsonschema"}, "a schema checks data, whoever sends it"},
-	{"api/jsonpatch", []string{"api/colander", "plugins"}, "a patch changes a document, whoever owns it"},
-	{"api/colander", []string{"plugins"}, "Kinto's checks of JSON values are the same for every body"},
-	{"api/routes", []string{"plugins"}, "a path leads to an endpoint, whoever asks for it"},
-	{"api/ticket", []string{"plugins/kit/basis", "api/protocol", "api/session", "plugins", "fsm", "plugins/kit/fairqueue"}, "tickets are endpoints like those of plugins"},
-	{"api/session", []string{"api/protocol", "plugins/kit/basis", "api/identity", "internal/config", "plugins", "fsm", "plugins/kit/fairqueue"}, "sessions are endpoints like those of plugins"},
-	{"api/identity", []string{"plugins/kit/basis", "api/protocol", "plugins", "fsm"}, "who a user is depends on credentials and groups, not on the request"},
-	{"api/admission", []string{"plugins", "fsm", "plugins/kit/fairqueue"}, "who goes next depends on the sender and the size, not on the meaning of a request"},
-	{"api/cors", []string{"api/protocol", "internal/config"}, "browsers need the same headers for every endpoint"},
-	{"api/protocol", []string{"api/wire", "fsm"}, "requests, answers and errors are plain values that everybody above can use"},
-	{"api/wire", []string{"fsm"}, "an encoding knows fields, not their meaning"},
-	{"api/openapi", nil, "the API description is made from rows that the caller passes"},
-	{"api/auth", []string{"plugins", "fsm", "internal/config"}, "an authenticator needs credentials and views, but not routes"},
-	{"api/query", []string{"api/query/fieldpath", "api/query/words", "fsm"}, "filters, sorting and pages are pure functions"},
-	{"plugins", []string{"fsm", "internal/config"}, "a plugin's author must not need the server"},
-	{"plugins/*", []string{"plugins/kit/reserved", "plugins/kit/basis", "plugins", "plugins/kit/rate", "fsm", "api", "api/query", "internal/config", "plugins/kit/accountmail", "plugins/kit/mailer", "plugins/kit/profiles", "plugins/kit/trusted", "plugins/kit/outbound", "plugins/kit/fairqueue"}, "a plugin is one folder, and uses neither other plugins nor the cluster"},
-	{"api/attach/files", []string{"fsm"}, "files are bytes with names; the node says who the peers are, and which files the state names"},
-	{"api/attach/links", []string{"fsm"}, "which record has which file is part of the state, wherever the bytes are"},
-	{"api/query/index", []string{"api/query/fieldpath", "fsm", "api/query", "api/query/words"}, "an index is made from the state and proposes objects for a query; who may see them is decided above"},
-	{"fsm/canon", nil, "every package may use canonical JSON, so it uses no other package"},
-	{"api/query/fieldpath", nil, "indexes and queries must mean the same field by a name"},
-	{"api/query/words", []string{"api/query/fieldpath"}, "indexes and queries must find the same words in a text"},
-	{"api/schema/jsonschema", nil, "JSON Schema only needs values"},
-	{"internal/config", nil, "settings are plain data, and do not depend on the parts that use them"},
-	{"internal/certs", nil, "certificates and keys do not depend on the parts that use them"},
-	{"internal/acme", []string{"internal/certs", "internal/config"}, "getting certificates does not depend on what the port serves"},
-	{"internal/audit", nil, "the audit log keeps lines; what gets one is decided above"},
-	{"internal/trace", nil, "every floor above the state machine adds steps to a trace"},
-	{"plugins/kit/fairqueue", nil, "who goes next depends on earlier use, not on the request"},
-	{"plugins/kit/accountmail", []string{"plugins/kit/mailer", "plugins/kit/profiles", "plugins/kit/trusted", "internal/config", "plugins", "plugins/kit/rate", "fsm"}, "accounts and invitations send their mails in the same way"},
-	{"plugins/kit/mailer", []string{"plugins", "fsm"}, "a mail is sent in the same way, whichever plugin wrote it"},
-	{"plugins/kit/mailer/mailtest", []string{"internal/freeport", "internal/servers"}, "the SMTP server of tests must not depend on the code that is tested"},
-	{"plugins/kit/basis", []string{"fsm"}, "whether something still gives access depends on the state, not on who asks"},
-	{"plugins/kit/profiles", []string{"plugins/kit/basis", "fsm"}, "what is known about a user is part of the state, whichever policy signs the user in"},
-	{"plugins/kit/reserved", []string{"fsm"}, "which names carry rights is the same for accounts, groups and buckets, and for an import"},
-	{"plugins/kit/rate", []string{"plugins", "internal/config"}, "a rate depends on settings and earlier requests"},
-	{"plugins/kit/trusted", nil, "whether a URL matches a pattern does not depend on what it is for"},
-	{"plugins/kit/outbound", nil, "a call to a receiver does not depend on who makes it"},
-	{"node/transfer", []string{"plugins/kit/reserved", "plugins/kit/basis", "plugins/kit/profiles", "api/attach/files", "api/attach/links", "fsm", "api/kinds"}, "imported data must follow Kinto's rules about kinds and ids, and go through the log"},
-	{"node/transfer/sheet", nil, "what a file means depends on its text and on a schema, not on the node"},
-	{"node/backup", []string{"api/attach/files", "api/attach/links", "fsm", "fsm/store"}, "an archive is bytes from the store; what happens with it is decided above"},
-	{"internal/testcluster", []string{"*"}, ""},
-	{"internal/servers", []string{"internal/freeport"}, "starting other programs must not depend on the code that is tested"},
-	{"internal/clients", []string{"internal/checker"}, "test clients know the protocol and the history; the caller says how to reach nodes"},
-	{"internal/checker", nil, "the checker must not depend on the code that it checks"},
-	{"internal/freeport", nil, "free ports for tests must not depend on what is tested"},
-	{"internal/mutants", nil, "planted faults are texts, and only need the names of files"},
-	{"internal/lint", nil, "the rules must not depend on the code that they check"},
-	{"scripts/*", []string{"*"}, ""},
+var (
+	everything = []string{"..."}
+	program    = []string{"cmd/...", "node/...", "api/...", "cluster/...", "plugins/...", "fsm/..."}
+	forTests   = []string{"node/nodetest", "plugins/kit/mailer/mailtest"}
+)
+
+var rules = []rule{
+	{[]string{"fsm/store", "fsm/canon"}, everything, nil, "it only knows bytes"},
+	{[]string{"fsm"}, []string{"internal/..."}, nil, "settings and the like could make replicas differ"},
+	{[]string{"api/...", "plugins/..."}, []string{"fsm/store"}, nil, "read through a view"},
+	{[]string{"cluster/..."}, []string{"plugins/..."}, nil, "the cluster replicates transactions, whoever has made them"},
+	{[]string{"api/plan/...", "api/query/..."}, []string{"api/resource", "api/live", "api/attach", "api/attach/files"}, nil, "a plan has no effects"},
+	{[]string{"api/..."}, []string{"api"}, nil, "only the port knows HTTP"},
+	{[]string{"plugins/..."}, []string{"plugins/..."}, []string{"plugins", "plugins/kit/..."}, "a plugin uses no other plugin"},
+	{program, []string{"internal/servers", "internal/freeport", "internal/mutants", "node/nodetest", "plugins/kit/mailer/mailtest"}, nil, "that is for tests"},
+	{[]string{"internal/checker", "internal/clients", "internal/servers"}, program, nil, "a checker must not depend on the code that it checks"},
 }
 
 // ban forbids a package from outside the project, and all packages below it.
@@ -109,33 +59,45 @@ var bans = []ban{
 	{"crypto/rand", []string{"fsm", "fsm/store"}, false, "random numbers make replicas differ: the leader must make them and put them into the command"},
 	{"github.com/google/uuid", []string{"fsm", "fsm/store"}, false, "new ids are random: the leader must make them and put them into the command"},
 	{"net", []string{"fsm", "fsm/store"}, false, "the state machine must not use the network: what it needs is in the command"},
-	{"github.com/gofiber", []string{"api", "plugins/*", "scripts/*"}, true, "Fiber reuses its buffers after the handler: copy the bytes in the handler, and pass no Fiber context on"},
+	{"github.com/gofiber", []string{"api", "plugins/...", "scripts/..."}, true, "Fiber reuses its buffers after the handler: copy the bytes in the handler, and pass no Fiber context on"},
 }
 
 func matches(pattern, path string) bool {
-	if folder, ok := strings.CutSuffix(pattern, "/*"); ok {
-		rest, below := strings.CutPrefix(path, folder+"/")
-		return below && !strings.Contains(rest, "/")
-	}
-	return pattern == "*" || pattern == path
+	folder, all := strings.CutSuffix(pattern, "...")
+	return pattern == path || all && strings.HasPrefix(path+"/", folder)
 }
 
 func matchesAny(patterns []string, path string) bool {
 	return slices.ContainsFunc(patterns, func(pattern string) bool { return matches(pattern, path) })
 }
 
+// refusal says why a package of the project must not import another; "": it may.
+func refusal(from, to string) string {
+	top, _, _ := strings.Cut(from, "/")
+	other, _, _ := strings.Cut(to, "/")
+	upward := from == "plugins/changes" && to == "api/query" // the last one
+	if top != other && floors[top] <= floors[other] && !upward {
+		return fmt.Sprintf("%s is not on a floor beneath %s", other, top)
+	}
+	for _, r := range rules {
+		if matchesAny(r.from, from) && matchesAny(r.to, to) && !matchesAny(r.except, to) && !slices.Contains(forTests, from) {
+			return r.why
+		}
+	}
+	return ""
+}
+
 // checkImports returns what is wrong with the imports of the package at path, which is relative
 // to the module.
 func checkImports(path string, imports []string) []string {
 	var found []string
-	row := slices.IndexFunc(importRules, func(a importRule) bool { return matches(a.from, path) })
-	if row < 0 {
-		return []string{fmt.Sprintf("%s is not in the table of internal/lint: add what it may import, and why", path)}
+	if top, _, _ := strings.Cut(path, "/"); floors[top] == 0 {
+		return []string{path + " is on no floor: see docs/explanation/architecture.md"}
 	}
 	for _, imported := range imports {
 		if own, ok := strings.CutPrefix(imported, module+"/"); ok {
-			if own != "fsm/canon" && !matchesAny(importRules[row].allowed, own) {
-				found = append(found, fmt.Sprintf("%s must not import %s: %s", path, own, importRules[row].why))
+			if why := refusal(path, own); why != "" {
+				found = append(found, fmt.Sprintf("%s must not import %s: %s", path, own, why))
 			}
 			continue
 		}
@@ -176,7 +138,7 @@ func listPackages(t *testing.T) []listedPackage {
 	}
 }
 
-// Packages only import what the table allows. The error says why.
+// Packages only import what the floors and the rules allow. The error says why.
 func TestImports(t *testing.T) {
 	for _, p := range listPackages(t) {
 		for _, problem := range checkImports(strings.TrimPrefix(p.ImportPath, module+"/"), p.Imports) {
@@ -214,8 +176,9 @@ func TestImportRulesFindMistakes(t *testing.T) {
 		{"plugins/webhook", "quinto/cluster", true},
 		{"plugins", "quinto/api", true},
 		{"internal/config", "quinto/fsm", true},
-		{"internal/testcluster", "quinto/cluster", false},
-		{"cmd/command", "quinto/internal/testcluster", true},
+		{"internal/trace", "quinto/fsm/canon", true},
+		{"node", "quinto/cmd/command", true},
+		{"cmd/command", "quinto/internal/servers", true},
 		{"scripts/conformance", "quinto/fsm/canon", false},
 		{"elsewhere", "fmt", true},
 	}
