@@ -16,6 +16,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"runtime"
 	"runtime/debug"
@@ -24,7 +25,6 @@ import (
 	"time"
 
 	"github.com/gofiber/fiber/v2"
-	"github.com/hashicorp/go-hclog"
 	"github.com/valyala/fasthttp"
 
 	"quinto/api/cors"
@@ -128,7 +128,7 @@ type Options struct {
 	// FilesHealth returns why files cannot be stored, for the heartbeat. It can be nil.
 	FilesHealth func(context.Context) error
 	// Logger gets the errors of this package. It can be nil.
-	Logger hclog.Logger
+	Logger *slog.Logger
 }
 
 // Server is the HTTP port of a node.
@@ -146,7 +146,7 @@ type Server struct {
 	alerts          alert
 	base            context.Context // ends when Shutdown stops waiting
 	cancel          context.CancelFunc
-	logger          hclog.Logger
+	logger          *slog.Logger
 
 	mu       sync.Mutex
 	listener net.Listener
@@ -166,7 +166,7 @@ func New(o Options) *Server {
 		connections: fairqueue.NewPlaces(connectionsLimit, o.Config.Limits.Connections, idleLimit),
 		cors:        cors.New(o.Config), trial: o.Config.Trial(), alerts: newAlerts(o.Config)}
 	if s.logger == nil {
-		s.logger = hclog.NewNullLogger()
+		s.logger = slog.New(slog.DiscardHandler)
 	}
 	s.base, s.cancel = context.WithCancel(context.Background())
 	s.utility = s.utilities()

@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"log/slog"
 	"net"
 	"regexp"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/memberlist"
 	"github.com/hashicorp/raft"
 
@@ -169,7 +169,7 @@ type Config struct {
 	// Now is the clock whose time goes into log entries. nil: time.Now.
 	Now func() time.Time
 	// Logger receives the log messages. nil: none are written.
-	Logger hclog.Logger
+	Logger *slog.Logger
 	// OnChange is told on the leader how it has changed a member ("add", "promote", "demote" or
 	// "remove"), whoever asked for that. With an error the change may still be made. nil: nobody is.
 	OnChange func(how, name string, err error)
@@ -252,7 +252,7 @@ func (c Config) withFunctions() Config {
 		c.Expires = func() time.Time { return time.Time{} }
 	}
 	if c.Logger == nil {
-		c.Logger = hclog.NewNullLogger()
+		c.Logger = slog.New(slog.DiscardHandler)
 	}
 	if c.Events == nil {
 		c.Events = new(StoreEvents)

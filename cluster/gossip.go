@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"strconv"
 	"strings"
@@ -11,8 +12,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/memberlist"
+
+	"quinto/internal/logging"
 )
 
 // peerMeta is what a node says about itself by gossip. It is only a hint and may be old. Who is a
@@ -49,7 +51,7 @@ func decodeMeta(name string, b []byte) (peerMeta, bool) {
 
 // gossip finds peers. Without a gossip address it knows none.
 type gossip struct {
-	log  hclog.Logger
+	log  *slog.Logger
 	name string // of this node
 	id   string // of this node
 	list *memberlist.Memberlist
@@ -67,7 +69,7 @@ type gossip struct {
 
 // openGossip starts to listen. It does not contact anyone yet.
 func openGossip(c *Config, own peerMeta) (*gossip, error) {
-	g := &gossip{log: c.Logger.Named("gossip"), name: c.Name, id: own.ID, alive: map[string]peerMeta{}, seen: map[string]string{}}
+	g := &gossip{log: logging.Named(c.Logger, "gossip"), name: c.Name, id: own.ID, alive: map[string]peerMeta{}, seen: map[string]string{}}
 	g.meta.Store(&own)
 	if c.GossipAddr == "" {
 		return g, nil
@@ -121,7 +123,7 @@ func gossipConfig(c *Config, g *gossip) (*memberlist.Config, error) {
 	mc.DeadNodeReclaimTime = 5 * time.Second
 	mc.Delegate, mc.Conflict, mc.Events, mc.Alive = g, g, g, g
 	mc.LogOutput = nil
-	mc.Logger = g.log.StandardLogger(&hclog.StandardLoggerOptions{InferLevels: true, ForceLevel: hclog.Debug})
+	mc.Logger = logging.ForMemberlist(g.log)
 	return mc, nil
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"os"
 	"path/filepath"
@@ -12,12 +13,12 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
-	"github.com/hashicorp/go-hclog"
 	"go.uber.org/goleak"
 
 	"quinto/fsm"
 	"quinto/fsm/store"
 	"quinto/internal/freeport"
+	"quinto/internal/logging"
 )
 
 func TestMain(m *testing.M) {
@@ -60,7 +61,7 @@ func testConfig(t testing.TB, name string) Config {
 		RaftTimeout: time.Second, PromoteAfter: 200 * time.Millisecond,
 	}
 	if os.Getenv("CLUSTER_TEST_LOG") != "" {
-		c.Logger = hclog.New(&hclog.LoggerOptions{Name: name, Level: hclog.Debug, Output: os.Stderr})
+		c.Logger = logging.New(os.Stderr, logging.Options{Name: name, Level: slog.LevelDebug})
 	}
 	return c
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"path/filepath"
 	"strings"
@@ -11,13 +12,13 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 	"golang.org/x/sync/semaphore"
 
 	"quinto/cluster/raftlog"
 	"quinto/fsm"
 	"quinto/fsm/store"
+	"quinto/internal/logging"
 )
 
 const (
@@ -31,7 +32,7 @@ const (
 // goroutine.
 type Node struct {
 	cfg   Config
-	log   hclog.Logger
+	log   *slog.Logger
 	fsm   *fsm.FSM
 	timed *timedFSM // nil without traces
 	store *store.Store
@@ -92,7 +93,7 @@ func Open(cfg Config, f *fsm.FSM, st *store.Store) (*Node, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
 	}
-	n := &Node{cfg: cfg, log: cfg.Logger.Named("cluster"), fsm: f, store: st, lead: newLeadership(), health: newHealth(), table: newPeerTable(), renewed: make(chan struct{}, 1)}
+	n := &Node{cfg: cfg, log: logging.Named(cfg.Logger, "cluster"), fsm: f, store: st, lead: newLeadership(), health: newHealth(), table: newPeerTable(), renewed: make(chan struct{}, 1)}
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	n.gate, n.lines.to = semaphore.NewWeighted(wholeGate), map[string]chan net.Conn{}
 	n.prop = newProposer(n)
@@ -287,7 +288,7 @@ func (n *Node) abandon() error {
 }
 
 func (n *Node) startRaft(notify chan<- bool) error {
-	logger := raftLogger{n.cfg.Logger.Named("raft")}
+	logger := logging.ForRaft(logging.Named(n.cfg.Logger, "raft"), harmless)
 	n.trans = &transport{n: n, rpc: make(chan raft.RPC), NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream:                &raftLayer{m: n.mux, addr: n.addr},
 		ServerAddressProvider: addressProvider{n},

@@ -7,9 +7,8 @@ import (
 	"net"
 	"testing"
 
-	"github.com/hashicorp/go-hclog"
-
 	"quinto/fsm"
+	"quinto/internal/logging"
 )
 
 // Without certificates, a stranger who can reach the cluster port gets nothing without the secret.
@@ -17,7 +16,7 @@ import (
 func TestStrangersNeedTheSecret(t *testing.T) {
 	log := &lines{}
 	nodes := trio(t, func(c *Config) {
-		c.Secret, c.Logger = []byte("ours"), hclog.New(&hclog.LoggerOptions{Output: log})
+		c.Secret, c.Logger = []byte("ours"), logging.New(log, logging.Options{})
 	})
 	ready(t, nodes...)
 	n, peer := nodes[0], nodes[1]
@@ -76,7 +75,7 @@ func TestStrangersNeedTheSecret(t *testing.T) {
 func TestNodeOfAnOlderFormatIsRefused(t *testing.T) {
 	log := &lines{}
 	c := testConfig(t, "n2")
-	c.Logger = hclog.New(&hclog.LoggerOptions{Output: log})
+	c.Logger = logging.New(log, logging.Options{})
 	n := startNode(t, c)
 	ready(t, n)
 	preamble, _ := hex.DecodeString("514e544f0102000d02633109026e31027531026e3247f7c5c6")

@@ -7,13 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"os"
 	"slices"
 	"sync"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
 	"quinto/fsm"
@@ -264,7 +264,7 @@ type refusalLog struct {
 }
 
 // say logs a refusal. The number of refusals that were left out is in the next line of that kind.
-func (r *refusalLog) say(log hclog.Logger, kind string, remote net.Addr, node string, err error) {
+func (r *refusalLog) say(log *slog.Logger, kind string, remote net.Addr, node string, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.last == nil {

@@ -12,6 +12,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"math/big"
 	"net"
 	"net/url"
@@ -24,11 +25,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
 	"quinto/fsm"
 	"quinto/internal/certs"
+	"quinto/internal/logging"
 )
 
 const testPoll = 50 * time.Millisecond // how often changed files are looked for
@@ -62,7 +63,7 @@ func (s *secret) issue(t testing.TB, name string) {
 }
 
 // store opens the certificate of name, and creates it if it does not exist.
-func (s *secret) store(t testing.TB, name string, log hclog.Logger) *certs.Store {
+func (s *secret) store(t testing.TB, name string, log *slog.Logger) *certs.Store {
 	t.Helper()
 	if _, err := os.Stat(s.path(name + ".pem")); err != nil {
 		s.issue(t, name)
@@ -79,7 +80,7 @@ func (s *secret) store(t testing.TB, name string, log hclog.Logger) *certs.Store
 // protect gives c certificates and gossip keys. Its log messages also go to log.
 func (s *secret) protect(t testing.TB, c *Config, log io.Writer) {
 	t.Helper()
-	c.Logger = hclog.New(&hclog.LoggerOptions{Name: c.Name, Level: hclog.Info, Output: log})
+	c.Logger = logging.New(log, logging.Options{Name: c.Name, Level: slog.LevelInfo})
 	c.TLS = s.store(t, c.Name, c.Logger)
 	keys, err := certs.OpenKeys(s.gossip, testPoll, c.Logger)
 	if err != nil {
@@ -301,7 +302,7 @@ func TestDiallerChecksTheNodeName(t *testing.T) {
 func TestTLSOnAPlaintextPort(t *testing.T) {
 	log := &lines{}
 	c := testConfig(t, "solo")
-	c.Logger = hclog.New(&hclog.LoggerOptions{Level: hclog.Warn, Output: log})
+	c.Logger = logging.New(log, logging.Options{Level: slog.LevelWarn})
 	n := startNode(t, c)
 	ready(t, n)
 	if got, err := stranger(t, n.ClusterAddr(), &tls.Config{InsecureSkipVerify: true}, []byte("x")); err == nil {

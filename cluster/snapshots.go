@@ -3,11 +3,11 @@ package cluster
 import (
 	"errors"
 	"io"
+	"log/slog"
 	"math/rand/v2"
 	"net"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
 	"quinto/fsm"
@@ -68,28 +68,18 @@ func (n *Node) setTrailing(mean int64) {
 	}
 }
 
-// raftLogger turns harmless errors and warnings into debug messages: after a start, and after a
-// snapshot was installed, Raft finds nothing to snapshot and calls that an error; a connection that
-// this node closed itself is not an error; and a follower that is told of a commit may not have the
-// entry yet (see tellCommit).
-type raftLogger struct{ hclog.Logger }
-
-// Error is part of hclog.Logger.
-func (l raftLogger) Error(msg string, args ...any) {
+// harmless finds errors and warnings of Raft that are none: after a start, and after a snapshot was
+// installed, Raft finds nothing to snapshot and calls that an error; a connection that this node
+// closed itself is not an error; and a follower that is told of a commit may not have the entry yet
+// (see tellCommit).
+func harmless(level slog.Level, message string, args []any) bool {
+	if level < slog.LevelError {
+		return message == "failed to get previous log"
+	}
 	for _, a := range args {
 		if err, ok := a.(error); ok && (errors.Is(err, raft.ErrNothingNewToSnapshot) || errors.Is(err, net.ErrClosed) || errors.Is(err, io.ErrClosedPipe)) {
-			l.Logger.Debug(msg, args...)
-			return
+			return true
 		}
 	}
-	l.Logger.Error(msg, args...)
-}
-
-// Warn is part of hclog.Logger.
-func (l raftLogger) Warn(msg string, args ...any) {
-	if msg == "failed to get previous log" {
-		l.Logger.Debug(msg, args...)
-		return
-	}
-	l.Logger.Warn(msg, args...)
+	return false
 }

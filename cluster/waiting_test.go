@@ -3,12 +3,13 @@ package cluster
 import (
 	"bytes"
 	"errors"
+	"log/slog"
 	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
+	"quinto/internal/logging"
 )
 
 // tellsOf waits until n has an alarm about itself that contains all of parts.
@@ -41,7 +42,7 @@ func TestNodeThatFindsNoClusterSaysWhy(t *testing.T) {
 		n := startNode(t, c)
 		tellsOf(t, n, "not a member of a cluster yet", "no node answers", nowhere, "refused")
 		// The running node uses its own logger at any time, so that one cannot be replaced.
-		twin := &Node{cfg: c, gossip: n.gossip, mux: n.mux, log: hclog.New(&hclog.LoggerOptions{Level: hclog.Warn, Output: &log})}
+		twin := &Node{cfg: c, gossip: n.gossip, mux: n.mux, log: logging.New(&log, logging.Options{Level: slog.LevelWarn})}
 		w := waiting{}
 		w.tell(twin, nil)
 		if log.Len() > 0 {
@@ -90,7 +91,7 @@ func TestMemberWithoutJoinWarnsOfASecondCluster(t *testing.T) {
 	t.Parallel()
 	log := &signalOn{text: "would found a second cluster"}
 	first, second := testConfig(t, "a"), testConfig(t, "b")
-	first.GossipAddr, first.Logger = freeAddr(t), hclog.New(&hclog.LoggerOptions{Output: log})
+	first.GossipAddr, first.Logger = freeAddr(t), logging.New(log, logging.Options{})
 	second.GossipAddr, second.Join = freeAddr(t), []string{first.GossipAddr}
 	ready(t, startNode(t, first))
 	if log.seen.Load() {

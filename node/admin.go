@@ -7,14 +7,13 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"log/slog"
 	"net"
 	"net/http"
 	"os"
 	"path/filepath"
 	"runtime"
 	"time"
-
-	"github.com/hashicorp/go-hclog"
 
 	"quinto/fsm"
 	"quinto/plugins"
@@ -143,7 +142,7 @@ type adminServer struct {
 
 // serveAdmin opens the socket in the data folder, which this process must already own. It
 // replaces a socket that a killed process left behind.
-func serveAdmin(n *Node, dataDir string, log hclog.Logger) (*adminServer, error) {
+func serveAdmin(n *Node, dataDir string, log *slog.Logger) (*adminServer, error) {
 	dir := filepath.Join(dataDir, adminFolder)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
@@ -168,7 +167,7 @@ func serveAdmin(n *Node, dataDir string, log hclog.Logger) (*adminServer, error)
 		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
 			return context.WithValue(ctx, callerKey{}, callerOf(c))
 		},
-		ErrorLog: log.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug}),
+		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug),
 	}
 	go func() {
 		defer close(a.done)

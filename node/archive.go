@@ -5,10 +5,10 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"log/slog"
 	"sync"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
 	"quinto/cluster"
@@ -71,7 +71,7 @@ func (s *ArchiveState) String() string {
 type archiver struct {
 	s   *scheduler
 	n   *Node
-	log hclog.Logger
+	log *slog.Logger
 
 	mu      sync.Mutex
 	state   ArchiveState
@@ -100,7 +100,7 @@ func holdBytes(c *config.Config) int64 {
 }
 
 // newArchiver returns nil if the settings do not ask for an archive of the log.
-func newArchiver(s *scheduler, log hclog.Logger) *archiver {
+func newArchiver(s *scheduler, log *slog.Logger) *archiver {
 	if s == nil || !s.c.ArchiveLog {
 		return nil
 	}

@@ -4,6 +4,7 @@ import (
 	"encoding/base64"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -11,10 +12,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/pquerna/otp/totp"
 
 	"quinto/internal/audit"
+	"quinto/internal/logging"
 	"quinto/node"
 	"quinto/node/nodetest"
 	_ "quinto/plugins/admin"
@@ -45,7 +46,7 @@ type audited struct {
 func openAudited(t *testing.T, count int, ini string) *audited {
 	a := &audited{t: t, dir: t.TempDir(), log: new(lines)}
 	a.nodes = nodetest.Open(t, nodetest.Options{Nodes: count, Dir: a.dir, INI: auditedINI + ini, Stderr: io.Discard,
-		Logger: hclog.New(&hclog.LoggerOptions{Level: hclog.Warn, Output: a.log})})
+		Logger: logging.New(a.log, logging.Options{Level: slog.LevelWarn})})
 	for _, name := range []string{"op", "ann"} {
 		a.as(0, "", 201, "PUT", "/accounts/"+name, `{"data": {"password": "secret"}}`, nil)
 	}

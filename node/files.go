@@ -14,6 +14,7 @@ import (
 	"quinto/api/attach/links"
 	"quinto/fsm"
 	"quinto/internal/config"
+	"quinto/internal/logging"
 	"quinto/node/backup"
 	"quinto/plugins"
 )
@@ -36,7 +37,7 @@ func (n *Node) openFiles() error {
 	c, erasure := &n.config.Attachments, n.config.Store.Erasure
 	n.files = files.New(files.Options{
 		Folder: folder, Bucket: bucket, Owner: ownerMarks{n}, TakeOver: n.config.Forces(config.StoreSetting),
-		Cluster: n.cluster, Lists: links.Lists, Uses: usesOf, Log: n.slog("files"),
+		Cluster: n.cluster, Lists: links.Lists, Uses: usesOf, Log: logging.Named(n.log, "files"),
 		SweepEvery: min(c.SweepEvery, erasure/erasureShare/2), GoneFor: min(c.GoneFor, erasure/2), Needed: n.archiveNeeds(),
 	})
 	n.cluster.KeepFiles(n.files)

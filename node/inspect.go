@@ -14,10 +14,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
-
 	"quinto/internal/audit"
 	"quinto/internal/config"
+	"quinto/internal/logging"
 	"quinto/plugins"
 )
 
@@ -84,7 +83,7 @@ func (n *Node) answer(ctx context.Context, question []byte) ([]byte, error) {
 	case askAudit:
 		return json.Marshal(n.searchAudit(ctx, q.Audit))
 	case askLog:
-		lines, censor := n.recent.after(q.Since, hclog.LevelFromString(q.Level)), n.config.Censor()
+		lines, censor := n.recent.after(q.Since, logging.Level(q.Level)), n.config.Censor()
 		for i := range lines {
 			lines[i].Text = censor(lines[i].Text)
 		}

@@ -4,15 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"net/http"
 	"slices"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
 	"golang.org/x/net/netutil"
 
 	"quinto/api/protocol"
+	"quinto/internal/logging"
 	"quinto/plugins/prometheus"
 )
 
@@ -69,7 +70,7 @@ func (n *Node) openMonitor(ctx context.Context) error {
 	mux.HandleFunc("GET /ready", n.serveReady)
 	mux.HandleFunc("GET /health", n.serveHealth)
 	server := &http.Server{Handler: mux, ReadTimeout: monitorRead, WriteTimeout: monitorWrite, MaxHeaderBytes: monitorHeadBytes,
-		ErrorLog: n.log.Named("metrics").StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Warn})}
+		ErrorLog: slog.NewLogLogger(logging.Named(n.log, "metrics").Handler(), slog.LevelWarn)}
 	server.SetKeepAlivesEnabled(false) // idle connections would hold the few places
 	n.monitor = &monitor{netutil.LimitListener(ln, monitorConnections), server}
 	return nil

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"path/filepath"
 	"strconv"
@@ -17,7 +18,6 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
-	"github.com/hashicorp/go-hclog"
 
 	"quinto/api"
 	"quinto/api/attach/files"
@@ -30,6 +30,7 @@ import (
 	"quinto/fsm/store"
 	"quinto/internal/audit"
 	"quinto/internal/config"
+	"quinto/internal/logging"
 	"quinto/internal/trace"
 	"quinto/plugins"
 	"quinto/plugins/accounts"
@@ -42,7 +43,9 @@ type Options struct {
 	// Version is the version of the program, for the hello view and archives.
 	Version api.Version
 	// Logger gets the log messages of all parts. nil: no log.
-	Logger hclog.Logger
+	Logger *slog.Logger
+	// LogLevel is the level of Logger, which a reload sets to quinto.log_level. It can be nil.
+	LogLevel *slog.LevelVar
 	// Plugins are the plugins that the configuration can use. nil: plugins.Registered().
 	Plugins *plugins.Registry
 	// Stdout and Stderr get the log of requests. nil: it is dropped.
@@ -61,7 +64,8 @@ type Node struct {
 	version    api.Version
 	known      *plugins.Registry
 	name       string
-	log        hclog.Logger
+	log        *slog.Logger
+	logLevel   *slog.LevelVar // can be nil
 	recent     *recentLog
 	audit      *audit.Log // nil: off
 	stderr     io.Writer  // can be nil
@@ -133,7 +137,7 @@ func Open(ctx context.Context, o Options) (*Node, error) {
 
 func newNode(o Options) *Node {
 	if o.Logger == nil {
-		o.Logger = hclog.NewNullLogger()
+		o.Logger = slog.New(slog.DiscardHandler)
 	}
 	if o.Plugins == nil {
 		o.Plugins = plugins.Registered()
@@ -142,7 +146,8 @@ func newNode(o Options) *Node {
 		o.Simulation = &noSimulation
 	}
 	log, recent := keepLog(o.Logger)
-	return &Node{config: o.Config, below: o.Simulation, version: o.Version, known: o.Plugins, log: log, recent: recent, stderr: o.Stderr, failed: make(chan struct{}), stopped: make(chan struct{})}
+	return &Node{config: o.Config, below: o.Simulation, version: o.Version, known: o.Plugins, stderr: o.Stderr,
+		log: log, logLevel: o.LogLevel, recent: recent, failed: make(chan struct{}), stopped: make(chan struct{})}
 }
 
 // listen opens the HTTP port. The server's origins need its number.
@@ -176,7 +181,7 @@ func (n *Node) open(ctx context.Context, o Options) error {
 	if err := n.openPlugins(ctx); err != nil {
 		return err
 	}
-	n.tracer = trace.Open(trace.Options{URL: c.TracesURL, OneIn: c.TracesOneIn, Node: n.name, Version: n.version.Version, Log: n.log.Named("traces")})
+	n.tracer = trace.Open(trace.Options{URL: c.TracesURL, OneIn: c.TracesOneIn, Node: n.name, Version: n.version.Version, Log: logging.Named(n.log, "traces")})
 	events := new(cluster.StoreEvents)
 	if err := n.openState(events); err != nil {
 		return err
@@ -192,16 +197,16 @@ func (n *Node) open(ctx context.Context, o Options) error {
 		service, err = n.service()
 	}
 	if err == nil {
-		n.backups, err = newScheduler(n, n.log.Named("backup"))
-		n.archive = newArchiver(n.backups, n.log.Named("archive"))
+		n.backups, err = newScheduler(n, logging.Named(n.log, "backup"))
+		n.archive = newArchiver(n.backups, logging.Named(n.log, "archive"))
 	}
 	if err != nil { // not because of a setting: openPlugins has checked them
 		return errors.Join(err, n.cluster.Start())
 	}
 	service.UseTracer(n.tracer)
-	n.hub = live.New(live.Options{Service: service, State: n.state, Streams: c.Limits.Streams, PerUser: c.Limits.UserStreams, Log: n.log.Named("live")})
+	n.hub = live.New(live.Options{Service: service, State: n.state, Streams: c.Limits.Streams, PerUser: c.Limits.UserStreams, Log: logging.Named(n.log, "live")})
 	n.server = api.New(api.Options{Service: service, Node: n.cluster, State: n.state, Config: c, Name: n.name, Live: n.hub, Tracer: n.tracer, Audit: n.audit,
-		Version: n.version, Meter: n.meter, RequestLog: requestLog(&o), Logger: n.log.Named("api"),
+		Version: n.version, Meter: n.meter, RequestLog: requestLog(&o), Logger: logging.Named(n.log, "api"),
 		TLS: n.wires.serverTLS(), SettingsDiffer: n.cluster.SettingsDiffer, Files: n.transfers(service), FilesHealth: n.filesHealth()})
 	n.cluster.Handle(service.Serve)
 	n.cluster.HandleQuestions(n.answer)
@@ -217,7 +222,7 @@ func (n *Node) open(ctx context.Context, o Options) error {
 		n.files.Start()
 	}
 	if !c.Memory {
-		if n.admin, err = serveAdmin(n, c.Cluster.DataDir, n.log.Named("admin")); err != nil { // the file system may not support sockets
+		if n.admin, err = serveAdmin(n, c.Cluster.DataDir, logging.Named(n.log, "admin")); err != nil { // the file system may not support sockets
 			n.log.Error("no admin channel: commands on this node will not work", "error", err)
 		}
 	}
@@ -289,7 +294,7 @@ func (n *Node) openState(events *cluster.StoreEvents) error {
 	if err := n.openAudit(); err != nil { // only now does the folder belong to this process
 		return err
 	}
-	n.indexes, err = index.Open(n.state, index.Options{Log: n.log.Named("index"), HasRoom: n.hasRoomForIndexes})
+	n.indexes, err = index.Open(n.state, index.Options{Log: logging.Named(n.log, "index"), HasRoom: n.hasRoomForIndexes})
 	return err
 }
 

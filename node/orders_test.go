@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"log/slog"
 	"net/http"
 	"path/filepath"
 	"strings"
@@ -12,9 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
-
 	"quinto/api"
+	"quinto/internal/logging"
 	"quinto/node"
 	"quinto/node/nodetest"
 )
@@ -42,7 +42,7 @@ func (l *lines) count(part string) int {
 func operated(t *testing.T, count int, log io.Writer) []*node.Node {
 	t.Helper()
 	dir := t.TempDir()
-	return nodetest.Open(t, nodetest.Options{Nodes: count, Dir: dir, Logger: hclog.New(&hclog.LoggerOptions{Level: hclog.Info, Output: log}), INI: `[app:main]
+	return nodetest.Open(t, nodetest.Options{Nodes: count, Dir: dir, Logger: logging.New(log, logging.Options{Level: slog.LevelInfo}), INI: `[app:main]
 kinto.userid_hmac_secret = a
 kinto.includes = kinto.plugins.accounts
 kinto.account_create_principals = system.Everyone

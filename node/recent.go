@@ -1,11 +1,13 @@
 package node
 
 import (
+	"context"
+	"log/slog"
 	"strings"
 	"sync"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
+	"quinto/internal/logging"
 )
 
 // What a node keeps of its log for GET /__log__.
@@ -25,31 +27,26 @@ type LogLine struct {
 
 // recentLog keeps the newest lines of the log in memory.
 type recentLog struct {
-	printed hclog.Logger
+	printed *slog.Logger
 
 	mu    sync.Mutex
 	lines []LogLine // the oldest first
 }
 
-// keepLog returns a logger that passes everything to printed, and where its lines are kept. They
-// are kept from the level "info" on, even if they are not printed.
-func keepLog(printed hclog.Logger) (hclog.Logger, *recentLog) {
+// keepLog returns a logger that passes everything to printed, and where its lines are kept.
+func keepLog(printed *slog.Logger) (*slog.Logger, *recentLog) {
 	r := &recentLog{printed: printed}
-	log := hclog.NewInterceptLogger(&hclog.LoggerOptions{Level: min(printed.GetLevel(), hclog.Info), Output: r, DisableTime: true})
-	log.RegisterSink(r)
-	return log, r
+	kept := logging.New(r, logging.Options{Level: r, NoTime: true})
+	return slog.New(slog.NewMultiHandler(kept.Handler(), printed.Handler())), r
 }
 
-// Accept implements hclog.SinkAdapter.
-func (r *recentLog) Accept(name string, level hclog.Level, message string, args ...any) {
-	log := r.printed
-	if level < log.GetLevel() {
-		return
+// Level implements slog.Leveler. Lines are kept from the level "info" on, even if they are not
+// printed.
+func (r *recentLog) Level() slog.Level {
+	if r.printed.Enabled(context.Background(), slog.LevelDebug) {
+		return slog.LevelDebug
 	}
-	if name != "" {
-		log = log.Named(name)
-	}
-	log.Log(level, message, args...)
+	return slog.LevelInfo
 }
 
 // Write implements io.Writer. It gets one line, such as "[WARN]  raft: text".
@@ -69,11 +66,11 @@ func (r *recentLog) Write(p []byte) (int, error) {
 }
 
 // after returns the lines after a LogLine.Time that have at least this level.
-func (r *recentLog) after(since int64, least hclog.Level) (lines []LogLine) {
+func (r *recentLog) after(since int64, least slog.Level) (lines []LogLine) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, line := range r.lines {
-		if line.Time > since && hclog.LevelFromString(line.Level) >= least {
+		if line.Time > since && logging.Level(line.Level) >= least {
 			lines = append(lines, line)
 		}
 	}

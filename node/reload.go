@@ -10,10 +10,9 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/hashicorp/go-hclog"
-
 	"quinto/fsm"
 	"quinto/internal/config"
+	"quinto/internal/logging"
 )
 
 // reloads is what a node knows about reading its settings again.
@@ -77,10 +76,8 @@ func (n *Node) reload(ctx context.Context) (changes config.Changes, err error) {
 	for _, use := range switches {
 		use()
 	}
-	if next.LogLevel != n.config.Current().LogLevel {
-		level := hclog.LevelFromString(next.LogLevel)
-		n.recent.printed.SetLevel(level)
-		n.log.SetLevel(min(level, hclog.Info))
+	if n.logLevel != nil && next.LogLevel != n.config.Current().LogLevel {
+		n.logLevel.Set(logging.Level(next.LogLevel))
 	}
 	n.config.Adopt(next)
 	n.server.Resize()

@@ -6,12 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/hashicorp/go-hclog"
 
 	"quinto/internal/config"
 	"quinto/node/backup"
@@ -57,7 +56,7 @@ type scheduler struct {
 	place backup.Place
 	to    *backup.Recipients
 	shelf func() *backup.Shelf // only to be called once the cluster has an id
-	log   hclog.Logger
+	log   *slog.Logger
 	now   func() time.Time
 
 	making sync.Mutex // held from checking whether an archive is due until it is made
@@ -77,7 +76,7 @@ type scheduler struct {
 }
 
 // newScheduler returns nil if the settings ask for no archives.
-func newScheduler(n *Node, log hclog.Logger) (*scheduler, error) {
+func newScheduler(n *Node, log *slog.Logger) (*scheduler, error) {
 	c := n.config.Backup
 	if c.To == "" {
 		return nil, nil
@@ -158,7 +157,7 @@ func (s *scheduler) close() {
 
 // endWithin waits for the goroutines of wg, but no longer than d. A call to a file system that
 // hangs may never return, and the node must still hand over leadership and stop.
-func endWithin(d time.Duration, wg *sync.WaitGroup, log hclog.Logger) {
+func endWithin(d time.Duration, wg *sync.WaitGroup, log *slog.Logger) {
 	done := make(chan struct{})
 	go func() { wg.Wait(); close(done) }()
 	select {

@@ -6,16 +6,16 @@ import (
 	"crypto/tls"
 	"encoding/hex"
 	"errors"
+	"log/slog"
 	"net"
 	"path/filepath"
 	"strconv"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
-
 	"quinto/internal/acme"
 	"quinto/internal/certs"
 	"quinto/internal/config"
+	"quinto/internal/logging"
 	"quinto/plugins"
 )
 
@@ -32,8 +32,8 @@ const acmeFolder = "acme"
 
 // openWires reads the files in the settings, and starts to watch them for changes. After an
 // error, nothing is left open.
-func openWires(c *config.Config, name string, public net.Addr, log hclog.Logger) (w wires, err error) {
-	log = log.Named("certs")
+func openWires(c *config.Config, name string, public net.Addr, log *slog.Logger) (w wires, err error) {
+	log = logging.Named(log, "certs")
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, w.close())

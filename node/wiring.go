@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
-	"log/slog"
 	"os"
 	"slices"
 	"strings"
@@ -15,6 +14,7 @@ import (
 	"quinto/api/protocol"
 	"quinto/api/resource"
 	"quinto/cluster"
+	"quinto/internal/logging"
 	"quinto/plugins"
 	"quinto/plugins/accounts"
 	"quinto/plugins/dispatch"
@@ -75,7 +75,7 @@ func (n *Node) service() (*resource.Service, error) {
 		Quotas:         n.quotaRules(),
 		Version:        n.version.Version,
 		ConfigInfo:     configInfo(n.config.Path),
-		Logger:         n.log.Named("resource"),
+		Logger:         logging.Named(n.log, "resource"),
 		Other: func(ctx context.Context, r *protocol.Request) *protocol.Response {
 			return n.server.BatchPart(ctx, r) // exists before the first request arrives
 		},
@@ -128,7 +128,7 @@ func (n *Node) pluginSettings() []plugins.Settings {
 
 // settings returns what every plugin gets.
 func (n *Node) settings(name, use string) plugins.Settings {
-	return plugins.Settings{Name: name, Use: use, Log: n.slog("plugins"), Lookup: n.config.Lookup, Names: n.config.Names, Principals: n.config.Favoured,
+	return plugins.Settings{Name: name, Use: use, Log: logging.Named(n.log, "plugins"), Lookup: n.config.Lookup, Names: n.config.Names, Principals: n.config.Favoured,
 		AdminOrigins: n.config.HTTP.AdminOrigins(), ReadOnly: n.config.ReadOnly, Trial: n.config.Trial(), Local: n.config.Reachable() == ""}
 }
 
@@ -165,16 +165,13 @@ func (n *Node) newDispatcher() (*dispatch.Dispatcher, error) {
 		Testers: testers, Watchers: n.config.StatusPrincipals, Operators: n.config.HooksPrincipals,
 		Hidden: hidden,
 		Leader: n.cluster, State: n.state, Notifiers: n.notifiers(n.listeners), Declarers: n.plugins.Declarers, Observers: n.plugins.Observers,
-		Log: n.slog("dispatch"), Meter: n.meter,
+		Log: logging.Named(n.log, "dispatch"), Meter: n.meter,
 		Retention: dispatch.Retention{Keep: uint64(s.EventsRetained), HardCap: uint64(s.EventsMaximum), Bytes: uint64(s.EventsMaxBytes), Age: s.EventsAge},
 		HandOver:  func(reason string) error { return n.cluster.TransferLeadership(reason) },
 	}
 	n.below.Dispatch(&options)
 	return dispatch.New(options)
 }
-
-// slog returns the node's logger as a slog.Logger, for plugins.
-func (n *Node) slog(name string) *slog.Logger { return slog.New(&handler{log: n.log.Named(name)}) }
 
 func (n *Node) routes() []plugins.Route {
 	all := append(n.dispatcher.Routes(), n.operatorRoutes()...)

@@ -3,6 +3,7 @@ package live
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"maps"
 	"net/http"
 	"slices"
@@ -10,8 +11,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/hashicorp/go-hclog"
 
 	"quinto/api/cors"
 	"quinto/api/protocol"
@@ -81,13 +80,13 @@ type Options struct {
 	State   State
 	// Streams limits the streams of the node, PerUser those of one user.
 	Streams, PerUser int
-	Log              hclog.Logger
+	Log              *slog.Logger
 }
 
 // Hub has the streams of a node.
 type Hub struct {
 	options Options
-	log     hclog.Logger
+	log     *slog.Logger
 	base    context.Context
 	readers map[string]string // see EventID
 
@@ -125,7 +124,7 @@ func New(o Options) *Hub {
 	h.readers = o.Service.ReadersMarks()
 	h.limits = newStreamLimits(o.Streams, o.PerUser)
 	if h.log == nil {
-		h.log = hclog.NewNullLogger()
+		h.log = slog.New(slog.DiscardHandler)
 	}
 	h.base, h.cancel = context.WithCancel(context.Background())
 	h.wg.Go(h.followLog)

@@ -5,16 +5,15 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hashicorp/go-hclog"
-
 	"quinto/api/kinds"
 	"quinto/api/query"
 	"quinto/fsm"
+	"quinto/internal/logging"
 )
 
 func TestSlowScansAreLoggedSparingly(t *testing.T) {
 	var log strings.Builder
-	planner := &Planner{log: hclog.New(&hclog.LoggerOptions{Output: &log})}
+	planner := &Planner{log: logging.New(&log, logging.Options{})}
 	q, _ := query.Parse("email=secret", query.Options{})
 	scan := func(list, rows int, now fsm.Timestamp, want int) {
 		t.Helper()

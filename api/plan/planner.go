@@ -14,9 +14,8 @@ package plan
 import (
 	"cmp"
 	"context"
+	"log/slog"
 	"slices"
-
-	"github.com/hashicorp/go-hclog"
 
 	"quinto/api/batch"
 	"quinto/api/cors"
@@ -51,7 +50,7 @@ type Options struct {
 	Version        string             // of the program, for the hello view
 	ConfigInfo     []byte             // JSON for the hello view's config; nil: null
 	Meter          *plugins.Meter     // of durations; nil: none
-	Logger         hclog.Logger       // of errors that clients only see as 500; nil: none
+	Logger         *slog.Logger       // of errors that clients only see as 500; nil: none
 	Audit          *audit.Log         // nil: plans note no events
 	// Declarations read keys of data.quinto, besides those of the core.
 	Declarations []plugins.DeclarationReader
@@ -81,7 +80,7 @@ type Planner struct {
 	unshared   unsharedLists
 	slow       slowLists
 	meter      *plugins.Meter
-	log        hclog.Logger
+	log        *slog.Logger
 	auditing   auditing
 
 	// Both are nil if records have no files.
@@ -113,7 +112,7 @@ func New(o Options) (*Planner, error) {
 		p.configInfo = []byte("null")
 	}
 	if p.log == nil {
-		p.log = hclog.NewNullLogger()
+		p.log = slog.New(slog.DiscardHandler)
 	}
 	if o.Kinds == nil {
 		o.Kinds = kinds.Core()

@@ -9,11 +9,10 @@ package resource
 import (
 	"bytes"
 	"context"
+	"log/slog"
 	"slices"
 	"strconv"
 	"time"
-
-	"github.com/hashicorp/go-hclog"
 
 	"quinto/api/admission"
 	"quinto/api/batch"
@@ -66,7 +65,7 @@ type Service struct {
 	node      Node
 	cfg       *config.Config
 	meter     *plugins.Meter
-	log       hclog.Logger
+	log       *slog.Logger
 	audit     *audit.Log
 	admission *admission.Control
 	locks     admission.Locks
@@ -100,7 +99,7 @@ func New(node Node, o Options) (*Service, error) {
 	s := &Service{Planner: planner, node: node, cfg: o.Config, meter: o.Meter, log: o.Logger, audit: o.Audit, admission: admission.New(o.Meter),
 		hookWorks: len(o.Hooks) * plugins.MaxWorks}
 	if s.log == nil {
-		s.log = hclog.NewNullLogger()
+		s.log = slog.New(slog.DiscardHandler)
 	}
 	return s, nil
 }

@@ -9,11 +9,11 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/spf13/cobra"
 
 	"quinto/api"
 	"quinto/internal/config"
+	"quinto/internal/logging"
 	"quinto/node"
 	"quinto/plugins"
 )
@@ -52,15 +52,15 @@ func addVerbosity(c *cobra.Command, quiet, verbose *bool) {
 	c.MarkFlagsMutuallyExclusive("quiet", "debug")
 }
 
-// logLevel returns the level that -q and -v ask for.
-func logLevel(quiet, verbose bool) hclog.Level {
+// logLevel returns the name of the level that -q and -v ask for.
+func logLevel(quiet, verbose bool) string {
 	switch {
 	case verbose:
-		return hclog.Debug
+		return "debug"
 	case quiet:
-		return hclog.Error
+		return "error"
 	default:
-		return hclog.Warn
+		return "warn"
 	}
 }
 
@@ -83,7 +83,7 @@ func (f *adminFlags) load(c *cobra.Command) (*config.Config, error) {
 
 // options returns the options for a node that this process opens itself.
 func (f *adminFlags) options(c *config.Config) node.Options {
-	log := hclog.New(&hclog.LoggerOptions{Name: "quinto", Level: logLevel(f.quiet, f.verbose), Output: f.stderr})
+	log := logging.New(f.stderr, logging.Options{Name: "quinto", Level: logging.Level(logLevel(f.quiet, f.verbose))})
 	return node.Options{Config: c, Version: api.BuildVersion(Release), Logger: log, Stderr: f.stderr}
 }
 

@@ -4,10 +4,11 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"log/slog"
 	"strings"
 	"sync/atomic"
 
-	"github.com/hashicorp/go-hclog"
+	"quinto/internal/logging"
 )
 
 // console takes the lines that the program prints at any log level, such as "quinto: node n1 is
@@ -28,8 +29,8 @@ func consoleOf(ctx context.Context, stderr io.Writer) *console {
 }
 
 // logger returns a logger with the format of the console.
-func (c *console) logger(level hclog.Level) hclog.Logger {
-	return hclog.New(&hclog.LoggerOptions{Name: "quinto", Level: level, Output: c.stderr, JSONFormat: c.json.Load()})
+func (c *console) logger(level slog.Leveler) *slog.Logger {
+	return logging.New(c.stderr, logging.Options{Name: "quinto", Level: level, JSON: c.json.Load()})
 }
 
 // Write implements io.Writer. It gets one line.
@@ -37,19 +38,19 @@ func (c *console) Write(p []byte) (int, error) {
 	if !c.json.Load() {
 		return c.stderr.Write(p)
 	}
-	level := hclog.Info
+	level := slog.LevelInfo
 	text, warning := strings.CutPrefix(strings.TrimPrefix(string(p), "quinto: "), "warning: ")
 	if warning {
-		level = hclog.Warn
+		level = slog.LevelWarn
 	}
-	c.logger(level).Log(level, strings.TrimSpace(text))
+	c.logger(level).Log(context.Background(), level, strings.TrimSpace(text))
 	return len(p), nil
 }
 
 // fail prints why the program ends.
 func (c *console) fail(why string) {
 	if c.json.Load() {
-		c.logger(hclog.Error).Error(why)
+		c.logger(slog.LevelError).Error(why)
 		return
 	}
 	fmt.Fprintln(c.stderr, "quinto:", why)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"log/slog"
 	"maps"
 	"net"
 	"os"
@@ -17,12 +18,12 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/spf13/cobra"
 
 	"quinto/api"
 	"quinto/cluster"
 	"quinto/internal/config"
+	"quinto/internal/logging"
 	"quinto/node"
 	"quinto/plugins"
 )
@@ -88,7 +89,7 @@ func (f *startFlags) settings(given func(string) bool) (map[string]string, error
 	}
 	f.wires.settings(given, s)
 	if f.quiet || f.verbose {
-		s[config.LogLevelKey] = logLevel(f.quiet, f.verbose).String()
+		s[config.LogLevelKey] = logLevel(f.quiet, f.verbose)
 	}
 	if given("http") {
 		host, port, err := net.SplitHostPort(f.http)
@@ -128,9 +129,11 @@ func (f *startFlags) run(ctx context.Context, given func(string) bool, environ [
 			fmt.Fprintln(notes, "quinto: warning:", line)
 		}
 	}
-	log := notes.logger(hclog.LevelFromString(c.LogLevel))
+	level := new(slog.LevelVar)
+	level.Set(logging.Level(c.LogLevel))
 	tuneCollector()
-	n, err := node.Open(ctx, node.Options{Config: c, Version: api.BuildVersion(Release), Stdout: stdout, Stderr: stderr, Logger: log})
+	n, err := node.Open(ctx, node.Options{Config: c, Version: api.BuildVersion(Release), Stdout: stdout, Stderr: stderr,
+		Logger: notes.logger(level), LogLevel: level})
 	if err != nil {
 		return err
 	}

@@ -10,7 +10,6 @@ import (
 	"github.com/cespare/xxhash/v2"
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
-	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 )
 
@@ -97,7 +96,7 @@ func (n *node) start(t *testing.T) {
 	n.store = s
 	c := raft.DefaultConfig()
 	c.LocalID = n.id
-	c.Logger = hclog.NewNullLogger()
+	c.LogOutput = io.Discard
 	c.HeartbeatTimeout, c.ElectionTimeout = time.Second, time.Second // long, because tests run on busy machines
 	c.LeaderLeaseTimeout, c.CommitTimeout = time.Second, 5*time.Millisecond
 	c.SnapshotInterval, c.SnapshotThreshold = time.Hour, 1<<40 // only when the test asks for one

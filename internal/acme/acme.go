@@ -8,17 +8,18 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"slices"
 	"time"
 
 	"github.com/caddyserver/certmagic"
-	"github.com/hashicorp/go-hclog"
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 
 	"quinto/internal/certs"
 	"quinto/internal/config"
+	"quinto/internal/logging"
 )
 
 // challengeProtocol is what an authority asks for in its handshake.
@@ -35,7 +36,7 @@ type Options struct {
 	Public *net.TCPAddr
 	// Check is the time between two checks for renewal. 0: ten minutes.
 	Check time.Duration
-	Log   hclog.Logger
+	Log   *slog.Logger
 }
 
 // Manager has the certificates.
@@ -111,7 +112,7 @@ func (m *Manager) Expires() time.Time {
 }
 
 // logCore passes certmagic's messages to the node's log.
-type logCore struct{ log hclog.Logger }
+type logCore struct{ log *slog.Logger }
 
 // Enabled implements zapcore.Core. The level debug has lines for each handshake.
 func (c logCore) Enabled(l zapcore.Level) bool { return l >= zapcore.InfoLevel }
@@ -131,7 +132,7 @@ func (c logCore) Check(e zapcore.Entry, checked *zapcore.CheckedEntry) *zapcore.
 
 // Write implements zapcore.Core.
 func (c logCore) Write(e zapcore.Entry, fields []zapcore.Field) error {
-	c.log.Log(hclog.LevelFromString(min(e.Level, zapcore.ErrorLevel).String()), e.Message, pairs(fields)...)
+	c.log.Log(context.Background(), logging.Level(min(e.Level, zapcore.ErrorLevel).String()), e.Message, pairs(fields)...)
 	return nil
 }
 

@@ -8,6 +8,7 @@ import (
 	"encoding/pem"
 	"io"
 	"log"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -17,7 +18,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/letsencrypt/pebble/v2/ca"
 	"github.com/letsencrypt/pebble/v2/db"
 	"github.com/letsencrypt/pebble/v2/va"
@@ -26,6 +26,7 @@ import (
 	"quinto/internal/acme"
 	"quinto/internal/config"
 	"quinto/internal/freeport"
+	"quinto/internal/logging"
 	"quinto/node"
 )
 
@@ -35,7 +36,7 @@ type authority struct {
 	settings config.ACME
 	address  *net.TCPAddr
 	client   *http.Client // trusts what it issues
-	log      hclog.Logger
+	log      *slog.Logger
 }
 
 func newAuthority(t *testing.T, validSeconds uint64) *authority {
@@ -46,7 +47,7 @@ func newAuthority(t *testing.T, validSeconds uint64) *authority {
 	if err != nil {
 		t.Fatal(err)
 	}
-	a := &authority{log: hclog.New(&hclog.LoggerOptions{Level: hclog.Warn})}
+	a := &authority{log: logging.New(os.Stderr, logging.Options{Level: slog.LevelWarn})}
 	a.address, _ = net.ResolveTCPAddr("tcp", free)
 	quiet, store := log.New(io.Discard, "", 0), db.NewMemoryStore()
 	issuer := ca.New(quiet, store, "", "ecdsa", 0, 1, map[string]ca.Profile{"default": {ValidityPeriod: validSeconds}})

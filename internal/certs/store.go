@@ -34,7 +34,7 @@ type Files struct {
 	Key string
 }
 
-// Logger gets the messages of a Store. hclog.Logger implements it. args are names and values in
+// Logger gets the messages of a Store. *slog.Logger implements it. args are names and values in
 // turn.
 type Logger interface {
 	// Info is for normal events.

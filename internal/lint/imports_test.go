@@ -59,6 +59,8 @@ var bans = []ban{
 	{"crypto/rand", []string{"fsm", "fsm/store"}, false, "random numbers make replicas differ: the leader must make them and put them into the command"},
 	{"github.com/google/uuid", []string{"fsm", "fsm/store"}, false, "new ids are random: the leader must make them and put them into the command"},
 	{"net", []string{"fsm", "fsm/store"}, false, "the state machine must not use the network: what it needs is in the command"},
+	{"github.com/hashicorp/go-hclog", []string{"internal/logging"}, true, "log with log/slog"},
+	{"go.uber.org/zap", []string{"internal/acme", "scripts/..."}, true, "log with log/slog: only certmagic and etcd's client want zap"},
 	{"github.com/gofiber", []string{"api", "plugins/...", "scripts/..."}, true, "Fiber reuses its buffers after the handler: copy the bytes in the handler, and pass no Fiber context on"},
 }
 
@@ -163,6 +165,8 @@ func TestImportRulesFindMistakes(t *testing.T) {
 		{"fsm", "quinto/internal/config", true},
 		{"cluster", "quinto/fsm", false},
 		{"cluster", "quinto/api", true},
+		{"cluster", "github.com/hashicorp/go-hclog", true},
+		{"node", "go.uber.org/zap/zapcore", true},
 		{"cluster", "quinto/fsm/store", false},
 		{"api", "quinto/fsm/store", true},
 		{"api", "quinto/cluster", true},

@@ -5,9 +5,10 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/hashicorp/go-hclog"
 	otlp "go.opentelemetry.io/proto/slim/otlp/trace/v1"
 	"golang.org/x/time/rate"
+
+	"quinto/internal/logging"
 )
 
 const ids = "-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-"
@@ -48,7 +49,7 @@ func TestFloodIsBounded(t *testing.T) {
 
 func TestLogHasNoSecretOfTheCollector(t *testing.T) {
 	var log strings.Builder
-	tracer := Open(Options{URL: "http://secret@127.0.0.1:1/secret?key=secret", OneIn: 1, Log: hclog.New(&hclog.LoggerOptions{Output: &log})})
+	tracer := Open(Options{URL: "http://secret@127.0.0.1:1/secret?key=secret", OneIn: 1, Log: logging.New(&log, logging.Options{})})
 	tracer.Request(nil).End(false)
 	tracer.Close()
 	if got := log.String(); !strings.Contains(got, "dropped") || strings.Contains(got, "secret") {

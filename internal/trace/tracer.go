@@ -5,11 +5,11 @@ import (
 	"context"
 	"errors"
 	"io"
+	"log/slog"
 	"net/http"
 	"sync/atomic"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
 	common "go.opentelemetry.io/proto/slim/otlp/common/v1"
 	resource "go.opentelemetry.io/proto/slim/otlp/resource/v1"
 	otlp "go.opentelemetry.io/proto/slim/otlp/trace/v1"
@@ -38,7 +38,7 @@ type Options struct {
 	OneIn int
 	// Node and Version describe the sender.
 	Node, Version string
-	Log           hclog.Logger
+	Log           *slog.Logger
 }
 
 // Tracer begins spans, and sends those that have ended. It is safe for concurrent use.

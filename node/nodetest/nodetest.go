@@ -5,12 +5,11 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"testing"
 	"time"
-
-	"github.com/hashicorp/go-hclog"
 
 	"quinto/internal/config"
 	"quinto/internal/freeport"
@@ -23,7 +22,7 @@ type Options struct {
 	INI    string       // text of the settings file
 	Nodes  int          // nodes in the cluster; 0: one node
 	Dir    string       // for all files; empty: a folder that is deleted after the test
-	Logger hclog.Logger // nil: silent
+	Logger *slog.Logger // nil: silent
 	Stderr io.Writer    // gets the log of requests; nil: dropped
 }
 

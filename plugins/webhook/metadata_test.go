@@ -6,6 +6,7 @@ import (
 	"encoding/pem"
 	"fmt"
 	"io"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -18,9 +19,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
 	standardwebhooks "github.com/standard-webhooks/standard-webhooks/libraries/go"
 
+	"quinto/internal/logging"
 	"quinto/node"
 	"quinto/node/nodetest"
 	_ "quinto/plugins/flush"
@@ -122,7 +123,7 @@ type testNode struct {
 
 func open(t *testing.T, more string) *testNode {
 	t.Helper()
-	log := hclog.New(&hclog.LoggerOptions{Level: hclog.Trace, Output: quiet{t}})
+	log := logging.New(quiet{t}, logging.Options{Level: slog.LevelDebug})
 	return &testNode{t, nodetest.Open(t, nodetest.Options{INI: metadataINI + more, Logger: log, Stderr: quiet{t}})[0]}
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"os"
 	"path/filepath"
@@ -12,13 +13,13 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
 	"quinto/cluster"
 	"quinto/fsm/store"
 	"quinto/internal/clients"
 	"quinto/internal/config"
+	"quinto/internal/logging"
 	"quinto/node"
 	"quinto/plugins"
 	"quinto/plugins/dispatch"
@@ -106,7 +107,7 @@ func (p *process) open() error {
 	if err != nil {
 		return err
 	}
-	log := hclog.New(&hclog.LoggerOptions{Name: m.name, Level: hclog.Info, Output: m.w.log, TimeFormat: "05.000"})
+	log := logging.New(m.w.log, logging.Options{Name: m.name, Level: slog.LevelInfo, TimeFormat: "05.000"})
 	p.node, err = node.Open(context.Background(), node.Options{Config: c, Plugins: known, Logger: log, Simulation: p.below(gossip)})
 	return err
 }

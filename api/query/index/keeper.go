@@ -3,13 +3,13 @@ package index
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/cespare/xxhash/v2"
-	"github.com/hashicorp/go-hclog"
 
 	"quinto/fsm"
 )
@@ -18,7 +18,7 @@ import (
 type Keeper struct {
 	upkeep
 	state   *fsm.FSM
-	log     hclog.Logger
+	log     *slog.Logger
 	hasRoom func() bool
 	sizes   sizes
 	lists   listSet
@@ -57,7 +57,7 @@ var realSizes = sizes{step: 128, work: 2048, pending: 32, history: 1000, segment
 
 // Options are the options of Open. The zero value works.
 type Options struct {
-	Log hclog.Logger
+	Log *slog.Logger
 	// HasRoom reports whether the disk has room for more. Otherwise nothing is built.
 	HasRoom func() bool
 }
@@ -67,7 +67,7 @@ type Options struct {
 func Open(state *fsm.FSM, o Options) (*Keeper, error) {
 	k := &Keeper{state: state, log: o.Log, hasRoom: o.HasRoom, sizes: realSizes}
 	if k.log == nil {
-		k.log = hclog.NewNullLogger()
+		k.log = slog.New(slog.DiscardHandler)
 	}
 	if k.hasRoom == nil {
 		k.hasRoom = func() bool { return true }
