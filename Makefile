@@ -95,13 +95,20 @@ docs: ## write the documentation that is made from code
 client: ## build clients/js/dist, and check its types and sizes; commit the result
 	tools="$$(scripts/lib/tools.sh client)"; node scripts/lib/app/build.mjs "$$tools"
 
+# npm writes this file last, so an installation that was interrupted is repeated.
+$(ADMIN)/node_modules/.package-lock.json: $(ADMIN)/package.json $(ADMIN)/package-lock.json
+	cd $(ADMIN) && npm ci --prefer-offline --include=dev --no-audit --no-fund --loglevel=error >&2
+
+.PHONY: admin-deps
+admin-deps: $(ADMIN)/node_modules/.package-lock.json
+
 .PHONY: admin
-admin: ## build the admin page from plugins/admin/web/src; commit the result
-	cd $(ADMIN)/build && go run .
+admin: admin-deps ## build the admin page from plugins/admin/web/src, with Node.js; commit the result
+	node $(ADMIN)/build.mjs
 
 .PHONY: admin-watch
-admin-watch: ## the same again after each change, until Ctrl-C
-	cd $(ADMIN)/build && go run . -watch
+admin-watch: admin-deps ## the same again after each change, until Ctrl-C
+	node $(ADMIN)/build.mjs --watch
 
 .PHONY: clean
 clean: ## remove what was built; data and installed tools stay

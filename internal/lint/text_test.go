@@ -85,7 +85,7 @@ func projectFiles(t *testing.T) map[string][]byte {
 			return err
 		}
 		if entry.IsDir() {
-			if skip[filepath.ToSlash(name)] || entry.Name() == "vendor" || entry.Name() == "node_modules" { // what others wrote
+			if skip[filepath.ToSlash(name)] || filepath.ToSlash(name) == webBundle || entry.Name() == "node_modules" { // what others wrote
 				return fs.SkipDir
 			}
 			return nil

@@ -11,6 +11,7 @@ import (
 
 const (
 	webFolder     = "plugins/admin/web/src/"
+	webBundle     = "plugins/admin/web/dist"
 	maxWebLines   = 400
 	maxWebColumns = 140
 )

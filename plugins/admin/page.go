@@ -5,12 +5,12 @@ import (
 	"embed"
 	"fmt"
 	"html"
-	"io"
 	"io/fs"
 	"os"
 	"path"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/klauspost/compress/gzip"
@@ -19,19 +19,16 @@ import (
 	"quinto/plugins"
 )
 
-// built is the page that `make admin` builds from web/src: index.html, and compressed files with a
-// digest of their content in the name.
+// built is the page that `make admin` builds from web/src: index.html, and files with a digest of
+// their content in the name.
 //
 //go:embed web/dist
 var built embed.FS
 
 const (
 	builtFolder = "web/dist"
-	packedEnd   = ".gz"
 	// pageStart is the place in index.html for the settings, which are attributes of this element.
 	pageStart = `<html lang="en"`
-	// longestPage is the maximum size of an unpacked file.
-	longestPage = 16 << 20
 	// firstFile is index.html as long as there are no accounts: it says how to sign in without one.
 	firstFile  = "first.html"
 	firstMark  = ` data-first="true"`
@@ -51,7 +48,7 @@ var pageHeaders = map[string]string{
 
 // page is quinto's own admin page.
 type page struct {
-	files map[string]*packed
+	files map[string]*pageFile
 	// from is a folder that is read for each request, for people who change the page. If it is nil,
 	// files is used.
 	from fs.FS
@@ -59,11 +56,12 @@ type page struct {
 	marks string
 }
 
-// packed is a compressed file.
-type packed struct {
-	data  []byte
-	media string
-	etag  string
+// pageFile is a file of the page.
+type pageFile struct {
+	*file
+	// compressed returns the content as gzip. The first call does the work, so that a node whose
+	// page nobody opens does none.
+	compressed func() ([]byte, error)
 }
 
 func newPage(s *plugins.Settings) (*page, error) {
@@ -88,13 +86,12 @@ func newPage(s *plugins.Settings) (*page, error) {
 	if err != nil {
 		return nil, err
 	}
-	names, err := fs.Glob(inside, "*"+packedEnd)
+	names, err := fs.Glob(inside, "*")
 	if err != nil {
 		return nil, err
 	}
-	p.files = make(map[string]*packed, len(names))
+	p.files = make(map[string]*pageFile, len(names))
 	for _, name := range names {
-		name = strings.TrimSuffix(name, packedEnd)
 		if p.files[name], err = p.read(inside, name); err != nil {
 			return nil, err
 		}
@@ -103,51 +100,38 @@ func newPage(s *plugins.Settings) (*page, error) {
 	return p, err
 }
 
-// read reads a file of the page. The name is without ".gz".
-func (p *page) read(from fs.FS, name string) (*packed, error) {
+// read reads a file of the page.
+func (p *page) read(from fs.FS, name string) (*pageFile, error) {
 	marks := p.marks
 	if name == firstFile {
 		name, marks = indexFile, marks+firstMark
 	}
-	data, err := fs.ReadFile(from, name+packedEnd)
+	data, err := fs.ReadFile(from, name)
 	if err != nil {
 		return nil, err
 	}
 	if name == indexFile {
-		if data, err = mark(data, marks); err != nil {
-			return nil, fmt.Errorf("%s: %w", name, err)
-		}
+		data = bytes.Replace(data, []byte(pageStart), []byte(pageStart+marks), 1)
 	}
-	f := newFile(name, data, time.Time{})
-	return &packed{data: f.data, media: f.media, etag: f.etag}, nil
+	compressed := sync.OnceValues(func() ([]byte, error) { return compress(data) })
+	return &pageFile{file: newFile(name, data, time.Time{}), compressed: compressed}, nil
 }
 
-// mark writes attributes into index.html.
-func mark(data []byte, marks string) ([]byte, error) {
-	text, err := unpack(data)
+func compress(data []byte) ([]byte, error) {
+	var out bytes.Buffer
+	w, err := gzip.NewWriterLevel(&out, gzip.BestCompression)
 	if err != nil {
 		return nil, err
 	}
-	var out bytes.Buffer
-	w := gzip.NewWriter(&out)
-	if _, err := w.Write(bytes.Replace(text, []byte(pageStart), []byte(pageStart+marks), 1)); err != nil {
+	if _, err := w.Write(data); err != nil {
 		return nil, err
 	}
 	err = w.Close()
 	return out.Bytes(), err
 }
 
-// unpack returns the content of a compressed file.
-func unpack(data []byte) ([]byte, error) {
-	r, err := gzip.NewReader(bytes.NewReader(data))
-	if err != nil {
-		return nil, err
-	}
-	return io.ReadAll(io.LimitReader(r, longestPage))
-}
-
 // find returns a file of the page, or nil.
-func (p *page) find(name string) *packed {
+func (p *page) find(name string) *pageFile {
 	if p.from == nil {
 		return p.files[name]
 	}
@@ -181,15 +165,15 @@ func (p *page) serve(r *plugins.RouteRequest) *plugins.RouteResponse {
 			header[field] = value
 		}
 	}
-	if (&file{etag: f.etag}).held(r.Header) {
+	if f.held(r.Header) {
 		return &plugins.RouteResponse{Status: 304, Header: header}
 	}
 	header["Content-Type"] = f.media
 	body := f.data
 	if strings.Contains(r.Header["accept-encoding"], "gzip") {
-		header["Content-Encoding"] = "gzip"
-	} else if text, err := unpack(body); err == nil {
-		body = text
+		if compressed, err := f.compressed(); err == nil {
+			header["Content-Encoding"], body = "gzip", compressed
+		}
 	}
 	return &plugins.RouteResponse{Status: 200, Header: header, Body: body}
 }

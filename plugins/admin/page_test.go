@@ -2,7 +2,9 @@ package admin
 
 import (
 	"bytes"
+	"compress/gzip"
 	"context"
+	"io"
 	"regexp"
 	"strings"
 	"testing"
@@ -19,6 +21,14 @@ func openPage(t *testing.T, settings map[string]string) *Admin {
 		t.Fatal(err)
 	}
 	return p.(*Admin)
+}
+
+func unpack(data []byte) ([]byte, error) {
+	r, err := gzip.NewReader(bytes.NewReader(data))
+	if err != nil {
+		return nil, err
+	}
+	return io.ReadAll(r)
 }
 
 // All files that the page needs exist, are compressed for clients that accept it, and can be cached.
@@ -49,6 +59,9 @@ func TestOwnPage(t *testing.T) {
 			t.Errorf("%s: %v", path, err)
 		}
 	}
+	if got := get(a, "/admin/licenses.txt", nil); !bytes.Contains(got.Body, []byte("preact\n\nThe MIT License")) {
+		t.Errorf("the licences of the packages are missing: %d", got.Status)
+	}
 	if again := get(a, "/admin/", map[string]string{"if-none-match": index.Header["ETag"]}); again.Status != 304 || len(again.Body) > 0 {
 		t.Errorf("%d", again.Status)
 	}
@@ -64,7 +77,7 @@ func TestPageOfAFolder(t *testing.T) {
 	if got := get(a, "/admin/", nil); got.Status != 200 {
 		t.Errorf("%d", got.Status)
 	}
-	for _, path := range []string{"/admin/../build/go.mod", "/admin/nope.js"} {
+	for _, path := range []string{"/admin/../package.json", "/admin/nope.js"} {
 		if got := get(a, path, nil); got.Status != 404 {
 			t.Errorf("%s: %d", path, got.Status)
 		}

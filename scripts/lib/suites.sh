@@ -43,7 +43,8 @@ suite_lint() {
   "$vale" --no-global --output line $(ls ./*.md docs/*.md docs/*/*.md clients/js/*.md | grep -v ^docs/results/)
   for file in scripts/lib/suites.sh $(grep -rlE '^#!.*\bbash' scripts .ci); do bash -n "$file"; done
   "$golangci" run ./...
-  go run -C plugins/admin/web/build . -check
+  "${MAKE:-make}" --no-print-directory admin-deps
+  node plugins/admin/web/build.mjs --check
   node scripts/lib/app/build.mjs "$client" --check
 }
 
@@ -100,6 +101,7 @@ suite_schemathesis() { scripts/schemathesis $(sized '--requests 600 --seconds 35
 suite_csv() {
   local venv
   venv="$(tool venv)"
+  "${MAKE:-make}" --no-print-directory admin-deps
   command -v soffice >/dev/null || bash -c '. scripts/lib/tools.sh && tools_add_package libreoffice-calc'
   DATA_SETS="$(mktemp -d)"
   trap 'rm -rf "$DATA_SETS"' EXIT

@@ -1,5 +1,5 @@
 // Reads JSON lines, JSON or CSV, and remembers the line of each record.
-import Papa from '../../../vendor/papaparse/papaparse.min.js'; // by its path, which tests in Node.js find too
+import Papa from 'papaparse';
 import { isObject } from '../../api/json.js';
 import { importing as text } from '../../text.js';
 import { parseWhole } from './cells.js';

@@ -1,0 +1,1 @@
+var e=localStorage.getItem("quinto.theme");e&&(document.documentElement.dataset.theme=e);
