@@ -12,8 +12,8 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"quinto/api/auth/session"
 	"quinto/api/protocol"
-	"quinto/api/session"
 	"quinto/fsm"
 	"quinto/internal/audit"
 	"quinto/plugins"

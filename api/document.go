@@ -9,10 +9,10 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"quinto/api/live/watch"
 	"quinto/api/openapi"
 	"quinto/api/protocol"
 	"quinto/api/search"
-	"quinto/api/watch"
 	"quinto/fsm/canon"
 )
 

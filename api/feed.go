@@ -11,8 +11,8 @@ import (
 
 	"quinto/api/admission"
 	"quinto/api/live"
+	"quinto/api/live/watch"
 	"quinto/api/protocol"
-	"quinto/api/watch"
 	"quinto/fsm"
 )
 

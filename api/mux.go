@@ -14,9 +14,9 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"quinto/api/cors"
 	"quinto/api/live"
 	"quinto/api/protocol"
+	"quinto/api/protocol/cors"
 	"quinto/api/query"
 )
 

@@ -12,9 +12,9 @@ import (
 
 	"github.com/google/uuid"
 
+	"quinto/api/auth/ticket"
 	"quinto/api/plan"
 	"quinto/api/protocol"
-	"quinto/api/ticket"
 	"quinto/fsm/canon"
 	"quinto/internal/config"
 )

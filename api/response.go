@@ -8,8 +8,8 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"quinto/api/auth/session"
 	"quinto/api/protocol"
-	"quinto/api/session"
 )
 
 // Kinto sends these headers with every answer (kinto.core.initialization).

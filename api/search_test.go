@@ -13,7 +13,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"quinto/api/identity"
+	"quinto/api/auth"
 	"quinto/api/plan"
 	"quinto/api/protocol"
 	"quinto/api/search"
@@ -38,7 +38,7 @@ func searchable(t *testing.T, n int) *testServer {
 		if err != nil {
 			t.Error(err)
 		}
-		who, err := identity.Identify(context.Background(), nil, "", v, nil)
+		who, err := auth.Identify(context.Background(), nil, "", v, nil)
 		if err != nil {
 			t.Error(err)
 		}

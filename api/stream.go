@@ -12,10 +12,10 @@ import (
 	"github.com/gobwas/ws"
 	"github.com/valyala/fasthttp"
 
+	"quinto/api/auth/ticket"
 	"quinto/api/live"
+	"quinto/api/live/watch"
 	"quinto/api/protocol"
-	"quinto/api/ticket"
-	"quinto/api/watch"
 )
 
 const (

@@ -54,7 +54,7 @@ func countFields(b []byte, num protowire.Number) (count int) {
 
 // EachField calls f for each field of b, in protobuf's wire format, with the bytes of a
 // length-delimited field or the number of a varint. It returns the first error of f, ErrCorrupt, or
-// ErrUnknownType for a field of another kind. Package api/wire reads with it too.
+// ErrUnknownType for a field of another kind. Package api/protocol reads with it too.
 func EachField(b []byte, f func(num protowire.Number, data []byte, n uint64) error) error {
 	for len(b) > 0 {
 		num, typ, n := protowire.ConsumeTag(b)

@@ -4,8 +4,8 @@ import (
 	"context"
 	"sync"
 
+	"quinto/api/auth/session"
 	"quinto/api/plan"
-	"quinto/api/session"
 	"quinto/fsm"
 	"quinto/plugins"
 )

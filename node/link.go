@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"quinto/api/session"
+	"quinto/api/auth/session"
 	"quinto/fsm"
 	"quinto/plugins"
 	"quinto/plugins/accounts"

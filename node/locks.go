@@ -6,7 +6,7 @@ import (
 	"errors"
 	"io"
 
-	"quinto/api/session"
+	"quinto/api/auth/session"
 	"quinto/fsm"
 	"quinto/plugins"
 )

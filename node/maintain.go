@@ -6,7 +6,7 @@ import (
 	"io"
 	"slices"
 
-	"quinto/api/session"
+	"quinto/api/auth/session"
 	"quinto/fsm"
 	"quinto/plugins"
 	"quinto/plugins/accounts"

@@ -12,9 +12,9 @@ import (
 	"strings"
 	"time"
 
+	"quinto/api/auth/session"
 	"quinto/api/plan"
 	"quinto/api/protocol"
-	"quinto/api/session"
 	"quinto/fsm"
 	"quinto/fsm/canon"
 )

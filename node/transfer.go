@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"quinto/api/identity"
+	"quinto/api/auth"
 	"quinto/api/kinds"
 	"quinto/fsm"
 	"quinto/fsm/canon"
@@ -68,7 +68,7 @@ var importCall = adminCall{name: CallImport, run: func(ctx context.Context, n *N
 // creator is transfer.Planner.Creator.
 func (n *Node) creator(v *fsm.View, bucket fsm.Path) (user string, admin bool, err error) {
 	_, user, err = v.Usage(string(bucket))
-	return user, identity.Holder(user, v).IsAny(n.config.Admins), err
+	return user, auth.Holder(user, v).IsAny(n.config.Admins), err
 }
 
 // redactors return functions that remove secrets from the data of objects, for the kind with

@@ -17,8 +17,8 @@ import (
 
 	"quinto/api/attach/files"
 	"quinto/api/attach/links"
-	"quinto/api/cors"
 	"quinto/api/protocol"
+	"quinto/api/protocol/cors"
 	"quinto/plugins/kit/fairqueue"
 )
 

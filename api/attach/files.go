@@ -11,9 +11,9 @@ import (
 
 	"quinto/api/attach/files"
 	"quinto/api/attach/links"
-	"quinto/api/cors"
 	"quinto/api/plan"
 	"quinto/api/protocol"
+	"quinto/api/protocol/cors"
 	"quinto/fsm"
 	"quinto/internal/config"
 	"quinto/plugins"

@@ -1,7 +1,3 @@
-// Package auth has the authentication policy for Basic authentication. A policy turns the
-// Authorization header of a request into a user id, or leaves the request to the next policy
-// (Kinto's multiauth.policies). It never refuses a request: without a user id the request is
-// anonymous, and permissions decide what it may do.
 package auth
 
 import (

@@ -1,6 +1,6 @@
 // Package jsonpatch changes JSON documents by JSON Patch (RFC 6902) and by JSON Merge Patch (RFC
-// 7396). Errors are in the words of the Python libraries that Kinto uses: colander for the form of
-// a patch, jsonpatch and jsonpointer for its effect.
+// 7396). Errors are in the words of Kinto and of the Python libraries that it uses, jsonpatch and
+// jsonpointer.
 package jsonpatch
 
 import (
@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"quinto/api/colander"
+	"quinto/api/protocol"
 	"quinto/fsm/canon"
 	"quinto/plugins"
 )
@@ -53,7 +53,7 @@ func Parse(v canon.Value) (patch Patch, flaws []plugins.Flaw) {
 		flaws = append(flaws, plugins.Flaw{Name: name, Description: description})
 	}
 	if v.Kind() != canon.Array {
-		add("", colander.NotIterable(v))
+		add("", protocol.NotIterable(v))
 	} else if v.Len() > MaxOperations {
 		add("", fmt.Sprintf("Number of operations is limited to %d", MaxOperations))
 	}
@@ -69,17 +69,17 @@ func Parse(v canon.Value) (patch Patch, flaws []plugins.Flaw) {
 
 func parseOperation(at string, v canon.Value, add func(name, description string)) (o operation) {
 	if v.Kind() != canon.Object {
-		add(at, colander.NotMapping(v))
+		add(at, protocol.NotMapping(v))
 		return o
 	}
-	if unknown := colander.Unknown(v, "op", "path", "from", "value"); unknown != "" {
+	if unknown := protocol.UnknownKeys(v, "op", "path", "from", "value"); unknown != "" {
 		add(at, unknown)
 		return o
 	}
 	text := func(name string, required bool) string {
-		s, problem := colander.Text(v, name, required)
+		s, problem := protocol.TextMember(v, name, required)
 		if problem == "" && name != "op" && s != "" && s[0] != '/' {
-			problem = colander.NoMatch
+			problem = protocol.NoMatch
 		}
 		if problem != "" {
 			add(at+"."+name, problem)

@@ -7,8 +7,7 @@ import (
 	"strconv"
 	"strings"
 
-	"quinto/api/colander"
-	"quinto/api/schema"
+	"quinto/api/protocol"
 	"quinto/fsm"
 	"quinto/fsm/canon"
 	"quinto/plugins"
@@ -44,7 +43,7 @@ func checkGroup(data []byte) ([]byte, []plugins.Flaw) {
 	if members.Len() > MaxMembers {
 		return data, []plugins.Flaw{{Name: "members", Description: fmt.Sprintf("More than %d members", MaxMembers)}}
 	}
-	_, flaws := colander.Texts("members", members, checkMember)
+	_, flaws := protocol.TextArray("members", members, checkMember)
 	return data, flaws
 }
 
@@ -75,10 +74,10 @@ func UnusableSchemas(plural string, data []byte) (flaws []plugins.Flaw) {
 	switch plural {
 	case "buckets":
 		for _, name := range BucketSchemas {
-			flaws = append(flaws, schema.Check(data, name, true)...)
+			flaws = append(flaws, CheckSchema(data, name, true)...)
 		}
 	case "collections":
-		flaws = schema.Check(data, SchemaField, true)
+		flaws = CheckSchema(data, SchemaField, true)
 	}
 	return flaws
 }
@@ -86,13 +85,13 @@ func UnusableSchemas(plural string, data []byte) (flaws []plugins.Flaw) {
 func checkBucket(data []byte) ([]byte, []plugins.Flaw) {
 	var flaws []plugins.Flaw
 	for _, name := range BucketSchemas {
-		flaws = append(flaws, schema.Check(data, name, false)...)
+		flaws = append(flaws, CheckSchema(data, name, false)...)
 	}
 	return data, flaws
 }
 
 func checkCollection(data []byte) ([]byte, []plugins.Flaw) {
-	flaws := schema.Check(data, SchemaField, false)
+	flaws := CheckSchema(data, SchemaField, false)
 	expires, ok := canon.Value(data).Get("cache_expires")
 	if !ok {
 		return data, flaws

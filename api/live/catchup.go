@@ -8,8 +8,8 @@ import (
 	"net/http"
 	"time"
 
+	"quinto/api/live/watch"
 	"quinto/api/protocol"
-	"quinto/api/watch"
 	"quinto/fsm"
 	"quinto/plugins/kit/fairqueue"
 )

@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"strings"
 
+	"quinto/api/live/watch"
 	"quinto/api/protocol"
-	"quinto/api/watch"
 	"quinto/fsm"
 )
 

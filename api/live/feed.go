@@ -4,9 +4,9 @@ import (
 	"context"
 	"errors"
 
-	"quinto/api/cors"
+	"quinto/api/live/watch"
 	"quinto/api/protocol"
-	"quinto/api/watch"
+	"quinto/api/protocol/cors"
 	"quinto/fsm"
 	"quinto/plugins/kit/fairqueue"
 )

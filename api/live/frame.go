@@ -10,7 +10,7 @@ import (
 
 	"github.com/gobwas/ws"
 
-	"quinto/api/watch"
+	"quinto/api/live/watch"
 	"quinto/fsm"
 	"quinto/fsm/canon"
 )

@@ -12,9 +12,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"quinto/api/cors"
+	"quinto/api/live/watch"
 	"quinto/api/protocol"
-	"quinto/api/watch"
+	"quinto/api/protocol/cors"
 	"quinto/fsm"
 	"quinto/plugins/kit/basis"
 	"quinto/plugins/kit/fairqueue"

@@ -12,8 +12,8 @@ import (
 
 	"github.com/gobwas/ws"
 
+	"quinto/api/live/watch"
 	"quinto/api/protocol"
-	"quinto/api/watch"
 	"quinto/fsm"
 	"quinto/plugins/kit/fairqueue"
 )

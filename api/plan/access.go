@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"quinto/api/identity"
+	"quinto/api/auth"
 	"quinto/api/kinds"
 	"quinto/api/protocol"
 	"quinto/fsm"
@@ -20,13 +20,13 @@ import (
 type access struct {
 	*Plan
 	kinds.Route
-	who    *identity.Identity
+	who    *auth.Identity
 	path   []kinds.Link // the objects in the path; for POST also the object that the body names
 	loaded []fsm.Object // by path
 	known  []bool       // by path: loaded has it
 }
 
-func newAccess(p *Plan, rt kinds.Route, who *identity.Identity) *access {
+func newAccess(p *Plan, rt kinds.Route, who *auth.Identity) *access {
 	a := &access{Plan: p, Route: rt, who: who}
 	a.setPath(rt.Links)
 	return a
@@ -153,7 +153,7 @@ func (a *access) bySettings(permission string) bool {
 }
 
 // isAdmin reports whether somebody may do everything.
-func (p *Planner) isAdmin(who *identity.Identity) bool {
+func (p *Planner) isAdmin(who *auth.Identity) bool {
 	return who.ForSettings().IsAny(p.cfg.Admins)
 }
 
@@ -182,7 +182,7 @@ func (a *access) mayRead() (bool, error) { return a.allowed(a.toRead()) }
 
 // May reports whether who has a permission on the object at a path, by itself or by what it is in.
 // The object need not exist.
-func (p *Plan) May(who *identity.Identity, permission string, at fsm.Path) (bool, error) {
+func (p *Plan) May(who *auth.Identity, permission string, at fsm.Path) (bool, error) {
 	rt, ok := p.table.Route(string(at))
 	if !ok || !rt.Object {
 		return false, nil
@@ -196,7 +196,7 @@ func (p *Plan) May(who *identity.Identity, permission string, at fsm.Path) (bool
 
 // MayRead reports whether who may read the object at a route, if it has the permissions of o. These
 // may not be the ones in the state.
-func (p *Plan) MayRead(who *identity.Identity, rt kinds.Route, o *fsm.Object) (bool, error) {
+func (p *Plan) MayRead(who *auth.Identity, rt kinds.Route, o *fsm.Object) (bool, error) {
 	a := newAccess(p, rt, who)
 	last := len(a.path) - 1
 	a.loaded[last], a.known[last] = *o, true
@@ -205,7 +205,7 @@ func (p *Plan) MayRead(who *identity.Identity, rt kinds.Route, o *fsm.Object) (b
 
 // ReadsList returns what of a list who sees with a GET; nil: everything. It does not look whether
 // anything is shared with him.
-func (p *Plan) ReadsList(who *identity.Identity, list kinds.Route) (*Sharing, error) {
+func (p *Plan) ReadsList(who *auth.Identity, list kinds.Route) (*Sharing, error) {
 	a := newAccess(p, list, who)
 	ok, err := a.allowed(a.onList("read"), "read")
 	if ok || err != nil {
@@ -216,8 +216,8 @@ func (p *Plan) ReadsList(who *identity.Identity, list kinds.Route) (*Sharing, er
 
 // InPast returns a Plan on the state with the permissions and members of an earlier revision, and
 // who the sender was then.
-func (p *Plan) InPast(who *identity.Identity, r fsm.Revision) (*Plan, *identity.Identity, error) {
-	past := identity.Past{View: p.view, At: r}
+func (p *Plan) InPast(who *auth.Identity, r fsm.Revision) (*Plan, *auth.Identity, error) {
+	past := auth.Past{View: p.view, At: r}
 	was, err := who.In(past)
 	return p.On(past), was, err
 }
@@ -229,7 +229,7 @@ func (p *Plan) On(state fsm.Reader) *Plan {
 
 // CouldRead implements the method of plugins.Host.
 func (p *Planner) CouldRead(ctx context.Context, v *fsm.View, user string, at fsm.Path, r fsm.Revision) (bool, error) {
-	who := identity.New(user, v)
+	who := auth.NewIdentity(user, v)
 	if r < v.Revision() {
 		return p.Within(ctx, v).couldHave(who, "read", at, r)
 	}
@@ -239,7 +239,7 @@ func (p *Planner) CouldRead(ctx context.Context, v *fsm.View, user string, at fs
 
 // couldHave is May as of an earlier revision, or the oldest one that is known. An object that was
 // created again since then did not exist.
-func (p *Plan) couldHave(who *identity.Identity, permission string, at fsm.Path, r fsm.Revision) (bool, error) {
+func (p *Plan) couldHave(who *auth.Identity, permission string, at fsm.Path, r fsm.Revision) (bool, error) {
 	then, was, err := p.InPast(who, max(r, p.view.EventFloor()))
 	if err != nil {
 		return false, err
@@ -280,7 +280,7 @@ func (c *call) denied(ok bool, err error) error {
 }
 
 // deny returns the answer for somebody without permission.
-func (p *Planner) deny(who *identity.Identity) error {
+func (p *Planner) deny(who *auth.Identity) error {
 	return protocol.Denied(who.User == "", p.challenges)
 }
 

@@ -1,7 +1,7 @@
 package plan
 
 import (
-	"quinto/api/identity"
+	"quinto/api/auth"
 	"quinto/api/kinds"
 	"quinto/api/protocol"
 	"quinto/fsm"
@@ -11,7 +11,7 @@ import (
 type actor struct {
 	plan *Plan
 	r    *protocol.Request
-	who  *identity.Identity
+	who  *auth.Identity
 }
 
 // May implements plugins.Actor.

@@ -7,10 +7,10 @@ import (
 	"net/http"
 	"slices"
 
-	"quinto/api/identity"
+	"quinto/api/auth"
 	"quinto/api/kinds"
 	"quinto/api/protocol"
-	"quinto/api/reply"
+	"quinto/api/protocol/reply"
 	"quinto/fsm"
 	"quinto/fsm/canon"
 	"quinto/plugins"
@@ -31,7 +31,7 @@ func (p *Planner) IsAlias(path string) bool { return p.alias(path) != nil }
 
 // resolve returns what the path of r means for its sender. Anonymous requests get a 401 before
 // anything else is checked.
-func (p *Plan) resolve(r *protocol.Request, a plugins.Alias) (*identity.Identity, *plugins.AliasTarget, error) {
+func (p *Plan) resolve(r *protocol.Request, a plugins.Alias) (*auth.Identity, *plugins.AliasTarget, error) {
 	who, err := p.Identify(r)
 	if err != nil {
 		return nil, nil, err
@@ -142,7 +142,7 @@ func (p *Planner) renameInBody(text []byte, target *plugins.AliasTarget) []byte 
 }
 
 // ensure creates the objects that do not exist. The error is ErrWrites if this plan cannot write.
-func (p *Plan) ensure(r *protocol.Request, who *identity.Identity, paths []fsm.Path) error {
+func (p *Plan) ensure(r *protocol.Request, who *auth.Identity, paths []fsm.Path) error {
 	all := make([]kinds.Route, 0, len(paths))
 	for _, path := range paths {
 		rt, ok := p.table.Route(string(path))

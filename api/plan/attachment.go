@@ -13,7 +13,7 @@ import (
 	"quinto/api/attach/links"
 	"quinto/api/kinds"
 	"quinto/api/protocol"
-	"quinto/api/reply"
+	"quinto/api/protocol/reply"
 	"quinto/fsm"
 	"quinto/fsm/canon"
 	"quinto/plugins"

@@ -8,10 +8,10 @@ import (
 	"strconv"
 	"strings"
 
-	"quinto/api/identity"
+	"quinto/api/auth"
+	"quinto/api/auth/session"
+	"quinto/api/kinds"
 	"quinto/api/protocol"
-	"quinto/api/routes"
-	"quinto/api/session"
 	"quinto/fsm"
 	"quinto/fsm/canon"
 	"quinto/internal/audit"
@@ -40,7 +40,7 @@ type trail struct {
 	// About the request that is being decided.
 	ops     int             // how many there were before it
 	notes   []plugins.Audit // what it does
-	who     *identity.Identity
+	who     *auth.Identity
 	byRight bool   // only a setting allows it
 	object  string // what it is about, if its path does not say that
 	alone   bool   // its password is right, but not enough
@@ -102,7 +102,7 @@ func (p *Plan) noting(is plugins.Is) plugins.Is {
 }
 
 // noteRoute notes a request to the route of a plugin.
-func (p *Plan) noteRoute(r *protocol.Request, at *routes.Endpoint, a plugins.Audit) {
+func (p *Plan) noteRoute(r *protocol.Request, at *kinds.Endpoint, a plugins.Audit) {
 	if at.Routes[0].Here { // an order to nodes counts even if a setting allows it to all users
 		p.trail.byRight = true
 	}
@@ -173,7 +173,7 @@ func (p *Plan) Events(r *protocol.Request, status int) []Event {
 // EventsOf is Events for a request that is decided without a plan, such as a stream. who is its
 // sender; nil: not known. What it will show is not known yet, so it counts as a use of any right that
 // settings give him.
-func (p *Plan) EventsOf(r *protocol.Request, who *identity.Identity, status int) []Event {
+func (p *Plan) EventsOf(r *protocol.Request, who *auth.Identity, status int) []Event {
 	p.trail.who, p.trail.byRight = who, who != nil && who.IsAny(p.auditing.favoured)
 	return p.Events(r, status)
 }
@@ -232,7 +232,7 @@ func (p *Plan) conclude(r *protocol.Request, status int) {
 }
 
 // event returns what the events of a request have in common.
-func (p *Plan) event(r *protocol.Request, who *identity.Identity, status int) audit.Event {
+func (p *Plan) event(r *protocol.Request, who *auth.Identity, status int) audit.Event {
 	e := audit.Event{Session: session.ID(r.Header["authorization"]), Address: r.Client, Object: p.loggedPath(r.Path),
 		Result: audit.ResultOf(status), Detail: r.Method + " " + strconv.Itoa(status)}
 	if who != nil {
@@ -246,7 +246,7 @@ func (p *Plan) event(r *protocol.Request, who *identity.Identity, status int) au
 }
 
 // emit adds an event with the action and class of own, and its result if it has one.
-func (p *Plan) emit(e audit.Event, who *identity.Identity, own audit.Event, writes bool) {
+func (p *Plan) emit(e audit.Event, who *auth.Identity, own audit.Event, writes bool) {
 	e.Action, e.Class, e.Once, e.Result = own.Action, own.Class, own.Once, cmp.Or(own.Result, e.Result)
 	if who != nil && who.IsAny(p.auditing.admins) {
 		e.Class = audit.Admins
@@ -255,12 +255,12 @@ func (p *Plan) emit(e audit.Event, who *identity.Identity, own audit.Event, writ
 }
 
 // emitNotes adds the events of notes. It reports whether one of them names the user.
-func (p *Plan) emitNotes(common audit.Event, who *identity.Identity, notes []plugins.Audit, writes bool) (named bool) {
+func (p *Plan) emitNotes(common audit.Event, who *auth.Identity, notes []plugins.Audit, writes bool) (named bool) {
 	for _, a := range notes {
 		e, by, own := common, who, audit.Event{Action: a.Action, Class: audit.Users}
 		e.Object, e.Detail = cmp.Or(a.Object, e.Object), a.Detail
 		if a.User != "" && e.User == "" {
-			named, e.User, by = true, a.User, identity.New(a.User, p.state)
+			named, e.User, by = true, a.User, auth.NewIdentity(a.User, p.state)
 		}
 		if a.Routine {
 			own.Class = audit.Access

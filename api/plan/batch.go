@@ -9,11 +9,9 @@ import (
 	"strconv"
 	"strings"
 
-	"quinto/api/batch"
-	"quinto/api/colander"
-	"quinto/api/identity"
+	"quinto/api/auth"
 	"quinto/api/protocol"
-	"quinto/api/reply"
+	"quinto/api/protocol/reply"
 	"quinto/fsm"
 	"quinto/fsm/canon"
 )
@@ -26,7 +24,7 @@ var batchMethods = []string{http.MethodPost}
 func IsBatch(r *protocol.Request) bool { return r.Path == batchPath }
 
 // ReadBatch reads the body of a batch. The error is a *protocol.Error.
-func (p *Planner) ReadBatch(r *protocol.Request) (*batch.Batch, error) {
+func (p *Planner) ReadBatch(r *protocol.Request) (*protocol.Batch, error) {
 	if r.Method != http.MethodPost {
 		return nil, protocol.MethodNotAllowed(p.cors.Allow(batchMethods))
 	}
@@ -46,11 +44,11 @@ func (p *Planner) ReadBatch(r *protocol.Request) (*batch.Batch, error) {
 	case text.err != nil:
 		return nil, text.err
 	case text.fault != nil:
-		return nil, protocol.Invalid(append(problems, *text.fault, protocol.Problem{Location: "body", Description: colander.Required})...)
+		return nil, protocol.Invalid(append(problems, *text.fault, protocol.Problem{Location: "body", Description: protocol.Required})...)
 	case text.empty:
 		text.value = canon.Value("{}")
 	}
-	b, flaws, err := batch.Parse(text.value, p.cfg.Current().Limits.BatchRequests, p.cfg.Current().Limits.BodyBytes)
+	b, flaws, err := protocol.ParseBatch(text.value, p.cfg.Current().Limits.BatchRequests, p.cfg.Current().Limits.BodyBytes)
 	if err != nil {
 		return nil, err
 	}
@@ -67,7 +65,7 @@ func (p *Planner) ReadBatch(r *protocol.Request) (*batch.Batch, error) {
 
 // decideBatch decides all parts, each on the state that the earlier ones leave. If a part ends in a
 // 5xx, nothing of the batch is done. In a transaction, the same holds for any error.
-func (p *Plan) decideBatch(outer *protocol.Request, b *batch.Batch) (*reply.Reply, error) {
+func (p *Plan) decideBatch(outer *protocol.Request, b *protocol.Batch) (*reply.Reply, error) {
 	p.batch, p.parts = p.overlay != nil, true
 	out := &reply.Reply{Status: 200, Header: []protocol.HeaderField{protocol.ContentTypeJSON}, Batch: []reply.Entry{}}
 	if p.trail.sender = p.User(); p.trail.who != nil { // no part may use these credentials
@@ -103,8 +101,8 @@ type DryRun struct {
 
 // DecideDry is Decide for a batch that will not be proposed. Hooks are asked, and quotas count on
 // from d, which it updates. Parts that would succeed have only their status.
-func (p *Plan) DecideDry(r *protocol.Request, b *batch.Batch, d *DryRun) (*reply.Reply, error) {
-	p.SetIdentity(identity.New(d.User, p.state), "")
+func (p *Plan) DecideDry(r *protocol.Request, b *protocol.Batch, d *DryRun) (*reply.Reply, error) {
+	p.SetIdentity(auth.NewIdentity(d.User, p.state), "")
 	p.sender.assumed = true
 	p.tally = fsm.NewTally(p.view, p.overlay, p.quotaOf)
 	if err := p.tally.Assume(d.Used); err != nil {
@@ -126,7 +124,7 @@ func (p *Plan) DecideDry(r *protocol.Request, b *batch.Batch, d *DryRun) (*reply
 
 // decidePart decides one part, of which r was made. It only returns errors that end the whole
 // batch. decodes is false if the path of the part cannot be decoded.
-func (p *Plan) decidePart(sent *batch.Part, r *protocol.Request, decodes bool) (*reply.Reply, error) {
+func (p *Plan) decidePart(sent *protocol.BatchPart, r *protocol.Request, decodes bool) (*reply.Reply, error) {
 	if !decodes {
 		return reply.OfError(&protocol.Error{Status: 400, Errno: protocol.ErrnoInvalidParameters, Message: "Invalid URL path."}), nil
 	}
@@ -165,7 +163,7 @@ func (p *Planner) isList(path string) bool {
 
 // failedTransaction is the answer to a transaction that failed in the last entry of done. It has
 // the status of that entry and its index. All others get a 424.
-func failedTransaction(done []reply.Entry, b *batch.Batch, outer *protocol.Request) *reply.Reply {
+func failedTransaction(done []reply.Entry, b *protocol.Batch, outer *protocol.Request) *reply.Reply {
 	at := len(done) - 1
 	out := &reply.Reply{Status: done[at].Out.Status, Header: []protocol.HeaderField{protocol.ContentTypeJSON,
 		protocol.Field(protocol.FailedRequestHeader, strconv.Itoa(at))}, Batch: done}
@@ -187,7 +185,7 @@ func failedTransaction(done []reply.Entry, b *batch.Batch, outer *protocol.Reque
 // DecideLeftOut decides again the parts of a batch that a stored answer leaves out, and completes
 // the answer. The error can be a *plugins.Later. It is fsm.ErrTrimmed for what can no longer be
 // read.
-func (p *Plan) DecideLeftOut(out *reply.Reply, r *protocol.Request, b *batch.Batch) error {
+func (p *Plan) DecideLeftOut(out *reply.Reply, r *protocol.Request, b *protocol.Batch) error {
 	p.batch, p.parts = true, true
 	for i := range out.Batch {
 		if !out.Batch[i].Out.LeftOut() {

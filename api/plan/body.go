@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"quinto/api/colander"
 	"quinto/api/kinds"
 	"quinto/api/protocol"
 	"quinto/fsm/canon"
@@ -66,27 +65,27 @@ func inBody(prefix string, flaws []plugins.Flaw) (problems []protocol.Problem) {
 	return problems
 }
 
-// validate checks the body of a PUT, POST or PATCH for a kind, as Kinto's colander schemas do.
+// validate checks the body of a PUT, POST or PATCH for a kind, as Kinto does.
 // patch says that it is a PATCH.
 func (b *body) validate(k *kinds.Kind, patch bool) (pl payload, problems []protocol.Problem) {
 	add := func(name, description string) {
 		problems = append(problems, protocol.Problem{Location: "body", Name: name, Description: description})
 	}
 	if b.fault != nil {
-		return pl, []protocol.Problem{*b.fault, {Location: "body", Description: colander.Required}}
+		return pl, []protocol.Problem{*b.fault, {Location: "body", Description: protocol.Required}}
 	}
 	if b.empty {
 		pl.empty = true
 		if k.NeedsData && !patch {
-			add("data", colander.Required)
+			add("data", protocol.Required)
 		}
 		return pl, problems
 	}
 	if b.value.Kind() != canon.Object {
-		add("", colander.NotMapping(b.value))
+		add("", protocol.NotMapping(b.value))
 		return pl, problems
 	}
-	if unknown := colander.Unknown(b.value, "data", "permissions"); unknown != "" {
+	if unknown := protocol.UnknownKeys(b.value, "data", "permissions"); unknown != "" {
 		add("", unknown)
 		return pl, problems
 	}
@@ -94,10 +93,10 @@ func (b *body) validate(k *kinds.Kind, patch bool) (pl payload, problems []proto
 	given, hasPermissions := b.value.Get("permissions")
 	pl.empty, pl.hasData = !hasData && !hasPermissions, hasData
 	if !hasData && k.NeedsData && !patch {
-		add("data", colander.Required)
+		add("data", protocol.Required)
 	}
 	if hasData && data.Kind() != canon.Object {
-		add("data", colander.NotMapping(data))
+		add("data", protocol.NotMapping(data))
 	} else if hasData {
 		if !patch && k.Check != nil {
 			var flaws []plugins.Flaw
@@ -138,7 +137,7 @@ func readPermissions(k *kinds.Kind, v canon.Value) (map[string][]string, []proto
 		return []protocol.Problem{{Location: "body", Name: "permissions", Description: description}}
 	}
 	if v.Kind() != canon.Object {
-		return nil, wrong(colander.NotMapping(v))
+		return nil, wrong(protocol.NotMapping(v))
 	}
 	out := map[string][]string{}
 	var problems []protocol.Problem
@@ -150,7 +149,7 @@ func readPermissions(k *kinds.Kind, v canon.Value) (map[string][]string, []proto
 			problems = wrong(fmt.Sprintf(`"%s" is not one of %s`, name, strings.Join(k.Permissions, ", ")))
 			return false
 		}
-		list, flaws := colander.Texts("permissions."+name, principals, kinds.CheckPrincipal)
+		list, flaws := protocol.TextArray("permissions."+name, principals, kinds.CheckPrincipal)
 		problems = append(problems, inBody("", flaws)...)
 		out[name] = list
 		return true

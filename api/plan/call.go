@@ -6,10 +6,10 @@ import (
 	"slices"
 
 	"quinto/api/attach/links"
-	"quinto/api/identity"
+	"quinto/api/auth"
 	"quinto/api/kinds"
 	"quinto/api/protocol"
-	"quinto/api/reply"
+	"quinto/api/protocol/reply"
 	"quinto/fsm"
 	"quinto/fsm/canon"
 	"quinto/plugins"
@@ -98,7 +98,7 @@ func (c *call) prepare() (err error) {
 		return err
 	}
 	if c.scope.As != "" {
-		c.who = identity.New(c.scope.As, c.state)
+		c.who = auth.NewIdentity(c.scope.As, c.state)
 		c.trail.who = c.who
 		c.note(plugins.Audit{Action: c.Kind.Name + ".reset"})
 	}

@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"quinto/api/protocol"
-	"quinto/api/reply"
+	"quinto/api/protocol/reply"
 	"quinto/fsm"
 )
 

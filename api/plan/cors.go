@@ -4,10 +4,10 @@ import (
 	"net/http"
 	"slices"
 
-	"quinto/api/cors"
 	"quinto/api/kinds"
 	"quinto/api/protocol"
-	"quinto/api/reply"
+	"quinto/api/protocol/cors"
+	"quinto/api/protocol/reply"
 	"quinto/plugins"
 )
 

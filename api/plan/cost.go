@@ -5,7 +5,7 @@ import (
 	"sync"
 
 	"quinto/api/protocol"
-	"quinto/api/reply"
+	"quinto/api/protocol/reply"
 	"quinto/fsm"
 )
 

@@ -4,7 +4,7 @@ import (
 	"net/http"
 
 	"quinto/api/attach/links"
-	"quinto/api/identity"
+	"quinto/api/auth"
 	"quinto/api/protocol"
 )
 
@@ -47,7 +47,7 @@ func (p *Plan) File(r *protocol.Request, location string, open bool) (*links.Row
 
 // mayDownload decides by the record's permissions. An old file is only for those who read the whole
 // collection, and after its end for administrators: a stranger may have taken the id since.
-func (p *Plan) mayDownload(who *identity.Identity, row *links.Row, state links.State) (bool, error) {
+func (p *Plan) mayDownload(who *auth.Identity, row *links.Row, state links.State) (bool, error) {
 	if state == links.Attached {
 		return p.May(who, "read", row.Record)
 	}

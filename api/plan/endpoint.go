@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strings"
 
-	"quinto/api/identity"
+	"quinto/api/auth"
+	"quinto/api/kinds"
 	"quinto/api/protocol"
-	"quinto/api/reply"
-	"quinto/api/routes"
+	"quinto/api/protocol/reply"
 	"quinto/fsm"
 	"quinto/plugins"
 )
@@ -19,7 +19,7 @@ import (
 func (p *Planner) Serves(path string) bool { return p.endpoints.At(path) != nil }
 
 // endpoint answers a request for the endpoint of a plugin.
-func (p *Plan) endpoint(r *protocol.Request, at *routes.Endpoint) (*reply.Reply, error) {
+func (p *Plan) endpoint(r *protocol.Request, at *kinds.Endpoint) (*reply.Reply, error) {
 	route := at.Route(r.Method)
 	if route == nil {
 		return nil, protocol.MethodNotAllowed(p.cors.Allow(at.Methods()))
@@ -55,7 +55,7 @@ func (p *Plan) endpoint(r *protocol.Request, at *routes.Endpoint) (*reply.Reply,
 		p.noteRoute(r, at, plugins.Audit{})
 		return replyOf(answer, r), p.routeError(answer.Err, who)
 	}
-	asked.As = func(user string) plugins.Actor { return &actor{p, r, identity.New(user, p.state)} }
+	asked.As = func(user string) plugins.Actor { return &actor{p, r, auth.NewIdentity(user, p.state)} }
 	planned, err := route.Plan(p.ctx, asked)
 	if err == nil {
 		err = planned.Response.Err
@@ -75,7 +75,7 @@ func (p *Plan) endpoint(r *protocol.Request, at *routes.Endpoint) (*reply.Reply,
 }
 
 // routeError returns the error of a plugin's route as an answer, if it is ErrDenied.
-func (p *Planner) routeError(err error, who *identity.Identity) error {
+func (p *Planner) routeError(err error, who *auth.Identity) error {
 	if errors.Is(err, plugins.ErrDenied) {
 		return p.deny(who)
 	}

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"quinto/api/protocol"
-	"quinto/api/reply"
+	"quinto/api/protocol/reply"
 	"quinto/fsm"
 	"quinto/plugins"
 )

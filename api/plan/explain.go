@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"quinto/api/admission"
-	"quinto/api/identity"
+	"quinto/api/auth"
 	"quinto/api/kinds"
 	"quinto/api/protocol"
 	"quinto/fsm"
@@ -127,15 +127,15 @@ func (p *Planner) explicable(r *plugins.RouteRequest, uri string) (rt kinds.Rout
 type explainer struct {
 	*Plan
 	work  *fsm.Work
-	asker *identity.Identity // who wants to know
-	about *identity.Identity // about whom; nil: everybody
-	all   bool               // the asker may know everything about him
-	seen  map[fsm.Path]bool  // see sees
+	asker *auth.Identity    // who wants to know
+	about *auth.Identity    // about whom; nil: everybody
+	all   bool              // the asker may know everything about him
+	seen  map[fsm.Path]bool // see sees
 	err   error
 }
 
-func (e *explainer) holder(principal string) *identity.Identity {
-	who := identity.Holder(principal, e.state)
+func (e *explainer) holder(principal string) *auth.Identity {
+	who := auth.Holder(principal, e.state)
 	who.SetWork(e.work)
 	return who
 }

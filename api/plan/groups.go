@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"quinto/api/admission"
+	"quinto/api/protocol/reply"
 	"quinto/api/query"
-	"quinto/api/reply"
 	"quinto/fsm"
 )
 

@@ -7,9 +7,9 @@ import (
 	"strconv"
 	"time"
 
-	"quinto/api/identity"
+	"quinto/api/auth"
 	"quinto/api/protocol"
-	"quinto/api/reply"
+	"quinto/api/protocol/reply"
 	"quinto/fsm/canon"
 	"quinto/plugins"
 )
@@ -99,7 +99,7 @@ func (p *Plan) hello(r *protocol.Request) (*reply.Reply, error) {
 
 // describeConfig returns what the sender may know of the settings file. With its hash, anybody could
 // test guesses of the secrets in it.
-func (p *Plan) describeConfig(who *identity.Identity) canon.Value {
+func (p *Plan) describeConfig(who *auth.Identity) canon.Value {
 	if p.cfg.AsKinto || who.Key == nil && p.isAdmin(who) {
 		return p.configInfo
 	}
@@ -107,7 +107,7 @@ func (p *Plan) describeConfig(who *identity.Identity) canon.Value {
 }
 
 // describeUser returns the sender with his principals and what plugins add; nil: he is anonymous.
-func (p *Plan) describeUser(who *identity.Identity) (canon.Value, error) {
+func (p *Plan) describeUser(who *auth.Identity) (canon.Value, error) {
 	if who.User == "" {
 		return nil, nil
 	}

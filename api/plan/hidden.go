@@ -1,7 +1,7 @@
 package plan
 
 import (
-	"quinto/api/reply"
+	"quinto/api/protocol/reply"
 	"quinto/fsm"
 	"quinto/fsm/canon"
 )

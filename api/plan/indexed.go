@@ -4,12 +4,12 @@ import (
 	"encoding/json"
 	"net/http"
 
-	"quinto/api/identity"
+	"quinto/api/auth"
 	"quinto/api/protocol"
+	"quinto/api/protocol/reply"
 	"quinto/api/query"
 	"quinto/api/query/index"
 	"quinto/api/query/words"
-	"quinto/api/reply"
 	"quinto/fsm"
 	"quinto/fsm/canon"
 	"quinto/plugins"
@@ -139,7 +139,7 @@ func indexesRoute() plugins.Route {
 
 // showIndexes answers GET of the indexes of a collection. Their sizes say how much there is, so it
 // is only for those who may read all records.
-func (p *Plan) showIndexes(r *protocol.Request, who *identity.Identity) (*reply.Reply, error) {
+func (p *Plan) showIndexes(r *protocol.Request, who *auth.Identity) (*reply.Reply, error) {
 	at := fsm.Path(r.Path).List()
 	rt, ok := p.table.Route(string(at.Child("records")))
 	if !ok {

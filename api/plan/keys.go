@@ -4,10 +4,10 @@ import (
 	"context"
 	"net/http"
 
-	"quinto/api/identity"
+	"quinto/api/auth"
+	"quinto/api/auth/session"
+	"quinto/api/auth/ticket"
 	"quinto/api/protocol"
-	"quinto/api/session"
-	"quinto/api/ticket"
 	"quinto/fsm"
 	"quinto/plugins"
 	"quinto/plugins/kit/basis"
@@ -17,7 +17,7 @@ var errNotGranted = &protocol.Error{Status: http.StatusForbidden, Errno: protoco
 
 // checkKey refuses what an API key has no grant for. It is part of identifying a sender. So no
 // endpoint, not even one of a plugin, learns the user of a key that may not reach it.
-func (p *Planner) checkKey(who *identity.Identity, method, path string) error {
+func (p *Planner) checkKey(who *auth.Identity, method, path string) error {
 	// The parts of a batch, and the stream of a ticket, are checked by themselves.
 	if who.Key == nil || path == "/" || path == batchPath || path == ticket.Path {
 		return nil

@@ -11,8 +11,8 @@ import (
 
 	"quinto/api/admission"
 	"quinto/api/protocol"
+	"quinto/api/protocol/reply"
 	"quinto/api/query"
-	"quinto/api/reply"
 	"quinto/fsm"
 )
 

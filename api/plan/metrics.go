@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"quinto/api/protocol"
-	"quinto/api/reply"
+	"quinto/api/protocol/reply"
 	"quinto/fsm/canon"
 	"quinto/plugins"
 )

@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"slices"
 
-	"quinto/api/identity"
+	"quinto/api/auth"
 	"quinto/api/kinds"
 	"quinto/api/protocol"
 	"quinto/fsm"
@@ -82,14 +82,14 @@ func (p *Planner) claim(at fsm.Path, user string) (claim plugins.Claim) {
 
 // checkCreator refuses an alias whose bucket a stranger has created. That takes an id that he has
 // learnt before its first use, and that looks like any other.
-func (p *Plan) checkCreator(rt kinds.Route, who *identity.Identity) error {
+func (p *Plan) checkCreator(rt kinds.Route, who *auth.Identity) error {
 	if p.cfg.AsKinto || rt.List != "/buckets" {
 		return nil
 	}
 	at := rt.Links[0].Path
 	_, creator, err := p.view.Usage(string(at))
 	if err != nil || creator == "" || creator == who.User || p.claim(at, who.User) != plugins.ClaimOwn ||
-		newAccess(p, rt, identity.Holder(creator, p.state)).bySettings("write") {
+		newAccess(p, rt, auth.Holder(creator, p.state)).bySettings("write") {
 		return err
 	}
 	return forbidden("Somebody else has created the bucket " + at.ID() + ", which should be yours. Ask an administrator to delete it.")

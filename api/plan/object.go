@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"quinto/api/protocol"
+	"quinto/api/protocol/reply"
 	"quinto/api/query"
-	"quinto/api/reply"
 	"quinto/fsm"
 	"quinto/fsm/canon"
 )

@@ -7,10 +7,9 @@ import (
 	"net/http"
 	"slices"
 
-	"quinto/api/colander"
 	"quinto/api/jsonpatch"
 	"quinto/api/protocol"
-	"quinto/api/reply"
+	"quinto/api/protocol/reply"
 	"quinto/fsm"
 	"quinto/fsm/canon"
 	"quinto/plugins"
@@ -132,7 +131,7 @@ func (w *write) readJSONPatch(problems []protocol.Problem) (jsonpatch.Patch, err
 	case w.body.err != nil:
 		return nil, w.body.err
 	case w.body.fault != nil:
-		return nil, protocol.InvalidSchema(append(found, *w.body.fault, protocol.Problem{Location: "body", Description: colander.Required})...)
+		return nil, protocol.InvalidSchema(append(found, *w.body.fault, protocol.Problem{Location: "body", Description: protocol.Required})...)
 	case w.body.empty:
 		w.body.value = canon.Value("{}")
 	}

@@ -10,8 +10,8 @@ import (
 
 	"quinto/api/kinds"
 	"quinto/api/protocol"
+	"quinto/api/protocol/reply"
 	"quinto/api/query"
-	"quinto/api/reply"
 	"quinto/fsm"
 	"quinto/fsm/canon"
 	"quinto/plugins"

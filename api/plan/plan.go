@@ -8,13 +8,11 @@ import (
 	"slices"
 
 	"quinto/api/admission"
-	"quinto/api/batch"
-	"quinto/api/cors"
-	"quinto/api/identity"
+	"quinto/api/auth"
+	"quinto/api/auth/session"
 	"quinto/api/protocol"
+	"quinto/api/protocol/reply"
 	"quinto/api/query"
-	"quinto/api/reply"
-	"quinto/api/session"
 	"quinto/fsm"
 	"quinto/plugins"
 	"quinto/plugins/kit/basis"
@@ -48,7 +46,7 @@ type Plan struct {
 
 	// The sender of the last request. The parts of a batch mostly have the same one.
 	sender struct {
-		*identity.Identity
+		*auth.Identity
 		authorization string // the header that he was identified by
 		ops           int    // how many ops there were then
 		assumed       bool   // he is that of a DryRun, and has no credentials to be identified by again
@@ -82,7 +80,7 @@ func (p *Planner) Writer(ctx context.Context, v *fsm.View, now fsm.Timestamp) *P
 // Decide decides a request. b is the batch in its body; nil: it is none. The error may be an answer
 // (see Planner.Error), ErrWrites, or a *plugins.Later: then slow work has to be done before another
 // Plan.
-func (p *Plan) Decide(r *protocol.Request, b *batch.Batch) (*reply.Reply, error) {
+func (p *Plan) Decide(r *protocol.Request, b *protocol.Batch) (*reply.Reply, error) {
 	if err := p.readSync(r); err != nil {
 		return nil, err
 	}
@@ -138,7 +136,7 @@ func (p *Plan) User() string {
 
 // Identify identifies the sender of r. The error can be a refusal: see checkKey, CheckFactor and
 // CountRequest.
-func (p *Plan) Identify(r *protocol.Request) (*identity.Identity, error) {
+func (p *Plan) Identify(r *protocol.Request) (*auth.Identity, error) {
 	header := r.Header["authorization"]
 	if p.sender.Identity != nil && header == p.sender.authorization && !p.identityChanged() {
 		p.trail.who = p.sender.Identity
@@ -149,7 +147,7 @@ func (p *Plan) Identify(r *protocol.Request) (*identity.Identity, error) {
 	if err != nil && !p.parts && session.IsSignIn(r.Method, r.Path) {
 		// It checks the code itself. A batch could undo the count of a wrong one.
 		if alone := new(*session.PasswordAlone); errors.As(err, alone) {
-			who, err = identity.New((*alone).User, p.state), nil
+			who, err = auth.NewIdentity((*alone).User, p.state), nil
 		}
 	}
 	if p.trail.who = who; err == nil {
@@ -163,10 +161,10 @@ func (p *Plan) Identify(r *protocol.Request) (*identity.Identity, error) {
 }
 
 // IdentifyOn identifies the sender of r by a state.
-func (p *Planner) IdentifyOn(ctx context.Context, r *protocol.Request, state fsm.Reader) (*identity.Identity, error) {
+func (p *Planner) IdentifyOn(ctx context.Context, r *protocol.Request, state fsm.Reader) (*auth.Identity, error) {
 	authorization := r.Header["authorization"]
 	if p.sessions == nil || !session.IsToken(authorization) {
-		who, err := identity.Identify(ctx, p.policies, authorization, state, p.meter)
+		who, err := auth.Identify(ctx, p.policies, authorization, state, p.meter)
 		if err == nil {
 			err = p.CheckFactor(who.User, state)
 		}
@@ -192,7 +190,7 @@ func (p *Planner) SessionLasts(name string, state fsm.Reader) (bool, error) {
 }
 
 // SetIdentity sets who sends requests with this Authorization header.
-func (p *Plan) SetIdentity(who *identity.Identity, authorization string) {
+func (p *Plan) SetIdentity(who *auth.Identity, authorization string) {
 	p.sender.Identity, p.sender.authorization, p.sender.ops = who, authorization, len(p.ops)
 }
 
@@ -271,7 +269,7 @@ func (p *Plan) dispatch(r *protocol.Request) (*reply.Reply, error) {
 	if !query.ValidUTF8(r.Query) {
 		return nil, protocol.QueryEncoding(r.Query)
 	}
-	if err := cors.CheckSite(r); err != nil {
+	if err := protocol.CheckSite(r); err != nil {
 		return nil, err
 	}
 	if session.IsToken(r.Header["authorization"]) { // the grants of an API key come before all else

@@ -8,7 +8,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/raft"
 
-	"quinto/api/identity"
+	"quinto/api/auth"
 	"quinto/api/protocol"
 	"quinto/fsm"
 	"quinto/fsm/store"
@@ -66,7 +66,7 @@ func TestGroupThatCannotBeReadIsAnError(t *testing.T) {
 		for user, want := range map[string]error{"basicauth:bob": fsm.ErrCorrupt, "basicauth:alice": nil} {
 			p := planner.Reader(t.Context(), v, 1)
 			p.state = groupless{v}
-			p.SetIdentity(identity.New(user, p.state), "")
+			p.SetIdentity(auth.NewIdentity(user, p.state), "")
 			if _, err := p.Decide(&protocol.Request{Method: "GET", Path: path}, nil); !errors.Is(err, want) {
 				t.Errorf("%s %s: %v", user, path, err)
 			}

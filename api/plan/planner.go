@@ -17,14 +17,11 @@ import (
 	"log/slog"
 	"slices"
 
-	"quinto/api/batch"
-	"quinto/api/cors"
+	"quinto/api/auth/session"
+	"quinto/api/auth/ticket"
 	"quinto/api/kinds"
 	"quinto/api/protocol"
-	"quinto/api/routes"
-	"quinto/api/schema"
-	"quinto/api/session"
-	"quinto/api/ticket"
+	"quinto/api/protocol/cors"
 	"quinto/fsm/canon"
 	"quinto/internal/audit"
 	"quinto/internal/config"
@@ -71,12 +68,12 @@ type Planner struct {
 	challenges []protocol.HeaderField // of the policies, for a 401
 	hooks      []plugins.BeforeCommit
 	table      *kinds.Table
-	endpoints  routes.Table
-	indexes    *routes.Endpoint // one of them
+	endpoints  kinds.Endpoints
+	indexes    *kinds.Endpoint // one of them
 	aliases    []plugins.Alias
 	other      func(context.Context, *protocol.Request) *protocol.Response
 	cors       *cors.Policy
-	schemas    schema.Cache
+	schemas    kinds.SchemaCache
 	unshared   unsharedLists
 	slow       slowLists
 	meter      *plugins.Meter
@@ -85,7 +82,7 @@ type Planner struct {
 
 	// Both are nil if records have no files.
 	rules       AttachmentRules
-	attachments *routes.Endpoint
+	attachments *kinds.Endpoint
 
 	// For the hello view.
 	capabilities []plugins.Capability
@@ -103,7 +100,7 @@ type Planner struct {
 // New returns a Planner. The error is about the kinds or the endpoints.
 func New(o Options) (*Planner, error) {
 	p := &Planner{cfg: o.Config, policies: o.Authenticators, sessions: o.Sessions, hooks: o.Hooks, aliases: o.Aliases, other: o.Other, cors: cors.New(o.Config),
-		schemas: schema.Cache{Backtrack: o.Config.SchemaBacktracking}, meter: o.Meter, log: o.Logger,
+		schemas: kinds.SchemaCache{Backtrack: o.Config.SchemaBacktracking}, meter: o.Meter, log: o.Logger,
 		capabilities: o.Capabilities, providers: o.Providers, users: o.Users, version: o.Version, configInfo: o.ConfigInfo,
 		declarations: o.Declarations, maxGranted: cmp.Or(o.MaxGranted, MaxGranted)}
 	p.requests, p.quotas = rate.Follow(config.RateUser, func() string { return o.Config.Current().Rates.User }), o.Quotas
@@ -127,7 +124,7 @@ func New(o Options) (*Planner, error) {
 	if p.table, err = kinds.NewTable(all, o.Config); err != nil {
 		return nil, err
 	}
-	if p.endpoints, err = routes.New(append([]plugins.Route{p.explainRoute()}, o.Endpoints...)); err != nil {
+	if p.endpoints, err = kinds.NewEndpoints(append([]plugins.Route{p.explainRoute()}, o.Endpoints...)); err != nil {
 		return nil, err
 	}
 	p.indexes = p.endpoints.Add([]plugins.Route{indexesRoute()})
@@ -177,7 +174,7 @@ func (p *Planner) Refuse(r *protocol.Request) *protocol.Error {
 
 // Reads reports whether a request, or every part of a batch, can be decided on any node. b is the
 // batch; nil: r is none.
-func (p *Planner) Reads(r *protocol.Request, b *batch.Batch) bool {
+func (p *Planner) Reads(r *protocol.Request, b *protocol.Batch) bool {
 	reads := func(r *protocol.Request) bool {
 		return (r.Safe() || p.endpoints.Here(r.Path)) && !p.endpoints.Plans(r.Method, r.Path)
 	}

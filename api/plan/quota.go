@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	"quinto/api/protocol"
-	"quinto/api/reply"
+	"quinto/api/protocol/reply"
 	"quinto/fsm"
 	"quinto/internal/config"
 	"quinto/plugins"

@@ -9,7 +9,7 @@ import (
 
 	"quinto/api/attach/links"
 	"quinto/api/protocol"
-	"quinto/api/reply"
+	"quinto/api/protocol/reply"
 	"quinto/fsm"
 )
 

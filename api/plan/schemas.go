@@ -7,9 +7,8 @@ import (
 	"strconv"
 
 	"quinto/api/kinds"
+	"quinto/api/kinds/jsonschema"
 	"quinto/api/protocol"
-	"quinto/api/schema"
-	"quinto/api/schema/jsonschema"
 	"quinto/fsm"
 	"quinto/fsm/canon"
 )
@@ -49,7 +48,7 @@ func (w *write) checkUsable(data canon.Value, fields ...string) error {
 		if old, _ := canon.Value(w.current.Data).Get(field); !ok || bytes.Equal(v, old) {
 			continue
 		}
-		if flaws := schema.Check(data, field, !w.cfg.SchemaBacktracking); len(flaws) > 0 {
+		if flaws := kinds.CheckSchema(data, field, !w.cfg.SchemaBacktracking); len(flaws) > 0 {
 			return protocol.Invalid(protocol.Problem{Location: "body", Name: field, Description: flaws[0].Description})
 		}
 	}
@@ -84,7 +83,7 @@ func (w *write) checkBy(holder *fsm.Object, field string, data canon.Value) erro
 	} else if w.r.Method != http.MethodPost || w.sent.id != nil {
 		data = canon.Set(data, "id", canon.AppendString(nil, w.last().ID))
 	}
-	fault, err := w.schemas.Validate(schema.Source{Object: holder.Path, Field: field}, text, data, ignored, w.view.Work().Spend)
+	fault, err := w.schemas.Validate(kinds.SchemaSource{Object: holder.Path, Field: field}, text, data, ignored, w.view.Work().Spend)
 	var unusable *jsonschema.Unusable
 	var lost *jsonschema.Unresolvable
 	switch {

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"sync"
 
-	"quinto/api/identity"
+	"quinto/api/auth"
 	"quinto/fsm"
 	"quinto/plugins"
 )
@@ -17,7 +17,7 @@ import (
 type Sharing struct {
 	Permissions []string // of which he needs one
 	Nothing     bool     // nothing is shared with him
-	who         *identity.Identity
+	who         *auth.Identity
 	past        *fsm.View // not nil: the permissions of an object are about the time when it was written
 }
 
@@ -200,7 +200,7 @@ func (u *unsharedLists) has(k unsharedKey, state fsm.Reader) (bool, error) {
 }
 
 // add remembers that nothing in a list is shared with who.
-func (u *unsharedLists) add(k unsharedKey, who *identity.Identity) error {
+func (u *unsharedLists) add(k unsharedKey, who *auth.Identity) error {
 	groups, err := who.GroupRevisions(maxUnsharedGroups)
 	if groups == nil {
 		return err

@@ -4,14 +4,14 @@ import (
 	"strings"
 	"testing"
 
-	"quinto/api/identity"
+	"quinto/api/auth"
 	"quinto/fsm"
 )
 
 func TestUnsharedListsAreBounded(t *testing.T) {
 	var u unsharedLists
 	for i := range 1000 {
-		if err := u.add(unsharedKey{user: strings.Repeat("x", 50_000), revision: fsm.Revision(i)}, &identity.Identity{}); err != nil {
+		if err := u.add(unsharedKey{user: strings.Repeat("x", 50_000), revision: fsm.Revision(i)}, &auth.Identity{}); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -3,9 +3,9 @@ package plan
 import (
 	"net/http"
 
+	"quinto/api/auth/session"
 	"quinto/api/protocol"
-	"quinto/api/reply"
-	"quinto/api/session"
+	"quinto/api/protocol/reply"
 	"quinto/fsm"
 )
 

@@ -8,10 +8,10 @@ import (
 	"slices"
 	"strings"
 
+	"quinto/api/auth/session"
 	"quinto/api/kinds"
 	"quinto/api/protocol"
-	"quinto/api/reply"
-	"quinto/api/session"
+	"quinto/api/protocol/reply"
 	"quinto/fsm"
 	"quinto/fsm/canon"
 	"quinto/plugins"

@@ -7,7 +7,7 @@ import (
 
 	"quinto/api/kinds"
 	"quinto/api/protocol"
-	"quinto/api/reply"
+	"quinto/api/protocol/reply"
 	"quinto/fsm"
 	"quinto/fsm/canon"
 	"quinto/plugins"

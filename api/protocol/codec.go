@@ -7,7 +7,6 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"quinto/api/wire"
 	"quinto/fsm"
 )
 
@@ -43,7 +42,7 @@ const (
 // AppendHeaderField appends a header line as a field, also if it is empty.
 func AppendHeaderField(b []byte, num protowire.Number, f HeaderField) []byte {
 	return fsm.AppendNested(b, num, func(b []byte) []byte {
-		return wire.AppendString(wire.AppendString(b, pairFieldName, f.Name), pairFieldValue, f.Value)
+		return AppendString(AppendString(b, pairFieldName, f.Name), pairFieldValue, f.Value)
 	})
 }
 
@@ -63,22 +62,22 @@ func DecodeHeaderField(b []byte) (f HeaderField, err error) {
 
 // EncodeRequest encodes a request for the leader.
 func EncodeRequest(r *Request) []byte {
-	b := append(make([]byte, 0, len(r.Body)+len(r.Path)+len(r.Query)+512), wire.Format)
-	b = wire.AppendBytes(b, reqFieldID, r.ID)
-	b = wire.AppendString(b, reqFieldMethod, r.Method)
-	b = wire.AppendString(b, reqFieldPath, r.Path)
-	b = wire.AppendString(b, reqFieldQuery, r.Query)
+	b := append(make([]byte, 0, len(r.Body)+len(r.Path)+len(r.Query)+512), EncodingFormat)
+	b = AppendBytes(b, reqFieldID, r.ID)
+	b = AppendString(b, reqFieldMethod, r.Method)
+	b = AppendString(b, reqFieldPath, r.Path)
+	b = AppendString(b, reqFieldQuery, r.Query)
 	for _, name := range slices.Sorted(maps.Keys(r.Header)) {
 		b = AppendHeaderField(b, reqFieldHeader, HeaderField{name, r.Header[name]})
 	}
-	b = wire.AppendBytes(b, reqFieldBody, r.Body)
-	b = wire.AppendString(b, reqFieldScheme, r.Scheme)
-	b = wire.AppendString(b, reqFieldHost, r.Host)
-	b = wire.AppendString(b, reqFieldPrefix, r.Prefix)
-	b = wire.AppendString(b, reqFieldClient, r.Client)
-	b = wire.AppendUint(b, reqFieldHop, uint64(r.Hop))
+	b = AppendBytes(b, reqFieldBody, r.Body)
+	b = AppendString(b, reqFieldScheme, r.Scheme)
+	b = AppendString(b, reqFieldHost, r.Host)
+	b = AppendString(b, reqFieldPrefix, r.Prefix)
+	b = AppendString(b, reqFieldClient, r.Client)
+	b = AppendUint(b, reqFieldHop, uint64(r.Hop))
 	if r.Retry {
-		b = wire.AppendUint(b, reqFieldRetry, 1)
+		b = AppendUint(b, reqFieldRetry, 1)
 	}
 	if r.Upload != nil {
 		b = appendGiven(b, reqFieldUpload, r.Upload.Encode())
@@ -89,7 +88,7 @@ func EncodeRequest(r *Request) []byte {
 // DecodeRequest reads what EncodeRequest wrote. Only the body shares memory with b. It returns
 // fsm.ErrCorrupt or fsm.ErrUnknownType.
 func DecodeRequest(b []byte) (*Request, error) {
-	b, err := wire.Open("request", b)
+	b, err := OpenEncoding("request", b)
 	if err != nil {
 		return nil, err
 	}
@@ -131,22 +130,22 @@ func DecodeRequest(b []byte) (*Request, error) {
 
 // EncodeResponse encodes an answer for the node that forwarded the request.
 func EncodeResponse(r *Response) []byte {
-	b := append(make([]byte, 0, len(r.Body)+256), wire.Format)
-	b = wire.AppendUint(b, respFieldStatus, uint64(r.Status))
+	b := append(make([]byte, 0, len(r.Body)+256), EncodingFormat)
+	b = AppendUint(b, respFieldStatus, uint64(r.Status))
 	for _, f := range r.Header {
 		b = AppendHeaderField(b, respFieldHeader, f)
 	}
-	b = wire.AppendBytes(b, respFieldBody, r.Body)
+	b = AppendBytes(b, respFieldBody, r.Body)
 	for _, user := range r.PartUsers {
 		b = protowire.AppendString(protowire.AppendTag(b, respFieldPartUser, protowire.BytesType), user)
 	}
-	return wire.AppendString(wire.AppendUint(b, respFieldOutcome, uint64(r.Outcome)), respFieldUserID, r.UserID)
+	return AppendString(AppendUint(b, respFieldOutcome, uint64(r.Outcome)), respFieldUserID, r.UserID)
 }
 
 // DecodeResponse reads what EncodeResponse wrote. The body shares memory with b. It returns
 // fsm.ErrCorrupt or fsm.ErrUnknownType.
 func DecodeResponse(b []byte) (*Response, error) {
-	b, err := wire.Open("answer", b)
+	b, err := OpenEncoding("answer", b)
 	if err != nil {
 		return nil, err
 	}

@@ -1,5 +1,9 @@
 // Package protocol has the requests, answers and errors of Kinto's API as plain values, without
-// HTTP, and the form in which they travel between nodes.
+// HTTP, and the form in which they travel between nodes. It also reads batches, and has Kinto's
+// messages about invalid bodies.
+//
+// The folders below have the headers for browsers (cors), and the answers that are complete only
+// once their transaction is applied (reply).
 package protocol
 
 import (

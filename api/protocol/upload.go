@@ -3,7 +3,6 @@ package protocol
 import (
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"quinto/api/wire"
 	"quinto/fsm"
 )
 
@@ -51,16 +50,16 @@ const (
 
 // Encode returns the form in which u travels between nodes.
 func (u *Upload) Encode() []byte {
-	b := wire.AppendString([]byte{}, uploadFieldFile, u.File)
-	b = wire.AppendString(b, uploadFieldHash, u.Hash)
-	b = wire.AppendUint(b, uploadFieldSize, uint64(u.Size))
-	b = wire.AppendString(b, uploadFieldFilename, u.Filename)
-	b = wire.AppendString(b, uploadFieldType, u.Type)
+	b := AppendString([]byte{}, uploadFieldFile, u.File)
+	b = AppendString(b, uploadFieldHash, u.Hash)
+	b = AppendUint(b, uploadFieldSize, uint64(u.Size))
+	b = AppendString(b, uploadFieldFilename, u.Filename)
+	b = AppendString(b, uploadFieldType, u.Type)
 	b = appendGiven(appendGiven(b, uploadFieldData, u.Data), uploadFieldPermissions, u.Permissions)
-	b = wire.AppendString(b, uploadFieldResumable, u.Resumable)
-	b = wire.AppendUint(b, uploadFieldStep, uint64(u.Step))
-	b = wire.AppendUint(b, uploadFieldOffset, uint64(u.Offset))
-	return wire.AppendString(b, uploadFieldMetadata, u.Metadata)
+	b = AppendString(b, uploadFieldResumable, u.Resumable)
+	b = AppendUint(b, uploadFieldStep, uint64(u.Step))
+	b = AppendUint(b, uploadFieldOffset, uint64(u.Offset))
+	return AppendString(b, uploadFieldMetadata, u.Metadata)
 }
 
 // appendGiven appends a field unless it is nil, also if it is empty.

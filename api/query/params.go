@@ -193,7 +193,7 @@ func untyped(a *param, value canon.Value) canon.Value {
 // maxInteger is Kinto's POSTGRESQL_MAX_INTEGER_VALUE.
 var maxInteger = new(big.Int).Lsh(big.NewInt(1), 63)
 
-// intParam reads an integer as colander does. An empty value counts as absent, and is returned as
+// intParam reads an integer as Kinto does. An empty value counts as absent, and is returned as
 // it was.
 func (p *parse) intParam(a *param, value canon.Value) (result canon.Value, why string) {
 	typed := untyped(a, value)
@@ -217,7 +217,7 @@ func (p *parse) intParam(a *param, value canon.Value) (result canon.Value, why s
 	return canon.Value(n.String()), ""
 }
 
-// textParam reads a string as colander does. An empty value counts as absent, and is returned as it
+// textParam reads a string as Kinto does. An empty value counts as absent, and is returned as it
 // was.
 func (p *parse) textParam(a *param, value canon.Value) (result canon.Value, why string) {
 	typed := untyped(a, value)

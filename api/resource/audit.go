@@ -4,7 +4,7 @@ import (
 	"context"
 	"net/http"
 
-	"quinto/api/identity"
+	"quinto/api/auth"
 	"quinto/api/plan"
 	"quinto/api/protocol"
 	"quinto/fsm"
@@ -48,7 +48,7 @@ func (s *Service) RecordRefusal(r *protocol.Request, refusal error) {
 
 // recordUnplanned records the events of a request that has ended with err, or nil, outside a plan.
 // who is its sender; nil: not known.
-func (s *Service) recordUnplanned(ctx context.Context, r *protocol.Request, who *identity.Identity, err error) {
+func (s *Service) recordUnplanned(ctx context.Context, r *protocol.Request, who *auth.Identity, err error) {
 	if s.audit == nil {
 		return
 	}

@@ -5,7 +5,7 @@ import (
 
 	"quinto/api/plan"
 	"quinto/api/protocol"
-	"quinto/api/reply"
+	"quinto/api/protocol/reply"
 	"quinto/fsm"
 	"quinto/plugins"
 )

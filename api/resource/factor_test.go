@@ -10,8 +10,8 @@ import (
 
 	"github.com/pquerna/otp/totp"
 
+	"quinto/api/auth/session"
 	"quinto/api/protocol"
-	"quinto/api/session"
 	"quinto/fsm"
 	"quinto/plugins"
 )

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"quinto/api/session"
+	"quinto/api/auth/session"
 	"quinto/plugins"
 )
 

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"quinto/api/session"
+	"quinto/api/auth/session"
 	"quinto/fsm"
 	"quinto/plugins"
 )

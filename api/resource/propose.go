@@ -9,7 +9,7 @@ import (
 	"quinto/api/admission"
 	"quinto/api/plan"
 	"quinto/api/protocol"
-	"quinto/api/reply"
+	"quinto/api/protocol/reply"
 	"quinto/fsm"
 	"quinto/plugins"
 )

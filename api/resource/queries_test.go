@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"quinto/api/live/watch"
 	"quinto/api/protocol"
-	"quinto/api/watch"
 	"quinto/fsm"
 )
 

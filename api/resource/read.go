@@ -7,11 +7,10 @@ import (
 	"strconv"
 	"strings"
 
-	"quinto/api/batch"
 	"quinto/api/plan"
 	"quinto/api/protocol"
+	"quinto/api/protocol/reply"
 	"quinto/api/query"
-	"quinto/api/reply"
 	"quinto/fsm"
 	"quinto/plugins"
 )
@@ -47,7 +46,7 @@ func freshness(r *protocol.Request) (fsm.Freshness, error) {
 }
 
 // read answers a request, or a batch, that does not write.
-func (s *Service) read(ctx context.Context, r *protocol.Request, b *batch.Batch) *protocol.Response {
+func (s *Service) read(ctx context.Context, r *protocol.Request, b *protocol.Batch) *protocol.Response {
 	fresh, err := freshness(r)
 	if err != nil {
 		return s.refuse(ctx, err)
@@ -75,7 +74,7 @@ func (s *Service) read(ctx context.Context, r *protocol.Request, b *batch.Batch)
 // readOnce answers from one view. It returns no answer if slow work has to be done first, and
 // neither answer nor work if the request has to write. stale says that the client asked for a stale
 // answer.
-func (s *Service) readOnce(ctx context.Context, r *protocol.Request, b *batch.Batch, fresh fsm.Freshness, stale bool) (*protocol.Response, *plugins.Later) {
+func (s *Service) readOnce(ctx context.Context, r *protocol.Request, b *protocol.Batch, fresh fsm.Freshness, stale bool) (*protocol.Response, *plugins.Later) {
 	begun := s.meter.Now()
 	span := s.tracer.Of(ctx).Child("view")
 	v, err := s.view(ctx, r, b, fresh)
@@ -127,7 +126,7 @@ func (s *Service) readOnce(ctx context.Context, r *protocol.Request, b *batch.Ba
 // revision, or the times of lists. If this node is behind that, view waits a little. After that the
 // state of the leader counts, even if it is older than what the client shows: then a list was
 // deleted and created again.
-func (s *Service) view(ctx context.Context, r *protocol.Request, b *batch.Batch, f fsm.Freshness) (*fsm.View, error) {
+func (s *Service) view(ctx context.Context, r *protocol.Request, b *protocol.Batch, f fsm.Freshness) (*fsm.View, error) {
 	if f.Level != fsm.Session {
 		return s.node.View(ctx, f)
 	}
@@ -164,7 +163,7 @@ type seenTime struct {
 // allSeen returns the times that a request, or the parts of a batch, show. A batch is answered from
 // one view, which has to be as fresh as each of its parts needs. It raises f to the revisions that
 // page tokens show.
-func allSeen(r *protocol.Request, b *batch.Batch, now fsm.Timestamp, f *fsm.Freshness) (all []seenTime) {
+func allSeen(r *protocol.Request, b *protocol.Batch, now fsm.Timestamp, f *fsm.Freshness) (all []seenTime) {
 	parts := []*protocol.Request{r}
 	if b != nil {
 		parts = nil

@@ -9,10 +9,10 @@ import (
 	"errors"
 	"hash"
 
-	"quinto/api/identity"
+	"quinto/api/auth"
 	"quinto/api/plan"
 	"quinto/api/protocol"
-	"quinto/api/reply"
+	"quinto/api/protocol/reply"
 	"quinto/fsm"
 	"quinto/plugins"
 )
@@ -20,7 +20,7 @@ import (
 // requestID returns the id by which a request is remembered: the id that the first node gave it, or
 // the client's key together with the user and the grants of his API key. So a stored answer is never
 // given for fewer grants than it needed.
-func requestID(r *protocol.Request, who *identity.Identity) []byte {
+func requestID(r *protocol.Request, who *auth.Identity) []byte {
 	key := r.Header["idempotency-key"]
 	if key == "" {
 		return r.ID

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"quinto/api/reply"
+	"quinto/api/protocol/reply"
 )
 
 // A repeated batch returns the stored answers for its writes, and reads again what it read. The log

@@ -15,12 +15,11 @@ import (
 	"time"
 
 	"quinto/api/admission"
-	"quinto/api/batch"
+	"quinto/api/auth/session"
+	"quinto/api/auth/ticket"
 	"quinto/api/plan"
 	"quinto/api/protocol"
-	"quinto/api/reply"
-	"quinto/api/session"
-	"quinto/api/ticket"
+	"quinto/api/protocol/reply"
 	"quinto/fsm"
 	"quinto/internal/audit"
 	"quinto/internal/config"
@@ -130,7 +129,7 @@ func (s *Service) do(ctx context.Context, r *protocol.Request) *protocol.Respons
 		}
 		v.Close()
 	}
-	var b *batch.Batch
+	var b *protocol.Batch
 	if plan.IsBatch(r) && !namesWrite(r.Body) {
 		var err error
 		if b, err = s.ReadBatch(r); err != nil {

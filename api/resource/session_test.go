@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"quinto/api/auth/session"
 	"quinto/api/protocol"
-	"quinto/api/session"
 	"quinto/fsm"
 	"quinto/plugins"
 )

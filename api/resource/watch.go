@@ -5,13 +5,13 @@ import (
 	"errors"
 	"net/http"
 
-	"quinto/api/cors"
-	"quinto/api/identity"
+	"quinto/api/auth"
+	"quinto/api/auth/ticket"
+	"quinto/api/live/watch"
 	"quinto/api/plan"
 	"quinto/api/protocol"
+	"quinto/api/protocol/cors"
 	"quinto/api/query"
-	"quinto/api/ticket"
-	"quinto/api/watch"
 	"quinto/fsm"
 	"quinto/plugins"
 )
@@ -116,16 +116,16 @@ func (s *Service) resolve(ctx context.Context, r *protocol.Request, user string)
 	defer v.Close()
 	p := s.Reader(ctx, v, s.node.Now())
 	if user != "" {
-		p.SetIdentity(identity.New(user, v), r.Header["authorization"])
+		p.SetIdentity(auth.NewIdentity(user, v), r.Header["authorization"])
 	}
 	return p.Resolve(r)
 }
 
 // identify returns the sender of r, or the owner of a ticket, with the groups that he has now: the
 // result is used for longer than v.
-func (s *Service) identify(ctx context.Context, r *protocol.Request, v *fsm.View, user string) (who *identity.Identity, proof watch.Proof, err error) {
+func (s *Service) identify(ctx context.Context, r *protocol.Request, v *fsm.View, user string) (who *auth.Identity, proof watch.Proof, err error) {
 	keep := func(user string, v *fsm.View) {
-		if who, err = identity.WithGroups(user, v); err == nil {
+		if who, err = auth.WithGroups(user, v); err == nil {
 			proof, err = watch.NewProof(s.Planner, user, v)
 		}
 	}
@@ -164,7 +164,7 @@ func (s *Service) identify(ctx context.Context, r *protocol.Request, v *fsm.View
 // userOf returns the user who sends r.
 func (s *Service) userOf(ctx context.Context, r *protocol.Request, v *fsm.View) (user string, err error) {
 	_, late := s.withSlowWork(ctx, r.Client, func(ctx context.Context) (*protocol.Response, *plugins.Later) {
-		var who *identity.Identity
+		var who *auth.Identity
 		if who, err = s.IdentifyOn(ctx, r, v); err == nil {
 			user = who.User
 		}

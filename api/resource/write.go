@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"quinto/api/admission"
-	"quinto/api/batch"
 	"quinto/api/plan"
 	"quinto/api/protocol"
 	"quinto/fsm"
@@ -34,8 +33,8 @@ const (
 // write is a request that may write.
 type write struct {
 	*protocol.Request
-	batch *batch.Batch   // nil: it is not a batch, or was not read yet
-	size  admission.Size // as far as earlier plans have shown it
+	batch *protocol.Batch // nil: it is not a batch, or was not read yet
+	size  admission.Size  // as far as earlier plans have shown it
 
 	events  atomic.Pointer[[]plan.Event] // of the last plan, which may run in another goroutine
 	applied bool                         // its transaction was applied

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"quinto/api/identity"
+	"quinto/api/auth"
 	"quinto/api/plan"
 	"quinto/api/query/words"
 	"quinto/fsm"
@@ -32,7 +32,7 @@ type merge struct {
 	*Search
 	view  *fsm.View
 	plan  *plan.Plan
-	who   *identity.Identity
+	who   *auth.Identity
 	found func(hit []byte)
 
 	places   []*source // a heap: the list with the newest record that was not read

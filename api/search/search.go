@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"quinto/api/admission"
-	"quinto/api/identity"
+	"quinto/api/auth"
 	"quinto/api/plan"
 	"quinto/api/protocol"
 	"quinto/api/query"
@@ -44,7 +44,7 @@ const (
 type Search struct {
 	view    *fsm.View
 	planner *plan.Planner
-	who     *identity.Identity
+	who     *auth.Identity
 	// What is searched for in collections with a text index, and in the others.
 	indexed, anywhere *words.Query
 	limit             int
@@ -58,7 +58,7 @@ type Search struct {
 
 // New reads the query of a request. The Search owns v, and Close closes it. secret is the same on all
 // nodes, and known to nobody else. The error is a refusal, after which v is still the caller's.
-func New(r *protocol.Request, p *plan.Planner, v *fsm.View, who *identity.Identity, secret string) (*Search, error) {
+func New(r *protocol.Request, p *plan.Planner, v *fsm.View, who *auth.Identity, secret string) (*Search, error) {
 	s := &Search{view: v, planner: p, who: who, limit: MaxHits, sealer: newSealer(secret, v.ClusterID()),
 		time: MaxTime, lists: maxLists, mostRows: maxRows}
 	values, err := url.ParseQuery(r.Query)

@@ -16,7 +16,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/raft"
 
-	"quinto/api/identity"
+	"quinto/api/auth"
 	"quinto/api/plan"
 	"quinto/api/protocol"
 	"quinto/fsm"
@@ -117,10 +117,10 @@ func (m *machine) found(p *plan.Planner, user, words string, change func(*Search
 	}
 }
 
-func (m *machine) who(user string, v *fsm.View) *identity.Identity {
-	who, err := identity.WithGroups(user, v)
+func (m *machine) who(user string, v *fsm.View) *auth.Identity {
+	who, err := auth.WithGroups(user, v)
 	if user == "" {
-		who, err = identity.Identify(context.Background(), nil, "", v, nil)
+		who, err = auth.Identify(context.Background(), nil, "", v, nil)
 	}
 	if err != nil {
 		m.t.Fatal(err)

@@ -161,7 +161,7 @@ func kintoID(id string) bool {
 	return true
 }
 
-// check refuses a password that is not a string, with colander's message.
+// check refuses a password that is not a string, with Kinto's message.
 func check(data []byte) ([]byte, []plugins.Flaw) {
 	password, _ := canon.Value(data).Get(passwordField)
 	if text, ok := password.String(); ok && text != "" {

@@ -24,7 +24,7 @@ func defaultCallbacks(s *plugins.Settings) []string {
 // maxCallbackBytes is Kinto's limit.
 const maxCallbackBytes = 2048
 
-// urlForm matches the URLs that Kinto accepts (colander.url), except for a hyphen at the end of
+// urlForm matches the URLs that Kinto accepts, except for a hyphen at the end of
 // a label. Whether a URL is trusted is another question.
 var urlForm = regexp.MustCompile(`(?i)^((?:http|ftp)s?://)?(?:[^\s:@/]+(?::[^\s:@/]*)?@)?(?:` +
 	`(?:0|25[0-5]|2[0-4][0-9]|1[0-9]?[0-9]?|[1-9][0-9]?)(?:\.(?:0|25[0-5]|2[0-4][0-9]|1[0-9]?[0-9]?|[1-9][0-9]?)){3}` +

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"quinto/api/session"
+	"quinto/api/auth/session"
 	"quinto/fsm"
 	"quinto/fsm/canon"
 	"quinto/node"

@@ -1,0 +1,175 @@
+package session
+
+import (
+	"bytes"
+	"crypto/rand"
+	"crypto/sha256"
+	"crypto/subtle"
+	"encoding/base64"
+	"encoding/hex"
+	"encoding/json"
+	"strings"
+
+	"quinto/api/auth"
+	"quinto/fsm"
+	"quinto/fsm/canon"
+	"quinto/plugins/kit/basis"
+)
+
+// A session is a replicated row /sessions/<user>/tokens/<id>. The row causes no event: hooks,
+// history and webhooks do not see it. Clients cannot read it, and a flush deletes it.
+
+// root contains a list of sessions for each user, and the list opened.
+const root = fsm.Path("/sessions")
+
+const (
+	tokenStart  = "qs_"
+	userBytes   = 16 // of the hash of the user's id
+	idBytes     = 8
+	secretBytes = 32
+)
+
+// row is what is stored about a session.
+type row struct {
+	at fsm.Path
+
+	User    string        `json:"user"`           // with the prefix of the policy
+	Hash    string        `json:"hash"`           // of the token's secret, so that a copy of the data opens nothing
+	Basis   string        `json:"basis"`          // see package basis
+	Name    string        `json:"name"`           // chosen by the client; may be empty
+	Agent   string        `json:"agent"`          // the client's User-Agent
+	Created fsm.Timestamp `json:"created"`        // ms, like the others
+	Renewed fsm.Timestamp `json:"renewed"`        //
+	Until   fsm.Timestamp `json:"until"`          //
+	Link    bool          `json:"link,omitempty"` // it can only open another session, once
+
+	End    fsm.Timestamp `json:"end,omitempty"`    // of a long session, however often it is renewed; 0: it is short
+	Grants []auth.Grant  `json:"grants,omitempty"` // of an API key
+
+	Strong bool `json:"strong,omitempty"` // it goes back to a code or to the operator's link, also by a passkey
+	Sudo   bool `json:"sudo,omitempty"`   // for FreshTime, it stands for the user's own credentials
+}
+
+func (s *row) way() basis.Way {
+	switch {
+	case s.Link:
+		return basis.AdminLink
+	case s.Grants != nil:
+		return basis.APIKey
+	}
+	return basis.Session
+}
+
+// digest returns the first bytes of a SHA-256 in hexadecimal.
+func digest(text string, bytes int) string {
+	sum := sha256.Sum256([]byte(text))
+	return hex.EncodeToString(sum[:bytes])
+}
+
+// listOf returns the list of a user's sessions.
+func listOf(user string) fsm.Path {
+	return root.Child(digest(user, userBytes)).Child("tokens")
+}
+
+// newToken draws the token of a new session for user, and sets where its row is.
+func (s *row) newToken() (token string) {
+	raw := make([]byte, userBytes+idBytes+secretBytes)
+	rand.Read(raw) // never fails: crypto/rand would end the program
+	user := sha256.Sum256([]byte(s.User))
+	copy(raw, user[:userBytes])
+	s.at, s.Hash = split(raw)
+	return tokenStart + base64.RawURLEncoding.EncodeToString(raw)
+}
+
+// split returns where the row of a token is, and the hash that the row must have.
+func split(raw []byte) (at fsm.Path, hash string) {
+	at = root.Child(hex.EncodeToString(raw[:userBytes])).Child("tokens").Child(hex.EncodeToString(raw[userBytes : userBytes+idBytes]))
+	return at, digest(string(raw[userBytes+idBytes:]), sha256.Size)
+}
+
+// IsToken reports whether an Authorization header has the token of a session, valid or not.
+func IsToken(authorization string) bool {
+	scheme, token, _ := strings.Cut(authorization, " ")
+	return strings.EqualFold(scheme, "Bearer") && strings.HasPrefix(token, tokenStart)
+}
+
+// rawToken returns the bytes of the token in a header, or nil if it has none that is well formed.
+func rawToken(authorization string) []byte {
+	if !IsToken(authorization) {
+		return nil
+	}
+	_, token, _ := strings.Cut(authorization, " ")
+	raw, err := base64.RawURLEncoding.Strict().DecodeString(token[len(tokenStart):])
+	if err != nil || len(raw) != userBytes+idBytes+secretBytes {
+		return nil
+	}
+	return raw
+}
+
+// ID returns the id of the session whose token is in a header, valid or not; "": it has no token. The
+// id is no secret.
+func ID(authorization string) string {
+	raw := rawToken(authorization)
+	if raw == nil {
+		return ""
+	}
+	return hex.EncodeToString(raw[userBytes : userBytes+idBytes])
+}
+
+// UserOf returns whose token is in a header, even if it no longer works; "": that is not known.
+// Decide nothing by it.
+func UserOf(authorization string, r fsm.Reader) string {
+	if s, _ := find(authorization, r); s != nil { // after an error it is not known
+		return s.User
+	}
+	return ""
+}
+
+// find returns the row of the token in a header, or nil if there is none.
+func find(authorization string, r fsm.Reader) (*row, error) {
+	raw := rawToken(authorization)
+	if raw == nil {
+		return nil, nil
+	}
+	at, hash := split(raw)
+	s, err := load(at, r)
+	if err != nil || s == nil || subtle.ConstantTimeCompare([]byte(s.Hash), []byte(hash)) != 1 {
+		return nil, err
+	}
+	return s, nil
+}
+
+// load returns the session at a path, or nil if there is none.
+func load(at fsm.Path, r fsm.Reader) (*row, error) {
+	o, err := r.Get(at)
+	if err != nil || !o.Exists() {
+		return nil, err
+	}
+	return decode(&o), nil
+}
+
+// decode returns the session of an object, or nil if it has members that this release does not know:
+// they can mean that it has fewer rights.
+func decode(o *fsm.Object) *row {
+	s := &row{at: o.Path}
+	d := json.NewDecoder(bytes.NewReader(o.Data))
+	d.DisallowUnknownFields()
+	if d.Decode(s) != nil {
+		return nil
+	}
+	return s
+}
+
+// put returns the operation that stores a session or a passkey.
+func put(at fsm.Path, value any) (fsm.Op, error) {
+	data, err := json.Marshal(value)
+	if err == nil {
+		data, err = canon.Canonical(data, canon.Limits{})
+	}
+	return fsm.Op{Type: fsm.OpPutEntry, Path: at, Data: data}, err
+}
+
+// drop returns the operation that ends sessions of one list.
+func drop(list fsm.Path, ids ...string) fsm.Op {
+	return fsm.Op{Type: fsm.OpDropEntries, Path: list, Members: ids}
+}

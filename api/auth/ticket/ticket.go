@@ -1,0 +1,203 @@
+// Package ticket has tickets for streams. A ticket replaces the Authorization header for clients
+// that cannot send one, such as a browser's EventSource. Authenticated users get tickets. A ticket
+// works once, on any node, and only for a short time.
+//
+// Only the hash of a ticket is stored, in one of a fixed number of replicated settings. A new
+// ticket overwrites the old one in its setting.
+package ticket
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/binary"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"quinto/api/auth/session"
+	"quinto/api/protocol"
+	"quinto/fsm"
+	"quinto/fsm/canon"
+	"quinto/plugins"
+	"quinto/plugins/kit/basis"
+	"quinto/plugins/kit/fairqueue"
+)
+
+const (
+	// Path gives tickets to POST, below the version prefix.
+	Path = "/stream-tickets"
+	// Param is the parameter of a stream with the ticket.
+	Param = "_ticket"
+	// Lifetime is how long a ticket works.
+	Lifetime = 30 * time.Second
+	// StreamTime is how long a stream with a ticket lasts if the user's credentials can expire: the
+	// ticket does not know when. After that, the client needs a new ticket.
+	StreamTime = 5 * time.Minute
+
+	secretBytes = 32
+	prefix      = plugins.CachePrefix + "tickets/" // of the settings
+	slots       = 1 << 14                          // settings; at most half of them are in use, so that a free one is soon found
+	attempts    = 16                               // to find a free one
+)
+
+var errUnknown = &protocol.Error{Status: http.StatusUnauthorized, Errno: protocol.ErrnoMissingAuth, Title: "Unauthorized", Message: "The ticket is not known: it works once, and not for long."}
+
+// Tickets gives tickets, on the leader. It is safe for concurrent use.
+type Tickets struct{ places *fairqueue.Places }
+
+// New returns a Tickets.
+func New() *Tickets { return &Tickets{fairqueue.NewPlaces("tickets", slots/2, 0)} }
+
+// Routes returns the endpoints: one gives a ticket, by the other a node asks the leader to use one.
+func (t *Tickets) Routes() []plugins.Route {
+	return []plugins.Route{
+		{Method: http.MethodPost, Path: Path, Name: "stream-tickets", Plan: t.give,
+			Doc: &plugins.Doc{ID: "create_stream_ticket", Tag: "Streams", Consumes: []string{protocol.JSON},
+				Parameters: []string{`{"in":"body","name":"stream","required":false,"schema":{"type":"object","additionalProperties":false,` +
+					`"properties":{"uri":{"type":"string","description":"The path and query of the only stream that the ticket opens."}}}}`},
+				Responses: `{"201":{"description":"A ticket that works once, for a few seconds, in the parameter ` + Param + ` of a stream.","schema":{"type":"object"}}}`}},
+		{Method: http.MethodDelete, Path: Path + "/:place", Name: "stream-ticket", Plan: use},
+	}
+}
+
+// IsPath reports whether a path is one of Routes. A read-only server answers these too: tickets are
+// like what Kinto stores in its cache, which it does even then, and change nothing that a client
+// reads.
+func IsPath(path string) bool { return path == Path || strings.HasPrefix(path, Path+"/") }
+
+// slot is the setting for a ticket with this hash.
+func slot(hash []byte) string {
+	return hex.EncodeToString(binary.BigEndian.AppendUint16(nil, binary.BigEndian.Uint16(hash)%slots))
+}
+
+func (t *Tickets) give(_ context.Context, r *plugins.RouteRequest) (*plugins.RoutePlan, error) {
+	if r.UserID == "" {
+		return nil, plugins.ErrDenied
+	}
+	uri, err := readURI(r.Body)
+	if err != nil {
+		return nil, err
+	}
+	place := t.places.Take(fairqueue.By(r.Client, r.UserID), 1, given(r.Now))
+	if place == nil {
+		return nil, &fsm.Overload{Limit: t.places.Limit()}
+	}
+	time.AfterFunc(Lifetime, place.Free)
+	ticket, hash, err := draw(r, uri)
+	if err != nil {
+		return nil, err
+	}
+	value := binary.BigEndian.AppendUint64(nil, uint64(r.Now+fsm.Timestamp(Lifetime.Milliseconds())))
+	by, err := session.Of(r.Header["authorization"], r.View)
+	noted, failed := basis.Of(basis.Ticket, r.UserID, r.View)
+	if err = errors.Join(err, failed); err != nil {
+		return nil, err
+	}
+	value = append(append(value, hash[:]...), r.UserID+ownerEnd+by+ownerEnd+noted...)
+	return &plugins.RoutePlan{
+		Audit: plugins.Audit{Skip: true},
+		Ops:   []fsm.Op{{Type: fsm.OpSetSetting, Name: prefix + slot(hash[:]), Value: value}},
+		Response: plugins.RouteResponse{Status: http.StatusCreated, Header: map[string]string{"Cache-Control": "no-store"},
+			Body: fmt.Appendf(nil, `{"ticket":"%s","expires_in":%d}`, ticket, int(Lifetime/time.Second))},
+	}, nil
+}
+
+// given is the use of a place by a ticket that was given at this time.
+type given fsm.Timestamp
+
+// Idle implements fairqueue.Use.
+func (g given) Idle() int64 { return int64(g) }
+
+// End implements fairqueue.Use. The ticket works until another one overwrites it.
+func (given) End() bool { return true }
+
+// draw makes a ticket. It looks for a setting without a valid ticket, and gives up after some
+// attempts. With a nil uri, the ticket is for any stream.
+func draw(r *plugins.RouteRequest, uri *url.URL) (ticket string, hash [sha256.Size]byte, err error) {
+	settings, ok := r.View.(fsm.SettingReader)
+	for range attempts {
+		secret := make([]byte, secretBytes)
+		rand.Read(secret) // never fails: crypto/rand ends the program instead
+		ticket = base64.RawURLEncoding.EncodeToString(secret)
+		if uri != nil {
+			ticket += ending(uri.Path, uri.RawQuery)
+		}
+		hash = sha256.Sum256([]byte(ticket))
+		if !ok {
+			break
+		}
+		var old []byte
+		if old, err = settings.Setting(prefix + slot(hash[:])); err != nil || len(old) < 8 || fsm.Timestamp(binary.BigEndian.Uint64(old)) < r.Now {
+			break
+		}
+	}
+	return ticket, hash, err
+}
+
+// use deletes a ticket and answers whose it was. Requests for the same path are decided one after
+// the other, so only one of two that use the same ticket succeeds.
+func use(_ context.Context, r *plugins.RouteRequest) (*plugins.RoutePlan, error) {
+	settings, ok := r.View.(fsm.SettingReader)
+	if !ok {
+		return nil, errUnknown
+	}
+	hash := sha256.Sum256(r.Body)
+	at := slot(hash[:])
+	value, err := settings.Setting(prefix + at)
+	if err != nil {
+		return nil, err
+	}
+	const head = 8 + sha256.Size
+	if at != r.Params["place"] || len(value) <= head || !bytes.Equal(value[8:head], hash[:]) || fsm.Timestamp(binary.BigEndian.Uint64(value)) < r.Now {
+		return nil, errUnknown
+	}
+	return &plugins.RoutePlan{
+		Audit:    plugins.Audit{Skip: true},
+		Ops:      []fsm.Op{{Type: fsm.OpSetSetting, Name: prefix + at}},
+		Response: plugins.RouteResponse{Status: http.StatusOK, Body: canon.AppendString(nil, string(value[head:]))},
+	}, nil
+}
+
+// Claim returns the request that uses a ticket for r.
+func Claim(r *protocol.Request, ticket string) *protocol.Request {
+	hash := sha256.Sum256([]byte(ticket))
+	return &protocol.Request{ID: r.ID, Method: http.MethodDelete, Path: Path + "/" + slot(hash[:]), Header: protocol.Header{}, Body: []byte(ticket),
+		Scheme: r.Scheme, Host: r.Host, Prefix: r.Prefix, Client: r.Client}
+}
+
+// ownerEnd separates the user, the session and the basis in the owner of a ticket.
+const ownerEnd = "\x00"
+
+// Split returns the user of a ticket's owner, and the name of the session that asked for the ticket;
+// "": he asked with other credentials.
+func Split(owner string) (user, session string) {
+	user, rest, _ := strings.Cut(owner, ownerEnd)
+	session, _, _ = strings.Cut(rest, ownerEnd)
+	return user, session
+}
+
+// Check refuses a ticket from before the last change of its user's basis.
+func Check(owner string, r fsm.Reader) error {
+	user, _ := Split(owner)
+	holds, err := basis.Holds(basis.Ticket, user, owner[strings.LastIndex(owner, ownerEnd)+1:], r)
+	if err == nil && !holds {
+		return errUnknown
+	}
+	return err
+}
+
+// Owner returns the owner of the ticket that was used, from the answer to Claim's request; ok is
+// false if the ticket was refused.
+func Owner(answer *protocol.Response) (owner string, ok bool) {
+	if answer.Status != http.StatusOK {
+		return "", false
+	}
+	return canon.Value(answer.Body).String()
+}

@@ -1,0 +1,249 @@
+package protocol
+
+import (
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"quinto/fsm/canon"
+	"quinto/plugins"
+)
+
+// Batch is the body of a batch: several requests in one.
+type Batch struct {
+	Parts       []BatchPart
+	Transaction bool // "transaction": true
+}
+
+// BatchPart is one request of a batch.
+type BatchPart struct {
+	Method, Path string
+	headers      canon.Value
+	body         canon.Value
+}
+
+// ParseBatch reads a batch with at most so many requests, which may have so many bytes together;
+// 0: no limit. The error is a 413. If there are flaws, the batch cannot be used.
+func ParseBatch(v canon.Value, maxRequests, maxBytes int) (*Batch, []plugins.Flaw, error) {
+	p := &batchParser{maxRequests: maxRequests, maxBytes: maxBytes}
+	b, err := p.batch(v)
+	return b, p.flaws, err
+}
+
+// batchParser collects what is wrong with a batch.
+type batchParser struct {
+	maxRequests int
+	maxBytes    int
+	flaws       []plugins.Flaw
+}
+
+func (p *batchParser) add(name, description string) {
+	if description != "" {
+		p.flaws = append(p.flaws, plugins.Flaw{Name: name, Description: description})
+	}
+}
+
+func (p *batchParser) batch(v canon.Value) (*Batch, error) {
+	b := &Batch{}
+	if v.Kind() != canon.Object {
+		p.add("", NotMapping(v))
+		return b, nil
+	}
+	if unknown := UnknownKeys(v, "defaults", "requests", "transaction"); unknown != "" {
+		p.add("", unknown)
+		return b, nil
+	}
+	if t, ok := v.Get("transaction"); ok {
+		if b.Transaction, ok = t.Bool(); !ok {
+			p.add("transaction", `"`+canon.PythonStr(t)+`" is not a boolean`)
+		}
+	}
+	defaults, hasDefaults := v.Get("defaults")
+	if hasDefaults {
+		p.part("defaults", defaults, false)
+	}
+	requests, ok := v.Get("requests")
+	switch {
+	case !ok:
+		p.add("requests", Required)
+	case requests.Kind() != canon.Array:
+		p.add("requests", NotIterable(requests))
+	case p.maxRequests > 0 && requests.Len() > p.maxRequests:
+		p.add("requests", fmt.Sprintf("Number of requests is limited to %d", p.maxRequests))
+	default:
+		return b, p.parts(b, requests, defaults)
+	}
+	return b, nil
+}
+
+func (p *batchParser) parts(b *Batch, requests, defaults canon.Value) (err error) {
+	b.Parts = []BatchPart{}
+	size := 0
+	requests.Elements(func(e canon.Value) bool {
+		if e.Kind() == canon.Object && defaults.Kind() == canon.Object {
+			e = withDefaults(e, defaults)
+		}
+		if size += len(e); p.maxBytes > 0 && size > p.maxBytes {
+			err = TooLarge(fmt.Sprintf("Requests of a batch are limited to %d bytes together, by quinto.limit_body_bytes", p.maxBytes))
+			return false
+		}
+		b.Parts = append(b.Parts, p.part("requests."+strconv.Itoa(len(b.Parts)), e, true))
+		return true
+	})
+	return err
+}
+
+// part reads one request, or the defaults, which need no path.
+func (p *batchParser) part(name string, v canon.Value, needsPath bool) (r BatchPart) {
+	if v.Kind() != canon.Object {
+		p.add(name, NotMapping(v))
+		return r
+	}
+	if unknown := UnknownKeys(v, "method", "path", "headers", "body"); unknown != "" {
+		p.add(name, unknown)
+		return r
+	}
+	r.Method = http.MethodGet
+	if method := p.text(name, "method", v, false); method != "" {
+		r.Method = method
+		if !slices.Contains(partMethods, method) {
+			p.add(name+".method", `"`+method+`" is not one of `+strings.Join(partMethods, ", "))
+		}
+	}
+	r.Path = p.text(name, "path", v, needsPath)
+	if r.Path != "" && r.Path[0] != '/' {
+		p.add(name+".path", NoMatch)
+	}
+	r.headers = p.mapping(name, "headers", v)
+	r.headers.Each(func(_ string, value canon.Value) bool {
+		if value.Kind() != canon.String {
+			p.add(name+".headers", canon.Python(r.headers)+" contains non string value")
+			return false
+		}
+		return true
+	})
+	if body, _ := v.Get("body"); body.Kind() == canon.Array && r.patchType() == JSONPatch {
+		r.body = body
+	} else {
+		r.body = p.mapping(name, "body", v)
+	}
+	return r
+}
+
+var partMethods = []string{"GET", "HEAD", "DELETE", "TRACE", "POST", "PUT", "PATCH"}
+
+func (p *batchParser) text(name, key string, v canon.Value, required bool) string {
+	text, problem := TextMember(v, key, required)
+	p.add(name+"."+key, problem)
+	return text
+}
+
+func (p *batchParser) mapping(name, key string, v canon.Value) canon.Value {
+	value, ok := v.Get(key)
+	if ok && value.Kind() != canon.Object {
+		p.add(name+"."+key, NotMapping(value))
+		return nil
+	}
+	return value
+}
+
+// withDefaults adds to v the members of defaults that it lacks, also in nested objects (Kinto's
+// merge_dicts). The time is linear in both.
+func withDefaults(v, defaults canon.Value) canon.Value {
+	missing := map[string]canon.Value{}
+	var order []string
+	defaults.Each(func(key string, val canon.Value) bool {
+		missing[key] = val
+		order = append(order, key)
+		return true
+	})
+	var out canon.ObjectBuilder
+	v.Each(func(key string, val canon.Value) bool {
+		if d := missing[key]; d.Kind() == canon.Object && val.Kind() == canon.Object {
+			val = withDefaults(val, d)
+		}
+		delete(missing, key)
+		out.Add(key, val)
+		return true
+	})
+	for _, key := range order {
+		if d, ok := missing[key]; ok {
+			out.Add(key, d)
+		}
+	}
+	return out.Value()
+}
+
+// Reads reports whether the method only reads.
+func (s *BatchPart) Reads() bool { return s.Method == http.MethodGet || s.Method == http.MethodHead }
+
+// patchType returns the media type of a PATCH that names one of the types of patches; "" otherwise.
+func (s *BatchPart) patchType() (media string) {
+	if s.Method != http.MethodPatch {
+		return ""
+	}
+	s.headers.Each(func(name string, value canon.Value) bool {
+		if strings.EqualFold(name, "content-type") {
+			text, _ := value.String()
+			media = MediaType(text)
+		}
+		return true
+	})
+	if media != MergePatch && media != JSONPatch {
+		return ""
+	}
+	return media
+}
+
+// Target returns path and query, the path without the version prefix and decoded. ok is false if it
+// cannot be decoded.
+func (s *BatchPart) Target(outer *Request) (path, query string, ok bool) {
+	raw, query, _ := strings.Cut(outer.WithoutPrefix(s.Path), "?")
+	path, err := url.PathUnescape(raw)
+	ok = err == nil && utf8.ValidString(path)
+	if !ok {
+		path = strings.ToValidUTF8(raw, "\uFFFD")
+	}
+	if path = strings.TrimRight(path, "/"); path == "" {
+		path = "/"
+	}
+	return path, query, ok
+}
+
+// Literal reports whether the path of Target has the segments that were sent. If not, it has lost
+// a slash at its end, as by Kinto's redirect, or a slash in it was encoded.
+func (s *BatchPart) Literal() bool {
+	raw, _, _ := strings.Cut(s.Path, "?")
+	return !strings.HasSuffix(raw, "/") && !strings.Contains(raw, "%2F") && !strings.Contains(raw, "%2f")
+}
+
+// Request makes the request. outer is the request with the batch, whose headers are the defaults.
+// Any body counts as application/json, as in Kinto, unless it is a patch of a type that the part
+// names. echo is the path for the answer. ok is false if the path cannot be decoded.
+func (s *BatchPart) Request(outer *Request) (r *Request, echo string, ok bool) {
+	decoded, query, ok := s.Target(outer)
+	r = &Request{ID: outer.ID, Method: s.Method, Path: decoded, Query: query, Header: maps.Clone(outer.Header), Scheme: outer.Scheme,
+		Host: outer.Host, Prefix: outer.Prefix, Client: outer.Client, Hop: outer.Hop}
+	if r.Header == nil {
+		r.Header = Header{}
+	}
+	s.headers.Each(func(name string, value canon.Value) bool {
+		r.Header[strings.ToLower(name)], _ = value.String()
+		return true
+	})
+	copySite(r, outer)
+	delete(r.Header, "content-length")
+	if media := s.patchType(); media != "" && len(s.body) > 0 {
+		r.Body = s.body
+		r.Header["content-type"] = media
+	} else if len(s.body) > 2 {
+		r.Body = s.body
+		r.Header["content-type"] = JSON
+	}
+	return r, outer.Prefix + decoded, ok
+}

@@ -1,0 +1,93 @@
+package protocol
+
+import (
+	"slices"
+	"strconv"
+
+	"quinto/fsm/canon"
+	"quinto/plugins"
+)
+
+// This file checks JSON values as Kinto checks bodies. The descriptions of problems are Kinto's.
+
+// maxUnknown bounds the bytes of unknown keys that a description repeats.
+const maxUnknown = 4 << 10
+
+const (
+	// Required describes a member that is missing.
+	Required = "Required"
+	// NoMatch describes a string that does not match the pattern of its member.
+	NoMatch = "String does not match expected pattern"
+)
+
+// NotMapping describes a value that should be an object.
+func NotMapping(v canon.Value) string {
+	return `"` + canon.PythonStr(v) + `" is not a mapping type: Does not implement dict-like functionality.`
+}
+
+// NotIterable describes a value that should be an array.
+func NotIterable(v canon.Value) string { return `"` + canon.PythonStr(v) + `" is not iterable` }
+
+// UnknownKeys describes the members of an object whose keys are not among known; "": there are
+// none.
+func UnknownKeys(v canon.Value, known ...string) string {
+	var unknown canon.ObjectBuilder
+	v.Each(func(key string, val canon.Value) bool {
+		if !slices.Contains(known, key) && unknown.Len() < maxUnknown {
+			unknown.Add(key, val)
+		}
+		return true
+	})
+	if unknown.Len() == 0 {
+		return ""
+	}
+	return `Unrecognized keys in mapping: "` + canon.Python(unknown.Value()) + `"`
+}
+
+// TextMember returns the member key of v as a text. problem describes what is wrong with it;
+// "": nothing.
+func TextMember(v canon.Value, key string, required bool) (text, problem string) {
+	value, ok := v.Get(key)
+	if !ok || canon.Falsy(value) {
+		if required {
+			problem = Required
+		}
+		return "", problem
+	}
+	if text, ok = value.String(); !ok {
+		problem = notString(value, key)
+	}
+	return text, problem
+}
+
+func notString(v canon.Value, name string) string {
+	return canon.Python(v) + " is not a string: {'" + name + "': ''}"
+}
+
+// TextArray reads an array of strings that are not empty. check describes what is wrong with one of
+// them; "": nothing. The names of flaws begin with name.
+func TextArray(name string, v canon.Value, check func(string) string) (texts []string, flaws []plugins.Flaw) {
+	if v.Kind() != canon.Array {
+		return nil, []plugins.Flaw{{Name: name, Description: NotIterable(v)}}
+	}
+	i := 0
+	v.Elements(func(e canon.Value) bool {
+		s, ok := e.String()
+		var problem string
+		switch {
+		case canon.Falsy(e):
+			problem = Required
+		case !ok:
+			problem = notString(e, "")
+		default:
+			problem = check(s)
+			texts = append(texts, s)
+		}
+		if problem != "" {
+			flaws = append(flaws, plugins.Flaw{Name: name + "." + strconv.Itoa(i), Description: problem})
+		}
+		i++
+		return true
+	})
+	return texts, flaws
+}
