@@ -1,14 +1,3 @@
-// Package plan decides what a request does and what its answer is. It knows neither HTTP nor the
-// cluster.
-//
-// A Planner has what all decisions need: the settings, the kinds of objects, the plugins. A Plan
-// decides one request, or all requests of a batch, on one state. It has no effects: the result is a
-// transaction for the log, and an answer (package reply) that is complete once the transaction is
-// applied.
-//
-// Plan.decide finds out what a request is about. Most requests are about an object or a list of the
-// table of kinds, and become a call: it checks the request step by step, in the order in which
-// Kinto does, and goes on in object.go, list.go or write.go.
 package plan
 
 import (
