@@ -136,7 +136,7 @@ func (n *Node) auditView(ctx context.Context, r *plugins.RouteRequest) (any, err
 // auditQuery reads the parameters of GET /__audit__.
 func auditQuery(raw string) (q audit.Query, err error) {
 	wrong := func(name, message string) error {
-		return &plugins.Veto{Status: http.StatusBadRequest, Location: "querystring", Name: name, Message: message}
+		return &plugins.Error{Status: http.StatusBadRequest, Location: "querystring", Name: name, Message: message}
 	}
 	values, _ := url.ParseQuery(raw) // the server has checked it
 	q.Limit = auditPage

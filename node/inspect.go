@@ -188,7 +188,7 @@ func (n *Node) logView(ctx context.Context, r *plugins.RouteRequest) (any, error
 // clocks differ.
 func logQuery(raw string) (level string, since map[string]int64, err error) {
 	wrong := func(name, message string) error {
-		return &plugins.Veto{Status: http.StatusBadRequest, Location: "querystring", Name: name, Message: message}
+		return &plugins.Error{Status: http.StatusBadRequest, Location: "querystring", Name: name, Message: message}
 	}
 	query, _ := url.ParseQuery(raw) // the server has checked it
 	level = cmp.Or(query.Get("level"), "debug")

@@ -83,8 +83,8 @@ var lockedUsersCall = adminCall{name: CallLockedUsers, run: func(ctx context.Con
 
 // inWords returns a refusal without its HTTP status.
 func inWords(err error) error {
-	if veto := new(plugins.Veto); errors.As(err, &veto) {
-		return errors.New(veto.Message)
+	if refused := new(plugins.Error); errors.As(err, &refused) {
+		return errors.New(refused.Message)
 	}
 	return err
 }

@@ -113,9 +113,9 @@ func (n *Node) order(ctx context.Context, r *plugins.RouteRequest, c cluster.Cha
 func refusedOrder(err error) error {
 	switch {
 	case errors.Is(err, cluster.ErrNoMember), errors.Is(err, errNoArchive):
-		return &plugins.Veto{Status: http.StatusNotFound, Message: OneLine(err)}
+		return &plugins.Error{Status: http.StatusNotFound, Message: OneLine(err)}
 	case errors.Is(err, cluster.ErrQuorum), errors.Is(err, cluster.ErrRefused), errors.Is(err, errNotNow):
-		return &plugins.Veto{Status: http.StatusConflict, Message: OneLine(err)}
+		return &plugins.Error{Status: http.StatusConflict, Message: OneLine(err)}
 	}
 	return err
 }

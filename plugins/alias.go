@@ -9,7 +9,7 @@ type Alias interface {
 	// Covers reports whether a path is an alias. The path is percent-decoded and has no version
 	// prefix. Covers is called for every request.
 	Covers(path string) bool
-	// Resolve returns what a covered path means. A *Veto refuses the request. It is called on
+	// Resolve returns what a covered path means. An *Error refuses the request. It is called on
 	// any node and must have no effects.
 	Resolve(r *AliasRequest) (*AliasTarget, error)
 }

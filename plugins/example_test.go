@@ -50,7 +50,7 @@ func (s *Shout) BeforeCommit(_ context.Context, c *plugins.Change) error {
 	}
 	title, _ := record["title"].(string)
 	if title == "" {
-		return &plugins.Veto{Status: 400, Message: "a record needs a title"}
+		return &plugins.Error{Status: 400, Message: "a record needs a title"}
 	}
 	record["title"] = strings.ToUpper(title)
 	data, err := json.Marshal(record)

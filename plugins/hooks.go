@@ -77,7 +77,7 @@ type Change struct {
 }
 
 // BeforeCommit is called on the leader for each write, while it is decided. It may refuse the
-// write by returning a *Veto. It may edit the write by replacing c.New.Data (a JSON object
+// write by returning an *Error. It may edit the write by replacing c.New.Data (a JSON object
 // without id and last_modified) or c.New.ACL, but must never change their bytes in place.
 // *Unavailable fails the request with a 503. *Later has slow work done first, with no locks
 // held. Any other error fails the request with a 500. If a write conflicts with another one, it
@@ -108,8 +108,8 @@ type Unavailable struct{ Message string }
 // Error implements error.
 func (u *Unavailable) Error() string { return u.Message }
 
-// Veto is the error with which a hook refuses a write.
-type Veto struct {
+// Error is the error with which a hook refuses a write.
+type Error struct {
 	Status  int    // HTTP status, 400 to 499; anything else counts as 403
 	Errno   int    // Kinto's errno; 0: the API chooses one for the status
 	Message string // shown to the client
@@ -131,10 +131,10 @@ type Problem struct {
 }
 
 // Error implements error.
-func (v *Veto) Error() string { return fmt.Sprintf("refused with %d: %s", v.HTTPStatus(), v.Message) }
+func (v *Error) Error() string { return fmt.Sprintf("refused with %d: %s", v.HTTPStatus(), v.Message) }
 
 // HTTPStatus returns Status, or 403 if that is not a 4xx.
-func (v *Veto) HTTPStatus() int {
+func (v *Error) HTTPStatus() int {
 	if len(v.Problems) > 0 {
 		return http.StatusBadRequest
 	}

@@ -59,11 +59,11 @@ type Kind struct {
 	// NeedsData refuses a PUT or POST without data.
 	NeedsData bool
 	// Scope returns which objects of a root list exist for a request. Nil: all. It may refuse
-	// the request with a *Veto, which counts before the permissions for a write, and after them
+	// the request with an *Error, which counts before the permissions for a write, and after them
 	// for a read.
 	Scope func(r *ScopeRequest) (Scope, error)
 	// Complete has the last word on the data that a write stores, after Check and before the
-	// hooks. It may refuse with a *Veto, or return a *Later. It may run more than once for one
+	// hooks. It may refuse with an *Error, or return a *Later. It may run more than once for one
 	// request.
 	Complete func(ctx context.Context, d *Draft) ([]byte, error)
 	// Hidden fields are stored but never shown: no answer contains them, no filter finds them,
@@ -211,7 +211,7 @@ type Route struct {
 	Handle func(ctx context.Context, r *RouteRequest) *RouteResponse
 	// Plan decides on the leader what to write and what to answer. It may be called twice for
 	// one request, and must have no effects of its own. What it reads with Get becomes part of
-	// the decision. A *Veto refuses the request. A *Later has slow work done before Plan is
+	// the decision. An *Error refuses the request. A *Later has slow work done before Plan is
 	// called again.
 	Plan func(ctx context.Context, r *RouteRequest) (*RoutePlan, error)
 	// Concurrent means that Plan does not rely on being the only one for its path. Otherwise the
@@ -274,7 +274,7 @@ type RouteResponse struct {
 	// framework. Status and Body are then ignored, and Header must have neither Location nor
 	// Content-Type.
 	Redirect string
-	// Err, if not nil, replaces the answer: ErrDenied, a *Veto, or any other error, which
+	// Err, if not nil, replaces the answer: ErrDenied, an *Error, or any other error, which
 	// becomes a 500.
 	Err error
 }

@@ -99,19 +99,19 @@ func (h hook) BeforeCommit(_ context.Context, c *Change) error { return h(c) }
 func TestRunBefore(t *testing.T) {
 	edit := hook(func(c *Change) error { c.New.Data = append([]byte(nil), `{"edited":1}`...); return nil })
 	refuse := hook(func(c *Change) error {
-		return &Veto{Status: http.StatusConflict, Message: "no " + string(c.New.Data)}
+		return &Error{Status: http.StatusConflict, Message: "no " + string(c.New.Data)}
 	})
 	c := &Change{New: &fsm.Object{Data: []byte(`{}`)}}
-	var veto *Veto
-	if err := RunBefore(context.Background(), []BeforeCommit{edit, refuse}, c); !errors.As(err, &veto) || veto.Message != `no {"edited":1}` || veto.HTTPStatus() != 409 {
-		t.Errorf("veto %v", err)
+	var refused *Error
+	if err := RunBefore(context.Background(), []BeforeCommit{edit, refuse}, c); !errors.As(err, &refused) || refused.Message != `no {"edited":1}` || refused.HTTPStatus() != 409 {
+		t.Errorf("refusal %v", err)
 	}
 	bug := hook(func(*Change) error { panic("a bug") })
-	if err := RunBefore(context.Background(), []BeforeCommit{bug}, c); err == nil || errors.As(err, &veto) {
+	if err := RunBefore(context.Background(), []BeforeCommit{bug}, c); err == nil || errors.As(err, &refused) {
 		t.Errorf("panic: %v", err)
 	}
-	if (&Veto{Status: 200}).HTTPStatus() != 403 {
-		t.Error("a veto that is not a 4xx")
+	if (&Error{Status: 200}).HTTPStatus() != 403 {
+		t.Error("a refusal that is not a 4xx")
 	}
 }
 

@@ -35,7 +35,7 @@ func (p *Planner) Answer(out *reply.Reply, err error, from reply.Source) *protoc
 func (p *Planner) Error(err error) *protocol.Error {
 	retryAfter := int(p.cfg.Timeouts.RetryAfter / time.Second)
 	var answer *protocol.Error
-	var veto *plugins.Veto
+	var refused *plugins.Error
 	var hook *plugins.Unavailable
 	var full *fsm.Overload
 	switch {
@@ -43,8 +43,8 @@ func (p *Planner) Error(err error) *protocol.Error {
 		return answer
 	case errors.As(err, &hook):
 		return protocol.Unavailable(hook.Message, retryAfter)
-	case errors.As(err, &veto):
-		return vetoed(veto)
+	case errors.As(err, &refused):
+		return pluginError(refused)
 	case errors.As(err, &full):
 		return protocol.Unavailable(protocol.Overloaded(full.Limit), retryAfter)
 	case errors.Is(err, fsm.ErrTimeOver) && errors.Is(err, context.DeadlineExceeded):
@@ -65,8 +65,8 @@ func (p *Planner) Error(err error) *protocol.Error {
 	return protocol.Internal(p.cfg.Project.ErrorInfoLink)
 }
 
-// vetoed returns the answer for the refusal of a plugin.
-func vetoed(v *plugins.Veto) *protocol.Error {
+// pluginError returns the answer for the refusal of a plugin.
+func pluginError(v *plugins.Error) *protocol.Error {
 	if len(v.Problems) > 0 {
 		problems := make([]protocol.Problem, 0, len(v.Problems))
 		for _, p := range v.Problems {

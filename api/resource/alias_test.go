@@ -24,7 +24,7 @@ func (mine) Resolve(r *plugins.AliasRequest) (*plugins.AliasTarget, error) {
 		t.Ensure = append(t.Ensure, bucket.Child("collections").Child(id))
 	}
 	if rest == "/forbidden" {
-		return nil, &plugins.Veto{Status: 403, Message: "not this one"}
+		return nil, &plugins.Error{Status: 403, Message: "not this one"}
 	}
 	return t, nil
 }
@@ -81,7 +81,7 @@ func TestAliasCreatesOnRead(t *testing.T) {
 }
 
 // What an access has created stays if the request is then refused. An unknown path or method, an
-// invalid id and a veto create nothing.
+// invalid id and a refusal create nothing.
 func TestAliasAndRefusals(t *testing.T) {
 	c, n, _ := newAliased(t, nil)
 	for line, status := range map[string]int{"GET /mine/nowhere": 404, "PUT /mine/collections": 405, "GET /mine/collections/bad!": 400, "GET /mine/forbidden": 403} {

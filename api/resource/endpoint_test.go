@@ -21,7 +21,7 @@ func TestEndpoints(t *testing.T) {
 		}},
 		{Method: "POST", Path: "/mark", Plan: func(_ context.Context, r *plugins.RouteRequest) (*plugins.RoutePlan, error) {
 			if r.UserID == "" {
-				return nil, &plugins.Veto{Status: 401, Message: "who?"}
+				return nil, &plugins.Error{Status: 401, Message: "who?"}
 			}
 			return &plugins.RoutePlan{Ops: []fsm.Op{{Type: fsm.OpSetSetting, Name: "mark", Value: r.Body}},
 				Response: plugins.RouteResponse{Status: 202, Body: []byte("{}")}}, nil

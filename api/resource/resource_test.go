@@ -343,7 +343,7 @@ func TestHooksMayEditAndRefuse(t *testing.T) {
 		case ch.Kind != "record":
 			return nil
 		case ch.Action == fsm.ActionDelete && ch.Old.Path.ID() == "r1":
-			return &plugins.Veto{Status: 403, Message: "r1 stays"}
+			return &plugins.Error{Status: 403, Message: "r1 stays"}
 		case ch.Action == fsm.ActionCreate && ch.Old == nil:
 			ch.New.Data = []byte(`{"edited": true}`)
 		case ch.Action == fsm.ActionUpdate:

@@ -204,10 +204,10 @@ func (a *Accounts) scope(r *plugins.ScopeRequest) (plugins.Scope, error) {
 		return plugins.Scope{ID: own, Means: name}, nil
 	}
 	if !r.Named && r.Method == http.MethodPost {
-		return plugins.Scope{}, &plugins.Veto{Status: http.StatusBadRequest, Location: "body", Name: "data.id", Message: "data.id in body: Required"}
+		return plugins.Scope{}, &plugins.Error{Status: http.StatusBadRequest, Location: "body", Name: "data.id", Message: "data.id in body: Required"}
 	}
 	if !r.Named && !admin {
-		return plugins.Scope{}, &plugins.Veto{Status: http.StatusUnauthorized, Errno: errnoUndefined, Title: "Cannot read accounts."}
+		return plugins.Scope{}, &plugins.Error{Status: http.StatusUnauthorized, Errno: errnoUndefined, Title: "Cannot read accounts."}
 	}
 	// That a name is taken must not be told if the name is an address.
 	blind := a.office.Required && !admin && strings.Contains(r.ID, "@") && (r.Method == http.MethodPut || r.Method == http.MethodPost)
@@ -224,7 +224,7 @@ const errnoUndefined = 999
 // complete refuses an account for somebody else, and replaces a password with its hash.
 func (a *Accounts) complete(ctx context.Context, d *plugins.Draft) ([]byte, error) {
 	refuse := func(name, why string) error {
-		return &plugins.Veto{Status: http.StatusBadRequest, Location: "body", Name: name, Message: why}
+		return &plugins.Error{Status: http.StatusBadRequest, Location: "body", Name: name, Message: why}
 	}
 	switch {
 	case d.ID == "":

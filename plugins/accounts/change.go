@@ -26,7 +26,7 @@ const (
 )
 
 // errNeedsPassword keeps somebody who has stolen a session from taking the account.
-var errNeedsPassword = &plugins.Veto{Status: http.StatusForbidden,
+var errNeedsPassword = &plugins.Error{Status: http.StatusForbidden,
 	Message: "A session cannot delete its account, or change its password, address or permissions: send the password itself, or a sudo session."}
 
 // change is one write of an account.
@@ -50,7 +50,7 @@ func (a *Accounts) BeforeCommit(ctx context.Context, asked *plugins.Change) (err
 	case err != nil:
 		return err
 	case locked && c.Old != nil && !c.admin:
-		return &plugins.Veto{Status: http.StatusForbidden, Message: "This account is locked."}
+		return &plugins.Error{Status: http.StatusForbidden, Message: "This account is locked."}
 	case c.Old != nil && c.BySession && !c.admin && c.needsPassword():
 		return errNeedsPassword
 	case c.New == nil:
@@ -128,7 +128,7 @@ func (c *change) create(ctx context.Context) error {
 			return err
 		}
 		if c.Discard = why != ""; c.Discard && !c.Scope.Blind {
-			return &plugins.Veto{Status: http.StatusForbidden, Message: why}
+			return &plugins.Error{Status: http.StatusForbidden, Message: why}
 		}
 	}
 	if c.Scope.Blind {

@@ -18,7 +18,7 @@ import (
 // so the two can be different people. That is why one request must have both.
 
 // errWrongKey is Kinto's answer, whatever is wrong with a key.
-var errWrongKey = &plugins.Veto{Status: http.StatusForbidden, Message: "Account ID and activation key do not match"}
+var errWrongKey = &plugins.Error{Status: http.StatusForbidden, Message: "Account ID and activation key do not match"}
 
 // readKeyAlone returns who can confirm the address of an account with the key alone, as the clients of
 // Kinto 19 do. By default that is only possible where no stranger can have signed up.
@@ -97,7 +97,7 @@ func (m *mails) checkSender(ctx context.Context, r *plugins.RouteRequest, l *acc
 	if r.UserID == l.User || account != nil && r.Header["authorization"] == "" && m.keyAlone(ctx) {
 		return nil
 	}
-	refusal := &plugins.Veto{Status: http.StatusUnauthorized, Message: "Send the key with the password or a session of the user that the mail names."}
+	refusal := &plugins.Error{Status: http.StatusUnauthorized, Message: "Send the key with the password or a session of the user that the mail names."}
 	if r.UserID != "" {
 		refusal.Status = http.StatusForbidden
 	}

@@ -23,7 +23,7 @@ func (a *Accounts) maySignUp(ctx context.Context) error {
 	if !a.settings.Trial || fromHere(ctx) || slices.Contains(a.settings.List("account_create_principals"), plugins.Everyone) {
 		return nil
 	}
-	return &plugins.Veto{Status: http.StatusForbidden, Message: "Only an administrator can create accounts on this server."}
+	return &plugins.Error{Status: http.StatusForbidden, Message: "Only an administrator can create accounts on this server."}
 }
 
 // ExamplePassword is the password in the examples of the documentation.

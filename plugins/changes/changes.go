@@ -145,7 +145,7 @@ func refusal(err error) error {
 		return err
 	}
 	d := bad.Details[0]
-	return &plugins.Veto{Status: http.StatusBadRequest, Location: cmp.Or(d.Location, query.Location), Name: d.Name, Message: d.Description}
+	return &plugins.Error{Status: http.StatusBadRequest, Location: cmp.Or(d.Location, query.Location), Name: d.Name, Message: d.Description}
 }
 
 // entries returns the published collections with their timestamps.
@@ -245,7 +245,7 @@ func precondition(r *plugins.RouteRequest, at int64, header map[string]string) (
 		}
 		n, ok := timestamp(strings.TrimPrefix(text, "W/")) // a proxy may add W/
 		if !ok {
-			err = &plugins.Veto{Status: http.StatusBadRequest, Location: "header", Name: name, Message: "The value should be integer between double quotes."}
+			err = &plugins.Error{Status: http.StatusBadRequest, Location: "header", Name: name, Message: "The value should be integer between double quotes."}
 		}
 		return n, false, err
 	}
@@ -260,7 +260,7 @@ func precondition(r *plugins.RouteRequest, at int64, header map[string]string) (
 	case noneMatch == at:
 		return true, nil
 	case any, match != 0 && match != at: // 0 means no condition, as for every list
-		return false, &plugins.Veto{Status: http.StatusPreconditionFailed, Message: "Resource was modified meanwhile", Header: header}
+		return false, &plugins.Error{Status: http.StatusPreconditionFailed, Message: "Resource was modified meanwhile", Header: header}
 	}
 	return false, nil
 }

@@ -25,7 +25,7 @@ type asked struct {
 }
 
 func invalid(name, description string) error {
-	return &plugins.Veto{Status: http.StatusBadRequest, Location: query.Location, Name: name, Message: description}
+	return &plugins.Error{Status: http.StatusBadRequest, Location: query.Location, Name: name, Message: description}
 }
 
 func readQuery(raw string) (a asked, err error) {
@@ -111,7 +111,7 @@ func (c *Changes) mayRead(r *plugins.RouteRequest, p fsm.Path) error {
 }
 
 func notFound() error {
-	return &plugins.Veto{Status: http.StatusNotFound, Errno: 111, Message: "The resource you are looking for could not be found."}
+	return &plugins.Error{Status: http.StatusNotFound, Errno: 111, Message: "The resource you are looking for could not be found."}
 }
 
 func (c *Changes) monitorChangeset(r *plugins.RouteRequest, a asked) (body []byte, modified int64, err error) {
@@ -177,7 +177,7 @@ func recordsChangeset(v fsm.Reader, p fsm.Path, a asked) (body []byte, modified 
 		return !large && n != a.limit
 	})
 	if err == nil && large {
-		err = &plugins.Veto{Status: http.StatusRequestEntityTooLarge, Message: fmt.Sprintf("The changeset has more than %d bytes: use _limit or _since.", MaxChangesetBytes)}
+		err = &plugins.Error{Status: http.StatusRequestEntityTooLarge, Message: fmt.Sprintf("The changeset has more than %d bytes: use _limit or _since.", MaxChangesetBytes)}
 	}
 	return append(b, "]}"...), int64(o.LastModified), err
 }

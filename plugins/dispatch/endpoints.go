@@ -60,7 +60,7 @@ func (d *Dispatcher) planLook(_ context.Context, r *plugins.RouteRequest) (*plug
 	}
 	a, err := d.Look(v, o)
 	if errors.Is(err, ErrNoNotifier) {
-		return nil, &plugins.Veto{Status: http.StatusNotFound, Message: ErrNoNotifier.Error()}
+		return nil, &plugins.Error{Status: http.StatusNotFound, Message: ErrNoNotifier.Error()}
 	}
 	a.Leads, a.Operator = true, d.isOperator(r)
 	return answer(http.StatusOK, a, err)
@@ -149,7 +149,7 @@ func readOrder(r *plugins.RouteRequest, do string) (Order, error) {
 }
 
 func badOrder(name, why string) error {
-	return &plugins.Veto{Status: http.StatusBadRequest, Location: "body", Name: name, Message: why}
+	return &plugins.Error{Status: http.StatusBadRequest, Location: "body", Name: name, Message: why}
 }
 
 // refusal returns the 4xx for an order that cannot be carried out.
@@ -164,7 +164,7 @@ func refusal(err error) error {
 	default:
 		return err
 	}
-	return &plugins.Veto{Status: status, Message: err.Error()}
+	return &plugins.Error{Status: status, Message: err.Error()}
 }
 
 func isAny(err error, of ...error) bool {
@@ -256,7 +256,7 @@ func (d *Dispatcher) planDeclared(_ context.Context, r *plugins.RouteRequest) (*
 	if o, err := r.View.Get(at); err != nil {
 		return nil, err
 	} else if !o.Exists() {
-		return nil, &plugins.Veto{Status: http.StatusNotFound, Message: "There is no such object."}
+		return nil, &plugins.Error{Status: http.StatusNotFound, Message: "There is no such object."}
 	}
 	v, _, err := d.o.Leader.LeaderView()
 	if err != nil {

@@ -98,7 +98,7 @@ func (d *Dispatcher) planPreview(ctx context.Context, r *plugins.RouteRequest) (
 	from, noFrom := strconv.ParseUint(query.Get("from"), 10, 64)
 	since, noSince := strconv.ParseUint(query.Get("since"), 10, 63)
 	if err != nil || (noFrom == nil) == (noSince == nil) {
-		return nil, &plugins.Veto{Status: http.StatusBadRequest, Location: "querystring", Name: "from", Message: "either from=REVISION or since=MILLISECONDS is needed"}
+		return nil, &plugins.Error{Status: http.StatusBadRequest, Location: "querystring", Name: "from", Message: "either from=REVISION or since=MILLISECONDS is needed"}
 	}
 	return nil, &plugins.Later{Work: func(ctx context.Context) error {
 		v, _, err := d.o.Leader.LeaderView()

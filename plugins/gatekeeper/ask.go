@@ -63,9 +63,9 @@ func (q query) hash() []byte {
 // verdict is the result of a question. The request also remembers a failure, so a receiver that
 // is down costs each request only one timeout.
 type verdict struct {
-	failed string // why there is no answer, as a text for the client
-	veto   *plugins.Veto
-	data   []byte // canonical; nil: unchanged
+	failed  string // why there is no answer, as a text for the client
+	refused *plugins.Error
+	data    []byte // canonical; nil: unchanged
 }
 
 func failed(format string, args ...any) *verdict {
@@ -130,18 +130,18 @@ func (g *Gatekeeper) judge(status int, answer []byte, record bool) *verdict {
 	case status == http.StatusRequestTimeout, status == http.StatusTooManyRequests, status < firstRefusal, status >= firstServerError:
 		return failed("it answered %d", status)
 	}
-	veto := &plugins.Veto{Status: status, Message: fmt.Sprintf("refused by gatekeeper %q", g.name)}
+	refused := &plugins.Error{Status: status, Message: fmt.Sprintf("refused by gatekeeper %q", g.name)}
 	if http.StatusText(status) == "" {
-		veto.Title = "Refused"
+		refused.Title = "Refused"
 	}
 	if v, err := canon.Canonical(answer, canon.Limits{}); err == nil {
 		if told, ok := canon.Value(v).Get("message"); ok {
 			if text, ok := told.String(); ok && text != "" {
-				veto.Message = strings.ToValidUTF8(text[:min(len(text), MaxMessageBytes)], "")
+				refused.Message = strings.ToValidUTF8(text[:min(len(text), MaxMessageBytes)], "")
 			}
 		}
 	}
-	return &verdict{veto: veto}
+	return &verdict{refused: refused}
 }
 
 // allowed interprets an answer that allows the change, perhaps with other data.

@@ -166,7 +166,7 @@ func (g *Gatekeeper) BeforeCommit(ctx context.Context, c *plugins.Change) error 
 	case counts.byPath[c.Path] >= MaxAsks:
 		return g.unavailable("other clients keep changing the same object")
 	case counts.all >= MaxObjects:
-		return &plugins.Veto{Status: http.StatusRequestEntityTooLarge, Message: fmt.Sprintf("gatekeeper %q is asked about each object: at most %d in one request", g.name, MaxObjects)}
+		return &plugins.Error{Status: http.StatusRequestEntityTooLarge, Message: fmt.Sprintf("gatekeeper %q is asked about each object: at most %d in one request", g.name, MaxObjects)}
 	}
 	counts.all++
 	counts.byPath[c.Path]++
@@ -192,8 +192,8 @@ func (g *Gatekeeper) apply(v *verdict, c *plugins.Change) error {
 		return nil
 	case v.failed != "":
 		return g.unavailable(v.failed)
-	case v.veto != nil:
-		return v.veto
+	case v.refused != nil:
+		return v.refused
 	case v.data != nil && c.New != nil:
 		c.New.Data = slices.Clone(v.data)
 	}

@@ -149,10 +149,10 @@ func TestVerdicts(t *testing.T) {
 	g.does(says(422, `{"message":"too rude"}`))
 	status, answer, _ := ask("PATCH", record, `{"data":{"a":2}}`)
 	if status != 422 || !strings.Contains(answer, "too rude") {
-		t.Errorf("veto: %d %s", status, answer)
+		t.Errorf("refusal: %d %s", status, answer)
 	}
 	if status, answer, _ = ask("DELETE", record, ""); status != 422 {
-		t.Errorf("veto of a delete: %d %s", status, answer)
+		t.Errorf("refusal of a delete: %d %s", status, answer)
 	}
 	g.does(says(200, `{"data":{"id":"x","last_modified":3,"edited":true}}`))
 	g.take()

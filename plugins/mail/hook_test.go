@@ -46,12 +46,12 @@ func TestValidation(t *testing.T) {
 		m := load(t, map[string]string{asKinto: "true"})
 		for kind, path := range map[string]fsm.Path{"bucket": "/buckets/b", "collection": "/buckets/b/collections/c", "record": "/buckets/b/collections/c/records/r"} {
 			err := m.BeforeCommit(context.Background(), &plugins.Change{Kind: kind, Path: path, New: &fsm.Object{Path: path, Data: []byte(data)}})
-			var veto *plugins.Veto
+			var answer *plugins.Error
 			got := ""
-			if errors.As(err, &veto) {
-				got = veto.Message
+			if errors.As(err, &answer) {
+				got = answer.Message
 			}
-			if refused := kind != "record" && want != ""; (err != nil) != refused || (refused && (got != want || veto.Status != 400 || veto.Location != "body")) {
+			if refused := kind != "record" && want != ""; (err != nil) != refused || (refused && (got != want || answer.Status != 400 || answer.Location != "body")) {
 				t.Errorf("%s %s: %v, want %q", kind, data, err, want)
 			}
 		}

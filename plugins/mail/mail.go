@@ -84,7 +84,7 @@ func (m *Mail) BeforeCommit(_ context.Context, c *plugins.Change) error {
 	}
 	hooks, why := hooksOf(c.New.Data, bucketOf(c.Path))
 	if why != "" {
-		return &plugins.Veto{Status: http.StatusBadRequest, Location: "body", Message: why}
+		return &plugins.Error{Status: http.StatusBadRequest, Location: "body", Message: why}
 	}
 	return m.rules.check(c, hooks)
 }

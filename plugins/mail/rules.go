@@ -66,11 +66,11 @@ func (r *rules) check(c *plugins.Change, hooks []hook) error {
 		}
 	}
 	if !slices.ContainsFunc(r.authors, c.Is) {
-		return &plugins.Veto{Status: http.StatusForbidden, Message: "Only administrators and " + principalsSetting + " can write hooks of " + metadata + "."}
+		return &plugins.Error{Status: http.StatusForbidden, Message: "Only administrators and " + principalsSetting + " can write hooks of " + metadata + "."}
 	}
 	for _, h := range hooks {
 		if h.sender != "" && !r.allowsSender(h.sender) {
-			return &plugins.Veto{Status: http.StatusBadRequest, Location: "body", Message: "Invalid sender " + h.sender + ": it is not in " + sendersSetting}
+			return &plugins.Error{Status: http.StatusBadRequest, Location: "body", Message: "Invalid sender " + h.sender + ": it is not in " + sendersSetting}
 		}
 	}
 	return nil

@@ -30,8 +30,8 @@ func TestOnlyTheOperatorsChoiceCanWriteHooks(t *testing.T) {
 		for _, kind := range []string{"bucket", "collection"} {
 			change := &plugins.Change{Kind: kind, Path: "/buckets/b", Old: &fsm.Object{Data: []byte(c.old)}, New: &fsm.Object{Data: []byte(c.now)},
 				Is: func(principal string) bool { return principal == "account:"+c.user }}
-			veto := new(plugins.Veto)
-			if err := load(t, settings).BeforeCommit(t.Context(), change); err != nil && !errors.As(err, &veto) || veto.Status != c.status {
+			refused := new(plugins.Error)
+			if err := load(t, settings).BeforeCommit(t.Context(), change); err != nil && !errors.As(err, &refused) || refused.Status != c.status {
 				t.Errorf("%+v: %v", c, err)
 			}
 			if err := load(t, map[string]string{asKinto: "true"}).BeforeCommit(t.Context(), change); err != nil {

@@ -49,7 +49,7 @@ func arguments(r *plugins.RouteRequest, known ...string) (values url.Values, pro
 	return values, problems
 }
 
-func refuse(problems ...plugins.Problem) error { return &plugins.Veto{Problems: problems} }
+func refuse(problems ...plugins.Problem) error { return &plugins.Error{Problems: problems} }
 
 // withProvider finds the provider of a request, and adds a problem if there is none.
 func (o *OpenID) withProvider(r *plugins.RouteRequest, problems []plugins.Problem) (*provider, error) {

@@ -28,7 +28,7 @@ const (
 	member = "member"
 )
 
-var errNoInvitation = &plugins.Veto{Status: http.StatusForbidden, Message: "This invitation is wrong, was used or withdrawn, or has ended."}
+var errNoInvitation = &plugins.Error{Status: http.StatusForbidden, Message: "This invitation is wrong, was used or withdrawn, or has ended."}
 
 // offer is what an invitation gives.
 type offer struct {
@@ -177,7 +177,7 @@ func (i *invitation) add(r *plugins.RouteRequest) ([]fsm.Op, error) {
 		return nil, err
 	}
 	if len(open) >= MaxInvitations {
-		return nil, &plugins.Veto{Status: http.StatusForbidden, Message: fmt.Sprintf("You have %d open invitations. Withdraw one first.", len(open))}
+		return nil, &plugins.Error{Status: http.StatusForbidden, Message: fmt.Sprintf("You have %d open invitations. Withdraw one first.", len(open))}
 	}
 	if i.Basis, err = basis.Of(basis.Invitation, i.By, r.View); err != nil {
 		return nil, err
@@ -207,7 +207,7 @@ func named(r *plugins.RouteRequest) (i invitation, err error) {
 func withdraw(_ context.Context, r *plugins.RouteRequest) (*plugins.RoutePlan, error) {
 	i, err := named(r)
 	if err == nil && i.By != r.UserID {
-		err = &plugins.Veto{Status: http.StatusNotFound, Message: "You have no such invitation."}
+		err = &plugins.Error{Status: http.StatusNotFound, Message: "You have no such invitation."}
 	}
 	return answer(http.StatusOK, map[string]string{"id": r.Params["id"]}, profiles.Drop(i.at)), err
 }

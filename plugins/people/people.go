@@ -132,7 +132,7 @@ func answer(status int, data any, ops ...fsm.Op) *plugins.RoutePlan {
 func readBody(r *plugins.RouteRequest) (canon.Value, error) {
 	media, _, _ := strings.Cut(strings.ToLower(r.Header["content-type"]), ";")
 	if media = strings.TrimSpace(media); media != "application/json" && media != "application/merge-patch+json" {
-		return nil, &plugins.Veto{Status: http.StatusUnsupportedMediaType, Message: "The Content-Type must be application/json."}
+		return nil, &plugins.Error{Status: http.StatusUnsupportedMediaType, Message: "The Content-Type must be application/json."}
 	}
 	body, err := canon.Canonical(r.Body[:min(len(r.Body), maxBodyBytes)], canon.Limits{})
 	if err != nil {

@@ -27,8 +27,8 @@ const (
 )
 
 var (
-	errHasAccount = &plugins.Veto{Status: http.StatusForbidden, Message: "You have an account: change its address, or delete it, at /accounts."}
-	errBySession  = &plugins.Veto{Status: http.StatusForbidden, Message: "A session cannot do this: send the user's own credentials."}
+	errHasAccount = &plugins.Error{Status: http.StatusForbidden, Message: "You have an account: change its address, or delete it, at /accounts."}
+	errBySession  = &plugins.Error{Status: http.StatusForbidden, Message: "A session cannot do this: send the user's own credentials."}
 )
 
 // public is what other users see of a person.
@@ -59,7 +59,7 @@ func (p *plugin) find(ctx context.Context, r *plugins.RouteRequest) (*plugins.Ro
 	query, err := url.ParseQuery(r.Query)
 	user, address := query.Get("id"), query.Get("email")
 	if err != nil || (user == "") == (address == "") {
-		return nil, &plugins.Veto{Status: http.StatusBadRequest, Location: "querystring", Message: "Either id or email is needed"}
+		return nil, &plugins.Error{Status: http.StatusBadRequest, Location: "querystring", Message: "Either id or email is needed"}
 	}
 	if err := p.searches.Take(ctx, r.UserID, r.Query); err != nil {
 		return nil, err

@@ -28,8 +28,8 @@ const maxBodyBytes = 32 << 10
 const errnoMissing = 110
 
 var (
-	errNoSession = &plugins.Veto{Status: http.StatusForbidden, Message: "A subscription ends with its session: send the token of one."}
-	errMissing   = &plugins.Veto{Status: http.StatusNotFound, Errno: errnoMissing, Message: "There is no such subscription."}
+	errNoSession = &plugins.Error{Status: http.StatusForbidden, Message: "A subscription ends with its session: send the token of one."}
+	errMissing   = &plugins.Error{Status: http.StatusNotFound, Errno: errnoMissing, Message: "There is no such subscription."}
 )
 
 // Routes implements plugins.RouteProvider.
@@ -66,7 +66,7 @@ func answer(data any) plugins.RouteResponse {
 }
 
 func invalid(name, why string) error {
-	return &plugins.Veto{Status: http.StatusBadRequest, Location: "body", Name: name, Message: why}
+	return &plugins.Error{Status: http.StatusBadRequest, Location: "body", Name: name, Message: why}
 }
 
 // subscribe answers a PUT. Clients repeat it at each start, so it writes only what has changed.
@@ -129,7 +129,7 @@ func (p *Push) readSubscription(r *plugins.RouteRequest) (*subscription, error) 
 		return nil, invalid("data.endpoint", err.Error())
 	}
 	if id := digest(s.Endpoint, idBytes); id != r.Params["id"] {
-		return nil, &plugins.Veto{Status: http.StatusBadRequest, Location: "path", Name: "id", Message: "the id of this endpoint is " + id}
+		return nil, &plugins.Error{Status: http.StatusBadRequest, Location: "path", Name: "id", Message: "the id of this endpoint is " + id}
 	}
 	if _, _, err := s.Keys.decode(); err != nil {
 		return nil, invalid("data.keys", err.Error())

@@ -78,8 +78,8 @@ func newID() string { return DeclaredPrefix + strings.ToLower(rand.Text()[:20]) 
 // request.
 type flaw struct{ place, why string }
 
-func (f *flaw) veto() error {
-	return &plugins.Veto{Status: 400, Location: "body", Name: f.place, Message: f.why}
+func (f *flaw) refusal() error {
+	return &plugins.Error{Status: 400, Location: "body", Name: f.place, Message: f.why}
 }
 
 // declares reports whether data declares a hook with this name.

@@ -124,7 +124,7 @@ func (m *Metadata) BeforeCommit(_ context.Context, c *plugins.Change) error {
 	}
 	given, bad := m.definitions(c.New.Data, c.Kind)
 	if bad != nil {
-		return bad.veto()
+		return bad.refusal()
 	}
 	old, err := readRow(value)
 	if err != nil {
@@ -135,7 +135,7 @@ func (m *Metadata) BeforeCommit(_ context.Context, c *plugins.Change) error {
 	old.Hooks = slices.DeleteFunc(old.Hooks, func(d definition) bool { return c.Old == nil || !declares(c.Old.Data, d.Name) })
 	now, made, bad := renew(&old, given, c)
 	if bad != nil {
-		return bad.veto()
+		return bad.refusal()
 	}
 	if err := m.room(settings, c, int64(len(now.Hooks)), int64(len(old.Hooks))); err != nil {
 		return err

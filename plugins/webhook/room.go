@@ -95,5 +95,5 @@ func (m *Metadata) room(settings fsm.SettingReader, c *plugins.Change, now, befo
 }
 
 func refusal(format string, number int64) error {
-	return &plugins.Veto{Status: http.StatusForbidden, Message: fmt.Sprintf(format, number)}
+	return &plugins.Error{Status: http.StatusForbidden, Message: fmt.Sprintf(format, number)}
 }

@@ -45,7 +45,7 @@ func (h *hook) Provision(_ context.Context, s plugins.Settings) error {
 // BeforeCommit reads the record, as any hook would, and allows the write.
 func (h *hook) BeforeCommit(_ context.Context, c *plugins.Change) error {
 	if c.New != nil && strings.Contains(string(c.Path), h.below) && len(c.New.Data) == 0 {
-		return &plugins.Veto{Message: "a record without data"}
+		return &plugins.Error{Message: "a record without data"}
 	}
 	return nil
 }

@@ -167,7 +167,7 @@ func (p *Passkeys) register(r *plugins.RouteRequest, c *ceremony, sent *proof) (
 	case len(k.PublicKey) > maxPublicKey:
 		return nil, invalid("data.credential", fmt.Sprintf("The public key is longer than %d bytes", maxPublicKey))
 	case slices.ContainsFunc(ring.keys, func(other *passkey) bool { return other.at() == k.at() }):
-		return nil, &plugins.Veto{Status: http.StatusConflict, Message: "You have this passkey already."}
+		return nil, &plugins.Error{Status: http.StatusConflict, Message: "You have this passkey already."}
 	}
 	pin(r.View, k.at().List())
 	op, err := put(k.at(), k)
@@ -182,7 +182,7 @@ func (p *Passkeys) register(r *plugins.RouteRequest, c *ceremony, sent *proof) (
 }
 
 // errWrongPasskey is the same whatever was wrong, so that it does not tell who has an account.
-var errWrongPasskey = &plugins.Veto{Status: http.StatusUnauthorized, Message: "This passkey was not accepted."}
+var errWrongPasskey = &plugins.Error{Status: http.StatusUnauthorized, Message: "This passkey was not accepted."}
 
 func (p *Passkeys) signIn(r *plugins.RouteRequest, c *ceremony, sent *proof) (*plugins.RoutePlan, error) {
 	parsed, err := protocol.ParseCredentialRequestResponseBytes(sent.Credential)

@@ -30,8 +30,8 @@ const (
 )
 
 var (
-	errNoTOTP    = &plugins.Veto{Status: http.StatusNotFound, Message: "You have no one-time codes."}
-	errHasTOTP   = &plugins.Veto{Status: http.StatusConflict, Message: "You have one-time codes already. Remove them first."}
+	errNoTOTP    = &plugins.Error{Status: http.StatusNotFound, Message: "You have no one-time codes."}
+	errHasTOTP   = &plugins.Error{Status: http.StatusConflict, Message: "You have one-time codes already. Remove them first."}
 	errNeedsSudo = forbidden("A session cannot do this: send the password itself, or a sudo session.")
 )
 
@@ -207,7 +207,7 @@ func (s *Sessions) proven(r *plugins.RouteRequest) (*totpRow, error) {
 		return nil, err
 	}
 	if f == nil || f.Basis != now || r.Now >= f.Created+ms(EnrolTime) {
-		return nil, &plugins.Veto{Status: http.StatusNotFound, Message: "There is nothing to confirm, or it is too old. Begin again."}
+		return nil, &plugins.Error{Status: http.StatusNotFound, Message: "There is nothing to confirm, or it is too old. Begin again."}
 	}
 	secret, err := s.unseal(f)
 	if err != nil {

@@ -47,7 +47,7 @@ func Lockouts(r fsm.Reader) ([]Lockout, error) {
 }
 
 func notFound(format string, args ...any) error {
-	return &plugins.Veto{Status: http.StatusNotFound, Message: fmt.Sprintf(format, args...)}
+	return &plugins.Error{Status: http.StatusNotFound, Message: fmt.Sprintf(format, args...)}
 }
 
 // checkUser refuses an id that nobody has: an operator who mistypes one must not believe that a thief
@@ -58,7 +58,7 @@ func (s *Sessions) checkUser(user string, r fsm.Reader) error {
 	case user == plugins.LocalAdministrator:
 		return nil
 	case id == "" || len(user) > maxUser || !utf8.ValidString(user) || strings.ContainsFunc(user, unicode.IsControl):
-		return &plugins.Veto{Status: http.StatusBadRequest, Message: "The id of a user with its prefix is needed, such as account:bob."}
+		return &plugins.Error{Status: http.StatusBadRequest, Message: "The id of a user with its prefix is needed, such as account:bob."}
 	case s.policy(user) == nil:
 		return notFound("This server has no users whose ids begin with %q.", policy+":")
 	case policy != "account":
@@ -73,7 +73,7 @@ func (s *Sessions) checkUser(user string, r fsm.Reader) error {
 
 // Revoke returns the operations that end all that gives access in a user's name, except the user's
 // own credentials. With lock, those stop working too, until Unlock. The first operation does that, and
-// the others tidy up. A *plugins.Veto says that there is no such user.
+// the others tidy up. A *plugins.Error says that there is no such user.
 func (s *Sessions) Revoke(user string, lock bool, r fsm.Reader) (ended Ended, ops []fsm.Op, err error) {
 	if err := s.checkUser(user, r); err != nil {
 		return ended, nil, err
@@ -104,8 +104,8 @@ func (s *Sessions) count(user string, r fsm.Reader) (Ended, error) {
 	return ended, errors.Join(err, failed)
 }
 
-// Unlock returns the operations that let a user sign in again. A *plugins.Veto says that the user is
-// not locked out.
+// Unlock returns the operations that let a user sign in again. A *plugins.Error says that the user
+// is not locked out.
 func (s *Sessions) Unlock(user string, r fsm.Reader) ([]fsm.Op, error) {
 	ops, err := basis.Unlock(user, s.now(), r)
 	if err == nil && len(ops) == 0 {

@@ -50,10 +50,10 @@ type wish struct {
 }
 
 func invalid(name, why string) error {
-	return &plugins.Veto{Status: http.StatusBadRequest, Location: "body", Name: name, Message: why}
+	return &plugins.Error{Status: http.StatusBadRequest, Location: "body", Name: name, Message: why}
 }
 
-func forbidden(why string) error { return &plugins.Veto{Status: http.StatusForbidden, Message: why} }
+func forbidden(why string) error { return &plugins.Error{Status: http.StatusForbidden, Message: why} }
 
 // readData reads the member data of a body, which may be empty. It refuses what it does not know: a
 // client that asks for a token with fewer rights must not get one with all.
@@ -124,7 +124,7 @@ func (s *Sessions) open(_ context.Context, r *plugins.RouteRequest) (*plugins.Ro
 	}
 	values, _ := url.ParseQuery(r.Query) // the server has checked it
 	if short := values.Get("short"); short != "" && short != "true" && short != "false" {
-		return nil, &plugins.Veto{Status: http.StatusBadRequest, Location: "querystring", Name: "short", Message: "true or false is needed"}
+		return nil, &plugins.Error{Status: http.StatusBadRequest, Location: "querystring", Name: "short", Message: "true or false is needed"}
 	}
 	w.short = link || values.Get("short") == "true"
 	switch err := s.check(w, r); {

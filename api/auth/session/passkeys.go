@@ -194,5 +194,5 @@ func (p *Passkeys) delete(_ context.Context, r *plugins.RouteRequest) (*plugins.
 			return &plugins.RoutePlan{Ops: []fsm.Op{drop(at.List(), at.ID())}, Response: out}, err
 		}
 	}
-	return nil, &plugins.Veto{Status: http.StatusNotFound, Message: "You have no such passkey."}
+	return nil, &plugins.Error{Status: http.StatusNotFound, Message: "You have no such passkey."}
 }

@@ -140,7 +140,7 @@ func (s *Sessions) asked(r *plugins.RouteRequest) (*row, error) {
 		found, err = load(listOf(r.UserID).Child(id), r.View)
 	}
 	if err == nil && (found == nil || found.User != r.UserID || found.Link) {
-		err = &plugins.Veto{Status: http.StatusNotFound, Message: "You have no such session."}
+		err = &plugins.Error{Status: http.StatusNotFound, Message: "You have no such session."}
 	}
 	return found, err
 }
@@ -157,7 +157,7 @@ func (s *Sessions) renew(_ context.Context, r *plugins.RouteRequest) (*plugins.R
 		return nil, err
 	}
 	if r.Params["id"] != current {
-		return nil, &plugins.Veto{Status: http.StatusForbidden, Message: "Only the session that asks can be renewed: use the id current."}
+		return nil, &plugins.Error{Status: http.StatusForbidden, Message: "Only the session that asks can be renewed: use the id current."}
 	}
 	s.extend(one, r.Now)
 	ops, err := store(r, one)
@@ -187,7 +187,7 @@ func (s *Sessions) endOthers(_ context.Context, r *plugins.RouteRequest) (*plugi
 	case values.Get("user") != "":
 		return s.revoke(r, values.Get("user"), false)
 	case values.Has("user"): // it would end the administrator's own sessions
-		return nil, &plugins.Veto{Status: http.StatusBadRequest, Location: "querystring", Name: "user", Message: "The id of a user is needed"}
+		return nil, &plugins.Error{Status: http.StatusBadRequest, Location: "querystring", Name: "user", Message: "The id of a user is needed"}
 	}
 	mine, err := find(r.Header["authorization"], r.View)
 	all, failed := of(r.UserID, r.View)

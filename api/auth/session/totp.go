@@ -145,7 +145,7 @@ func (s *Sessions) use(f *totpRow, code string, now fsm.Timestamp) (ok bool, err
 	}
 	if wait := f.wait(now); wait > 0 {
 		seconds := strconv.FormatInt(int64((wait-1)/ms(time.Second))+1, 10)
-		return false, &plugins.Veto{Status: http.StatusTooManyRequests, Errno: errnoCapacity, Header: map[string]string{"Retry-After": seconds},
+		return false, &plugins.Error{Status: http.StatusTooManyRequests, Errno: errnoCapacity, Header: map[string]string{"Retry-After": seconds},
 			Message: fmt.Sprintf("Too many wrong codes. Try again in %s s, or use a recovery code.", seconds)}
 	}
 	if ok, err = s.matches(f, code, now); ok {

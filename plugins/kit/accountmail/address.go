@@ -13,8 +13,8 @@ const (
 	anyAddress = `.+@[a-z0-9-]+(\.[a-z0-9-]+)+$`
 )
 
-// CheckAddress returns a *plugins.Veto about a field of the body, unless a text is one plain address
-// that the settings allow. Its domain must be as mailer.Normal returns it.
+// CheckAddress returns a *plugins.Error about a field of the body, unless a text is one plain
+// address that the settings allow. Its domain must be as mailer.Normal returns it.
 func (o *Office) CheckAddress(field, text string) error {
 	if !o.Mails {
 		return Invalid(field, "This server sends no mails")

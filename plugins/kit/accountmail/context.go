@@ -23,7 +23,7 @@ const (
 )
 
 // Context checks the value of ContextField, which may be missing. A stranger may have written it, so
-// it can have no link but one to the application. The error is a *plugins.Veto.
+// it can have no link but one to the application. The error is a *plugins.Error.
 func (o *Office) Context(given canon.Value) (values map[string]string, err error) {
 	const field = "data." + ContextField
 	if given.Kind() == canon.Missing || given.Kind() == canon.Null {

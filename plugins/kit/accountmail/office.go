@@ -108,7 +108,7 @@ func Open(s *plugins.Settings) (o *Office, err error) {
 	return o, errors.Join(err, failed)
 }
 
-// Invalid returns the *plugins.Veto for a wrong field of a request's body.
+// Invalid returns the *plugins.Error for a wrong field of a request's body.
 func Invalid(field, why string) error {
-	return &plugins.Veto{Status: http.StatusBadRequest, Location: "body", Name: field, Message: why}
+	return &plugins.Error{Status: http.StatusBadRequest, Location: "body", Name: field, Message: why}
 }

@@ -205,10 +205,10 @@ func (l *Limit) forgetOne() {
 	delete(l.full, fullest)
 }
 
-// Refusal returns the *plugins.Veto, a 429, for a client that has to wait. l must not be nil.
+// Refusal returns the *plugins.Error, a 429, for a client that has to wait. l must not be nil.
 func (l *Limit) Refusal(wait time.Duration) error {
 	seconds := strconv.FormatInt(int64(max(wait-1, 0)/time.Second)+1, 10)
-	return &plugins.Veto{Status: http.StatusTooManyRequests, Errno: errnoCapacity,
+	return &plugins.Error{Status: http.StatusTooManyRequests, Errno: errnoCapacity,
 		Message: fmt.Sprintf("Too many requests (%s). Try again in %s s.", l.name, seconds),
 		Header: map[string]string{"Retry-After": seconds, "RateLimit-Limit": strconv.Itoa(l.rate().Count),
 			"RateLimit-Remaining": "0", "RateLimit-Reset": seconds}}

@@ -29,7 +29,7 @@ func TestTokensComeBack(t *testing.T) {
 		left("a", 3)
 		left("b", 3)
 		left("", 100)
-		var v *plugins.Veto
+		var v *plugins.Error
 		if !errors.As(l.Check("a"), &v) || v.Status != 429 || v.Errno != 117 || v.Header["Retry-After"] != "20" {
 			t.Errorf("%+v", v)
 		}
