@@ -82,7 +82,7 @@ func (s *Server) postedMux(ctx *fasthttp.RequestCtx, work context.Context, r *pr
 // readPost reads a POST to LivePath.
 func readPost(r *protocol.Request) (live.Post, *protocol.Error) {
 	bad := func(name, why string) (live.Post, *protocol.Error) {
-		return live.Post{}, protocol.Invalid(protocol.Problem{Location: "body", Name: name, Description: why})
+		return live.Post{}, protocol.Invalid(protocol.FieldError{Location: "body", Name: name, Description: why})
 	}
 	if !protocol.IsJSON(strings.ToLower(protocol.MediaType(r.Header["content-type"]))) {
 		return live.Post{}, invalid(fasthttp.StatusUnsupportedMediaType, "Content-Type in header: application/json is needed.")

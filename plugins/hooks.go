@@ -117,15 +117,16 @@ type Error struct {
 	// Location and Name make it a 400 about one part of the request, for example "body" and
 	// "data.id", in Kinto's format. Without Name, it is about the whole request.
 	Location, Name string
-	// Problems make it a 400 about several parts of the request.
-	Problems []Problem
+	// Fields make it a 400 about several parts of the request.
+	Fields []FieldError
 	// Header has additional headers for the answer. They are not used in a 400 about parts of
 	// the request.
 	Header map[string]string
 }
 
-// Problem is one mistake in a request, as the details of Kinto's 400 list them.
-type Problem struct {
+// FieldError is one mistake in a request, as the details of Kinto's 400 list them.
+// Kind.Check leaves Location and Errno out, because it only sees the data in the body.
+type FieldError struct {
 	Location, Name, Description string
 	Errno                       int // 0: none
 }
@@ -135,7 +136,7 @@ func (v *Error) Error() string { return fmt.Sprintf("refused with %d: %s", v.HTT
 
 // HTTPStatus returns Status, or 403 if that is not a 4xx.
 func (v *Error) HTTPStatus() int {
-	if len(v.Problems) > 0 {
+	if len(v.Fields) > 0 {
 		return http.StatusBadRequest
 	}
 	if v.Status < 400 || v.Status > 499 {

@@ -10,9 +10,6 @@ import (
 // which is named by its kind.
 type Grant struct{ Kind, Permission string }
 
-// Flaw is one mistake in an object's data.
-type Flaw struct{ Name, Description string }
-
 // Kind describes an additional kind of objects: one row in the table of resources.
 type Kind struct {
 	Name        string   // "account"
@@ -55,7 +52,7 @@ type Kind struct {
 	// The data is a JSON object without white space, and may have id and last_modified. Check
 	// returns the data to store and the mistakes, with names relative to the data. Nil accepts
 	// every JSON object.
-	Check func(data []byte) ([]byte, []Flaw)
+	Check func(data []byte) ([]byte, []FieldError)
 	// NeedsData refuses a PUT or POST without data.
 	NeedsData bool
 	// Scope returns which objects of a root list exist for a request. Nil: all. It may refuse

@@ -32,7 +32,7 @@ const (
 var (
 	errNoForm     = refuse(http.StatusBadRequest, "Content-Type should be multipart/form-data")
 	errNoFile     = badPart("Attachment missing.")
-	errNoFilename = protocol.Invalid(protocol.Problem{Location: "body", NoName: true, Description: "Filename is required."})
+	errNoFilename = protocol.Invalid(protocol.FieldError{Location: "body", NoName: true, Description: "Filename is required."})
 	errBroken     = refuse(http.StatusBadRequest, "The form is not well formed, or ends before its last boundary.")
 	errParts      = refuse(http.StatusBadRequest, fmt.Sprintf("A form may have %d parts, with %d bytes of headers each.", maxParts, maxPartHead))
 	errTexts      = protocol.TooLarge("The texts of the form are too large. The limit is quinto.limit_body_bytes.")

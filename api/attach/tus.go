@@ -37,7 +37,7 @@ var (
 )
 
 func badHeader(name, description string) *protocol.Error {
-	return protocol.Invalid(protocol.Problem{Location: "header", Name: name, Description: description})
+	return protocol.Invalid(protocol.FieldError{Location: "header", Name: name, Description: description})
 }
 
 func (c *call) shareTus(answer *protocol.Response) {

@@ -47,10 +47,10 @@ type operation struct {
 
 var operators = []string{"test", "add", "remove", "replace", "move", "copy"}
 
-// Parse reads a patch. The flaws are Kinto's (JsonPatchBodySchema).
-func Parse(v canon.Value) (patch Patch, flaws []plugins.Flaw) {
+// Parse reads a patch. The field errors are Kinto's (JsonPatchBodySchema).
+func Parse(v canon.Value) (patch Patch, fieldErrors []plugins.FieldError) {
 	add := func(name, description string) {
-		flaws = append(flaws, plugins.Flaw{Name: name, Description: description})
+		fieldErrors = append(fieldErrors, plugins.FieldError{Name: name, Description: description})
 	}
 	if v.Kind() != canon.Array {
 		add("", protocol.NotIterable(v))
@@ -64,7 +64,7 @@ func Parse(v canon.Value) (patch Patch, flaws []plugins.Flaw) {
 		patch = append(patch, parseOperation(strconv.Itoa(len(patch)), e, add))
 		return true
 	})
-	return patch, flaws
+	return patch, fieldErrors
 }
 
 func parseOperation(at string, v canon.Value, add func(name, description string)) (o operation) {

@@ -60,9 +60,9 @@ func TestJSONPatchFollowsTheRFC(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		patch, flaws := Parse(body)
-		if flaws != nil {
-			t.Fatalf("%s: %v", c.patch, flaws)
+		patch, fieldErrors := Parse(body)
+		if fieldErrors != nil {
+			t.Fatalf("%s: %v", c.patch, fieldErrors)
 		}
 		got, err := patch.Apply(canon.Value(c.doc), 0, func(int) error { return nil })
 		if text := fmt.Sprint(err); err != nil && !strings.Contains(text, c.want) || err == nil && string(got) != c.want {

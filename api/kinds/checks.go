@@ -35,16 +35,16 @@ func checkMember(s string) string {
 	return CheckPrincipal(s)
 }
 
-func checkGroup(data []byte) ([]byte, []plugins.Flaw) {
+func checkGroup(data []byte) ([]byte, []plugins.FieldError) {
 	members, ok := canon.Value(data).Get("members")
 	if !ok {
 		return canon.Set(data, "members", canon.Value("[]")), nil
 	}
 	if members.Len() > MaxMembers {
-		return data, []plugins.Flaw{{Name: "members", Description: fmt.Sprintf("More than %d members", MaxMembers)}}
+		return data, []plugins.FieldError{{Name: "members", Description: fmt.Sprintf("More than %d members", MaxMembers)}}
 	}
-	_, flaws := protocol.TextArray("members", members, checkMember)
-	return data, flaws
+	_, fieldErrors := protocol.TextArray("members", members, checkMember)
+	return data, fieldErrors
 }
 
 // groupMembers returns the members of a group, sorted, each once.
@@ -68,42 +68,42 @@ const SchemaField = "schema"
 // BucketSchemas are the fields of a bucket that have schemas of what is in it.
 var BucketSchemas = []string{"collection:schema", "group:schema", "record:schema"}
 
-// UnusableSchemas returns the flaws of the schemas in a bucket or a collection, which plural says, if
-// their patterns have to be those of RE2.
-func UnusableSchemas(plural string, data []byte) (flaws []plugins.Flaw) {
+// UnusableSchemas returns the field errors of the schemas in a bucket or a collection, which plural
+// says, if their patterns have to be those of RE2.
+func UnusableSchemas(plural string, data []byte) (fieldErrors []plugins.FieldError) {
 	switch plural {
 	case "buckets":
 		for _, name := range BucketSchemas {
-			flaws = append(flaws, CheckSchema(data, name, true)...)
+			fieldErrors = append(fieldErrors, CheckSchema(data, name, true)...)
 		}
 	case "collections":
-		flaws = CheckSchema(data, SchemaField, true)
+		fieldErrors = CheckSchema(data, SchemaField, true)
 	}
-	return flaws
+	return fieldErrors
 }
 
-func checkBucket(data []byte) ([]byte, []plugins.Flaw) {
-	var flaws []plugins.Flaw
+func checkBucket(data []byte) ([]byte, []plugins.FieldError) {
+	var fieldErrors []plugins.FieldError
 	for _, name := range BucketSchemas {
-		flaws = append(flaws, CheckSchema(data, name, false)...)
+		fieldErrors = append(fieldErrors, CheckSchema(data, name, false)...)
 	}
-	return data, flaws
+	return data, fieldErrors
 }
 
-func checkCollection(data []byte) ([]byte, []plugins.Flaw) {
-	flaws := CheckSchema(data, SchemaField, false)
+func checkCollection(data []byte) ([]byte, []plugins.FieldError) {
+	fieldErrors := CheckSchema(data, SchemaField, false)
 	expires, ok := canon.Value(data).Get("cache_expires")
 	if !ok {
-		return data, flaws
+		return data, fieldErrors
 	}
 	if canon.Falsy(expires) && expires.Kind() != canon.Number && expires.Kind() != canon.Bool {
-		return canon.Delete(data, "cache_expires"), flaws
+		return canon.Delete(data, "cache_expires"), fieldErrors
 	}
 	n, ok := pythonInt(expires)
 	if !ok {
-		return data, append(flaws, plugins.Flaw{Name: "cache_expires", Description: `"` + canon.PythonStr(expires) + `" is not a number`})
+		return data, append(fieldErrors, plugins.FieldError{Name: "cache_expires", Description: `"` + canon.PythonStr(expires) + `" is not a number`})
 	}
-	return canon.Set(data, "cache_expires", n), flaws
+	return canon.Set(data, "cache_expires", n), fieldErrors
 }
 
 // pythonInt is Python's int(), for results that fit 64 bits.

@@ -15,20 +15,20 @@ import (
 // CheckSchema checks the schema in a field of data, as Kinto does even if it does not use schemas.
 // usable also refuses schemas that SchemaCache cannot use: those with patterns that RE2 does not
 // know.
-func CheckSchema(data canon.Value, field string, usable bool) []plugins.Flaw {
+func CheckSchema(data canon.Value, field string, usable bool) []plugins.FieldError {
 	schema, ok := data.Get(field)
 	if !ok {
 		return nil
 	}
 	if schema.Kind() != canon.Object {
-		return []plugins.Flaw{{Name: field, Description: protocol.NotMapping(schema)}}
+		return []plugins.FieldError{{Name: field, Description: protocol.NotMapping(schema)}}
 	}
 	problem, err := jsonschema.CheckDefinition(schema, usable)
 	if err != nil {
 		problem = err.Error()
 	}
 	if problem != "" {
-		return []plugins.Flaw{{Name: field, Description: problem}}
+		return []plugins.FieldError{{Name: field, Description: problem}}
 	}
 	return nil
 }

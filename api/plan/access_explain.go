@@ -118,7 +118,7 @@ func (p *Planner) explicable(r *plugins.RouteRequest, uri string) (rt kinds.Rout
 	}
 	rt, ok := p.table.Route(uri)
 	if !ok || !rt.Object || rt.Kind.Permissions == nil || rt.Kind.Scope != nil {
-		return rt, protocol.Invalid(protocol.Problem{Location: "querystring", Name: "uri", Description: "The URI of a bucket, group, collection or record is needed, such as /buckets/blog"})
+		return rt, protocol.Invalid(protocol.FieldError{Location: "querystring", Name: "uri", Description: "The URI of a bucket, group, collection or record is needed, such as /buckets/blog"})
 	}
 	return rt, nil
 }

@@ -53,7 +53,7 @@ func (a *Allowance) Check(size int64) *protocol.Error {
 }
 
 func badFile(description string) *protocol.Error {
-	return protocol.Invalid(protocol.Problem{Location: "body", NoName: true, Description: description})
+	return protocol.Invalid(protocol.FieldError{Location: "body", NoName: true, Description: description})
 }
 
 // CheckFilename refuses a name that the file may not have.

@@ -27,7 +27,7 @@ type call struct {
 	grantees []string      // see findGrantees
 
 	ifMatch, ifNoneMatch protocol.Condition
-	foreign              []protocol.Problem // an origin that is not allowed; reported before everything else
+	foreign              []protocol.FieldError // an origin that is not allowed; reported before everything else
 
 	also     []fsm.Op          // what hooks write besides
 	files    links.Change      // what becomes of the files of records
@@ -187,7 +187,7 @@ func (c *call) checkMedia() error {
 
 // checkNoPayload checks the body of a request that needs none: if it claims to be JSON, it has to
 // be JSON.
-func (c *call) checkNoPayload(problems []protocol.Problem) error {
+func (c *call) checkNoPayload(problems []protocol.FieldError) error {
 	if len(c.r.Body) > 0 && protocol.IsJSON(protocol.MediaType(c.r.Header["content-type"])) {
 		c.body.parse(c.r.Body, c.jsonLimits())
 		if c.body.err != nil {

@@ -150,7 +150,7 @@ func (p *Plan) ensure(r *protocol.Request, who *auth.Identity, paths []fsm.Path)
 			return protocol.NoRoute()
 		}
 		if id := rt.Links[len(rt.Links)-1].ID; !rt.Kind.ValidID(id) {
-			return protocol.Invalid(protocol.Problem{Location: "path", NoName: true, Description: "Invalid " + rt.Kind.Name + " id"})
+			return protocol.Invalid(protocol.FieldError{Location: "path", NoName: true, Description: "Invalid " + rt.Kind.Name + " id"})
 		}
 		all = append(all, rt)
 	}

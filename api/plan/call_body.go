@@ -17,8 +17,8 @@ type body struct {
 	done  bool
 	empty bool
 	value canon.Value
-	fault *protocol.Problem // the body is not JSON, or a scalar
-	err   *protocol.Error   // the body is beyond a limit
+	fault *protocol.FieldError // the body is not JSON, or a scalar
+	err   *protocol.Error      // the body is beyond a limit
 }
 
 // parse parses the body once. The caller decides whether it counts: Kinto looks for data.id in any
@@ -36,11 +36,11 @@ func (b *body) parse(text []byte, limits canon.Limits) {
 	var limit *canon.LimitError
 	switch {
 	case errors.As(err, &limit):
-		b.err = protocol.Invalid(protocol.Problem{Location: "body", Description: limit.Error()})
+		b.err = protocol.Invalid(protocol.FieldError{Location: "body", Description: limit.Error()})
 	case err != nil:
-		b.fault = &protocol.Problem{Location: "body", Description: err.Error()}
+		b.fault = &protocol.FieldError{Location: "body", Description: err.Error()}
 	case v.Kind() != canon.Object && v.Kind() != canon.Array:
-		b.fault = &protocol.Problem{Location: "body", Description: "Should be a JSON object or an array"}
+		b.fault = &protocol.FieldError{Location: "body", Description: "Should be a JSON object or an array"}
 	default:
 		b.value = v
 	}
@@ -57,22 +57,22 @@ type payload struct {
 	nulls       []string            // permissions that are null: a merge patch removes them
 }
 
-// inBody makes problems of flaws in the body. prefix stands before their names.
-func inBody(prefix string, flaws []plugins.Flaw) (problems []protocol.Problem) {
-	for _, f := range flaws {
-		problems = append(problems, protocol.Problem{Location: "body", Name: prefix + f.Name, Description: f.Description})
+// inBody makes problems of field errors in the body. prefix stands before their names.
+func inBody(prefix string, fieldErrors []plugins.FieldError) (problems []protocol.FieldError) {
+	for _, f := range fieldErrors {
+		problems = append(problems, protocol.FieldError{Location: "body", Name: prefix + f.Name, Description: f.Description})
 	}
 	return problems
 }
 
 // validate checks the body of a PUT, POST or PATCH for a kind, as Kinto does.
 // patch says that it is a PATCH.
-func (b *body) validate(k *kinds.Kind, patch bool) (pl payload, problems []protocol.Problem) {
+func (b *body) validate(k *kinds.Kind, patch bool) (pl payload, problems []protocol.FieldError) {
 	add := func(name, description string) {
-		problems = append(problems, protocol.Problem{Location: "body", Name: name, Description: description})
+		problems = append(problems, protocol.FieldError{Location: "body", Name: name, Description: description})
 	}
 	if b.fault != nil {
-		return pl, []protocol.Problem{*b.fault, {Location: "body", Description: protocol.Required}}
+		return pl, []protocol.FieldError{*b.fault, {Location: "body", Description: protocol.Required}}
 	}
 	if b.empty {
 		pl.empty = true
@@ -99,14 +99,14 @@ func (b *body) validate(k *kinds.Kind, patch bool) (pl payload, problems []proto
 		add("data", protocol.NotMapping(data))
 	} else if hasData {
 		if !patch && k.Check != nil {
-			var flaws []plugins.Flaw
-			data, flaws = k.Check(data)
-			problems = append(problems, inBody("data.", flaws)...)
+			var fieldErrors []plugins.FieldError
+			data, fieldErrors = k.Check(data)
+			problems = append(problems, inBody("data.", fieldErrors)...)
 		}
 		pl.setData(data)
 	}
 	if hasPermissions {
-		var found []protocol.Problem
+		var found []protocol.FieldError
 		pl.permissions, found = readPermissions(k, given)
 		problems = append(problems, found...)
 		for _, name := range k.Permissions {
@@ -132,15 +132,15 @@ func (pl *payload) setData(data canon.Value) {
 
 // readPermissions checks an object of permissions: the names have to be known, the values arrays of
 // strings. Like Kinto's PATCH and PUT, it leaves out a permission that is null.
-func readPermissions(k *kinds.Kind, v canon.Value) (map[string][]string, []protocol.Problem) {
-	wrong := func(description string) []protocol.Problem {
-		return []protocol.Problem{{Location: "body", Name: "permissions", Description: description}}
+func readPermissions(k *kinds.Kind, v canon.Value) (map[string][]string, []protocol.FieldError) {
+	wrong := func(description string) []protocol.FieldError {
+		return []protocol.FieldError{{Location: "body", Name: "permissions", Description: description}}
 	}
 	if v.Kind() != canon.Object {
 		return nil, wrong(protocol.NotMapping(v))
 	}
 	out := map[string][]string{}
-	var problems []protocol.Problem
+	var problems []protocol.FieldError
 	v.Each(func(name string, principals canon.Value) bool {
 		if principals.Kind() == canon.Null {
 			return true
@@ -149,8 +149,8 @@ func readPermissions(k *kinds.Kind, v canon.Value) (map[string][]string, []proto
 			problems = wrong(fmt.Sprintf(`"%s" is not one of %s`, name, strings.Join(k.Permissions, ", ")))
 			return false
 		}
-		list, flaws := protocol.TextArray("permissions."+name, principals, kinds.CheckPrincipal)
-		problems = append(problems, inBody("", flaws)...)
+		list, fieldErrors := protocol.TextArray("permissions."+name, principals, kinds.CheckPrincipal)
+		problems = append(problems, inBody("", fieldErrors)...)
 		out[name] = list
 		return true
 	})

@@ -9,7 +9,7 @@ import (
 )
 
 // readConditions reads If-Match and If-None-Match, and returns what is wrong with them.
-func (c *call) readConditions() (problems []protocol.Problem) {
+func (c *call) readConditions() (problems []protocol.FieldError) {
 	read := func(header, name string) protocol.Condition {
 		value, sent := c.r.Header[header]
 		if !sent {
@@ -19,7 +19,7 @@ func (c *call) readConditions() (problems []protocol.Problem) {
 		// Proxies that compress answers make their tags weak. Such a tag is enough for a read (RFC
 		// 9110, 13.1.2), but a write must not depend on it.
 		if !ok || condition.Loose && (header == "if-match" || !c.r.Safe()) {
-			problems = append(problems, protocol.Problem{Location: "header", Name: name, Description: "The value should be integer between double quotes."})
+			problems = append(problems, protocol.FieldError{Location: "header", Name: name, Description: "The value should be integer between double quotes."})
 		}
 		return condition
 	}

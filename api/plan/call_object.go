@@ -15,7 +15,7 @@ import (
 )
 
 // get answers GET and HEAD of an object.
-func (c *call) get(problems []protocol.Problem) (*reply.Reply, error) {
+func (c *call) get(problems []protocol.FieldError) (*reply.Reply, error) {
 	if err := c.checkNoPayload(problems); err != nil {
 		return nil, err
 	}
@@ -149,7 +149,7 @@ func (c *call) recordCaching() (seconds int64, set bool, err error) {
 }
 
 // delete answers DELETE of an object. Everything below it is deleted too.
-func (c *call) delete(problems []protocol.Problem) (*reply.Reply, error) {
+func (c *call) delete(problems []protocol.FieldError) (*reply.Reply, error) {
 	if err := c.checkNoPayload(problems); err != nil {
 		return nil, err
 	}
@@ -205,7 +205,7 @@ func (c *call) givenTime() (fsm.Timestamp, error) {
 	text := values.Get(name)
 	n, err := strconv.ParseInt(text, 10, 64)
 	if err != nil {
-		return 0, protocol.Invalid(protocol.Problem{Location: "querystring", Name: name, Description: fmt.Sprintf(`"%s" is not a number`, text)})
+		return 0, protocol.Invalid(protocol.FieldError{Location: "querystring", Name: name, Description: fmt.Sprintf(`"%s" is not a number`, text)})
 	}
 	return fsm.Timestamp(n), c.checkFuture("querystring", name, fsm.Timestamp(n))
 }
@@ -221,5 +221,5 @@ func (c *call) checkFuture(location, name string, t fsm.Timestamp) error {
 	if err != nil || t < l.Timestamp+fsm.Timestamp(ahead.Milliseconds()) {
 		return err
 	}
-	return protocol.Invalid(protocol.Problem{Location: location, Name: name, Description: fmt.Sprintf("%d is more than %.0f hours in the future", t, ahead.Hours())})
+	return protocol.Invalid(protocol.FieldError{Location: location, Name: name, Description: fmt.Sprintf("%d is more than %.0f hours in the future", t, ahead.Hours())})
 }

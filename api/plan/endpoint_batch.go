@@ -34,7 +34,7 @@ func (p *Planner) ReadBatch(r *protocol.Request) (*protocol.Batch, error) {
 	if err := checkParams(r.Query); err != nil {
 		return nil, err
 	}
-	var problems []protocol.Problem
+	var problems []protocol.FieldError
 	if bad := p.cors.Refuse(r); bad != nil {
 		problems = append(problems, *bad)
 	}
@@ -44,20 +44,20 @@ func (p *Planner) ReadBatch(r *protocol.Request) (*protocol.Batch, error) {
 	case text.err != nil:
 		return nil, text.err
 	case text.fault != nil:
-		return nil, protocol.Invalid(append(problems, *text.fault, protocol.Problem{Location: "body", Description: protocol.Required})...)
+		return nil, protocol.Invalid(append(problems, *text.fault, protocol.FieldError{Location: "body", Description: protocol.Required})...)
 	case text.empty:
 		text.value = canon.Value("{}")
 	}
-	b, flaws, err := protocol.ParseBatch(text.value, p.cfg.Current().Limits.BatchRequests, p.cfg.Current().Limits.BodyBytes)
+	b, fieldErrors, err := protocol.ParseBatch(text.value, p.cfg.Current().Limits.BatchRequests, p.cfg.Current().Limits.BodyBytes)
 	if err != nil {
 		return nil, err
 	}
-	if problems = append(problems, inBody("", flaws)...); len(problems) > 0 {
+	if problems = append(problems, inBody("", fieldErrors)...); len(problems) > 0 {
 		return nil, protocol.Invalid(problems...)
 	}
 	for i := range b.Parts {
 		if path, _, _ := strings.Cut(r.WithoutPrefix(b.Parts[i].Path), "?"); strings.TrimRight(path, "/") == batchPath {
-			return nil, protocol.Invalid(protocol.Problem{Location: "body", Name: "requests", Description: "Recursive call on /batch endpoint is forbidden."})
+			return nil, protocol.Invalid(protocol.FieldError{Location: "body", Name: "requests", Description: "Recursive call on /batch endpoint is forbidden."})
 		}
 	}
 	return b, nil

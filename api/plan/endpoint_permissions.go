@@ -51,13 +51,13 @@ const adminPlugin = "kinto.plugins.admin"
 
 // listPermissions answers GET and HEAD. The list has no time: its ETag is the time of the answer,
 // and it is never unmodified.
-func (c *call) listPermissions(problems []protocol.Problem) (*reply.Reply, error) {
+func (c *call) listPermissions(problems []protocol.FieldError) (*reply.Reply, error) {
 	limits := &c.cfg.Current().Limits
 	q, err := query.Parse(c.r.Query, query.Options{Now: int64(c.now), PaginateBy: limits.PaginateBy, MaxFetch: limits.FetchSize,
 		KnownFields: c.Kind.Fields, Key: "uri", Spend: c.spend})
 	var bad *query.Error
 	if errors.As(err, &bad) {
-		problems = append(problems, queryProblems(bad)...)
+		problems = append(problems, queryFieldErrors(bad)...)
 	} else if err != nil {
 		return nil, QueryError(err)
 	}

@@ -75,7 +75,7 @@ func (p *Plan) checkSpelling(user string) error {
 	if err = errors.Join(err, failed); err != nil || named.Exists() || named.Deleted || !meant.Exists() {
 		return err
 	}
-	return protocol.Invalid(protocol.Problem{Location: "path", Name: "principal", Description: "This user is spelled " + folded})
+	return protocol.Invalid(protocol.FieldError{Location: "path", Name: "principal", Description: "This user is spelled " + folded})
 }
 
 // spelled returns a user's id in the spelling that the kind of his account gives it.
@@ -113,7 +113,7 @@ func (c *call) wantsErasure() (bool, error) {
 		return false, nil
 	case "true":
 	default: // after a deletion without the data, the user could not try again
-		return false, protocol.Invalid(protocol.Problem{Location: "querystring", Name: erasureParam, Description: "true or false is needed"})
+		return false, protocol.Invalid(protocol.FieldError{Location: "querystring", Name: erasureParam, Description: "true or false is needed"})
 	}
 	if c.Kind.User(c.last().ID) != c.who.User && !newAccess(c.Plan, kinds.Route{Kind: userDataKind()}, c.who).bySettings("delete") {
 		return false, c.deny(c.who)

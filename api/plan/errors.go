@@ -67,15 +67,15 @@ func (p *Planner) Error(err error) *protocol.Error {
 
 // pluginError returns the answer for the refusal of a plugin.
 func pluginError(v *plugins.Error) *protocol.Error {
-	if len(v.Problems) > 0 {
-		problems := make([]protocol.Problem, 0, len(v.Problems))
-		for _, p := range v.Problems {
-			problems = append(problems, protocol.Problem{Location: p.Location, Name: p.Name, Description: p.Description, Errno: p.Errno})
+	if len(v.Fields) > 0 {
+		problems := make([]protocol.FieldError, 0, len(v.Fields))
+		for _, p := range v.Fields {
+			problems = append(problems, protocol.FieldError{Location: p.Location, Name: p.Name, Description: p.Description, Errno: p.Errno})
 		}
 		return protocol.Invalid(problems...)
 	}
 	if v.Location != "" {
-		return protocol.Invalid(protocol.Problem{Location: v.Location, Name: v.Name, NoName: v.Name == "", Description: v.Message})
+		return protocol.Invalid(protocol.FieldError{Location: v.Location, Name: v.Name, NoName: v.Name == "", Description: v.Message})
 	}
 	f := &protocol.Error{Status: v.HTTPStatus(), Errno: v.Errno, Title: v.Title, Message: v.Message, Header: headerFields(v.Header), FromView: true}
 	if f.Errno == 0 {

@@ -35,16 +35,16 @@ func QueryError(err error) error {
 	var encoding *query.EncodingError
 	switch {
 	case errors.As(err, &bad):
-		return protocol.Invalid(queryProblems(bad)...)
+		return protocol.Invalid(queryFieldErrors(bad)...)
 	case errors.As(err, &encoding):
 		return protocol.QueryEncoding(encoding.Query)
 	}
 	return err
 }
 
-func queryProblems(e *query.Error) (problems []protocol.Problem) {
+func queryFieldErrors(e *query.Error) (problems []protocol.FieldError) {
 	for _, d := range e.Details {
-		problems = append(problems, protocol.Problem{Location: cmp.Or(d.Location, query.Location), Name: d.Name, NoName: d.NoName, Description: d.Description})
+		problems = append(problems, protocol.FieldError{Location: cmp.Or(d.Location, query.Location), Name: d.Name, NoName: d.NoName, Description: d.Description})
 	}
 	return problems
 }
@@ -60,7 +60,7 @@ func (p *Plan) parseQuery(list fsm.Path, raw string, o query.Options) (q *query.
 }
 
 // list answers GET, HEAD and DELETE of a list.
-func (c *call) list(problems []protocol.Problem) (*reply.Reply, error) {
+func (c *call) list(problems []protocol.FieldError) (*reply.Reply, error) {
 	info, err := c.state.List(c.List)
 	if err != nil {
 		return nil, err
@@ -74,7 +74,7 @@ func (c *call) list(problems []protocol.Problem) (*reply.Reply, error) {
 		TextFields: c.Kind.TextFields, Delete: c.r.Method == http.MethodDelete, Spend: c.spend})
 	var bad *query.Error
 	if errors.As(err, &bad) && !bad.Late {
-		problems = append(problems, queryProblems(bad)...)
+		problems = append(problems, queryFieldErrors(bad)...)
 	} else if err != nil && bad == nil {
 		return nil, QueryError(err)
 	}

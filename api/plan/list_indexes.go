@@ -120,8 +120,8 @@ func (w *write) checkIndexes(data canon.Value) error {
 	if w.Kind.Name != "collection" || canon.Equal(index.Declarations(data), index.Declarations(w.current.Data)) {
 		return nil
 	}
-	if _, flaw := index.Parse(index.Declarations(data), w.cfg.Limits.Indexes); flaw != nil {
-		return protocol.Invalid(protocol.Problem{Location: "body", Name: "data." + flaw.Name, Description: flaw.Description})
+	if _, fieldError := index.Parse(index.Declarations(data), w.cfg.Limits.Indexes); fieldError != nil {
+		return protocol.Invalid(protocol.FieldError{Location: "body", Name: "data." + fieldError.Name, Description: fieldError.Description})
 	}
 	return nil
 }

@@ -27,7 +27,7 @@ func (l *listing) addNextPage(out *reply.Reply, last query.Object, shown int, no
 	}
 	token, err := l.q.EncodeToken(last, query.Token{Offset: offset, Nonce: nonce, Revision: uint64(l.view.Revision()), Timestamp: int64(l.began)})
 	if err != nil {
-		return protocol.Invalid(protocol.Problem{Location: query.Location, Name: "_sort", Description: fmt.Sprint(err)})
+		return protocol.Invalid(protocol.FieldError{Location: query.Location, Name: "_sort", Description: fmt.Sprint(err)})
 	}
 	if l.r.Safe() && l.r.WantsSync() { // it needs only the token, and nginx takes only 4 KiB of headers
 		out.Header = append(out.Header, protocol.Field("Next-Page", "?_token="+url.QueryEscape(token)))
@@ -63,7 +63,7 @@ func (l *listing) checkNonce(nonce string) error {
 		valid = valid && (op.Type != fsm.OpSetSetting || op.Name != name)
 	}
 	if !valid {
-		return protocol.Invalid(protocol.Problem{Location: query.Location, NoName: true, Description: "_token was already used or has expired."})
+		return protocol.Invalid(protocol.FieldError{Location: query.Location, NoName: true, Description: "_token was already used or has expired."})
 	}
 	return nil
 }
@@ -133,7 +133,7 @@ func (l *listing) checkNoCondition() error {
 		says = says || name != "data" && name != "permissions" || !l.cfg.AsKinto && !canon.Falsy(value)
 	}
 	if says {
-		return protocol.Invalid(protocol.Problem{Location: "body", Description: "A DELETE of a list takes its filters from the query string, not from a body"})
+		return protocol.Invalid(protocol.FieldError{Location: "body", Description: "A DELETE of a list takes its filters from the query string, not from a body"})
 	}
 	return nil
 }

@@ -23,12 +23,12 @@ type write struct {
 
 // readPayload checks the body of a POST, PUT or PATCH together with the headers, whose problems it
 // gets.
-func (w *write) readPayload(patch bool, problems []protocol.Problem) error {
+func (w *write) readPayload(patch bool, problems []protocol.FieldError) error {
 	w.body.parse(w.r.Body, w.jsonLimits())
 	if w.body.err != nil {
 		return w.body.err
 	}
-	var found []protocol.Problem
+	var found []protocol.FieldError
 	w.sent, found = w.body.validate(w.Kind, patch)
 	found = append(slices.Clip(w.foreign), found...)
 	if w.body.fault == nil {
@@ -46,13 +46,13 @@ func (w *write) checkSentID() error {
 		return nil
 	}
 	if id, ok := w.sent.id.String(); !ok || id != w.last().ID && (id != w.spelled || id == "") {
-		return protocol.Invalid(protocol.Problem{Location: "body", Name: "id", Description: "Object id does not match existing object"})
+		return protocol.Invalid(protocol.FieldError{Location: "body", Name: "id", Description: "Object id does not match existing object"})
 	}
 	return nil
 }
 
 // post answers POST on a list. If the object exists, it changes nothing.
-func (w *write) post(problems []protocol.Problem) (*reply.Reply, error) {
+func (w *write) post(problems []protocol.FieldError) (*reply.Reply, error) {
 	if err := w.readPayload(false, problems); err != nil {
 		return nil, err
 	}
@@ -99,7 +99,7 @@ func (w *write) makeID() string {
 }
 
 // put answers PUT: it creates or replaces an object (conformance row 4.3).
-func (w *write) put(problems []protocol.Problem) (*reply.Reply, error) {
+func (w *write) put(problems []protocol.FieldError) (*reply.Reply, error) {
 	if err := w.readPayload(false, problems); err != nil {
 		return nil, err
 	}
@@ -289,7 +289,7 @@ func (w *write) inherits() (bool, error) {
 		return false, nil
 	}
 	if value != "inherit" {
-		return false, protocol.Invalid(protocol.Problem{Location: "header", Name: "Quinto-Permissions", Description: "The value should be inherit."})
+		return false, protocol.Invalid(protocol.FieldError{Location: "header", Name: "Quinto-Permissions", Description: "The value should be inherit."})
 	}
 	return w.allowed(w.onList("write"), "write")
 }

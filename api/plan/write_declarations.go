@@ -33,7 +33,7 @@ func (w *write) checkDeclarations(data canon.Value) error {
 	}
 	const place = "data." + declarationsField
 	if all.Kind() != canon.Object {
-		return protocol.Invalid(protocol.Problem{Location: "body", Name: place, Description: "The value should be an object."})
+		return protocol.Invalid(protocol.FieldError{Location: "body", Name: place, Description: "The value should be an object."})
 	}
 	for _, reader := range w.declarations {
 		known = slices.Concat(known, reader.DeclarationKeys(w.Kind.Name))
@@ -41,7 +41,7 @@ func (w *write) checkDeclarations(data canon.Value) error {
 	stored := old.Members()
 	for key, value := range all.Each {
 		if !slices.Contains(known, key) && value.Kind() != canon.Null && !canon.Equal(value, stored[key]) {
-			return protocol.Invalid(protocol.Problem{Location: "body", Name: place + "." + key, Description: unknownKey(key, w.Kind.Name, known)})
+			return protocol.Invalid(protocol.FieldError{Location: "body", Name: place + "." + key, Description: unknownKey(key, w.Kind.Name, known)})
 		}
 	}
 	return nil

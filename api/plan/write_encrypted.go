@@ -36,7 +36,7 @@ func (w *write) checkEncryption(data canon.Value) error {
 	switch w.Kind.Name {
 	case "collection":
 		if flag, set := data.GetPath("quinto", "encrypted"); set && flag.Kind() != canon.Bool {
-			return protocol.Invalid(protocol.Problem{Location: "body", Name: "data.quinto.encrypted", Description: "The value should be true or false."})
+			return protocol.Invalid(protocol.FieldError{Location: "body", Name: "data.quinto.encrypted", Description: "The value should be true or false."})
 		}
 	case "record":
 		if on, err := w.encrypted(); !on {
@@ -58,7 +58,7 @@ func (w *write) checkNoPlainText(data canon.Value) (err error) {
 		case name == kinds.SchemaField && value.IsInt():
 		case had && canon.Equal(old, value):
 		default:
-			err = protocol.Invalid(protocol.Problem{Location: "body", Name: "data." + name,
+			err = protocol.Invalid(protocol.FieldError{Location: "body", Name: "data." + name,
 				Description: "The collection is encrypted: a record can only have a text in " + jweField + "."})
 		}
 		return err == nil

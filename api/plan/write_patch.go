@@ -16,10 +16,10 @@ import (
 )
 
 // patch answers PATCH of an object (conformance row 4.4).
-func (w *write) patch(problems []protocol.Problem) (*reply.Reply, error) {
+func (w *write) patch(problems []protocol.FieldError) (*reply.Reply, error) {
 	behavior := w.r.Header["response-behavior"]
 	if !slices.Contains([]string{"", "full", "light", "diff"}, behavior) {
-		problems = append(problems, protocol.Problem{Location: "header", Name: "Response-Behavior", Description: `"` + behavior + `" is not one of full, light, diff`})
+		problems = append(problems, protocol.FieldError{Location: "header", Name: "Response-Behavior", Description: `"` + behavior + `" is not one of full, light, diff`})
 	}
 	var operations jsonpatch.Patch
 	var err error
@@ -41,7 +41,7 @@ func (w *write) patch(problems []protocol.Problem) (*reply.Reply, error) {
 		return nil, err
 	}
 	if w.sent.empty {
-		return nil, protocol.Invalid(protocol.Problem{Location: "body", Name: "data", Description: "Provide at least one of data or permissions"})
+		return nil, protocol.Invalid(protocol.FieldError{Location: "body", Name: "data", Description: "Provide at least one of data or permissions"})
 	}
 	var data canon.Value
 	if w.isJSONPatch() {
@@ -53,9 +53,9 @@ func (w *write) patch(problems []protocol.Problem) (*reply.Reply, error) {
 		return nil, err
 	}
 	if w.Kind.Check != nil {
-		var flaws []plugins.Flaw
-		if data, flaws = w.Kind.Check(data); len(flaws) > 0 {
-			return nil, protocol.Invalid(protocol.Problem{Location: "body", Name: flaws[0].Name, Description: flaws[0].Description})
+		var fieldErrors []plugins.FieldError
+		if data, fieldErrors = w.Kind.Check(data); len(fieldErrors) > 0 {
+			return nil, protocol.Invalid(protocol.FieldError{Location: "body", Name: fieldErrors[0].Name, Description: fieldErrors[0].Description})
 		}
 	}
 	if err := w.checkSentID(); err != nil {
@@ -124,19 +124,19 @@ func (w *write) showChanges(out *reply.Reply, diff bool) {
 }
 
 // readJSONPatch checks the body of a JSON patch together with the headers, whose problems it gets.
-func (w *write) readJSONPatch(problems []protocol.Problem) (jsonpatch.Patch, error) {
+func (w *write) readJSONPatch(problems []protocol.FieldError) (jsonpatch.Patch, error) {
 	w.body.parse(w.r.Body, w.jsonLimits())
 	found := slices.Clip(w.foreign)
 	switch {
 	case w.body.err != nil:
 		return nil, w.body.err
 	case w.body.fault != nil:
-		return nil, protocol.InvalidSchema(append(found, *w.body.fault, protocol.Problem{Location: "body", Description: protocol.Required})...)
+		return nil, protocol.InvalidSchema(append(found, *w.body.fault, protocol.FieldError{Location: "body", Description: protocol.Required})...)
 	case w.body.empty:
 		w.body.value = canon.Value("{}")
 	}
-	patch, flaws := jsonpatch.Parse(w.body.value)
-	if found = append(append(found, inBody("", flaws)...), problems...); len(found) > 0 {
+	patch, fieldErrors := jsonpatch.Parse(w.body.value)
+	if found = append(append(found, inBody("", fieldErrors)...), problems...); len(found) > 0 {
 		return nil, protocol.InvalidSchema(found...)
 	}
 	return patch, nil
@@ -165,7 +165,7 @@ func (w *write) applyJSONPatch(patch jsonpatch.Patch) (canon.Value, error) {
 	}
 	var limit *canon.LimitError
 	if _, err := canon.Canonical(data, w.jsonLimits()); errors.As(err, &limit) {
-		return nil, protocol.Invalid(protocol.Problem{Location: "body", Description: limit.Error()})
+		return nil, protocol.Invalid(protocol.FieldError{Location: "body", Description: limit.Error()})
 	}
 	w.sent.setData(data)
 	w.sent.hasData = true
@@ -198,7 +198,7 @@ func (w *write) applyWithin(patch jsonpatch.Patch, doc canon.Value) (canon.Value
 }
 
 func patchError(err jsonpatch.Error) error {
-	return protocol.Invalid(protocol.Problem{Location: "body", NoName: true, Description: "JSON Patch operation failed: " + string(err)})
+	return protocol.Invalid(protocol.FieldError{Location: "body", NoName: true, Description: "JSON Patch operation failed: " + string(err)})
 }
 
 // permissionsDocument returns permissions as JSON patches see them: principals are keys, and read
@@ -222,7 +222,7 @@ func permissionsDocument(acl fsm.ACL) canon.Value {
 func (w *write) changedPermissions(before, after canon.Value) (map[string][]string, error) {
 	stored := w.current.ACL.Map()
 	changed := map[string][]string{}
-	var problems []protocol.Problem
+	var problems []protocol.FieldError
 	after.Each(func(name string, now canon.Value) bool {
 		was, _ := before.Get(name)
 		if canon.Equal(was, now) {

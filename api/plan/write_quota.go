@@ -151,7 +151,7 @@ func (c *call) showQuota(out *reply.Reply) error {
 	values, _ := url.ParseQuery(c.r.Query) // see checkParams
 	switch value := values.Get(quotaParam); {
 	case value != "" && value != "true" && value != "false":
-		return protocol.Invalid(protocol.Problem{Location: "querystring", Name: quotaParam, Description: "true or false is needed"})
+		return protocol.Invalid(protocol.FieldError{Location: "querystring", Name: quotaParam, Description: "true or false is needed"})
 	case value != "true" || !c.hasQuotas() || !c.view.CountsUsage():
 		return nil
 	}

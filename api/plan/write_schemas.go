@@ -48,8 +48,8 @@ func (w *write) checkUsable(data canon.Value, fields ...string) error {
 		if old, _ := canon.Value(w.current.Data).Get(field); !ok || bytes.Equal(v, old) {
 			continue
 		}
-		if flaws := kinds.CheckSchema(data, field, !w.cfg.SchemaBacktracking); len(flaws) > 0 {
-			return protocol.Invalid(protocol.Problem{Location: "body", Name: field, Description: flaws[0].Description})
+		if fieldErrors := kinds.CheckSchema(data, field, !w.cfg.SchemaBacktracking); len(fieldErrors) > 0 {
+			return protocol.Invalid(protocol.FieldError{Location: "body", Name: field, Description: fieldErrors[0].Description})
 		}
 	}
 	return nil
@@ -88,11 +88,11 @@ func (w *write) checkBy(holder *fsm.Object, field string, data canon.Value) erro
 	var lost *jsonschema.Unresolvable
 	switch {
 	case errors.As(err, &unusable), errors.As(err, &lost):
-		return protocol.Invalid(protocol.Problem{Location: "body", Name: kinds.SchemaField, Description: err.Error()})
+		return protocol.Invalid(protocol.FieldError{Location: "body", Name: kinds.SchemaField, Description: err.Error()})
 	case err != nil || fault == nil:
 		return err
 	}
-	problem := protocol.Problem{Location: "body", Name: canon.PythonStr(fault.Field), Description: fault.Message}
+	problem := protocol.FieldError{Location: "body", Name: canon.PythonStr(fault.Field), Description: fault.Message}
 	if fault.Field.Kind() != canon.String {
 		problem.Value = fault.Field
 	}

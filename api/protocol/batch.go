@@ -28,23 +28,23 @@ type BatchPart struct {
 }
 
 // ParseBatch reads a batch with at most so many requests, which may have so many bytes together;
-// 0: no limit. The error is a 413. If there are flaws, the batch cannot be used.
-func ParseBatch(v canon.Value, maxRequests, maxBytes int) (*Batch, []plugins.Flaw, error) {
+// 0: no limit. The error is a 413. If there are field errors, the batch cannot be used.
+func ParseBatch(v canon.Value, maxRequests, maxBytes int) (*Batch, []plugins.FieldError, error) {
 	p := &batchParser{maxRequests: maxRequests, maxBytes: maxBytes}
 	b, err := p.batch(v)
-	return b, p.flaws, err
+	return b, p.fieldErrors, err
 }
 
 // batchParser collects what is wrong with a batch.
 type batchParser struct {
 	maxRequests int
 	maxBytes    int
-	flaws       []plugins.Flaw
+	fieldErrors []plugins.FieldError
 }
 
 func (p *batchParser) add(name, description string) {
 	if description != "" {
-		p.flaws = append(p.flaws, plugins.Flaw{Name: name, Description: description})
+		p.fieldErrors = append(p.fieldErrors, plugins.FieldError{Name: name, Description: description})
 	}
 }
 

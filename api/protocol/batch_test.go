@@ -13,12 +13,16 @@ func parse(t *testing.T, text string) (*Batch, string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b, flaws, err := ParseBatch(v, 3, 1000)
+	b, fieldErrors, err := ParseBatch(v, 3, 1000)
 	if err != nil {
 		return nil, err.Error()
 	}
-	if flaws != nil {
-		return nil, fmt.Sprint(flaws)
+	if fieldErrors != nil {
+		var texts []string
+		for _, f := range fieldErrors {
+			texts = append(texts, "{"+f.Name+" "+f.Description+"}")
+		}
+		return nil, fmt.Sprint(texts)
 	}
 	return b, ""
 }

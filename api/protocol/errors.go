@@ -95,8 +95,8 @@ func lowerEscapes(b []byte) []byte {
 	return b
 }
 
-// Problem is one thing that is wrong with a request: an entry in the details of a 400.
-type Problem struct {
+// FieldError is one thing that is wrong with a request: an entry in the details of a 400.
+type FieldError struct {
 	Location    string // "body", "header", "querystring", "path"
 	Name        string
 	NoName      bool        // the name is null
@@ -106,14 +106,14 @@ type Problem struct {
 }
 
 // key is what Kinto sorts by: Python's str() of the name.
-func (p *Problem) key() string {
+func (p *FieldError) key() string {
 	if p.NoName {
 		return "None"
 	}
 	return p.Name
 }
 
-func (p *Problem) append(b []byte) []byte {
+func (p *FieldError) append(b []byte) []byte {
 	b = canon.AppendString(append(b, `{"location":`...), p.Location)
 	b = append(b, `,"name":`...)
 	switch {
@@ -133,20 +133,20 @@ func (p *Problem) append(b []byte) []byte {
 
 // Kinto repeats in an error whatever the client sent. These limits keep such answers short.
 const (
-	maxProblems    = 200
+	maxFieldErrors = 200
 	maxDescription = 4 << 10
 )
 
 // Invalid returns the 400 for one or more problems. The order of the details and the message are
 // Kinto's (json_error_handler).
-func Invalid(problems ...Problem) *Error {
-	problems = problems[:min(len(problems), maxProblems)]
+func Invalid(problems ...FieldError) *Error {
+	problems = problems[:min(len(problems), maxFieldErrors)]
 	for i := range problems {
 		if d := problems[i].Description; len(d) > maxDescription {
 			problems[i].Description = strings.ToValidUTF8(d[:maxDescription], "") + "…"
 		}
 	}
-	slices.SortStableFunc(problems, func(a, b Problem) int { return strings.Compare(a.key(), b.key()) })
+	slices.SortStableFunc(problems, func(a, b FieldError) int { return strings.Compare(a.key(), b.key()) })
 	first := &problems[0]
 	message := first.Name + " in " + first.Location + ": " + first.Description
 	if first.NoName {
@@ -166,7 +166,7 @@ func Invalid(problems ...Problem) *Error {
 
 // InvalidSchema is like Invalid, for problems that the schema of the request finds. Kinto's views
 // return these errors.
-func InvalidSchema(problems ...Problem) *Error {
+func InvalidSchema(problems ...FieldError) *Error {
 	f := Invalid(problems...)
 	f.Returned = true
 	return f
@@ -174,7 +174,7 @@ func InvalidSchema(problems ...Problem) *Error {
 
 // InvalidID is the 400 of an id that no object can have.
 func InvalidID() *Error {
-	return Invalid(Problem{Location: "path", NoName: true, Description: "Invalid object id"})
+	return Invalid(FieldError{Location: "path", NoName: true, Description: "Invalid object id"})
 }
 
 // NoRoute is the 404 of an unknown URL.

@@ -44,7 +44,7 @@ func CheckAccept(r *Request) error {
 
 // negotiation returns the 406 or 415 for a header.
 func negotiation(status int, header, description string) *Error {
-	f := Invalid(Problem{Location: "header", Name: header, Description: description})
+	f := Invalid(FieldError{Location: "header", Name: header, Description: description})
 	f.Status = status
 	return f
 }

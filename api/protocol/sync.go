@@ -48,7 +48,7 @@ func ParseSync(r *Request) (Sync, error) {
 	digits, mark, _ := strings.Cut(id, "-")
 	revision, err := strconv.ParseUint(digits, 10, 63)
 	if !retry || err != nil || len(mark) != 2*markBytes || strings.Trim(mark, "0123456789abcdef") != "" {
-		return Sync{}, Invalid(Problem{Location: "header", Name: SyncHeader, Description: "The value should be 1 or retry=REVISION-HISTORY."})
+		return Sync{}, Invalid(FieldError{Location: "header", Name: SyncHeader, Description: "The value should be 1 or retry=REVISION-HISTORY."})
 	}
 	return Sync{Given: true, Mark: mark, Revision: fsm.Revision(revision)}, nil
 }

@@ -65,10 +65,10 @@ func notString(v canon.Value, name string) string {
 }
 
 // TextArray reads an array of strings that are not empty. check describes what is wrong with one of
-// them; "": nothing. The names of flaws begin with name.
-func TextArray(name string, v canon.Value, check func(string) string) (texts []string, flaws []plugins.Flaw) {
+// them; "": nothing. The names of field errors begin with name.
+func TextArray(name string, v canon.Value, check func(string) string) (texts []string, fieldErrors []plugins.FieldError) {
 	if v.Kind() != canon.Array {
-		return nil, []plugins.Flaw{{Name: name, Description: NotIterable(v)}}
+		return nil, []plugins.FieldError{{Name: name, Description: NotIterable(v)}}
 	}
 	i := 0
 	v.Elements(func(e canon.Value) bool {
@@ -84,10 +84,10 @@ func TextArray(name string, v canon.Value, check func(string) string) (texts []s
 			texts = append(texts, s)
 		}
 		if problem != "" {
-			flaws = append(flaws, plugins.Flaw{Name: name + "." + strconv.Itoa(i), Description: problem})
+			fieldErrors = append(fieldErrors, plugins.FieldError{Name: name + "." + strconv.Itoa(i), Description: problem})
 		}
 		i++
 		return true
 	})
-	return texts, flaws
+	return texts, fieldErrors
 }

@@ -66,9 +66,9 @@ func (noter) BeforeCommit(_ context.Context, c *plugins.Change) error {
 func TestKindsAndHooksOfPlugins(t *testing.T) {
 	n := newNode(t)
 	note := &plugins.Kind{Name: "note", Plural: "notes", Permissions: []string{"read", "write"}, ObjectMethods: []string{"GET", "HEAD", "PUT"},
-		Check: func(data []byte) ([]byte, []plugins.Flaw) {
+		Check: func(data []byte) ([]byte, []plugins.FieldError) {
 			if string(data) == "{}" {
-				return data, []plugins.Flaw{{Name: "text", Description: "Required"}}
+				return data, []plugins.FieldError{{Name: "text", Description: "Required"}}
 			}
 			return data, nil
 		}}

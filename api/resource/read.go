@@ -35,13 +35,13 @@ func freshness(r *protocol.Request) (fsm.Freshness, error) {
 		if text := r.Header[strings.ToLower(protocol.RevisionHeader)]; text != "" {
 			n, err := strconv.ParseUint(text, 10, 64)
 			if err != nil {
-				return f, protocol.Invalid(protocol.Problem{Location: "header", Name: protocol.RevisionHeader, Description: "The value should be an integer."})
+				return f, protocol.Invalid(protocol.FieldError{Location: "header", Name: protocol.RevisionHeader, Description: "The value should be an integer."})
 			}
 			f.Revision = fsm.Revision(n)
 		}
 		return f, nil
 	}
-	return fsm.Freshness{}, protocol.Invalid(protocol.Problem{Location: location, Name: name,
+	return fsm.Freshness{}, protocol.Invalid(protocol.FieldError{Location: location, Name: name,
 		Description: `"` + level + `" is not one of linearizable, session, stale`})
 }
 

@@ -69,7 +69,7 @@ func (s *Service) requestHash(r *protocol.Request) []byte {
 // has to be done first.
 func (s *Service) repeat(ctx context.Context, v *fsm.View, w *write, stored *fsm.StoredRequest, sum []byte) (*protocol.Response, *plugins.Later) {
 	if !bytes.Equal(stored.Hash, sum) {
-		return s.answer(nil, protocol.Invalid(protocol.Problem{Location: "header", Name: "Idempotency-Key",
+		return s.answer(nil, protocol.Invalid(protocol.FieldError{Location: "header", Name: "Idempotency-Key",
 			Description: "The key was used for another request"}), v.Revision()), nil
 	}
 	out, err := reply.Decode(stored.Reply)

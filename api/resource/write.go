@@ -45,7 +45,7 @@ func checkKey(r *protocol.Request) *protocol.Error {
 	if len(r.Header["idempotency-key"]) <= MaxIdempotencyKeyBytes {
 		return nil
 	}
-	return protocol.Invalid(protocol.Problem{Location: "header", Name: "Idempotency-Key",
+	return protocol.Invalid(protocol.FieldError{Location: "header", Name: "Idempotency-Key",
 		Description: fmt.Sprintf("Longer than %d bytes", MaxIdempotencyKeyBytes)})
 }
 

@@ -69,7 +69,7 @@ func New(r *protocol.Request, p *plan.Planner, v *fsm.View, who *auth.Identity, 
 		return nil, plan.QueryError(err)
 	}
 	refuse := func(name, why string) (*Search, error) {
-		return nil, protocol.Invalid(protocol.Problem{Location: query.Location, Name: name, Description: why})
+		return nil, protocol.Invalid(protocol.FieldError{Location: query.Location, Name: name, Description: why})
 	}
 	text := values.Get("q")
 	if s.indexed, err = words.ParsePrefixes(text); err == nil {

@@ -219,9 +219,9 @@ func (p *Planner) unusable(ops []fsm.Op) (warnings []string) {
 		if !p.StrictSchemas || op.Type != fsm.OpPut {
 			continue
 		}
-		for _, flaw := range kinds.UnusableSchemas(op.Path.List().ID(), op.Data) {
+		for _, fieldError := range kinds.UnusableSchemas(op.Path.List().ID(), op.Data) {
 			warnings = append(warnings, fmt.Sprintf("%s: each write that its %q checks will be refused (see quinto.schema_backtracking): %s",
-				op.Path, flaw.Name, flaw.Description))
+				op.Path, fieldError.Name, fieldError.Description))
 		}
 	}
 	return warnings

@@ -162,16 +162,16 @@ func kintoID(id string) bool {
 }
 
 // check refuses a password that is not a string, with Kinto's message.
-func check(data []byte) ([]byte, []plugins.Flaw) {
+func check(data []byte) ([]byte, []plugins.FieldError) {
 	password, _ := canon.Value(data).Get(passwordField)
 	if text, ok := password.String(); ok && text != "" {
 		return data, nil
 	}
-	flaw := plugins.Flaw{Name: passwordField, Description: "Required"}
+	fieldError := plugins.FieldError{Name: passwordField, Description: "Required"}
 	if !empty(password) {
-		flaw.Description = canon.Python(password) + " is not a string: {'password': ''}"
+		fieldError.Description = canon.Python(password) + " is not a string: {'password': ''}"
 	}
-	return data, []plugins.Flaw{flaw}
+	return data, []plugins.FieldError{fieldError}
 }
 
 // empty reports whether Python's "not v" is true.

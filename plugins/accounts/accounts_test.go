@@ -311,8 +311,8 @@ func TestCheck(t *testing.T) {
 		`{"password":12}`: "12 is not a string: {'password': ''}", `{"password":true}`: "True is not a string: {'password': ''}",
 		`{"password":["a"]}`: "['a'] is not a string: {'password': ''}",
 	} {
-		_, flaws := check([]byte(data))
-		if got := fmt.Sprint(flaws); want == "" && flaws != nil || want != "" && got != "[{password "+want+"}]" {
+		_, fieldErrors := check([]byte(data))
+		if got := fmt.Sprint(fieldErrors); want == "" && fieldErrors != nil || want != "" && got != fmt.Sprint([]plugins.FieldError{{Name: "password", Description: want}}) {
 			t.Errorf("%s: %s", data, got)
 		}
 	}

@@ -29,7 +29,7 @@ const (
 
 // arguments parses the query of a request, and returns at most one value for each name in known.
 // A name that is given more than once is a problem, with Kinto's description.
-func arguments(r *plugins.RouteRequest, known ...string) (values url.Values, problems []plugins.Problem) {
+func arguments(r *plugins.RouteRequest, known ...string) (values url.Values, problems []plugins.FieldError) {
 	values, _ = url.ParseQuery(r.Query) // invalid parts are left out
 	for _, name := range known {
 		if len(values[name]) < 2 {
@@ -42,21 +42,21 @@ func arguments(r *plugins.RouteRequest, known ...string) (values url.Values, pro
 			}
 			list = canon.AppendString(list, value)
 		}
-		problems = append(problems, plugins.Problem{Location: inQuerystring, Name: name,
+		problems = append(problems, plugins.FieldError{Location: inQuerystring, Name: name,
 			Description: canon.Python(append(list, ']')) + " is not a string: {'" + name + "': ''}"})
 		delete(values, name)
 	}
 	return values, problems
 }
 
-func refuse(problems ...plugins.Problem) error { return &plugins.Error{Problems: problems} }
+func refuse(problems ...plugins.FieldError) error { return &plugins.Error{Fields: problems} }
 
 // withProvider finds the provider of a request, and adds a problem if there is none.
-func (o *OpenID) withProvider(r *plugins.RouteRequest, problems []plugins.Problem) (*provider, error) {
+func (o *OpenID) withProvider(r *plugins.RouteRequest, problems []plugins.FieldError) (*provider, error) {
 	name := r.Params["provider"]
 	p := o.find(name)
 	if p == nil {
-		problems = append(problems, plugins.Problem{Location: "path", Name: "provider",
+		problems = append(problems, plugins.FieldError{Location: "path", Name: "provider",
 			Description: "Unknown provider " + canon.Python(canon.AppendString(nil, name))})
 	}
 	if len(problems) > 0 {
@@ -112,12 +112,12 @@ func redirectURI(r *plugins.RouteRequest, p *provider) string {
 }
 
 // checkLogin checks the query against Kinto's schema.
-func checkLogin(callback, scope, prompt string, problems []plugins.Problem) []plugins.Problem {
+func checkLogin(callback, scope, prompt string, problems []plugins.FieldError) []plugins.FieldError {
 	add := func(name, description string) {
-		if slices.ContainsFunc(problems, func(p plugins.Problem) bool { return p.Name == name }) {
+		if slices.ContainsFunc(problems, func(p plugins.FieldError) bool { return p.Name == name }) {
 			return
 		}
-		problems = append(problems, plugins.Problem{Location: inQuerystring, Name: name, Description: description})
+		problems = append(problems, plugins.FieldError{Location: inQuerystring, Name: name, Description: description})
 	}
 	switch trimmed := strings.TrimSpace(callback); {
 	case callback == "":
@@ -151,11 +151,11 @@ func (o *OpenID) checkPolicy(p *provider, callback string, scopes []string) erro
 	switch {
 	case len(foreign) > 0:
 		slices.Sort(foreign)
-		return refuse(plugins.Problem{Location: "body", Name: "scope", Description: "Scopes not allowed: " + strings.Join(slices.Compact(foreign), ", ")})
+		return refuse(plugins.FieldError{Location: "body", Name: "scope", Description: "Scopes not allowed: " + strings.Join(slices.Compact(foreign), ", ")})
 	case !trusted.URL(callback, patterns):
-		return refuse(plugins.Problem{Location: "body", Name: "callback", Description: "Untrusted callback URL"})
+		return refuse(plugins.FieldError{Location: "body", Name: "callback", Description: "Untrusted callback URL"})
 	case p.userIDField == "email" && !slices.Contains(scopes, "email"):
-		return refuse(plugins.Problem{Location: "body", Name: "scope", Description: "Provider " + p.name + " requires 'email' scope"})
+		return refuse(plugins.FieldError{Location: "body", Name: "scope", Description: "Provider " + p.name + " requires 'email' scope"})
 	}
 	return nil
 }
@@ -224,9 +224,9 @@ func (o *OpenID) token(ctx context.Context, r *plugins.RouteRequest) (*plugins.R
 	switch {
 	case problems != nil:
 	case state == "":
-		problems = []plugins.Problem{{Location: inQuerystring, Name: "state", Description: required}}
+		problems = []plugins.FieldError{{Location: inQuerystring, Name: "state", Description: required}}
 	case (code == "") == (problem == ""):
-		problems = []plugins.Problem{{Location: inQuerystring,
+		problems = []plugins.FieldError{{Location: inQuerystring,
 			Description: "Provide either 'state' and 'code', or 'error' and 'error_description', but not both."}}
 	}
 	p, err := o.withProvider(r, problems)

@@ -117,7 +117,7 @@ func resume(r fsm.Reader, now fsm.Timestamp, provider, state string) (fsm.Path, 
 }
 
 func invalidState() error {
-	return &plugins.Error{Problems: []plugins.Problem{{Location: "body", Name: "state", Description: "Invalid state", Errno: errnoInvalidAuthToken}}}
+	return &plugins.Error{Fields: []plugins.FieldError{{Location: "body", Name: "state", Description: "Invalid state", Errno: errnoInvalidAuthToken}}}
 }
 
 func random(bytes int) string {

@@ -74,11 +74,11 @@ func readRow(value []byte) (r row, err error) {
 // declared again gets another name.
 func newID() string { return DeclaredPrefix + strings.ToLower(rand.Text()[:20]) }
 
-// flaw is a mistake in metadata, and its place. The answer has both, but quotes nothing from the
-// request.
-type flaw struct{ place, why string }
+// fieldError is a mistake in metadata, and its place. The answer has both, but quotes nothing from
+// the request.
+type fieldError struct{ place, why string }
 
-func (f *flaw) refusal() error {
+func (f *fieldError) refusal() error {
 	return &plugins.Error{Status: 400, Location: "body", Name: f.place, Message: f.why}
 }
 
@@ -89,21 +89,21 @@ func declares(data canon.Value, name string) bool {
 }
 
 // definitions parses the hooks in an object's data, sorted by name. A missing secret is empty.
-func (m *Metadata) definitions(data canon.Value, kind string) (all []definition, bad *flaw) {
+func (m *Metadata) definitions(data canon.Value, kind string) (all []definition, bad *fieldError) {
 	hooks, ok := data.GetPath(metadataOwner, metadataHooks)
 	if !ok || hooks.Kind() == canon.Null {
 		return nil, nil
 	}
 	if hooks.Kind() != canon.Object {
-		return nil, &flaw{metadataPlace, "an object of webhooks by name is needed"}
+		return nil, &fieldError{metadataPlace, "an object of webhooks by name is needed"}
 	}
 	hooks.Each(func(name string, v canon.Value) bool {
 		var d definition
 		switch {
 		case len(all) == MaxDeclared:
-			bad = &flaw{metadataPlace, fmt.Sprintf("up to %d webhooks are allowed", MaxDeclared)}
+			bad = &fieldError{metadataPlace, fmt.Sprintf("up to %d webhooks are allowed", MaxDeclared)}
 		case len(name) > maxDeclaredName || !declaredName.MatchString(name):
-			bad = &flaw{metadataPlace, fmt.Sprintf("a name is up to %d letters, digits, dots, dashes and underscores", maxDeclaredName)}
+			bad = &fieldError{metadataPlace, fmt.Sprintf("a name is up to %d letters, digits, dots, dashes and underscores", maxDeclaredName)}
 		default:
 			d, bad = m.definition(name, v, kind)
 		}
@@ -113,10 +113,10 @@ func (m *Metadata) definitions(data canon.Value, kind string) (all []definition,
 	return all, bad
 }
 
-func (m *Metadata) definition(name string, v canon.Value, kind string) (d definition, bad *flaw) {
+func (m *Metadata) definition(name string, v canon.Value, kind string) (d definition, bad *fieldError) {
 	place := metadataPlace + "." + name
 	if v.Kind() != canon.Object {
-		return d, &flaw{place, "an object is needed"}
+		return d, &fieldError{place, "an object is needed"}
 	}
 	d.Name = name
 	lists := map[string]*[]string{"actions": &d.Actions, "resources": &d.Resources, "ids": &d.IDs, "fields": &d.Fields}
@@ -134,12 +134,12 @@ func (m *Metadata) definition(name string, v canon.Value, kind string) (d defini
 		case to != nil:
 			*to, bad = readList(value, at)
 		default:
-			bad = &flaw{place, "members are url, secret, actions, resources, collections (of a bucket), ids and fields"}
+			bad = &fieldError{place, "members are url, secret, actions, resources, collections (of a bucket), ids and fields"}
 		}
 		return bad == nil
 	})
 	if bad == nil && d.URL == "" {
-		bad = &flaw{place + ".url", "Required"}
+		bad = &fieldError{place + ".url", "Required"}
 	}
 	if bad == nil {
 		bad = d.checkFilter(place)
@@ -147,20 +147,20 @@ func (m *Metadata) definition(name string, v canon.Value, kind string) (d defini
 	return d, bad
 }
 
-func readSecret(v canon.Value, at string) (string, *flaw) {
+func readSecret(v canon.Value, at string) (string, *fieldError) {
 	text, ok := v.String()
 	if v.Kind() == canon.Null || ok && text == "" {
 		return "", nil
 	}
 	if _, err := outbound.ReadSecrets(text); !ok || err != nil {
-		return "", &flaw{at, fmt.Sprintf("whsec_ and %d to %d random bytes in base64 are needed, up to %d of them separated by spaces",
+		return "", &fieldError{at, fmt.Sprintf("whsec_ and %d to %d random bytes in base64 are needed, up to %d of them separated by spaces",
 			outbound.MinSecretBytes, outbound.MaxSecretBytes, MaxSecrets)}
 	}
 	return text, nil
 }
 
-func readList(v canon.Value, at string) (all []string, bad *flaw) {
-	bad = &flaw{at, fmt.Sprintf("a list of up to %d texts without white space, of up to %d bytes, is needed", MaxListed, MaxListedBytes)}
+func readList(v canon.Value, at string) (all []string, bad *fieldError) {
+	bad = &fieldError{at, fmt.Sprintf("a list of up to %d texts without white space, of up to %d bytes, is needed", MaxListed, MaxListedBytes)}
 	if v.Kind() != canon.Array || v.Len() > MaxListed {
 		return nil, bad
 	}
@@ -178,13 +178,13 @@ func readList(v canon.Value, at string) (all []string, bad *flaw) {
 }
 
 // readURL parses a URL that does not come from the operator.
-func (m *Metadata) readURL(v canon.Value, at string) (string, *flaw) {
+func (m *Metadata) readURL(v canon.Value, at string) (string, *fieldError) {
 	text, ok := v.String()
 	if !ok || len(text) > MaxURLBytes {
-		return "", &flaw{at, fmt.Sprintf("a text of up to %d bytes is needed", MaxURLBytes)}
+		return "", &fieldError{at, fmt.Sprintf("a text of up to %d bytes is needed", MaxURLBytes)}
 	}
 	if err := m.checkURL(text); err != nil {
-		return "", &flaw{at, err.Error()}
+		return "", &fieldError{at, err.Error()}
 	}
 	return text, nil
 }
@@ -213,21 +213,21 @@ func (m *Metadata) checkURL(text string) error {
 }
 
 // checkFilter returns the first list that cannot be used.
-func (d *definition) checkFilter(place string) *flaw {
+func (d *definition) checkFilter(place string) *fieldError {
 	for _, a := range d.Actions {
 		if !slices.Contains([]string{"create", "update", "delete"}, a) {
-			return &flaw{place + ".actions", "actions are create, update and delete"}
+			return &fieldError{place + ".actions", "actions are create, update and delete"}
 		}
 	}
 	for _, r := range d.Resources {
 		if !slices.Contains(declaredKinds[:], r) {
-			return &flaw{place + ".resources", "resources are bucket, group, collection and record"}
+			return &fieldError{place + ".resources", "resources are bucket, group, collection and record"}
 		}
 	}
 	for name, list := range map[string][]string{"collections": d.Collections, "ids": d.IDs} {
 		for _, p := range list {
 			if _, err := path.Match(p, ""); err != nil {
-				return &flaw{place + "." + name, "a pattern of ids, as in draft-*, is needed"}
+				return &fieldError{place + "." + name, "a pattern of ids, as in draft-*, is needed"}
 			}
 		}
 	}

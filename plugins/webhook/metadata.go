@@ -150,7 +150,7 @@ func (m *Metadata) BeforeCommit(_ context.Context, c *plugins.Change) error {
 }
 
 // renew returns the row of an object for its new data. made has the names of new notifiers.
-func renew(old *row, given []definition, c *plugins.Change) (now row, made []string, bad *flaw) {
+func renew(old *row, given []definition, c *plugins.Change) (now row, made []string, bad *fieldError) {
 	for _, d := range given {
 		was := old.find(d.Name)
 		switch {
@@ -165,7 +165,7 @@ func renew(old *row, given []definition, c *plugins.Change) (now row, made []str
 		case c.Old != nil && declares(c.Old.Data, d.Name):
 			continue // it was imported without its secret, and starts when it gets one
 		default:
-			return now, nil, &flaw{metadataPlace + "." + d.Name + ".secret", "Required"}
+			return now, nil, &fieldError{metadataPlace + "." + d.Name + ".secret", "Required"}
 		}
 		now.Hooks = append(now.Hooks, d)
 	}

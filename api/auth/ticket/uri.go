@@ -22,7 +22,7 @@ const maxBodyBytes = 8 << 10
 const uriMark = "."
 
 var (
-	errBody = protocol.Invalid(protocol.Problem{Location: "body", Name: "uri",
+	errBody = protocol.Invalid(protocol.FieldError{Location: "body", Name: "uri",
 		Description: `no body is needed, or one like {"uri": "/buckets/b/collections/c/records"}, of up to 8 KiB`})
 	errElsewhere = &protocol.Error{Status: http.StatusForbidden, Errno: protocol.ErrnoForbidden, Message: "The ticket is for another URI."}
 )

@@ -145,7 +145,7 @@ func New(ctx context.Context, v *fsm.View, r *protocol.Request, path string, who
 func (w *Watch) readQuery(ctx context.Context, v *fsm.View) error {
 	values, _ := url.ParseQuery(w.request.Query)
 	refuse := func(name, why string) error {
-		return protocol.Invalid(protocol.Problem{Location: query.Location, Name: name, Description: why})
+		return protocol.Invalid(protocol.FieldError{Location: query.Location, Name: name, Description: why})
 	}
 	scope, feed := feedScope(w.request.Path)
 	for _, name := range []string{SnapshotParam, SeenParam} {

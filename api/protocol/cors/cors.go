@@ -182,12 +182,12 @@ func (c *Policy) Allow(methods []string) string {
 }
 
 // Refuse says what is wrong with the origin of a request; nil: nothing.
-func (c *Policy) Refuse(r *protocol.Request) *protocol.Problem {
+func (c *Policy) Refuse(r *protocol.Request) *protocol.FieldError {
 	origin := r.Header["origin"]
 	if origin == "" || !c.Enabled() || c.Allowed(origin, Nothing) != "" {
 		return nil
 	}
-	return &protocol.Problem{Location: "header", Name: "Origin", Description: origin + " not allowed"}
+	return &protocol.FieldError{Location: "header", Name: "Origin", Description: origin + " not allowed"}
 }
 
 // Preflight answers OPTIONS of an endpoint with these methods. e is the largest exposure of its
@@ -197,14 +197,14 @@ func (c *Policy) Preflight(r *protocol.Request, methods []string, e Exposure) *p
 		return protocol.InvalidSchema(*bad).Response()
 	}
 	methods = append(slices.Clip(methods), http.MethodOptions)
-	var problems []protocol.Problem
+	var problems []protocol.FieldError
 	for _, name := range []string{"Origin", requestMethodHeader} {
 		if r.Header[strings.ToLower(name)] == "" {
-			problems = append(problems, protocol.Problem{Location: "header", Name: name, Description: "this header is mandatory"})
+			problems = append(problems, protocol.FieldError{Location: "header", Name: name, Description: "this header is mandatory"})
 		}
 	}
 	if problems == nil && !slices.Contains(methods, r.Header["access-control-request-method"]) {
-		problems = append(problems, protocol.Problem{Location: "header", Name: requestMethodHeader, Description: "Method not allowed"})
+		problems = append(problems, protocol.FieldError{Location: "header", Name: requestMethodHeader, Description: "Method not allowed"})
 	}
 	if problems != nil {
 		return protocol.InvalidSchema(problems...).Response()

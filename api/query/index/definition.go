@@ -35,8 +35,8 @@ type Def struct {
 	Text   []string `json:"text,omitempty"`  // fields whose words are indexed
 }
 
-// Flaw is what is wrong with a declaration.
-type Flaw struct {
+// FieldError is what is wrong with a declaration.
+type FieldError struct {
 	Name        string // such as quinto.indexes.by_status.fields
 	Description string
 }
@@ -58,10 +58,10 @@ func Declared(collection canon.Value) []Def {
 }
 
 // Parse reads the declarations of at most limit indexes. null declares nothing.
-func Parse(all canon.Value, limit int) (defs []Def, flaw *Flaw) {
+func Parse(all canon.Value, limit int) (defs []Def, fieldError *FieldError) {
 	const place = "quinto.indexes"
 	if kind := all.Kind(); kind != canon.Object && kind != canon.Missing && kind != canon.Null {
-		return nil, &Flaw{place, "Must be an object with a declaration for each name"}
+		return nil, &FieldError{place, "Must be an object with a declaration for each name"}
 	}
 	texts, arrays := 0, 0
 	all.Each(func(name string, v canon.Value) bool {
@@ -69,7 +69,7 @@ func Parse(all canon.Value, limit int) (defs []Def, flaw *Flaw) {
 			return true
 		}
 		d := Def{Name: name}
-		if flaw = d.parse(place+"."+name, v); flaw != nil {
+		if fieldError = d.parse(place+"."+name, v); fieldError != nil {
 			return false
 		}
 		if defs = append(defs, d); d.Each {
@@ -77,16 +77,16 @@ func Parse(all canon.Value, limit int) (defs []Def, flaw *Flaw) {
 		}
 		switch texts += min(1, len(d.Text)); {
 		case len(defs) > limit:
-			flaw = &Flaw{place, fmt.Sprintf("More than %d indexes: the limit is quinto.limit_indexes", limit)}
+			fieldError = &FieldError{place, fmt.Sprintf("More than %d indexes: the limit is quinto.limit_indexes", limit)}
 		case texts > 1:
-			flaw = &Flaw{place, "More than one text index"}
+			fieldError = &FieldError{place, "More than one text index"}
 		case arrays > MaxEach:
-			flaw = &Flaw{place, fmt.Sprintf("More than %d indexes with each", MaxEach)}
+			fieldError = &FieldError{place, fmt.Sprintf("More than %d indexes with each", MaxEach)}
 		}
-		return flaw == nil
+		return fieldError == nil
 	})
-	if flaw != nil {
-		return nil, flaw
+	if fieldError != nil {
+		return nil, fieldError
 	}
 	return defs, nil
 }
@@ -97,9 +97,9 @@ var (
 	takenName = regexp.MustCompile(`^((id|last_modified|deleted|any|all|none)$|(lt|gt|min|max|eq|not|in|exclude|like|has|contains)_)`)
 )
 
-func (d *Def) parse(place string, v canon.Value) (flaw *Flaw) {
+func (d *Def) parse(place string, v canon.Value) (fieldError *FieldError) {
 	if !validName.MatchString(d.Name) {
-		return &Flaw{place, "A name begins with a letter, and has up to 64 letters, digits and underscores"}
+		return &FieldError{place, "A name begins with a letter, and has up to 64 letters, digits and underscores"}
 	}
 	v.Each(func(key string, v canon.Value) bool {
 		problem := "Unknown option: there are fields, each, count and text"
@@ -114,21 +114,21 @@ func (d *Def) parse(place string, v canon.Value) (flaw *Flaw) {
 			d.Count, problem = parseFlag(v)
 		}
 		if problem != "" {
-			flaw = &Flaw{place + "." + key, problem}
+			fieldError = &FieldError{place + "." + key, problem}
 		}
-		return flaw == nil
+		return fieldError == nil
 	})
 	switch text := d.Text != nil; {
-	case flaw != nil:
-		return flaw
+	case fieldError != nil:
+		return fieldError
 	case text == (d.Fields != nil):
-		return &Flaw{place, "Must be an object with either fields or text"}
+		return &FieldError{place, "Must be an object with either fields or text"}
 	case text && (d.Each || d.Count):
-		return &Flaw{place, "A text index has neither each nor count"}
+		return &FieldError{place, "A text index has neither each nor count"}
 	case text && takenName.MatchString(d.Name):
-		return &Flaw{place, "This name has another meaning in a query"}
+		return &FieldError{place, "This name has another meaning in a query"}
 	case slices.Contains(d.Text, fieldID), d.Each && d.Fields[0] == fieldID:
-		return &Flaw{place, "The id has neither words nor elements"}
+		return &FieldError{place, "The id has neither words nor elements"}
 	}
 	return nil
 }
