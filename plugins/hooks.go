@@ -79,7 +79,7 @@ type Change struct {
 // BeforeCommit is called on the leader for each write, while it is decided. It may refuse the
 // write by returning an *Error. It may edit the write by replacing c.New.Data (a JSON object
 // without id and last_modified) or c.New.ACL, but must never change their bytes in place.
-// *Unavailable fails the request with a 503. *Later has slow work done first, with no locks
+// *Unavailable fails the request with a 503. *Deferred has slow work done first, with no locks
 // held. Any other error fails the request with a 500. If a write conflicts with another one, it
 // is decided again. So a hook may run more than once for one request, and must have no effects
 // of its own.
@@ -97,7 +97,7 @@ type EarlyHook interface {
 // challenges if the sender is not authenticated, and otherwise a 403.
 var ErrDenied = errors.New("plugins: denied")
 
-// MaxWorks limits how often the hooks of one kind may return Later in one request. A hook that
+// MaxWorks limits how often the hooks of one kind may return Deferred in one request. A hook that
 // needs more must refuse.
 const MaxWorks = 100
 

@@ -60,7 +60,7 @@ type Kind struct {
 	// for a read.
 	Scope func(r *ScopeRequest) (Scope, error)
 	// Complete has the last word on the data that a write stores, after Check and before the
-	// hooks. It may refuse with an *Error, or return a *Later. It may run more than once for one
+	// hooks. It may refuse with an *Error, or return a *Deferred. It may run more than once for one
 	// request.
 	Complete func(ctx context.Context, d *Draft) ([]byte, error)
 	// Hidden fields are stored but never shown: no answer contains them, no filter finds them,
@@ -173,7 +173,7 @@ type CapabilityProvider interface {
 // Preparer is a CapabilityProvider that has to ask another server before it knows its
 // capabilities.
 type Preparer interface {
-	// Prepare returns a *Later if slow work has to be done before Capabilities is called, and
+	// Prepare returns a *Deferred if slow work has to be done before Capabilities is called, and
 	// otherwise nil. Any other error fails the request for the hello view.
 	Prepare(ctx context.Context) error
 }
@@ -208,7 +208,7 @@ type Route struct {
 	Handle func(ctx context.Context, r *RouteRequest) *RouteResponse
 	// Plan decides on the leader what to write and what to answer. It may be called twice for
 	// one request, and must have no effects of its own. What it reads with Get becomes part of
-	// the decision. An *Error refuses the request. A *Later has slow work done before Plan is
+	// the decision. An *Error refuses the request. A *Deferred has slow work done before Plan is
 	// called again.
 	Plan func(ctx context.Context, r *RouteRequest) (*RoutePlan, error)
 	// Concurrent means that Plan does not rely on being the only one for its path. Otherwise the

@@ -183,7 +183,7 @@ func failedTransaction(done []reply.Entry, b *protocol.Batch, outer *protocol.Re
 }
 
 // DecideLeftOut decides again the parts of a batch that a stored answer leaves out, and completes
-// the answer. The error can be a *plugins.Later. It is fsm.ErrTrimmed for what can no longer be
+// the answer. The error can be a *plugins.Deferred. It is fsm.ErrTrimmed for what can no longer be
 // read.
 func (p *Plan) DecideLeftOut(out *reply.Reply, r *protocol.Request, b *protocol.Batch) error {
 	p.batch, p.parts = true, true

@@ -78,8 +78,8 @@ func (p *Planner) Writer(ctx context.Context, v *fsm.View, now fsm.Timestamp) *P
 }
 
 // Decide decides a request. b is the batch in its body; nil: it is none. The error may be an answer
-// (see Planner.Error), ErrWrites, or a *plugins.Later: then slow work has to be done before another
-// Plan.
+// (see Planner.Error), ErrWrites, or a *plugins.Deferred: then slow work has to be done before
+// another Plan.
 func (p *Plan) Decide(r *protocol.Request, b *protocol.Batch) (*reply.Reply, error) {
 	if err := p.readSync(r); err != nil {
 		return nil, err
@@ -345,8 +345,8 @@ func InTime(ctx context.Context) error {
 }
 
 // SlowWork returns the wish for slow work in an error of Decide; nil: there is none.
-func SlowWork(err error) *plugins.Later {
-	var later *plugins.Later
+func SlowWork(err error) *plugins.Deferred {
+	var later *plugins.Deferred
 	if errors.As(err, &later) {
 		return later
 	}

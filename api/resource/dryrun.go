@@ -17,7 +17,7 @@ func (s *Service) DryRun(ctx context.Context, r *protocol.Request, d *plan.DryRu
 	if err != nil {
 		return s.refuse(ctx, err)
 	}
-	resp, err := s.withSlowWork(ctx, r.Client, func(ctx context.Context) (*protocol.Response, *plugins.Later) {
+	resp, err := s.withSlowWork(ctx, r.Client, func(ctx context.Context) (*protocol.Response, *plugins.Deferred) {
 		v, err := s.node.View(ctx, fsm.Freshness{Level: fsm.Linearizable})
 		if err != nil {
 			return s.refuse(ctx, err), nil

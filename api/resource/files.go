@@ -112,7 +112,7 @@ func (s *Service) FindFile(ctx context.Context, r *protocol.Request, location st
 // look calls f with a plan that is never proposed, when it is the turn of the sender of r. It returns
 // the answer to an error; nil: there was none.
 func (s *Service) look(ctx context.Context, r *protocol.Request, fresh fsm.Freshness, f func(*plan.Plan, *fsm.View) error) *protocol.Response {
-	resp, err := s.withSlowWork(ctx, r.Client, func(ctx context.Context) (*protocol.Response, *plugins.Later) {
+	resp, err := s.withSlowWork(ctx, r.Client, func(ctx context.Context) (*protocol.Response, *plugins.Deferred) {
 		v, err := s.view(ctx, r, nil, fresh)
 		if err != nil {
 			return s.refuse(ctx, err), nil

@@ -365,7 +365,7 @@ func (h *slowOnce) BeforeCommit(ctx context.Context, c *plugins.Change) error {
 		return nil
 	}
 	plugins.Remember(ctx, string(c.New.Data), true)
-	return &plugins.Later{Work: func(context.Context) error { h.work(); return nil }}
+	return &plugins.Deferred{Work: func(context.Context) error { h.work(); return nil }}
 }
 
 func TestFileIsHeldWhileItIsProposed(t *testing.T) {

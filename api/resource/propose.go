@@ -26,7 +26,7 @@ const (
 // decideLocked decides a request while it has its locks. If it loses to another write, it is
 // decided again, from then on with the lock on the object that it lost to. It returns no answer if
 // slow work has to be done first.
-func (s *Service) decideLocked(ctx context.Context, w *write) (*protocol.Response, *plugins.Later) {
+func (s *Service) decideLocked(ctx context.Context, w *write) (*protocol.Response, *plugins.Deferred) {
 	if w.Upload != nil && w.Upload.File != "" {
 		release, resp := s.holdFile(ctx, w)
 		if resp != nil {
@@ -100,7 +100,7 @@ func (s *Service) needsLocks(w *write) (needs bool) {
 
 // attempt decides and proposes once. lost is what others have changed in the meantime; nil:
 // nothing.
-func (s *Service) attempt(ctx context.Context, w *write, keys []string, exclusive bool) (_ *protocol.Response, _ *plugins.Later, lost *fsm.Compare) {
+func (s *Service) attempt(ctx context.Context, w *write, keys []string, exclusive bool) (_ *protocol.Response, _ *plugins.Deferred, lost *fsm.Compare) {
 	held, err := s.locks.Hold(ctx, sender(w.Request), keys)
 	defer held.Free()
 	if err != nil {
@@ -115,7 +115,7 @@ func (s *Service) attempt(ctx context.Context, w *write, keys []string, exclusiv
 // decision is the result of a plan. It is one of these: slow work to be done first; an answer; or a
 // transaction and its answer.
 type decision struct {
-	work *plugins.Later
+	work *plugins.Deferred
 	resp *protocol.Response
 	txn  fsm.Txn
 	out  *reply.Reply
@@ -205,7 +205,7 @@ func (s *Service) decideOn(ctx context.Context, v *fsm.View, w *write) (d decisi
 var conflict = &fsm.Compare{}
 
 // propose decides a request and proposes its transaction.
-func (s *Service) propose(ctx context.Context, w *write, held admission.Held) (_ *protocol.Response, _ *plugins.Later, lost *fsm.Compare) {
+func (s *Service) propose(ctx context.Context, w *write, held admission.Held) (_ *protocol.Response, _ *plugins.Deferred, lost *fsm.Compare) {
 	d, err := s.decideOnLeader(ctx, w)
 	if err != nil {
 		return s.proposalFailed(ctx, w, err), nil, nil
@@ -286,7 +286,7 @@ func (s *Service) confirm(ctx context.Context, w *write, term, applied uint64, d
 // proposeExclusive decides a request while no other transaction is on its way, so it cannot
 // conflict. If that takes longer than exclusiveTime, nothing is done, and lost is not nil. The plan
 // takes no turn, because all others wait for it, but the sender is charged for its time.
-func (s *Service) proposeExclusive(ctx context.Context, w *write) (_ *protocol.Response, _ *plugins.Later, lost *fsm.Compare) {
+func (s *Service) proposeExclusive(ctx context.Context, w *write) (_ *protocol.Response, _ *plugins.Deferred, lost *fsm.Compare) {
 	v, term, err := s.node.LeaderView()
 	if err != nil {
 		return s.proposalFailed(ctx, w, err), nil, nil

@@ -58,7 +58,7 @@ func (s *Service) read(ctx context.Context, r *protocol.Request, b *protocol.Bat
 	if s.Local(r.Path) {
 		fresh.Level = fsm.Stale
 	}
-	resp, err := s.withSlowWork(ctx, r.Client, func(ctx context.Context) (*protocol.Response, *plugins.Later) {
+	resp, err := s.withSlowWork(ctx, r.Client, func(ctx context.Context) (*protocol.Response, *plugins.Deferred) {
 		return s.readOnce(ctx, r, b, fresh, stale)
 	})
 	switch {
@@ -74,7 +74,7 @@ func (s *Service) read(ctx context.Context, r *protocol.Request, b *protocol.Bat
 // readOnce answers from one view. It returns no answer if slow work has to be done first, and
 // neither answer nor work if the request has to write. stale says that the client asked for a stale
 // answer.
-func (s *Service) readOnce(ctx context.Context, r *protocol.Request, b *protocol.Batch, fresh fsm.Freshness, stale bool) (*protocol.Response, *plugins.Later) {
+func (s *Service) readOnce(ctx context.Context, r *protocol.Request, b *protocol.Batch, fresh fsm.Freshness, stale bool) (*protocol.Response, *plugins.Deferred) {
 	begun := s.meter.Now()
 	span := s.tracer.Of(ctx).Child("view")
 	v, err := s.view(ctx, r, b, fresh)

@@ -67,7 +67,7 @@ func (s *Service) requestHash(r *protocol.Request) []byte {
 
 // repeat returns the answer to a request that was done before. It returns no answer if slow work
 // has to be done first.
-func (s *Service) repeat(ctx context.Context, v *fsm.View, w *write, stored *fsm.StoredRequest, sum []byte) (*protocol.Response, *plugins.Later) {
+func (s *Service) repeat(ctx context.Context, v *fsm.View, w *write, stored *fsm.StoredRequest, sum []byte) (*protocol.Response, *plugins.Deferred) {
 	if !bytes.Equal(stored.Hash, sum) {
 		return s.answer(nil, protocol.Invalid(protocol.FieldError{Location: "header", Name: "Idempotency-Key",
 			Description: "The key was used for another request"}), v.Revision()), nil

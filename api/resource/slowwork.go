@@ -16,7 +16,7 @@ var errNeverReady = errors.New("resource: a plugin keeps asking for work before 
 // of a password, it does that work while the request holds nothing, and calls decide again. A
 // request can need such work for the sender and the object of each part of a batch, and for each
 // question of a hook.
-func (s *Service) withSlowWork(ctx context.Context, client string, decide func(ctx context.Context) (*protocol.Response, *plugins.Later)) (*protocol.Response, error) {
+func (s *Service) withSlowWork(ctx context.Context, client string, decide func(ctx context.Context) (*protocol.Response, *plugins.Deferred)) (*protocol.Response, error) {
 	ctx = plugins.WithClient(plugins.WithMemo(ctx), client)
 	for range 2*(s.cfg.Current().Limits.BatchRequests+1) + s.hookWorks {
 		resp, work := decide(ctx)

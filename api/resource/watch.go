@@ -134,7 +134,7 @@ func (s *Service) identify(ctx context.Context, r *protocol.Request, v *fsm.View
 		return who, proof, err
 	}
 	again := false
-	_, late := s.withSlowWork(ctx, r.Client, func(ctx context.Context) (*protocol.Response, *plugins.Later) {
+	_, late := s.withSlowWork(ctx, r.Client, func(ctx context.Context) (*protocol.Response, *plugins.Deferred) {
 		v := v
 		if again { // the slow work may have created the user's account
 			if v, err = s.node.View(ctx, fsm.Freshness{}); err != nil {
@@ -163,7 +163,7 @@ func (s *Service) identify(ctx context.Context, r *protocol.Request, v *fsm.View
 
 // userOf returns the user who sends r.
 func (s *Service) userOf(ctx context.Context, r *protocol.Request, v *fsm.View) (user string, err error) {
-	_, late := s.withSlowWork(ctx, r.Client, func(ctx context.Context) (*protocol.Response, *plugins.Later) {
+	_, late := s.withSlowWork(ctx, r.Client, func(ctx context.Context) (*protocol.Response, *plugins.Deferred) {
 		var who *auth.Identity
 		if who, err = s.IdentifyOn(ctx, r, v); err == nil {
 			user = who.User

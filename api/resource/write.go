@@ -164,7 +164,7 @@ func (s *Service) onLeader(ctx context.Context, w *write) *protocol.Response {
 			return s.refuse(ctx, err)
 		}
 	}
-	resp, err := s.withSlowWork(ctx, w.Client, func(ctx context.Context) (*protocol.Response, *plugins.Later) {
+	resp, err := s.withSlowWork(ctx, w.Client, func(ctx context.Context) (*protocol.Response, *plugins.Deferred) {
 		return s.decideLocked(ctx, w)
 	})
 	if err != nil {

@@ -263,14 +263,14 @@ func (a *Accounts) complete(ctx context.Context, d *plugins.Draft) ([]byte, erro
 type wanted struct{ id, password string }
 
 // hash returns the hash that this request uses for an account. If there is none yet, the error
-// is a *plugins.Later that makes it outside the decision.
+// is a *plugins.Deferred that makes it outside the decision.
 func (a *Accounts) hash(ctx context.Context, w wanted) (string, error) {
 	if hash, made := plugins.Recall(ctx, w); made {
 		if text, ok := hash.(string); ok {
 			return text, nil
 		}
 	}
-	return "", &plugins.Later{Work: func(ctx context.Context) error {
+	return "", &plugins.Deferred{Work: func(ctx context.Context) error {
 		var hash string
 		var failed error
 		err := inTurn(ctx, w.id, false, func() { hash, failed = hashPassword(w.password) })

@@ -105,7 +105,7 @@ func login(t *testing.T, p *Policy, header string, r fsm.Reader) (user string, o
 	ctx := plugins.WithMemo(context.Background())
 	for {
 		user, ok, err := p.Authenticate(ctx, header, r)
-		var later *plugins.Later
+		var later *plugins.Deferred
 		if !errors.As(err, &later) {
 			if err != nil {
 				t.Fatal(err)

@@ -118,11 +118,12 @@ func (m *mails) checkSender(ctx context.Context, r *plugins.RouteRequest, l *acc
 	return refusal
 }
 
-// check reports whether a password matches a hash. The error is a *plugins.Later until that is known.
+// check reports whether a password matches a hash. The error is a *plugins.Deferred until that is
+// known.
 func (v *verifier) check(ctx context.Context, user, hash, password string) (bool, error) {
 	p := v.pairOf(user, hash, password)
 	if match, known := v.known(ctx, p); known {
 		return match, nil
 	}
-	return false, &plugins.Later{Work: func(ctx context.Context) error { return v.verify(ctx, p, user, hash, password) }}
+	return false, &plugins.Deferred{Work: func(ctx context.Context) error { return v.verify(ctx, p, user, hash, password) }}
 }

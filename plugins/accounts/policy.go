@@ -66,7 +66,7 @@ func (*Policy) Name() string { return policyName }
 func (*Policy) Challenge() string { return `Basic realm="Realm"` }
 
 // Authenticate implements plugins.Authenticator. For an unknown pair of name and password it
-// returns a *plugins.Later that verifies it. An account that does not exist takes as long as a
+// returns a *plugins.Deferred that verifies it. An account that does not exist takes as long as a
 // wrong password, so the time does not reveal which accounts exist.
 func (p *Policy) Authenticate(ctx context.Context, authorization string, r fsm.Reader) (string, bool, error) {
 	user, password, ok := plugins.Credentials(authorization)
@@ -110,7 +110,7 @@ func (p *Policy) Authenticate(ctx context.Context, authorization string, r fsm.R
 			work = func(ctx context.Context) error { return create(ctx, user, password) }
 		}
 	}
-	return "", false, &plugins.Later{Work: work}
+	return "", false, &plugins.Deferred{Work: work}
 }
 
 // SessionBasis implements plugins.SessionBasis: a new password and a deletion end all sessions.

@@ -181,7 +181,7 @@ type testOutcome struct{ err error }
 func (d *Dispatcher) planTest(ctx context.Context, name string) (*plugins.RoutePlan, error) {
 	outcome, ok := plugins.Recall(ctx, testKey{name})
 	if !ok {
-		return nil, &plugins.Later{Work: func(ctx context.Context) error {
+		return nil, &plugins.Deferred{Work: func(ctx context.Context) error {
 			inner, cancel := context.WithTimeout(ctx, testTimeout)
 			defer cancel()
 			err := d.Test(inner, name)

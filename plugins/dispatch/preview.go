@@ -100,7 +100,7 @@ func (d *Dispatcher) planPreview(ctx context.Context, r *plugins.RouteRequest) (
 	if err != nil || (noFrom == nil) == (noSince == nil) {
 		return nil, &plugins.Error{Status: http.StatusBadRequest, Location: "querystring", Name: "from", Message: "either from=REVISION or since=MILLISECONDS is needed"}
 	}
-	return nil, &plugins.Later{Work: func(ctx context.Context) error {
+	return nil, &plugins.Deferred{Work: func(ctx context.Context) error {
 		v, _, err := d.o.Leader.LeaderView()
 		if err != nil {
 			return err

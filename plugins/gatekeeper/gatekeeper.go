@@ -146,7 +146,7 @@ type asked struct {
 	byPath map[fsm.Path]int
 }
 
-// BeforeCommit implements plugins.BeforeCommit. For a new question it returns a *plugins.Later
+// BeforeCommit implements plugins.BeforeCommit. For a new question it returns a *plugins.Deferred
 // that asks it. When the request is decided again, it applies the answer. Nobody is asked
 // about an erasure, because no answer would count.
 func (g *Gatekeeper) BeforeCommit(ctx context.Context, c *plugins.Change) error {
@@ -171,7 +171,7 @@ func (g *Gatekeeper) BeforeCommit(ctx context.Context, c *plugins.Change) error 
 	counts.all++
 	counts.byPath[c.Path]++
 	plugins.Remember(ctx, countKey{g.name}, counts)
-	return &plugins.Later{Work: func(ctx context.Context) error {
+	return &plugins.Deferred{Work: func(ctx context.Context) error {
 		v := g.ask(ctx, q)
 		if ctx.Err() != nil {
 			return ctx.Err()

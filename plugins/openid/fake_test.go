@@ -197,7 +197,7 @@ func whoOn(t *testing.T, p *Policy, authorization string, r fsm.Reader) string {
 			}
 			return user
 		}
-		var later *plugins.Later
+		var later *plugins.Deferred
 		if !errors.As(err, &later) {
 			t.Fatal(err)
 		}

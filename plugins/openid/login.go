@@ -78,7 +78,7 @@ func (o *OpenID) login(ctx context.Context, r *plugins.RouteRequest) (*plugins.R
 		return nil, err
 	}
 	found, err := o.metadata(ctx, p)
-	if _, later := errors.AsType[*plugins.Later](err); later {
+	if _, later := errors.AsType[*plugins.Deferred](err); later {
 		return nil, err
 	}
 	if err != nil {
@@ -161,7 +161,7 @@ func (o *OpenID) checkPolicy(p *provider, callback string, scopes []string) erro
 }
 
 // metadata returns the metadata of a provider, or why there are none. If they must be fetched
-// first, the error is a *plugins.Later.
+// first, the error is a *plugins.Deferred.
 func (o *OpenID) metadata(ctx context.Context, p *provider) (*metadata, error) {
 	if found, ok := plugins.Recall(ctx, p); ok {
 		m, _ := found.(*metadata)
@@ -171,7 +171,7 @@ func (o *OpenID) metadata(ctx context.Context, p *provider) (*metadata, error) {
 	if m := p.refresh(); m != nil {
 		return m, nil
 	}
-	return nil, &plugins.Later{Work: func(ctx context.Context) error {
+	return nil, &plugins.Deferred{Work: func(ctx context.Context) error {
 		m, err := p.discover(ctx)
 		if ctx.Err() != nil {
 			return ctx.Err()
@@ -263,9 +263,9 @@ func (o *OpenID) token(ctx context.Context, r *plugins.RouteRequest) (*plugins.R
 	return plan, nil
 }
 
-// trade returns a *plugins.Later that exchanges a code at the provider, with no locks held.
+// trade returns a *plugins.Deferred that exchanges a code at the provider, with no locks held.
 func (o *OpenID) trade(p *provider, state fsm.Path, code string, login pending) error {
-	return &plugins.Later{Work: func(ctx context.Context) error {
+	return &plugins.Deferred{Work: func(ctx context.Context) error {
 		if !o.claim(state, p.clock()) {
 			plugins.Remember(ctx, tradeKey{state}, traded{used: true})
 			return nil

@@ -75,7 +75,7 @@ func (o *OpenID) Prepare(context.Context) error {
 	if !slices.ContainsFunc(o.providers, func(p *provider) bool { return !p.asked() }) {
 		return nil
 	}
-	return &plugins.Later{Work: func(ctx context.Context) error {
+	return &plugins.Deferred{Work: func(ctx context.Context) error {
 		var all sync.WaitGroup
 		for _, p := range o.providers {
 			all.Go(func() {

@@ -127,7 +127,7 @@ func (p *Policy) Security() string {
 }
 
 // Authenticate implements plugins.Authenticator. For an unknown token it returns a
-// *plugins.Later that verifies it.
+// *plugins.Deferred that verifies it.
 func (p *Policy) Authenticate(ctx context.Context, authorization string, r fsm.Reader) (string, bool, error) {
 	scheme, token, found := strings.Cut(authorization, " ")
 	if !found || !strings.EqualFold(scheme, p.provider.headerType) || len(token) > maxTokenBytes || !tokenForm.MatchString(token) {
@@ -139,7 +139,7 @@ func (p *Policy) Authenticate(ctx context.Context, authorization string, r fsm.R
 		return "", false, err
 	}
 	if !known {
-		return "", false, &plugins.Later{Work: func(ctx context.Context) error { return p.verify(ctx, key, token) }}
+		return "", false, &plugins.Deferred{Work: func(ctx context.Context) error { return p.verify(ctx, key, token) }}
 	}
 	if v == nil {
 		return "", false, nil

@@ -306,7 +306,7 @@ func TestCallsAreBounded(t *testing.T) {
 	ask := func(token string) error {
 		ctx := plugins.WithMemo(context.Background())
 		_, _, err := p.Authenticate(ctx, "Bearer "+token, noLocks{})
-		var later *plugins.Later
+		var later *plugins.Deferred
 		if !errors.As(err, &later) {
 			return err
 		}

@@ -15,7 +15,7 @@ const lookupTime = 5 * time.Millisecond
 type lookup struct{ user, path, query string }
 
 // Evenly hides how long it takes to look a user up: rows that exist take longer than missing ones.
-// The first call for a request returns a *plugins.Later that waits for the rest of a fixed time.
+// The first call for a request returns a *plugins.Deferred that waits for the rest of a fixed time.
 // Later calls return what look has found.
 func Evenly[T any](ctx context.Context, r *plugins.RouteRequest, look func() (T, error)) (T, error) {
 	key := lookup{r.UserID, r.Path, r.Query}
@@ -29,7 +29,7 @@ func Evenly[T any](ctx context.Context, r *plugins.RouteRequest, look func() (T,
 		return found, err
 	}
 	plugins.Remember(ctx, key, found)
-	return found, &plugins.Later{Work: func(ctx context.Context) error { return sleep(ctx, time.Until(end)) }}
+	return found, &plugins.Deferred{Work: func(ctx context.Context) error { return sleep(ctx, time.Until(end)) }}
 }
 
 func sleep(ctx context.Context, d time.Duration) error {

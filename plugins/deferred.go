@@ -5,17 +5,17 @@ import (
 	"sync"
 )
 
-// Later is the error with which an Authenticator, a Kind's Complete or a BeforeCommit asks for
+// Deferred is the error with which an Authenticator, a Kind's Complete or a BeforeCommit asks for
 // slow work, such as hashing a password, that must not happen during a decision. The server
 // calls Work with no locks held, and then decides the request again. Work keeps its result with
 // Remember. If Work returns an error, the request fails, with a 503 if the error wraps
 // fsm.ErrOverloaded.
-type Later struct {
+type Deferred struct {
 	Work func(ctx context.Context) error
 }
 
 // Error implements error.
-func (*Later) Error() string { return "plugins: slow work has to be done before the decision" }
+func (*Deferred) Error() string { return "plugins: slow work has to be done before the decision" }
 
 type (
 	memoKey   struct{}
@@ -27,13 +27,13 @@ type (
 // the status of the answer.
 type Asker func(ctx context.Context, method, path string, body []byte) int
 
-// WithAsker returns a context for the Work of a Later.
+// WithAsker returns a context for the Work of a Deferred.
 func WithAsker(ctx context.Context, ask Asker) context.Context {
 	return context.WithValue(ctx, askKey{}, ask)
 }
 
 // Ask sends a request with the Asker of ctx, and returns the status, or 0 if there is no Asker.
-// Only the Work of a Later has one.
+// Only the Work of a Deferred has one.
 func Ask(ctx context.Context, method, path string, body []byte) int {
 	if ask, ok := ctx.Value(askKey{}).(Asker); ok {
 		return ask(ctx, method, path, body)
