@@ -40,8 +40,8 @@ func (h host) Write(ctx context.Context, f func(*fsm.View) ([]fsm.Op, error)) er
 	return err
 }
 
-// keepResident lets a plugin work whenever this node leads, until the node stops.
-func (n *Node) keepResident(p plugins.Resident) {
+// runLeaderTask lets a plugin work whenever this node leads, until the node stops.
+func (n *Node) runLeaderTask(p plugins.LeaderTask) {
 	for stopped := false; !stopped; {
 		var work sync.WaitGroup
 		ctx, cancel := context.WithCancel(context.Background())

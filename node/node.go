@@ -119,8 +119,8 @@ func Open(ctx context.Context, o Options) (*Node, error) {
 	n.wg.Go(n.sweepLinks)
 	n.wg.Go(n.expireUploads)
 	n.startErasing()
-	for _, p := range n.plugins.Residents {
-		n.wg.Go(func() { n.keepResident(p) })
+	for _, p := range n.plugins.LeaderTasks {
+		n.wg.Go(func() { n.runLeaderTask(p) })
 	}
 	n.wg.Go(func() {
 		if err := n.server.Serve(n.wires.gated(n.listener)); err != nil {

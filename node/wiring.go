@@ -86,7 +86,7 @@ func (n *Node) service() (*resource.Service, error) {
 	if n.files != nil {
 		service.UseFiles(n.confirmFile)
 	}
-	for _, p := range n.plugins.Residents {
+	for _, p := range n.plugins.LeaderTasks {
 		p.Attach(host{service.Planner, n})
 	}
 	return service, nil

@@ -6,8 +6,8 @@ import (
 	"quinto/fsm"
 )
 
-// Resident is a plugin with rows of its own in the state, on which it works in the background.
-type Resident interface {
+// LeaderTask is a plugin with rows of its own in the state, on which it works in the background.
+type LeaderTask interface {
 	// Attach is called once, before the first request and the first delivery.
 	Attach(h Host)
 	// Lead is called each time this node becomes the leader. It must return soon after ctx ends,
@@ -15,7 +15,7 @@ type Resident interface {
 	Lead(ctx context.Context)
 }
 
-// Host is the node of a Resident. Several goroutines may use it at once.
+// Host is the node of a LeaderTask. Several goroutines may use it at once.
 type Host interface {
 	// Now returns the leader's clock, in ms.
 	Now() fsm.Timestamp

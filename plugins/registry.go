@@ -160,7 +160,7 @@ type Set struct {
 	Aliases        []Alias
 	Metrics        []Metrics
 	Redactors      []RedactorProvider
-	Residents      []Resident
+	LeaderTasks    []LeaderTask
 	Erasers        []Eraser
 	all            []any
 }
@@ -201,7 +201,7 @@ func (s *Set) Add(p any) bool {
 	found = appendIf(&s.Aliases, p) || found
 	found = appendIf(&s.Metrics, p) || found
 	found = appendIf(&s.Redactors, p) || found
-	found = appendIf(&s.Residents, p) || found
+	found = appendIf(&s.LeaderTasks, p) || found
 	found = appendIf(&s.Erasers, p) || found
 	if found {
 		s.all = append(s.all, p)

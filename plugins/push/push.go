@@ -103,7 +103,7 @@ func readSubject(text string) (string, error) {
 	return text, nil
 }
 
-// Attach implements plugins.Resident.
+// Attach implements plugins.LeaderTask.
 func (p *Push) Attach(h plugins.Host) { p.host = h }
 
 // Close closes the connections to push services.
@@ -133,7 +133,7 @@ func (p *Push) compute(ctx context.Context, who string, f func(*fsm.View) error)
 
 var (
 	_ plugins.Notifier           = (*Push)(nil)
-	_ plugins.Resident           = (*Push)(nil)
+	_ plugins.LeaderTask         = (*Push)(nil)
 	_ plugins.RouteProvider      = (*Push)(nil)
 	_ plugins.BeforeCommit       = (*Push)(nil)
 	_ plugins.Provisioner        = (*Push)(nil)

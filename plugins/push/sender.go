@@ -54,7 +54,7 @@ type task struct {
 	retry    *time.Timer
 }
 
-// Lead implements plugins.Resident.
+// Lead implements plugins.LeaderTask.
 func (p *Push) Lead(ctx context.Context) {
 	s := &sender{Push: p, ctx: ctx, requests: fairqueue.New(maxRequests), rounds: map[fsm.Path]*round{}, due: map[string][]*task{}, refusals: map[device]int{}}
 	p.sending.Store(s)

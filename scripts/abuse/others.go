@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	residents  = 6                      // users who write and read their own records
+	bystanders = 6                      // users who write and read their own records
 	pace       = 20 * time.Millisecond  // minimum pause between two requests of one user
 	visitEach  = 100 * time.Millisecond // pause between new connections that ask for a live stream
 	followEach = 200 * time.Millisecond // pause between two reads of the feed of changes
@@ -52,7 +52,7 @@ type seen struct {
 	length                time.Duration
 }
 
-func resident(i int) (user, bucket string) {
+func bystander(i int) (user, bucket string) {
 	return fmt.Sprintf("v%d:secret", i), fmt.Sprintf("/buckets/v%d", i)
 }
 
@@ -69,8 +69,8 @@ func (o *others) settle(ctx context.Context, accounts bool) error {
 			return err
 		}
 	}
-	for i := range residents {
-		user, bucket := resident(i)
+	for i := range bystanders {
+		user, bucket := bystander(i)
 		if accounts {
 			if err := nobody.must(http.MethodPut, fmt.Sprintf("/accounts/v%d", i), `{"data":{"password":"secret"}}`); err != nil {
 				return err
@@ -100,7 +100,7 @@ func (o *others) measure(ctx context.Context, length time.Duration) *seen {
 	s := &seen{length: length, writes: doing{last: now}, reads: doing{last: now}, visits: doing{last: now}}
 	end := now.Add(length)
 	var wg sync.WaitGroup
-	for i := range residents {
+	for i := range bystanders {
 		wg.Go(func() { o.live(ctx, i, end, s) })
 	}
 	wg.Go(func() { o.visit(ctx, end, s) })
@@ -115,7 +115,7 @@ func (o *others) measure(ctx context.Context, length time.Duration) *seen {
 
 // live writes a record and reads it again until end, each time through another node.
 func (o *others) live(ctx context.Context, i int, end time.Time, s *seen) {
-	user, bucket := resident(i)
+	user, bucket := bystander(i)
 	path := fmt.Sprintf("%s/collections/c/records/r", bucket)
 	conns := make([]*caller, len(o.nodes))
 	for k, n := range o.nodes {
@@ -151,7 +151,7 @@ func stale(value string, status int, answer []byte) string {
 
 // visit repeatedly opens a new connection and asks for a live stream.
 func (o *others) visit(ctx context.Context, end time.Time, s *seen) {
-	user, bucket := resident(0)
+	user, bucket := bystander(0)
 	for j := 0; time.Now().Before(end) && ctx.Err() == nil; j++ {
 		begun := time.Now()
 		c := &caller{ctx: ctx, addr: o.nodes[j%len(o.nodes)].HTTP, user: user}
@@ -184,7 +184,7 @@ func (s *seen) count(d *doing, begun time.Time, status int, err error, wrong str
 // follow reads the feed of changes repeatedly. What strangers do to their own objects must not
 // reset it.
 func (o *others) follow(ctx context.Context, end time.Time, s *seen) {
-	user, _ := resident(1)
+	user, _ := bystander(1)
 	c := &caller{ctx: ctx, addr: o.nodes[0].HTTP, user: user}
 	defer c.drop()
 	at := ""
@@ -208,7 +208,7 @@ func (o *others) follow(ctx context.Context, end time.Time, s *seen) {
 // makeOnce creates a record with an Idempotency-Key, and returns its id. The same key must
 // always return the same record.
 func (o *others) makeOnce(ctx context.Context) (string, error) {
-	user, _ := resident(0)
+	user, _ := bystander(0)
 	c := &caller{ctx: ctx, addr: o.nodes[0].HTTP, user: user}
 	defer c.drop()
 	answer, err := c.insist(http.MethodPost, once, `{"data":{}}`, "Idempotency-Key: once")
@@ -237,7 +237,7 @@ func (o *others) claim(ctx context.Context, full bool) (missing []string) {
 		return err
 	})
 	limited("a webhook", func(ctx context.Context) error {
-		user, bucket := resident(2)
+		user, bucket := bystander(2)
 		c := &caller{ctx: ctx, addr: o.nodes[0].HTTP, user: user}
 		defer c.drop()
 		if full {

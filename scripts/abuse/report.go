@@ -63,7 +63,7 @@ declared, and who has an account can log in. A trial beyond them is repeated, at
 
 | abuse | by | nodes | writes/s | p50 | p99 | reads/s | p50 | p99 | longest gap | memory | log | disk | sent | |
 | --- | --- | --- | --- | --- | --- | --- | --- | --- | --- | --- | --- | --- | --- | --- |
-`, "`", runtime.NumCPU(), load, held, len(all), residents, pace, visitEach, f.length, connections, strict.calm)
+`, "`", runtime.NumCPU(), load, held, len(all), bystanders, pace, visitEach, f.length, connections, strict.calm)
 	for _, o := range all {
 		b.WriteString(o.row())
 	}
