@@ -35,7 +35,7 @@ func (n *Node) hooks(ctx context.Context, o dispatch.Order) (a dispatch.Answer, 
 		return a, err
 	}
 	defer v.Close()
-	a, err = n.dispatcher.Look(v, o)
+	a, err = n.dispatcher.Query(v, o)
 	a.Leads = n.cluster.IsLeader()
 	return a, err
 }

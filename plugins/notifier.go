@@ -48,15 +48,15 @@ type Delivery struct {
 	// Impacted is what one request changed, for a GroupNotifier. Event, Old and New then belong
 	// to the first object. nil for other notifiers.
 	Impacted []Impacted
-	Seen     any // the result of Look, for a Looker
+	Extra    any // the result of Enrich, for an Enricher
 }
 
-// Looker is a Notifier that has to read more of the state than the change itself, such as the
+// Enricher is a Notifier that has to read more of the state than the change itself, such as the
 // members of a group.
-type Looker interface {
-	// Look is called before each Deliver, with the leader's current state. Its result becomes
-	// Delivery.Seen. It must not keep r. An error has the same effect as one of Deliver.
-	Look(r fsm.Reader, d *Delivery) (seen any, err error)
+type Enricher interface {
+	// Enrich is called before each Deliver, with the leader's current state. Its result becomes
+	// Delivery.Extra. It must not keep r. An error has the same effect as one of Deliver.
+	Enrich(r fsm.Reader, d *Delivery) (extra any, err error)
 }
 
 // DeliveryID returns the id of the change at revision for a notifier. It is a hash that is the

@@ -127,10 +127,10 @@ func (r *runner) conceal(d *plugins.Delivery) {
 	d.Old, d.New = without(d.Old), without(d.New)
 }
 
-// look lets a notifier read the state if it is a plugins.Looker. Errors: errFenced, and those of
+// look lets a notifier read the state if it is a plugins.Enricher. Errors: errFenced, and those of
 // the notifier.
 func (r *runner) look(d *plugins.Delivery) (err error) {
-	n, ok := r.n.(plugins.Looker)
+	n, ok := r.n.(plugins.Enricher)
 	if !ok {
 		return nil
 	}
@@ -144,7 +144,7 @@ func (r *runner) look(d *plugins.Delivery) (err error) {
 			err = fmt.Errorf("notifier panicked: %v", p)
 		}
 	}()
-	d.Seen, err = n.Look(v, d)
+	d.Extra, err = n.Enrich(v, d)
 	return err
 }
 

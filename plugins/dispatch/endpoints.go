@@ -58,7 +58,7 @@ func (d *Dispatcher) planLook(_ context.Context, r *plugins.RouteRequest) (*plug
 	if name := r.Params["name"]; name != "" {
 		o = Order{Do: OrderDetails, Name: name}
 	}
-	a, err := d.Look(v, o)
+	a, err := d.Query(v, o)
 	if errors.Is(err, ErrNoNotifier) {
 		return nil, &plugins.Error{Status: http.StatusNotFound, Message: ErrNoNotifier.Error()}
 	}

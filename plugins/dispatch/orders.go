@@ -43,8 +43,8 @@ const (
 	OrderForget     = "forget"
 )
 
-// Look answers an order that only reads. ErrNoNotifier: there is no such listener.
-func (d *Dispatcher) Look(v *fsm.View, o Order) (a Answer, err error) {
+// Query answers an order that only reads. ErrNoNotifier: there is no such listener.
+func (d *Dispatcher) Query(v *fsm.View, o Order) (a Answer, err error) {
 	a.Revision = v.Revision()
 	if a.Listeners, err = d.Report(v); err != nil {
 		return a, err

@@ -114,7 +114,7 @@ func TestTooManyRecipients(t *testing.T) {
 	for i := range MaxRecipients + 1 {
 		members = append(members, fmt.Sprintf(`"ldap:u%d@b.c"`, i))
 	}
-	_, err := m.Look(state{objects: map[fsm.Path]string{
+	_, err := m.Enrich(state{objects: map[fsm.Path]string{
 		"/buckets/b/collections/c": hooks(`{"template":"x","recipients":["/buckets/b/groups/g"]}`),
 		"/buckets/b/groups/g":      `{"members":[` + strings.Join(members, ",") + `]}`,
 	}}, recordCreated())

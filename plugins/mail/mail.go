@@ -104,8 +104,8 @@ func (m *Mail) Match(e *fsm.Event) bool {
 // Lane implements plugins.Notifier.
 func (m *Mail) Lane(e *fsm.Event) string { return plugins.CollectionLane(e) }
 
-// Look makes the mails for a change, from the current hooks and groups.
-func (m *Mail) Look(r fsm.Reader, d *plugins.Delivery) (any, error) {
+// Enrich makes the mails for a change, from the current hooks and groups.
+func (m *Mail) Enrich(r fsm.Reader, d *plugins.Delivery) (any, error) {
 	hooks, err := m.hooks(r, d)
 	if err != nil || len(hooks) == 0 {
 		return nil, err
@@ -179,7 +179,7 @@ func (m *Mail) valid(data canon.Value, bucket string, d *plugins.Delivery) []hoo
 // node leaves out those who already got the mail. A hook whose pattern takes too long is tried
 // patternAttempts times. Then the change becomes a dead letter.
 func (m *Mail) Deliver(ctx context.Context, d plugins.Delivery) error {
-	all, _ := d.Seen.(mails)
+	all, _ := d.Extra.(mails)
 	letters := all.letters
 	var again, never []error
 	switch {
@@ -280,7 +280,7 @@ func bucketOf(p fsm.Path) (id string) {
 
 var (
 	_ plugins.Notifier           = (*Mail)(nil)
-	_ plugins.Looker             = (*Mail)(nil)
+	_ plugins.Enricher           = (*Mail)(nil)
 	_ plugins.LossNotifier       = (*Mail)(nil)
 	_ plugins.Tester             = (*Mail)(nil)
 	_ plugins.BeforeCommit       = (*Mail)(nil)

@@ -40,7 +40,7 @@ func tryLoad(settings map[string]string) (any, error) {
 		Lookup: func(name string) (string, bool) { v, ok := settings[name]; return v, ok }})
 }
 
-// state has what Look reads.
+// state has what Enrich reads.
 type state struct {
 	fsm.Reader
 	objects map[fsm.Path]string
@@ -65,12 +65,12 @@ func recordCreated() *plugins.Delivery {
 
 func look(t testing.TB, m *Mail, s state, d *plugins.Delivery) []mailer.Message {
 	t.Helper()
-	seen, err := m.Look(s, d)
+	extra, err := m.Enrich(s, d)
 	if err != nil {
 		t.Fatal(err)
 	}
-	d.Seen = seen
-	all, _ := seen.(mails)
+	d.Extra = extra
+	all, _ := extra.(mails)
 	return all.letters
 }
 
@@ -156,7 +156,7 @@ func TestNoSecondCopy(t *testing.T) {
 	s := mailtest.Open(t, "--smtp-max-recipients", "1")
 	m, d := loadFor(t, s), recordCreated()
 	look(t, m, state{objects: map[fsm.Path]string{"/buckets/b/collections/c": hooks(`{"template":"x","recipients":["ann@example.com","bob@example.com"]}`)}}, d)
-	d.Seen = mails{letters: d.Seen.(mails).letters, slow: errPattern}
+	d.Extra = mails{letters: d.Extra.(mails).letters, slow: errPattern}
 	for range 2 {
 		if err := m.Deliver(t.Context(), *d); err == nil || plugins.IsPermanent(err) {
 			t.Errorf("it must be tried again: %v", err)
