@@ -38,7 +38,7 @@ func (m *recorder) Time(name string, _ float64, labels []plugins.Label) { m.add(
 func (m *recorder) Observe(name string, _ float64, labels []plugins.Label) {
 	m.add("observe", name, labels)
 }
-func (m *recorder) Figures(func() []plugins.Figure) {}
+func (m *recorder) Collect(func() []plugins.Metric) {}
 
 func (m *recorder) take() []string {
 	m.mu.Lock()

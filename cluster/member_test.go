@@ -567,7 +567,7 @@ func TestStuckReplicationIsNoticed(t *testing.T) {
 	logs[f.cfg.Name].hang.Store(&stuck)
 	mustPut(t, l, "b")
 	waitFor(t, "an alarm", func() bool { return hasAlarm(t, others(l, nodes)[1], f.cfg.Name, "replication is stuck") })
-	if got := leaderOf(t, nodes...).Figures(); got.StuckFollowers != 1 {
+	if got := leaderOf(t, nodes...).Metrics(); got.StuckFollowers != 1 {
 		t.Errorf("%d stuck followers in the metrics", got.StuckFollowers)
 	}
 	logs[f.cfg.Name].hang.Store(nil)

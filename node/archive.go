@@ -495,13 +495,13 @@ func (s *scheduler) retainLog(ctx context.Context, names []string) error {
 	return nil
 }
 
-// figures returns the figures about the archive of the log, or none if the log is not archived.
-func (a *archiver) figures() []plugins.Figure {
+// metrics returns the metrics about the archive of the log, or none if the log is not archived.
+func (a *archiver) metrics() []plugins.Metric {
 	s := a.status()
 	if s == nil {
 		return nil
 	}
-	return []plugins.Figure{
+	return []plugins.Metric{
 		gauge("archive.mine", "1 while this node archives the log.", truth(s.Mine)),
 		gauge("archive.index", "Last entry of the log that is archived, as the node that archives knows it.", float64(s.Index)),
 		gauge("archive.lag_entries", "Entries that are applied and not archived, on the node that archives.", float64(s.Entries)),

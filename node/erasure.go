@@ -121,12 +121,12 @@ func (c *chore) waiting() time.Duration {
 	return 0
 }
 
-func (n *Node) erasureFigures() []plugins.Figure {
+func (n *Node) erasureMetrics() []plugins.Metric {
 	var longest time.Duration
 	for _, c := range n.chores {
 		longest = max(longest, c.waiting())
 	}
-	return []plugins.Figure{gauge("erasure.pending_seconds", "For how long this node has had erased data to remove from its state, its store or its log.", longest.Seconds())}
+	return []plugins.Metric{gauge("erasure.pending_seconds", "For how long this node has had erased data to remove from its state, its store or its log.", longest.Seconds())}
 }
 
 func (n *Node) purgeDue(v *fsm.View) fsm.Revision {

@@ -91,12 +91,12 @@ var checkFilesCall = adminCall{name: CallCheckFiles, run: func(ctx context.Conte
 	return json.NewEncoder(out).Encode(report)
 }}
 
-func (n *Node) filesFigures() []plugins.Figure {
+func (n *Node) filesMetrics() []plugins.Metric {
 	if n.files == nil {
 		return nil
 	}
-	f := n.files.Figures()
-	return []plugins.Figure{
+	f := n.files.Metrics()
+	return []plugins.Metric{
 		gauge("attachments.files", "Files in use, at the last sweep.", float64(f.Files)),
 		gauge("attachments.bytes", "Size of the files in use, at the last sweep.", float64(f.Bytes)),
 		gauge("attachments.gone_bytes", "Size of the files that the last sweep left aside.", float64(f.GoneBytes)),

@@ -8,9 +8,9 @@ func (n *Node) hasRoomForIndexes() bool {
 	return err != nil || disk.AvailBytes >= 2*uint64(n.config.Health.MinFreeBytes)
 }
 
-func (n *Node) indexFigures() []plugins.Figure {
+func (n *Node) indexMetrics() []plugins.Metric {
 	s := n.indexes.Stats()
-	return []plugins.Figure{
+	return []plugins.Metric{
 		counter("index.faults", "Indexes that differed from their records, and were built again.", float64(s.Faults)),
 		counter("index.overloads", "Times that the indexes of a list would have delayed a large write, and caught up later.", float64(s.Overloads)),
 		counter("index.built_objects", "Objects that were read to build indexes.", float64(s.Built)),

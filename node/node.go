@@ -229,7 +229,7 @@ func (n *Node) open(ctx context.Context, o Options) error {
 	n.backups.start()
 	n.archive.start()
 	n.chores = n.erasureChores()
-	n.meter.Figures(n.figures)
+	n.meter.Collect(n.metrics)
 	return nil
 }
 

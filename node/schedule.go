@@ -356,13 +356,13 @@ func (s *scheduler) retain(ctx context.Context, cluster, good string) error {
 	return s.retainLog(ctx, backup.ByAge(slices.DeleteFunc(names, func(name string) bool { return slices.Contains(expired, name) }), cluster))
 }
 
-// backupFigures returns the figures about scheduled archives, or none without a schedule.
-func (n *Node) backupFigures() []plugins.Figure {
+// backupMetrics returns the metrics about scheduled archives, or none without a schedule.
+func (n *Node) backupMetrics() []plugins.Metric {
 	if n.backups == nil {
 		return nil
 	}
 	s := n.backups.status()
-	return append([]plugins.Figure{
+	return append([]plugins.Metric{
 		gauge("backup.mine", "1 while this node makes the archives.", truth(s.Mine)),
 		gauge("backup.last_time_seconds", "When any node made the newest verified archive, in Unix time; 0: unknown.", float64(n.backups.newest())),
 		gauge("backup.interval_seconds", "Time between two archives, by the settings.", n.backups.c.Every.Seconds()),
@@ -372,7 +372,7 @@ func (n *Node) backupFigures() []plugins.Figure {
 		counter("backup.made", "Archives that this node made since its start.", float64(s.Made)),
 		counter("backup.failures", "Tries that failed since the start.", float64(s.Failed)),
 		counter("backup.removed", "Archives that retention removed since the start.", float64(s.Removed)),
-	}, n.archive.figures()...)
+	}, n.archive.metrics()...)
 }
 
 var backupStatusCall = adminCall{name: CallBackupStatus, run: func(_ context.Context, n *Node, _ io.Reader, out io.Writer) error {

@@ -142,7 +142,7 @@ func (w wires) expires() (first time.Time) {
 	return first
 }
 
-func (w wires) figures() (all []plugins.Figure) {
+func (w wires) metrics() (all []plugins.Metric) {
 	expiry := func(port string, at time.Time) {
 		all = append(all, gauge("tls.certificate_expiry_seconds", "When the port's certificate ends, in seconds since 1970; 0: it has none yet.",
 			float64(max(0, at.Unix())), plugins.Label{Name: "port", Value: port}))

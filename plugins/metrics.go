@@ -18,15 +18,15 @@ type Metrics interface {
 	Time(name string, seconds float64, labels []Label)
 	// Observe adds a value to a summary.
 	Observe(name string, value float64, labels []Label)
-	// Figures passes a function that reads the node's own figures. It is called once, before the
+	// Collect passes a function that reads the node's own metrics. It is called once, before the
 	// first request is answered. read is cheap enough for one call per second, and returns
 	// nothing after the node is closed.
-	Figures(read func() []Figure)
+	Collect(read func() []Metric)
 }
 
-// Figure is a number of a node that is read on demand, such as the term or the size of the
+// Metric is a number of a node that is read on demand, such as the term or the size of the
 // store.
-type Figure struct {
+type Metric struct {
 	Name    string // for example "raft.term"
 	Help    string // one sentence
 	Counter bool   // it only grows while the node runs
@@ -76,13 +76,13 @@ func (m *Meter) Observe(name string, value float64, labels ...Label) {
 	}
 }
 
-// Figures calls Figures of every Metrics.
-func (m *Meter) Figures(read func() []Figure) {
+// Collect calls Collect of every Metrics.
+func (m *Meter) Collect(read func() []Metric) {
 	if m == nil {
 		return
 	}
 	for _, x := range m.to {
-		x.Figures(read)
+		x.Collect(read)
 	}
 }
 

@@ -311,7 +311,7 @@ func (s *Store) Receiving() (received uint64, unpacking bool) {
 	return s.received.Load(), len(s.pending) > 0
 }
 
-// Stats has figures for metrics and health checks.
+// Stats has numbers for metrics and health checks.
 type Stats struct {
 	Applied       uint64 // index
 	SnapshotIndex uint64 // index; a restart replays at most the entries from here to Applied
@@ -329,7 +329,7 @@ type Stats struct {
 	CompactionTime         time.Duration // spent in compactions
 }
 
-// Stats returns the current figures. They are zero once the store is closed.
+// Stats returns the current metrics. They are zero once the store is closed.
 func (s *Store) Stats() Stats {
 	h := s.Acquire()
 	if h == nil {

@@ -1,6 +1,6 @@
 // Package prometheus is Kinto's plugin kinto.plugins.prometheus: GET /__metrics__ returns
 // measurements in Prometheus' text format, without authentication. They have Kinto's names. The
-// node's own figures are added.
+// node's own metrics are added.
 package prometheus
 
 import (
@@ -48,7 +48,7 @@ type Prometheus struct {
 	registry *prometheus.Registry
 	series   vectors
 	writing  sync.Mutex // held while the text is made, because it may be large
-	figures  func() []plugins.Figure
+	metrics  func() []plugins.Metric
 }
 
 // fixName replaces characters that Prometheus does not allow in a name, as Kinto does.
@@ -141,8 +141,8 @@ func (p *Prometheus) Observe(name string, value float64, labels []plugins.Label)
 	}
 }
 
-// Figures implements plugins.Metrics.
-func (p *Prometheus) Figures(read func() []plugins.Figure) { p.figures = read }
+// Collect implements plugins.Metrics.
+func (p *Prometheus) Collect(read func() []plugins.Metric) { p.metrics = read }
 
 // Capabilities implements plugins.CapabilityProvider, with Kinto's text.
 func (p *Prometheus) Capabilities() []plugins.Capability {

@@ -40,8 +40,8 @@ func measure(p *Prometheus) {
 	p.Time("request_duration_seconds", 0.02, endpoint)
 	p.Time("backend.storage.seconds", 2, []plugins.Label{{Name: "method", Value: "get"}})
 	p.Observe("request_size", 12, endpoint)
-	p.Figures(func() []plugins.Figure {
-		return []plugins.Figure{{Name: "raft.term", Help: "Raft's term.", Value: 3},
+	p.Collect(func() []plugins.Metric {
+		return []plugins.Metric{{Name: "raft.term", Help: "Raft's term.", Value: 3},
 			{Name: "dispatch.failures", Help: "Failed.", Counter: true, Value: 7, Labels: []plugins.Label{{Name: "notifier", Value: "x\"y"}}}}
 	})
 }

@@ -31,7 +31,7 @@ func (p *Prometheus) text() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	families = append(families, p.figureFamilies()...)
+	families = append(families, p.nodeFamilies()...)
 	var b bytes.Buffer
 	for _, f := range families {
 		if _, err := expfmt.MetricFamilyToText(&b, f); err != nil {
@@ -71,44 +71,44 @@ func createdFamily(f *dto.MetricFamily) *dto.MetricFamily {
 	return out
 }
 
-// figureFamilies returns the node's own figures.
-func (p *Prometheus) figureFamilies() []*dto.MetricFamily {
-	if p.figures == nil {
+// nodeFamilies returns the node's own metrics.
+func (p *Prometheus) nodeFamilies() []*dto.MetricFamily {
+	if p.metrics == nil {
 		return nil
 	}
 	byName := map[string]*dto.MetricFamily{}
 	var all []*dto.MetricFamily
-	for _, figure := range p.figures() {
-		name, on := p.name(figure.Name)
+	for _, metric := range p.metrics() {
+		name, on := p.name(metric.Name)
 		if !on {
 			continue
 		}
-		if figure.Counter {
+		if metric.Counter {
 			name += "_total"
 		}
 		f := byName[name]
 		if f == nil {
-			f = &dto.MetricFamily{Name: &name, Help: proto.String(figure.Help), Type: dto.MetricType_GAUGE.Enum()}
-			if figure.Counter {
+			f = &dto.MetricFamily{Name: &name, Help: proto.String(metric.Help), Type: dto.MetricType_GAUGE.Enum()}
+			if metric.Counter {
 				f.Type = dto.MetricType_COUNTER.Enum()
 			}
 			byName[name], all = f, append(all, f)
 		}
-		f.Metric = append(f.Metric, figureMetric(&figure))
+		f.Metric = append(f.Metric, toDTO(&metric))
 	}
 	slices.SortFunc(all, func(a, b *dto.MetricFamily) int { return strings.Compare(a.GetName(), b.GetName()) })
 	return all
 }
 
-func figureMetric(figure *plugins.Figure) *dto.Metric {
+func toDTO(metric *plugins.Metric) *dto.Metric {
 	m := &dto.Metric{}
-	for _, l := range figure.Labels {
+	for _, l := range metric.Labels {
 		m.Label = append(m.Label, &dto.LabelPair{Name: proto.String(fixName(l.Name)), Value: proto.String(l.Value)})
 	}
-	if figure.Counter {
-		m.Counter = &dto.Counter{Value: &figure.Value}
+	if metric.Counter {
+		m.Counter = &dto.Counter{Value: &metric.Value}
 	} else {
-		m.Gauge = &dto.Gauge{Value: &figure.Value}
+		m.Gauge = &dto.Gauge{Value: &metric.Value}
 	}
 	return m
 }

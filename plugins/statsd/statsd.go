@@ -23,8 +23,8 @@ func init() {
 const (
 	// DefaultPort is used for a statsd_url without a port.
 	DefaultPort = "8125"
-	// figuresEvery is how often the node's own figures are sent.
-	figuresEvery = 10 * time.Second
+	// metricsEvery is how often the node's own metrics are sent.
+	metricsEvery = 10 * time.Second
 	// packetBytes keeps packets small enough for any network to send them unfragmented.
 	packetBytes = 1432
 )
@@ -37,7 +37,7 @@ type StatsD struct {
 	address, prefix string
 	client          *statsd.Client
 	stop, done      chan struct{}
-	last            map[string]float64 // last values of the figures that are counters
+	last            map[string]float64 // last values of the metrics that are counters
 }
 
 // Provision reads the settings statsd_*. It looks up the address, but sends nothing.
@@ -112,12 +112,12 @@ func (s *StatsD) Observe(name string, value float64, _ []plugins.Label) {
 	_ = s.client.Gauge(name, value, nil, 1)
 }
 
-// Figures implements plugins.Metrics. The figures are sent every ten seconds until Close.
-func (s *StatsD) Figures(read func() []plugins.Figure) {
+// Collect implements plugins.Metrics. The metrics are sent every ten seconds until Close.
+func (s *StatsD) Collect(read func() []plugins.Metric) {
 	s.stop, s.done, s.last = make(chan struct{}), make(chan struct{}), map[string]float64{}
 	go func() {
 		defer close(s.done)
-		tick := time.NewTicker(figuresEvery)
+		tick := time.NewTicker(metricsEvery)
 		defer tick.Stop()
 		for {
 			s.send(read())
@@ -130,10 +130,10 @@ func (s *StatsD) Figures(read func() []plugins.Figure) {
 	}()
 }
 
-// send sends figures: gauges with their values, and counters with their increase.
-func (s *StatsD) send(figures []plugins.Figure) {
-	for i := range figures {
-		f := &figures[i]
+// send sends metrics: gauges with their values, and counters with their increase.
+func (s *StatsD) send(metrics []plugins.Metric) {
+	for i := range metrics {
+		f := &metrics[i]
 		name := f.Name
 		if len(f.Labels) > 0 {
 			name += "." + joined(f.Labels)

@@ -57,8 +57,8 @@ func TestPackets(t *testing.T) {
 	s.Time("backend.storage.seconds", 0.25, []plugins.Label{{Name: "method", Value: "get"}})
 	s.Observe("request_size", 321, []plugins.Label{{Name: "method", Value: "get"}})
 	value := 3.0
-	s.Figures(func() []plugins.Figure {
-		return []plugins.Figure{{Name: "raft.term", Value: 5}, {Name: "dispatch.failures", Counter: true, Value: value, Labels: []plugins.Label{{Name: "notifier", Value: "n"}}}}
+	s.Collect(func() []plugins.Metric {
+		return []plugins.Metric{{Name: "raft.term", Value: 5}, {Name: "dispatch.failures", Counter: true, Value: value, Labels: []plugins.Label{{Name: "notifier", Value: "n"}}}}
 	})
 	want := []string{"proj.backend.storage.seconds.method.get:250.000000|ms", "proj.cache_hits:2|c", "proj.dispatch.failures.notifier.n:3|c",
 		"proj.raft.term:5|g", "proj.request_size:321|g", "proj.request_summary:method.get.bucket_id.abcd.status.200|s"}

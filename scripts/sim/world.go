@@ -483,7 +483,7 @@ func (w *world) leader() *machine {
 func (w *world) committed() (index uint64) {
 	for _, m := range w.members() {
 		if p := m.running(); p != nil {
-			index = max(index, p.node.Cluster().Figures().Applied)
+			index = max(index, p.node.Cluster().Metrics().Applied)
 		}
 	}
 	return index

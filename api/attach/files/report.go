@@ -11,15 +11,15 @@ import (
 	"time"
 )
 
-// counts are the sources of Figures.
+// counts are the sources of Metrics.
 type counts struct {
 	files, bytes, goneBytes                         atomic.Int64
 	copied, copiedBytes, verified, damaged, deleted atomic.Int64
 	full                                            atomic.Bool
 }
 
-// Figures are a node's numbers for the metrics.
-type Figures struct {
+// Metrics are a node's numbers for the metrics.
+type Metrics struct {
 	// At the last sweep: what the state named, and what was kept aside.
 	Files, Bytes, GoneBytes int64
 	// Now: files that this node could not get yet, and files that no node has.
@@ -29,12 +29,12 @@ type Figures struct {
 	Copied, CopiedBytes, Verified, Damaged, Deleted int64
 }
 
-// Figures returns this node's numbers. It does not use the disk.
-func (s *Store) Figures() Figures {
+// Metrics returns this node's numbers. It does not use the disk.
+func (s *Store) Metrics() Metrics {
 	c := &s.counts
 	s.repair.mu.Lock()
 	defer s.repair.mu.Unlock()
-	return Figures{
+	return Metrics{
 		Files: c.files.Load(), Bytes: c.bytes.Load(), GoneBytes: c.goneBytes.Load(),
 		Missing: int64(s.repair.missing), Lost: int64(s.repair.lost),
 		Copied: c.copied.Load(), CopiedBytes: c.copiedBytes.Load(), Verified: c.verified.Load(), Damaged: c.damaged.Load(), Deleted: c.deleted.Load(),
@@ -46,7 +46,7 @@ const longRound = time.Minute
 
 // Alarms says what is wrong with this node's files. It does not use the disk.
 func (s *Store) Alarms() (alarms []string) {
-	if lost := s.Figures().Lost; lost > 0 {
+	if lost := s.Metrics().Lost; lost > 0 {
 		alarms = append(alarms, fmt.Sprintf("attachments are lost (%d): `quinto attachments check` lists them", lost))
 	}
 	if err := s.repair.shortfall(); err != nil {

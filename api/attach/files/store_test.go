@@ -58,7 +58,7 @@ func TestSweep(t *testing.T) {
 	is(t, a.Sweep(t.Context()), fsm.ErrNoLeader)
 	a.down.Store(false)
 	a.sweep(2)
-	expect(t, !a.folder.Has(loser) && a.good(loser) && a.Figures().GoneBytes == 10, "not kept aside")
+	expect(t, !a.folder.Has(loser) && a.good(loser) && a.Metrics().GoneBytes == 10, "not kept aside")
 
 	a.disk.fill() // ends GoneFor, but not the needs of backups
 	release := a.Pin()
@@ -175,7 +175,7 @@ func TestDamageIsReplacedAndDoesNotSpread(t *testing.T) {
 	a.flip(f, data)
 	must(t, a.scrub(t.Context(), now.Add(30*24*time.Hour)))
 	must(t, a.round(t.Context(), at))
-	expect(t, a.good(f) && a.Figures().Damaged == 1, "not replaced within 30 days")
+	expect(t, a.good(f) && a.Metrics().Damaged == 1, "not replaced within 30 days")
 
 	a.flip(f, data)
 	a.run(a.scrubLoop)

@@ -104,7 +104,7 @@ func (k *Keeper) Close(ctx context.Context) {
 	}
 }
 
-// Stats are figures for metrics. All but Waiting count from Open.
+// Stats are numbers for metrics. All but Waiting count from Open.
 type Stats struct {
 	Faults    uint64 // indexes that differed from their records
 	Overloads uint64 // times that the indexes of a list fell behind, because a transaction took too much
@@ -112,7 +112,7 @@ type Stats struct {
 	Waiting   int    // lists that wait for a worker
 }
 
-// Stats returns the current figures.
+// Stats returns the current metrics.
 func (k *Keeper) Stats() Stats {
 	return Stats{k.faults.Load(), k.overloads.Load(), k.built.Load(), k.queues[bulk].len() + k.queues[fresh].len()}
 }

@@ -9,24 +9,24 @@ import (
 	"quinto/plugins/dispatch"
 )
 
-// figures reads this node's own figures for the metrics plugins.
-func (n *Node) figures() []plugins.Figure {
+// metrics reads this node's own metrics for the plugins.
+func (n *Node) metrics() []plugins.Metric {
 	if n.stopping() {
 		return nil
 	}
-	all := slices.Concat(n.nodeFigures(), n.raftFigures(), n.storeFigures(), n.indexFigures())
-	all = append(append(all, n.wires.figures()...), n.filesFigures()...)
-	all = append(all, n.erasureFigures()...)
-	all = append(append(all, n.placesFigures()...), n.turnsFigures()...)
-	return append(append(all, n.dispatchFigures()...), n.backupFigures()...)
+	all := slices.Concat(n.nodeMetrics(), n.raftMetrics(), n.storeMetrics(), n.indexMetrics())
+	all = append(append(all, n.wires.metrics()...), n.filesMetrics()...)
+	all = append(all, n.erasureMetrics()...)
+	all = append(append(all, n.placesMetrics()...), n.turnsMetrics()...)
+	return append(append(all, n.dispatchMetrics()...), n.backupMetrics()...)
 }
 
-func gauge(name, help string, value float64, labels ...plugins.Label) plugins.Figure {
-	return plugins.Figure{Name: name, Help: help, Value: value, Labels: labels}
+func gauge(name, help string, value float64, labels ...plugins.Label) plugins.Metric {
+	return plugins.Metric{Name: name, Help: help, Value: value, Labels: labels}
 }
 
-func counter(name, help string, value float64, labels ...plugins.Label) plugins.Figure {
-	return plugins.Figure{Name: name, Help: help, Value: value, Labels: labels, Counter: true}
+func counter(name, help string, value float64, labels ...plugins.Label) plugins.Metric {
+	return plugins.Metric{Name: name, Help: help, Value: value, Labels: labels, Counter: true}
 }
 
 func truth(b bool) float64 {
@@ -36,9 +36,9 @@ func truth(b bool) float64 {
 	return 0
 }
 
-func (n *Node) nodeFigures() []plugins.Figure {
+func (n *Node) nodeMetrics() []plugins.Metric {
 	sent, dropped := n.tracer.Counts()
-	return []plugins.Figure{
+	return []plugins.Metric{
 		gauge("build_info", "Always 1. The labels say which program the node runs.", 1, plugins.Label{Name: "name", Value: n.name},
 			plugins.Label{Name: "version", Value: n.version.Version}, plugins.Label{Name: "commit", Value: n.version.Commit},
 			plugins.Label{Name: "goversion", Value: runtime.Version()}),
@@ -53,9 +53,9 @@ func (n *Node) nodeFigures() []plugins.Figure {
 	}
 }
 
-func (n *Node) raftFigures() []plugins.Figure {
-	f := n.cluster.Figures()
-	return []plugins.Figure{
+func (n *Node) raftMetrics() []plugins.Metric {
+	f := n.cluster.Metrics()
+	return []plugins.Metric{
 		gauge("raft.term", "Raft's current term.", float64(f.Term)),
 		gauge("raft.leader", "1 while this node leads.", truth(f.Leads)),
 		gauge("raft.leader_known", "1 while this node knows a leader.", truth(f.LeaderKnown)),
@@ -81,9 +81,9 @@ func (n *Node) raftFigures() []plugins.Figure {
 	}
 }
 
-func (n *Node) storeFigures() []plugins.Figure {
+func (n *Node) storeMetrics() []plugins.Metric {
 	s := n.store.Stats()
-	return []plugins.Figure{
+	return []plugins.Metric{
 		gauge("store.disk_bytes", "Size of the database.", float64(s.DiskBytes)),
 		gauge("store.memtable_bytes", "Memory of what is not flushed.", float64(s.MemTableBytes)),
 		gauge("store.cache_bytes", "Size of the block cache.", float64(s.CacheBytes)),
@@ -98,8 +98,8 @@ func (n *Node) storeFigures() []plugins.Figure {
 	}
 }
 
-// placesFigures returns the figures about places that are shared among users.
-func (n *Node) placesFigures() (all []plugins.Figure) {
+// placesMetrics returns the metrics about places that are shared among users.
+func (n *Node) placesMetrics() (all []plugins.Metric) {
 	for _, p := range n.server.Places() {
 		taken, refused := p.Counts()
 		all = append(all, gauge("places_taken", "Places that are held, of each limit that is shared out.", float64(taken), plugins.Label{Name: "of", Value: p.Limit()}),
@@ -109,8 +109,8 @@ func (n *Node) placesFigures() (all []plugins.Figure) {
 	return all
 }
 
-// turnsFigures returns the figures about requests that wait for others.
-func (n *Node) turnsFigures() (all []plugins.Figure) {
+// turnsMetrics returns the metrics about requests that wait for others.
+func (n *Node) turnsMetrics() (all []plugins.Metric) {
 	waiting, refused := n.turns()
 	for _, what := range slices.Sorted(maps.Keys(waiting)) {
 		all = append(all, gauge("turns.waiting", "Requests that wait for their turn, by what for.", float64(waiting[what]), plugins.Label{Name: "for", Value: what}))
@@ -121,13 +121,13 @@ func (n *Node) turnsFigures() (all []plugins.Figure) {
 	return all
 }
 
-func refusedBy(limit string, n float64) plugins.Figure {
+func refusedBy(limit string, n float64) plugins.Metric {
 	return counter("refused", "Requests, streams and connections that a limit refused, or cut off for others.", n, plugins.Label{Name: "limit", Value: limit})
 }
 
-// dispatchFigures returns the figures about the notifiers. Only the leader has them, and each
+// dispatchMetrics returns the metrics about the notifiers. Only the leader has them, and each
 // new leader starts to count from 0.
-func (n *Node) dispatchFigures() (all []plugins.Figure) {
+func (n *Node) dispatchMetrics() (all []plugins.Metric) {
 	revision := n.state.Revision()
 	for _, s := range sumDeclared(n.dispatcher.Status()) {
 		of := plugins.Label{Name: "notifier", Value: s.Name}

@@ -7,8 +7,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Figures has this node's numbers for the metrics.
-type Figures struct {
+// Metrics has this node's numbers for the metrics.
+type Metrics struct {
 	Term        uint64
 	FirstIndex  uint64 // of the log that is still kept
 	LastIndex   uint64
@@ -34,15 +34,15 @@ type Figures struct {
 	DiskBytes      uint64        // size of the disk; 0: unknown
 }
 
-// Figures returns this node's numbers. It does not ask other nodes and does not block.
-func (n *Node) Figures() Figures {
-	f := Figures{
+// Metrics returns this node's numbers. It does not ask other nodes and does not block.
+func (n *Node) Metrics() Metrics {
+	f := Metrics{
 		Term: n.raft.CurrentTerm(), LastIndex: n.raft.LastIndex(), CommitIndex: n.raft.CommitIndex(), Applied: n.fsm.Applied(),
 		Leads: n.IsLeader(), TermsLed: n.lead.won.Load(), Elections: n.lead.elections.Load(),
 		Voters: n.voters(),
 	}
 	f.LogEntries, f.LogBytes = n.logs.Appended()
-	n.exchangeFigures(&f)
+	n.exchangeMetrics(&f)
 	self, err := n.find(n.cfg.Name)
 	f.MayLead = err == nil && self.Suffrage == raft.Voter && errors.Join(n.Err(), n.WriteError(), n.clockError()) == nil
 	_, f.LeaderKnown = n.currentLeader()
@@ -50,7 +50,7 @@ func (n *Node) Figures() Figures {
 	return f
 }
 
-func (n *Node) exchangeFigures(f *Figures) {
+func (n *Node) exchangeMetrics(f *Metrics) {
 	f.Behind, f.PendingWrites, f.ServedCalls = n.behind(), len(n.prop.queue), n.server.calls.Load()
 	if free, err := n.freeBytes(); err == nil && !n.cfg.Memory {
 		f.FreeBytes = free
