@@ -32,7 +32,7 @@ const (
 	callMarks     callType = 17 // the node's rolling state hashes
 	callEntries   callType = 18 // committed entries of the log, for the archive
 	callHash      callType = 19 // hashes of all data of a node
-	callQuestion  callType = 20 // a question about what only that node knows; see Node.Ask
+	callRPC       callType = 20 // an RPC about what only that node knows; see Node.Ask
 	callFiles     callType = 21 // a request for the Keeper of files
 	callSettle    callType = 22 // see Node.Settle
 )

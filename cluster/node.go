@@ -58,7 +58,7 @@ type Node struct {
 	health      *health
 	candidacy   candidacy
 	handler     Handler
-	expert      Expert
+	rpcHandler  RPCHandler
 	guard       Guard
 	keeper      Keeper              // nil: this node keeps no files
 	gate        *semaphore.Weighted // keeps uploads and changes of voters apart; taken after joinMu
@@ -240,7 +240,7 @@ func (n *Node) Start() error {
 		callForward: n.serveForward, callReadIndex: n.serveReadIndex,
 		callJoin: n.serveJoin, callStatus: n.serveStatus, callTerm: n.serveTerm,
 		callPropose: n.servePropose, callSettings: n.serveSettings, callMember: n.serveChange, callMarks: n.serveMarks,
-		callEntries: n.serveEntries, callHash: n.serveHash, callQuestion: n.serveQuestion, callFiles: n.serveFiles, callSettle: n.serveSettle,
+		callEntries: n.serveEntries, callHash: n.serveHash, callRPC: n.serveRPC, callFiles: n.serveFiles, callSettle: n.serveSettle,
 	}}
 	n.client = newClient(func(ctx context.Context, name, addr string) (net.Conn, error) {
 		return n.mux.dial(ctx, channelRPC, name, addr)

@@ -201,8 +201,8 @@ func (n *Node) readRound() (uint64, error) {
 			index = c.index
 			return err
 		}
-		question := binary.AppendUvarint(binary.AppendUvarint(nil, n.fsm.Applied()), n.raft.CurrentTerm())
-		f, err := n.client.call(ctx, l.name, l.addr, callReadIndex, question)
+		request := binary.AppendUvarint(binary.AppendUvarint(nil, n.fsm.Applied()), n.raft.CurrentTerm())
+		f, err := n.client.call(ctx, l.name, l.addr, callReadIndex, request)
 		if err != nil {
 			return fmt.Errorf("%w: %w", fsm.ErrNotLeader, err) // a read can be repeated
 		}

@@ -246,7 +246,7 @@ func TestStrangersAreRefusedByTheirCertificates(t *testing.T) {
 	defer g.close()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	for _, kind := range []callType{callForward, callReadIndex, callStatus, callTerm, callPropose, callSettings, callMember, callMarks, callEntries, callHash, callQuestion} {
+	for _, kind := range []callType{callForward, callReadIndex, callStatus, callTerm, callPropose, callSettings, callMember, callMarks, callEntries, callHash, callRPC} {
 		if f, err := g.call(ctx, n.cfg.Name, n.ClusterAddr(), kind, []byte("x")); err != nil || f.status != statusUnknown {
 			t.Errorf("call %d from a node that is not a member: %+v %v", kind, f, err)
 		}
@@ -396,7 +396,7 @@ func TestWithoutALeaderOnlyMembersGetData(t *testing.T) {
 		if got := n.admitPeer(channelRaft, h); (got == welcome) != mayLead || n.isPeer(h, callTerm) != mayLead {
 			t.Errorf("%s as a leader: %d", name, got)
 		}
-		for _, call := range []callType{callEntries, callFiles, callQuestion, callHash, callForward, callPropose, callSettings} {
+		for _, call := range []callType{callEntries, callFiles, callRPC, callHash, callForward, callPropose, callSettings} {
 			if n.isPeer(h, call) {
 				t.Errorf("%s can make call %d", name, call)
 			}

@@ -97,7 +97,7 @@ type AuditSearch struct {
 	Next string `json:"next,omitempty"`
 }
 
-// searchAudit answers the question of a member.
+// searchAudit answers the RPC of a member.
 func (n *Node) searchAudit(ctx context.Context, q audit.Query) Inspected {
 	ctx, cancel := context.WithTimeout(ctx, auditSearchTime)
 	defer cancel()
@@ -118,7 +118,7 @@ func (n *Node) auditView(ctx context.Context, r *plugins.RouteRequest) (any, err
 	}
 	page := q.Limit
 	q.Limit++ // to learn whether there are more
-	all, err := n.inspect(ctx, auditSearchTime+time.Second, func(string) inspectQuestion { return inspectQuestion{Do: askAudit, Audit: q} })
+	all, err := n.inspect(ctx, auditSearchTime+time.Second, func(string) inspectRPC { return inspectRPC{Do: askAudit, Audit: q} })
 	if err != nil {
 		return nil, err
 	}

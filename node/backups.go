@@ -53,8 +53,8 @@ type ArchiveCheck struct {
 	Fault string        `json:"fault"` // empty: the archive is undamaged
 }
 
-// backupQuestion is what a node asks the one that makes the archives. New fields can be added.
-type backupQuestion struct {
+// backupRPC is what a node asks the one that makes the archives. New fields can be added.
+type backupRPC struct {
 	Do   string `json:"do"` // one of the constants below
 	Name string `json:"name,omitempty"`
 }
@@ -65,7 +65,7 @@ const (
 	askVerify = "verify"
 )
 
-// backupAnswer is the answer to a backupQuestion.
+// backupAnswer is the answer to a backupRPC.
 type backupAnswer struct {
 	Report   *BackupReport `json:"report,omitempty"`
 	NotFound string        `json:"not_found,omitempty"` // the order was refused with errNoArchive
@@ -85,13 +85,13 @@ func (n *Node) archivist() string {
 
 // askArchivist asks the node that makes the archives. Errors are errNoArchive, errNotNow, and those
 // of cluster.Node.Ask.
-func (n *Node) askArchivist(ctx context.Context, q backupQuestion) (*BackupReport, string, error) {
+func (n *Node) askArchivist(ctx context.Context, q backupRPC) (*BackupReport, string, error) {
 	name := n.archivist()
-	question, err := json.Marshal(q)
+	request, err := json.Marshal(q)
 	if err != nil {
 		return nil, name, err
 	}
-	text, err := n.cluster.Ask(ctx, name, question)
+	text, err := n.cluster.Call(ctx, name, request)
 	if err != nil {
 		return nil, name, err
 	}
@@ -108,10 +108,10 @@ func (n *Node) askArchivist(ctx context.Context, q backupQuestion) (*BackupRepor
 	return a.Report, name, err
 }
 
-// answerBackups answers a backupQuestion on the node that makes the archives.
-func (n *Node) answerBackups(ctx context.Context, question []byte) ([]byte, error) {
-	var q backupQuestion
-	if err := json.Unmarshal(question, &q); err != nil {
+// answerBackups answers a backupRPC on the node that makes the archives.
+func (n *Node) answerBackups(ctx context.Context, request []byte) ([]byte, error) {
+	var q backupRPC
+	if err := json.Unmarshal(request, &q); err != nil {
 		return nil, err
 	}
 	var a backupAnswer
@@ -137,19 +137,19 @@ func (n *Node) answerBackups(ctx context.Context, question []byte) ([]byte, erro
 }
 
 func (n *Node) backupsView(ctx context.Context, _ *plugins.RouteRequest) (any, error) {
-	report, _, err := n.askArchivist(ctx, backupQuestion{Do: askReport})
+	report, _, err := n.askArchivist(ctx, backupRPC{Do: askReport})
 	return report, err
 }
 
 func (n *Node) backupOrder(ctx context.Context, r *plugins.RouteRequest) (any, error) {
-	return n.orderBackup(ctx, r, backupQuestion{Do: askMake})
+	return n.orderBackup(ctx, r, backupRPC{Do: askMake})
 }
 
 func (n *Node) verifyOrder(ctx context.Context, r *plugins.RouteRequest) (any, error) {
-	return n.orderBackup(ctx, r, backupQuestion{Do: askVerify, Name: r.Params["name"]})
+	return n.orderBackup(ctx, r, backupRPC{Do: askVerify, Name: r.Params["name"]})
 }
 
-func (n *Node) orderBackup(ctx context.Context, r *plugins.RouteRequest, q backupQuestion) (any, error) {
+func (n *Node) orderBackup(ctx context.Context, r *plugins.RouteRequest, q backupRPC) (any, error) {
 	if err := r.Order(&struct{}{}, ""); err != nil {
 		return nil, err
 	}

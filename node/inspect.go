@@ -54,8 +54,8 @@ type Inspected struct {
 	NewestBackup int64 `json:"newest_backup,omitempty"`
 }
 
-// inspectQuestion asks a member for an Inspected. New fields can be added.
-type inspectQuestion struct {
+// inspectRPC asks a member for an Inspected. New fields can be added.
+type inspectRPC struct {
 	Do    string      `json:"do"` // one of the constants below
 	Since int64       `json:"since,omitempty"`
 	Level string      `json:"level,omitempty"`
@@ -69,10 +69,10 @@ const (
 	askNewest   = "newest backup"
 )
 
-// answer answers the questions of other members. Secrets are removed here, before they travel.
-func (n *Node) answer(ctx context.Context, question []byte) ([]byte, error) {
-	var q inspectQuestion
-	if err := json.Unmarshal(question, &q); err != nil {
+// answer answers the RPCs of other members. Secrets are removed here, before they travel.
+func (n *Node) answer(ctx context.Context, request []byte) ([]byte, error) {
+	var q inspectRPC
+	if err := json.Unmarshal(request, &q); err != nil {
 		return nil, err
 	}
 	switch q.Do {
@@ -89,11 +89,11 @@ func (n *Node) answer(ctx context.Context, question []byte) ([]byte, error) {
 		}
 		return json.Marshal(Inspected{Lines: lines})
 	}
-	return n.answerBackups(ctx, question)
+	return n.answerBackups(ctx, request)
 }
 
 // inspect asks all members at once. One that does not answer is no error.
-func (n *Node) inspect(ctx context.Context, wait time.Duration, question func(node string) inspectQuestion) (*Inspection, error) {
+func (n *Node) inspect(ctx context.Context, wait time.Duration, request func(node string) inspectRPC) (*Inspection, error) {
 	members, _, err := n.cluster.KnownNodes()
 	if err != nil {
 		return nil, err
@@ -108,7 +108,7 @@ func (n *Node) inspect(ctx context.Context, wait time.Duration, question func(no
 	var wg sync.WaitGroup
 	for i, name := range slices.Sorted(maps.Keys(names)) {
 		wg.Go(func() {
-			all.Nodes[i] = n.inspectOne(ctx, name, question(name))
+			all.Nodes[i] = n.inspectOne(ctx, name, request(name))
 			all.Nodes[i].Name = name
 		})
 	}
@@ -119,10 +119,10 @@ func (n *Node) inspect(ctx context.Context, wait time.Duration, question func(no
 	return all, nil
 }
 
-func (n *Node) inspectOne(ctx context.Context, name string, q inspectQuestion) (one Inspected) {
+func (n *Node) inspectOne(ctx context.Context, name string, q inspectRPC) (one Inspected) {
 	text, err := json.Marshal(q)
 	if err == nil {
-		text, err = n.cluster.Ask(ctx, name, text)
+		text, err = n.cluster.Call(ctx, name, text)
 	}
 	if err == nil {
 		err = json.Unmarshal(text, &one)
@@ -134,7 +134,7 @@ func (n *Node) inspectOne(ctx context.Context, name string, q inspectQuestion) (
 }
 
 func (n *Node) settingsView(ctx context.Context, _ *plugins.RouteRequest) (any, error) {
-	all, err := n.inspect(ctx, inspectWait, func(string) inspectQuestion { return inspectQuestion{Do: askSettings} })
+	all, err := n.inspect(ctx, inspectWait, func(string) inspectRPC { return inspectRPC{Do: askSettings} })
 	if err != nil {
 		return nil, err
 	}
@@ -167,8 +167,8 @@ func (n *Node) logView(ctx context.Context, r *plugins.RouteRequest) (any, error
 	if err != nil {
 		return nil, err
 	}
-	all, err := n.inspect(ctx, inspectWait, func(node string) inspectQuestion {
-		return inspectQuestion{Do: askLog, Since: since[node], Level: level}
+	all, err := n.inspect(ctx, inspectWait, func(node string) inspectRPC {
+		return inspectRPC{Do: askLog, Since: since[node], Level: level}
 	})
 	if err != nil {
 		return nil, err

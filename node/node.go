@@ -209,7 +209,7 @@ func (n *Node) open(ctx context.Context, o Options) error {
 		Version: n.version, Meter: n.meter, RequestLog: requestLog(&o), Logger: logging.Named(n.log, "api"),
 		TLS: n.wires.serverTLS(), SettingsDiffer: n.cluster.SettingsDiffer, Files: n.transfers(service), FilesHealth: n.filesHealth()})
 	n.cluster.Handle(service.Serve)
-	n.cluster.HandleQuestions(n.answer)
+	n.cluster.HandleRPC(n.answer)
 	n.cluster.GuardProposals(n.confirmFiles)
 	n.resources, n.turns = service, service.Turns
 	if err := n.cluster.Start(); err != nil {

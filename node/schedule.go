@@ -123,7 +123,7 @@ func (s *scheduler) compare(ctx context.Context) {
 		return
 	}
 	for {
-		if all, err := s.n.inspect(ctx, inspectWait, func(string) inspectQuestion { return inspectQuestion{Do: askNewest} }); err == nil {
+		if all, err := s.n.inspect(ctx, inspectWait, func(string) inspectRPC { return inspectRPC{Do: askNewest} }); err == nil {
 			newest := int64(0)
 			for _, one := range all.Nodes { // this node is among them
 				if one.NewestBackup <= s.now().Add(clockSlack).Unix() {
