@@ -160,7 +160,7 @@ func (n *Node) purge(_ context.Context, r round) error {
 	for _, step := range []func(*fsm.View) (fsm.Txn, bool, error){
 		new(earlierTrees).step,
 		(&copies{erasers: append([]plugins.Eraser{links.Eraser{}}, n.plugins.Erasers...)}).step,
-		dispatch.ErasedLetters,
+		dispatch.ErasedDeadLetters,
 		new(leftovers).step,
 		(&fsm.Purge{UpTo: r.upTo}).Step,
 	} {

@@ -120,7 +120,7 @@ func (n *Node) pluginSettings() []plugins.Settings {
 			all = append(all, n.settings(name, name))
 		}
 	}
-	if s := n.settings(accounts.LettersModule, accounts.LettersModule); accounts.SendsLetters(&s) && !slices.Contains(n.config.Includes, s.Use) {
+	if s := n.settings(accounts.MailModule, accounts.MailModule); accounts.SendsMail(&s) && !slices.Contains(n.config.Includes, s.Use) {
 		all = append(all, s)
 	}
 	return all

@@ -13,8 +13,8 @@ import (
 // FilterSettings are the names in Settings.Params that NewFilter reads.
 var FilterSettings = [...]string{"bucket", "collection", "id", "fields"}
 
-// Letters is the list of the mails that the server sends to its users. No Filter chooses them.
-const Letters = fsm.Path("/letters")
+// AccountMail is the list of the mails that the server sends to its users. No Filter chooses them.
+const AccountMail = fsm.Path("/letters")
 
 // Filter chooses changes by the settings actions, resources, bucket, collection, id and fields
 // of a listener. An empty list accepts everything.
@@ -71,7 +71,7 @@ func (f *Filter) Match(e *fsm.Event) bool {
 	if e.Action == fsm.ActionFlush { // only if the settings name it: Kinto's listeners never get it
 		return slices.Contains(f.actions, e.Action.String())
 	}
-	return !e.Path.Under(Letters) && f.Accepts(e.Action, e.Path)
+	return !e.Path.Under(AccountMail) && f.Accepts(e.Action, e.Path)
 }
 
 // Accepts reports whether the filter chooses this action on the object at p, ignoring its data.

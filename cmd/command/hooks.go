@@ -145,7 +145,7 @@ func (f *hooksFlags) show(c *cobra.Command, o dispatch.Order) error {
 func printListeners(w io.Writer, all []dispatch.Report, whole bool) {
 	fmt.Fprintln(w, "NAME\tSTATE\tCURSOR\tLAG\tLANES\tFAILING\tDELIVERED\tFAILED\tDEAD")
 	for _, r := range all {
-		fmt.Fprintf(w, "%s\t%s\t%d\t%d\t%d\t%d\t%d\t%d\t%d\n", r.Name, r.State, r.Cursor, r.Lag, r.Lanes, r.Failing, r.Delivered, r.Failed, r.Letters)
+		fmt.Fprintf(w, "%s\t%s\t%d\t%d\t%d\t%d\t%d\t%d\t%d\n", r.Name, r.State, r.Cursor, r.Lag, r.Lanes, r.Failing, r.Delivered, r.Failed, r.DeadLetters)
 	}
 	for _, r := range all {
 		if d := r.Declared; d != nil {

@@ -49,13 +49,13 @@ func init() {
 
 // Accounts is the list of accounts.
 type Accounts struct {
-	settings plugins.Settings
-	admins   []string // account_write_principals, and the administrators of all data
-	hide     bool
-	anyName  bool // see AnyName
-	office   *accountmail.Office
-	signUps  *rate.Limit
-	policy   PasswordPolicy
+	settings   plugins.Settings
+	admins     []string // account_write_principals, and the administrators of all data
+	hide       bool
+	anyName    bool // see AnyName
+	mailPolicy *accountmail.Policy
+	signUps    *rate.Limit
+	policy     PasswordPolicy
 }
 
 var (
@@ -72,7 +72,7 @@ func (a *Accounts) Provision(_ context.Context, s plugins.Settings) (err error) 
 	if a.settings.Log == nil {
 		a.settings.Log = slog.New(slog.DiscardHandler)
 	}
-	if a.office, err = accountmail.Open(&s); err != nil {
+	if a.mailPolicy, err = accountmail.Open(&s); err != nil {
 		return err
 	}
 	if a.signUps, err = rate.Open(&s, config.RateSignup); err != nil {
@@ -120,7 +120,7 @@ func (a *Accounts) Validate() error {
 // Capabilities implements plugins.CapabilityProvider, with Kinto's texts.
 func (a *Accounts) Capabilities() []plugins.Capability {
 	return []plugins.Capability{{Name: "accounts", Body: `{"description":"Manage user accounts.",` +
-		`"url":"https://kinto.readthedocs.io/en/latest/api/1.x/accounts.html","validation_enabled":` + strconv.FormatBool(a.office.Required) + "}"}}
+		`"url":"https://kinto.readthedocs.io/en/latest/api/1.x/accounts.html","validation_enabled":` + strconv.FormatBool(a.mailPolicy.Required) + "}"}}
 }
 
 // Kinds implements plugins.KindProvider.
@@ -129,7 +129,7 @@ func (a *Accounts) Kinds() []plugins.Kind {
 		Doc:       plugins.KindDoc{Properties: `{"password":{"title":"Password","type":"string"}}`, Required: []string{passwordField}},
 		NeedsData: true, Check: check, Scope: a.scope, Complete: a.complete, User: userOf}
 	kind.Credentials = []string{passwordField, emailField, pendingField, validatedField}
-	if !a.office.Required {
+	if !a.mailPolicy.Required {
 		kind.ValidID = kintoID
 	}
 	if a.hide {
@@ -191,7 +191,7 @@ func empty(v canon.Value) bool {
 // scope isolates the accounts of users as Kinto does: an admin reaches all accounts, another
 // user only their own, and an anonymous client only the one that the request names.
 func (a *Accounts) scope(r *plugins.ScopeRequest) (plugins.Scope, error) {
-	name, err := accountmail.AccountName(a.office.Required, r.ID, r.View)
+	name, err := accountmail.AccountName(a.mailPolicy.Required, r.ID, r.View)
 	if err != nil {
 		return plugins.Scope{}, err
 	}
@@ -210,7 +210,7 @@ func (a *Accounts) scope(r *plugins.ScopeRequest) (plugins.Scope, error) {
 		return plugins.Scope{}, &plugins.Error{Status: http.StatusUnauthorized, Errno: errnoUndefined, Title: "Cannot read accounts."}
 	}
 	// That a name is taken must not be told if the name is an address.
-	blind := a.office.Required && !admin && strings.Contains(r.ID, "@") && (r.Method == http.MethodPut || r.Method == http.MethodPost)
+	blind := a.mailPolicy.Required && !admin && strings.Contains(r.ID, "@") && (r.Method == http.MethodPut || r.Method == http.MethodPost)
 	if blind {
 		name = accountmail.Fold(r.ID)
 	}
@@ -232,7 +232,7 @@ func (a *Accounts) complete(ctx context.Context, d *plugins.Draft) ([]byte, erro
 	case !d.Scope.All && d.ID != d.Scope.ID:
 		return nil, refuse("data.id", "Username and account ID do not match.")
 	}
-	if a.office.Mails && keepsAddress(d) {
+	if a.mailPolicy.Mails && keepsAddress(d) {
 		d.New = canon.Delete(d.New, pendingField)
 	}
 	value, _ := canon.Value(d.New).Get(passwordField)

@@ -59,7 +59,7 @@ func (a *Accounts) BeforeCommit(ctx context.Context, asked *plugins.Change) (err
 		return c.create(ctx)
 	}
 	switch {
-	case own || !a.office.Mails:
+	case own || !a.mailPolicy.Mails:
 	case c.Scope.As != "":
 		err = c.reset()
 	default:
@@ -69,11 +69,11 @@ func (a *Accounts) BeforeCommit(ctx context.Context, asked *plugins.Change) (err
 		return err
 	}
 	byOperator := !own && c.Scope.As == "" && c.admin && c.UserID != userOf(c.name)
-	return c.add(newPassword(c.Old, c.New, passwordChange{byOperator: byOperator, mails: a.office.Mails, keepPermissions: a.anyName && c.Scope.As == ""}, c.View))
+	return c.add(newPassword(c.Old, c.New, passwordChange{byOperator: byOperator, mails: a.mailPolicy.Mails, keepPermissions: a.anyName && c.Scope.As == ""}, c.View))
 }
 
 func (c *change) needsPassword() bool {
-	return c.New == nil || c.changes(passwordField) || !bytes.Equal(c.Old.ACL, c.New.ACL) || c.office.Mails && c.changes(emailField)
+	return c.New == nil || c.changes(passwordField) || !bytes.Equal(c.Old.ACL, c.New.ACL) || c.mailPolicy.Mails && c.changes(emailField)
 }
 
 func (c *change) changes(name string) bool { return field(c.Old.Data, name) != field(c.New.Data, name) }
@@ -138,7 +138,7 @@ func (c *change) create(ctx context.Context) error {
 		}
 		c.Discard = c.Discard || taken
 	}
-	if c.office.Mails {
+	if c.mailPolicy.Mails {
 		if err := c.firstAddress(ctx); err != nil {
 			return err
 		}
@@ -159,7 +159,7 @@ func (c *change) firstAddress(ctx context.Context) error {
 		return err
 	}
 	validated, _ := canon.Value(c.New.Data).Get(validatedField)
-	if c.office.Required && string(validated) != "true" {
+	if c.mailPolicy.Required && string(validated) != "true" {
 		if strings.Contains(c.name, "@") { // others will take the name for the user's address
 			if address != "" && !strings.EqualFold(address, c.name) {
 				return accountmail.Invalid("data."+emailField, "The name is an address, so both must be the same")
@@ -170,7 +170,7 @@ func (c *change) firstAddress(ctx context.Context) error {
 		c.New.Data, c.New.ACL = canon.Set(c.New.Data, validatedField, canon.Value("false")), onlyOwner(c.name)
 		return c.askToConfirm(ctx, address)
 	}
-	if name := mailer.Normal(c.name); address != "" || c.office.CheckAddress("", name) == nil {
+	if name := mailer.Normal(c.name); address != "" || c.mailPolicy.CheckAddress("", name) == nil {
 		return c.askToConfirm(ctx, cmp.Or(address, name))
 	}
 	return nil
@@ -180,7 +180,7 @@ func onlyOwner(name string) fsm.ACL { return basis.OnlyOwner(userOf(name)) }
 
 // askToConfirm makes an address the pending one, and mails a key to it.
 func (c *change) askToConfirm(ctx context.Context, address string) error {
-	if err := c.office.CheckAddress("data."+emailField, address); err != nil {
+	if err := c.mailPolicy.CheckAddress("data."+emailField, address); err != nil {
 		return err
 	}
 	c.New.Data = canon.Set(c.New.Data, pendingField, canon.AppendString(nil, address))
@@ -188,33 +188,33 @@ func (c *change) askToConfirm(ctx context.Context, address string) error {
 	if err != nil {
 		return err
 	}
-	if l.Context, err = contextOf(c.office, c.New.Data); err == nil && !c.admin {
-		err = c.office.AllowTo(ctx, c.UserID, address)
+	if l.Context, err = contextOf(c.mailPolicy, c.New.Data); err == nil && !c.admin {
+		err = c.mailPolicy.AllowTo(ctx, c.UserID, address)
 	}
 	if err != nil {
 		return err
 	}
-	return c.add(c.office.AskToConfirm(c.View, c.Now, l))
+	return c.add(c.mailPolicy.AskToConfirm(c.View, c.Now, l))
 }
 
-// confirmation returns the letter for a pending address. If the name is taken by an account that waits
-// for the same address, it has the key of that account: a stranger may have been first.
-func (c *change) confirmation(address string) (accountmail.Letter, error) {
+// confirmation returns the message for a pending address. If the name is taken by an account that
+// waits for the same address, it has the key of that account: a stranger may have been first.
+func (c *change) confirmation(address string) (accountmail.Message, error) {
 	if !c.Discard {
-		return letterTo(address, accountmail.Validate, c.name, c.New.Data, c.View)
+		return messageTo(address, accountmail.Validate, c.name, c.New.Data, c.View)
 	}
 	first, err := load(c.name, c.View)
 	purpose := accountmail.Exists
 	if profiles.Waits(first.Data) && field(first.Data, pendingField) == address {
 		purpose = accountmail.Validate
 	}
-	l, failed := letterTo(address, purpose, c.name, first.Data, c.View)
+	l, failed := messageTo(address, purpose, c.name, first.Data, c.View)
 	return l, errors.Join(err, failed)
 }
 
 // notify sends a notice to the confirmed address.
 func (c *change) notify(p *profiles.Person, purpose accountmail.Purpose) error {
-	return c.add(c.office.Notify(c.View, c.Now, p, purpose, storedContext(c.office, c.Old.Data)))
+	return c.add(c.mailPolicy.Notify(c.View, c.Now, p, purpose, storedContext(c.mailPolicy, c.Old.Data)))
 }
 
 // update handles a new password and a new address.
@@ -233,11 +233,11 @@ func (c *change) update(ctx context.Context) error {
 		err = c.notify(&p, accountmail.Changed)
 	}
 	// An address from the time before the server sent mails is not confirmed yet.
-	old := p.Email == "" && !c.BySession && field(c.Old.Data, pendingField) == "" && c.office.CheckAddress("", address) == nil
+	old := p.Email == "" && !c.BySession && field(c.Old.Data, pendingField) == "" && c.mailPolicy.CheckAddress("", address) == nil
 	switch {
 	case err != nil || !given || !changed && !old:
 		return err
-	case address != "" || c.office.Required:
+	case address != "" || c.mailPolicy.Required:
 		if err := c.askToConfirm(ctx, address); err != nil {
 			return err
 		}
@@ -252,7 +252,7 @@ func (c *change) update(ctx context.Context) error {
 
 // reset completes a new password that was set with a key. The key proves the address.
 func (c *change) reset() error {
-	l, p, err := resetLetter(c.office, c.name, c.View)
+	l, p, err := resetMessage(c.mailPolicy, c.name, c.View)
 	if err != nil {
 		return err
 	}

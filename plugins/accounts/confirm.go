@@ -35,17 +35,17 @@ func (m *mails) validate(ctx context.Context, r *plugins.RouteRequest) (*plugins
 	if digest, ok := strings.CutPrefix(r.Params["id"], accountmail.PersonPrefix); ok && profiles.IsDigest(digest) {
 		return m.validatePerson(ctx, r, digest)
 	}
-	name, err := accountmail.AccountName(m.office.Required, r.Params["id"], r.View)
+	name, err := accountmail.AccountName(m.mailPolicy.Required, r.Params["id"], r.View)
 	if err != nil {
 		return nil, err
 	}
 	account, err := load(name, r.View)
 	p, failed := profiles.Load(userOf(name), r.View)
-	l, unread := letterTo(field(account.Data, pendingField), accountmail.Validate, name, account.Data, r.View)
+	l, unread := messageTo(field(account.Data, pendingField), accountmail.Validate, name, account.Data, r.View)
 	if err = errors.Join(err, failed, unread); err != nil {
 		return nil, err
 	}
-	l.Context = storedContext(m.office, account.Data)
+	l.Context = storedContext(m.mailPolicy, account.Data)
 	out, err := m.confirm(ctx, r, &p, l, account.Data)
 	if err != nil {
 		return nil, err
@@ -66,10 +66,10 @@ func (m *mails) validatePerson(ctx context.Context, r *plugins.RouteRequest, dig
 	return out, err
 }
 
-// confirm gives p the address of a letter, if the request has its key and comes from p. account has
-// the data of p's account, if there is one.
-func (m *mails) confirm(ctx context.Context, r *plugins.RouteRequest, p *profiles.Person, l accountmail.Letter, account canon.Value) (*plugins.RoutePlan, error) {
-	if !m.office.Fits(r.Params["key"], l, r.Now) || l.To == "" {
+// confirm gives p the address of a message, if the request has its key and comes from p. account
+// has the data of p's account, if there is one.
+func (m *mails) confirm(ctx context.Context, r *plugins.RouteRequest, p *profiles.Person, l accountmail.Message, account canon.Value) (*plugins.RoutePlan, error) {
+	if !m.mailPolicy.Fits(r.Params["key"], l, r.Now) || l.To == "" {
 		return nil, errWrongKey
 	}
 	if err := m.checkSender(ctx, r, &l, account); err != nil {
@@ -87,12 +87,12 @@ func (m *mails) confirm(ctx context.Context, r *plugins.RouteRequest, p *profile
 		purpose = accountmail.Validated
 	}
 	ops, err := p.Save(l.To)
-	notice, failed := m.office.Notify(r.View, r.Now, p, purpose, l.Context)
+	notice, failed := m.mailPolicy.Notify(r.View, r.Now, p, purpose, l.Context)
 	return &plugins.RoutePlan{Ops: append(ops, notice...), Response: plugins.RouteResponse{Status: http.StatusOK}}, errors.Join(err, failed)
 }
 
-// checkSender refuses a request that does not come from the user of a letter.
-func (m *mails) checkSender(ctx context.Context, r *plugins.RouteRequest, l *accountmail.Letter, account canon.Value) error {
+// checkSender refuses a request that does not come from the user of a message.
+func (m *mails) checkSender(ctx context.Context, r *plugins.RouteRequest, l *accountmail.Message, account canon.Value) error {
 	// Wrong credentials are always refused: that is how a client learns that a stranger was first.
 	if r.UserID == l.User || account != nil && r.Header["authorization"] == "" && m.keyAlone(ctx) {
 		return nil
@@ -101,7 +101,7 @@ func (m *mails) checkSender(ctx context.Context, r *plugins.RouteRequest, l *acc
 	if r.UserID != "" {
 		refusal.Status = http.StatusForbidden
 	}
-	if !m.office.Required || !profiles.Waits(account) {
+	if !m.mailPolicy.Required || !profiles.Waits(account) {
 		return refusal
 	}
 	// No policy takes the password of an account that waits.

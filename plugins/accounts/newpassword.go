@@ -67,5 +67,5 @@ func (m *mails) announce(r *plugins.RouteRequest, purpose accountmail.Purpose) (
 	if err != nil {
 		return nil, err
 	}
-	return m.office.Notify(r.View, r.Now, &p, purpose, nil)
+	return m.mailPolicy.Notify(r.View, r.Now, &p, purpose, nil)
 }

@@ -32,12 +32,12 @@ const (
 
 // Errors of orders.
 var (
-	ErrNoNotifier = errors.New("there is no such event listener")
-	ErrConfigured = errors.New("it is configured on this node; remove it from the settings of all nodes first")
-	ErrDeclared   = errors.New("the metadata of an object declares it; remove it there")
-	ErrNoLetter   = errors.New("there is no such dead letter")
-	ErrNoChange   = errors.New("there is no change with this number yet")
-	ErrLongReason = fmt.Errorf("the reason for a pause can have at most %d bytes", MaxReasonBytes)
+	ErrNoNotifier   = errors.New("there is no such event listener")
+	ErrConfigured   = errors.New("it is configured on this node; remove it from the settings of all nodes first")
+	ErrDeclared     = errors.New("the metadata of an object declares it; remove it there")
+	ErrNoDeadLetter = errors.New("there is no such dead letter")
+	ErrNoChange     = errors.New("there is no change with this number yet")
+	ErrLongReason   = fmt.Errorf("the reason for a pause can have at most %d bytes", MaxReasonBytes)
 )
 
 // Paused is the value of the replicated setting that pauses the deliveries to a notifier. The
@@ -128,7 +128,7 @@ func Redeliver(v *fsm.View, name string, revision fsm.Revision) ([]fsm.Op, error
 		}
 	}
 	if len(ops) == 0 {
-		return nil, ErrNoLetter
+		return nil, ErrNoDeadLetter
 	}
 	return ops, nil
 }
@@ -195,7 +195,7 @@ func (r *runner) control(ctx context.Context) {
 		return // the term ends, or the next tick tries again
 	}
 	defer v.Close()
-	if err := errors.Join(r.controlPause(ctx, v), r.controlRetry(ctx, v), r.controlReplay(ctx, v), r.controlLetters(ctx, v), r.controlLoss(ctx, v)); err != nil && ctx.Err() == nil && !errors.Is(err, fsm.ErrNotLeader) {
+	if err := errors.Join(r.controlPause(ctx, v), r.controlRetry(ctx, v), r.controlReplay(ctx, v), r.controlDeadLetters(ctx, v), r.controlLoss(ctx, v)); err != nil && ctx.Err() == nil && !errors.Is(err, fsm.ErrNotLeader) {
 		r.log.Warn("an order for a listener cannot be carried out yet", "error", err)
 	}
 }
@@ -349,8 +349,8 @@ func (r *runner) restart(l *lane, after fsm.Revision) {
 	r.want(l)
 }
 
-// controlLetters starts to send dead letters again, unless it is already doing so.
-func (r *runner) controlLetters(ctx context.Context, v *fsm.View) error {
+// controlDeadLetters starts to send dead letters again, unless it is already doing so.
+func (r *runner) controlDeadLetters(ctx context.Context, v *fsm.View) error {
 	var names []string
 	err := v.Settings(redeliverPrefix+r.name+"/", func(name string, _ []byte) bool {
 		names = append(names, name)

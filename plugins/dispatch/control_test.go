@@ -233,7 +233,7 @@ func TestRedeliver(t *testing.T) {
 	until(t, "registration", func() bool { return c.notifier("hook").Name != "" })
 	c.write(put(record(0, 0), `{}`))
 	c.write(put(record(0, 1), `{}`))
-	until(t, "dead letters", func() bool { return report(t, c, d).Letters == 2 })
+	until(t, "dead letters", func() bool { return report(t, c, d).DeadLetters == 2 })
 	c.order(t, func(v *fsm.View) ([]fsm.Op, error) { return Redeliver(v, "hook", 1) })
 	letter := func() []DeadLetter {
 		v := c.view()
@@ -250,7 +250,7 @@ func TestRedeliver(t *testing.T) {
 	until(t, "no dead letters", func() bool { return len(letter()) == 0 && len(r.taken()) == 2 })
 	v := c.view()
 	defer v.Close()
-	if _, err := Redeliver(v, "hook", 0); !errors.Is(err, ErrNoLetter) {
+	if _, err := Redeliver(v, "hook", 0); !errors.Is(err, ErrNoDeadLetter) {
 		t.Error(err)
 	}
 	if _, err := Pause(v, "other", Paused{}); !errors.Is(err, ErrNoNotifier) {

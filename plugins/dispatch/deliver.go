@@ -48,7 +48,7 @@ func (r *runner) startWorkers(ctx context.Context) <-chan struct{} {
 				res := result{job: j}
 				if j.bury {
 					bury.Lock()
-					res.err = r.buryLetter(ctx, j)
+					res.err = r.buryDeadLetter(ctx, j)
 					bury.Unlock()
 				} else {
 					res.err = r.deliver(ctx, j)
@@ -183,9 +183,9 @@ func DeadLetterName(notifier string, revision fsm.Revision) string {
 	return fmt.Sprintf("%s%020d", DeadLetterPrefix(notifier), revision)
 }
 
-// buryLetter records j as a dead letter, and drops the oldest ones above MaxDeadLetters. Only
+// buryDeadLetter records j as a dead letter, and drops the oldest ones above MaxDeadLetters. Only
 // one goroutine may call it at a time.
-func (r *runner) buryLetter(ctx context.Context, j job) error {
+func (r *runner) buryDeadLetter(ctx context.Context, j job) error {
 	v, err := r.d.view(r.term)
 	if err != nil {
 		return err

@@ -59,10 +59,10 @@ func (d *Dispatcher) Deliveries(name string) []Attempt {
 // Report is the state of a notifier according to the log, and what this node knows about it.
 type Report struct {
 	Status
-	Lag     uint64  `json:"lag"` // how many revisions the slowest lane is behind
-	Letters int     `json:"dead_letters"`
-	Paused  *Paused `json:"paused,omitempty"`
-	Lagged  *Lagged `json:"lagged,omitempty"`
+	Lag         uint64  `json:"lag"` // how many revisions the slowest lane is behind
+	DeadLetters int     `json:"dead_letters"`
+	Paused      *Paused `json:"paused,omitempty"`
+	Lagged      *Lagged `json:"lagged,omitempty"`
 	// Asked has the orders that the leader has not carried out yet: OrderReplay, OrderRedeliver
 	// and OrderRetry.
 	Asked []string `json:"asked,omitempty"`
@@ -133,7 +133,7 @@ func (r *Report) read(v *fsm.View) error {
 	if err != nil {
 		return err
 	}
-	r.Letters = len(letters)
+	r.DeadLetters = len(letters)
 	if err := readSetting(v, pausedPrefix+r.Name, &r.Paused); err != nil {
 		return err
 	}
@@ -162,14 +162,14 @@ func asked(v *fsm.View, name string) (orders []string, err error) {
 	return orders, err
 }
 
-// Letter is a dead letter as operators see it.
-type Letter struct {
+// DeadLetterStatus is a dead letter as operators see it.
+type DeadLetterStatus struct {
 	DeadLetter
 	Asked bool `json:"asked,omitempty"` // it will be sent again
 }
 
 // letters returns the dead letters of a notifier, oldest first.
-func letters(v *fsm.View, name string) (all []Letter, err error) {
+func letters(v *fsm.View, name string) (all []DeadLetterStatus, err error) {
 	asked := map[string]bool{}
 	if err := v.Settings(redeliverPrefix+name+"/", func(setting string, _ []byte) bool {
 		asked[setting] = true
@@ -179,7 +179,7 @@ func letters(v *fsm.View, name string) (all []Letter, err error) {
 	}
 	dead, err := Dead(v, name)
 	for _, l := range dead {
-		all = append(all, Letter{l, asked[redeliverName(name, l.Revision)]})
+		all = append(all, DeadLetterStatus{l, asked[redeliverName(name, l.Revision)]})
 	}
 	return all, err
 }

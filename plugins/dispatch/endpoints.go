@@ -156,7 +156,7 @@ func badOrder(name, why string) error {
 func refusal(err error) error {
 	status := http.StatusConflict
 	switch {
-	case isAny(err, ErrNoNotifier, ErrNoLetter):
+	case isAny(err, ErrNoNotifier, ErrNoDeadLetter):
 		status = http.StatusNotFound
 	case isAny(err, ErrNoChange, ErrLongReason, ErrNoTest):
 		status = http.StatusBadRequest
@@ -205,8 +205,8 @@ func (d *Dispatcher) planTest(ctx context.Context, name string) (*plugins.RouteP
 	return answer(http.StatusOK, taken, nil)
 }
 
-// shownLetters limits the dead letters of one webhook that its declarer sees.
-const shownLetters = 100
+// shownDeadLetters limits the dead letters of one webhook that its declarer sees.
+const shownDeadLetters = 100
 
 // declaredHook is what users who may write a bucket or a collection see of a webhook that its
 // metadata declares.
@@ -281,13 +281,13 @@ func (d *Dispatcher) declaredHooks(v *fsm.View, at fsm.Path, shown func(fsm.Revi
 	all := []declaredHook{}
 	for _, r := range reports {
 		h := declaredHook{Name: r.Declared.Hook, URL: r.Declared.URL, Listener: r.Name, State: r.State, Lag: r.Lag, Waiting: r.Lanes, Failing: r.Failing,
-			Delivered: r.Delivered, Failed: r.Failed, Errors: append([]LaneStatus{}, r.Worst...), Paused: r.Paused, Lost: r.Lagged, Dead: r.Letters}
+			Delivered: r.Delivered, Failed: r.Failed, Errors: append([]LaneStatus{}, r.Worst...), Paused: r.Paused, Lost: r.Lagged, Dead: r.DeadLetters}
 		letters, err := Dead(v, r.Name)
 		if err != nil {
 			return nil, err
 		}
 		h.DeadLetters = []DeadLetter{}
-		for _, letter := range letters[max(0, len(letters)-shownLetters):] {
+		for _, letter := range letters[max(0, len(letters)-shownDeadLetters):] {
 			if ok, err := shown(letter.Revision); err != nil {
 				return nil, err
 			} else if ok {

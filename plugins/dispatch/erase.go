@@ -48,10 +48,10 @@ func body(v *fsm.View, e *fsm.Event, revision fsm.Revision) (*fsm.Object, error)
 	return nil, fmt.Errorf("body of %s at revision %d is missing", e.Path, revision)
 }
 
-// ErasedLetters returns a transaction that deletes up to MaxDeadLetters dead letters of erased
+// ErasedDeadLetters returns a transaction that deletes up to MaxDeadLetters dead letters of erased
 // changes, because a receiver's refusal may repeat what it got. more says that there may be others.
 // Errors are those of v.
-func ErasedLetters(v *fsm.View) (t fsm.Txn, more bool, err error) {
+func ErasedDeadLetters(v *fsm.View) (t fsm.Txn, more bool, err error) {
 	var failed error
 	err = v.Settings(deadPrefix, func(name string, value []byte) bool {
 		var l DeadLetter

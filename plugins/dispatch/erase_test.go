@@ -25,7 +25,7 @@ func TestErasedDeadLettersAreDeleted(t *testing.T) {
 	c.write(fsm.Op{Type: fsm.OpErase, Name: "ann"})
 	v := c.view()
 	defer v.Close()
-	if txn, more, err := ErasedLetters(v); err != nil || more || len(txn.Ops) != 1 || txn.Ops[0].Name != DeadLetterName("hook", 1) {
+	if txn, more, err := ErasedDeadLetters(v); err != nil || more || len(txn.Ops) != 1 || txn.Ops[0].Name != DeadLetterName("hook", 1) {
 		t.Errorf("%+v, %v, %v", txn.Ops, more, err)
 	}
 }

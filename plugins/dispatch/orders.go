@@ -19,13 +19,13 @@ type Order struct {
 
 // Answer is the node's answer. Its format is stable, because `--json` prints it.
 type Answer struct {
-	Leads      bool         `json:"leads"` // this node leads; attempts and errors are from this node
-	Revision   fsm.Revision `json:"revision"`
-	From       fsm.Revision `json:"from,omitempty"` // for a replay: the first revision that the store still has
-	Listeners  []Report     `json:"listeners,omitempty"`
-	Dead       []Letter     `json:"dead,omitempty"`
-	Deliveries []Attempt    `json:"deliveries,omitempty"`
-	Operator   bool         `json:"operator,omitempty"` // over HTTP: the user may also give orders
+	Leads      bool               `json:"leads"` // this node leads; attempts and errors are from this node
+	Revision   fsm.Revision       `json:"revision"`
+	From       fsm.Revision       `json:"from,omitempty"` // for a replay: the first revision that the store still has
+	Listeners  []Report           `json:"listeners,omitempty"`
+	Dead       []DeadLetterStatus `json:"dead,omitempty"`
+	Deliveries []Attempt          `json:"deliveries,omitempty"`
+	Operator   bool               `json:"operator,omitempty"` // over HTTP: the user may also give orders
 }
 
 // The values of Order.Do. The first four only read.

@@ -127,7 +127,7 @@ func (m *Mail) Enrich(r fsm.Reader, d *plugins.Delivery) (any, error) {
 			return nil, err
 		}
 		if len(l.To) > 0 {
-			all.letters = append(all.letters, l)
+			all.messages = append(all.messages, l)
 		}
 	}
 	return all, nil
@@ -135,8 +135,8 @@ func (m *Mail) Enrich(r fsm.Reader, d *plugins.Delivery) (any, error) {
 
 // mails are the mails for one change.
 type mails struct {
-	letters []mailer.Message
-	slow    error // set if it is not known whether some hooks match the change
+	messages []mailer.Message
+	slow     error // set if it is not known whether some hooks match the change
 }
 
 // hooks returns the hooks of the collection or, if it has none, those of the bucket. They are
@@ -180,14 +180,14 @@ func (m *Mail) valid(data canon.Value, bucket string, d *plugins.Delivery) []hoo
 // patternAttempts times. Then the change becomes a dead letter.
 func (m *Mail) Deliver(ctx context.Context, d plugins.Delivery) error {
 	all, _ := d.Extra.(mails)
-	letters := all.letters
+	messages := all.messages
 	var again, never []error
 	switch {
 	case all.slow != nil && d.Attempt < patternAttempts:
 		again = []error{all.slow}
 	case all.slow != nil:
 		never = []error{all.slow}
-	case len(letters) == 0:
+	case len(messages) == 0:
 		return nil
 	}
 	select {
@@ -196,7 +196,7 @@ func (m *Mail) Deliver(ctx context.Context, d plugins.Delivery) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	for _, l := range letters {
+	for _, l := range messages {
 		if l.To = m.unserved(&l); len(l.To) == 0 {
 			continue
 		}
@@ -212,7 +212,7 @@ func (m *Mail) Deliver(ctx context.Context, d plugins.Delivery) error {
 	if len(again) > 0 {
 		return fmt.Errorf("mail: %w", errors.Join(again...))
 	}
-	m.forget(letters)
+	m.forget(messages)
 	if len(never) > 0 {
 		return plugins.Permanent(fmt.Errorf("mail: %w", errors.Join(never...)))
 	}
@@ -260,10 +260,10 @@ func (m *Mail) remember(id string, recipients []string) {
 }
 
 // forget removes what is remembered about a finished delivery.
-func (m *Mail) forget(letters []mailer.Message) {
+func (m *Mail) forget(messages []mailer.Message) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for _, l := range letters {
+	for _, l := range messages {
 		for _, r := range l.To {
 			delete(m.served, l.ID+" "+r)
 		}

@@ -71,7 +71,7 @@ func look(t testing.TB, m *Mail, s state, d *plugins.Delivery) []mailer.Message 
 	}
 	d.Extra = extra
 	all, _ := extra.(mails)
-	return all.letters
+	return all.messages
 }
 
 func send(t testing.TB, m *Mail, s state, d *plugins.Delivery) error {
@@ -156,7 +156,7 @@ func TestNoSecondCopy(t *testing.T) {
 	s := mailtest.Open(t, "--smtp-max-recipients", "1")
 	m, d := loadFor(t, s), recordCreated()
 	look(t, m, state{objects: map[fsm.Path]string{"/buckets/b/collections/c": hooks(`{"template":"x","recipients":["ann@example.com","bob@example.com"]}`)}}, d)
-	d.Extra = mails{letters: d.Extra.(mails).letters, slow: errPattern}
+	d.Extra = mails{messages: d.Extra.(mails).messages, slow: errPattern}
 	for range 2 {
 		if err := m.Deliver(t.Context(), *d); err == nil || plugins.IsPermanent(err) {
 			t.Errorf("it must be tried again: %v", err)

@@ -26,9 +26,9 @@ const (
 
 // rules are the operator's rules for hooks. Kinto has none, which is nil.
 type rules struct {
-	authors []string // principals
-	senders []string // addresses
-	office  *accountmail.Office
+	authors    []string // principals
+	senders    []string // addresses
+	mailPolicy *accountmail.Policy
 }
 
 func readRules(s *plugins.Settings) (r *rules, err error) {
@@ -43,7 +43,7 @@ func readRules(s *plugins.Settings) (r *rules, err error) {
 		}
 		r.senders = append(r.senders, strings.ToLower(a.Address))
 	}
-	r.office, err = accountmail.Open(s)
+	r.mailPolicy, err = accountmail.Open(s)
 	return r, err
 }
 
@@ -84,7 +84,7 @@ func (r *rules) send(ctx context.Context, server *mailer.Server, user string, l 
 	}
 	var over error
 	l.To = slices.DeleteFunc(slices.Clone(l.To), func(to string) bool {
-		if err := r.office.Admit(user, to); err != nil {
+		if err := r.mailPolicy.Admit(user, to); err != nil {
 			over = plugins.Permanent(fmt.Errorf("%s: %w", to, err))
 			return true
 		}
@@ -98,7 +98,7 @@ func (r *rules) send(ctx context.Context, server *mailer.Server, user string, l 
 	}
 	for _, to := range l.To {
 		if !slices.Contains(taken, to) { // the next attempt counts it again
-			r.office.Refund(user, to)
+			r.mailPolicy.Refund(user, to)
 		}
 	}
 	return taken, err

@@ -61,8 +61,8 @@ func (o *offer) markAt() fsm.Path {
 	return bucket + "/invitations/mark"
 }
 
-func (i *invitation) letter() accountmail.Letter {
-	return accountmail.Letter{Purpose: accountmail.Invite, To: i.Email, User: i.By, Name: i.at.Parent().ID() + i.at.ID(), Until: i.Until, Basis: i.Basis}
+func (i *invitation) message() accountmail.Message {
+	return accountmail.Message{Purpose: accountmail.Invite, To: i.Email, User: i.By, Name: i.at.Parent().ID() + i.at.ID(), Until: i.Until, Basis: i.Basis}
 }
 
 // shown is an invitation as its author sees it.
@@ -77,10 +77,10 @@ type shown struct {
 
 // shown returns an invitation with its link, unless that was mailed or must stay out of the log.
 func (p *plugin) shown(r *plugins.RouteRequest, i *invitation, logged bool) shown {
-	l := i.letter()
+	l := i.message()
 	out := shown{ID: l.Name, offer: i.offer, Until: i.Until, Email: i.Email}
 	if i.Email == "" && !logged {
-		out.Key, out.URL = p.office.Key(&l), p.office.URL(&l, r.Base[:strings.LastIndexByte(r.Base, '/')+1])
+		out.Key, out.URL = p.mailPolicy.Key(&l), p.mailPolicy.URL(&l, r.Base[:strings.LastIndexByte(r.Base, '/')+1])
 	}
 	return out
 }
@@ -154,11 +154,11 @@ func (p *plugin) invite(ctx context.Context, r *plugins.RouteRequest) (*plugins.
 		return nil, err
 	}
 	if kind := data["email"].Kind(); kind != canon.Missing && kind != canon.Null {
-		l := i.letter()
+		l := i.message()
 		if err := p.prepare(ctx, r, &l, data); err != nil {
 			return nil, err
 		}
-		mail, err := p.office.Post(r.View, r.Now, l)
+		mail, err := p.mailPolicy.Post(r.View, r.Now, l)
 		if err != nil {
 			return nil, err
 		}
@@ -227,7 +227,7 @@ func (p *plugin) accept(_ context.Context, r *plugins.RouteRequest) (*plugins.Ro
 	if err != nil {
 		return nil, err
 	}
-	if !p.office.Fits(key, i.letter(), r.Now) || i.By == "" {
+	if !p.mailPolicy.Fits(key, i.message(), r.Now) || i.By == "" {
 		return nil, errNoInvitation
 	}
 	var m mark

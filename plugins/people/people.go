@@ -30,8 +30,8 @@ func init() {
 }
 
 type plugin struct {
-	office   *accountmail.Office
-	searches *rate.Limit
+	mailPolicy *accountmail.Policy
+	searches   *rate.Limit
 }
 
 // Provision reads the settings.
@@ -39,7 +39,7 @@ func (p *plugin) Provision(_ context.Context, s plugins.Settings) (err error) {
 	if s.Text("userid_hmac_secret", "") == "" {
 		return accountmail.ErrNoSecret
 	}
-	if p.office, err = accountmail.Open(&s); err == nil {
+	if p.mailPolicy, err = accountmail.Open(&s); err == nil {
 		p.searches, err = rate.Open(&s, config.RatePeople)
 	}
 	return err
@@ -48,7 +48,7 @@ func (p *plugin) Provision(_ context.Context, s plugins.Settings) (err error) {
 // Capabilities implements plugins.CapabilityProvider.
 func (p *plugin) Capabilities() []plugins.Capability {
 	return []plugins.Capability{{Name: "people", BodyAt: func(base string) string {
-		return fmt.Sprintf(`{"description":"Find people, and invite them.","url":%s,"mail":%t}`, canon.AppendString(nil, base+"/__api__"), p.office.Mails)
+		return fmt.Sprintf(`{"description":"Find people, and invite them.","url":%s,"mail":%t}`, canon.AppendString(nil, base+"/__api__"), p.mailPolicy.Mails)
 	}}}
 }
 

@@ -76,7 +76,7 @@ func (p *plugin) lookUp(r *plugins.RouteRequest, user, address string) (_ []publ
 		}
 	}
 	if name := strings.TrimPrefix(user, accountPrefix); !strings.Contains(name, ":") {
-		if name, err = accountmail.AccountName(p.office.Required, name, r.View); err != nil {
+		if name, err = accountmail.AccountName(p.mailPolicy.Required, name, r.View); err != nil {
 			return nil, err
 		}
 		user = accountPrefix + name
@@ -85,7 +85,7 @@ func (p *plugin) lookUp(r *plugins.RouteRequest, user, address string) (_ []publ
 	account, failed := accountOf(user, r.View)
 	exists := person.User != ""
 	if person.User = user; strings.HasPrefix(user, accountPrefix) {
-		exists = account.Exists() && !(p.office.Required && profiles.Waits(account.Data))
+		exists = account.Exists() && !(p.mailPolicy.Required && profiles.Waits(account.Data))
 	}
 	// An id can be an address.
 	secret := (address != "" || strings.Contains(user, "@")) && !person.Findable
@@ -107,7 +107,7 @@ func (p *plugin) show(_ context.Context, r *plugins.RouteRequest) (*plugins.Rout
 
 func (p *plugin) profile(r *plugins.RouteRequest, person profiles.Person, ops ...fsm.Op) (*plugins.RoutePlan, error) {
 	account, err := accountOf(r.UserID, r.View)
-	if pending, ok := canon.Value(account.Data).Get("email_pending"); ok && p.office.Mails {
+	if pending, ok := canon.Value(account.Data).Get("email_pending"); ok && p.mailPolicy.Mails {
 		person.Pending, _ = pending.String()
 	}
 	person.Name = nameOf(&person)
@@ -198,7 +198,7 @@ func (p *plugin) changeAddress(ctx context.Context, r *plugins.RouteRequest, per
 		person.Pending = ""
 		return nil, nil
 	}
-	notice, err := p.office.Notify(r.View, r.Now, person, accountmail.Address, nil)
+	notice, err := p.mailPolicy.Notify(r.View, r.Now, person, accountmail.Address, nil)
 	if err != nil || data["email"].Kind() == canon.Null {
 		return notice, err
 	}
@@ -206,7 +206,7 @@ func (p *plugin) changeAddress(ctx context.Context, r *plugins.RouteRequest, per
 	if err := p.prepare(ctx, r, &l, data); err != nil {
 		return nil, err
 	}
-	ops, err := p.office.AskToConfirm(r.View, r.Now, l)
+	ops, err := p.mailPolicy.AskToConfirm(r.View, r.Now, l)
 	return append(notice, ops...), err
 }
 
@@ -216,15 +216,15 @@ func addressIn(data map[string]canon.Value) string {
 	return mailer.Normal(text)
 }
 
-// prepare checks that the sender may have a letter sent, and adds the placeholders in data.
-func (p *plugin) prepare(ctx context.Context, r *plugins.RouteRequest, l *accountmail.Letter, data map[string]canon.Value) (err error) {
-	if err := p.office.CheckAddress("data.email", l.To); err != nil {
+// prepare checks that the sender may have a message sent, and adds the placeholders in data.
+func (p *plugin) prepare(ctx context.Context, r *plugins.RouteRequest, l *accountmail.Message, data map[string]canon.Value) (err error) {
+	if err := p.mailPolicy.CheckAddress("data.email", l.To); err != nil {
 		return err
 	}
-	if l.Context, err = p.office.Context(data[accountmail.ContextField]); err != nil {
+	if l.Context, err = p.mailPolicy.Context(data[accountmail.ContextField]); err != nil {
 		return err
 	}
-	return p.office.AllowTo(ctx, r.UserID, l.To)
+	return p.mailPolicy.AllowTo(ctx, r.UserID, l.To)
 }
 
 // erase deletes the data of a user without an account.

@@ -15,7 +15,7 @@ const (
 
 // CheckAddress returns a *plugins.Error about a field of the body, unless a text is one plain
 // address that the settings allow. Its domain must be as mailer.Normal returns it.
-func (o *Office) CheckAddress(field, text string) error {
+func (o *Policy) CheckAddress(field, text string) error {
 	if !o.Mails {
 		return Invalid(field, "This server sends no mails")
 	}
@@ -40,8 +40,8 @@ func Fold(name string) string {
 }
 
 // AccountName returns the name of the account that a client means by a text. If addresses are names,
-// as with Office.Required, their spelling does not count, except for an older account with exactly this
-// name. Errors come from r.
+// as with Policy.Required, their spelling does not count, except for an older account with exactly
+// this name. Errors come from r.
 func AccountName(addresses bool, text string, r fsm.Reader) (string, error) {
 	if !addresses {
 		return text, nil

@@ -24,7 +24,7 @@ const (
 
 // Context checks the value of ContextField, which may be missing. A stranger may have written it, so
 // it can have no link but one to the application. The error is a *plugins.Error.
-func (o *Office) Context(given canon.Value) (values map[string]string, err error) {
+func (o *Policy) Context(given canon.Value) (values map[string]string, err error) {
 	const field = "data." + ContextField
 	if given.Kind() == canon.Missing || given.Kind() == canon.Null {
 		return nil, nil
@@ -50,7 +50,7 @@ func (o *Office) Context(given canon.Value) (values map[string]string, err error
 }
 
 // trusts reports whether a URL is the application's. Links lead to its page, so that has to match too.
-func (o *Office) trusts(url string) bool {
+func (o *Policy) trusts(url string) bool {
 	return slices.ContainsFunc(o.urls, func(pattern string) bool {
 		return trusted.URL(url, []string{pattern}) && trusted.URL(pageOf(url), []string{pageOf(pattern)})
 	})

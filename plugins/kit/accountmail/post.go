@@ -16,19 +16,19 @@ import (
 	"quinto/plugins/kit/profiles"
 )
 
-// A letter is an object /letters/<slot> that is created and deleted in one transaction. Its event
+// A message is an object /letters/<slot> that is created and deleted in one transaction. Its event
 // stays until the mail is sent, and the state keeps nothing but a tombstone for each slot. The rows
 // /letters/<slot>/counts/<hash> count the mails to each mailbox.
 const (
-	// slots is how many paths letters have, so that two requests rarely conflict.
+	// slots is how many paths messages have, so that two requests rarely conflict.
 	slots = 256
-	// maxSwept is how many old counts a letter removes.
+	// maxSwept is how many old counts a message removes.
 	maxSwept = 8
 	// noticeTime is how long a mail without a key is worth sending.
 	noticeTime = 3 * Day
 )
 
-func slot(n int) fsm.Path { return plugins.Letters.Child(fmt.Sprintf("%02x", n)) }
+func slot(n int) fsm.Path { return plugins.AccountMail.Child(fmt.Sprintf("%02x", n)) }
 
 // count is a token bucket.
 type count struct {
@@ -37,7 +37,7 @@ type count struct {
 
 // Allow counts that the client of a request, and its user unless that is "", asks for a mail about
 // a subject. The error is a 429. It depends only on the sender, so it tells nothing about others.
-func (o *Office) Allow(ctx context.Context, user, subject string) error {
+func (o *Policy) Allow(ctx context.Context, user, subject string) error {
 	if err := o.senders.Take(ctx, user, subject); err != nil {
 		return err
 	}
@@ -46,7 +46,7 @@ func (o *Office) Allow(ctx context.Context, user, subject string) error {
 
 // AllowTo is Allow for a mail to an address that the sender has chosen. Clients that cannot be told
 // apart share one count for its mailbox, or they could send it a mail for each new account.
-func (o *Office) AllowTo(ctx context.Context, user, address string) error {
+func (o *Policy) AllowTo(ctx context.Context, user, address string) error {
 	if err := o.Allow(ctx, user, address); err != nil || o.senders.Address(plugins.Client(ctx)) != "" {
 		return err
 	}
@@ -55,7 +55,7 @@ func (o *Office) AllowTo(ctx context.Context, user, address string) error {
 
 // Admit counts the mail of a hook to a recipient, which a change of user has caused. The error says
 // that one of them has had their share. A delivery cannot write, so the counts are in memory.
-func (o *Office) Admit(user, recipient string) error {
+func (o *Policy) Admit(user, recipient string) error {
 	ctx := context.Background() // without a memo, each call counts
 	if err := o.hooks.Take(ctx, cmp.Or(user, plugins.Everyone), ""); err != nil {
 		return err
@@ -68,15 +68,15 @@ func (o *Office) Admit(user, recipient string) error {
 }
 
 // Refund undoes Admit, for a mail that will be tried again.
-func (o *Office) Refund(user, recipient string) {
+func (o *Policy) Refund(user, recipient string) {
 	o.hooks.Return(cmp.Or(user, plugins.Everyone))
 	o.mailbox.Return(mailbox(recipient))
 }
 
-// Post returns the operations that send a letter. If the mailbox has had its share, an invitation is
-// refused with a 429. Any other letter loses its recipient, because a refusal would tell that the
-// address is in use. A letter without a recipient takes the same work as any other.
-func (o *Office) Post(r fsm.Reader, now fsm.Timestamp, l Letter) ([]fsm.Op, error) {
+// Post returns the operations that send a message. If the mailbox has had its share, an invitation
+// is refused with a 429. Any other message loses its recipient, because a refusal would tell that
+// the address is in use. A message without a recipient takes the same work as any other.
+func (o *Policy) Post(r fsm.Reader, now fsm.Timestamp, l Message) ([]fsm.Op, error) {
 	if l.Until == 0 {
 		l.Until = now + cmp.Or(o.lasts[l.Purpose], noticeTime)
 	}
@@ -98,16 +98,17 @@ func (o *Office) Post(r fsm.Reader, now fsm.Timestamp, l Letter) ([]fsm.Op, erro
 		l.To = ""
 	}
 	put, err := profiles.Put(at, l)
-	// As its only writer, the user takes the letter's event with him when he is erased.
+	// As its only writer, the user takes the message's event with him when he is erased.
 	put.Type, put.ACL = fsm.OpPut, fsm.NewACL(map[string][]string{"write": {l.User}})
 	// The first leader may take requests before it has registered the notifier.
 	register := fsm.Op{Type: fsm.OpRegisterNotifier, Name: Name, Value: filterHash}
 	return append(append(ops, counted...), register, put, fsm.Op{Type: fsm.OpDelete, Path: at}), err
 }
 
-// count counts a letter, or returns how long its mailbox has to wait. Each purpose has its own count,
-// and so has each user that a letter is about. Otherwise strangers could hold back a mail in silence.
-func (o *Office) count(r fsm.Reader, now fsm.Timestamp, l *Letter) (_ []fsm.Op, wait time.Duration, err error) {
+// count counts a message, or returns how long its mailbox has to wait. Each purpose has its own
+// count, and so has each user that a message is about. Otherwise strangers could hold back a mail
+// in silence.
+func (o *Policy) count(r fsm.Reader, now fsm.Timestamp, l *Message) (_ []fsm.Op, wait time.Duration, err error) {
 	limit := o.mailbox.Rate()
 	if limit.Count == 0 {
 		return nil, 0, nil
@@ -139,7 +140,7 @@ func mailbox(address string) string {
 }
 
 // sweep removes some counts of a list that are full again.
-func (o *Office) sweep(r fsm.Reader, now fsm.Timestamp, list fsm.Path) (ops []fsm.Op, err error) {
+func (o *Policy) sweep(r fsm.Reader, now fsm.Timestamp, list fsm.Path) (ops []fsm.Op, err error) {
 	end := fsm.Position{LastModified: now - fsm.Timestamp(o.mailbox.Rate().Per.Milliseconds())}
 	err = r.Scan(list, fsm.ScanOptions{End: &end}, func(old *fsm.Object) bool {
 		ops = append(ops, profiles.Drop(old.Path))
@@ -149,16 +150,16 @@ func (o *Office) sweep(r fsm.Reader, now fsm.Timestamp, list fsm.Path) (ops []fs
 }
 
 // Notify returns the operations that send a notice to the confirmed address of p, if there is one.
-func (o *Office) Notify(r fsm.Reader, now fsm.Timestamp, p *profiles.Person, purpose Purpose, values map[string]string) ([]fsm.Op, error) {
+func (o *Policy) Notify(r fsm.Reader, now fsm.Timestamp, p *profiles.Person, purpose Purpose, values map[string]string) ([]fsm.Op, error) {
 	if p.Email == "" || !o.Mails {
 		return nil, nil
 	}
-	return o.Post(r, now, Letter{Purpose: purpose, To: p.Email, User: p.User, Known: true, Context: values})
+	return o.Post(r, now, Message{Purpose: purpose, To: p.Email, User: p.User, Known: true, Context: values})
 }
 
-// AskToConfirm is Post for a letter of Validate. If the address is somebody else's, the mail says so
-// instead, and has no key.
-func (o *Office) AskToConfirm(r fsm.Reader, now fsm.Timestamp, l Letter) ([]fsm.Op, error) {
+// AskToConfirm is Post for a message of Validate. If the address is somebody else's, the mail says
+// so instead, and has no key.
+func (o *Policy) AskToConfirm(r fsm.Reader, now fsm.Timestamp, l Message) ([]fsm.Op, error) {
 	owner, err := profiles.Owner(l.To, r)
 	if err != nil {
 		return nil, err
@@ -172,7 +173,7 @@ func (o *Office) AskToConfirm(r fsm.Reader, now fsm.Timestamp, l Letter) ([]fsm.
 // PersonPrefix begins the name in the link for a user without an account. No account has such a name.
 const PersonPrefix = "_"
 
-// ToPerson returns the letter with which a user without an account confirms the pending address.
-func ToPerson(p *profiles.Person) Letter {
-	return Letter{Purpose: Validate, To: p.Pending, User: p.User, Name: PersonPrefix + profiles.Digest(p.User), Basis: p.Basis() + profiles.Digest(p.Email)}
+// ToPerson returns the message with which a user without an account confirms the pending address.
+func ToPerson(p *profiles.Person) Message {
+	return Message{Purpose: Validate, To: p.Pending, User: p.User, Name: PersonPrefix + profiles.Digest(p.User), Basis: p.Basis() + profiles.Digest(p.Email)}
 }

@@ -10,10 +10,10 @@ import (
 	"quinto/fsm"
 )
 
-// Purpose says what a letter is for. It is the name of its template. The texts are in the log.
+// Purpose says what a message is for. It is the name of its template. The texts are in the log.
 type Purpose string
 
-// The purposes of letters. The first three have a key.
+// The purposes of messages. The first three have a key.
 const (
 	Validate  Purpose = "validate"  // confirm this address
 	Reset     Purpose = "reset"     // choose a new password
@@ -27,19 +27,19 @@ const (
 	Codes     Purpose = "codes"     // one-time codes were turned on or off
 )
 
-// Letter is the order for one mail, as the log has it.
-type Letter struct {
+// Message is one mail that is to be sent, as the log has it.
+type Message struct {
 	Purpose Purpose `json:"purpose"`
 	To      string  `json:"to"`   // empty: no mail is sent
 	User    string  `json:"user"` // whom it is about, or who invites; with the prefix
 	Name    string  `json:"name"` // in the link: of the account or the invitation
 	// Basis is a text that changes when the key must stop working: see package basis. Without one,
-	// the user is locked out: the letter is not sent, and no key fits.
+	// the user is locked out: the message is not sent, and no key fits.
 	Basis string `json:"basis,omitempty"`
 	// Known says that User has confirmed To. Otherwise the recipient may be a stranger.
 	Known   bool              `json:"known,omitempty"`
 	Until   fsm.Timestamp     `json:"until"`             // ms; the key ends, and the mail is no longer sent
-	Context map[string]string `json:"context,omitempty"` // from Office.Context
+	Context map[string]string `json:"context,omitempty"` // from Policy.Context
 }
 
 // A key is the time at which it ends, and a signature.
@@ -51,7 +51,7 @@ const (
 var keyEncoding = base32.NewEncoding("abcdefghijklmnopqrstuvwxyz234567").WithPadding(base32.NoPadding)
 
 // sign returns an HMAC of texts that cannot be moved from one to another.
-func (o *Office) sign(texts ...string) []byte {
+func (o *Policy) sign(texts ...string) []byte {
 	mac := hmac.New(sha256.New, o.secret)
 	for _, text := range texts {
 		mac.Write(binary.BigEndian.AppendUint32(nil, uint32(len(text))))
@@ -60,15 +60,15 @@ func (o *Office) sign(texts ...string) []byte {
 	return mac.Sum(nil)[:signatureBytes]
 }
 
-// Key returns the key of a letter: 40 small letters and digits.
-func (o *Office) Key(l *Letter) string {
+// Key returns the key of a message: 40 small letters and digits.
+func (o *Policy) Key(l *Message) string {
 	until := binary.BigEndian.AppendUint64(nil, uint64(l.Until/1000))[8-untilBytes:]
 	return keyEncoding.EncodeToString(append(until, o.sign(string(l.Purpose), l.User, l.Name, l.To, l.Basis, string(until))...))
 }
 
-// Fits reports whether key is that of a letter like l, and has not ended. l.Until does not count.
+// Fits reports whether key is that of a message like l, and has not ended. l.Until does not count.
 // The keys are compared in constant time.
-func (o *Office) Fits(key string, l Letter, now fsm.Timestamp) bool {
+func (o *Policy) Fits(key string, l Message, now fsm.Timestamp) bool {
 	raw, err := keyEncoding.DecodeString(key)
 	if err != nil || len(raw) != untilBytes+signatureBytes {
 		return false
@@ -79,13 +79,13 @@ func (o *Office) Fits(key string, l Letter, now fsm.Timestamp) bool {
 	return hmac.Equal([]byte(key), []byte(o.Key(&l))) && now < l.Until && l.Basis != ""
 }
 
-func (l *Letter) hasKey() bool {
+func (l *Message) hasKey() bool {
 	return l.Purpose == Validate || l.Purpose == Reset || l.Purpose == Invite
 }
 
-// URL returns the link of a letter. It leads to the application, or to otherwise if the settings
+// URL returns the link of a message. It leads to the application, or to otherwise if the settings
 // name none. The key is behind a #, so that it is in no log and no Referer.
-func (o *Office) URL(l *Letter, otherwise string) string {
+func (o *Policy) URL(l *Message, otherwise string) string {
 	page := pageOf(l.Context[formURL]) // a query could make the page redirect, with the key
 	if page = cmp.Or(page, o.home, otherwise); !l.hasKey() {
 		return page

@@ -18,25 +18,25 @@ import (
 	"quinto/plugins/kit/rate"
 )
 
-// LettersModule sends the mails to users, and has the endpoints for their keys. It needs no line in
-// `includes`: the node loads it if SendsLetters says so.
-const LettersModule = accountmail.Name
+// MailModule sends the mails to users, and has the endpoints for their keys. It needs no line in
+// `includes`: the node loads it if SendsMail says so.
+const MailModule = accountmail.Name
 
 // maxResetBytes limits the body of a request for a new password.
 const maxResetBytes = 16 << 10
 
 func init() {
-	plugins.Register(plugins.Module{Name: LettersModule, Settings: accountmail.Settings + " " + config.ConfirmSetting, New: func() any { return new(mails) }})
+	plugins.Register(plugins.Module{Name: MailModule, Settings: accountmail.Settings + " " + config.ConfirmSetting, New: func() any { return new(mails) }})
 }
 
-// SendsLetters reports whether the settings turn mails to users on.
-func SendsLetters(s *plugins.Settings) bool { return accountmail.Wanted(s) }
+// SendsMail reports whether the settings turn mails to users on.
+func SendsMail(s *plugins.Settings) bool { return accountmail.Wanted(s) }
 
-// mails is the plugin LettersModule.
+// mails is the plugin MailModule.
 type mails struct {
-	*accountmail.Postman
-	office   *accountmail.Office
-	verifier *verifier // for accounts that wait
+	*accountmail.Sender
+	mailPolicy *accountmail.Policy
+	verifier   *verifier // for accounts that wait
 	// keyAlone says whether the client of a request can confirm without credentials.
 	keyAlone func(context.Context) bool
 }
@@ -52,8 +52,8 @@ func (m *mails) Provision(_ context.Context, s plugins.Settings) (err error) {
 	}
 	m.verifier = newVerifier(0)
 	m.verifier.guesses.limit(logins)
-	if m.office, err = accountmail.Open(&s); err == nil {
-		m.Postman, err = accountmail.NewPostman(m.office, &s)
+	if m.mailPolicy, err = accountmail.Open(&s); err == nil {
+		m.Sender, err = accountmail.NewSender(m.mailPolicy, &s)
 	}
 	return err
 }
@@ -76,24 +76,24 @@ func (m *mails) Routes() []plugins.Route {
 	}
 }
 
-// letterTo returns a letter about an account with these data. Its key ends with the user's basis.
-func letterTo(address string, purpose accountmail.Purpose, name string, data canon.Value, r fsm.Reader) (accountmail.Letter, error) {
+// messageTo returns a message about an account with these data. Its key ends with the user's basis.
+func messageTo(address string, purpose accountmail.Purpose, name string, data canon.Value, r fsm.Reader) (accountmail.Message, error) {
 	way := basis.ConfirmLink
 	if purpose == accountmail.Reset {
 		way = basis.ResetLink
 	}
 	noted, err := basis.With(way, userOf(name), field(data, passwordField), r)
-	return accountmail.Letter{Purpose: purpose, To: address, User: userOf(name), Name: name, Basis: noted}, err
+	return accountmail.Message{Purpose: purpose, To: address, User: userOf(name), Name: name, Basis: noted}, err
 }
 
 // contextOf returns the placeholders in the data of a request.
-func contextOf(o *accountmail.Office, data canon.Value) (map[string]string, error) {
+func contextOf(o *accountmail.Policy, data canon.Value) (map[string]string, error) {
 	given, _ := data.Get(accountmail.ContextField)
 	return o.Context(given)
 }
 
 // storedContext returns the placeholders of an account, unless they are not allowed.
-func storedContext(o *accountmail.Office, data canon.Value) map[string]string {
+func storedContext(o *accountmail.Policy, data canon.Value) map[string]string {
 	if values, err := contextOf(o, data); err == nil {
 		return values
 	}
@@ -108,34 +108,34 @@ func (m *mails) askReset(ctx context.Context, r *plugins.RouteRequest) (*plugins
 		return nil, err
 	}
 	name := r.Params["id"]
-	if err := m.office.Allow(ctx, "", name); err != nil {
+	if err := m.mailPolicy.Allow(ctx, "", name); err != nil {
 		return nil, err
 	}
-	l, err := accountmail.Evenly(ctx, r, func() (accountmail.Letter, error) { return m.findReset(name, r.View) })
+	l, err := accountmail.Evenly(ctx, r, func() (accountmail.Message, error) { return m.findReset(name, r.View) })
 	if err != nil {
 		return nil, err
 	}
 	if values != nil {
 		l.Context = values
 	}
-	ops, err := m.office.Post(r.View, r.Now, l)
+	ops, err := m.mailPolicy.Post(r.View, r.Now, l)
 	return &plugins.RoutePlan{Ops: ops, Response: plugins.RouteResponse{Status: http.StatusOK,
 		Body: []byte(`{"message":"A temporary reset password has been sent by mail"}`)}}, err
 }
 
-// findReset returns the resetLetter for a name or a confirmed address.
-func (m *mails) findReset(name string, r fsm.Reader) (accountmail.Letter, error) {
+// findReset returns the resetMessage for a name or a confirmed address.
+func (m *mails) findReset(name string, r fsm.Reader) (accountmail.Message, error) {
 	owner, err := profiles.Owner(mailer.Normal(name), r)
-	name, failed := accountmail.AccountName(m.office.Required, name, r)
+	name, failed := accountmail.AccountName(m.mailPolicy.Required, name, r)
 	if err = errors.Join(err, failed); err != nil {
-		return accountmail.Letter{}, err
+		return accountmail.Message{}, err
 	}
 	if own, ok := strings.CutPrefix(owner, userOf("")); ok {
 		name = own
 	} else if !validID(name) {
 		name = ""
 	}
-	l, _, err := resetLetter(m.office, name, r)
+	l, _, err := resetMessage(m.mailPolicy, name, r)
 	return l, err
 }
 
@@ -149,15 +149,15 @@ func (m *mails) sentContext(body []byte) (map[string]string, error) {
 		return nil, accountmail.Invalid("", "JSON of at most 16 KiB is needed, or no body")
 	}
 	data, _ := canon.Value(value).Get("data")
-	return contextOf(m.office, data)
+	return contextOf(m.mailPolicy, data)
 }
 
-// resetLetter returns the letter with the key for a new password, and the user. It has no recipient
-// if there is no address that can be trusted with the account.
-func resetLetter(o *accountmail.Office, name string, r fsm.Reader) (accountmail.Letter, profiles.Person, error) {
+// resetMessage returns the message with the key for a new password, and the user. It has no
+// recipient if there is no address that can be trusted with the account.
+func resetMessage(o *accountmail.Policy, name string, r fsm.Reader) (accountmail.Message, profiles.Person, error) {
 	account, err := load(name, r)
 	p, failed := profiles.Load(userOf(name), r)
-	l, unknown := letterTo("", accountmail.Reset, name, account.Data, r)
+	l, unknown := messageTo("", accountmail.Reset, name, account.Data, r)
 	l.Context, l.Known = storedContext(o, account.Data), !profiles.Waits(account.Data)
 	switch {
 	case !account.Exists():
@@ -184,18 +184,18 @@ func resetLetter(o *accountmail.Office, name string, r fsm.Reader) (accountmail.
 func (a *Accounts) resets(r *plugins.ScopeRequest, name string) (bool, error) {
 	sent, key, _ := plugins.Credentials(r.Authorization)
 	data, _ := canon.Value(r.Patch).Get("data")
-	if !a.office.Mails || sent != r.ID && sent != name || canon.Value(r.Patch).Len() != 1 || data.Len() != 1 || field(data, passwordField) == "" {
+	if !a.mailPolicy.Mails || sent != r.ID && sent != name || canon.Value(r.Patch).Len() != 1 || data.Len() != 1 || field(data, passwordField) == "" {
 		return false, nil
 	}
-	l, p, err := resetLetter(a.office, name, r.View)
+	l, p, err := resetMessage(a.mailPolicy, name, r.View)
 	if err != nil || l.To == "" {
 		return false, err
 	}
-	if a.office.Fits(key, l, r.Now) {
+	if a.mailPolicy.Fits(key, l, r.Now) {
 		return true, nil
 	}
 	// A stranger may have made the account, so the key that confirms its first address works too.
 	l.Purpose = accountmail.Validate
 	l.Basis, err = basis.Of(basis.ConfirmLink, l.User, r.View)
-	return !l.Known && p.Email == "" && a.office.Fits(key, l, r.Now), err
+	return !l.Known && p.Email == "" && a.mailPolicy.Fits(key, l, r.Now), err
 }

@@ -17,16 +17,16 @@ import (
 	"quinto/plugins/kit/mailer"
 )
 
-// Name is the name of the Postman among the event listeners.
-const Name = "quinto.letters"
+// Name is the name of the Sender among the event listeners.
+const Name = "quinto.accountmail"
 
 const (
 	// maxConnections limits the connections to the SMTP server.
 	maxConnections = 8
 	// maxDelay limits the random time between a request and its mail.
 	maxDelay = 250 * time.Millisecond
-	// mailboxAttempts is how often a letter is tried whose mailbox is not available. Anybody can make
-	// such letters, so they must not pile up.
+	// mailboxAttempts is how often a message is tried whose mailbox is not available. Anybody can make
+	// such messages, so they must not pile up.
 	mailboxAttempts = 10
 	// mailboxUnavailable is the SMTP answer that says so (RFC 5321, 4.2.3).
 	mailboxUnavailable = 450
@@ -34,9 +34,9 @@ const (
 
 var filterHash = []byte("1")
 
-// Postman is the notifier that mails letters.
-type Postman struct {
-	office        *Office
+// Sender is the notifier that mails messages.
+type Sender struct {
+	policy        *Policy
 	server        mailer.Server
 	from, project string
 	templates     map[Purpose]template
@@ -44,13 +44,13 @@ type Postman struct {
 }
 
 var (
-	_ plugins.Notifier = (*Postman)(nil)
-	_ plugins.Tester   = (*Postman)(nil)
+	_ plugins.Notifier = (*Sender)(nil)
+	_ plugins.Tester   = (*Sender)(nil)
 )
 
-// NewPostman reads the settings and the templates. The error names the setting that is wrong.
-func NewPostman(o *Office, s *plugins.Settings) (p *Postman, err error) {
-	p = &Postman{office: o, from: sender(s), connections: make(chan struct{}, maxConnections)}
+// NewSender reads the settings and the templates. The error names the setting that is wrong.
+func NewSender(o *Policy, s *plugins.Settings) (p *Sender, err error) {
+	p = &Sender{policy: o, from: fromAddress(s), connections: make(chan struct{}, maxConnections)}
 	from, err := mailer.ParseAddress(p.from)
 	if err != nil {
 		return nil, fmt.Errorf("mail.default_sender or %semail_sender must be an address, not %q", kinto, p.from)
@@ -70,31 +70,31 @@ func NewPostman(o *Office, s *plugins.Settings) (p *Postman, err error) {
 }
 
 // Name implements plugins.Notifier.
-func (*Postman) Name() string { return Name }
+func (*Sender) Name() string { return Name }
 
 // FilterHash implements plugins.Notifier.
-func (*Postman) FilterHash() []byte { return filterHash }
+func (*Sender) FilterHash() []byte { return filterHash }
 
 // Match implements plugins.Notifier.
-func (*Postman) Match(e *fsm.Event) bool {
-	return e.Action == fsm.ActionCreate && e.Path.List() == plugins.Letters
+func (*Sender) Match(e *fsm.Event) bool {
+	return e.Action == fsm.ActionCreate && e.Path.List() == plugins.AccountMail
 }
 
-// Lane implements plugins.Notifier. Each letter has its own, so that none waits for another.
-func (*Postman) Lane(e *fsm.Event) string {
-	return string(plugins.Letters.Child(strconv.FormatUint(uint64(e.Revision), 10)))
+// Lane implements plugins.Notifier. Each message has its own, so that none waits for another.
+func (*Sender) Lane(e *fsm.Event) string {
+	return string(plugins.AccountMail.Child(strconv.FormatUint(uint64(e.Revision), 10)))
 }
 
 // Test implements plugins.Tester.
-func (p *Postman) Test(ctx context.Context, id string) error { return p.server.Test(ctx, id, p.from) }
+func (p *Sender) Test(ctx context.Context, id string) error { return p.server.Test(ctx, id, p.from) }
 
 // Deliver implements plugins.Notifier. A mail that is sent twice has the same Message-ID and key.
-func (p *Postman) Deliver(ctx context.Context, d plugins.Delivery) error {
+func (p *Sender) Deliver(ctx context.Context, d plugins.Delivery) error {
 	// The work of sending must not slow the answer to the request, which would tell that there is a mail.
 	if err := sleep(ctx, rand.N(maxDelay)-max(0, time.Since(time.UnixMilli(int64(d.Event.Time))))); err != nil {
 		return err
 	}
-	var l Letter
+	var l Message
 	if err := json.Unmarshal(d.New.Data, &l); err != nil {
 		return plugins.Permanent(err)
 	}
@@ -123,7 +123,7 @@ func (p *Postman) Deliver(ctx context.Context, d plugins.Delivery) error {
 }
 
 // values returns the placeholders. Those of the server win over those of the request.
-func (p *Postman) values(l *Letter) map[string]canon.Value {
+func (p *Sender) values(l *Message) map[string]canon.Value {
 	values := map[string]canon.Value{}
 	set := func(name, text string) { values[name] = canon.AppendString(nil, text) }
 	for name, text := range l.Context {
@@ -135,10 +135,10 @@ func (p *Postman) values(l *Letter) map[string]canon.Value {
 	}
 	key := ""
 	if l.hasKey() {
-		key = p.office.Key(l)
+		key = p.policy.Key(l)
 	}
 	for name, text := range map[string]string{"id": id, "project": p.project, "key": key, "activation-key": key, "reset-password": key,
-		"url": p.office.URL(l, ""), formURL: cmp.Or(l.Context[formURL], p.office.home),
+		"url": p.policy.URL(l, ""), formURL: cmp.Or(l.Context[formURL], p.policy.home),
 		"until": time.UnixMilli(int64(l.Until)).UTC().Format("2006-01-02 15:04 UTC")} {
 		set(name, text)
 	}

@@ -1,9 +1,9 @@
 // Package accountmail has the mails that the server sends to its users: to confirm an address, to reset
 // a password, to invite somebody.
 //
-// A request puts a Letter into the log, and the Postman on the leader mails it, at least once. A
-// letter contains no secret: the node that sends a key and the node that checks it both compute it.
-// docs/adr/0025-letters-and-people.md has the reasons.
+// A request puts a Message into the log, and the Sender on the leader mails it, at least once. A
+// message contains no secret: the node that sends a key and the node that checks it both compute
+// it. docs/adr/0025-account-mail-and-people.md has the reasons.
 package accountmail
 
 import (
@@ -23,7 +23,7 @@ import (
 )
 
 const (
-	// RequiredSetting is the setting of Office.Required.
+	// RequiredSetting is the setting of Policy.Required.
 	RequiredSetting = "account_validation"
 	// Settings are the patterns of the settings that this package reads.
 	Settings = RequiredSetting + " " + kinto + "* mail.* " + urlsSetting + " " + templatesSetting
@@ -44,9 +44,9 @@ const (
 // ErrNoSecret says that keys cannot be made.
 var ErrNoSecret = errors.New("userid_hmac_secret is empty, but the keys in mails and invitations are made from it")
 
-// Office has the rules for letters. It is safe for concurrent use.
-type Office struct {
-	// Mails says that the server sends mails. Otherwise no letter may be posted.
+// Policy has the rules for messages. It is safe for concurrent use.
+type Policy struct {
+	// Mails says that the server sends mails. Otherwise no message may be posted.
 	Mails bool
 	// Required says that an account cannot be used before its address is confirmed.
 	Required bool
@@ -56,7 +56,7 @@ type Office struct {
 	home    string   // the first of them as a URL
 	pattern *regexp.Regexp
 	lasts   map[Purpose]fsm.Timestamp // ms
-	mailbox *rate.Limit               // counts the mails of hooks; the counts of letters are in the state
+	mailbox *rate.Limit               // counts the mails of hooks; the counts of messages are in the state
 	senders *rate.Limit
 	hooks   *rate.Limit
 }
@@ -64,16 +64,16 @@ type Office struct {
 // Wanted reports whether the settings turn mails to users on.
 func Wanted(s *plugins.Settings) bool {
 	required, _ := s.Flag(RequiredSetting, false) // Open reports the error
-	return required || len(s.List(urlsSetting)) > 0 && sender(s) != ""
+	return required || len(s.List(urlsSetting)) > 0 && fromAddress(s) != ""
 }
 
-func sender(s *plugins.Settings) string {
+func fromAddress(s *plugins.Settings) string {
 	return s.Text(kinto+"email_sender", s.Text("mail.default_sender", ""))
 }
 
 // Open reads the settings. The error names the one that is wrong.
-func Open(s *plugins.Settings) (o *Office, err error) {
-	o = &Office{Mails: Wanted(s), urls: s.List(urlsSetting)}
+func Open(s *plugins.Settings) (o *Policy, err error) {
+	o = &Policy{Mails: Wanted(s), urls: s.List(urlsSetting)}
 	if o.Required, err = s.Flag(RequiredSetting, false); err != nil {
 		return nil, err
 	}

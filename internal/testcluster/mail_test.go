@@ -14,7 +14,7 @@ import (
 
 // The leader dies after it has accepted a sign-up, a reset and an invitation, and before it could mail
 // them. The next one sends keys that work, and none of them is on a disk.
-func TestLettersOutliveTheLeader(t *testing.T) {
+func TestMessagesOutliveTheLeader(t *testing.T) {
 	smtp, dir := mailtest.Open(t), t.TempDir()
 	ctx, cancel := context.WithTimeout(context.Background(), 4*time.Minute)
 	defer cancel()

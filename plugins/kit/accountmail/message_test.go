@@ -15,7 +15,7 @@ import (
 )
 
 // open takes pairs of names and values.
-func open(settings ...string) (*Postman, error) {
+func open(settings ...string) (*Sender, error) {
 	all := map[string]string{"userid_hmac_secret": "s3cr3t", "mail.default_sender": "Tasks <a@app.example>", urlsSetting: "https://app.example/*", RequiredSetting: "true"}
 	for i := 0; i < len(settings); i += 2 {
 		all[settings[i]] = settings[i+1]
@@ -25,10 +25,10 @@ func open(settings ...string) (*Postman, error) {
 	if err != nil {
 		return nil, err
 	}
-	return NewPostman(o, s)
+	return NewSender(o, s)
 }
 
-func mustOpen(t *testing.T, settings ...string) *Postman {
+func mustOpen(t *testing.T, settings ...string) *Sender {
 	t.Helper()
 	p, err := open(settings...)
 	if err != nil {
@@ -37,26 +37,26 @@ func mustOpen(t *testing.T, settings ...string) *Postman {
 	return p
 }
 
-var example = Letter{Purpose: Reset, To: "bob@example.com", User: "account:bob", Name: "bob", Basis: "b", Known: true, Until: 1_800_000_000_000}
+var example = Message{Purpose: Reset, To: "bob@example.com", User: "account:bob", Name: "bob", Basis: "b", Known: true, Until: 1_800_000_000_000}
 
-// Keys are in mailboxes and letters are in logs, so a later release must understand both.
+// Keys are in mailboxes and messages are in logs, so a later release must understand both.
 func TestFormats(t *testing.T) {
-	if key := mustOpen(t).office.Key(&example); key != "abvutuqar7ervmgffeveeeypeglvcfl7e575c43q" {
+	if key := mustOpen(t).policy.Key(&example); key != "abvutuqar7ervmgffeveeeypeglvcfl7e575c43q" {
 		t.Errorf("key %s", key)
 	}
 	const want = `{"purpose":"reset","to":"bob@example.com","user":"account:bob","name":"bob","basis":"b","known":true,"until":1800000000000}`
 	if op, err := profiles.Put(slot(0), example); err != nil || !canon.Equal(op.Data, canon.Value(want)) {
-		t.Errorf("letter %s, %v", op.Data, err)
+		t.Errorf("message %s, %v", op.Data, err)
 	}
 }
 
-func TestKeyFitsOneLetter(t *testing.T) {
-	o := mustOpen(t).office
+func TestKeyFitsOneMessage(t *testing.T) {
+	o := mustOpen(t).policy
 	key := o.Key(&example)
 	if !o.Fits(key, example, example.Until-1) || o.Fits(key, example, example.Until) {
 		t.Error("the key must work until its end")
 	}
-	for _, wrong := range []string{"", "b" + key[1:], key[:39], key + "\n", mustOpen(t, "userid_hmac_secret", "other").office.Key(&example)} {
+	for _, wrong := range []string{"", "b" + key[1:], key[:39], key + "\n", mustOpen(t, "userid_hmac_secret", "other").policy.Key(&example)} {
 		if o.Fits(wrong, example, 0) {
 			t.Errorf("%q fits", wrong)
 		}
@@ -75,18 +75,18 @@ func TestNoPhishing(t *testing.T) {
 	for _, given := range []string{`1`, `{"a":1}`, `{"a":"https://evil"}`, `{"a":"a\nb"}`, `{"a":"\u2028"}`, `{"a":"` + strings.Repeat("x", 101) + `"}`,
 		`{"form-url":1}`, `{"form-url":"https://app.example.evil.com/"}`, `{"form-url":"https://app.example@evil.com/"}`,
 		`{"form-url":"https://app.example/?to=//evil.com"}`, `{"form-url":"https://app.example/<evil.com>"}`} {
-		if _, err := p.office.Context(canon.Value(given)); err == nil {
+		if _, err := p.policy.Context(canon.Value(given)); err == nil {
 			t.Errorf("%s is allowed", given)
 		}
 	}
 	for _, address := range []string{"", "a@b.c, d@e.f", "Click evil <a@b.c>", "a@b.c\r\nBcc: d@e.f", "\u212aim@b.c", "eve%evil.com@b.c", "evil.com!eve@b.c", `"a b"@b.c`} {
-		if p.office.CheckAddress("", address) == nil {
+		if p.policy.CheckAddress("", address) == nil {
 			t.Errorf("%q is allowed", address)
 		}
 	}
-	values, err := p.office.Context(canon.Value(`{"name":"www.evil.com {key}","url":"x","form-url":"https://app.example/join?to=x#y"}`))
-	l := Letter{Purpose: Invite, User: "account:evil.com", Name: "1", Context: values}
-	want := "www. evil. com {key}|evil. com|https://app.example/join#quinto=invite:1:" + p.office.Key(&l)
+	values, err := p.policy.Context(canon.Value(`{"name":"www.evil.com {key}","url":"x","form-url":"https://app.example/join?to=x#y"}`))
+	l := Message{Purpose: Invite, User: "account:evil.com", Name: "1", Context: values}
+	want := "www. evil. com {key}|evil. com|https://app.example/join#quinto=invite:1:" + p.policy.Key(&l)
 	if got := mailer.Format("{name}|{id}|{url}", p.values(&l), maxTextBytes); got != want || err != nil {
 		t.Errorf("%s, %v", got, err)
 	}
@@ -96,7 +96,7 @@ func TestNoPhishing(t *testing.T) {
 func TestKeysOnlyGoToTrustedPages(t *testing.T) {
 	p := mustOpen(t, urlsSetting, "https://app.example/ https://app.example/*/reset.html https://app.example/old#/reset/*")
 	for page, want := range map[string]bool{"en/reset.html": true, "old#/reset/": true, "eve.html?/reset.html": false, "eve.html#/reset.html": false} {
-		if _, err := p.office.Context(canon.Value(`{"form-url":"https://app.example/` + page + `"}`)); (err == nil) != want {
+		if _, err := p.policy.Context(canon.Value(`{"form-url":"https://app.example/` + page + `"}`)); (err == nil) != want {
 			t.Errorf("%s: %v", page, err)
 		}
 	}
@@ -119,10 +119,10 @@ func TestSettings(t *testing.T) {
 	}
 }
 
-func TestOnlyThePostmanGetsLetters(t *testing.T) {
+func TestOnlyTheSenderGetsMessages(t *testing.T) {
 	e := &fsm.Event{Action: fsm.ActionCreate, Path: slot(1)}
 	if new(plugins.Filter).Match(e) || !mustOpen(t).Match(e) {
-		t.Error("a listener without a filter gets the letter, or the postman does not")
+		t.Error("a listener without a filter gets the message, or the sender does not")
 	}
 }
 
@@ -144,7 +144,7 @@ func (r rows) Scan(list fsm.Path, opt fsm.ScanOptions, f func(*fsm.Object) bool)
 }
 
 func TestCountOfAMailbox(t *testing.T) {
-	o, r := mustOpen(t).office, rows{all: map[fsm.Path]fsm.Object{}}
+	o, r := mustOpen(t).policy, rows{all: map[fsm.Path]fsm.Object{}}
 	const minute = 60_000
 	for i, step := range []struct {
 		at          fsm.Timestamp
@@ -154,7 +154,7 @@ func TestCountOfAMailbox(t *testing.T) {
 		l.Known = step.known
 		ops, wait, err := o.count(r, now, &l)
 		if err != nil || (wait <= 0) != step.sent {
-			t.Fatalf("letter %d waits %v, %v", i, wait, err)
+			t.Fatalf("message %d waits %v, %v", i, wait, err)
 		}
 		r.all[ops[0].Path] = fsm.Object{Path: ops[0].Path, Revision: 1, LastModified: now, Data: ops[0].Data}
 	}
@@ -168,7 +168,7 @@ func TestCountOfAMailbox(t *testing.T) {
 }
 
 func TestCountOfTheMailsThatAUserCauses(t *testing.T) {
-	o := mustOpen(t).office
+	o := mustOpen(t).policy
 	for i := range 3*hookShare + 1 {
 		if err := o.Admit("", fmt.Sprint(i, "@example.com")); (err == nil) != (i < 3*hookShare) {
 			t.Fatalf("mail %d: %v", i, err)
