@@ -79,7 +79,7 @@ func someOf(names []string) string {
 
 // loses returns a warning if an item takes the place of an object that did not come from the source.
 func (p *Planner) loses(old *fsm.Object, i *Item) []string {
-	if p.Source == 0 || !old.Exists() || p.owns(old) || ofPersons(i.list()) || !i.Deleted && old.LastModified == i.LastModified {
+	if p.Source == 0 || !old.Exists() || p.owns(old) || ofProfiles(i.list()) || !i.Deleted && old.LastModified == i.LastModified {
 		return nil
 	}
 	what := "version"

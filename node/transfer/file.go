@@ -127,7 +127,7 @@ func exported(list fsm.Path, all []*kinds.Kind) bool {
 		}
 		k := slices.IndexFunc(all, func(k *kinds.Kind) bool { return k.Parent == parent && k.Plural == part })
 		if k < 0 {
-			return ofPersons(list)
+			return ofProfiles(list)
 		}
 		parent = all[k].Name
 	}

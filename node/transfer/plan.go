@@ -168,7 +168,7 @@ func hasParent(r fsm.Reader, i *Item, exists map[fsm.Path]bool, anyParent bool) 
 			return fmt.Errorf("%w: %s", errNoParent, parent)
 		}
 	}
-	if parent == "" || ofPersons(i.list()) || exists[parent] || anyParent {
+	if parent == "" || ofProfiles(i.list()) || exists[parent] || anyParent {
 		return nil
 	}
 	o, err := r.Get(parent)
@@ -201,7 +201,7 @@ func (p *Planner) object(kind *kinds.Kind, old *fsm.Object, i *Item) ([]fsm.Op, 
 		}
 	}
 	op := fsm.Op{Type: fsm.OpPut, Path: i.Path, Data: data, ACL: fsm.NewACL(i.Permissions), LastModified: i.LastModified, HasTime: true, Exact: true, Origin: p.origin(i)}
-	if ofPersons(i.list()) {
+	if ofProfiles(i.list()) {
 		op.Type = fsm.OpPutEntry
 	}
 	if kind.Members != nil {
@@ -250,9 +250,9 @@ func (p *Planner) list(r fsm.Reader, i *Item, exists map[fsm.Path]bool, anyParen
 	return []fsm.Op{op}, i.Path.CheckList()
 }
 
-// ofPersons reports whether a list has the profiles, confirmed addresses or locks of users, or the
+// ofProfiles reports whether a list has the profiles, confirmed addresses or locks of users, or the
 // reserved names. These rows have no kind and no parent.
-func ofPersons(list fsm.Path) bool {
+func ofProfiles(list fsm.Path) bool {
 	return list == profiles.Profiles || list == profiles.Addresses || list == basis.Locks || list == reserved.List
 }
 
@@ -261,7 +261,7 @@ func (p *Planner) kindOf(path fsm.Path) (*kinds.Kind, error) {
 	if path.CheckObject() != nil {
 		return nil, refusef("the path is longer than %d bytes, or no path", fsm.MaxPathBytes)
 	}
-	if ofPersons(path.List()) {
+	if ofProfiles(path.List()) {
 		return &kinds.Kind{}, nil
 	}
 	var kind *kinds.Kind

@@ -213,7 +213,7 @@ func (c *change) confirmation(address string) (accountmail.Message, error) {
 }
 
 // notify sends a notice to the confirmed address.
-func (c *change) notify(p *profiles.Person, purpose accountmail.Purpose) error {
+func (c *change) notify(p *profiles.Profile, purpose accountmail.Purpose) error {
 	return c.add(c.mailPolicy.Notify(c.View, c.Now, p, purpose, storedContext(c.mailPolicy, c.Old.Data)))
 }
 

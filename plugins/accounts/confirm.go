@@ -32,8 +32,8 @@ func readKeyAlone(s *plugins.Settings) (func(context.Context) bool, error) {
 
 // validate confirms the pending address of an account, or of a user of another policy.
 func (m *mails) validate(ctx context.Context, r *plugins.RouteRequest) (*plugins.RoutePlan, error) {
-	if digest, ok := strings.CutPrefix(r.Params["id"], accountmail.PersonPrefix); ok && profiles.IsDigest(digest) {
-		return m.validatePerson(ctx, r, digest)
+	if digest, ok := strings.CutPrefix(r.Params["id"], accountmail.ProfilePrefix); ok && profiles.IsDigest(digest) {
+		return m.validateProfile(ctx, r, digest)
 	}
 	name, err := accountmail.AccountName(m.mailPolicy.Required, r.Params["id"], r.View)
 	if err != nil {
@@ -54,12 +54,12 @@ func (m *mails) validate(ctx context.Context, r *plugins.RouteRequest) (*plugins
 	return out, r.As(p.User).Update(&account, confirmed(account.Data, l.To), account.ACL)
 }
 
-func (m *mails) validatePerson(ctx context.Context, r *plugins.RouteRequest, digest string) (*plugins.RoutePlan, error) {
+func (m *mails) validateProfile(ctx context.Context, r *plugins.RouteRequest, digest string) (*plugins.RoutePlan, error) {
 	p, err := profiles.ByDigest(digest, r.View)
 	if err != nil {
 		return nil, err
 	}
-	out, err := m.confirm(ctx, r, &p, accountmail.ToPerson(&p), nil)
+	out, err := m.confirm(ctx, r, &p, accountmail.ToProfile(&p), nil)
 	if err == nil {
 		out.Response.Body, err = json.Marshal(map[string]any{"id": p.User, emailField: p.Email, validatedField: true})
 	}
@@ -68,7 +68,7 @@ func (m *mails) validatePerson(ctx context.Context, r *plugins.RouteRequest, dig
 
 // confirm gives p the address of a message, if the request has its key and comes from p. account
 // has the data of p's account, if there is one.
-func (m *mails) confirm(ctx context.Context, r *plugins.RouteRequest, p *profiles.Person, l accountmail.Message, account canon.Value) (*plugins.RoutePlan, error) {
+func (m *mails) confirm(ctx context.Context, r *plugins.RouteRequest, p *profiles.Profile, l accountmail.Message, account canon.Value) (*plugins.RoutePlan, error) {
 	if !m.mailPolicy.Fits(r.Params["key"], l, r.Now) || l.To == "" {
 		return nil, errWrongKey
 	}

@@ -154,7 +154,7 @@ func (m *mails) sentContext(body []byte) (map[string]string, error) {
 
 // resetMessage returns the message with the key for a new password, and the user. It has no
 // recipient if there is no address that can be trusted with the account.
-func resetMessage(o *accountmail.Policy, name string, r fsm.Reader) (accountmail.Message, profiles.Person, error) {
+func resetMessage(o *accountmail.Policy, name string, r fsm.Reader) (accountmail.Message, profiles.Profile, error) {
 	account, err := load(name, r)
 	p, failed := profiles.Load(userOf(name), r)
 	l, unknown := messageTo("", accountmail.Reset, name, account.Data, r)

@@ -39,7 +39,7 @@ type public struct {
 }
 
 // nameOf returns the name that a user has chosen, or the id without its prefix.
-func nameOf(p *profiles.Person) string {
+func nameOf(p *profiles.Profile) string {
 	_, id, _ := strings.Cut(p.User, ":")
 	return cmp.Or(p.Name, id)
 }
@@ -81,37 +81,37 @@ func (p *plugin) lookUp(r *plugins.RouteRequest, user, address string) (_ []publ
 		}
 		user = accountPrefix + name
 	}
-	person, err := profiles.ByDigest(profiles.Digest(user), r.View)
+	profile, err := profiles.ByDigest(profiles.Digest(user), r.View)
 	account, failed := accountOf(user, r.View)
-	exists := person.User != ""
-	if person.User = user; strings.HasPrefix(user, accountPrefix) {
+	exists := profile.User != ""
+	if profile.User = user; strings.HasPrefix(user, accountPrefix) {
 		exists = account.Exists() && !(p.mailPolicy.Required && profiles.Waits(account.Data))
 	}
 	// An id can be an address.
-	secret := (address != "" || strings.Contains(user, "@")) && !person.Findable
+	secret := (address != "" || strings.Contains(user, "@")) && !profile.Findable
 	found := []public{}
 	if exists && !secret || user == r.UserID {
-		found = append(found, public{user, nameOf(&person), person.Key})
+		found = append(found, public{user, nameOf(&profile), profile.Key})
 	}
 	return found, errors.Join(err, failed)
 }
 
 // show answers with the sender's profile.
 func (p *plugin) show(_ context.Context, r *plugins.RouteRequest) (*plugins.RoutePlan, error) {
-	person, err := profiles.Load(r.UserID, r.View)
+	profile, err := profiles.Load(r.UserID, r.View)
 	if err != nil {
 		return nil, err
 	}
-	return p.profile(r, person)
+	return p.profile(r, profile)
 }
 
-func (p *plugin) profile(r *plugins.RouteRequest, person profiles.Person, ops ...fsm.Op) (*plugins.RoutePlan, error) {
+func (p *plugin) profile(r *plugins.RouteRequest, profile profiles.Profile, ops ...fsm.Op) (*plugins.RoutePlan, error) {
 	account, err := accountOf(r.UserID, r.View)
 	if pending, ok := canon.Value(account.Data).Get("email_pending"); ok && p.mailPolicy.Mails {
-		person.Pending, _ = pending.String()
+		profile.Pending, _ = pending.String()
 	}
-	person.Name = nameOf(&person)
-	return answer(http.StatusOK, person, ops...), err
+	profile.Name = nameOf(&profile)
+	return answer(http.StatusOK, profile, ops...), err
 }
 
 // publish changes the fields of the sender's profile that the request has.
@@ -120,32 +120,32 @@ func (p *plugin) publish(ctx context.Context, r *plugins.RouteRequest) (*plugins
 	if err != nil {
 		return nil, err
 	}
-	person, err := profiles.Load(r.UserID, r.View)
+	profile, err := profiles.Load(r.UserID, r.View)
 	if err == nil {
-		err = setFields(&person, data)
+		err = setFields(&profile, data)
 	}
 	if err != nil {
 		return nil, err
 	}
 	var mails []fsm.Op
-	address := person.Email
+	address := profile.Email
 	if sent, ok := data["email"]; ok {
-		if mails, err = p.changeAddress(ctx, r, &person, data); err != nil {
+		if mails, err = p.changeAddress(ctx, r, &profile, data); err != nil {
 			return nil, err
 		}
 		if sent.Kind() == canon.Null {
 			address = ""
 		}
 	}
-	ops, err := person.Save(address)
+	ops, err := profile.Save(address)
 	if err != nil {
 		return nil, err
 	}
-	return p.profile(r, person, append(ops, mails...)...)
+	return p.profile(r, profile, append(ops, mails...)...)
 }
 
 // setFields sets what a user can publish without a mail.
-func setFields(p *profiles.Person, data map[string]canon.Value) error {
+func setFields(p *profiles.Profile, data map[string]canon.Value) error {
 	if v, ok := data["name"]; ok {
 		p.Name, ok = v.String()
 		if !ok && v.Kind() != canon.Null || utf8.RuneCountInString(p.Name) > maxName || strings.ContainsFunc(p.Name, unicode.IsControl) {
@@ -190,19 +190,19 @@ func needsCredentials(r *plugins.RouteRequest) error {
 }
 
 // changeAddress sets the pending address of a user without an account, and returns the mails.
-func (p *plugin) changeAddress(ctx context.Context, r *plugins.RouteRequest, person *profiles.Person, data map[string]canon.Value) ([]fsm.Op, error) {
+func (p *plugin) changeAddress(ctx context.Context, r *plugins.RouteRequest, profile *profiles.Profile, data map[string]canon.Value) ([]fsm.Op, error) {
 	if err := needsCredentials(r); err != nil {
 		return nil, err
 	}
-	if person.Pending = addressIn(data); person.Pending == person.Email && person.Email != "" {
-		person.Pending = ""
+	if profile.Pending = addressIn(data); profile.Pending == profile.Email && profile.Email != "" {
+		profile.Pending = ""
 		return nil, nil
 	}
-	notice, err := p.mailPolicy.Notify(r.View, r.Now, person, accountmail.Address, nil)
+	notice, err := p.mailPolicy.Notify(r.View, r.Now, profile, accountmail.Address, nil)
 	if err != nil || data["email"].Kind() == canon.Null {
 		return notice, err
 	}
-	l := accountmail.ToPerson(person)
+	l := accountmail.ToProfile(profile)
 	if err := p.prepare(ctx, r, &l, data); err != nil {
 		return nil, err
 	}

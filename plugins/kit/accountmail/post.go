@@ -150,7 +150,7 @@ func (o *Policy) sweep(r fsm.Reader, now fsm.Timestamp, list fsm.Path) (ops []fs
 }
 
 // Notify returns the operations that send a notice to the confirmed address of p, if there is one.
-func (o *Policy) Notify(r fsm.Reader, now fsm.Timestamp, p *profiles.Person, purpose Purpose, values map[string]string) ([]fsm.Op, error) {
+func (o *Policy) Notify(r fsm.Reader, now fsm.Timestamp, p *profiles.Profile, purpose Purpose, values map[string]string) ([]fsm.Op, error) {
 	if p.Email == "" || !o.Mails {
 		return nil, nil
 	}
@@ -170,10 +170,11 @@ func (o *Policy) AskToConfirm(r fsm.Reader, now fsm.Timestamp, l Message) ([]fsm
 	return o.Post(r, now, l)
 }
 
-// PersonPrefix begins the name in the link for a user without an account. No account has such a name.
-const PersonPrefix = "_"
+// ProfilePrefix begins the name in the link for a user without an account. No account has such a
+// name.
+const ProfilePrefix = "_"
 
-// ToPerson returns the message with which a user without an account confirms the pending address.
-func ToPerson(p *profiles.Person) Message {
-	return Message{Purpose: Validate, To: p.Pending, User: p.User, Name: PersonPrefix + profiles.Digest(p.User), Basis: p.Basis() + profiles.Digest(p.Email)}
+// ToProfile returns the message with which a user without an account confirms the pending address.
+func ToProfile(p *profiles.Profile) Message {
+	return Message{Purpose: Validate, To: p.Pending, User: p.User, Name: ProfilePrefix + profiles.Digest(p.User), Basis: p.Basis() + profiles.Digest(p.Email)}
 }

@@ -26,8 +26,8 @@ const (
 // DigestLength is the length of a Digest.
 const DigestLength = 32
 
-// Person is the row of one user.
-type Person struct {
+// Profile is the row of one user.
+type Profile struct {
 	User     string          `json:"id"` // with the prefix of the policy
 	Name     string          `json:"name"`
 	Findable bool            `json:"findable"`                // others can find the user by the address
@@ -42,11 +42,11 @@ type Person struct {
 	basis string // of the user, when the row was read
 }
 
-// profile is a Person as it is stored: the data of a row cannot have a member "id".
-type profile struct {
-	Person     Person `json:"person"`
-	Basis      string `json:"basis"` // Key and Pending end with it
-	HadAddress bool   `json:"had_address,omitempty"`
+// stored is a Profile as it is stored: the data of a row cannot have a member "id".
+type stored struct {
+	Profile    Profile `json:"profile"`
+	Basis      string  `json:"basis"` // Key and Pending end with it
+	HadAddress bool    `json:"had_address,omitempty"`
 }
 
 // owner is a row of Addresses.
@@ -98,17 +98,17 @@ func Drop(at fsm.Path) fsm.Op {
 }
 
 // ByDigest returns the row of the user with this Digest. It is zero if there is none.
-func ByDigest(digest string, r fsm.Reader) (Person, error) {
-	var row profile
+func ByDigest(digest string, r fsm.Reader) (Profile, error) {
+	var row stored
 	if found, err := Read(r, Profiles.Child(digest), &row); !found || err != nil {
-		return Person{}, err
+		return Profile{}, err
 	}
 	return row.current(r)
 }
 
-// current returns the person without what a thief may have left under an earlier basis.
-func (row *profile) current(r fsm.Reader) (p Person, err error) {
-	p = row.Person
+// current returns the profile without what a thief may have left under an earlier basis.
+func (row *stored) current(r fsm.Reader) (p Profile, err error) {
+	p = row.Profile
 	p.HadAddress = row.HadAddress || p.Email != ""
 	if p.basis, err = basis.Of(basis.ProfileKey, p.User, r); p.basis == "" || p.basis != row.Basis {
 		p.Key, p.Pending = nil, ""
@@ -117,16 +117,16 @@ func (row *profile) current(r fsm.Reader) (p Person, err error) {
 }
 
 // Load returns the row of a user, or a new one.
-func Load(user string, r fsm.Reader) (Person, error) {
-	row := profile{Person: Person{User: user}}
+func Load(user string, r fsm.Reader) (Profile, error) {
+	row := stored{Profile: Profile{User: user}}
 	if _, err := Read(r, Profiles.Child(Digest(user)), &row); err != nil {
-		return row.Person, err
+		return row.Profile, err
 	}
 	return row.current(r)
 }
 
 // Basis returns the basis that the user had when the row was read.
-func (p *Person) Basis() string { return p.basis }
+func (p *Profile) Basis() string { return p.basis }
 
 func rowOf(address string) fsm.Path { return Addresses.Child(Digest(strings.ToLower(address))) }
 
@@ -139,10 +139,10 @@ func Owner(address string, r fsm.Reader) (string, error) {
 
 // Save returns the operations that store p with a confirmed address, which may be empty. No other
 // user may be its Owner.
-func (p *Person) Save(address string) ([]fsm.Op, error) {
+func (p *Profile) Save(address string) ([]fsm.Op, error) {
 	was := p.Email
 	p.Email = address
-	op, err := Put(Profiles.Child(Digest(p.User)), profile{*p, p.basis, p.HadAddress})
+	op, err := Put(Profiles.Child(Digest(p.User)), stored{*p, p.basis, p.HadAddress})
 	ops := []fsm.Op{op}
 	if was != address && was != "" {
 		ops = append(ops, Drop(rowOf(was)))
