@@ -57,8 +57,8 @@ const (
 	CallChange       = "cluster-change"  // cluster.Change, a ChangeStep for each step
 	CallBackup       = "backup"          // BackupRequest, the archive
 	CallBackupStatus = "backup-status"   // no input, BackupState
-	CallHooks        = "hooks"           // dispatch.Order, dispatch.Answer
-	CallProfile      = "profile"         // ProfileOrder, the bytes of the profile
+	CallHooks        = "hooks"           // dispatch.Command, dispatch.Answer
+	CallProfile      = "profile"         // ProfileRequest, the bytes of the profile
 	CallLink         = "admin"           // LinkRequest, Link
 	CallReload       = "reload"          // no input, config.Changes
 )

@@ -68,8 +68,8 @@ const (
 // backupAnswer is the answer to a backupRPC.
 type backupAnswer struct {
 	Report   *BackupReport `json:"report,omitempty"`
-	NotFound string        `json:"not_found,omitempty"` // the order was refused with errNoArchive
-	NotNow   string        `json:"not_now,omitempty"`   // the order was refused with errNotNow
+	NotFound string        `json:"not_found,omitempty"` // the command was refused with errNoArchive
+	NotNow   string        `json:"not_now,omitempty"`   // the command was refused with errNotNow
 }
 
 // archivist returns the name of the node that makes the archives, as far as this one knows.
@@ -141,23 +141,23 @@ func (n *Node) backupsView(ctx context.Context, _ *plugins.RouteRequest) (any, e
 	return report, err
 }
 
-func (n *Node) backupOrder(ctx context.Context, r *plugins.RouteRequest) (any, error) {
-	return n.orderBackup(ctx, r, backupRPC{Do: askMake})
+func (n *Node) backupCommand(ctx context.Context, r *plugins.RouteRequest) (any, error) {
+	return n.commandArchiver(ctx, r, backupRPC{Do: askMake})
 }
 
-func (n *Node) verifyOrder(ctx context.Context, r *plugins.RouteRequest) (any, error) {
-	return n.orderBackup(ctx, r, backupRPC{Do: askVerify, Name: r.Params["name"]})
+func (n *Node) verifyCommand(ctx context.Context, r *plugins.RouteRequest) (any, error) {
+	return n.commandArchiver(ctx, r, backupRPC{Do: askVerify, Name: r.Params["name"]})
 }
 
-func (n *Node) orderBackup(ctx context.Context, r *plugins.RouteRequest, q backupRPC) (any, error) {
-	if err := r.Order(&struct{}{}, ""); err != nil {
+func (n *Node) commandArchiver(ctx context.Context, r *plugins.RouteRequest, q backupRPC) (any, error) {
+	if err := r.DecodeCommand(&struct{}{}, ""); err != nil {
 		return nil, err
 	}
 	if _, ok := backup.MadeAt(q.Name); q.Name != "" && !ok { // it could be a path
 		return nil, errNoArchive
 	}
 	_, node, err := n.askArchivist(ctx, q)
-	n.logOrder(r, q.Do+" backup", q.Name, "begun by "+node, err)
+	n.logCommand(r, q.Do+" backup", q.Name, "begun by "+node, err)
 	return map[string]string{"node": node}, err
 }
 

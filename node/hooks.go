@@ -10,7 +10,7 @@ import (
 )
 
 var hooksCall = adminCall{CallHooks, func(ctx context.Context, n *Node, in io.Reader, out io.Writer) error {
-	var o dispatch.Order
+	var o dispatch.Command
 	if err := readAdmin(in, &o); err != nil {
 		return err
 	}
@@ -21,9 +21,9 @@ var hooksCall = adminCall{CallHooks, func(ctx context.Context, n *Node, in io.Re
 	return json.NewEncoder(out).Encode(answer)
 }}
 
-// hooks carries out one order on this node.
-func (n *Node) hooks(ctx context.Context, o dispatch.Order) (a dispatch.Answer, err error) {
-	if o.Do == dispatch.OrderTest {
+// hooks carries out one command on this node.
+func (n *Node) hooks(ctx context.Context, o dispatch.Command) (a dispatch.Answer, err error) {
+	if o.Do == dispatch.CommandTest {
 		return a, n.dispatcher.Test(ctx, o.Name)
 	}
 	if plan := n.dispatcher.Plan(o, &a); plan != nil {

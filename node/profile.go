@@ -18,18 +18,18 @@ var Profiles = []string{ProfileCPU, "heap", "allocs", "goroutine"}
 // ProfileCPU is the profile of processor time, which takes time to record.
 const ProfileCPU = "cpu"
 
-// MaxProfileTime limits ProfileOrder.Time.
+// MaxProfileTime limits ProfileRequest.Time.
 const MaxProfileTime = 10 * time.Minute
 
-// ProfileOrder is a request for a profile.
-type ProfileOrder struct {
+// ProfileRequest is a request for a profile.
+type ProfileRequest struct {
 	Kind string        `json:"kind"`
 	Time time.Duration `json:"time,omitempty"` // duration of a CPU profile, in ns
 }
 
 // profileCall answers with the file of the profile, encoded as bytes in JSON.
 var profileCall = adminCall{name: CallProfile, run: func(ctx context.Context, _ *Node, in io.Reader, out io.Writer) error {
-	var o ProfileOrder
+	var o ProfileRequest
 	if err := readAdmin(in, &o); err != nil {
 		return err
 	}
@@ -40,7 +40,7 @@ var profileCall = adminCall{name: CallProfile, run: func(ctx context.Context, _ 
 	return json.NewEncoder(out).Encode(file.Bytes())
 }}
 
-func writeProfile(ctx context.Context, o ProfileOrder, file io.Writer) error {
+func writeProfile(ctx context.Context, o ProfileRequest, file io.Writer) error {
 	if !slices.Contains(Profiles, o.Kind) {
 		return fmt.Errorf("there is no profile %q", o.Kind)
 	}

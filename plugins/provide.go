@@ -201,7 +201,7 @@ type Route struct {
 	Listing bool
 	// Local means that the route answers from this node's own state, even if no leader is known.
 	Local bool
-	// Here means that Handle answers requests with any method on the node that got them: orders to
+	// Here means that Handle answers requests with any method on the node that got them: commands to
 	// the cluster or to nodes, which change nothing in the state. They cannot be part of a batch.
 	Here bool
 	// Handle answers on the node that got the request. It must not write.

@@ -53,16 +53,16 @@ type Mux struct {
 	message       []byte // its fragments so far
 }
 
-// order is a message of the client.
-type order struct {
+// command is a message of the client.
+type command struct {
 	Authorization string `json:"authorization"`
 	N             int32  `json:"n"`
 	Get           string `json:"get"`
 	Drop          int32  `json:"drop"`
 }
 
-// badOrder ends a socket whose client has sent something that is no order.
-var badOrder = ending{reason: "protocol", status: http.StatusBadRequest}
+// badCommand ends a socket whose client has sent something that is no command.
+var badCommand = ending{reason: "protocol", status: http.StatusBadRequest}
 
 var errManyLists = &protocol.Error{Status: http.StatusBadRequest, Errno: protocol.ErrnoInvalidParameters,
 	Message: fmt.Sprintf("A connection can follow %d lists at a time.", MaxLists)}
@@ -161,8 +161,8 @@ func (m *Mux) end(e ending) {
 	m.carrier.finish(e)
 }
 
-// receive takes a fragment of a message. Orders are done one after the other, as the requests of a
-// connection are, so a client that sends many has to wait.
+// receive takes a fragment of a message. Commands are done one after the other, as the requests of
+// a connection are, so a client that sends many has to wait.
 func (m *Mux) receive(header ws.Header, payload []byte) error {
 	if m.message = append(m.message, payload...); len(m.message) > MaxClientBytes {
 		return errClientClosed
@@ -170,7 +170,7 @@ func (m *Mux) receive(header ws.Header, payload []byte) error {
 	if !header.Fin {
 		return nil
 	}
-	var o order
+	var o command
 	err, first := json.Unmarshal(m.message, &o), !m.greeted
 	m.message, m.greeted = nil, true
 	if first {
@@ -180,13 +180,13 @@ func (m *Mux) receive(header ws.Header, payload []byte) error {
 	switch {
 	case m.carrier.hasEnded():
 	case err != nil, !first && o.Authorization != "":
-		m.end(badOrder)
+		m.end(badCommand)
 	case o.N > 0 && o.Get != "" && o.Drop == 0:
 		m.follow(o.N, o.Get)
 	case o.N == 0 && o.Get == "" && o.Drop > 0:
 		m.free(o.Drop)
-	case !first || o != order{Authorization: o.Authorization}:
-		m.end(badOrder)
+	case !first || o != command{Authorization: o.Authorization}:
+		m.end(badCommand)
 	}
 	return nil
 }

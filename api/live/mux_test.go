@@ -144,7 +144,7 @@ func TestMuxHasALimitAndFreesAllPlaces(t *testing.T) {
 	joined(t, h, 0)
 }
 
-func TestMuxEndsAtWhatIsNoOrder(t *testing.T) {
+func TestMuxEndsAtWhatIsNoCommand(t *testing.T) {
 	_, h := begin(t)
 	for _, text := range []string{`{`, `[]`, `{}`, `{"n":0,"get":"/buckets"}`, `{"n":-1,"get":"/buckets"}`, `{"n":1}`, `{"drop":4294967297}`, `{"authorization":"late"}`} {
 		c := dialMux(t, h)

@@ -103,7 +103,7 @@ func (p *Plan) noting(is plugins.Is) plugins.Is {
 
 // noteRoute notes a request to the route of a plugin.
 func (p *Plan) noteRoute(r *protocol.Request, at *kinds.Endpoint, a plugins.Audit) {
-	if at.Routes[0].Here { // an order to nodes counts even if a setting allows it to all users
+	if at.Routes[0].Here { // a command to nodes counts even if a setting allows it to all users
 		p.trail.byRight = true
 	}
 	if a.Skip || r.Safe() && a.Action == "" || len(p.ops) == p.trail.ops && !p.trail.byRight && a.Action == "" {

@@ -37,7 +37,7 @@ func copySite(part, outer *Request) {
 // pages' authors cannot. Requests that come from no browser pass.
 func CheckSite(r *Request) error {
 	if isCommand(r) && IsForeign(r) {
-		return &Error{Status: http.StatusForbidden, Errno: ErrnoForbidden, Message: "Orders are not taken from pages of other sites."}
+		return &Error{Status: http.StatusForbidden, Errno: ErrnoForbidden, Message: "Commands are not taken from pages of other sites."}
 	}
 	return nil
 }

@@ -14,12 +14,12 @@ import (
 // credentials. It cannot hide that the request comes from another site.
 func TestRequestsFromOtherSites(t *testing.T) {
 	done := 0
-	s := newServiceOf(t, newNode(t), Options{Endpoints: []plugins.Route{{Method: "POST", Path: "/__order__", Name: "order",
+	s := newServiceOf(t, newNode(t), Options{Endpoints: []plugins.Route{{Method: "POST", Path: "/__command__", Name: "command",
 		Handle: func(context.Context, *plugins.RouteRequest) *plugins.RouteResponse {
 			done++
 			return &plugins.RouteResponse{Status: http.StatusOK}
 		}}}})
-	const batch = `{"requests": [{"method": "POST", "path": "/__order__", "headers": {"Sec-Fetch-Site": "none", "Origin": "https://here"}}]}`
+	const batch = `{"requests": [{"method": "POST", "path": "/__command__", "headers": {"Sec-Fetch-Site": "none", "Origin": "https://here"}}]}`
 	for name, c := range map[string]struct {
 		header protocol.Header
 		taken  bool
@@ -33,7 +33,7 @@ func TestRequestsFromOtherSites(t *testing.T) {
 		"an old browser, a frame": {protocol.Header{"origin": "null"}, false},
 		"an old one, our page":    {protocol.Header{"origin": "https://here"}, true},
 	} {
-		for _, r := range []*protocol.Request{{Method: "POST", Path: "/__order__"}, {Method: "POST", Path: "/batch", Body: []byte(batch)}} {
+		for _, r := range []*protocol.Request{{Method: "POST", Path: "/__command__"}, {Method: "POST", Path: "/batch", Body: []byte(batch)}} {
 			before := done
 			r.ID, r.Host, r.Header = make([]byte, 16), "here", protocol.Header{}
 			for name, value := range c.header {

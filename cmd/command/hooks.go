@@ -34,40 +34,42 @@ func hooksCommand() *cobra.Command {
 		c.AddCommand(s)
 		return s
 	}
-	order := func(do string) func(c *cobra.Command, args []string) error {
-		return func(c *cobra.Command, args []string) error { return f.order(c, dispatch.Order{Do: do, Name: args[0]}) }
+	command := func(do string) func(c *cobra.Command, args []string) error {
+		return func(c *cobra.Command, args []string) error {
+			return f.command(c, dispatch.Command{Do: do, Name: args[0]})
+		}
 	}
 	one := cobra.ExactArgs(1)
-	sub("list", "List the listeners with their state, lag, failures and dead letters", cobra.NoArgs, func(c *cobra.Command, _ []string) error { return f.show(c, dispatch.Order{Do: dispatch.OrderShow}) })
+	sub("list", "List the listeners with their state, lag, failures and dead letters", cobra.NoArgs, func(c *cobra.Command, _ []string) error { return f.show(c, dispatch.Command{Do: dispatch.CommandShow}) })
 	sub("state NAME", "Show a listener with its last errors", one, func(c *cobra.Command, args []string) error {
-		return f.show(c, dispatch.Order{Do: dispatch.OrderShow, Name: args[0]})
+		return f.show(c, dispatch.Command{Do: dispatch.CommandShow, Name: args[0]})
 	})
 	sub("deliveries NAME", "Show the newest delivery attempts (run it on the leader's machine)", one, func(c *cobra.Command, args []string) error {
-		return f.show(c, dispatch.Order{Do: dispatch.OrderDeliveries, Name: args[0]})
+		return f.show(c, dispatch.Command{Do: dispatch.CommandDeliveries, Name: args[0]})
 	})
 	sub("dead NAME", "List the dead letters: changes that were given up", one, func(c *cobra.Command, args []string) error {
-		return f.show(c, dispatch.Order{Do: dispatch.OrderDead, Name: args[0]})
+		return f.show(c, dispatch.Command{Do: dispatch.CommandDead, Name: args[0]})
 	})
 	replay := sub("replay NAME --from REVISION", "Deliver again all changes since a revision", one, func(c *cobra.Command, args []string) error {
-		return f.order(c, dispatch.Order{Do: dispatch.OrderReplay, Name: args[0], Revision: fsm.Revision(f.from)})
+		return f.command(c, dispatch.Command{Do: dispatch.CommandReplay, Name: args[0], Revision: fsm.Revision(f.from)})
 	})
 	replay.Flags().Uint64Var(&f.from, "from", 0, "begin with the change that has this `REVISION`")
 	cobra.CheckErr(replay.MarkFlagRequired("from"))
 	redeliver := sub("redeliver NAME [REVISION]", "Try to deliver dead letters again", cobra.RangeArgs(1, 2), f.redeliver)
 	redeliver.Flags().BoolVar(&f.all, "all", false, "redeliver all dead letters")
 	pause := sub("pause NAME", "Stop deliveries until you resume them", one, func(c *cobra.Command, args []string) error {
-		return f.order(c, dispatch.Order{Do: dispatch.OrderPause, Name: args[0], Reason: f.reason})
+		return f.command(c, dispatch.Command{Do: dispatch.CommandPause, Name: args[0], Reason: f.reason})
 	})
 	pause.Flags().StringVar(&f.reason, "reason", "paused by the operator", "show this `TEXT` with the state")
-	sub("resume NAME", "Continue deliveries after a pause", one, order(dispatch.OrderResume))
-	sub("retry NAME", "Try failed deliveries now, instead of after their pause", one, order(dispatch.OrderRetry))
-	sub("test NAME", "Send a test message from this node and wait for the answer", one, order(dispatch.OrderTest))
-	sub("forget NAME", "Delete the position and the dead letters of a listener that is no longer in the settings", one, order(dispatch.OrderForget))
+	sub("resume NAME", "Continue deliveries after a pause", one, command(dispatch.CommandResume))
+	sub("retry NAME", "Try failed deliveries now, instead of after their pause", one, command(dispatch.CommandRetry))
+	sub("test NAME", "Send a test message from this node and wait for the answer", one, command(dispatch.CommandTest))
+	sub("forget NAME", "Delete the position and the dead letters of a listener that is no longer in the settings", one, command(dispatch.CommandForget))
 	return c
 }
 
 func (f *hooksFlags) redeliver(c *cobra.Command, args []string) error {
-	o := dispatch.Order{Do: dispatch.OrderRedeliver, Name: args[0]}
+	o := dispatch.Command{Do: dispatch.CommandRedeliver, Name: args[0]}
 	if f.all == (len(args) == 2) {
 		return errors.New("give either a REVISION or --all")
 	}
@@ -78,11 +80,11 @@ func (f *hooksFlags) redeliver(c *cobra.Command, args []string) error {
 		}
 		o.Revision = fsm.Revision(n)
 	}
-	return f.order(c, o)
+	return f.command(c, o)
 }
 
-// order sends an order to the running node and prints the result.
-func (f *hooksFlags) order(c *cobra.Command, o dispatch.Order) error {
+// command sends a command to the running node and prints the result.
+func (f *hooksFlags) command(c *cobra.Command, o dispatch.Command) error {
 	answer, err := f.askHooks(c, o)
 	if err != nil {
 		return err
@@ -90,9 +92,9 @@ func (f *hooksFlags) order(c *cobra.Command, o dispatch.Order) error {
 	if f.asJSON {
 		return json.NewEncoder(c.OutOrStdout()).Encode(answer)
 	}
-	said := map[string]string{dispatch.OrderTest: "the receiver accepted the test", dispatch.OrderForget: "forgotten", dispatch.OrderPause: "paused", dispatch.OrderResume: "resumed",
-		dispatch.OrderRetry:  "the leader tries the failed deliveries now; see `quinto hooks list`",
-		dispatch.OrderReplay: "the leader delivers the changes again; see `quinto hooks list`", dispatch.OrderRedeliver: "the leader tries again; what fails stays in `quinto hooks dead`"}
+	said := map[string]string{dispatch.CommandTest: "the receiver accepted the test", dispatch.CommandForget: "forgotten", dispatch.CommandPause: "paused", dispatch.CommandResume: "resumed",
+		dispatch.CommandRetry:  "the leader tries the failed deliveries now; see `quinto hooks list`",
+		dispatch.CommandReplay: "the leader delivers the changes again; see `quinto hooks list`", dispatch.CommandRedeliver: "the leader tries again; what fails stays in `quinto hooks dead`"}
 	if answer.From > max(o.Revision, 1) {
 		said[o.Do] = fmt.Sprintf("changes before revision %d are no longer kept; from there on, %s", answer.From, said[o.Do])
 	}
@@ -100,7 +102,7 @@ func (f *hooksFlags) order(c *cobra.Command, o dispatch.Order) error {
 	return err
 }
 
-func (f *hooksFlags) askHooks(c *cobra.Command, o dispatch.Order) (a dispatch.Answer, err error) {
+func (f *hooksFlags) askHooks(c *cobra.Command, o dispatch.Command) (a dispatch.Answer, err error) {
 	settings, err := f.load(c)
 	if err != nil {
 		return a, err
@@ -108,8 +110,8 @@ func (f *hooksFlags) askHooks(c *cobra.Command, o dispatch.Order) (a dispatch.An
 	return a, f.ask(c.Context(), settings, node.CallHooks, o, &a)
 }
 
-// show prints the answer to an order that changes nothing.
-func (f *hooksFlags) show(c *cobra.Command, o dispatch.Order) error {
+// show prints the answer to a command that changes nothing.
+func (f *hooksFlags) show(c *cobra.Command, o dispatch.Command) error {
 	a, err := f.askHooks(c, o)
 	if err != nil {
 		return err
@@ -120,12 +122,12 @@ func (f *hooksFlags) show(c *cobra.Command, o dispatch.Order) error {
 	}
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	switch o.Do {
-	case dispatch.OrderDead:
+	case dispatch.CommandDead:
 		fmt.Fprintln(w, "REVISION\tACTION\tPATH\tATTEMPTS\tGIVEN UP\tERROR")
 		for _, l := range a.Dead {
 			fmt.Fprintf(w, "%d\t%s\t%s\t%d\t%s\t%s\n", l.Revision, l.Action, l.Path, l.Attempts, clock(l.Buried), node.OneLine(errors.New(l.Error)))
 		}
-	case dispatch.OrderDeliveries:
+	case dispatch.CommandDeliveries:
 		fmt.Fprintln(w, "ENDED\tREVISION\tACTION\tPATH\tATTEMPT\tOUTCOME")
 		for _, d := range a.Deliveries {
 			fmt.Fprintf(w, "%s\t%d\t%s\t%s\t%d\t%s\n", d.Ended.UTC().Format(time.RFC3339), d.Revision, d.Action, d.Path, d.Attempt, cmp.Or(node.OneLine(errors.New(d.Error)), "delivered"))

@@ -111,7 +111,7 @@ func TestHooksAreControlledOverHTTP(t *testing.T) {
 			t.Fatal(err)
 		}
 		if _ = a.Body.Close(); a.StatusCode != http.StatusUnsupportedMediaType {
-			t.Errorf("an order with the content type %q: %d", foreign, a.StatusCode)
+			t.Errorf("a command with the content type %q: %d", foreign, a.StatusCode)
 		}
 	}
 	for _, bad := range []struct {
@@ -137,7 +137,7 @@ func TestHooksAreControlledOverHTTP(t *testing.T) {
 }
 
 // A replay from a future revision is refused, and a gatekeeper can be tested.
-func TestImpossibleHooksOrders(t *testing.T) {
+func TestImpossibleHooksCommands(t *testing.T) {
 	var down atomic.Bool
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		if down.Load() {

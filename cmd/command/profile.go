@@ -23,7 +23,7 @@ func profileCommand() *cobra.Command {
 			"recorded, the node is a few percent slower.",
 		Args: cobra.MatchAll(cobra.MaximumNArgs(1), cobra.OnlyValidArgs), ValidArgs: node.Profiles,
 		RunE: func(c *cobra.Command, args []string) error {
-			o := node.ProfileOrder{Kind: append(args, node.ProfileCPU)[0], Time: span}
+			o := node.ProfileRequest{Kind: append(args, node.ProfileCPU)[0], Time: span}
 			if span <= 0 || span > node.MaxProfileTime {
 				return fmt.Errorf("--time must be more than 0 and at most %s", node.MaxProfileTime)
 			}

@@ -15,7 +15,7 @@ import (
 	"quinto/plugins"
 )
 
-// An operator's order for a notifier is a replicated setting. Any node can write it, and the
+// An operator's command for a notifier is a replicated setting. Any node can write it, and the
 // leader's runner finds it within a second.
 const (
 	pausedPrefix    = "hooks/paused/"
@@ -24,13 +24,13 @@ const (
 	retryPrefix     = "hooks/retry/"
 )
 
-// Limits of the orders.
+// Limits of the commands.
 const (
 	MaxRedeliveries = 100 // dead letters that are sent again in one step
 	MaxReasonBytes  = 500 // length of the reason for a pause
 )
 
-// Errors of orders.
+// Errors of commands.
 var (
 	ErrNoNotifier   = errors.New("there is no such event listener")
 	ErrConfigured   = errors.New("it is configured on this node; remove it from the settings of all nodes first")
@@ -45,7 +45,7 @@ var (
 type Paused struct {
 	Time   fsm.Timestamp `json:"time"` // ms
 	Reason string        `json:"reason"`
-	By     string        `json:"by,omitempty"` // the user who ordered it over HTTP
+	By     string        `json:"by,omitempty"` // the user who asked for it over HTTP
 	// Gone is set if the receiver of a declared notifier asked for the pause, and identifies
 	// that receiver. The pause ends when the notifier gets another one.
 	Gone string `json:"gone,omitempty"`
@@ -61,19 +61,19 @@ func Pause(v *fsm.View, name string, p Paused) ([]fsm.Op, error) {
 	if len(p.Reason) > MaxReasonBytes {
 		return nil, ErrLongReason
 	}
-	return order(v, name, pausedPrefix+name, p)
+	return command(v, name, pausedPrefix+name, p)
 }
 
 // Resume returns the operations that end a pause, including one that a receiver caused
 // (plugins.Gone).
 func Resume(v *fsm.View, name string) ([]fsm.Op, error) {
-	return order(v, name, pausedPrefix+name, nil)
+	return command(v, name, pausedPrefix+name, nil)
 }
 
 // RetryNow returns the operations that try all failed deliveries of a notifier again now, instead of
 // after their pause, which can be an hour. Errors: ErrNoNotifier.
 func RetryNow(v *fsm.View, name string) ([]fsm.Op, error) {
-	return order(v, name, retryPrefix+name, struct{}{})
+	return command(v, name, retryPrefix+name, struct{}{})
 }
 
 // Replay returns the operations that deliver all changes from a revision on again, as far as the
@@ -82,14 +82,14 @@ func RetryNow(v *fsm.View, name string) ([]fsm.Op, error) {
 // does not exist yet.
 func Replay(v *fsm.View, name string, from fsm.Revision) (ops []fsm.Op, first fsm.Revision, err error) {
 	from = max(from, 1)
-	if ops, err = order(v, name, replayPrefix+name, replayRequest{From: from}); err == nil && from > v.Revision() {
+	if ops, err = command(v, name, replayPrefix+name, replayRequest{From: from}); err == nil && from > v.Revision() {
 		ops, err = nil, fmt.Errorf("%w: the newest is %d", ErrNoChange, v.Revision())
 	}
 	return ops, max(from, v.EventFloor()+1), err
 }
 
-// order returns the operations that write the setting of an order, or delete it if value is nil.
-func order(v *fsm.View, name, setting string, value any) ([]fsm.Op, error) {
+// command returns the operations that write the setting of a command, or delete it if value is nil.
+func command(v *fsm.View, name, setting string, value any) ([]fsm.Op, error) {
 	known, err := registeredNames(v)
 	if err != nil {
 		return nil, err
@@ -164,7 +164,7 @@ func (d *Dispatcher) Forget(v *fsm.View, name string) ([]fsm.Op, error) {
 	if slices.ContainsFunc(d.notifiers(), func(n plugins.Notifier) bool { return n.Name() == name }) {
 		return nil, fmt.Errorf("%q: %w", name, ErrConfigured)
 	}
-	if _, err := order(v, name, pausedPrefix+name, nil); err != nil {
+	if _, err := command(v, name, pausedPrefix+name, nil); err != nil {
 		return nil, err
 	}
 	return forgetOps(v, name)
@@ -187,7 +187,7 @@ func forgetOps(v *fsm.View, name string) ([]fsm.Op, error) {
 	return ops, nil
 }
 
-// control carries out the operator's orders. The runner's goroutine calls it before anything is
+// control carries out the operator's commands. The runner's goroutine calls it before anything is
 // sent, and then at each tick.
 func (r *runner) control(ctx context.Context) {
 	v, err := r.d.view(r.term)
@@ -196,7 +196,7 @@ func (r *runner) control(ctx context.Context) {
 	}
 	defer v.Close()
 	if err := errors.Join(r.controlPause(ctx, v), r.controlRetry(ctx, v), r.controlReplay(ctx, v), r.controlDeadLetters(ctx, v), r.controlLoss(ctx, v)); err != nil && ctx.Err() == nil && !errors.Is(err, fsm.ErrNotLeader) {
-		r.log.Warn("an order for a listener cannot be carried out yet", "error", err)
+		r.log.Warn("a command for a listener cannot be carried out yet", "error", err)
 	}
 }
 
@@ -270,7 +270,7 @@ func (r *runner) holdGone(ctx context.Context) error {
 	return err
 }
 
-// controlReplay resets the lanes that a replay concerns. The entry that deletes the order also
+// controlReplay resets the lanes that a replay concerns. The entry that deletes the command also
 // logs the table of lagging lanes. So a new leader neither forgets the replay nor starts it
 // again from the beginning.
 func (r *runner) controlReplay(ctx context.Context, v *fsm.View) error {
@@ -279,11 +279,11 @@ func (r *runner) controlReplay(ctx context.Context, v *fsm.View) error {
 		return err
 	}
 	done := fsm.Op{Type: fsm.OpSetSetting, Name: replayPrefix + r.name}
-	var order replayRequest
-	if err := json.Unmarshal(value, &order); err != nil {
+	var command replayRequest
+	if err := json.Unmarshal(value, &command); err != nil {
 		return err
 	}
-	after := max(order.From-min(order.From, 1), v.EventFloor())
+	after := max(command.From-min(command.From, 1), v.EventFloor())
 	lanes := map[string]bool{}
 	for key := range r.lanes {
 		lanes[key] = true
@@ -303,10 +303,10 @@ func (r *runner) controlReplay(ctx context.Context, v *fsm.View) error {
 		return err
 	}
 	if len(lanes) > r.d.o.Lanes {
-		r.log.Error("a replay is refused because it concerns too many collections", "from", order.From, "most", r.d.o.Lanes)
+		r.log.Error("a replay is refused because it concerns too many collections", "from", command.From, "most", r.d.o.Lanes)
 		back = nil
 	} else {
-		r.log.Info("changes are delivered again", "asked", order.From, "after", after, "lanes", len(back))
+		r.log.Info("changes are delivered again", "asked", command.From, "after", after, "lanes", len(back))
 	}
 	for key := range back {
 		r.putBack(key, after)
@@ -373,9 +373,9 @@ func (r *runner) controlDeadLetters(ctx context.Context, v *fsm.View) error {
 	return nil
 }
 
-// redeliver tries a dead letter once. After an error the order remains.
-func (r *runner) redeliver(ctx context.Context, order string) error {
-	number, err := strconv.ParseUint(order[strings.LastIndex(order, "/")+1:], 10, 64)
+// redeliver tries a dead letter once. After an error the command remains.
+func (r *runner) redeliver(ctx context.Context, command string) error {
+	number, err := strconv.ParseUint(command[strings.LastIndex(command, "/")+1:], 10, 64)
 	if err != nil {
 		return err
 	}
@@ -383,7 +383,7 @@ func (r *runner) redeliver(ctx context.Context, order string) error {
 	if err != nil {
 		return err
 	}
-	t := fsm.Txn{Now: r.d.o.Leader.Now(), Ops: []fsm.Op{{Type: fsm.OpSetSetting, Name: order}}}
+	t := fsm.Txn{Now: r.d.o.Leader.Now(), Ops: []fsm.Op{{Type: fsm.OpSetSetting, Name: command}}}
 	if letter != nil {
 		failed := errGone
 		if e != nil {

@@ -12,8 +12,8 @@ import (
 	"quinto/plugins"
 )
 
-// order logs the operations that makes returns, as an operator's command does.
-func (c *cluster) order(t *testing.T, makes func(v *fsm.View) ([]fsm.Op, error)) {
+// command logs the operations that makes returns, as `quinto hooks` does.
+func (c *cluster) command(t *testing.T, makes func(v *fsm.View) ([]fsm.Op, error)) {
 	t.Helper()
 	v := c.view()
 	ops, err := makes(v)
@@ -44,7 +44,7 @@ func TestPause(t *testing.T) {
 	c.lead(a)
 	d, e := start(t, quick(a, r)), start(t, quick(b, r))
 	until(t, "registration", func() bool { return c.notifier("hook").Name != "" })
-	c.order(t, func(v *fsm.View) ([]fsm.Op, error) { return Pause(v, "hook", Paused{Time: 5, Reason: "works"}) })
+	c.command(t, func(v *fsm.View) ([]fsm.Op, error) { return Pause(v, "hook", Paused{Time: 5, Reason: "works"}) })
 	until(t, "the pause", func() bool { return d.Status()[0].State == StatePaused })
 	for i := range 50 {
 		c.write(put(record(i%5, i), `{}`))
@@ -57,14 +57,14 @@ func TestPause(t *testing.T) {
 	if p := report(t, c, e); p.Paused == nil || p.Paused.Reason != "works" || p.Lag < 50 {
 		t.Errorf("%+v", p)
 	}
-	c.order(t, func(v *fsm.View) ([]fsm.Op, error) { return Resume(v, "hook") })
+	c.command(t, func(v *fsm.View) ([]fsm.Op, error) { return Resume(v, "hook") })
 	until(t, "all deliveries", func() bool { return len(r.taken()) >= 50 })
 	if _, repeated := firsts(t, r.taken()); repeated != 0 || len(r.taken()) != 50 {
 		t.Errorf("%d deliveries, %d repeated", len(r.taken()), repeated)
 	}
 }
 
-// An order to retry sends what has failed at once, although the next attempt is an hour away.
+// A command to retry sends what has failed at once, although the next attempt is an hour away.
 func TestRetryNow(t *testing.T) {
 	c := newCluster(t)
 	n := &node{c}
@@ -79,7 +79,7 @@ func TestRetryNow(t *testing.T) {
 	c.write(put(record(1, 0), `{}`))
 	until(t, "two failures", func() bool { return report(t, c, d).Failing == 2 })
 	r.failWith(nil)
-	c.order(t, func(v *fsm.View) ([]fsm.Op, error) { return RetryNow(v, "hook") })
+	c.command(t, func(v *fsm.View) ([]fsm.Op, error) { return RetryNow(v, "hook") })
 	until(t, "both deliveries", func() bool { return len(r.taken()) == 2 && len(report(t, c, d).Asked) == 0 })
 }
 
@@ -150,7 +150,7 @@ func TestGone(t *testing.T) {
 		t.Errorf("asked %d times", asked.Load())
 	}
 	r.failWith(nil)
-	c.order(t, func(v *fsm.View) ([]fsm.Op, error) { return Resume(v, "hook") })
+	c.command(t, func(v *fsm.View) ([]fsm.Op, error) { return Resume(v, "hook") })
 	until(t, "both deliveries", func() bool { return len(r.taken()) == 2 })
 	until(t, "the attempts", func() bool { return len(e.Deliveries("hook")) == 2 })
 }
@@ -181,7 +181,7 @@ func TestReplay(t *testing.T) {
 		return nil
 	})
 	slow.Store(true)
-	c.order(t, func(v *fsm.View) ([]fsm.Op, error) { ops, _, err := Replay(v, "hook", middle); return ops, err })
+	c.command(t, func(v *fsm.View) ([]fsm.Op, error) { ops, _, err := Replay(v, "hook", middle); return ops, err })
 	until(t, "lanes that are put back", func() bool { return len(c.notifier("hook").Lanes) == lanes })
 	c.lead(b)
 	slow.Store(false)
@@ -214,7 +214,7 @@ func TestReplay(t *testing.T) {
 	until(t, "the cursor", func() bool { return c.notifier("hook").Cursor == c.revision() && len(c.notifier("hook").Lanes) == 0 })
 }
 
-// Each order sends a dead letter again once. If the receiver accepts it, it is removed. If not,
+// Each command sends a dead letter again once. If the receiver accepts it, it is removed. If not,
 // it stays, with the new error.
 func TestRedeliver(t *testing.T) {
 	c := newCluster(t)
@@ -234,7 +234,7 @@ func TestRedeliver(t *testing.T) {
 	c.write(put(record(0, 0), `{}`))
 	c.write(put(record(0, 1), `{}`))
 	until(t, "dead letters", func() bool { return report(t, c, d).DeadLetters == 2 })
-	c.order(t, func(v *fsm.View) ([]fsm.Op, error) { return Redeliver(v, "hook", 1) })
+	c.command(t, func(v *fsm.View) ([]fsm.Op, error) { return Redeliver(v, "hook", 1) })
 	letter := func() []DeadLetter {
 		v := c.view()
 		defer v.Close()
@@ -246,7 +246,7 @@ func TestRedeliver(t *testing.T) {
 	}
 	until(t, "the second attempt", func() bool { return letter()[0].Attempts == 2 })
 	refuse.Store(false)
-	c.order(t, func(v *fsm.View) ([]fsm.Op, error) { return Redeliver(v, "hook", 0) })
+	c.command(t, func(v *fsm.View) ([]fsm.Op, error) { return Redeliver(v, "hook", 0) })
 	until(t, "no dead letters", func() bool { return len(letter()) == 0 && len(r.taken()) == 2 })
 	v := c.view()
 	defer v.Close()

@@ -63,8 +63,8 @@ type Report struct {
 	DeadLetters int     `json:"dead_letters"`
 	Paused      *Paused `json:"paused,omitempty"`
 	Lagged      *Lagged `json:"lagged,omitempty"`
-	// Asked has the orders that the leader has not carried out yet: OrderReplay, OrderRedeliver
-	// and OrderRetry.
+	// Asked has the commands that the leader has not carried out yet: CommandReplay, CommandRedeliver
+	// and CommandRetry.
 	Asked []string `json:"asked,omitempty"`
 	// Declared describes the notifier if an object declares it.
 	Declared *plugins.Description `json:"declared,omitempty"`
@@ -146,20 +146,20 @@ func (r *Report) read(v *fsm.View) error {
 	return readSetting(v, LaggedName(r.Name), &r.Lagged)
 }
 
-// asked returns the orders for a notifier that are not carried out yet, except for pauses.
-func asked(v *fsm.View, name string) (orders []string, err error) {
-	for _, order := range [][2]string{{OrderReplay, replayPrefix}, {OrderRetry, retryPrefix}} {
-		if value, err := v.Setting(order[1] + name); err != nil {
+// asked returns the commands for a notifier that are not carried out yet, except for pauses.
+func asked(v *fsm.View, name string) (commands []string, err error) {
+	for _, command := range [][2]string{{CommandReplay, replayPrefix}, {CommandRetry, retryPrefix}} {
+		if value, err := v.Setting(command[1] + name); err != nil {
 			return nil, err
 		} else if value != nil {
-			orders = append(orders, order[0])
+			commands = append(commands, command[0])
 		}
 	}
 	err = v.Settings(redeliverPrefix+name+"/", func(string, []byte) bool {
-		orders = append(orders, OrderRedeliver)
+		commands = append(commands, CommandRedeliver)
 		return false
 	})
-	return orders, err
+	return commands, err
 }
 
 // DeadLetterStatus is a dead letter as operators see it.

@@ -19,11 +19,11 @@ import (
 // request gives up.
 const testTimeout = 8 * time.Second
 
-// steering has the orders that POST /__hooks__/NAME/ORDER accepts.
-var steering = []string{OrderPause, OrderResume, OrderRetry, OrderReplay, OrderRedeliver, OrderTest, OrderForget}
+// steering has the commands that POST /__hooks__/NAME/COMMAND accepts.
+var steering = []string{CommandPause, CommandResume, CommandRetry, CommandReplay, CommandRedeliver, CommandTest, CommandForget}
 
 // Routes returns the endpoints of event listeners. GET /__hooks__ shows the same as `quinto
-// hooks`, to Options.Watchers and Options.Operators. POST gives the same orders, and is only for
+// hooks`, to Options.Watchers and Options.Operators. POST gives the same commands, and is only for
 // Options.Operators. The leader answers all of them, because only it knows the attempts. Users
 // who may write a bucket or a collection see the webhooks that its metadata declares.
 func (d *Dispatcher) Routes() []plugins.Route {
@@ -31,7 +31,7 @@ func (d *Dispatcher) Routes() []plugins.Route {
 	for _, do := range steering {
 		all = append(all, plugins.Route{Method: http.MethodPost, Path: "/__hooks__/:name/" + do, Name: "hook-" + do,
 			Plan: func(ctx context.Context, r *plugins.RouteRequest) (*plugins.RoutePlan, error) {
-				return d.planOrder(ctx, r, do)
+				return d.planCommand(ctx, r, do)
 			}})
 	}
 	all = append(all,
@@ -54,9 +54,9 @@ func (d *Dispatcher) planLook(_ context.Context, r *plugins.RouteRequest) (*plug
 		return nil, err
 	}
 	defer v.Close()
-	o := Order{Do: OrderShow}
+	o := Command{Do: CommandShow}
 	if name := r.Params["name"]; name != "" {
-		o = Order{Do: OrderDetails, Name: name}
+		o = Command{Do: CommandDetails, Name: name}
 	}
 	a, err := d.Query(v, o)
 	if errors.Is(err, ErrNoNotifier) {
@@ -75,17 +75,17 @@ func answer(status int, v any, err error) (*plugins.RoutePlan, error) {
 	return &plugins.RoutePlan{Response: plugins.RouteResponse{Status: status, Body: body}}, err
 }
 
-// planOrder decides one order on the leader.
-func (d *Dispatcher) planOrder(ctx context.Context, r *plugins.RouteRequest, do string) (*plugins.RoutePlan, error) {
+// planCommand decides one command on the leader.
+func (d *Dispatcher) planCommand(ctx context.Context, r *plugins.RouteRequest, do string) (*plugins.RoutePlan, error) {
 	if !d.isOperator(r) {
 		return nil, plugins.ErrDenied
 	}
-	o, err := readOrder(r, do)
+	o, err := readCommand(r, do)
 	if err != nil {
 		return nil, err
 	}
-	d.logOrder(ctx, r, o)
-	if do == OrderTest {
+	d.logCommand(ctx, r, o)
+	if do == CommandTest {
 		return d.planTest(ctx, o.Name)
 	}
 	v, _, err := d.o.Leader.LeaderView()
@@ -104,55 +104,55 @@ func (d *Dispatcher) planOrder(ctx context.Context, r *plugins.RouteRequest, do 
 	return p, err
 }
 
-// orderKey marks a request whose order is in the log, because a request can be planned twice.
-type orderKey struct{}
+// commandKey marks a request whose command is in the log, because a request can be planned twice.
+type commandKey struct{}
 
-// logOrder logs who has ordered what.
-func (d *Dispatcher) logOrder(ctx context.Context, r *plugins.RouteRequest, o Order) {
-	if _, ok := plugins.Recall(ctx, orderKey{}); !ok {
-		d.log.Info("an order for a listener", "user", r.UserID, "order", o.Do, "notifier", o.Name, "revision", o.Revision, "reason", o.Reason)
-		plugins.Remember(ctx, orderKey{}, true)
+// logCommand logs who has given which command.
+func (d *Dispatcher) logCommand(ctx context.Context, r *plugins.RouteRequest, o Command) {
+	if _, ok := plugins.Recall(ctx, commandKey{}); !ok {
+		d.log.Info("a command for a listener", "user", r.UserID, "command", o.Do, "notifier", o.Name, "revision", o.Revision, "reason", o.Reason)
+		plugins.Remember(ctx, commandKey{}, true)
 	}
 }
 
-// readOrder parses the body of an order. It refuses members that the order does not use.
-func readOrder(r *plugins.RouteRequest, do string) (Order, error) {
-	o := Order{Do: do, Name: r.Params["name"]}
+// readCommand parses the body of a command. It refuses members that the command does not use.
+func readCommand(r *plugins.RouteRequest, do string) (Command, error) {
+	o := Command{Do: do, Name: r.Params["name"]}
 	var body struct {
 		Reason   *string       `json:"reason"`
 		From     *fsm.Revision `json:"from"`
 		Revision *fsm.Revision `json:"revision"`
 		All      bool          `json:"all"`
 	}
-	if err := r.Order(&body, `"reason" (pause), "from" (replay), "revision" or "all" (redeliver)`); err != nil {
+	if err := r.DecodeCommand(&body, `"reason" (pause), "from" (replay), "revision" or "all" (redeliver)`); err != nil {
 		return o, err
 	}
 	switch {
-	case body.Reason != nil && do != OrderPause, body.From != nil && do != OrderReplay, (body.Revision != nil || body.All) && do != OrderRedeliver:
-		return o, badOrder("", fmt.Sprintf("this is not for %s", do))
-	case do == OrderPause && body.Reason == nil:
+	case body.Reason != nil && do != CommandPause, body.From != nil && do != CommandReplay, (body.Revision != nil || body.All) && do != CommandRedeliver:
+		return o, badCommand("", fmt.Sprintf("this is not for %s", do))
+	case do == CommandPause && body.Reason == nil:
 		o.Reason = "paused by " + r.UserID
-	case do == OrderPause:
+	case do == CommandPause:
 		o.Reason, o.By = *body.Reason, r.UserID
-	case do == OrderReplay && body.From == nil:
-		return o, badOrder("from", "Required")
-	case do == OrderReplay:
+	case do == CommandReplay && body.From == nil:
+		return o, badCommand("from", "Required")
+	case do == CommandReplay:
 		o.Revision = *body.From
-	case do == OrderRedeliver && (body.Revision != nil) == body.All:
-		return o, badOrder("revision", `either "revision" or "all": true is needed`)
+	case do == CommandRedeliver && (body.Revision != nil) == body.All:
+		return o, badCommand("revision", `either "revision" or "all": true is needed`)
 	case body.Revision != nil && *body.Revision == 0:
-		return o, badOrder("revision", "a number above 0 is needed")
+		return o, badCommand("revision", "a number above 0 is needed")
 	case body.Revision != nil:
 		o.Revision = *body.Revision
 	}
 	return o, nil
 }
 
-func badOrder(name, why string) error {
+func badCommand(name, why string) error {
 	return &plugins.Error{Status: http.StatusBadRequest, Location: "body", Name: name, Message: why}
 }
 
-// refusal returns the 4xx for an order that cannot be carried out.
+// refusal returns the 4xx for a command that cannot be carried out.
 func refusal(err error) error {
 	status := http.StatusConflict
 	switch {

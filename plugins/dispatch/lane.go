@@ -35,7 +35,7 @@ type lane struct {
 	due      time.Time
 	lastErr  error
 	bury     bool // the head is given up, but not yet recorded
-	rewound  bool // a replay was ordered while a worker had the lane: it starts again after back
+	rewound  bool // a replay was asked for while a worker had the lane: it starts again after back
 	back     fsm.Revision
 	needs    bool // is in runner.needy
 

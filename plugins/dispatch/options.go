@@ -85,7 +85,7 @@ type Options struct {
 	// Testers are other listeners that Test can test, by name.
 	Testers map[string]plugins.Tester
 	// Watchers are principals that may look at the listeners over HTTP. Operators may also give
-	// orders.
+	// commands.
 	Watchers, Operators []string
 	Log                 *slog.Logger
 	Meter               *plugins.Meter // measures deliveries; nil: no metrics

@@ -16,7 +16,7 @@ const MaxPreviewed = 100_000
 
 // Preview says what a replay would deliver again.
 type Preview struct {
-	From    fsm.Revision  `json:"from"`           // the first change that is looked at; the revision to order the replay with
+	From    fsm.Revision  `json:"from"`           // the first change that is looked at; the revision to ask for
 	Time    fsm.Timestamp `json:"time,omitempty"` // of the first change that is repeated, ms; 0: there is none
 	Oldest  fsm.Revision  `json:"oldest"`         // the first revision that the log still has
 	Changes int           `json:"changes"`

@@ -29,10 +29,10 @@ const (
 func (n *Node) operatorRoutes() []plugins.Route {
 	all := []plugins.Route{
 		n.operatorRoute(http.MethodGet, "/__cluster__/members", "cluster_members", membersDoc, http.StatusOK, n.membersView),
-		n.operatorRoute(http.MethodPost, "/__cluster__/transfer", "cluster_transfer", doneDoc, http.StatusOK, n.transferOrder),
+		n.operatorRoute(http.MethodPost, "/__cluster__/transfer", "cluster_transfer", doneDoc, http.StatusOK, n.transferCommand),
 		n.operatorRoute(http.MethodGet, "/__backups__", "backups", backupsDoc, http.StatusOK, n.backupsView),
-		n.operatorRoute(http.MethodPost, "/__backups__", "backup", takenDoc, http.StatusAccepted, n.backupOrder),
-		n.operatorRoute(http.MethodPost, "/__backups__/:name/verify", "backup_verify", takenDoc, http.StatusAccepted, n.verifyOrder),
+		n.operatorRoute(http.MethodPost, "/__backups__", "backup", takenDoc, http.StatusAccepted, n.backupCommand),
+		n.operatorRoute(http.MethodPost, "/__backups__/:name/verify", "backup_verify", takenDoc, http.StatusAccepted, n.verifyCommand),
 		n.operatorRoute(http.MethodGet, "/__settings__", "settings", settingsDoc, http.StatusOK, n.settingsView),
 		n.operatorRoute(http.MethodGet, "/__log__", "log", logDoc, http.StatusOK, n.logView, "level", "_since"),
 		n.operatorRoute(http.MethodGet, "/__audit__", "audit", auditDoc, http.StatusOK, n.auditView,
@@ -41,10 +41,10 @@ func (n *Node) operatorRoutes() []plugins.Route {
 	for _, action := range []cluster.Action{cluster.ActionPromote, cluster.ActionDemote, cluster.ActionRemove, cluster.ActionForget} {
 		all = append(all, n.operatorRoute(http.MethodPost, "/__cluster__/members/:name/"+string(action), "member_"+string(action), doneDoc, http.StatusOK,
 			func(ctx context.Context, r *plugins.RouteRequest) (any, error) {
-				if err := r.Order(&struct{}{}, ""); err != nil {
+				if err := r.DecodeCommand(&struct{}{}, ""); err != nil {
 					return nil, err
 				}
-				return n.order(ctx, r, cluster.Change{Action: action, Name: r.Params["name"]})
+				return n.command(ctx, r, cluster.Change{Action: action, Name: r.Params["name"]})
 			}))
 	}
 	return all
@@ -69,7 +69,7 @@ func (n *Node) operatorRoute(method, path, name, responses string, status int, d
 			err = late
 		}
 		if err != nil {
-			return &plugins.RouteResponse{Err: refusedOrder(err)}
+			return &plugins.RouteResponse{Err: refusedCommand(err)}
 		}
 		body, err := json.Marshal(answer)
 		return &plugins.RouteResponse{Status: status, Header: map[string]string{"Cache-Control": "no-cache, no-store"}, Body: body, Err: err}
@@ -77,13 +77,14 @@ func (n *Node) operatorRoute(method, path, name, responses string, status int, d
 	return route
 }
 
-// logOrder writes the one line that each order leaves: who, what, on whom, and what became of it.
-func (n *Node) logOrder(r *plugins.RouteRequest, what, on, done string, err error) {
+// logCommand writes the one line that each command leaves: who, what, on whom, and what became of
+// it.
+func (n *Node) logCommand(r *plugins.RouteRequest, what, on, done string, err error) {
 	if err != nil {
-		n.log.Warn("order refused", "user", r.UserID, "from", r.Client, "order", what, "on", on, "error", OneLine(err))
+		n.log.Warn("command refused", "user", r.UserID, "from", r.Client, "command", what, "on", on, "error", OneLine(err))
 		return
 	}
-	n.log.Info("order", "user", r.UserID, "from", r.Client, "order", what, "on", on, "done", done)
+	n.log.Info("command", "user", r.UserID, "from", r.Client, "command", what, "on", on, "done", done)
 }
 
 func (n *Node) membersView(context.Context, *plugins.RouteRequest) (any, error) {
@@ -91,26 +92,26 @@ func (n *Node) membersView(context.Context, *plugins.RouteRequest) (any, error) 
 	return MemberList{members, former}, err
 }
 
-func (n *Node) transferOrder(ctx context.Context, r *plugins.RouteRequest) (any, error) {
+func (n *Node) transferCommand(ctx context.Context, r *plugins.RouteRequest) (any, error) {
 	var body struct {
 		To string `json:"to"`
 	}
-	if err := r.Order(&body, `"to", the name of a node`); err != nil {
+	if err := r.DecodeCommand(&body, `"to", the name of a node`); err != nil {
 		return nil, err
 	}
-	return n.order(ctx, r, cluster.Change{Action: cluster.ActionTransfer, Name: body.To})
+	return n.command(ctx, r, cluster.Change{Action: cluster.ActionTransfer, Name: body.To})
 }
 
-// order makes a change as the command line does, but never with force.
-func (n *Node) order(ctx context.Context, r *plugins.RouteRequest, c cluster.Change) (any, error) {
+// command makes a change as the command line does, but never with force.
+func (n *Node) command(ctx context.Context, r *plugins.RouteRequest, c cluster.Change) (any, error) {
 	// The change must not stop half way if the browser is closed.
 	done, err := n.cluster.ChangeMember(context.WithoutCancel(ctx), c, nil)
-	n.logOrder(r, string(c.Action), c.Name, done, err)
+	n.logCommand(r, string(c.Action), c.Name, done, err)
 	return ChangeStep{Done: done}, err
 }
 
-// refusedOrder returns the 4xx for an order that was refused, and other errors as they are.
-func refusedOrder(err error) error {
+// refusedCommand returns the 4xx for a command that was refused, and other errors as they are.
+func refusedCommand(err error) error {
 	switch {
 	case errors.Is(err, cluster.ErrNoMember), errors.Is(err, errNoArchive):
 		return &plugins.Error{Status: http.StatusNotFound, Message: OneLine(err)}

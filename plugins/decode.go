@@ -9,15 +9,15 @@ import (
 	"strings"
 )
 
-// Order reads the body of an order, such as POST /__hooks__/NAME/pause, into v. Without a body, v
-// stays as it is. fields lists the members of v for the error; empty: there are none. The error is
-// an *Error: 415 for anything but JSON, 400 for other members.
+// DecodeCommand reads the body of a command, such as POST /__hooks__/NAME/pause, into v. Without a
+// body, v stays as it is. fields lists the members of v for the error; empty: there are none. The
+// error is an *Error: 415 for anything but JSON, 400 for other members.
 //
-// The server has refused orders from pages of other sites before.
-func (r *RouteRequest) Order(v any, fields string) error {
+// The server has refused commands from pages of other sites before.
+func (r *RouteRequest) DecodeCommand(v any, fields string) error {
 	// Any web page can make a browser send text, a form or nothing, so only JSON is accepted.
 	if media, _, _ := strings.Cut(r.Header["content-type"], ";"); !strings.EqualFold(strings.TrimSpace(media), "application/json") {
-		return &Error{Status: http.StatusUnsupportedMediaType, Message: "The Content-Type of an order must be application/json, also without a body."}
+		return &Error{Status: http.StatusUnsupportedMediaType, Message: "The Content-Type of a command must be application/json, also without a body."}
 	}
 	decoder := json.NewDecoder(bytes.NewReader(r.Body))
 	decoder.DisallowUnknownFields()

@@ -38,7 +38,7 @@ func (l *lines) count(part string) int {
 	return strings.Count(l.text.String(), part)
 }
 
-// operated returns nodes that take orders from account:op.
+// operated returns nodes that take commands from account:op.
 func operated(t *testing.T, count int, log io.Writer) []*node.Node {
 	t.Helper()
 	dir := t.TempDir()
@@ -94,14 +94,14 @@ func until(t *testing.T, what string, f func() bool) {
 
 // Only the users in quinto.cluster_principals steer the cluster, and no page of another site does
 // it in their name.
-func TestOrdersAreGuarded(t *testing.T) {
+func TestCommandsAreGuarded(t *testing.T) {
 	var log lines
 	n := operated(t, 1, &log)[0]
-	const order, backups = "/__cluster__/members/nobody/remove", "/__backups__"
-	ask(t, n, 401, "POST", order, "", nil, "Authorization", "")
+	const command, backups = "/__cluster__/members/nobody/remove", "/__backups__"
+	ask(t, n, 401, "POST", command, "", nil, "Authorization", "")
 	ask(t, n, 201, "PUT", "/accounts/op", `{"data": {"password": "secret"}}`, nil, "Authorization", "")
 	ask(t, n, 201, "PUT", "/accounts/eve", `{"data": {"password": "secret"}}`, nil, "Authorization", "")
-	for _, path := range []string{order, backups, "/__cluster__/transfer", "/__cluster__/members/x/forget", "/__backups__/x/verify"} {
+	for _, path := range []string{command, backups, "/__cluster__/transfer", "/__cluster__/members/x/forget", "/__backups__/x/verify"} {
 		ask(t, n, 403, "POST", path, "", nil, "Authorization", "Basic ZXZlOnNlY3JldA==")
 		ask(t, n, 403, "POST", path, "", nil, "Origin", "https://evil.example", "Sec-Fetch-Site", "cross-site")
 		ask(t, n, 415, "POST", path, "a=b", nil, "Content-Type", "application/x-www-form-urlencoded")
@@ -113,26 +113,26 @@ func TestOrdersAreGuarded(t *testing.T) {
 	}
 	ask(t, n, 403, "GET", api.ClusterPath, "", nil, "Authorization", "Basic ZXZlOnNlY3JldA==", "Origin", "https://evil.example")
 	ask(t, n, 200, "GET", api.ClusterPath, "", nil)
-	ask(t, n, 405, "GET", order, "", nil)
+	ask(t, n, 405, "GET", command, "", nil)
 	var batch struct {
 		Responses []struct{ Status int }
 	}
-	ask(t, n, 200, "POST", "/batch", fmt.Sprintf(`{"requests": [{"method": "POST", "path": %q}, {"path": %q}]}`, order, backups), &batch)
+	ask(t, n, 200, "POST", "/batch", fmt.Sprintf(`{"requests": [{"method": "POST", "path": %q}, {"path": %q}]}`, command, backups), &batch)
 	if fmt.Sprint(batch.Responses) != "[{404} {404}]" {
 		t.Errorf("in a batch: %v", batch.Responses)
 	}
-	if log.count("order") > 0 {
-		t.Error("an order was given")
+	if log.count("command") > 0 {
+		t.Error("a command was given")
 	}
-	ask(t, n, 404, "POST", order, "", nil)
+	ask(t, n, 404, "POST", command, "", nil)
 	ask(t, n, 409, "POST", "/__cluster__/members/"+n.Name()+"/remove", "", nil)
-	if log.count("order refused: user=account:op from=127.0.0.1 order=remove on=nobody") != 1 {
-		t.Errorf("the log has no line about the order:\n%s", log.text.String())
+	if log.count("command refused: user=account:op from=127.0.0.1 command=remove on=nobody") != 1 {
+		t.Errorf("the log has no line about the command:\n%s", log.text.String())
 	}
 }
 
-// The orders do what the commands do, from any node.
-func TestOrdersSteerTheCluster(t *testing.T) {
+// The endpoints do what the command line does, from any node.
+func TestCommandsSteerTheCluster(t *testing.T) {
 	var log lines
 	nodes := operated(t, 3, &log)
 	ask(t, nodes[0], 201, "PUT", "/accounts/op", `{"data": {"password": "secret"}}`, nil, "Authorization", "")
@@ -167,8 +167,8 @@ func TestOrdersSteerTheCluster(t *testing.T) {
 		t.Errorf("%+v", known)
 	}
 	ask(t, nodes[2], 200, "POST", "/__cluster__/members/"+nodes[0].Name()+"/forget", "", &done)
-	if log.count("order: user=account:op") != 5 || log.count("order refused: ") != 1 {
-		t.Errorf("not each order has one line:\n%s", log.text.String())
+	if log.count("command: user=account:op") != 5 || log.count("command refused: ") != 1 {
+		t.Errorf("not each command has one line:\n%s", log.text.String())
 	}
 }
 

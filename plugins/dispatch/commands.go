@@ -7,9 +7,9 @@ import (
 	"quinto/fsm"
 )
 
-// Order is an operator's order or question about event listeners, given with `quinto hooks` or
+// Command is an operator's command about event listeners, given with `quinto hooks` or
 // over HTTP.
-type Order struct {
+type Command struct {
 	Do       string       `json:"do"`                 // one of the words below
 	Name     string       `json:"name,omitempty"`     // of the listener; empty: all
 	Revision fsm.Revision `json:"revision,omitempty"` // where a replay starts, or which dead letter; 0: all dead letters
@@ -25,26 +25,26 @@ type Answer struct {
 	Listeners  []Report           `json:"listeners,omitempty"`
 	Dead       []DeadLetterStatus `json:"dead,omitempty"`
 	Deliveries []Attempt          `json:"deliveries,omitempty"`
-	Operator   bool               `json:"operator,omitempty"` // over HTTP: the user may also give orders
+	Operator   bool               `json:"operator,omitempty"` // over HTTP: the user may also give commands
 }
 
-// The values of Order.Do. The first four only read.
+// The values of Command.Do. The first four only read.
 const (
-	OrderShow       = "show"
-	OrderDead       = "dead"       // with dead letters
-	OrderDeliveries = "deliveries" // with the newest attempts, on the leader
-	OrderDetails    = "details"    // with both
-	OrderTest       = "test"
-	OrderPause      = "pause"
-	OrderResume     = "resume"
-	OrderRetry      = "retry" // try failed deliveries now
-	OrderReplay     = "replay"
-	OrderRedeliver  = "redeliver"
-	OrderForget     = "forget"
+	CommandShow       = "show"
+	CommandDead       = "dead"       // with dead letters
+	CommandDeliveries = "deliveries" // with the newest attempts, on the leader
+	CommandDetails    = "details"    // with both
+	CommandTest       = "test"
+	CommandPause      = "pause"
+	CommandResume     = "resume"
+	CommandRetry      = "retry" // try failed deliveries now
+	CommandReplay     = "replay"
+	CommandRedeliver  = "redeliver"
+	CommandForget     = "forget"
 )
 
-// Query answers an order that only reads. ErrNoNotifier: there is no such listener.
-func (d *Dispatcher) Query(v *fsm.View, o Order) (a Answer, err error) {
+// Query answers a command that only reads. ErrNoNotifier: there is no such listener.
+func (d *Dispatcher) Query(v *fsm.View, o Command) (a Answer, err error) {
 	a.Revision = v.Revision()
 	if a.Listeners, err = d.Report(v); err != nil {
 		return a, err
@@ -56,40 +56,40 @@ func (d *Dispatcher) Query(v *fsm.View, o Order) (a Answer, err error) {
 		}
 	}
 	switch o.Do {
-	case OrderShow, OrderDead, OrderDeliveries, OrderDetails:
+	case CommandShow, CommandDead, CommandDeliveries, CommandDetails:
 	default:
-		return a, fmt.Errorf("the command has another version than the node: unknown order %q", o.Do)
+		return a, fmt.Errorf("the program has another version than the node: unknown command %q", o.Do)
 	}
-	if o.Do == OrderDead || o.Do == OrderDetails {
+	if o.Do == CommandDead || o.Do == CommandDetails {
 		a.Dead, err = letters(v, o.Name)
 	}
-	if o.Do == OrderDeliveries || o.Do == OrderDetails {
+	if o.Do == CommandDeliveries || o.Do == CommandDetails {
 		a.Deliveries = d.Deliveries(o.Name)
 	}
 	return a, err
 }
 
-// Plan returns a function that makes the operations of an order and adds what it finds to a. It
-// returns nil if the order writes nothing.
-func (d *Dispatcher) Plan(o Order, a *Answer) func(v *fsm.View) ([]fsm.Op, error) {
+// Plan returns a function that makes the operations of a command and adds what it finds to a. It
+// returns nil if the command writes nothing.
+func (d *Dispatcher) Plan(o Command, a *Answer) func(v *fsm.View) ([]fsm.Op, error) {
 	switch o.Do {
-	case OrderPause:
+	case CommandPause:
 		now := d.o.Leader.Now()
 		return func(v *fsm.View) ([]fsm.Op, error) {
 			return Pause(v, o.Name, Paused{Time: now, Reason: o.Reason, By: o.By})
 		}
-	case OrderResume:
+	case CommandResume:
 		return func(v *fsm.View) ([]fsm.Op, error) { return Resume(v, o.Name) }
-	case OrderRetry:
+	case CommandRetry:
 		return func(v *fsm.View) ([]fsm.Op, error) { return RetryNow(v, o.Name) }
-	case OrderReplay:
+	case CommandReplay:
 		return func(v *fsm.View) (ops []fsm.Op, err error) {
 			ops, a.From, err = Replay(v, o.Name, o.Revision)
 			return ops, err
 		}
-	case OrderRedeliver:
+	case CommandRedeliver:
 		return func(v *fsm.View) ([]fsm.Op, error) { return Redeliver(v, o.Name, o.Revision) }
-	case OrderForget:
+	case CommandForget:
 		return func(v *fsm.View) ([]fsm.Op, error) { return d.Forget(v, o.Name) }
 	}
 	return nil
