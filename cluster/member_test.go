@@ -355,15 +355,15 @@ func TestLostQuorumIsRecoveredOnOneSurvivor(t *testing.T) {
 		t.Fatalf("a half-recovered directory can be opened: %v", err)
 	}
 	n, last := recoverNode(t, c)
-	// Revisions that the lost nodes gave out, beyond this node's state, belong to a lost life.
+	// Revisions that the lost nodes gave out, beyond this node's state, belong to a lost epoch.
 	v, err := n.fsm.View()
 	if err != nil {
 		t.Fatal(err)
 	}
-	lives, err := v.Lives()
+	epochs, err := v.Epochs()
 	v.Close()
-	if err != nil || len(lives) != 1 || lives.Lost(last) || !lives.Lost(last+1) || lives.Lost(fsm.LifeStep) || n.fsm.Revision() != fsm.LifeStep {
-		t.Fatalf("%+v %v, revision %d behind %d", lives, err, n.fsm.Revision(), last)
+	if err != nil || len(epochs) != 1 || epochs.Lost(last) || !epochs.Lost(last+1) || epochs.Lost(fsm.EpochStep) || n.fsm.Revision() != fsm.EpochStep {
+		t.Fatalf("%+v %v, revision %d behind %d", epochs, err, n.fsm.Revision(), last)
 	}
 	n.stop(t)
 	// It serves alone, with all the data that it had.
@@ -395,7 +395,7 @@ func TestLostQuorumIsRecoveredOnOneSurvivor(t *testing.T) {
 }
 
 // A survivor that lacks acknowledged writes does not use their revisions again. A token from such a
-// write is recognised as belonging to a lost life, also by a node that joins later.
+// write is recognised as belonging to a lost epoch, also by a node that joins later.
 func TestRecoveryNeverReusesARevision(t *testing.T) {
 	t.Parallel()
 	nodes := trio(t, nil)
@@ -414,8 +414,8 @@ func TestRecoveryNeverReusesARevision(t *testing.T) {
 	n.stop(t)
 	n = startNode(t, survivor.cfg)
 	ready(t, n)
-	if r := mustPut(t, n, "new"); r <= fsm.LifeStep || has(t, n, "lost") {
-		t.Errorf("the first write of the new life has revision %d", r)
+	if r := mustPut(t, n, "new"); r <= fsm.EpochStep || has(t, n, "lost") {
+		t.Errorf("the first write of the new epoch has revision %d", r)
 	}
 	fresh := testConfig(t, "n9")
 	fresh.GossipAddr, fresh.Join = freeAddr(t), []string{survivor.cfg.GossipAddr}
@@ -427,10 +427,10 @@ func TestRecoveryNeverReusesARevision(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		lives, err := v.Lives()
+		epochs, err := v.Epochs()
 		v.Close()
-		if err != nil || lives.Lost(shared) || !lives.Lost(lost) {
-			t.Errorf("%s: %+v %v: shared %d, lost %d", o.cfg.Name, lives, err, shared, lost)
+		if err != nil || epochs.Lost(shared) || !epochs.Lost(lost) {
+			t.Errorf("%s: %+v %v: shared %d, lost %d", o.cfg.Name, epochs, err, shared, lost)
 		}
 	}
 }

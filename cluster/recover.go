@@ -109,10 +109,10 @@ func (n *Node) dropOldLog(next uint64) error {
 	return n.logs.Clear()
 }
 
-// EndRecovery begins a new life of revisions, records the directories of all other nodes as
+// EndRecovery begins a new epoch of revisions, records the directories of all other nodes as
 // removed, and returns the names of those nodes. Call it once the recovered node leads.
 func (n *Node) EndRecovery(ctx context.Context) ([]string, error) {
-	if err := n.beginLife(ctx); err != nil {
+	if err := n.beginEpoch(ctx); err != nil {
 		return nil, err
 	}
 	v, err := n.fsm.View()
@@ -152,11 +152,11 @@ func (n *Node) EndRecovery(ctx context.Context) ([]string, error) {
 	return gone, n.ident.update(func(d *identityData) { d.Recovering = false })
 }
 
-// beginLife continues the revisions at the next multiple of fsm.LifeStep. So revisions that the
+// beginEpoch continues the revisions at the next multiple of fsm.EpochStep. So revisions that the
 // lost nodes had given out, and that this node never received, can be recognised and are never used
-// again. Repeating a recovery begins another life.
-func (n *Node) beginLife(ctx context.Context) error {
-	_, err := n.Propose(ctx, fsm.Txn{Now: n.Now(), Ops: []fsm.Op{{Type: fsm.OpBeginLife}}})
+// again. Repeating a recovery begins another epoch.
+func (n *Node) beginEpoch(ctx context.Context) error {
+	_, err := n.Propose(ctx, fsm.Txn{Now: n.Now(), Ops: []fsm.Op{{Type: fsm.OpBeginEpoch}}})
 	return err
 }
 

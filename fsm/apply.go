@@ -206,8 +206,8 @@ func (a *applier) op(t *Txn, i int) (Object, error) {
 		return Object{}, a.erase(o)
 	case OpPurgeErased:
 		return Object{}, a.purgeErased(o)
-	case OpBeginLife:
-		return Object{}, a.beginLife(t.Now)
+	case OpBeginEpoch:
+		return Object{}, a.beginEpoch(t.Now)
 	case OpSetSetting:
 		if o.Value == nil {
 			return Object{}, a.writes.delete(key(spaceSetting, o.Name))

@@ -13,10 +13,10 @@ func TestAsOf(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	paths := []Path{"/buckets/a", "/buckets/a/groups/g", "/buckets/a/groups/h", "/buckets/b/groups/g"}
 	type version struct {
-		life int // counts how often the path was created
-		acl  string
+		generation int // counts how often the path was created
+		acl        string
 	}
-	lives, now := map[Path]int{}, map[Path]version{}
+	generations, now := map[Path]int{}, map[Path]version{}
 	was := map[Revision]map[Path]version{0: {}}
 	gone := map[Path]bool{} // deleted with a parent, which leaves no trace
 	for i := range 300 {
@@ -27,11 +27,11 @@ func TestAsOf(t *testing.T) {
 		}
 		n.apply(Txn{Now: Timestamp(1000 + i), Ops: []Op{op}})
 		if op.Type == OpPut {
-			if now[p].life == 0 {
-				lives[p]++
+			if now[p].generation == 0 {
+				generations[p]++
 			}
-			now[p], gone[p] = version{lives[p], string(op.ACL)}, false
-		} else if now[p].life != 0 {
+			now[p], gone[p] = version{generations[p], string(op.ACL)}, false
+		} else if now[p].generation != 0 {
 			for _, q := range paths {
 				if q == p || q.Under(p) {
 					delete(now, q)
@@ -54,14 +54,14 @@ func TestAsOf(t *testing.T) {
 	for at := v.EventFloor(); at <= v.Revision(); at++ {
 		for _, p := range paths {
 			want := was[at][p]
-			if want.life != lives[p] || gone[p] {
+			if want.generation != generations[p] || gone[p] {
 				want = version{}
 			}
 			o, err := v.AsOf(p, at)
-			if err != nil || string(o.ACL) != want.acl || (want.life == 0) != (len(o.Members) == 0) || o.Exists() != (want.life != 0) {
+			if err != nil || string(o.ACL) != want.acl || (want.generation == 0) != (len(o.Members) == 0) || o.Exists() != (want.generation != 0) {
 				t.Fatalf("%s as of %d: %+v %v, want %+v", p, at, o, err, want)
 			}
-			if want.life != 0 {
+			if want.generation != 0 {
 				known++
 			}
 		}

@@ -395,7 +395,7 @@ func checkOp(o *Op) error {
 		return o.Path.CheckList()
 	case OpTrimHistory, OpDropTombstone:
 		return o.Path.CheckObject()
-	case OpTrimEvents, OpBeginLife, OpSweep, OpCountUsage:
+	case OpTrimEvents, OpBeginEpoch, OpSweep, OpCountUsage:
 		return nil
 	case OpErase, OpPurgeErased:
 		return checkErase(o)

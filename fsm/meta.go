@@ -25,7 +25,7 @@ type meta struct {
 	Erased       Revision          // of the latest erasure
 	Purged       Revision          // the erasures up to this one have no marks any more
 	PurgedEvent  Revision          // see View.PurgedEvent
-	LifeBegan    Timestamp         // At of the newest Life; 0: there is none
+	EpochBegan   Timestamp         // At of the newest Epoch; 0: there is none
 	StateHash    [sha256.Size]byte // rolling: over every applied transaction and its result
 	Index        uint64            // of the last applied entry: differs between nodes, and is not in the hash
 	Term         uint64            // of that entry
@@ -48,7 +48,7 @@ const (
 	metaFieldUsage        protowire.Number = 12
 	metaFieldErased       protowire.Number = 14
 	metaFieldPurged       protowire.Number = 15
-	metaFieldLifeBegan    protowire.Number = 16
+	metaFieldEpochBegan   protowire.Number = 16
 	metaFieldPurgedEvent  protowire.Number = 17
 )
 
@@ -73,8 +73,8 @@ func encodeMeta(m *meta) []byte {
 	if m.Erased != 0 {
 		b = appendUint(appendUint(b, metaFieldErased, uint64(m.Erased)), metaFieldPurged, uint64(m.Purged))
 	}
-	if m.LifeBegan != 0 {
-		b = appendUint(b, metaFieldLifeBegan, protowire.EncodeZigZag(int64(m.LifeBegan)))
+	if m.EpochBegan != 0 {
+		b = appendUint(b, metaFieldEpochBegan, protowire.EncodeZigZag(int64(m.EpochBegan)))
 	}
 	if m.PurgedEvent != 0 {
 		b = appendUint(b, metaFieldPurgedEvent, uint64(m.PurgedEvent))
@@ -120,8 +120,8 @@ func decodeMeta(v []byte, m *meta) error {
 			m.Purged = Revision(n)
 		case metaFieldPurgedEvent:
 			m.PurgedEvent = Revision(n)
-		case metaFieldLifeBegan:
-			m.LifeBegan = Timestamp(protowire.DecodeZigZag(n))
+		case metaFieldEpochBegan:
+			m.EpochBegan = Timestamp(protowire.DecodeZigZag(n))
 		default:
 			return unknownField("meta row", num)
 		}

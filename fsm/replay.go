@@ -19,9 +19,9 @@ func (f *FSM) Position() StateInfo {
 	}
 }
 
-// Life returns the revision at which the life that gave out r began: 0, or a multiple of
-// LifeStep.
-func (r Revision) Life() Revision { return r - r%LifeStep }
+// Epoch returns the revision at which the epoch that gave out r began: 0, or a multiple of
+// EpochStep.
+func (r Revision) Epoch() Revision { return r - r%EpochStep }
 
 // EntryClock returns the time of a command in the log: the latest one of its transactions, or 0
 // if it has none. Errors are those of DecodeGroup.
@@ -90,8 +90,8 @@ func (f *FSM) within(txns []Txn, most Revision) (int, error) {
 	m := f.Position().Revision
 	for i := range txns {
 		m += Revision(len(txns[i].Ops)) // only these two give out more
-		if slices.ContainsFunc(txns[i].Ops, func(o Op) bool { return o.Type == OpBeginLife || o.Type == OpTrimHistory }) {
-			m += LifeStep
+		if slices.ContainsFunc(txns[i].Ops, func(o Op) bool { return o.Type == OpBeginEpoch || o.Type == OpTrimHistory }) {
+			m += EpochStep
 		}
 	}
 	if m <= most {

@@ -105,32 +105,32 @@ func objectsOf(t *testing.T, n *node) string {
 	return out
 }
 
-// A life that begins in the middle of a log leaves a gap in the revisions, which are not used
+// An epoch that begins in the middle of a log leaves a gap in the revisions, which are not used
 // again. Lists and objects stay as they are.
-func TestBeginLife(t *testing.T) {
+func TestBeginEpoch(t *testing.T) {
 	n, same := newNode(t), newNode(t)
 	n.apply(put("/buckets/a", 1, `{}`), put("/buckets/b", 2, `{}`))
 	before := objectsOf(t, n)
-	n.apply(lifeTxn)
-	if objectsOf(t, n) != before || n.Revision() != LifeStep {
+	n.apply(epochTxn)
+	if objectsOf(t, n) != before || n.Revision() != EpochStep {
 		t.Fatalf("revision %d", n.Revision())
 	}
 	r := n.apply(put("/buckets/c", 3, `{}`))
-	n.apply(lifeTxn)
-	if r[0].Revision != LifeStep+1 || n.Revision() != 2*LifeStep {
+	n.apply(epochTxn)
+	if r[0].Revision != EpochStep+1 || n.Revision() != 2*EpochStep {
 		t.Errorf("revisions %d, %d", r[0].Revision, n.Revision())
 	}
-	lives, err := n.view().Lives()
-	if err != nil || len(lives) != 2 || lives.Lost(2) || !lives.Lost(3) || lives.Lost(LifeStep+1) || !lives.Lost(LifeStep+2) {
-		t.Errorf("%+v, %v", lives, err)
+	epochs, err := n.view().Epochs()
+	if err != nil || len(epochs) != 2 || epochs.Lost(2) || !epochs.Lost(3) || epochs.Lost(EpochStep+1) || !epochs.Lost(EpochStep+2) {
+		t.Errorf("%+v, %v", epochs, err)
 	}
 	// The same entries in one batch make the same state, and a replay up to a revision stops
-	// before the new life.
-	same.ApplyBatch([]*raft.Log{entry(1, put("/buckets/a", 1, `{}`), put("/buckets/b", 2, `{}`)), entry(2, lifeTxn), entry(3, put("/buckets/c", 3, `{}`)), entry(4, lifeTxn)})
+	// before the new epoch.
+	same.ApplyBatch([]*raft.Log{entry(1, put("/buckets/a", 1, `{}`), put("/buckets/b", 2, `{}`)), entry(2, epochTxn), entry(3, put("/buckets/c", 3, `{}`)), entry(4, epochTxn)})
 	if hashOf(t, n) != hashOf(t, same) {
 		t.Error("the batch makes another state")
 	}
-	if past, err := n.Replay(entry(5, lifeTxn), Bound{Revision: 3*LifeStep - 1}); !past || err != nil || n.Revision() != 2*LifeStep {
+	if past, err := n.Replay(entry(5, epochTxn), Bound{Revision: 3*EpochStep - 1}); !past || err != nil || n.Revision() != 2*EpochStep {
 		t.Errorf("%v %v, revision %d", past, err, n.Revision())
 	}
 }

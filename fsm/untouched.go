@@ -14,7 +14,7 @@ type untouched struct {
 }
 
 // mostUntouched bounds the range of revisions with a bit, and so the memory: 2 MiB. At the
-// beginning of a new life, revisions jump farther than that, and the bits start again.
+// beginning of a new epoch, revisions jump farther than that, and the bits start again.
 const mostUntouched = 1 << 24
 
 func (u *untouched) add(r Revision) {

@@ -73,9 +73,9 @@ func TestUntouched(t *testing.T) {
 	}
 	u.trimmed(5000)
 	u.add(5001)
-	u.add(LifeStep + 7)
-	if u.has(5001) || !u.has(LifeStep+7) || len(u.bits) != 1 {
-		t.Errorf("a new life: %v %v, %d words", u.has(5001), u.has(LifeStep+7), len(u.bits))
+	u.add(EpochStep + 7)
+	if u.has(5001) || !u.has(EpochStep+7) || len(u.bits) != 1 {
+		t.Errorf("a new epoch: %v %v, %d words", u.has(5001), u.has(EpochStep+7), len(u.bits))
 	}
 }
 

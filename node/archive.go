@@ -79,7 +79,7 @@ type archiver struct {
 
 	// Only the loop uses these. If next is 0, it is not known where the archive ends.
 	cluster string
-	life    fsm.Revision
+	epoch   fsm.Revision
 	next    uint64
 	open    *backup.SegmentBuilder
 	opened  time.Time
@@ -194,7 +194,7 @@ func (a *archiver) run(ctx context.Context) {
 // rest archives the entries that are left when the node stops.
 func (a *archiver) rest() {
 	at := a.n.state.Position()
-	if !a.status().Mine || a.next == 0 || a.life != at.Revision.Life() {
+	if !a.status().Mine || a.next == 0 || a.epoch != at.Revision.Epoch() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), archiveRest)
@@ -234,9 +234,9 @@ func (a *archiver) once(ctx context.Context) error {
 	if at.ClusterID == "" {
 		return nil // no state yet
 	}
-	if a.cluster != at.ClusterID || a.life != at.Revision.Life() {
+	if a.cluster != at.ClusterID || a.epoch != at.Revision.Epoch() {
 		a.forget()
-		a.cluster, a.life = at.ClusterID, at.Revision.Life()
+		a.cluster, a.epoch = at.ClusterID, at.Revision.Epoch()
 	}
 	if a.next == 0 {
 		a.open = new(backup.SegmentBuilder)
@@ -307,7 +307,7 @@ func (a *archiver) ship(ctx context.Context) error {
 	if err := a.n.mayArchivePlain(); err != nil {
 		return err
 	}
-	head := backup.SegmentHead{Cluster: a.cluster, Life: a.life, Level: a.stood.FeatureLevel}
+	head := backup.SegmentHead{Cluster: a.cluster, Epoch: a.epoch, Level: a.stood.FeatureLevel}
 	if a.open.Last() == a.stood.Index {
 		head.Revision, head.StateHash = a.stood.Revision, hex.EncodeToString(a.stood.StateHash[:])
 		head.LastTime = a.stood.Clock
@@ -339,7 +339,7 @@ func (a *archiver) begin(next uint64) {
 }
 
 // find finds out where the archive ends, and continues from there. If there is no archive of the
-// state in this life, one is made first.
+// state in this epoch, one is made first.
 func (a *archiver) find(ctx context.Context, at fsm.StateInfo) error {
 	segments, err := backup.Segments(ctx, a.s.place)
 	if err != nil {
@@ -351,7 +351,7 @@ func (a *archiver) find(ctx context.Context, at fsm.StateInfo) error {
 	}
 	var last *backup.Segment
 	for i := range segments {
-		if s := &segments[i]; s.Of(a.cluster, a.life) && (last == nil || s.Last > last.Last) {
+		if s := &segments[i]; s.Of(a.cluster, a.epoch) && (last == nil || s.Last > last.Last) {
 			last = s
 		}
 	}
@@ -397,9 +397,9 @@ func (a *archiver) has(ctx context.Context, from, to uint64) error {
 	return a.n.cluster.Entries(ctx, from, to, func(*raft.Log) bool { return false })
 }
 
-// newest returns the head of the newest archive in this life, or nil if there is none.
+// newest returns the head of the newest archive in this epoch, or nil if there is none.
 func (a *archiver) newest(ctx context.Context) (*backup.Head, error) {
-	_, h, err := backup.Point{Bound: fsm.Bound{Revision: a.life + fsm.LifeStep - 1}}.Newest(ctx, a.s.place, a.cluster)
+	_, h, err := backup.Point{Bound: fsm.Bound{Revision: a.epoch + fsm.EpochStep - 1}}.Newest(ctx, a.s.place, a.cluster)
 	if errors.Is(err, backup.ErrNone) || errors.Is(err, backup.ErrPoint) {
 		return nil, nil
 	}

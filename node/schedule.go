@@ -271,12 +271,12 @@ func (s *scheduler) checkOrigin(ctx context.Context, cluster string) error {
 	if err != nil {
 		return err
 	}
-	lives, err := v.Lives()
+	epochs, err := v.Epochs()
 	v.Close()
-	if err != nil || len(lives) == 0 || lives[len(lives)-1].From == cluster {
+	if err != nil || len(epochs) == 0 || epochs[len(epochs)-1].From == cluster {
 		return err
 	}
-	origin := lives[len(lives)-1]
+	origin := epochs[len(epochs)-1]
 	name, made, err := backup.LastMade(ctx, s.place, origin.From, s.now().Add(clockSlack))
 	since := time.UnixMilli(int64(origin.At)).Add(clockSlack)
 	if dead := s.now().Add(-2 * s.c.Every); dead.After(since) {

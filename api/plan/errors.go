@@ -91,8 +91,8 @@ func pluginError(v *plugins.Error) *protocol.Error {
 // CheckHistory refuses a revision that a client shows if a restore has undone it
 // (docs/how-to/restore.md): what the client has read since the backup may never come back.
 func CheckHistory(v *fsm.View, shown fsm.Revision) error {
-	lives, err := v.Lives()
-	if err == nil && lives.Lost(shown) {
+	epochs, err := v.Epochs()
+	if err == nil && epochs.Lost(shown) {
 		err = &protocol.Error{Status: 410, Errno: protocol.ErrnoModifiedMeanwhile,
 			Message: "This token is of a state that was lost: the service was restored from a backup. Forget it, and read everything anew."}
 	}

@@ -74,9 +74,9 @@ type Earlier struct {
 }
 
 // HistoryMark returns the Mark of the History of v. It reads nothing.
-func HistoryMark(v *fsm.View) string { return mark(v.ClusterID(), v.LifeBegan()) }
+func HistoryMark(v *fsm.View) string { return mark(v.ClusterID(), v.EpochBegan()) }
 
-// mark names a history by its cluster and the time when its life began. The cluster is not enough,
+// mark names a history by its cluster and the time when its epoch began. The cluster is not enough,
 // because a recovery keeps its id. Nor are revisions: two survivors can be recovered, one after the
 // other.
 func mark(cluster string, began fsm.Timestamp) string {
@@ -90,19 +90,19 @@ func mark(cluster string, began fsm.Timestamp) string {
 // HistoryOf returns the History of v. After an error of the store it has only its Mark.
 func HistoryOf(v *fsm.View) (History, error) {
 	h := History{Mark: HistoryMark(v)}
-	if v.Revision().Life() == 0 {
+	if v.Revision().Epoch() == 0 {
 		return h, nil
 	}
-	lives, err := v.For(nil).Lives()
+	epochs, err := v.For(nil).Epochs()
 	if err != nil {
 		return h, err
 	}
-	var began fsm.Timestamp // of the life that l ends
-	for _, l := range lives {
+	var began fsm.Timestamp // of the epoch that l ends
+	for _, l := range epochs {
 		h.Earlier, began = append(h.Earlier, Earlier{mark(l.From, began), l.Last}), l.At
 	}
 	slices.Reverse(h.Earlier)
-	h.Earlier = h.Earlier[:min(len(lives), MaxEarlier)]
+	h.Earlier = h.Earlier[:min(len(epochs), MaxEarlier)]
 	return h, nil
 }
 

@@ -233,7 +233,7 @@ func TestHistoryAfterRestoresAndRecoveries(t *testing.T) {
 			continue
 		}
 		n.rewrite(t, func(db *pebble.DB) error {
-			_, err := (&fsm.Rebirth{ClusterID: fmt.Sprint("restored", i), Index: n.machine.Applied(), Term: 1, At: fsm.Timestamp(1 + i)}).Apply(db)
+			_, err := (&fsm.Restore{ClusterID: fmt.Sprint("restored", i), Index: n.machine.Applied(), Term: 1, At: fsm.Timestamp(1 + i)}).Apply(db)
 			return err
 		})
 	}
@@ -242,7 +242,7 @@ func TestHistoryAfterRestoresAndRecoveries(t *testing.T) {
 // recoverAt does to the state what the recovery from a lost majority does.
 func (n *loneNode) recoverAt(t *testing.T, now fsm.Timestamp) {
 	t.Helper()
-	n.applyAll(t, []fsm.Txn{{Now: now, Ops: []fsm.Op{{Type: fsm.OpBeginLife}}}})
+	n.applyAll(t, []fsm.Txn{{Now: now, Ops: []fsm.Op{{Type: fsm.OpBeginEpoch}}}})
 }
 
 // Both have the same cluster and give out the same revisions, for other changes.

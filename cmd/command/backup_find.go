@@ -93,7 +93,7 @@ func findBucket(ctx context.Context, address, bucket string, settings *config.Co
 		if h.head, err = backup.HeadIn(ctx, place, r.Name); err != nil {
 			return nil, err
 		}
-		h.segments, h.gap = backup.Follow(segments, h.head.Cluster, h.head.Revision.Life(), h.head.Index)
+		h.segments, h.gap = backup.Follow(segments, h.head.Cluster, h.head.Revision.Epoch(), h.head.Index)
 		there, gone, err := h.lastSeen(ctx, fsm.Path("/buckets/"+bucket))
 		if err != nil {
 			return nil, err
@@ -136,7 +136,7 @@ func (h *history) lastSeen(ctx context.Context, path fsm.Path) (there bool, gone
 		return false, nil, err
 	}
 	there = now
-	chain := backup.NewChain(h.place, h.head.Cluster, h.head.Revision.Life(), h.head.Index)
+	chain := backup.NewChain(h.place, h.head.Cluster, h.head.Revision.Epoch(), h.head.Index)
 	for i := range h.segments {
 		err := chain.Read(ctx, &h.segments[i], func(e backup.Entry) error {
 			if !e.Command {

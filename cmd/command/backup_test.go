@@ -136,7 +136,7 @@ func TestBackupBecomesACluster(t *testing.T) {
 	}
 	start()
 	status, count, etag, revision := listRecords(t, programs[2].url)
-	if status != 200 || count != 150 || number(t, revision) < uint64(fsm.LifeStep) || number(t, etag) <= number(t, lostETag) {
+	if status != 200 || count != 150 || number(t, revision) < uint64(fsm.EpochStep) || number(t, etag) <= number(t, lostETag) {
 		t.Fatalf("%d: %d records, ETag %s (lost %s), revision %s", status, count, etag, lostETag, revision)
 	}
 	for _, c := range []struct {
@@ -293,10 +293,10 @@ func TestRestoreOfTheLastState(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		good(t, "restore", "--data", dir, "--from", archive, "--last-state", "--revisions-above", fmt.Sprint(uint64(i)*uint64(fsm.LifeStep)))
+		good(t, "restore", "--data", dir, "--from", archive, "--last-state", "--revisions-above", fmt.Sprint(uint64(i)*uint64(fsm.EpochStep)))
 		p := startProgram(t, "--data", dir, "--port", "0")
 		_, count, now, revision := listRecords(t, p.url)
-		if count != 5 || now != etag || number(t, revision) != uint64(i+1)*uint64(fsm.LifeStep) {
+		if count != 5 || now != etag || number(t, revision) != uint64(i+1)*uint64(fsm.EpochStep) {
 			t.Errorf("%d records, ETag %s (was %s), revision %s", count, now, etag, revision)
 		}
 		p.end(t)

@@ -160,7 +160,7 @@ func (f *restoreFlags) found(ctx context.Context, settings *config.Config, in io
 		return done, err
 	}
 	now := fsm.Timestamp(time.Now().UnixMilli())
-	r := fsm.Rebirth{ClusterID: uuid.NewString(), Index: cluster.RestoredIndex, Term: cluster.RestoredTerm,
+	r := fsm.Restore{ClusterID: uuid.NewString(), Index: cluster.RestoredIndex, Term: cluster.RestoredTerm,
 		Above: fsm.Revision(f.above), At: now, Forget: cluster.MembershipSettings()}
 	if !f.last {
 		r.Raise = max(now, a.Head.Clock)

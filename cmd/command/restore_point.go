@@ -112,7 +112,7 @@ func (f *restoreFlags) findHistory(ctx context.Context, settings *config.Config,
 	}
 	all, err := backup.Segments(ctx, place)
 	if err == nil {
-		h.segments, h.gap = backup.Follow(all, h.head.Cluster, h.head.Revision.Life(), h.head.Index)
+		h.segments, h.gap = backup.Follow(all, h.head.Cluster, h.head.Revision.Epoch(), h.head.Index)
 	}
 	return h, err
 }
@@ -176,7 +176,7 @@ func (h *history) unpack(ctx context.Context, dir string, keep *archivedFiles) (
 func (f *restoreFlags) replay(ctx context.Context, h *history, s *scratch, point backup.Point) (at replayed, err error) {
 	bar := f.replayBar(h)
 	defer func() { _ = bar.Finish() }() // an error while drawing the bar does not matter
-	chain := backup.NewChain(h.place, h.head.Cluster, h.head.Revision.Life(), h.head.Index)
+	chain := backup.NewChain(h.place, h.head.Cluster, h.head.Revision.Epoch(), h.head.Index)
 	past := false
 	for i := range h.segments {
 		at.segments++

@@ -78,7 +78,7 @@ func (p Point) among(ctx context.Context, place Place, found []candidate) (strin
 	var reach []candidate
 	for _, c := range found {
 		to := c.head.Clock
-		row, _ := Follow(segments, c.head.Cluster, c.head.Revision.Life(), c.head.Index)
+		row, _ := Follow(segments, c.head.Cluster, c.head.Revision.Epoch(), c.head.Index)
 		for _, s := range row {
 			to = max(to, fsm.Timestamp(s.Time.Add(time.Second).UnixMilli())-1) // names only have whole seconds
 		}

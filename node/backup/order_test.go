@@ -73,15 +73,15 @@ func TestPlaceWithSeveralClusters(t *testing.T) {
 	put := func(cluster string, revision fsm.Revision, index, second int) string {
 		return putState(t, p, Head{Cluster: cluster, Revision: revision, Index: uint64(index), Clock: fsm.Timestamp(t0 + 1000*second), Made: fsm.Timestamp(t0 + 1000*second)})
 	}
-	log := func(cluster string, life fsm.Revision, first, last uint64) {
+	log := func(cluster string, epoch fsm.Revision, first, last uint64) {
 		h := plainSegment
-		h.Cluster, h.Life = cluster, life
+		h.Cluster, h.Epoch = cluster, epoch
 		keep(t, p, h, first, last)
 	}
 	alive := put(old, 5, 10, 0)
 	log(old, 0, 11, 5000) // one command in each ms
-	drill := put(tried, fsm.LifeStep, 1, 1)
-	log(tried, fsm.LifeStep, 2, 3)
+	drill := put(tried, fsm.EpochStep, 1, 1)
+	log(tried, fsm.EpochStep, 2, 3)
 	end, ok := ParseSegment(segmentNames(t, p)[0])
 	if !ok {
 		t.Fatal(end)
@@ -89,7 +89,7 @@ func TestPlaceWithSeveralClusters(t *testing.T) {
 	after := TimeText(fsm.Timestamp(end.Time.UnixMilli()))
 	for _, c := range []struct{ point, cluster, want string }{
 		{TimeText(t0), "", alive}, {after, "", alive}, {after, tried, drill}, {Latest, "", alive}, {Latest, tried, drill},
-		{"5", "", alive}, {fmt.Sprint(uint64(fsm.LifeStep)), "", drill},
+		{"5", "", alive}, {fmt.Sprint(uint64(fsm.EpochStep)), "", drill},
 	} {
 		point, err := ParsePoint(c.point)
 		check(t, err)

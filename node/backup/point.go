@@ -53,11 +53,11 @@ func (p Point) String() string {
 	}
 }
 
-// Has reports whether the state of an archive is at or before p, and in the same life.
+// Has reports whether the state of an archive is at or before p, and in the same epoch.
 func (p Point) Has(h *Head) bool {
 	switch {
 	case p.Revision != 0:
-		return h.Revision <= p.Revision && h.Revision.Life() == p.Revision.Life()
+		return h.Revision <= p.Revision && h.Revision.Epoch() == p.Revision.Epoch()
 	case p.Time != 0:
 		return h.Clock <= p.Time
 	default:
@@ -110,7 +110,7 @@ func List(ctx context.Context, p Place) ([]Row, []Segment, error) {
 			continue
 		}
 		r := Row{Name: name, Cluster: h.Cluster, Revision: h.Revision, Index: h.Index, Clock: h.Clock, Made: h.Made, Bytes: size, Files: h.Files, To: h.Clock, ToIndex: h.Index}
-		row, gap := Follow(segments, h.Cluster, h.Revision.Life(), h.Index)
+		row, gap := Follow(segments, h.Cluster, h.Revision.Epoch(), h.Index)
 		r.Segments, r.Gap, r.Encrypted = len(row), gap, h.Recipients != ""
 		for _, s := range row {
 			r.To, r.ToIndex = max(r.To, fsm.Timestamp(s.Time.UnixMilli())), s.Last
@@ -120,7 +120,7 @@ func List(ctx context.Context, p Place) ([]Row, []Segment, error) {
 	return rows, segments, nil
 }
 
-// Window is a span of time that can be restored, in one life of a cluster.
+// Window is a span of time that can be restored, in one epoch of a cluster.
 type Window struct {
 	Cluster string        `json:"cluster"`
 	From    fsm.Timestamp `json:"from"` // ms
@@ -142,7 +142,7 @@ func Windows(rows []Row) []Window {
 		joined := false
 		for i := range all {
 			w := &all[i]
-			if w.Cluster == r.Cluster && w.FromRevision.Life() == r.Revision.Life() && r.Index <= w.ToIndex {
+			if w.Cluster == r.Cluster && w.FromRevision.Epoch() == r.Revision.Epoch() && r.Index <= w.ToIndex {
 				w.To, w.ToIndex, joined = max(w.To, r.To), max(w.ToIndex, r.ToIndex), true
 			}
 		}

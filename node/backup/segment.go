@@ -45,8 +45,8 @@ const KindLog = "log"
 type SegmentHead struct {
 	Kind    string `json:"kind"`
 	Cluster string `json:"cluster"`
-	// Life is the revision at which the life of the entries began.
-	Life fsm.Revision `json:"life"`
+	// Epoch is the revision at which the epoch of the entries began.
+	Epoch fsm.Revision `json:"life"`
 	// First and Last are indexes of the log. The segment has every entry between them.
 	First     uint64 `json:"first"`
 	Last      uint64 `json:"last"`
@@ -134,7 +134,7 @@ func (b *SegmentBuilder) Files() []files.File { return b.files }
 // Last returns the index of the last entry, or 0 if there is none.
 func (b *SegmentBuilder) Last() uint64 { return b.last }
 
-// Segment returns the complete head and the bytes of the segment. The caller sets Cluster, Life
+// Segment returns the complete head and the bytes of the segment. The caller sets Cluster, Epoch
 // and Level in head, and Revision and StateHash if they are known. Its LastTime counts if no command
 // has a time. fsm.ErrCorrupt and fsm.ErrUnknownType: a command cannot be decoded.
 func (b *SegmentBuilder) Segment(head SegmentHead) (*SegmentHead, []byte, error) {

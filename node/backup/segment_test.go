@@ -78,7 +78,7 @@ func TestSegment(t *testing.T) {
 	}
 	name := SegmentName(h)
 	s, ok := ParseSegment(name)
-	if !ok || s.First != 7 || s.Last != 31 || !s.Of(segmentCluster, 0) || s.Of("0123456", 0) || s.Of(segmentCluster, fsm.LifeStep) || s.Time.Unix() != 1_700_000_000 {
+	if !ok || s.First != 7 || s.Last != 31 || !s.Of(segmentCluster, 0) || s.Of("0123456", 0) || s.Of(segmentCluster, fsm.EpochStep) || s.Time.Unix() != 1_700_000_000 {
 		t.Errorf("%s: %+v", name, s)
 	}
 	var b SegmentBuilder
@@ -123,7 +123,7 @@ func TestFaultOfASegmentSaysWhereItIs(t *testing.T) {
 
 // Segments that users have on their disks must stay readable.
 func TestGoldenSegment(t *testing.T) {
-	h, data := segment(t, SegmentHead{Cluster: segmentCluster, Life: fsm.LifeStep, Level: 1, Revision: fsm.LifeStep + 4, StateHash: "ab"}, 9, 12)
+	h, data := segment(t, SegmentHead{Cluster: segmentCluster, Epoch: fsm.EpochStep, Level: 1, Revision: fsm.EpochStep + 4, StateHash: "ab"}, 9, 12)
 	got := SegmentName(h) + "\n" + hex.EncodeToString(data) + "\n"
 	file := filepath.Join("testdata", "segment-2.hex")
 	if os.Getenv("UPDATE_GOLDEN") != "" {
@@ -170,13 +170,13 @@ func keep(t testing.TB, p Place, head SegmentHead, first, last uint64) Segment {
 // file.
 func TestChain(t *testing.T) {
 	p := &Folder{t.TempDir()}
-	life := plainSegment
-	life.Life = fsm.LifeStep
+	epoch := plainSegment
+	epoch.Epoch = fsm.EpochStep
 	other := plainSegment
 	other.Cluster = "0123456789ab-other" // has the same name as cluster
 	a, b, c := keep(t, p, plainSegment, 1, 10), keep(t, p, plainSegment, 6, 20), keep(t, p, plainSegment, 21, 25)
 	inside, late := keep(t, p, plainSegment, 7, 9), keep(t, p, plainSegment, 30, 31)
-	again, foreign := keep(t, p, life, 26, 27), keep(t, p, other, 26, 28)
+	again, foreign := keep(t, p, epoch, 26, 27), keep(t, p, other, 26, 28)
 	all, err := Segments(t.Context(), p)
 	if err != nil || !slices.Equal(all, []Segment{a, b, inside, c, foreign, late, again}) {
 		t.Fatal(all, err)
@@ -201,7 +201,7 @@ func TestChain(t *testing.T) {
 		s    Segment
 		want error
 		text string
-	}{"a gap": {late, ErrGap, "26 to 29"}, "another life": {again, ErrOther, "head at byte 0"}, "another cluster": {foreign, ErrOther, "0123456789ab-other"}} {
+	}{"a gap": {late, ErrGap, "26 to 29"}, "another epoch": {again, ErrOther, "head at byte 0"}, "another cluster": {foreign, ErrOther, "0123456789ab-other"}} {
 		if err := chain.Read(t.Context(), &x.s, note, nil); !errors.Is(err, x.want) || !strings.Contains(err.Error(), x.text) || !strings.Contains(err.Error(), x.s.Name) {
 			t.Errorf("%s: %v", name, err)
 		}
@@ -232,12 +232,12 @@ func TestChain(t *testing.T) {
 
 func TestExpiredSegments(t *testing.T) {
 	p := &Folder{t.TempDir()}
-	life := plainSegment
-	life.Life = fsm.LifeStep
+	epoch := plainSegment
+	epoch.Epoch = fsm.EpochStep
 	other := plainSegment
 	other.Cluster = "zzz"
 	a, b := keep(t, p, plainSegment, 1, 10), keep(t, p, plainSegment, 6, 20)
-	c := keep(t, p, life, 15, 30)
+	c := keep(t, p, epoch, 15, 30)
 	keep(t, p, other, 1, 3)
 	all, err := Segments(t.Context(), p)
 	check(t, err)
@@ -247,8 +247,8 @@ func TestExpiredSegments(t *testing.T) {
 	}{
 		{Head{Cluster: segmentCluster, Revision: 5, Index: 9}, nil},
 		{Head{Cluster: segmentCluster, Revision: 5, Index: 10}, []string{a.Name}},
-		{Head{Cluster: segmentCluster, Revision: fsm.LifeStep, Index: 14}, []string{a.Name, b.Name}},
-		{Head{Cluster: segmentCluster, Revision: fsm.LifeStep + 9, Index: 30}, []string{a.Name, b.Name, c.Name}},
+		{Head{Cluster: segmentCluster, Revision: fsm.EpochStep, Index: 14}, []string{a.Name, b.Name}},
+		{Head{Cluster: segmentCluster, Revision: fsm.EpochStep + 9, Index: 30}, []string{a.Name, b.Name, c.Name}},
 	} {
 		if got := ExpiredSegments(all, &x.oldest); !slices.Equal(got, x.want) {
 			t.Errorf("%+v: %v", x.oldest, got)
@@ -281,7 +281,7 @@ func TestPoints(t *testing.T) {
 	for text, want := range map[string]string{
 		"5": one, "8": one, "9": two, "14": two, "15": three, "99": three, Latest: three,
 		TimeText(t0 + 10): one, TimeText(t0 + 39): two, TimeText(t0 + 40): three, "2030-01-01T01:00:00+01:00": three,
-		"4": "", TimeText(t0 + 9): "", fmt.Sprint(uint64(fsm.LifeStep) + 3): "",
+		"4": "", TimeText(t0 + 9): "", fmt.Sprint(uint64(fsm.EpochStep) + 3): "",
 	} {
 		point, err := ParsePoint(text)
 		check(t, err)

@@ -21,7 +21,7 @@ const SegmentFolder = "log"
 // ErrGap: log entries between two segments, or before the first one, are missing.
 var ErrGap = errors.New("entries of the log are missing")
 
-// ErrOther: a segment belongs to another cluster or life than the archive, or than its name
+// ErrOther: a segment belongs to another cluster or epoch than the archive, or than its name
 // says, or it has other entries than a segment that it overlaps.
 var ErrOther = errors.New("segment of another history")
 
@@ -31,17 +31,17 @@ var segmentForm = regexp.MustCompile(`^quinto-([0-9a-zA-Z-]{1,8})-(\d{1,8})-(\d{
 type Segment struct {
 	Name    string
 	Cluster string // the beginning of its id, as in the name
-	Life    fsm.Revision
+	Epoch   fsm.Revision
 	// First and Last are indexes of the log.
 	First, Last uint64
 	// Time is that of the last command, in whole seconds. 1970 means that it is unknown.
 	Time time.Time
 }
 
-// SegmentName returns the name of a segment, made of cluster, life, indexes and the time of its
-// last command. Names of one life sort by index.
+// SegmentName returns the name of a segment, made of cluster, epoch, indexes and the time of its
+// last command. Names of one epoch sort by index.
 func SegmentName(h *SegmentHead) string {
-	return fmt.Sprintf("quinto-%s-%d-%020d-%020d-%s.log", h.Cluster[:min(clusterPart, len(h.Cluster))], h.Life/fsm.LifeStep,
+	return fmt.Sprintf("quinto-%s-%d-%020d-%020d-%s.log", h.Cluster[:min(clusterPart, len(h.Cluster))], h.Epoch/fsm.EpochStep,
 		h.First, h.Last, time.UnixMilli(int64(h.LastTime)).UTC().Format(nameTime))
 }
 
@@ -51,20 +51,20 @@ func ParseSegment(name string) (Segment, bool) {
 	if m == nil {
 		return Segment{}, false
 	}
-	life, err1 := strconv.ParseUint(m[2], 10, 63)
+	epoch, err1 := strconv.ParseUint(m[2], 10, 63)
 	first, err2 := strconv.ParseUint(m[3], 10, 64)
 	last, err3 := strconv.ParseUint(m[4], 10, 64)
 	at, err4 := time.Parse(nameTime, m[5])
-	ok := errors.Join(err1, err2, err3, err4) == nil && first > 0 && first <= last && life < uint64(1)<<63/uint64(fsm.LifeStep)
-	return Segment{Name: name, Cluster: m[1], Life: fsm.Revision(life) * fsm.LifeStep, First: first, Last: last, Time: at}, ok
+	ok := errors.Join(err1, err2, err3, err4) == nil && first > 0 && first <= last && epoch < uint64(1)<<63/uint64(fsm.EpochStep)
+	return Segment{Name: name, Cluster: m[1], Epoch: fsm.Revision(epoch) * fsm.EpochStep, First: first, Last: last, Time: at}, ok
 }
 
-// Of reports whether s belongs to this life of this cluster, according to its name.
-func (s *Segment) Of(cluster string, life fsm.Revision) bool {
-	return s.Cluster == cluster[:min(clusterPart, len(cluster))] && s.Life == life
+// Of reports whether s belongs to this epoch of this cluster, according to its name.
+func (s *Segment) Of(cluster string, epoch fsm.Revision) bool {
+	return s.Cluster == cluster[:min(clusterPart, len(cluster))] && s.Epoch == epoch
 }
 
-// Segments lists the segments in a place of archives, sorted by cluster, life and first entry.
+// Segments lists the segments in a place of archives, sorted by cluster, epoch and first entry.
 func Segments(ctx context.Context, p Place) ([]Segment, error) {
 	names, err := p.Below(SegmentFolder).List(ctx)
 	if err != nil {
@@ -77,7 +77,7 @@ func Segments(ctx context.Context, p Place) ([]Segment, error) {
 		}
 	}
 	slices.SortFunc(all, func(a, b Segment) int {
-		return cmp.Or(cmp.Compare(a.Cluster, b.Cluster), cmp.Compare(a.Life, b.Life), cmp.Compare(a.First, b.First), cmp.Compare(a.Last, b.Last))
+		return cmp.Or(cmp.Compare(a.Cluster, b.Cluster), cmp.Compare(a.Epoch, b.Epoch), cmp.Compare(a.First, b.First), cmp.Compare(a.Last, b.Last))
 	})
 	return all, nil
 }
@@ -96,13 +96,13 @@ func (g *Gap) String() string {
 	return fmt.Sprintf("entries %d to %d, before %s", g.From, g.To, g.Before)
 }
 
-// Follow returns the segments of one life that continue the log after the entry index, without
+// Follow returns the segments of one epoch that continue the log after the entry index, without
 // those that add nothing. all must be in the order of Segments. If entries are missing before a
 // later segment, gap says which, and the row ends there.
-func Follow(all []Segment, cluster string, life fsm.Revision, index uint64) (row []Segment, gap *Gap) {
+func Follow(all []Segment, cluster string, epoch fsm.Revision, index uint64) (row []Segment, gap *Gap) {
 	for _, s := range all {
 		switch {
-		case !s.Of(cluster, life) || s.Last <= index:
+		case !s.Of(cluster, epoch) || s.Last <= index:
 		case s.First > index+1:
 			return row, &Gap{index + 1, s.First - 1, s.Name}
 		default:
@@ -156,7 +156,7 @@ func StoreSegment(ctx context.Context, p Place, h *SegmentHead, data []byte) err
 	if err := below.Put(ctx, s.Name, bytes.NewReader(data), int64(len(data))); err != nil {
 		return err
 	}
-	chain := NewChain(p, h.Cluster, h.Life, h.First-1)
+	chain := NewChain(p, h.Cluster, h.Epoch, h.First-1)
 	if err := chain.Read(ctx, &s, func(Entry) error { return nil }, nil); err != nil {
 		return errors.Join(fmt.Errorf("what was written cannot be read back: %w", err), below.Remove(context.WithoutCancel(ctx), s.Name))
 	}
@@ -168,7 +168,7 @@ func StoreSegment(ctx context.Context, p Place, h *SegmentHead, data []byte) err
 func storeEncryptedSegment(ctx context.Context, p Place, h SegmentHead, data []byte, beside []string) error {
 	plain, err := NewSegmentReader(bytes.NewReader(data)) // checked now, because later it takes a key
 	if err == nil {
-		err = NewChain(p, h.Cluster, h.Life, h.First-1).read(plain, func(Entry) error { return nil })
+		err = NewChain(p, h.Cluster, h.Epoch, h.First-1).read(plain, func(Entry) error { return nil })
 	}
 	if err != nil {
 		return err
@@ -188,7 +188,7 @@ func storeEncryptedSegment(ctx context.Context, p Place, h SegmentHead, data []b
 // LastTerm checks every byte of a segment of a cluster, and returns the term of its last entry. It
 // needs no key. Errors are those of Chain.Read.
 func LastTerm(ctx context.Context, p Place, cluster string, s *Segment) (term uint64, err error) {
-	chain := NewChain(p, cluster, s.Life, s.First-1)
+	chain := NewChain(p, cluster, s.Epoch, s.First-1)
 	err = chain.Read(ctx, s, func(e Entry) error { term = e.Term; return nil }, nil)
 	if !errors.Is(err, ErrEncrypted) {
 		return term, err
@@ -219,7 +219,7 @@ func LastTerm(ctx context.Context, p Place, cluster string, s *Segment) (term ui
 type Chain struct {
 	place   Place
 	cluster string
-	life    fsm.Revision
+	epoch   fsm.Revision
 	index   uint64 // of the last entry that was read, or that is in the archive
 	// sums has the checksums of the last entries, up to index, to compare overlapping segments.
 	sums []uint64
@@ -229,10 +229,10 @@ type Chain struct {
 // The largest segment has fewer entries.
 const maxSums = 1 << 20
 
-// NewChain returns a Chain that begins after the entry index, in a life of a cluster. If
+// NewChain returns a Chain that begins after the entry index, in an epoch of a cluster. If
 // cluster is "", the first segment decides.
-func NewChain(p Place, cluster string, life fsm.Revision, index uint64) *Chain {
-	return &Chain{place: p, cluster: cluster, life: life, index: index}
+func NewChain(p Place, cluster string, epoch fsm.Revision, index uint64) *Chain {
+	return &Chain{place: p, cluster: cluster, epoch: epoch, index: index}
 }
 
 // Index returns the index of the last entry that was read.
@@ -269,8 +269,8 @@ func (c *Chain) read(r *SegmentReader, each func(Entry) error) error {
 	case c.cluster == "":
 		c.cluster = h.Cluster
 		return c.read(r, each)
-	case h.Cluster != c.cluster || h.Life != c.life:
-		return &Fault{Part: "head", Kind: ErrOther, Reason: fmt.Sprintf("it belongs to cluster %s from revision %d on, expected %s from %d on", h.Cluster, h.Life, c.cluster, c.life)}
+	case h.Cluster != c.cluster || h.Epoch != c.epoch:
+		return &Fault{Part: "head", Kind: ErrOther, Reason: fmt.Sprintf("it belongs to cluster %s from revision %d on, expected %s from %d on", h.Cluster, h.Epoch, c.cluster, c.epoch)}
 	case h.First > c.index+1:
 		return fmt.Errorf("%w: %d to %d", ErrGap, c.index+1, h.First-1)
 	}
@@ -312,8 +312,8 @@ func VerifySegments(ctx context.Context, p Place) (count int, entries uint64, er
 	var chain *Chain
 	for i := range all {
 		s := &all[i]
-		if i == 0 || !s.Of(all[i-1].Cluster, all[i-1].Life) || s.First > chain.index+1 {
-			chain = NewChain(p, "", s.Life, s.First-1)
+		if i == 0 || !s.Of(all[i-1].Cluster, all[i-1].Epoch) || s.First > chain.index+1 {
+			chain = NewChain(p, "", s.Epoch, s.First-1)
 		}
 		bad := chain.Read(ctx, s, func(Entry) error { entries++; return nil }, nil)
 		if ctx.Err() != nil {
@@ -324,7 +324,7 @@ func VerifySegments(ctx context.Context, p Place) (count int, entries uint64, er
 		}
 		if bad != nil {
 			err = errors.Join(err, bad)
-			chain = NewChain(p, chain.cluster, s.Life, s.Last)
+			chain = NewChain(p, chain.cluster, s.Epoch, s.Last)
 		}
 		count++
 	}
@@ -332,13 +332,13 @@ func VerifySegments(ctx context.Context, p Place) (count int, entries uint64, er
 }
 
 // ExpiredSegments returns the segments of a cluster that no archive needs any more. oldest is
-// the head of the oldest one that is kept. These are the segments of earlier lives, and those
+// the head of the oldest one that is kept. These are the segments of earlier epochs, and those
 // with only entries that oldest contains.
 func ExpiredSegments(all []Segment, oldest *Head) []string {
 	var gone []string
-	life := oldest.Revision.Life()
+	epoch := oldest.Revision.Epoch()
 	for _, s := range all {
-		if s.Of(oldest.Cluster, s.Life) && (s.Life < life || s.Life == life && s.Last <= oldest.Index) {
+		if s.Of(oldest.Cluster, s.Epoch) && (s.Epoch < epoch || s.Epoch == epoch && s.Last <= oldest.Index) {
 			gone = append(gone, s.Name)
 		}
 	}

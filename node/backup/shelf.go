@@ -206,7 +206,7 @@ func (s *Shelf) OfSegments(ctx context.Context, visit func(files.File)) error {
 		return err
 	}
 	for _, one := range all {
-		if !one.Of(s.cluster, one.Life) {
+		if !one.Of(s.cluster, one.Epoch) {
 			continue
 		}
 		r, closer, err := OpenSegment(ctx, s.place, &one)
@@ -224,7 +224,7 @@ func (s *Shelf) OfSegments(ctx context.Context, visit func(files.File)) error {
 			return err
 		}
 		if r.Head.Files > 0 {
-			err = NewChain(s.place, "", one.Life, one.First-1).read(r, func(e Entry) error {
+			err = NewChain(s.place, "", one.Epoch, one.First-1).read(r, func(e Entry) error {
 				list, err := e.files()
 				for _, f := range list {
 					visit(f)

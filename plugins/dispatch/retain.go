@@ -131,7 +131,7 @@ func (d *Dispatcher) trim(ctx context.Context, term, step uint64) (more bool, er
 	if err != nil {
 		return false, err
 	}
-	lives, err := v.Lives()
+	epochs, err := v.Epochs()
 	if err != nil {
 		return false, err
 	}
@@ -154,10 +154,10 @@ func (d *Dispatcher) trim(ctx context.Context, term, step uint64) (more bool, er
 	if over != 0 {
 		least, bytes = 1, oversizedBytes
 	}
-	if target < lives.Forward(floor, least) {
+	if target < epochs.Forward(floor, least) {
 		return false, nil
 	}
-	next, err := v.TrimStep(min(target, lives.Forward(floor, step)), bytes)
+	next, err := v.TrimStep(min(target, epochs.Forward(floor, step)), bytes)
 	if err != nil {
 		return false, err
 	}
@@ -207,11 +207,11 @@ func (d *Dispatcher) target(v *fsm.View, tight bool) (fsm.Revision, []fsm.Notifi
 	if err != nil {
 		return 0, nil, err
 	}
-	lives, err := v.Lives()
+	epochs, err := v.Epochs()
 	if err != nil {
 		return 0, nil, err
 	}
-	target := lives.Back(v.Revision(), keep.Keep)
+	target := epochs.Back(v.Revision(), keep.Keep)
 	if tight {
 		keep.Age = tightAge
 	}
@@ -222,7 +222,7 @@ func (d *Dispatcher) target(v *fsm.View, tight bool) (fsm.Revision, []fsm.Notifi
 		}
 		target = max(target, old)
 	}
-	hard := lives.Back(v.Revision(), keep.HardCap)
+	hard := epochs.Back(v.Revision(), keep.HardCap)
 	var lagging []fsm.Notifier
 	for _, n := range registered {
 		at := slowest(n)

@@ -371,7 +371,7 @@ func TestIndexesOutliveARestartButNotARestore(t *testing.T) {
 	restart()
 	n.wantCost("HEAD "+records+"?shop=1", "index=shop", 1)
 	h := n.store.Acquire()
-	_, err := (&fsm.Rebirth{ClusterID: "test", Index: n.state.Applied(), Term: 1}).Apply(h.DB())
+	_, err := (&fsm.Restore{ClusterID: "test", Index: n.state.Applied(), Term: 1}).Apply(h.DB())
 	h.Release()
 	n.must(err)
 	restart()

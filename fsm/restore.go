@@ -29,15 +29,15 @@ func Inspect(r pebble.Reader) (StateInfo, error) {
 	}, err
 }
 
-// Rebirth turns the state of a backup into the first state of a new cluster.
-type Rebirth struct {
+// Restore turns the state of a backup into the first state of a new cluster.
+type Restore struct {
 	ClusterID   string // new
 	Index, Term uint64 // the position in the new log that the state has
 	// The new revisions begin above Above, too, and not only above the backup's. So two
 	// restores of one backup do not share revisions.
 	Above Revision
 	// Raise, unless 0, raises the timestamp of each list above its old value and above Raise,
-	// so that no list shows a time that the lost life may have shown.
+	// so that no list shows a time that the lost epoch may have shown.
 	Raise Timestamp
 	// At is the time of the restore.
 	At Timestamp
@@ -45,12 +45,12 @@ type Rebirth struct {
 	Forget []string
 }
 
-// rebirthBatch bounds the size of one batch of writes, in bytes.
-const rebirthBatch = 4 << 20
+// restoreBatch bounds the size of one batch of writes, in bytes.
+const restoreBatch = 4 << 20
 
 // Apply rewrites the state in db, which nobody else may use, and returns how far it is now. The
 // writes are not flushed. ErrCorrupt: db contains no state.
-func (r *Rebirth) Apply(db *pebble.DB) (StateInfo, error) {
+func (r *Restore) Apply(db *pebble.DB) (StateInfo, error) {
 	m, err := readMeta(db)
 	if err == nil && m.ClusterID == "" {
 		err = fmt.Errorf("%w: the state belongs to no cluster", ErrCorrupt)
@@ -58,18 +58,18 @@ func (r *Rebirth) Apply(db *pebble.DB) (StateInfo, error) {
 	if err != nil {
 		return StateInfo{}, err
 	}
-	life := Life{Last: m.Revision, From: m.ClusterID, At: r.At}
-	life.Next = (max(m.Revision, r.Above)/LifeStep + 1) * LifeStep
+	epoch := Epoch{Last: m.Revision, From: m.ClusterID, At: r.At}
+	epoch.Next = (max(m.Revision, r.Above)/EpochStep + 1) * EpochStep
 	seen := append([]byte("quinto restore"), m.StateHash[:]...)
-	seen = binary.BigEndian.AppendUint64(append(seen, r.ClusterID...), uint64(life.Next))
-	m.ClusterID, m.Revision, m.Index, m.Term = r.ClusterID, life.Next, r.Index, r.Term
-	m.StateHash, m.LifeBegan = sha256.Sum256(seen), life.At
+	seen = binary.BigEndian.AppendUint64(append(seen, r.ClusterID...), uint64(epoch.Next))
+	m.ClusterID, m.Revision, m.Index, m.Term = r.ClusterID, epoch.Next, r.Index, r.Term
+	m.StateHash, m.EpochBegan = sha256.Sum256(seen), epoch.At
 	b := db.NewBatch()
 	defer func() { _ = b.Close() }() // committed or dropped
 	err = errors.Join(
 		b.Set(metaKey(), encodeMeta(&m), nil),
 		b.Set(entryKey(), encodeEntry(m.Index, m.Term), nil),
-		b.Set(key(spaceSetting, lifeName(life.Next)), encodeLife(&life), nil))
+		b.Set(key(spaceSetting, epochName(epoch.Next)), encodeEpoch(&epoch), nil))
 	for _, prefix := range r.Forget {
 		start := key(spaceSetting, prefix)
 		err = errors.Join(err, b.DeleteRange(start, prefixEnd(start), nil))
@@ -86,7 +86,7 @@ func (r *Rebirth) Apply(db *pebble.DB) (StateInfo, error) {
 }
 
 // raise lifts the timestamps of all lists.
-func (r *Rebirth) raise(db *pebble.DB) error {
+func (r *Restore) raise(db *pebble.DB) error {
 	it, err := db.NewIter(&pebble.IterOptions{LowerBound: []byte{spaceList}, UpperBound: []byte{spaceList + 1}})
 	if err != nil {
 		return err
@@ -99,7 +99,7 @@ func (r *Rebirth) raise(db *pebble.DB) error {
 		}
 		l.Timestamp = max(l.Timestamp, r.Raise) + 1
 		err = b.Set(it.Key(), encodeList(&l), nil)
-		if err == nil && b.Len() > rebirthBatch {
+		if err == nil && b.Len() > restoreBatch {
 			err = errors.Join(b.Commit(pebble.NoSync), b.Close())
 			b = db.NewBatch()
 		}

@@ -12,7 +12,7 @@ import (
 )
 
 // restored restores a backup of n into a new store.
-func restored(t *testing.T, n *node, r Rebirth) *node {
+func restored(t *testing.T, n *node, r Restore) *node {
 	t.Helper()
 	size, rc, err := n.st.OpenBackup()
 	if err != nil {
@@ -37,18 +37,18 @@ func restored(t *testing.T, n *node, r Rebirth) *node {
 	return &node{t: t, fs: fs, st: st, FSM: m}
 }
 
-// A restored state belongs to a new cluster and a new log. Its revisions begin a new life, and
+// A restored state belongs to a new cluster and a new log. Its revisions begin a new epoch, and
 // its lists have later times than any that clients have seen.
-func TestRebirth(t *testing.T) {
+func TestRestore(t *testing.T) {
 	n := newNode(t)
 	for i := range 300 {
 		n.apply(put(Path("/buckets/b"+string(rune('a'+i%7))), Timestamp(1000+i), `{"n":1}`))
 	}
 	old := n.view()
-	r := Rebirth{ClusterID: "new", Index: 1, Term: 1, Raise: 5000, At: 6000, Forget: []string{"node/"}}
+	r := Restore{ClusterID: "new", Index: 1, Term: 1, Raise: 5000, At: 6000, Forget: []string{"node/"}}
 	m := restored(t, n, r)
 	v := m.view()
-	if v.ClusterID() != "new" || v.Revision() != LifeStep || v.Applied() != 1 || m.Applied() != 1 {
+	if v.ClusterID() != "new" || v.Revision() != EpochStep || v.Applied() != 1 || m.Applied() != 1 {
 		t.Fatal(v.ClusterID(), v.Revision(), v.Applied())
 	}
 	if v.StateHash() == old.StateHash() {
@@ -63,9 +63,9 @@ func TestRebirth(t *testing.T) {
 	if err != nil || err2 != nil || o.LastModified != was.LastModified || o.Revision != was.Revision {
 		t.Errorf("%+v %+v %v %v", o, was, err, err2)
 	}
-	lives, err := v.Lives()
-	if err != nil || len(lives) != 1 || lives[0] != (Life{Last: 300, Next: LifeStep, From: testCluster, At: 6000}) {
-		t.Fatalf("%+v %v", lives, err)
+	epochs, err := v.Epochs()
+	if err != nil || len(epochs) != 1 || epochs[0] != (Epoch{Last: 300, Next: EpochStep, From: testCluster, At: 6000}) {
+		t.Fatalf("%+v %v", epochs, err)
 	}
 	h := m.st.Acquire()
 	rows, err := CheckRows(h.DB())
@@ -80,7 +80,7 @@ func TestRebirth(t *testing.T) {
 	// the machine.
 	enc := EncodeTxn(&Txn{Now: 7000, Ops: []Op{{Type: OpPut, Path: "/buckets/z", Data: []byte("{}")}}})
 	out := m.ApplyBatch([]*raft.Log{{Index: 2, Term: 2, Type: raft.LogCommand, Data: EncodeGroup("new", [][]byte{enc})}})
-	if res, ok := out[0].([]Result); !ok || res[0].Revision != LifeStep+1 {
+	if res, ok := out[0].([]Result); !ok || res[0].Revision != EpochStep+1 {
 		t.Fatalf("%+v", out)
 	}
 	if err, ok := m.ApplyBatch([]*raft.Log{{Index: 3, Term: 2, Type: raft.LogCommand, Data: EncodeGroup(testCluster, [][]byte{enc})}})[0].(error); !ok || !errors.Is(err, ErrHalted) {
@@ -88,28 +88,28 @@ func TestRebirth(t *testing.T) {
 	}
 }
 
-func TestRebirthKeepsListsOfTheLastState(t *testing.T) {
+func TestRestoreKeepsListsOfTheLastState(t *testing.T) {
 	n := newNode(t)
 	n.apply(put("/buckets/a", 1000, `{}`))
-	first := restored(t, n, Rebirth{ClusterID: "x", Index: 1, Term: 1})
-	second := restored(t, first, Rebirth{ClusterID: "y", Index: 1, Term: 1, Above: 5*LifeStep + 3})
+	first := restored(t, n, Restore{ClusterID: "x", Index: 1, Term: 1})
+	second := restored(t, first, Restore{ClusterID: "y", Index: 1, Term: 1, Above: 5*EpochStep + 3})
 	v := second.view()
 	if l, err := v.List("/buckets"); err != nil || l.Timestamp != 1000 {
 		t.Errorf("%+v %v", l, err)
 	}
-	lives, err := v.Lives()
-	if err != nil || len(lives) != 2 || v.Revision() != 6*LifeStep || lives[1].Last != LifeStep {
-		t.Errorf("%d %+v %v", v.Revision(), lives, err)
+	epochs, err := v.Epochs()
+	if err != nil || len(epochs) != 2 || v.Revision() != 6*EpochStep || epochs[1].Last != EpochStep {
+		t.Errorf("%d %+v %v", v.Revision(), epochs, err)
 	}
 }
 
-func TestLives(t *testing.T) {
-	lives := Lives{{Last: 100, Next: LifeStep}, {Last: LifeStep + 10, Next: 2 * LifeStep}}
+func TestEpochs(t *testing.T) {
+	epochs := Epochs{{Last: 100, Next: EpochStep}, {Last: EpochStep + 10, Next: 2 * EpochStep}}
 	for r, want := range map[Revision]bool{
-		1: false, 100: false, 101: true, LifeStep - 1: true, LifeStep: false, LifeStep + 10: false,
-		LifeStep + 11: true, 2 * LifeStep: false, 2*LifeStep + 7: false,
+		1: false, 100: false, 101: true, EpochStep - 1: true, EpochStep: false, EpochStep + 10: false,
+		EpochStep + 11: true, 2 * EpochStep: false, 2*EpochStep + 7: false,
 	} {
-		if lives.Lost(r) != want {
+		if epochs.Lost(r) != want {
 			t.Errorf("Lost(%d) is not %v", r, want)
 		}
 	}
@@ -118,10 +118,10 @@ func TestLives(t *testing.T) {
 		n    uint64
 		want Revision
 	}{
-		{50, 7, 43}, {50, 70, 0}, {LifeStep + 5, 3, LifeStep + 2}, {LifeStep + 5, 5, LifeStep}, {LifeStep + 5, 6, 99},
-		{2*LifeStep + 5, 16, 99}, {2 * LifeStep, 1000, 0},
+		{50, 7, 43}, {50, 70, 0}, {EpochStep + 5, 3, EpochStep + 2}, {EpochStep + 5, 5, EpochStep}, {EpochStep + 5, 6, 99},
+		{2*EpochStep + 5, 16, 99}, {2 * EpochStep, 1000, 0},
 	} {
-		if got := lives.Back(c.from, c.n); got != c.want {
+		if got := epochs.Back(c.from, c.n); got != c.want {
 			t.Errorf("Back(%d, %d) = %d, want %d", c.from, c.n, got, c.want)
 		}
 	}
@@ -130,11 +130,11 @@ func TestLives(t *testing.T) {
 		n    uint64
 		want Revision
 	}{
-		{50, 7, 57}, {50, 70, 100}, {100, 1, LifeStep}, {LifeStep + 3, 100, LifeStep + 10}, {LifeStep + 10, 1, 2 * LifeStep}, {2 * LifeStep, 3, 2*LifeStep + 3},
+		{50, 7, 57}, {50, 70, 100}, {100, 1, EpochStep}, {EpochStep + 3, 100, EpochStep + 10}, {EpochStep + 10, 1, 2 * EpochStep}, {2 * EpochStep, 3, 2*EpochStep + 3},
 	} {
-		if got := lives.Forward(c.from, c.n); got != c.want {
+		if got := epochs.Forward(c.from, c.n); got != c.want {
 			t.Errorf("Forward(%d, %d) = %d, want %d", c.from, c.n, got, c.want)
 		}
 	}
-	goldenFile(t, "life.hex", encodeLife(&Life{Last: 300, Next: LifeStep, From: testCluster, At: 6000}))
+	goldenFile(t, "epoch.hex", encodeEpoch(&Epoch{Last: 300, Next: EpochStep, From: testCluster, At: 6000}))
 }
