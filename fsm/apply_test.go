@@ -433,7 +433,7 @@ func TestSkippedEntryOfHigherTermHalts(t *testing.T) {
 	}
 }
 
-// A cursor from an earlier leader may be committed late, with an older table of lanes than the
+// A cursor from an earlier leader may be committed late, with an older table of partitions than the
 // stored one.
 func TestCursorNeverGoesBack(t *testing.T) {
 	n := newNode(t)
@@ -441,13 +441,13 @@ func TestCursorNeverGoesBack(t *testing.T) {
 	for i := Timestamp(1); i <= 9; i++ {
 		n.apply(put("/buckets/b", i, `{}`))
 	}
-	advance := func(r Revision, lane string) {
-		n.apply(Txn{Ops: []Op{{Type: OpAdvanceCursor, Name: "n", Revision: r, Lanes: []Lane{{Key: lane, Revision: 1}}}}})
+	advance := func(r Revision, partition string) {
+		n.apply(Txn{Ops: []Op{{Type: OpAdvanceCursor, Name: "n", Revision: r, Partitions: []Partition{{Key: partition, Revision: 1}}}}})
 	}
 	advance(7, "new")
 	advance(5, "old")
 	got, err := n.view().Notifiers()
-	if err != nil || len(got) != 1 || got[0].Cursor != 7 || got[0].Lanes[0].Key != "new" {
+	if err != nil || len(got) != 1 || got[0].Cursor != 7 || got[0].Partitions[0].Key != "new" {
 		t.Fatalf("%+v %v", got, err)
 	}
 }

@@ -33,28 +33,28 @@ const (
 	cmpFieldKey      protowire.Number = 2
 	cmpFieldRevision protowire.Number = 3
 
-	opFieldType     protowire.Number = 1
-	opFieldPath     protowire.Number = 2
-	opFieldData     protowire.Number = 3
-	opFieldACL      protowire.Number = 4
-	opFieldMember   protowire.Number = 5
-	opFieldTime     protowire.Number = 6 // HasTime is set if it is there
-	opFieldExact    protowire.Number = 7
-	opFieldIfAbsent protowire.Number = 8
-	opFieldName     protowire.Number = 10
-	opFieldValue    protowire.Number = 11
-	opFieldRevision protowire.Number = 12
-	opFieldLevel    protowire.Number = 13
-	opFieldLane     protowire.Number = 14
-	opFieldTarget   protowire.Number = 15
-	opFieldFresh    protowire.Number = 16
-	opFieldAbove    protowire.Number = 17
-	opFieldUserID   protowire.Number = 18 // HasUser is set if it is there
-	opFieldSource   protowire.Number = 19
-	opFieldVersion  protowire.Number = 20
+	opFieldType      protowire.Number = 1
+	opFieldPath      protowire.Number = 2
+	opFieldData      protowire.Number = 3
+	opFieldACL       protowire.Number = 4
+	opFieldMember    protowire.Number = 5
+	opFieldTime      protowire.Number = 6 // HasTime is set if it is there
+	opFieldExact     protowire.Number = 7
+	opFieldIfAbsent  protowire.Number = 8
+	opFieldName      protowire.Number = 10
+	opFieldValue     protowire.Number = 11
+	opFieldRevision  protowire.Number = 12
+	opFieldLevel     protowire.Number = 13
+	opFieldPartition protowire.Number = 14
+	opFieldTarget    protowire.Number = 15
+	opFieldFresh     protowire.Number = 16
+	opFieldAbove     protowire.Number = 17
+	opFieldUserID    protowire.Number = 18 // HasUser is set if it is there
+	opFieldSource    protowire.Number = 19
+	opFieldVersion   protowire.Number = 20
 
-	laneFieldKey      protowire.Number = 1
-	laneFieldRevision protowire.Number = 2
+	partitionFieldKey      protowire.Number = 1
+	partitionFieldRevision protowire.Number = 2
 )
 
 // EncodeGroup returns the log entry with txns, which EncodeTxn has encoded. The result shares
@@ -176,8 +176,8 @@ func (o *Op) append(b []byte) []byte {
 	if o.Level != 0 {
 		b = appendUint(b, opFieldLevel, uint64(o.Level))
 	}
-	for _, l := range o.Lanes {
-		b = appendBytes(b, opFieldLane, encodeLane(l))
+	for _, l := range o.Partitions {
+		b = appendBytes(b, opFieldPartition, encodePartition(l))
 	}
 	if o.Target != "" {
 		b = appendString(b, opFieldTarget, string(o.Target))
@@ -189,20 +189,20 @@ func (o *Op) append(b []byte) []byte {
 	return appendFlag(appendFlag(b, opFieldFresh, o.Fresh), opFieldAbove, o.Above)
 }
 
-func encodeLane(l Lane) []byte {
-	return appendUint(appendString(nil, laneFieldKey, l.Key), laneFieldRevision, uint64(l.Revision))
+func encodePartition(l Partition) []byte {
+	return appendUint(appendString(nil, partitionFieldKey, l.Key), partitionFieldRevision, uint64(l.Revision))
 }
 
-func decodeLane(b []byte) (Lane, error) {
-	var l Lane
+func decodePartition(b []byte) (Partition, error) {
+	var l Partition
 	err := EachField(b, func(num protowire.Number, v []byte, n uint64) error {
 		switch num {
-		case laneFieldKey:
+		case partitionFieldKey:
 			l.Key = string(v)
-		case laneFieldRevision:
+		case partitionFieldRevision:
 			l.Revision = Revision(n)
 		default:
-			return unknownField("lane", num)
+			return unknownField("partition", num)
 		}
 		return nil
 	})
@@ -341,9 +341,9 @@ func decodeOpRest(o *Op, num protowire.Number, v []byte, n uint64) error {
 		if n > 1<<31 {
 			return fmt.Errorf("%w: feature level %d", ErrCorrupt, n)
 		}
-	case opFieldLane:
-		l, err := decodeLane(v)
-		o.Lanes = append(o.Lanes, l)
+	case opFieldPartition:
+		l, err := decodePartition(v)
+		o.Partitions = append(o.Partitions, l)
 		return err
 	case opFieldTarget:
 		o.Target = Path(v)
@@ -363,7 +363,7 @@ func decodeOpRest(o *Op, num protowire.Number, v []byte, n uint64) error {
 	return nil
 }
 
-// MaxNameBytes bounds principals and the names of notifiers, settings and lanes, in bytes.
+// MaxNameBytes bounds principals and the names of notifiers, settings and partitions, in bytes.
 const MaxNameBytes = 4096
 
 // checkOp accepts only what Apply can apply to every state.

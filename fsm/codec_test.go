@@ -20,7 +20,7 @@ var sampleTxn = Txn{
 		{Type: OpSetListTimestamp, Path: "/buckets", LastModified: 9, HasTime: true, IfAbsent: true},
 		{Type: OpPurgeTombstones, Path: "/buckets", LastModified: 4, HasTime: true},
 		{Type: OpTrimEvents, Revision: 3}, {Type: OpRegisterNotifier, Name: "n", Value: []byte("h")}, {Type: OpForgetNotifier, Name: "n"},
-		{Type: OpAdvanceCursor, Name: "n", Revision: 4, Lanes: []Lane{{"/buckets/b", 2}}},
+		{Type: OpAdvanceCursor, Name: "n", Revision: 4, Partitions: []Partition{{"/buckets/b", 2}}},
 		{Type: OpSetFeatureLevel, Level: 1}, {Type: OpSetSetting, Name: "s", Value: []byte("v")},
 	},
 }
@@ -114,7 +114,7 @@ func TestReleasedEncodings(t *testing.T) {
 	goldenFile(t, "request.hex", appendRequest(nil, &StoredRequest{Hash: []byte("h"), Revision: 5, Now: 6, Reply: []byte("r"), Refs: []Ref{{"/buckets/b", 5, 7, true}}}))
 	goldenFile(t, "event_body.hex", encodeEventBody(&Event{Action: ActionCreate, Path: o.Path, Time: 1, LastModified: o.LastModified, NewACL: o.ACL}, &o))
 	goldenFile(t, "remembered.hex", encodeRemembered(7, []byte("id"), &StoredRequest{Hash: []byte("h"), Revision: 5}))
-	goldenFile(t, "notifier.hex", encodeNotifier(&Notifier{Hash: []byte("h"), Start: 1, Cursor: 2, Lanes: []Lane{{"l", 1}}}))
+	goldenFile(t, "notifier.hex", encodeNotifier(&Notifier{Hash: []byte("h"), Start: 1, Cursor: 2, Partitions: []Partition{{"l", 1}}}))
 	goldenFile(t, "meta.hex", encodeMeta(&meta{ClusterID: "c", Revision: 1, FeatureLevel: 1, EventFloor: 2, EventCount: 3, Clock: 4, RequestFirst: 5, RequestNext: 6, RequestBytes: 7, MemberFloor: 8}))
 	goldenFile(t, "entry_history.hex", EncodeGroup(testCluster, [][]byte{EncodeTxn(&historyTxn)}))
 	goldenFile(t, "entry_epoch.hex", EncodeGroup(testCluster, [][]byte{EncodeTxn(&epochTxn)}))

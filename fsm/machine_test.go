@@ -223,7 +223,7 @@ func randomOp(r *rand.Rand, now Timestamp) Op {
 	case k < 37:
 		op = Op{Type: OpRegisterNotifier, Name: fmt.Sprint("n", r.Intn(2)), Value: []byte("h")}
 	case k < 38:
-		op = Op{Type: OpAdvanceCursor, Name: "n0", Revision: Revision(r.Intn(1000)), Lanes: []Lane{{Key: "l", Revision: 3}}}
+		op = Op{Type: OpAdvanceCursor, Name: "n0", Revision: Revision(r.Intn(1000)), Partitions: []Partition{{Key: "l", Revision: 3}}}
 	case k < 39:
 		op = Op{Type: OpSetSetting, Name: fmt.Sprint("s", r.Intn(3)), Value: []byte("v")}
 	case k < 40:

@@ -284,10 +284,10 @@ func (a *applier) notifier(op *Op) error {
 	case op.Type == OpRegisterNotifier:
 		n.Hash = op.Value
 	case !found || op.Revision < n.Cursor:
-		return nil // an earlier leader sent it, with an old table of lanes
+		return nil // an earlier leader sent it, with an old table of partitions
 	default:
 		n.Cursor = min(op.Revision, a.meta.Revision)
-		n.Lanes = op.Lanes
+		n.Partitions = op.Partitions
 	}
 	return a.set(k, encodeNotifier(&n))
 }

@@ -238,18 +238,18 @@ func decodeRef(v []byte) (Ref, error) {
 }
 
 const (
-	notFieldHash   protowire.Number = 1
-	notFieldStart  protowire.Number = 2
-	notFieldCursor protowire.Number = 3
-	notFieldLane   protowire.Number = 4
+	notFieldHash      protowire.Number = 1
+	notFieldStart     protowire.Number = 2
+	notFieldCursor    protowire.Number = 3
+	notFieldPartition protowire.Number = 4
 )
 
 func encodeNotifier(n *Notifier) []byte {
 	b := appendBytes([]byte{rowFormat}, notFieldHash, n.Hash)
 	b = appendUint(b, notFieldStart, uint64(n.Start))
 	b = appendUint(b, notFieldCursor, uint64(n.Cursor))
-	for _, l := range n.Lanes {
-		b = appendBytes(b, notFieldLane, encodeLane(l))
+	for _, l := range n.Partitions {
+		b = appendBytes(b, notFieldPartition, encodePartition(l))
 	}
 	return b
 }
@@ -266,9 +266,9 @@ func decodeNotifier(v []byte, n *Notifier) error {
 			n.Start = Revision(u)
 		case notFieldCursor:
 			n.Cursor = Revision(u)
-		case notFieldLane:
-			l, err := decodeLane(b)
-			n.Lanes = append(n.Lanes, l)
+		case notFieldPartition:
+			l, err := decodePartition(b)
+			n.Partitions = append(n.Partitions, l)
 			return err
 		default:
 			return unknownField("notifier", num)

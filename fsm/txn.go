@@ -53,7 +53,7 @@ const (
 	OpTrimEvents       OpType = 7  // delete events up to Revision, and versions that nothing needs any more
 	OpRegisterNotifier OpType = 8  // Name, Value = hash of its filter; starts at the current revision
 	OpForgetNotifier   OpType = 9  // Name
-	OpAdvanceCursor    OpType = 10 // Name, Revision, Lanes
+	OpAdvanceCursor    OpType = 10 // Name, Revision, Partitions
 	OpSetFeatureLevel  OpType = 11 // Level; never lowered
 	OpSetSetting       OpType = 12 // Name, Value (nil deletes)
 	OpFlush            OpType = 13 // delete every object and list; one revision. Members: prefixes of settings to delete too
@@ -84,7 +84,7 @@ type Op struct {
 	Value        []byte
 	Revision     Revision
 	Level        uint32
-	Lanes        []Lane
+	Partitions   []Partition
 	// Target of OpPutEntry is the object whose state the entry records, after the operations
 	// before it. It is the root object that contains the entry, or an object below that. Empty:
 	// the entry refers to nothing (import).
@@ -108,9 +108,9 @@ func (t *Txn) UserOf(i int) string {
 	return t.UserID
 }
 
-// Lane is a collection whose deliveries are behind the cursor of its notifier. Its events up to
-// Revision are delivered.
-type Lane struct {
+// Partition is a collection whose deliveries are behind the cursor of its notifier. Its events up
+// to Revision are delivered.
+type Partition struct {
 	Key      string
 	Revision Revision
 }
@@ -225,9 +225,9 @@ type Event struct {
 
 // Notifier is a registered consumer of events, and how far it is.
 type Notifier struct {
-	Name   string
-	Hash   []byte   // of its filter
-	Start  Revision // it gets the events above this one
-	Cursor Revision // every event up to it is delivered, except those of Lanes
-	Lanes  []Lane
+	Name       string
+	Hash       []byte   // of its filter
+	Start      Revision // it gets the events above this one
+	Cursor     Revision // every event up to it is delivered, except those of Partitions
+	Partitions []Partition
 }

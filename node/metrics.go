@@ -133,12 +133,12 @@ func (n *Node) dispatchMetrics() (all []plugins.Metric) {
 		of := plugins.Label{Name: "notifier", Value: s.Name}
 		if s.Cursor > 0 || s.Frontier > 0 {
 			all = append(all,
-				gauge("dispatch.cursor", "Revision up to which everything is delivered, except in lanes that lag.", float64(s.Cursor), of),
-				gauge("dispatch.lag", "Revisions that the slowest lane is behind.", float64(max(revision, s.Slowest)-s.Slowest), of))
+				gauge("dispatch.cursor", "Revision up to which everything is delivered, except in partitions that lag.", float64(s.Cursor), of),
+				gauge("dispatch.lag", "Revisions that the slowest partition is behind.", float64(max(revision, s.Slowest)-s.Slowest), of))
 		}
 		all = append(all,
-			gauge("dispatch.lanes", "Lanes with undelivered changes.", float64(s.Lanes), of),
-			gauge("dispatch.failing_lanes", "Lanes whose last delivery failed.", float64(s.Failing), of),
+			gauge("dispatch.partitions", "Partitions with undelivered changes.", float64(s.Partitions), of),
+			gauge("dispatch.failing_partitions", "Partitions whose last delivery failed.", float64(s.Failing), of),
 			counter("dispatch.deliveries", "Deliveries that were taken.", float64(s.Delivered), of),
 			counter("dispatch.failures", "Deliveries that failed.", float64(s.Failed), of),
 			counter("dispatch.dead_letters", "Changes that were given up.", float64(s.Dead), of),
@@ -159,7 +159,7 @@ func sumDeclared(all []dispatch.Status) (out []dispatch.Status) {
 			out = append(out, s)
 			continue
 		}
-		sum.Lanes += s.Lanes
+		sum.Partitions += s.Partitions
 		sum.Failing += s.Failing
 		sum.Delivered += s.Delivered
 		sum.Failed += s.Failed

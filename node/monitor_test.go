@@ -81,8 +81,8 @@ func TestMetricsAreDocumented(t *testing.T) {
 	}
 }
 
-// The cursor passes a lane that fails, so it must not be the measure of the lag.
-func TestLagCountsFailingLanes(t *testing.T) {
+// The cursor passes a partition that fails, so it must not be the measure of the lag.
+func TestLagCountsFailingPartitions(t *testing.T) {
 	n, reload := reloading(t, "")
 	reload("event_listeners = a\n"+hookINI("a", "webhook", "http://127.0.0.1:9"), "<nil>")
 	var written struct{ Revision int }

@@ -67,8 +67,8 @@ func (s *Shout) FilterHash() []byte { return []byte("records") }
 // Match chooses the changes.
 func (s *Shout) Match(e *fsm.Event) bool { return plugins.KindName(e.Path) == "record" }
 
-// Lane keeps the order within a collection.
-func (s *Shout) Lane(e *fsm.Event) string { return plugins.CollectionLane(e) }
+// Partition keeps the order within a collection.
+func (s *Shout) Partition(e *fsm.Event) string { return plugins.CollectionPartition(e) }
 
 // Deliver may see the same d.ID again after a failover.
 func (s *Shout) Deliver(_ context.Context, d plugins.Delivery) error {

@@ -16,10 +16,10 @@ import (
 // Notifier sends committed changes to another system: a webhook, a mail, a queue.
 //
 // The leader's dispatcher calls it. Each change that matches is delivered at least once, even
-// across failovers, and in order within a lane. Different lanes are delivered in parallel, so
-// several goroutines may call every method. If a delivery fails, it is tried again, for days,
-// before the next change of its lane. If a leader dies after sending a change and before
-// recording that, the change is delivered again with the same Delivery.ID.
+// across failovers, and in order within a partition. Different partitions are delivered in
+// parallel, so several goroutines may call every method. If a delivery fails, it is tried again,
+// for days, before the next change of its partition. If a leader dies after sending a change and
+// before recording that, the change is delivered again with the same Delivery.ID.
 type Notifier interface {
 	// Name is unique and must not change, because the progress is stored under it.
 	Name() string
@@ -28,8 +28,8 @@ type Notifier interface {
 	// Match reports whether e must be delivered. It may only look at e, because the bodies are
 	// read later, on delivery.
 	Match(e *fsm.Event) bool
-	// Lane returns the name of the sequence that e belongs to, usually CollectionLane(e).
-	Lane(e *fsm.Event) string
+	// Partition returns the name of the sequence that e belongs to, usually CollectionPartition(e).
+	Partition(e *fsm.Event) string
 	// Deliver returns nil when the receiver has accepted d. After an error, the dispatcher tries
 	// again after a pause, except for errors of Permanent, RetryAfter and Gone. Deliver must
 	// return soon after ctx ends.
@@ -69,9 +69,9 @@ func DeliveryID(cluster, notifier string, revision fsm.Revision) string {
 	return "msg_" + hex.EncodeToString(sum[:16])
 }
 
-// CollectionLane is the usual result of Lane: the path of the collection for the collection and
-// everything in it, and otherwise the path of the root object (the bucket).
-func CollectionLane(e *fsm.Event) string {
+// CollectionPartition is the usual result of Partition: the path of the collection for the
+// collection and everything in it, and otherwise the path of the root object (the bucket).
+func CollectionPartition(e *fsm.Event) string {
 	end, pairs := 0, 0
 	Segments(e.Path, func(plural, id string) bool {
 		if pairs == 0 || plural == "collections" {

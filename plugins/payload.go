@@ -11,8 +11,8 @@ import (
 // GroupNotifier is a Notifier that can get Kinto's events. Kinto has one event for all objects
 // of a list that one request created, updated or deleted, instead of one for each object. The
 // dispatcher makes one delivery of such a group, with the id and the place of its first object.
-// Delivery.Impacted has all objects. Objects of several lanes are also one delivery, which has
-// its place in the order of each lane. A request that changes more than MaxImpacted objects
+// Delivery.Impacted has all objects. Objects of several partitions are also one delivery, which has
+// its place in the order of each partition. A request that changes more than MaxImpacted objects
 // makes several deliveries.
 type GroupNotifier interface {
 	// Grouped reports whether the notifier wants groups. The result must not change while the

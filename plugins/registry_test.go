@@ -115,7 +115,7 @@ func TestRunBefore(t *testing.T) {
 	}
 }
 
-func TestLanesAndKinds(t *testing.T) {
+func TestPartitionsAndKinds(t *testing.T) {
 	for path, want := range map[fsm.Path][2]string{
 		"/buckets/b":                         {"/buckets/b", "bucket"},
 		"/buckets/b/groups/g":                {"/buckets/b", "group"},
@@ -124,7 +124,7 @@ func TestLanesAndKinds(t *testing.T) {
 		"/accounts/a":                        {"/accounts/a", "account"},
 		"/buckets/collections/groups/b":      {"/buckets/collections", "group"},
 	} {
-		if got := [2]string{CollectionLane(&fsm.Event{Path: path}), KindName(path)}; got != want {
+		if got := [2]string{CollectionPartition(&fsm.Event{Path: path}), KindName(path)}; got != want {
 			t.Errorf("%s: %v, want %v", path, got, want)
 		}
 	}

@@ -145,9 +145,9 @@ func (f *hooksFlags) show(c *cobra.Command, o dispatch.Command) error {
 }
 
 func printListeners(w io.Writer, all []dispatch.Report, whole bool) {
-	fmt.Fprintln(w, "NAME\tSTATE\tCURSOR\tLAG\tLANES\tFAILING\tDELIVERED\tFAILED\tDEAD")
+	fmt.Fprintln(w, "NAME\tSTATE\tCURSOR\tLAG\tPARTITIONS\tFAILING\tDELIVERED\tFAILED\tDEAD")
 	for _, r := range all {
-		fmt.Fprintf(w, "%s\t%s\t%d\t%d\t%d\t%d\t%d\t%d\t%d\n", r.Name, r.State, r.Cursor, r.Lag, r.Lanes, r.Failing, r.Delivered, r.Failed, r.DeadLetters)
+		fmt.Fprintf(w, "%s\t%s\t%d\t%d\t%d\t%d\t%d\t%d\t%d\n", r.Name, r.State, r.Cursor, r.Lag, r.Partitions, r.Failing, r.Delivered, r.Failed, r.DeadLetters)
 	}
 	for _, r := range all {
 		if d := r.Declared; d != nil {
@@ -167,7 +167,7 @@ func printListeners(w io.Writer, all []dispatch.Report, whole bool) {
 			continue
 		}
 		for _, l := range r.Worst {
-			fmt.Fprintf(w, "%s waits at revision %d after %d failures, next attempt %s: %s\n", l.Lane, l.Revision, l.Failures, l.Next.UTC().Format(time.RFC3339), node.OneLine(errors.New(l.Error)))
+			fmt.Fprintf(w, "%s waits at revision %d after %d failures, next attempt %s: %s\n", l.Partition, l.Revision, l.Failures, l.Next.UTC().Format(time.RFC3339), node.OneLine(errors.New(l.Error)))
 		}
 	}
 }

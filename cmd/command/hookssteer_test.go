@@ -126,7 +126,7 @@ func TestHooksAreControlledOverHTTP(t *testing.T) {
 		steer(bad.do, bad.body, bad.want, `"message"`)
 	}
 	for query, want := range map[string]string{
-		"hook/replay?from=1": `200 {"from":1,`, "hook/replay?since=0": `"changes":2,"lanes":2}`, "hook/replay?since=99999999999999": `"changes":0`,
+		"hook/replay?from=1": `200 {"from":1,`, "hook/replay?since=0": `"changes":2,"partitions":2}`, "hook/replay?since=99999999999999": `"changes":0`,
 		"hook/replay": "400", "hook/replay?from=1&since=1": "400", "hook/replay?from=-1": "400", "hook/replay?since=x": "400", "other/replay?from=1": "404",
 	} {
 		if code, body := send(t, "GET", p.url+"__hooks__/"+query, ""); !strings.Contains(fmt.Sprint(code, " ", body), want) {

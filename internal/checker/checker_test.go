@@ -18,7 +18,7 @@ func good() *History {
 	a3 := Value{Object: "a", V: "a3", Modified: 103}
 	gone := Value{Object: "b", Modified: 104, Deleted: true}
 	hook := func(rev uint64, v Value) *Hook {
-		return &Hook{At: int64(rev) * ms, ID: string(rune('a' + rev)), Revision: rev, Action: "update", Lane: "x/y", Value: v}
+		return &Hook{At: int64(rev) * ms, ID: string(rune('a' + rev)), Revision: rev, Action: "update", Partition: "x/y", Value: v}
 	}
 	end := []Value{a3}
 	return &History{
@@ -91,10 +91,10 @@ func TestViolationsAreFound(t *testing.T) {
 		"nobody shows a hash":             {Identity, func(h *History) { h.Hashes = nil }},
 		"another answer to one key":       {Once, func(h *History) { h.Ops[0].Replays[0] = "y" }},
 		"done twice": {Once, func(h *History) {
-			h.Hooks = append(h.Hooks, &Hook{ID: "z", Revision: 8, Action: "update", Lane: "x/y", Value: Value{Object: "a", V: "a1", Modified: 105}})
+			h.Hooks = append(h.Hooks, &Hook{ID: "z", Revision: 8, Action: "update", Partition: "x/y", Value: Value{Object: "a", V: "a1", Modified: 105}})
 		}},
 		"made twice": {Once, func(h *History) {
-			h.Hooks = append(h.Hooks, &Hook{ID: "z", Revision: 8, Action: "create", Lane: "x/y", Value: Value{Object: "c", V: "a3", Modified: 105}})
+			h.Hooks = append(h.Hooks, &Hook{ID: "z", Revision: 8, Action: "create", Partition: "x/y", Value: Value{Object: "c", V: "a3", Modified: 105}})
 		}},
 		"a delivery is missing":    {Webhooks, func(h *History) { h.Hooks = slices.Delete(h.Hooks, 4, 5) }},
 		"deliveries end too early": {Webhooks, func(h *History) { h.Hooks = h.Hooks[:6] }},

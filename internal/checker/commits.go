@@ -19,11 +19,11 @@ type commits struct {
 }
 
 // webhooks checks the deliveries: each committed revision at least once, the first deliveries
-// of a lane in order, and repeated ones with the same id.
+// of a partition in order, and repeated ones with the same id.
 func (c *check) webhooks() {
 	log := &commits{byRev: map[uint64]*Hook{}, objects: map[string][]uint64{}, byValue: map[string]uint64{}}
 	c.log = log
-	newest := map[string]uint64{} // by lane
+	newest := map[string]uint64{} // by partition
 	for _, h := range c.h.Hooks {
 		if old := log.byRev[h.Revision]; old != nil {
 			if old.ID != h.ID || old.Value != h.Value || old.Action != h.Action {
@@ -32,10 +32,10 @@ func (c *check) webhooks() {
 			continue
 		}
 		log.byRev[h.Revision] = h
-		if h.Revision < newest[h.Lane] {
-			c.violated(Webhooks, "revision %d was first delivered after %d in lane %s", h.Revision, newest[h.Lane], h.Lane)
+		if h.Revision < newest[h.Partition] {
+			c.violated(Webhooks, "revision %d was first delivered after %d in partition %s", h.Revision, newest[h.Partition], h.Partition)
 		}
-		newest[h.Lane] = h.Revision
+		newest[h.Partition] = h.Revision
 	}
 	for rev := range log.byRev {
 		log.revs = append(log.revs, rev)

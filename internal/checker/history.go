@@ -126,13 +126,13 @@ type Page struct {
 
 // Hook is one delivery to the webhook's receiver.
 type Hook struct {
-	At       int64  `json:"at"`
-	ID       string `json:"id"`
-	Revision uint64 `json:"revision"`
-	Action   string `json:"action"`
-	Lane     string `json:"lane"` // deliveries are in order within a lane
-	Value    Value  `json:"value"`
-	Refused  bool   `json:"refused,omitempty"` // the receiver answered with an error
+	At        int64  `json:"at"`
+	ID        string `json:"id"`
+	Revision  uint64 `json:"revision"`
+	Action    string `json:"action"`
+	Partition string `json:"partition"` // deliveries are in order within a partition
+	Value     Value  `json:"value"`
+	Refused   bool   `json:"refused,omitempty"` // the receiver answered with an error
 }
 
 // Fault is one injected fault, from Begin until Healed, when everything is as before.

@@ -62,7 +62,7 @@ func (c *check) order() {
 
 func (l *commits) sameList(i, j int) bool {
 	a, b := l.byRev[l.revs[i]], l.byRev[l.revs[j]]
-	return a.Lane == b.Lane && a.Value.Object != "" && b.Value.Object != ""
+	return a.Partition == b.Partition && a.Value.Object != "" && b.Value.Object != ""
 }
 
 // compareAndSet: of several writes with the same ETag, at most one succeeds.

@@ -190,10 +190,10 @@ type receiver struct {
 	calls int
 }
 
-func (r *receiver) Name() string             { return r.name }
-func (r *receiver) FilterHash() []byte       { return []byte("hash" + r.hash) }
-func (r *receiver) Match(e *fsm.Event) bool  { return r.skip == nil || !r.skip(e) }
-func (r *receiver) Lane(e *fsm.Event) string { return plugins.CollectionLane(e) }
+func (r *receiver) Name() string                  { return r.name }
+func (r *receiver) FilterHash() []byte            { return []byte("hash" + r.hash) }
+func (r *receiver) Match(e *fsm.Event) bool       { return r.skip == nil || !r.skip(e) }
+func (r *receiver) Partition(e *fsm.Event) string { return plugins.CollectionPartition(e) }
 
 func (r *receiver) Deliver(ctx context.Context, d plugins.Delivery) error {
 	r.mu.Lock()
@@ -226,11 +226,11 @@ func (r *receiver) taken() []plugins.Delivery {
 	return append([]plugins.Delivery(nil), r.got...)
 }
 
-// firsts returns the revisions of each lane in the order of their first delivery, and the number
-// of repeated deliveries.
-func firsts(t testing.TB, got []plugins.Delivery) (byLane map[string][]fsm.Revision, repeated int) {
+// firsts returns the revisions of each partition in the order of their first delivery, and the
+// number of repeated deliveries.
+func firsts(t testing.TB, got []plugins.Delivery) (byPartition map[string][]fsm.Revision, repeated int) {
 	t.Helper()
-	byLane, seen := map[string][]fsm.Revision{}, map[fsm.Revision]string{}
+	byPartition, seen := map[string][]fsm.Revision{}, map[fsm.Revision]string{}
 	for _, d := range got {
 		if id, ok := seen[d.Event.Revision]; ok {
 			if id != d.ID {
@@ -240,17 +240,17 @@ func firsts(t testing.TB, got []plugins.Delivery) (byLane map[string][]fsm.Revis
 			continue
 		}
 		seen[d.Event.Revision] = d.ID
-		lane := plugins.CollectionLane(d.Event)
-		byLane[lane] = append(byLane[lane], d.Event.Revision)
+		partition := plugins.CollectionPartition(d.Event)
+		byPartition[partition] = append(byPartition[partition], d.Event.Revision)
 	}
-	for lane, list := range byLane {
+	for partition, list := range byPartition {
 		for i := 1; i < len(list); i++ {
 			if list[i] <= list[i-1] {
-				t.Errorf("lane %s: revision %d first came after %d", lane, list[i], list[i-1])
+				t.Errorf("partition %s: revision %d first came after %d", partition, list[i], list[i-1])
 			}
 		}
 	}
-	return byLane, repeated
+	return byPartition, repeated
 }
 
 // quick returns options with pauses that are short enough for a test.

@@ -77,7 +77,7 @@ func RetryNow(v *fsm.View, name string) ([]fsm.Op, error) {
 }
 
 // Replay returns the operations that deliver all changes from a revision on again, as far as the
-// event log still has them. Each keeps its id, and the order within a lane. first is the first
+// event log still has them. Each keeps its id, and the order within a partition. first is the first
 // revision that the log still has. Errors: ErrNoNotifier, and ErrNoChange for a revision that
 // does not exist yet.
 func Replay(v *fsm.View, name string, from fsm.Revision) (ops []fsm.Op, first fsm.Revision, err error) {
@@ -225,7 +225,7 @@ func (r *runner) controlPause(ctx context.Context, v *fsm.View) error {
 	return nil
 }
 
-// hurry ends the pauses of all lanes that have failed.
+// hurry ends the pauses of all partitions that have failed.
 func (r *runner) hurry() {
 	now := time.Now()
 	for _, l := range r.waiting { // all get the same time, so the heap stays in order
@@ -270,9 +270,9 @@ func (r *runner) holdGone(ctx context.Context) error {
 	return err
 }
 
-// controlReplay resets the lanes that a replay concerns. The entry that deletes the command also
-// logs the table of lagging lanes. So a new leader neither forgets the replay nor starts it
-// again from the beginning.
+// controlReplay resets the partitions that a replay concerns. The entry that deletes the command
+// also logs the table of lagging partitions. So a new leader neither forgets the replay nor starts
+// it again from the beginning.
 func (r *runner) controlReplay(ctx context.Context, v *fsm.View) error {
 	value, err := v.Setting(replayPrefix + r.name)
 	if err != nil || value == nil || r.saving {
@@ -284,53 +284,53 @@ func (r *runner) controlReplay(ctx context.Context, v *fsm.View) error {
 		return err
 	}
 	after := max(command.From-min(command.From, 1), v.EventFloor())
-	lanes := map[string]bool{}
-	for key := range r.lanes {
-		lanes[key] = true
+	partitions := map[string]bool{}
+	for key := range r.partitions {
+		partitions[key] = true
 	}
 	back := map[string]bool{}
 	err = v.Events(after, func(e *fsm.Event) bool {
-		if e.Revision > r.frontier || len(lanes) > r.d.o.Lanes {
+		if e.Revision > r.frontier || len(partitions) > r.d.o.Partitions {
 			return false
 		}
 		if r.matches(e) {
-			key := r.n.Lane(e)
-			lanes[key], back[key] = true, true
+			key := r.n.Partition(e)
+			partitions[key], back[key] = true, true
 		}
 		return true
 	})
 	if err != nil {
 		return err
 	}
-	if len(lanes) > r.d.o.Lanes {
-		r.log.Error("a replay is refused because it concerns too many collections", "from", command.From, "most", r.d.o.Lanes)
+	if len(partitions) > r.d.o.Partitions {
+		r.log.Error("a replay is refused because it concerns too many collections", "from", command.From, "most", r.d.o.Partitions)
 		back = nil
 	} else {
-		r.log.Info("changes are delivered again", "asked", command.From, "after", after, "lanes", len(back))
+		r.log.Info("changes are delivered again", "asked", command.From, "after", after, "partitions", len(back))
 	}
 	for key := range back {
 		r.putBack(key, after)
 	}
 	p := r.progress()
 	_, err = r.d.propose(ctx, r.term, fsm.Txn{Now: r.d.o.Leader.Now(), Ops: []fsm.Op{
-		{Type: fsm.OpAdvanceCursor, Name: r.name, Revision: p.cursor, Lanes: p.lanes}, done}})
+		{Type: fsm.OpAdvanceCursor, Name: r.name, Revision: p.cursor, Partitions: p.partitions}, done}})
 	if err == nil {
 		r.logged, r.proposed = p, max(r.proposed, p.cursor)
 	}
 	return err
 }
 
-// putBack makes a lane start again after the revision after.
+// putBack makes a partition start again after the revision after.
 func (r *runner) putBack(key string, after fsm.Revision) {
-	l := r.lanes[key]
+	l := r.partitions[key]
 	if l == nil {
-		l = r.add(key, &lane{})
+		l = r.add(key, &partition{})
 	}
-	if l.state == laneSending {
+	if l.state == partitionSending {
 		l.rewound, l.back = true, after // takes effect when the worker is done
 		return
 	}
-	is := func(x *lane) bool { return x == l }
+	is := func(x *partition) bool { return x == l }
 	r.ready, r.retry, r.tied = slices.DeleteFunc(r.ready, is), slices.DeleteFunc(r.retry, is), slices.DeleteFunc(r.tied, is)
 	if i := slices.IndexFunc(r.waiting, is); i >= 0 {
 		heap.Remove(&r.waiting, i)
@@ -338,10 +338,10 @@ func (r *runner) putBack(key string, after fsm.Revision) {
 	r.restart(l, after)
 }
 
-// restart empties a lane that is in no list except needy, and has it read again.
-func (r *runner) restart(l *lane, after fsm.Revision) {
+// restart empties a partition that is in no list except needy, and has it read again.
+func (r *runner) restart(l *partition, after fsm.Revision) {
 	r.queued -= len(l.queue)
-	l.queue, l.state, l.rewound, l.bury, l.failures, l.lastErr, l.free = nil, laneEmpty, false, false, 0, nil, 0
+	l.queue, l.state, l.rewound, l.bury, l.failures, l.lastErr, l.free = nil, partitionEmpty, false, false, 0, nil, 0
 	if l.behind {
 		after = min(after, l.tail)
 	}

@@ -50,7 +50,7 @@ func TestPause(t *testing.T) {
 		c.write(put(record(i%5, i), `{}`))
 	}
 	c.lead(b)
-	until(t, "the other leader", func() bool { s := e.Status(); return s[0].State == StatePaused && s[0].Lanes > 0 })
+	until(t, "the other leader", func() bool { s := e.Status(); return s[0].State == StatePaused && s[0].Partitions > 0 })
 	if got := r.taken(); len(got) != 0 {
 		t.Errorf("%d deliveries while paused", len(got))
 	}
@@ -103,8 +103,8 @@ func TestPreviewOfReplay(t *testing.T) {
 	}
 	last := v.Revision()
 	for from, want := range map[fsm.Revision]Preview{
-		0:        {From: 1, Time: times[1], Oldest: 1, Changes: changes, Lanes: 4},
-		last - 1: {From: last - 1, Time: times[last-1], Oldest: 1, Changes: 2, Lanes: 2},
+		0:        {From: 1, Time: times[1], Oldest: 1, Changes: changes, Partitions: 4},
+		last - 1: {From: last - 1, Time: times[last-1], Oldest: 1, Changes: 2, Partitions: 2},
 		last + 1: {From: last + 1, Oldest: 1},
 	} {
 		if p, err := d.Preview(t.Context(), v, "hook", from); err != nil || p != want {
@@ -165,14 +165,16 @@ func TestReplay(t *testing.T) {
 	start(t, quick(a, r))
 	start(t, quick(b, r))
 	until(t, "registration", func() bool { return c.notifier("hook").Name != "" })
-	const lanes, changes = 4, 200
+	const partitions, changes = 4, 200
 	for i := range changes {
-		c.write(put(record(i%lanes, i), `{}`))
+		c.write(put(record(i%partitions, i), `{}`))
 	}
 	until(t, "all deliveries", func() bool { return len(r.taken()) == changes })
 	// The cursor must be logged too. Otherwise the next leader repeats more than the replay.
-	until(t, "the first cursor", func() bool { return c.notifier("hook").Cursor == c.revision() && len(c.notifier("hook").Lanes) == 0 })
-	middle := c.revision() - changes/2 // every lane has changes after it
+	until(t, "the first cursor", func() bool {
+		return c.notifier("hook").Cursor == c.revision() && len(c.notifier("hook").Partitions) == 0
+	})
+	middle := c.revision() - changes/2 // every partition has changes after it
 	var slow atomic.Bool
 	r.failWith(func(plugins.Delivery) error {
 		if slow.Load() {
@@ -182,7 +184,7 @@ func TestReplay(t *testing.T) {
 	})
 	slow.Store(true)
 	c.command(t, func(v *fsm.View) ([]fsm.Op, error) { ops, _, err := Replay(v, "hook", middle); return ops, err })
-	until(t, "lanes that are put back", func() bool { return len(c.notifier("hook").Lanes) == lanes })
+	until(t, "partitions that are put back", func() bool { return len(c.notifier("hook").Partitions) == partitions })
 	c.lead(b)
 	slow.Store(false)
 	again := func() map[fsm.Revision]int {
@@ -203,15 +205,17 @@ func TestReplay(t *testing.T) {
 			continue // the old leader and the new one may both send a delivery that was in progress
 		}
 		seen[d.Event.Revision] = true
-		lane := plugins.CollectionLane(d.Event)
-		if d.Event.Revision < last[lane] {
-			t.Errorf("revision %d after %d", d.Event.Revision, last[lane])
+		partition := plugins.CollectionPartition(d.Event)
+		if d.Event.Revision < last[partition] {
+			t.Errorf("revision %d after %d", d.Event.Revision, last[partition])
 		}
-		last[lane] = d.Event.Revision
+		last[partition] = d.Event.Revision
 	}
 	c.write(put(record(0, 9999), `{}`))
 	until(t, "a new change", func() bool { return len(again()) == total+1 })
-	until(t, "the cursor", func() bool { return c.notifier("hook").Cursor == c.revision() && len(c.notifier("hook").Lanes) == 0 })
+	until(t, "the cursor", func() bool {
+		return c.notifier("hook").Cursor == c.revision() && len(c.notifier("hook").Partitions) == 0
+	})
 }
 
 // Each command sends a dead letter again once. If the receiver accepts it, it is removed. If not,

@@ -12,37 +12,37 @@ import (
 
 // progress is what the log stores about a notifier.
 type progress struct {
-	cursor fsm.Revision
-	lanes  []fsm.Lane
+	cursor     fsm.Revision
+	partitions []fsm.Partition
 }
 
 func (p progress) equal(o progress) bool {
-	return p.cursor == o.cursor && slices.Equal(p.lanes, o.lanes)
+	return p.cursor == o.cursor && slices.Equal(p.partitions, o.partitions)
 }
 
-// progress returns the highest cursor that the table of lanes allows. The lanes that are
-// furthest behind go into the table. If it is full, the cursor waits for the first lane that has
-// no place. Apply never lowers a cursor, so a lane that is behind any cursor ever proposed keeps
-// its place, even if another leader had a longer table.
+// progress returns the highest cursor that the table of partitions allows. The partitions that are
+// furthest behind go into the table. If it is full, the cursor waits for the first partition that
+// has no place. Apply never lowers a cursor, so a partition that is behind any cursor ever proposed
+// keeps its place, even if another leader had a longer table.
 func (r *runner) progress() progress {
 	p := progress{cursor: r.frontier}
-	for _, l := range r.lanes {
+	for _, l := range r.partitions {
 		if at := l.position(r.frontier); at < r.frontier {
-			p.lanes = append(p.lanes, fsm.Lane{Key: l.key, Revision: at})
+			p.partitions = append(p.partitions, fsm.Partition{Key: l.key, Revision: at})
 		}
 	}
-	slices.SortFunc(p.lanes, func(a, b fsm.Lane) int {
+	slices.SortFunc(p.partitions, func(a, b fsm.Partition) int {
 		return cmp.Or(cmp.Compare(a.Revision, b.Revision), cmp.Compare(a.Key, b.Key))
 	})
-	most := r.d.o.Lanes
-	for most < len(p.lanes) && p.lanes[most].Revision < r.proposed {
+	most := r.d.o.Partitions
+	for most < len(p.partitions) && p.partitions[most].Revision < r.proposed {
 		most++
 	}
-	if len(p.lanes) > most {
-		p.cursor = p.lanes[most].Revision
-		p.lanes = p.lanes[:most]
-		for len(p.lanes) > 0 && p.lanes[len(p.lanes)-1].Revision >= p.cursor {
-			p.lanes = p.lanes[:len(p.lanes)-1]
+	if len(p.partitions) > most {
+		p.cursor = p.partitions[most].Revision
+		p.partitions = p.partitions[:most]
+		for len(p.partitions) > 0 && p.partitions[len(p.partitions)-1].Revision >= p.cursor {
+			p.partitions = p.partitions[:len(p.partitions)-1]
 		}
 	}
 	return p
@@ -74,7 +74,7 @@ func (r *runner) save(ctx context.Context) {
 
 func (r *runner) logProgress(ctx context.Context, p progress) error {
 	_, err := r.d.propose(ctx, r.term, fsm.Txn{Now: r.d.o.Leader.Now(), Ops: []fsm.Op{
-		{Type: fsm.OpAdvanceCursor, Name: r.name, Revision: p.cursor, Lanes: p.lanes},
+		{Type: fsm.OpAdvanceCursor, Name: r.name, Revision: p.cursor, Partitions: p.partitions},
 	}})
 	return err
 }

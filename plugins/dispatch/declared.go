@@ -270,7 +270,7 @@ func (s *scout) start(ctx context.Context, n plugins.ScopedNotifier, from fsm.No
 	if s.sorted.Load() == 0 { // start at the notifier that is furthest behind
 		s.at = min(s.at, from.Cursor)
 	}
-	r := newBoundedRunner(s.d, n, s.term, s.cluster, from, bounds{min(declaredWorkers, s.d.o.Workers), min(declaredEvents, s.d.o.QueueEvents), declaredLanes})
+	r := newBoundedRunner(s.d, n, s.term, s.cluster, from, bounds{min(declaredWorkers, s.d.o.Workers), min(declaredEvents, s.d.o.QueueEvents), declaredPartitions})
 	r.metric = "listeners.declared.seconds" // one metric for all, because names come and go
 	r.ahead = &ahead{scout: s, wake: make(chan struct{}, 1)}
 	r.idle = time.Now().Add(-rand.N(declaredSave)) // so that they do not all save at the same time

@@ -109,12 +109,12 @@ func TestDeclaredNotifiers(t *testing.T) {
 			if s == nil {
 				return false
 			}
-			byLane, _ := firsts(t, s.taken())
-			return len(byLane[string(collection(k))]) >= want[k]
+			byPartition, _ := firsts(t, s.taken())
+			return len(byPartition[string(collection(k))]) >= want[k]
 		})
-		byLane, _ := firsts(t, p.get(name(k)).taken())
-		if got := len(byLane[string(collection(k))]); got != want[k] || len(byLane) != 1 {
-			t.Errorf("%d: %d of %d, lanes %d", k, got, want[k], len(byLane))
+		byPartition, _ := firsts(t, p.get(name(k)).taken())
+		if got := len(byPartition[string(collection(k))]); got != want[k] || len(byPartition) != 1 {
+			t.Errorf("%d: %d of %d, partitions %d", k, got, want[k], len(byPartition))
 		}
 	}
 	c.write(fsm.Op{Type: fsm.OpSetSetting, Name: DeadLetterName(name(0), 1), Value: []byte(`{}`)})
@@ -167,7 +167,7 @@ func TestIdleDeclaredNotifiers(t *testing.T) {
 	}
 }
 
-// A receiver that is down, or hangs in all lanes, does not delay others.
+// A receiver that is down, or hangs in all partitions, does not delay others.
 func TestDeclaredNotifiersAreIndependent(t *testing.T) {
 	c, p := newCluster(t), newDeclaring()
 	n := &node{c}

@@ -21,15 +21,15 @@ var (
 	errGone = errors.New("dispatch: beyond the retention")
 )
 
-// job is the first event of a lane, for a worker.
+// job is the first event of a partition, for a worker.
 type job struct {
-	lane    *lane // for the result; workers do not read it
-	event   *fsm.Event
-	attempt int
-	again   bool  // counts as a retry
-	free    bool  // it has waited for the other lanes of its group
-	bury    bool  // record it as a dead letter
-	cause   error // why it is buried
+	partition *partition // for the result; workers do not read it
+	event     *fsm.Event
+	attempt   int
+	again     bool  // counts as a retry
+	free      bool  // it has waited for the other partitions of its group
+	bury      bool  // record it as a dead letter
+	cause     error // why it is buried
 }
 
 type result struct {

@@ -59,7 +59,7 @@ func (d *Dispatcher) Deliveries(name string) []Attempt {
 // Report is the state of a notifier according to the log, and what this node knows about it.
 type Report struct {
 	Status
-	Lag         uint64  `json:"lag"` // how many revisions the slowest lane is behind
+	Lag         uint64  `json:"lag"` // how many revisions the slowest partition is behind
 	DeadLetters int     `json:"dead_letters"`
 	Paused      *Paused `json:"paused,omitempty"`
 	Lagged      *Lagged `json:"lagged,omitempty"`
@@ -110,10 +110,10 @@ func (d *Dispatcher) report(v *fsm.View, chosen func(*Report) bool) ([]Report, e
 			all[i].Declared = &about
 		}
 		if all[i].State != StateDelivering && all[i].State != StatePaused {
-			all[i].Cursor, all[i].Frontier, all[i].Lanes = n.Cursor, n.Cursor, len(n.Lanes)
+			all[i].Cursor, all[i].Frontier, all[i].Partitions = n.Cursor, n.Cursor, len(n.Partitions)
 		}
 		at := slowest(n)
-		if all[i].State == StateDelivering && all[i].Lanes == 0 { // the logged cursor is a little behind
+		if all[i].State == StateDelivering && all[i].Partitions == 0 { // the logged cursor is a little behind
 			at = max(at, all[i].Frontier)
 		}
 		all[i].Lag = uint64(v.Revision() - min(v.Revision(), at))

@@ -44,7 +44,7 @@ func TestDeliversWithBodies(t *testing.T) {
 	until(t, "the cursor", func() bool { return c.notifier("hook").Cursor == 4 })
 	until(t, "the status", func() bool {
 		s := d.Status()
-		return len(s) == 1 && s[0].State == StateDelivering && s[0].Delivered == 3 && s[0].Cursor == 4 && s[0].Lanes == 0
+		return len(s) == 1 && s[0].State == StateDelivering && s[0].Delivered == 3 && s[0].Cursor == 4 && s[0].Partitions == 0
 	})
 	c.lead(nil)
 	until(t, "standby", func() bool { s := d.Status(); return s[0].State == StateStandby })
@@ -84,11 +84,11 @@ func TestFailoverLeavesNoGap(t *testing.T) {
 	}
 	until(t, "all of them", func() bool {
 		n := c.notifier("hook")
-		return n.Cursor == colls*rounds && len(n.Lanes) == 0
+		return n.Cursor == colls*rounds && len(n.Partitions) == 0
 	})
-	byLane, repeated := firsts(t, r.taken())
+	byPartition, repeated := firsts(t, r.taken())
 	for k := range colls {
-		if got := len(byLane[fmt.Sprintf("/buckets/b/collections/c%d", k)]); got != rounds {
+		if got := len(byPartition[fmt.Sprintf("/buckets/b/collections/c%d", k)]); got != rounds {
 			t.Errorf("collection %d: %d of %d", k, got, rounds)
 		}
 	}
@@ -98,9 +98,9 @@ func TestFailoverLeavesNoGap(t *testing.T) {
 	}
 }
 
-// A lane whose receiver always fails delays neither other lanes nor the cursor, and a failover
-// does not repeat the healthy lanes.
-func TestPoisonedLane(t *testing.T) {
+// A partition whose receiver always fails delays neither other partitions nor the cursor, and a
+// failover does not repeat the healthy partitions.
+func TestPoisonedPartition(t *testing.T) {
 	c := newCluster(t)
 	r := &receiver{name: "hook"}
 	poison := func(d plugins.Delivery) error {
@@ -119,27 +119,27 @@ func TestPoisonedLane(t *testing.T) {
 	for i := range rounds {
 		c.write(put(record(0, i), `{}`), put(record(1, i), `{}`), put(record(2, i), `{}`))
 	}
-	until(t, "the healthy lanes and the cursor", func() bool {
+	until(t, "the healthy partitions and the cursor", func() bool {
 		n := c.notifier("hook")
-		return len(r.taken()) == 2*rounds && n.Cursor == 3*rounds && len(n.Lanes) == 1 && n.Lanes[0].Revision == 0
+		return len(r.taken()) == 2*rounds && n.Cursor == 3*rounds && len(n.Partitions) == 1 && n.Partitions[0].Revision == 0
 	})
 	c.lead(b)
 	c.write(put(record(1, rounds), `{}`))
 	until(t, "the write after failover", func() bool { return len(r.taken()) == 2*rounds+1 })
 	if _, repeated := firsts(t, r.taken()); repeated != 0 {
-		t.Errorf("failover repeated %d deliveries of healthy lanes", repeated)
+		t.Errorf("failover repeated %d deliveries of healthy partitions", repeated)
 	}
 	r.failWith(nil)
-	until(t, "the poisoned lane", func() bool { return len(c.notifier("hook").Lanes) == 0 && len(r.taken()) == 3*rounds+1 })
-	byLane, repeated := firsts(t, r.taken())
-	if len(byLane["/buckets/b/collections/c0"]) != rounds || repeated != 0 {
-		t.Errorf("poisoned lane: %d, repeated %d", len(byLane["/buckets/b/collections/c0"]), repeated)
+	until(t, "the poisoned partition", func() bool { return len(c.notifier("hook").Partitions) == 0 && len(r.taken()) == 3*rounds+1 })
+	byPartition, repeated := firsts(t, r.taken())
+	if len(byPartition["/buckets/b/collections/c0"]) != rounds || repeated != 0 {
+		t.Errorf("poisoned partition: %d, repeated %d", len(byPartition["/buckets/b/collections/c0"]), repeated)
 	}
 }
 
-// With more lagging lanes than the table can hold, the cursor waits. A failover loses nothing,
+// With more lagging partitions than the table can hold, the cursor waits. A failover loses nothing,
 // even to a leader with a shorter table.
-func TestMoreLanesThanTheTable(t *testing.T) {
+func TestMorePartitionsThanTheTable(t *testing.T) {
 	c := newCluster(t)
 	var down atomic.Bool
 	down.Store(true)
@@ -152,17 +152,17 @@ func TestMoreLanesThanTheTable(t *testing.T) {
 	})
 	a, b := &node{c}, &node{c}
 	long, short := quick(a, r), quick(b, r)
-	short.Lanes = 10
+	short.Partitions = 10
 	for _, o := range []Options{long, short} {
-		o.Retry.Max = 300 * time.Millisecond // 1,300 lanes at once take time
+		o.Retry.Max = 300 * time.Millisecond // 1,300 partitions at once take time
 		o.Retry.First = []time.Duration{o.Retry.Max}
 		start(t, o)
 	}
 	c.lead(a)
 	until(t, "registration", func() bool { return c.notifier("hook").Name != "" })
-	const lanes, each = MaxLanes + 300, 4
+	const partitions, each = MaxPartitions + 300, 4
 	for i := range each {
-		for k := 0; k < lanes; k += 10 {
+		for k := 0; k < partitions; k += 10 {
 			var ops []fsm.Op
 			for j := range 10 {
 				ops = append(ops, put(record(k+j, i), `{}`))
@@ -170,19 +170,19 @@ func TestMoreLanesThanTheTable(t *testing.T) {
 			c.write(ops...)
 		}
 	}
-	until(t, "a full table", func() bool { n := c.notifier("hook"); return n.Cursor >= MaxLanes })
-	if n := c.notifier("hook"); len(n.Lanes) > MaxLanes || n.Cursor >= lanes {
-		t.Errorf("cursor %d with %d lanes", n.Cursor, len(n.Lanes))
+	until(t, "a full table", func() bool { n := c.notifier("hook"); return n.Cursor >= MaxPartitions })
+	if n := c.notifier("hook"); len(n.Partitions) > MaxPartitions || n.Cursor >= partitions {
+		t.Errorf("cursor %d with %d partitions", n.Cursor, len(n.Partitions))
 	}
 	c.lead(b)
 	time.Sleep(100 * time.Millisecond) // time for some entries with the shorter table
 	c.lead(a)
 	down.Store(false)
-	until(t, "everything", func() bool { n := c.notifier("hook"); return n.Cursor == lanes*each && len(n.Lanes) == 0 })
-	byLane, _ := firsts(t, r.taken())
-	for k := range lanes {
-		if got := len(byLane[fmt.Sprintf("/buckets/b/collections/c%d", k)]); got != each {
-			t.Fatalf("lane %d got %d of %d", k, got, each)
+	until(t, "everything", func() bool { n := c.notifier("hook"); return n.Cursor == partitions*each && len(n.Partitions) == 0 })
+	byPartition, _ := firsts(t, r.taken())
+	for k := range partitions {
+		if got := len(byPartition[fmt.Sprintf("/buckets/b/collections/c%d", k)]); got != each {
+			t.Fatalf("partition %d got %d of %d", k, got, each)
 		}
 	}
 }
@@ -204,7 +204,7 @@ func TestCatchingUp(t *testing.T) {
 			})
 			n := &node{c}
 			o := quick(n, r)
-			o.LaneEvents, o.QueueEvents, o.Workers, o.Lanes = 1+rng.IntN(4), 3+rng.IntN(40), 1+rng.IntN(6), 1+rng.IntN(8)
+			o.PartitionEvents, o.QueueEvents, o.Workers, o.Partitions = 1+rng.IntN(4), 3+rng.IntN(40), 1+rng.IntN(6), 1+rng.IntN(8)
 			o.Retry.Max = 8 * time.Millisecond
 			c.lead(n)
 			start(t, o)
@@ -222,7 +222,7 @@ func TestCatchingUp(t *testing.T) {
 				}
 				c.write(ops...)
 			}
-			until(t, "everything", func() bool { n := c.notifier("hook"); return n.Cursor == total && len(n.Lanes) == 0 })
+			until(t, "everything", func() bool { n := c.notifier("hook"); return n.Cursor == total && len(n.Partitions) == 0 })
 			if _, repeated := firsts(t, r.taken()); repeated != 0 || len(r.taken()) != want {
 				t.Errorf("%d deliveries of %d, %d repeated", len(r.taken()), want, repeated)
 			}
@@ -247,7 +247,7 @@ func TestHangingReceiverDelaysNoOther(t *testing.T) {
 	close(release)
 }
 
-// A change that fails for too long becomes a dead letter, and the lane continues.
+// A change that fails for too long becomes a dead letter, and the partition continues.
 func TestDeadLetters(t *testing.T) {
 	c := newCluster(t)
 	r := &receiver{name: "hook"}
@@ -269,7 +269,7 @@ func TestDeadLetters(t *testing.T) {
 	for i := range 4 {
 		c.write(put(record(0, i), `{}`))
 	}
-	until(t, "the cursor", func() bool { n := c.notifier("hook"); return n.Cursor == 4 && len(n.Lanes) == 0 })
+	until(t, "the cursor", func() bool { n := c.notifier("hook"); return n.Cursor == 4 && len(n.Partitions) == 0 })
 	if got := r.taken(); len(got) != 2 || got[0].Event.Revision != 3 || got[1].Event.Revision != 4 {
 		t.Errorf("deliveries %+v", got)
 	}
@@ -309,7 +309,7 @@ func TestOldChangesAreRetried(t *testing.T) {
 	until(t, "the delivery", func() bool { return len(r.taken()) == 1 })
 }
 
-// The receiver's Retry-After delays its lane, up to the limit.
+// The receiver's Retry-After delays its partition, up to the limit.
 func TestRetryAfter(t *testing.T) {
 	c := newCluster(t)
 	r := &receiver{name: "hook"}
@@ -399,7 +399,7 @@ func TestCursorIsLoggedRarely(t *testing.T) {
 	for i := range 500 {
 		c.write(put(record(i%10, i), `{}`))
 	}
-	until(t, "the cursor", func() bool { n := c.notifier("hook"); return n.Cursor == 500 && len(n.Lanes) == 0 })
+	until(t, "the cursor", func() bool { n := c.notifier("hook"); return n.Cursor == 500 && len(n.Partitions) == 0 })
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if limit := int(time.Since(begun)/o.CursorInterval) + 2; c.cursors > limit {
@@ -511,15 +511,15 @@ func TestPauses(t *testing.T) {
 	}
 }
 
-// Quiet changes, such as those of an import, are not delivered, even if their lane is read again
-// later. The changes after them are.
+// Quiet changes, such as those of an import, are not delivered, even if their partition is read
+// again later. The changes after them are.
 func TestQuietEventsAreNotDelivered(t *testing.T) {
 	c := newCluster(t)
 	n, r := &node{c}, &receiver{name: "hook"}
 	c.lead(n)
 	start(t, quick(n, r))
 	until(t, "registration", func() bool { return c.notifier("hook").Hash != nil })
-	r.failWith(func(plugins.Delivery) error { return errDown }) // so that the lane falls behind
+	r.failWith(func(plugins.Delivery) error { return errDown }) // so that the partition falls behind
 	c.write(put(record(1, 0), `{"a":0}`))
 	for i := range 100 {
 		if _, err := c.log(fsm.Txn{Now: n.Now(), Quiet: true, Ops: []fsm.Op{put(record(1, i+1), `{}`), put(record(2, i+1), `{}`)}}); err != nil {

@@ -211,20 +211,20 @@ const shownDeadLetters = 100
 // declaredHook is what users who may write a bucket or a collection see of a webhook that its
 // metadata declares.
 type declaredHook struct {
-	Name        string       `json:"name"`
-	URL         string       `json:"url"`      // without query
-	Listener    string       `json:"listener"` // its name for the operator
-	State       string       `json:"state"`
-	Lag         uint64       `json:"lag"`     // how many revisions the slowest collection is behind
-	Waiting     int          `json:"waiting"` // collections with undelivered changes
-	Failing     int          `json:"failing"`
-	Delivered   uint64       `json:"delivered"` // counted since this leader was elected
-	Failed      uint64       `json:"failed"`
-	Errors      []LaneStatus `json:"errors"`
-	Paused      *Paused      `json:"paused,omitempty"`
-	Lost        *Lagged      `json:"lost,omitempty"`
-	Dead        int          `json:"dead"`
-	DeadLetters []DeadLetter `json:"dead_letters"` // the newest
+	Name        string            `json:"name"`
+	URL         string            `json:"url"`      // without query
+	Listener    string            `json:"listener"` // its name for the operator
+	State       string            `json:"state"`
+	Lag         uint64            `json:"lag"`     // how many revisions the slowest collection is behind
+	Waiting     int               `json:"waiting"` // collections with undelivered changes
+	Failing     int               `json:"failing"`
+	Delivered   uint64            `json:"delivered"` // counted since this leader was elected
+	Failed      uint64            `json:"failed"`
+	Errors      []PartitionStatus `json:"errors"`
+	Paused      *Paused           `json:"paused,omitempty"`
+	Lost        *Lagged           `json:"lost,omitempty"`
+	Dead        int               `json:"dead"`
+	DeadLetters []DeadLetter      `json:"dead_letters"` // the newest
 }
 
 const declaredDoc = `{"200":{"description":"State, lag, last errors and dead letters of the webhooks that the object declares.","schema":{"type":"object"}}}`
@@ -280,8 +280,8 @@ func (d *Dispatcher) declaredHooks(v *fsm.View, at fsm.Path, shown func(fsm.Revi
 	}
 	all := []declaredHook{}
 	for _, r := range reports {
-		h := declaredHook{Name: r.Declared.Hook, URL: r.Declared.URL, Listener: r.Name, State: r.State, Lag: r.Lag, Waiting: r.Lanes, Failing: r.Failing,
-			Delivered: r.Delivered, Failed: r.Failed, Errors: append([]LaneStatus{}, r.Worst...), Paused: r.Paused, Lost: r.Lagged, Dead: r.DeadLetters}
+		h := declaredHook{Name: r.Declared.Hook, URL: r.Declared.URL, Listener: r.Name, State: r.State, Lag: r.Lag, Waiting: r.Partitions, Failing: r.Failing,
+			Delivered: r.Delivered, Failed: r.Failed, Errors: append([]PartitionStatus{}, r.Worst...), Paused: r.Paused, Lost: r.Lagged, Dead: r.DeadLetters}
 		letters, err := Dead(v, r.Name)
 		if err != nil {
 			return nil, err

@@ -42,7 +42,7 @@ func body(v *fsm.View, e *fsm.Event, revision fsm.Revision) (*fsm.Object, error)
 	if err := v.Events(e.Revision-1, func(next *fsm.Event) bool { kept = next.Revision == e.Revision; return false }); err != nil {
 		return nil, fmt.Errorf("%w: %w", errFenced, err)
 	}
-	if !kept { // a purge has deleted it with its bucket, while it waited in its lane
+	if !kept { // a purge has deleted it with its bucket, while it waited in its partition
 		return nil, errErased
 	}
 	return nil, fmt.Errorf("body of %s at revision %d is missing", e.Path, revision)

@@ -21,7 +21,7 @@ func TestErasedDeadLettersAreDeleted(t *testing.T) {
 		op.ACL = fsm.NewACL(map[string][]string{"write": {user}})
 		c.write(op)
 	}
-	until(t, "the cursor", func() bool { n := c.notifier("hook"); return n.Cursor == 2 && len(n.Lanes) == 0 })
+	until(t, "the cursor", func() bool { n := c.notifier("hook"); return n.Cursor == 2 && len(n.Partitions) == 0 })
 	c.write(fsm.Op{Type: fsm.OpErase, Name: "ann"})
 	v := c.view()
 	defer v.Close()

@@ -12,8 +12,8 @@ import (
 // group returns what a GroupNotifier gets for e: all objects of its group, beginning with e's.
 // It returns nil if e belongs to the group of an earlier event. Only the log decides this, and
 // it always has whole transactions. So every leader forms the same groups, wherever it
-// continues. ties is what e's lane must wait for if the groups of the request have several
-// lanes. Errors: those of bodies.
+// continues. ties is what e's partition must wait for if the groups of the request have several
+// partitions. Errors: those of bodies.
 func (r *runner) group(e *fsm.Event) (all []plugins.Impacted, ties []tie, err error) {
 	v, err := r.d.view(r.term)
 	if err != nil {
@@ -22,7 +22,7 @@ func (r *runner) group(e *fsm.Event) (all []plugins.Impacted, ties []tie, err er
 	defer v.Close()
 	// Each operation of a transaction has at most one revision.
 	from := e.Revision - min(e.Revision, fsm.Revision(min(e.Position, plugins.MaxImpacted))+1)
-	own := r.n.Lane(e)
+	own := r.n.Partition(e)
 	var firsts []*fsm.Event // the first event of each group of the request
 	wait := func(one tie) {
 		if one.key != own && !slices.Contains(ties, one) {
@@ -37,7 +37,7 @@ func (r *runner) group(e *fsm.Event) (all []plugins.Impacted, ties []tie, err er
 		case other.Revision != e.Revision && string(other.RequestID) != string(e.RequestID), !r.n.Match(other):
 			return true
 		}
-		lane, first := r.n.Lane(other), other
+		partition, first := r.n.Partition(other), other
 		if i := slices.IndexFunc(firsts, func(f *fsm.Event) bool { return plugins.SameGroup(f, other) }); i >= 0 {
 			first = firsts[i]
 		} else {
@@ -47,14 +47,14 @@ func (r *runner) group(e *fsm.Event) (all []plugins.Impacted, ties []tie, err er
 		case other.Revision < e.Revision:
 			return true
 		case first.Revision < e.Revision:
-			if other.Revision == e.Revision || lane == own { // a group of another lane that has an object in this one
-				wait(tie{r.n.Lane(first), first.Revision})
+			if other.Revision == e.Revision || partition == own { // a group of another partition that has an object in this one
+				wait(tie{r.n.Partition(first), first.Revision})
 			}
 			return other.Revision != e.Revision
 		case first.Revision != e.Revision:
 			return true
 		}
-		wait(tie{lane, e.Revision - 1})
+		wait(tie{partition, e.Revision - 1})
 		one := plugins.Impacted{Event: other}
 		if one.Old, one.New, failed = bodiesOf(v, other); failed == nil {
 			all = append(all, one)

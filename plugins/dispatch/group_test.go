@@ -68,7 +68,7 @@ func TestGroups(t *testing.T) {
 	var got []string
 	seen := map[string]bool{}
 	for _, d := range r.taken() {
-		if plugins.CollectionLane(d.Event) == "/buckets/b/collections/c1" && !seen[d.ID] {
+		if plugins.CollectionPartition(d.Event) == "/buckets/b/collections/c1" && !seen[d.ID] {
 			seen[d.ID] = true
 			got = append(got, shape(d))
 		}

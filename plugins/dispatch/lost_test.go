@@ -88,9 +88,9 @@ func TestLossIsTold(t *testing.T) {
 	}
 	said := len(r.losses())
 	r.failWith(nil)
-	until(t, "the rest", func() bool { n := c.notifier("hook"); return n.Cursor == 150 && len(n.Lanes) == 0 })
-	byLane, _ := firsts(t, r.taken())
-	got := byLane["/buckets/b/collections/c0"]
+	until(t, "the rest", func() bool { n := c.notifier("hook"); return n.Cursor == 150 && len(n.Partitions) == 0 })
+	byPartition, _ := firsts(t, r.taken())
+	got := byPartition["/buckets/b/collections/c0"]
 	if len(got) < 60 || got[len(got)-60] != fsm.Revision(91) {
 		t.Errorf("what is retained was not all delivered: %d", len(got))
 	}

@@ -37,38 +37,38 @@ type State interface {
 
 // Limits without a setting.
 const (
-	MaxNotifiers     = 256              // configured on one node
-	MaxNameBytes     = 64               // of a notifier
-	MaxLanes         = 1000             // lagging lanes in the replicated table, per notifier; the upper limit of Options.Lanes
-	MaxActiveLanes   = 4 * MaxLanes     // lanes with undelivered events in memory; above it, reading waits
-	MaxDeadLetters   = 1000             // kept per notifier; the oldest are dropped
-	MaxErrorBytes    = 500              // of an error message that is stored or shown
-	proposeTimeout   = 10 * time.Second // for the dispatcher's own entries
-	abandonAfter     = 10 * time.Second // for a delivery that ignores the end of its context
-	frontierEvents   = 512              // read at once beyond the frontier
-	catchUpEvents    = 8192             // read at once for lanes that are behind it
-	shownFailedLanes = 20               // in Status
+	MaxNotifiers          = 256               // configured on one node
+	MaxNameBytes          = 64                // of a notifier
+	MaxPartitions         = 1000              // lagging partitions in the replicated table, per notifier; the upper limit of Options.Partitions
+	MaxActivePartitions   = 4 * MaxPartitions // partitions with undelivered events in memory; above it, reading waits
+	MaxDeadLetters        = 1000              // kept per notifier; the oldest are dropped
+	MaxErrorBytes         = 500               // of an error message that is stored or shown
+	proposeTimeout        = 10 * time.Second  // for the dispatcher's own entries
+	abandonAfter          = 10 * time.Second  // for a delivery that ignores the end of its context
+	frontierEvents        = 512               // read at once beyond the frontier
+	catchUpEvents         = 8192              // read at once for partitions that are behind it
+	shownFailedPartitions = 20                // in Status
 )
 
 // Limits of one notifier of a Declarer. There may be hundreds of these.
 const (
-	declaredWorkers = 4                // parallel deliveries
-	declaredEvents  = 256              // in memory
-	declaredLanes   = 512              // with undelivered events
-	declaredSave    = 30 * time.Second // between two cursor entries of a notifier that has nothing to deliver
+	declaredWorkers    = 4                // parallel deliveries
+	declaredEvents     = 256              // in memory
+	declaredPartitions = 512              // with undelivered events
+	declaredSave       = 30 * time.Second // between two cursor entries of a notifier that has nothing to deliver
 )
 
 // Defaults of Options.
 const (
-	DefaultWorkers        = 32
-	DefaultQueueEvents    = 4096
-	DefaultLaneEvents     = 64
-	DefaultLanes          = MaxLanes
-	DefaultCursorInterval = time.Second
-	DefaultDeliverTimeout = 30 * time.Second
-	DefaultGrace          = 2 * time.Second
-	DefaultKeepEvents     = 100_000
-	DefaultHardCapEvents  = 1_000_000
+	DefaultWorkers         = 32
+	DefaultQueueEvents     = 4096
+	DefaultPartitionEvents = 64
+	DefaultPartitions      = MaxPartitions
+	DefaultCursorInterval  = time.Second
+	DefaultDeliverTimeout  = 30 * time.Second
+	DefaultGrace           = 2 * time.Second
+	DefaultKeepEvents      = 100_000
+	DefaultHardCapEvents   = 1_000_000
 )
 
 // Options configure New. Leader and State are required. For all others, the zero value means the
@@ -90,15 +90,15 @@ type Options struct {
 	Log                 *slog.Logger
 	Meter               *plugins.Meter // measures deliveries; nil: no metrics
 
-	Workers        int           // parallel deliveries per notifier; at most half of them are retries
-	QueueEvents    int           // events in memory, per notifier
-	LaneEvents     int           // events in memory, per lane
-	Lanes          int           // lagging lanes in the replicated table, per notifier; above it, the cursor waits
-	CursorInterval time.Duration // between two cursor entries of one notifier
-	DeliverTimeout time.Duration // for one call of Deliver
-	Grace          time.Duration // for deliveries in progress when the dispatcher closes
-	Retry          Retry
-	Retention      Retention
+	Workers         int           // parallel deliveries per notifier; at most half of them are retries
+	QueueEvents     int           // events in memory, per notifier
+	PartitionEvents int           // events in memory, per partition
+	Partitions      int           // lagging partitions in the replicated table, per notifier; above it, the cursor waits
+	CursorInterval  time.Duration // between two cursor entries of one notifier
+	DeliverTimeout  time.Duration // for one call of Deliver
+	Grace           time.Duration // for deliveries in progress when the dispatcher closes
+	Retry           Retry
+	Retention       Retention
 
 	// HandOver, if set, asks for another leader because this node is not configured with some
 	// registered notifiers. It is called once for each set of missing names, so that leadership
@@ -112,8 +112,8 @@ func (o Options) withDefaults() Options {
 	}
 	o.Workers = orInt(o.Workers, DefaultWorkers)
 	o.QueueEvents = orInt(o.QueueEvents, DefaultQueueEvents)
-	o.LaneEvents = orInt(o.LaneEvents, DefaultLaneEvents)
-	o.Lanes = min(orInt(o.Lanes, DefaultLanes), MaxLanes)
+	o.PartitionEvents = orInt(o.PartitionEvents, DefaultPartitionEvents)
+	o.Partitions = min(orInt(o.Partitions, DefaultPartitions), MaxPartitions)
 	o.CursorInterval = orDuration(o.CursorInterval, DefaultCursorInterval)
 	o.DeliverTimeout = orDuration(o.DeliverTimeout, DefaultDeliverTimeout)
 	o.Grace = orDuration(o.Grace, DefaultGrace)
@@ -142,7 +142,7 @@ type Retry struct {
 	First    []time.Duration // pauses after the first failures: 0.5 s, 1 s, 2 s, 5 s; then each is doubled
 	Max      time.Duration   // longest pause: 1 h
 	GiveUp   time.Duration   // a change of this age is given up when it fails: 3 days
-	Patience time.Duration   // no change is given up before its lane has failed for this long: 1 h
+	Patience time.Duration   // no change is given up before its partition has failed for this long: 1 h
 	Bury     time.Duration   // pause after a change was given up: 1 s
 }
 
@@ -158,7 +158,7 @@ func (r Retry) withDefaults() Retry {
 }
 
 // pause returns how long to wait after this number of failures in a row. It varies by a fifth,
-// so that lanes that failed together do not all try again together.
+// so that partitions that failed together do not all try again together.
 func (r Retry) pause(failures int) time.Duration {
 	d := r.First[min(failures, len(r.First))-1]
 	for n := len(r.First); n < failures && d < r.Max; n++ {

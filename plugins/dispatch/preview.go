@@ -16,13 +16,13 @@ const MaxPreviewed = 100_000
 
 // Preview says what a replay would deliver again.
 type Preview struct {
-	From    fsm.Revision  `json:"from"`           // the first change that is looked at; the revision to ask for
-	Time    fsm.Timestamp `json:"time,omitempty"` // of the first change that is repeated, ms; 0: there is none
-	Oldest  fsm.Revision  `json:"oldest"`         // the first revision that the log still has
-	Changes int           `json:"changes"`
-	Lanes   int           `json:"lanes"`
-	More    bool          `json:"more,omitempty"`     // there are more changes than it has counted
-	TooMany bool          `json:"too_many,omitempty"` // the replay would be refused, because it concerns too many lanes
+	From       fsm.Revision  `json:"from"`           // the first change that is looked at; the revision to ask for
+	Time       fsm.Timestamp `json:"time,omitempty"` // of the first change that is repeated, ms; 0: there is none
+	Oldest     fsm.Revision  `json:"oldest"`         // the first revision that the log still has
+	Changes    int           `json:"changes"`
+	Partitions int           `json:"partitions"`
+	More       bool          `json:"more,omitempty"`     // there are more changes than it has counted
+	TooMany    bool          `json:"too_many,omitempty"` // the replay would be refused, because it concerns too many partitions
 }
 
 // Preview counts what a replay from a revision would deliver again, in at most MaxPreviewed changes
@@ -34,7 +34,7 @@ func (d *Dispatcher) Preview(ctx context.Context, v *fsm.View, name string, from
 	}
 	p.Oldest = v.EventFloor() + 1
 	p.From = max(from, p.Oldest)
-	lanes, read := map[string]bool{}, 0
+	partitions, read := map[string]bool{}, 0
 	err = v.Events(p.From-1, func(e *fsm.Event) bool {
 		if read++; read > MaxPreviewed || ctx.Err() != nil {
 			p.More = true
@@ -46,11 +46,11 @@ func (d *Dispatcher) Preview(ctx context.Context, v *fsm.View, name string, from
 		if p.Changes++; p.Changes == 1 {
 			p.Time = e.Time
 		}
-		lanes[n.Lane(e)] = true
+		partitions[n.Partition(e)] = true
 		return true
 	})
-	p.Lanes = len(lanes)
-	p.TooMany = p.Lanes > d.o.Lanes
+	p.Partitions = len(partitions)
+	p.TooMany = p.Partitions > d.o.Partitions
 	return p, errors.Join(err, ctx.Err())
 }
 

@@ -7,7 +7,7 @@ import (
 	"quinto/fsm"
 )
 
-// read fills the lanes with a bounded number of events from the log, and reports whether there
+// read fills the partitions with a bounded number of events from the log, and reports whether there
 // is more to read now.
 func (r *runner) read() bool {
 	if r.skip(); !r.beyond(r.readTo) && len(r.needy) == 0 && r.ahead != nil {
@@ -53,21 +53,21 @@ func (r *runner) readFailed(err error) {
 
 // full reports whether reading beyond the frontier must wait for memory.
 func (r *runner) full() bool {
-	return r.queued >= r.bounds.events || len(r.lanes) >= r.bounds.lanes
+	return r.queued >= r.bounds.events || len(r.partitions) >= r.bounds.partitions
 }
 
-// room returns how many events a lane may keep in memory. A lane that fails or is tied only
-// keeps its head. While the memory is full, every lane only keeps its head, so that failing
-// lanes cannot stop the others.
-func (r *runner) room(l *lane) int {
-	if l.failures > 0 || l.state == laneTied || r.queued >= r.bounds.events {
+// room returns how many events a partition may keep in memory. A partition that fails or is tied
+// only keeps its head. While the memory is full, every partition only keeps its head, so that
+// failing partitions cannot stop the others.
+func (r *runner) room(l *partition) int {
+	if l.failures > 0 || l.state == partitionTied || r.queued >= r.bounds.events {
 		return 1
 	}
-	return r.d.o.LaneEvents
+	return r.d.o.PartitionEvents
 }
 
 // want notes that l is behind and has room.
-func (r *runner) want(l *lane) {
+func (r *runner) want(l *partition) {
 	if !l.needs {
 		l.needs = true
 		r.needy = append(r.needy, l)
@@ -108,13 +108,13 @@ func (r *runner) forward(v *fsm.View) error {
 // matches reports whether the notifier gets e.
 func (r *runner) matches(e *fsm.Event) bool { return !e.Quiet && r.n.Match(e) }
 
-// place puts an event from beyond the frontier into its lane.
+// place puts an event from beyond the frontier into its partition.
 func (r *runner) place(e *fsm.Event) {
-	key := r.n.Lane(e)
-	l := r.lanes[key]
+	key := r.n.Partition(e)
+	l := r.partitions[key]
 	switch {
 	case l == nil:
-		r.push(r.add(key, &lane{}), e)
+		r.push(r.add(key, &partition{}), e)
 	case l.behind:
 	case len(l.queue) >= r.room(l):
 		l.behind, l.tail = true, e.Revision-1
@@ -123,21 +123,21 @@ func (r *runner) place(e *fsm.Event) {
 	}
 }
 
-func (r *runner) push(l *lane, e *fsm.Event) {
+func (r *runner) push(l *partition, e *fsm.Event) {
 	l.queue = append(l.queue, e)
 	r.queued++
 	switch {
-	case l.state != laneEmpty:
+	case l.state != partitionEmpty:
 	case l.failures > 0: // after a dead letter: giving up changes must not make the requests to the receiver faster
 		r.delay(l, r.d.o.Retry.Bury)
 	default:
-		l.state = laneReady
+		l.state = partitionReady
 		r.ready = append(r.ready, l)
 	}
 }
 
-// refill reads events again for which lanes that are behind had no room. One pass serves every
-// lane whose tail is at or above its start.
+// refill reads events again for which partitions that are behind had no room. One pass serves every
+// partition whose tail is at or above its start.
 func (r *runner) refill(v *fsm.View) error {
 	from := r.passStart()
 	if floor := v.EventFloor(); from < floor {
@@ -146,7 +146,7 @@ func (r *runner) refill(v *fsm.View) error {
 	}
 	r.passes++
 	open := 0
-	for _, l := range r.lanes {
+	for _, l := range r.partitions {
 		if !l.behind || len(l.queue) >= r.room(l) {
 			continue
 		}
@@ -176,8 +176,8 @@ func (r *runner) refill(v *fsm.View) error {
 	return nil
 }
 
-// passStart picks the lane that has waited longest, and starts a little earlier if the pass can
-// then serve other lanes too.
+// passStart picks the partition that has waited longest, and starts a little earlier if the pass
+// can then serve other partitions too.
 func (r *runner) passStart() fsm.Revision {
 	first := r.needy[0].tail
 	from := first
@@ -189,10 +189,10 @@ func (r *runner) passStart() fsm.Revision {
 	return from
 }
 
-// again puts an event that is read once more into its lane, if the lane belongs to the pass and
-// does not have it. It returns false if the lane has no more room.
+// again puts an event that is read once more into its partition, if the partition belongs to the
+// pass and does not have it. It returns false if the partition has no more room.
 func (r *runner) again(e *fsm.Event) bool {
-	l := r.lanes[r.n.Lane(e)]
+	l := r.partitions[r.n.Partition(e)]
 	if l == nil || l.pass != r.passes || e.Revision <= l.tail {
 		return true
 	}
@@ -205,17 +205,17 @@ func (r *runner) again(e *fsm.Event) bool {
 	return true
 }
 
-// endPass records that the lanes of the pass have everything up to end. Lanes that are still
-// behind and have room stay in needy.
+// endPass records that the partitions of the pass have everything up to end. Partitions that are
+// still behind and have room stay in needy.
 func (r *runner) endPass(end fsm.Revision) {
-	for _, l := range r.lanes {
+	for _, l := range r.partitions {
 		if l.pass != r.passes {
 			continue
 		}
 		if l.tail = max(l.tail, end); l.tail >= r.frontier {
 			l.behind = false
-			if len(l.queue) == 0 && l.state == laneEmpty {
-				delete(r.lanes, l.key)
+			if len(l.queue) == 0 && l.state == partitionEmpty {
+				delete(r.partitions, l.key)
 			}
 		}
 	}
@@ -227,7 +227,7 @@ func (r *runner) endPass(end fsm.Revision) {
 			r.want(l)
 		}
 	}
-	// The lane that was served goes to the end of the queue.
+	// The partition that was served goes to the end of the queue.
 	if len(r.needy) > 1 && r.needy[0] == old[0] {
 		r.needy = append(r.needy[1:], old[0])
 	}

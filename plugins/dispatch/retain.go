@@ -239,7 +239,7 @@ func (d *Dispatcher) target(v *fsm.View, tight bool) (fsm.Revision, []fsm.Notifi
 // slowest returns the revision up to which everything is delivered to n.
 func slowest(n fsm.Notifier) fsm.Revision {
 	at := n.Cursor
-	for _, l := range n.Lanes {
+	for _, l := range n.Partitions {
 		at = min(at, l.Revision)
 	}
 	return at

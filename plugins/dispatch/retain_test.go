@@ -38,7 +38,7 @@ func TestRetentionWaitsForTheSlowest(t *testing.T) {
 	for i := range 100 {
 		c.write(put(record(i/50, i), `{}`))
 	}
-	until(t, "trimming up to the failing lane", func() bool { return c.floor() == 50 })
+	until(t, "trimming up to the failing partition", func() bool { return c.floor() == 50 })
 	r.failWith(nil)
 	until(t, "trimming up to the last 20", func() bool { return c.floor() == 80 })
 	until(t, "the cursor", func() bool { return c.notifier("hook").Cursor == 100 })
@@ -70,9 +70,9 @@ func TestRetentionMarksTheLagged(t *testing.T) {
 		t.Errorf("mark %q, %v", value, err)
 	}
 	r.failWith(nil)
-	until(t, "the rest", func() bool { n := c.notifier("hook"); return n.Cursor == 100 && len(n.Lanes) == 0 })
-	byLane, _ := firsts(t, r.taken())
-	got := byLane["/buckets/b/collections/c0"]
+	until(t, "the rest", func() bool { n := c.notifier("hook"); return n.Cursor == 100 && len(n.Partitions) == 0 })
+	byPartition, _ := firsts(t, r.taken())
+	got := byPartition["/buckets/b/collections/c0"]
 	if len(got) < 60 || got[len(got)-60] != 41 {
 		t.Errorf("what is retained was not all delivered: %d", len(got))
 	}

@@ -38,16 +38,16 @@ type runner struct {
 	moved  bool         // something was delivered, or failed, since the last cursor entry
 	idle   time.Time    // time of the last cursor entry
 
-	frontier fsm.Revision // events up to it are delivered, in a lane's queue, or in a lane that is behind
-	lanes    map[string]*lane
-	queued   int     // number of events in all queues
-	ready    []*lane // heads that were never tried
-	retry    []*lane // heads that failed and are due now
-	needy    []*lane // behind, with room in the queue
-	waiting  waiting
-	tied     []*lane // waiting for other lanes
-	passes   uint64
-	catchUp  bool // whose turn it is, if there is something to read beyond the frontier and for lanes behind it
+	frontier   fsm.Revision // events up to it are delivered, in a partition's queue, or in a partition that is behind
+	partitions map[string]*partition
+	queued     int          // number of events in all queues
+	ready      []*partition // heads that were never tried
+	retry      []*partition // heads that failed and are due now
+	needy      []*partition // behind, with room in the queue
+	waiting    waiting
+	tied       []*partition // waiting for other partitions
+	passes     uint64
+	catchUp    bool // whose turn it is, if there is something to read beyond the frontier and for partitions behind it
 
 	busy, retrying int // workers in use, and those of them with a retry
 	jobs           chan job
@@ -84,35 +84,35 @@ type runner struct {
 type counts struct{ delivered, failed, dead, lost uint64 }
 
 // bounds are the limits for one notifier's deliveries.
-type bounds struct{ workers, events, lanes int }
+type bounds struct{ workers, events, partitions int }
 
 func newRunner(d *Dispatcher, n plugins.Notifier, term uint64, cluster string, from fsm.Notifier) *runner {
-	return newBoundedRunner(d, n, term, cluster, from, bounds{d.o.Workers, d.o.QueueEvents, MaxActiveLanes})
+	return newBoundedRunner(d, n, term, cluster, from, bounds{d.o.Workers, d.o.QueueEvents, MaxActivePartitions})
 }
 
 func newBoundedRunner(d *Dispatcher, n plugins.Notifier, term uint64, cluster string, from fsm.Notifier, most bounds) *runner {
 	r := &runner{
 		d: d, n: n, name: n.Name(), bounds: most, metric: "listeners." + n.Name() + ".seconds", log: d.log.With("notifier", n.Name()), term: term, cluster: cluster,
-		frontier: from.Cursor, lanes: map[string]*lane{},
+		frontier: from.Cursor, partitions: map[string]*partition{},
 		jobs: make(chan job, most.workers), results: make(chan result, most.workers),
 		flushes: make(chan chan error), done: make(chan struct{}), saved: make(chan error, 1),
 	}
-	r.logged, r.proposed = progress{cursor: from.Cursor, lanes: from.Lanes}, from.Cursor
-	// The lanes that are least behind come first. Their few events are found at once, while a
-	// lane that is far behind takes long to read.
-	lagging := slices.SortedFunc(slices.Values(from.Lanes), func(a, b fsm.Lane) int { return cmp.Compare(b.Revision, a.Revision) })
+	r.logged, r.proposed = progress{cursor: from.Cursor, partitions: from.Partitions}, from.Cursor
+	// The partitions that are least behind come first. Their few events are found at once, while a
+	// partition that is far behind takes long to read.
+	lagging := slices.SortedFunc(slices.Values(from.Partitions), func(a, b fsm.Partition) int { return cmp.Compare(b.Revision, a.Revision) })
 	for _, l := range lagging {
 		if l.Revision < from.Cursor {
-			r.want(r.add(l.Key, &lane{behind: true, tail: l.Revision}))
+			r.want(r.add(l.Key, &partition{behind: true, tail: l.Revision}))
 		}
 	}
 	r.publish()
 	return r
 }
 
-func (r *runner) add(key string, l *lane) *lane {
+func (r *runner) add(key string, l *partition) *partition {
 	l.key = key
-	r.lanes[key] = l
+	r.partitions[key] = l
 	return l
 }
 
@@ -246,17 +246,17 @@ func (r *runner) nextAlarm() time.Duration {
 	return max(next, time.Millisecond)
 }
 
-// wake moves the lanes whose pause is over to the retries.
+// wake moves the partitions whose pause is over to the retries.
 func (r *runner) wake(now time.Time) {
 	for len(r.waiting) > 0 && !r.waiting[0].due.After(now) {
-		l := heap.Pop(&r.waiting).(*lane)
-		l.state = laneReady
+		l := heap.Pop(&r.waiting).(*partition)
+		l.state = partitionReady
 		r.retry = append(r.retry, l)
 	}
 }
 
 // assign gives heads to idle workers. At most half of the workers get retries, so a receiver
-// that hangs in some lanes leaves room for the others.
+// that hangs in some partitions leaves room for the others.
 func (r *runner) assign() {
 	for r.busy < r.bounds.workers {
 		switch {
@@ -270,25 +270,25 @@ func (r *runner) assign() {
 	}
 }
 
-func pop(list *[]*lane) *lane {
+func pop(list *[]*partition) *partition {
 	l := (*list)[0]
 	(*list)[0] = nil
 	*list = (*list)[1:]
 	return l
 }
 
-func (r *runner) send(l *lane, again bool) {
-	l.state = laneSending
+func (r *runner) send(l *partition, again bool) {
+	l.state = partitionSending
 	r.busy++
 	if again {
 		r.retrying++
 	}
-	r.jobs <- job{lane: l, event: l.queue[0], attempt: l.failures + 1, again: again, free: l.free == l.queue[0].Revision, bury: l.bury, cause: l.lastErr}
+	r.jobs <- job{partition: l, event: l.queue[0], attempt: l.failures + 1, again: again, free: l.free == l.queue[0].Revision, bury: l.bury, cause: l.lastErr}
 }
 
 // settle processes the result of one job.
 func (r *runner) settle(res result) {
-	l := res.lane
+	l := res.partition
 	r.unsaved = true
 	r.busy--
 	r.moved = true
@@ -325,13 +325,13 @@ func (r *runner) settle(res result) {
 }
 
 // advance drops the head, which is finished, and makes the next one ready.
-func (r *runner) advance(l *lane) {
+func (r *runner) advance(l *partition) {
 	l.queue[0] = nil
 	l.queue = l.queue[1:]
 	r.queued--
-	l.state = laneEmpty
+	l.state = partitionEmpty
 	if len(l.queue) > 0 {
-		l.state = laneReady
+		l.state = partitionReady
 		r.ready = append(r.ready, l)
 	}
 	if l.behind {
@@ -339,12 +339,12 @@ func (r *runner) advance(l *lane) {
 			r.want(l)
 		}
 	} else if len(l.queue) == 0 {
-		delete(r.lanes, l.key)
+		delete(r.partitions, l.key)
 	}
 }
 
-// failed keeps the head for another attempt, and leaves the rest of the lane in the store.
-func (r *runner) failed(l *lane, res result) {
+// failed keeps the head for another attempt, and leaves the rest of the partition in the store.
+func (r *runner) failed(l *partition, res result) {
 	now := time.Now()
 	r.counts.failed++
 	if l.failures == 0 {
@@ -357,7 +357,7 @@ func (r *runner) failed(l *lane, res result) {
 	age := time.Duration(r.d.o.Leader.Now()-res.event.Time) * time.Millisecond
 	if plugins.IsPermanent(res.err) || age >= retry.GiveUp && now.Sub(l.since) >= retry.Patience {
 		l.bury = true
-		l.state = laneReady
+		l.state = partitionReady
 		r.retry = append(r.retry, l)
 		return
 	}
@@ -371,13 +371,13 @@ func (r *runner) failed(l *lane, res result) {
 		pause = max(pause, min(after.After, retry.Max))
 	}
 	if l.failures == 1 {
-		r.log.Warn("a delivery failed and will be tried again", "lane", l.key, "revision", res.event.Revision, "pause", pause, "error", res.err)
+		r.log.Warn("a delivery failed and will be tried again", "partition", l.key, "revision", res.event.Revision, "pause", pause, "error", res.err)
 	}
 	r.delay(l, pause)
 }
 
-// keepHead drops everything except the head of a waiting lane from memory.
-func (r *runner) keepHead(l *lane) {
+// keepHead drops everything except the head of a waiting partition from memory.
+func (r *runner) keepHead(l *partition) {
 	if len(l.queue) > 1 {
 		l.behind, l.tail = true, l.queue[0].Revision
 		r.queued -= len(l.queue) - 1
@@ -385,10 +385,10 @@ func (r *runner) keepHead(l *lane) {
 	}
 }
 
-// buried continues a lane after its head became a dead letter.
-func (r *runner) buried(l *lane, res result) {
+// buried continues a partition after its head became a dead letter.
+func (r *runner) buried(l *partition, res result) {
 	r.counts.dead++
-	r.log.Error("a change was given up and recorded as a dead letter", "lane", l.key, "revision", res.event.Revision, "path", res.event.Path, "error", l.lastErr)
+	r.log.Error("a change was given up and recorded as a dead letter", "partition", l.key, "revision", res.event.Revision, "path", res.event.Path, "error", l.lastErr)
 	l.bury = false
 	if plugins.IsPermanent(l.lastErr) {
 		l.failures, l.lastErr = 0, nil
@@ -396,8 +396,8 @@ func (r *runner) buried(l *lane, res result) {
 	r.advance(l)
 }
 
-func (r *runner) delay(l *lane, pause time.Duration) {
-	l.state = laneWaiting
+func (r *runner) delay(l *partition, pause time.Duration) {
+	l.state = partitionWaiting
 	l.due = time.Now().Add(pause)
 	heap.Push(&r.waiting, l)
 }

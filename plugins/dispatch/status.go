@@ -18,28 +18,28 @@ const (
 
 // Status is the state of a notifier, as this node knows it.
 type Status struct {
-	Name      string       `json:"name"`
-	State     string       `json:"state"`
-	Cursor    fsm.Revision `json:"cursor"`    // everything up to it is delivered, except for lagging lanes
-	Frontier  fsm.Revision `json:"frontier"`  // read up to
-	Lanes     int          `json:"lanes"`     // with undelivered changes
-	Failing   int          `json:"failing"`   // lanes whose last delivery failed
-	Delivered uint64       `json:"delivered"` // counted since this leader was elected
-	Failed    uint64       `json:"failed"`
-	Dead      uint64       `json:"dead"` // given up and recorded
-	Lost      uint64       `json:"lost"` // trimmed before delivery
-	Worst     []LaneStatus `json:"worst,omitempty"`
-	Declared  bool         `json:"-"` // by an object, not by the settings
-	Slowest   fsm.Revision `json:"-"` // like Cursor, but of the lane that lags most
+	Name       string            `json:"name"`
+	State      string            `json:"state"`
+	Cursor     fsm.Revision      `json:"cursor"`     // everything up to it is delivered, except for lagging partitions
+	Frontier   fsm.Revision      `json:"frontier"`   // read up to
+	Partitions int               `json:"partitions"` // with undelivered changes
+	Failing    int               `json:"failing"`    // partitions whose last delivery failed
+	Delivered  uint64            `json:"delivered"`  // counted since this leader was elected
+	Failed     uint64            `json:"failed"`
+	Dead       uint64            `json:"dead"` // given up and recorded
+	Lost       uint64            `json:"lost"` // trimmed before delivery
+	Worst      []PartitionStatus `json:"worst,omitempty"`
+	Declared   bool              `json:"-"` // by an object, not by the settings
+	Slowest    fsm.Revision      `json:"-"` // like Cursor, but of the partition that lags most
 }
 
-// LaneStatus describes a failing lane.
-type LaneStatus struct {
-	Lane     string       `json:"lane"`
-	Revision fsm.Revision `json:"revision"` // the change that fails
-	Failures int          `json:"failures"`
-	Error    string       `json:"error"`
-	Next     time.Time    `json:"next"` // next attempt
+// PartitionStatus describes a failing partition.
+type PartitionStatus struct {
+	Partition string       `json:"partition"`
+	Revision  fsm.Revision `json:"revision"` // the change that fails
+	Failures  int          `json:"failures"`
+	Error     string       `json:"error"`
+	Next      time.Time    `json:"next"` // next attempt
 }
 
 // Status returns the state of all notifiers that are configured on this node or, on a leader,
@@ -74,23 +74,23 @@ func (d *Dispatcher) Status() []Status {
 
 // publish makes the runner's state available to Status.
 func (r *runner) publish() {
-	s := &Status{Name: r.name, Declared: r.d.declares(r.name), State: StateDelivering, Cursor: r.logged.cursor, Frontier: r.frontier, Lanes: len(r.lanes),
+	s := &Status{Name: r.name, Declared: r.d.declares(r.name), State: StateDelivering, Cursor: r.logged.cursor, Frontier: r.frontier, Partitions: len(r.partitions),
 		Delivered: r.counts.delivered, Failed: r.counts.failed, Dead: r.counts.dead, Lost: r.counts.lost}
 	s.Slowest = r.frontier
-	for _, l := range r.lanes {
+	for _, l := range r.partitions {
 		s.Slowest = min(s.Slowest, l.position(r.frontier))
 		if l.failures == 0 || len(l.queue) == 0 {
 			continue
 		}
 		s.Failing++
-		s.Worst = append(s.Worst, LaneStatus{Lane: l.key, Revision: l.queue[0].Revision, Failures: l.failures, Error: shorten(l.lastErr), Next: l.due})
+		s.Worst = append(s.Worst, PartitionStatus{Partition: l.key, Revision: l.queue[0].Revision, Failures: l.failures, Error: shorten(l.lastErr), Next: l.due})
 	}
 	if r.held {
 		s.State = StatePaused
 	}
 	recent := slices.Clone(r.history)
 	r.recent.Store(&recent)
-	slices.SortFunc(s.Worst, func(a, b LaneStatus) int { return cmp.Compare(a.Revision, b.Revision) })
-	s.Worst = s.Worst[:min(len(s.Worst), shownFailedLanes)]
+	slices.SortFunc(s.Worst, func(a, b PartitionStatus) int { return cmp.Compare(a.Revision, b.Revision) })
+	s.Worst = s.Worst[:min(len(s.Worst), shownFailedPartitions)]
 	r.status.Store(s)
 }

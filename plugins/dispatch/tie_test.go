@@ -36,9 +36,9 @@ func failingAt(t *testing.T, p fsm.Path, err error) (c *cluster, n *node, r *rec
 }
 
 // One request that creates several collections is one event, as in Kinto, although each
-// collection has its own lane. The event waits for earlier ones in all its lanes, and later ones
-// wait for it. Other collections do not wait.
-func TestGroupOfSeveralLanes(t *testing.T) {
+// collection has its own partition. The event waits for earlier ones in all its partitions, and
+// later ones wait for it. Other collections do not wait.
+func TestGroupOfSeveralPartitions(t *testing.T) {
 	c, n, r, broken := failingAt(t, record(2, 0), errors.New("not now"))
 	first := start(t, quick(n, grouping{r}))
 	until(t, "the notifier is registered", func() bool { return c.notifier("hook").Name != "" })
@@ -50,7 +50,7 @@ func TestGroupOfSeveralLanes(t *testing.T) {
 	})
 	first.Close()
 	if slices.ContainsFunc(r.taken(), func(d plugins.Delivery) bool { return covers(d, collection(1)) || covers(d, record(1, 1)) }) {
-		t.Errorf("taken before what was earlier in a lane of the group: %v", r.taken())
+		t.Errorf("taken before what was earlier in a partition of the group: %v", r.taken())
 	}
 	c.lead(n)
 	start(t, quick(n, grouping{r}))
@@ -71,8 +71,8 @@ func TestGroupOfSeveralLanes(t *testing.T) {
 	}
 }
 
-// A lane that waits for a failing one takes no more memory than the failing one.
-func TestTiedLaneDelaysNoOther(t *testing.T) {
+// A partition that waits for a failing one takes no more memory than the failing one.
+func TestTiedPartitionDelaysNoOther(t *testing.T) {
 	c, n, r, broken := failingAt(t, record(2, 0), errors.New("not now"))
 	o := quick(n, grouping{r})
 	o.QueueEvents = 4
@@ -89,24 +89,24 @@ func TestTiedLaneDelaysNoOther(t *testing.T) {
 			return slices.ContainsFunc(r.taken(), func(d plugins.Delivery) bool { return covers(d, p) })
 		}
 	}
-	until(t, "another lane is served", taken(record(4, 1)))
+	until(t, "another partition is served", taken(record(4, 1)))
 	if taken(collection(1))() || taken(record(1, 9))() {
-		t.Error("the tied lane did not wait")
+		t.Error("the tied partition did not wait")
 	}
 	broken.Store(false)
-	until(t, "all of the tied lane is taken", taken(record(1, 9)))
+	until(t, "all of the tied partition is taken", taken(record(1, 9)))
 }
 
 // Many requests change collections and their records. The deliveries have the same groups as in
-// Kinto, and the order of each lane, whatever fails and whichever node leads.
-func TestGroupsOfSeveralLanesAtRandom(t *testing.T) {
+// Kinto, and the order of each partition, whatever fails and whichever node leads.
+func TestGroupsOfSeveralPartitionsAtRandom(t *testing.T) {
 	for seed := range uint64(4) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { groupsAtRandom(t, rand.New(rand.NewPCG(seed, 0))) })
 	}
 }
 
 func groupsAtRandom(t *testing.T, chance *rand.Rand) {
-	const lanes, requests = 4, 60
+	const partitions, requests = 4, 60
 	c := newCluster(t)
 	n := &node{c}
 	c.lead(n)
@@ -123,9 +123,9 @@ func groupsAtRandom(t *testing.T, chance *rand.Rand) {
 	for i := range requests {
 		var ops []fsm.Op
 		for range 1 + chance.IntN(5) {
-			p := collection(chance.IntN(lanes))
+			p := collection(chance.IntN(partitions))
 			if chance.IntN(2) == 0 {
-				p = record(chance.IntN(lanes), chance.IntN(3))
+				p = record(chance.IntN(partitions), chance.IntN(3))
 			}
 			ops = append(ops, put(p, fmt.Sprintf(`{"n":%d}`, chance.Uint32())))
 		}
@@ -155,11 +155,11 @@ func groupsAtRandom(t *testing.T, chance *rand.Rand) {
 		if got[text] = true; !slices.Contains(want, text) {
 			t.Errorf("a group of %s, which Kinto does not have", text)
 		}
-		for lane := range lanesOf(d) {
-			if d.Event.Revision < last[lane] {
-				t.Errorf("in lane %s revision %d first came after %d", lane, d.Event.Revision, last[lane])
+		for partition := range partitionsOf(d) {
+			if d.Event.Revision < last[partition] {
+				t.Errorf("in partition %s revision %d first came after %d", partition, d.Event.Revision, last[partition])
 			}
-			last[lane] = d.Event.Revision
+			last[partition] = d.Event.Revision
 		}
 	}
 	if len(got) != len(want) {
@@ -167,10 +167,10 @@ func groupsAtRandom(t *testing.T, chance *rand.Rand) {
 	}
 }
 
-func lanesOf(d plugins.Delivery) map[string]bool {
+func partitionsOf(d plugins.Delivery) map[string]bool {
 	all := map[string]bool{}
 	for _, i := range d.Impacted {
-		all[plugins.CollectionLane(i.Event)] = true
+		all[plugins.CollectionPartition(i.Event)] = true
 	}
 	return all
 }
@@ -205,9 +205,9 @@ func kintosGroups(t *testing.T, c *cluster) (all []string) {
 	return all
 }
 
-// If a group of several lanes is given up, it becomes one dead letter and delays nothing. When
+// If a group of several partitions is given up, it becomes one dead letter and delays nothing. When
 // it is sent again, it is complete.
-func TestDeadLetterOfSeveralLanes(t *testing.T) {
+func TestDeadLetterOfSeveralPartitions(t *testing.T) {
 	c, n, r, broken := failingAt(t, collection(1), plugins.Permanent(errors.New("never")))
 	start(t, quick(n, grouping{r}))
 	until(t, "the notifier is registered", func() bool { return c.notifier("hook").Name != "" })

@@ -40,8 +40,8 @@ type endpoint struct {
 }
 
 type message struct {
-	id, lane string
-	revision fsm.Revision
+	id, partition string
+	revision      fsm.Revision
 }
 
 func newEndpoint(t testing.TB) *endpoint {
@@ -109,7 +109,7 @@ func (e *endpoint) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.got = append(e.got, message{id: r.Header.Get("webhook-id"), lane: m.Collection, revision: m.Revision})
+	e.got = append(e.got, message{id: r.Header.Get("webhook-id"), partition: m.Collection, revision: m.Revision})
 }
 
 func (e *endpoint) count() int {
@@ -132,10 +132,10 @@ func (e *endpoint) distinct() (distinct, repeated int) {
 			continue
 		}
 		ids[m.revision] = m.id
-		if m.revision <= last[m.lane] {
-			e.t.Errorf("lane %s: %d first came after %d", m.lane, m.revision, last[m.lane])
+		if m.revision <= last[m.partition] {
+			e.t.Errorf("partition %s: %d first came after %d", m.partition, m.revision, last[m.partition])
 		}
-		last[m.lane] = m.revision
+		last[m.partition] = m.revision
 	}
 	return len(ids), repeated
 }
@@ -196,7 +196,7 @@ func TestWebhookAgainstABadReceiver(t *testing.T) {
 	}
 	until(t, "everything", func() bool {
 		n := c.notifier("hook")
-		return n.Cursor == colls*rounds && len(n.Lanes) == 0
+		return n.Cursor == colls*rounds && len(n.Partitions) == 0
 	})
 	distinct, repeated := e.distinct()
 	t.Logf("%d changes, %d repeated", distinct, repeated)

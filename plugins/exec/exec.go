@@ -119,8 +119,8 @@ func (x *Exec) FilterHash() []byte {
 // Match implements plugins.Notifier.
 func (x *Exec) Match(e *fsm.Event) bool { return x.filter.Match(e) }
 
-// Lane implements plugins.Notifier: order is kept within a collection.
-func (x *Exec) Lane(e *fsm.Event) string { return plugins.CollectionLane(e) }
+// Partition implements plugins.Notifier: order is kept within a collection.
+func (x *Exec) Partition(e *fsm.Event) string { return plugins.CollectionPartition(e) }
 
 // Grouped implements plugins.GroupNotifier.
 func (x *Exec) Grouped() bool { return x.grouped }

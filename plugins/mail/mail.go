@@ -101,8 +101,8 @@ func (m *Mail) Match(e *fsm.Event) bool {
 	return e.Action != fsm.ActionFlush && (kind == "record" || kind == "collection")
 }
 
-// Lane implements plugins.Notifier.
-func (m *Mail) Lane(e *fsm.Event) string { return plugins.CollectionLane(e) }
+// Partition implements plugins.Notifier.
+func (m *Mail) Partition(e *fsm.Event) string { return plugins.CollectionPartition(e) }
 
 // Enrich makes the mails for a change, from the current hooks and groups.
 func (m *Mail) Enrich(r fsm.Reader, d *plugins.Delivery) (any, error) {
@@ -144,7 +144,7 @@ type mails struct {
 func (m *Mail) hooks(r fsm.Reader, d *plugins.Delivery) ([]hook, error) {
 	collection := d.New
 	if plugins.KindName(d.Event.Path) == "record" {
-		o, err := r.Get(fsm.Path(plugins.CollectionLane(d.Event)))
+		o, err := r.Get(fsm.Path(plugins.CollectionPartition(d.Event)))
 		if err != nil {
 			return nil, err
 		}

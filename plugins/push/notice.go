@@ -74,8 +74,8 @@ func (p *Push) Match(e *fsm.Event) bool {
 	return e.Action != fsm.ActionFlush && plugins.KindName(e.Path) == "record"
 }
 
-// Lane implements plugins.Notifier.
-func (p *Push) Lane(e *fsm.Event) string { return plugins.CollectionLane(e) }
+// Partition implements plugins.Notifier.
+func (p *Push) Partition(e *fsm.Event) string { return plugins.CollectionPartition(e) }
 
 // Deliver puts the notice about a change into the log, if a device wants the collection.
 func (p *Push) Deliver(ctx context.Context, d plugins.Delivery) error {

@@ -205,8 +205,8 @@ func (q *Queue) FilterHash() []byte {
 // Match implements plugins.Notifier.
 func (q *Queue) Match(e *fsm.Event) bool { return q.filter.Match(e) }
 
-// Lane implements plugins.Notifier: order is kept within a collection.
-func (q *Queue) Lane(e *fsm.Event) string { return plugins.CollectionLane(e) }
+// Partition implements plugins.Notifier: order is kept within a collection.
+func (q *Queue) Partition(e *fsm.Event) string { return plugins.CollectionPartition(e) }
 
 // Grouped implements plugins.GroupNotifier. Kinto's list gets Kinto's events, and other queues
 // do if the setting grouped says so.
@@ -246,7 +246,7 @@ func (q *Queue) put(ctx context.Context, m message) error {
 	return nil
 }
 
-// open returns the connection, which all lanes share.
+// open returns the connection, which all partitions share.
 func (q *Queue) open(ctx context.Context) (sender, error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -82,8 +82,8 @@ func (h *declared) Match(e *fsm.Event) bool {
 	return h.now.Load().filter.Match(e)
 }
 
-// Lane implements plugins.Notifier: order is kept within a collection.
-func (h *declared) Lane(e *fsm.Event) string { return plugins.CollectionLane(e) }
+// Partition implements plugins.Notifier: order is kept within a collection.
+func (h *declared) Partition(e *fsm.Event) string { return plugins.CollectionPartition(e) }
 
 // Deliver implements plugins.Notifier. It works like Webhook.Deliver.
 func (h *declared) Deliver(ctx context.Context, d plugins.Delivery) error {

@@ -14,7 +14,7 @@ type own struct {
 	Lag              uint64
 	Waiting, Failing int
 	Delivered        int
-	Errors           []struct{ Lane, Error string }
+	Errors           []struct{ Partition, Error string }
 	Paused           *struct{ Reason string }
 	DeadLetters      []struct{ Path string } `json:"dead_letters"`
 }
@@ -51,7 +51,7 @@ func TestWritersSeeTheirWebhooks(t *testing.T) {
 		return len(all) == 3 && all[0].Failing == 1 && all[1].State == "paused" && all[2].Delivered == 1
 	})
 	all := h.own("writer", c)
-	if d := all[0]; d.Name != "dead" || d.URL != dead.URL+"/in" || d.Waiting != 1 || len(d.Errors) != 1 || d.Errors[0].Lane != c || !strings.Contains(d.Errors[0].Error, "answered 500") || d.Lag == 0 {
+	if d := all[0]; d.Name != "dead" || d.URL != dead.URL+"/in" || d.Waiting != 1 || len(d.Errors) != 1 || d.Errors[0].Partition != c || !strings.Contains(d.Errors[0].Error, "answered 500") || d.Lag == 0 {
 		t.Errorf("%+v", d)
 	}
 	if g := all[1]; g.Name != "gone" || g.Paused == nil || !strings.Contains(g.Paused.Reason, "410") {

@@ -165,8 +165,8 @@ func (w *Webhook) FilterHash() []byte {
 // Match implements plugins.Notifier.
 func (w *Webhook) Match(e *fsm.Event) bool { return w.filter.Match(e) }
 
-// Lane implements plugins.Notifier: order is kept within a collection.
-func (w *Webhook) Lane(e *fsm.Event) string { return plugins.CollectionLane(e) }
+// Partition implements plugins.Notifier: order is kept within a collection.
+func (w *Webhook) Partition(e *fsm.Event) string { return plugins.CollectionPartition(e) }
 
 // Grouped implements plugins.GroupNotifier. With the setting grouped, the webhook gets Kinto's
 // events.

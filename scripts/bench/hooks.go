@@ -59,10 +59,10 @@ func (n *notifier) Provision(_ context.Context, s plugins.Settings) error {
 	return nil
 }
 
-func (n *notifier) Name() string             { return n.name }
-func (n *notifier) FilterHash() []byte       { return []byte(n.below) }
-func (n *notifier) Match(e *fsm.Event) bool  { return strings.Contains(string(e.Path), n.below) }
-func (n *notifier) Lane(e *fsm.Event) string { return plugins.CollectionLane(e) }
+func (n *notifier) Name() string                  { return n.name }
+func (n *notifier) FilterHash() []byte            { return []byte(n.below) }
+func (n *notifier) Match(e *fsm.Event) bool       { return strings.Contains(string(e.Path), n.below) }
+func (n *notifier) Partition(e *fsm.Event) string { return plugins.CollectionPartition(e) }
 
 func (n *notifier) Deliver(context.Context, plugins.Delivery) error { return nil }
 

@@ -29,7 +29,7 @@ const (
 )
 
 const (
-	lanes       = 50                      // number of collections, written in turn
+	partitions  = 50                      // number of collections, written in turn
 	steadyRate  = 2500                    // events per second, in batches
 	paceRate    = 100                     // single writes per second
 	notifyConns = 64                      // more than are ever needed at once
@@ -78,8 +78,8 @@ func startHooked(ctx context.Context, o options, dir string, dead bool) (h *hook
 	end := h.stop
 	h.stop = func() error { return errors.Join(end(), stop()) }
 	err = h.make(ctx, deadPath)
-	for i := range lanes {
-		err = errors.Join(err, h.make(ctx, lane(i)))
+	for i := range partitions {
+		err = errors.Join(err, h.make(ctx, partition(i)))
 	}
 	if err == nil {
 		_, _, err = h.pace(ctx, o) // registers the listener, and warms everything up
@@ -90,9 +90,11 @@ func startHooked(ctx context.Context, o options, dir string, dead bool) (h *hook
 	return h, nil
 }
 
-func lane(i int) string { return fmt.Sprintf("%s/collections/lane%d", bucketPath, i%lanes) }
+func partition(i int) string {
+	return fmt.Sprintf("%s/collections/partition%d", bucketPath, i%partitions)
+}
 
-func laneRecord(i int) string { return fmt.Sprintf("%s/records/r%d", lane(i), i) }
+func partitionRecord(i int) string { return fmt.Sprintf("%s/records/r%d", partition(i), i) }
 
 func deadRecord(i int) string { return fmt.Sprintf("%s/records/r%d", deadPath, i) }
 
@@ -119,9 +121,9 @@ func (h *hooked) write(ctx context.Context, span time.Duration, rate, size int) 
 		h.mu.Unlock()
 		verify := check(checkCreated)
 		if size == 1 {
-			send(req, http.MethodPut, "http://bench/v1"+laneRecord(from), fmt.Appendf(nil, `{"data":%s}`, appendRecord(nil, from)))
+			send(req, http.MethodPut, "http://bench/v1"+partitionRecord(from), fmt.Appendf(nil, `{"data":%s}`, appendRecord(nil, from)))
 		} else {
-			post(req, "http://bench/v1/batch", batchOf(from, from+size, laneRecord))
+			post(req, "http://bench/v1/batch", batchOf(from, from+size, partitionRecord))
 			verify = checkBatch(size)
 		}
 		return func(status int, body []byte) error {
@@ -129,7 +131,7 @@ func (h *hooked) write(ctx context.Context, span time.Duration, rate, size int) 
 			h.mu.Lock()
 			defer h.mu.Unlock()
 			for i := from; i < from+size && err == nil; i++ {
-				h.sent[laneRecord(i)] = sent
+				h.sent[partitionRecord(i)] = sent
 			}
 			return err
 		}
@@ -155,7 +157,7 @@ func (h *hooked) pace(ctx context.Context, o options) (writes, deliveries cell, 
 // burst measures the time from the first of n writes until all are delivered.
 func (h *hooked) burst(ctx context.Context, n int) (cell, error) {
 	begun := time.Now()
-	paths, err := h.fill(ctx, n, laneRecord)
+	paths, err := h.fill(ctx, n, partitionRecord)
 	if err != nil {
 		return cell{}, err
 	}
@@ -169,7 +171,7 @@ func (h *hooked) waiting(ctx context.Context, n int) (cell, error) {
 		return cell{}, err
 	}
 	time.Sleep(pauseTakes)
-	paths, err := h.fill(ctx, n, laneRecord)
+	paths, err := h.fill(ctx, n, partitionRecord)
 	if err != nil {
 		return cell{}, err
 	}
@@ -228,7 +230,7 @@ func measureNotify(ctx context.Context, o options, dir string) (_ *part, err err
 		return nil, err
 	}
 	found := over(waiting, rate)
-	p.aim(found.median >= notifyRateAim, found, "%d waiting events of %d collections: ≥ %d delivered a second", events, lanes, notifyRateAim)
+	p.aim(found.median >= notifyRateAim, found, "%d waiting events of %d collections: ≥ %d delivered a second", events, partitions, notifyRateAim)
 	found = over(steady, rate)
 	p.aim(found.median >= notifyRateAim, found, "%d events a second written by batches of %d meanwhile: ≥ %d delivered a second", steadyRate, batchSize, notifyRateAim)
 	if err := p.failovers(ctx, o, alone); err != nil {
@@ -313,7 +315,7 @@ func (p *part) failovers(ctx context.Context, o options, h *hooked) error {
 			return err
 		}
 		// One more change of each collection comes after everything before.
-		last, err := h.fill(ctx, lanes, laneRecord)
+		last, err := h.fill(ctx, partitions, partitionRecord)
 		if err != nil {
 			return err
 		}
@@ -329,7 +331,7 @@ func (p *part) failovers(ctx context.Context, o options, h *hooked) error {
 		}
 		p.row(before, twice, figure(old), figure(gap), figure(pace(came)))
 	}
-	p.aim(oldest <= notifyRepeatAim, figure(oldest)+" s", "kill -9 of the leader with %d events in a dead lane: what is repeated of the others is ≤ %.0f s old", behind, notifyRepeatAim)
+	p.aim(oldest <= notifyRepeatAim, figure(oldest)+" s", "kill -9 of the leader with %d events in a dead partition: what is repeated of the others is ≤ %.0f s old", behind, notifyRepeatAim)
 	return nil
 }
 

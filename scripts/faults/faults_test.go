@@ -73,7 +73,7 @@ func TestPageHasTables(t *testing.T) {
 }
 
 func TestWhatReceiversMustGet(t *testing.T) {
-	one, two, three := checker.Hook{ID: "a", Revision: 7, Lane: "x"}, checker.Hook{ID: "b", Revision: 8, Lane: "x"}, checker.Hook{ID: "c", Revision: 9, Lane: "y"}
+	one, two, three := checker.Hook{ID: "a", Revision: 7, Partition: "x"}, checker.Hook{ID: "b", Revision: 8, Partition: "x"}, checker.Hook{ID: "c", Revision: 9, Partition: "y"}
 	other, same := one, two
 	other.ID, same.ID = "d", "a"
 	for name, c := range map[string]struct {

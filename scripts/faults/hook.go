@@ -194,7 +194,7 @@ func parse(body []byte, id string) (*checker.Hook, error) {
 		} `json:"impacted_objects"`
 	}
 	err := json.Unmarshal(body, &p)
-	k := &checker.Hook{ID: cmp.Or(id, p.Delivery), Revision: p.Revision, Action: p.Action, Lane: p.Bucket + "/" + p.Collection}
+	k := &checker.Hook{ID: cmp.Or(id, p.Delivery), Revision: p.Revision, Action: p.Action, Partition: p.Bucket + "/" + p.Collection}
 	if p.Record != "" && len(p.Impacted) > 0 {
 		k.Value = p.Impacted[0].New.Value()
 	}

@@ -170,7 +170,7 @@ const mails = `"kinto-emailer":{"hooks":[{"resource_name":"record","template":"{
 // parseMail reads the text of such a mail.
 func parseMail(id, text string) (*checker.Hook, error) {
 	k := &checker.Hook{ID: id}
-	if _, err := fmt.Sscan(text, &k.Revision, &k.Lane, &k.Value.Object); err != nil {
+	if _, err := fmt.Sscan(text, &k.Revision, &k.Partition, &k.Value.Object); err != nil {
 		return nil, fmt.Errorf("mail %q: %w", text, err)
 	}
 	return k, nil

@@ -24,8 +24,8 @@ func (h *hook) FilterHash() []byte { return []byte("all") }
 // Match implements plugins.Notifier.
 func (h *hook) Match(*fsm.Event) bool { return true }
 
-// Lane implements plugins.Notifier.
-func (h *hook) Lane(e *fsm.Event) string { return plugins.CollectionLane(e) }
+// Partition implements plugins.Notifier.
+func (h *hook) Partition(e *fsm.Event) string { return plugins.CollectionPartition(e) }
 
 // Deliver implements plugins.Notifier.
 func (h *hook) Deliver(ctx context.Context, d plugins.Delivery) error {
@@ -33,7 +33,7 @@ func (h *hook) Deliver(ctx context.Context, d plugins.Delivery) error {
 		return err
 	}
 	w, e := h.p.m.w, d.Event
-	line := &checker.Hook{At: w.load.Now(), ID: d.ID, Revision: uint64(e.Revision), Action: e.Action.String(), Lane: h.Lane(e)}
+	line := &checker.Hook{At: w.load.Now(), ID: d.ID, Revision: uint64(e.Revision), Action: e.Action.String(), Partition: h.Partition(e)}
 	if id, ok := strings.CutPrefix(string(e.Path), clients.RecordsPath+"/"); ok {
 		r := clients.Record{ID: id, Modified: int64(e.LastModified), Deleted: d.New == nil}
 		if d.New != nil {

@@ -28,14 +28,14 @@ import (
 
 // options are the flags.
 type options struct {
-	seeds, times, lanes int
-	from                uint64
-	again, one, plan    string
-	only, keep, out     string
-	mutants             bool
-	mutant, binary      string
-	limit               time.Duration
-	begun               time.Time
+	seeds, times, workers int
+	from                  uint64
+	again, one, plan      string
+	only, keep, out       string
+	mutants               bool
+	mutant, binary        string
+	limit                 time.Duration
+	begun                 time.Time
 }
 
 var errFailed = errors.New("there are violations or failed runs")
@@ -56,7 +56,7 @@ func run(ctx context.Context, args []string) error {
 	f.Uint64Var(&o.from, "from", 1, "the first seed")
 	f.StringVar(&o.again, "again", "", "run this seed --times times")
 	f.IntVar(&o.times, "times", 20, "for --again")
-	f.IntVar(&o.lanes, "lanes", 5*runtime.NumCPU(), "number of parallel runs, which mostly wait")
+	f.IntVar(&o.workers, "workers", 5*runtime.NumCPU(), "number of parallel runs, which mostly wait")
 	f.StringVar(&o.plan, "plan", "", "print what this seed does")
 	f.BoolVar(&o.mutants, "mutants", false, "prove that planted faults are found")
 	f.StringVar(&o.mutant, "mutant", "", "for --mutants: only this one")

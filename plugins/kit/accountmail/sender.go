@@ -80,8 +80,8 @@ func (*Sender) Match(e *fsm.Event) bool {
 	return e.Action == fsm.ActionCreate && e.Path.List() == plugins.AccountMail
 }
 
-// Lane implements plugins.Notifier. Each message has its own, so that none waits for another.
-func (*Sender) Lane(e *fsm.Event) string {
+// Partition implements plugins.Notifier. Each message has its own, so that none waits for another.
+func (*Sender) Partition(e *fsm.Event) string {
 	return string(plugins.AccountMail.Child(strconv.FormatUint(uint64(e.Revision), 10)))
 }
 

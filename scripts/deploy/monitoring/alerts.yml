@@ -129,7 +129,7 @@ groups:
 
       - alert: QuintoListenerFailing
         expr: |
-          max by (namespace, job, notifier) (kinto_dispatch_failing_lanes{notifier!="(metadata)"}) > 0
+          max by (namespace, job, notifier) (kinto_dispatch_failing_partitions{notifier!="(metadata)"}) > 0
         for: 10m
         labels:
           severity: warning

@@ -1081,14 +1081,14 @@ export const hooks = {
   listener: 'Listener',
   columns: {
     lag: 'Revisions behind',
-    lanes: 'Waiting collections',
+    partitions: 'Waiting collections',
     failing: 'Failing',
     delivered: 'Delivered',
     dead: 'Given up',
   },
   tips: {
     lag: 'How many revisions of the service the slowest collection is behind',
-    lanes: 'Collections with changes that are not delivered yet',
+    partitions: 'Collections with changes that are not delivered yet',
     failing: 'Collections whose last delivery failed',
     delivered: 'Since the current leader was elected',
     dead: 'Changes that are no longer tried. You can send them again.',

@@ -18,7 +18,7 @@ tests:
       - {series: 'kinto_cluster_disk_bytes{job="quinto",instance="n1"}', values: '524288000+0x3 stale _x24'}
       - {series: 'kinto_cluster_free_bytes{job="quinto",instance="n1"}', values: '507408384 507396096+0x2 stale _x24'}
       - {series: 'kinto_cluster_silent_members{job="quinto",instance="n1"}', values: '0+0x3 stale _x24'}
-      - {series: 'kinto_dispatch_failing_lanes{job="quinto",instance="n1",notifier="hook"}', values: '0+0x3 stale _x24'}
+      - {series: 'kinto_dispatch_failing_partitions{job="quinto",instance="n1",notifier="hook"}', values: '0+0x3 stale _x24'}
       - {series: 'kinto_dispatch_lag{job="quinto",instance="n1",notifier="hook"}', values: 'stale 1 2+0x1 stale _x24'}
       - {series: 'kinto_raft_elections_total{job="quinto",instance="n1"}', values: '1+0x3 stale _x24'}
       - {series: 'kinto_raft_leader{job="quinto",instance="n1"}', values: '1+0x3 stale _x24'}

@@ -18,7 +18,7 @@ tests:
       - {series: 'kinto_cluster_disk_bytes{job="quinto",instance="n1"}', values: '524288000+0x92'}
       - {series: 'kinto_cluster_free_bytes{job="quinto",instance="n1"}', values: '507396096+0x92'}
       - {series: 'kinto_cluster_silent_members{job="quinto",instance="n1"}', values: '0+0x92'}
-      - {series: 'kinto_dispatch_failing_lanes{job="quinto",instance="n1",notifier="hook"}', values: '0+0x92'}
+      - {series: 'kinto_dispatch_failing_partitions{job="quinto",instance="n1",notifier="hook"}', values: '0+0x92'}
       - {series: 'kinto_dispatch_lag{job="quinto",instance="n1",notifier="hook"}', values: 'stale 1 2 3 2+0x3 3 2+0x5 3 2+0x4 3+0x1 2+0x3 3+0x2 2+0x5 3+0x4 2+0x5 3+0x3 2+0x6 3+0x2 2+0x8 3+0x2 2+0x6 3+0x1 2+0x2 3+0x1 2+0x5'}
       - {series: 'kinto_raft_elections_total{job="quinto",instance="n1"}', values: '1+0x92'}
       - {series: 'kinto_raft_leader{job="quinto",instance="n1"}', values: '1+0x92'}

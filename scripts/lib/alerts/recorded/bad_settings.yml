@@ -18,7 +18,7 @@ tests:
       - {series: 'kinto_cluster_disk_bytes{job="quinto",instance="n1"}', values: '524288000+0x31'}
       - {series: 'kinto_cluster_free_bytes{job="quinto",instance="n1"}', values: '507408384 507396096+0x3 507387904+0x4 507379712 507334656+0x2 507326464+0x3 507318272+0x2 507252736+0x1 507244544+0x3 507236352+0x4'}
       - {series: 'kinto_cluster_silent_members{job="quinto",instance="n1"}', values: '0+0x31'}
-      - {series: 'kinto_dispatch_failing_lanes{job="quinto",instance="n1",notifier="hook"}', values: '0+0x31'}
+      - {series: 'kinto_dispatch_failing_partitions{job="quinto",instance="n1",notifier="hook"}', values: '0+0x31'}
       - {series: 'kinto_dispatch_lag{job="quinto",instance="n1",notifier="hook"}', values: 'stale 1 2+0x29'}
       - {series: 'kinto_raft_elections_total{job="quinto",instance="n1"}', values: '1+0x31'}
       - {series: 'kinto_raft_leader{job="quinto",instance="n1"}', values: '1+0x31'}

@@ -18,7 +18,7 @@ tests:
       - {series: 'kinto_cluster_disk_bytes{job="quinto",instance="n1"}', values: '1572864000+0x40'}
       - {series: 'kinto_cluster_free_bytes{job="quinto",instance="n1"}', values: '1522253824+0x4 1522241536+0x1 1522237440+0x1 1522229248+0x1 1522184192+0x1 1522180096 1522171904+0x1 1522167808+0x1 1522159616+0x2 1522098176 1522089984+0x1 1522085888+0x2 1522077696+0x1 1522073600+0x1 1522077696 1522069504 1522065408+0x2 1522053120+0x4'}
       - {series: 'kinto_cluster_silent_members{job="quinto",instance="n1"}', values: '0+0x9 1+0x30'}
-      - {series: 'kinto_dispatch_failing_lanes{job="quinto",instance="n1",notifier="hook"}', values: '0+0x40'}
+      - {series: 'kinto_dispatch_failing_partitions{job="quinto",instance="n1",notifier="hook"}', values: '0+0x40'}
       - {series: 'kinto_dispatch_lag{job="quinto",instance="n1",notifier="hook"}', values: 'stale 1 2+0x4 3+0x2 2+0x3 3+0x1 2+0x3 3 2+0x3 3+0x1 2+0x4 3+0x1 2+0x2 3+0x2 2'}
       - {series: 'kinto_raft_elections_total{job="quinto",instance="n1"}', values: '1+0x40'}
       - {series: 'kinto_raft_leader{job="quinto",instance="n1"}', values: '1+0x40'}
@@ -117,7 +117,7 @@ tests:
       - {series: 'kinto_cluster_disk_bytes{job="quinto",instance="n2"}', values: '1572864000+0x40'}
       - {series: 'kinto_cluster_free_bytes{job="quinto",instance="n2"}', values: '1522253824+0x4 1522241536+0x1 1522237440+0x1 1522229248+0x1 1522184192+0x1 1522180096 1522171904+0x1 1522167808+0x1 1522159616+0x2 1522098176 1522089984+0x1 1522085888+0x2 1522077696+0x1 1522073600+0x1 1522077696 1522069504 1522065408+0x2 1522053120+0x4'}
       - {series: 'kinto_cluster_silent_members{job="quinto",instance="n2"}', values: '0+0x9 1+0x30'}
-      - {series: 'kinto_dispatch_failing_lanes{job="quinto",instance="n2",notifier="hook"}', values: '0+0x40'}
+      - {series: 'kinto_dispatch_failing_partitions{job="quinto",instance="n2",notifier="hook"}', values: '0+0x40'}
       - {series: 'kinto_raft_elections_total{job="quinto",instance="n2"}', values: '1+0x40'}
       - {series: 'kinto_raft_leader{job="quinto",instance="n2"}', values: '0+0x40'}
       - {series: 'kinto_raft_leader_known{job="quinto",instance="n2"}', values: '1+0x40'}
@@ -158,7 +158,7 @@ tests:
       - {series: 'kinto_cluster_disk_bytes{job="quinto",instance="n3"}', values: '1572864000+0x3 stale 1572864000+0x35'}
       - {series: 'kinto_cluster_free_bytes{job="quinto",instance="n3"}', values: '1522253824+0x3 stale 1522241536+0x1 1522237440+0x1 1522229248+0x1 1522184192+0x1 1522180096 1522171904 1522167808+0x2 1522159616+0x1 1522155520 1522098176 1522089984+0x1 1522085888+0x2 1522077696+0x1 1522073600+0x1 1522077696 1522069504 1522065408+0x2 1522053120+0x4'}
       - {series: 'kinto_cluster_silent_members{job="quinto",instance="n3"}', values: '0+0x3 stale 0+0x6 2+0x28'}
-      - {series: 'kinto_dispatch_failing_lanes{job="quinto",instance="n3",notifier="hook"}', values: '0+0x3 stale 0+0x35'}
+      - {series: 'kinto_dispatch_failing_partitions{job="quinto",instance="n3",notifier="hook"}', values: '0+0x3 stale 0+0x35'}
       - {series: 'kinto_raft_elections_total{job="quinto",instance="n3"}', values: '1+0x3 stale 0+0x35'}
       - {series: 'kinto_raft_leader{job="quinto",instance="n3"}', values: '0+0x3 stale 0+0x35'}
       - {series: 'kinto_raft_leader_known{job="quinto",instance="n3"}', values: '1+0x3 stale 0+0x35'}

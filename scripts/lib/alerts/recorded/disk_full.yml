@@ -18,7 +18,7 @@ tests:
       - {series: 'kinto_cluster_disk_bytes{job="quinto",instance="n1"}', values: '524288000+0x34'}
       - {series: 'kinto_cluster_free_bytes{job="quinto",instance="n1"}', values: '507408384 507396096+0x2 505921536 308490240 115273728 5976064+0x2 5947392+0x1 5959680+0x7 5947392 5943296+0x3 5939200+0x4 5926912+0x4'}
       - {series: 'kinto_cluster_silent_members{job="quinto",instance="n1"}', values: '0+0x34'}
-      - {series: 'kinto_dispatch_failing_lanes{job="quinto",instance="n1",notifier="hook"}', values: '0+0x34'}
+      - {series: 'kinto_dispatch_failing_partitions{job="quinto",instance="n1",notifier="hook"}', values: '0+0x34'}
       - {series: 'kinto_dispatch_lag{job="quinto",instance="n1",notifier="hook"}', values: 'stale 1 2+0x4 1 0+0x26'}
       - {series: 'kinto_raft_elections_total{job="quinto",instance="n1"}', values: '1+0x34'}
       - {series: 'kinto_raft_leader{job="quinto",instance="n1"}', values: '1+0x34'}

@@ -18,7 +18,7 @@ tests:
       - {series: 'kinto_cluster_disk_bytes{job="quinto",instance="n1"}', values: '524288000+0x33'}
       - {series: 'kinto_cluster_free_bytes{job="quinto",instance="n1"}', values: '507408384 507396096+0x3 160841728 29990912+0x3 29941760+0x3 29933568+0x3 29925376+0x1 29868032+0x2 29859840+0x3 29851648+0x4 29843456+0x1'}
       - {series: 'kinto_cluster_silent_members{job="quinto",instance="n1"}', values: '0+0x33'}
-      - {series: 'kinto_dispatch_failing_lanes{job="quinto",instance="n1",notifier="hook"}', values: '0+0x33'}
+      - {series: 'kinto_dispatch_failing_partitions{job="quinto",instance="n1",notifier="hook"}', values: '0+0x33'}
       - {series: 'kinto_dispatch_lag{job="quinto",instance="n1",notifier="hook"}', values: 'stale 1 2+0x4 1 2+0x12 1 2+0x10 1'}
       - {series: 'kinto_raft_elections_total{job="quinto",instance="n1"}', values: '1+0x33'}
       - {series: 'kinto_raft_leader{job="quinto",instance="n1"}', values: '1+0x33'}

@@ -18,7 +18,7 @@ tests:
       - {series: 'kinto_cluster_disk_bytes{job="quinto",instance="n1"}', values: '524288000+0x43'}
       - {series: 'kinto_cluster_free_bytes{job="quinto",instance="n1"}', values: '507408384 507396096+0x3 507387904+0x4 507334656+0x4 507326464+0x3 507318272 507260928+0x3 507252736+0x3 507244544+0x1 507248640+0x2 507240448+0x4 507232256+0x1 507179008+0x1 507170816+0x1'}
       - {series: 'kinto_cluster_silent_members{job="quinto",instance="n1"}', values: '0+0x43'}
-      - {series: 'kinto_dispatch_failing_lanes{job="quinto",instance="n1",notifier="hook"}', values: '0+0x43'}
+      - {series: 'kinto_dispatch_failing_partitions{job="quinto",instance="n1",notifier="hook"}', values: '0+0x43'}
       - {series: 'kinto_dispatch_lag{job="quinto",instance="n1",notifier="hook"}', values: 'stale 1 2+0x18 1 2+0x21'}
       - {series: 'kinto_raft_elections_total{job="quinto",instance="n1"}', values: '1+0x43'}
       - {series: 'kinto_raft_leader{job="quinto",instance="n1"}', values: '1+0x43'}

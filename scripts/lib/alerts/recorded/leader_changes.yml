@@ -18,7 +18,7 @@ tests:
       - {series: 'kinto_cluster_disk_bytes{job="quinto",instance="n1"}', values: '1572864000+0x30'}
       - {series: 'kinto_cluster_free_bytes{job="quinto",instance="n1"}', values: '1522253824+0x9 1522208768+0x9 1522139136+0x9 1522053120'}
       - {series: 'kinto_cluster_silent_members{job="quinto",instance="n1"}', values: '0+0x30'}
-      - {series: 'kinto_dispatch_failing_lanes{job="quinto",instance="n1",notifier="hook"}', values: '0+0x30'}
+      - {series: 'kinto_dispatch_failing_partitions{job="quinto",instance="n1",notifier="hook"}', values: '0+0x30'}
       - {series: 'kinto_dispatch_lag{job="quinto",instance="n1",notifier="hook"}', values: 'stale _x4 2 3 stale _x3 1 2 stale _x4 1 2 stale _x4 2 3 stale _x3'}
       - {series: 'kinto_raft_elections_total{job="quinto",instance="n1"}', values: '1+0x4 2+0x1 3+0x1 4+0x1 5+0x1 6+0x2 7+0x1 8+0x1 9+0x1 10+0x2 11+0x1 12+0x1 13+0x1'}
       - {series: 'kinto_raft_leader{job="quinto",instance="n1"}', values: '0+0x4 1+0x1 0+0x3 1+0x1 0+0x4 1+0x1 0+0x4 1+0x1 0+0x3'}
@@ -117,7 +117,7 @@ tests:
       - {series: 'kinto_cluster_disk_bytes{job="quinto",instance="n2"}', values: '1572864000+0x30'}
       - {series: 'kinto_cluster_free_bytes{job="quinto",instance="n2"}', values: '1522253824+0x9 1522208768+0x9 1522139136+0x9 1522053120'}
       - {series: 'kinto_cluster_silent_members{job="quinto",instance="n2"}', values: '0+0x30'}
-      - {series: 'kinto_dispatch_failing_lanes{job="quinto",instance="n2",notifier="hook"}', values: '0+0x30'}
+      - {series: 'kinto_dispatch_failing_partitions{job="quinto",instance="n2",notifier="hook"}', values: '0+0x30'}
       - {series: 'kinto_dispatch_lag{job="quinto",instance="n2",notifier="hook"}', values: 'stale _x6 2+0x1 stale _x3 1+0x1 2 stale _x3 1 2 stale _x4 2 3 stale _x1'}
       - {series: 'kinto_raft_elections_total{job="quinto",instance="n2"}', values: '1+0x4 2+0x1 3+0x1 4+0x1 5+0x1 6+0x2 7+0x1 8+0x1 9+0x1 10+0x2 11+0x1 12+0x1 13+0x1'}
       - {series: 'kinto_raft_leader{job="quinto",instance="n2"}', values: '0+0x6 1+0x1 0+0x3 1+0x2 0+0x3 1+0x1 0+0x4 1+0x1 0+0x1'}
@@ -159,7 +159,7 @@ tests:
       - {series: 'kinto_cluster_disk_bytes{job="quinto",instance="n3"}', values: '1572864000+0x30'}
       - {series: 'kinto_cluster_free_bytes{job="quinto",instance="n3"}', values: '1522253824+0x9 1522208768+0x9 1522139136+0x9 1522053120'}
       - {series: 'kinto_cluster_silent_members{job="quinto",instance="n3"}', values: '0+0x30'}
-      - {series: 'kinto_dispatch_failing_lanes{job="quinto",instance="n3",notifier="hook"}', values: '0+0x30'}
+      - {series: 'kinto_dispatch_failing_partitions{job="quinto",instance="n3",notifier="hook"}', values: '0+0x30'}
       - {series: 'kinto_dispatch_lag{job="quinto",instance="n3",notifier="hook"}', values: 'stale 1 2+0x2 stale _x3 1 2 stale _x4 2+0x1 stale _x3 1 2 3 stale _x3 2+0x1'}
       - {series: 'kinto_raft_elections_total{job="quinto",instance="n3"}', values: '1+0x4 2+0x1 3+0x1 4+0x1 5+0x1 6+0x2 7+0x1 8+0x1 9+0x1 10+0x2 11+0x1 12+0x1 13+0x1'}
       - {series: 'kinto_raft_leader{job="quinto",instance="n3"}', values: '1+0x4 0+0x3 1+0x1 0+0x4 1+0x1 0+0x3 1+0x2 0+0x3 1+0x1'}

@@ -18,7 +18,7 @@ tests:
       - {series: 'kinto_cluster_disk_bytes{job="quinto",instance="n1"}', values: '1572864000+0x36'}
       - {series: 'kinto_cluster_free_bytes{job="quinto",instance="n1"}', values: '1522253824+0x7 1522249728+0x1 1522237440 1522192384+0x3 1522184192+0x2 1522180096 1522171904+0x1 1522118656+0x2 1522110464+0x3 1522102272 1522098176+0x1 1522028544+0x1 1522020352+0x3'}
       - {series: 'kinto_cluster_silent_members{job="quinto",instance="n1"}', values: '0+0x9 1+0x26'}
-      - {series: 'kinto_dispatch_failing_lanes{job="quinto",instance="n1",notifier="hook"}', values: '0+0x36'}
+      - {series: 'kinto_dispatch_failing_partitions{job="quinto",instance="n1",notifier="hook"}', values: '0+0x36'}
       - {series: 'kinto_dispatch_lag{job="quinto",instance="n1",notifier="hook"}', values: 'stale _x5 2+0x1 3+0x2 2+0x1 3+0x3 2+0x2 3+0x2 2+0x2 3+0x5 2+0x3 3'}
       - {series: 'kinto_raft_elections_total{job="quinto",instance="n1"}', values: '1+0x5 2+0x30'}
       - {series: 'kinto_raft_leader{job="quinto",instance="n1"}', values: '0+0x5 1+0x30'}
@@ -131,7 +131,7 @@ tests:
       - {series: 'kinto_cluster_disk_bytes{job="quinto",instance="n2"}', values: '1572864000+0x36'}
       - {series: 'kinto_cluster_free_bytes{job="quinto",instance="n2"}', values: '1522253824+0x7 1522249728+0x1 1522237440 1522192384+0x3 1522184192+0x2 1522180096 1522171904+0x1 1522118656+0x2 1522110464+0x3 1522102272 1522098176+0x1 1522028544+0x1 1522020352+0x3'}
       - {series: 'kinto_cluster_silent_members{job="quinto",instance="n2"}', values: '0+0x9 1+0x26'}
-      - {series: 'kinto_dispatch_failing_lanes{job="quinto",instance="n2",notifier="hook"}', values: '0+0x36'}
+      - {series: 'kinto_dispatch_failing_partitions{job="quinto",instance="n2",notifier="hook"}', values: '0+0x36'}
       - {series: 'kinto_raft_elections_total{job="quinto",instance="n2"}', values: '1+0x5 2+0x30'}
       - {series: 'kinto_raft_leader{job="quinto",instance="n2"}', values: '0+0x36'}
       - {series: 'kinto_raft_leader_known{job="quinto",instance="n2"}', values: '1+0x36'}
@@ -172,7 +172,7 @@ tests:
       - {series: 'kinto_cluster_disk_bytes{job="quinto",instance="n3"}', values: '1572864000+0x3 stale _x32'}
       - {series: 'kinto_cluster_free_bytes{job="quinto",instance="n3"}', values: '1522253824+0x3 stale _x32'}
       - {series: 'kinto_cluster_silent_members{job="quinto",instance="n3"}', values: '0+0x3 stale _x32'}
-      - {series: 'kinto_dispatch_failing_lanes{job="quinto",instance="n3",notifier="hook"}', values: '0+0x3 stale _x32'}
+      - {series: 'kinto_dispatch_failing_partitions{job="quinto",instance="n3",notifier="hook"}', values: '0+0x3 stale _x32'}
       - {series: 'kinto_dispatch_lag{job="quinto",instance="n3",notifier="hook"}', values: 'stale 2+0x2 stale _x32'}
       - {series: 'kinto_raft_elections_total{job="quinto",instance="n3"}', values: '1+0x3 stale _x32'}
       - {series: 'kinto_raft_leader{job="quinto",instance="n3"}', values: '1+0x3 stale _x32'}

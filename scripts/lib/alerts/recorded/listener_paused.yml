@@ -18,7 +18,7 @@ tests:
       - {series: 'kinto_cluster_disk_bytes{job="quinto",instance="n1"}', values: '524288000+0x58'}
       - {series: 'kinto_cluster_free_bytes{job="quinto",instance="n1"}', values: '507408384 507396096+0x3 507387904+0x4 505626624 500244480 486449152+0x1 483909632+0x4 483901440+0x1 478822400 474275840 474267648+0x3 474259456+0x3 469278720 470487040+0x3 470478848+0x3 470470656 466673664+0x3 466665472+0x4 466657280 462843904+0x2 462835712+0x4'}
       - {series: 'kinto_cluster_silent_members{job="quinto",instance="n1"}', values: '0+0x58'}
-      - {series: 'kinto_dispatch_failing_lanes{job="quinto",instance="n1",notifier="hook"}', values: '0+0x58'}
+      - {series: 'kinto_dispatch_failing_partitions{job="quinto",instance="n1",notifier="hook"}', values: '0+0x58'}
       - {series: 'kinto_dispatch_lag{job="quinto",instance="n1",notifier="hook"}', values: 'stale 0+0x4 2 4 6 4007 8009 11011 11013 11015 11017 11019 11021 11023 11024 11026 11028 11030 11032 11034 11036 11038 11040 11042 11044 11046 11048 11049 11051 11053 11055 11057 11059 11061 11063 11064 11066 11068 11070 11072 11074 11076 11078 11080 11082 11084 11086 11087 11089 11091 11093 11095 11097 11099 11101'}
       - {series: 'kinto_raft_elections_total{job="quinto",instance="n1"}', values: '1+0x58'}
       - {series: 'kinto_raft_leader{job="quinto",instance="n1"}', values: '1+0x58'}

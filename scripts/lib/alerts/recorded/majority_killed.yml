@@ -18,7 +18,7 @@ tests:
       - {series: 'kinto_cluster_disk_bytes{job="quinto",instance="n1"}', values: '1572864000+0x55'}
       - {series: 'kinto_cluster_free_bytes{job="quinto",instance="n1"}', values: '1522266112 1522253824+0x13 1522249728+0x9 1522245632+0x10 1522241536+0x8 1522237440+0x10'}
       - {series: 'kinto_cluster_silent_members{job="quinto",instance="n1"}', values: '0+0x9 2+0x45'}
-      - {series: 'kinto_dispatch_failing_lanes{job="quinto",instance="n1",notifier="hook"}', values: '0+0x55'}
+      - {series: 'kinto_dispatch_failing_partitions{job="quinto",instance="n1",notifier="hook"}', values: '0+0x55'}
       - {series: 'kinto_raft_elections_total{job="quinto",instance="n1"}', values: '1+0x55'}
       - {series: 'kinto_raft_leader{job="quinto",instance="n1"}', values: '0+0x55'}
       - {series: 'kinto_raft_leader_known{job="quinto",instance="n1"}', values: '1+0x4 0+0x50'}
@@ -118,7 +118,7 @@ tests:
       - {series: 'kinto_cluster_disk_bytes{job="quinto",instance="n2"}', values: '1572864000+0x3 stale _x51'}
       - {series: 'kinto_cluster_free_bytes{job="quinto",instance="n2"}', values: '1522266112 1522253824+0x2 stale _x51'}
       - {series: 'kinto_cluster_silent_members{job="quinto",instance="n2"}', values: '0+0x3 stale _x51'}
-      - {series: 'kinto_dispatch_failing_lanes{job="quinto",instance="n2",notifier="hook"}', values: '0+0x3 stale _x51'}
+      - {series: 'kinto_dispatch_failing_partitions{job="quinto",instance="n2",notifier="hook"}', values: '0+0x3 stale _x51'}
       - {series: 'kinto_dispatch_lag{job="quinto",instance="n2",notifier="hook"}', values: 'stale 1 2+0x1 stale _x51'}
       - {series: 'kinto_raft_elections_total{job="quinto",instance="n2"}', values: '1+0x3 stale _x51'}
       - {series: 'kinto_raft_leader{job="quinto",instance="n2"}', values: '1+0x3 stale _x51'}
@@ -160,7 +160,7 @@ tests:
       - {series: 'kinto_cluster_disk_bytes{job="quinto",instance="n3"}', values: '1572864000+0x3 stale _x51'}
       - {series: 'kinto_cluster_free_bytes{job="quinto",instance="n3"}', values: '1522253824+0x3 stale _x51'}
       - {series: 'kinto_cluster_silent_members{job="quinto",instance="n3"}', values: '0+0x3 stale _x51'}
-      - {series: 'kinto_dispatch_failing_lanes{job="quinto",instance="n3",notifier="hook"}', values: '0+0x3 stale _x51'}
+      - {series: 'kinto_dispatch_failing_partitions{job="quinto",instance="n3",notifier="hook"}', values: '0+0x3 stale _x51'}
       - {series: 'kinto_raft_elections_total{job="quinto",instance="n3"}', values: '1+0x3 stale _x51'}
       - {series: 'kinto_raft_leader{job="quinto",instance="n3"}', values: '0+0x3 stale _x51'}
       - {series: 'kinto_raft_leader_known{job="quinto",instance="n3"}', values: '1+0x3 stale _x51'}

@@ -18,7 +18,7 @@ tests:
       - {series: 'kinto_cluster_disk_bytes{job="quinto",instance="n1"}', values: '524288000+0x51'}
       - {series: 'kinto_cluster_free_bytes{job="quinto",instance="n1"}', values: '507408384 507396096+0x3 507387904+0x3 507379712+0x1 507330560+0x2 507322368+0x3 507314176+0x2 507248640+0x1 507240448+0x3 507232256+0x3 507191296+0x4 507183104+0x3 507174912 507121664+0x3 507113472+0x3 507105280+0x1 507031552'}
       - {series: 'kinto_cluster_silent_members{job="quinto",instance="n1"}', values: '0+0x51'}
-      - {series: 'kinto_dispatch_failing_lanes{job="quinto",instance="n1",notifier="hook"}', values: '0+0x4 1+0x46'}
+      - {series: 'kinto_dispatch_failing_partitions{job="quinto",instance="n1",notifier="hook"}', values: '0+0x4 1+0x46'}
       - {series: 'kinto_dispatch_lag{job="quinto",instance="n1",notifier="hook"}', values: 'stale 0+0x3 2 4 6 8 10 12 14 16 17 19 21 23 25 27 29 31 33 35 37 38 40 42 44 46 48 50 52 54 56 57 59 61 63 65 67 69 71 73 75 76 78 80 82 84 86 88 90'}
       - {series: 'kinto_raft_elections_total{job="quinto",instance="n1"}', values: '1+0x51'}
       - {series: 'kinto_raft_leader{job="quinto",instance="n1"}', values: '1+0x51'}

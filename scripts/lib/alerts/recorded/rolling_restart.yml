@@ -18,7 +18,7 @@ tests:
       - {series: 'kinto_cluster_disk_bytes{job="quinto",instance="n1"}', values: '1572864000+0x4 stale _x3 1572864000+0x77'}
       - {series: 'kinto_cluster_free_bytes{job="quinto",instance="n1"}', values: '1522253824+0x4 stale _x3 1522216960 1522180096 1522155520+0x2 1522147328+0x2 1522122752+0x2 1522069504 1522065408 1522057216+0x3 1522049024+0x3 1521979392 1521971200+0x3 1521963008+0x3 1521954816 1521913856+0x3 1521905664+0x4 1521897472 1521840128+0x2 1521831936+0x3 1521823744+0x2 1521750016+0x1 1521741824+0x3 1521733632+0x3 1521668096 1521659904+0x3 1521651712+0x4 1521672192+0x3 1521664000+0x2'}
       - {series: 'kinto_cluster_silent_members{job="quinto",instance="n1"}', values: '0+0x4 stale _x3 0+0x77'}
-      - {series: 'kinto_dispatch_failing_lanes{job="quinto",instance="n1",notifier="hook"}', values: '0+0x4 stale _x3 0+0x77'}
+      - {series: 'kinto_dispatch_failing_partitions{job="quinto",instance="n1",notifier="hook"}', values: '0+0x4 stale _x3 0+0x77'}
       - {series: 'kinto_dispatch_lag{job="quinto",instance="n1",notifier="hook"}', values: 'stale _x16 0 1 2+0x1 3 2+0x5 3+0x1 2+0x7 3+0x1 2+0x6 3+0x1 2+0x9 3+0x2 2+0x9 3+0x1 2+0x5 3+0x1 2+0x4'}
       - {series: 'kinto_raft_elections_total{job="quinto",instance="n1"}', values: '1+0x4 stale _x3 1+0x1 3+0x5 4+0x69'}
       - {series: 'kinto_raft_leader{job="quinto",instance="n1"}', values: '0+0x4 stale _x3 0+0x7 1+0x69'}
@@ -117,7 +117,7 @@ tests:
       - {series: 'kinto_cluster_disk_bytes{job="quinto",instance="n2"}', values: '1572864000+0x10 stale _x3 1572864000+0x71'}
       - {series: 'kinto_cluster_free_bytes{job="quinto",instance="n2"}', values: '1522253824+0x3 1522245632 1522229248+0x2 1522225152 1522216960 1522180096 stale _x3 1522147328+0x1 1522122752+0x2 1522069504 1522065408 1522057216+0x3 1522049024+0x3 1521979392 1521971200+0x3 1521963008+0x3 1521954816 1521913856+0x3 1521905664+0x4 1521897472 1521840128+0x2 1521831936+0x3 1521823744+0x2 1521750016+0x1 1521741824+0x3 1521733632+0x3 1521668096 1521659904+0x3 1521651712+0x4 1521672192+0x3 1521664000+0x2'}
       - {series: 'kinto_cluster_silent_members{job="quinto",instance="n2"}', values: '0+0x10 stale _x3 0+0x71'}
-      - {series: 'kinto_dispatch_failing_lanes{job="quinto",instance="n2",notifier="hook"}', values: '0+0x10 stale _x3 0+0x71'}
+      - {series: 'kinto_dispatch_failing_partitions{job="quinto",instance="n2",notifier="hook"}', values: '0+0x10 stale _x3 0+0x71'}
       - {series: 'kinto_raft_elections_total{job="quinto",instance="n2"}', values: '1+0x4 3+0x5 stale _x3 0 1 2+0x69'}
       - {series: 'kinto_raft_leader{job="quinto",instance="n2"}', values: '0+0x10 stale _x3 0+0x71'}
       - {series: 'kinto_raft_leader_known{job="quinto",instance="n2"}', values: '1+0x10 stale _x3 0 1+0x70'}
@@ -186,7 +186,7 @@ tests:
       - {series: 'kinto_cluster_disk_bytes{job="quinto",instance="n3"}', values: '1572864000+0x16 stale _x3 1572864000+0x65'}
       - {series: 'kinto_cluster_free_bytes{job="quinto",instance="n3"}', values: '1522253824+0x3 1522245632 1522229248+0x2 1522225152 1522216960 1522180096 1522155520+0x2 1522147328+0x2 stale _x3 1522065408 1522057216+0x3 1522049024+0x3 1521979392 1521971200+0x3 1521963008+0x3 1521954816 1521913856+0x3 1521905664+0x4 1521897472 1521840128+0x2 1521831936+0x3 1521823744+0x2 1521750016+0x1 1521741824+0x3 1521733632+0x3 1521668096 1521659904+0x3 1521651712+0x4 1521672192+0x3 1521664000+0x2'}
       - {series: 'kinto_cluster_silent_members{job="quinto",instance="n3"}', values: '0+0x16 stale _x3 0+0x65'}
-      - {series: 'kinto_dispatch_failing_lanes{job="quinto",instance="n3",notifier="hook"}', values: '0+0x16 stale _x3 0+0x65'}
+      - {series: 'kinto_dispatch_failing_partitions{job="quinto",instance="n3",notifier="hook"}', values: '0+0x16 stale _x3 0+0x65'}
       - {series: 'kinto_dispatch_lag{job="quinto",instance="n3",notifier="hook"}', values: 'stale 1 2+0x2 1+0x2 3+0x1 1+0x1 2+0x2 3+0x1 stale _x69'}
       - {series: 'kinto_raft_elections_total{job="quinto",instance="n3"}', values: '1+0x4 3+0x5 5+0x5 stale _x3 0 1+0x64'}
       - {series: 'kinto_raft_leader{job="quinto",instance="n3"}', values: '1+0x16 stale _x3 0+0x65'}

@@ -18,7 +18,7 @@ tests:
       - {series: 'kinto_cluster_disk_bytes{job="quinto",instance="n1"}', values: '524288000+0x4 stale _x3 524288000+0x63'}
       - {series: 'kinto_cluster_free_bytes{job="quinto",instance="n1"}', values: '507396096+0x4 stale _x3 507375616+0x1 507351040+0x1 507342848+0x4 507334656+0x2 507305984+0x1 507297792+0x3 507289600+0x3 507244544 507236352+0x3 507228160+0x3 507219968 507158528+0x3 507150336+0x3 507142144+0x1 507064320+0x2 507056128+0x3 507047936+0x2 507043840+0x1 507035648+0x3 507027456+0x3 506970112+0x1'}
       - {series: 'kinto_cluster_silent_members{job="quinto",instance="n1"}', values: '0+0x4 stale _x3 0+0x63'}
-      - {series: 'kinto_dispatch_failing_lanes{job="quinto",instance="n1",notifier="hook"}', values: '0+0x4 stale _x3 0+0x63'}
+      - {series: 'kinto_dispatch_failing_partitions{job="quinto",instance="n1",notifier="hook"}', values: '0+0x4 stale _x3 0+0x63'}
       - {series: 'kinto_dispatch_lag{job="quinto",instance="n1",notifier="hook"}', values: 'stale 1 2+0x2 stale _x3 1 2+0x1 3+0x1 2 3+0x2 2 3+0x2 2 3+0x5 2 3+0x7 2 3+0x8 2 3+0x8 2+0x1 3+0x9 2 3+0x1'}
       - {series: 'kinto_raft_elections_total{job="quinto",instance="n1"}', values: '1+0x4 stale _x3 1+0x63'}
       - {series: 'kinto_raft_leader{job="quinto",instance="n1"}', values: '1+0x4 stale _x3 1+0x63'}

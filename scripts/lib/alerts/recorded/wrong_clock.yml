@@ -18,7 +18,7 @@ tests:
       - {series: 'kinto_cluster_disk_bytes{job="quinto",instance="n1"}', values: '1572864000+0x35'}
       - {series: 'kinto_cluster_free_bytes{job="quinto",instance="n1"}', values: '1522253824+0x4 1522241536+0x4 1522233344 1522188288+0x2 1522180096+0x3 1522171904+0x2 1522114560+0x1 1522106368+0x3 1522098176+0x3 1522057216+0x4'}
       - {series: 'kinto_cluster_silent_members{job="quinto",instance="n1"}', values: '0+0x35'}
-      - {series: 'kinto_dispatch_failing_lanes{job="quinto",instance="n1",notifier="hook"}', values: '0+0x35'}
+      - {series: 'kinto_dispatch_failing_partitions{job="quinto",instance="n1",notifier="hook"}', values: '0+0x35'}
       - {series: 'kinto_dispatch_lag{job="quinto",instance="n1",notifier="hook"}', values: 'stale 1 2+0x2 3+0x1 2+0x3 3+0x1 2+0x3 3+0x1 2+0x2 3+0x3 2+0x7 3+0x1'}
       - {series: 'kinto_raft_elections_total{job="quinto",instance="n1"}', values: '1+0x35'}
       - {series: 'kinto_raft_leader{job="quinto",instance="n1"}', values: '1+0x35'}
@@ -117,7 +117,7 @@ tests:
       - {series: 'kinto_cluster_disk_bytes{job="quinto",instance="n2"}', values: '1572864000+0x35'}
       - {series: 'kinto_cluster_free_bytes{job="quinto",instance="n2"}', values: '1522253824+0x3 1522249728 1522241536+0x4 1522233344 1522188288+0x2 1522180096+0x3 1522171904+0x2 1522114560+0x1 1522106368+0x3 1522098176+0x3 1522057216+0x4'}
       - {series: 'kinto_cluster_silent_members{job="quinto",instance="n2"}', values: '0+0x35'}
-      - {series: 'kinto_dispatch_failing_lanes{job="quinto",instance="n2",notifier="hook"}', values: '0+0x35'}
+      - {series: 'kinto_dispatch_failing_partitions{job="quinto",instance="n2",notifier="hook"}', values: '0+0x35'}
       - {series: 'kinto_raft_elections_total{job="quinto",instance="n2"}', values: '1+0x35'}
       - {series: 'kinto_raft_leader{job="quinto",instance="n2"}', values: '0+0x35'}
       - {series: 'kinto_raft_leader_known{job="quinto",instance="n2"}', values: '1+0x35'}
@@ -158,7 +158,7 @@ tests:
       - {series: 'kinto_cluster_disk_bytes{job="quinto",instance="n3"}', values: '1572864000+0x35'}
       - {series: 'kinto_cluster_free_bytes{job="quinto",instance="n3"}', values: '1522253824+0x3 1522249728 1522241536+0x4 1522233344 1522188288+0x2 1522180096+0x3 1522171904+0x2 1522114560+0x1 1522106368+0x3 1522098176+0x3 1522057216+0x4'}
       - {series: 'kinto_cluster_silent_members{job="quinto",instance="n3"}', values: '0+0x35'}
-      - {series: 'kinto_dispatch_failing_lanes{job="quinto",instance="n3",notifier="hook"}', values: '0+0x35'}
+      - {series: 'kinto_dispatch_failing_partitions{job="quinto",instance="n3",notifier="hook"}', values: '0+0x35'}
       - {series: 'kinto_raft_elections_total{job="quinto",instance="n3"}', values: '1+0x35'}
       - {series: 'kinto_raft_leader{job="quinto",instance="n3"}', values: '0+0x35'}
       - {series: 'kinto_raft_leader_known{job="quinto",instance="n3"}', values: '1+0x35'}

@@ -37,7 +37,7 @@ function brief(hook) {
     case 'dead':
       return text.dead(hook.dead_letters);
     case 'busy':
-      return text.busy(hook.lanes);
+      return text.busy(hook.partitions);
     default:
       return text[kind];
   }

@@ -6,11 +6,12 @@ import { needsHelp } from './help.js';
  * @property {string} name
  * @property {'delivering' | 'standby' | 'paused' | 'missing'} state
  * @property {number} lag in revisions
- * @property {number} lanes lists with changes that are not delivered yet
+ * @property {number} partitions lists with changes that are not delivered yet
  * @property {number} failing
  * @property {number} delivered
  * @property {number} dead_letters changes that were given up
- * @property {{lane: string, revision: number, failures: number, error: string, next: string}[]} [worst]
+ * @property {{partition: string, revision: number, failures: number, error: string, next:
+ * string}[]} [worst]
  * @property {{time: number, reason: string, by?: string}} [paused]
  * @property {{from: number, to: number, told: boolean}} [lagged] changes that were lost
  * @property {string[]} [asked] orders that are not carried out yet
@@ -35,7 +36,7 @@ function kindOf(hook) {
   if (hook.lagged && !hook.lagged.told) return 'lost';
   if (hook.dead_letters) return 'dead';
   if (hook.state === 'standby') return 'starting';
-  return hook.lanes ? 'busy' : 'fine';
+  return hook.partitions ? 'busy' : 'fine';
 }
 
 /** Sorts those that need help first. */

@@ -2,16 +2,16 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { byNeed, conditionOf, plainError, soonest } from './condition.js';
 
-const hook = (changes) => ({ name: 'a', state: 'delivering', lanes: 0, failing: 0, dead_letters: 0, ...changes });
+const hook = (changes) => ({ name: 'a', state: 'delivering', partitions: 0, failing: 0, dead_letters: 0, ...changes });
 
 test('the most important thing about a listener comes first', () => {
   const kinds = [
     ['fine', {}],
-    ['busy', { lanes: 3 }],
-    ['dead', { dead_letters: 1, lanes: 3 }],
+    ['busy', { partitions: 3 }],
+    ['dead', { dead_letters: 1, partitions: 3 }],
     ['lost', { lagged: { from: 1, to: 2, told: false }, dead_letters: 1 }],
     ['fine', { lagged: { from: 1, to: 2, told: true } }],
-    ['failing', { failing: 1, lanes: 3, dead_letters: 1 }],
+    ['failing', { failing: 1, partitions: 3, dead_letters: 1 }],
     ['paused', { state: 'paused', paused: { reason: 'x' }, failing: 1 }],
     ['resuming', { state: 'paused', failing: 1 }],
     ['missing', { state: 'missing' }],

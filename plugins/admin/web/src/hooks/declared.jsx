@@ -25,7 +25,7 @@ const webhooksOf = (data) => data.quinto?.webhooks ?? {};
 const hookOf = (state) => ({
   ...state,
   name: state.listener,
-  lanes: state.waiting,
+  partitions: state.waiting,
   worst: state.errors,
   lagged: state.lost,
   dead_letters: state.dead,
@@ -155,7 +155,7 @@ function Webhook({ name, url, state, onDelete }) {
       </header>
       <p class="dim">{words.sentTo(url)}</p>
       {hook ? <Condition hook={hook} /> : <p class="warn">{text.silent}</p>}
-      {hook && <Failing lanes={hook.worst} />}
+      {hook && <Failing partitions={hook.worst} />}
       {hook && <Letters name={hook.name} letters={hook.dead_letters ? state.dead_letters : []} />}
     </section>
   );

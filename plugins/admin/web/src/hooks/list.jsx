@@ -9,7 +9,7 @@ import { byNeed, conditionOf } from './condition.js';
 import { Orders } from './orders.jsx';
 import { hooks } from './state.js';
 
-const columns = ['lag', 'lanes', 'failing', 'delivered', 'dead'];
+const columns = ['lag', 'partitions', 'failing', 'delivered', 'dead'];
 const wrong = ['failing', 'dead']; // unless they are 0
 
 export function List() {

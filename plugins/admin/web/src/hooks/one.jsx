@@ -48,7 +48,7 @@ export function One({ name }) {
             <Condition hook={hook}>{operator && <Orders hook={hook} />}</Condition>
             <Tested name={name} />
             {hook.declared && <p class="dim">{common.sentTo(hook.declared.url)}</p>}
-            <Failing lanes={hook.worst ?? []} />
+            <Failing partitions={hook.worst ?? []} />
             <Letters name={name} letters={details.dead ?? []} operator={operator} onSent={retry} />
             <Deliveries all={details.deliveries ?? []} />
           </>
@@ -69,8 +69,8 @@ function Tested({ name }) {
 }
 
 /** The lists whose next change the receiver does not take. */
-export function Failing({ lanes }) {
-  if (!lanes.length) return null;
+export function Failing({ partitions }) {
+  if (!partitions.length) return null;
   return (
     <section aria-label={text.failing}>
       <h2>{text.failing}</h2>
@@ -84,10 +84,10 @@ export function Failing({ lanes }) {
           </tr>
         </thead>
         <tbody>
-          {lanes.map(({ lane, failures, error, next }) => (
-            <tr key={lane}>
+          {partitions.map(({ partition, failures, error, next }) => (
+            <tr key={partition}>
               <td>
-                <Place uri={lane} />
+                <Place uri={partition} />
               </td>
               <td>{plainError(error)}</td>
               <td>{failures}</td>

@@ -71,12 +71,12 @@ export function Replay({ name, onClose }) {
   );
 }
 
-function Found({ from, time, oldest, changes, lanes, more, too_many: tooMany }) {
+function Found({ from, time, oldest, changes, partitions, more, too_many: tooMany }) {
   if (!changes) return <p>{text.none}</p>;
   return (
     <>
       <p>
-        <b>{text.what(changes, more, lanes)}</b> {text.from(from)}
+        <b>{text.what(changes, more, partitions)}</b> {text.from(from)}
       </p>
       {from === oldest && oldest > 1 && <p>{text.oldest(moment(time))}</p>}
       <p class={tooMany ? 'bad' : 'dim'}>{tooMany ? text.tooMany : text.ids}</p>

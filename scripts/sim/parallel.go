@@ -61,10 +61,10 @@ func (o *options) child(ctx context.Context, seed uint64, dir string) *outcome {
 // each runs count seeds in parallel, and passes on the outcomes one at a time.
 func (o *options) each(ctx context.Context, count int, start func(i int) (seed uint64, dir string), took func(*outcome)) {
 	next := make(chan int)
-	var lanes sync.WaitGroup
+	var workers sync.WaitGroup
 	var mu sync.Mutex
-	for range min(o.lanes, count) {
-		lanes.Go(func() {
+	for range min(o.workers, count) {
+		workers.Go(func() {
 			for i := range next {
 				seed, dir := start(i)
 				out := o.child(ctx, seed, dir)
@@ -81,7 +81,7 @@ func (o *options) each(ctx context.Context, count int, start func(i int) (seed u
 		}
 	}
 	close(next)
-	lanes.Wait()
+	workers.Wait()
 }
 
 func (o *options) runSeeds(ctx context.Context) error {
