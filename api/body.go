@@ -120,7 +120,7 @@ func (s *Server) finish(ctx *fasthttp.RequestCtx) {
 		return
 	}
 	s.compressAnswer(ctx)
-	if place := c.memory.Load(); place != nil {
-		place.Less(n - len(ctx.Response.Body()))
+	if slot := c.memory.Load(); slot != nil {
+		slot.Less(n - len(ctx.Response.Body()))
 	}
 }

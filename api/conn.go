@@ -30,10 +30,10 @@ const (
 type countedConn struct {
 	net.Conn
 	listener *countedListener
-	place    *fairqueue.Place
+	slot     *fairqueue.Reservation
 	linger   atomic.Int64 // bytes to read before it is closed
 	// readingSince is when the current Read began to wait for the client, in nanoseconds since
-	// 1970. 0: there is no Read; evicted: another client got the place of the connection.
+	// 1970. 0: there is no Read; evicted: another client got the slot of the connection.
 	readingSince atomic.Int64
 	// writingSince is the same for a Write, but never evicted.
 	writingSince atomic.Int64
@@ -41,7 +41,7 @@ type countedConn struct {
 	// not apply.
 	detached atomic.Bool
 	// memory is what the request body takes, and after that the answer until it is sent.
-	memory atomic.Pointer[fairqueue.Place]
+	memory atomic.Pointer[fairqueue.Reservation]
 	// cutOff is set when the memory was given to another client.
 	cutOff atomic.Bool
 	// answering is set while an answer may still be on its way.
@@ -53,7 +53,7 @@ type countedConn struct {
 // client reads slowly, but does read.
 const writePiece = 128 << 10
 
-// evicted is the value of readingSince after the connection has lost its place.
+// evicted is the value of readingSince after the connection has lost its slot.
 const evicted = -1
 
 // progress tells how fast data flows in one direction. Only the goroutine that serves the
@@ -167,7 +167,7 @@ func (c *countedConn) extend(p *progress, set func(time.Time) error) bool {
 	return ok && !c.listener.closed.Load() && set(deadline) == nil && !c.cutOff.Load()
 }
 
-// Idle implements fairqueue.Use, for the place of the connection.
+// Idle implements fairqueue.Use, for the slot of the connection.
 func (c *countedConn) Idle() int64 { return max(c.readingSince.Load(), 0) }
 
 // End implements fairqueue.Use. It closes the connection if it is idle.
@@ -198,19 +198,19 @@ func (m memoryUse) End() bool {
 
 // takeMemory takes n more bytes of memory for a body or an answer. It reports whether there was
 // enough.
-func (c *countedConn) takeMemory(bodies *fairqueue.Places, who fairqueue.Who, n int) bool {
-	if place := c.memory.Load(); place != nil {
-		return place.More(n)
+func (c *countedConn) takeMemory(bodies *fairqueue.Limiter, who fairqueue.Who, n int) bool {
+	if slot := c.memory.Load(); slot != nil {
+		return slot.More(n)
 	}
-	place := bodies.Take(who, n, memoryUse{c})
-	c.memory.Store(place)
-	return place != nil
+	slot := bodies.Take(who, n, memoryUse{c})
+	c.memory.Store(slot)
+	return slot != nil
 }
 
 // freeMemory frees what takeMemory has taken.
 func (c *countedConn) freeMemory() {
-	if place := c.memory.Swap(nil); place != nil {
-		place.Free()
+	if slot := c.memory.Swap(nil); slot != nil {
+		slot.Free()
 	}
 	c.cutOff.Store(false)
 }
@@ -223,14 +223,14 @@ func (c *countedConn) lingerFor(bytes int) { c.linger.Store(int64(bytes)) }
 // NetConn returns the underlying connection.
 func (c *countedConn) NetConn() net.Conn { return c.Conn }
 
-// detach frees the place and the memory of a connection.
+// detach frees the slot and the memory of a connection.
 func (c *countedConn) detach() {
 	c.detached.Store(true)
 	c.freeMemory()
-	c.place.Free()
+	c.slot.Free()
 }
 
-// Close closes the connection and frees its place.
+// Close closes the connection and frees its slot.
 func (c *countedConn) Close() error {
 	defer c.detach()
 	if n := c.linger.Swap(0); n > 0 {
@@ -250,7 +250,7 @@ func counted(c net.Conn) *countedConn {
 	return c.(*countedConn)
 }
 
-// detach frees the place of a connection that becomes a stream, because streams have a limit of
+// detach frees the slot of a connection that becomes a stream, because streams have a limit of
 // their own. It returns the underlying connection, or, with TLS, c itself.
 func detach(c net.Conn) net.Conn {
 	below := counted(c)

@@ -16,23 +16,23 @@ const refusalTimeout = 100 * time.Millisecond
 // connectionsLimit is the name of the limit on connections.
 const connectionsLimit = "quinto.limit_connections"
 
-// countedListener limits the open connections. When all places are taken, a new connection replaces
+// countedListener limits the open connections. When all slots are taken, a new connection replaces
 // an idle one: among those of the client that has most, the one that has been idle longest.
 type countedListener struct {
 	net.Listener
-	places  *fairqueue.Places
+	limiter *fairqueue.Limiter
 	who     func(net.Conn) fairqueue.Who // returns who has opened a connection
 	refusal []byte
 	closed  atomic.Bool
 }
 
 // limitConnections returns a listener that sends refusal to every connection for which there is no
-// place.
-func limitConnections(ln net.Listener, places *fairqueue.Places, who func(net.Conn) fairqueue.Who, refusal []byte) net.Listener {
-	return &countedListener{Listener: ln, places: places, who: who, refusal: refusal}
+// slot.
+func limitConnections(ln net.Listener, limiter *fairqueue.Limiter, who func(net.Conn) fairqueue.Who, refusal []byte) net.Listener {
+	return &countedListener{Listener: ln, limiter: limiter, who: who, refusal: refusal}
 }
 
-// Accept implements net.Listener. It returns the next connection for which there is a place.
+// Accept implements net.Listener. It returns the next connection for which there is a slot.
 func (l *countedListener) Accept() (net.Conn, error) {
 	for {
 		accepted, err := l.Listener.Accept()
@@ -45,7 +45,7 @@ func (l *countedListener) Accept() (net.Conn, error) {
 		}
 		c := &countedConn{Conn: accepted, listener: l}
 		c.readingSince.Store(fairqueue.Nanos())
-		if c.place = l.places.Take(l.who(accepted), 1, c); c.place != nil {
+		if c.slot = l.limiter.Take(l.who(accepted), 1, c); c.slot != nil {
 			return c, nil
 		}
 		_ = accepted.SetDeadline(time.Now().Add(refusalTimeout)) // fails only if the connection is closed

@@ -41,13 +41,13 @@ func (s *Server) search(ctx *fasthttp.RequestCtx, r *protocol.Request) {
 			return refusal
 		}
 		use := &searchUse{begun: fairqueue.Nanos()}
-		place := s.searches.Take(fairqueue.By(r.Client, r.Header["authorization"]), 1, use)
-		if place == nil {
+		slot := s.searches.Take(fairqueue.By(r.Client, r.Header["authorization"]), 1, use)
+		if slot == nil {
 			found.Close()
 			return s.problem(busy(searchesLimit))
 		}
 		body = &searchBody{lines: make(chan []byte, search.MaxHits+2), cancel: cancel}
-		go s.runSearch(work, r, found, body, func() bool { return use.ended.Load() }, place.Free)
+		go s.runSearch(work, r, found, body, func() bool { return use.ended.Load() }, slot.Free)
 		resp := jsonResponse(fasthttp.StatusOK, nil)
 		resp.UserID = found.User()
 		resp.Header = append(resp.Header, protocol.NoStore, protocol.Field(protocol.RevisionHeader, strconv.FormatUint(uint64(found.Revision()), 10)),
@@ -143,7 +143,7 @@ func (b *searchBody) Close() error {
 	return nil
 }
 
-// searchUse is the use of a place for searches.
+// searchUse is the use of a slot for searches.
 type searchUse struct {
 	begun int64
 	ended atomic.Bool

@@ -136,10 +136,10 @@ type Server struct {
 	options         Options
 	app             *fiber.App
 	routed          fasthttp.RequestHandler // the handler of Fiber
-	connections     *fairqueue.Places
-	searches        *fairqueue.Places
-	bodies, answers *fairqueue.Places // memory in bytes
-	compressing     *fairqueue.Shares // for large answers
+	connections     *fairqueue.Limiter
+	searches        *fairqueue.Limiter
+	bodies, answers *fairqueue.Limiter // memory in bytes
+	compressing     *fairqueue.Queue   // for large answers
 	utility         map[string]utility
 	cors            *cors.Policy
 	trial           bool // see config.Config.Trial
@@ -160,10 +160,10 @@ const spareBuffer = 8 << 10
 // New returns a Server. Serve starts it.
 func New(o Options) *Server {
 	s := &Server{options: o, logger: o.Logger,
-		bodies: fairqueue.NewPlaces(bodiesLimit, bodiesInFlight*o.Config.Limits.BodyBytes, idleLimit), answers: fairqueue.NewPlaces(answersLimit, answerBytes, idleAnswerLimit),
-		searches:    fairqueue.NewPlaces(searchesLimit, MaxSearches, 0),
+		bodies: fairqueue.NewLimiter(bodiesLimit, bodiesInFlight*o.Config.Limits.BodyBytes, idleLimit), answers: fairqueue.NewLimiter(answersLimit, answerBytes, idleAnswerLimit),
+		searches:    fairqueue.NewLimiter(searchesLimit, MaxSearches, 0),
 		compressing: fairqueue.New(max(1, runtime.GOMAXPROCS(0)/2)),
-		connections: fairqueue.NewPlaces(connectionsLimit, o.Config.Limits.Connections, idleLimit),
+		connections: fairqueue.NewLimiter(connectionsLimit, o.Config.Limits.Connections, idleLimit),
 		cors:        cors.New(o.Config), trial: o.Config.Trial(), alerts: newAlerts(o.Config)}
 	if s.logger == nil {
 		s.logger = slog.New(slog.DiscardHandler)
@@ -237,14 +237,14 @@ func (s *Server) Resize() {
 	}
 }
 
-// Places returns the limits of this port, for the metrics.
-func (s *Server) Places() []*fairqueue.Places {
-	all := []*fairqueue.Places{s.connections, s.bodies, s.answers, s.searches}
+// Limiters returns the limits of this port, for the metrics.
+func (s *Server) Limiters() []*fairqueue.Limiter {
+	all := []*fairqueue.Limiter{s.connections, s.bodies, s.answers, s.searches}
 	if s.options.Live != nil {
-		all = append(all, s.options.Live.Places()...)
+		all = append(all, s.options.Live.Limiters()...)
 	}
 	if s.options.Files != nil {
-		all = append(all, s.options.Files.Places()...)
+		all = append(all, s.options.Files.Limiters()...)
 	}
 	return all
 }

@@ -285,7 +285,7 @@ func TestShutdownWaitsForRequests(t *testing.T) {
 	}
 }
 
-// Connections keep their places while a request is being answered.
+// Connections keep their slots while a request is being answered.
 func TestConnectionsAreLimited(t *testing.T) {
 	s := start(t, func(o *Options) { o.Config.Limits.Connections = 2 })
 	busy, end := make(chan struct{}), make(chan struct{})
@@ -315,7 +315,7 @@ func TestConnectionsAreLimited(t *testing.T) {
 	wg.Wait()
 }
 
-// Idle connections lose their places to new ones.
+// Idle connections lose their slots to new ones.
 func TestIdleConnectionsGiveWay(t *testing.T) {
 	s := start(t, func(o *Options) { o.Config.Limits.Connections = 4 })
 	for range 8 {
@@ -330,7 +330,7 @@ func TestIdleConnectionsGiveWay(t *testing.T) {
 			return
 		}
 	}
-	t.Error("idle connections keep their places")
+	t.Error("idle connections keep their slots")
 }
 
 // The path of a plugin's endpoint may end with a slash. All others are redirected.

@@ -8,16 +8,16 @@ import (
 	"quinto/plugins/kit/fairqueue"
 )
 
-// A stream frees its place among the connections once, also with TLS.
+// A stream frees its slot among the connections once, also with TLS.
 func TestStreamsDoNotCountAsConnections(t *testing.T) {
 	for name, secure := range map[string]bool{"plain": false, "TLS": true} {
 		ln, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
 			t.Fatal(err)
 		}
-		places := fairqueue.NewPlaces("test", 1, idleLimit)
-		taken := func() int { n, _ := places.Counts(); return n }
-		limited := limitConnections(ln, places, func(net.Conn) fairqueue.Who { return fairqueue.Who{} }, nil)
+		limiter := fairqueue.NewLimiter("test", 1, idleLimit)
+		taken := func() int { n, _ := limiter.Counts(); return n }
+		limited := limitConnections(ln, limiter, func(net.Conn) fairqueue.Who { return fairqueue.Who{} }, nil)
 		client, err := net.Dial("tcp", ln.Addr().String())
 		if err != nil {
 			t.Fatal(err)
@@ -34,13 +34,13 @@ func TestStreamsDoNotCountAsConnections(t *testing.T) {
 		}
 		stream := detach(c)
 		if taken() != 0 {
-			t.Errorf("%s: %d places are taken", name, taken())
+			t.Errorf("%s: %d slots are taken", name, taken())
 		}
 		_ = client.Close()
 		_ = stream.Close()
 		_ = ln.Close()
 		if taken() != 0 {
-			t.Errorf("%s: %d places after it is closed", name, taken())
+			t.Errorf("%s: %d slots after it is closed", name, taken())
 		}
 	}
 }

@@ -27,8 +27,8 @@ type Files interface {
 	// done. Only in the second case is the client asked for its body; if it leaves, rest is not
 	// called. ctx has no deadline, and lasts until the answer is sent.
 	Begin(ctx context.Context, r *protocol.Request, c attach.Client) (answer *protocol.Response, rest attach.Transfer)
-	// Places returns the limits, for the metrics.
-	Places() []*fairqueue.Places
+	// Limiters returns the limits, for the metrics.
+	Limiters() []*fairqueue.Limiter
 }
 
 // contentPiece is how many bytes of a streamed answer are in memory at a time.
@@ -61,7 +61,7 @@ type transfer struct {
 	request *protocol.Request
 	rest    attach.Transfer
 	cancel  context.CancelFunc
-	place   *fairqueue.Place
+	slot    *fairqueue.Reservation
 	limit   string // the name of the limit that others can take from this request
 
 	body         io.Reader
@@ -123,7 +123,7 @@ func (t *transfer) answer(ctx *fasthttp.RequestCtx, endpoint string, answer *pro
 	}
 	t.server.render(ctx, answer)
 	if content == nil {
-		_ = t.Close() // now, so that the client's next request finds the place free
+		_ = t.Close() // now, so that the client's next request finds the slot free
 		t.server.finish(ctx)
 	} else {
 		length, _ := strconv.Atoi(answer.Get(fasthttp.HeaderContentLength)) // see attach.Transfer
@@ -171,9 +171,9 @@ func (t *transfer) Read(p []byte) (int, error) {
 func (t *transfer) Length() int64 { return t.length }
 
 // Hold implements attach.Client.
-func (t *transfer) Hold(places *fairqueue.Places, who fairqueue.Who) error {
-	t.limit = places.Limit()
-	if t.place = places.Take(who, 1, memoryUse{t.conn}); t.place == nil {
+func (t *transfer) Hold(limiter *fairqueue.Limiter, who fairqueue.Who) error {
+	t.limit = limiter.Limit()
+	if t.slot = limiter.Take(who, 1, memoryUse{t.conn}); t.slot == nil {
 		return t.busy(t.limit)
 	}
 	return nil
@@ -193,8 +193,8 @@ func (t *transfer) busy(limit string) error {
 
 // Close implements io.Closer. It can be called more than once, and never fails.
 func (t *transfer) Close() error {
-	if t.place != nil {
-		t.place.Free()
+	if t.slot != nil {
+		t.slot.Free()
 	}
 	t.cancel()
 	return nil

@@ -21,10 +21,10 @@ import (
 )
 
 // fakeFiles does what the query says. Without one, it answers with the length of the body.
-type fakeFiles struct{ places *fairqueue.Places }
+type fakeFiles struct{ limiter *fairqueue.Limiter }
 
 func withFiles(o *Options) {
-	o.Files = &fakeFiles{fairqueue.NewPlaces("uploads", 4, 0)}
+	o.Files = &fakeFiles{fairqueue.NewLimiter("uploads", 4, 0)}
 	o.Config.Limits.BodyBytes = 1 << 20
 }
 
@@ -35,10 +35,10 @@ func (*fakeFiles) Endpoint(_, path string) string {
 	return ""
 }
 
-func (f *fakeFiles) Places() []*fairqueue.Places { return []*fairqueue.Places{f.places} }
+func (f *fakeFiles) Limiters() []*fairqueue.Limiter { return []*fairqueue.Limiter{f.limiter} }
 
 func (f *fakeFiles) Begin(_ context.Context, r *protocol.Request, c attach.Client) (*protocol.Response, attach.Transfer) {
-	if e, ok := errors.AsType[*protocol.Error](c.Hold(f.places, fairqueue.By("", "user"))); ok {
+	if e, ok := errors.AsType[*protocol.Error](c.Hold(f.limiter, fairqueue.By("", "user"))); ok {
 		return e.Response(), nil
 	}
 	switch r.Query {
@@ -151,10 +151,10 @@ func TestUploadsAreRefusedBeforeTheirBody(t *testing.T) {
 		_ = c.Close()
 	}
 	for end := time.Now().Add(time.Minute); ; time.Sleep(time.Millisecond) {
-		if taken, _ := s.options.Files.Places()[0].Counts(); taken == 0 {
+		if taken, _ := s.options.Files.Limiters()[0].Counts(); taken == 0 {
 			return
 		} else if time.Now().After(end) {
-			t.Fatalf("clients that have left hold %d places", taken)
+			t.Fatalf("clients that have left hold %d slots", taken)
 		}
 	}
 }

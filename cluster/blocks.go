@@ -30,7 +30,7 @@ const (
 	blockIdle = time.Minute
 )
 
-// linePool has blockLines places for each peer. A place is a connection that is not in use, or nil.
+// linePool has blockLines slots for each peer. A slot is a connection that is not in use, or nil.
 type linePool struct {
 	mu sync.Mutex
 	to map[string]chan net.Conn
@@ -58,11 +58,11 @@ func (n *Node) ReadBlock(ctx context.Context, member string, request, into []byt
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	places := n.lines.of(member)
+	slots := n.lines.of(member)
 	var conn net.Conn
 	select {
-	case conn = <-places:
-		defer func() { places <- conn }()
+	case conn = <-slots:
+		defer func() { slots <- conn }()
 	case <-ctx.Done():
 		return false, ctx.Err()
 	}

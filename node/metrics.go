@@ -17,7 +17,7 @@ func (n *Node) metrics() []plugins.Metric {
 	all := slices.Concat(n.nodeMetrics(), n.raftMetrics(), n.storeMetrics(), n.indexMetrics())
 	all = append(append(all, n.wires.metrics()...), n.filesMetrics()...)
 	all = append(all, n.erasureMetrics()...)
-	all = append(append(all, n.placesMetrics()...), n.turnsMetrics()...)
+	all = append(append(all, n.limiterMetrics()...), n.turnsMetrics()...)
 	return append(append(all, n.dispatchMetrics()...), n.backupMetrics()...)
 }
 
@@ -98,12 +98,12 @@ func (n *Node) storeMetrics() []plugins.Metric {
 	}
 }
 
-// placesMetrics returns the metrics about places that are shared among users.
-func (n *Node) placesMetrics() (all []plugins.Metric) {
-	for _, p := range n.server.Places() {
+// limiterMetrics returns the metrics about slots that are shared among users.
+func (n *Node) limiterMetrics() (all []plugins.Metric) {
+	for _, p := range n.server.Limiters() {
 		taken, refused := p.Counts()
-		all = append(all, gauge("places_taken", "Places that are held, of each limit that is shared out.", float64(taken), plugins.Label{Name: "of", Value: p.Limit()}),
-			gauge("places", "Places that there are, of each limit that is shared out.", float64(p.Size()), plugins.Label{Name: "of", Value: p.Limit()}),
+		all = append(all, gauge("limiter_slots_taken", "Slots that are held, of each limit that is shared out.", float64(taken), plugins.Label{Name: "of", Value: p.Limit()}),
+			gauge("limiter_slots", "Slots that there are, of each limit that is shared out.", float64(p.Size()), plugins.Label{Name: "of", Value: p.Limit()}),
 			refusedBy(p.Limit(), float64(refused)))
 	}
 	return all

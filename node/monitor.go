@@ -71,7 +71,7 @@ func (n *Node) openMonitor(ctx context.Context) error {
 	mux.HandleFunc("GET /health", n.serveHealth)
 	server := &http.Server{Handler: mux, ReadTimeout: monitorRead, WriteTimeout: monitorWrite, MaxHeaderBytes: monitorHeadBytes,
 		ErrorLog: slog.NewLogLogger(logging.Named(n.log, "metrics").Handler(), slog.LevelWarn)}
-	server.SetKeepAlivesEnabled(false) // idle connections would hold the few places
+	server.SetKeepAlivesEnabled(false) // idle connections would hold the few slots
 	n.monitor = &monitor{netutil.LimitListener(ln, monitorConnections), server}
 	return nil
 }

@@ -58,13 +58,13 @@ func TestReloadChangesLimits(t *testing.T) {
 		reload("quinto.limit_streams = 7\nreadonly = true\nquinto.typo = 1\n", "Restart:[readonly] Ignored:[quinto.typo]} <nil>")
 	}
 	ask(t, n, 201, "PUT", "/buckets/b", large, nil)
-	hasMetrics(t, n, `kinto_places{of="quinto.limit_streams"} 7`, "kinto_settings_need_restart 1")
+	hasMetrics(t, n, `kinto_limiter_slots{of="quinto.limit_streams"} 7`, "kinto_settings_need_restart 1")
 
 	const slow = "quinto.rate_user = 1/3600\n"
 	reload(slow+"paginate_by = many\n", "not a whole number")
 	reload(slow+"event_listeners = a\n"+hookINI("a", "webhook", "nowhere"), `plugin "a"`)
 	reload(slow+"event_listeners = a+\n"+hookINI("a+", "webhook", "http://127.0.0.1:9"), "bad notifier")
-	hasMetrics(t, n, `kinto_places{of="quinto.limit_streams"} 7`, "kinto_settings_reload_failed 1")
+	hasMetrics(t, n, `kinto_limiter_slots{of="quinto.limit_streams"} 7`, "kinto_settings_reload_failed 1")
 	ask(t, n, 200, "GET", "/buckets/b", "", nil)
 	ask(t, n, 200, "GET", "/buckets/b", "", nil)
 

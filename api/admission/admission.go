@@ -25,12 +25,12 @@ const turnsLimit = "turns"
 // it while others wait.
 const rowCost = 10 * time.Microsecond
 
-// Control has the places that requests compete for. It is safe for concurrent use.
+// Control has the slots that requests compete for. It is safe for concurrent use.
 type Control struct {
-	// Processors has the turns to compute, LargeAnswers the places for large answers that are being
-	// made, LargeWrites and Batches the places for writes on their way into the log. Tests replace
+	// Processors has the turns to compute, LargeAnswers the slots for large answers that are being
+	// made, LargeWrites and Batches the slots for writes on their way into the log. Tests replace
 	// them.
-	Processors, LargeAnswers, LargeWrites, Batches *fairqueue.Shares
+	Processors, LargeAnswers, LargeWrites, Batches *fairqueue.Queue
 
 	meter *plugins.Meter
 	small smallWrites
@@ -42,7 +42,7 @@ type Control struct {
 // New returns a Control. It measures with meter how long requests wait.
 func New(meter *plugins.Meter) *Control {
 	return &Control{Processors: fairqueue.ForProcessors(), LargeAnswers: fairqueue.New(max(2, runtime.GOMAXPROCS(0))),
-		LargeWrites: fairqueue.New(1), Batches: fairqueue.New(batchPlaces), meter: meter}
+		LargeWrites: fairqueue.New(1), Batches: fairqueue.New(batchSlots), meter: meter}
 }
 
 // Charge counts a write as processor time that who has had.

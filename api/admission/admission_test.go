@@ -56,7 +56,7 @@ func TestBatchesLetSmallWritesGoFirst(t *testing.T) {
 		alice, bob := fairqueue.By("", "alice"), fairqueue.By("", "bob")
 		nothing := func() error { return nil }
 		taken, err := c.Batches.Enter(t.Context(), alice)
-		for range batchPlaces - 1 {
+		for range batchSlots - 1 {
 			_, err = c.Batches.Enter(t.Context(), alice)
 		}
 		if err = errors.Join(err, c.EnterLog(t.Context(), alice, Batch, nothing)); err != nil {

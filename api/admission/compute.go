@@ -8,9 +8,9 @@ import (
 	"quinto/plugins/kit/fairqueue"
 )
 
-// LargeAnswer is the size in bytes from which on an answer needs a place. There is one for each
+// LargeAnswer is the size in bytes from which on an answer needs a slot. There is one for each
 // processor, and at least two. If none is free, the answer is thrown away, and made again once
-// there is a place. So thousands of requests can wait, and none of them holds a part of its answer
+// there is a slot. So thousands of requests can wait, and none of them holds a part of its answer
 // or a view of the store.
 const LargeAnswer = 128 << 10
 
@@ -22,8 +22,8 @@ type turn struct {
 	fairqueue.Turn
 	control *Control
 	who     fairqueue.Who
-	large   *fairqueue.Turn // the place of a large answer; nil: it has none
-	again   bool            // the answer became a large one, and no place was free
+	large   *fairqueue.Turn // the slot of a large answer; nil: it has none
+	again   bool            // the answer became a large one, and no slot was free
 }
 
 // Value implements context.Context.
@@ -67,7 +67,7 @@ func (c *Control) Compute(ctx context.Context, who fairqueue.Who, f func(ctx con
 	}
 }
 
-// enter waits for a turn, and before that for the place of a large answer, if it needs one.
+// enter waits for a turn, and before that for the slot of a large answer, if it needs one.
 func (c *Control) enter(ctx context.Context, t *turn) (err error) {
 	begun := c.meter.Now()
 	defer c.meter.Since(begun, "turn.wait.seconds")
@@ -91,7 +91,7 @@ func Grow(ctx context.Context, bytes int) error {
 		return nil
 	}
 	t.again = true
-	return fmt.Errorf("%w: no place for a large answer", fsm.ErrTimeOver)
+	return fmt.Errorf("%w: no slot for a large answer", fsm.ErrTimeOver)
 }
 
 // Rest calls f, which waits for something, and lets others compute in the meantime.

@@ -20,7 +20,7 @@ type Locks struct {
 }
 
 type lock struct {
-	place *fairqueue.Shares // one place: the request whose sender had it least goes next
+	queue *fairqueue.Queue // one slot: the request whose sender had it least goes next
 	users int
 }
 
@@ -80,7 +80,7 @@ func (l *Locks) lock(ctx context.Context, who fairqueue.Who, key string) (free f
 	}
 	k := l.m[key]
 	if k == nil {
-		k = &lock{place: fairqueue.New(1)}
+		k = &lock{queue: fairqueue.New(1)}
 		l.m[key] = k
 	}
 	k.users++
@@ -92,7 +92,7 @@ func (l *Locks) lock(ctx context.Context, who fairqueue.Who, key string) (free f
 			delete(l.m, key)
 		}
 	}
-	turn, err := k.place.Enter(ctx, who)
+	turn, err := k.queue.Enter(ctx, who)
 	if err != nil {
 		leave()
 		return nil, err

@@ -10,7 +10,7 @@ import (
 )
 
 // All writes go through one log, one after another, and a small write waits for those before it. So
-// large writes and batches have to wait for a place before they may enter the log.
+// large writes and batches have to wait for a slot before they may enter the log.
 const (
 	// LargeWrite is the size in bytes from which on a write is a large one. largeWeight is the same
 	// for fsm.Txn.Weight.
@@ -19,9 +19,9 @@ const (
 	// BatchWeight is the weight from which on a write is not small: a batch, or an object with many
 	// members.
 	BatchWeight = 10
-	// batchPlaces is how many batches can enter the log at a time while others send small writes.
+	// batchSlots is how many batches can enter the log at a time while others send small writes.
 	// It halves what a flood of batches can write, and makes the small writes three times faster.
-	batchPlaces = 2
+	batchSlots = 2
 	// largePause is how long the next large write waits after one, as a multiple of the time that
 	// this one took, and at most recently. It applies while others send small writes, and leaves
 	// them two thirds of the log.
@@ -36,8 +36,8 @@ type Size uint8
 // The sizes.
 const (
 	Small Size = iota // nothing
-	Batch             // a place, while others send small writes
-	Large             // the only place for large writes
+	Batch             // a slot, while others send small writes
+	Large             // the only slot for large writes
 )
 
 // SizeOf returns the size of a write.
@@ -54,7 +54,7 @@ func SizeOf(t *fsm.Txn) Size {
 // EnterLog calls f, which proposes a write of who, when a write of this size may enter the log. The
 // error is that of f, or f was not called.
 func (c *Control) EnterLog(ctx context.Context, who fairqueue.Who, size Size, f func() error) error {
-	places := c.LargeWrites
+	queue := c.LargeWrites
 	switch size {
 	case Small:
 		c.small.add(who, time.Now())
@@ -63,9 +63,9 @@ func (c *Control) EnterLog(ctx context.Context, who fairqueue.Who, size Size, f 
 		if !c.small.ofOthers(who, time.Now()) {
 			return f()
 		}
-		places = c.Batches
+		queue = c.Batches
 	}
-	turn, err := places.Enter(ctx, who)
+	turn, err := queue.Enter(ctx, who)
 	if err != nil {
 		return c.late()
 	}

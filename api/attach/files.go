@@ -79,7 +79,7 @@ type Files struct {
 	store              Store
 	config             *config.Config
 	cors               *cors.Policy
-	uploads, downloads *fairqueue.Places
+	uploads, downloads *fairqueue.Limiter
 	turns              turns
 	intake             intake
 	brake              *brake
@@ -88,13 +88,13 @@ type Files struct {
 // New returns a Files. It does not change c. revision returns that of this node's state.
 func New(service Service, store Store, c *config.Config, revision func() fsm.Revision) *Files {
 	return &Files{service: service, store: store, config: c, cors: cors.New(c),
-		uploads: fairqueue.NewPlaces(uploadsLimit, c.Attachments.Uploads, 0), downloads: fairqueue.NewPlaces(downloadsLimit, MaxDownloads, 0),
+		uploads: fairqueue.NewLimiter(uploadsLimit, c.Attachments.Uploads, 0), downloads: fairqueue.NewLimiter(downloadsLimit, MaxDownloads, 0),
 		brake: newBrake(revision, c.Attachments.BusyBytes, runtime.GOMAXPROCS(0)),
 		turns: turns{most: c.Attachments.UserUploads, users: map[fairqueue.Who]*queue{}}}
 }
 
-// Places implements api.Files.
-func (f *Files) Places() []*fairqueue.Places { return []*fairqueue.Places{f.uploads, f.downloads} }
+// Limiters implements api.Files.
+func (f *Files) Limiters() []*fairqueue.Limiter { return []*fairqueue.Limiter{f.uploads, f.downloads} }
 
 // Endpoint implements api.Files.
 func (*Files) Endpoint(method, path string) string {

@@ -87,7 +87,7 @@ func TestAFileThatDoesNotFitIsNotSent(t *testing.T) {
 	s.create(attachment, 1<<40, "a.txt").want(507)
 }
 
-func TestUploadsShareThePlaces(t *testing.T) {
+func TestUploadsShareTheSlots(t *testing.T) {
 	s := open(t, 1, "quinto.attachments_uploads = 4", "quinto.read_timeout_seconds = 60")
 	body := file("a.txt", "a") + lastLine
 	begin := func(user string) wire {
@@ -128,7 +128,7 @@ func TestSlowUploadsKeepNobodyOut(t *testing.T) {
 	}
 	for end := time.Now().Add(time.Minute); s.do("POST", own, body, formType, "Authorization: Basic "+encode("dave:d")).StatusCode != http.StatusCreated; {
 		if time.Now().After(end) {
-			t.Fatal("there is no place for dave")
+			t.Fatal("there is no slot for dave")
 		}
 	}
 	slow[2].send(body).want(201)

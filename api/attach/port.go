@@ -22,9 +22,9 @@ type Client interface {
 	io.Reader
 	// Length returns the bytes of the body that the client has announced; -1: it has not.
 	Length() int64
-	// Hold takes one of places, at most once, or returns a *protocol.Error. If the place goes to
+	// Hold takes a slot of limiter, at most once, or returns a *protocol.Error. If the slot goes to
 	// another client, the body or the answer breaks off.
-	Hold(places *fairqueue.Places, who fairqueue.Who) error
+	Hold(limiter *fairqueue.Limiter, who fairqueue.Who) error
 	// Memory takes n more bytes of the memory for bodies, or returns a *protocol.Error.
 	Memory(n int) error
 }

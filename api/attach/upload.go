@@ -52,7 +52,7 @@ func (c *call) allow(r *protocol.Request) error {
 	return nil
 }
 
-// makeRoom checks the disk for so many bytes, and takes a place for an upload until the call ends.
+// makeRoom checks the disk for so many bytes, and takes a slot for an upload until the call ends.
 func (c *call) makeRoom(bytes int64) error {
 	if err := c.store.Room(max(bytes, 0)); err != nil {
 		return err

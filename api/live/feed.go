@@ -11,19 +11,19 @@ import (
 	"quinto/plugins/kit/fairqueue"
 )
 
-// errEvicted ends the wait of a feed whose place another client got.
-var errEvicted = errors.New("live: the place is needed for others")
+// errEvicted ends the wait of a feed whose slot another client got.
+var errEvicted = errors.New("live: the slot is needed for others")
 
 // Await returns when there may be a change for w after a revision, or with the error of ctx. It can
 // return too early. address is the address of the client. If too many feeds wait, the error is an
 // *fsm.Overload.
 func (h *Hub) Await(ctx context.Context, w *watch.Watch, address string, after fsm.Revision) error {
 	st := &Stream{hub: h, watch: w, user: w.User(), who: fairqueue.By(address, w.User()), wake: make(chan struct{}, 1), opened: fairqueue.Nanos()}
-	place := h.feeds.Take(st.who, 1, st)
-	if place == nil {
+	slot := h.feeds.Take(st.who, 1, st)
+	if slot == nil {
 		return &fsm.Overload{Limit: h.feeds.Limit()}
 	}
-	defer place.Free()
+	defer slot.Free()
 	again, err := st.join(after)
 	if err != nil || again {
 		return err

@@ -92,11 +92,11 @@ type Hub struct {
 
 	cancel      context.CancelFunc
 	wg          sync.WaitGroup
-	firstStream chan struct{}     // holds one value; wakes the reader for the first stream
-	firstBeat   chan int          // holds one value; wakes sendHeartbeats, with the beat of the first stream
-	catchUps    *fairqueue.Shares // limits how many streams read the log
-	feeds       *fairqueue.Places // limits how many feeds wait
-	queued      atomic.Int64      // bytes of frames that are not written yet
+	firstStream chan struct{}      // holds one value; wakes the reader for the first stream
+	firstBeat   chan int           // holds one value; wakes sendHeartbeats, with the beat of the first stream
+	catchUps    *fairqueue.Queue   // limits how many streams read the log
+	feeds       *fairqueue.Limiter // limits how many feeds wait
+	queued      atomic.Int64       // bytes of frames that are not written yet
 
 	mu       sync.Mutex
 	closed   bool
@@ -119,7 +119,7 @@ type Hub struct {
 
 // New returns a Hub and starts its goroutines. Close ends them.
 func New(o Options) *Hub {
-	h := &Hub{options: o, log: o.Log, firstStream: make(chan struct{}, 1), firstBeat: make(chan int, 1), poll: newPoller(), catchUps: fairqueue.New(maxCatchUps), feeds: fairqueue.NewPlaces("feeds that wait", MaxWaits, 0),
+	h := &Hub{options: o, log: o.Log, firstStream: make(chan struct{}, 1), firstBeat: make(chan int, 1), poll: newPoller(), catchUps: fairqueue.New(maxCatchUps), feeds: fairqueue.NewLimiter("feeds that wait", MaxWaits, 0),
 		byScope: map[fsm.Path]map[*Stream]struct{}{}, byUser: map[string]map[*Stream]struct{}{}, muxes: map[*Mux]struct{}{}}
 	h.readers = o.Service.ReadersMarks()
 	h.limits = newStreamLimits(o.Streams, o.PerUser)
@@ -174,8 +174,8 @@ func (h *Hub) Streams() int {
 	return n
 }
 
-// Places returns the limits of the hub, for the metrics.
-func (h *Hub) Places() []*fairqueue.Places { return []*fairqueue.Places{h.limits.total, h.feeds} }
+// Limiters returns the limits of the hub, for the metrics.
+func (h *Hub) Limiters() []*fairqueue.Limiter { return []*fairqueue.Limiter{h.limits.total, h.feeds} }
 
 // each calls f for every stream and feed that has joined. The caller holds the lock.
 func (h *Hub) each(f func(*Stream)) {

@@ -14,7 +14,7 @@ const (
 
 // streamLimits limits the streams of the node and of each user.
 type streamLimits struct {
-	total   *fairqueue.Places
+	total   *fairqueue.Limiter
 	perUser int
 
 	mu    sync.Mutex
@@ -22,22 +22,22 @@ type streamLimits struct {
 }
 
 func newStreamLimits(most, perUser int) *streamLimits {
-	return &streamLimits{total: fairqueue.NewPlaces(streamsLimit, most, 0), perUser: perUser, users: map[string]int{}}
+	return &streamLimits{total: fairqueue.NewLimiter(streamsLimit, most, 0), perUser: perUser, users: map[string]int{}}
 }
 
-// take reserves a place for a stream and returns a function that frees it. If there is no place, it
+// take reserves a slot for a stream and returns a function that frees it. If there is no slot, it
 // returns the name of the limit. user is "" for clients without credentials.
 func (p *streamLimits) take(user string, who fairqueue.Who, use fairqueue.Use) (free func(), limit string) {
 	if !p.addStream(user) {
 		return nil, userStreamsLimit
 	}
-	place := p.total.Take(who, 1, use)
-	if place == nil {
+	slot := p.total.Take(who, 1, use)
+	if slot == nil {
 		p.removeStream(user)
 		return nil, streamsLimit
 	}
 	return sync.OnceFunc(func() {
-		place.Free()
+		slot.Free()
 		p.removeStream(user)
 	}), ""
 }
@@ -74,7 +74,7 @@ func (st *Stream) End() bool {
 		st.hub.mu.Lock()
 		defer st.hub.mu.Unlock()
 		if st.joined || st.isList() || st.mux != nil && st.reading {
-			st.end(ending{reason: "places"})
+			st.end(ending{reason: "evicted"})
 			return
 		}
 		st.closed = true // it may not have a connection yet

@@ -14,7 +14,7 @@ func from(address string) *protocol.Request {
 	return &protocol.Request{Method: "GET", Path: list, Header: protocol.Header{}, Client: address}
 }
 
-// If one address has all streams, a client from another address gets the place of the oldest one.
+// If one address has all streams, a client from another address gets the slot of the oldest one.
 func TestStreamsGiveWay(t *testing.T) {
 	_, h := begin(t)
 	h.limits = newStreamLimits(3, 3)
@@ -35,14 +35,14 @@ func TestStreamsGiveWay(t *testing.T) {
 			reason = e.data.Reason
 		}
 		return true
-	}); !ended || reason != "places" {
+	}); !ended || reason != "evicted" {
 		t.Errorf("ended %v, reason %q", ended, reason)
 	}
 }
 
 func TestFeedsThatWaitGiveWay(t *testing.T) {
 	_, h := begin(t)
-	h.feeds = fairqueue.NewPlaces("test", 2, 0)
+	h.feeds = fairqueue.NewLimiter("test", 2, 0)
 	wait := func(ctx context.Context, address string) error {
 		w, v, refusal := h.Watch(ctx, from(address), 0)
 		if refusal != nil {

@@ -357,7 +357,7 @@ func TestSlowClientIsDropped(t *testing.T) {
 	eventually(t, "bytes are still counted", func() bool { return h.queued.Load() == 0 })
 }
 
-func TestPlaces(t *testing.T) {
+func TestSlots(t *testing.T) {
 	p := newStreamLimits(8, 2)
 	var free []func()
 	take := func(user, address string) string {
@@ -378,7 +378,7 @@ func TestPlaces(t *testing.T) {
 		f() // a second call does nothing
 	}
 	if n, _ := p.total.Counts(); n != 0 || len(p.users) != 0 {
-		t.Errorf("%d places, %v", n, p.users)
+		t.Errorf("%d slots, %v", n, p.users)
 	}
 }
 

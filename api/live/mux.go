@@ -70,7 +70,7 @@ var errManyLists = &protocol.Error{Status: http.StatusBadRequest, Errno: protoco
 var errLongTarget = &protocol.Error{Status: http.StatusRequestURITooLong, Errno: protocol.ErrnoInvalidParameters,
 	Message: fmt.Sprintf("The URL of a list can have %d bytes.", MaxClientBytes)}
 
-// OpenMux takes the place of a stream for a WebSocket that will carry others. If the response is not
+// OpenMux takes the slot of a stream for a WebSocket that will carry others. If the response is not
 // nil, it is the refusal. Otherwise the caller calls Start.
 func (h *Hub) OpenMux(r *protocol.Request, open Opener) (*Mux, *protocol.Response) {
 	return h.openMux(r, open, true)
@@ -79,7 +79,7 @@ func (h *Hub) OpenMux(r *protocol.Request, open Opener) (*Mux, *protocol.Respons
 func (h *Hub) openMux(r *protocol.Request, open Opener, socket bool) (*Mux, *protocol.Response) {
 	m := &Mux{open: open, lists: map[int32]*Stream{}}
 	m.carrier = &Stream{hub: h, mux: m, socket: socket, who: fairqueue.By(r.Client, ""), opened: fairqueue.Nanos()}
-	if refusal := h.takePlace(m.carrier, r); refusal != nil {
+	if refusal := h.takeSlot(m.carrier, r); refusal != nil {
 		return nil, refusal
 	}
 	return m, nil
@@ -223,8 +223,8 @@ func (m *Mux) add(o opening) bool {
 	}
 	st := o.st
 	st.mux, st.number = m, o.n
-	if st.hub.closed || m.carrier.closed || st.closed { // the last: it has lost its place already
-		st.end(ending{reason: "places"})
+	if st.hub.closed || m.carrier.closed || st.closed { // the last: it has lost its slot already
+		st.end(ending{reason: "evicted"})
 		st.release()
 		return false
 	}
@@ -244,7 +244,7 @@ func (m *Mux) free(n int32) (left int) {
 }
 
 // drop ends a list without telling the client, and reports whether it had not ended before. A list
-// that catches up keeps its place until that work has stopped. The caller holds the hub's lock.
+// that catches up keeps its slot until that work has stopped. The caller holds the hub's lock.
 func (m *Mux) drop(st *Stream) bool {
 	if st.joined {
 		st.unregister()

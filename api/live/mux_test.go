@@ -121,14 +121,14 @@ func TestListsOfAMuxComeAndGoAlone(t *testing.T) {
 	n.write(put(list+"/d", "{}"))
 	c.get(3, "/buckets/private/collections/c/records")
 	c.expect("3 refused")
-	eventually(t, "lists keep their places", func() bool { return h.Streams() == 1 })
+	eventually(t, "lists keep their slots", func() bool { return h.Streams() == 1 })
 	go h.Close(t.Context())
 	if e := c.expect("0 end"); e.data.Reason != "shutdown" {
 		t.Errorf("%+v", e)
 	}
 }
 
-func TestMuxHasALimitAndFreesAllPlaces(t *testing.T) {
+func TestMuxHasALimitAndFreesAllSlots(t *testing.T) {
 	_, h := begin(t)
 	c := dialMux(t, h)
 	for i := range MaxLists + 1 { // the last replaces the first
@@ -140,7 +140,7 @@ func TestMuxHasALimitAndFreesAllPlaces(t *testing.T) {
 	c.expect("500 refused")
 	eventually(t, "lists and socket are not counted", func() bool { return h.Streams() == MaxLists+1 })
 	c.conn.Close()
-	eventually(t, "places are kept", func() bool { return h.Streams() == 0 })
+	eventually(t, "slots are kept", func() bool { return h.Streams() == 0 })
 	joined(t, h, 0)
 }
 

@@ -138,7 +138,7 @@ func TestPollAnswersAtOnceIfThereIsNews(t *testing.T) {
 	if _, names := polled(t, post(t, h, Post{Poll: true})); names != "" {
 		t.Errorf("without lists: %s", names)
 	}
-	eventually(t, "places are kept", func() bool { return h.Streams() == 0 && h.queued.Load() == 0 })
+	eventually(t, "slots are kept", func() bool { return h.Streams() == 0 && h.queued.Load() == 0 })
 }
 
 func TestPollWaitsAndEndsWithAnIDForAllLists(t *testing.T) {
@@ -194,11 +194,11 @@ func TestPollsOfALargeListGetEachRecordOnce(t *testing.T) {
 	}
 }
 
-func TestPostsThatEndEarlyFreeAllPlaces(t *testing.T) {
+func TestPostsThatEndEarlyFreeAllSlots(t *testing.T) {
 	n, h := begin(t)
 	free := func(when string) {
 		t.Helper()
-		eventually(t, "places are kept "+when, func() bool { return h.Streams() == 0 && h.queued.Load() == 0 })
+		eventually(t, "slots are kept "+when, func() bool { return h.Streams() == 0 && h.queued.Load() == 0 })
 		joined(t, h, 0)
 	}
 	for _, p := range []Post{{}, patient} {

@@ -32,13 +32,13 @@ type Stream struct {
 	conn     net.Conn
 	who      fairqueue.Who
 	opened   int64         // in nanoseconds since 1970
-	release  func()        // frees the place of the stream
+	release  func()        // frees the slot of the stream
 	wake     chan struct{} // of a feed that waits; nil: a stream
 
 	mux    *Mux  // that the stream is the carrier or a list of; nil: it has a connection to itself
 	number int32 // of a list in mux; otherwise 0
 
-	evicted atomic.Bool // a feed has lost its place to another client
+	evicted atomic.Bool // a feed has lost its slot to another client
 
 	// These are guarded by the hub's lock.
 	joined  bool
@@ -76,7 +76,7 @@ type Request struct {
 	Seen     []EventID // that the client has from other streams and from answers
 }
 
-// Open decides whether the client may have a stream, and takes a place for it. If the response is
+// Open decides whether the client may have a stream, and takes a slot for it. If the response is
 // not nil, it is the refusal. Otherwise the caller calls Start.
 func (h *Hub) Open(ctx context.Context, r *Request) (*Stream, *protocol.Response) {
 	w, v, refusal := h.options.Service.Watch(ctx, r.Request, r.Owner, r.Since.Revision)
@@ -86,14 +86,14 @@ func (h *Hub) Open(ctx context.Context, r *Request) (*Stream, *protocol.Response
 	v.Close()
 	st := &Stream{hub: h, watch: w, user: w.User(), socket: r.Socket, snapshot: r.Snapshot, since: r.Since, resumes: r.Resumes,
 		seen: r.Seen, who: fairqueue.By(r.Client, w.User()), opened: fairqueue.Nanos()}
-	if refusal := h.takePlace(st, r.Request); refusal != nil {
+	if refusal := h.takeSlot(st, r.Request); refusal != nil {
 		return nil, refusal
 	}
 	return st, nil
 }
 
-// takePlace takes a place for a stream, or returns the answer to r if there is none.
-func (h *Hub) takePlace(st *Stream, r *protocol.Request) *protocol.Response {
+// takeSlot takes a slot for a stream, or returns the answer to r if there is none.
+func (h *Hub) takeSlot(st *Stream, r *protocol.Request) *protocol.Response {
 	var limit string
 	if st.release, limit = h.limits.take(st.user, st.who, st); st.release == nil {
 		refusal := protocol.Unavailable(protocol.Overloaded(limit), 30).Response()

@@ -218,7 +218,7 @@ func (s *Service) propose(ctx context.Context, w *write, held admission.Held) (_
 	var res fsm.Result
 	unlocked := false
 	err = s.admission.EnterLog(ctx, sender(w.Request), w.size, func() (err error) {
-		// Until now the locks could end, so that a request that waits for its place keeps nobody
+		// Until now the locks could end, so that a request that waits for its slot keeps nobody
 		// from an object.
 		if unlocked = !held.Keep() && s.needsLocks(w); !unlocked {
 			res, err = s.node.Propose(ctx, d.txn)

@@ -43,7 +43,7 @@ func TestPartsTakeNoTurnOfTheirOwn(t *testing.T) {
 }
 
 // waits starts a request and returns when it waits for a place of s. done receives its status.
-func (c *client) waits(s *fairqueue.Shares, line, body string) (done chan int) {
+func (c *client) waits(s *fairqueue.Queue, line, body string) (done chan int) {
 	c.t.Helper()
 	done = make(chan int, 1)
 	go func() { done <- c.s.Do(context.Background(), request("alice", line, body)).Status }()
@@ -61,7 +61,7 @@ func (c *client) waits(s *fairqueue.Shares, line, body string) (done chan int) {
 }
 
 // full returns shares of which the only place is taken, and a function that frees it.
-func full(t *testing.T) (s *fairqueue.Shares, free func()) {
+func full(t *testing.T) (s *fairqueue.Queue, free func()) {
 	t.Helper()
 	s = fairqueue.New(1)
 	turn, err := s.Enter(context.Background(), fairqueue.Who{})

@@ -11,7 +11,7 @@ var (
 	// docs/reference/settings.md.
 	limitSetting = regexp.MustCompile("(?m)^\\| `(quinto\\.[a-z_]*(?:limit|max|timeout_s)[a-z_]*|[a-z]+_max_(?:requests|fetch_size))` \\|")
 	// limitName finds the names of limits in the code, which clients and metrics get.
-	limitName = regexp.MustCompile(`(?:Limit: |Limit\s+= |NewPlaces\(|Overloaded\(|limitIs \+ )"([^".]+|[a-z]+\.[a-z_]+)\.?"`)
+	limitName = regexp.MustCompile(`(?:Limit: |Limit\s+= |NewLimiter\(|Overloaded\(|limitIs \+ )"([^".]+|[a-z]+\.[a-z_]+)\.?"`)
 )
 
 // A client that was refused looks up the name of the limit, and an operator looks up a setting.

@@ -215,7 +215,7 @@ func TestVerifiedPairsAreBounded(t *testing.T) {
 // A client that guesses passwords waits behind those that log in, no matter how many connections
 // it uses.
 func TestFloodWaitsBehindOthers(t *testing.T) {
-	defer func(was *fairqueue.Shares) { processors = was }(processors)
+	defer func(was *fairqueue.Queue) { processors = was }(processors)
 	processors = fairqueue.New(1)
 	const flood = 60
 	var mu sync.Mutex
@@ -259,7 +259,7 @@ func TestFloodWaitsBehindOthers(t *testing.T) {
 }
 
 func TestPasswordRunsOutOfTime(t *testing.T) {
-	defer func(was *fairqueue.Shares) { processors = was }(processors)
+	defer func(was *fairqueue.Queue) { processors = was }(processors)
 	processors = fairqueue.New(0)
 	ctx, cancel := context.WithTimeout(context.Background(), time.Millisecond)
 	defer cancel()
@@ -318,10 +318,10 @@ func TestCheck(t *testing.T) {
 	}
 }
 
-// Guesses of a user's password occupy all places and count against that user. The owner still
+// Guesses of a user's password occupy all slots and count against that user. The owner still
 // gets in with the password that was right before.
 func TestGuessesDoNotLockOutTheOwner(t *testing.T) {
-	defer func(was *fairqueue.Shares) { processors = was }(processors)
+	defer func(was *fairqueue.Queue) { processors = was }(processors)
 	processors = fairqueue.New(0)
 	v := newVerifier(0) // remembers only who has logged in
 	hash, err := bcrypt.GenerateFromPassword([]byte("pw"), bcrypt.MinCost)

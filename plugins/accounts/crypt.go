@@ -41,25 +41,25 @@ var hashForm = regexp.MustCompile(`^\$2[a-z]?\$\d\d\$[./A-Za-z0-9]{53}$`)
 // least time goes first, so a client that guesses passwords waits behind the others.
 var processors = fairqueue.New(max(1, runtime.GOMAXPROCS(0)/2))
 
-// welcome is one more place, for users who logged in recently with the same password. Guesses
+// welcome is one more slot, for users who logged in recently with the same password. Guesses
 // count against the guessed name, because all clients may have the same address, such as a
-// proxy's. Without this place, an attacker could lock out the owner of a name.
+// proxy's. Without this slot, an attacker could lock out the owner of a name.
 var welcome = fairqueue.New(1)
 
 // inTurn calls f, which hashes a password of user, when it is the user's turn. met says that the
 // user logged in with this password recently. An error means that the request ran out of time
 // first.
 func inTurn(ctx context.Context, user string, met bool, f func()) error {
-	who, places := fairqueue.By(plugins.Client(ctx), user), processors
+	who, queue := fairqueue.By(plugins.Client(ctx), user), processors
 	if met {
 		if turn := processors.Try(who); turn != nil {
 			defer turn.Leave()
 			f()
 			return nil
 		}
-		places = welcome
+		queue = welcome
 	}
-	turn, err := places.Enter(ctx, who)
+	turn, err := queue.Enter(ctx, who)
 	if err != nil {
 		return &fsm.Overload{Limit: passwordsLimit}
 	}

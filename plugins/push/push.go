@@ -55,7 +55,7 @@ type Push struct {
 	hosts   []string // patterns for the names of push services; empty: any
 	guard   *outbound.Guard
 	client  *http.Client
-	turns   *fairqueue.Shares      // for all that computes, so that push takes one processor at most
+	turns   *fairqueue.Queue       // for all that computes, so that push takes one processor at most
 	sending atomic.Pointer[sender] // nil: this node does not lead
 }
 

@@ -28,7 +28,7 @@ type sender struct {
 	*Push
 	ctx      context.Context
 	wg       sync.WaitGroup
-	requests *fairqueue.Shares
+	requests *fairqueue.Queue
 
 	mu       sync.Mutex          // also guards all rounds and tasks
 	rounds   map[fsm.Path]*round // by the path of their news

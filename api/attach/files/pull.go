@@ -15,7 +15,7 @@ import (
 
 const (
 	// maxCopies limits the files that this node gets from others at a time. Each needs one block of
-	// memory. Files above smallBytes leave a quarter of the places free.
+	// memory. Files above smallBytes leave a quarter of the slots free.
 	maxCopies = 128
 	// shunFor is how long a member that did not answer is the last one to be asked for bytes.
 	shunFor = time.Minute
@@ -112,15 +112,15 @@ func (c *copying) Write(p []byte) (int, error) {
 }
 
 // copy begins to get the file of an askHold, unless that has begun. It goes on if the caller leaves.
-// nil: there is no place for it now.
+// nil: there is no slot for it now.
 func (s *Store) copy(m message) *copying {
-	places := maxCopies
+	slots := maxCopies
 	if m.file.Size > smallBytes {
-		places -= maxCopies / 4
+		slots -= maxCopies / 4
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if c := s.copies[m.file.Name]; c != nil || len(s.copies) >= places || s.ctx.Err() != nil {
+	if c := s.copies[m.file.Name]; c != nil || len(s.copies) >= slots || s.ctx.Err() != nil {
 		return c
 	}
 	c := &copying{done: make(chan struct{})}

@@ -178,11 +178,11 @@ func (s *Sessions) begin(r *plugins.RouteRequest, user string, w *wish, ops ...f
 		}
 		ops = append(ops, more...)
 	}
-	place := s.places.Take(fairqueue.By(r.Client, user), 1, begun(r.Now))
-	if place == nil {
-		return nil, &fsm.Overload{Limit: s.places.Limit()}
+	slot := s.limiter.Take(fairqueue.By(r.Client, user), 1, begun(r.Now))
+	if slot == nil {
+		return nil, &fsm.Overload{Limit: s.limiter.Limit()}
 	}
-	time.AfterFunc(time.Hour, place.Free)
+	time.AfterFunc(time.Hour, slot.Free)
 	type created struct {
 		ID    string        `json:"id"`
 		Token string        `json:"token,omitempty"`
@@ -214,13 +214,13 @@ func (s *Sessions) announce(r *plugins.RouteRequest, one *row) ([]fsm.Op, error)
 	return s.Announcer.NewAPIKey(r)
 }
 
-// begun is the use of a place by a new session.
+// begun is the use of a slot by a new session.
 type begun fsm.Timestamp
 
 // Idle implements fairqueue.Use.
 func (b begun) Idle() int64 { return int64(b) }
 
-// End implements fairqueue.Use. The session lasts; only its place goes to somebody else.
+// End implements fairqueue.Use. The session lasts; only its slot goes to somebody else.
 func (begun) End() bool { return true }
 
 // extend renews a session.
@@ -281,7 +281,8 @@ func dropSurplus(r *plugins.RouteRequest, one *row) ([]fsm.Op, error) {
 	return remove(append(ended, alike[:max(0, len(alike)-PerUser+1)]...)...), err
 }
 
-// pin makes a write depend on all rows of a list, so that two writes cannot both take its last place.
+// pin makes a write depend on all rows of a list, so that two writes cannot both take its last
+// slot.
 func pin(r fsm.Reader, list fsm.Path) {
 	if o, ok := r.(*fsm.Overlay); ok {
 		o.Pin(list)

@@ -57,13 +57,13 @@ type Sessions struct {
 	idle     time.Duration // of short sessions
 	long     config.Sessions
 	now      func() fsm.Timestamp
-	places   *fairqueue.Places
+	limiter  *fairqueue.Limiter
 }
 
 // New returns the sessions of users whom policies authenticate. now is the clock.
 func New(policies []plugins.Authenticator, c *config.Config, now func() fsm.Timestamp) *Sessions {
 	return &Sessions{policies: policies, admins: c.Admins, secret: c.Auth.UserIDSecret, issuer: c.Project.Name,
-		idle: c.SessionIdle, long: c.Sessions, now: now, places: fairqueue.NewPlaces("new sessions", perHour, 0)}
+		idle: c.SessionIdle, long: c.Sessions, now: now, limiter: fairqueue.NewLimiter("new sessions", perHour, 0)}
 }
 
 func ms(d time.Duration) fsm.Timestamp { return fsm.Timestamp(d.Milliseconds()) }

@@ -50,10 +50,10 @@ const (
 var errUnknown = &protocol.Error{Status: http.StatusUnauthorized, Errno: protocol.ErrnoMissingAuth, Title: "Unauthorized", Message: "The ticket is not known: it works once, and not for long."}
 
 // Tickets gives tickets, on the leader. It is safe for concurrent use.
-type Tickets struct{ places *fairqueue.Places }
+type Tickets struct{ limiter *fairqueue.Limiter }
 
 // New returns a Tickets.
-func New() *Tickets { return &Tickets{fairqueue.NewPlaces("tickets", slots/2, 0)} }
+func New() *Tickets { return &Tickets{fairqueue.NewLimiter("tickets", slots/2, 0)} }
 
 // Routes returns the endpoints: one gives a ticket, by the other a node asks the leader to use one.
 func (t *Tickets) Routes() []plugins.Route {
@@ -85,11 +85,11 @@ func (t *Tickets) give(_ context.Context, r *plugins.RouteRequest) (*plugins.Rou
 	if err != nil {
 		return nil, err
 	}
-	place := t.places.Take(fairqueue.By(r.Client, r.UserID), 1, given(r.Now))
-	if place == nil {
-		return nil, &fsm.Overload{Limit: t.places.Limit()}
+	reservation := t.limiter.Take(fairqueue.By(r.Client, r.UserID), 1, given(r.Now))
+	if reservation == nil {
+		return nil, &fsm.Overload{Limit: t.limiter.Limit()}
 	}
-	time.AfterFunc(Lifetime, place.Free)
+	time.AfterFunc(Lifetime, reservation.Free)
 	ticket, hash, err := draw(r, uri)
 	if err != nil {
 		return nil, err
@@ -109,7 +109,7 @@ func (t *Tickets) give(_ context.Context, r *plugins.RouteRequest) (*plugins.Rou
 	}, nil
 }
 
-// given is the use of a place by a ticket that was given at this time.
+// given is the use of a reservation by a ticket that was given at this time.
 type given fsm.Timestamp
 
 // Idle implements fairqueue.Use.

@@ -19,7 +19,7 @@ func (empty) Get(fsm.Path) (fsm.Object, error) { return fsm.Object{}, nil }
 
 // A user who asks for tickets all the time does not keep others from getting one.
 func TestTicketsAreShared(t *testing.T) {
-	tickets := &Tickets{fairqueue.NewPlaces("tickets", 4, 0)}
+	tickets := &Tickets{fairqueue.NewLimiter("tickets", 4, 0)}
 	ask := func(user string) error {
 		_, err := tickets.give(t.Context(), &plugins.RouteRequest{UserID: user, View: empty{}, Client: "192.0.2.1", Now: fsm.Timestamp(time.Now().UnixMilli())})
 		return err

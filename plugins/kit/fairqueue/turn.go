@@ -6,15 +6,15 @@ import (
 	"time"
 )
 
-// Turn is the right to a place. One goroutine uses it.
+// Turn is the right to a slot. One goroutine uses it.
 type Turn struct {
 	who   Who
-	at    *Shares // where it has a place; nil: nowhere
+	at    *Queue // where it has a slot; nil: nowhere
 	since time.Time
 }
 
-// Enter waits for a place. The error is that of ctx. After an error there is no place to leave.
-func (s *Shares) Enter(ctx context.Context, who Who) (*Turn, error) {
+// Enter waits for a slot. The error is that of ctx. After an error there is no slot to leave.
+func (s *Queue) Enter(ctx context.Context, who Who) (*Turn, error) {
 	t := new(Turn)
 	if err := t.Begin(ctx, s, who); err != nil {
 		return nil, err
@@ -22,14 +22,14 @@ func (s *Shares) Enter(ctx context.Context, who Who) (*Turn, error) {
 	return t, nil
 }
 
-// Begin is Enter for a Turn that is part of another value and has no place yet.
-func (t *Turn) Begin(ctx context.Context, s *Shares, who Who) error {
+// Begin is Enter for a Turn that is part of another value and has no slot yet.
+func (t *Turn) Begin(ctx context.Context, s *Queue, who Who) error {
 	t.who = who
 	return t.enter(ctx, s)
 }
 
-// Try takes a place if one is free. Otherwise it returns nil.
-func (s *Shares) Try(who Who) *Turn {
+// Try takes a slot if one is free. Otherwise it returns nil.
+func (s *Queue) Try(who Who) *Turn {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.free == 0 {
@@ -39,7 +39,7 @@ func (s *Shares) Try(who Who) *Turn {
 	return &Turn{who: who, at: s, since: s.now()}
 }
 
-func (t *Turn) enter(ctx context.Context, s *Shares) error {
+func (t *Turn) enter(ctx context.Context, s *Queue) error {
 	s.mu.Lock()
 	if s.free > 0 {
 		s.free--
@@ -58,13 +58,13 @@ func (t *Turn) enter(ctx context.Context, s *Shares) error {
 		if gone {
 			return ctx.Err()
 		}
-		// The place came at the same moment, so the turn keeps it, and will leave it soon.
+		// The slot came at the same moment, so the turn keeps it, and will leave it soon.
 	}
 	t.at, t.since = s, s.now()
 	return nil
 }
 
-// Leave gives the place to the next one. The time only counts as used if somebody is waiting,
+// Leave gives the slot to the next one. The time only counts as used if somebody is waiting,
 // because otherwise nobody missed it. A second Leave does nothing.
 func (t *Turn) Leave() {
 	s := t.at
@@ -80,8 +80,8 @@ func (t *Turn) Leave() {
 	s.pass()
 }
 
-// Rest leaves the place while f waits for something, and then waits for a place again. The
-// error is that of ctx. After an error there is no place to leave.
+// Rest leaves the slot while f waits for something, and then waits for a slot again. The
+// error is that of ctx. After an error there is no slot to leave.
 func (t *Turn) Rest(ctx context.Context, f func()) error {
 	s := t.at
 	t.Leave()
@@ -93,8 +93,8 @@ func (t *Turn) Rest(ctx context.Context, f func()) error {
 }
 
 // Yield lets others go first. Long computations must call it now and then. After a Slice, the
-// turn waits for a place among the long ones. The error is that of ctx. After an error there is
-// no place to leave.
+// turn waits for a slot among the long ones. The error is that of ctx. After an error there is
+// no slot to leave.
 func (t *Turn) Yield(ctx context.Context) error {
 	runtime.Gosched() // so that the log and short answers go first
 	s := t.at

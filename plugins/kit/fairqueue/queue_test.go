@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// order notes who gets a place.
+// order notes who gets a slot.
 type order struct {
 	mu  sync.Mutex
 	all []string
@@ -25,15 +25,15 @@ func (o *order) add(name string) {
 	o.all = append(o.all, name)
 }
 
-// first returns the first n that got a place, or all if there are fewer.
+// first returns the first n that got a slot, or all if there are fewer.
 func (o *order) first(n int) []string {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return slices.Clone(o.all[:min(n, len(o.all))])
 }
 
-// ask waits for a place in a new goroutine, and keeps it for a while.
-func (o *order) ask(t *testing.T, s *Shares, address, user string, keep time.Duration) {
+// ask waits for a slot in a new goroutine, and keeps it for a while.
+func (o *order) ask(t *testing.T, s *Queue, address, user string, keep time.Duration) {
 	t.Helper()
 	go func() {
 		turn, err := s.Enter(context.Background(), By(address, user))
@@ -126,7 +126,7 @@ func TestEarlierUseIsForgotten(t *testing.T) {
 	})
 }
 
-func TestLongTurnsLeavePlacesForShortOnes(t *testing.T) {
+func TestLongTurnsLeaveSlotsForShortOnes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := New(2)
 		s.long = New(1)
@@ -175,11 +175,11 @@ func TestLongTurnsLeavePlacesForShortOnes(t *testing.T) {
 	})
 }
 
-// idle checks that all places are free and nobody is waiting.
-func idle(t *testing.T, s *Shares, places int) {
+// idle checks that all slots are free and nobody is waiting.
+func idle(t *testing.T, s *Queue, slots int) {
 	t.Helper()
-	if s.free != places || s.all.Len() > 0 || s.root.waits() {
-		t.Errorf("%d of %d places free, %d waiting", s.free, places, s.all.Len())
+	if s.free != slots || s.all.Len() > 0 || s.root.waits() {
+		t.Errorf("%d of %d slots free, %d waiting", s.free, slots, s.all.Len())
 	}
 	for _, u := range s.users {
 		if u.at >= 0 || u.waits() {
@@ -188,10 +188,10 @@ func idle(t *testing.T, s *Shares, places int) {
 	}
 }
 
-// Whoever gives up waiting, and when: no place is lost, and none is given twice.
-func TestGivingUpLosesNoPlace(t *testing.T) {
-	const places = 3
-	s := New(places)
+// Whoever gives up waiting, and when: no slot is lost, and none is given twice.
+func TestGivingUpLosesNoSlot(t *testing.T) {
+	const slots = 3
+	s := New(slots)
 	s.long = New(1)
 	var inside atomic.Int32
 	var wg sync.WaitGroup
@@ -205,8 +205,8 @@ func TestGivingUpLosesNoPlace(t *testing.T) {
 				}
 				turn, err := s.Enter(ctx, By("", fmt.Sprint(random.IntN(8))))
 				if err == nil {
-					if n := inside.Add(1); n > places {
-						t.Errorf("%d have one of %d places", n, places)
+					if n := inside.Add(1); n > slots {
+						t.Errorf("%d have one of %d slots", n, slots)
 					}
 					inside.Add(-1)
 					turn.since = turn.since.Add(-time.Duration(random.IntN(2)) * Slice)
@@ -219,7 +219,7 @@ func TestGivingUpLosesNoPlace(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	idle(t, s, places)
+	idle(t, s, slots)
 	idle(t, s.long, 1)
 }
 
@@ -262,7 +262,7 @@ func TestBy(t *testing.T) {
 	}
 }
 
-func BenchmarkFreePlace(b *testing.B) {
+func BenchmarkFreeSlot(b *testing.B) {
 	s := ForProcessors()
 	for b.Loop() {
 		turn, err := s.Enter(context.Background(), By("192.0.2.1", "Basic YWxpY2U6c2VjcmV0"))

@@ -1,5 +1,5 @@
 // Package fairqueue divides something scarce, above all the processors, between those who ask for
-// it. Only a few have a place at the same time. Of those who wait, the one who has used least
+// it. Only a few have a slot at the same time. Of those who wait, the one who has used least
 // lately goes first. The address counts first, and then the user, so many logins from one
 // address get no more than one. Nobody is refused, and there is no fixed rate: an idle machine
 // serves everybody.
@@ -15,14 +15,14 @@ import (
 )
 
 const (
-	// MaxNames bounds the users that one Shares remembers. If all of them are waiting, further
+	// MaxNames bounds the users that one Queue remembers. If all of them are waiting, further
 	// users count as one user.
 	MaxNames = 10_000
 	// Slice is how long a turn lasts before others may go first.
 	Slice = 5 * time.Millisecond
 	// halfLife is the time after which earlier use counts only half.
 	halfLife = time.Second
-	// oldestEvery: one in so many places goes to whoever has waited longest, however much they
+	// oldestEvery: one in so many slots goes to whoever has waited longest, however much they
 	// have used. Otherwise somebody who invents a new name for each request would always go
 	// first.
 	oldestEvery = 4
@@ -32,10 +32,10 @@ const (
 	maxUnit = 1e100
 )
 
-// Shares is a number of places, and those who wait for them. Several goroutines may use it at
+// Queue has a number of slots, and those who wait for them. Several goroutines may use it at
 // once.
-type Shares struct {
-	long *Shares // for turns that last longer than a Slice; nil: they stay here
+type Queue struct {
+	long *Queue // for turns that last longer than a Slice; nil: they stay here
 	now  func() time.Time
 
 	mu        sync.Mutex
@@ -44,7 +44,7 @@ type Shares struct {
 	root      claimant  // parent of the addresses
 	addresses map[uint64]*claimant
 	users     map[Who]*claimant
-	given     uint // places given to somebody who was waiting
+	given     uint // slots given to somebody who was waiting
 	order     uint64
 	// unit is what a second of use counts. It doubles in each halfLife, so earlier use counts
 	// half without being changed.
@@ -52,13 +52,13 @@ type Shares struct {
 	aged time.Time // when unit was doubled
 }
 
-// New returns Shares with this many places.
-func New(places int) *Shares { return &Shares{free: places, now: time.Now, unit: 1} }
+// New returns a Queue with this many slots.
+func New(slots int) *Queue { return &Queue{free: slots, now: time.Now, unit: 1} }
 
-// ForProcessors returns Shares for work that computes. There are two places for each processor.
-// Work that takes longer than a Slice gets half as many places as there are processors, at
+// ForProcessors returns a Queue for work that computes. There are two slots for each processor.
+// Work that takes longer than a Slice gets half as many slots as there are processors, at
 // least one, so that the others stay free for short work.
-func ForProcessors() *Shares {
+func ForProcessors() *Queue {
 	s := New(2 * runtime.GOMAXPROCS(0))
 	s.long = New(max(1, runtime.GOMAXPROCS(0)/2))
 	return s
@@ -106,15 +106,15 @@ func (h *claimants) Pop() any {
 	return p
 }
 
-// waiter is one turn that waits for a place.
+// waiter is one turn that waits for a slot.
 type waiter struct {
 	user     *claimant
-	own, all *list.Element // in user.turns and Shares.all
-	ready    chan struct{} // closed when it has a place
+	own, all *list.Element // in user.turns and Queue.all
+	ready    chan struct{} // closed when it has a slot
 }
 
-// Waiting returns how many wait for a place, including long turns.
-func (s *Shares) Waiting() int {
+// Waiting returns how many wait for a slot, including long turns.
+func (s *Queue) Waiting() int {
 	s.mu.Lock()
 	n := s.all.Len()
 	s.mu.Unlock()
@@ -125,13 +125,13 @@ func (s *Shares) Waiting() int {
 }
 
 // Charge adds a cost to what who has used, such as the work that a change makes for all nodes.
-func (s *Shares) Charge(who Who, cost time.Duration) {
+func (s *Queue) Charge(who Who, cost time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.charge(s.user(who), cost)
 }
 
-func (s *Shares) charge(u *claimant, cost time.Duration) {
+func (s *Queue) charge(u *claimant, cost time.Duration) {
 	s.age()
 	for p := u; p.parent != nil; p = p.parent {
 		p.used += cost.Seconds() * s.unit
@@ -142,7 +142,7 @@ func (s *Shares) charge(u *claimant, cost time.Duration) {
 }
 
 // age makes earlier use count less. The order of those who wait does not change.
-func (s *Shares) age() {
+func (s *Queue) age() {
 	n := int(s.now().Sub(s.aged) / halfLife)
 	if n <= 0 {
 		return
@@ -162,7 +162,7 @@ func (s *Shares) age() {
 }
 
 // user returns the claimant for who. It makes one if there is none.
-func (s *Shares) user(who Who) *claimant {
+func (s *Queue) user(who Who) *claimant {
 	u := s.users[who]
 	if u == nil && len(s.users) >= MaxNames && !s.forget() {
 		who = Who{}
@@ -187,7 +187,7 @@ func (s *Shares) user(who Who) *claimant {
 
 // forget makes room for a new name. Of a few users that are not waiting, it removes the one who
 // has used least, who loses nothing by that. It returns false if there is none.
-func (s *Shares) forget() bool {
+func (s *Queue) forget() bool {
 	var least Who
 	var found *claimant
 	seen := 0
@@ -210,7 +210,7 @@ func (s *Shares) forget() bool {
 }
 
 // wait puts a turn of who at the end of the queue.
-func (s *Shares) wait(who Who) *waiter {
+func (s *Queue) wait(who Who) *waiter {
 	u := s.user(who)
 	w := &waiter{user: u, ready: make(chan struct{})}
 	w.own, w.all = u.turns.PushBack(w), s.all.PushBack(w)
@@ -222,9 +222,9 @@ func (s *Shares) wait(who Who) *waiter {
 	return w
 }
 
-// take removes w from the queue. It returns false if w already has its place. The user of w
+// take removes w from the queue. It returns false if w already has its slot. The user of w
 // then comes after others who have used as much.
-func (s *Shares) take(w *waiter) bool {
+func (s *Queue) take(w *waiter) bool {
 	if w.own == nil {
 		return false
 	}
@@ -243,8 +243,8 @@ func (s *Shares) take(w *waiter) bool {
 	return true
 }
 
-// pass gives a free place to the next one.
-func (s *Shares) pass() {
+// pass gives a free slot to the next one.
+func (s *Queue) pass() {
 	if s.all.Len() == 0 {
 		s.free++
 		return

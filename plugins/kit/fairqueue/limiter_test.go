@@ -11,7 +11,7 @@ import (
 type use struct {
 	idle  int64
 	ended bool
-	place *Place
+	slot  *Reservation
 }
 
 func (u *use) Idle() int64 { return u.idle }
@@ -21,11 +21,11 @@ func (u *use) End() bool {
 	return true
 }
 
-// take takes single places until there are no more, and returns the uses.
-func take(p *Places, address, user string) (all []*use) {
+// take takes single slots until there are no more, and returns the uses.
+func take(p *Limiter, address, user string) (all []*use) {
 	for i := range 1000 {
 		u := &use{idle: int64(i + 1)}
-		if u.place = p.Take(By(address, user), 1, u); u.place == nil {
+		if u.slot = p.Take(By(address, user), 1, u); u.slot == nil {
 			break
 		}
 		all = append(all, u)
@@ -42,8 +42,8 @@ func left(all []*use) (n int) {
 	return n
 }
 
-func TestSomebodyAloneGetsHalfOfThePlaces(t *testing.T) {
-	p := NewPlaces("test", 100, 0)
+func TestSomebodyAloneGetsHalfOfTheSlots(t *testing.T) {
+	p := NewLimiter("test", 100, 0)
 	first := take(p, "192.0.2.1", "")
 	if len(first) != 50 {
 		t.Errorf("%d of 100", len(first))
@@ -52,8 +52,8 @@ func TestSomebodyAloneGetsHalfOfThePlaces(t *testing.T) {
 		t.Errorf("%d taken, %d refused", taken, refused)
 	}
 	for _, u := range first {
-		u.place.Free()
-		u.place.Free()
+		u.slot.Free()
+		u.slot.Free()
 	}
 	if taken, _ := p.Counts(); taken != 0 || len(p.sites) != 0 {
 		t.Errorf("%d taken, %d names", taken, len(p.sites))
@@ -64,8 +64,8 @@ func TestSomebodyAloneGetsHalfOfThePlaces(t *testing.T) {
 }
 
 // However many came first, a newcomer gets as much as each of them keeps.
-func TestNewcomerGetsPlaces(t *testing.T) {
-	p := NewPlaces("test", 210, 0)
+func TestNewcomerGetsSlots(t *testing.T) {
+	p := NewLimiter("test", 210, 0)
 	var flood []*use
 	for i := range 20 {
 		flood = append(flood, take(p, fmt.Sprint("192.0.2.", i), "")...)
@@ -75,19 +75,19 @@ func TestNewcomerGetsPlaces(t *testing.T) {
 		t.Errorf("the newcomer gets %d, and keeps %d", len(another), left(another))
 	}
 	if n := left(flood); n+len(another) > 210 {
-		t.Errorf("%d places in use", n+len(another))
+		t.Errorf("%d slots in use", n+len(another))
 	}
 }
 
 // Many users at one address share what one address gets, and divide it among themselves.
-func TestPlacesGoToAddressesThenToUsers(t *testing.T) {
-	p := NewPlaces("test", 100, 0)
+func TestSlotsGoToAddressesThenToUsers(t *testing.T) {
+	p := NewLimiter("test", 100, 0)
 	var flood []*use
 	for i := range 40 {
 		flood = append(flood, take(p, "192.0.2.1", fmt.Sprint("user", i))...)
 	}
 	if n := left(flood); n < 99 {
-		t.Errorf("users behind one address leave %d places empty", 100-n)
+		t.Errorf("users behind one address leave %d slots empty", 100-n)
 	}
 	if n := left(take(p, "198.51.100.1", "")); n < 49 {
 		t.Errorf("another address gets %d", n)
@@ -101,7 +101,7 @@ func TestPlacesGoToAddressesThenToUsers(t *testing.T) {
 }
 
 func TestTheIdlestUseEnds(t *testing.T) {
-	p := NewPlaces("test", 4, time.Second)
+	p := NewLimiter("test", 4, time.Second)
 	who := By("192.0.2.1", "")
 	busy, idle, newer := &use{}, &use{idle: 5}, &use{idle: 7}
 	p.Take(who, 1, busy)
@@ -115,8 +115,8 @@ func TestTheIdlestUseEnds(t *testing.T) {
 	}
 }
 
-func TestMorePlacesForOneUse(t *testing.T) {
-	p := NewPlaces("test", 10, 0)
+func TestMoreSlotsForOneUse(t *testing.T) {
+	p := NewLimiter("test", 10, 0)
 	a, b := &use{idle: 1}, &use{idle: 1}
 	first := p.Take(By("192.0.2.1", ""), 1, a)
 	if !first.More(4) || first.More(1) || first.More(9) {
@@ -137,47 +137,47 @@ func TestMorePlacesForOneUse(t *testing.T) {
 }
 
 // Whatever is taken, ended and freed, the counts are right.
-func TestSumsOfPlaces(t *testing.T) {
+func TestSumsOfSlots(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	for range 50 {
-		p := NewPlaces("test", 1+r.IntN(40), time.Duration(r.IntN(2)))
+		p := NewLimiter("test", 1+r.IntN(40), time.Duration(r.IntN(2)))
 		var all []*use
 		for range 400 {
 			if u := (&use{idle: r.Int64N(4)}); r.IntN(3) > 0 {
-				if u.place = p.Take(By(fmt.Sprint("192.0.2.", r.IntN(3)), fmt.Sprint(r.IntN(3))), 1+r.IntN(3), u); u.place != nil {
+				if u.slot = p.Take(By(fmt.Sprint("192.0.2.", r.IntN(3)), fmt.Sprint(r.IntN(3))), 1+r.IntN(3), u); u.slot != nil {
 					all = append(all, u)
 				}
 			} else if len(all) > 0 {
 				i := r.IntN(len(all))
 				if r.IntN(2) == 0 {
-					all[i].place.More(1 + r.IntN(3))
+					all[i].slot.More(1 + r.IntN(3))
 				} else {
-					all[i].place.Free()
+					all[i].slot.Free()
 					all = append(all[:i], all[i+1:]...)
 				}
 			}
 			held := 0
 			for _, u := range all {
-				if held += u.place.n; u.ended && u.place.n > 0 {
-					t.Fatal("a use has ended and still holds places")
+				if held += u.slot.n; u.ended && u.slot.n > 0 {
+					t.Fatal("a use has ended and still holds slots")
 				}
 			}
 			if held != p.taken || held > p.most {
-				t.Fatalf("%d places held, %d counted, of %d", held, p.taken, p.most)
+				t.Fatalf("%d slots held, %d counted, of %d", held, p.taken, p.most)
 			}
 		}
 		for _, u := range all {
-			u.place.Free()
+			u.slot.Free()
 		}
 		if p.taken != 0 || len(p.sites) != 0 {
-			t.Fatalf("%d places and %d names are left", p.taken, len(p.sites))
+			t.Fatalf("%d slots and %d names are left", p.taken, len(p.sites))
 		}
 	}
 }
 
 // A compressed body needs less than what was held for it.
 func TestLess(t *testing.T) {
-	p := NewPlaces("bytes", 100, 0)
+	p := NewLimiter("bytes", 100, 0)
 	who := By("", "a")
 	pl := p.Take(who, 40, &use{})
 	pl.Less(30)
