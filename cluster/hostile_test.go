@@ -119,7 +119,7 @@ func TestHostileBytesOnTheClusterPort(t *testing.T) {
 					if err != nil {
 						t.Fatal(err)
 					}
-					dial = &tls.Config{Certificates: []tls.Certificate{pair}, InsecureSkipVerify: true, NextProtos: []string{wireProtocol}}
+					dial = &tls.Config{Certificates: []tls.Certificate{pair}, InsecureSkipVerify: true, NextProtos: []string{alpnProtocol}}
 				}
 			}
 			n := startNode(t, c)

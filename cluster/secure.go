@@ -26,8 +26,8 @@ import (
 // and that the cluster knows it. All of this happens before the node reads anything else from a
 // stranger. Sessions are not resumed, so each connection is proved separately.
 
-// wireProtocol prevents connections from other programs that use the same authority.
-const wireProtocol = "quinto/1"
+// alpnProtocol prevents connections from other programs that use the same authority.
+const alpnProtocol = "quinto/1"
 
 const (
 	reviewInterval = 5 * time.Second        // between checks of the accepted connections
@@ -44,7 +44,7 @@ func (m *mux) serverSide(conn net.Conn) net.Conn {
 	}
 	now := m.cfg.TLS.Current()
 	return tls.Server(m.gate.Conn(conn), m.gate.Config(&tls.Config{
-		MinVersion: tls.VersionTLS13, NextProtos: []string{wireProtocol}, SessionTicketsDisabled: true,
+		MinVersion: tls.VersionTLS13, NextProtos: []string{alpnProtocol}, SessionTicketsDisabled: true,
 		Certificates: []tls.Certificate{*now.Certificate},
 		ClientAuth:   tls.RequireAndVerifyClientCert, ClientCAs: now.Authorities,
 	}))
@@ -57,7 +57,7 @@ func (m *mux) clientSide(conn net.Conn, name string) net.Conn {
 	}
 	now := m.cfg.TLS.Current()
 	return tls.Client(conn, &tls.Config{
-		MinVersion: tls.VersionTLS13, NextProtos: []string{wireProtocol},
+		MinVersion: tls.VersionTLS13, NextProtos: []string{alpnProtocol},
 		Certificates: []tls.Certificate{*now.Certificate},
 		// The names of nodes are not host names. So VerifyConnection does all checks that are
 		// skipped here, with the name of the node.
@@ -88,7 +88,7 @@ func prove(ctx context.Context, conn net.Conn) ([]*x509.Certificate, error) {
 		return nil, err
 	}
 	s := t.ConnectionState()
-	if s.NegotiatedProtocol != wireProtocol {
+	if s.NegotiatedProtocol != alpnProtocol {
 		return nil, fmt.Errorf("TLS for %q, not for a cluster", s.NegotiatedProtocol)
 	}
 	return s.PeerCertificates, nil
@@ -150,9 +150,9 @@ func checkCaller(ctx context.Context, name string) error {
 	return nil
 }
 
-// watchWires reacts to new certificates and keys. It also checks the open connections again and
-// again, because their certificate may expire, or their node may be removed.
-func (n *Node) watchWires() {
+// watchCertificates reacts to new certificates and keys. It also checks the open connections again
+// and again, because their certificate may expire, or their node may be removed.
+func (n *Node) watchCertificates() {
 	tick := time.NewTicker(reviewInterval)
 	defer tick.Stop()
 	for {
@@ -170,7 +170,7 @@ func (n *Node) watchWires() {
 	}
 }
 
-// followFiles applies new gossip keys, and tells watchWires about new certificates.
+// followFiles applies new gossip keys, and tells watchCertificates about new certificates.
 func (n *Node) followFiles() {
 	if n.cfg.GossipKeys != nil {
 		n.cfg.GossipKeys.Follow(n.gossip.setKeys)
@@ -181,10 +181,10 @@ func (n *Node) followFiles() {
 	n.cfg.TLS.OnChange(func() {
 		select {
 		case n.renewed <- struct{}{}:
-		default: // watchWires has not read the last signal yet
+		default: // watchCertificates has not read the last signal yet
 		}
 	})
-	n.goRun(n.watchWires)
+	n.goRun(n.watchCertificates)
 }
 
 // review closes accepted connections whose certificate has expired or is no longer trusted, and

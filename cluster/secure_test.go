@@ -182,7 +182,7 @@ func TestStrangersAreRefusedByTheirCertificates(t *testing.T) {
 	client := func(c tls.Certificate) *tls.Config {
 		// The certificate is shown whatever the server asks for.
 		show := func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &c, nil }
-		return &tls.Config{GetClientCertificate: show, InsecureSkipVerify: true, NextProtos: []string{wireProtocol}}
+		return &tls.Config{GetClientCertificate: show, InsecureSkipVerify: true, NextProtos: []string{alpnProtocol}}
 	}
 	pair := func(s *secret, name string) tls.Certificate {
 		s.issue(t, name)
@@ -206,7 +206,7 @@ func TestStrangersAreRefusedByTheirCertificates(t *testing.T) {
 	}{
 		"plaintext":              {nil, from("n1"), 0, "plaintext on a TLS port"},
 		"foreign authority":      {client(pair(foreign, "n1")), from("n1"), 0, "certificate of a foreign authority"},
-		"no certificate":         {&tls.Config{InsecureSkipVerify: true, NextProtos: []string{wireProtocol}}, from("n1"), 0, "didn't provide a certificate"},
+		"no certificate":         {&tls.Config{InsecureSkipVerify: true, NextProtos: []string{alpnProtocol}}, from("n1"), 0, "didn't provide a certificate"},
 		"TLS 1.2":                {old, from("n1"), 0, "unsupported versions"},
 		"HTTPS with our CA":      {http, from("guest"), 0, "unsupported application protocols"},
 		"expired":                {client(s.forge(t, func(c *x509.Certificate) { c.NotAfter = time.Now().Add(-time.Minute); c.URIs = nodeURI("n1") })), from("n1"), 0, "certificate has expired"},
@@ -288,7 +288,7 @@ func TestDiallerChecksTheNodeName(t *testing.T) {
 			if err != nil {
 				return
 			}
-			_ = tls.Server(c, &tls.Config{Certificates: []tls.Certificate{pair}, NextProtos: []string{wireProtocol}}).Handshake()
+			_ = tls.Server(c, &tls.Config{Certificates: []tls.Certificate{pair}, NextProtos: []string{alpnProtocol}}).Handshake()
 			_ = c.Close()
 		}
 	}()

@@ -15,7 +15,7 @@ func (n *Node) metrics() []plugins.Metric {
 		return nil
 	}
 	all := slices.Concat(n.nodeMetrics(), n.raftMetrics(), n.storeMetrics(), n.indexMetrics())
-	all = append(append(all, n.wires.metrics()...), n.filesMetrics()...)
+	all = append(append(all, n.tls.metrics()...), n.filesMetrics()...)
 	all = append(all, n.erasureMetrics()...)
 	all = append(append(all, n.limiterMetrics()...), n.turnsMetrics()...)
 	return append(append(all, n.dispatchMetrics()...), n.backupMetrics()...)

@@ -87,7 +87,7 @@ type Node struct {
 	server     *api.Server
 	turns      func() (waiting, refused map[string]int)
 	admin      *adminServer // nil with the memory backend
-	wires      wires
+	tls        tlsKeys
 	backups    *scheduler // nil without a schedule
 	archive    *archiver  // nil unless the log is archived
 	needs      needState
@@ -123,12 +123,12 @@ func Open(ctx context.Context, o Options) (*Node, error) {
 		n.wg.Go(func() { n.runLeaderTask(p) })
 	}
 	n.wg.Go(func() {
-		if err := n.server.Serve(n.wires.gated(n.listener)); err != nil {
+		if err := n.server.Serve(n.tls.gated(n.listener)); err != nil {
 			n.fail(fmt.Errorf("HTTP port: %w", err))
 		}
 	})
-	if n.wires.acme != nil { // last, because the authority will call the port
-		if err := n.wires.acme.Start(); err != nil {
+	if n.tls.acme != nil { // last, because the authority will call the port
+		if err := n.tls.acme.Start(); err != nil {
 			return nil, errors.Join(err, n.Close())
 		}
 	}
@@ -175,7 +175,7 @@ func (n *Node) open(ctx context.Context, o Options) error {
 	if n.name, err = NameOf(c); err != nil {
 		return err
 	}
-	if n.wires, err = openWires(c, n.name, n.listener.Addr(), n.log); err != nil {
+	if n.tls, err = openTLS(c, n.name, n.listener.Addr(), n.log); err != nil {
 		return err
 	}
 	if err := n.openPlugins(ctx); err != nil {
@@ -207,7 +207,7 @@ func (n *Node) open(ctx context.Context, o Options) error {
 	n.hub = live.New(live.Options{Service: service, State: n.state, Streams: c.Limits.Streams, PerUser: c.Limits.UserStreams, Log: logging.Named(n.log, "live")})
 	n.server = api.New(api.Options{Service: service, Node: n.cluster, State: n.state, Config: c, Name: n.name, Live: n.hub, Tracer: n.tracer, Audit: n.audit,
 		Version: n.version, Meter: n.meter, RequestLog: requestLog(&o), Logger: logging.Named(n.log, "api"),
-		TLS: n.wires.serverTLS(), SettingsDiffer: n.cluster.SettingsDiffer, Files: n.transfers(service), FilesHealth: n.filesHealth()})
+		TLS: n.tls.serverTLS(), SettingsDiffer: n.cluster.SettingsDiffer, Files: n.transfers(service), FilesHealth: n.filesHealth()})
 	n.cluster.Handle(service.Serve)
 	n.cluster.HandleRPC(n.answer)
 	n.cluster.GuardProposals(n.confirmFiles)
@@ -332,7 +332,7 @@ func (n *Node) URL() string {
 		return "https://" + strings.TrimSuffix(net.JoinHostPort(domains[0], port), ":443") + "/v1/"
 	}
 	scheme := "http://"
-	if n.wires.public != nil {
+	if n.tls.public != nil {
 		scheme = "https://"
 	}
 	return scheme + reachable(n.listener.Addr()) + "/v1/"
@@ -404,5 +404,5 @@ func (n *Node) release() error {
 		}
 		errs = append(errs, n.store.Close())
 	}
-	return errors.Join(append(errs, n.wires.close())...)
+	return errors.Join(append(errs, n.tls.close())...)
 }

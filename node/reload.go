@@ -62,7 +62,7 @@ func (n *Node) reload(ctx context.Context) (changes config.Changes, err error) {
 	if err != nil {
 		return changes, err
 	}
-	switches, err := n.wires.prepare(next)
+	switches, err := n.tls.prepare(next)
 	if err != nil {
 		return changes, err
 	}

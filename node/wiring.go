@@ -33,13 +33,13 @@ func (n *Node) clusterConfig(events *cluster.StoreEvents) cluster.Config {
 		SnapshotBytes: c.Raft.SnapshotLogBytes, TrailingBytes: c.Raft.TrailingLogBytes,
 		SnapshotEntries: uint64(c.Raft.SnapshotEntries), TrailingEntries: uint64(c.Raft.TrailingEntries),
 		PendingWrites: c.Limits.PendingWrites, Events: events, Logger: n.log, Now: nodeClock(n.name),
-		TLS: n.wires.cluster, GossipKeys: n.wires.gossip, GossipLabel: c.Cluster.Wires.Label,
-		InsecurePlaintext: c.Cluster.Wires.InsecurePlaintext, SettingMarks: c.Marks, Tracer: n.tracer,
+		TLS: n.tls.cluster, GossipKeys: n.tls.gossip, GossipLabel: c.Cluster.Transport.Label,
+		InsecurePlaintext: c.Cluster.Transport.InsecurePlaintext, SettingMarks: c.Marks, Tracer: n.tracer,
 		StallTimeout: c.Health.StallTimeout, StallExit: c.Health.StallExit, StuckAfter: c.Health.StuckAfter,
 		ClockWarn: c.Health.ClockWarn, ClockMax: c.Health.ClockMax, MinFreeBytes: c.Health.MinFreeBytes,
 		RemoveDead: c.Health.RemoveDead, DeadAfter: c.Health.DeadAfter, MinVoters: c.Health.MinVoters, LostAfter: c.Health.LostAfter,
 		ArchiveHoldBytes: holdBytes(c), FeatureLevel: uint32(c.Cluster.FeatureLevel),
-		Secret: clusterSecret(c.Auth.UserIDSecret), Program: n.version.Version, Expires: n.wires.expires,
+		Secret: clusterSecret(c.Auth.UserIDSecret), Program: n.version.Version, Expires: n.tls.expires,
 	}
 	settings.OnChange = func(how, name string, err error) { n.auditOwn("member."+how, name, err) }
 	n.below.Cluster(&settings)

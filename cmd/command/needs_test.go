@@ -48,13 +48,13 @@ func TestFilesStayPrivateAfterARestore(t *testing.T) {
 
 func TestMemberWithPublicSettingsStopsBeforeItVotes(t *testing.T) {
 	t.Parallel()
-	wires := func() []string {
+	peers := func() []string {
 		return []string{"--cluster", freePort(t), "--gossip", freePort(t)}
 	}
-	s, first := newSite(t, privateFiles), wires()
+	s, first := newSite(t, privateFiles), peers()
 	s.program = startProgram(t, append([]string{"--data", s.data, "--port", "0"}, first...)...)
 	s.attach("a", "secret")
-	newSite(t).refuses("are private", append(wires(), "--join", first[3])...)
+	newSite(t).refuses("are private", append(peers(), "--join", first[3])...)
 	s.serves(s.attach("b", "it still has its majority"), "it still has its majority")
 }
 

@@ -39,7 +39,7 @@ type startFlags struct {
 	join                                   []string
 	port, expect                           int
 	quiet, verbose, reload                 bool
-	wires                                  wireFlags
+	tls                                    tlsFlags
 }
 
 func startCommand() *cobra.Command {
@@ -69,7 +69,7 @@ func startCommand() *cobra.Command {
 	flags.StringSliceVar(&f.join, "join", nil, "join the cluster of the nodes with these gossip addresses, `HOST:PORT[,…]`")
 	flags.IntVar(&f.expect, "expect", 0, "start a new cluster as soon as `N` empty nodes have found each other")
 	flags.BoolVar(&f.reload, "reload", false, "accepted for Kinto's scripts, without effect: see quinto reload")
-	f.wires.add(flags)
+	f.tls.add(flags)
 	addVerbosity(c, &f.quiet, &f.verbose)
 	c.MarkFlagsMutuallyExclusive("port", "http")
 	return c
@@ -87,7 +87,7 @@ func (f *startFlags) settings(given func(string) bool) (map[string]string, error
 			s[setting.name] = setting.value
 		}
 	}
-	f.wires.settings(given, s)
+	f.tls.settings(given, s)
 	if f.quiet || f.verbose {
 		s[config.LogLevelKey] = logLevel(f.quiet, f.verbose)
 	}

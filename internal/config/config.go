@@ -368,8 +368,8 @@ type Cluster struct {
 	Expect int
 	// FeatureLevel is the highest feature level that this node accepts. 0: all that it knows.
 	FeatureLevel int
-	// Wires says how the traffic between nodes is protected.
-	Wires Wires
+	// Transport says how the traffic between nodes is protected.
+	Transport Transport
 }
 
 // Alone reports whether the node starts a cluster of its own.
@@ -436,7 +436,7 @@ func (c *Config) Warnings() []string {
 	if len(c.Forced) > 0 {
 		lines = append(lines, ForceSetting+": what the data needs of "+strings.Join(c.Forced, ", ")+" is ignored; remove the line when all nodes have the new settings")
 	}
-	if c.Cluster.Wires.InsecurePlaintext {
+	if c.Cluster.Transport.InsecurePlaintext {
 		lines = append(lines, insecureWarning)
 	}
 	if c.flag(FirstUseSetting) && !c.Trial() {

@@ -395,7 +395,7 @@ func TestMarks(t *testing.T) {
 }
 
 // Traffic that leaves the machine is protected, unless the operator allows plaintext.
-func TestWires(t *testing.T) {
+func TestTransportSettings(t *testing.T) {
 	const away = "quinto.cluster = 10.0.0.1:7000\nquinto.gossip = node.example:7001\nquinto.join = 10.0.0.2:7001, 10.0.0.3:7001\nquinto.expect = 3\n"
 	const tls = "quinto.cluster_tls_ca = a\nquinto.cluster_tls_cert = b\nquinto.cluster_tls_key = c\n"
 	for name, test := range map[string]struct{ app, want, warning string }{

@@ -263,7 +263,7 @@ func (l *loader) dangerousWithout(plugin string) bool {
 func (l *loader) crossChecks(c *Config) error {
 	c.Cluster.Join = splitCommas(c.Cluster.Join)
 	if !l.opts.Beside {
-		if err := l.wireChecks(c); err != nil {
+		if err := l.transportChecks(c); err != nil {
 			return err
 		}
 	}

@@ -17,7 +17,7 @@ var nodeName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
 
 // quintoSettings are the settings that Kinto does not have.
 func quintoSettings() []Setting {
-	rows := append(append(clusterSettings(), wireSettings()...), limitSettings()...)
+	rows := append(append(clusterSettings(), tlsSettings()...), limitSettings()...)
 	rows = append(rows, sessionSettings()...)
 	rows = append(rows, siteSettings()...)
 	rows = append(rows, healthSettings()...)

@@ -77,13 +77,13 @@ func OpenCluster(t testing.TB, o Options) *Cluster {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	count := max(o.Nodes, 1)
-	wires := addresses(t, 2*count)
+	peers := addresses(t, 2*count)
 	nodes, options := make([]*node.Node, count), make([]node.Options, count)
 	for i := range nodes {
 		flags := map[string]string{"quinto.data_dir": filepath.Join(o.Dir, fmt.Sprint("data", i)), config.HostKey: "127.0.0.1", config.PortKey: "0"}
 		if count > 1 {
-			flags["quinto.cluster"], flags["quinto.gossip"] = wires[2*i], wires[2*i+1]
-			flags["quinto.expect"], flags["quinto.join"] = fmt.Sprint(count), wires[1]
+			flags["quinto.cluster"], flags["quinto.gossip"] = peers[2*i], peers[2*i+1]
+			flags["quinto.expect"], flags["quinto.join"] = fmt.Sprint(count), peers[1]
 		}
 		known := plugins.Registered()
 		c, err := config.Load(config.Options{Path: ini, Flags: flags, Policies: known.Policies(), Plugins: known.Plugins(), Effective: known.SettingPatterns()})

@@ -159,7 +159,7 @@ func (o *options) damage(ctx context.Context, j job) (done []mutation, err error
 func (d *damaged) prepare(ctx context.Context) error {
 	opt := testcluster.Options{Settings: []string{"quinto.snapshot_entries = 60", "quinto.trailing_entries = 20"}}
 	if d.certified {
-		opt.NodeFlags = d.wireFlags
+		opt.NodeFlags = d.tlsFlags
 		if err := d.certify(); err != nil {
 			return err
 		}
@@ -204,7 +204,7 @@ func (d *damaged) certify() error {
 	return errors.Join(err, certs.InitKeys(filepath.Join(authority, "gossip.key")))
 }
 
-func (d *damaged) wireFlags(n *testcluster.Node) []string {
+func (d *damaged) tlsFlags(n *testcluster.Node) []string {
 	file := func(name string) string { return filepath.Join(d.certs(n), name) }
 	return []string{"-v", "--cluster-tls-ca", file("ca.pem"), "--cluster-tls-cert", file(n.Name + ".pem"),
 		"--cluster-tls-key", file(n.Name + ".key"), "--gossip-key-file", file("gossip.key")}

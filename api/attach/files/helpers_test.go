@@ -63,7 +63,7 @@ func (d *disk) survives(t testing.TB, f File) bool {
 }
 
 // member is one of three Stores that call each other directly, and share a real log and state.
-// Package cluster tests the wires between them, and scripts/faults everything together.
+// Package cluster tests the transport between them, and scripts/faults everything together.
 type member struct {
 	*Store
 	t      testing.TB
@@ -74,37 +74,37 @@ type member struct {
 	blocks atomic.Int64 // that it still sends; negative: all
 }
 
-// wires is the Cluster of a member.
-type wires struct {
+// transport is the Cluster of a member.
+type transport struct {
 	*cluster.Node
 	name string
 	m    *member
 }
 
-func (w wires) Name() string                     { return w.name }
-func (wires) Holders() (voters, others []string) { return []string{"a", "b", "c"}, nil }
+func (w transport) Name() string                     { return w.name }
+func (transport) Holders() (voters, others []string) { return []string{"a", "b", "c"}, nil }
 
-func (w wires) Steady(ctx context.Context) ([]string, <-chan struct{}, func(), error) {
+func (w transport) Steady(ctx context.Context) ([]string, <-chan struct{}, func(), error) {
 	_, lost, release, err := w.Node.Steady(ctx)
 	voters, _ := w.Holders()
 	return voters, lost, release, err
 }
 
-func (w wires) View(ctx context.Context, f fsm.Freshness) (*fsm.View, error) {
+func (w transport) View(ctx context.Context, f fsm.Freshness) (*fsm.View, error) {
 	if w.m.down.Load() && f.Level == fsm.Linearizable {
 		return nil, fsm.ErrNoLeader
 	}
 	return w.Node.View(ctx, f)
 }
 
-func (w wires) CallFiles(ctx context.Context, name string, request []byte) ([]byte, error) {
+func (w transport) CallFiles(ctx context.Context, name string, request []byte) ([]byte, error) {
 	if w.m.all[name].down.Load() {
 		return nil, io.EOF
 	}
 	return w.m.all[name].Answer(ctx, request)
 }
 
-func (w wires) ReadBlock(_ context.Context, name string, request, into []byte) (bool, error) {
+func (w transport) ReadBlock(_ context.Context, name string, request, into []byte) (bool, error) {
 	to := w.m.all[name]
 	if to.down.Load() || to.blocks.Load() == 0 {
 		return false, io.EOF
@@ -130,7 +130,7 @@ func trio(t *testing.T) (a, b, c *member) {
 	for _, name := range []string{"a", "b", "c"} {
 		m := &member{t: t, log: log, disk: newDisk(), all: all}
 		m.blocks.Store(-1)
-		m.Store = New(Options{Folder: folderOn(t, m.disk), Cluster: wires{log, name, m}, SweepEvery: -time.Hour, GoneFor: -time.Hour,
+		m.Store = New(Options{Folder: folderOn(t, m.disk), Cluster: transport{log, name, m}, SweepEvery: -time.Hour, GoneFor: -time.Hour,
 			Lists: []fsm.Path{rows}, Uses: func(row *fsm.Object) ([]Use, error) {
 				uses := make([]Use, 1)
 				return uses, json.Unmarshal(row.Data, &uses[0])

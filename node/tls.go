@@ -19,8 +19,8 @@ import (
 	"quinto/plugins"
 )
 
-// wires has the certificates and keys of a node. If one is nil, that traffic is plaintext.
-type wires struct {
+// tlsKeys has the certificates and keys of a node. If one is nil, that traffic is plaintext.
+type tlsKeys struct {
 	cluster, public *certs.Store
 	gate            *certs.Gate // limits the handshakes on the public port
 	gossip          *certs.KeyStore
@@ -30,17 +30,17 @@ type wires struct {
 // acmeFolder is in the data folder.
 const acmeFolder = "acme"
 
-// openWires reads the files in the settings, and starts to watch them for changes. After an
+// openTLS reads the files in the settings, and starts to watch them for changes. After an
 // error, nothing is left open.
-func openWires(c *config.Config, name string, public net.Addr, log *slog.Logger) (w wires, err error) {
+func openTLS(c *config.Config, name string, public net.Addr, log *slog.Logger) (w tlsKeys, err error) {
 	log = logging.Named(log, "certs")
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, w.close())
-			w = wires{}
+			w = tlsKeys{}
 		}
 	}()
-	if c.Cluster.Wires.CA != "" {
+	if c.Cluster.Transport.CA != "" {
 		w.cluster, err = certs.Open(clusterFiles(c), certs.Options{Name: name, What: "cluster port", Log: log})
 		if err != nil {
 			return w, err
@@ -58,14 +58,14 @@ func openWires(c *config.Config, name string, public net.Addr, log *slog.Logger)
 			return w, err
 		}
 	}
-	if path := c.Cluster.Wires.GossipKeys; path != "" {
+	if path := c.Cluster.Transport.GossipKeys; path != "" {
 		w.gossip, err = certs.OpenKeys(path, 0, log)
 	}
 	return w, err
 }
 
 func clusterFiles(c *config.Config) certs.Files {
-	return certs.Files{CA: c.Cluster.Wires.CA, Cert: c.Cluster.Wires.Cert, Key: c.Cluster.Wires.Key}
+	return certs.Files{CA: c.Cluster.Transport.CA, Cert: c.Cluster.Transport.Cert, Key: c.Cluster.Transport.Key}
 }
 
 func publicFiles(c *config.Config) certs.Files {
@@ -73,7 +73,7 @@ func publicFiles(c *config.Config) certs.Files {
 }
 
 // prepare reads the certificates that c names, and returns the functions that put them in force.
-func (w wires) prepare(c *config.Config) (switches []func(), err error) {
+func (w tlsKeys) prepare(c *config.Config) (switches []func(), err error) {
 	for s, files := range map[*certs.Store]certs.Files{w.cluster: clusterFiles(c), w.public: publicFiles(c)} {
 		if s == nil {
 			continue
@@ -87,7 +87,7 @@ func (w wires) prepare(c *config.Config) (switches []func(), err error) {
 	return switches, nil
 }
 
-func (w wires) close() error {
+func (w tlsKeys) close() error {
 	if w.acme != nil {
 		w.acme.Close()
 	}
@@ -113,7 +113,7 @@ func clusterSecret(userIDSecret string) []byte {
 }
 
 // gated returns the public port with limited handshakes. Call it after serverTLS.
-func (w *wires) gated(ln net.Listener) net.Listener {
+func (w *tlsKeys) gated(ln net.Listener) net.Listener {
 	if w.gate == nil {
 		return ln
 	}
@@ -121,7 +121,7 @@ func (w *wires) gated(ln net.Listener) net.Listener {
 }
 
 // serverTLS returns the TLS configuration of the public port. nil: plain HTTP.
-func (w *wires) serverTLS() *tls.Config {
+func (w *tlsKeys) serverTLS() *tls.Config {
 	if w.public == nil && w.acme == nil {
 		return nil
 	}
@@ -133,7 +133,7 @@ func (w *wires) serverTLS() *tls.Config {
 }
 
 // expires returns when the first certificate ends. The zero time means that there is none.
-func (w wires) expires() (first time.Time) {
+func (w tlsKeys) expires() (first time.Time) {
 	for _, s := range []*certs.Store{w.cluster, w.public} {
 		if s != nil && (first.IsZero() || s.Expires().Before(first)) {
 			first = s.Expires()
@@ -142,7 +142,7 @@ func (w wires) expires() (first time.Time) {
 	return first
 }
 
-func (w wires) metrics() (all []plugins.Metric) {
+func (w tlsKeys) metrics() (all []plugins.Metric) {
 	expiry := func(port string, at time.Time) {
 		all = append(all, gauge("tls.certificate_expiry_seconds", "When the port's certificate ends, in seconds since 1970; 0: it has none yet.",
 			float64(max(0, at.Unix())), plugins.Label{Name: "port", Value: port}))

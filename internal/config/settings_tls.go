@@ -7,8 +7,8 @@ import (
 	"slices"
 )
 
-// Wires says how the traffic between nodes is protected.
-type Wires struct {
+// Transport says how the traffic between nodes is protected.
+type Transport struct {
 	// CA is a PEM file with the certificate authorities of the nodes. Cert and Key are those of
 	// this node. Either all three are set, or none. With them, the cluster port uses mutual TLS
 	// 1.3.
@@ -38,22 +38,22 @@ func domainNames(text string) (string, bool) {
 
 const insecureWarning = "--insecure-plaintext-cluster: anybody who can reach the cluster or gossip port can read and change all data"
 
-func wireSettings() []Setting {
+func tlsSettings() []Setting {
 	return []Setting{
 		{Name: "quinto.cluster_tls_ca", Doc: "PEM file with the certificate authorities of the nodes (`quinto certs init`). Together with `…_cert` and `…_key`, it turns on mutual TLS 1.3 on the cluster port.",
-			field: func(c *Config) any { return &c.Cluster.Wires.CA }},
+			field: func(c *Config) any { return &c.Cluster.Transport.CA }},
 		{Name: "quinto.cluster_tls_cert", Doc: "PEM file with this node's certificate, which must contain its name (`quinto certs node`).",
-			field: func(c *Config) any { return &c.Cluster.Wires.Cert }},
+			field: func(c *Config) any { return &c.Cluster.Transport.Cert }},
 		{Name: "quinto.cluster_tls_key", Doc: "PEM file with the private key for this certificate.",
-			field: func(c *Config) any { return &c.Cluster.Wires.Key }},
+			field: func(c *Config) any { return &c.Cluster.Transport.Key }},
 		{Name: "quinto.gossip_key_file", Doc: "File with the keys that encrypt gossip (`quinto certs gossip-key`), the same on all nodes.",
-			field: func(c *Config) any { return &c.Cluster.Wires.GossipKeys }},
+			field: func(c *Config) any { return &c.Cluster.Transport.GossipKeys }},
 		{Name: "quinto.cluster_label", Doc: "Keeps clusters apart that could find each other by mistake. The same on all nodes of a cluster.",
 			check: func(text string) (string, bool) {
 				return "up to 63 letters, digits, `.`, `_` and `-`, the first a letter or digit", text == "" || nodeName.MatchString(text)
-			}, field: func(c *Config) any { return &c.Cluster.Wires.Label }},
+			}, field: func(c *Config) any { return &c.Cluster.Transport.Label }},
 		{Name: "quinto.insecure_plaintext_cluster", Default: "false", Doc: "Allow cluster and gossip addresses outside this machine without certificates and keys. Everybody who can reach these ports can then read and change all data.",
-			field: func(c *Config) any { return &c.Cluster.Wires.InsecurePlaintext }},
+			field: func(c *Config) any { return &c.Cluster.Transport.InsecurePlaintext }},
 		{Name: "quinto.http_tls_cert", Doc: "PEM file with the certificate of the public port, followed by intermediate certificates. Together with `…_key`, it turns on HTTPS (TLS 1.2 or newer).",
 			field: func(c *Config) any { return &c.HTTP.TLSCert }},
 		{Name: "quinto.http_tls_key", Doc: "PEM file with the private key for this certificate.",
@@ -84,11 +84,11 @@ func loopback(address string) bool {
 	return err == nil && (host == "localhost" || ip != nil && ip.IsLoopback())
 }
 
-// wireChecks checks the rules about the protection of the traffic between nodes (design D14):
+// transportChecks checks the rules about the protection of the traffic between nodes (design D14):
 // traffic that leaves the machine is encrypted and authenticated, unless the operator allows
 // plaintext.
-func (l *loader) wireChecks(c *Config) error {
-	w := c.Cluster.Wires
+func (l *loader) transportChecks(c *Config) error {
+	w := c.Cluster.Transport
 	for _, group := range []map[string]string{
 		{"quinto.cluster_tls_ca": w.CA, "quinto.cluster_tls_cert": w.Cert, "quinto.cluster_tls_key": w.Key},
 		{"quinto.http_tls_cert": c.HTTP.TLSCert, "quinto.http_tls_key": c.HTTP.TLSKey},

@@ -11,15 +11,15 @@ import (
 	"quinto/internal/certs"
 )
 
-// wireFlags are the flags of `quinto start` that protect the connections, by the names of their
+// tlsFlags are the flags of `quinto start` that protect the connections, by the names of their
 // settings.
-type wireFlags struct {
+type tlsFlags struct {
 	texts    map[string]*string
 	insecure bool
 }
 
-// wireSettings has the setting and the description of each flag.
-var wireSettings = map[string]struct{ setting, doc string }{
+// tlsSettings has the setting and the description of each flag.
+var tlsSettings = map[string]struct{ setting, doc string }{
 	"cluster-tls-ca":   {"quinto.cluster_tls_ca", "accept nodes with certificates from the authorities in `FILE`"},
 	"cluster-tls-cert": {"quinto.cluster_tls_cert", "certificate `FILE` that this node shows to other nodes"},
 	"cluster-tls-key":  {"quinto.cluster_tls_key", "private key `FILE` of that certificate"},
@@ -30,17 +30,17 @@ var wireSettings = map[string]struct{ setting, doc string }{
 
 const insecureFlag = "insecure-plaintext-cluster"
 
-func (f *wireFlags) add(flags *pflag.FlagSet) {
+func (f *tlsFlags) add(flags *pflag.FlagSet) {
 	f.texts = map[string]*string{}
-	for flag, s := range wireSettings {
+	for flag, s := range tlsSettings {
 		f.texts[flag] = flags.String(flag, "", s.doc)
 	}
 	flags.BoolVar(&f.insecure, insecureFlag, false, "allow plaintext between machines: everyone who can reach the ports can then read and change all data")
 }
 
 // settings adds the flags that were given to all.
-func (f *wireFlags) settings(given func(string) bool, all map[string]string) {
-	for flag, s := range wireSettings {
+func (f *tlsFlags) settings(given func(string) bool, all map[string]string) {
+	for flag, s := range tlsSettings {
 		if given(flag) {
 			all[s.setting] = *f.texts[flag]
 		}
