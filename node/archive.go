@@ -316,7 +316,7 @@ func (a *archiver) ship(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	lost, err := a.s.shelf().StoreSegment(ctx, h, data, a.open.Files(), a.n.fileSource())
+	lost, err := a.s.fileArchive().StoreSegment(ctx, h, data, a.open.Files(), a.n.fileSource())
 	if err != nil {
 		return err
 	}

@@ -56,9 +56,9 @@ func checkRecipients(c *config.Config) error {
 
 // openBackup returns an archive of this node's state. It includes everything that was
 // acknowledged before the call. If no leader can confirm that, it contains what this node has.
-// The files are copied to shelf first. If that is nil, they will be inside the archive. Every
+// The files are copied to fileArchive first. If that is nil, they will be inside the archive. Every
 // archive comes from here, so none leaves the node without the encryption that its settings ask for.
-func (n *Node) openBackup(ctx context.Context, q BackupRequest, shelf *backup.Shelf) (*takenBackup, error) {
+func (n *Node) openBackup(ctx context.Context, q BackupRequest, fileArchive *backup.FileArchive) (*takenBackup, error) {
 	to, err := backup.ParseRecipients(slices.Concat(n.config.Backup.Recipients, q.Recipients))
 	if err != nil {
 		return nil, err
@@ -88,15 +88,15 @@ func (n *Node) openBackup(ctx context.Context, q BackupRequest, shelf *backup.Sh
 		return &slowReader{rc, ctx, limit}, nil
 	}
 	var lost []files.File
-	if shelf != nil {
-		b.files, lost, err = shelf.Fill(ctx, b.files, b.from)
+	if fileArchive != nil {
+		b.files, lost, err = fileArchive.Fill(ctx, b.files, b.from)
 	} else {
 		b.files, lost, err = backup.EachFile(ctx, b.files, b.from.Has, files.ErrLost)
 	}
 	if err != nil {
 		return nil, errors.Join(err, b.close())
 	}
-	b.head.SetFiles(b.files, len(lost), shelf == nil)
+	b.head.SetFiles(b.files, len(lost), fileArchive == nil)
 	return b, nil
 }
 

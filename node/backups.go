@@ -207,7 +207,7 @@ func (s *scheduler) check(ctx context.Context) {
 	for {
 		select {
 		case name := <-s.toCheck:
-			err := s.shelf().Check(ctx, name)
+			err := s.fileArchive().Check(ctx, name)
 			if ctx.Err() != nil {
 				return
 			}

@@ -51,13 +51,13 @@ type BackupState struct {
 
 // scheduler makes archives at intervals, on one node.
 type scheduler struct {
-	n     *Node
-	c     config.Backup
-	place backup.Place
-	to    *backup.Recipients
-	shelf func() *backup.Shelf // only to be called once the cluster has an id
-	log   *slog.Logger
-	now   func() time.Time
+	n           *Node
+	c           config.Backup
+	place       backup.Place
+	to          *backup.Recipients
+	fileArchive func() *backup.FileArchive // only to be called once the cluster has an id
+	log         *slog.Logger
+	now         func() time.Time
 
 	making sync.Mutex // held from checking whether an archive is due until it is made
 
@@ -90,8 +90,8 @@ func newScheduler(n *Node, log *slog.Logger) (*scheduler, error) {
 		return nil, err
 	}
 	place = backup.WithKeys(place, backup.Keys{To: to})
-	shelf := sync.OnceValue(func() *backup.Shelf { return backup.NewShelf(place, n.state.ClusterID()) })
-	return &scheduler{n: n, c: c, place: place, to: to, shelf: shelf, log: log, now: time.Now, state: BackupState{To: place.String()}, cancel: func() {},
+	fileArchive := sync.OnceValue(func() *backup.FileArchive { return backup.NewFileArchive(place, n.state.ClusterID()) })
+	return &scheduler{n: n, c: c, place: place, to: to, fileArchive: fileArchive, log: log, now: time.Now, state: BackupState{To: place.String()}, cancel: func() {},
 		toCheck: make(chan string, 1), checks: map[string]ArchiveCheck{}}, nil
 }
 
@@ -306,14 +306,14 @@ func (s *scheduler) setBusy(busy bool) {
 func (s *scheduler) make(ctx context.Context, cluster string) (*backup.Head, error) {
 	s.setBusy(true)
 	defer s.setBusy(false)
-	b, err := s.n.openBackup(ctx, BackupRequest{Rate: s.c.BytesPerSecond}, s.shelf())
+	b, err := s.n.openBackup(ctx, BackupRequest{Rate: s.c.BytesPerSecond}, s.fileArchive())
 	if err != nil {
 		return nil, err
 	}
 	h := &b.head
 	name := backup.Name(h)
 	archive := backup.Pipe(func(w io.Writer) error { return b.encode(ctx, w) })
-	sum, err := s.shelf().StoreArchive(ctx, name, archive, b.files)
+	sum, err := s.fileArchive().StoreArchive(ctx, name, archive, b.files)
 	err = errors.Join(err, archive.Close(), b.close())
 	if s.n.auditOwn("backup.create", name, err); err != nil {
 		return nil, err
@@ -333,7 +333,7 @@ func (s *scheduler) make(ctx context.Context, cluster string) (*backup.Head, err
 		return nil, err
 	}
 	// This must not fail the new archive: the log waits for it, and a damaged segment can be why.
-	if _, err := s.shelf().Prune(ctx, s.mine); err != nil {
+	if _, err := s.fileArchive().Prune(ctx, s.mine); err != nil {
 		s.log.Error("files that no archive needs could not be removed", "error", s.fail(err))
 	}
 	return h, nil

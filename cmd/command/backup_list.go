@@ -142,13 +142,13 @@ func verifyFiles(ctx context.Context, address string, settings *config.Config, w
 	if err != nil {
 		return "", err
 	}
-	shelf := backup.NewShelf(place, sum.Head.Cluster)
+	fileArchive := backup.NewFileArchive(place, sum.Head.Cluster)
 	if name == "" {
-		err = shelf.OfSegments(ctx, func(f files.File) { list = append(list, f) })
+		err = fileArchive.OfSegments(ctx, func(f files.File) { list = append(list, f) })
 	}
 	if err != nil || len(list) == 0 {
 		return "", err
 	}
-	count, err := shelf.Verify(ctx, list)
-	return fmt.Sprintf("\nundamaged: %d files in %s", count, shelf), err
+	count, err := fileArchive.Verify(ctx, list)
+	return fmt.Sprintf("\nundamaged: %d files in %s", count, fileArchive), err
 }

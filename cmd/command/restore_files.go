@@ -24,10 +24,10 @@ type archivedFiles struct {
 	dry      bool // files are checked, and not stored
 	mayLack  bool
 
-	dir    string                        // of folder; can be changed until that is used
-	folder func() (*files.Folder, error) // not created for a state without files
-	shelf  *backup.Shelf
-	inside map[files.File]bool // taken out of the archive
+	dir         string                        // of folder; can be changed until that is used
+	folder      func() (*files.Folder, error) // not created for a state without files
+	fileArchive *backup.FileArchive
+	inside      map[files.File]bool // taken out of the archive
 
 	found, missing []files.File
 }
@@ -46,7 +46,7 @@ func (f *restoreFlags) openFiles(c *config.Config) (a *archivedFiles, err error)
 // buckets. A nil a takes none.
 func (a *archivedFiles) unpack(ctx context.Context, r *backup.Reader, db *pebble.DB) error {
 	if a != nil && a.place != nil {
-		a.shelf = backup.NewShelf(a.place, r.Head.Cluster)
+		a.fileArchive = backup.NewFileArchive(a.place, r.Head.Cluster)
 	}
 	if a == nil || !r.Head.Files.Inside {
 		return r.Finish(nil)
@@ -84,8 +84,8 @@ func (a *archivedFiles) open(ctx context.Context, f files.File) (io.ReadCloser, 
 			return nil, err
 		}
 		return folder.Open(f)
-	case a.shelf != nil:
-		return a.shelf.Open(ctx, f)
+	case a.fileArchive != nil:
+		return a.fileArchive.Open(ctx, f)
 	}
 	return nil, files.ErrLost
 }
@@ -121,8 +121,8 @@ func (a *archivedFiles) others(ctx context.Context, db *pebble.DB, do func(conte
 		return err
 	}
 	where := "standard input has nothing beside it"
-	if a.shelf != nil {
-		where = "are " + a.shelf.Problem() + " in " + a.shelf.String()
+	if a.fileArchive != nil {
+		where = "are " + a.fileArchive.Problem() + " in " + a.fileArchive.String()
 	}
 	return fmt.Errorf("%d files of attachments are not in the archive, and %s (%s): %w", len(a.missing), where, backup.Names(a.missing), errMissingFiles)
 }

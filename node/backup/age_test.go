@@ -106,8 +106,8 @@ func TestSizeOfEncryptedFiles(t *testing.T) {
 	}
 }
 
-// shelved stores an encrypted archive whose files are on the shelf.
-func shelved(t *testing.T, s *Shelf, all texts, list []files.File) string {
+// withArchivedFiles stores an encrypted archive whose files are in the file archive.
+func withArchivedFiles(t *testing.T, s *FileArchive, all texts, list []files.File) string {
 	t.Helper()
 	_, _, err := s.Fill(t.Context(), list, all.open)
 	check(t, err)
@@ -127,8 +127,8 @@ func shelved(t *testing.T, s *Shelf, all texts, list []files.File) string {
 func TestEncryptedPlaceNeedsNoKeyToBeKept(t *testing.T) {
 	ctx, dir, k, all := t.Context(), &Folder{t.TempDir()}, newKeys(t), texts{}
 	p := WithKeys(dir, Keys{To: k.To})
-	s, list := NewShelf(p, segmentCluster), all.add("of an archive", "", "of a segment", "of nothing")
-	name := shelved(t, s, all, list[:2])
+	s, list := NewFileArchive(p, segmentCluster), all.add("of an archive", "", "of a segment", "of nothing")
+	name := withArchivedFiles(t, s, all, list[:2])
 	segmentName, _, err := ship(t, s, 1, list[2], all.open)
 	check(t, err)
 	_, _, err = s.Fill(ctx, list, all.open)
@@ -139,7 +139,7 @@ func TestEncryptedPlaceNeedsNoKeyToBeKept(t *testing.T) {
 	if rows, _, err := List(ctx, p); err != nil || len(rows) != 1 || !rows[0].Encrypted || rows[0].Files.Count != 2 {
 		t.Fatal(rows, err)
 	}
-	_, err = NewShelf(WithKeys(dir, k), segmentCluster).Verify(ctx, []files.File{list[0], list[1], list[2]})
+	_, err = NewFileArchive(WithKeys(dir, k), segmentCluster).Verify(ctx, []files.File{list[0], list[1], list[2]})
 	check(t, err)
 
 	segment, _ := ParseSegment(segmentName)
@@ -183,18 +183,18 @@ func TestEncryptedPlaceNeedsNoKeyToBeKept(t *testing.T) {
 func TestNewRecipientsNeedNoOldKey(t *testing.T) {
 	dir, old, next, all := &Folder{t.TempDir()}, newKeys(t), newKeys(t), texts{}
 	list := all.add("a")
-	_, _, err := NewShelf(dir, segmentCluster).Fill(t.Context(), list, all.open)
+	_, _, err := NewFileArchive(dir, segmentCluster).Fill(t.Context(), list, all.open)
 	check(t, err)
-	var s *Shelf
+	var s *FileArchive
 	for _, k := range []Keys{old, next} {
-		s = NewShelf(WithKeys(dir, Keys{To: k.To}), segmentCluster)
-		shelved(t, s, all, list)
+		s = NewFileArchive(WithKeys(dir, Keys{To: k.To}), segmentCluster)
+		withArchivedFiles(t, s, all, list)
 	}
 	if removed, err := s.Prune(t.Context(), func() bool { return true }); removed != 2 || err != nil {
 		t.Fatal("the plain copy and the one for the old key:", removed, err)
 	}
 	for want, k := range map[error]Keys{nil: next, ErrDamaged: old} {
-		if _, err := NewShelf(WithKeys(dir, k), segmentCluster).Verify(t.Context(), list); !errors.Is(err, want) {
+		if _, err := NewFileArchive(WithKeys(dir, k), segmentCluster).Verify(t.Context(), list); !errors.Is(err, want) {
 			t.Error(err)
 		}
 	}
@@ -206,7 +206,7 @@ func TestGoldenEncrypted(t *testing.T) {
 	list, key := all.add("a file"), filepath.Join(dir.Dir, "identity.txt")
 	if _, err := os.Stat(key); err != nil {
 		k := newKeys(t)
-		_, _, err := ship(t, NewShelf(WithKeys(dir, k), segmentCluster), 1, list[0], all.open)
+		_, _, err := ship(t, NewFileArchive(WithKeys(dir, k), segmentCluster), 1, list[0], all.open)
 		check(t, errors.Join(err, os.WriteFile(key, []byte(k.With[0].(*age.X25519Identity).String()+"\n"), 0o600)))
 		t.Error("written anew")
 	}
@@ -221,7 +221,7 @@ func TestGoldenEncrypted(t *testing.T) {
 		_, err = LastTerm(t.Context(), place, segmentCluster, &segments[0])
 		check(t, err)
 	}
-	_, err = NewShelf(p, segmentCluster).Verify(t.Context(), list)
+	_, err = NewFileArchive(p, segmentCluster).Verify(t.Context(), list)
 	check(t, err)
 }
 
@@ -243,8 +243,8 @@ func TestRealAgeReadsEverything(t *testing.T) {
 	to, err := ParseRecipients([]string{public})
 	check(t, err)
 	dir, all := &Folder{t.TempDir()}, texts{}
-	s, list := NewShelf(WithKeys(dir, Keys{To: to}), segmentCluster), all.add("a file")
-	name := shelved(t, s, all, list)
+	s, list := NewFileArchive(WithKeys(dir, Keys{To: to}), segmentCluster), all.add("a file")
+	name := withArchivedFiles(t, s, all, list)
 	segment, _, err := ship(t, s, 1, list[0], all.open)
 	check(t, err)
 	read := func(path ...string) []byte { return run(nil, "age", "-d", "-i", key, filepath.Join(path...)) }

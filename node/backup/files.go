@@ -40,7 +40,7 @@ const copiers = 8
 type Files struct {
 	Count int64 `json:"count"`
 	Bytes int64 `json:"bytes"` // of all of them
-	// Inside says that the archive contains them. Otherwise they are on the Shelf beside it.
+	// Inside says that the archive contains them. Otherwise they are in the FileArchive beside it.
 	Inside bool `json:"inside"`
 	// Lost counts further files that the state names, and of which no copy was found.
 	Lost int64 `json:"lost"`

@@ -112,7 +112,7 @@ func TestGoldenFiles(t *testing.T) {
 }
 
 // ship stores a segment whose only entry links f.
-func ship(t *testing.T, s *Shelf, index uint64, f files.File, from Source) (name string, lost []files.File, err error) {
+func ship(t *testing.T, s *FileArchive, index uint64, f files.File, from Source) (name string, lost []files.File, err error) {
 	t.Helper()
 	var c links.Change
 	c.Link(&links.Row{Location: "x", File: f.Name, Size: f.Size, Record: "/buckets/b/collections/c/records/r"})
@@ -126,7 +126,7 @@ func ship(t *testing.T, s *Shelf, index uint64, f files.File, from Source) (name
 
 func TestSegmentWaitsForItsFiles(t *testing.T) {
 	p, all := &Folder{t.TempDir()}, texts{}
-	s, f := NewShelf(p, segmentCluster), all.add("a")[0]
+	s, f := NewFileArchive(p, segmentCluster), all.add("a")[0]
 	for _, from := range []Source{texts{f: "b"}.open, func(context.Context, files.File) (io.ReadCloser, error) { return nil, files.ErrUnavailable }} {
 		_, _, err := ship(t, s, 1, f, from)
 		if stored, _ := Segments(t.Context(), p); err == nil || len(stored) > 0 {
@@ -138,8 +138,8 @@ func TestSegmentWaitsForItsFiles(t *testing.T) {
 	}
 }
 
-func TestShelfReplacesDamagedFiles(t *testing.T) {
-	s, all := NewShelf(&Folder{t.TempDir()}, segmentCluster), texts{}
+func TestFileArchiveReplacesDamagedFiles(t *testing.T) {
+	s, all := NewFileArchive(&Folder{t.TempDir()}, segmentCluster), texts{}
 	list := all.add("a")
 	check(t, s.folder.Put(t.Context(), list[0].Name, strings.NewReader("b"), 1))
 	if _, err := s.Verify(t.Context(), list); !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), list[0].Name) {
@@ -157,9 +157,9 @@ func TestShelfReplacesDamagedFiles(t *testing.T) {
 func TestPrune(t *testing.T) {
 	ctx, p, all := t.Context(), &Folder{t.TempDir()}, texts{}
 	list := all.add("of an archive", "of a segment", "of a segment that comes meanwhile", "of nothing")
-	s, other := NewShelf(p, segmentCluster), NewShelf(p, "another")
-	for _, shelf := range []*Shelf{s, other} {
-		_, _, err := shelf.Fill(ctx, list, all.open)
+	s, other := NewFileArchive(p, segmentCluster), NewFileArchive(p, "another")
+	for _, fileArchive := range []*FileArchive{s, other} {
+		_, _, err := fileArchive.Fill(ctx, list, all.open)
 		check(t, err)
 	}
 	segment, _, err := ship(t, s, 1, list[1], all.open)

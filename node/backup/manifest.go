@@ -28,7 +28,7 @@ const (
 type manifest struct {
 	Version int    `json:"version"`
 	SHA256  string `json:"sha256"` // of the encrypted bytes
-	// Files are the names on the Shelf that have to stay for as long as it does.
+	// Files are the names in the FileArchive that have to stay for as long as it does.
 	Files []string `json:"files,omitempty"`
 }
 

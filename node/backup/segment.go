@@ -62,7 +62,7 @@ type SegmentHead struct {
 	// if more entries were waiting when the segment ended.
 	Revision  fsm.Revision `json:"revision,omitempty"`
 	StateHash string       `json:"state_hash,omitempty"`
-	// Files is the number of files that the entries name. They are on the Shelf.
+	// Files is the number of files that the entries name. They are in the FileArchive.
 	Files int `json:"files,omitempty"`
 }
 

@@ -164,7 +164,7 @@ func StoreSegment(ctx context.Context, p Place, h *SegmentHead, data []byte) err
 }
 
 // storeEncryptedSegment is StoreSegment for a place with recipients. The segment needs the names
-// beside on the shelf.
+// beside in the file archive.
 func storeEncryptedSegment(ctx context.Context, p Place, h SegmentHead, data []byte, beside []string) error {
 	plain, err := NewSegmentReader(bytes.NewReader(data)) // checked now, because later it takes a key
 	if err == nil {

@@ -17,7 +17,8 @@ import (
 type Summary struct {
 	Head  Head
 	Bytes int64 // size of the archive
-	// Beside are the files that belong to the archive and are not inside it. Shelf.Verify checks them.
+	// Beside are the files that belong to the archive and are not inside it. FileArchive.Verify checks
+	// them.
 	Beside []files.File
 }
 
@@ -136,7 +137,7 @@ func Store(ctx context.Context, p Place, name string, r io.Reader) (*Summary, er
 	return storeArchive(ctx, p, name, r, nil)
 }
 
-// storeArchive is Store for an archive that needs the names beside on the shelf.
+// storeArchive is Store for an archive that needs the names beside in the file archive.
 func storeArchive(ctx context.Context, p Place, name string, r io.Reader, beside []string) (*Summary, error) {
 	h, size, r, err := Peek(r)
 	if err != nil {

@@ -14,17 +14,19 @@ import (
 	"quinto/api/attach/files"
 )
 
-// FileFolder is the folder below the archives that has a Shelf for each cluster.
+// FileFolder is the folder below the archives that has a FileArchive for each cluster.
 const FileFolder = "files"
 
-// rereadOneIn says which share of the files on a shelf each new archive reads again. All archives
-// rely on the one copy, so a damaged one has to be replaced while the cluster still has the file.
+// rereadOneIn says which share of the files in a file archive each new archive reads again. All
+// archives rely on the one copy, so a damaged one has to be replaced while the cluster still has
+// the file.
 const rereadOneIn = 30
 
-// Shelf has the files that the scheduled archives and the segments of one cluster name, each once.
-// Files are put there before what names them. Clusters share none, so that none can remove a file
-// of another. Its methods can be called from any goroutine, but Fill and Prune only one at a time.
-type Shelf struct {
+// FileArchive has the files that the scheduled archives and the segments of one cluster name, each
+// once. Files are put there before what names them. Clusters share none, so that none can remove a
+// file of another. Its methods can be called from any goroutine, but Fill and Prune only one at a
+// time.
+type FileArchive struct {
 	place   Place // of the archives
 	folder  Place
 	cluster string
@@ -36,17 +38,17 @@ type Shelf struct {
 	names  []string        // see listed
 }
 
-// NewShelf returns the shelf of a cluster in a place of archives. It reads nothing.
-func NewShelf(p Place, cluster string) *Shelf {
+// NewFileArchive returns the file archive of a cluster in a place of archives. It reads nothing.
+func NewFileArchive(p Place, cluster string) *FileArchive {
 	folder := p.Below(path.Join(FileFolder, cluster[:min(clusterPart, len(cluster))]))
-	return &Shelf{place: p, folder: folder, cluster: cluster, keys: keysOf(p), reread: rereadOneIn}
+	return &FileArchive{place: p, folder: folder, cluster: cluster, keys: keysOf(p), reread: rereadOneIn}
 }
 
-// String returns where the shelf is.
-func (s *Shelf) String() string { return s.folder.String() }
+// String returns where the file archive is.
+func (s *FileArchive) String() string { return s.folder.String() }
 
 // Open is a Source.
-func (s *Shelf) Open(ctx context.Context, f files.File) (io.ReadCloser, error) {
+func (s *FileArchive) Open(ctx context.Context, f files.File) (io.ReadCloser, error) {
 	if !files.ValidName(f.Name) {
 		return nil, fmt.Errorf("%w: %.100q", files.ErrName, f.Name)
 	}
@@ -60,8 +62,8 @@ func (s *Shelf) Open(ctx context.Context, f files.File) (io.ReadCloser, error) {
 	return readCloser{files.Verify(f, rc), rc}, nil
 }
 
-// ensure copies f to the shelf and reads it back, unless a good copy is there.
-func (s *Shelf) ensure(ctx context.Context, f files.File, from Source) error {
+// ensure copies f to the file archive and reads it back, unless a good copy is there.
+func (s *FileArchive) ensure(ctx context.Context, f files.File, from Source) error {
 	if s.keys.To != nil {
 		return s.ensureEncrypted(ctx, f, from)
 	}
@@ -79,9 +81,9 @@ func (s *Shelf) ensure(ctx context.Context, f files.File, from Source) error {
 	return nil
 }
 
-// Fill copies the files of an archive that the shelf lacks. It returns those that are there now, and
-// those that from has lost.
-func (s *Shelf) Fill(ctx context.Context, list []files.File, from Source) (there, lost []files.File, err error) {
+// Fill copies the files of an archive that the file archive lacks. It returns those that are there
+// now, and those that from has lost.
+func (s *FileArchive) Fill(ctx context.Context, list []files.File, from Source) (there, lost []files.File, err error) {
 	if len(list) == 0 {
 		return nil, nil, nil
 	}
@@ -98,13 +100,13 @@ func (s *Shelf) Fill(ctx context.Context, list []files.File, from Source) (there
 }
 
 // StoreArchive is Store for an archive whose files Fill has returned as list.
-func (s *Shelf) StoreArchive(ctx context.Context, name string, r io.Reader, list []files.File) (*Summary, error) {
+func (s *FileArchive) StoreArchive(ctx context.Context, name string, r io.Reader, list []files.File) (*Summary, error) {
 	return storeArchive(ctx, s.place, name, r, s.namesOf(list))
 }
 
 // StoreSegment stores the files of list, and then the segment that names them. It returns the files
 // that from has lost: the log must not wait for those for ever.
-func (s *Shelf) StoreSegment(ctx context.Context, h *SegmentHead, data []byte, list []files.File, from Source) (lost []files.File, err error) {
+func (s *FileArchive) StoreSegment(ctx context.Context, h *SegmentHead, data []byte, list []files.File, from Source) (lost []files.File, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.spared != nil {
@@ -125,7 +127,7 @@ func (s *Shelf) StoreSegment(ctx context.Context, h *SegmentHead, data []byte, l
 // Prune removes the files that no archive and no segment names, and returns their number. If one of
 // those cannot be read, it removes nothing. It stops when mine reports that another node has taken
 // over, because that one may be about to name them.
-func (s *Shelf) Prune(ctx context.Context, mine func() bool) (removed int, err error) {
+func (s *FileArchive) Prune(ctx context.Context, mine func() bool) (removed int, err error) {
 	s.spare(map[string]bool{})
 	defer s.spare(nil)
 	names, err := s.folder.List(ctx)
@@ -153,14 +155,14 @@ func (s *Shelf) Prune(ctx context.Context, mine func() bool) (removed int, err e
 	return removed, err
 }
 
-func (s *Shelf) spare(names map[string]bool) {
+func (s *FileArchive) spare(names map[string]bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.spared = names
 }
 
-// ofArchives calls visit for each file that an archive expects on the shelf.
-func (s *Shelf) ofArchives(ctx context.Context, visit func(files.File)) error {
+// ofArchives calls visit for each file that an archive expects in the file archive.
+func (s *FileArchive) ofArchives(ctx context.Context, visit func(files.File)) error {
 	names, err := s.place.List(ctx)
 	if err != nil {
 		return err
@@ -177,7 +179,7 @@ func (s *Shelf) ofArchives(ctx context.Context, visit func(files.File)) error {
 	return nil
 }
 
-func (s *Shelf) ofArchive(ctx context.Context, name string) (_ []files.File, err error) {
+func (s *FileArchive) ofArchive(ctx context.Context, name string) (_ []files.File, err error) {
 	rc, err := s.place.Open(ctx, name)
 	if err != nil {
 		return nil, err
@@ -199,8 +201,8 @@ func (s *Shelf) ofArchive(ctx context.Context, name string) (_ []files.File, err
 
 // OfSegments calls visit for each file that a segment of the cluster names. Of segments without
 // files it reads only the head. Without identities, the files of an encrypted one have their names
-// on the shelf, and no size. Errors name the segment.
-func (s *Shelf) OfSegments(ctx context.Context, visit func(files.File)) error {
+// in the file archive, and no size. Errors name the segment.
+func (s *FileArchive) OfSegments(ctx context.Context, visit func(files.File)) error {
 	all, err := Segments(ctx, s.place)
 	if err != nil {
 		return err
@@ -241,7 +243,7 @@ func (s *Shelf) OfSegments(ctx context.Context, visit func(files.File)) error {
 
 // Verify reads every byte of the files of list, each once, and returns their number. It reorders
 // list. ErrDamaged: some are missing or have other bytes.
-func (s *Shelf) Verify(ctx context.Context, list []files.File) (int, error) {
+func (s *FileArchive) Verify(ctx context.Context, list []files.File) (int, error) {
 	slices.SortFunc(list, func(a, b files.File) int { return strings.Compare(a.Name, b.Name) })
 	good, bad, err := EachFile(ctx, slices.Compact(list), Source(s.Open).Check, files.ErrLost, files.ErrDamaged)
 	if len(bad) > 0 {
@@ -250,12 +252,12 @@ func (s *Shelf) Verify(ctx context.Context, list []files.File) (int, error) {
 	return len(good), err
 }
 
-func (s *Shelf) lacks(bad []files.File) error {
+func (s *FileArchive) lacks(bad []files.File) error {
 	return fmt.Errorf("%w: %d files in %s are %s: %s", ErrDamaged, len(bad), s, s.Problem(), Names(bad))
 }
 
 // Problem says in a few words what can be wrong with files that Open does not return whole.
-func (s *Shelf) Problem() string {
+func (s *FileArchive) Problem() string {
 	if len(s.keys.With) > 0 {
 		return "missing, damaged or encrypted to another key"
 	}

@@ -13,9 +13,9 @@ import (
 	"quinto/api/attach/files"
 )
 
-// An encrypted file on a Shelf has the name HASH-ID.age. HASH is the SHA-256 of its own name, which
-// would give away the hash of its bytes. ID is that of the recipients: with new ones, all files are
-// stored again, so that a new archive never needs an old key.
+// An encrypted file in a FileArchive has the name HASH-ID.age. HASH is the SHA-256 of its own name,
+// which would give away the hash of its bytes. ID is that of the recipients: with new ones, all
+// files are stored again, so that a new archive never needs an old key.
 const encryptedSuffix = ".age"
 
 func hiddenName(f files.File) string {
@@ -24,22 +24,22 @@ func hiddenName(f files.File) string {
 }
 
 // nameOf returns the name under which f is stored now.
-func (s *Shelf) nameOf(f files.File) string {
+func (s *FileArchive) nameOf(f files.File) string {
 	if s.keys.To == nil {
 		return f.Name
 	}
 	return hiddenName(f) + s.keys.To.id + encryptedSuffix
 }
 
-func (s *Shelf) namesOf(list []files.File) (names []string) {
+func (s *FileArchive) namesOf(list []files.File) (names []string) {
 	for _, f := range list {
 		names = append(names, s.nameOf(f))
 	}
 	return names
 }
 
-// ensureEncrypted is ensure for a shelf with recipients.
-func (s *Shelf) ensureEncrypted(ctx context.Context, f files.File, from Source) error {
+// ensureEncrypted is ensure for a file archive with recipients.
+func (s *FileArchive) ensureEncrypted(ctx context.Context, f files.File, from Source) error {
 	_, err := checkEncrypted(ctx, s.folder, s.nameOf(f))
 	if !errors.Is(err, ErrNone) && !errors.Is(err, ErrDamaged) {
 		return err
@@ -54,7 +54,7 @@ func (s *Shelf) ensureEncrypted(ctx context.Context, f files.File, from Source) 
 }
 
 // openEncrypted opens the first copy of f that the identities can decrypt. Errors are those of Open.
-func (s *Shelf) openEncrypted(ctx context.Context, f files.File) (io.ReadCloser, error) {
+func (s *FileArchive) openEncrypted(ctx context.Context, f files.File) (io.ReadCloser, error) {
 	lost := fmt.Errorf("%w: %s/%s", files.ErrLost, s, f.Name)
 	if len(s.keys.With) == 0 {
 		return nil, lost
@@ -86,8 +86,8 @@ func (s *Shelf) openEncrypted(ctx context.Context, f files.File) (io.ReadCloser,
 	return nil, lost
 }
 
-// listed returns the names that the shelf had at the first call.
-func (s *Shelf) listed(ctx context.Context) (_ []string, err error) {
+// listed returns the names that the file archive had at the first call.
+func (s *FileArchive) listed(ctx context.Context) (_ []string, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.names == nil {
@@ -98,12 +98,12 @@ func (s *Shelf) listed(ctx context.Context) (_ []string, err error) {
 	return s.names, err
 }
 
-// Check reads every byte of an archive and of its files on the shelf. It needs no key: what is
-// encrypted is compared with its manifest. Errors are those of Verify.
-func (s *Shelf) Check(ctx context.Context, name string) error {
+// Check reads every byte of an archive and of its files in the file archive. It needs no key: what
+// is encrypted is compared with its manifest. Errors are those of Verify.
+func (s *FileArchive) Check(ctx context.Context, name string) error {
 	sum, err := VerifyIn(ctx, s.place, name)
 	if err == nil {
-		_, err = NewShelf(s.place, sum.Head.Cluster).Verify(ctx, sum.Beside)
+		_, err = NewFileArchive(s.place, sum.Head.Cluster).Verify(ctx, sum.Beside)
 	}
 	if !errors.Is(err, ErrEncrypted) {
 		return err
@@ -125,7 +125,7 @@ func (s *Shelf) Check(ctx context.Context, name string) error {
 	return err
 }
 
-// named returns the files of m under their names on the shelf, without sizes.
+// named returns the files of m under their names in the file archive, without sizes.
 func (m *manifest) named() (list []files.File) {
 	for _, name := range m.Files {
 		list = append(list, files.File{Name: name})
@@ -133,7 +133,7 @@ func (m *manifest) named() (list []files.File) {
 	return list
 }
 
-// ofManifest returns the files that an encrypted archive or segment expects on the shelf.
+// ofManifest returns the files that an encrypted archive or segment expects in the file archive.
 func ofManifest(ctx context.Context, p Place, name string) ([]files.File, error) {
 	m, err := readManifest(ctx, p, name)
 	if err != nil {
