@@ -82,15 +82,15 @@ type Files struct {
 	uploads, downloads *fairqueue.Limiter
 	turns              turns
 	intake             intake
-	brake              *brake
+	throttle           *throttle
 }
 
 // New returns a Files. It does not change c. revision returns that of this node's state.
 func New(service Service, store Store, c *config.Config, revision func() fsm.Revision) *Files {
 	return &Files{service: service, store: store, config: c, cors: cors.New(c),
 		uploads: fairqueue.NewLimiter(uploadsLimit, c.Attachments.Uploads, 0), downloads: fairqueue.NewLimiter(downloadsLimit, MaxDownloads, 0),
-		brake: newBrake(revision, c.Attachments.BusyBytes, runtime.GOMAXPROCS(0)),
-		turns: turns{most: c.Attachments.UserUploads, users: map[fairqueue.Who]*queue{}}}
+		throttle: newThrottle(revision, c.Attachments.BusyBytes, runtime.GOMAXPROCS(0)),
+		turns:    turns{most: c.Attachments.UserUploads, users: map[fairqueue.Who]*queue{}}}
 }
 
 // Limiters implements api.Files.

@@ -181,7 +181,7 @@ func (f *form) readFile(part *multipart.Part, filename string) (err error) {
 	content := &counter{from: part}
 	if bad := f.allowed.CheckFilename(filename); bad != nil {
 		f.badFile = bad
-	} else if f.file, err = f.store.Put(f.ctx, f.brake.on(f.ctx, content), f.allowed.Bytes); errors.Is(err, files.ErrTooLarge) {
+	} else if f.file, err = f.store.Put(f.ctx, f.throttle.on(f.ctx, content), f.allowed.Bytes); errors.Is(err, files.ErrTooLarge) {
 		f.badFile = f.allowed.Check(max(content.bytes, f.client.Length())) // as near to its size as is known
 	} else {
 		return err

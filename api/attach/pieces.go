@@ -55,7 +55,7 @@ func (c *call) patch(open *links.Resumable) (*protocol.Response, error) {
 		if pieces < plan.MaxPieces/2 { // the others are for the client to make
 			next.until, most = time.Now().Add(pieceTime), min(most, pieceBytes)
 		}
-		file, err := c.store.Put(c.ctx, c.brake.on(c.ctx, io.LimitReader(next, most)), most)
+		file, err := c.store.Put(c.ctx, c.throttle.on(c.ctx, io.LimitReader(next, most)), most)
 		if err != nil {
 			return nil, err
 		}

@@ -18,12 +18,12 @@ func TestUploadsGiveWayToManyWrites(t *testing.T) {
 	}{
 		"busy":       {2 * busyWrites * 2, 8 << 20, 1 << 20, 4 * time.Second},
 		"few writes": {busyWrites, 8 << 20, 1 << 20, 0},
-		"small file": {2 * busyWrites * 2, brakeStep - 1, 1, 0},
+		"small file": {2 * busyWrites * 2, throttleStep - 1, 1, 0},
 		"turned off": {2 * busyWrites * 2, 8 << 20, 0, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			start := time.Now()
-			b := newBrake(func() fsm.Revision { return fsm.Revision(time.Since(start).Seconds() * float64(c.writes)) }, c.setting, 2)
+			b := newThrottle(func() fsm.Revision { return fsm.Revision(time.Since(start).Seconds() * float64(c.writes)) }, c.setting, 2)
 			var took time.Duration
 			for range 2 { // the first upload begins the count
 				time.Sleep(time.Second)
@@ -43,7 +43,7 @@ func TestUploadsGiveWayToManyWrites(t *testing.T) {
 func TestShortStallOfWritesDoesNotReleaseUploads(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var at fsm.Revision
-		b := newBrake(func() fsm.Revision { return at }, 1<<20, 1)
+		b := newThrottle(func() fsm.Revision { return at }, 1<<20, 1)
 		for i, step := range []struct {
 			writes fsm.Revision
 			in     time.Duration

@@ -22,12 +22,12 @@ const (
 	// busyFor is how long a node stays busy after such a window. Without it, one slow sync would
 	// release the uploads, and they would keep the writes below busyWrites from then on.
 	busyFor = time.Second
-	// brakeStep is how many bytes are read between two waits. Smaller files never wait.
-	brakeStep = 128 << 10
+	// throttleStep is how many bytes are read between two waits. Smaller files never wait.
+	throttleStep = 128 << 10
 )
 
-// brake is shared by all uploads of a node. A nil brake does nothing.
-type brake struct {
+// throttle is shared by all uploads of a node. A nil throttle does nothing.
+type throttle struct {
 	revision func() fsm.Revision
 	writes   float64 // a second, from which it holds
 	bytes    *rate.Limiter
@@ -38,16 +38,16 @@ type brake struct {
 	until   time.Time    // it holds
 }
 
-// newBrake allows so many bytes a second for each processor while the node is busy; 0: all.
-func newBrake(revision func() fsm.Revision, bytes int64, processors int) *brake {
+// newThrottle allows so many bytes a second for each processor while the node is busy; 0: all.
+func newThrottle(revision func() fsm.Revision, bytes int64, processors int) *throttle {
 	if bytes == 0 {
 		return nil
 	}
-	return &brake{revision: revision, writes: float64(busyWrites * processors),
-		bytes: rate.NewLimiter(rate.Limit(bytes*int64(processors)), brakeStep)}
+	return &throttle{revision: revision, writes: float64(busyWrites * processors),
+		bytes: rate.NewLimiter(rate.Limit(bytes*int64(processors)), throttleStep)}
 }
 
-func (b *brake) busy() bool {
+func (b *throttle) busy() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if age := time.Since(b.counted); age >= busyWindow {
@@ -61,25 +61,25 @@ func (b *brake) busy() bool {
 }
 
 // on returns a reader of r that waits while the node is busy, but not beyond the end of ctx.
-func (b *brake) on(ctx context.Context, r io.Reader) io.Reader {
+func (b *throttle) on(ctx context.Context, r io.Reader) io.Reader {
 	if b == nil {
 		return r
 	}
-	return &braked{brake: b, ctx: ctx, from: r, left: brakeStep}
+	return &throttled{throttle: b, ctx: ctx, from: r, left: throttleStep}
 }
 
-type braked struct {
-	*brake
+type throttled struct {
+	*throttle
 	ctx  context.Context
 	from io.Reader
 	left int // bytes until the next wait
 }
 
 // Read implements io.Reader.
-func (b *braked) Read(p []byte) (int, error) {
+func (b *throttled) Read(p []byte) (int, error) {
 	if b.left == 0 {
-		if b.left = brakeStep; b.busy() {
-			if err := b.bytes.WaitN(b.ctx, brakeStep); err != nil {
+		if b.left = throttleStep; b.busy() {
+			if err := b.bytes.WaitN(b.ctx, throttleStep); err != nil {
 				return 0, err
 			}
 		}
