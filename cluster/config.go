@@ -89,10 +89,10 @@ type Config struct {
 	GossipLabel string
 	// Tracer gets the steps of proposals whose context has a trace. It can be nil.
 	Tracer *trace.Tracer
-	// SettingMarks returns a keyed hash of each setting that changes answers, by name. The key is
-	// the cluster id. With TLS, the hashes are compared with the leader's. nil: nothing is
+	// SettingFingerprints returns a keyed hash of each setting that changes answers, by name. The key
+	// is the cluster id. With TLS, the hashes are compared with the leader's. nil: nothing is
 	// compared.
-	SettingMarks func(key []byte) map[string][]byte
+	SettingFingerprints func(key []byte) map[string][]byte
 	// InsecurePlaintext allows addresses outside loopback without TLS and GossipKeys.
 	InsecurePlaintext bool
 	// Listen and Dial make the connections that TLS runs on. nil: plain TCP.

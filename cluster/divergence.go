@@ -18,34 +18,34 @@ import (
 // DefaultCompareInterval is how often a node compares its state with the other voters'.
 const DefaultCompareInterval = 5 * time.Second
 
-func encodeStateMarks(marks []fsm.Mark) []byte {
-	b := binary.AppendUvarint(nil, uint64(len(marks)))
-	for _, m := range marks {
+func encodeStateCheckpoints(checkpoints []fsm.Checkpoint) []byte {
+	b := binary.AppendUvarint(nil, uint64(len(checkpoints)))
+	for _, m := range checkpoints {
 		b = appendString(binary.AppendUvarint(b, m.Index), string(m.Hash[:]))
 	}
 	return b
 }
 
-func decodeStateMarks(b []byte) (map[uint64][sha256.Size]byte, error) {
+func decodeStateCheckpoints(b []byte) (map[uint64][sha256.Size]byte, error) {
 	d := decoder{b: b}
 	n := d.uint()
-	if n > fsm.MarksKept+1 {
-		return nil, fmt.Errorf("%w: %d marks", fsm.ErrCorrupt, n)
+	if n > fsm.CheckpointsKept+1 {
+		return nil, fmt.Errorf("%w: %d checkpoints", fsm.ErrCorrupt, n)
 	}
-	marks := make(map[uint64][sha256.Size]byte, n)
+	checkpoints := make(map[uint64][sha256.Size]byte, n)
 	for range n {
 		var h [sha256.Size]byte
 		at := d.uint()
 		if copy(h[:], d.bytes()) != len(h) && d.err == nil {
 			d.err = fmt.Errorf("%w: a hash between nodes", fsm.ErrCorrupt)
 		}
-		marks[at] = h
+		checkpoints[at] = h
 	}
-	return marks, d.err
+	return checkpoints, d.err
 }
 
-func (n *Node) serveMarks(context.Context, []byte) (callStatusCode, []byte) {
-	return statusOK, encodeStateMarks(n.fsm.Marks())
+func (n *Node) serveCheckpoints(context.Context, []byte) (callStatusCode, []byte) {
+	return statusOK, encodeStateCheckpoints(n.fsm.Checkpoints())
 }
 
 // compareLoop compares this node's rolling hash with those of the other voters, at log positions
@@ -65,8 +65,8 @@ func (n *Node) compareLoop() {
 		case <-n.ctx.Done():
 			return
 		}
-		own := n.fsm.Marks()
-		v := judge(own, n.peerMarks(), n.voters())
+		own := n.fsm.Checkpoints()
+		v := judge(own, n.peerCheckpoints(), n.voters())
 		if v.wrong {
 			n.stopWithWrongState(&v)
 			return
@@ -78,8 +78,9 @@ func (n *Node) compareLoop() {
 	}
 }
 
-// peerMarks asks the other voters for their marks. Voters that do not answer are left out.
-func (n *Node) peerMarks() map[string]map[uint64][sha256.Size]byte {
+// peerCheckpoints asks the other voters for their checkpoints. Voters that do not answer are left
+// out.
+func (n *Node) peerCheckpoints() map[string]map[uint64][sha256.Size]byte {
 	ctx, cancel := context.WithTimeout(n.ctx, statusTimeout)
 	defer cancel()
 	var mu sync.Mutex
@@ -91,18 +92,18 @@ func (n *Node) peerMarks() map[string]map[uint64][sha256.Size]byte {
 			continue
 		}
 		wg.Go(func() {
-			f, err := n.client.call(ctx, name, n.peerAddr(name, string(s.Address)), callMarks, nil)
+			f, err := n.client.call(ctx, name, n.peerAddr(name, string(s.Address)), callCheckpoints, nil)
 			if err != nil || f.status != statusOK {
 				return // no answer
 			}
-			marks, err := decodeStateMarks(f.payload)
+			checkpoints, err := decodeStateCheckpoints(f.payload)
 			if err != nil {
 				n.log.Warn("bad state hashes from another node", "node", name, "error", err)
 				return
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			all[name] = marks
+			all[name] = checkpoints
 		})
 	}
 	wg.Wait()
@@ -119,12 +120,12 @@ type verdict struct {
 
 // judge looks for the newest log position at which a majority of the voters agrees, and says
 // whether this node is part of it.
-func judge(own []fsm.Mark, peers map[string]map[uint64][sha256.Size]byte, voters int) verdict {
+func judge(own []fsm.Checkpoint, peers map[string]map[uint64][sha256.Size]byte, voters int) verdict {
 	var open verdict
 	for _, m := range slices.Backward(own) {
 		by := map[[sha256.Size]byte][]string{}
-		for name, marks := range peers {
-			if h, ok := marks[m.Index]; ok {
+		for name, checkpoints := range peers {
+			if h, ok := checkpoints[m.Index]; ok {
 				by[h] = append(by[h], name)
 			}
 		}

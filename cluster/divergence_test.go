@@ -19,25 +19,25 @@ import (
 
 func TestJudge(t *testing.T) {
 	a, b, c := sha256.Sum256([]byte("a")), sha256.Sum256([]byte("b")), sha256.Sum256([]byte("c"))
-	type marks = map[uint64][sha256.Size]byte
-	own := []fsm.Mark{{Index: 256, Hash: a}, {Index: 512, Hash: a}, {Index: 600, Hash: a}}
+	type checkpoints = map[uint64][sha256.Size]byte
+	own := []fsm.Checkpoint{{Index: 256, Hash: a}, {Index: 512, Hash: a}, {Index: 600, Hash: a}}
 	for name, test := range map[string]struct {
-		peers  map[string]marks
+		peers  map[string]checkpoints
 		voters int
 		wrong  bool
 		open   bool
 	}{
 		"alone":                    {nil, 1, false, false},
 		"no answers":               {nil, 3, false, false},
-		"equal":                    {map[string]marks{"x": {600: a}, "y": {512: a}}, 3, false, false},
-		"a majority contradicts":   {map[string]marks{"x": {512: b}, "y": {512: b}}, 3, true, false},
-		"also at another position": {map[string]marks{"x": {512: b, 256: a}, "y": {512: b, 256: a}}, 3, true, false},
-		"one contradicts":          {map[string]marks{"x": {512: b}, "y": {512: a}}, 3, false, false},
-		"one of two contradicts":   {map[string]marks{"x": {600: b}}, 2, false, true},
-		"all differ":               {map[string]marks{"x": {600: b}, "y": {600: c}}, 3, false, true},
-		"nothing in common":        {map[string]marks{"x": {700: b}, "y": {800: b}}, 3, false, false},
-		"two of five contradict":   {map[string]marks{"x": {256: b}, "y": {256: b}}, 5, false, true},
-		"three of five contradict": {map[string]marks{"x": {256: b}, "y": {256: b}, "z": {256: b}, "w": {256: a}}, 5, true, false},
+		"equal":                    {map[string]checkpoints{"x": {600: a}, "y": {512: a}}, 3, false, false},
+		"a majority contradicts":   {map[string]checkpoints{"x": {512: b}, "y": {512: b}}, 3, true, false},
+		"also at another position": {map[string]checkpoints{"x": {512: b, 256: a}, "y": {512: b, 256: a}}, 3, true, false},
+		"one contradicts":          {map[string]checkpoints{"x": {512: b}, "y": {512: a}}, 3, false, false},
+		"one of two contradicts":   {map[string]checkpoints{"x": {600: b}}, 2, false, true},
+		"all differ":               {map[string]checkpoints{"x": {600: b}, "y": {600: c}}, 3, false, true},
+		"nothing in common":        {map[string]checkpoints{"x": {700: b}, "y": {800: b}}, 3, false, false},
+		"two of five contradict":   {map[string]checkpoints{"x": {256: b}, "y": {256: b}}, 5, false, true},
+		"three of five contradict": {map[string]checkpoints{"x": {256: b}, "y": {256: b}, "z": {256: b}, "w": {256: a}}, 5, true, false},
 	} {
 		if v := judge(own, test.peers, test.voters); v.wrong != test.wrong || (v.text != "") != test.open {
 			t.Errorf("%s: %+v", name, v)
@@ -45,14 +45,14 @@ func TestJudge(t *testing.T) {
 	}
 }
 
-func TestMarksEncoding(t *testing.T) {
-	in := []fsm.Mark{{Index: 256, Hash: sha256.Sum256([]byte("x"))}, {Index: 300, Hash: sha256.Sum256(nil)}}
-	out, err := decodeStateMarks(encodeStateMarks(in))
+func TestCheckpointsEncoding(t *testing.T) {
+	in := []fsm.Checkpoint{{Index: 256, Hash: sha256.Sum256([]byte("x"))}, {Index: 300, Hash: sha256.Sum256(nil)}}
+	out, err := decodeStateCheckpoints(encodeStateCheckpoints(in))
 	if err != nil || len(out) != 2 || out[256] != in[0].Hash || out[300] != in[1].Hash {
 		t.Fatal(out, err)
 	}
-	for _, bad := range [][]byte{{200, 1}, encodeStateMarks(in)[:20]} {
-		if _, err := decodeStateMarks(bad); !errors.Is(err, fsm.ErrCorrupt) {
+	for _, bad := range [][]byte{{200, 1}, encodeStateCheckpoints(in)[:20]} {
+		if _, err := decodeStateCheckpoints(bad); !errors.Is(err, fsm.ErrCorrupt) {
 			t.Errorf("%x: %v", bad, err)
 		}
 	}

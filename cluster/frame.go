@@ -21,20 +21,20 @@ const frameHead = 4 + 1 + 1 + 2 + 8 + 4 + 4
 type callType byte
 
 const (
-	callForward   callType = 1  // a request for the leader's handler
-	callReadIndex callType = 2  // the index that the leader has applied, after it has confirmed that it leads
-	callJoin      callType = 3  // admission of a new node
-	callStatus    callType = 4  // the status of a node
-	callTerm      callType = 5  // the node's current Raft term
-	callPropose   callType = 6  // a transaction of the administrator, for the leader
-	callSettings  callType = 16 // keyed hashes of this node's settings, for the leader to compare
-	callMember    callType = 7  // a change of membership or leadership, for the leader
-	callMarks     callType = 17 // the node's rolling state hashes
-	callEntries   callType = 18 // committed entries of the log, for the archive
-	callHash      callType = 19 // hashes of all data of a node
-	callRPC       callType = 20 // an RPC about what only that node knows; see Node.Ask
-	callFiles     callType = 21 // a request for the Keeper of files
-	callSettle    callType = 22 // see Node.Settle
+	callForward     callType = 1  // a request for the leader's handler
+	callReadIndex   callType = 2  // the index that the leader has applied, after it has confirmed that it leads
+	callJoin        callType = 3  // admission of a new node
+	callStatus      callType = 4  // the status of a node
+	callTerm        callType = 5  // the node's current Raft term
+	callPropose     callType = 6  // a transaction of the administrator, for the leader
+	callSettings    callType = 16 // keyed hashes of this node's settings, for the leader to compare
+	callMember      callType = 7  // a change of membership or leadership, for the leader
+	callCheckpoints callType = 17 // the node's rolling state hashes
+	callEntries     callType = 18 // committed entries of the log, for the archive
+	callHash        callType = 19 // hashes of all data of a node
+	callRPC         callType = 20 // an RPC about what only that node knows; see Node.Ask
+	callFiles       callType = 21 // a request for the Keeper of files
+	callSettle      callType = 22 // see Node.Settle
 )
 
 // callStatusCode says how a call ended. The numbers are permanent.

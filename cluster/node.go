@@ -239,7 +239,7 @@ func (n *Node) Start() error {
 	n.server = &server{ctx: n.ctx, member: n.isPeer, next: make(chan func()), handlers: map[callType]callHandler{
 		callForward: n.serveForward, callReadIndex: n.serveReadIndex,
 		callJoin: n.serveJoin, callStatus: n.serveStatus, callTerm: n.serveTerm,
-		callPropose: n.servePropose, callSettings: n.serveSettings, callMember: n.serveChange, callMarks: n.serveMarks,
+		callPropose: n.servePropose, callSettings: n.serveSettings, callMember: n.serveChange, callCheckpoints: n.serveCheckpoints,
 		callEntries: n.serveEntries, callHash: n.serveHash, callRPC: n.serveRPC, callFiles: n.serveFiles, callSettle: n.serveSettle,
 	}}
 	n.client = newClient(func(ctx context.Context, name, addr string) (net.Conn, error) {

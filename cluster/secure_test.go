@@ -246,7 +246,7 @@ func TestStrangersAreRefusedByTheirCertificates(t *testing.T) {
 	defer g.close()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	for _, kind := range []callType{callForward, callReadIndex, callStatus, callTerm, callPropose, callSettings, callMember, callMarks, callEntries, callHash, callRPC} {
+	for _, kind := range []callType{callForward, callReadIndex, callStatus, callTerm, callPropose, callSettings, callMember, callCheckpoints, callEntries, callHash, callRPC} {
 		if f, err := g.call(ctx, n.cfg.Name, n.ClusterAddr(), kind, []byte("x")); err != nil || f.status != statusUnknown {
 			t.Errorf("call %d from a node that is not a member: %+v %v", kind, f, err)
 		}
@@ -581,15 +581,15 @@ func TestDifferingSettingsAreReported(t *testing.T) {
 	nodes := trio(t, func(c *Config) {
 		s.protect(t, c, log)
 		name := c.Name
-		c.SettingMarks = func(key []byte) map[string][]byte {
+		c.SettingFingerprints = func(key []byte) map[string][]byte {
 			if len(key) == 0 {
-				t.Error("marks without the key")
+				t.Error("fingerprints without the key")
 			}
-			marks := map[string][]byte{"paginate_by": []byte("1"), "secret": []byte("same")}
+			fingerprints := map[string][]byte{"paginate_by": []byte("1"), "secret": []byte("same")}
 			if name == "n2" {
-				marks["paginate_by"] = []byte("2")
+				fingerprints["paginate_by"] = []byte("2")
 			}
-			return marks
+			return fingerprints
 		}
 	})
 	want := func(n *testNode) bool {
@@ -613,7 +613,7 @@ func TestDifferingSettingsAreReported(t *testing.T) {
 		}
 	}
 	// Settings are not compared over plaintext.
-	if status, _ := l.serveSettings(t.Context(), encodeMarks(nil)); status != statusRefused {
+	if status, _ := l.serveSettings(t.Context(), encodeFingerprints(nil)); status != statusRefused {
 		t.Errorf("settings from an unknown node: %d", status)
 	}
 }

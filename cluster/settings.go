@@ -16,10 +16,10 @@ import (
 )
 
 // Nodes with different settings answer the same request differently: a user gets another id, or a
-// page ends elsewhere. So each node sends the leader a mark of each setting (an HMAC of the value,
-// keyed by the cluster id). The leader compares the marks, and answers with the settings that
-// differ on each node. This happens only with mutual TLS, because anyone who has the marks can use
-// them to check guesses of a weak secret.
+// page ends elsewhere. So each node sends the leader a fingerprint of each setting (an HMAC of the
+// value, keyed by the cluster id). The leader compares the fingerprints, and answers with the
+// settings that differ on each node. This happens only with mutual TLS, because anyone who has the
+// fingerprints can use them to check guesses of a weak secret.
 
 const (
 	maxSettings     = 4096             // that are compared
@@ -74,28 +74,30 @@ func (n *Node) SettingsDiffer() map[string][]string {
 	return d
 }
 
-func (n *Node) marks() map[string][]byte { return n.cfg.SettingMarks([]byte(n.clusterID())) }
+func (n *Node) fingerprints() map[string][]byte {
+	return n.cfg.SettingFingerprints([]byte(n.clusterID()))
+}
 
-func encodeMarks(marks map[string][]byte) []byte {
-	b := binary.AppendUvarint(nil, uint64(len(marks)))
-	for _, name := range slices.Sorted(maps.Keys(marks)) {
-		b = appendString(appendString(b, name), string(marks[name]))
+func encodeFingerprints(fingerprints map[string][]byte) []byte {
+	b := binary.AppendUvarint(nil, uint64(len(fingerprints)))
+	for _, name := range slices.Sorted(maps.Keys(fingerprints)) {
+		b = appendString(appendString(b, name), string(fingerprints[name]))
 	}
 	return b
 }
 
-func decodeMarks(b []byte) (map[string][]byte, error) {
+func decodeFingerprints(b []byte) (map[string][]byte, error) {
 	d := decoder{b: b}
 	count := d.uint()
 	if count > maxSettings {
 		return nil, fmt.Errorf("%w: %d settings", fsm.ErrCorrupt, count)
 	}
-	marks := map[string][]byte{}
+	fingerprints := map[string][]byte{}
 	for range count {
 		name := d.string()
-		marks[name] = d.bytes()
+		fingerprints[name] = d.bytes()
 	}
-	return marks, d.err
+	return fingerprints, d.err
 }
 
 func encodeDifferences(by map[string][]string) []byte {
@@ -128,7 +130,7 @@ func decodeDifferences(b []byte) (map[string][]string, error) {
 	return by, d.err
 }
 
-// differing returns the sorted names of the marks that differ.
+// differing returns the sorted names of the fingerprints that differ.
 func differing(a, b map[string][]byte) (names []string) {
 	all := maps.Clone(a)
 	maps.Copy(all, b)
@@ -144,16 +146,16 @@ func differing(a, b map[string][]byte) (names []string) {
 func (n *Node) serveSettings(ctx context.Context, payload []byte) (callStatusCode, []byte) {
 	h, ok := ctx.Value(peerKey{}).(*hello)
 	switch {
-	case !ok || !h.Proven || n.cfg.SettingMarks == nil:
+	case !ok || !h.Proven || n.cfg.SettingFingerprints == nil:
 		return statusRefused, []byte("settings are compared under TLS only")
 	case !n.IsLeader() || !n.differences.collects.Load(): // a new leader first deletes the list that it had as a follower
 		return statusNotLeader, nil
 	}
-	marks, err := decodeMarks(payload)
+	fingerprints, err := decodeFingerprints(payload)
 	if err != nil {
 		return statusRefused, []byte(err.Error())
 	}
-	names := differing(marks, n.marks())
+	names := differing(fingerprints, n.fingerprints())
 	if n.differences.set(h.From, names) {
 		n.logDifference(h.From, names)
 	}
@@ -168,15 +170,15 @@ func (n *Node) logDifference(node string, names []string) {
 	n.log.Warn("settings that change answers differ from the leader's", "node", node, "settings", strings.Join(names, ", "))
 }
 
-// compareSettings sends this node's marks to each new leader, and repeats that regularly.
+// compareSettings sends this node's fingerprints to each new leader, and repeats that regularly.
 func (n *Node) compareSettings() {
-	if n.cfg.TLS == nil || n.cfg.SettingMarks == nil {
+	if n.cfg.TLS == nil || n.cfg.SettingFingerprints == nil {
 		return
 	}
 	for n.ctx.Err() == nil {
 		led := n.IsLeader()
 		if led && !n.differences.collects.Load() {
-			n.differences.replace(nil) // the other nodes will send their marks to the new leader
+			n.differences.replace(nil) // the other nodes will send their fingerprints to the new leader
 		}
 		n.differences.collects.Store(led)
 		leader, _ := n.currentLeader()
@@ -203,7 +205,7 @@ func (n *Node) sendSettings() error {
 	}
 	ctx, cancel := context.WithTimeout(n.ctx, callTimeout)
 	defer cancel()
-	f, err := n.client.call(ctx, l.name, l.addr, callSettings, encodeMarks(n.marks()))
+	f, err := n.client.call(ctx, l.name, l.addr, callSettings, encodeFingerprints(n.fingerprints()))
 	if err != nil {
 		return err
 	}

@@ -71,7 +71,7 @@ type applier struct {
 	rangesDeleted  bool                   // ranges of rows were deleted, so cached ones may be wrong
 	grantLists     map[grantList]struct{} // grant list rows that this batch wrote
 	grantListsGone bool                   // grant list rows were deleted
-	marks          []Mark                 // passed in this batch
+	checkpoints    []Checkpoint           // passed in this batch
 	trimmed        int                    // entries that the current transaction has trimmed
 	missed         int                    // lookups of objects that do not exist
 }

@@ -34,13 +34,13 @@ type FSM struct {
 	db      *pebble.DB
 	hot     *hot
 
-	mu      sync.Mutex
-	meta    meta
-	shared  *sharedSnapshot // the snapshot that new Views share; nil: no View of the current state is open
-	marks   []Mark          // since the start
-	waiters []waiter
-	haltErr error
-	halted  chan struct{}
+	mu          sync.Mutex
+	meta        meta
+	shared      *sharedSnapshot // the snapshot that new Views share; nil: no View of the current state is open
+	checkpoints []Checkpoint    // since the start
+	waiters     []waiter
+	haltErr     error
+	halted      chan struct{}
 }
 
 // waiter waits until the state has reached a revision and the index of an entry. done is then
@@ -172,7 +172,7 @@ func (f *FSM) entry(a *applier, l *raft.Log, out *any) error {
 		*out = []Result(nil)
 		return nil
 	}
-	a.mark(l.Index)
+	a.checkpoint(l.Index)
 	if l.Type == raft.LogCommand {
 		results, err := a.group(l.Data)
 		if err != nil {
@@ -196,7 +196,7 @@ func (f *FSM) commit(a *applier) error {
 	f.hot.commit(a)
 	f.store.NoteApplied(a.meta.Index)
 	f.mu.Lock()
-	f.keepMarks(a.marks)
+	f.keepCheckpoints(a.checkpoints)
 	f.mu.Unlock()
 	f.publish(a.meta)
 	if f.hot.beginPaths() {
@@ -375,7 +375,7 @@ func (f *FSM) Restore(rc io.ReadCloser) error {
 		f.db, f.hot, f.seen, f.untouched = h.DB(), newHot(&m), newSeen(&m), &untouched{}
 		f.cache.clear()
 		f.mu.Lock()
-		f.marks = nil // they belong to the old state, which may have been wrong
+		f.checkpoints = nil // they belong to the old state, which may have been wrong
 		f.mu.Unlock()
 		f.publish(m)
 		return nil

@@ -34,7 +34,7 @@ func (n *Node) clusterConfig(events *cluster.StoreEvents) cluster.Config {
 		SnapshotEntries: uint64(c.Raft.SnapshotEntries), TrailingEntries: uint64(c.Raft.TrailingEntries),
 		PendingWrites: c.Limits.PendingWrites, Events: events, Logger: n.log, Now: nodeClock(n.name),
 		TLS: n.tls.cluster, GossipKeys: n.tls.gossip, GossipLabel: c.Cluster.Transport.Label,
-		InsecurePlaintext: c.Cluster.Transport.InsecurePlaintext, SettingMarks: c.Marks, Tracer: n.tracer,
+		InsecurePlaintext: c.Cluster.Transport.InsecurePlaintext, SettingFingerprints: c.Fingerprints, Tracer: n.tracer,
 		StallTimeout: c.Health.StallTimeout, StallExit: c.Health.StallExit, StuckAfter: c.Health.StuckAfter,
 		ClockWarn: c.Health.ClockWarn, ClockMax: c.Health.ClockMax, MinFreeBytes: c.Health.MinFreeBytes,
 		RemoveDead: c.Health.RemoveDead, DeadAfter: c.Health.DeadAfter, MinVoters: c.Health.MinVoters, LostAfter: c.Health.LostAfter,

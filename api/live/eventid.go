@@ -16,7 +16,7 @@ import (
 // EventID is the id of an event. A client that has it knows all changes up to a revision.
 type EventID struct {
 	Revision fsm.Revision
-	// History is the mark of a protocol.History. After a restore there is a new one, because
+	// History is the fingerprint of a protocol.History. After a restore there is a new one, because
 	// revisions then stand for other changes. "": the client gave the revision alone.
 	History string
 	// Time is that of the newest event up to Revision. A server whose disk was set back uses revisions
@@ -24,8 +24,8 @@ type EventID struct {
 	Time fsm.Timestamp
 	// Cursor is the last object that the client has of a snapshot at Revision; nil: it has all.
 	Cursor *fsm.Position
-	// Readers is the user's entry in Service.ReadersMarks. Settings change without an event, so only
-	// the id can tell.
+	// Readers is the user's entry in Service.ReadersFingerprints. Settings change without an event, so
+	// only the id can tell.
 	Readers string
 }
 
@@ -52,7 +52,7 @@ func (id EventID) Of(e *fsm.Event) EventID {
 	return id
 }
 
-func history(v *fsm.View) string { return protocol.HistoryMark(v) }
+func history(v *fsm.View) string { return protocol.HistoryFingerprint(v) }
 
 // histories returns what start and reset say about the history of a state.
 func histories(v *fsm.View) string {

@@ -66,8 +66,9 @@ type Service interface {
 	Change(v *fsm.View, e *fsm.Event) *watch.Change
 	// Watches reports whether the changes of what a path shows can be followed.
 	Watches(path string) bool
-	// ReadersMarks returns hashes of what the settings let a user read. "" stands for all other users.
-	ReadersMarks() map[string]string
+	// ReadersFingerprints returns hashes of what the settings let a user read. "" stands for all other
+	// users.
+	ReadersFingerprints() map[string]string
 	// CORSHeader returns the CORS headers of an answer to r.
 	CORSHeader(r *protocol.Request, e cors.Exposure) []protocol.HeaderField
 	// ClaimTicket uses up a ticket and returns its owner, for Watch.
@@ -121,7 +122,7 @@ type Hub struct {
 func New(o Options) *Hub {
 	h := &Hub{options: o, log: o.Log, firstStream: make(chan struct{}, 1), firstBeat: make(chan int, 1), poll: newPoller(), catchUps: fairqueue.New(maxCatchUps), feeds: fairqueue.NewLimiter("feeds that wait", MaxWaits, 0),
 		byScope: map[fsm.Path]map[*Stream]struct{}{}, byUser: map[string]map[*Stream]struct{}{}, muxes: map[*Mux]struct{}{}}
-	h.readers = o.Service.ReadersMarks()
+	h.readers = o.Service.ReadersFingerprints()
 	h.limits = newStreamLimits(o.Streams, o.PerUser)
 	if h.log == nil {
 		h.log = slog.New(slog.DiscardHandler)

@@ -38,7 +38,7 @@ func (c *call) noteReplaced(out *reply.Reply) {
 // Idempotency-Key is not known. Doing it again could undo what others have written since. It comes
 // before the conditions, which his own write would have made false.
 func (c *call) checkRetry() error {
-	if c.sync.Mark == "" || c.Kind.Name != "record" || c.r.Safe() {
+	if c.sync.Fingerprint == "" || c.Kind.Name != "record" || c.r.Safe() {
 		return nil
 	}
 	o := &c.current
@@ -51,13 +51,13 @@ func (c *call) checkRetry() error {
 		return nil
 	}
 	history, err := protocol.HistoryOf(c.view)
-	if err != nil || !history.Continues(c.sync.Mark, c.sync.Revision) {
+	if err != nil || !history.Continues(c.sync.Fingerprint, c.sync.Revision) {
 		return err
 	}
 	forgotten, err := c.view.RequestFloor()
 	// No condition keeps a deleted record from being created again, so that does not rely on the
 	// key, which a proxy can have changed.
-	revives := o.Deleted && c.ifNoneMatch.Any && c.sync.Mark == history.Mark
+	revives := o.Deleted && c.ifNoneMatch.Any && c.sync.Fingerprint == history.Fingerprint
 	if err != nil || forgotten <= c.sync.Revision && !revives {
 		return err
 	}

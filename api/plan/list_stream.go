@@ -91,9 +91,10 @@ func (p *Planner) Table() *kinds.Table { return p.table }
 // StreamsShowUsers reports whether streams and feeds say who made a change.
 func (p *Planner) StreamsShowUsers() bool { return p.cfg.HTTP.StreamUsers }
 
-// ReadersMarks returns hashes of what the settings let users read of the objects of some kinds. A
-// user whom they name has one of his own. The key "" has that of all others, unless it is empty.
-func (p *Planner) ReadersMarks(kinds []string) map[string]string {
+// ReadersFingerprints returns hashes of what the settings let users read of the objects of some
+// kinds. A user whom they name has one of his own. The key "" has that of all others, unless it is
+// empty.
+func (p *Planner) ReadersFingerprints(kinds []string) map[string]string {
 	grants := map[string][]string{}
 	add := func(setting string, principals []string) {
 		for _, principal := range principals {

@@ -26,10 +26,10 @@ const (
 // Sync is the SyncHeader of a request.
 type Sync struct {
 	Given bool
-	// Mark, unless it is "", says that the request was perhaps sent before, when the history with
-	// this mark was at Revision or further.
-	Mark     string
-	Revision fsm.Revision
+	// Fingerprint, unless it is "", says that the request was perhaps sent before, when the history
+	// with this fingerprint was at Revision or further.
+	Fingerprint string
+	Revision    fsm.Revision
 }
 
 // WantsSync reports whether r has a SyncHeader.
@@ -38,58 +38,58 @@ func (r *Request) WantsSync() bool {
 	return given
 }
 
-// ParseSync reads the SyncHeader of r: "1", or "retry=REVISION-MARK". The error is a 400.
+// ParseSync reads the SyncHeader of r: "1", or "retry=REVISION-HISTORY". The error is a 400.
 func ParseSync(r *Request) (Sync, error) {
 	text, given := r.Header["quinto-sync"]
 	if !given || text == "1" {
 		return Sync{Given: given}, nil
 	}
 	id, retry := strings.CutPrefix(text, "retry=")
-	digits, mark, _ := strings.Cut(id, "-")
+	digits, fingerprint, _ := strings.Cut(id, "-")
 	revision, err := strconv.ParseUint(digits, 10, 63)
-	if !retry || err != nil || len(mark) != 2*markBytes || strings.Trim(mark, "0123456789abcdef") != "" {
+	if !retry || err != nil || len(fingerprint) != 2*fingerprintBytes || strings.Trim(fingerprint, "0123456789abcdef") != "" {
 		return Sync{}, Invalid(FieldError{Location: "header", Name: SyncHeader, Description: "The value should be 1 or retry=REVISION-HISTORY."})
 	}
-	return Sync{Given: true, Mark: mark, Revision: fsm.Revision(revision)}, nil
+	return Sync{Given: true, Fingerprint: fingerprint, Revision: fsm.Revision(revision)}, nil
 }
 
 const (
 	// MaxEarlier bounds the earlier histories that clients are told of.
 	MaxEarlier = 8
-	// markBytes is the length of a mark, before it is written in hex.
-	markBytes = 4
+	// fingerprintBytes is the length of a fingerprint, before it is written in hex.
+	fingerprintBytes = 4
 )
 
 // History says which changes a state is made of. A restore, and a recovery from a lost majority,
 // begin a new history, which contains the old one up to some revision.
 type History struct {
-	Mark    string
-	Earlier []Earlier // the newest first
+	Fingerprint string
+	Earlier     []Earlier // the newest first
 }
 
 // Earlier is a history that a later one contains up to the revision Last.
 type Earlier struct {
-	Mark string
-	Last fsm.Revision
+	Fingerprint string
+	Last        fsm.Revision
 }
 
-// HistoryMark returns the Mark of the History of v. It reads nothing.
-func HistoryMark(v *fsm.View) string { return mark(v.ClusterID(), v.EpochBegan()) }
+// HistoryFingerprint returns the Fingerprint of the History of v. It reads nothing.
+func HistoryFingerprint(v *fsm.View) string { return fingerprint(v.ClusterID(), v.EpochBegan()) }
 
-// mark names a history by its cluster and the time when its epoch began. The cluster is not enough,
-// because a recovery keeps its id. Nor are revisions: two survivors can be recovered, one after the
-// other.
-func mark(cluster string, began fsm.Timestamp) string {
+// fingerprint names a history by its cluster and the time when its epoch began. The cluster is not
+// enough, because a recovery keeps its id. Nor are revisions: two survivors can be recovered, one
+// after the other.
+func fingerprint(cluster string, began fsm.Timestamp) string {
 	if began != 0 {
 		cluster += "/" + strconv.FormatInt(int64(began), 10)
 	}
 	sum := sha256.Sum256([]byte(cluster))
-	return hex.EncodeToString(sum[:markBytes])
+	return hex.EncodeToString(sum[:fingerprintBytes])
 }
 
-// HistoryOf returns the History of v. After an error of the store it has only its Mark.
+// HistoryOf returns the History of v. After an error of the store it has only its Fingerprint.
 func HistoryOf(v *fsm.View) (History, error) {
-	h := History{Mark: HistoryMark(v)}
+	h := History{Fingerprint: HistoryFingerprint(v)}
 	if v.Revision().Epoch() == 0 {
 		return h, nil
 	}
@@ -99,23 +99,23 @@ func HistoryOf(v *fsm.View) (History, error) {
 	}
 	var began fsm.Timestamp // of the epoch that l ends
 	for _, l := range epochs {
-		h.Earlier, began = append(h.Earlier, Earlier{mark(l.From, began), l.Last}), l.At
+		h.Earlier, began = append(h.Earlier, Earlier{fingerprint(l.From, began), l.Last}), l.At
 	}
 	slices.Reverse(h.Earlier)
 	h.Earlier = h.Earlier[:min(len(epochs), MaxEarlier)]
 	return h, nil
 }
 
-// Continues reports whether h contains anything of what the history with a mark did after r.
-func (h History) Continues(mark string, r fsm.Revision) bool {
-	return mark == h.Mark || slices.ContainsFunc(h.Earlier, func(e Earlier) bool { return e.Mark == mark && r < e.Last })
+// Continues reports whether h contains anything of what the history with a fingerprint did after r.
+func (h History) Continues(fingerprint string, r fsm.Revision) bool {
+	return fingerprint == h.Fingerprint || slices.ContainsFunc(h.Earlier, func(e Earlier) bool { return e.Fingerprint == fingerprint && r < e.Last })
 }
 
 // String returns h as clients see it: "a1b2c3d4, 0f0f0f0f=4711".
 func (h History) String() string {
-	text := []byte(h.Mark)
+	text := []byte(h.Fingerprint)
 	for _, e := range h.Earlier {
-		text = strconv.AppendUint(append(text, ", "+e.Mark+"="...), uint64(e.Last), 10)
+		text = strconv.AppendUint(append(text, ", "+e.Fingerprint+"="...), uint64(e.Last), 10)
 	}
 	return string(text)
 }

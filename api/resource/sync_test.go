@@ -43,8 +43,8 @@ func stamp(r *protocol.Response) string { return strings.Trim(r.Get("ETag"), `"`
 // retryFromNow returns the Quinto-Sync for a request that is first sent now.
 func (c *client) retryFromNow() string {
 	r := c.do("alice", "GET /buckets/b", "", "quinto-sync", "1")
-	mark, _, _ := strings.Cut(r.Get(protocol.HistoryHeader), ",")
-	return "retry=" + r.Get(protocol.RevisionHeader) + "-" + mark
+	fingerprint, _, _ := strings.Cut(r.Get(protocol.HistoryHeader), ",")
+	return "retry=" + r.Get(protocol.RevisionHeader) + "-" + fingerprint
 }
 
 func TestWritesSayWhatTheyReplaced(t *testing.T) {
@@ -120,7 +120,7 @@ func TestRefusalsHaveTheHistory(t *testing.T) {
 		c.want(403, "", "bob", "PUT "+records+"/a", "", "quinto-sync", "1"),
 		c.want(404, "", "alice", "POST /batch", failing, "quinto-sync", "1"),
 	} {
-		if r.Get(protocol.HistoryHeader) != protocol.HistoryMark(c.view()) || r.Get(protocol.RevisionHeader) != fmt.Sprint(c.view().Revision()) ||
+		if r.Get(protocol.HistoryHeader) != protocol.HistoryFingerprint(c.view()) || r.Get(protocol.RevisionHeader) != fmt.Sprint(c.view().Revision()) ||
 			strings.Contains(string(r.Body), protocol.ReplacedHeader) {
 			t.Errorf("%d %v %s", r.Status, r.Header, r.Body)
 		}
@@ -223,11 +223,11 @@ func TestHistoryAfterRestoresAndRecoveries(t *testing.T) {
 	var earlier []string
 	for i := range protocol.MaxEarlier + 2 {
 		r := c.want(201, "", "alice", "POST "+records, "", "quinto-sync", "1")
-		mark, got, _ := strings.Cut(r.Get(protocol.HistoryHeader), ", ")
-		if want := strings.Join(earlier[:min(i, protocol.MaxEarlier)], ", "); got != want || strings.Contains(got, mark) {
-			t.Fatalf("history %d is %s with %q, want %q", i, mark, got, want)
+		fingerprint, got, _ := strings.Cut(r.Get(protocol.HistoryHeader), ", ")
+		if want := strings.Join(earlier[:min(i, protocol.MaxEarlier)], ", "); got != want || strings.Contains(got, fingerprint) {
+			t.Fatalf("history %d is %s with %q, want %q", i, fingerprint, got, want)
 		}
-		earlier = append([]string{mark + "=" + r.Get(protocol.RevisionHeader)}, earlier...)
+		earlier = append([]string{fingerprint + "=" + r.Get(protocol.RevisionHeader)}, earlier...)
 		if i%3 == 1 { // a recovery keeps the id of the cluster
 			n.recoverAt(t, fsm.Timestamp(1+i))
 			continue
@@ -247,14 +247,14 @@ func (n *loneNode) recoverAt(t *testing.T, now fsm.Timestamp) {
 
 // Both have the same cluster and give out the same revisions, for other changes.
 func TestTwoRecoveredSurvivorsHaveTwoHistories(t *testing.T) {
-	var marks [2]string
-	for i := range marks {
+	var fingerprints [2]string
+	for i := range fingerprints {
 		c, n := newClient(t, nil)
 		c.withRecords(0)
 		n.recoverAt(t, fsm.Timestamp(1+i))
-		marks[i] = c.do("alice", "GET /buckets/b", "", "quinto-sync", "1").Get(protocol.HistoryHeader)
+		fingerprints[i] = c.do("alice", "GET /buckets/b", "", "quinto-sync", "1").Get(protocol.HistoryHeader)
 	}
-	if marks[0][:8] == marks[1][:8] || marks[0][8:] != marks[1][8:] {
-		t.Error(marks)
+	if fingerprints[0][:8] == fingerprints[1][:8] || fingerprints[0][8:] != fingerprints[1][8:] {
+		t.Error(fingerprints)
 	}
 }

@@ -20,8 +20,10 @@ import (
 // only known once a client follows it.
 func (s *Service) Watches(path string) bool { return watch.Exists(s.Table(), path) }
 
-// ReadersMarks is plan.Planner.ReadersMarks for what can be followed.
-func (s *Service) ReadersMarks() map[string]string { return watch.ReadersMarks(s.Planner) }
+// ReadersFingerprints is plan.Planner.ReadersFingerprints for what can be followed.
+func (s *Service) ReadersFingerprints() map[string]string {
+	return watch.ReadersFingerprints(s.Planner)
+}
 
 // Change prepares an event for watches. It can be used until v is closed.
 func (s *Service) Change(v *fsm.View, e *fsm.Event) *watch.Change {

@@ -183,7 +183,7 @@ type Config struct {
 	advised  map[string][]string // the same, by what to do instead
 
 	from    *loader           // nil unless Load has made this
-	answers map[string]string // settings that change answers, for Marks
+	answers map[string]string // settings that change answers, for Fingerprints
 }
 
 // Lookup returns the text of any setting of [app:main] by its name without `kinto.`, with the

@@ -355,11 +355,11 @@ func FuzzLoad(f *testing.F) {
 	})
 }
 
-// Marks differ exactly for settings that change answers, and do not reveal the values.
-func TestMarks(t *testing.T) {
+// Fingerprints differ exactly for settings that change answers, and do not reveal the values.
+func TestFingerprints(t *testing.T) {
 	load := func(app string, o Options) map[string][]byte {
 		o.Path = write(t, "[app:main]\n"+app)
-		return mustLoad(t, o).Marks([]byte("cluster"))
+		return mustLoad(t, o).Fingerprints([]byte("cluster"))
 	}
 	differ := func(a, b map[string][]byte) (names []string) {
 		for name := range a {
@@ -389,7 +389,7 @@ func TestMarks(t *testing.T) {
 			t.Errorf("%q: %q differ, want %q", app, got, want)
 		}
 	}
-	if got := load("userid_hmac_secret = secret-of-mine", Options{})["userid_hmac_secret"]; len(got) != markBytes || strings.Contains(string(got), "secret") {
+	if got := load("userid_hmac_secret = secret-of-mine", Options{})["userid_hmac_secret"]; len(got) != fingerprintBytes || strings.Contains(string(got), "secret") {
 		t.Errorf("%q", got)
 	}
 }

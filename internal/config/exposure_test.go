@@ -71,12 +71,12 @@ func TestDeploymentsBeginWithSafeSettings(t *testing.T) {
 }
 
 func TestNodesCompareTheirRights(t *testing.T) {
-	marks := func(environ ...string) map[string][]byte {
-		return mustLoad(t, Options{Environ: environ}).Marks([]byte("key"))
+	fingerprints := func(environ ...string) map[string][]byte {
+		return mustLoad(t, Options{Environ: environ}).Fingerprints([]byte("key"))
 	}
 	for variable, compared := range map[string]bool{"QUINTO_ADMIN_PRINCIPALS=account:bob": true, "QUINTO_CLUSTER_PRINCIPALS=account:bob": true,
 		"QUINTO_ADMIN_SECOND_FACTOR=true": true, "QUINTO_QUOTA_USER_BYTES=1": true, "QUINTO_ATTACHMENTS_ACCESS=record": true, "QUINTO_NAME=n2": false} {
-		if differ := !maps.EqualFunc(marks(), marks(variable), bytes.Equal); differ != compared {
+		if differ := !maps.EqualFunc(fingerprints(), fingerprints(variable), bytes.Equal); differ != compared {
 			t.Errorf("%s: the nodes see a difference: %v", variable, differ)
 		}
 	}

@@ -53,8 +53,8 @@ func Exists(t *kinds.Table, path string) bool {
 	return ok && slices.Contains(kindNames, rt.Kind.Name) && rt.Allows(http.MethodGet)
 }
 
-// ReadersMarks is plan.Planner.ReadersMarks for what can be followed.
-func ReadersMarks(p *plan.Planner) map[string]string { return p.ReadersMarks(kindNames) }
+// ReadersFingerprints is plan.Planner.ReadersFingerprints for what can be followed.
+func ReadersFingerprints(p *plan.Planner) map[string]string { return p.ReadersFingerprints(kindNames) }
 
 // IsFeed reports whether a path is that of a feed of changes.
 func IsFeed(path string) bool {

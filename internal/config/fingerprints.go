@@ -7,24 +7,24 @@ import (
 	"strings"
 )
 
-// markBytes is the length of an HMAC. That is enough to tell two values of a setting apart.
-const markBytes = 8
+// fingerprintBytes is the length of an HMAC. That is enough to tell two values of a setting apart.
+const fingerprintBytes = 8
 
 // ofOneNode are settings that may differ between nodes, because they do not change answers.
 var ofOneNode = []string{serverPrefix, "quinto.", "aws_", "statsd", "prometheus", "heartbeat_timeout_seconds", "version_json_path"}
 
-// Marks returns an HMAC of each setting that changes answers, by its name. If two nodes differ
-// in one, they answer the same request differently. Nobody can read the values, which include
-// secrets, from an HMAC without the key. Still, only other nodes should see it.
-func (c *Config) Marks(key []byte) map[string][]byte {
+// Fingerprints returns an HMAC of each setting that changes answers, by its name. If two nodes
+// differ in one, they answer the same request differently. Nobody can read the values, which
+// include secrets, from an HMAC without the key. Still, only other nodes should see it.
+func (c *Config) Fingerprints(key []byte) map[string][]byte {
 	c = c.Current()
-	marks := make(map[string][]byte, len(c.answers))
+	fingerprints := make(map[string][]byte, len(c.answers))
 	for name, text := range c.answers {
 		h := hmac.New(sha256.New, key)
 		h.Write([]byte(name + "\x00" + text)) // never fails
-		marks[name] = h.Sum(nil)[:markBytes]
+		fingerprints[name] = h.Sum(nil)[:fingerprintBytes]
 	}
-	return marks
+	return fingerprints
 }
 
 // answering collects the settings that change answers, from the table and from what plugins
