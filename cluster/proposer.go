@@ -111,10 +111,10 @@ func freesSpace(t *fsm.Txn) bool {
 	deletes := false
 	for i := range t.Ops {
 		switch t.Ops[i].Type {
-		case fsm.OpTrimEvents, fsm.OpPurgeTombstones, fsm.OpDelete, fsm.OpDeleteTree, fsm.OpDropEntries, fsm.OpFlush, fsm.OpSweep,
+		case fsm.OpTrimEvents, fsm.OpPurgeTombstones, fsm.OpDelete, fsm.OpDeleteTree, fsm.OpDropSystemRows, fsm.OpFlush, fsm.OpSweep,
 			fsm.OpAdvanceCursor, fsm.OpForgetNotifier, fsm.OpErase, fsm.OpPurgeErased:
 			deletes = true
-		case fsm.OpPutEntry, fsm.OpSetSetting, fsm.OpCountUsage, fsm.OpTrimHistory:
+		case fsm.OpPutSystemRow, fsm.OpSetSetting, fsm.OpCountUsage, fsm.OpTrimHistory:
 		default:
 			return false
 		}

@@ -255,7 +255,7 @@ func TestWritesAreRefusedWithoutFreeSpace(t *testing.T) {
 	if !has(t, n, "a") {
 		t.Error("reads are refused too")
 	}
-	entry := fsm.Op{Type: fsm.OpPutEntry, Path: "/buckets/b/history/e", Data: []byte("{}")}
+	entry := fsm.Op{Type: fsm.OpPutSystemRow, Path: "/buckets/b/history/e", Data: []byte("{}")}
 	if _, err := n.Propose(ctx, fsm.Txn{Now: n.Now(), Ops: []fsm.Op{entry}}); !errors.Is(err, fsm.ErrNoSpace) {
 		t.Errorf("a history entry without a deletion: %v", err)
 	}

@@ -2,8 +2,8 @@ package fsm
 
 import "errors"
 
-// An entry of a history names everybody who could read what it records. Many of them could read
-// it because of the bucket or the collection, which may name thousands. So an entry can
+// A system row of a history names everybody who could read what it records. Many of them could read
+// it because of the bucket or the collection, which may name thousands. So a system row can
 // refer to versions of these parents. It holds them as it holds its target, and Views find the
 // readers there.
 
@@ -36,7 +36,7 @@ func (a *applier) refAbove(p Path) (above []Ref, err error) {
 	return above, nil
 }
 
-// refs returns all versions that an entry holds.
+// refs returns all versions that a system row holds.
 func (o *Object) refs() []*Ref {
 	all := []*Ref{o.Of}
 	for i := range o.above {
@@ -45,12 +45,12 @@ func (o *Object) refs() []*Ref {
 	return all
 }
 
-// holdAll holds what an entry refers to, and adds the entry to the index of its target.
+// holdAll holds what a system row refers to, and adds the system row to the index of its target.
 func (a *applier) holdAll(o *Object) (err error) {
 	for _, of := range o.refs() {
 		err = errors.Join(err, a.hold(of))
 	}
-	return errors.Join(err, a.set(entryIndexKey(o), nil))
+	return errors.Join(err, a.set(historyIndexKey(o), nil))
 }
 
 // releaseAll undoes holdAll.
@@ -58,14 +58,14 @@ func (a *applier) releaseAll(o *Object) (err error) {
 	for _, of := range o.refs() {
 		err = errors.Join(err, a.release(of))
 	}
-	return errors.Join(err, a.writes.delete(entryIndexKey(o)))
+	return errors.Join(err, a.writes.delete(historyIndexKey(o)))
 }
 
-// maxReaders bounds the versions whose readers a View caches. Most entries of a history refer
+// maxReaders bounds the versions whose readers a View caches. Most system rows of a history refer
 // to the same few.
 const maxReaders = 16
 
-// addReaders adds the readers of o.above to the ACL of an entry.
+// addReaders adds the readers of o.above to the ACL of a system row.
 func (v *View) addReaders(o *Object) error {
 	if len(o.above) == 0 {
 		return nil
@@ -90,7 +90,7 @@ func (v *View) addReaders(o *Object) error {
 	return v.work.Spend(len(all))
 }
 
-// readersAbove returns the ACL of an entry that has Op.Above.
+// readersAbove returns the ACL of a system row that has Op.Above.
 func (o *Overlay) readersAbove(op *Op) (ACL, error) {
 	all := op.ACL[:len(op.ACL):len(op.ACL)]
 	for p := op.Target.Parent(); p != ""; p = p.Parent() {

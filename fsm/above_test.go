@@ -47,7 +47,7 @@ func TestEntriesKeepTheReadersAbove(t *testing.T) {
 	for i := range 4 {
 		check("without the collection")
 		id := fmt.Sprint("h", i)
-		n.apply(Txn{Now: 9, Ops: []Op{{Type: OpDropEntries, Path: list, Members: []string{id}}}})
+		n.apply(Txn{Now: 9, Ops: []Op{{Type: OpDropSystemRows, Path: list, Members: []string{id}}}})
 		delete(want, id)
 	}
 	trim()

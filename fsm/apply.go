@@ -60,7 +60,7 @@ type applier struct {
 	deriver   Deriver // nil: none
 	meta      meta
 	lists     map[Path]*ListInfo    // read or changed in this batch; finish writes them
-	known     map[Path]indexEntry   // index rows as the batch leaves them; the transactions of an entry often compare the same ones
+	known     map[Path]indexRow     // index rows as the batch leaves them; the transactions of an entry often compare the same ones
 	usage     map[string]*openUsage // like lists
 	hot       *hot                  // cached rows of the state before the batch
 	seen      *seen
@@ -72,13 +72,13 @@ type applier struct {
 	grantLists     map[grantList]struct{} // grant list rows that this batch wrote
 	grantListsGone bool                   // grant list rows were deleted
 	checkpoints    []Checkpoint           // passed in this batch
-	trimmed        int                    // entries that the current transaction has trimmed
+	trimmed        int                    // system rows that the current transaction has trimmed
 	missed         int                    // lookups of objects that do not exist
 }
 
 func newApplier(w *writes, m meta, h *hot, s *seen, u *untouched) *applier {
 	return &applier{writes: w, meta: m, hot: h, seen: s, untouched: u, lists: map[Path]*ListInfo{}, usage: map[string]*openUsage{},
-		known: map[Path]indexEntry{}, touched: map[string]struct{}{}, grantLists: map[grantList]struct{}{}}
+		known: map[Path]indexRow{}, touched: map[string]struct{}{}, grantLists: map[grantList]struct{}{}}
 }
 
 // group applies one entry. After an error the node must halt.
@@ -177,10 +177,10 @@ func (a *applier) op(t *Txn, i int) (Object, error) {
 		return a.remove(t, i)
 	case OpFlush:
 		return Object{}, a.flush(t, i)
-	case OpPutEntry:
-		return a.putEntry(t, i)
-	case OpDropEntries:
-		return Object{}, a.dropEntries(o)
+	case OpPutSystemRow:
+		return a.putSystemRow(t, i)
+	case OpDropSystemRows:
+		return Object{}, a.dropSystemRows(o)
 	case OpSetListTimestamp:
 		return Object{}, a.setListTimestamp(t, o)
 	case OpPurgeTombstones:
@@ -315,7 +315,7 @@ func readCopy(r getter, k []byte) ([]byte, bool, error) {
 	return v, true, closer.Close()
 }
 
-func (a *applier) index(p Path) (indexEntry, bool, error) {
+func (a *applier) index(p Path) (indexRow, bool, error) {
 	if e, ok := a.known[p]; ok {
 		return e, e.Revision != 0, nil
 	}
@@ -324,7 +324,7 @@ func (a *applier) index(p Path) (indexEntry, bool, error) {
 		return e, e.Revision != 0, nil
 	}
 	if a.hot.absent(p, a.hot.entry) && !a.rangesDeleted {
-		return indexEntry{}, false, nil
+		return indexRow{}, false, nil
 	}
 	e, found, err := readIndex(a.writes, p)
 	a.known[p] = e
@@ -334,13 +334,13 @@ func (a *applier) index(p Path) (indexEntry, bool, error) {
 	return e, found, err
 }
 
-func readIndex(r getter, p Path) (indexEntry, bool, error) {
+func readIndex(r getter, p Path) (indexRow, bool, error) {
 	v, closer, err := r.Get(indexKey(p))
 	if errors.Is(err, pebble.ErrNotFound) {
-		return indexEntry{}, false, nil
+		return indexRow{}, false, nil
 	}
 	if err != nil {
-		return indexEntry{}, false, err
+		return indexRow{}, false, err
 	}
 	e, err := decodeIndex(v)
 	return e, true, errors.Join(err, closer.Close())

@@ -327,7 +327,7 @@ func overlayPredictsApply(t *testing.T, seed int64) {
 			if r.Intn(12) == 0 {
 				op = Op{Type: OpFlush}
 			}
-			if op.Type > OpDeleteTree && op.Type != OpFlush && op.Type != OpPutEntry && op.Type != OpDropEntries {
+			if op.Type > OpDeleteTree && op.Type != OpFlush && op.Type != OpPutSystemRow && op.Type != OpDropSystemRows {
 				continue
 			}
 			tx.Ops = append(tx.Ops, op)
@@ -338,7 +338,7 @@ func overlayPredictsApply(t *testing.T, seed int64) {
 		n.apply(tx)
 		after := n.view()
 		for _, op := range tx.Ops {
-			if op.Type == OpDropEntries {
+			if op.Type == OpDropSystemRows {
 				op.Path = op.Path.Child(op.Members[0])
 			}
 			if op.Type != OpFlush {

@@ -190,7 +190,7 @@ func (n *boundNode) fill(r *rand.Rand, b Path) {
 		n.apply(append(ops, Op{Type: OpPut, Path: ops[0].Path.Parent(), Data: []byte(`{}`)})...)
 		if c == 0 { // it has a history
 			for i, op := range ops {
-				ops[i] = Op{Type: OpPutEntry, Path: b.Child("history").Child(fmt.Sprint("h", i)), Target: op.Path, Data: []byte(`{}`)}
+				ops[i] = Op{Type: OpPutSystemRow, Path: b.Child("history").Child(fmt.Sprint("h", i)), Target: op.Path, Data: []byte(`{}`)}
 			}
 			n.apply(ops...)
 		}
@@ -204,7 +204,7 @@ func checkHistory(n *boundNode) {
 	n.apply(Op{Type: OpPut, Path: b, Data: []byte(`{}`)}, Op{Type: OpPut, Path: c, Data: []byte(`{}`)})
 	for i := range 8000 {
 		for _, p := range []Path{b, c.Child("records").Child(fmt.Sprint(i / 2))} {
-			n.apply(Op{Type: OpPut, Path: p, Data: []byte(`{}`)}, Op{Type: OpPutEntry, Path: b.Child("history").Child(fmt.Sprint(n.meta.Revision)), Target: p, Data: []byte(`{}`)})
+			n.apply(Op{Type: OpPut, Path: p, Data: []byte(`{}`)}, Op{Type: OpPutSystemRow, Path: b.Child("history").Child(fmt.Sprint(n.meta.Revision)), Target: p, Data: []byte(`{}`)})
 		}
 	}
 	n.trimAll()
@@ -227,7 +227,7 @@ func TestTrimEndsAtItsLastEvent(t *testing.T) {
 		}
 	}
 	n.trimAll()
-	n.apply(Op{Type: OpPutEntry, Path: b.Child("history").Child("h"), Target: b, Data: []byte(`{}`)})
+	n.apply(Op{Type: OpPutSystemRow, Path: b.Child("history").Child("h"), Target: b, Data: []byte(`{}`)})
 	n.check("a trim without an event", Op{Type: OpTrimEvents, Revision: n.meta.Revision})
 }
 
@@ -267,7 +267,7 @@ func (n *boundNode) random(r *rand.Rand) (what string, ops []Op) {
 		first := r.Intn(1000)
 		for i := range many {
 			op := Op{Type: OpPut, Path: record(first + i), Data: []byte(`{}`), ACL: NewACL(map[string][]string{"write": {fmt.Sprint("p", r.Intn(9))}, "read": some("p", 20)})}
-			ops = append(ops, op, Op{Type: OpPutEntry, Path: b.Child("history").Child(fmt.Sprint("h", first+i)), Target: op.Path, Data: []byte(`{}`), Above: r.Intn(2) == 0})
+			ops = append(ops, op, Op{Type: OpPutSystemRow, Path: b.Child("history").Child(fmt.Sprint("h", first+i)), Target: op.Path, Data: []byte(`{}`), Above: r.Intn(2) == 0})
 		}
 		return "puts with a history", ops
 	case k < 10:
@@ -280,7 +280,7 @@ func (n *boundNode) random(r *rand.Rand) (what string, ops []Op) {
 		}
 		return "deletes", ops
 	case k < 16:
-		op, first := Op{Type: OpDropEntries, Path: b.Child("history")}, r.Intn(1000)
+		op, first := Op{Type: OpDropSystemRows, Path: b.Child("history")}, r.Intn(1000)
 		for i := range many {
 			op.Members = append(op.Members, fmt.Sprint("h", first+i))
 		}

@@ -382,9 +382,9 @@ func checkOp(o *Op) error {
 			return fmt.Errorf("%w: a purge without a cutoff", ErrCorrupt)
 		}
 		return o.Path.CheckList()
-	case OpPutEntry:
-		return checkEntry(o)
-	case OpDropEntries:
+	case OpPutSystemRow:
+		return checkSystemRow(o)
+	case OpDropSystemRows:
 		for _, id := range o.Members {
 			if err := o.Path.Child(id).CheckObject(); err != nil || strings.Contains(id, "/") {
 				return fmt.Errorf("%w: drop %q from list %q", ErrBadPath, id, o.Path)

@@ -27,8 +27,8 @@ var sampleTxn = Txn{
 
 // historyTxn has the operations of histories.
 var historyTxn = Txn{Now: 1795308102077, Ops: []Op{
-	{Type: OpPutEntry, Path: "/buckets/b/history/h", Target: "/buckets/b/groups/g", Data: []byte(`{"action":"update"}`), ACL: NewACL(map[string][]string{"read": {"a"}})},
-	{Type: OpDropEntries, Path: "/buckets/b/history", Members: []string{"h", "i"}},
+	{Type: OpPutSystemRow, Path: "/buckets/b/history/h", Target: "/buckets/b/groups/g", Data: []byte(`{"action":"update"}`), ACL: NewACL(map[string][]string{"read": {"a"}})},
+	{Type: OpDropSystemRows, Path: "/buckets/b/history", Members: []string{"h", "i"}},
 }}
 
 var flushTxn = Txn{UserID: "account:a", Now: 1795308102078, Ops: []Op{{Type: OpFlush, Members: []string{"cache/", "nonce/"}}}}
@@ -39,7 +39,7 @@ var epochTxn = Txn{Now: 1795308102080, Ops: []Op{{Type: OpBeginEpoch}}}
 var freshTxn = Txn{Now: 1795308102079, Ops: []Op{{Type: OpPut, Path: "/buckets/b", Data: []byte(`{}`), Fresh: true}}}
 
 // aboveTxn has an entry that refers to its parents.
-var aboveTxn = Txn{Now: 1795308102082, Ops: []Op{{Type: OpPutEntry, Path: "/buckets/b/history/h", Target: "/buckets/b/groups/g", Data: []byte(`{}`), Above: true}}}
+var aboveTxn = Txn{Now: 1795308102082, Ops: []Op{{Type: OpPutSystemRow, Path: "/buckets/b/history/h", Target: "/buckets/b/groups/g", Data: []byte(`{}`), Above: true}}}
 
 // partsTxn is a batch whose parts have credentials of their own.
 var partsTxn = Txn{UserID: "account:a", Now: 1795308102083, Ops: []Op{
@@ -108,7 +108,7 @@ func TestReleasedEncodings(t *testing.T) {
 	goldenFile(t, "object.hex", encodeObject(&o))
 	goldenFile(t, "version.hex", encodeVersion(&o))
 	goldenFile(t, "tombstone.hex", encodeObject(&Object{Revision: 3, Deleted: true}))
-	goldenFile(t, "index.hex", encodeIndex(indexEntry{1795308102077, 9, true}))
+	goldenFile(t, "index.hex", encodeIndex(indexRow{1795308102077, 9, true}))
 	goldenFile(t, "list.hex", encodeList(&ListInfo{Timestamp: -1, Revision: 2, Count: 3, Tombstones: 4, Floor: 5, begun: 2}))
 	goldenFile(t, "event.hex", encodeEvent(&Event{Action: ActionUpdate, Path: "/buckets/b", Position: 2, RequestID: []byte("id"), UserID: "u", Time: 1, LastModified: 2, OldRevision: 3, OldLastModified: 4, OldACL: o.ACL, NewACL: o.ACL}))
 	goldenFile(t, "request.hex", appendRequest(nil, &StoredRequest{Hash: []byte("h"), Revision: 5, Now: 6, Reply: []byte("r"), Refs: []Ref{{"/buckets/b", 5, 7, true}}}))
@@ -150,10 +150,10 @@ func TestDecodeRefuses(t *testing.T) {
 		"flush with many prefixes": {Ops: []Op{{Type: OpFlush, Members: make([]string, MaxFlushPrefixes+1)}}},
 		"unknown compare":          {Compares: []Compare{{Kind: 9, Key: "/buckets/b"}}},
 		"long request id":          {RequestID: make([]byte, MaxRequestIDBytes+1)},
-		"entry too deep":           {Ops: []Op{{Type: OpPutEntry, Path: "/buckets/b/collections/c/history/h"}}},
-		"entry of another bucket":  {Ops: []Op{{Type: OpPutEntry, Path: "/buckets/b/history/h", Target: "/buckets/c"}}},
-		"entry of a list":          {Ops: []Op{{Type: OpPutEntry, Path: "/buckets/b/history/h", Target: "/buckets/b/groups"}}},
-		"drop with a slash":        {Ops: []Op{{Type: OpDropEntries, Path: "/buckets", Members: []string{"a/b/c"}}}},
+		"entry too deep":           {Ops: []Op{{Type: OpPutSystemRow, Path: "/buckets/b/collections/c/history/h"}}},
+		"entry of another bucket":  {Ops: []Op{{Type: OpPutSystemRow, Path: "/buckets/b/history/h", Target: "/buckets/c"}}},
+		"entry of a list":          {Ops: []Op{{Type: OpPutSystemRow, Path: "/buckets/b/history/h", Target: "/buckets/b/groups"}}},
+		"drop with a slash":        {Ops: []Op{{Type: OpDropSystemRows, Path: "/buckets", Members: []string{"a/b/c"}}}},
 	} {
 		if _, err := DecodeTxn(EncodeTxn(&tx)); err == nil {
 			t.Errorf("%s: decoded", name)

@@ -66,9 +66,9 @@ func Scopes(p Path) (bucket, collection Path) {
 // historyName is the name of the list with the entries of a bucket.
 const historyName = "history"
 
-func isGroup(p Path) bool { return p.List().ID() == "groups" && p.Depth() == entryDepth }
+func isGroup(p Path) bool { return p.List().ID() == "groups" && p.Depth() == systemRowDepth }
 
-func inHistory(p Path) bool { return p.List().ID() == historyName && p.Depth() == entryDepth }
+func inHistory(p Path) bool { return p.List().ID() == historyName && p.Depth() == systemRowDepth }
 
 const (
 	// rowBytes is what a row takes besides names and data: times, revisions, and what the store adds.
@@ -96,7 +96,7 @@ func usageOf(o *Object) (u Usage) {
 	for _, m := range o.Members {
 		size += 3*len(m) + row + rowBytes
 	}
-	if depth := o.Path.Depth(); depth > entryDepth {
+	if depth := o.Path.Depth(); depth > systemRowDepth {
 		u[Items], u[indexed] = 1, int64(IndexUnit(o))
 	} else {
 		u[Buckets], size = count(depth == 2), size+parentRows*row

@@ -23,7 +23,7 @@ var FeatureCurrent = featureNewest
 func (o *Op) level() uint32 {
 	switch o.Type {
 	case OpPut, OpPutTombstone, OpDelete, OpDeleteTree, OpSetListTimestamp, OpPurgeTombstones, OpTrimEvents,
-		OpRegisterNotifier, OpForgetNotifier, OpAdvanceCursor, OpSetSetting, OpFlush, OpPutEntry, OpDropEntries,
+		OpRegisterNotifier, OpForgetNotifier, OpAdvanceCursor, OpSetSetting, OpFlush, OpPutSystemRow, OpDropSystemRows,
 		OpBeginEpoch, OpSweep, OpCountUsage, OpTrimHistory, OpErase, OpPurgeErased, OpDropTombstone:
 		return FeatureLevel1
 	case OpTest:

@@ -21,7 +21,7 @@ func (a *applier) flush(t *Txn, i int) error {
 	a.forgetGrantLists()
 	*a.untouched = untouched{}
 	err = errors.Join(a.clearDerived(""), a.leaveGroups("", r))
-	for _, space := range []byte{spaceObject, spaceIndex, spaceList, spaceMember, spaceMembers, spaceHold, spaceHeld, spaceGrant, spaceGrantList, spaceEntryIndex, spaceUsage} {
+	for _, space := range []byte{spaceObject, spaceIndex, spaceList, spaceMember, spaceMembers, spaceHold, spaceHeld, spaceGrant, spaceGrantList, spaceHistoryIndex, spaceUsage} {
 		err = errors.Join(err, a.writes.deleteRange([]byte{space}, []byte{space + 1}))
 	}
 	for _, prefix := range t.Ops[i].Members {

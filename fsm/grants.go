@@ -55,7 +55,7 @@ func (a ACL) grantees() []grantee {
 	return out
 }
 
-// granted returns the permissions that have grant rows. An entry has none.
+// granted returns the permissions that have grant rows. A system row has none.
 func (o *Object) granted() ACL {
 	if o.Of != nil {
 		return nil

@@ -79,7 +79,7 @@ func (v *View) ScanIDs(list Path, ids []string, opt ScanOptions, f func(*Object)
 		}
 		row, found, err := v.read(objectKey(list, at.LastModified, at.ID))
 		if err == nil && !found {
-			err = fmt.Errorf("%w: %s has an index entry and no row", ErrCorrupt, o.Path)
+			err = fmt.Errorf("%w: %s has an index row and no object", ErrCorrupt, o.Path)
 		}
 		if err == nil {
 			err = decodeObject(row, &o)

@@ -181,5 +181,5 @@ func TestEncodingsOfHeldBodies(t *testing.T) {
 func TestEncodingsOfExactTrimsAndTheEntryIndex(t *testing.T) {
 	trim := Txn{Now: 1, Ops: []Op{{Type: OpTrimEvents, Revision: 3, Exact: true}}}
 	goldenFile(t, "entry_exact.hex", EncodeGroup(testCluster, [][]byte{EncodeTxn(&trim)}))
-	goldenFile(t, "keys_about.hex", entryIndexKey(&Object{Path: "/buckets/b/history/h", LastModified: 7, Of: &Ref{Path: "/buckets/b/groups/g"}}))
+	goldenFile(t, "keys_about.hex", historyIndexKey(&Object{Path: "/buckets/b/history/h", LastModified: 7, Of: &Ref{Path: "/buckets/b/groups/g"}}))
 }

@@ -11,8 +11,8 @@ import (
 // the entries, so writers do not conflict over them, and a write is never refused for a history.
 
 const (
-	// maxTrimmedEntries bounds the entries that one transaction trims.
-	maxTrimmedEntries = 10_000
+	// maxTrimmedRows bounds the entries that one transaction trims.
+	maxTrimmedRows = 10_000
 	// A trim frees up to trimAhead more bytes than it must, so that most writes need none.
 	trimAhead = 64 << 10
 	// maxTrimmedBuckets is how many buckets of a user are looked at for the longest history.
@@ -113,7 +113,7 @@ func (a *applier) trimHistory(bucket Path, excess int64) error {
 	drop := Op{Path: list}
 	var tombstones []Path
 	ok := it.First()
-	for ; ok && err == nil && excess > 0 && a.trimmed < maxTrimmedEntries; ok = it.Next() {
+	for ; ok && err == nil && excess > 0 && a.trimmed < maxTrimmedRows; ok = it.Next() {
 		var o Object
 		if err = scanned(&o, list, it, len(prefix), true); o.Deleted {
 			tombstones = append(tombstones, o.Path)
@@ -134,5 +134,5 @@ func (a *applier) trimHistory(bucket Path, excess int64) error {
 		err = errors.Join(err, failed)
 		a.next(l)
 	}
-	return errors.Join(err, a.dropEntries(&drop))
+	return errors.Join(err, a.dropSystemRows(&drop))
 }

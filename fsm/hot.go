@@ -15,8 +15,8 @@ const (
 	hotRecordPath = 200 // bytes; longer paths are not cached
 )
 
-// isParent tells buckets, groups, collections and entries from records.
-func isParent(p Path) bool { return p.Depth() <= entryDepth }
+// isParent tells buckets, groups, collections and system rows from records.
+func isParent(p Path) bool { return p.Depth() <= systemRowDepth }
 
 // hot caches index rows of parents, memberships of principals, ListInfos and usage, as they
 // were after the last commit. A View may be older than that, so it uses a cached row only if the row
@@ -52,7 +52,7 @@ type hotUsage struct {
 // hotIndex is an index row that is valid from revision since on. Revision 0: there is no such
 // row.
 type hotIndex struct {
-	indexEntry
+	indexRow
 	since Revision
 }
 
@@ -99,11 +99,11 @@ func (h *hot) setList(p Path, l *ListInfo) {
 }
 
 // row returns the index row of p as a View at revision v sees it.
-func (h *hot) row(p Path, v Revision) (indexEntry, bool) {
+func (h *hot) row(p Path, v Revision) (indexRow, bool) {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
 	e, ok := h.rows(p)[p]
-	return e.indexEntry, ok && e.since <= v
+	return e.indexRow, ok && e.since <= v
 }
 
 func (h *hot) member(principal string, v Revision) (hotMember, bool) {
@@ -130,7 +130,7 @@ func (h *hot) rows(p Path) map[Path]hotIndex {
 // learn caches what a View at revision v has read, unless there was a commit since. It does not
 // cache that a record is absent, because most records that are looked for in vain are about to
 // be created.
-func (h *hot) learn(p Path, e indexEntry, v Revision) {
+func (h *hot) learn(p Path, e indexRow, v Revision) {
 	if !isParent(p) && (e.Revision == 0 || len(p) > hotRecordPath) {
 		return
 	}
@@ -165,7 +165,7 @@ func (h *hot) forgetMembers() {
 	h.groups = 0
 }
 
-func (h *hot) setRow(p Path, e indexEntry) {
+func (h *hot) setRow(p Path, e indexRow) {
 	rows, most := h.rows(p), hotRows
 	if !isParent(p) {
 		most = hotRecords

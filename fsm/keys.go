@@ -9,27 +9,27 @@ import (
 // ended by a NUL, then numbers of fixed width. Space 0x00 belongs to fsm/store, for what a node
 // does not replicate. The numbers are permanent.
 const (
-	spaceObject     byte = 0x01 // list NUL time id → object: one sequential read serves lists, pages and _since
-	spaceIndex      byte = 0x02 // list NUL id → time, revision, deleted
-	spaceList       byte = 0x03 // list → ListInfo
-	spaceEvent      byte = 0x04 // revision → event, with the body that it made
-	spaceVersion    byte = 0x05 // path NUL revision → object with its time, once its event is trimmed
-	spaceRequest    byte = 0x06 // request id → sequence number
-	spaceRequests   byte = 0x07 // sequence → clock, request id, stored request; in the order of eviction
-	spaceNotifier   byte = 0x08 // name → notifier
-	spaceSetting    byte = 0x09 // name → value
-	spaceMeta       byte = 0x0a // one key: revision, cluster id, floors, counts, state hash
-	spaceMember     byte = 0x0b // member NUL revision path → nothing
-	spaceMembers    byte = 0x0c // path → members, and the revisions at which they joined
-	spaceMemberAt   byte = 0x0d // member → revision at which its memberships last changed
-	spaceHold       byte = 0x0e // path NUL revision → hold: the number of entries that refer to a version
-	spaceGrant      byte = 0x0f // list NUL principal NUL revision id → the principal's permissions on the object
-	spaceGrantList  byte = 0x10 // principal NUL list → nothing: objects in the list may name the principal
-	spaceHeld       byte = 0x11 // path NUL revision → as in spaceVersion: a body that entries refer to, once its event is trimmed
-	spaceEntryIndex byte = 0x12 // list NUL path NUL time id → nothing: entries of the list that refer to the object at path
-	spaceUsage      byte = 0x13 // collection, bucket or user → what it contains, and the creator of a bucket
-	spaceErasure    byte = 0x14 // user or path → revision before which its past is erased, until that is purged
-	spaceEnd        byte = 0x15
+	spaceObject       byte = 0x01 // list NUL time id → object: one sequential read serves lists, pages and _since
+	spaceIndex        byte = 0x02 // list NUL id → time, revision, deleted
+	spaceList         byte = 0x03 // list → ListInfo
+	spaceEvent        byte = 0x04 // revision → event, with the body that it made
+	spaceVersion      byte = 0x05 // path NUL revision → object with its time, once its event is trimmed
+	spaceRequest      byte = 0x06 // request id → sequence number
+	spaceRequests     byte = 0x07 // sequence → clock, request id, stored request; in the order of eviction
+	spaceNotifier     byte = 0x08 // name → notifier
+	spaceSetting      byte = 0x09 // name → value
+	spaceMeta         byte = 0x0a // one key: revision, cluster id, floors, counts, state hash
+	spaceMember       byte = 0x0b // member NUL revision path → nothing
+	spaceMembers      byte = 0x0c // path → members, and the revisions at which they joined
+	spaceMemberAt     byte = 0x0d // member → revision at which its memberships last changed
+	spaceHold         byte = 0x0e // path NUL revision → hold: the number of system rows that refer to a version
+	spaceGrant        byte = 0x0f // list NUL principal NUL revision id → the principal's permissions on the object
+	spaceGrantList    byte = 0x10 // principal NUL list → nothing: objects in the list may name the principal
+	spaceHeld         byte = 0x11 // path NUL revision → as in spaceVersion: a body that system rows refer to, once its event is trimmed
+	spaceHistoryIndex byte = 0x12 // list NUL path NUL time id → nothing: system rows of the list that refer to the object at path
+	spaceUsage        byte = 0x13 // collection, bucket or user → what it contains, and the creator of a bucket
+	spaceErasure      byte = 0x14 // user or path → revision before which its past is erased, until that is purged
+	spaceEnd          byte = 0x15
 )
 
 func key(space byte, name string) []byte {

@@ -229,25 +229,25 @@ func randomOp(r *rand.Rand, now Timestamp) Op {
 	case k < 40:
 		op = Op{Type: OpForgetNotifier, Name: "n1"}
 	default:
-		op = randomEntryOp(r, b, op)
+		op = randomSystemRowOp(r, b, op)
 	}
 	return op
 }
 
-// randomEntryOp writes, deletes or drops an entry in the history of b. The entry refers to the
+// randomSystemRowOp writes, deletes or drops an entry in the history of b. The entry refers to the
 // object at op's path, or to the bucket.
-func randomEntryOp(r *rand.Rand, b Path, op Op) Op {
+func randomSystemRowOp(r *rand.Rand, b Path, op Op) Op {
 	list := b.Child("history")
 	id := func() string { return fmt.Sprint("h", r.Intn(30)) }
 	op.Path = list.Child(id())
 	switch k := r.Intn(8); {
 	case k < 5:
 		targets := []Path{"", b, b.Child("collections").Child("c1").Child("records").Child(fmt.Sprint("r", r.Intn(20)))}
-		op.Type, op.Target, op.Above = OpPutEntry, targets[r.Intn(len(targets))], r.Intn(2) == 0
+		op.Type, op.Target, op.Above = OpPutSystemRow, targets[r.Intn(len(targets))], r.Intn(2) == 0
 	case k < 6:
 		op.Type = OpDelete
 	case k < 7:
-		op = Op{Type: OpDropEntries, Path: list, Members: []string{id(), id()}}
+		op = Op{Type: OpDropSystemRows, Path: list, Members: []string{id(), id()}}
 	default:
 		op.Type = OpPut // an ordinary object in the place of an entry
 	}

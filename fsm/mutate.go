@@ -97,7 +97,7 @@ func (a *applier) changed(l *ListInfo, r Revision) {
 
 // vacate reads the object at p and deletes its row, so that place can write the next one. If
 // the object is live and its own event is trimmed, its body is saved as a version first,
-// because the event that replaces it refers to it. An entry gives up what it holds.
+// because the event that replaces it refers to it. A system row gives up what it holds.
 func (a *applier) vacate(p Path) (old Object, l *ListInfo, err error) {
 	if l, err = a.list(p.List()); err != nil {
 		return old, l, err
@@ -114,7 +114,7 @@ func (a *applier) vacate(p Path) (old Object, l *ListInfo, err error) {
 	old.Path, old.LastModified = p, at.LastModified
 	v, found, err := a.get(k)
 	if err == nil && !found {
-		err = errors.Join(ErrCorrupt, errors.New("an index entry without its object"))
+		err = errors.Join(ErrCorrupt, errors.New("an index row without its object"))
 	}
 	if err == nil {
 		err = decodeObject(v, &old)
@@ -133,7 +133,7 @@ func (a *applier) vacate(p Path) (old Object, l *ListInfo, err error) {
 }
 
 func (a *applier) place(o *Object) error {
-	e := indexEntry{LastModified: o.LastModified, Revision: o.Revision, Deleted: o.Deleted}
+	e := indexRow{LastModified: o.LastModified, Revision: o.Revision, Deleted: o.Deleted}
 	a.known[o.Path] = e
 	return errors.Join(
 		a.countRow(o, 1),
@@ -144,7 +144,7 @@ func (a *applier) place(o *Object) error {
 func (a *applier) event(t *Txn, i int, o, old *Object, e Event) error {
 	e.Path, e.Position, e.RequestID, e.UserID, e.Time = o.Path, i, t.RequestID, t.UserOf(i), t.Now
 	e.LastModified, e.Quiet = o.LastModified, t.Quiet
-	if old.Exists() && old.Of == nil { // an entry has no version to refer to
+	if old.Exists() && old.Of == nil { // a system row has no version to refer to
 		e.OldRevision, e.OldLastModified, e.OldACL = old.Revision, old.LastModified, old.ACL
 		a.untouched.remove(old.Revision)
 	} else if e.Action == ActionCreate {
@@ -168,7 +168,7 @@ func (a *applier) clearTree(root Path, r Revision) error {
 		err = errors.Join(err, a.writes.deleteRange(start, end))
 	}
 	maps.DeleteFunc(a.lists, func(p Path, _ *ListInfo) bool { return p.Under(root) })
-	maps.DeleteFunc(a.known, func(p Path, _ indexEntry) bool { return p.Under(root) })
+	maps.DeleteFunc(a.known, func(p Path, _ indexRow) bool { return p.Under(root) })
 	return err
 }
 
@@ -262,7 +262,7 @@ func (a *applier) purgeOne(p Path) error {
 // dropTombstone deletes the tombstone at p. The caller takes a revision for its list.
 func (a *applier) dropTombstone(p Path) error {
 	_, _, err := a.vacate(p)
-	a.known[p] = indexEntry{}
+	a.known[p] = indexRow{}
 	return errors.Join(err, a.writes.delete(indexKey(p)))
 }
 

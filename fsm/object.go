@@ -32,9 +32,9 @@ type Object struct {
 	Members      []string  // of a group: principals that get Path as one of their principals
 	Origin       Origin    // of an import that wrote this version; zero: a client did
 	grantsAt     Revision  // revision under which its grant rows are; 0: its own. See grantKey
-	Of           *Ref      // not nil: this is an entry, and refers to Of, or to nothing if Of is a zero Ref. See OpPutEntry
-	above        []Ref     // of an entry: objects whose readers may read it too. See Op.Above
-	held         int64     // of an entry: the bytes of the versions that it holds, if usage was counted then
+	Of           *Ref      // not nil: this is a system row, and refers to Of, or to nothing if Of is a zero Ref. See OpPutSystemRow
+	above        []Ref     // of a system row: objects whose readers may read it too. See Op.Above
+	held         int64     // of a system row: the bytes of the versions that it holds, if usage was counted then
 	erased       bool      // of a version: a purge has taken its data
 }
 
@@ -318,8 +318,8 @@ func decodeList(v []byte, l *ListInfo) error {
 	})
 }
 
-// indexEntry is the row that says where the row of an object is.
-type indexEntry struct {
+// indexRow is the row that says where the row of an object is.
+type indexRow struct {
 	LastModified Timestamp
 	Revision     Revision
 	Deleted      bool
@@ -330,7 +330,7 @@ const (
 	indexBytes       = 1 + 8 + 8 + 1
 )
 
-func encodeIndex(e indexEntry) []byte {
+func encodeIndex(e indexRow) []byte {
 	b := append(make([]byte, 0, indexBytes), indexFormat)
 	b = binary.BigEndian.AppendUint64(b, uint64(e.LastModified))
 	b = binary.BigEndian.AppendUint64(b, uint64(e.Revision))
@@ -340,11 +340,11 @@ func encodeIndex(e indexEntry) []byte {
 	return append(b, 0)
 }
 
-func decodeIndex(v []byte) (indexEntry, error) {
+func decodeIndex(v []byte) (indexRow, error) {
 	if len(v) != indexBytes || v[0] != indexFormat {
-		return indexEntry{}, formatError("index", v)
+		return indexRow{}, formatError("index", v)
 	}
-	return indexEntry{
+	return indexRow{
 		LastModified: Timestamp(binary.BigEndian.Uint64(v[1:])),
 		Revision:     Revision(binary.BigEndian.Uint64(v[9:])),
 		Deleted:      v[17] != 0,

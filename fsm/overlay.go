@@ -15,7 +15,7 @@ import (
 type Overlay struct {
 	base    Reader
 	now     Timestamp
-	objects map[Path]*Object // a zero Object is an entry that was dropped
+	objects map[Path]*Object // a zero Object is a system row that was dropped
 	lists   map[Path]ListInfo
 	trees   []Path // deleted with everything under them
 	flushes int    // number of flushes; after one, base only counts for the times of root lists
@@ -65,7 +65,7 @@ func (o *Overlay) Names() int { return o.names }
 // all others. Errors are those of the Reader below, and ErrTooManyNames.
 func (o *Overlay) Stage(op Op) (Object, error) {
 	switch op.Type {
-	case OpPut, OpPutEntry, OpPutTombstone, OpDelete, OpDeleteTree:
+	case OpPut, OpPutSystemRow, OpPutTombstone, OpDelete, OpDeleteTree:
 		return o.stageObject(op)
 	case OpFlush:
 		o.flushSettings(op.Members)
@@ -73,7 +73,7 @@ func (o *Overlay) Stage(op Op) (Object, error) {
 	case OpSetSetting:
 		o.settings[op.Name] = op.Value
 		return Object{}, nil
-	case OpDropEntries:
+	case OpDropSystemRows:
 		return Object{}, o.stageDrop(op)
 	case OpSetListTimestamp:
 		l, err := o.list(op.Path)
@@ -96,8 +96,8 @@ func (o *Overlay) stageObject(op Op) (Object, error) {
 	if err != nil {
 		return Object{}, err
 	}
-	put := op.Type == OpPut || op.Type == OpPutEntry
-	if op.Type == OpPutEntry && old.Exists() && old.Of == nil {
+	put := op.Type == OpPut || op.Type == OpPutSystemRow
+	if op.Type == OpPutSystemRow && old.Exists() && old.Of == nil {
 		return Object{}, nil
 	}
 	if !put && op.Type != OpPutTombstone && !old.Exists() {
@@ -116,7 +116,7 @@ func (o *Overlay) stageObject(op Op) (Object, error) {
 	if put {
 		n.Data, n.ACL, n.Members = op.Data, op.ACL, op.Members
 	}
-	if op.Type == OpPutEntry {
+	if op.Type == OpPutSystemRow {
 		if n.Of, err = o.refer(op.Target); err != nil {
 			return Object{}, err
 		}
@@ -140,16 +140,16 @@ func (o *Overlay) stageObject(op Op) (Object, error) {
 	return n, nil
 }
 
-// refer returns the reference that an entry stores to p as it is now.
+// refer returns the reference that a system row stores to p as it is now.
 func (o *Overlay) refer(p Path) (*Ref, error) {
 	if p == "" {
 		return &Ref{}, nil
 	}
 	at, err := o.get(p)
-	return indexEntry{at.LastModified, at.Revision, at.Deleted}.ref(p), err
+	return indexRow{at.LastModified, at.Revision, at.Deleted}.ref(p), err
 }
 
-// stageDrop deletes entries without tombstones.
+// stageDrop deletes system rows without tombstones.
 func (o *Overlay) stageDrop(op Op) error {
 	for _, id := range op.Members {
 		p := op.Path.Child(id)
@@ -254,7 +254,7 @@ func (o *Overlay) Get(p Path) (Object, error) {
 	return o.get(p)
 }
 
-// pin notes that the staged object n at p was read, and, if n is an entry, the object that it
+// pin notes that the staged object n at p was read, and, if n is a system row, the object that it
 // refers to.
 func (o *Overlay) pin(p Path, n *Object) {
 	o.pins[p.List()] = struct{}{}

@@ -163,7 +163,7 @@ func (t *Tally) Add(op *Op) (*Excess, error) {
 			return excess, nil
 		}
 	}
-	written := int64(entryBytes + 4*len(op.Path) + len(op.Data) + 2*len(op.ACL))
+	written := int64(systemRowBytes + 4*len(op.Path) + len(op.Data) + 2*len(op.ACL))
 	for _, s := range [...]*tallied{b, user} {
 		s.used, s.written = s.used.plus(more, 1), s.written+written
 	}
@@ -179,8 +179,8 @@ func (t *Tally) Add(op *Op) (*Excess, error) {
 	return nil, nil
 }
 
-// entryBytes is a generous guess at what an entry takes besides the version that it holds.
-const entryBytes = 2 << 10
+// systemRowBytes is a generous guess at what a system row takes besides the version that it holds.
+const systemRowBytes = 2 << 10
 
 // growth returns what op adds to its scopes when it replaces old, as Apply counts it.
 func growth(collection *usageRow, op *Op, old *Object) (more Usage) {

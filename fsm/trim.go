@@ -6,16 +6,16 @@ import (
 	"errors"
 )
 
-// trim deletes events up to floor, and the versions that no other event or entry needs. Unless
+// trim deletes events up to floor, and the versions that no other event or system row needs. Unless
 // exact, floor never passes the oldest remembered request, because its answer is rendered from
 // versions.
 //
 // The body of revision r is in the event r as long as that event is kept. The event that
-// replaced the body, and entries, may refer to it for longer. For them trim saves the body as a
+// replaced the body, and system rows, may refer to it for longer. For them trim saves the body as a
 // version, unless the object is live: then its list has the body. A version is deleted with the
 // event that replaced it. A body that was deleted by a cascade has no such event, and its
-// version is deleted with the event of the cascade. What an entry holds stays until the entry
-// is deleted; see hold.
+// version is deleted with the event of the cascade. What a system row holds stays until the system
+// row is deleted; see hold.
 func (a *applier) trim(floor Revision, exact bool) error {
 	limit, err := trimLimit(a.writes, &a.meta, exact)
 	if err != nil {
@@ -48,7 +48,7 @@ type trimmedEvents struct {
 	untouched uint64               // number of untouched ones
 	replaced  map[version]struct{} // bodies whose replacing event is deleted too
 	trees     map[Path]Revision    // the last cascade of a root; of "": the last flush
-	holds     bool                 // there are entries that hold versions
+	holds     bool                 // there are system rows that hold versions
 }
 
 // readTrimmed reads the events up to floor, without the bodies.
@@ -131,7 +131,7 @@ func (a *applier) trimVersions(e *Event, trimmed *trimmedEvents) error {
 	return nil
 }
 
-// saveTrimmed saves the body of the event e, which is deleted, for the events and entries that
+// saveTrimmed saves the body of the event e, which is deleted, for the events and system rows that
 // need it.
 func (a *applier) saveTrimmed(e *Event, trimmed *trimmedEvents) error {
 	if !e.hasBody() {

@@ -57,8 +57,8 @@ const (
 	OpSetFeatureLevel  OpType = 11 // Level; never lowered
 	OpSetSetting       OpType = 12 // Name, Value (nil deletes)
 	OpFlush            OpType = 13 // delete every object and list; one revision. Members: prefixes of settings to delete too
-	OpPutEntry         OpType = 14 // create or replace an entry: an object without events and versions, which refers to Target as it is now
-	OpDropEntries      OpType = 15 // delete the entries of the list Path with the ids in Members, without tombstones
+	OpPutSystemRow     OpType = 14 // create or replace a system row: an object without events and versions, which refers to Target as it is now
+	OpDropSystemRows   OpType = 15 // delete the entries of the list Path with the ids in Members, without tombstones
 	OpBeginEpoch       OpType = 16 // revisions go on at the next multiple of EpochStep; those between belong to an epoch that was lost
 	OpSweep            OpType = 17 // delete rows that cascades left, among SweepRows rows from the key Value on
 	OpCountUsage       OpType = 18 // count what scopes contain from now on: see Usage
@@ -72,9 +72,9 @@ const (
 type Op struct {
 	Type         OpType
 	Path         Path
-	Data         []byte    // OpPut, OpPutEntry: canonical JSON object without id and last_modified
-	ACL          ACL       // OpPut, OpPutEntry
-	Members      []string  // OpPut: sorted, unique; OpFlush, OpDropEntries and OpErase: see there
+	Data         []byte    // OpPut, OpPutSystemRow: canonical JSON object without id and last_modified
+	ACL          ACL       // OpPut, OpPutSystemRow
+	Members      []string  // OpPut: sorted, unique; OpFlush, OpDropSystemRows and OpErase: see there
 	LastModified Timestamp // with HasTime: the time a client asked for
 	HasTime      bool
 	Fresh        bool   // OpPut: the id is a random UUID made for this object, so there is nothing to replace
@@ -85,12 +85,12 @@ type Op struct {
 	Revision     Revision
 	Level        uint32
 	Partitions   []Partition
-	// Target of OpPutEntry is the object whose state the entry records, after the operations
-	// before it. It is the root object that contains the entry, or an object below that. Empty:
-	// the entry refers to nothing (import).
+	// Target of OpPutSystemRow is the object whose state the system row records, after the operations
+	// before it. It is the root object that contains the system row, or an object below that. Empty:
+	// the system row refers to nothing (import).
 	Target Path
-	// Above, of OpPutEntry: whoever may read the objects that contain Target, as they are then,
-	// may also read the entry.
+	// Above, of OpPutSystemRow: whoever may read the objects that contain Target, as they are then,
+	// may also read the system row.
 	Above bool
 	// UserID, with HasUser, replaces that of the transaction in the event: a part of a batch can have
 	// credentials of its own. Empty: anonymous.

@@ -91,8 +91,8 @@ type sharedView struct {
 	hot     *hot
 	record  bool
 	reads   map[Compare]struct{}
-	seen    map[Path]indexEntry    // while recording: a plan reads its object several times
-	readers map[version]ACL        // readers of versions that entries refer to
+	seen    map[Path]indexRow      // while recording: a plan reads its object several times
+	readers map[version]ACL        // readers of versions that system rows refer to
 	past    map[Path]*pastVersions // see AsOf
 	marks   *erasures              // nil: not needed yet
 }
@@ -206,7 +206,7 @@ func (v *View) StateHash() [sha256.Size]byte { return v.meta.StateHash }
 
 // Record makes v remember each Get as a Compare.
 func (v *View) Record() {
-	v.record, v.reads, v.seen = true, make(map[Compare]struct{}, 8), make(map[Path]indexEntry, 4)
+	v.record, v.reads, v.seen = true, make(map[Compare]struct{}, 8), make(map[Path]indexRow, 4)
 }
 
 // Reads returns what was recorded, in no particular order.
@@ -253,7 +253,7 @@ func (v *View) Get(p Path) (Object, error) {
 	o := Object{Path: p, LastModified: at.LastModified}
 	row, found, err := v.read(objectKey(p.List(), at.LastModified, p.ID()))
 	if err == nil && !found {
-		err = fmt.Errorf("%w: %s has an index entry and no row", ErrCorrupt, p)
+		err = fmt.Errorf("%w: %s has an index row and no object", ErrCorrupt, p)
 	}
 	if err == nil {
 		err = decodeObject(row, &o)
@@ -265,7 +265,7 @@ func (v *View) Get(p Path) (Object, error) {
 	return o, err
 }
 
-func (v *View) index(p Path) (indexEntry, bool, error) {
+func (v *View) index(p Path) (indexRow, bool, error) {
 	if e, ok := v.seen[p]; ok {
 		return e, e.Revision != 0, nil
 	}
@@ -273,10 +273,10 @@ func (v *View) index(p Path) (indexEntry, bool, error) {
 		return e, e.Revision != 0, nil
 	}
 	if v.hot.absent(p, v.meta.Index) {
-		return indexEntry{}, false, nil
+		return indexRow{}, false, nil
 	}
 	if err := v.work.Spend(seekWork); err != nil {
-		return indexEntry{}, false, err
+		return indexRow{}, false, err
 	}
 	e, found, err := readIndex(v.snap, p)
 	if err == nil {
@@ -402,7 +402,7 @@ func (v *View) version(p Path, r Revision) (Object, error) {
 }
 
 // keptVersion reads a body from the event that wrote it, or, once that event is trimmed, from a
-// version or from what entries hold.
+// version or from what system rows hold.
 func (v *View) keptVersion(p Path, r Revision) (o Object, found bool, err error) {
 	if r <= v.meta.EventFloor {
 		row, found, err := v.read(versionKey(p, r))
@@ -443,7 +443,8 @@ func (v *View) Events(from Revision, f func(*Event) bool) error {
 }
 
 // LastEvent returns the revision and the time of the newest event up to the revision r, or zeros if
-// none is kept. Some revisions have no event, such as those of entries. Errors are those of the store.
+// none is kept. Some revisions have no event, such as those of system rows. Errors are those of the
+// store.
 func (v *View) LastEvent(r Revision) (Revision, Timestamp, error) {
 	if r <= v.meta.EventFloor {
 		return 0, 0, nil

@@ -26,7 +26,7 @@ const goneNames = 4
 func (t *Txn) Weight() int {
 	w := len(t.Ops) + t.Names
 	for i := range t.Ops {
-		if t.Ops[i].Type == OpDropEntries {
+		if t.Ops[i].Type == OpDropSystemRows {
 			w += len(t.Ops[i].Members)
 		}
 	}
@@ -50,7 +50,7 @@ func (o *Op) names(old *Object) (int, error) {
 	switch o.Type {
 	case OpPut:
 		members, acl = o.Members, o.ACL
-	case OpPutEntry:
+	case OpPutSystemRow:
 		return 0, nil // its permissions have no rows
 	}
 	n := changed(old.Members, members)

@@ -33,7 +33,7 @@ func TestNames(t *testing.T) {
 		{"others", Op{Type: OpPut, Path: g, Members: names("x", 10), ACL: acl(3)}, 9010},
 		{"another permission", Op{Type: OpPut, Path: g, Members: names("m", 9000), ACL: acl(4)}, 4},
 		{"gone", Op{Type: OpDelete, Path: g}, 9000},
-		{"an entry", Op{Type: OpPutEntry, Path: "/buckets/b/history/h", ACL: acl(4)}, 0},
+		{"an entry", Op{Type: OpPutSystemRow, Path: "/buckets/b/history/h", ACL: acl(4)}, 0},
 		{"too many members", Op{Type: OpPut, Path: g, Members: names("m", MaxNames+1)}, -1},
 		{"too many principals", Op{Type: OpPut, Path: g, ACL: acl(MaxNames + 1)}, -1},
 		{"as many as before", Op{Type: OpPut, Path: "/buckets/b/groups/old", Members: names("m", MaxNames+9), ACL: acl(MaxNames + 9)}, 0},

@@ -443,7 +443,7 @@ func TestExportHasNoPrivateRows(t *testing.T) {
 	bob.must("PUT /buckets/town", m.text(stays))
 	var ops []fsm.Op
 	for _, list := range []string{"/openid/idp/states", "/some/plugin/rows", "/buckets/town/private", "/people/all/others", "/other/x/history"} {
-		ops = append(ops, fsm.Op{Type: fsm.OpPutEntry, Path: fsm.Path(list).Child("id"), Data: []byte(m.text(list))})
+		ops = append(ops, fsm.Op{Type: fsm.OpPutSystemRow, Path: fsm.Path(list).Child("id"), Data: []byte(m.text(list))})
 	}
 	if _, err := n.Write(t.Context(), func(*fsm.View) ([]fsm.Op, error) { return ops, nil }); err != nil {
 		t.Fatal(err)

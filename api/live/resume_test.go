@@ -401,7 +401,7 @@ func TestFeedIsResetIfItsEventsAreErased(t *testing.T) {
 
 // Signing in takes a revision without an event, so that is the usual place of a new stream.
 func TestDiskThatWasSetBackIsNoticedAtARevisionWithoutEvent(t *testing.T) {
-	session := fsm.Op{Type: fsm.OpPutEntry, Path: "/buckets/b/sessions/s", Data: []byte("{}")}
+	session := fsm.Op{Type: fsm.OpPutSystemRow, Path: "/buckets/b/sessions/s", Data: []byte("{}")}
 	n, h := begin(t)
 	n.write(put(list+"/a", "{}"), session)
 	id := newest(t, h)

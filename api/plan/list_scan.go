@@ -167,7 +167,7 @@ func (l *listing) scanAbout(bounds fsm.ScanOptions, f func(o *fsm.Object) bool) 
 	if target == "" {
 		return false, nil
 	}
-	return v.EntriesOf(l.List, target, bounds, f)
+	return v.HistoryOf(l.List, target, bounds, f)
 }
 
 // scanShown calls f for the objects that match, with the data that clients see. If the kind makes

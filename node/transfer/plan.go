@@ -202,7 +202,7 @@ func (p *Planner) object(kind *kinds.Kind, old *fsm.Object, i *Item) ([]fsm.Op, 
 	}
 	op := fsm.Op{Type: fsm.OpPut, Path: i.Path, Data: data, ACL: fsm.NewACL(i.Permissions), LastModified: i.LastModified, HasTime: true, Exact: true, Origin: p.origin(i)}
 	if ofProfiles(i.list()) {
-		op.Type = fsm.OpPutEntry
+		op.Type = fsm.OpPutSystemRow
 	}
 	if kind.Members != nil {
 		op.Members = kind.Members(data)

@@ -56,7 +56,7 @@ func TestPlan(t *testing.T) {
 		{"tombstone of nothing", Item{Path: "/buckets/e", LastModified: 12, Deleted: true}, fsm.OpPutTombstone, ""},
 		{"the same tombstone", Item{Path: "/buckets/d", LastModified: 20, Deleted: true}, 0, ""},
 		{"record of nothing", Item{Path: "/buckets/b/collections/c/records/r", Data: []byte(`{}`)}, 0, "does not exist"},
-		{"confirmed address", Item{Path: "/people/all/addresses/0a", Data: []byte(`{"user":"x"}`)}, fsm.OpPutEntry, ""},
+		{"confirmed address", Item{Path: "/people/all/addresses/0a", Data: []byte(`{"user":"x"}`)}, fsm.OpPutSystemRow, ""},
 		{"bad id", Item{Path: "/buckets/a b", Data: []byte(`{}`)}, 0, "cannot be the id"},
 		{"no kind", Item{Path: "/things/a", Data: []byte(`{}`)}, 0, "kinto.includes"},
 		{"no path", Item{Path: "/buckets", Data: []byte(`{}`)}, 0, "no path"},

@@ -212,7 +212,7 @@ func (h *History) BeforeCommit(_ context.Context, c *plugins.Change) error {
 		}
 		return nil
 	}
-	e := fsm.Op{Type: fsm.OpPutEntry, Path: list.Child(uuid.NewString()), Target: c.Path, Data: newMeta(c)}
+	e := fsm.Op{Type: fsm.OpPutSystemRow, Path: list.Child(uuid.NewString()), Target: c.Path, Data: newMeta(c)}
 	if h.explicit {
 		if err := readers(c, &e); err != nil {
 			return err

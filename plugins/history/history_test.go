@@ -172,7 +172,7 @@ func TestImportedEntries(t *testing.T) {
 	x.write("u", put("/buckets/b", `{}`), put("/buckets/b/collections/c", `{}`))
 	const entry = `{"action":"create","uri":"/buckets/b/collections/c/records/r","resource_name":"record","collection_id":"c","record_id":"r","user_id":"x",` +
 		`"date":"2020-01-01T00:00:00.000000+00:00","target":{"data":{"n":1,"id":"r","last_modified":5},"permissions":{}}}`
-	x.write("u", fsm.Op{Type: fsm.OpPutEntry, Path: "/buckets/b/history/old", Data: []byte(entry), LastModified: 7, HasTime: true, Exact: true})
+	x.write("u", fsm.Op{Type: fsm.OpPutSystemRow, Path: "/buckets/b/history/old", Data: []byte(entry), LastModified: 7, HasTime: true, Exact: true})
 	x.write("u", put(rec, `{"n":2}`))
 	if got, _ := x.list("/buckets/b"); got[len(got)-1] != entry {
 		t.Fatalf("%s", got)

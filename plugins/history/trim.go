@@ -55,7 +55,7 @@ func (h *History) trim(c *plugins.Change, path fsm.Path) error {
 	dropped, _ := c.Memo["history dropped"].(int64)
 	if excess := int64(len(ids)) - h.trimMax; excess > h.trimThreshold && dropped < maxDrop {
 		n := min(excess, maxDrop-dropped)
-		c.Also(fsm.Op{Type: fsm.OpDropEntries, Path: list, Members: slices.Clone(ids[:n])})
+		c.Also(fsm.Op{Type: fsm.OpDropSystemRows, Path: list, Members: slices.Clone(ids[:n])})
 		ids, c.Memo["history dropped"] = ids[n:], dropped+n
 	}
 	c.Memo[memo] = ids

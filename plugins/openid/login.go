@@ -240,7 +240,7 @@ func (o *OpenID) token(ctx context.Context, r *plugins.RouteRequest) (*plugins.R
 	if kept.redirectURI != redirectURI(r, p) && !p.asKinto { // somebody has begun this login under another host
 		return nil, invalidState()
 	}
-	plan := &plugins.RoutePlan{Ops: []fsm.Op{{Type: fsm.OpDropEntries, Path: path.List(), Members: []string{path.ID()}}}}
+	plan := &plugins.RoutePlan{Ops: []fsm.Op{{Type: fsm.OpDropSystemRows, Path: path.List(), Members: []string{path.ID()}}}}
 	if problem != "" {
 		plan.Response = failed(kept.callback, problem, q.Get("error_description"))
 		return plan, nil

@@ -94,9 +94,9 @@ func begin(r fsm.Reader, now fsm.Timestamp, p *provider, asked pending, nonce bo
 		return true
 	})
 	if len(old) > 0 {
-		ops = append(ops, fsm.Op{Type: fsm.OpDropEntries, Path: list, Members: old})
+		ops = append(ops, fsm.Op{Type: fsm.OpDropSystemRows, Path: list, Members: old})
 	}
-	return state, kept, append(ops, fsm.Op{Type: fsm.OpPutEntry, Path: list.Child(state), Data: kept.encode()}), err
+	return state, kept, append(ops, fsm.Op{Type: fsm.OpPutSystemRow, Path: list.Child(state), Data: kept.encode()}), err
 }
 
 // resume returns the login of a state. It refuses a state that is unknown, used or too old.

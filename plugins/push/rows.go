@@ -112,12 +112,12 @@ func put(at fsm.Path, row any) ([]fsm.Op, error) {
 	if err == nil {
 		data, err = canon.Canonical(data, canon.Limits{})
 	}
-	return []fsm.Op{{Type: fsm.OpPutEntry, Path: at, Data: data}}, err
+	return []fsm.Op{{Type: fsm.OpPutSystemRow, Path: at, Data: data}}, err
 }
 
 // mark returns the operation that writes an empty row.
-func mark(at fsm.Path) fsm.Op { return fsm.Op{Type: fsm.OpPutEntry, Path: at, Data: []byte("{}")} }
+func mark(at fsm.Path) fsm.Op { return fsm.Op{Type: fsm.OpPutSystemRow, Path: at, Data: []byte("{}")} }
 
 func drop(at fsm.Path) fsm.Op {
-	return fsm.Op{Type: fsm.OpDropEntries, Path: at.List(), Members: []string{at.ID()}}
+	return fsm.Op{Type: fsm.OpDropSystemRows, Path: at.List(), Members: []string{at.ID()}}
 }

@@ -164,13 +164,13 @@ func (m *member) link(files ...File) {
 	for _, f := range files {
 		row, err := json.Marshal(Use{File: f, Record: "/r"})
 		must(m.t, err)
-		ops = append(ops, fsm.Op{Type: fsm.OpPutEntry, Path: rows.Child(f.Name), Data: row})
+		ops = append(ops, fsm.Op{Type: fsm.OpPutSystemRow, Path: rows.Child(f.Name), Data: row})
 	}
 	m.propose(ops...)
 }
 
 func (m *member) unlink(f File) {
-	m.propose(fsm.Op{Type: fsm.OpDropEntries, Path: rows, Members: []string{f.Name}})
+	m.propose(fsm.Op{Type: fsm.OpDropSystemRows, Path: rows, Members: []string{f.Name}})
 }
 
 func (m *member) sweep(times int) {

@@ -71,7 +71,7 @@ func TestSweep(t *testing.T) {
 	a.sweep(1)
 	expect(t, !a.good(loser) && a.folder.Has(winner), "the wrong files are left")
 
-	a.propose(fsm.Op{Type: fsm.OpPutEntry, Path: rows.Child(winner.Name), Data: []byte(`{"other":"format"}`)})
+	a.propose(fsm.Op{Type: fsm.OpPutSystemRow, Path: rows.Child(winner.Name), Data: []byte(`{"other":"format"}`)})
 	is(t, a.Sweep(t.Context()), ErrName)
 	expect(t, a.folder.Has(winner), "swept although a row cannot be read")
 }

@@ -51,7 +51,7 @@ func (c *Change) Forget(row *Row) {
 }
 
 func (c *Change) putRow(p fsm.Path, row *Row) {
-	c.puts = append(c.puts, fsm.Op{Type: fsm.OpPutEntry, Path: p, Data: row.encode()})
+	c.puts = append(c.puts, fsm.Op{Type: fsm.OpPutSystemRow, Path: p, Data: row.encode()})
 }
 
 func (c *Change) drop(p fsm.Path) {
@@ -79,7 +79,7 @@ func (c *Change) Ops() (ops []fsm.Op) {
 		return nil
 	}
 	for _, list := range slices.Sorted(maps.Keys(c.drops)) {
-		ops = append(ops, fsm.Op{Type: fsm.OpDropEntries, Path: list, Members: c.drops[list]})
+		ops = append(ops, fsm.Op{Type: fsm.OpDropSystemRows, Path: list, Members: c.drops[list]})
 	}
 	ops = append(ops, c.puts...)
 	for _, a := range slices.Sorted(maps.Keys(c.bytes)) {

@@ -164,7 +164,7 @@ func Live(o *fsm.Object) ([]*Row, error) {
 // Named returns the files that a transaction links, if it is applied. The error is fsm.ErrCorrupt.
 func Named(t *fsm.Txn) (rows []*Row, err error) {
 	for i := range t.Ops {
-		if op := &t.Ops[i]; op.Type == fsm.OpPutEntry && op.Path.List() == Locations {
+		if op := &t.Ops[i]; op.Type == fsm.OpPutSystemRow && op.Path.List() == Locations {
 			row, err := decode(&fsm.Object{Path: op.Path, Data: op.Data})
 			if err != nil {
 				return nil, err

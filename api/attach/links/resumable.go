@@ -123,7 +123,7 @@ func (c *Change) put(p fsm.Path, row any) {
 	if err != nil {
 		panic(err) // rows have only strings and whole numbers
 	}
-	c.puts = append(c.puts, fsm.Op{Type: fsm.OpPutEntry, Path: p, Data: text})
+	c.puts = append(c.puts, fsm.Op{Type: fsm.OpPutSystemRow, Path: p, Data: text})
 }
 
 func load[T any](r fsm.Reader, p fsm.Path) (*T, error) {

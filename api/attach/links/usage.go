@@ -53,12 +53,12 @@ func (c *Change) Guard(v *fsm.View, a Account, left int64) error {
 	if _, err := v.Get(fence); err != nil || c.Adds(a) <= left/sideBySide {
 		return err
 	}
-	c.puts = append(c.puts, fsm.Op{Type: fsm.OpPutEntry, Path: fence, Data: []byte("{}")})
+	c.puts = append(c.puts, fsm.Op{Type: fsm.OpPutSystemRow, Path: fence, Data: []byte("{}")})
 	return v.RequireList(a.list())
 }
 
 func putAmount(p fsm.Path, bytes int64) fsm.Op {
-	return fsm.Op{Type: fsm.OpPutEntry, Path: p, Data: fmt.Appendf(nil, `{"bytes":%d}`, bytes)}
+	return fsm.Op{Type: fsm.OpPutSystemRow, Path: p, Data: fmt.Appendf(nil, `{"bytes":%d}`, bytes)}
 }
 
 func amount(o *fsm.Object) int64 {

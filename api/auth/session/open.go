@@ -240,7 +240,7 @@ func (s *row) line() string { return s.at.Parent().ID() + s.at.ID() }
 
 // store returns the operations that store a session.
 func store(_ *plugins.RouteRequest, one *row) ([]fsm.Op, error) {
-	line := fsm.Op{Type: fsm.OpPutEntry, Path: opened.Child(one.line()), Data: []byte("{}"), LastModified: one.Created, HasTime: true, Exact: true}
+	line := fsm.Op{Type: fsm.OpPutSystemRow, Path: opened.Child(one.line()), Data: []byte("{}"), LastModified: one.Created, HasTime: true, Exact: true}
 	if one.End != 0 {
 		line.LastModified = one.Until
 	}

@@ -166,10 +166,10 @@ func put(at fsm.Path, value any) (fsm.Op, error) {
 	if err == nil {
 		data, err = canon.Canonical(data, canon.Limits{})
 	}
-	return fsm.Op{Type: fsm.OpPutEntry, Path: at, Data: data}, err
+	return fsm.Op{Type: fsm.OpPutSystemRow, Path: at, Data: data}, err
 }
 
 // drop returns the operation that ends sessions of one list.
 func drop(list fsm.Path, ids ...string) fsm.Op {
-	return fsm.Op{Type: fsm.OpDropEntries, Path: list, Members: ids}
+	return fsm.Op{Type: fsm.OpDropSystemRows, Path: list, Members: ids}
 }

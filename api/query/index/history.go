@@ -9,7 +9,7 @@ import (
 
 // historyIndexes are the indexes that a history can have. Nobody declares them. A node builds one
 // when a query could use it, so that writes do not pay for a history that nobody reads. The last
-// two are only needed with imported entries, which fsm.View.EntriesOf does not find.
+// two are only needed with imported entries, which fsm.View.HistoryOf does not find.
 var historyIndexes = []Def{
 	{Name: "resource_name", Fields: []string{"resource_name"}},
 	{Name: "collection_id", Fields: []string{"collection_id"}},

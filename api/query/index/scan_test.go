@@ -181,9 +181,9 @@ func (r *run) work(n *node) {
 func (r *run) imported(collection fsm.Path) {
 	switch r.IntN(12) {
 	case 0:
-		r.apply(fsm.Op{Type: fsm.OpPutEntry, Path: fsm.Path(entries).Child(r.id()), Data: []byte(`{"resource_name":"collection","collection_id":"c","uri":"` + main + `"}`)})
+		r.apply(fsm.Op{Type: fsm.OpPutSystemRow, Path: fsm.Path(entries).Child(r.id()), Data: []byte(`{"resource_name":"collection","collection_id":"c","uri":"` + main + `"}`)})
 	case 1:
-		op := fsm.Op{Type: fsm.OpDropEntries, Path: entries}
+		op := fsm.Op{Type: fsm.OpDropSystemRows, Path: entries}
 		r.plain.read(func(v *fsm.View) {
 			r.must(v.Scan(entries, fsm.ScanOptions{}, func(o *fsm.Object) bool { op.Members = append(op.Members, o.Path.ID()); return len(op.Members) < 5 }))
 		})

@@ -16,7 +16,7 @@ func SecondFactor(user string) fsm.Path {
 
 // DropSecondFactor returns the operations that empty that list. Errors come from r.
 func DropSecondFactor(user string, r fsm.Reader) ([]fsm.Op, error) {
-	op := fsm.Op{Type: fsm.OpDropEntries, Path: SecondFactor(user)}
+	op := fsm.Op{Type: fsm.OpDropSystemRows, Path: SecondFactor(user)}
 	err := r.Scan(op.Path, fsm.ScanOptions{}, func(o *fsm.Object) bool {
 		op.Members = append(op.Members, o.Path.ID())
 		return true

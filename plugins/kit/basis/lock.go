@@ -98,7 +98,7 @@ func (l Lock) store(user string) ([]fsm.Op, error) {
 	if err == nil {
 		data, err = canon.Canonical(data, canon.Limits{})
 	}
-	return []fsm.Op{{Type: fsm.OpPutEntry, Path: rowOf(user), Data: data}}, err
+	return []fsm.Op{{Type: fsm.OpPutSystemRow, Path: rowOf(user), Data: data}}, err
 }
 
 // OnlyOwner returns the permissions of an account that only its user may read and write.

@@ -89,12 +89,12 @@ func Put(at fsm.Path, v any) (fsm.Op, error) {
 	if err == nil {
 		data, err = canon.Canonical(data, canon.Limits{})
 	}
-	return fsm.Op{Type: fsm.OpPutEntry, Path: at, Data: data}, err
+	return fsm.Op{Type: fsm.OpPutSystemRow, Path: at, Data: data}, err
 }
 
 // Drop returns the operation that deletes the row at a path.
 func Drop(at fsm.Path) fsm.Op {
-	return fsm.Op{Type: fsm.OpDropEntries, Path: at.List(), Members: []string{at.ID()}}
+	return fsm.Op{Type: fsm.OpDropSystemRows, Path: at.List(), Members: []string{at.ID()}}
 }
 
 // ByDigest returns the row of the user with this Digest. It is zero if there is none.
@@ -181,7 +181,7 @@ func Forget(user string, r fsm.Reader) (ops []fsm.Op, err error) {
 // NoteErased returns the operation that Erased looks for. It has to come after the deletion of the
 // user's account.
 func NoteErased(user string) fsm.Op {
-	return fsm.Op{Type: fsm.OpPutEntry, Path: erasures.Child(Digest(user)), Data: []byte("{}")}
+	return fsm.Op{Type: fsm.OpPutSystemRow, Path: erasures.Child(Digest(user)), Data: []byte("{}")}
 }
 
 // Erased reports whether a user's data were erased with the deletion that left this tombstone of the

@@ -50,7 +50,7 @@ func Reserve(at fsm.Path, owners []string) fsm.Op {
 		}
 	}
 	data, _ := json.Marshal(kept) // texts never fail
-	return fsm.Op{Type: fsm.OpPutEntry, Path: rowOf(at), Data: data}
+	return fsm.Op{Type: fsm.OpPutSystemRow, Path: rowOf(at), Data: data}
 }
 
 // Find reports whether Reserve was called for a path, and whether it named a user as an owner.

@@ -7,21 +7,21 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// An entry is an object that records a write: a line of a history. Writing it makes no event,
-// and it has no versions. It does not contain what was written, but refers to the version that
-// decision 3 keeps of it, and holds that version: the version stays as long as an event or an
-// entry needs it (docs/adr/0006-history-refers-to-versions.md).
+// A system row is an object that only the server writes, such as a session or a line of a history.
+// Writing it makes no event, and it has no versions. A line of a history does not contain what was
+// written, but refers to the version that decision 3 keeps of it, and holds that version: it stays
+// as long as an event or a system row needs it (docs/adr/0006-history-refers-to-versions.md).
 //
-// Entries are in lists of a root object (/buckets/b/history/id). They refer to that object or
-// to one below it, so when the root object is deleted, all entries and holds of its tree are
+// System rows are in lists of a root object (/buckets/b/history/id). They refer to that object or
+// to one below it, so when the root object is deleted, all system rows and holds of its tree are
 // deleted as ranges of keys.
 
-// entryDepth is the depth of an entry's path.
-const entryDepth = 4
+// systemRowDepth is the depth of a system row's path.
+const systemRowDepth = 4
 
-// hold counts the entries that refer to a version. Once its event is trimmed, entries have a copy
-// of the body of their own, in spaceHeld, and versions are only for events. So both can be deleted
-// as ranges, without checking whether the other still needs them.
+// hold counts the system rows that refer to a version. Once its event is trimmed, system rows have
+// a copy of the body of their own, in spaceHeld, and versions are only for events. So both can be
+// deleted as ranges, without checking whether the other still needs them.
 type hold struct{ count uint64 }
 
 const holdFieldCount protowire.Number = 1
@@ -43,28 +43,28 @@ func decodeHold(v []byte, h *hold) error {
 	})
 }
 
-// checkEntry refuses an entry whose target is outside its root object, because its holds would
-// outlive it.
-func checkEntry(o *Op) error {
+// checkSystemRow refuses a system row whose target is outside its root object, because its holds
+// would outlive it.
+func checkSystemRow(o *Op) error {
 	if err := o.Path.CheckObject(); err != nil {
 		return err
 	}
 	root := o.Path.Parent()
-	if o.Path.Depth() != entryDepth || o.Target != "" && (o.Target.CheckObject() != nil || o.Target != root && !o.Target.Under(root)) {
-		return fmt.Errorf("%w: an entry at %q of %q", ErrBadPath, o.Path, o.Target)
+	if o.Path.Depth() != systemRowDepth || o.Target != "" && (o.Target.CheckObject() != nil || o.Target != root && !o.Target.Under(root)) {
+		return fmt.Errorf("%w: a system row at %q of %q", ErrBadPath, o.Path, o.Target)
 	}
 	return checkPut(o)
 }
 
-// putEntry creates or replaces an entry. It gets the revision of the write that it records, if
-// that write is in the same transaction and newer than the list. Otherwise it gets a
-// revision of its own. If there is another object at its path, putEntry does nothing.
-func (a *applier) putEntry(t *Txn, i int) (Object, error) {
+// putSystemRow creates or replaces a system row. It gets the revision of the write that it records,
+// if that write is in the same transaction and newer than the list. Otherwise it gets a
+// revision of its own. If there is another object at its path, putSystemRow does nothing.
+func (a *applier) putSystemRow(t *Txn, i int) (Object, error) {
 	op := &t.Ops[i]
 	if taken, err := a.isObject(op.Path); taken || err != nil {
 		return Object{}, err
 	}
-	var at indexEntry
+	var at indexRow
 	var above []Ref
 	if op.Target != "" {
 		var err error
@@ -93,8 +93,8 @@ func (a *applier) putEntry(t *Txn, i int) (Object, error) {
 	return o, errors.Join(a.noteHeld(&o), a.place(&o), a.derive(o.Path, &old, &o), a.holdAll(&o))
 }
 
-// ref returns what an entry stores about the object at p, if e is the object's index row.
-func (e indexEntry) ref(p Path) *Ref {
+// ref returns what a system row stores about the object at p, if e is the object's index row.
+func (e indexRow) ref(p Path) *Ref {
 	r := &Ref{Path: p, Revision: e.Revision, Deleted: e.Deleted}
 	if e.Deleted {
 		r.LastModified = e.LastModified
@@ -102,7 +102,7 @@ func (e indexEntry) ref(p Path) *Ref {
 	return r
 }
 
-// isObject reports whether there is a live object at p that is not an entry.
+// isObject reports whether there is a live object at p that is not a system row.
 func (a *applier) isObject(p Path) (bool, error) {
 	at, found, err := a.index(p)
 	if err != nil || !found || at.Deleted {
@@ -116,9 +116,9 @@ func (a *applier) isObject(p Path) (bool, error) {
 	return o.Of == nil, err
 }
 
-// dropEntries deletes entries of a list without tombstones, because clients need not learn that
-// a history was trimmed. The list's timestamp stays.
-func (a *applier) dropEntries(op *Op) error {
+// dropSystemRows deletes system rows of a list without tombstones, because clients need not learn
+// that a history was trimmed. The list's timestamp stays.
+func (a *applier) dropSystemRows(op *Op) error {
 	gone := false
 	for _, id := range op.Members {
 		p := op.Path.Child(id)
@@ -142,7 +142,7 @@ func (a *applier) dropEntries(op *Op) error {
 		}
 		l.Count--
 		gone = true
-		a.known[p] = indexEntry{}
+		a.known[p] = indexRow{}
 		if err := errors.Join(a.writes.delete(indexKey(p)), a.derive(p, &old, &Object{})); err != nil {
 			return err
 		}
@@ -169,7 +169,7 @@ func (a *applier) readHold(of *Ref) (h hold, found bool, err error) {
 // not.
 func (r *Ref) holds() bool { return r.Revision != 0 && !r.Deleted }
 
-// hold keeps the version that an entry refers to.
+// hold keeps the version that a system row refers to.
 func (a *applier) hold(of *Ref) error {
 	if !of.holds() {
 		return nil
@@ -186,7 +186,7 @@ func (a *applier) hold(of *Ref) error {
 	return a.set(holdKey(of.Path, of.Revision), encodeHold(h))
 }
 
-// release gives up the hold of an entry that is deleted.
+// release gives up the hold of a system row that is deleted.
 func (a *applier) release(of *Ref) error {
 	if !of.holds() {
 		return nil
@@ -202,13 +202,13 @@ func (a *applier) release(of *Ref) error {
 	return errors.Join(a.writes.delete(k), a.writes.delete(heldKey(of.Path, of.Revision)))
 }
 
-// clearHolds is called when everything under root is deleted. With a root object, its entries
+// clearHolds is called when everything under root is deleted. With a root object, its system rows
 // and their holds are deleted too.
 func (a *applier) clearHolds(root Path) (err error) {
 	if root.Depth() > 2 {
 		return nil
 	}
-	for _, space := range []byte{spaceHold, spaceHeld, spaceEntryIndex} {
+	for _, space := range []byte{spaceHold, spaceHeld, spaceHistoryIndex} {
 		start, end := treeSpan(space, root)
 		own := listPrefix(space, root)
 		err = errors.Join(err, a.writes.deleteRange(start, end), a.writes.deleteRange(own, prefixEnd(own)))
@@ -216,7 +216,7 @@ func (a *applier) clearHolds(root Path) (err error) {
 	return err
 }
 
-// saveLive gives entries a copy of the live body at p, if it is that of revision r.
+// saveLive gives system rows a copy of the live body at p, if it is that of revision r.
 func (a *applier) saveLive(p Path, r Revision) error {
 	at, found, err := readIndex(a.writes, p)
 	if err != nil || !found || at.Revision != r || at.Deleted {
@@ -225,7 +225,7 @@ func (a *applier) saveLive(p Path, r Revision) error {
 	o := Object{Path: p, LastModified: at.LastModified}
 	v, found, err := a.get(objectKey(p.List(), at.LastModified, p.ID()))
 	if err == nil && !found {
-		err = fmt.Errorf("%w: %s has an index entry and no row", ErrCorrupt, p)
+		err = fmt.Errorf("%w: %s has an index row and no object", ErrCorrupt, p)
 	}
 	if err == nil {
 		err = decodeObject(v, &o)

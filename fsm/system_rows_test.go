@@ -14,7 +14,7 @@ func recorded(now Timestamp, op Op, entry string) Txn {
 	for b.Depth() > 2 {
 		b = b.Parent()
 	}
-	return Txn{Now: now, Ops: []Op{op, {Type: OpPutEntry, Path: b.Child("history").Child(entry), Target: op.Path, Data: []byte(`{}`)}}}
+	return Txn{Now: now, Ops: []Op{op, {Type: OpPutSystemRow, Path: b.Child("history").Child(entry), Target: op.Path, Data: []byte(`{}`)}}}
 }
 
 // rows counts the rows of a key space.
@@ -63,7 +63,7 @@ func entriesHoldVersions(t *testing.T, r *rand.Rand) {
 		case k < 14:
 			list := b.Child("history")
 			gone := fmt.Sprint("h", i-r.Intn(min(i, 60)))
-			n.apply(Txn{Now: now, Ops: []Op{{Type: OpDelete, Path: list.Child(gone)}, {Type: OpDropEntries, Path: list, Members: []string{fmt.Sprint("h", i-r.Intn(min(i, 60)))}}}})
+			n.apply(Txn{Now: now, Ops: []Op{{Type: OpDelete, Path: list.Child(gone)}, {Type: OpDropSystemRows, Path: list, Members: []string{fmt.Sprint("h", i-r.Intn(min(i, 60)))}}}})
 			continue
 		case k < 20:
 			n.apply(Txn{Now: now, Ops: []Op{{Type: OpTrimEvents, Revision: n.Revision() - Revision(min(int(n.Revision()), r.Intn(30)))}}})
@@ -82,14 +82,14 @@ func entriesHoldVersions(t *testing.T, r *rand.Rand) {
 	for _, b := range []Path{"/buckets/b0", "/buckets/b1"} {
 		var ids []string
 		_ = n.view().Scan(b.Child("history"), ScanOptions{}, func(o *Object) bool { ids = append(ids, o.Path.ID()); return true })
-		drop = append(drop, Op{Type: OpDropEntries, Path: b.Child("history"), Members: ids})
+		drop = append(drop, Op{Type: OpDropSystemRows, Path: b.Child("history"), Members: ids})
 	}
 	n.apply(Txn{Now: 1000, Ops: append(drop, Op{Type: OpTrimEvents, Revision: n.Revision() + 9})})
 	n.apply(Txn{Now: 1001, Ops: []Op{{Type: OpTrimEvents, Revision: n.Revision()}}})
 	if versions, holds, held := n.rows(spaceVersion), n.rows(spaceHold), n.rows(spaceHeld); versions != 0 || holds != 0 || held != 0 {
 		t.Fatalf("%d versions, %d holds and %d held bodies are left", versions, holds, held)
 	}
-	if rows := n.rows(spaceEntryIndex); rows != 0 {
+	if rows := n.rows(spaceHistoryIndex); rows != 0 {
 		t.Fatalf("%d rows are left in the index of entries", rows)
 	}
 }
@@ -102,7 +102,7 @@ func checkEntriesOf(t *testing.T, v *View, list Path) {
 	for target, want := range all {
 		for _, o := range []ScanOptions{{}, {Reverse: true}} {
 			var got []string
-			known, err := v.EntriesOf(list, target, o, func(o *Object) bool { got = append(got, o.Path.ID()); return true })
+			known, err := v.HistoryOf(list, target, o, func(o *Object) bool { got = append(got, o.Path.ID()); return true })
 			if slices.Sort(got); err != nil || known && !slices.Equal(got, slices.Sorted(slices.Values(want))) {
 				t.Fatalf("entries of %s: %v %v, want %v", target, got, err, want)
 			}
@@ -165,7 +165,7 @@ func TestEntriesMakeNoEvents(t *testing.T) {
 	n.apply(put("/buckets/b/history/x", 4, `{"own":1}`))
 	n.apply(recorded(5, Op{Type: OpPut, Path: "/buckets/b", Data: []byte(`{"n":3}`)}, "x"))
 	n.apply(put("/buckets/b/history/two", 6, `{"own":2}`))
-	n.apply(Txn{Now: 7, Ops: []Op{{Type: OpDropEntries, Path: "/buckets/b/history", Members: []string{"x", "two", "none"}}}})
+	n.apply(Txn{Now: 7, Ops: []Op{{Type: OpDropSystemRows, Path: "/buckets/b/history", Members: []string{"x", "two", "none"}}}})
 	for id, want := range map[string]string{"x": `{"own":1}`, "two": `{"own":2}`} {
 		o, err := n.view().Get(Path("/buckets/b/history").Child(id))
 		if err != nil || o.Of != nil || string(o.Data) != want {
@@ -181,7 +181,7 @@ func TestEntriesMakeNoEvents(t *testing.T) {
 // An entry without a target keeps its body and its time.
 func TestImportedEntry(t *testing.T) {
 	n := newNode(t)
-	n.apply(Txn{Now: 9, Ops: []Op{{Type: OpPutEntry, Path: "/buckets/b/history/h", Data: []byte(`{"target":{}}`), LastModified: 5, HasTime: true, Exact: true}}})
+	n.apply(Txn{Now: 9, Ops: []Op{{Type: OpPutSystemRow, Path: "/buckets/b/history/h", Data: []byte(`{"target":{}}`), LastModified: 5, HasTime: true, Exact: true}}})
 	o, err := n.view().Get("/buckets/b/history/h")
 	if err != nil || o.Of == nil || *o.Of != (Ref{}) || o.LastModified != 5 || string(o.Data) != `{"target":{}}` {
 		t.Fatalf("%+v %v", o, err)

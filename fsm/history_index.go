@@ -7,30 +7,31 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// Entries are in their list in the order of time. Each entry also has a row under the object that
-// it refers to, so that the history of one object can be read without the rest of the list.
+// History entries are in their list in the order of time. Each entry also has a row under the
+// object that it refers to, so that the history of one object can be read without the rest of the
+// list.
 
-// entryIndexPrefix is the prefix of the rows of a list's entries that refer to target. With an
+// historyIndexPrefix is the prefix of the rows of a list's entries that refer to target. With an
 // empty target, it is that of entries that refer to nothing.
-func entryIndexPrefix(list, target Path) []byte {
-	return append(append(listPrefix(spaceEntryIndex, list), target...), 0)
+func historyIndexPrefix(list, target Path) []byte {
+	return append(append(listPrefix(spaceHistoryIndex, list), target...), 0)
 }
 
-// entryIndexKey is the key of an entry's row.
-func entryIndexKey(o *Object) []byte {
-	return append(appendTime(entryIndexPrefix(o.Path.List(), o.Of.Path), o.LastModified), o.Path.ID()...)
+// historyIndexKey is the key of an entry's row.
+func historyIndexKey(o *Object) []byte {
+	return append(appendTime(historyIndexPrefix(o.Path.List(), o.Of.Path), o.LastModified), o.Path.ID()...)
 }
 
-// EntriesOf calls f for the entries of a list that refer to target, in the same way as Scan. It
+// HistoryOf calls f for the entries of a list that refer to target, in the same way as Scan. It
 // returns false, without a call, if the list has imported entries, which refer to nothing.
-func (v *View) EntriesOf(list, target Path, o ScanOptions, f func(*Object) bool) (bool, error) {
-	alone := entryIndexPrefix(list, "")
+func (v *View) HistoryOf(list, target Path, o ScanOptions, f func(*Object) bool) (bool, error) {
+	alone := historyIndexPrefix(list, "")
 	imported := false
 	err := v.each(alone, prefixEnd(alone), func([]byte, []byte) (bool, error) { imported = true; return false, nil })
 	if err != nil || imported {
 		return false, err
 	}
-	prefix := entryIndexPrefix(list, target)
+	prefix := historyIndexPrefix(list, target)
 	bounds := pebble.IterOptions{LowerBound: prefix, UpperBound: prefixEnd(prefix)}
 	if o.Start != nil {
 		bounds.LowerBound = append(appendTime(bytes.Clone(prefix), o.Start.LastModified), o.Start.ID...)
@@ -52,13 +53,13 @@ func (v *View) EntriesOf(list, target Path, o ScanOptions, f func(*Object) bool)
 	goOn := true
 	for ok := first(); ok && goOn && err == nil; ok = next() {
 		at, id, _ := splitObjectKey(it.Key(), len(prefix))
-		goOn, err = v.entry(list, at, string(id), f)
+		goOn, err = v.historyEntry(list, at, string(id), f)
 	}
 	return true, errors.Join(err, it.Close())
 }
 
-// entry reads one entry and passes it to f.
-func (v *View) entry(list Path, at Timestamp, id string, f func(*Object) bool) (bool, error) {
+// historyEntry reads one entry and passes it to f.
+func (v *View) historyEntry(list Path, at Timestamp, id string, f func(*Object) bool) (bool, error) {
 	o := Object{Path: list.Child(id), LastModified: at}
 	row, found, err := v.read(objectKey(list, at, id))
 	if err == nil && !found {

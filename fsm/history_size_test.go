@@ -66,7 +66,7 @@ func sizedWrite(r *rand.Rand, edit, i, body int, history bool) Txn {
 		Data: fmt.Appendf(nil, `{"text":"%s"}`, data), ACL: NewACL(acl)}
 	t := Txn{Now: Timestamp(1_795_000_000_000 + edit*100_000 + i), UserID: user, Ops: []Op{op}}
 	if history {
-		t.Ops = append(t.Ops, Op{Type: OpPutEntry, Path: b.Child("history").Child(uuid.NewString()), Target: op.Path,
+		t.Ops = append(t.Ops, Op{Type: OpPutSystemRow, Path: b.Child("history").Child(uuid.NewString()), Target: op.Path,
 			Data: fmt.Appendf(nil, `{"action":"update","date":%d,"user_id":"%s"}`, t.Now, user), ACL: NewACL(map[string][]string{"read": {user}})})
 	}
 	return t
