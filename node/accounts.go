@@ -50,7 +50,7 @@ func (n *Node) MissingAccounts(ctx context.Context) []string {
 		return nil // the node is closing
 	}
 	defer v.Close()
-	return slices.DeleteFunc(accounts.Favoured(n.config.Favoured), func(name string) bool {
+	return slices.DeleteFunc(accounts.Privileged(n.config.Privileged), func(name string) bool {
 		there, err := accounts.Exists(v, name)
 		return there || err != nil
 	})
@@ -63,7 +63,7 @@ func (n *Node) MissingGroups(ctx context.Context) []string {
 		return nil // the node is closing
 	}
 	defer v.Close()
-	return slices.DeleteFunc(slices.Clone(n.config.Favoured), func(principal string) bool {
+	return slices.DeleteFunc(slices.Clone(n.config.Privileged), func(principal string) bool {
 		if !fsm.Path(principal).IsObject() {
 			return true
 		}

@@ -43,7 +43,7 @@ var importCall = adminCall{name: CallImport, run: func(ctx context.Context, n *N
 		return err
 	}
 	p := transfer.Planner{Kinds: kinds, Limits: JSONLimits(n.config.Current()), RecordBytes: n.config.Current().Limits.RecordBytes, Mode: b.Mode, Source: b.Source, KeepsOld: n.keepsOld()}
-	p.Favoured, p.OthersCreate = n.config.Favoured, len(n.config.Granted("collection", "create")) > 0
+	p.Privileged, p.OthersCreate = n.config.Privileged, len(n.config.Granted("collection", "create")) > 0
 	p.StrictSchemas = n.config.SchemaValidation && !n.config.SchemaBacktracking
 	redacted := transfer.Redact(b.Items, p.Limits, n.redactors)
 	var done transfer.Done

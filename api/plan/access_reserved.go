@@ -35,7 +35,7 @@ func (w *write) checkName() error {
 	if w.cfg.AsKinto || w.unnamed || claim == plugins.ClaimOwn || w.isAdmin(w.who) {
 		return nil
 	}
-	if why := name.InSettings(w.cfg.Favoured); why != "" {
+	if why := name.InSettings(w.cfg.Privileged); why != "" {
 		return forbidden(why)
 	}
 	if above, err := w.writesFromAbove(); above || err != nil { // he could take over the object anyway

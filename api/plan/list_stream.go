@@ -123,9 +123,9 @@ func (p *Planner) ReadersFingerprints(kinds []string) map[string]string {
 	return marks
 }
 
-// Favours reports whether a setting gives rights to a principal for which is holds.
-func (p *Planner) Favours(is func(principal string) bool) bool {
-	return slices.ContainsFunc(p.cfg.Favoured, is) || slices.ContainsFunc(p.cfg.Admins, is)
+// IsPrivileged reports whether a setting gives rights to a principal for which is holds.
+func (p *Planner) IsPrivileged(is func(principal string) bool) bool {
+	return slices.ContainsFunc(p.cfg.Privileged, is) || slices.ContainsFunc(p.cfg.Admins, is)
 }
 
 // Visible returns an object as clients see it.

@@ -48,9 +48,9 @@ type trail struct {
 
 // auditing has the principals to which settings give rights, without those that everybody has.
 type auditing struct {
-	log      *audit.Log // nil: off
-	favoured []string   // by any setting; sorted
-	admins   []string   // of data, accounts, the cluster or listeners
+	log        *audit.Log // nil: off
+	privileged []string   // by any setting; sorted
+	admins     []string   // of data, accounts, the cluster or listeners
 }
 
 func newAuditing(log *audit.Log, c *config.Config) auditing {
@@ -59,15 +59,15 @@ func newAuditing(log *audit.Log, c *config.Config) auditing {
 		slices.Sort(all)
 		return slices.Compact(all)
 	}
-	return auditing{log, named(c.Favoured), named(c.Admins, c.ClusterPrincipals, c.HooksPrincipals, c.Granted("account", "write"))}
+	return auditing{log, named(c.Privileged), named(c.Admins, c.ClusterPrincipals, c.HooksPrincipals, c.Granted("account", "write"))}
 }
 
 func isCommon(principal string) bool {
 	return principal == plugins.Everyone || principal == plugins.Authenticated
 }
 
-func (a *auditing) favours(principal string) bool {
-	_, found := slices.BinarySearch(a.favoured, principal)
+func (a *auditing) isPrivileged(principal string) bool {
+	_, found := slices.BinarySearch(a.privileged, principal)
 	return found
 }
 
@@ -96,7 +96,7 @@ func (a *access) noteRight(ways []permit, required string) {
 func (p *Plan) noting(is plugins.Is) plugins.Is {
 	return func(principal string) bool {
 		yes := is(principal)
-		p.trail.byRight = p.trail.byRight || yes && p.auditing.favours(principal)
+		p.trail.byRight = p.trail.byRight || yes && p.auditing.isPrivileged(principal)
 		return yes
 	}
 }
@@ -123,7 +123,7 @@ func (p *Plan) noteOp(op *fsm.Op) error {
 		return nil
 	}
 	rt, ok := p.table.Route(string(op.Path))
-	if !ok || !(rt.Kind.User != nil || deletes && rt.Kind.Parent == "" || p.auditing.favours(string(op.Path))) {
+	if !ok || !(rt.Kind.User != nil || deletes && rt.Kind.Parent == "" || p.auditing.isPrivileged(string(op.Path))) {
 		return nil
 	}
 	old, err := p.state.Get(op.Path)
@@ -174,7 +174,7 @@ func (p *Plan) Events(r *protocol.Request, status int) []Event {
 // sender; nil: not known. What it will show is not known yet, so it counts as a use of any right that
 // settings give him.
 func (p *Plan) EventsOf(r *protocol.Request, who *auth.Identity, status int) []Event {
-	p.trail.who, p.trail.byRight = who, who != nil && who.IsAny(p.auditing.favoured)
+	p.trail.who, p.trail.byRight = who, who != nil && who.IsAny(p.auditing.privileged)
 	return p.Events(r, status)
 }
 

@@ -90,8 +90,8 @@ type Config struct {
 
 	// Names are the names of the settings that are given, sorted.
 	Names []string
-	// Favoured are all principals to which a setting named …_principals gives rights, sorted.
-	Favoured []string
+	// Privileged are all principals to which a setting named …_principals gives rights, sorted.
+	Privileged []string
 
 	// Memory is true if the storage backend is named `…memory`. All data is then lost when the
 	// process ends.

@@ -113,7 +113,7 @@ func (l *loader) build() (*Config, error) {
 		c.Principals["account_create"] = append(c.Principals["account_create"], everyone)
 	}
 	l.sortOut(c)
-	c.Favoured = l.favoured()
+	c.Privileged = l.privileged()
 	if c.Sessions.AdminSecondFactor {
 		c.Sessions.Guarded = l.administrators()
 	}
@@ -303,8 +303,8 @@ func (l *loader) crossChecks(c *Config) error {
 	return nil
 }
 
-// favoured collects the principals of all settings that give rights, including those of plugins.
-func (l *loader) favoured() (all []string) {
+// privileged collects the principals of all settings that give rights, including those of plugins.
+func (l *loader) privileged() (all []string) {
 	for name, from := range l.values {
 		if strings.HasSuffix(name, "_principals") {
 			all = append(all, List(from.text)...)

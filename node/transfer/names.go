@@ -167,15 +167,15 @@ func (p *Planner) reservation(r fsm.Reader, old *fsm.Object) ([]fsm.Op, error) {
 	return []fsm.Op{row}, nil
 }
 
-// favoured returns a warning for each account and group in ops that the settings give rights to. In the
-// source, that name may have been free for anybody.
-func (p *Planner) favoured(ops []fsm.Op) (notes []string) {
+// privileged returns a warning for each account and group in ops that the settings give rights to.
+// In the source, that name may have been free for anybody.
+func (p *Planner) privileged(ops []fsm.Op) (notes []string) {
 	for _, op := range ops {
 		principal := string(op.Path)
 		if k := slices.IndexFunc(p.Kinds, func(k *kinds.Kind) bool { return k.User != nil && op.Path.List() == fsm.Path("/"+k.Plural) }); k >= 0 {
 			principal = p.Kinds[k].User(op.Path.ID())
 		}
-		if op.Type == fsm.OpPut && slices.Contains(p.Favoured, principal) {
+		if op.Type == fsm.OpPut && slices.Contains(p.Privileged, principal) {
 			notes = append(notes, "the settings give rights to "+principal+", which comes from the source: make sure that it is yours, and not a stranger's")
 		}
 	}

@@ -45,10 +45,10 @@ func TestNothingIsImportedBelowAStrangersObject(t *testing.T) {
 }
 
 func TestImportWarnsOfNamesInTheSettings(t *testing.T) {
-	p := &Planner{Favoured: []string{"account:admin", "/buckets/b/groups/g"},
+	p := &Planner{Privileged: []string{"account:admin", "/buckets/b/groups/g"},
 		Kinds: []*kinds.Kind{{Kind: plugins.Kind{Plural: "accounts", User: func(id string) string { return "account:" + id }}}}}
 	for path, want := range map[fsm.Path]int{"/accounts/admin": 1, "/buckets/b/groups/g": 1, "/accounts/ann": 0, "/buckets/admin": 0} {
-		if got := p.favoured([]fsm.Op{{Type: fsm.OpPut, Path: path}}); len(got) != want {
+		if got := p.privileged([]fsm.Op{{Type: fsm.OpPut, Path: path}}); len(got) != want {
 			t.Errorf("%s: %q", path, got)
 		}
 	}

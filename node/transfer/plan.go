@@ -29,8 +29,8 @@ type Planner struct {
 	Creator func(bucket fsm.Path) (user string, admin bool, err error)
 	// OthersCreate says that the settings let users create collections in the buckets of others.
 	OthersCreate bool
-	// Favoured are the principals that the settings give rights to.
-	Favoured []string
+	// Privileged are the principals that the settings give rights to.
+	Privileged []string
 	// StrictSchemas says that writes are checked by schemas, whose patterns must be those of RE2.
 	StrictSchemas bool
 }
@@ -105,7 +105,7 @@ func (p *Planner) Plan(r fsm.Reader, items []Item, anyParent bool) ([]fsm.Op, Do
 			exists[i.Path] = !i.Deleted && !i.Gone
 		}
 	}
-	done.Warnings = slices.Concat(done.Warnings, p.favoured(ops), p.unusable(ops))
+	done.Warnings = slices.Concat(done.Warnings, p.privileged(ops), p.unusable(ops))
 	unlinks, err := p.unlinks(r, ops)
 	return slices.Concat(p.reservations(ops), ops, unlinks), done, err
 }

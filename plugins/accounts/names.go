@@ -19,9 +19,9 @@ import (
 // List is the list of the accounts. Its tombstones tell which names were used before.
 const List = root
 
-// Favoured returns the sorted names of the accounts among principals. These are the accounts
+// Privileged returns the sorted names of the accounts among principals. These are the accounts
 // that the settings give rights to.
-func Favoured(principals []string) (names []string) {
+func Privileged(principals []string) (names []string) {
 	for _, p := range principals {
 		if name, ok := strings.CutPrefix(p, policyName+":"); ok && validID(name) {
 			names = append(names, name)
@@ -46,9 +46,9 @@ func userOf(name string) string { return policyName + ":" + name }
 // notFree says why strangers cannot have a name, or returns "" if they can. address says that the
 // name is an address, which its user will have to confirm. Nobody can choose another address, so it is
 // free again once an erasure has removed its rights.
-func notFree(r fsm.Reader, favoured []string, name string, address bool) (string, error) {
+func notFree(r fsm.Reader, privileged []string, name string, address bool) (string, error) {
 	account := reserved.Name{Kind: kindName, Path: root.Child(name), Principal: userOf(name)}
-	if why := account.InSettings(favoured); why != "" {
+	if why := account.InSettings(privileged); why != "" {
 		return why + " Use quinto create-user.", nil
 	}
 	why, err := account.Deleted(r, "")

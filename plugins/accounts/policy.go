@@ -23,7 +23,7 @@ const maxCacheSeconds = 24 * 3600
 type Policy struct {
 	verifier   *verifier
 	firstUse   bool // a free name gets an account when it is first used
-	favoured   []string
+	privileged []string
 	validation bool // an account cannot be used before its address is confirmed
 }
 
@@ -49,7 +49,7 @@ func (p *Policy) Provision(_ context.Context, s plugins.Settings) error {
 		return err
 	}
 	p.verifier.guesses.limit(logins)
-	p.favoured = s.Principals
+	p.privileged = s.Principals
 	if p.validation, err = s.Flag(accountmail.RequiredSetting, false); err != nil {
 		return err
 	}
@@ -123,7 +123,7 @@ func (p *Policy) free(ctx context.Context, user, password string, r fsm.Reader) 
 	if _, asked := plugins.Recall(ctx, tried{user, password}); asked || !p.firstUse || !fromHere(ctx) || !kintoID(user) || password == "" {
 		return false, nil
 	}
-	why, err := notFree(r, p.favoured, user, false)
+	why, err := notFree(r, p.privileged, user, false)
 	return why == "", err
 }
 

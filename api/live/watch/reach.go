@@ -19,7 +19,7 @@ func (c *Change) Reach(rows int) Reach {
 	root, reach := c.Event.Path, Reach{}
 	moved := func(group fsm.Path) bool { return within(group, root) }
 	named := func(principal string) bool { return moved(fsm.Path(principal)) }
-	if rows == 0 || c.planner.Favours(named) {
+	if rows == 0 || c.planner.IsPrivileged(named) {
 		return nil
 	}
 	more := func() bool { rows--; return rows > 0 }

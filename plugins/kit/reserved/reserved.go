@@ -74,11 +74,11 @@ type Name struct {
 	Principal string // that the object stands for; "": none, but objects below it can
 }
 
-// InSettings says why only an administrator can have the name, or returns "". favoured are the
+// InSettings says why only an administrator can have the name, or returns "". privileged are the
 // principals that the settings give rights to. An earlier owner does not count: he may have guessed
 // the name before the settings had it.
-func (n Name) InSettings(favoured []string) string {
-	if slices.ContainsFunc(favoured, func(p string) bool { return p == n.Principal || fsm.Path(p).Under(n.Path) }) {
+func (n Name) InSettings(privileged []string) string {
+	if slices.ContainsFunc(privileged, func(p string) bool { return p == n.Principal || fsm.Path(p).Under(n.Path) }) {
 		return "The settings give rights to this name: only an administrator can create the " + n.Kind + "."
 	}
 	return ""
