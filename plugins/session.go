@@ -11,11 +11,12 @@ import (
 // no permission is refused. No authentication policy can be called "quinto".
 const LocalAdministrator = "quinto:admin"
 
-// SessionBasis is an Authenticator whose credentials can change. All sessions of a user then end.
-type SessionBasis interface {
-	// SessionBasis returns a text that changes together with the user's credentials, such as the hash
+// SecurityStamper is an Authenticator whose credentials can change. All sessions of a user then
+// end.
+type SecurityStamper interface {
+	// SecurityStamp returns a text that changes together with the user's credentials, such as the hash
 	// of a password. It is "" if there is no such user. userID is without the prefix.
-	SessionBasis(userID string, r fsm.Reader) (string, error)
+	SecurityStamp(userID string, r fsm.Reader) (string, error)
 }
 
 // SessionLimiter is an Authenticator whose users can lose their access on another server, which does

@@ -10,7 +10,7 @@ import (
 	"quinto/api/protocol"
 	"quinto/fsm"
 	"quinto/plugins"
-	"quinto/plugins/kit/basis"
+	"quinto/plugins/kit/stamp"
 )
 
 // Identity is the sender of a request. To decide what permissions allow the user, it never lists
@@ -78,7 +78,7 @@ func Identify(ctx context.Context, policies []plugins.Authenticator, authorizati
 			continue
 		}
 		user := p.Name() + ":" + id
-		if locked, err := basis.Locked(user, r); locked || err != nil {
+		if locked, err := stamp.Locked(user, r); locked || err != nil {
 			return anonymous, err
 		}
 		return NewIdentity(user, r), nil

@@ -16,8 +16,8 @@ import (
 	"quinto/api/protocol"
 	"quinto/api/protocol/cors"
 	"quinto/fsm"
-	"quinto/plugins/kit/basis"
 	"quinto/plugins/kit/fairqueue"
+	"quinto/plugins/kit/stamp"
 )
 
 // Limits that have no setting.
@@ -102,7 +102,7 @@ type Hub struct {
 	mu       sync.Mutex
 	closed   bool
 	handled  EventID      // the reader has handled all events up to here
-	locks    fsm.Revision // of basis.Locks, when the streams were last checked against it
+	locks    fsm.Revision // of stamp.Locks, when the streams were last checked against it
 	byScope  map[fsm.Path]map[*Stream]struct{}
 	byUser   map[string]map[*Stream]struct{}
 	byBeat   [beatCount]map[*Stream]struct{}
@@ -291,7 +291,7 @@ func (st *Stream) endIfRevoked(v *fsm.View) {
 // endLockedOut ends the streams of users whose access an operator has ended. That makes no event, so
 // the reader looks before it delivers anything from v.
 func (h *Hub) endLockedOut(v *fsm.View) error {
-	l, err := v.List(basis.Locks)
+	l, err := v.List(stamp.Locks)
 	if err == nil && l.Revision != h.locks {
 		h.locks = l.Revision
 		h.each(func(st *Stream) { st.endIfRevoked(v) })

@@ -10,7 +10,7 @@ import (
 	"quinto/api/protocol"
 	"quinto/fsm"
 	"quinto/plugins"
-	"quinto/plugins/kit/basis"
+	"quinto/plugins/kit/stamp"
 )
 
 var errNotGranted = &protocol.Error{Status: http.StatusForbidden, Errno: protocol.ErrnoForbidden, Message: "This API key has no grant for that."}
@@ -62,15 +62,15 @@ func (p *Planner) CheckSession(name, path string, state fsm.Reader) error {
 	return p.checkKey(who, http.MethodGet, path)
 }
 
-// Basis returns the basis of a user, see session.Sessions.Basis.
-func (p *Planner) Basis(w basis.Way, user string, state fsm.Reader) (string, error) {
+// Stamp returns the stamp of a user, see session.Sessions.Stamp.
+func (p *Planner) Stamp(w stamp.Way, user string, state fsm.Reader) (string, error) {
 	if p.sessions == nil {
-		return basis.Of(w, user, state)
+		return stamp.Of(w, user, state)
 	}
-	return p.sessions.Basis(w, user, state)
+	return p.sessions.Stamp(w, user, state)
 }
 
-// HasAccount reports whether the basis of a user tells when the user's credentials end.
+// HasAccount reports whether the stamp of a user tells when the user's credentials end.
 func (p *Planner) HasAccount(user string) bool {
 	return p.sessions != nil && p.sessions.HasAccount(user)
 }

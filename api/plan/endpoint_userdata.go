@@ -15,8 +15,8 @@ import (
 	"quinto/fsm"
 	"quinto/fsm/canon"
 	"quinto/plugins"
-	"quinto/plugins/kit/basis"
 	"quinto/plugins/kit/profiles"
+	"quinto/plugins/kit/stamp"
 )
 
 // DELETE /__user_data__/{principal} (conformance row 1.18) deletes the objects that only this
@@ -270,7 +270,7 @@ func (p *Plan) accountOf(user string) (fsm.Object, error) {
 func (p *Plan) forget(user string) error {
 	ops, err := profiles.Forget(user, p.state)
 	sessions, failed := session.Forget(user, p.state)
-	codes, unread := basis.DropSecondFactor(user, p.state)
+	codes, unread := stamp.DropSecondFactor(user, p.state)
 	if err = errors.Join(err, failed, unread); err != nil {
 		return err
 	}

@@ -15,7 +15,7 @@ import (
 	"quinto/api/query"
 	"quinto/fsm"
 	"quinto/plugins"
-	"quinto/plugins/kit/basis"
+	"quinto/plugins/kit/stamp"
 )
 
 // Plan is the decision on one request, or on all of a batch. It is for one goroutine.
@@ -105,7 +105,7 @@ func (p *Plan) Transaction() (fsm.Txn, error) {
 	// Credentials, accounts and locks must not be written after the sender was locked out. Data that
 	// are on their way may still arrive: comparing would slow down each write.
 	if slices.ContainsFunc(p.ops, func(o fsm.Op) bool { return !o.Path.Under("/buckets") }) {
-		p.dependOn(basis.Locks)
+		p.dependOn(stamp.Locks)
 	}
 	for _, list := range p.lists {
 		if err := p.view.RequireList(list); err != nil {

@@ -285,8 +285,8 @@ func (p *Plan) claimed(authorization string) string {
 	}
 	name, _, ok := plugins.Credentials(authorization)
 	for _, policy := range p.policies {
-		if accounts, has := policy.(plugins.SessionBasis); ok && has {
-			if basis, _ := accounts.SessionBasis(name, p.state); basis != "" { // after an error, nobody is named
+		if accounts, has := policy.(plugins.SecurityStamper); ok && has {
+			if stamp, _ := accounts.SecurityStamp(name, p.state); stamp != "" { // after an error, nobody is named
 				return policy.Name() + ":" + name
 			}
 		}

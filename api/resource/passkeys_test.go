@@ -21,7 +21,7 @@ type hashes map[string]string
 
 func (hashes) Name() string { return "account" }
 
-func (h hashes) SessionBasis(user string, _ fsm.Reader) (string, error) { return h[user], nil }
+func (h hashes) SecurityStamp(user string, _ fsm.Reader) (string, error) { return h[user], nil }
 
 func (h hashes) Authenticate(_ context.Context, header string, _ fsm.Reader) (string, bool, error) {
 	user, _, _ := plugins.Credentials(header)

@@ -10,9 +10,9 @@ import (
 	"quinto/api/kinds"
 	"quinto/fsm"
 	"quinto/fsm/canon"
-	"quinto/plugins/kit/basis"
 	"quinto/plugins/kit/profiles"
 	"quinto/plugins/kit/reserved"
+	"quinto/plugins/kit/stamp"
 )
 
 // Planner decides on a node how to store items.
@@ -253,7 +253,7 @@ func (p *Planner) list(r fsm.Reader, i *Item, exists map[fsm.Path]bool, anyParen
 // ofProfiles reports whether a list has the profiles, confirmed addresses or locks of users, or the
 // reserved names. These rows have no kind and no parent.
 func ofProfiles(list fsm.Path) bool {
-	return list == profiles.Profiles || list == profiles.Addresses || list == basis.Locks || list == reserved.List
+	return list == profiles.Profiles || list == profiles.Addresses || list == stamp.Locks || list == reserved.List
 }
 
 // kindOf returns the kind of the object at path, and checks its ids.

@@ -13,9 +13,9 @@ import (
 	"quinto/fsm/canon"
 	"quinto/plugins"
 	"quinto/plugins/kit/accountmail"
-	"quinto/plugins/kit/basis"
 	"quinto/plugins/kit/mailer"
 	"quinto/plugins/kit/profiles"
+	"quinto/plugins/kit/stamp"
 )
 
 // If the server sends mails, it owns these fields of an account.
@@ -46,7 +46,7 @@ func (a *Accounts) BeforeCommit(ctx context.Context, asked *plugins.Change) (err
 	own := asked.Scope == plugins.Scope{} // the server's
 	c := &change{Accounts: a, Change: asked, name: asked.Path.ID(), admin: own || slices.ContainsFunc(a.admins, asked.Is)}
 	// Permissions on the account outlast a lock for a moment: it is written before they are removed.
-	switch locked, err := basis.Locked(userOf(c.name), c.View); {
+	switch locked, err := stamp.Locked(userOf(c.name), c.View); {
 	case err != nil:
 		return err
 	case locked && c.Old != nil && !c.admin:
@@ -54,7 +54,7 @@ func (a *Accounts) BeforeCommit(ctx context.Context, asked *plugins.Change) (err
 	case c.Old != nil && c.BySession && !c.admin && c.needsPassword():
 		return errNeedsPassword
 	case c.New == nil:
-		return errors.Join(c.add(profiles.Forget(userOf(c.name), c.View)), c.add(basis.DropSecondFactor(userOf(c.name), c.View)))
+		return errors.Join(c.add(profiles.Forget(userOf(c.name), c.View)), c.add(stamp.DropSecondFactor(userOf(c.name), c.View)))
 	case c.Old == nil:
 		return c.create(ctx)
 	}
@@ -176,7 +176,7 @@ func (c *change) firstAddress(ctx context.Context) error {
 	return nil
 }
 
-func onlyOwner(name string) fsm.ACL { return basis.OnlyOwner(userOf(name)) }
+func onlyOwner(name string) fsm.ACL { return stamp.OnlyOwner(userOf(name)) }
 
 // askToConfirm makes an address the pending one, and mails a key to it.
 func (c *change) askToConfirm(ctx context.Context, address string) error {

@@ -8,7 +8,7 @@ import (
 	"quinto/fsm/canon"
 	"quinto/plugins"
 	"quinto/plugins/kit/accountmail"
-	"quinto/plugins/kit/basis"
+	"quinto/plugins/kit/stamp"
 )
 
 // ModuleName is the name of this plugin in `includes`.
@@ -54,6 +54,6 @@ func Upsert(r fsm.Reader, name, hash string) ([]fsm.Op, error) {
 	}
 	now := fsm.Object{Path: root.Child(name), Data: canon.Set(canon.Value("{}"), passwordField, canon.AppendString(nil, hash))}
 	ops, err := newPassword(&old, &now, passwordChange{byOperator: true}, r)
-	codes, failed := basis.DropSecondFactor(userOf(name), r)
+	codes, failed := stamp.DropSecondFactor(userOf(name), r)
 	return append(append(ops, codes...), fsm.Op{Type: fsm.OpPut, Path: now.Path, Data: now.Data, ACL: now.ACL}), errors.Join(err, failed)
 }

@@ -12,10 +12,10 @@ import (
 	"quinto/internal/config"
 	"quinto/plugins"
 	"quinto/plugins/kit/accountmail"
-	"quinto/plugins/kit/basis"
 	"quinto/plugins/kit/mailer"
 	"quinto/plugins/kit/profiles"
 	"quinto/plugins/kit/rate"
+	"quinto/plugins/kit/stamp"
 )
 
 // MailModule sends the mails to users, and has the endpoints for their keys. It needs no line in
@@ -76,14 +76,14 @@ func (m *mails) Routes() []plugins.Route {
 	}
 }
 
-// messageTo returns a message about an account with these data. Its key ends with the user's basis.
+// messageTo returns a message about an account with these data. Its key ends with the user's stamp.
 func messageTo(address string, purpose accountmail.Purpose, name string, data canon.Value, r fsm.Reader) (accountmail.Message, error) {
-	way := basis.ConfirmLink
+	way := stamp.ConfirmLink
 	if purpose == accountmail.Reset {
-		way = basis.ResetLink
+		way = stamp.ResetLink
 	}
-	noted, err := basis.With(way, userOf(name), field(data, passwordField), r)
-	return accountmail.Message{Purpose: purpose, To: address, User: userOf(name), Name: name, Basis: noted}, err
+	noted, err := stamp.With(way, userOf(name), field(data, passwordField), r)
+	return accountmail.Message{Purpose: purpose, To: address, User: userOf(name), Name: name, Stamp: noted}, err
 }
 
 // contextOf returns the placeholders in the data of a request.
@@ -196,6 +196,6 @@ func (a *Accounts) resets(r *plugins.ScopeRequest, name string) (bool, error) {
 	}
 	// A stranger may have made the account, so the key that confirms its first address works too.
 	l.Purpose = accountmail.Validate
-	l.Basis, err = basis.Of(basis.ConfirmLink, l.User, r.View)
+	l.Stamp, err = stamp.Of(stamp.ConfirmLink, l.User, r.View)
 	return !l.Known && p.Email == "" && a.mailPolicy.Fits(key, l, r.Now), err
 }

@@ -16,10 +16,10 @@ type passwordChange struct {
 }
 
 // newPassword completes each change of a password: by the user, a reset, an administrator and
-// create-user. All that has noted the user's basis ends by itself. This removes the rest of what a thief
-// of the old password can have left: permissions on the account, and an address that waits. An
-// operator cannot tell whose the confirmed address is, so that goes too. It edits now, and returns
-// more operations.
+// create-user. All that has noted the user's stamp ends by itself. This removes the rest of what a
+// thief of the old password can have left: permissions on the account, and an address that waits.
+// An operator cannot tell whose the confirmed address is, so that goes too. It edits now, and
+// returns more operations.
 func newPassword(old, now *fsm.Object, how passwordChange, r fsm.Reader) ([]fsm.Op, error) {
 	name := now.Path.ID()
 	if !how.keepPermissions {

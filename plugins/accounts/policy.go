@@ -32,9 +32,9 @@ type Policy struct {
 type tried struct{ user, password string }
 
 var (
-	_ plugins.Authenticator = (*Policy)(nil)
-	_ plugins.Provisioner   = (*Policy)(nil)
-	_ plugins.SessionBasis  = (*Policy)(nil)
+	_ plugins.Authenticator   = (*Policy)(nil)
+	_ plugins.Provisioner     = (*Policy)(nil)
+	_ plugins.SecurityStamper = (*Policy)(nil)
 )
 
 // Provision reads account_cache_ttl_seconds.
@@ -113,8 +113,8 @@ func (p *Policy) Authenticate(ctx context.Context, authorization string, r fsm.R
 	return "", false, &plugins.Deferred{Work: work}
 }
 
-// SessionBasis implements plugins.SessionBasis: a new password and a deletion end all sessions.
-func (p *Policy) SessionBasis(user string, r fsm.Reader) (string, error) {
+// SecurityStamp implements plugins.SecurityStamper: a new password and a deletion end all sessions.
+func (p *Policy) SecurityStamp(user string, r fsm.Reader) (string, error) {
 	return p.storedHash(user, r)
 }
 

@@ -16,7 +16,7 @@ import (
 
 	"quinto/fsm"
 	"quinto/plugins"
-	"quinto/plugins/kit/basis"
+	"quinto/plugins/kit/stamp"
 )
 
 // Limits for verifying tokens.
@@ -158,7 +158,7 @@ func (p *Policy) known(ctx context.Context, key tokenKey, r fsm.Reader) (v *veri
 	if v == nil {
 		return nil, fresh, nil
 	}
-	ended, err := basis.NotBefore(basis.Token, p.Name()+":"+v.user, r)
+	ended, err := stamp.NotBefore(stamp.Token, p.Name()+":"+v.user, r)
 	switch {
 	case err != nil:
 		return nil, false, err

@@ -14,8 +14,8 @@ import (
 	"quinto/fsm/canon"
 	"quinto/plugins"
 	"quinto/plugins/kit/accountmail"
-	"quinto/plugins/kit/basis"
 	"quinto/plugins/kit/profiles"
+	"quinto/plugins/kit/stamp"
 )
 
 const (
@@ -44,7 +44,7 @@ type invitation struct {
 	Email string        `json:"email,omitempty"`
 	Until fsm.Timestamp `json:"until"` // ms
 	Mark  string        `json:"mark"`  // of the bucket
-	Basis string        `json:"basis"` // of By
+	Stamp string        `json:"stamp"` // of By
 }
 
 // mark is a row with a random text in a bucket. It is deleted with the bucket, so invitations do not
@@ -62,7 +62,7 @@ func (o *offer) markAt() fsm.Path {
 }
 
 func (i *invitation) message() accountmail.Message {
-	return accountmail.Message{Purpose: accountmail.Invite, To: i.Email, User: i.By, Name: i.at.Parent().ID() + i.at.ID(), Until: i.Until, Basis: i.Basis}
+	return accountmail.Message{Purpose: accountmail.Invite, To: i.Email, User: i.By, Name: i.at.Parent().ID() + i.at.ID(), Until: i.Until, Stamp: i.Stamp}
 }
 
 // shown is an invitation as its author sees it.
@@ -87,13 +87,13 @@ func (p *plugin) shown(r *plugins.RouteRequest, i *invitation, logged bool) show
 
 // mine returns the sender's open invitations, and the operations that remove those that have ended.
 func mine(r *plugins.RouteRequest) (open []invitation, ended []fsm.Op, err error) {
-	now, failed := basis.Of(basis.Invitation, r.UserID, r.View)
+	now, failed := stamp.Of(stamp.Invitation, r.UserID, r.View)
 	if failed != nil {
 		return nil, nil, failed
 	}
 	err = r.View.Scan(profiles.Invitations(profiles.Digest(r.UserID)), fsm.ScanOptions{}, func(o *fsm.Object) bool {
 		i := invitation{at: o.Path}
-		if failed = json.Unmarshal(o.Data, &i); i.Until > r.Now && i.Basis == now {
+		if failed = json.Unmarshal(o.Data, &i); i.Until > r.Now && i.Stamp == now {
 			open = append(open, i)
 		} else {
 			ended = append(ended, profiles.Drop(i.at))
@@ -179,7 +179,7 @@ func (i *invitation) add(r *plugins.RouteRequest) ([]fsm.Op, error) {
 	if len(open) >= MaxInvitations {
 		return nil, &plugins.Error{Status: http.StatusForbidden, Message: fmt.Sprintf("You have %d open invitations. Withdraw one first.", len(open))}
 	}
-	if i.Basis, err = basis.Of(basis.Invitation, i.By, r.View); err != nil {
+	if i.Stamp, err = stamp.Of(stamp.Invitation, i.By, r.View); err != nil {
 		return nil, err
 	}
 	m := mark{rand.Text()}
@@ -235,7 +235,7 @@ func (p *plugin) accept(_ context.Context, r *plugins.RouteRequest) (*plugins.Ro
 	may, err := author.May("write", i.URI)
 	target, failed := r.View.Get(i.URI)
 	_, unread := profiles.Read(r.View, i.markAt(), &m)
-	holds, unknown := basis.Holds(basis.Invitation, i.By, i.Basis, r.View)
+	holds, unknown := stamp.Holds(stamp.Invitation, i.By, i.Stamp, r.View)
 	switch err = errors.Join(err, failed, unread, unknown); {
 	case err != nil:
 		return nil, err

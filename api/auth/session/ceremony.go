@@ -19,7 +19,7 @@ import (
 
 	"quinto/fsm"
 	"quinto/plugins"
-	"quinto/plugins/kit/basis"
+	"quinto/plugins/kit/stamp"
 )
 
 const (
@@ -150,7 +150,7 @@ func (p *Passkeys) register(r *plugins.RouteRequest, c *ceremony, sent *proof) (
 	if err != nil {
 		return nil, err
 	}
-	k := &passkey{User: r.UserID, Basis: ring.basis, Name: sent.Name, Created: r.Now, Sudo: !r.BySession, Strong: by != nil && by.Strong}
+	k := &passkey{User: r.UserID, Stamp: ring.stamp, Name: sent.Name, Created: r.Now, Sudo: !r.BySession, Strong: by != nil && by.Strong}
 	var made *webauthn.Credential
 	parsed, err := protocol.ParseCredentialCreationResponseBytes(sent.Credential)
 	if err == nil {
@@ -197,7 +197,7 @@ func (p *Passkeys) signIn(r *plugins.RouteRequest, c *ceremony, sent *proof) (*p
 	if !o.Exists() || json.Unmarshal(o.Data, k) != nil {
 		return nil, errWrongPasskey
 	}
-	now, err := p.sessions.Basis(basis.Passkey, k.User, r.View)
+	now, err := p.sessions.Stamp(stamp.Passkey, k.User, r.View)
 	if err != nil {
 		return nil, err
 	}
@@ -205,7 +205,7 @@ func (p *Passkeys) signIn(r *plugins.RouteRequest, c *ceremony, sent *proof) (*p
 	k.synced = parsed.Response.AuthenticatorData.Flags.HasBackupEligible()
 	used, err := p.party.ValidateDiscoverableLogin(func(_, _ []byte) (webauthn.User, error) { return k, nil }, *c.Data, parsed)
 	// Most passkeys have no counter. The time of the last ceremony keeps a signature from working twice.
-	if err != nil || now != k.Basis || c.Begun <= k.Used || used.Authenticator.CloneWarning {
+	if err != nil || now != k.Stamp || c.Begun <= k.Used || used.Authenticator.CloneWarning {
 		return nil, errWrongPasskey
 	}
 	if must, err := p.sessions.mustBeStrong(k.User, r.View); err != nil || must && !k.Strong {

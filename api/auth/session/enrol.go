@@ -17,7 +17,7 @@ import (
 
 	"quinto/fsm"
 	"quinto/plugins"
-	"quinto/plugins/kit/basis"
+	"quinto/plugins/kit/stamp"
 )
 
 const (
@@ -107,10 +107,10 @@ func (s *Sessions) enrol(_ context.Context, r *plugins.RouteRequest) (*plugins.R
 		return nil, err
 	}
 	f := &totpRow{Secret: sealer.Seal(nil, nil, []byte(key.Secret()), []byte(r.UserID)), Created: r.Now}
-	if f.Basis, err = basis.Of(basis.PendingTOTP, r.UserID, r.View); err != nil {
+	if f.Stamp, err = stamp.Of(stamp.PendingTOTP, r.UserID, r.View); err != nil {
 		return nil, err
 	}
-	op, err := put(basis.SecondFactor(r.UserID).Child(pendingTOTP), f)
+	op, err := put(stamp.SecondFactor(r.UserID).Child(pendingTOTP), f)
 	image, unmade := qrCode(key)
 	if err = errors.Join(err, unmade); err != nil {
 		return nil, err
@@ -157,7 +157,7 @@ func (s *Sessions) confirm(_ context.Context, r *plugins.RouteRequest) (*plugins
 		return nil, err
 	}
 	ops = append(ops, drop(f.at.List(), pendingTOTP))
-	f.at, f.Basis = f.at.List().Child(confirmedTOTP), ""
+	f.at, f.Stamp = f.at.List().Child(confirmedTOTP), ""
 	notice, err := s.announceTOTP(r)
 	if err != nil {
 		return nil, err
@@ -165,10 +165,10 @@ func (s *Sessions) confirm(_ context.Context, r *plugins.RouteRequest) (*plugins
 	return withRecoveryCodes("totp.create", f, append(ops, notice...)...)
 }
 
-// endAllButThis gives the sender a new basis, because a thief of the password may have left a key, a
-// passkey or an invitation. The session that has sent the first code goes on.
+// endAllButThis gives the sender a new stamp, because a thief of the password may have left a key,
+// a passkey or an invitation. The session that has sent the first code goes on.
 func (s *Sessions) endAllButThis(r *plugins.RouteRequest) ([]fsm.Op, error) {
-	ops, err := basis.End(r.UserID, false, r.Now, r.View)
+	ops, err := stamp.End(r.UserID, false, r.Now, r.View)
 	by, failed := find(r.Header["authorization"], r.View)
 	if err = errors.Join(err, failed); err != nil || by == nil {
 		return ops, err
@@ -178,7 +178,7 @@ func (s *Sessions) endAllButThis(r *plugins.RouteRequest) ([]fsm.Op, error) {
 		return nil, err
 	}
 	by.Strong = true
-	by.Basis, err = s.Basis(by.way(), r.UserID, after)
+	by.Stamp, err = s.Stamp(by.way(), r.UserID, after)
 	op, failed := put(by.at, by)
 	return append(ops, op), errors.Join(err, failed)
 }
@@ -202,11 +202,11 @@ func (s *Sessions) proven(r *plugins.RouteRequest) (*totpRow, error) {
 		return nil, err
 	}
 	f, err := loadTOTP(r.UserID, pendingTOTP, r.View)
-	now, failed := basis.Of(basis.PendingTOTP, r.UserID, r.View)
+	now, failed := stamp.Of(stamp.PendingTOTP, r.UserID, r.View)
 	if err = errors.Join(err, failed); err != nil {
 		return nil, err
 	}
-	if f == nil || f.Basis != now || r.Now >= f.Created+ms(EnrolTime) {
+	if f == nil || f.Stamp != now || r.Now >= f.Created+ms(EnrolTime) {
 		return nil, &plugins.Error{Status: http.StatusNotFound, Message: "There is nothing to confirm, or it is too old. Begin again."}
 	}
 	secret, err := s.unseal(f)
@@ -245,7 +245,7 @@ func (s *Sessions) removeTOTP(_ context.Context, r *plugins.RouteRequest) (*plug
 	if f, err := ownTOTP(r); f == nil || err != nil {
 		return nil, cmp.Or[error](err, errNoTOTP)
 	}
-	ops, err := basis.DropSecondFactor(r.UserID, r.View)
+	ops, err := stamp.DropSecondFactor(r.UserID, r.View)
 	notice, unsent := s.announceTOTP(r)
 	out, failed := answer(http.StatusOK, totpShown{})
 	return &plugins.RoutePlan{Ops: append(ops, notice...), Response: out, Audit: plugins.Audit{Action: "totp.delete"}}, errors.Join(err, unsent, failed)

@@ -12,7 +12,7 @@ import (
 
 	"quinto/fsm"
 	"quinto/plugins"
-	"quinto/plugins/kit/basis"
+	"quinto/plugins/kit/stamp"
 )
 
 const (
@@ -38,7 +38,7 @@ type Ended struct {
 
 // Lockouts returns the users who are locked out, the latest first.
 func Lockouts(r fsm.Reader) ([]Lockout, error) {
-	locks, err := basis.All(r)
+	locks, err := stamp.All(r)
 	all := make([]Lockout, len(locks))
 	for i, l := range locks {
 		all[i] = Lockout{l.User, l.NotBefore}
@@ -81,7 +81,7 @@ func (s *Sessions) Revoke(user string, lock bool, r fsm.Reader) (ended Ended, op
 	if ended, err = s.count(user, r); err != nil {
 		return ended, nil, err
 	}
-	ops, err = basis.End(user, lock, s.now(), r)
+	ops, err = stamp.End(user, lock, s.now(), r)
 	rows, failed := Forget(user, r)
 	return ended, append(ops, rows...), errors.Join(err, failed)
 }
@@ -107,7 +107,7 @@ func (s *Sessions) count(user string, r fsm.Reader) (Ended, error) {
 // Unlock returns the operations that let a user sign in again. A *plugins.Error says that the user
 // is not locked out.
 func (s *Sessions) Unlock(user string, r fsm.Reader) ([]fsm.Op, error) {
-	ops, err := basis.Unlock(user, s.now(), r)
+	ops, err := stamp.Unlock(user, s.now(), r)
 	if err == nil && len(ops) == 0 {
 		err = notFound("%q is not locked out.", user)
 	}

@@ -17,8 +17,8 @@ import (
 	"quinto/api/auth"
 	"quinto/fsm"
 	"quinto/plugins"
-	"quinto/plugins/kit/basis"
 	"quinto/plugins/kit/fairqueue"
+	"quinto/plugins/kit/stamp"
 )
 
 const (
@@ -166,7 +166,7 @@ func (s *Sessions) begin(r *plugins.RouteRequest, user string, w *wish, ops ...f
 			one.End = min(one.End, r.Now+ms(FreshTime))
 		}
 	}
-	if one.Basis, err = s.Basis(one.way(), user, r.View); err != nil {
+	if one.Stamp, err = s.Stamp(one.way(), user, r.View); err != nil {
 		return nil, err
 	}
 	token := one.newToken()
@@ -267,7 +267,7 @@ func dropSurplus(r *plugins.RouteRequest, one *row) ([]fsm.Op, error) {
 	var ended, alike []*row
 	for _, other := range all {
 		switch {
-		case other.Until <= r.Now || other.Basis != one.Basis:
+		case other.Until <= r.Now || other.Stamp != one.Stamp:
 			ended = append(ended, other)
 		case (other.Grants == nil) == (one.Grants == nil):
 			alike = append(alike, other)
@@ -312,7 +312,7 @@ func dropOld(r *plugins.RouteRequest, _ *row) (ops []fsm.Op, err error) {
 // that begin and end it.
 func Local(now fsm.Timestamp, r fsm.Reader) (token string, begin, end fsm.Op, err error) {
 	one := &row{User: plugins.LocalAdministrator, Created: now, Renewed: now, Until: now + ms(Lifetime), Strong: true}
-	if one.Basis, err = basis.Of(basis.Session, one.User, r); err != nil {
+	if one.Stamp, err = stamp.Of(stamp.Session, one.User, r); err != nil {
 		return "", begin, end, err
 	}
 	token = one.newToken()

@@ -19,7 +19,7 @@ import (
 	"quinto/fsm"
 	"quinto/internal/config"
 	"quinto/plugins"
-	"quinto/plugins/kit/basis"
+	"quinto/plugins/kit/stamp"
 )
 
 const (
@@ -96,7 +96,7 @@ func (p *Passkeys) Routes() []plugins.Route {
 // whom package webauthn asks for.
 type passkey struct {
 	User       string        `json:"user"`
-	Basis      string        `json:"basis"` // as for a session
+	Stamp      string        `json:"stamp"` // as for a session
 	Name       string        `json:"name"`
 	Created    fsm.Timestamp `json:"created"`
 	Used       fsm.Timestamp `json:"used"` // when its last sign-in began; 0: never
@@ -144,9 +144,9 @@ func (k *passkey) shown() any {
 
 // keyring is what a user has.
 type keyring struct {
-	basis string
+	stamp string
 	keys  []*passkey
-	ended []string // ids of those with an earlier basis
+	ended []string // ids of those with an earlier stamp
 }
 
 // keyring returns the passkeys of the sender.
@@ -158,11 +158,11 @@ func (p *Passkeys) keyring(r *plugins.RouteRequest) (ring keyring, err error) {
 }
 
 func (s *Sessions) keyringOf(user string, r fsm.Reader) (ring keyring, err error) {
-	if ring.basis, err = s.Basis(basis.Passkey, user, r); err != nil {
+	if ring.stamp, err = s.Stamp(stamp.Passkey, user, r); err != nil {
 		return ring, err
 	}
 	err = r.Scan(passkeysOf(user), fsm.ScanOptions{}, func(o *fsm.Object) bool {
-		if k := new(passkey); json.Unmarshal(o.Data, k) == nil && k.Basis == ring.basis {
+		if k := new(passkey); json.Unmarshal(o.Data, k) == nil && k.Stamp == ring.stamp {
 			ring.keys = append(ring.keys, k)
 		} else {
 			ring.ended = append(ring.ended, o.Path.ID())

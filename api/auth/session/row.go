@@ -13,7 +13,7 @@ import (
 	"quinto/api/auth"
 	"quinto/fsm"
 	"quinto/fsm/canon"
-	"quinto/plugins/kit/basis"
+	"quinto/plugins/kit/stamp"
 )
 
 // A session is a replicated row /sessions/<user>/tokens/<id>. The row causes no event: hooks,
@@ -35,7 +35,7 @@ type row struct {
 
 	User    string        `json:"user"`           // with the prefix of the policy
 	Hash    string        `json:"hash"`           // of the token's secret, so that a copy of the data opens nothing
-	Basis   string        `json:"basis"`          // see package basis
+	Stamp   string        `json:"stamp"`          // see package stamp
 	Name    string        `json:"name"`           // chosen by the client; may be empty
 	Agent   string        `json:"agent"`          // the client's User-Agent
 	Created fsm.Timestamp `json:"created"`        // ms, like the others
@@ -50,14 +50,14 @@ type row struct {
 	Sudo   bool `json:"sudo,omitempty"`   // for FreshTime, it stands for the user's own credentials
 }
 
-func (s *row) way() basis.Way {
+func (s *row) way() stamp.Way {
 	switch {
 	case s.Link:
-		return basis.AdminLink
+		return stamp.AdminLink
 	case s.Grants != nil:
-		return basis.APIKey
+		return stamp.APIKey
 	}
-	return basis.Session
+	return stamp.Session
 }
 
 // digest returns the first bytes of a SHA-256 in hexadecimal.

@@ -3,8 +3,8 @@
 // session ends. So a browser need not keep a password, and a node need not check one.
 //
 // A session ends after some time without use, after a longer time in any case, when the user ends it, and
-// when the user's basis changes. "Without use" costs no writes: the client renews the session from time
-// to time, for as long as somebody uses it.
+// when the user's stamp changes. "Without use" costs no writes: the client renews the session from
+// time to time, for as long as somebody uses it.
 //
 // Applications get long sessions, and the admin page short ones. An API key is a long session with
 // grants, which needs no renewal. A passkey is one more way to open a session. An account with
@@ -22,8 +22,8 @@ import (
 	"quinto/fsm"
 	"quinto/internal/config"
 	"quinto/plugins"
-	"quinto/plugins/kit/basis"
 	"quinto/plugins/kit/fairqueue"
+	"quinto/plugins/kit/stamp"
 )
 
 const (
@@ -127,8 +127,8 @@ func (s *Sessions) lasts(one *row, r fsm.Reader) (bool, error) {
 			return false, err
 		}
 	}
-	now, err := s.Basis(one.way(), one.User, r)
-	return now != "" && now == one.Basis, err
+	now, err := s.Stamp(one.way(), one.User, r)
+	return now != "" && now == one.Stamp, err
 }
 
 // policy returns the policy of a user; nil: this server does not have it.
@@ -142,28 +142,28 @@ func (s *Sessions) policy(user string) plugins.Authenticator {
 	return nil
 }
 
-// HasAccount reports whether the credentials of a user are on this server, so that the basis tells
+// HasAccount reports whether the credentials of a user are on this server, so that the stamp tells
 // when they end.
 func (s *Sessions) HasAccount(user string) bool {
-	_, ok := s.policy(user).(plugins.SessionBasis)
+	_, ok := s.policy(user).(plugins.SecurityStamper)
 	return ok
 }
 
-// Basis is like basis.Of, but also "" for somebody whom no policy would sign in.
-func (s *Sessions) Basis(w basis.Way, user string, r fsm.Reader) (_ string, err error) {
+// Stamp is like stamp.Of, but also "" for somebody whom no policy would sign in.
+func (s *Sessions) Stamp(w stamp.Way, user string, r fsm.Reader) (_ string, err error) {
 	var credentials string
 	switch p := s.policy(user).(type) {
 	case nil:
 		if user != plugins.LocalAdministrator {
 			return "", nil
 		}
-	case plugins.SessionBasis:
+	case plugins.SecurityStamper:
 		_, id, _ := strings.Cut(user, ":")
-		if credentials, err = p.SessionBasis(id, r); err != nil || credentials == "" {
+		if credentials, err = p.SecurityStamp(id, r); err != nil || credentials == "" {
 			return "", err
 		}
 	}
-	return basis.With(w, user, credentials, r)
+	return stamp.With(w, user, credentials, r)
 }
 
 // lifetime returns how long a long session or an API key of a user can last.
@@ -179,7 +179,7 @@ func (s *Sessions) lifetime(user string) time.Duration {
 // which an administrator can add a first second factor.
 func Link(user string, now fsm.Timestamp, r fsm.Reader) (token string, op fsm.Op, err error) {
 	one := &row{User: user, Created: now, Renewed: now, Until: now + ms(LinkTime), Link: true, Strong: true, Sudo: user != plugins.LocalAdministrator}
-	if one.Basis, err = basis.Of(basis.AdminLink, user, r); one.Basis == "" {
+	if one.Stamp, err = stamp.Of(stamp.AdminLink, user, r); one.Stamp == "" {
 		return "", op, cmp.Or(err, fmt.Errorf("%s is locked out: use quinto unlock-user %[1]s first", user))
 	}
 	token = one.newToken()
@@ -200,7 +200,7 @@ func Forget(user string, r fsm.Reader) ([]fsm.Op, error) {
 			ids = append(ids, o.Path.ID())
 			return true
 		}))
-		if len(ids) > 0 && list != basis.SecondFactor(user) {
+		if len(ids) > 0 && list != stamp.SecondFactor(user) {
 			ops = append(ops, drop(list, ids...))
 		}
 	}

@@ -20,7 +20,7 @@ import (
 
 	"quinto/fsm"
 	"quinto/plugins"
-	"quinto/plugins/kit/basis"
+	"quinto/plugins/kit/stamp"
 )
 
 const (
@@ -41,7 +41,7 @@ const (
 	errnoCapacity = 117
 )
 
-// The ids of a user's rows in basis.SecondFactor.
+// The ids of a user's rows in stamp.SecondFactor.
 const (
 	pendingTOTP   = "pending"
 	confirmedTOTP = "confirmed"
@@ -54,7 +54,7 @@ type totpRow struct {
 	user string
 
 	Secret   []byte        `json:"secret"`          // sealed
-	Basis    string        `json:"basis,omitempty"` // while it is pending; as for a session
+	Stamp    string        `json:"stamp,omitempty"` // while it is pending; as for a session
 	Created  fsm.Timestamp `json:"created"`
 	Step     int64         `json:"step"`     // of the last code that was accepted, in CodeTime since 1970
 	Recovery []string      `json:"recovery"` // hashes of the unused recovery codes
@@ -68,7 +68,7 @@ func loadTOTP(user, id string, r fsm.Reader) (*totpRow, error) {
 	if !strings.HasPrefix(user, "account:") {
 		return nil, nil
 	}
-	list := basis.SecondFactor(user)
+	list := stamp.SecondFactor(user)
 	if l, err := r.List(list); err != nil || l.Count == 0 {
 		return nil, err
 	}

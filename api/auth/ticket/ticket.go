@@ -26,8 +26,8 @@ import (
 	"quinto/fsm"
 	"quinto/fsm/canon"
 	"quinto/plugins"
-	"quinto/plugins/kit/basis"
 	"quinto/plugins/kit/fairqueue"
+	"quinto/plugins/kit/stamp"
 )
 
 const (
@@ -96,7 +96,7 @@ func (t *Tickets) give(_ context.Context, r *plugins.RouteRequest) (*plugins.Rou
 	}
 	value := binary.BigEndian.AppendUint64(nil, uint64(r.Now+fsm.Timestamp(Lifetime.Milliseconds())))
 	by, err := session.Of(r.Header["authorization"], r.View)
-	noted, failed := basis.Of(basis.Ticket, r.UserID, r.View)
+	noted, failed := stamp.Of(stamp.Ticket, r.UserID, r.View)
 	if err = errors.Join(err, failed); err != nil {
 		return nil, err
 	}
@@ -172,7 +172,7 @@ func Claim(r *protocol.Request, ticket string) *protocol.Request {
 		Scheme: r.Scheme, Host: r.Host, Prefix: r.Prefix, Client: r.Client}
 }
 
-// ownerEnd separates the user, the session and the basis in the owner of a ticket.
+// ownerEnd separates the user, the session and the stamp in the owner of a ticket.
 const ownerEnd = "\x00"
 
 // Split returns the user of a ticket's owner, and the name of the session that asked for the ticket;
@@ -183,10 +183,10 @@ func Split(owner string) (user, session string) {
 	return user, session
 }
 
-// Check refuses a ticket from before the last change of its user's basis.
+// Check refuses a ticket from before the last change of its user's stamp.
 func Check(owner string, r fsm.Reader) error {
 	user, _ := Split(owner)
-	holds, err := basis.Holds(basis.Ticket, user, owner[strings.LastIndex(owner, ownerEnd)+1:], r)
+	holds, err := stamp.Holds(stamp.Ticket, user, owner[strings.LastIndex(owner, ownerEnd)+1:], r)
 	if err == nil && !holds {
 		return errUnknown
 	}

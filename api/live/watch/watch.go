@@ -20,7 +20,7 @@ import (
 	"quinto/api/protocol"
 	"quinto/api/query"
 	"quinto/fsm"
-	"quinto/plugins/kit/basis"
+	"quinto/plugins/kit/stamp"
 )
 
 // Parameters of streams and feeds, besides those of a GET.
@@ -112,15 +112,15 @@ type Options struct {
 	MayLag bool
 }
 
-// Proof is the basis that a user had at a revision. It is zero for an anonymous client.
+// Proof is the stamp that a user had at a revision. It is zero for an anonymous client.
 type Proof struct {
-	basis    string
+	stamp    string
 	revision fsm.Revision
 }
 
 // NewProof returns the Proof of a user who was identified on v.
 func NewProof(p *plan.Planner, user string, v *fsm.View) (Proof, error) {
-	noted, err := p.Basis(basis.Stream, user, v)
+	noted, err := p.Stamp(stamp.Stream, user, v)
 	return Proof{noted, v.Revision()}, err
 }
 
@@ -258,19 +258,19 @@ func (w *Watch) MayLag() bool { return w.o.MayLag }
 // HasSession reports whether the watch has to end together with a session of its user.
 func (w *Watch) HasSession() bool { return w.o.Session != "" }
 
-// Revoked reports whether user has another basis than when the watch began, or the session has ended,
-// or the password is no longer enough. It may run at the same time as another method.
+// Revoked reports whether user has another stamp than when the watch began, or the session has
+// ended, or the password is no longer enough. It may run at the same time as another method.
 func (w *Watch) Revoked(v *fsm.View, user string) bool {
 	if user == "" || v.Revision() <= w.o.Proof.revision {
 		return false
 	}
-	if w.o.Session != "" { // it has noted the same basis
+	if w.o.Session != "" { // it has noted the same stamp
 		lasts, err := w.o.Planner.SessionLasts(w.o.Session, v)
 		return err == nil && !lasts
 	}
-	now, err := w.o.Planner.Basis(basis.Stream, user, v)
+	now, err := w.o.Planner.Stamp(stamp.Stream, user, v)
 	var alone *session.PasswordAlone
-	return err == nil && now != w.o.Proof.basis || errors.As(w.o.Planner.CheckFactor(user, v), &alone)
+	return err == nil && now != w.o.Proof.stamp || errors.As(w.o.Planner.CheckFactor(user, v), &alone)
 }
 
 // Reauthenticate reports whether the credentials still belong to user: some expire without a change

@@ -33,9 +33,9 @@ type Message struct {
 	To      string  `json:"to"`   // empty: no mail is sent
 	User    string  `json:"user"` // whom it is about, or who invites; with the prefix
 	Name    string  `json:"name"` // in the link: of the account or the invitation
-	// Basis is a text that changes when the key must stop working: see package basis. Without one,
+	// Stamp is a text that changes when the key must stop working: see package stamp. Without one,
 	// the user is locked out: the message is not sent, and no key fits.
-	Basis string `json:"basis,omitempty"`
+	Stamp string `json:"stamp,omitempty"`
 	// Known says that User has confirmed To. Otherwise the recipient may be a stranger.
 	Known   bool              `json:"known,omitempty"`
 	Until   fsm.Timestamp     `json:"until"`             // ms; the key ends, and the mail is no longer sent
@@ -63,7 +63,7 @@ func (o *Policy) sign(texts ...string) []byte {
 // Key returns the key of a message: 40 small letters and digits.
 func (o *Policy) Key(l *Message) string {
 	until := binary.BigEndian.AppendUint64(nil, uint64(l.Until/1000))[8-untilBytes:]
-	return keyEncoding.EncodeToString(append(until, o.sign(string(l.Purpose), l.User, l.Name, l.To, l.Basis, string(until))...))
+	return keyEncoding.EncodeToString(append(until, o.sign(string(l.Purpose), l.User, l.Name, l.To, l.Stamp, string(until))...))
 }
 
 // Fits reports whether key is that of a message like l, and has not ended. l.Until does not count.
@@ -76,7 +76,7 @@ func (o *Policy) Fits(key string, l Message, now fsm.Timestamp) bool {
 	var seconds [8]byte
 	copy(seconds[8-untilBytes:], raw)
 	l.Until = fsm.Timestamp(binary.BigEndian.Uint64(seconds[:]) * 1000)
-	return hmac.Equal([]byte(key), []byte(o.Key(&l))) && now < l.Until && l.Basis != ""
+	return hmac.Equal([]byte(key), []byte(o.Key(&l))) && now < l.Until && l.Stamp != ""
 }
 
 func (l *Message) hasKey() bool {

@@ -37,14 +37,14 @@ func mustOpen(t *testing.T, settings ...string) *Sender {
 	return p
 }
 
-var example = Message{Purpose: Reset, To: "bob@example.com", User: "account:bob", Name: "bob", Basis: "b", Known: true, Until: 1_800_000_000_000}
+var example = Message{Purpose: Reset, To: "bob@example.com", User: "account:bob", Name: "bob", Stamp: "b", Known: true, Until: 1_800_000_000_000}
 
 // Keys are in mailboxes and messages are in logs, so a later release must understand both.
 func TestFormats(t *testing.T) {
 	if key := mustOpen(t).policy.Key(&example); key != "abvutuqar7ervmgffeveeeypeglvcfl7e575c43q" {
 		t.Errorf("key %s", key)
 	}
-	const want = `{"purpose":"reset","to":"bob@example.com","user":"account:bob","name":"bob","basis":"b","known":true,"until":1800000000000}`
+	const want = `{"purpose":"reset","to":"bob@example.com","user":"account:bob","name":"bob","stamp":"b","known":true,"until":1800000000000}`
 	if op, err := profiles.Put(slot(0), example); err != nil || !canon.Equal(op.Data, canon.Value(want)) {
 		t.Errorf("message %s, %v", op.Data, err)
 	}
@@ -63,7 +63,7 @@ func TestKeyFitsOneMessage(t *testing.T) {
 	}
 	for i := range 5 {
 		l := example
-		*[]*string{(*string)(&l.Purpose), &l.To, &l.User, &l.Name, &l.Basis}[i] += "x"
+		*[]*string{(*string)(&l.Purpose), &l.To, &l.User, &l.Name, &l.Stamp}[i] += "x"
 		if o.Fits(key, l, 0) {
 			t.Errorf("it fits %+v", l)
 		}

@@ -80,7 +80,7 @@ func (o *Policy) Post(r fsm.Reader, now fsm.Timestamp, l Message) ([]fsm.Op, err
 	if l.Until == 0 {
 		l.Until = now + cmp.Or(o.lasts[l.Purpose], noticeTime)
 	}
-	if l.hasKey() && l.Basis == "" {
+	if l.hasKey() && l.Stamp == "" {
 		l.To = ""
 	}
 	at := slot(rand.IntN(slots))
@@ -176,5 +176,5 @@ const ProfilePrefix = "_"
 
 // ToProfile returns the message with which a user without an account confirms the pending address.
 func ToProfile(p *profiles.Profile) Message {
-	return Message{Purpose: Validate, To: p.Pending, User: p.User, Name: ProfilePrefix + profiles.Digest(p.User), Basis: p.Basis() + profiles.Digest(p.Email)}
+	return Message{Purpose: Validate, To: p.Pending, User: p.User, Name: ProfilePrefix + profiles.Digest(p.User), Stamp: p.Stamp() + profiles.Digest(p.Email)}
 }

@@ -12,7 +12,7 @@ import (
 
 	"quinto/fsm"
 	"quinto/fsm/canon"
-	"quinto/plugins/kit/basis"
+	"quinto/plugins/kit/stamp"
 )
 
 // The lists of the rows.
@@ -39,13 +39,13 @@ type Profile struct {
 	// can be a mailbox that the user has left.
 	HadAddress bool `json:"-"`
 
-	basis string // of the user, when the row was read
+	stamp string // of the user, when the row was read
 }
 
 // stored is a Profile as it is stored: the data of a row cannot have a member "id".
 type stored struct {
 	Profile    Profile `json:"profile"`
-	Basis      string  `json:"basis"` // Key and Pending end with it
+	Stamp      string  `json:"stamp"` // Key and Pending end with it
 	HadAddress bool    `json:"had_address,omitempty"`
 }
 
@@ -106,11 +106,11 @@ func ByDigest(digest string, r fsm.Reader) (Profile, error) {
 	return row.current(r)
 }
 
-// current returns the profile without what a thief may have left under an earlier basis.
+// current returns the profile without what a thief may have left under an earlier stamp.
 func (row *stored) current(r fsm.Reader) (p Profile, err error) {
 	p = row.Profile
 	p.HadAddress = row.HadAddress || p.Email != ""
-	if p.basis, err = basis.Of(basis.ProfileKey, p.User, r); p.basis == "" || p.basis != row.Basis {
+	if p.stamp, err = stamp.Of(stamp.ProfileKey, p.User, r); p.stamp == "" || p.stamp != row.Stamp {
 		p.Key, p.Pending = nil, ""
 	}
 	return p, err
@@ -125,8 +125,8 @@ func Load(user string, r fsm.Reader) (Profile, error) {
 	return row.current(r)
 }
 
-// Basis returns the basis that the user had when the row was read.
-func (p *Profile) Basis() string { return p.basis }
+// Stamp returns the stamp that the user had when the row was read.
+func (p *Profile) Stamp() string { return p.stamp }
 
 func rowOf(address string) fsm.Path { return Addresses.Child(Digest(strings.ToLower(address))) }
 
@@ -142,7 +142,7 @@ func Owner(address string, r fsm.Reader) (string, error) {
 func (p *Profile) Save(address string) ([]fsm.Op, error) {
 	was := p.Email
 	p.Email = address
-	op, err := Put(Profiles.Child(Digest(p.User)), stored{*p, p.basis, p.HadAddress})
+	op, err := Put(Profiles.Child(Digest(p.User)), stored{*p, p.stamp, p.HadAddress})
 	ops := []fsm.Op{op}
 	if was != address && was != "" {
 		ops = append(ops, Drop(rowOf(was)))

@@ -1,4 +1,4 @@
-package basis_test
+package stamp_test
 
 import (
 	"crypto/ecdh"
@@ -11,8 +11,8 @@ import (
 	"testing"
 
 	"quinto/node"
-	"quinto/plugins/kit/basis"
 	"quinto/plugins/kit/mailer/mailtest"
+	"quinto/plugins/kit/stamp"
 )
 
 // event is something that happens to a user. Afterwards the user can sign in again.
@@ -59,7 +59,7 @@ var events = []event{
 
 // row is a way to get access later. Each event ends it, except those in outlives.
 type row struct {
-	name  string   // that of a basis.Way, if it is one
+	name  string   // that of a stamp.Way, if it is one
 	kinds []string // of users
 	made  string   // the operations of the API document that make it
 	// outlives has names of events. With a kind and a colon before it, one only counts for that kind.
@@ -212,17 +212,18 @@ func try(u *user, e event, rows ...row) {
 }
 
 func TestEachWayHasARow(t *testing.T) {
-	for _, way := range basis.Ways() {
+	for _, way := range stamp.Ways() {
 		if !slices.ContainsFunc(table, func(r row) bool { return r.name == way.String() }) {
 			t.Errorf("the table has no row %q", way)
 		}
 	}
-	if _, err := basis.With(basis.Way{}, "account:ann", "", nil); err == nil {
-		t.Error("a way that is not declared has a basis")
+	if _, err := stamp.With(stamp.Way{}, "account:ann", "", nil); err == nil {
+		t.Error("a way that is not declared has a stamp")
 	}
 }
 
-// Whoever adds an endpoint has to say whether it gives access later, even if it never asks for a basis.
+// Whoever adds an endpoint has to say whether it gives access later, even if it never asks for a
+// stamp.
 func TestEachEndpointHasARow(t *testing.T) {
 	w := start(t, mailtest.Open(t), "")
 	var api struct {

@@ -1,4 +1,4 @@
-package basis
+package stamp
 
 import (
 	"crypto/sha256"
@@ -8,7 +8,8 @@ import (
 )
 
 // SecondFactor returns the list with a user's authenticator for one-time codes, beside the sessions.
-// It gives no access by itself, and a new basis must not end it: the password alone would then be enough.
+// It gives no access by itself, and a new stamp must not end it: the password alone would then be
+// enough.
 func SecondFactor(user string) fsm.Path {
 	sum := sha256.Sum256([]byte(user))
 	return fsm.Path("/sessions").Child(hex.EncodeToString(sum[:digestBytes])).Child("totp")

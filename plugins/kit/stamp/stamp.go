@@ -1,8 +1,9 @@
-// Package basis ends what gives access later. Each such thing, from a session to a link in a mail,
-// notes the basis of its user when it is made, and only works while the user has the same one. The
-// basis changes with the password, and when an operator ends the user's sessions or locks the user
-// out. So nothing has to be found and deleted for that, and it holds on every node at once.
-package basis
+// Package stamp ends what gives access later. Each such thing, from a session to a link in a mail,
+// notes the security stamp of its user when it is made, and only works while the user has the same
+// one. The stamp changes with the password, and when an operator ends the user's sessions or locks
+// the user out. So nothing has to be found and deleted for that, and it holds on every node at
+// once.
+package stamp
 
 import (
 	"crypto/sha256"
@@ -49,12 +50,12 @@ func Ways() []Way { return slices.Clone(ways) }
 // String returns the name of a way.
 func (w Way) String() string { return w.name }
 
-var errNoWay = errors.New("basis: this way is not declared")
+var errNoWay = errors.New("stamp: this way is not declared")
 
 const digestBytes = 16
 
-// Of returns the basis of a user of any policy, for something that is made or used now. It is "" while
-// the user is locked out: nothing may be made or accepted then. Errors come from r.
+// Of returns the stamp of a user of any policy, for something that is made or used now. It is ""
+// while the user is locked out: nothing may be made or accepted then. Errors come from r.
 func Of(w Way, user string, r fsm.Reader) (string, error) {
 	account, err := accountOf(user, r)
 	if err != nil {
@@ -66,7 +67,7 @@ func Of(w Way, user string, r fsm.Reader) (string, error) {
 }
 
 // With is Of for a caller that has the user's credentials: the hash of a password that is about to be
-// stored, or what a plugins.SessionBasis returned.
+// stored, or what a plugins.SecurityStamper returned.
 func With(w Way, user, credentials string, r fsm.Reader) (string, error) {
 	l, err := load(w, user, r)
 	if err != nil || l.Locked {
@@ -83,7 +84,7 @@ func Holds(w Way, user, noted string, r fsm.Reader) (bool, error) {
 }
 
 // NotBefore returns when an operator has last ended the access of a user, in ms; 0: never. It is for
-// what cannot note a basis, such as the token of another server.
+// what cannot note a stamp, such as the token of another server.
 func NotBefore(w Way, user string, r fsm.Reader) (fsm.Timestamp, error) {
 	l, err := load(w, user, r)
 	return l.NotBefore, err

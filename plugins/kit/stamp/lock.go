@@ -1,4 +1,4 @@
-package basis
+package stamp
 
 import (
 	"bytes"
@@ -64,8 +64,9 @@ func All(r fsm.Reader) (all []Lock, err error) {
 	return all, errors.Join(err, failed)
 }
 
-// End returns the operations that give a user a new basis, and leave only the user in the permissions
-// of the account. With lock, the user cannot sign in until Unlock. Without it, a lock stays as it is.
+// End returns the operations that give a user a new stamp, and leave only the user in the
+// permissions of the account. With lock, the user cannot sign in until Unlock. Without it, a lock
+// stays as it is.
 func End(user string, lock bool, now fsm.Timestamp, r fsm.Reader) ([]fsm.Op, error) {
 	l, err := read(user, r)
 	account, failed := accountOf(user, r)

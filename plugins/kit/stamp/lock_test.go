@@ -1,4 +1,4 @@
-package basis_test
+package stamp_test
 
 import (
 	"fmt"
