@@ -43,10 +43,10 @@ const (
 	CallLockedUsers  = "locked-users"    // no input, a list of Lockout
 	CallCheckFiles   = "check-files"     // FilesCheck, files.Report
 	CallKinds        = "kinds"           // no input, the plurals of all kinds
-	CallImport       = "import"          // transfer.Batch, transfer.Done
+	CallImport       = "import"          // importexport.Batch, importexport.Done
 	CallExport       = "export"          // ExportRequest, lines of JSON
-	CallSurvey       = "import-survey"   // transfer.Survey, a transfer.Held for each list
-	CallImportFile   = "import-file"     // FileRequest and the bytes, transfer.FileDone
+	CallSurvey       = "import-survey"   // importexport.Survey, a importexport.Held for each list
+	CallImportFile   = "import-file"     // FileRequest and the bytes, importexport.FileDone
 	CallExportFile   = "export-file"     // files.File, its bytes
 	CallReadRecords  = "read-records"    // RecordsRequest, lines of JSON
 	CallWriteRecords = "write-records"   // RecordWrites, RecordsDone

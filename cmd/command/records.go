@@ -24,7 +24,7 @@ import (
 	"quinto/fsm/canon"
 	"quinto/node"
 	"quinto/node/backup"
-	"quinto/node/transfer/sheet"
+	"quinto/node/importexport/sheet"
 )
 
 const (

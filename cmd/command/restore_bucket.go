@@ -19,7 +19,7 @@ import (
 	"quinto/internal/config"
 	"quinto/node"
 	"quinto/node/backup"
-	"quinto/node/transfer"
+	"quinto/node/importexport"
 )
 
 // bucket brings buckets back into the running cluster. It unpacks the archive into a temporary
@@ -124,7 +124,7 @@ func (s *scratch) has(buckets []string) error {
 		return err
 	}
 	defer v.Close()
-	if err := transfer.Selection(buckets).Check(v); err != nil {
+	if err := importexport.Selection(buckets).Check(v); err != nil {
 		return fmt.Errorf("the archive: %w", err)
 	}
 	return nil
@@ -141,7 +141,7 @@ func (s *scratch) mayGiveFiles(settings *config.Config) error {
 }
 
 // bringBack imports the selected buckets from s.
-func (f *restoreFlags) bringBack(ctx context.Context, settings *config.Config, s *scratch, name string) (*transfer.Report, error) {
+func (f *restoreFlags) bringBack(ctx context.Context, settings *config.Config, s *scratch, name string) (*importexport.Report, error) {
 	if err := s.has(f.buckets); err != nil {
 		return nil, err
 	}
@@ -157,8 +157,8 @@ func (f *restoreFlags) bringBack(ctx context.Context, settings *config.Config, s
 	if err != nil {
 		return nil, err
 	}
-	selected := transfer.Selection(f.buckets)
-	source := transfer.FromExport(name, func(w io.Writer) error {
+	selected := importexport.Selection(f.buckets)
+	source := importexport.FromExport(name, func(w io.Writer) error {
 		v, err := s.state.View()
 		if err != nil {
 			return err
@@ -168,15 +168,15 @@ func (f *restoreFlags) bringBack(ctx context.Context, settings *config.Config, s
 		if err != nil {
 			return err
 		}
-		return transfer.Export(ctx, v, kinds, selected, w)
+		return importexport.Export(ctx, v, kinds, selected, w)
 	})
 	target := &importTarget{conn: conn}
-	open := func(ctx context.Context, a *transfer.Attachment) (io.ReadCloser, error) {
+	open := func(ctx context.Context, a *importexport.Attachment) (io.ReadCloser, error) {
 		return f.files.open(ctx, a.Stored())
 	}
-	report, err := transfer.Run(ctx, transfer.Options{
-		Source: source, Target: target, Files: &transfer.Files{Open: open, Take: target.takeFile},
-		Mode: transfer.Mode{Export: true, Revive: true, Overwrite: f.overwrite, Touch: !f.last},
+	report, err := importexport.Run(ctx, importexport.Options{
+		Source: source, Target: target, Files: &importexport.Files{Open: open, Take: target.takeFile},
+		Mode: importexport.Mode{Export: true, Revive: true, Overwrite: f.overwrite, Touch: !f.last},
 		Dry:  f.dry, Selected: selected, Limits: node.JSONLimits(settings),
 	})
 	return report, errors.Join(err, conn.Close())

@@ -13,14 +13,14 @@ import (
 	"quinto/api/attach/files"
 	"quinto/internal/config"
 	"quinto/node/backup"
-	"quinto/node/transfer"
+	"quinto/node/importexport"
 )
 
 // archivedFiles brings back the files of attachments, from inside an archive and from beside it. The
 // restored state says which are needed, so none can be forgotten on the way.
 type archivedFiles struct {
 	place    backup.Place // nil: the archive comes from standard input
-	selected transfer.Selection
+	selected importexport.Selection
 	dry      bool // files are checked, and not stored
 	mayLack  bool
 

@@ -17,8 +17,8 @@ import (
 	"quinto/fsm"
 	"quinto/fsm/canon"
 	"quinto/node"
+	"quinto/node/importexport"
 	"quinto/node/nodetest"
-	"quinto/node/transfer"
 )
 
 const tasks = "/buckets/family/collections/tasks"
@@ -156,7 +156,7 @@ func TestOnlyOthersWhoMayReadAreTold(t *testing.T) {
 	}
 
 	var export strings.Builder
-	if err := read(s, func(v *fsm.View) error { return transfer.Export(t.Context(), v, nil, nil, &export) }); err != nil || strings.Contains(export.String(), "/push") {
+	if err := read(s, func(v *fsm.View) error { return importexport.Export(t.Context(), v, nil, nil, &export) }); err != nil || strings.Contains(export.String(), "/push") {
 		t.Errorf("%v: %s", err, &export)
 	}
 	s.do(200, s.alice, "DELETE", "/buckets/family", "") // the next owner of the name gets no subscribers

@@ -55,7 +55,7 @@ function imported(file, { schema, fields, decimal, newest, ...known } = {}) {
 const equal = (got, want, note = '') => assert.ok(same(got, want), `${stringify(got)}\n${stringify(want)}\n${note}`);
 
 // The commands are tested with the same files, so that both follow the same rules.
-const examples = parse(readFileSync(new URL('../../../../../../node/transfer/sheet/testdata/examples.json', import.meta.url), 'utf8'));
+const examples = parse(readFileSync(new URL('../../../../../../node/importexport/sheet/testdata/examples.json', import.meta.url), 'utf8'));
 
 for (const { name, file, records, written, ...options } of examples) {
   test(name, () => {
@@ -97,7 +97,7 @@ test('random JSON with hostile names comes back equal through each export', () =
   const below = (n) => (seed = (seed * 48271) % 2147483647) % n;
   const some = (most, make) => Array.from({ length: below(most + 1) }, make);
   const pick = (all) => all[below(all.length)];
-  const pieces = parse(readFileSync(new URL('../../../../../../node/transfer/sheet/testdata/pieces.json', import.meta.url), 'utf8'));
+  const pieces = parse(readFileSync(new URL('../../../../../../node/importexport/sheet/testdata/pieces.json', import.meta.url), 'utf8'));
   const text = () => some(2, () => pick(pieces.texts)).join('');
   const object = (depth) => Object.fromEntries(some(3, () => [text(), value(depth)]));
   const makers = [text, () => pick(pieces.values), (depth) => some(2, () => value(depth + 1)), (depth) => object(depth + 1)];
