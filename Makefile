@@ -35,7 +35,7 @@ cluster: build ## three nodes on this machine that are one service
 
 .PHONY: demo
 demo: ## all cities of the world go into three nodes through the official clients, and the leader is killed
-	scripts/demo
+	scripts/demo/run
 
 # Without cgo, as in a release, tests need no C compiler. Both settings save much time.
 check test: export CGO_ENABLED = 0
@@ -44,11 +44,11 @@ check test: export GOFLAGS += -gcflags=all=-dwarf=false
 .PHONY: check
 check: rules ## a minute: rules, vet, and short tests of the changed packages and of those that import them
 	go vet ./...
-	@scripts/lib/check.sh $(BASE)
+	@scripts/check $(BASE)
 
 .PHONY: test
 test: ## minutes, with Go alone: all Go tests, real nodes, the simulation, Kinto's recorded answers
-	@scripts/lib/test.sh
+	@scripts/test
 
 .PHONY: e2e
 e2e: ## up to 40 minutes, with real peers; ONLY=NAME runs a group or a suite (scripts/e2e --list), FULL=1 in full
@@ -67,15 +67,15 @@ bench: build ## 40 minutes beside Kinto, etcd and PocketBase; ONLY=rivals, big, 
 
 .PHONY: bench-admin
 bench-admin: build ## the admin page against its budgets: sizes, first paint, 1,000,000 records
-	QUINTO_BIN=$(BIN) scripts/admin-bench --out docs/results/admin.md
+	QUINTO_BIN=$(BIN) scripts/admin-test/bench --out docs/results/admin.md
 
 .PHONY: bench-client
 bench-client: build ## the package for browsers beside kinto.js, with 50,000 records
-	QUINTO_BIN=$(BIN) scripts/client-bench --out docs/results/client.md
+	QUINTO_BIN=$(BIN) scripts/client-bench/run --out docs/results/client.md
 
 .PHONY: rules
 rules: ## the format of Go files, and the project's own rules
-	@files="$$(gofmt -l api cluster cmd fsm internal node plugins scripts)"; \
+	@files="$$(gofmt -l api cluster cmd fsm internal node plugins scripts examples)"; \
 	  [[ -z $$files ]] || { echo "not formatted (make fmt):"; echo "$$files"; exit 1; }
 	go test -count=1 ./internal/lint
 
@@ -85,7 +85,7 @@ lint: ## the rules, golangci-lint, the language of the documentation, and that a
 
 .PHONY: fmt
 fmt: ## format all Go files
-	"$$(scripts/lib/tools.sh golangci)" fmt ./...
+	"$$(scripts/tools/tools.sh golangci)" fmt ./...
 
 .PHONY: docs
 docs: ## write the documentation that is made from code
@@ -93,7 +93,7 @@ docs: ## write the documentation that is made from code
 
 .PHONY: client
 client: ## build clients/js/dist, and check its types and sizes; commit the result
-	tools="$$(scripts/lib/tools.sh client)"; node scripts/lib/app/build.mjs "$$tools"
+	tools="$$(scripts/tools/tools.sh client)"; node clients/js/build.mjs "$$tools"
 
 # npm writes this file last, so an installation that was interrupted is repeated.
 $(ADMIN)/node_modules/.package-lock.json: $(ADMIN)/package.json $(ADMIN)/package-lock.json
@@ -120,9 +120,9 @@ release: ## programs, packages and images of this commit in dist/; TARGETS=linux
 
 .PHONY: release-test
 release-test: ## as root: install and run a release, the deb with systemd and the image as three containers
-	scripts/release-test docs/results/release.md
+	scripts/release-test/run docs/results/release.md
 
 .PHONY: deploy-test
 deploy-test: ## as root: the Helm chart on a real Kubernetes, four proxies, and the Compose file
 	$(MAKE) release TARGETS=linux/$$(go env GOARCH)
-	scripts/deploy-test docs/results/deploy.md
+	scripts/deploy-test/run docs/results/deploy.md

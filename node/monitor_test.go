@@ -73,8 +73,8 @@ func TestMetricsAreDocumented(t *testing.T) {
 		}
 	}
 	text += "\nkinto_tls_certificate_expiry_seconds " // this node has no certificate
-	rules := projectFile(t, "scripts/deploy/monitoring/alerts.yml")
-	for _, name := range regexp.MustCompile(`\bkinto_\w+`).FindAllString(rules+projectFile(t, "scripts/deploy/monitoring/dashboard.json"), -1) {
+	rules := projectFile(t, "deploy/monitoring/alerts.yml")
+	for _, name := range regexp.MustCompile(`\bkinto_\w+`).FindAllString(rules+projectFile(t, "deploy/monitoring/dashboard.json"), -1) {
 		if !strings.Contains(text, "\n"+name+" ") && !strings.Contains(text, "\n"+name+"{") {
 			t.Errorf("the dashboard or an alert uses %s, which a node does not have", name)
 		}

@@ -291,7 +291,7 @@ func TestGapInTheArchivedLog(t *testing.T) {
 	bad(t, ExitFailure, "entries of the log are missing: entries ", to(fmt.Sprint(number(t, inside)-1))...)
 }
 
-// The same with a bucket in S3; see scripts/lib/s3.sh.
+// The same with a bucket in S3; see scripts/s3/run.
 func TestPointInTimeFromS3(t *testing.T) {
 	endpoint := os.Getenv("QUINTO_TEST_S3")
 	if endpoint == "" {

@@ -450,7 +450,7 @@ func TestScheduledBackups(t *testing.T) {
 	}
 }
 
-// The commands with a server that speaks S3; see scripts/lib/s3.sh.
+// The commands with a server that speaks S3; see scripts/s3/run.
 func TestBackupToS3(t *testing.T) {
 	endpoint := os.Getenv("QUINTO_TEST_S3")
 	if endpoint == "" {

@@ -16,7 +16,7 @@ import (
 // readsAll lets an import over HTTP see the tombstones of buckets.
 const readsAll = "kinto.bucket_read_principals = system.Authenticated"
 
-// scripts/import does the same and more with Kinto and PostgreSQL.
+// scripts/import/run does the same and more with Kinto and PostgreSQL.
 func TestImportAgainAfterDeletions(t *testing.T) {
 	t.Parallel()
 	for _, way := range []string{"file", "HTTP"} {

@@ -56,7 +56,7 @@ func TestDeploymentsBeginWithSafeSettings(t *testing.T) {
 	}
 	safe := mustLoad(t, Options{Path: path, Policies: kintoPolicies[:]})
 	for file, equals := range map[string]string{"compose/quinto.ini": " = ", "helm/values.yaml": ": "} {
-		text, err := os.ReadFile("../../scripts/deploy/" + file)
+		text, err := os.ReadFile("../../deploy/" + file)
 		if err != nil {
 			t.Fatal(err)
 		}

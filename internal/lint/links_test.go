@@ -93,7 +93,7 @@ func longLines(text string) (long []int) {
 // Every link between pages leads to an existing page and heading, and text is wrapped.
 func TestPages(t *testing.T) {
 	pages := 0
-	for _, pattern := range []string{"*.md", "docs/*.md", "docs/*/*.md"} {
+	for _, pattern := range []string{"*.md", "docs/*.md", "docs/*/*.md", "examples/*.md"} {
 		files, err := filepath.Glob(filepath.Join(root, pattern))
 		if err != nil {
 			t.Fatal(err)

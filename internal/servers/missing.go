@@ -17,7 +17,7 @@ func Missing(t testing.TB, what string) {
 	t.Skip("only in make e2e:", what)
 }
 
-// Cache returns the folder in which scripts/lib/tools.sh installs peers: QUINTO_CACHE, or the nearest
+// Cache returns the folder in which scripts/tools/tools.sh installs peers: QUINTO_CACHE, or the nearest
 // .cache at or above the working directory. It may not exist.
 func Cache() string {
 	if dir := os.Getenv("QUINTO_CACHE"); dir != "" {

@@ -214,14 +214,14 @@ func Run(cmd *exec.Cmd) (string, error) {
 
 func tail(text string) string { return strings.TrimSpace(text[max(0, len(text)-tailBytes):]) }
 
-// Tool returns the folder or program that scripts/lib/tools.sh, below root, returns for name.
+// Tool returns the folder or program that scripts/tools/tools.sh, below root, returns for name.
 // The script installs it if necessary.
 func Tool(ctx context.Context, root, name string) (string, error) {
-	cmd := exec.CommandContext(ctx, filepath.Join(root, "scripts", "lib", "tools.sh"), name)
+	cmd := exec.CommandContext(ctx, filepath.Join(root, "scripts", "tools", "tools.sh"), name)
 	cmd.Stderr = os.Stderr
 	out, err := cmd.Output()
 	if err != nil {
-		return "", fmt.Errorf("scripts/lib/tools.sh %s: %w", name, err)
+		return "", fmt.Errorf("scripts/tools/tools.sh %s: %w", name, err)
 	}
 	return strings.TrimSpace(string(out)), nil
 }

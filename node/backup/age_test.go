@@ -228,7 +228,7 @@ func TestGoldenEncrypted(t *testing.T) {
 func TestRealAgeReadsEverything(t *testing.T) {
 	bin := filepath.Join(servers.Cache(), "age", "usr", "bin")
 	if _, err := os.Stat(bin); err != nil {
-		servers.Missing(t, "age (scripts/lib/tools.sh age)")
+		servers.Missing(t, "age (scripts/tools/tools.sh age)")
 	}
 	run := func(in []byte, program string, args ...string) []byte {
 		cmd := exec.Command(filepath.Join(bin, program), args...)

@@ -262,7 +262,7 @@ func TestSelection(t *testing.T) {
 	}
 }
 
-// scripts/import does it with Kinto's DELETE /__user_data__.
+// scripts/import/run does it with Kinto's DELETE /__user_data__.
 func TestAnErasedMemberGetsNoRightsBack(t *testing.T) {
 	p := &postgresSource{}
 	group := &Item{Path: "/buckets/b/groups/g", Data: []byte(`{"members": ["erased", "bob"], "n": 1.0}`),

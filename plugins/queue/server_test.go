@@ -23,7 +23,7 @@ type server struct {
 	addr string
 }
 
-// program finds a server that scripts/lib/tools.sh has installed.
+// program finds a server that scripts/tools/tools.sh has installed.
 func program(t testing.TB, name, tool string) string {
 	t.Helper()
 	if path, err := filepath.Abs(filepath.Join(servers.Cache(), "bin", name)); err == nil {
@@ -33,7 +33,7 @@ func program(t testing.TB, name, tool string) string {
 	}
 	path, err := exec.LookPath(name)
 	if err != nil {
-		servers.Missing(t, name+" (scripts/lib/tools.sh "+tool+")")
+		servers.Missing(t, name+" (scripts/tools/tools.sh "+tool+")")
 	}
 	return path
 }

@@ -159,7 +159,7 @@ func startSide(ctx context.Context, o options, dir string, i, store int) (_ *eff
 		return nil, stop, err
 	}
 	mail, err := startProgram(ctx, filepath.Join(dir, "smtp.log"), port, filepath.Join(o.smtp, "bin", "python"), "-B",
-		filepath.Join(o.root, "scripts", "lib", "smtp", "server.py"), "--port", strconv.Itoa(port), "--out", s.mails)
+		filepath.Join(o.root, "scripts", "conformance", "smtp", "server.py"), "--port", strconv.Itoa(port), "--out", s.mails)
 	if err != nil {
 		return nil, stop, err
 	}

@@ -82,7 +82,7 @@ type recordings struct {
 // loadRecordings gives each scenario its recording. The files have the form of scenario files,
 // with the headers and the body of the answer below each request line.
 func loadRecordings(o options, all []*Scenario) (*recordings, error) {
-	pins, err := os.ReadFile(filepath.Join(o.root, "scripts", "lib", "requirements.in"))
+	pins, err := os.ReadFile(filepath.Join(o.root, "scripts", "tools", "requirements.in"))
 	pin := pinnedKinto.FindSubmatch(pins)
 	if pin == nil {
 		return nil, errors.Join(errors.New("requirements.in names no version of Kinto"), err)

@@ -48,7 +48,7 @@ type notified struct {
 // runNotify kills leaders after they delivered a change and before they noted that. Then it
 // judges what the receivers got: HTTP servers in bad health, Redis, NATS and two mail servers,
 // which are killed now and then too. Each receiver sees at least --count such kills. The
-// servers come from scripts/lib/tools.sh. Postfix has a cluster of its own, because a cluster
+// servers come from scripts/tools/tools.sh. Postfix has a cluster of its own, because a cluster
 // has one mail server, and only root can run it.
 func (o *options) runNotify(ctx context.Context) error {
 	if err := o.build(ctx); err != nil {

@@ -26,7 +26,7 @@ import (
 
 const (
 	productionPage = "docs/how-to/production.md"
-	alertRules     = "scripts/deploy/monitoring/alerts.yml"
+	alertRules     = "deploy/monitoring/alerts.yml"
 	siteName       = "quinto.test" // the nodes are n1.quinto.test and so on
 	alertSpeed     = 20            // all times in the alert rules are divided by this
 	prometheusAddr = "127.0.0.1:9090"

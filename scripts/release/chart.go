@@ -8,7 +8,7 @@ import (
 
 // writeChart packs the Helm chart as `helm package` does, but with the time of the commit.
 func (r *release) writeChart() error {
-	entries, err := entriesOf("scripts/deploy/helm")
+	entries, err := entriesOf("deploy/helm")
 	if err != nil {
 		return err
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/goreleaser/nfpm/v2/rpm"
 )
 
-const linuxFiles = "scripts/deploy/linux/"
+const linuxFiles = "deploy/linux/"
 
 // writePackages writes the packages of a program for Linux. Other systems have none.
 func (p *program) writePackages() error {
@@ -48,8 +48,8 @@ func (p *program) packageInfo(ending string) *nfpm.Info {
 		file(filepath.Join(p.dir, notices), "/usr/share/doc/quinto/"+notices, 0o644, files.TypeFile),
 		file("LICENSE", "/usr/share/doc/quinto/copyright", 0o644, files.TypeFile),
 		file("docs/reference/settings.md", "/usr/share/doc/quinto/settings.md", 0o644, files.TypeFile),
-		file("scripts/deploy/monitoring/alerts.yml", "/usr/share/quinto/alerts.yml", 0o644, files.TypeFile),
-		file("scripts/deploy/monitoring/dashboard.json", "/usr/share/quinto/dashboard.json", 0o644, files.TypeFile),
+		file("deploy/monitoring/alerts.yml", "/usr/share/quinto/alerts.yml", 0o644, files.TypeFile),
+		file("deploy/monitoring/dashboard.json", "/usr/share/quinto/dashboard.json", 0o644, files.TypeFile),
 		file(linuxFiles+"quinto.service", "/usr/lib/systemd/system/quinto.service", 0o644, files.TypeFile),
 		file(linuxFiles+"tmpfiles.conf", "/usr/lib/tmpfiles.d/quinto.conf", 0o644, files.TypeFile),
 		file(linuxFiles+"quinto.env", "/etc/quinto/quinto.env", 0o640, files.TypeConfigNoReplace),

@@ -1,7 +1,7 @@
 // Encrypted lists in the queue, with files, and in restores.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { headerOf } from "../../../scripts/lib/app/rfc7516.mjs";
+import { headerOf } from "../../../scripts/harness/rfc7516.mjs";
 import { unlock } from "../dist/crypto.js";
 import { attach, readFile } from "../dist/files.js";
 import { memoryLocks, memoryStorage } from "../dist/quinto.min.js";

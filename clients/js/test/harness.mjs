@@ -1,16 +1,16 @@
 // What the tests in Node share: one real node for each file, and users, collections and devices.
-// scripts/client-test runs them. A device and its tabs end with the test that has made them.
+// scripts/client-test/run runs them. A device and its tabs end with the test that has made them.
 import assert from "node:assert/strict";
 import { createRequire } from "node:module";
 import { after, afterEach } from "node:test";
-import { Cluster, password } from "../../../scripts/lib/app/cluster.mjs";
-import { Line } from "../../../scripts/lib/app/line.mjs";
-import { patience, until } from "../../../scripts/lib/app/until.mjs";
+import { Cluster, password } from "../../../scripts/harness/cluster.mjs";
+import { Line } from "../../../scripts/harness/line.mjs";
+import { patience, until } from "../../../scripts/harness/until.mjs";
 import * as quinto from "../dist/quinto.min.js";
 
 export { password, until };
 
-/** Loads a package of scripts/lib/app/tools. */
+/** Loads a package of scripts/tools/client. */
 export const tool = createRequire(`${process.env.CLIENT_TOOLS}/`);
 
 patience.ms = (process.env.PATIENCE ?? 90) * 1000;

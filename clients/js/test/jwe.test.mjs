@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { createRequire } from "node:module";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { bytes, ECDH, headerOf, PBES2, read, write } from "../../../scripts/lib/app/rfc7516.mjs";
+import { bytes, ECDH, headerOf, PBES2, read, write } from "../../../scripts/harness/rfc7516.mjs";
 
 const tools = process.env.CLIENT_TOOLS;
 const { outputFiles } = await createRequire(`${tools}/`)("esbuild").build({

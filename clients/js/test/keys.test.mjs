@@ -8,7 +8,7 @@ import {
   PBES2,
   read,
   write,
-} from "../../../scripts/lib/app/rfc7516.mjs";
+} from "../../../scripts/harness/rfc7516.mjs";
 import { changePassword } from "../dist/account.js";
 import { changePassphrase, recoveryCode, unlock } from "../dist/crypto.js";
 import {

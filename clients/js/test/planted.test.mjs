@@ -1,4 +1,4 @@
-// `scripts/model-test --planted` runs only at night. This says at once when a fault needs new text.
+// `scripts/model/run --planted` runs only at night. This says at once when a fault needs new text.
 import { test } from "node:test";
 import { PLANTED, planted } from "./model/planted.mjs";
 

@@ -9,9 +9,9 @@ import { after, before, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { project, writeFiles } from "../../../scripts/lib/app/blocks.mjs";
-import { Line } from "../../../scripts/lib/app/line.mjs";
-import { patience } from "../../../scripts/lib/app/until.mjs";
+import { project, writeFiles } from "../../../scripts/harness/blocks.mjs";
+import { Line } from "../../../scripts/harness/line.mjs";
+import { patience } from "../../../scripts/harness/until.mjs";
 import { becomes, device, start, until, user } from "./harness.mjs";
 
 const exec = promisify(execFile);

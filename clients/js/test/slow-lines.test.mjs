@@ -2,7 +2,7 @@
 // here.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { until } from "../../../scripts/lib/app/until.mjs";
+import { until } from "../../../scripts/harness/until.mjs";
 import { connect } from "../dist/quinto.min.js";
 
 const sleep = (ms, signal) =>

@@ -1,4 +1,4 @@
-// The test against the model, as scripts/model-test describes it. README.md is the way in.
+// The test against the model, as scripts/model/run describes it. README.md is the way in.
 import { execFileSync, fork } from "node:child_process";
 import fs from "node:fs";
 import { tmpdir } from "node:os";

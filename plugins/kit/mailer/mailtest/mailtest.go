@@ -40,7 +40,7 @@ func Open(t testing.TB, flags ...string) *Server {
 	t.Helper()
 	program := filepath.Join(servers.Cache(), "bin", "mailpit")
 	if _, err := os.Stat(program); err != nil {
-		servers.Missing(t, "Mailpit (scripts/lib/tools.sh mailpit)")
+		servers.Missing(t, "Mailpit (scripts/tools/tools.sh mailpit)")
 	}
 	dir := t.TempDir()
 	cert, key, users := filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem"), filepath.Join(dir, "users")

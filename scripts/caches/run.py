@@ -1,0 +1,238 @@
+"""Proves that nobody gets another's answer from a shared cache: real nginx and Varnish, all routes.
+
+Both caches are set up as carelessly as they can be. They also keep answers to requests with
+credentials, and answers that say nothing about caching. Between them and the node, a second nginx
+writes into each answer which request it was made for. An answer that was made for another request
+must have been made for an anonymous client, and must equal what the node itself answers.
+"""
+
+import argparse
+import base64
+import contextlib
+import http.client
+import itertools
+import json
+import os
+import re
+import signal
+import subprocess
+import sys
+import tempfile
+import time
+
+sys.path.insert(0, os.path.join(os.path.dirname(__file__), "..", "harness"))
+from nodes import START_SECONDS, STOP_SECONDS, free_ports  # noqa: E402
+
+INI = """[app:main]
+includes = kinto.plugins.accounts kinto.plugins.default_bucket kinto.plugins.history kinto.plugins.admin
+    kinto.plugins.counters kinto.plugins.prometheus kinto_changes kinto_attachment quinto.people quinto.plugins.push
+multiauth.policies = account
+multiauth.policy.account.use = kinto.plugins.accounts.AccountsPolicy
+userid_hmac_secret = a-secret-for-the-test-of-caches
+default_bucket_hmac_secret = another-secret-for-the-test-of-caches
+account_create_principals = system.Everyone
+quinto.cluster_principals = system.Authenticated
+quinto.push_subject = mailto:operator@example.org
+quinto.app_dir = {folder}/app
+quinto.attachments_cache_control = public, s-maxage=600
+experimental_permissions_endpoint = true
+cors_origins = https://a.example https://b.example
+changes.resources = /buckets/public
+bucket_cache_expires_seconds = 600
+collection_cache_expires_seconds = 600
+group_cache_expires_seconds = 600
+record_cache_expires_seconds = 600
+version_prefix_redirect_ttl_seconds = 600
+"""
+
+NGINX = """daemon off; master_process off; pid nginx.pid; error_log stderr;
+events {{}}
+http {{
+  access_log off;
+  client_body_temp_path t1; proxy_temp_path t2; fastcgi_temp_path t3; uwsgi_temp_path t4; scgi_temp_path t5;
+  proxy_cache_path kept keys_zone=kept:8m;
+  proxy_http_version 1.1;
+  proxy_set_header Host $http_host;
+  proxy_set_header Upgrade $http_upgrade;
+  proxy_set_header Connection $http_connection;
+  server {{
+    listen 127.0.0.1:{marker};
+    location / {{
+      proxy_pass http://127.0.0.1:{node};
+      proxy_buffering off;
+      proxy_pass_header X-Accel-Buffering;
+      add_header Made-For $http_asked_by always;
+    }}
+  }}
+  server {{
+    listen 127.0.0.1:{nginx};
+    location / {{
+      proxy_pass http://127.0.0.1:{marker};
+      proxy_cache kept;
+      proxy_cache_key $http_round$request_uri;
+      proxy_cache_valid any 10m;
+    }}
+  }}
+}}
+"""
+
+VCL = """vcl 4.1;
+backend default {{ .host = "127.0.0.1"; .port = "{marker}"; }}
+sub vcl_recv {{
+  if (req.http.Upgrade) {{ return (pipe); }}
+  return (hash);
+}}
+sub vcl_pipe {{
+  set bereq.http.Upgrade = req.http.Upgrade;
+  set bereq.http.Connection = req.http.Connection;
+}}
+sub vcl_hash {{ hash_data(req.http.Round); }}
+"""
+
+HOST = "localhost"
+ANONYMOUS = {
+    "anybody": {},
+    "somebody else": {},
+    "site a": {"Origin": "https://a.example"},
+    "site b": {"Origin": "https://b.example"},
+    "a browser": {"Accept": "text/html,*/*", "Accept-Encoding": "gzip"},
+    "a client with a copy": {"Quinto-Sync": "1"},
+    "another host": {"Host": "admin.localhost"},
+    "a stream": {"Accept": "text/event-stream"},
+    "a socket": {"Connection": "Upgrade", "Upgrade": "websocket", "Sec-WebSocket-Version": "13", "Sec-WebSocket-Key": "dGhlIHNhbXBsZSBub25jZQ=="},
+}
+COMPARED = ("Content-Type", "Content-Encoding", "Access-Control-Allow-Origin", "Location", "Next-Page", "Quinto-History")
+# What the API document does not list.
+MORE_PATHS = ["/", "/index.html", "/main.3f2a9c1d.js", "/a/route", "/v1", "/v2/", "/v1/buckets/", "/v1/nothing", "/v1/admin/", "/v1/__metrics__",
+              "/v1/buckets/default", "/v1/buckets/default/collections/c/records", "/v1/buckets/public/collections/c/records?_limit=1",
+              "/v1/buckets/monitor/collections/changes/records", "/v1/buckets/monitor/collections/changes/changeset?_expected=0"]
+PUBLIC_LIST = "/v1/buckets/public/collections/c/records"
+
+
+def ask(port, path, headers, method="GET", body=None):
+    """Returns the status, the headers and the body of an answer. Of a stream, it reads only the head."""
+    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=30)) as connection:
+        connection.request(method, path, body, {"Host": HOST, **headers})
+        with connection.getresponse() as answer:
+            endless = answer.status == 101 or "event-stream" in answer.headers.get("Content-Type", "")
+            return answer.status, answer.headers, b"" if endless else answer.read()
+
+
+def write(port, method, path, user, body):
+    status, _, text = ask(port, "/v1" + path, {"Content-Type": "application/json", **user}, method, body if isinstance(body, str) else json.dumps(body))
+    assert status < 300, (path, status, text)
+    return json.loads(text)
+
+
+@contextlib.contextmanager
+def running(args, folder, port, env=None):
+    """Runs a server from when it answers without an error of its own."""
+    with tempfile.TemporaryFile() as log:
+        process = subprocess.Popen(args, cwd=folder, stdin=subprocess.DEVNULL, stdout=log, stderr=log, env={**os.environ, **(env or {})})
+        try:
+            deadline = time.monotonic() + START_SECONDS
+            while True:
+                with contextlib.suppress(OSError):
+                    if ask(port, "/v1/__heartbeat__", {"Round": str(time.time())})[0] == 200:
+                        break
+                if process.poll() is not None or time.monotonic() > deadline:
+                    log.seek(0)
+                    sys.exit(f"{args[0]} does not start:\n{log.read().decode()}")
+                time.sleep(0.05)
+            yield
+        finally:
+            process.terminate()
+            process.wait(STOP_SECONDS)
+
+
+def fill(port):
+    """Creates a private and a public bucket, and one that is public in part. Returns the users and the paths of files."""
+    users, files = {}, []
+    for name in ("alice", "bob"):
+        write(port, "PUT", "/accounts/" + name, {}, {"data": {"password": "a long password of " + name}})
+        users[name] = {"Authorization": "Basic " + base64.b64encode(f"{name}:a long password of {name}".encode()).decode()}
+    alice, public = users["alice"], {"permissions": {"read": ["system.Everyone"]}}
+    users["alice's session"] = {"Authorization": "Bearer " + write(port, "POST", "/sessions", alice, {})["data"]["token"]}
+    form = '--x\r\nContent-Disposition: form-data; name="attachment"; filename="a.txt"\r\nContent-Type: text/plain\r\n\r\nwords\r\n--x--\r\n'
+    for bucket in ("private", "public", "partly"):
+        at = "/buckets/" + bucket
+        write(port, "PUT", at, alice, public if bucket == "public" else {})
+        for below in ("/groups/g", "/collections/c", "/collections/c/records/other"):
+            write(port, "PUT", at + below, alice, {"data": {"text": "words " * 500}})
+        write(port, "PUT", at + "/collections/c/records/r", alice, public if bucket == "partly" else {})
+        file = write(port, "POST", at + "/collections/c/records/r/attachment", {**alice, "Content-Type": "multipart/form-data; boundary=x"}, form)
+        files.append("/v1/attachments/" + file["location"].split("/attachments/")[-1])
+    return users, files
+
+
+def routes(port, user):
+    """Returns a path for each GET of the API document, once for each bucket."""
+    paths = set()
+    for template, methods in json.loads(ask(port, "/v1/__api__", user)[2])["paths"].items():
+        for bucket in ("private", "public", "partly") if "get" in methods else ():
+            ids = {"buckets": bucket, "collections": "c", "records": "r", "groups": "g", "accounts": "alice"}
+            path = re.sub(r"([^/]+)/\{[^}]+\}", lambda found: f"{found[1]}/{ids.get(found[1], 'x')}", template)
+            path = re.sub(r"\{[^}]+\}", "1", path)
+            paths.add("/v1" + path + {"changeset": "?_expected=0", "search": "?q=words"}.get(path.split("/")[-1], ""))
+    return sorted(paths)
+
+
+def shown(answer):
+    """Returns what must be equal in two answers. The token of a page is different each time."""
+    status, headers, body = answer
+    return status, [headers.get(name, "").split("_token=")[0] for name in COMPARED], body
+
+
+def check(cache, port, node, paths, users):
+    """Asks for each path as each client, in both orders. Returns what is wrong, and the paths that had hits."""
+    clients, numbers, wrong, hits = [*users.items(), *ANONYMOUS.items()], itertools.count(), [], set()
+    for path, order in itertools.product(paths, (clients, clients[::-1])):
+        round_ = f"{time.time_ns()}"
+        for name, headers in order:
+            asker = f"{name}#{next(numbers)}"
+            answer = ask(port, path, {**headers, "Round": round_, "Asked-By": asker})
+            made_for = answer[1].get("Made-For", asker)
+            if made_for == asker:
+                continue
+            hits.add(path)
+            owner = made_for.split("#")[0]
+            if owner in users or shown(answer) != shown(ask(node, path, headers)):
+                wrong.append(f"{cache}: {path}: {name} got the answer to {owner}")
+    return wrong, hits
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    for name in ("quinto", "nginx", "varnishd"):
+        parser.add_argument("--" + name, required=True, type=os.path.abspath, help="the program")
+    programs = parser.parse_args()
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(128 + signal.SIGTERM))  # so that the servers end too
+    ports = dict(zip(("node", "marker", "nginx", "varnish"), free_ports(4)))
+    node, wrong = ports["node"], []
+    with tempfile.TemporaryDirectory(prefix="quinto-") as folder, contextlib.ExitStack() as caches:
+        os.mkdir(folder + "/app")
+        for name, text in {"quinto.ini": INI, "nginx.conf": NGINX, "varnish.vcl": VCL, "app/index.html": "<p>page", "app/main.3f2a9c1d.js": "0;" * 2000}.items():
+            with open(os.path.join(folder, name), "w", encoding="utf-8") as file:
+                file.write(text.format(folder=folder, **ports))
+        start = [programs.quinto, "start", "--ini", "quinto.ini", "--data", "data", "--http", f"127.0.0.1:{node}"]
+
+        def check_both(paths, must_hit):
+            for cache in ("nginx", "varnish"):
+                found, hits = check(cache, ports[cache], node, paths, users)
+                wrong.extend(found + [f"{cache}: {path} is never kept" for path in must_hit if path not in hits])
+                print(f"{cache}: {len(paths)} paths, {len(hits)} with hits, {len(found)} wrong answers", flush=True)
+
+        with running(start, folder, node):
+            caches.enter_context(running([programs.nginx, "-p", folder, "-e", "stderr", "-c", "nginx.conf"], folder, ports["nginx"]))
+            caches.enter_context(running([programs.varnishd, "-F", "-j", "none", "-n", folder + "/varnish", "-f", folder + "/varnish.vcl", "-T", "none",
+                                          "-a", f"127.0.0.1:{ports['varnish']}", "-p", "http_gzip_support=off"], folder, ports["varnish"]))
+            users, files = fill(node)
+            check_both(routes(node, users["alice"]) + MORE_PATHS + files, [PUBLIC_LIST, "/main.3f2a9c1d.js"])
+        with running(start, folder, node, {"KINTO_READONLY": "true"}):  # only then may the hello view be kept
+            check_both(["/v1/"], ["/v1/"])
+    print("\n".join(sorted(set(wrong))) or "nobody got another's answer")
+    sys.exit(bool(wrong))
+
+
+if __name__ == "__main__":
+    main()
