@@ -196,14 +196,14 @@ suite_full_disk() {
     go test -count=1 -v -run TestFullDiskIsWritableAfterADeletion ./cmd/command'
 }
 
-suite_acme() { go test -count=1 -tags acme ./internal/acme; }
+suite_acme() { go test -count=1 -tags acme ./scripts/acme; }
 suite_production() { faults production $(page production); }
 
 # --- clusters
 
 suite_faults() {
   tool mailpit >/dev/null
-  scripts/harness/sample.sh "$SEED" "$(sized 2 1)" ./internal/testcluster '' -count=1 -timeout 60m
+  scripts/harness/sample.sh "$SEED" "$(sized 2 1)" ./scripts/internal/testcluster '' -count=1 -timeout 60m
   faults $(sized '--small --count 3 --budget 60s --recover 20s' '') $(page faults)
 }
 

@@ -41,7 +41,7 @@ var rules = []rule{
 	{[]string{"api/..."}, []string{"api"}, nil, "only the port knows HTTP"},
 	{[]string{"plugins/..."}, []string{"plugins/..."}, []string{"plugins", "plugins/kit/..."}, "a plugin uses no other plugin"},
 	{program, []string{"internal/servers", "internal/freeport", "internal/mutants", "node/nodetest", "plugins/kit/mailer/mailtest"}, nil, "that is for tests"},
-	{[]string{"internal/checker", "internal/clients", "internal/servers"}, program, nil, "a checker must not depend on the code that it checks"},
+	{[]string{"scripts/internal/checker", "scripts/internal/clients", "internal/servers"}, program, nil, "a checker must not depend on the code that it checks"},
 }
 
 // ban forbids a package from outside the project, and all packages below it.

@@ -1,6 +1,6 @@
 // Package servers starts other programs for tests and benchmarks, waits until they serve, and
 // ends them by their own ids. It can start any program as a Process, and also Kinto and
-// PostgreSQL. To start nodes of quinto, use internal/testcluster, which uses this package.
+// PostgreSQL. To start nodes of quinto, use scripts/internal/testcluster, which uses this package.
 package servers
 
 import (

@@ -20,7 +20,7 @@ import (
 	"syscall"
 	"time"
 
-	"quinto/internal/testcluster"
+	"quinto/scripts/internal/testcluster"
 )
 
 type flags struct {

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"quinto/internal/testcluster"
+	"quinto/scripts/internal/testcluster"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"quinto/internal/testcluster"
+	"quinto/scripts/internal/testcluster"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 
 	"quinto/cluster/raftlog"
 	"quinto/internal/servers"
-	"quinto/internal/testcluster"
+	"quinto/scripts/internal/testcluster"
 )
 
 // usage is what a node uses of its machine, in bytes.

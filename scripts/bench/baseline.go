@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"path/filepath"
 
-	"quinto/internal/testcluster"
+	"quinto/scripts/internal/testcluster"
 )
 
 // firstQuotas are the quotas of the first settings.

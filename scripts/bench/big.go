@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"quinto/internal/servers"
-	"quinto/internal/testcluster"
+	"quinto/scripts/internal/testcluster"
 )
 
 const (

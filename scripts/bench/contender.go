@@ -22,7 +22,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"quinto/internal/servers"
-	"quinto/internal/testcluster"
+	"quinto/scripts/internal/testcluster"
 )
 
 // The objects that the benchmark creates on Kinto and quinto. The user owns the collections, so

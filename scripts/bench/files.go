@@ -20,7 +20,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"quinto/internal/servers"
-	"quinto/internal/testcluster"
+	"quinto/scripts/internal/testcluster"
 )
 
 const (

@@ -15,8 +15,8 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"quinto/fsm"
-	"quinto/internal/testcluster"
 	"quinto/plugins"
+	"quinto/scripts/internal/testcluster"
 
 	_ "quinto/plugins/exec"
 	_ "quinto/plugins/gatekeeper"

@@ -18,7 +18,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"quinto/internal/servers"
-	"quinto/internal/testcluster"
+	"quinto/scripts/internal/testcluster"
 )
 
 // Targets for live streams.

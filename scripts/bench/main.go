@@ -29,7 +29,7 @@ import (
 	"time"
 
 	"quinto/cmd/command"
-	"quinto/internal/testcluster"
+	"quinto/scripts/internal/testcluster"
 )
 
 // parts are all parts, in the order of their pages.

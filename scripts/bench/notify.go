@@ -17,7 +17,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"quinto/internal/freeport"
-	"quinto/internal/testcluster"
+	"quinto/scripts/internal/testcluster"
 )
 
 // Targets for webhooks.

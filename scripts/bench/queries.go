@@ -15,7 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"quinto/internal/servers"
-	"quinto/internal/testcluster"
+	"quinto/scripts/internal/testcluster"
 )
 
 const (

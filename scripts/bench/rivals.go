@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"quinto/internal/servers"
-	"quinto/internal/testcluster"
+	"quinto/scripts/internal/testcluster"
 )
 
 // The workloads that all rivals support. There are so few records that they fit into the memory

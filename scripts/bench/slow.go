@@ -17,7 +17,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"quinto/internal/certs"
-	"quinto/internal/testcluster"
+	"quinto/scripts/internal/testcluster"
 )
 
 const (

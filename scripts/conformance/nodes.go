@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"quinto/internal/servers"
-	"quinto/internal/testcluster"
+	"quinto/scripts/internal/testcluster"
 )
 
 // Limits for a run on several nodes.

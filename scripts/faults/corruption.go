@@ -16,7 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"quinto/internal/certs"
-	"quinto/internal/testcluster"
+	"quinto/scripts/internal/testcluster"
 )
 
 const (

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"quinto/internal/servers"
-	"quinto/internal/testcluster"
+	"quinto/scripts/internal/testcluster"
 )
 
 const (

@@ -11,9 +11,9 @@ import (
 	"sync"
 	"time"
 
-	"quinto/internal/checker"
-	"quinto/internal/clients"
 	"quinto/internal/servers"
+	"quinto/scripts/internal/checker"
+	"quinto/scripts/internal/clients"
 )
 
 const (

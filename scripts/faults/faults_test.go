@@ -4,8 +4,9 @@ import (
 	"testing"
 	"time"
 
-	"quinto/internal/checker"
 	"quinto/internal/mutants"
+	"quinto/scripts/internal/checker"
+	"quinto/scripts/internal/planted"
 )
 
 // Every mutant still fits the source, and its harm exists. `make soak ONLY=mutants` proves that the
@@ -15,7 +16,7 @@ func TestMutantsFitTheSource(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, m := range mutants.All() {
+	for _, m := range planted.All() {
 		if _, err := m.Plant(root, t.TempDir()); err != nil {
 			t.Errorf("%s: %v", m.Name, err)
 		}

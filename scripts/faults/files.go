@@ -18,8 +18,8 @@ import (
 	"time"
 
 	"quinto/api/attach/files"
-	"quinto/internal/clients"
-	"quinto/internal/testcluster"
+	"quinto/scripts/internal/clients"
+	"quinto/scripts/internal/testcluster"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 
-	"quinto/internal/clients"
+	"quinto/scripts/internal/clients"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"quinto/internal/testcluster"
+	"quinto/scripts/internal/testcluster"
 )
 
 // harm is one way to do damage.

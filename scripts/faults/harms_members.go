@@ -7,7 +7,7 @@ import (
 	"os/exec"
 	"time"
 
-	"quinto/internal/testcluster"
+	"quinto/scripts/internal/testcluster"
 )
 
 // Exit codes of quinto.

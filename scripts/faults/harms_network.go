@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"quinto/internal/testcluster"
+	"quinto/scripts/internal/testcluster"
 )
 
 var bothPlanes = []testcluster.Plane{testcluster.RaftPlane, testcluster.GossipPlane}

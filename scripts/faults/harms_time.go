@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"quinto/internal/testcluster"
+	"quinto/scripts/internal/testcluster"
 )
 
 // clockVariable names a folder to a program built with -tags faults. A file there, of a

@@ -21,10 +21,10 @@ import (
 
 	standardwebhooks "github.com/standard-webhooks/standard-webhooks/libraries/go"
 
-	"quinto/internal/checker"
-	"quinto/internal/clients"
 	"quinto/internal/freeport"
 	"quinto/plugins/kit/outbound"
+	"quinto/scripts/internal/checker"
+	"quinto/scripts/internal/clients"
 )
 
 // hook is an HTTP server that receives a webhook. Its mood says how it answers.

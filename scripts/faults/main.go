@@ -36,7 +36,7 @@ import (
 	"syscall"
 	"time"
 
-	"quinto/internal/testcluster"
+	"quinto/scripts/internal/testcluster"
 )
 
 // isolated is set in the environment when this program has its own mounts and processes.

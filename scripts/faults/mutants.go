@@ -12,7 +12,8 @@ import (
 	"time"
 
 	"quinto/internal/mutants"
-	"quinto/internal/testcluster"
+	"quinto/scripts/internal/planted"
+	"quinto/scripts/internal/testcluster"
 )
 
 const mutantSeeds = 6 // runs, each with another seed, before a mutant counts as not found
@@ -38,7 +39,7 @@ func (o *options) runMutants(ctx context.Context) error {
 	}
 	var rows [][]any
 	var missed error
-	for _, m := range mutants.All() {
+	for _, m := range planted.All() {
 		if !o.only.MatchString(m.Name) {
 			continue
 		}

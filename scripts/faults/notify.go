@@ -16,9 +16,9 @@ import (
 	"time"
 
 	"quinto/internal/certs"
-	"quinto/internal/checker"
-	"quinto/internal/testcluster"
 	"quinto/plugins/webhook"
+	"quinto/scripts/internal/checker"
+	"quinto/scripts/internal/testcluster"
 )
 
 const (

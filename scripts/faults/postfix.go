@@ -13,9 +13,9 @@ import (
 	"slices"
 	"strings"
 
-	"quinto/internal/checker"
 	"quinto/internal/freeport"
 	"quinto/internal/servers"
+	"quinto/scripts/internal/checker"
 )
 
 // The accounts that Postfix changes to. Every Debian has them, and nobody else uses them.

@@ -16,8 +16,8 @@ import (
 	"sync"
 	"time"
 
-	"quinto/internal/clients"
-	"quinto/internal/testcluster"
+	"quinto/scripts/internal/clients"
+	"quinto/scripts/internal/testcluster"
 )
 
 const (

@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"quinto/internal/certs"
-	"quinto/internal/testcluster"
+	"quinto/scripts/internal/testcluster"
 )
 
 // badDay is a fault and what is done about it.

@@ -21,7 +21,7 @@ import (
 
 	"quinto/internal/certs"
 	"quinto/internal/servers"
-	"quinto/internal/testcluster"
+	"quinto/scripts/internal/testcluster"
 )
 
 const (

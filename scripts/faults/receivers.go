@@ -17,10 +17,10 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 	"github.com/redis/go-redis/v9"
 
-	"quinto/internal/checker"
 	"quinto/internal/freeport"
 	"quinto/internal/servers"
 	"quinto/plugins/kit/mailer/mailtest"
+	"quinto/scripts/internal/checker"
 )
 
 // channel is one way for changes to leave the cluster. read returns what has arrived, the

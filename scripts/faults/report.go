@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"quinto/internal/checker"
+	"quinto/scripts/internal/checker"
 )
 
 // runHarms does all harms, those that are named, or a selection.

@@ -11,9 +11,9 @@ import (
 	"strings"
 	"time"
 
-	"quinto/internal/checker"
-	"quinto/internal/clients"
-	"quinto/internal/testcluster"
+	"quinto/scripts/internal/checker"
+	"quinto/scripts/internal/clients"
+	"quinto/scripts/internal/testcluster"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"quinto/fsm"
-	"quinto/internal/testcluster"
+	"quinto/scripts/internal/testcluster"
 )
 
 const (

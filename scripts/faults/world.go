@@ -14,8 +14,8 @@ import (
 	"strings"
 	"time"
 
-	"quinto/internal/clients"
-	"quinto/internal/testcluster"
+	"quinto/scripts/internal/clients"
+	"quinto/scripts/internal/testcluster"
 )
 
 const (

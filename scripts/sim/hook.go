@@ -6,9 +6,9 @@ import (
 	"strings"
 
 	"quinto/fsm"
-	"quinto/internal/checker"
-	"quinto/internal/clients"
 	"quinto/plugins"
+	"quinto/scripts/internal/checker"
+	"quinto/scripts/internal/clients"
 )
 
 // hook is a notifier that writes each delivery to the history, so that the history has quinto's

@@ -17,12 +17,12 @@ import (
 
 	"quinto/cluster"
 	"quinto/fsm/store"
-	"quinto/internal/clients"
 	"quinto/internal/config"
 	"quinto/internal/logging"
 	"quinto/node"
 	"quinto/plugins"
 	"quinto/plugins/dispatch"
+	"quinto/scripts/internal/clients"
 )
 
 const (

@@ -1,5 +1,5 @@
 // Sim runs clusters of real nodes, each cluster in one process, with a simulated network, disks
-// and clocks. It causes faults while clients write and poll, and internal/checker checks what
+// and clocks. It causes faults while clients write and poll, and scripts/internal/checker checks what
 // the clients saw: docs/explanation/faults.md.
 //
 //	go run ./scripts/sim --seeds 100 --from 1     many seeds

@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"quinto/internal/mutants"
+	"quinto/scripts/internal/planted"
 )
 
 // mutantSeeds is the number of seeds after which a mutant counts as not found.
@@ -27,11 +28,11 @@ var provocations = map[string]string{
 	"412-of-a-deposed-leader":    "isolate,transfer",
 }
 
-// planted returns the mutants of internal/mutants. The one about syncing the log is different,
+// simulated returns the planted bugs. The one about syncing the log is different,
 // because the simulation has its own log. There, the log forgets the last entries that it
 // confirmed.
-func planted() []*mutants.Mutant {
-	all := mutants.All()
+func simulated() []*mutants.Mutant {
+	all := planted.All()
 	for _, m := range all {
 		if m.Name == "fsync-skipped" {
 			m.Edits = []mutants.Edit{{File: "scripts/sim/disk.go", Old: "\tf.dead = true\n", New: "\tfor range 4 {\n\t\tif left.last > left.first {\n\t\t\tdelete(left.entries, left.last)\n\t\t\tleft.last--\n\t\t}\n\t}\n\tf.dead = true\n"}}
@@ -73,7 +74,7 @@ func (o *options) runMutants(ctx context.Context) error {
 	}
 	var all []*hunted
 	var missed error
-	for _, m := range planted() {
+	for _, m := range simulated() {
 		if o.mutant != "" && o.mutant != m.Name {
 			continue
 		}

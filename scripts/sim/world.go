@@ -17,8 +17,8 @@ import (
 	"time"
 
 	"quinto/fsm"
-	"quinto/internal/checker"
-	"quinto/internal/clients"
+	"quinto/scripts/internal/checker"
+	"quinto/scripts/internal/clients"
 )
 
 // Limits of a run. They allow for a slow and busy machine.

@@ -13,7 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"quinto/internal/checker"
+	"quinto/scripts/internal/checker"
 )
 
 const (

@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"time"
 
-	"quinto/internal/checker"
+	"quinto/scripts/internal/checker"
 )
 
 const pollPages = 200 // most pages of one poll

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"quinto/internal/checker"
+	"quinto/scripts/internal/checker"
 )
 
 // The records that the clients write, and the users. Before Run, the caller must create the
