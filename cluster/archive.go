@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
@@ -10,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"quinto/cluster/raftlog"
+	"quinto/cluster/wire"
 	"quinto/fsm"
 )
 
@@ -118,7 +118,7 @@ func (n *Node) peerEntries(ctx context.Context, from, to uint64, missing error) 
 func (n *Node) askEntries(ctx context.Context, name, addr string, from, to uint64) (logs []*raft.Log, answered bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	f, err := n.client.call(ctx, name, addr, callEntries, binary.AppendUvarint(binary.AppendUvarint(nil, from), to))
+	f, err := n.client.call(ctx, name, addr, callEntries, wire.Encode(&entriesRequest{from, to}))
 	if err != nil {
 		return nil, false, err
 	}
@@ -132,10 +132,10 @@ func (n *Node) askEntries(ctx context.Context, name, addr string, from, to uint6
 // serveEntries answers askEntries. It only returns entries that this node has applied, because
 // later ones may still be replaced.
 func (n *Node) serveEntries(_ context.Context, payload []byte) (callStatusCode, []byte) {
-	d := decoder{b: payload}
-	from, to := d.uint(), d.uint()
-	to = min(to, n.fsm.Applied())
-	if d.err != nil || from == 0 || from > to {
+	var r entriesRequest
+	err := wire.Decode(payload, &r)
+	from, to := r.from, min(r.to, n.fsm.Applied())
+	if err != nil || from == 0 || from > to {
 		return statusRefused, []byte("no such entries here")
 	}
 	logs, err := n.ownEntries(from, to)
@@ -145,15 +145,38 @@ func (n *Node) serveEntries(_ context.Context, payload []byte) (callStatusCode, 
 	return statusOK, encodeEntries(logs)
 }
 
-// encodeEntries adds a checksum to each entry, as the log does.
+// entriesRequest asks for the entries between two indexes (inclusive).
+type entriesRequest struct{ from, to uint64 }
+
+// Fields is part of wire.Message.
+func (r *entriesRequest) Fields() wire.Fields {
+	return wire.Fields{1: &r.from, 2: &r.to}
+}
+
+// entriesAnswer has entries, each with a checksum, as in the log.
+type entriesAnswer struct {
+	entries []summedEntry
+	limit   int // of the entries that are decoded
+}
+
+type summedEntry struct {
+	raft.Log
+	sum uint64
+}
+
+// Fields is part of wire.Message.
+func (a *entriesAnswer) Fields() wire.Fields {
+	return wire.Fields{1: wire.List(&a.entries, a.limit, func(e *summedEntry) wire.Fields {
+		return wire.Fields{1: &e.Index, 2: &e.Term, 3: (*uint8)(&e.Type), 4: &e.Data, 5: &e.sum}
+	})}
+}
+
 func encodeEntries(logs []*raft.Log) []byte {
-	b := binary.AppendUvarint(nil, uint64(len(logs)))
+	var a entriesAnswer
 	for _, l := range logs {
-		b = binary.AppendUvarint(binary.AppendUvarint(b, l.Index), l.Term)
-		b = appendString(append(b, byte(l.Type)), string(l.Data))
-		b = binary.AppendUvarint(b, entryChecksum(l))
+		a.entries = append(a.entries, summedEntry{*l, entryChecksum(l)})
 	}
-	return b
+	return wire.Encode(&a)
 }
 
 // entryChecksum ignores the extensions, which the archive does not need.
@@ -163,20 +186,15 @@ func entryChecksum(l *raft.Log) uint64 {
 
 // decodeEntries refuses an answer that is not the requested run of entries.
 func decodeEntries(b []byte, from, to uint64) (logs []*raft.Log, err error) {
-	d := decoder{b: b}
-	count := d.uint()
-	if count > to-from+1 {
-		return nil, fmt.Errorf("%w: %d entries", fsm.ErrCorrupt, count)
+	a := entriesAnswer{limit: int(min(to-from, MaxCallBytes)) + 1}
+	if err := wire.Decode(b, &a); err != nil {
+		return nil, err
 	}
-	for i := range count {
-		l := &raft.Log{Index: d.uint(), Term: d.uint(), Type: raft.LogType(d.uint()), Data: d.bytes()}
-		if sum := d.uint(); d.err == nil && (l.Index != from+i || sum != entryChecksum(l)) {
-			d.err = fmt.Errorf("%w: entry %d instead of %d, or a wrong checksum", fsm.ErrCorrupt, l.Index, from+i)
+	for i, e := range a.entries {
+		if want := from + uint64(i); e.Index != want || e.sum != entryChecksum(&e.Log) {
+			return nil, fmt.Errorf("%w: entry %d instead of %d, or a wrong checksum", fsm.ErrCorrupt, e.Index, want)
 		}
-		if d.err != nil {
-			return nil, d.err
-		}
-		logs = append(logs, l)
+		logs = append(logs, &e.Log)
 	}
 	return logs, nil
 }

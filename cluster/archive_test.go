@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"quinto/cluster/wire"
 	"quinto/fsm"
 )
 
@@ -139,7 +140,7 @@ func TestWrongEntriesAreRefused(t *testing.T) {
 	}
 	n := startNode(t, testConfig(t, "solo"))
 	ready(t, n)
-	for _, q := range [][]byte{nil, {0, 1}, {200, 1, 201, 1}, {2, 1}, {0xff}} {
+	for _, q := range [][]byte{nil, wire.Encode(&entriesRequest{0, 1}), wire.Encode(&entriesRequest{200, 201}), wire.Encode(&entriesRequest{2, 1}), {0xff}} {
 		if status, _ := n.serveEntries(t.Context(), q); status != statusRefused {
 			t.Errorf("%v: status %d", q, status)
 		}

@@ -3,7 +3,6 @@ package cluster
 import (
 	"context"
 	"crypto/sha256"
-	"encoding/binary"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,36 +11,49 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"quinto/cluster/wire"
 	"quinto/fsm"
 )
 
 // DefaultCompareInterval is how often a node compares its state with the other voters'.
 const DefaultCompareInterval = 5 * time.Second
 
+// stateHashes has the rolling hashes of a node.
+type stateHashes []indexedHash
+
+type indexedHash struct {
+	index uint64
+	hash  []byte
+}
+
+// Fields is part of wire.Message.
+func (s *stateHashes) Fields() wire.Fields {
+	return wire.Fields{1: wire.List((*[]indexedHash)(s), fsm.CheckpointsKept+1, func(h *indexedHash) wire.Fields {
+		return wire.Fields{1: &h.index, 2: &h.hash}
+	})}
+}
+
 func encodeStateCheckpoints(checkpoints []fsm.Checkpoint) []byte {
-	b := binary.AppendUvarint(nil, uint64(len(checkpoints)))
+	var all stateHashes
 	for _, m := range checkpoints {
-		b = appendString(binary.AppendUvarint(b, m.Index), string(m.Hash[:]))
+		all = append(all, indexedHash{m.Index, m.Hash[:]})
 	}
-	return b
+	return wire.Encode(&all)
 }
 
 func decodeStateCheckpoints(b []byte) (map[uint64][sha256.Size]byte, error) {
-	d := decoder{b: b}
-	n := d.uint()
-	if n > fsm.CheckpointsKept+1 {
-		return nil, fmt.Errorf("%w: %d checkpoints", fsm.ErrCorrupt, n)
+	var all stateHashes
+	if err := wire.Decode(b, &all); err != nil {
+		return nil, err
 	}
-	checkpoints := make(map[uint64][sha256.Size]byte, n)
-	for range n {
-		var h [sha256.Size]byte
-		at := d.uint()
-		if copy(h[:], d.bytes()) != len(h) && d.err == nil {
-			d.err = fmt.Errorf("%w: a hash between nodes", fsm.ErrCorrupt)
+	hashes := make(map[uint64][sha256.Size]byte, len(all))
+	for _, h := range all {
+		if len(h.hash) != sha256.Size {
+			return nil, fmt.Errorf("%w: a hash between nodes", fsm.ErrCorrupt)
 		}
-		checkpoints[at] = h
+		hashes[h.index] = [sha256.Size]byte(h.hash)
 	}
-	return checkpoints, d.err
+	return hashes, nil
 }
 
 func (n *Node) serveCheckpoints(context.Context, []byte) (callStatusCode, []byte) {

@@ -13,6 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"quinto/cluster/raftlog"
+	"quinto/cluster/wire"
 	"quinto/fsm"
 	"quinto/fsm/store"
 )
@@ -51,7 +52,7 @@ func TestCheckpointsEncoding(t *testing.T) {
 	if err != nil || len(out) != 2 || out[256] != in[0].Hash || out[300] != in[1].Hash {
 		t.Fatal(out, err)
 	}
-	for _, bad := range [][]byte{{200, 1}, encodeStateCheckpoints(in)[:20]} {
+	for _, bad := range [][]byte{encodeStateCheckpoints(make([]fsm.Checkpoint, fsm.CheckpointsKept+2)), wire.Encode(&stateHashes{{index: 1}}), encodeStateCheckpoints(in)[:20]} {
 		if _, err := decodeStateCheckpoints(bad); !errors.Is(err, fsm.ErrCorrupt) {
 			t.Errorf("%x: %v", bad, err)
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"quinto/cluster/wire"
 	"quinto/fsm"
 )
 
@@ -192,13 +193,14 @@ func (n *Node) callJoin(name, addr string) (*joinAnswer, error) {
 		Name: d.Name, ID: d.ID, Addr: n.addr, Cluster: n.clusterID(), Level: uint64(fsm.FeatureCurrent),
 		Empty: d.Stage == stageNew,
 	}
-	f, err := n.client.call(ctx, name, addr, callJoin, r.encode())
+	f, err := n.client.call(ctx, name, addr, callJoin, wire.Encode(&r))
 	if err != nil {
 		return nil, err
 	}
 	switch f.status {
 	case statusOK, statusNotLeader:
-		return decodeJoinAnswer(f.payload)
+		a := new(joinAnswer)
+		return a, wire.Decode(f.payload, a)
 	case statusNameTaken:
 		return nil, fmt.Errorf("cluster: %w: %s", ErrNameTaken, f.payload)
 	case statusForeign:

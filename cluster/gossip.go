@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
+	"quinto/cluster/wire"
 	"quinto/internal/logging"
 )
 
@@ -30,23 +30,15 @@ type peerMeta struct {
 	Proposal uint64 // hash of the founders with which this node would start a cluster
 }
 
-const metaFormat = 2
-
-func (p *peerMeta) encode() []byte {
-	b := []byte{metaFormat}
-	b = appendString(appendString(appendString(appendString(b, p.ID), p.Addr), p.HTTP), p.Cluster)
-	b = binary.AppendUvarint(b, p.Expect)
-	return binary.AppendUvarint(appendBool(b, p.Empty), p.Proposal)
+// Fields is part of wire.Message.
+func (p *peerMeta) Fields() wire.Fields {
+	return wire.Fields{1: &p.ID, 2: &p.Addr, 3: &p.HTTP, 4: &p.Cluster, 5: &p.Expect, 6: &p.Empty, 7: &p.Proposal}
 }
 
 func decodeMeta(name string, b []byte) (peerMeta, bool) {
-	if len(b) == 0 || b[0] != metaFormat {
-		return peerMeta{}, false
-	}
-	d := decoder{b: b[1:]}
-	p := peerMeta{Name: name, ID: d.string(), Addr: d.string(), HTTP: d.string(), Cluster: d.string()}
-	p.Expect, p.Empty, p.Proposal = d.uint(), d.bool(), d.uint()
-	return p, d.err == nil && p.ID != "" && len(name) <= MaxNameBytes
+	p := peerMeta{Name: name}
+	err := wire.Decode(b, &p)
+	return p, err == nil && p.ID != "" && len(name) <= MaxNameBytes
 }
 
 // gossip finds peers. Without a gossip address it knows none.
@@ -241,7 +233,7 @@ func (g *gossip) leave() error {
 
 // NodeMeta is part of memberlist.Delegate.
 func (g *gossip) NodeMeta(limit int) []byte {
-	b := g.meta.Load().encode()
+	b := wire.Encode(g.meta.Load())
 	if len(b) > limit { // unexpected: the lengths were checked when the node was opened
 		g.log.Error("the metadata is too long", "bytes", len(b), "limit", limit)
 		return nil

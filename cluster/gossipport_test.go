@@ -10,6 +10,8 @@ import (
 	"testing/iotest"
 
 	"github.com/hashicorp/memberlist"
+
+	"quinto/cluster/wire"
 )
 
 // sent is a connection that has received some bytes.
@@ -65,7 +67,7 @@ func TestGossipCannotMoveAMember(t *testing.T) {
 	nodes := secureTrio(t, newSecret(t), io.Discard)
 	n, peer := nodes[0], nodes[1]
 	forged := peerMeta{ID: "x", Addr: "127.0.0.1:1"}
-	n.gossip.NotifyJoin(&memberlist.Node{Name: peer.cfg.Name, Meta: forged.encode()})
+	n.gossip.NotifyJoin(&memberlist.Node{Name: peer.cfg.Name, Meta: wire.Encode(&forged)})
 	n.mux.failed.Delete(peer.cfg.Name)
 	for i, want := range []string{"127.0.0.1:2", forged.Addr, "127.0.0.1:2"} { // none of them answers
 		got := n.peerAddr(peer.cfg.Name, "127.0.0.1:2")

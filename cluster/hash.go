@@ -2,10 +2,10 @@ package cluster
 
 import (
 	"context"
-	"encoding/binary"
 	"fmt"
 	"time"
 
+	"quinto/cluster/wire"
 	"quinto/fsm"
 )
 
@@ -21,7 +21,7 @@ func (n *Node) Hash(ctx context.Context, m *fsm.Member, revision fsm.Revision) (
 	if m.Name == n.cfg.Name {
 		return n.hash(ctx, revision)
 	}
-	f, err := n.client.call(ctx, m.Name, m.Cluster, callHash, binary.AppendUvarint(nil, uint64(revision)))
+	f, err := n.client.call(ctx, m.Name, m.Cluster, callHash, encodeNumber(uint64(revision)))
 	switch {
 	case err != nil:
 		return fsm.NodeHash{}, err
@@ -30,7 +30,9 @@ func (n *Node) Hash(ctx context.Context, m *fsm.Member, revision fsm.Revision) (
 	case f.status != statusOK:
 		return fsm.NodeHash{}, fmt.Errorf("cluster: hash of %q: %s", m.Name, f.payload)
 	}
-	return decodeHash(f.payload)
+	var h hashAnswer
+	err = wire.Decode(f.payload, &h)
+	return fsm.NodeHash(h), err
 }
 
 func (n *Node) hash(ctx context.Context, revision fsm.Revision) (fsm.NodeHash, error) {
@@ -44,26 +46,20 @@ func (n *Node) hash(ctx context.Context, revision fsm.Revision) (fsm.NodeHash, e
 
 // serveHash answers Hash.
 func (n *Node) serveHash(ctx context.Context, payload []byte) (callStatusCode, []byte) {
-	d := decoder{b: payload}
-	revision := fsm.Revision(d.uint())
-	if d.err != nil {
-		return statusRefused, []byte(d.err.Error())
+	revision, err := decodeNumber(payload)
+	if err != nil {
+		return statusRefused, []byte(err.Error())
 	}
-	h, err := n.hash(ctx, revision)
+	h, err := n.hash(ctx, fsm.Revision(revision))
 	if err != nil {
 		return statusFailed, []byte(err.Error())
 	}
-	return statusOK, encodeHash(&h)
+	return statusOK, wire.Encode((*hashAnswer)(&h))
 }
 
-func encodeHash(h *fsm.NodeHash) []byte {
-	b := appendString(appendString(nil, h.Name), h.ClusterID)
-	b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(h.Revision)), h.Applied)
-	return appendString(appendString(b, h.State), h.Full)
-}
+type hashAnswer fsm.NodeHash
 
-func decodeHash(b []byte) (fsm.NodeHash, error) {
-	d := decoder{b: b}
-	h := fsm.NodeHash{Name: d.string(), ClusterID: d.string(), Revision: fsm.Revision(d.uint()), Applied: d.uint(), State: d.string(), Full: d.string()}
-	return h, d.err
+// Fields is part of wire.Message.
+func (h *hashAnswer) Fields() wire.Fields {
+	return wire.Fields{1: &h.Name, 2: &h.ClusterID, 3: (*uint64)(&h.Revision), 4: &h.Applied, 5: &h.State, 6: &h.Full}
 }

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"quinto/cluster/wire"
 	"quinto/internal/certs"
 )
 
@@ -167,7 +168,7 @@ func TestPipelinedCallsAndHalfClose(t *testing.T) {
 	if _, err := conn.Write(b); err != nil {
 		t.Fatal(err)
 	}
-	got, want := 0, 1+calls*len(encodeFrame(&frame{payload: n.status().encode()}))
+	got, want := 0, 1+calls*len(encodeFrame(&frame{payload: wire.Encode(n.status())}))
 	buffer := make([]byte, 64<<10)
 	for got < want-calls { // variable-length numbers in the answers can differ by a byte
 		k, err := conn.Read(buffer)

@@ -15,6 +15,8 @@ import (
 	"github.com/cespare/xxhash/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/google/uuid"
+
+	"quinto/cluster/wire"
 )
 
 // The stages of a node's life, as the identity file records them.
@@ -38,16 +40,14 @@ type founder struct {
 	Addr string `json:"addr"`
 }
 
+func (f *founder) fields() wire.Fields { return wire.Fields{1: &f.Name, 2: &f.ID, 3: &f.Addr} }
+
 // foundersHash identifies a bootstrap configuration. The founders must be sorted by name.
 func foundersHash(founders []founder) uint64 {
 	if len(founders) == 0 {
 		return 0
 	}
-	var b []byte
-	for _, f := range founders {
-		b = appendString(appendString(appendString(b, f.Name), f.ID), f.Addr)
-	}
-	return xxhash.Sum64(b) | 1 // never 0, which means "none"
+	return xxhash.Sum64(wire.Encode(&joinAnswer{Founders: founders})) | 1 // never 0, which means "none"
 }
 
 // identityData is the content of the identity file.

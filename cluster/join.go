@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"quinto/cluster/wire"
 	"quinto/fsm"
 )
 
@@ -25,16 +25,9 @@ type joinRequest struct {
 	Empty          bool   // has no Raft state
 }
 
-func (r *joinRequest) encode() []byte {
-	b := appendString(appendString(appendString(appendString(nil, r.Name), r.ID), r.Addr), r.Cluster)
-	return appendBool(binary.AppendUvarint(b, r.Level), r.Empty)
-}
-
-func decodeJoinRequest(b []byte) (*joinRequest, error) {
-	d := decoder{b: b}
-	r := &joinRequest{Name: d.string(), ID: d.string(), Addr: d.string(), Cluster: d.string()}
-	r.Level, r.Empty = d.uint(), d.bool()
-	return r, d.err
+// Fields is part of wire.Message.
+func (r *joinRequest) Fields() wire.Fields {
+	return wire.Fields{1: &r.Name, 2: &r.ID, 3: &r.Addr, 4: &r.Cluster, 5: &r.Level, 6: &r.Empty}
 }
 
 // joinAnswer has one of three forms: it admits the node (Cluster), shows the founders to one of
@@ -48,32 +41,15 @@ type joinAnswer struct {
 	Term uint64
 }
 
-func (a *joinAnswer) encode() []byte {
-	b := appendString(appendString(appendString(nil, a.Cluster), a.Leader), a.LeaderAddr)
-	b = binary.AppendUvarint(b, uint64(len(a.Founders)))
-	for _, f := range a.Founders {
-		b = appendString(appendString(appendString(b, f.Name), f.ID), f.Addr)
-	}
-	return binary.AppendUvarint(b, a.Term)
-}
-
-func decodeJoinAnswer(b []byte) (*joinAnswer, error) {
-	d := decoder{b: b}
-	a := &joinAnswer{Cluster: d.string(), Leader: d.string(), LeaderAddr: d.string()}
-	n := d.uint()
-	if n > MaxMembers {
-		return nil, fmt.Errorf("%w: %d founders", fsm.ErrCorrupt, n)
-	}
-	for range n {
-		a.Founders = append(a.Founders, founder{Name: d.string(), ID: d.string(), Addr: d.string()})
-	}
-	a.Term = d.uint()
-	return a, d.err
+// Fields is part of wire.Message.
+func (a *joinAnswer) Fields() wire.Fields {
+	return wire.Fields{1: &a.Cluster, 2: &a.Leader, 3: &a.LeaderAddr, 4: wire.List(&a.Founders, MaxMembers, (*founder).fields), 5: &a.Term}
 }
 
 // serveJoin answers a joinRequest. Only the leader admits nodes.
 func (n *Node) serveJoin(ctx context.Context, payload []byte) (callStatusCode, []byte) {
-	r, err := decodeJoinRequest(payload)
+	r := new(joinRequest)
+	err := wire.Decode(payload, r)
 	if err == nil {
 		err = errors.Join(checkCaller(ctx, r.Name), n.checkJoin(r))
 	}
@@ -82,11 +58,11 @@ func (n *Node) serveJoin(ctx context.Context, payload []byte) (callStatusCode, [
 	}
 	d := n.ident.get()
 	if r.Empty && slices.ContainsFunc(d.Bootstrap, func(f founder) bool { return f.Name == r.Name && f.ID == r.ID }) {
-		return statusOK, (&joinAnswer{Founders: d.Bootstrap}).encode()
+		return statusOK, wire.Encode(&joinAnswer{Founders: d.Bootstrap})
 	}
 	if !n.IsLeader() {
 		l, _ := n.currentLeader()
-		return statusNotLeader, (&joinAnswer{Leader: l.name, LeaderAddr: l.addr}).encode()
+		return statusNotLeader, wire.Encode(&joinAnswer{Leader: l.name, LeaderAddr: l.addr})
 	}
 	n.joinMu.Lock()
 	defer n.joinMu.Unlock()
@@ -94,7 +70,7 @@ func (n *Node) serveJoin(ctx context.Context, payload []byte) (callStatusCode, [
 		n.logRefusedJoin(r.Name, err)
 		return joinStatus(err)
 	}
-	return statusOK, (&joinAnswer{Cluster: n.clusterID(), Term: n.raft.CurrentTerm()}).encode()
+	return statusOK, wire.Encode(&joinAnswer{Cluster: n.clusterID(), Term: n.raft.CurrentTerm()})
 }
 
 func joinStatus(err error) (callStatusCode, []byte) {

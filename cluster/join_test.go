@@ -3,6 +3,8 @@ package cluster
 import (
 	"strings"
 	"testing"
+
+	"quinto/cluster/wire"
 )
 
 // A leader that is cut off can have a new node in its own configuration, but not in a committed
@@ -20,7 +22,7 @@ func TestJoinNeedsACommittedConfiguration(t *testing.T) {
 	answers := make(chan callStatusCode, 2)
 	for range cap(answers) { // the second attempt finds the configuration that the first one left behind
 		go func() {
-			status, _ := l.serveJoin(t.Context(), r.encode())
+			status, _ := l.serveJoin(t.Context(), wire.Encode(&r))
 			answers <- status
 		}()
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"quinto/cluster/wire"
 	"quinto/fsm"
 )
 
@@ -55,14 +56,9 @@ type Change struct {
 	Force  bool   `json:"force"` // even if no majority of running nodes would be left, the node does not keep up, or files are lacking
 }
 
-func (c *Change) encode() []byte {
-	return appendBool(appendString(appendString(nil, string(c.Action)), c.Name), c.Force)
-}
-
-func decodeChange(b []byte) (*Change, error) {
-	d := decoder{b: b}
-	c := &Change{Action: Action(d.string()), Name: d.string(), Force: d.bool()}
-	return c, d.err
+// Fields is part of wire.Message.
+func (c *Change) Fields() wire.Fields {
+	return wire.Fields{1: (*string)(&c.Action), 2: &c.Name, 3: &c.Force}
 }
 
 // ChangeMember makes the change c through the leader, whichever node that is, and returns a
@@ -115,7 +111,7 @@ func (n *Node) ChangeMember(ctx context.Context, c Change, say func(string)) (st
 }
 
 func (n *Node) callChange(ctx context.Context, l leader, c *Change) (string, error) {
-	f, err := n.client.call(ctx, l.name, l.addr, callMember, c.encode())
+	f, err := n.client.call(ctx, l.name, l.addr, callMember, wire.Encode(c))
 	switch {
 	case errors.Is(err, errUnsent):
 		return "", fmt.Errorf("%w: %w", fsm.ErrNotLeader, err)
@@ -141,8 +137,8 @@ func (n *Node) callChange(ctx context.Context, l leader, c *Change) (string, err
 
 // serveChange answers callChange.
 func (n *Node) serveChange(ctx context.Context, payload []byte) (callStatusCode, []byte) {
-	c, err := decodeChange(payload)
-	if err != nil {
+	c := new(Change)
+	if err := wire.Decode(payload, c); err != nil {
 		return statusRefused, []byte(err.Error())
 	}
 	done, err := n.change(ctx, c)

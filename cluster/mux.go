@@ -16,6 +16,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"quinto/cluster/wire"
 	"quinto/fsm"
 	"quinto/internal/certs"
 )
@@ -26,7 +27,7 @@ import (
 // read.
 const (
 	preambleMagic   = "QNTO"
-	preambleVersion = 2
+	preambleVersion = 3
 	preambleHead    = 4 + 1 + 1 + 2
 	maxHelloBytes   = 1024
 )
@@ -79,6 +80,11 @@ type hello struct {
 	Proven   bool   // a certificate proves that the node is From; not part of the encoding
 }
 
+// Fields is part of wire.Message.
+func (h *hello) Fields() wire.Fields {
+	return wire.Fields{1: &h.Cluster, 2: &h.Founders, 3: &h.From, 4: &h.ID, 5: &h.To, 6: &h.Nonce}
+}
+
 // errTooMany means that MaxConns nodes are connected.
 var errTooMany = errors.New("too many connections")
 
@@ -89,12 +95,7 @@ var errSpeaksTLS = errors.New("the other side speaks TLS")
 const tlsRecord = 0x16
 
 func encodePreamble(ch channel, h *hello) []byte {
-	body := appendString(nil, h.Cluster)
-	body = binary.AppendUvarint(body, h.Founders)
-	body = appendString(appendString(appendString(body, h.From), h.ID), h.To)
-	if h.Nonce != "" {
-		body = appendString(body, h.Nonce)
-	}
+	body := wire.Encode(h)
 	b := append([]byte(preambleMagic), preambleVersion, byte(ch))
 	b = append(binary.BigEndian.AppendUint16(b, uint16(len(body))), body...)
 	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
@@ -131,9 +132,8 @@ func readPreamble(r io.Reader) (channel, *hello, error) {
 	if all[4] != preambleVersion {
 		return 0, nil, fmt.Errorf("%w: preamble %d", fsm.ErrUnknownType, all[4])
 	}
-	d := decoder{b: body[preambleHead:]}
-	h := &hello{Cluster: d.string(), Founders: d.uint(), From: d.string(), ID: d.string(), To: d.string(), Nonce: d.string()}
-	return channel(all[5]), h, d.err
+	h := new(hello)
+	return channel(all[5]), h, wire.Decode(body[preambleHead:], h)
 }
 
 // mux owns the cluster port. It makes, accepts and checks connections, and can close them all at

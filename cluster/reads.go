@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"math"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"quinto/cluster/wire"
 	"quinto/fsm"
 )
 
@@ -178,16 +178,34 @@ func (n *Node) askTerm(ctx context.Context, s raft.Server) uint64 {
 	if err != nil || f.status != statusOK {
 		return math.MaxUint64
 	}
-	d := decoder{b: f.payload}
-	if v := d.uint(); d.err == nil && v > 0 {
+	if v, err := decodeNumber(f.payload); err == nil && v > 0 {
 		return v
 	}
 	return math.MaxUint64
 }
 
 func (n *Node) serveTerm(context.Context, []byte) (callStatusCode, []byte) {
-	return statusOK, binary.AppendUvarint(nil, n.raft.CurrentTerm())
+	return statusOK, encodeNumber(n.raft.CurrentTerm())
 }
+
+// number is a message with one number: a term, an index or a revision.
+type number uint64
+
+// Fields is part of wire.Message.
+func (v *number) Fields() wire.Fields { return wire.Fields{1: (*uint64)(v)} }
+
+func encodeNumber(v uint64) []byte { return wire.Encode((*number)(&v)) }
+
+func decodeNumber(b []byte) (v uint64, err error) {
+	err = wire.Decode(b, (*number)(&v))
+	return v, err
+}
+
+// readIndexRequest says what the node that asks has applied, and in which term it is.
+type readIndexRequest struct{ applied, term uint64 }
+
+// Fields is part of wire.Message.
+func (r *readIndexRequest) Fields() wire.Fields { return wire.Fields{1: &r.applied, 2: &r.term} }
 
 // readRound returns the index that this node must have applied for a linearizable read. On a
 // follower, one call to the leader serves all reads that wait.
@@ -201,16 +219,15 @@ func (n *Node) readRound() (uint64, error) {
 			index = c.index
 			return err
 		}
-		request := binary.AppendUvarint(binary.AppendUvarint(nil, n.fsm.Applied()), n.raft.CurrentTerm())
+		request := wire.Encode(&readIndexRequest{n.fsm.Applied(), n.raft.CurrentTerm()})
 		f, err := n.client.call(ctx, l.name, l.addr, callReadIndex, request)
 		if err != nil {
 			return fmt.Errorf("%w: %w", fsm.ErrNotLeader, err) // a read can be repeated
 		}
 		switch f.status {
 		case statusOK:
-			d := decoder{b: f.payload}
-			index = d.uint()
-			return d.err
+			index, err = decodeNumber(f.payload)
+			return err
 		case statusFailed:
 			return fmt.Errorf("%w: %s", fsm.ErrNoLeader, f.payload)
 		default:
@@ -236,20 +253,18 @@ func (n *Node) confirmFor(ctx context.Context, asker uint64) (confirmed, error) 
 }
 
 func (n *Node) serveReadIndex(ctx context.Context, payload []byte) (callStatusCode, []byte) {
-	d := decoder{b: payload}
-	has := d.uint()  // what the other node has applied
-	term := d.uint() // the other node's
-	if d.err != nil {
-		return statusRefused, []byte(d.err.Error())
+	var r readIndexRequest
+	if err := wire.Decode(payload, &r); err != nil {
+		return statusRefused, []byte(err.Error())
 	}
-	has = max(has, n.tellCommit(ctx, has)) // in parallel with the proof of leadership
-	c, err := n.confirmFor(ctx, term)
+	has := max(r.applied, n.tellCommit(ctx, r.applied)) // in parallel with the proof of leadership
+	c, err := n.confirmFor(ctx, r.term)
 	if err == nil {
 		n.tellCommit(ctx, has)
 	}
 	switch {
 	case err == nil:
-		return statusOK, binary.AppendUvarint(nil, c.index)
+		return statusOK, encodeNumber(c.index)
 	case errors.Is(err, fsm.ErrNotLeader):
 		return statusNotLeader, nil
 	default:

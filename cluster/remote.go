@@ -2,12 +2,12 @@ package cluster
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 
 	"github.com/hashicorp/raft"
 
+	"quinto/cluster/wire"
 	"quinto/fsm"
 )
 
@@ -53,8 +53,8 @@ func (n *Node) ProposeAnywhere(ctx context.Context, t fsm.Txn) (Outcome, error) 
 		if err := forwardStatus(f); err != nil {
 			return err
 		}
-		out, err = decodeOutcome(f.payload)
-		return err
+		out = Outcome{}
+		return wire.Decode(f.payload, &out)
 	})
 	if err == nil {
 		err = n.fsm.Wait(ctx, out.Revision)
@@ -91,7 +91,7 @@ func (n *Node) servePropose(ctx context.Context, payload []byte) (callStatusCode
 	var full *fsm.Overload
 	switch {
 	case err == nil:
-		return statusOK, (&Outcome{Revision: r.Revision, Conflict: r.Conflict != nil}).encode()
+		return statusOK, wire.Encode(&Outcome{Revision: r.Revision, Conflict: r.Conflict != nil})
 	case errors.Is(err, fsm.ErrNotLeader):
 		return statusNotLeader, nil
 	case errors.As(err, &full):
@@ -105,14 +105,9 @@ func (n *Node) servePropose(ctx context.Context, payload []byte) (callStatusCode
 	}
 }
 
-func (o *Outcome) encode() []byte {
-	return appendBool(binary.AppendUvarint(nil, uint64(o.Revision)), o.Conflict)
-}
-
-func decodeOutcome(b []byte) (Outcome, error) {
-	d := decoder{b: b}
-	o := Outcome{Revision: fsm.Revision(d.uint()), Conflict: d.bool()}
-	return o, d.err
+// Fields is part of wire.Message.
+func (o *Outcome) Fields() wire.Fields {
+	return wire.Fields{1: (*uint64)(&o.Revision), 2: &o.Conflict}
 }
 
 // StoredMembers returns the names of the members from this node's own log and snapshot, or nil when

@@ -27,6 +27,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"quinto/cluster/wire"
 	"quinto/fsm"
 	"quinto/internal/certs"
 	"quinto/internal/logging"
@@ -252,7 +253,7 @@ func TestStrangersAreRefusedByTheirCertificates(t *testing.T) {
 		}
 	}
 	r := joinRequest{Name: "n1", ID: "x", Addr: "127.0.0.1:1", Level: 1, Empty: true}
-	if f, err := g.call(ctx, n.cfg.Name, n.ClusterAddr(), callJoin, r.encode()); err != nil || f.status != statusRefused || !strings.Contains(string(f.payload), `"guest" speaks for "n1"`) {
+	if f, err := g.call(ctx, n.cfg.Name, n.ClusterAddr(), callJoin, wire.Encode(&r)); err != nil || f.status != statusRefused || !strings.Contains(string(f.payload), `"guest" speaks for "n1"`) {
 		t.Errorf("a join in the name of another node: %+v %v", f, err)
 	}
 	waitFor(t, "a line about calls", func() bool { return log.has("calls from a node that is not a member") })

@@ -3,7 +3,6 @@ package cluster
 import (
 	"bytes"
 	"context"
-	"encoding/binary"
 	"fmt"
 	"maps"
 	"slices"
@@ -12,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"quinto/cluster/wire"
 	"quinto/fsm"
 )
 
@@ -78,56 +78,60 @@ func (n *Node) fingerprints() map[string][]byte {
 	return n.cfg.SettingFingerprints([]byte(n.clusterID()))
 }
 
+// settingList has the fingerprints of a node, or the settings that differ on the nodes.
+type settingList []settingEntry
+
+type settingEntry struct {
+	node, name  string
+	fingerprint []byte
+}
+
+// Fields is part of wire.Message.
+func (l *settingList) Fields() wire.Fields {
+	return wire.Fields{1: wire.List((*[]settingEntry)(l), MaxMembers*maxSettings, func(e *settingEntry) wire.Fields {
+		return wire.Fields{1: &e.node, 2: &e.name, 3: &e.fingerprint}
+	})}
+}
+
 func encodeFingerprints(fingerprints map[string][]byte) []byte {
-	b := binary.AppendUvarint(nil, uint64(len(fingerprints)))
+	var list settingList
 	for _, name := range slices.Sorted(maps.Keys(fingerprints)) {
-		b = appendString(appendString(b, name), string(fingerprints[name]))
+		list = append(list, settingEntry{name: name, fingerprint: fingerprints[name]})
 	}
-	return b
+	return wire.Encode(&list)
 }
 
 func decodeFingerprints(b []byte) (map[string][]byte, error) {
-	d := decoder{b: b}
-	count := d.uint()
-	if count > maxSettings {
-		return nil, fmt.Errorf("%w: %d settings", fsm.ErrCorrupt, count)
+	var list settingList
+	err := wire.Decode(b, &list)
+	if len(list) > maxSettings {
+		return nil, fmt.Errorf("%w: %d settings", fsm.ErrCorrupt, len(list))
 	}
 	fingerprints := map[string][]byte{}
-	for range count {
-		name := d.string()
-		fingerprints[name] = d.bytes()
+	for _, e := range list {
+		fingerprints[e.name] = e.fingerprint
 	}
-	return fingerprints, d.err
+	return fingerprints, err
 }
 
 func encodeDifferences(by map[string][]string) []byte {
-	b := binary.AppendUvarint(nil, uint64(len(by)))
+	var list settingList
 	for _, node := range slices.Sorted(maps.Keys(by)) {
-		b = binary.AppendUvarint(appendString(b, node), uint64(len(by[node])))
 		for _, name := range by[node] {
-			b = appendString(b, name)
+			list = append(list, settingEntry{node: node, name: name})
 		}
 	}
-	return b
+	return wire.Encode(&list)
 }
 
 func decodeDifferences(b []byte) (map[string][]string, error) {
-	d := decoder{b: b}
-	nodes := d.uint()
-	if nodes > MaxMembers {
-		return nil, fmt.Errorf("%w: settings of %d nodes", fsm.ErrCorrupt, nodes)
-	}
+	var list settingList
+	err := wire.Decode(b, &list)
 	by := map[string][]string{}
-	for range nodes {
-		node, count := d.string(), d.uint()
-		if count > maxSettings {
-			return nil, fmt.Errorf("%w: %d settings", fsm.ErrCorrupt, count)
-		}
-		for range count {
-			by[node] = append(by[node], d.string())
-		}
+	for _, e := range list {
+		by[e.node] = append(by[e.node], e.name)
 	}
-	return by, d.err
+	return by, err
 }
 
 // differing returns the sorted names of the fingerprints that differ.

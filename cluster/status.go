@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"math"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"quinto/cluster/wire"
 	"quinto/fsm"
 )
 
@@ -38,7 +38,7 @@ type nodeStatus struct {
 	Expires uint64 // when the node's first certificate ends, in ms since 1970; 0: it has none
 	Elected uint64 // when this node began to lead, in ms since 1970; 0: it does not
 	Started uint64 // when the process started, in ms since 1970
-	URL     string // for clients; not sent if it is empty
+	URL     string // for clients
 }
 
 // alarm says what is wrong with a node. It comes from that node or from the leader.
@@ -47,45 +47,16 @@ type alarm struct{ Node, Text string }
 // maxAlarms limits the alarms that one node sends.
 const maxAlarms = 4 * MaxMembers
 
-func (s *nodeStatus) encode() []byte {
-	b := appendString(appendString(appendString(appendString(nil, s.Name), s.ID), s.HTTP), s.Addr)
-	b = binary.AppendUvarint(binary.AppendUvarint(b, s.Term), uint64(s.Revision))
-	b = appendBool(binary.AppendUvarint(b, s.Applied), s.Ready)
-	b = binary.AppendUvarint(binary.AppendUvarint(binary.AppendUvarint(b, s.Clock), s.LastIndex), s.Received)
-	b = appendString(appendBool(appendBool(b, s.Unpacking), s.Writable), s.Gossip)
-	b = binary.AppendUvarint(b, uint64(len(s.Alarms)))
-	for _, a := range s.Alarms {
-		b = appendString(appendString(b, a.Node), a.Text)
+// Fields is part of wire.Message.
+func (s *nodeStatus) Fields() wire.Fields {
+	return wire.Fields{
+		1: &s.Name, 2: &s.ID, 3: &s.HTTP, 4: &s.Addr, 5: &s.Term, 6: (*uint64)(&s.Revision), 7: &s.Applied, 8: &s.Ready,
+		9: &s.Clock, 10: &s.LastIndex, 11: &s.Received, 12: &s.Unpacking, 13: &s.Writable, 14: &s.Gossip,
+		15: wire.List(&s.Alarms, maxAlarms, func(a *alarm) wire.Fields { return wire.Fields{1: &a.Node, 2: &a.Text} }),
+		16: &s.Archived, 17: &s.Archives, 18: &s.Level, 19: &s.Program,
+		20: wire.Fields{1: &s.Disk.Free, 2: &s.Disk.Size, 3: &s.Disk.Data},
+		21: &s.Expires, 22: &s.Elected, 23: &s.Started, 24: &s.URL,
 	}
-	b = appendBool(binary.AppendUvarint(b, s.Archived), s.Archives)
-	b = appendString(binary.AppendUvarint(b, uint64(s.Level)), s.Program)
-	for _, number := range []uint64{s.Disk.Free, s.Disk.Size, s.Disk.Data, s.Expires, s.Elected, s.Started} {
-		b = binary.AppendUvarint(b, number)
-	}
-	if s.URL != "" {
-		b = appendString(b, s.URL)
-	}
-	return b
-}
-
-func decodeStatus(b []byte) (*nodeStatus, error) {
-	d := decoder{b: b}
-	s := &nodeStatus{Name: d.string(), ID: d.string(), HTTP: d.string(), Addr: d.string()}
-	s.Term, s.Revision, s.Applied, s.Ready = d.uint(), fsm.Revision(d.uint()), d.uint(), d.bool()
-	s.Clock, s.LastIndex, s.Received = d.uint(), d.uint(), d.uint()
-	s.Unpacking, s.Writable, s.Gossip = d.bool(), d.bool(), d.string()
-	count := d.uint()
-	if count > maxAlarms {
-		return nil, fmt.Errorf("%w: %d alarms", fsm.ErrCorrupt, count)
-	}
-	for range count {
-		s.Alarms = append(s.Alarms, alarm{Node: d.string(), Text: d.string()})
-	}
-	s.Archived, s.Archives = d.uint(), d.bool()
-	s.Level = uint32(min(d.uint(), math.MaxUint32))
-	s.Program, s.Disk = d.string(), Disk{Free: d.uint(), Size: d.uint(), Data: d.uint()}
-	s.Expires, s.Elected, s.Started, s.URL = d.uint(), d.uint(), d.uint(), d.string()
-	return s, d.err
 }
 
 func (n *Node) status() *nodeStatus {
@@ -111,7 +82,7 @@ func (n *Node) status() *nodeStatus {
 }
 
 func (n *Node) serveStatus(context.Context, []byte) (callStatusCode, []byte) {
-	return statusOK, n.status().encode()
+	return statusOK, wire.Encode(n.status())
 }
 
 func (n *Node) askStatus(ctx context.Context, name, addr string) (*nodeStatus, error) {
@@ -127,7 +98,11 @@ func (n *Node) askStatus(ctx context.Context, name, addr string) (*nodeStatus, e
 	if f.status != statusOK {
 		return nil, fmt.Errorf("cluster: status of %q: answer %d", name, f.status)
 	}
-	return decodeStatus(f.payload)
+	s := new(nodeStatus)
+	if err := wire.Decode(f.payload, s); err != nil {
+		return nil, err
+	}
+	return s, nil
 }
 
 // Spare returns why a load balancer should send no requests to this node, or nil. There are two

@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
-	"quinto/cluster/raftlog"
-
 	"github.com/hashicorp/raft"
+
+	"quinto/cluster/raftlog"
 )
 
 // A node that stops waits for a heartbeat that it is still handling. The heartbeat may contain a

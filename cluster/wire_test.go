@@ -18,6 +18,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"quinto/cluster/wire"
 	"quinto/fsm"
 )
 
@@ -34,16 +35,23 @@ func TestFormatsDoNotChange(t *testing.T) {
 	}{
 		{"preamble", encodePreamble(channelRPC, &hello{Cluster: "c1", Founders: 9, From: "n1", ID: "u1", To: "n2"})},
 		{"preamble with a nonce", encodePreamble(channelRPC, &hello{Cluster: "c1", From: "n1", ID: "u1", To: "n2", Nonce: "0123456789abcdef"})},
-		{"hash", encodeHash(&fsm.NodeHash{Name: "n1", ClusterID: "c1", Revision: 300, Applied: 301, State: "0a", Full: "0b"})},
+		{"hash", wire.Encode(&hashAnswer{Name: "n1", ClusterID: "c1", Revision: 300, Applied: 301, State: "0a", Full: "0b"})},
 		{"frame", encodeFrame(&frame{kind: callForward, status: statusNotLeader, id: 5, deadline: 1000, payload: []byte("hello")})},
-		{"metadata", (&peerMeta{ID: "u1", Addr: "a:1", HTTP: "h:1", Cluster: "c1", Expect: 3, Empty: true, Proposal: 9}).encode()},
-		{"join", (&joinRequest{Name: "n1", ID: "u1", Addr: "a:1", Cluster: "c1", Level: 1, Empty: true}).encode()},
-		{"join answer", (&joinAnswer{Cluster: "c1", Leader: "n1", LeaderAddr: "a:1", Founders: []founder{{"n1", "u1", "a:1"}}}).encode()},
-		{"status", (&nodeStatus{Name: "n1", ID: "u1", HTTP: "h:1", Addr: "a:1", Term: 2, Revision: 3, Applied: 4, Ready: true,
-			Clock: 5, LastIndex: 6, Received: 7, Unpacking: true, Writable: true, Gossip: "g:1", Alarms: []alarm{{"n2", "stuck"}}}).encode()},
-		{"status archives", (&nodeStatus{Name: "n1", Archived: 300, Archives: true}).encode()},
-		{"status program", (&nodeStatus{Name: "n1", Level: 3, Program: "1.4.0", Disk: Disk{Free: 300, Size: 301, Data: 302}, Expires: 303, Elected: 304, Started: 305}).encode()},
-		{"change", (&Change{Action: ActionRemove, Name: "n3", Force: true}).encode()},
+		{"metadata", wire.Encode(&peerMeta{ID: "u1", Addr: "a:1", HTTP: "h:1", Cluster: "c1", Expect: 3, Empty: true, Proposal: 9})},
+		{"join", wire.Encode(&joinRequest{Name: "n1", ID: "u1", Addr: "a:1", Cluster: "c1", Level: 1, Empty: true})},
+		{"join answer", wire.Encode(&joinAnswer{Cluster: "c1", Leader: "n1", LeaderAddr: "a:1", Founders: []founder{{Name: "n1", ID: "u1", Addr: "a:1"}}, Term: 2})},
+		{"status", wire.Encode(&nodeStatus{Name: "n1", ID: "u1", HTTP: "h:1", Addr: "a:1", Term: 2, Revision: 3, Applied: 4, Ready: true,
+			Clock: 5, LastIndex: 6, Received: 7, Unpacking: true, Writable: true, Gossip: "g:1", Alarms: []alarm{{Node: "n2", Text: "stuck"}}})},
+		{"status archives", wire.Encode(&nodeStatus{Name: "n1", Archived: 300, Archives: true})},
+		{"status program", wire.Encode(&nodeStatus{Name: "n1", Level: 3, Program: "1.4.0", Disk: Disk{Free: 300, Size: 301, Data: 302}, Expires: 303, Elected: 304, Started: 305, URL: "u"})},
+		{"number", encodeNumber(300)},
+		{"read index", wire.Encode(&readIndexRequest{applied: 300, term: 2})},
+		{"outcome", wire.Encode(&Outcome{Revision: 300, Conflict: true})},
+		{"entries request", wire.Encode(&entriesRequest{from: 300, to: 301})},
+		{"state hashes", encodeStateCheckpoints([]fsm.Checkpoint{{Index: 256, Hash: [32]byte{1}}})},
+		{"settings", encodeFingerprints(map[string][]byte{"a": {1}, "b": {2}})},
+		{"differences", encodeDifferences(map[string][]string{"n1": {"a", "b"}})},
+		{"change", wire.Encode(&Change{Action: ActionRemove, Name: "n3", Force: true})},
 		{"entries", encodeEntries([]*raft.Log{{Index: 300, Term: 2, Type: raft.LogCommand, Data: []byte("x")}, {Index: 301, Term: 3, Type: raft.LogNoop}})},
 		{"identity", id},
 		{"block request", encodeBlockRequest([]byte("x"), 300)},
@@ -71,37 +79,24 @@ func TestFormatsDoNotChange(t *testing.T) {
 }
 
 func TestMessagesSurviveTheWire(t *testing.T) {
-	j := &joinRequest{Name: "n", ID: "i", Addr: "a", Cluster: "c", Level: 7, Empty: true}
-	if got, err := decodeJoinRequest(j.encode()); err != nil || *got != *j {
-		t.Errorf("%+v %v", got, err)
-	}
-	a := &joinAnswer{Cluster: "c", Leader: "l", LeaderAddr: "x", Founders: []founder{{"n", "i", "a"}}}
-	if got, err := decodeJoinAnswer(a.encode()); err != nil || !reflect.DeepEqual(got, a) {
-		t.Errorf("%+v %v", got, err)
-	}
-	s := &nodeStatus{Name: "n", Ready: true, Clock: 5, Gossip: "g", Alarms: []alarm{{"a", "b"}}, Archived: 9, Level: 3}
-	s.URL = "https://n"
-	s.Program, s.Disk, s.Expires, s.Elected, s.Started = "1", Disk{Free: 2, Size: 3, Data: 4}, 5, 6, 7
-	if got, err := decodeStatus(s.encode()); err != nil || !reflect.DeepEqual(got, s) {
-		t.Errorf("%+v %v", got, err)
-	}
-	c := &Change{Action: ActionDemote, Name: "n", Force: true}
-	if got, err := decodeChange(c.encode()); err != nil || *got != *c {
-		t.Errorf("%+v %v", got, err)
-	}
-	// An older node sends fewer fields, and a newer one sends more.
-	if got, err := decodeJoinRequest(appendString(nil, "n")); err != nil || got.Name != "n" || got.Level != 0 {
-		t.Errorf("short: %+v %v", got, err)
-	}
-	if got, err := decodeJoinRequest(append(j.encode(), 1, 2, 3)); err != nil || *got != *j {
-		t.Errorf("long: %+v %v", got, err)
+	for _, m := range []wire.Message{
+		&joinRequest{Name: "n", ID: "i", Addr: "a", Cluster: "c", Level: 7, Empty: true},
+		&joinAnswer{Cluster: "c", Leader: "l", LeaderAddr: "x", Founders: []founder{{Name: "n", ID: "i", Addr: "a"}}},
+		&nodeStatus{Name: "n", Ready: true, Clock: 5, Gossip: "g", Alarms: []alarm{{Node: "a", Text: "b"}}, Archived: 9, Level: 3,
+			URL: "https://n", Program: "1", Disk: Disk{Free: 2, Size: 3, Data: 4}, Expires: 5, Elected: 6, Started: 7},
+		&Change{Action: ActionDemote, Name: "n", Force: true},
+	} {
+		got := reflect.New(reflect.TypeOf(m).Elem()).Interface().(wire.Message)
+		if err := wire.Decode(wire.Encode(m), got); err != nil || !reflect.DeepEqual(got, m) {
+			t.Errorf("%+v %v", got, err)
+		}
 	}
 }
 
 func TestGossipMetadataFitsItsLimit(t *testing.T) {
 	long := func(n int) string { return strings.Repeat("x", n) }
 	p := peerMeta{ID: long(36), Addr: long(MaxAddrBytes), HTTP: long(MaxAddrBytes), Cluster: long(36), Expect: 1 << 40, Proposal: 1<<64 - 1}
-	if n := len(p.encode()); n > 512 {
+	if n := len(wire.Encode(&p)); n > 512 {
 		t.Errorf("%d bytes", n)
 	}
 }
@@ -188,11 +183,11 @@ func TestClustersDoNotMix(t *testing.T) {
 		t.Errorf("a call to another cluster: %v", err)
 	}
 	r := joinRequest{Name: "lone", ID: "x", Addr: c.ClusterAddr, Cluster: n.clusterID(), Level: uint64(fsm.FeatureCurrent)}
-	if status, text := l.serveJoin(ctx, r.encode()); status != statusForeign {
+	if status, text := l.serveJoin(ctx, wire.Encode(&r)); status != statusForeign {
 		t.Errorf("a node from another cluster joined: %d %s", status, text)
 	}
 	r.Cluster = ""
-	if status, text := l.serveJoin(ctx, r.encode()); status != statusForeign {
+	if status, text := l.serveJoin(ctx, wire.Encode(&r)); status != statusForeign {
 		t.Errorf("a node with data of its own joined: %d %s", status, text)
 	}
 	waitFor(t, "the feature level", func() bool { // a new leader raises it
@@ -204,7 +199,7 @@ func TestClustersDoNotMix(t *testing.T) {
 		return v.FeatureLevel() > 0
 	})
 	r.Empty, r.Level = true, 0
-	if status, text := l.serveJoin(ctx, r.encode()); status != statusRefused {
+	if status, text := l.serveJoin(ctx, wire.Encode(&r)); status != statusRefused {
 		t.Errorf("a node with an old program joined: %d %s", status, text)
 	}
 	if l.voters() != 3 || len(l.servers()) != 3 {
@@ -294,14 +289,13 @@ func FuzzFrame(f *testing.F) {
 }
 
 func FuzzMessages(f *testing.F) {
-	f.Add((&joinAnswer{Cluster: "c", Founders: []founder{{"a", "b", "c"}}}).encode())
+	f.Add(wire.Encode(&joinAnswer{Cluster: "c", Founders: []founder{{Name: "a", ID: "b", Addr: "c"}}}))
 	f.Add([]byte{0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x01})
 	f.Fuzz(func(_ *testing.T, b []byte) {
-		_, _ = decodeJoinRequest(b)
-		_, _ = decodeJoinAnswer(b)
-		_, _ = decodeStatus(b)
-		_, _ = decodeChange(b)
-		_, _ = decodeMeta("n", b)
+		for _, m := range []wire.Message{new(joinRequest), new(joinAnswer), new(nodeStatus), new(Change), new(peerMeta)} {
+			_ = wire.Decode(b, m)
+		}
+		_, _ = decodeEntries(b, 1, 9)
 		_, _ = decodeIdentity(b)
 	})
 }
