@@ -2,58 +2,41 @@ package node
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"io"
 	"slices"
+	"strings"
 
 	"quinto/fsm"
-	"quinto/plugins/accounts"
 )
 
-// UserRequest asks for an account. The command makes the hash, so that the password never leaves
-// it.
-type UserRequest struct {
-	Name string `json:"name"`
-	Hash string `json:"hash"`
-}
-
-var createUserCall = adminCall{name: CallCreateUser, run: func(ctx context.Context, n *Node, in io.Reader, _ io.Writer) error {
-	var q UserRequest
-	if err := readAdmin(in, &q); err != nil {
-		return err
-	}
-	if !accounts.ValidName(q.Name) || q.Hash == "" {
-		return fmt.Errorf("%q is not a valid username", q.Name)
-	}
-	if _, ok := n.kind("account"); !ok {
-		return errors.New("the running node was started without the accounts plugin: restart it with the settings that this command read")
-	}
-	settings := n.settings("", "")
-	_, err := n.Write(ctx, func(v *fsm.View) ([]fsm.Op, error) {
-		if err := accounts.CheckSpelling(&settings, v, q.Name); err != nil {
-			return nil, err
+// account returns the id of the object that stands for a user, and whether it exists. The id is
+// empty if no kind has such users.
+func (n *Node) account(r fsm.Reader, user string) (id string, exists bool, err error) {
+	for _, k := range n.pluginKinds() {
+		if k.User == nil {
+			continue
 		}
-		return accounts.Upsert(v, q.Name, q.Hash)
-	})
-	return err
-}}
+		if id, ok := strings.CutPrefix(user, k.User("")); ok && id != "" && !strings.Contains(id, "/") {
+			o, err := r.Get(fsm.Path("/" + k.Plural).Child(id))
+			return id, err == nil && o.Exists(), err
+		}
+	}
+	return "", false, nil
+}
 
 // MissingAccounts returns the accounts that have rights in the settings but do not exist yet, as
 // far as this node knows.
-func (n *Node) MissingAccounts(ctx context.Context) []string {
-	if _, ok := n.kind("account"); !ok {
-		return nil
-	}
+func (n *Node) MissingAccounts(ctx context.Context) (missing []string) {
 	v, err := n.cluster.View(ctx, fsm.Freshness{Level: fsm.Stale})
 	if err != nil {
 		return nil // the node is closing
 	}
 	defer v.Close()
-	return slices.DeleteFunc(accounts.Privileged(n.config.Privileged), func(name string) bool {
-		there, err := accounts.Exists(v, name)
-		return there || err != nil
-	})
+	for _, user := range n.config.Privileged {
+		if id, exists, err := n.account(v, user); id != "" && !exists && err == nil {
+			missing = append(missing, id)
+		}
+	}
+	return missing
 }
 
 // MissingGroups is like MissingAccounts, for groups.

@@ -33,11 +33,11 @@ const (
 )
 
 // The calls of the admin channel, named after the commands that make them. The names must never
-// change, because a command may be older or newer than the node that it asks.
+// change, because a command may be older or newer than the node that it asks. The command of a
+// plugin is a call too: it takes its arguments, and answers with the line to print.
 const (
 	CallFlushCache   = "flush-cache"     // no input, no answer
 	CallPurgeDeleted = "purge-deleted"   // PurgeRequest, PurgeAnswer
-	CallCreateUser   = "create-user"     // UserRequest, no answer
 	CallLockUser     = "lock-user"       // LockRequest, Ended
 	CallUnlockUser   = "unlock-user"     // LockRequest, no answer
 	CallLockedUsers  = "locked-users"    // no input, a list of Lockout
@@ -73,19 +73,48 @@ type adminCall struct {
 
 // adminCalls returns all calls. To add one, add a row.
 func adminCalls() []adminCall {
-	return []adminCall{flushCacheCall, purgeDeletedCall, createUserCall, lockUserCall, unlockUserCall, lockedUsersCall,
+	return []adminCall{flushCacheCall, purgeDeletedCall, lockUserCall, unlockUserCall, lockedUsersCall,
 		checkFilesCall, kindsCall, importCall, surveyCall, exportCall, importFileCall, exportFileCall,
 		readRecordsCall, writeRecordsCall,
 		readyCall, clusterStatusCall, clusterHashCall, clusterMembersCall, clusterChangeCall, backupCall, backupStatusCall, hooksCall, profileCall, linkCall, reloadCall}
 }
 
-func findAdminCall(name string) (adminCall, bool) {
+func (n *Node) findCall(name string) (adminCall, bool) {
 	for _, c := range adminCalls() {
 		if c.name == name {
 			return c, true
 		}
 	}
+	if n.plugins == nil { // only the store is open
+		return adminCall{}, false
+	}
+	for _, p := range n.plugins.Commands {
+		for _, c := range p.Commands() {
+			if c.Name == name {
+				return pluginCall(c), true
+			}
+		}
+	}
 	return adminCall{}, false
+}
+
+// pluginCall returns the call for the command of a plugin.
+func pluginCall(c plugins.Command) adminCall {
+	return adminCall{name: c.Name, run: func(ctx context.Context, n *Node, in io.Reader, out io.Writer) error {
+		var args map[string]string
+		if err := readAdmin(in, &args); err != nil {
+			return err
+		}
+		var output string
+		_, err := n.Write(ctx, func(v *fsm.View) (ops []fsm.Op, err error) {
+			ops, output, err = c.Plan(args, v)
+			return ops, err
+		})
+		if err != nil {
+			return err
+		}
+		return json.NewEncoder(out).Encode(output)
+	}}
 }
 
 // readAdmin decodes the JSON input of a command into v.
@@ -207,9 +236,9 @@ func (a *adminServer) close(ctx context.Context) error {
 
 func adminHandler(n *Node) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		call, ok := findAdminCall(filepath.Base(r.URL.Path))
+		call, ok := n.findCall(filepath.Base(r.URL.Path))
 		if !ok || r.Method != http.MethodPost {
-			http.Error(w, "the running node does not know this command, because it has another version", http.StatusNotFound)
+			http.Error(w, "the running node does not know this command: it has another version, or was started without the plugin", http.StatusNotFound)
 			return
 		}
 		out := &adminAnswer{w: w}

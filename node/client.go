@@ -143,9 +143,9 @@ type ownConn struct{ n *Node }
 
 // Do implements Conn.
 func (o *ownConn) Do(ctx context.Context, name string, in io.Reader, read func(io.Reader) error) error {
-	call, ok := findAdminCall(name)
+	call, ok := o.n.findCall(name)
 	if !ok {
-		return fmt.Errorf("unknown admin call %q", name)
+		return fmt.Errorf("the settings do not include the plugin that has the command %q", name)
 	}
 	r, w := io.Pipe()
 	var running sync.WaitGroup

@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"fmt"
 
 	"quinto/fsm"
 )
@@ -19,12 +18,14 @@ func (n *Node) Exposure(ctx context.Context) []string {
 		return lines // the node is closing
 	}
 	defer v.Close()
-	names, err := n.examples.Left(v)
-	if err != nil {
-		return append(lines, "the accounts could not be checked: "+OneLine(err))
-	}
-	for _, name := range names {
-		lines = append(lines, fmt.Sprintf("strangers can sign in as %s, who has the password of the documentation (quinto create-user -u %[1]s sets another)", name))
+	for _, k := range n.pluginKinds() {
+		if k.Exposure == nil {
+			continue
+		}
+		more, err := k.Exposure(v)
+		if lines = append(lines, more...); err != nil {
+			lines = append(lines, "the "+k.Plural+" could not be checked: "+OneLine(err))
+		}
 	}
 	return lines
 }

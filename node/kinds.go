@@ -14,12 +14,18 @@ import (
 // kinds returns the rows of the table of resources.
 func (n *Node) kinds() ([]*kinds.Kind, error) {
 	all := kinds.Core()
-	for _, p := range n.plugins.Kinds {
-		for _, k := range p.Kinds() {
-			all = append(all, kinds.FromPlugin(&k))
-		}
+	for _, k := range n.pluginKinds() {
+		all = append(all, kinds.FromPlugin(&k))
 	}
 	return all, kinds.Check(all)
+}
+
+// pluginKinds returns the kinds that plugins add.
+func (n *Node) pluginKinds() (all []plugins.Kind) {
+	for _, p := range n.plugins.Kinds {
+		all = append(all, p.Kinds()...)
+	}
+	return all
 }
 
 // kind finds a kind by its singular name, which Kinto's commands use for resources.

@@ -13,7 +13,6 @@ import (
 	"quinto/api/auth/session"
 	"quinto/fsm"
 	"quinto/plugins"
-	"quinto/plugins/accounts"
 )
 
 // AdminModule is the name of the admin page in `includes`.
@@ -48,7 +47,7 @@ var linkCall = adminCall{name: CallLink, run: func(ctx context.Context, n *Node,
 	}
 	var token string
 	_, err := n.Write(ctx, func(v *fsm.View) ([]fsm.Op, error) {
-		if there, err := accounts.Exists(v, q.Account); q.Account != "" && !there {
+		if _, there, err := n.account(v, user); q.Account != "" && !there {
 			return nil, cmp.Or(err, fmt.Errorf("there is no account %q: create it with quinto create-user", q.Account))
 		}
 		made, op, err := session.Link(user, n.cluster.Now(), v)

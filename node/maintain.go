@@ -9,7 +9,6 @@ import (
 	"quinto/api/auth/session"
 	"quinto/fsm"
 	"quinto/plugins"
-	"quinto/plugins/accounts"
 )
 
 // cachePrefix begins the names of replicated settings that are a cache in Kinto's sense, so they
@@ -72,13 +71,13 @@ var purgeDeletedCall = adminCall{name: CallPurgeDeleted, run: func(ctx context.C
 		}
 		plurals[kind.Plural] = true
 	}
-	settings := n.settings("", "")
-	free, err := accounts.AnyName(&settings)
-	if err != nil {
-		return err
+	for _, k := range n.pluginKinds() {
+		if k.KeepTombstones {
+			delete(plurals, k.Plural)
+		}
 	}
 	lists, err := n.listsOf(ctx, func(list fsm.Path, l fsm.ListInfo) bool {
-		return plurals[list.ID()] && l.Tombstones > int64(q.Keep) && (free || list != accounts.List)
+		return plurals[list.ID()] && l.Tombstones > int64(q.Keep)
 	})
 	if err != nil {
 		return err

@@ -14,7 +14,7 @@ import (
 
 	"quinto/api/protocol"
 	"quinto/internal/logging"
-	"quinto/plugins/prometheus"
+	"quinto/plugins"
 )
 
 // Limits of the port for metrics and health.
@@ -24,6 +24,9 @@ const (
 	monitorRead        = 5 * time.Second
 	monitorWrite       = 30 * time.Second
 )
+
+// metricsModule serves /metrics, if the program has it.
+const metricsModule = "kinto.plugins.prometheus"
 
 // ownDefaults replace Kinto's defaults, unless includes names Kinto's plugin. The dashboard and the
 // alerts need a fixed prefix, and most requests are faster than Kinto's first bucket.
@@ -46,20 +49,10 @@ func (n *Node) openMonitor(ctx context.Context) error {
 	if address == "" {
 		return nil
 	}
-	s := n.settings(prometheus.Name, prometheus.Name)
-	if !slices.Contains(n.config.Includes, prometheus.Name) {
-		s.Lookup = func(name string) (text string, ok bool) {
-			if text, ok = n.config.Lookup(name); !ok {
-				text, ok = ownDefaults[name]
-			}
-			return text, ok
-		}
-	}
-	metrics := new(prometheus.Prometheus)
-	if err := errors.Join(metrics.Provision(ctx, s), metrics.Validate()); err != nil {
+	metrics, err := n.loadMetrics(ctx)
+	if err != nil {
 		return err
 	}
-	n.plugins.Metrics = append(n.plugins.Metrics, metrics) // but not its route
 	ln, err := n.below.Listen(address)
 	if err != nil {
 		return fmt.Errorf("quinto.metrics_address %s: %w", address, err)
@@ -74,6 +67,33 @@ func (n *Node) openMonitor(ctx context.Context) error {
 	server.SetKeepAlivesEnabled(false) // idle connections would hold the few slots
 	n.monitor = &monitor{netutil.LimitListener(ln, monitorConnections), server}
 	return nil
+}
+
+// loadMetrics returns what answers GET /metrics.
+func (n *Node) loadMetrics(ctx context.Context) (http.Handler, error) {
+	s := n.settings(metricsModule, metricsModule)
+	if !slices.Contains(n.config.Includes, metricsModule) {
+		s.Lookup = func(name string) (text string, ok bool) {
+			if text, ok = n.config.Lookup(name); !ok {
+				text, ok = ownDefaults[name]
+			}
+			return text, ok
+		}
+	}
+	p, err := n.known.Load(ctx, s)
+	if err != nil && !errors.Is(err, plugins.ErrUnknownModule) {
+		return nil, err
+	}
+	metrics, ok := p.(interface {
+		plugins.Metrics
+		http.Handler
+	})
+	if !ok {
+		n.log.Warn("quinto.metrics_address has no /metrics: this program was built without the plugin", "plugin", metricsModule)
+		return http.NotFoundHandler(), nil
+	}
+	n.plugins.Metrics = append(n.plugins.Metrics, metrics) // but not its route
+	return metrics, nil
 }
 
 // MetricsURL returns the root of the port for metrics and health, or "" if there is none.

@@ -21,6 +21,7 @@ import (
 	"quinto/node"
 	"quinto/node/nodetest"
 	_ "quinto/plugins/attachment"
+	_ "quinto/plugins/prometheus"
 )
 
 // monitored returns the body of a 200 from the port for metrics and health.

@@ -33,7 +33,6 @@ import (
 	"quinto/internal/logging"
 	"quinto/internal/trace"
 	"quinto/plugins"
-	"quinto/plugins/accounts"
 	"quinto/plugins/dispatch"
 )
 
@@ -57,8 +56,6 @@ type Options struct {
 // Node is a running node: its state, its part in the cluster, its plugins and its
 // HTTP port.
 type Node struct {
-	examples accounts.Examples
-
 	config     *config.Config
 	below      *Simulation
 	version    api.Version

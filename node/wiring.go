@@ -16,10 +16,7 @@ import (
 	"quinto/cluster"
 	"quinto/internal/logging"
 	"quinto/plugins"
-	"quinto/plugins/accounts"
 	"quinto/plugins/dispatch"
-	_ "quinto/plugins/people" // the first settings include it
-	"quinto/plugins/prometheus"
 )
 
 func (n *Node) clusterConfig(events *cluster.StoreEvents) cluster.Config {
@@ -115,13 +112,15 @@ func (n *Node) quotaRules() plan.QuotaRules {
 func (n *Node) pluginSettings() []plugins.Settings {
 	var all []plugins.Settings
 	for _, name := range n.config.Includes {
-		private := name == prometheus.Name && n.config.MetricsAddress != "" // openMonitor loads it
+		private := name == metricsModule && n.config.MetricsAddress != "" // openMonitor loads it
 		if slices.Contains(n.known.Plugins(), name) && !private {
 			all = append(all, n.settings(name, name))
 		}
 	}
-	if s := n.settings(accounts.MailModule, accounts.MailModule); accounts.SendsMail(&s) && !slices.Contains(n.config.Includes, s.Use) {
-		all = append(all, s)
+	for _, m := range n.known.Modules() {
+		if s := n.settings(m.Name, m.Name); m.Auto != nil && m.Auto(&s) && !slices.Contains(n.config.Includes, m.Name) {
+			all = append(all, s)
+		}
 	}
 	return all
 }
@@ -130,6 +129,11 @@ func (n *Node) pluginSettings() []plugins.Settings {
 func (n *Node) settings(name, use string) plugins.Settings {
 	return plugins.Settings{Name: name, Use: use, Log: logging.Named(n.log, "plugins"), Lookup: n.config.Lookup, Names: n.config.Names, Principals: n.config.Privileged,
 		AdminOrigins: n.config.HTTP.AdminOrigins(), ReadOnly: n.config.ReadOnly, Trial: n.config.Trial(), Local: n.config.Reachable() == ""}
+}
+
+// PluginSettings returns what a module gets from a node with these options. It is for commands.
+func PluginSettings(o Options, module string) plugins.Settings {
+	return newNode(o).settings(module, module)
 }
 
 // requestLog returns the log of requests according to the settings, or nil.
@@ -147,10 +151,8 @@ func requestLog(o *Options) *api.RequestLog {
 func (n *Node) newDispatcher() (*dispatch.Dispatcher, error) {
 	s := n.config.Store
 	hidden := map[string][]string{}
-	for _, p := range n.plugins.Kinds {
-		for _, k := range p.Kinds() {
-			hidden[k.Plural] = k.Hidden
-		}
+	for _, k := range n.pluginKinds() {
+		hidden[k.Plural] = k.Hidden
 	}
 	testers := map[string]plugins.Tester{}
 	for _, h := range n.plugins.BeforeCommit {

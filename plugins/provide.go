@@ -71,6 +71,11 @@ type Kind struct {
 	// User returns the user that an object stands for. A DELETE with ?data=true then deletes the
 	// data of that user first. Nil: the objects are not users.
 	User func(id string) string
+	// KeepTombstones keeps `quinto purge-deleted` away from the kind.
+	KeepTombstones bool
+	// Exposure says what strangers can do because of objects of this kind, in a sentence for each
+	// thing. The operator of a node that others can reach is warned of it. Nil: nothing.
+	Exposure func(r fsm.Reader) ([]string, error)
 }
 
 // ScopeRequest is the input of a Kind's Scope.

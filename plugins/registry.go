@@ -24,6 +24,8 @@ type Module struct {
 	// Settings has patterns, separated by spaces, for the settings of [app:main] that the module
 	// reads with Settings.Lookup, such as "history.*".
 	Settings string
+	// Auto reports whether the settings turn the module on without a line in includes. Nil: never.
+	Auto func(s *Settings) bool
 }
 
 // Settings is the configuration of one plugin. For a listener, it has the values of
@@ -100,6 +102,14 @@ func (r *Registry) Add(m Module) {
 // Names returns the names of the modules, sorted.
 func (r *Registry) Names() []string { return slices.Sorted(maps.Keys(r.modules)) }
 
+// Modules returns the modules, sorted by name.
+func (r *Registry) Modules() (all []Module) {
+	for _, name := range r.Names() {
+		all = append(all, r.modules[name])
+	}
+	return all
+}
+
 // Policies returns the names of the modules that are classes of policies, sorted.
 func (r *Registry) Policies() []string { return r.where(func(m Module) bool { return m.Policy }) }
 
@@ -162,6 +172,7 @@ type Set struct {
 	Redactors      []RedactorProvider
 	LeaderTasks    []LeaderTask
 	Erasers        []Eraser
+	Commands       []CommandProvider
 	all            []any
 }
 
@@ -203,6 +214,7 @@ func (s *Set) Add(p any) bool {
 	found = appendIf(&s.Redactors, p) || found
 	found = appendIf(&s.LeaderTasks, p) || found
 	found = appendIf(&s.Erasers, p) || found
+	found = appendIf(&s.Commands, p) || found
 	if found {
 		s.all = append(s.all, p)
 	}

@@ -1,7 +1,7 @@
 // Package command contains the whole program quinto as a function.
 //
-// To build a binary with your own plugins, write a main package that imports them, so that their
-// init functions register them, and call Main in the same way as cmd/quinto.
+// To build a binary with your own plugins, write a main package that imports them and
+// plugins/standard, and call Main in the same way as cmd/quinto. Main and its exit codes are stable.
 package command
 
 import (
@@ -19,7 +19,7 @@ import (
 
 	"quinto/api"
 	"quinto/node"
-	_ "quinto/plugins/webhook" // the notifier that every binary includes
+	"quinto/plugins"
 )
 
 // Exit codes of Main.
@@ -67,6 +67,9 @@ func mainWith(ctx context.Context, args []string, stdin io.Reader, stdout, stder
 	if errors.As(err, &e) {
 		return e.code
 	}
+	if own := new(plugins.ExitError); errors.As(err, &own) {
+		return own.Code
+	}
 	var f failure
 	if errors.As(err, &f) {
 		return ExitFailure
@@ -87,9 +90,10 @@ func rootCommand() *cobra.Command {
 	}
 	root.SetVersionTemplate("{{.Version}}\n")
 	root.Flags().Bool("version", false, "print the version of this program") // cobra's own would take -v
-	root.AddCommand(startCommand(), reloadCommand(), clusterCommand(), versionCommand(), initCommand(), migrateCommand(), createUserCommand(),
+	root.AddCommand(startCommand(), reloadCommand(), clusterCommand(), versionCommand(), initCommand(), migrateCommand(),
 		lockUserCommand(), unlockUserCommand(), lockedUsersCommand(), flushCacheCommand(),
 		purgeDeletedCommand(), importCommand(), exportCommand(), certsCommand(), backupCommand(), restoreCommand(), hooksCommand(), profileCommand(), adminCommand(), attachmentsCommand(), healthCommand())
+	root.AddCommand(pluginCommands()...)
 	refuseUnknown(root)
 	return root
 }

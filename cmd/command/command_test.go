@@ -28,6 +28,8 @@ import (
 	_ "quinto/plugins/attachment"
 	_ "quinto/plugins/defaultbucket"
 	_ "quinto/plugins/history"
+	_ "quinto/plugins/people"
+	_ "quinto/plugins/webhook"
 )
 
 func TestMain(m *testing.M) {

@@ -12,6 +12,13 @@ import (
 	"quinto/internal/config"
 )
 
+// The exit codes of Kinto's create-user.
+const (
+	exitReadOnly = 51
+	exitNoPlugin = 52
+	exitAborted  = 53
+)
+
 // accountsFile writes settings with the accounts plugin.
 func accountsFile(t *testing.T, more string) string {
 	t.Helper()

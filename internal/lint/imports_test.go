@@ -40,6 +40,7 @@ var rules = []rule{
 	{[]string{"api/plan/...", "api/query/..."}, []string{"api/resource", "api/live", "api/attach", "api/attach/files"}, nil, "a plan has no effects"},
 	{[]string{"api/..."}, []string{"api"}, nil, "only the port knows HTTP"},
 	{[]string{"plugins/..."}, []string{"plugins/..."}, []string{"plugins", "plugins/kit/..."}, "a plugin uses no other plugin"},
+	{[]string{"cmd/...", "node/...", "api/..."}, []string{"plugins/..."}, []string{"plugins", "plugins/kit/...", "plugins/dispatch"}, "only plugins/standard imports a plugin, and only main imports that"},
 	{program, []string{"internal/servers", "internal/freeport", "internal/mutants", "node/nodetest", "plugins/kit/mailer/mailtest"}, nil, "that is for tests"},
 	{[]string{"scripts/internal/checker", "scripts/internal/clients", "internal/servers"}, program, nil, "a checker must not depend on the code that it checks"},
 }
@@ -80,6 +81,9 @@ func refusal(from, to string) string {
 	upward := from == "plugins/changes" && to == "api/query" // the last one
 	if top != other && floors[top] <= floors[other] && !upward {
 		return fmt.Sprintf("%s is not on a floor beneath %s", other, top)
+	}
+	if from == "plugins/standard" && other == "plugins" || from == "cmd/quinto" && to == "plugins/standard" {
+		return ""
 	}
 	for _, r := range rules {
 		if matchesAny(r.from, from) && matchesAny(r.to, to) && !matchesAny(r.except, to) && !slices.Contains(forTests, from) {
@@ -178,6 +182,16 @@ func TestImportRulesFindMistakes(t *testing.T) {
 		{"plugins/webhook", "quinto/plugins", false},
 		{"plugins/webhook", "quinto/plugins/history", true},
 		{"plugins/webhook", "quinto/cluster", true},
+		{"plugins/webhook", "quinto/plugins/standard", true},
+		{"plugins/standard", "quinto/plugins/webhook", false},
+		{"cmd/quinto", "quinto/plugins/standard", false},
+		{"cmd/quinto", "quinto/plugins/webhook", true},
+		{"cmd/command", "quinto/plugins/standard", true},
+		{"cmd/command", "quinto/plugins/accounts", true},
+		{"node", "quinto/plugins/prometheus", true},
+		{"node", "quinto/plugins/dispatch", false},
+		{"api/plan", "quinto/plugins/history", true},
+		{"scripts/faults", "quinto/plugins/webhook", false},
 		{"plugins", "quinto/api", true},
 		{"internal/config", "quinto/fsm", true},
 		{"internal/trace", "quinto/fsm/canon", true},

@@ -56,6 +56,7 @@ type Accounts struct {
 	mailPolicy *accountmail.Policy
 	signUps    *rate.Limit
 	policy     PasswordPolicy
+	examples   examples
 }
 
 var (
@@ -63,6 +64,7 @@ var (
 	_ plugins.Validator          = (*Accounts)(nil)
 	_ plugins.KindProvider       = (*Accounts)(nil)
 	_ plugins.CapabilityProvider = (*Accounts)(nil)
+	_ plugins.CommandProvider    = (*Accounts)(nil)
 	_ plugins.BeforeCommit       = (*Accounts)(nil)
 )
 
@@ -127,7 +129,8 @@ func (a *Accounts) Capabilities() []plugins.Capability {
 func (a *Accounts) Kinds() []plugins.Kind {
 	kind := plugins.Kind{Name: kindName, Plural: "accounts", Permissions: []string{"read", "write"}, ValidID: validID,
 		Doc:       plugins.KindDoc{Properties: `{"password":{"title":"Password","type":"string"}}`, Required: []string{passwordField}},
-		NeedsData: true, Check: check, Scope: a.scope, Complete: a.complete, User: userOf}
+		NeedsData: true, Check: check, Scope: a.scope, Complete: a.complete, User: userOf, Exposure: a.examples.exposure}
+	kind.KeepTombstones = !a.anyName // they tell which names were used before
 	kind.Credentials = []string{passwordField, emailField, pendingField, validatedField}
 	if !a.mailPolicy.Required {
 		kind.ValidID = kintoID

@@ -11,27 +11,9 @@ import (
 	"quinto/plugins/kit/stamp"
 )
 
-// ModuleName is the name of this plugin in `includes`.
-const ModuleName = moduleName
-
-// NamePattern describes the names that ValidName accepts.
-const NamePattern = "^[a-zA-Z0-9][+.@a-zA-Z0-9_-]*$"
-
-// ValidName reports whether an account may have this name.
-func ValidName(name string) bool { return validID(name) }
-
-// Hash returns the hash of a password, as an account stores it. The error says that the password
-// is empty or too long. It takes a quarter of a second of processor time.
-func Hash(password string) (string, error) {
-	if password == "" || len(password) > maxPasswordBytes {
-		return "", fmt.Errorf("a password must have 1 to %d bytes", maxPasswordBytes)
-	}
-	return hashPassword(password)
-}
-
-// CheckSpelling refuses a name under which another account signs in. A second account would hide the
+// checkSpelling refuses a name under which another account signs in. A second account would hide the
 // first one, and leave it the old password.
-func CheckSpelling(s *plugins.Settings, r fsm.Reader, name string) error {
+func checkSpelling(s *plugins.Settings, r fsm.Reader, name string) error {
 	addresses, err := s.Flag(accountmail.RequiredSetting, false)
 	meant, failed := accountmail.AccountName(addresses, name, r)
 	if err = errors.Join(err, failed); err != nil || meant == name {
@@ -44,10 +26,10 @@ func CheckSpelling(s *plugins.Settings, r fsm.Reader, name string) error {
 	return err
 }
 
-// Upsert returns the operations with which `create-user` creates or replaces an account. As in Kinto,
+// upsert returns the operations with which `create-user` creates or replaces an account. As in Kinto,
 // all data of an existing account except the password is lost. So are its one-time codes. Errors come
 // from r.
-func Upsert(r fsm.Reader, name, hash string) ([]fsm.Op, error) {
+func upsert(r fsm.Reader, name, hash string) ([]fsm.Op, error) {
 	old, err := r.Get(root.Child(name))
 	if err != nil {
 		return nil, err

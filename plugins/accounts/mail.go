@@ -19,18 +19,16 @@ import (
 )
 
 // MailModule sends the mails to users, and has the endpoints for their keys. It needs no line in
-// `includes`: the node loads it if SendsMail says so.
+// `includes`: the settings for mails turn it on.
 const MailModule = accountmail.Name
 
 // maxResetBytes limits the body of a request for a new password.
 const maxResetBytes = 16 << 10
 
 func init() {
-	plugins.Register(plugins.Module{Name: MailModule, Settings: accountmail.Settings + " " + config.ConfirmSetting, New: func() any { return new(mails) }})
+	plugins.Register(plugins.Module{Name: MailModule, Settings: accountmail.Settings + " " + config.ConfirmSetting,
+		Auto: accountmail.Wanted, New: func() any { return new(mails) }})
 }
-
-// SendsMail reports whether the settings turn mails to users on.
-func SendsMail(s *plugins.Settings) bool { return accountmail.Wanted(s) }
 
 // mails is the plugin MailModule.
 type mails struct {

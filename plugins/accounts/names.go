@@ -16,9 +16,6 @@ import (
 // settings or by users who shared something with a deleted account of that name. So strangers
 // cannot take these names, unless the settings allow it.
 
-// List is the list of the accounts. Its tombstones tell which names were used before.
-const List = root
-
 // Privileged returns the sorted names of the accounts among principals. These are the accounts
 // that the settings give rights to.
 func Privileged(principals []string) (names []string) {

@@ -2,6 +2,7 @@ package accounts
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"net/netip"
 	"slices"
@@ -26,15 +27,15 @@ func (a *Accounts) maySignUp(ctx context.Context) error {
 	return &plugins.Error{Status: http.StatusForbidden, Message: "Only an administrator can create accounts on this server."}
 }
 
-// ExamplePassword is the password in the examples of the documentation.
-const ExamplePassword = "secret"
+// examplePassword is the password in the examples of the documentation.
+const examplePassword = "secret"
 
 // exampleNames are the accounts that these examples create.
 var exampleNames = []string{"admin", "alice", "ann", "bob", "me"}
 
-// Examples finds accounts that were made by an example and still have its password, which everybody
+// examples finds accounts that were made by an example and still have its password, which everybody
 // can read (OWASP ASVS 4.0, 2.5.4). The zero value is ready, and safe for concurrent use.
-type Examples struct {
+type examples struct {
 	mu    sync.Mutex
 	tried map[string]verdict // by name
 }
@@ -44,9 +45,9 @@ type verdict struct {
 	match bool
 }
 
-// Left returns the names of such accounts. Each password that it has not seen before takes a quarter
-// of a second of processor time. Errors come from r.
-func (e *Examples) Left(r fsm.Reader) (names []string, err error) {
+// exposure returns a sentence for each such account. Each password that it has not seen before takes a
+// quarter of a second of processor time. Errors come from r.
+func (e *examples) exposure(r fsm.Reader) (lines []string, err error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.tried == nil {
@@ -58,11 +59,11 @@ func (e *Examples) Left(r fsm.Reader) (names []string, err error) {
 			return nil, err
 		}
 		if hash := field(o.Data, passwordField); hash != e.tried[name].hash {
-			e.tried[name] = verdict{hash, matches(hash, ExamplePassword)}
+			e.tried[name] = verdict{hash, matches(hash, examplePassword)}
 		}
 		if e.tried[name].match {
-			names = append(names, name)
+			lines = append(lines, fmt.Sprintf("strangers can sign in as %s, who has the password of the documentation (quinto create-user -u %[1]s sets another)", name))
 		}
 	}
-	return names, nil
+	return lines, nil
 }

@@ -16,10 +16,8 @@ import (
 
 	"quinto/fsm"
 	"quinto/plugins"
+	_ "quinto/plugins/standard"
 	"quinto/scripts/internal/testcluster"
-
-	_ "quinto/plugins/exec"
-	_ "quinto/plugins/gatekeeper"
 )
 
 // This program is also a quinto with two plugins that do nothing, built as

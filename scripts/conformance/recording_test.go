@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"quinto/cmd/command"
+	_ "quinto/plugins/people"
+	_ "quinto/plugins/webhook"
 
 	_ "quinto/plugins/accounts"
 	_ "quinto/plugins/admin"

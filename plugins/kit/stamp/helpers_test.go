@@ -18,11 +18,14 @@ import (
 
 	"github.com/pquerna/otp/totp"
 
+	"golang.org/x/crypto/bcrypt"
+
 	"quinto/fsm/canon"
 	"quinto/node"
 	"quinto/node/nodetest"
 	plugin "quinto/plugins/accounts"
 	"quinto/plugins/kit/mailer/mailtest"
+	_ "quinto/plugins/people"
 
 	_ "quinto/plugins/admin"
 	_ "quinto/plugins/openid"
@@ -114,8 +117,8 @@ func (w *world) command(name string, in, out any) {
 // createUser is `quinto create-user`. It returns the header.
 func (w *world) createUser(name, password string) string {
 	w.t.Helper()
-	hash, _ := plugin.Hash(password)
-	w.command(node.CallCreateUser, node.UserRequest{Name: name, Hash: hash}, nil)
+	hash, _ := bcrypt.GenerateFromPassword([]byte(password), bcrypt.MinCost)
+	w.command("create-user", map[string]string{"name": name, "hash": string(hash)}, nil)
 	return basic(name, password)
 }
 

@@ -99,7 +99,7 @@ func TestTheNameIsNoAddressAfterAnOperatorsPassword(t *testing.T) {
 		if w.newUser(account).askToReset(); len(w.smtp.Find(u.name, "#quinto=reset:")) > 0 {
 			t.Errorf("after a %s, the old mailbox gets a key", e.name)
 		}
-		err := node.Ask(t.Context(), w.socket, node.CallCreateUser, node.UserRequest{Name: strings.ToUpper(u.name), Hash: "x"}, nil)
+		err := node.Ask(t.Context(), w.socket, "create-user", map[string]string{"name": strings.ToUpper(u.name), "hash": "x"}, nil)
 		if err == nil || !strings.Contains(err.Error(), u.name) {
 			t.Errorf("create-user with other capitals: %v", err)
 		}

@@ -1,0 +1,62 @@
+package command
+
+import (
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"quinto/node"
+	"quinto/plugins"
+)
+
+// pluginCommands returns the commands of all plugins that the program has.
+func pluginCommands() (all []*cobra.Command) {
+	for _, m := range plugins.Registered().Modules() {
+		if p, ok := m.New().(plugins.CommandProvider); ok {
+			for _, command := range p.Commands() {
+				all = append(all, pluginCommand(m.Name, command))
+			}
+		}
+	}
+	return all
+}
+
+func pluginCommand(module string, command plugins.Command) *cobra.Command {
+	var f adminFlags
+	c := &cobra.Command{
+		Use: command.Name, Short: command.Short, Long: command.Long, Args: cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error {
+			settings, err := f.load(c)
+			if err != nil {
+				return err
+			}
+			args := map[string]string{}
+			for _, flag := range command.Flags {
+				if given := c.Flags().Lookup(flag.Name); given.Changed {
+					args[flag.Name] = given.Value.String()
+				}
+			}
+			if command.Prepare != nil {
+				in := plugins.Invocation{Flags: args, Settings: node.PluginSettings(f.options(settings), module),
+					Stdin: c.InOrStdin(), Stdout: c.OutOrStdout(), Stderr: c.ErrOrStderr()}
+				if f.quiet {
+					in.Stdout = io.Discard
+				}
+				if args, err = command.Prepare(&in); err != nil {
+					return err
+				}
+			}
+			var output string
+			if err = f.call(c.Context(), settings, command.Name, args, &output); err == nil && output != "" {
+				_, err = fmt.Fprintln(c.OutOrStdout(), output)
+			}
+			return err
+		},
+	}
+	f.add(c)
+	for _, flag := range command.Flags {
+		c.Flags().StringP(flag.Name, flag.Shorthand, "", flag.Usage)
+	}
+	return c
+}
