@@ -3,9 +3,9 @@
 //   node scripts/csv/page.mjs FILE [ENCODING]
 import { readFileSync } from "node:fs";
 import { stringify } from "../../plugins/admin/web/src/api/json.js";
-import { decode } from "../../plugins/admin/web/src/data/import/decode.js";
-import { decimalIn, matchFields, recordsOf } from "../../plugins/admin/web/src/data/import/match.js";
-import { readRecords } from "../../plugins/admin/web/src/data/import/read.js";
+import { decode } from "../../plugins/admin/web/src/objects/formats/decode.js";
+import { decimalIn, matchFields, recordsOf } from "../../plugins/admin/web/src/objects/formats/match.js";
+import { readRecords } from "../../plugins/admin/web/src/objects/formats/read.js";
 
 const [name, encoding] = process.argv.slice(2);
 const source = readRecords(decode(readFileSync(name), encoding), { name });

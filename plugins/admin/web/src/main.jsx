@@ -3,9 +3,9 @@ import { useEffect, useState } from 'preact/hooks';
 import { session } from './api/session.js';
 import { greet, hello } from './api/service.js';
 import { Frame } from './app/frame.jsx';
-import { Keys } from './app/keys.jsx';
-import { Login } from './app/login.jsx';
-import { Palette } from './search/palette.jsx';
+import { Keys } from './ui/keys.jsx';
+import { Login } from './features/login/index.jsx';
+import { Palette } from './app/palette.jsx';
 import { Questions } from './ui/dialog.jsx';
 import { Toasts } from './ui/toast.jsx';
 

@@ -3,9 +3,9 @@ import { useEffect } from 'preact/hooks';
 import { hello } from '../api/service.js';
 import { common, frame as text, sections as names } from '../text.js';
 import { Icon } from '../ui/icon.jsx';
-import { Account } from './account.jsx';
+import { Account } from '../ui/account.jsx';
 import { Notices } from './notices.jsx';
-import { route } from './router.js';
+import { route } from '../ui/router.js';
 import { sectionAt, sections } from './sections.js';
 
 const root = document.documentElement.dataset;

@@ -1,8 +1,8 @@
 // The sections on the left. Each one is a folder of src with an index.jsx. All except the first are
 // loaded when they are first shown.
-import { sees, steers, troubled } from '../cluster/rights.js';
+import { sees, steers, troubled } from '../features/cluster/rights.js';
 import { Data } from '../data/index.jsx';
-import { alarm, hooks } from '../hooks/state.js';
+import { alarm, hooks } from '../features/hooks/state.js';
 import { sections as text } from '../text.js';
 import { lazy } from '../ui/lazy.jsx';
 

@@ -1,5 +1,5 @@
 // Controls that narrow what a screen shows. Their values are parameters of the address.
-import { go, route, withQuery } from '../app/router.js';
+import { go, route, withQuery } from './router.js';
 
 /** The props of a control whose value is a parameter of the address. */
 export const bound = (name) => ({

@@ -3,20 +3,20 @@ import { useEffect, useState } from 'preact/hooks';
 import { list as listPath, groupPath } from '../../api/paths.js';
 import { readonly } from '../../api/service.js';
 import { Tabs } from '../../app/frame.jsx';
-import { go, route, withQuery } from '../../app/router.js';
+import { go, route, withQuery } from '../../ui/router.js';
 import { common, groups as groupText } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
 import { Dialog } from '../../ui/dialog.jsx';
 import { Empty, Failure, Loading } from '../../ui/states.jsx';
 import { Table } from '../../ui/table.jsx';
 import { say } from '../../ui/toast.jsx';
-import { Access } from '../access/index.jsx';
-import { nameOfPrincipal, principalOf } from '../access/principals.js';
-import { Conflict } from '../edit/conflict.jsx';
-import { draftOf, release } from '../edit/draft.js';
-import { Form } from '../edit/form.jsx';
-import { remove } from '../edit/save.js';
-import { useSaving } from '../edit/saving.js';
+import { Access } from '../../features/access/index.jsx';
+import { nameOfPrincipal, principalOf } from '../../objects/principals.js';
+import { Conflict } from '../../objects/edit/conflict.jsx';
+import { draftOf, release } from '../../objects/edit/draft.js';
+import { Form } from '../../objects/edit/form.jsx';
+import { remove } from '../../objects/edit/save.js';
+import { useSaving } from '../../objects/edit/saving.js';
 import { useObjects } from './useobjects.js';
 
 export function Groups({ bucket, onNew }) {

@@ -1,9 +1,9 @@
 // A bucket: its collections, groups, access, history and settings.
 import { useEffect, useState } from 'preact/hooks';
 import { Head } from '../../app/frame.jsx';
-import { useKeys } from '../../app/keys.jsx';
-import { href, route } from '../../app/router.js';
-import { useWebhooks } from '../../hooks/visible.js';
+import { useKeys } from '../../ui/keys.jsx';
+import { href, route } from '../../ui/router.js';
+import { useWebhooks } from '../../features/hooks/visible.js';
 import { bucket as text, common } from '../../text.js';
 import { lazy } from '../../ui/lazy.jsx';
 import { Make } from '../make.jsx';

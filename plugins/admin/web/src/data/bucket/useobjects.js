@@ -1,5 +1,5 @@
 import { useEffect, useMemo } from 'preact/hooks';
-import { ObjectList } from '../objects.js';
+import { ObjectList } from '../../objects/list/objects.js';
 
 /** Reads and follows a short list. New objects appear at once. */
 export function useObjects(path, options = {}) {

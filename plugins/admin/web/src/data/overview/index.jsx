@@ -5,16 +5,16 @@ import { curl } from '../../api/curl.js';
 import { parsePath } from '../../api/paths.js';
 import { session } from '../../api/session.js';
 import { Head } from '../../app/frame.jsx';
-import { href } from '../../app/router.js';
-import { sees, steers, troubled } from '../../cluster/rights.js';
-import { alarm } from '../../hooks/state.js';
+import { href } from '../../ui/router.js';
+import { sees, steers, troubled } from '../../features/cluster/rights.js';
+import { alarm } from '../../features/hooks/state.js';
 import { common, overview as text } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
 import { Line } from '../../ui/copy.jsx';
 import { Icon } from '../../ui/icon.jsx';
 import { Empty, Loading } from '../../ui/states.jsx';
-import { buckets, pins, recent } from '../buckets.js';
-import { Ago } from '../records/value.jsx';
+import { buckets, pins, recent } from '../../objects/buckets.js';
+import { Ago } from '../../objects/list/value.jsx';
 
 const shown = 12; // changes
 const searched = 200; // revisions to search for them

@@ -2,15 +2,15 @@ import { stringify } from '../../api/json.js';
 import { origin } from '../../api/client.js';
 import { list } from '../../api/paths.js';
 import { readonly } from '../../api/service.js';
-import { go, href } from '../../app/router.js';
+import { go, href } from '../../ui/router.js';
 import { record as text } from '../../text.js';
 import { copy } from '../../ui/copy.jsx';
 import { Menu } from '../../ui/menu.jsx';
 import { say } from '../../ui/toast.jsx';
-import { isFile, withFileOf } from '../attachment/file.js';
-import { mayLose } from '../attachment/requests.js';
-import { newDraft, release } from '../edit/draft.js';
-import { editable, remove } from '../edit/save.js';
+import { isFile, withFileOf } from '../../objects/attachment/file.js';
+import { mayLose } from '../../objects/attachment/requests.js';
+import { newDraft, release } from '../../objects/edit/draft.js';
+import { editable, remove } from '../../objects/edit/save.js';
 
 /** The actions for a record. */
 export function RecordMenu({ ids, draft, onDeleted }) {

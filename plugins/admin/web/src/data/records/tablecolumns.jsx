@@ -1,9 +1,9 @@
 // Makes the columns for ui/table.jsx.
-import { go, withQuery } from '../../app/router.js';
+import { go, withQuery } from '../../ui/router.js';
 import { records as text } from '../../text.js';
-import { plain, titleOf, typeOf } from './columns.js';
-import { quoted, unquoted } from './filters.js';
-import { Ago, at, Value } from './value.jsx';
+import { plain, titleOf, typeOf } from '../../objects/list/columns.js';
+import { quoted, unquoted } from '../../objects/list/filters.js';
+import { Ago, at, Value } from '../../objects/list/value.jsx';
 
 const longList = 500_000; // records: sorting more takes a second or longer
 const changedWidth = 120; // px

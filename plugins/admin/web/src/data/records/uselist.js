@@ -1,6 +1,6 @@
 import { useLayoutEffect, useMemo, useRef } from 'preact/hooks';
 import { list as listPath } from '../../api/paths.js';
-import { ObjectList } from '../objects.js';
+import { ObjectList } from '../../objects/list/objects.js';
 
 /**
  * Reads the records with a filter, an order and some fields. Until they arrive, it returns the previous list.
