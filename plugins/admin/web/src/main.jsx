@@ -1,12 +1,12 @@
 import { render } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
-import { session } from './api/session.js';
 import { greet, hello } from './api/service.js';
+import { session } from './api/session.js';
 import { Frame } from './app/frame.jsx';
-import { Keys } from './ui/keys.jsx';
-import { Login } from './features/login/index.jsx';
 import { Palette } from './app/palette.jsx';
+import { Login } from './features/login/index.jsx';
 import { Questions } from './ui/dialog.jsx';
+import { Keys } from './ui/keys.jsx';
 import { Toasts } from './ui/toast.jsx';
 
 const { title, color } = document.documentElement.dataset;

@@ -115,3 +115,10 @@ export function basic(name, password) {
   const bytes = new TextEncoder().encode(`${name}:${password}`);
   return 'Basic ' + btoa(Array.from(bytes, (b) => String.fromCharCode(b)).join(''));
 }
+
+/** The short name of a user: alice for account:alice. */
+export const nameOf = (user = '') => {
+  const [kind, ...rest] = user.split(':');
+  if (!rest.length || kind === 'quinto') return user; // quinto:admin is not account:admin
+  return kind === 'basicauth' ? rest.join(':').slice(0, 8) : rest.join(':');
+};

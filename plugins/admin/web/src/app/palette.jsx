@@ -1,9 +1,10 @@
 // The search that Ctrl K opens.
 import { signal } from '@preact/signals';
-import { useKeys } from '../ui/keys.jsx';
 import { search as text } from '../text.js';
 import { Dialog } from '../ui/dialog.jsx';
+import { useKeys } from '../ui/keys.jsx';
 import { lazy } from '../ui/lazy.jsx';
+import { sections } from './sections.js';
 
 const Find = lazy(() => import('../more.js'), 'Find');
 const shown = signal(false);
@@ -14,7 +15,7 @@ export function Palette() {
   if (!shown.value) return null;
   return (
     <Dialog title={text.title} onClose={close}>
-      <Find onOpen={close} />
+      <Find sections={sections} onOpen={close} />
     </Dialog>
   );
 }

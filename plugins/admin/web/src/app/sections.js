@@ -1,7 +1,7 @@
-// The sections on the left. Each one is a folder of src with an index.jsx. All except the first are
-// loaded when they are first shown.
-import { sees, steers, troubled } from '../features/cluster/rights.js';
+// The sections on the left. Each one is a folder with an index.jsx. All except the first are in
+// features, and are loaded when they are first shown.
 import { Data } from '../data/index.jsx';
+import { sees, steers, troubled } from '../features/cluster/rights.js';
 import { alarm, hooks } from '../features/hooks/state.js';
 import { sections as text } from '../text.js';
 import { lazy } from '../ui/lazy.jsx';
@@ -13,7 +13,7 @@ import { lazy } from '../ui/lazy.jsx';
  * @property {string} icon
  * @property {() => boolean} [shown] whether the user can use it; by default everybody can
  * @property {() => boolean} [alarm] whether something there needs the user's attention
- * @property {any} Screen
+ * @property {any} Screen gets all sections as the prop `sections`
  */
 
 /** @type {Section[]} */

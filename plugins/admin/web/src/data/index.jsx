@@ -1,9 +1,9 @@
 // The section Data: the tree on the left, and next to it the overview, a bucket or a collection.
 import { useEffect, useState } from 'preact/hooks';
 import { readonly } from '../api/service.js';
-import { route } from '../ui/router.js';
-import { lazy } from '../ui/lazy.jsx';
 import { buckets } from '../objects/buckets.js';
+import { lazy } from '../ui/lazy.jsx';
+import { route } from '../ui/router.js';
 import { Make } from './make.jsx';
 import { Overview } from './overview/index.jsx';
 import { Tree } from './tree.jsx';

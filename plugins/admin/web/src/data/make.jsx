@@ -1,14 +1,14 @@
 // The dialog for new buckets, collections and groups.
 import { useState } from 'preact/hooks';
 import { list, path } from '../api/paths.js';
-import { go, href } from '../ui/router.js';
+import { loadBuckets } from '../objects/buckets.js';
+import { validId } from '../objects/edit/form.jsx';
+import { create } from '../objects/edit/save.js';
 import { common, make as text } from '../text.js';
 import { Button } from '../ui/button.jsx';
 import { Dialog } from '../ui/dialog.jsx';
 import { Field } from '../ui/field.jsx';
-import { loadBuckets } from '../objects/buckets.js';
-import { validId } from '../objects/edit/form.jsx';
-import { create } from '../objects/edit/save.js';
+import { go, href } from '../ui/router.js';
 
 const addresses = {
   bucket: (ids) => href(['data', ...ids]),

@@ -1,11 +1,11 @@
 import { useEffect, useState } from 'preact/hooks';
 import { session } from '../api/session.js';
-import { href, route } from '../ui/router.js';
+import { buckets, failure, findBuckets, loadBuckets, moreBuckets, nextBuckets, openBucket, pins } from '../objects/buckets.js';
 import { tree as text } from '../text.js';
 import { Button } from '../ui/button.jsx';
 import { Icon } from '../ui/icon.jsx';
+import { href, route } from '../ui/router.js';
 import { Failure, Loading } from '../ui/states.jsx';
-import { buckets, failure, findBuckets, loadBuckets, moreBuckets, nextBuckets, openBucket, pins } from '../objects/buckets.js';
 
 const pause = 300; // ms after the last key, before the server is asked
 

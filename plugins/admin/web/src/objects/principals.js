@@ -2,7 +2,7 @@
 import { get } from '../api/client.js';
 import { parsePath } from '../api/paths.js';
 import { can } from '../api/service.js';
-import { nameOf } from '../ui/account.jsx';
+import { nameOf } from '../api/session.js';
 import { access as text } from '../text.js';
 
 export const everyone = 'system.Everyone';

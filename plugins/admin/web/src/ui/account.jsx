@@ -1,18 +1,11 @@
 // The menu at the top right of each screen: the user, the theme, and signing out.
-import { session, signOut } from '../api/session.js';
+import { nameOf, session, signOut } from '../api/session.js';
 import { frame as text } from '../text.js';
 import { ask } from './dialog.jsx';
-import { Menu } from './menu.jsx';
 import { showKeys } from './keys.jsx';
+import { Menu } from './menu.jsx';
 import { setTheme, theme } from './theme.js';
 import { anyUnsaved } from './unsaved.js';
-
-/** The short name of a user: alice for account:alice. */
-export const nameOf = (user = '') => {
-  const [kind, ...rest] = user.split(':');
-  if (!rest.length || kind === 'quinto') return user; // quinto:admin is not account:admin
-  return kind === 'basicauth' ? rest.join(':').slice(0, 8) : rest.join(':');
-};
 
 const icons = { system: 'screen', light: 'sun', dark: 'moon' };
 

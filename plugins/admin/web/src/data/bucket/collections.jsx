@@ -2,12 +2,12 @@ import { useEffect, useState } from 'preact/hooks';
 import { batch } from '../../api/client.js';
 import { list as listPath } from '../../api/paths.js';
 import { readonly } from '../../api/service.js';
-import { go, href } from '../../ui/router.js';
 import { bucket as text, count } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
+import { go, href } from '../../ui/router.js';
 import { Empty, Failure, Loading } from '../../ui/states.jsx';
 import { Table } from '../../ui/table.jsx';
-import { Ago } from '../../objects/list/value.jsx';
+import { Ago } from '../../ui/time.jsx';
 import { useObjects } from './useobjects.js';
 
 const counted = 100; // number of collections whose records are counted

@@ -2,21 +2,21 @@
 import { useEffect, useState } from 'preact/hooks';
 import { list as listPath, groupPath } from '../../api/paths.js';
 import { readonly } from '../../api/service.js';
-import { Tabs } from '../../app/frame.jsx';
-import { go, route, withQuery } from '../../ui/router.js';
-import { common, groups as groupText } from '../../text.js';
-import { Button } from '../../ui/button.jsx';
-import { Dialog } from '../../ui/dialog.jsx';
-import { Empty, Failure, Loading } from '../../ui/states.jsx';
-import { Table } from '../../ui/table.jsx';
-import { say } from '../../ui/toast.jsx';
 import { Access } from '../../features/access/index.jsx';
-import { nameOfPrincipal, principalOf } from '../../objects/principals.js';
 import { Conflict } from '../../objects/edit/conflict.jsx';
 import { draftOf, release } from '../../objects/edit/draft.js';
 import { Form } from '../../objects/edit/form.jsx';
 import { remove } from '../../objects/edit/save.js';
 import { useSaving } from '../../objects/edit/saving.js';
+import { nameOfPrincipal, principalOf } from '../../objects/principals.js';
+import { common, groups as groupText } from '../../text.js';
+import { Button } from '../../ui/button.jsx';
+import { Dialog } from '../../ui/dialog.jsx';
+import { Tabs } from '../../ui/head.jsx';
+import { go, route, withQuery } from '../../ui/router.js';
+import { Empty, Failure, Loading } from '../../ui/states.jsx';
+import { Table } from '../../ui/table.jsx';
+import { say } from '../../ui/toast.jsx';
 import { useObjects } from './useobjects.js';
 
 export function Groups({ bucket, onNew }) {

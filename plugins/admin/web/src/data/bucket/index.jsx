@@ -1,11 +1,11 @@
 // A bucket: its collections, groups, access, history and settings.
 import { useEffect, useState } from 'preact/hooks';
-import { Head } from '../../app/frame.jsx';
-import { useKeys } from '../../ui/keys.jsx';
-import { href, route } from '../../ui/router.js';
 import { useWebhooks } from '../../features/hooks/visible.js';
 import { bucket as text, common } from '../../text.js';
+import { Head } from '../../ui/head.jsx';
+import { useKeys } from '../../ui/keys.jsx';
 import { lazy } from '../../ui/lazy.jsx';
+import { href, route } from '../../ui/router.js';
 import { Make } from '../make.jsx';
 import { Collections } from './collections.jsx';
 import { Groups } from './groups.jsx';

@@ -1,15 +1,15 @@
 // A collection, with its views as tabs.
 import { useLayoutEffect } from 'preact/hooks';
-import { Head } from '../../app/frame.jsx';
-import { href, route } from '../../ui/router.js';
 import { useWebhooks } from '../../features/hooks/visible.js';
+import { pins, togglePin, visited } from '../../objects/buckets.js';
+import { load, shown } from '../../objects/collection.js';
 import { collection as text, common } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
+import { Head } from '../../ui/head.jsx';
 import { lazy } from '../../ui/lazy.jsx';
+import { href, route } from '../../ui/router.js';
 import { Failure, Loading } from '../../ui/states.jsx';
-import { pins, togglePin, visited } from '../../objects/buckets.js';
 import { Records } from '../records/index.jsx';
-import { load, shown } from '../../objects/collection.js';
 
 const Access = lazy(() => import('../../more.js'), 'Access');
 const Indexes = lazy(() => import('../../more.js'), 'Indexes');

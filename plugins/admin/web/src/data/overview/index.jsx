@@ -4,17 +4,17 @@ import { get } from '../../api/client.js';
 import { curl } from '../../api/curl.js';
 import { parsePath } from '../../api/paths.js';
 import { session } from '../../api/session.js';
-import { Head } from '../../app/frame.jsx';
-import { href } from '../../ui/router.js';
 import { sees, steers, troubled } from '../../features/cluster/rights.js';
 import { alarm } from '../../features/hooks/state.js';
+import { buckets, pins, recent } from '../../objects/buckets.js';
 import { common, overview as text } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
 import { Line } from '../../ui/copy.jsx';
+import { Head } from '../../ui/head.jsx';
 import { Icon } from '../../ui/icon.jsx';
+import { href } from '../../ui/router.js';
 import { Empty, Loading } from '../../ui/states.jsx';
-import { buckets, pins, recent } from '../../objects/buckets.js';
-import { Ago } from '../../objects/list/value.jsx';
+import { Ago } from '../../ui/time.jsx';
 
 const shown = 12; // changes
 const searched = 200; // revisions to search for them

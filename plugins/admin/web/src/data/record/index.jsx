@@ -1,18 +1,9 @@
 // One record next to the list: its form, JSON, history, access and requests.
-import { useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
-import { follow } from '../../api/live.js';
+import { useEffect, useLayoutEffect, useMemo, useRef } from 'preact/hooks';
 import { isObject } from '../../api/json.js';
+import { follow } from '../../api/live.js';
 import { list, path } from '../../api/paths.js';
 import { can, readonly } from '../../api/service.js';
-import { useKeys } from '../../ui/keys.jsx';
-import { Tabs } from '../../app/frame.jsx';
-import { go, route, withQuery } from '../../ui/router.js';
-import { common, record as text } from '../../text.js';
-import { Button } from '../../ui/button.jsx';
-import { Icon } from '../../ui/icon.jsx';
-import { lazy } from '../../ui/lazy.jsx';
-import { Failure, Loading } from '../../ui/states.jsx';
-import { say } from '../../ui/toast.jsx';
 import { withFileOf } from '../../objects/attachment/file.js';
 import { Attachment, hasAttachment, needsFile } from '../../objects/attachment/index.jsx';
 import { Code } from '../../objects/edit/code.jsx';
@@ -23,6 +14,15 @@ import { Form } from '../../objects/edit/form.jsx';
 import { differences } from '../../objects/edit/merge.js';
 import { editable } from '../../objects/edit/save.js';
 import { useSaving } from '../../objects/edit/saving.js';
+import { common, record as text } from '../../text.js';
+import { Button } from '../../ui/button.jsx';
+import { Tabs } from '../../ui/head.jsx';
+import { Icon } from '../../ui/icon.jsx';
+import { useKeys } from '../../ui/keys.jsx';
+import { lazy } from '../../ui/lazy.jsx';
+import { go, route, withQuery } from '../../ui/router.js';
+import { Failure, Loading } from '../../ui/states.jsx';
+import { say } from '../../ui/toast.jsx';
 import { RecordMenu } from './menu.jsx';
 
 const Access = lazy(() => import('../../more.js'), 'Access');

@@ -1,16 +1,16 @@
-import { stringify } from '../../api/json.js';
 import { origin } from '../../api/client.js';
+import { stringify } from '../../api/json.js';
 import { list } from '../../api/paths.js';
 import { readonly } from '../../api/service.js';
-import { go, href } from '../../ui/router.js';
-import { record as text } from '../../text.js';
-import { copy } from '../../ui/copy.jsx';
-import { Menu } from '../../ui/menu.jsx';
-import { say } from '../../ui/toast.jsx';
 import { isFile, withFileOf } from '../../objects/attachment/file.js';
 import { mayLose } from '../../objects/attachment/requests.js';
 import { newDraft, release } from '../../objects/edit/draft.js';
 import { editable, remove } from '../../objects/edit/save.js';
+import { record as text } from '../../text.js';
+import { copy } from '../../ui/copy.jsx';
+import { Menu } from '../../ui/menu.jsx';
+import { go, href } from '../../ui/router.js';
+import { say } from '../../ui/toast.jsx';
 
 /** The actions for a record. */
 export function RecordMenu({ ids, draft, onDeleted }) {

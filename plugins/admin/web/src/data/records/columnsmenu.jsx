@@ -4,13 +4,13 @@ import { get } from '../../api/client.js';
 import { put } from '../../api/json.js';
 import { list } from '../../api/paths.js';
 import { readonly } from '../../api/service.js';
-import { go, withQuery } from '../../ui/router.js';
+import { share } from '../../objects/collection.js';
+import { allFields, chosenColumns, titleOf } from '../../objects/list/columns.js';
 import { columns as text } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
 import { Check } from '../../ui/field.jsx';
 import { Popover } from '../../ui/popover.jsx';
-import { share } from '../../objects/collection.js';
-import { allFields, chosenColumns, titleOf } from '../../objects/list/columns.js';
+import { go, withQuery } from '../../ui/router.js';
 
 const probe = 20; // records in which to look for fields
 

@@ -1,12 +1,12 @@
 import { curl } from '../../api/curl.js';
 import { list } from '../../api/paths.js';
 import { readonly } from '../../api/service.js';
+import { setFilter } from '../../objects/list/filterbar.jsx';
+import { formatFilters, parseFilters } from '../../objects/list/filters.js';
 import { importing, records as text } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
 import { Line } from '../../ui/copy.jsx';
 import { Empty } from '../../ui/states.jsx';
-import { setFilter } from '../../objects/list/filterbar.jsx';
-import { formatFilters, parseFilters } from '../../objects/list/filters.js';
 
 /** Shown if a list is empty: how to add records, or how to find more. */
 export function NoRecords({ ids, filter, onNew, onImport }) {

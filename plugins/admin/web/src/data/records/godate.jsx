@@ -1,11 +1,11 @@
 // Shows the records as from a date. The server finds the place without reading the newer ones.
 import { useState } from 'preact/hooks';
-import { go, withQuery } from '../../ui/router.js';
+import { Moment } from '../../objects/list/filterbar.jsx';
+import { formatFilters, parseFilters } from '../../objects/list/filters.js';
 import { common, records as text } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
 import { Dialog, show } from '../../ui/dialog.jsx';
-import { Moment } from '../../objects/list/filterbar.jsx';
-import { formatFilters, parseFilters } from '../../objects/list/filters.js';
+import { go, withQuery } from '../../ui/router.js';
 
 // The same as _before, but a condition that users can see and change.
 const before = { field: 'last_modified', comparison: 'lt_' };

@@ -1,9 +1,10 @@
 // Makes the columns for ui/table.jsx.
-import { go, withQuery } from '../../ui/router.js';
-import { records as text } from '../../text.js';
 import { plain, titleOf, typeOf } from '../../objects/list/columns.js';
 import { quoted, unquoted } from '../../objects/list/filters.js';
-import { Ago, at, Value } from '../../objects/list/value.jsx';
+import { at, Value } from '../../objects/list/value.jsx';
+import { records as text } from '../../text.js';
+import { go, withQuery } from '../../ui/router.js';
+import { Ago } from '../../ui/time.jsx';
 
 const longList = 500_000; // records: sorting more takes a second or longer
 const changedWidth = 120; // px

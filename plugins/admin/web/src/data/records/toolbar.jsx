@@ -2,16 +2,16 @@
 import { useState } from 'preact/hooks';
 import { curl } from '../../api/curl.js';
 import { readonly } from '../../api/service.js';
+import { SearchBox } from '../../features/indexes/searchbox.jsx';
+import { FilterBar } from '../../objects/list/filterbar.jsx';
 import { count, importing, records as text } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
 import { copy } from '../../ui/copy.jsx';
 import { Menu } from '../../ui/menu.jsx';
-import { SearchBox } from '../../features/indexes/searchbox.jsx';
 import { ColumnsMenu } from './columnsmenu.jsx';
-import { Export } from './lazyexport.js';
-import { FilterBar } from '../../objects/list/filterbar.jsx';
 import { goToDate } from './godate.jsx';
 import { openImport } from './importing.jsx';
+import { Export } from './lazyexport.js';
 import { Views } from './views.jsx';
 
 export function Toolbar({ ids, meta, fields, list, filter, sort, onNew }) {

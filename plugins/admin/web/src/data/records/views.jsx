@@ -3,13 +3,13 @@
 import { useState } from 'preact/hooks';
 import { isObject, put } from '../../api/json.js';
 import { readonly } from '../../api/service.js';
-import { kept } from '../../ui/kept.js';
-import { go, withQuery } from '../../ui/router.js';
+import { share } from '../../objects/collection.js';
 import { common, views as text } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
 import { Check, Field } from '../../ui/field.jsx';
+import { kept } from '../../ui/kept.js';
 import { Popover } from '../../ui/popover.jsx';
-import { share } from '../../objects/collection.js';
+import { go, withQuery } from '../../ui/router.js';
 
 const most = 100; // shared views to list
 

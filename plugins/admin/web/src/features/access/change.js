@@ -4,10 +4,10 @@ import { batch, get, request } from '../../api/client.js';
 import { list } from '../../api/paths.js';
 import { hello } from '../../api/service.js';
 import { session } from '../../api/session.js';
+import { authenticated, everyone, isLastWrite, nameOfPrincipal } from '../../objects/principals.js';
 import { access as text, common } from '../../text.js';
 import { ask } from '../../ui/dialog.jsx';
 import { nameOfObject } from './place.js';
-import { authenticated, everyone, isLastWrite, nameOfPrincipal } from '../../objects/principals.js';
 
 const headers = { 'Content-Type': 'application/json-patch+json' };
 

@@ -1,11 +1,10 @@
 import { useEffect, useId, useState } from 'preact/hooks';
-import { session } from '../../api/session.js';
-import { nameOf } from '../../ui/account.jsx';
+import { nameOf, session } from '../../api/session.js';
+import { authenticated, everyone, explain, nameOfPrincipal, principalOf } from '../../objects/principals.js';
 import { access as text } from '../../text.js';
 import { Field } from '../../ui/field.jsx';
 import { Icon } from '../../ui/icon.jsx';
 import { accessTo, nameOfObject } from './place.js';
-import { authenticated, everyone, explain, nameOfPrincipal, principalOf } from '../../objects/principals.js';
 
 const pause = 250; // ms after the last key, before the server is asked
 const most = 5; // reasons to list

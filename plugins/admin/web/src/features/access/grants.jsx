@@ -1,11 +1,11 @@
 import { readonly } from '../../api/service.js';
 import { session } from '../../api/session.js';
+import { grantsOf, nameOfPrincipal } from '../../objects/principals.js';
 import { access as text } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
 import { canLeave } from './change.js';
 import { Source } from './explain.jsx';
 import { nameOfObject } from './place.js';
-import { grantsOf, nameOfPrincipal } from '../../objects/principals.js';
 
 /**
  * Everybody who has access, and what gives it: this object, those above it, and the settings.

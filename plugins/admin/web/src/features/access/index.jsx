@@ -4,9 +4,10 @@ import { get } from '../../api/client.js';
 import { groupPath, list } from '../../api/paths.js';
 import { readonly } from '../../api/service.js';
 import { session } from '../../api/session.js';
-import { href } from '../../ui/router.js';
+import { explain, nameOfPrincipal } from '../../objects/principals.js';
 import { access as text } from '../../text.js';
 import { copy } from '../../ui/copy.jsx';
+import { href } from '../../ui/router.js';
 import { Failure, Loading } from '../../ui/states.jsx';
 import { say } from '../../ui/toast.jsx';
 import { agreed, patch } from './change.js';
@@ -14,7 +15,6 @@ import { Explain } from './explain.jsx';
 import { Grants } from './grants.jsx';
 import { keepsWriters, takeLeftovers } from './leftovers.js';
 import { placeOf } from './place.js';
-import { explain, nameOfPrincipal } from '../../objects/principals.js';
 import { Share } from './share.jsx';
 
 /** Reads who has access, which is null if the user cannot see it, and the groups of the bucket. */

@@ -3,11 +3,11 @@
 import { batch, get, ifMatch } from '../../api/client.js';
 import { list } from '../../api/paths.js';
 import { can, hello } from '../../api/service.js';
+import { nameOfPrincipal } from '../../objects/principals.js';
 import { access as text } from '../../text.js';
 import { ask } from '../../ui/dialog.jsx';
 import { say } from '../../ui/toast.jsx';
 import { start } from '../bulk/running.jsx';
-import { nameOfPrincipal } from '../../objects/principals.js';
 
 const mostChanges = 10_000;
 

@@ -1,7 +1,7 @@
 // Where access comes from: objects, and the settings of the server.
 import { groupPath, parsePath, path } from '../../api/paths.js';
-import { href } from '../../ui/router.js';
 import { common } from '../../text.js';
+import { href } from '../../ui/router.js';
 
 /** The object whose access is shown: a bucket, a collection, a record, or a group of the bucket ids[0]. */
 export function placeOf(ids, group) {

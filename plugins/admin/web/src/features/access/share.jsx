@@ -1,8 +1,8 @@
 import { useState } from 'preact/hooks';
+import { authenticated, everyone, permissionsOf, principalOf } from '../../objects/principals.js';
 import { access as text } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
 import { Field } from '../../ui/field.jsx';
-import { authenticated, everyone, permissionsOf, principalOf } from '../../objects/principals.js';
 
 /**
  * Gives a permission to a person, a group or everybody.

@@ -2,13 +2,13 @@
 import { useEffect, useState } from 'preact/hooks';
 import { get, request } from '../../api/client.js';
 import { readonly } from '../../api/service.js';
-import { Head } from '../../app/frame.jsx';
-import { backups as text, count as number, size, span } from '../../text.js';
-import { Ago, moment } from '../../objects/list/value.jsx';
+import { backups as text, count as number, size } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
 import { Line } from '../../ui/copy.jsx';
 import { Field } from '../../ui/field.jsx';
+import { Head } from '../../ui/head.jsx';
 import { Empty, Failure, Loading } from '../../ui/states.jsx';
+import { Ago, moment } from '../../ui/time.jsx';
 import { say } from '../../ui/toast.jsx';
 
 const busyPause = 1000; // ms between requests while something is being done

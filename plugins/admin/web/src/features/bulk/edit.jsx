@@ -1,8 +1,8 @@
 // Changes fields of many records: first the steps, then a preview, then the work.
 import { useState } from 'preact/hooks';
+import { Differences } from '../../objects/edit/differences.jsx';
 import { bulk as text, common } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
-import { Differences } from '../../objects/edit/differences.jsx';
 import { useReading } from './reading.js';
 import { start } from './running.jsx';
 import { emptyStep, ready, Steps } from './steps.jsx';

@@ -2,8 +2,8 @@
 import { batch, head, service } from '../../api/client.js';
 import { list, path } from '../../api/paths.js';
 import { snapshot } from '../../api/snapshot.js';
-import { bulk as text } from '../../text.js';
 import { editable } from '../../objects/edit/save.js';
+import { bulk as text } from '../../text.js';
 
 const mostBytes = 200 * 1024 * 1024; // kept in memory
 const dearer = 10; // a record that is read by its id takes as long as this many in a list

@@ -1,6 +1,6 @@
+import { download, formats } from '../../objects/formats/formats.js';
 import { bulk as text } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
-import { download, formats } from '../../objects/formats/formats.js';
 
 const listed = 50; // the file has all of them
 

@@ -1,12 +1,12 @@
 // Does the work: shows how far it is, what was skipped and why, and offers an undo.
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { batch, service } from '../../api/client.js';
-import { watchUnsaved } from '../../ui/unsaved.js';
+import { mayLose } from '../../objects/attachment/requests.js';
 import { bulk as text, common, record } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
 import { Dialog, show } from '../../ui/dialog.jsx';
 import { say } from '../../ui/toast.jsx';
-import { mayLose } from '../../objects/attachment/requests.js';
+import { watchUnsaved } from '../../ui/unsaved.js';
 import { Reasons } from './reasons.jsx';
 import { Work } from './work.js';
 

@@ -1,15 +1,15 @@
 // The steps of a bulk edit: which field to set, remove or rename.
 import { useId, useMemo } from 'preact/hooks';
 import { put } from '../../api/json.js';
-import { bulk as text, form } from '../../text.js';
-import { Button } from '../../ui/button.jsx';
-import { Field } from '../../ui/field.jsx';
+import { kinds } from '../../objects/form/add.jsx';
 import { FormContext } from '../../objects/form/context.js';
 import { Member } from '../../objects/form/member.jsx';
-import { kinds } from '../../objects/form/members.jsx';
 import { initial, mainType, memberAt, schemaFor } from '../../objects/form/schema.js';
 import { plain } from '../../objects/list/columns.js';
 import { fromInput, toInput } from '../../objects/list/filters.js';
+import { bulk as text, form } from '../../text.js';
+import { Button } from '../../ui/button.jsx';
+import { Field } from '../../ui/field.jsx';
 
 /** @typedef {import('./writes.js').Edit & {kind?: string}} Step kind: of a field that no record has yet */
 

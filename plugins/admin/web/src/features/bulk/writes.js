@@ -1,6 +1,6 @@
 // Makes the requests that change records, and those that undo them.
-import { isObject, put, same } from '../../api/json.js';
 import { ifMatch, ifNew } from '../../api/conditions.js';
+import { isObject, same } from '../../api/json.js';
 import { isFile } from '../../objects/attachment/file.js';
 import { merge, putAt } from '../../objects/edit/merge.js';
 

@@ -2,10 +2,6 @@
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { isObject } from '../../api/json.js';
 import { path as pathOf } from '../../api/paths.js';
-import { common, record as text } from '../../text.js';
-import { place } from '../../ui/popover.jsx';
-import { Failure, Loading } from '../../ui/states.jsx';
-import { say } from '../../ui/toast.jsx';
 import { Conflict } from '../../objects/edit/conflict.jsx';
 import { draftOf, release } from '../../objects/edit/draft.js';
 import { Foot } from '../../objects/edit/foot.jsx';
@@ -17,6 +13,10 @@ import { Member } from '../../objects/form/member.jsx';
 import { memberAt } from '../../objects/form/schema.js';
 import { titleOf } from '../../objects/list/columns.js';
 import { at } from '../../objects/list/value.jsx';
+import { common, record as text } from '../../text.js';
+import { place } from '../../ui/popover.jsx';
+import { Failure, Loading } from '../../ui/states.jsx';
+import { say } from '../../ui/toast.jsx';
 
 /**
  * @param {object} props

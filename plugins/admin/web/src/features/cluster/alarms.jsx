@@ -1,7 +1,7 @@
 // What is wrong, with the row of the manual about it.
 import manual from '../../../../../../docs/reference/messages.md';
-import { Icon } from '../../ui/icon.jsx';
 import { cluster as text } from '../../text.js';
+import { Icon } from '../../ui/icon.jsx';
 
 /** Returns the row of the manual's table of alarms that is about a message. */
 const rowOf = (message) =>

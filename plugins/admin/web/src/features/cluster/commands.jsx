@@ -1,6 +1,6 @@
 // Commands for what is not safe in a browser, ready to copy.
-import { Line } from '../../ui/copy.jsx';
 import { commands as text } from '../../text.js';
+import { Line } from '../../ui/copy.jsx';
 
 /** Returns a name that no member has: n4 after n3. */
 function newName(members) {

@@ -1,9 +1,9 @@
 // The section Cluster: the nodes, what is wrong with them, and orders.
 import { useEffect } from 'preact/hooks';
 import { readonly } from '../../api/service.js';
-import { Head } from '../../app/frame.jsx';
 import { cluster as text, count as number } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
+import { Head } from '../../ui/head.jsx';
 import { Failure, Loading } from '../../ui/states.jsx';
 import { Alarms } from './alarms.jsx';
 import { Chart } from './chart.jsx';

@@ -1,9 +1,9 @@
 // Leads through a restart of all nodes.
 import { useState } from 'preact/hooks';
+import { cluster as names, restart as text } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
 import { Dialog } from '../../ui/dialog.jsx';
 import { status } from './store.js';
-import { cluster as names, restart as text } from '../../text.js';
 import { answers, nextRestart } from './votes.js';
 
 /** Kept while the page is open: each node is restarted when it has started at another time than here. */

@@ -2,10 +2,10 @@
 import { signal } from '@preact/signals';
 import { get, request } from '../../api/client.js';
 import { can, hello } from '../../api/service.js';
+import { cluster as text } from '../../text.js';
 import { say } from '../../ui/toast.jsx';
 import { durations, quantile } from './metrics.js';
 import { judge, steers } from './rights.js';
-import { cluster as text } from '../../text.js';
 
 const every = 2000; // ms
 const measureEvery = 10_000; // ms

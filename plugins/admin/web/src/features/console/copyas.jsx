@@ -1,8 +1,8 @@
 // A request that users can copy in several languages.
 import { snippets } from '../../api/snippets.js';
+import { apiConsole as text } from '../../text.js';
 import { copy, Line } from '../../ui/copy.jsx';
 import { Menu } from '../../ui/menu.jsx';
-import { apiConsole as text } from '../../text.js';
 
 /** @param {{request: import('../../api/snippets.js').Request}} props */
 export function CopyAs({ request, ...button }) {

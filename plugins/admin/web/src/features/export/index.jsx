@@ -3,14 +3,14 @@ import { useEffect, useState } from 'preact/hooks';
 import { curl } from '../../api/curl.js';
 import { list } from '../../api/paths.js';
 import { snapshot } from '../../api/snapshot.js';
+import { shown } from '../../objects/collection.js';
+import { download, formats } from '../../objects/formats/formats.js';
+import { at } from '../../objects/list/value.jsx';
 import { common, count, exporting as text } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
 import { Line } from '../../ui/copy.jsx';
 import { Dialog } from '../../ui/dialog.jsx';
 import { Check, Field } from '../../ui/field.jsx';
-import { shown } from '../../objects/collection.js';
-import { download, formats } from '../../objects/formats/formats.js';
-import { at } from '../../objects/list/value.jsx';
 
 const mostBytes = 200 * 1024 * 1024; // kept in memory
 

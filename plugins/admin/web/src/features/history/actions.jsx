@@ -1,13 +1,13 @@
 // What the history of a bucket, a collection or a record offers besides its entries.
 import { useState } from 'preact/hooks';
 import { readonly } from '../../api/service.js';
-import { go, href } from '../../ui/router.js';
+import { buckets } from '../../objects/buckets.js';
+import { Moment } from '../../objects/list/filterbar.jsx';
 import { common, past, undoing } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
 import { Dialog, show } from '../../ui/dialog.jsx';
 import { Field } from '../../ui/field.jsx';
-import { buckets } from '../../objects/buckets.js';
-import { Moment } from '../../objects/list/filterbar.jsx';
+import { go, href } from '../../ui/router.js';
 import { openUndoing } from './undoing.jsx';
 
 const minute = 60_000;

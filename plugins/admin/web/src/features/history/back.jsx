@@ -1,12 +1,12 @@
 // Brings records back as they were: first a preview, then the work.
 import { useEffect, useState } from 'preact/hooks';
+import { Differences } from '../../objects/edit/differences.jsx';
+import { Value } from '../../objects/list/value.jsx';
 import { common, past as text, undoing } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
 import { Dialog, show } from '../../ui/dialog.jsx';
 import { Reasons } from '../bulk/reasons.jsx';
 import { start } from '../bulk/running.jsx';
-import { Value } from '../../objects/list/value.jsx';
-import { Differences } from '../../objects/edit/differences.jsx';
 import { First } from './preview.jsx';
 import { plain, planPast } from './reading.js';
 

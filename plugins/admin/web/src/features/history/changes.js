@@ -2,9 +2,9 @@
 import { batch, get, nextPage, service } from '../../api/client.js';
 import { stringify } from '../../api/json.js';
 import { list, parsePath, path } from '../../api/paths.js';
-import { nameOf } from '../../ui/account.jsx';
-import { bulk, history as text } from '../../text.js';
+import { nameOf } from '../../api/session.js';
 import { editable } from '../../objects/edit/save.js';
+import { bulk, history as text } from '../../text.js';
 import { planOf, stateOf } from './plan.js';
 import { Without } from './without.js';
 

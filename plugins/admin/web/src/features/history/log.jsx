@@ -3,19 +3,19 @@ import { useEffect, useRef, useState } from 'preact/hooks';
 import { get } from '../../api/client.js';
 import { list, parsePath } from '../../api/paths.js';
 import { can } from '../../api/service.js';
-import { nameOf } from '../../ui/account.jsx';
-import { go, href, route, withQuery } from '../../ui/router.js';
+import { nameOf } from '../../api/session.js';
+import { create, editable } from '../../objects/edit/save.js';
+import { titleFields, titleIn } from '../../objects/list/columns.js';
+import { quoted } from '../../objects/list/filters.js';
 import { common, history as text } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
 import { Check } from '../../ui/field.jsx';
+import { go, href, route, withQuery } from '../../ui/router.js';
 import { Empty, Failure, Loading } from '../../ui/states.jsx';
+import { Ago } from '../../ui/time.jsx';
 import { say } from '../../ui/toast.jsx';
-import { create, editable } from '../../objects/edit/save.js';
-import { titleFields, titleIn } from '../../objects/list/columns.js';
-import { Ago } from '../../objects/list/value.jsx';
 import { Actions } from './actions.jsx';
 import { Off } from './off.jsx';
-import { quoted } from '../../objects/list/filters.js';
 
 const page = 50;
 

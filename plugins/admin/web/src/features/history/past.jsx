@@ -1,17 +1,18 @@
 // A collection as it was at an earlier time, with what has changed since. Records can be brought back.
 import { useEffect, useMemo, useState } from 'preact/hooks';
 import { readonly } from '../../api/service.js';
-import { Tabs } from '../../app/frame.jsx';
-import { go, href, route, withQuery } from '../../ui/router.js';
-import { common, count, past as text, selected } from '../../text.js';
-import { Button } from '../../ui/button.jsx';
-import { Empty, Failure, Loading } from '../../ui/states.jsx';
-import { Table } from '../../ui/table.jsx';
 import { shown } from '../../objects/collection.js';
 import { guessedFields, ownFields, titleOf, widthsOf } from '../../objects/list/columns.js';
 import { Moment } from '../../objects/list/filterbar.jsx';
 import { useSelection } from '../../objects/list/selection.js';
-import { at as valueAt, moment, Value } from '../../objects/list/value.jsx';
+import { at as valueAt, Value } from '../../objects/list/value.jsx';
+import { common, count, past as text, selected } from '../../text.js';
+import { Button } from '../../ui/button.jsx';
+import { Tabs } from '../../ui/head.jsx';
+import { go, href, route, withQuery } from '../../ui/router.js';
+import { Empty, Failure, Loading } from '../../ui/states.jsx';
+import { Table } from '../../ui/table.jsx';
+import { moment } from '../../ui/time.jsx';
 import { openBack, RowDialog } from './back.jsx';
 import { readPast } from './reading.js';
 

@@ -1,8 +1,8 @@
 // Makes the writes that undo the changes of one user.
 import { same } from '../../api/json.js';
-import { create, remove, replace } from '../bulk/writes.js';
 import { differences } from '../../objects/edit/merge.js';
 import { history as text } from '../../text.js';
+import { create, remove, replace } from '../bulk/writes.js';
 
 /** @typedef {import('./without.js').State} State */
 

@@ -1,6 +1,6 @@
 // Shows what bringing things back will do, before anything is written.
-import { bulk, undoing as text } from '../../text.js';
 import { Differences } from '../../objects/edit/differences.jsx';
+import { bulk, undoing as text } from '../../text.js';
 import { permissionsOf } from './plan.js';
 
 const shown = 5;

@@ -1,10 +1,10 @@
 // Reads a collection as it was, and what the page needs to bring records back.
 import { batch, get } from '../../api/client.js';
 import { stringify } from '../../api/json.js';
-import { objects } from '../../api/stream.js';
 import { list, path } from '../../api/paths.js';
-import { bulk, past as text } from '../../text.js';
+import { objects } from '../../api/stream.js';
 import { editable } from '../../objects/edit/save.js';
+import { bulk, past as text } from '../../text.js';
 import { compare, planBack } from './compare.js';
 
 const mostBytes = 200 * 1024 * 1024; // kept in memory

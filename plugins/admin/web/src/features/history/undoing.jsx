@@ -1,15 +1,14 @@
 // Undoes all that one user did in some time: first a preview, then the work.
 import { useEffect, useId, useState } from 'preact/hooks';
-import { session } from '../../api/session.js';
-import { nameOf } from '../../ui/account.jsx';
+import { nameOf, session } from '../../api/session.js';
+import { Moment } from '../../objects/list/filterbar.jsx';
+import { principalOf } from '../../objects/principals.js';
 import { common, undoing as text } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
 import { Dialog, show } from '../../ui/dialog.jsx';
 import { Field } from '../../ui/field.jsx';
-import { principalOf } from '../../objects/principals.js';
 import { Reasons } from '../bulk/reasons.jsx';
 import { start } from '../bulk/running.jsx';
-import { Moment } from '../../objects/list/filterbar.jsx';
 import { undoOf } from './changes.js';
 import { First } from './preview.jsx';
 

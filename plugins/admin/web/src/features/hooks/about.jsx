@@ -1,9 +1,9 @@
 // What happens with a listener, in words.
-import { condition as text, hooks as words, meanings, soon as time, time as amounts } from '../../text.js';
 import { parsePath } from '../../api/paths.js';
-import { nameOf } from '../../ui/account.jsx';
-import { href } from '../../ui/router.js';
+import { nameOf } from '../../api/session.js';
+import { condition as text, hooks as words, meanings, soon as time, time as amounts } from '../../text.js';
 import { Icon } from '../../ui/icon.jsx';
+import { href } from '../../ui/router.js';
 import { conditionOf, plainError, soonest } from './condition.js';
 import { hooks } from './state.js';
 

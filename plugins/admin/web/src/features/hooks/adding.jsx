@@ -1,13 +1,13 @@
 // Adds a webhook. One for all data needs lines in the settings of each node, which are shown to copy.
 // One for a bucket or a collection is a form there.
 import { useEffect, useState } from 'preact/hooks';
-import { go, href } from '../../ui/router.js';
 import { buckets, loadBuckets } from '../../objects/buckets.js';
 import { adding as text, common } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
 import { Line } from '../../ui/copy.jsx';
 import { Dialog } from '../../ui/dialog.jsx';
 import { Field } from '../../ui/field.jsx';
+import { go, href } from '../../ui/router.js';
 import { newSecret } from './secret.js';
 
 /** @param {{metadata: boolean, onClose: () => void}} props metadata: whether buckets may declare webhooks */

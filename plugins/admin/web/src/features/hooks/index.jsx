@@ -1,16 +1,16 @@
 // The section Hooks: the event listeners of the server, and one of them.
 import { can } from '../../api/service.js';
-import { Head } from '../../app/frame.jsx';
-import { go, href, route } from '../../ui/router.js';
+import { hooks as text } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
 import { Line } from '../../ui/copy.jsx';
+import { Head } from '../../ui/head.jsx';
+import { useRepeated } from '../../ui/repeated.js';
+import { go, href, route } from '../../ui/router.js';
 import { Empty, Failure, Loading } from '../../ui/states.jsx';
 import { Adding } from './adding.jsx';
 import { List } from './list.jsx';
 import { One } from './one.jsx';
-import { useRepeated } from '../../ui/repeated.js';
 import { failure, hooks, look } from './state.js';
-import { hooks as text } from '../../text.js';
 
 const address = href(['hooks']);
 

@@ -1,14 +1,14 @@
 // The changes that were given up. They can be sent again.
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { parsePath } from '../../api/paths.js';
-import { href } from '../../ui/router.js';
-import { Ago } from '../../objects/list/value.jsx';
+import { oneHook as text } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
+import { href } from '../../ui/router.js';
+import { Ago } from '../../ui/time.jsx';
 import { say } from '../../ui/toast.jsx';
 import { Place } from './about.jsx';
 import { plainError } from './condition.js';
-import { order } from './orders.jsx';
-import { oneHook as text } from '../../text.js';
+import { order } from './state.js';
 
 /**
  * Tells the user what became of the changes that were sent again. What the receiver has taken is no longer in the

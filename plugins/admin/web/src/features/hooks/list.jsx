@@ -1,9 +1,9 @@
 // The table of all listeners. Those that need help are at the top when it opens, and then each row
 // keeps its place.
 import { useRef } from 'preact/hooks';
-import { href } from '../../ui/router.js';
 import { count, hooks as text } from '../../text.js';
 import { Icon } from '../../ui/icon.jsx';
+import { href } from '../../ui/router.js';
 import { Sentence, titleOf } from './about.jsx';
 import { byNeed, conditionOf } from './condition.js';
 import { Orders } from './orders.jsx';

@@ -1,17 +1,17 @@
 // One listener: what is wrong, what fails, what was given up, and the newest deliveries.
 import { useEffect, useState } from 'preact/hooks';
 import { get } from '../../api/client.js';
-import { Head } from '../../app/frame.jsx';
-import { href } from '../../ui/router.js';
-import { moment } from '../../objects/list/value.jsx';
+import { hooks as common, oneHook as text, orders } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
+import { Head } from '../../ui/head.jsx';
+import { href } from '../../ui/router.js';
 import { Failure, Loading } from '../../ui/states.jsx';
+import { moment } from '../../ui/time.jsx';
 import { Condition, Place, titleOf, until } from './about.jsx';
 import { plainError } from './condition.js';
 import { Letters } from './letters.jsx';
 import { Orders, tests } from './orders.jsx';
 import { failure, hooks } from './state.js';
-import { hooks as common, oneHook as text, orders } from '../../text.js';
 
 const first = 20; // deliveries that are shown at once
 

@@ -1,27 +1,19 @@
 // The buttons that control a listener.
 import { signal } from '@preact/signals';
 import { useState } from 'preact/hooks';
-import { request } from '../../api/client.js';
-import { go, href } from '../../ui/router.js';
 import { common, orders as text } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
 import { ask, Dialog } from '../../ui/dialog.jsx';
 import { Field } from '../../ui/field.jsx';
 import { Menu } from '../../ui/menu.jsx';
+import { go, href } from '../../ui/router.js';
 import { say } from '../../ui/toast.jsx';
 import { conditionOf, plainError } from './condition.js';
 import { Replay } from './replay.jsx';
-import { look } from './state.js';
+import { order } from './state.js';
 
 /** The result of the last test of each listener. */
 export const tests = signal({});
-
-/** Gives an order. The leader carries it out a moment later, and until then the listener has it in asked. */
-export async function order(name, what, body = {}) {
-  const { json } = await request('POST', `/__hooks__/${encodeURIComponent(name)}/${what}`, { body });
-  await look();
-  return json;
-}
 
 /** Gives an order, and says what happened. */
 async function attempt(name, what, done, undo) {

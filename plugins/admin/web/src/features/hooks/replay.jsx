@@ -1,13 +1,13 @@
 // Sends old changes again, from a time on. The dialog says before how many these are.
 import { useEffect, useState } from 'preact/hooks';
 import { get } from '../../api/client.js';
-import { moment } from '../../objects/list/value.jsx';
 import { common, replay as text } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
 import { Dialog } from '../../ui/dialog.jsx';
 import { Field } from '../../ui/field.jsx';
+import { moment } from '../../ui/time.jsx';
 import { say } from '../../ui/toast.jsx';
-import { order } from './orders.jsx';
+import { order } from './state.js';
 
 const hour = 3_600_000; // ms
 const typing = 300; // ms without a key before the server counts

@@ -1,6 +1,6 @@
 // What the server says about its event listeners.
 import { effect, signal } from '@preact/signals';
-import { get } from '../../api/client.js';
+import { get, request } from '../../api/client.js';
 import { session } from '../../api/session.js';
 import { needsHelp } from './help.js';
 
@@ -29,6 +29,13 @@ export async function look() {
     if ([401, 403, 404].includes(error.status)) hooks.value = null;
     failure.value = error;
   }
+}
+
+/** Gives an order. The leader carries it out a moment later, and until then the listener has it in asked. */
+export async function order(name, what, body = {}) {
+  const { json } = await request('POST', `/__hooks__/${encodeURIComponent(name)}/${what}`, { body });
+  await look();
+  return json;
 }
 
 /** Whether a listener needs somebody to look after it. */

@@ -3,13 +3,13 @@ import { useEffect, useState } from 'preact/hooks';
 import { get } from '../../api/client.js';
 import { list, path } from '../../api/paths.js';
 import { can } from '../../api/service.js';
+import { recordsOf } from '../../objects/formats/match.js';
 import { importing as text } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
 import { Check } from '../../ui/field.jsx';
 import { readIds } from '../bulk/read.js';
 import { Reasons } from '../bulk/reasons.jsx';
 import { start } from '../bulk/running.jsx';
-import { recordsOf } from '../../objects/formats/match.js';
 import { named, planner, validId } from './plan.js';
 
 const atOnce = 500; // records to check before the page can react again

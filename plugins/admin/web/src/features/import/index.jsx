@@ -3,15 +3,15 @@ import { useEffect, useMemo, useState } from 'preact/hooks';
 import { get } from '../../api/client.js';
 import { isObject } from '../../api/json.js';
 import { path } from '../../api/paths.js';
+import { shown } from '../../objects/collection.js';
+import { candidates, decode } from '../../objects/formats/decode.js';
+import { decimalIn, matchFields } from '../../objects/formats/match.js';
+import { readRecords, separators } from '../../objects/formats/read.js';
 import { common, importing as text } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
 import { Field } from '../../ui/field.jsx';
-import { shown } from '../../objects/collection.js';
 import { Checked } from './checked.jsx';
-import { candidates, decode } from '../../objects/formats/decode.js';
-import { decimalIn, matchFields } from '../../objects/formats/match.js';
 import { ways } from './plan.js';
-import { readRecords, separators } from '../../objects/formats/read.js';
 
 const mostBytes = 100 * 1024 * 1024; // kept in memory several times
 const mostListed = 500; // columns that can be renamed

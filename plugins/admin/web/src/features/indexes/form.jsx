@@ -1,9 +1,9 @@
 import { useState } from 'preact/hooks';
+import { splitNames } from '../../objects/list/filters.js';
 import { common, indexes as text } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
 import { Dialog } from '../../ui/dialog.jsx';
 import { Check, Field } from '../../ui/field.jsx';
-import { splitNames } from '../../objects/list/filters.js';
 import { nameFor } from './advice.js';
 
 /**

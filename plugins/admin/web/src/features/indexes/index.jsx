@@ -3,11 +3,11 @@ import { useState } from 'preact/hooks';
 import { get } from '../../api/client.js';
 import { list } from '../../api/paths.js';
 import { readonly } from '../../api/service.js';
-import { useRepeated } from '../../ui/repeated.js';
+import { change, share, shown } from '../../objects/collection.js';
 import { common, indexes as text, size } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
+import { useRepeated } from '../../ui/repeated.js';
 import { Empty, Failure, Loading } from '../../ui/states.jsx';
-import { change, share, shown } from '../../objects/collection.js';
 import { withIndex } from './advice.js';
 import { Form } from './form.jsx';
 

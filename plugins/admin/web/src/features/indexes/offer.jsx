@@ -1,7 +1,7 @@
 import { readonly } from '../../api/service.js';
+import { share } from '../../objects/collection.js';
 import { indexes as text } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
-import { share } from '../../objects/collection.js';
 import { advise, declaredIn, nameFor, withIndex } from './advice.js';
 
 const many = 10_000; // records: reading fewer is fast enough

@@ -1,6 +1,6 @@
 import { useLayoutEffect, useState } from 'preact/hooks';
-import { indexes as text } from '../../text.js';
 import { setFilter } from '../../objects/list/filterbar.jsx';
+import { indexes as text } from '../../text.js';
 import { searchIn } from './advice.js';
 
 /** Searches the text index of a collection, if it has one. The words become part of the filter. */

@@ -1,14 +1,14 @@
 // The section Audit: a search in the audit logs of all nodes, the newest event first.
 import { useEffect, useState } from 'preact/hooks';
 import { get } from '../../api/client.js';
-import { Head } from '../../app/frame.jsx';
-import { href, route, withQuery } from '../../ui/router.js';
-import { CopyAs } from '../console/copyas.jsx';
-import { moment } from '../../objects/list/value.jsx';
 import { audit as text } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
+import { Head } from '../../ui/head.jsx';
 import { bound, Pick, Words } from '../../ui/narrow.jsx';
+import { href, route, withQuery } from '../../ui/router.js';
 import { Empty, Failure, Loading } from '../../ui/states.jsx';
+import { moment } from '../../ui/time.jsx';
+import { CopyAs } from '../console/copyas.jsx';
 
 const pause = 250; // ms after a key, before the nodes are asked
 

@@ -1,16 +1,16 @@
 // The section Log: the newest lines of all nodes, the newest first.
 import { useRef, useState } from 'preact/hooks';
 import { get } from '../../api/client.js';
-import { Head } from '../../app/frame.jsx';
-import { route } from '../../ui/router.js';
-import { Silent } from '../cluster/silent.jsx';
 import { log as text } from '../../text.js';
-import { CopyAs } from '../console/copyas.jsx';
-import { moment } from '../../objects/list/value.jsx';
-import { useRepeated } from '../../ui/repeated.js';
 import { Button } from '../../ui/button.jsx';
+import { Head } from '../../ui/head.jsx';
 import { fits, Pick, Words } from '../../ui/narrow.jsx';
+import { useRepeated } from '../../ui/repeated.js';
+import { route } from '../../ui/router.js';
 import { Empty, Failure, Loading } from '../../ui/states.jsx';
+import { moment } from '../../ui/time.jsx';
+import { Silent } from '../cluster/silent.jsx';
+import { CopyAs } from '../console/copyas.jsx';
 
 const path = '/__log__';
 const kept = 1000; // lines of each node

@@ -8,10 +8,10 @@ import { common, login as text } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
 import { Line } from '../../ui/copy.jsx';
 import { Field } from '../../ui/field.jsx';
+import { Logo } from '../../ui/logo.jsx';
+import { go, route } from '../../ui/router.js';
 import { Loading } from '../../ui/states.jsx';
 import { say } from '../../ui/toast.jsx';
-import { Logo } from '../../app/frame.jsx';
-import { go, route } from '../../ui/router.js';
 
 const back = 'quinto.back';
 

@@ -1,15 +1,8 @@
 // The metadata of a collection or a bucket, and deleting it.
 import { useEffect, useState } from 'preact/hooks';
+import { request } from '../../api/client.js';
 import { list, path } from '../../api/paths.js';
 import { can, readonly } from '../../api/service.js';
-import { request } from '../../api/client.js';
-import { useKeys } from '../../ui/keys.jsx';
-import { go } from '../../ui/router.js';
-import { attachment, common, settings as text } from '../../text.js';
-import { Button } from '../../ui/button.jsx';
-import { ask } from '../../ui/dialog.jsx';
-import { Failure, Loading } from '../../ui/states.jsx';
-import { say } from '../../ui/toast.jsx';
 import { loadBuckets, pins, recent } from '../../objects/buckets.js';
 import { load } from '../../objects/collection.js';
 import { Conflict } from '../../objects/edit/conflict.jsx';
@@ -17,6 +10,13 @@ import { draftOf, release } from '../../objects/edit/draft.js';
 import { Foot } from '../../objects/edit/foot.jsx';
 import { Form } from '../../objects/edit/form.jsx';
 import { useSaving } from '../../objects/edit/saving.js';
+import { attachment, common, settings as text } from '../../text.js';
+import { Button } from '../../ui/button.jsx';
+import { ask } from '../../ui/dialog.jsx';
+import { useKeys } from '../../ui/keys.jsx';
+import { go } from '../../ui/router.js';
+import { Failure, Loading } from '../../ui/states.jsx';
+import { say } from '../../ui/toast.jsx';
 
 // The members that quinto and kinto-admin use. All others are shown below.
 const schemas = {

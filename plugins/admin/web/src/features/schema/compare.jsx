@@ -2,10 +2,10 @@
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { list, path } from '../../api/paths.js';
 import { snapshot } from '../../api/snapshot.js';
-import { href } from '../../ui/router.js';
+import { editable } from '../../objects/edit/save.js';
 import { count, schema as text } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
-import { editable } from '../../objects/edit/save.js';
+import { href } from '../../ui/router.js';
 
 /** How many records are read to check a schema, or to propose one. */
 export const most = 10_000;

@@ -1,9 +1,9 @@
 import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { isObject, put } from '../../api/json.js';
 import { readonly } from '../../api/service.js';
+import { Texts } from '../../objects/form/list.jsx';
 import { schema as text } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
-import { Texts } from '../../objects/form/list.jsx';
 import { changeField, moveField, typeName, types, withRequired, withType } from './fields.js';
 
 /**

@@ -1,10 +1,9 @@
 // Finds collections by name at once, and records by their id in the collections of all listed buckets.
 import { batch } from '../../api/client.js';
 import { groupPath, parsePath, path } from '../../api/paths.js';
-import { sections } from '../../app/sections.js';
-import { href } from '../../ui/router.js';
 import { allOpened, buckets, recent } from '../../objects/buckets.js';
 import { common, search as text } from '../../text.js';
+import { href } from '../../ui/router.js';
 
 /**
  * @typedef {object} Hit
@@ -29,7 +28,7 @@ export const everywhere = (query) =>
 const collectionHit = (bucket, id) => ({ icon: 'list', name: id, where: bucket, href: href(['data', bucket, id]) });
 
 /** @returns {Hit[]} screens, buckets and collections whose name contains all words */
-export function byName(query) {
+export function byName(query, sections) {
   const words = query
     .toLowerCase()
     .split(/[\s/]+/)

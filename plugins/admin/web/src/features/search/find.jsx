@@ -1,8 +1,8 @@
 import { useEffect, useId, useRef, useState } from 'preact/hooks';
-import { go } from '../../ui/router.js';
 import { buckets, loadBuckets } from '../../objects/buckets.js';
 import { search as text } from '../../text.js';
 import { Icon } from '../../ui/icon.jsx';
+import { go } from '../../ui/router.js';
 import { byId, byName, byUrl, everywhere } from './find.js';
 
 const pause = 250; // ms after the last key, before the server is asked
@@ -10,13 +10,14 @@ const pause = 250; // ms after the last key, before the server is asked
 /**
  * An input with the results below. The arrow keys choose a result, and Enter opens it.
  * @param {object} props
+ * @param {{name: string, label: string, icon: string}[]} props.sections are found by their label
  * @param {string} [props.query]
  * @param {(query: string) => void} [props.onChange]
  * @param {() => void} [props.onOpen]
  * @param {() => void} [props.onEnter] is called for Enter without a result: the screen has others. Without it, the last
  *   result leads to the search in texts.
  */
-export function Find({ query: initial = '', onChange = () => {}, onOpen = () => {}, onEnter }) {
+export function Find({ sections, query: initial = '', onChange = () => {}, onOpen = () => {}, onEnter }) {
   const [query, setQuery] = useState(initial);
   const [found, setFound] = useState({ hits: [], state: '' });
   const [at, setAt] = useState(0);
@@ -52,7 +53,7 @@ export function Find({ query: initial = '', onChange = () => {}, onOpen = () => 
       if (!signal.aborted) setFound({ hits, state: error.message });
     }
   };
-  const all = [...byUrl(query), ...byName(query), ...found.hits, ...(onEnter ? [] : everywhere(query))];
+  const all = [...byUrl(query), ...byName(query, sections), ...found.hits, ...(onEnter ? [] : everywhere(query))];
   const open = (hit) => {
     go(hit.href);
     onOpen();

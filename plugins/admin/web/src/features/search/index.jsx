@@ -1,13 +1,13 @@
-// The search screen. search/palette.jsx opens a part of it with Ctrl K.
+// The search screen. app/palette.jsx opens a part of it with Ctrl K.
 import { useRef } from 'preact/hooks';
-import { Head } from '../../app/frame.jsx';
-import { go, route, withQuery } from '../../ui/router.js';
 import { search as text } from '../../text.js';
+import { Head } from '../../ui/head.jsx';
+import { go, route, withQuery } from '../../ui/router.js';
 import { isText } from './find.js';
 import { Find } from './find.jsx';
 import { Texts } from './texts.jsx';
 
-export function Search() {
+export function Search({ sections }) {
   const query = route.value.query.get('q') ?? '';
   const first = useRef(null);
   return (
@@ -16,6 +16,7 @@ export function Search() {
       <div class="page">
         <p class="dim">{text.about}</p>
         <Find
+          sections={sections}
           query={query}
           onChange={(q) => route.value.path[0] === 'search' && go(withQuery({ q }), { replace: true })}
           onEnter={() => first.current && go(first.current)}

@@ -1,9 +1,9 @@
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { href } from '../../ui/router.js';
-import { Ago } from '../../objects/list/value.jsx';
 import { search as text } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
+import { href } from '../../ui/router.js';
 import { Failure } from '../../ui/states.jsx';
+import { Ago } from '../../ui/time.jsx';
 import { byText } from './texts.js';
 
 const nothing = { hits: [], searched: 0, next: undefined, busy: true, error: null };

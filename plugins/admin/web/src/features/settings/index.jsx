@@ -1,13 +1,13 @@
 // The section Settings: what counts on which node, and where it comes from.
 import { useEffect, useState } from 'preact/hooks';
 import { get } from '../../api/client.js';
-import { Head } from '../../app/frame.jsx';
-import { route } from '../../ui/router.js';
-import { Silent } from '../cluster/silent.jsx';
 import { nodeSettings as text } from '../../text.js';
-import { CopyAs } from '../console/copyas.jsx';
+import { Head } from '../../ui/head.jsx';
 import { fits, Pick, Words } from '../../ui/narrow.jsx';
+import { route } from '../../ui/router.js';
 import { Empty, Failure, Loading } from '../../ui/states.jsx';
+import { Silent } from '../cluster/silent.jsx';
+import { CopyAs } from '../console/copyas.jsx';
 
 const path = '/__settings__';
 

@@ -2,13 +2,13 @@
 import { useEffect, useState } from 'preact/hooks';
 import { get } from '../../api/client.js';
 import { readonly } from '../../api/service.js';
-import { go, href, route, withQuery } from '../../ui/router.js';
-import { Ago } from '../../objects/list/value.jsx';
+import { users as text } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
+import { go, href, route, withQuery } from '../../ui/router.js';
 import { Empty, Failure, Loading } from '../../ui/states.jsx';
 import { Table } from '../../ui/table.jsx';
+import { Ago } from '../../ui/time.jsx';
 import { NewAccount } from './password.jsx';
-import { users as text } from '../../text.js';
 
 const page = 100;
 const ahead = 50; // rows to load before the user scrolls to them

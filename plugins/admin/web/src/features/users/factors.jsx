@@ -4,15 +4,15 @@ import { get, request } from '../../api/client.js';
 import { addPasskey, passkeysWork } from '../../api/passkeys.js';
 import { can } from '../../api/service.js';
 import { session } from '../../api/session.js';
-import { Code } from '../login/index.jsx';
-import { Ago } from '../../objects/list/value.jsx';
 import { factors as text } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
 import { Line } from '../../ui/copy.jsx';
 import { ask, Dialog } from '../../ui/dialog.jsx';
 import { Field } from '../../ui/field.jsx';
 import { Failure, Loading } from '../../ui/states.jsx';
+import { Ago } from '../../ui/time.jsx';
 import { say } from '../../ui/toast.jsx';
+import { Code } from '../login/index.jsx';
 import { FormDialog } from './password.jsx';
 import { useProof } from './proof.jsx';
 

@@ -1,13 +1,13 @@
 // The section Users: accounts, locks, and the user's own sessions and second factor.
 import { can } from '../../api/service.js';
-import { Head } from '../../app/frame.jsx';
+import { locks, users as text } from '../../text.js';
+import { Head } from '../../ui/head.jsx';
 import { href, route } from '../../ui/router.js';
 import { Accounts } from './accounts.jsx';
 import { Factors } from './factors.jsx';
 import { Locks, mayLock } from './locks.jsx';
 import { Person } from './person.jsx';
 import { Sessions } from './sessions.jsx';
-import { locks, users as text } from '../../text.js';
 
 /** Addresses: /users, /users/-/PART and /users/PRINCIPAL. */
 export function Users() {

@@ -2,13 +2,13 @@
 import { useEffect, useState } from 'preact/hooks';
 import { get, request } from '../../api/client.js';
 import { session } from '../../api/session.js';
-import { href } from '../../ui/router.js';
-import { Ago, moment } from '../../objects/list/value.jsx';
 import { locks as text } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
 import { ask } from '../../ui/dialog.jsx';
 import { Field } from '../../ui/field.jsx';
+import { href } from '../../ui/router.js';
 import { Failure, Loading } from '../../ui/states.jsx';
+import { Ago, moment } from '../../ui/time.jsx';
 import { say } from '../../ui/toast.jsx';
 
 export const mayLock = () => Boolean(session.value?.administrator);

@@ -2,13 +2,13 @@
 import { useState } from 'preact/hooks';
 import { ifNew, request } from '../../api/client.js';
 import { basic, session, signOut } from '../../api/session.js';
-import { enter } from '../login/index.jsx';
 import { common, users as text } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
 import { copy } from '../../ui/copy.jsx';
 import { Dialog } from '../../ui/dialog.jsx';
 import { Field } from '../../ui/field.jsx';
 import { say } from '../../ui/toast.jsx';
+import { enter } from '../login/index.jsx';
 import { useProof } from './proof.jsx';
 
 /** Whether an account can have this name. */

@@ -2,12 +2,12 @@
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { request } from '../../api/client.js';
 import { readonly } from '../../api/service.js';
-import { nameOf } from '../../ui/account.jsx';
-import { Head } from '../../app/frame.jsx';
-import { go, href } from '../../ui/router.js';
+import { nameOf } from '../../api/session.js';
 import { access, common, users as text } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
 import { ask } from '../../ui/dialog.jsx';
+import { Head } from '../../ui/head.jsx';
+import { go, href } from '../../ui/router.js';
 import { say } from '../../ui/toast.jsx';
 import { LockOut, mayLock } from './locks.jsx';
 import { DeleteOwn, isOwn, NewPassword } from './password.jsx';

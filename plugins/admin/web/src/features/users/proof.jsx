@@ -2,11 +2,10 @@
 import { useEffect, useState } from 'preact/hooks';
 import { get, request } from '../../api/client.js';
 import { passkeySession, passkeysWork } from '../../api/passkeys.js';
-import { basic, session } from '../../api/session.js';
-import { nameOf } from '../../ui/account.jsx';
-import { Code } from '../login/index.jsx';
+import { basic, nameOf, session } from '../../api/session.js';
 import { users as text } from '../../text.js';
 import { Check, Field } from '../../ui/field.jsx';
+import { Code } from '../login/index.jsx';
 
 /**
  * Returns the fields that ask for the proof, and prove(use), which calls use with an Authorization

@@ -2,11 +2,11 @@
 import { useEffect, useState } from 'preact/hooks';
 import { get, request } from '../../api/client.js';
 import { signOut } from '../../api/session.js';
-import { Ago, moment } from '../../objects/list/value.jsx';
+import { sessions as text } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
 import { Failure, Loading } from '../../ui/states.jsx';
+import { Ago, moment } from '../../ui/time.jsx';
 import { say } from '../../ui/toast.jsx';
-import { sessions as text } from '../../text.js';
 
 export function Sessions() {
   const [all, setAll] = useState(null);

@@ -1,7 +1,7 @@
 import { isObject, same, stringify } from '../../api/json.js';
 import { history as text } from '../../text.js';
-import { differences, words } from './merge.js';
 import { nameOfPrincipal } from '../principals.js';
+import { differences, words } from './merge.js';
 
 const longText = 60;
 const most = 50; // differences to list

@@ -4,7 +4,7 @@ import { readonly } from '../../api/service.js';
 import { record as text } from '../../text.js';
 import { Field } from '../../ui/field.jsx';
 import { FormContext } from '../form/context.js';
-import { Members } from '../form/members.jsx';
+import { Members } from '../form/member.jsx';
 import { resolve } from '../form/schema.js';
 
 /** The ids that Kinto accepts. */

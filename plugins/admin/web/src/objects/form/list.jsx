@@ -1,13 +1,11 @@
-// Controls for lists.
+// Controls for lists of texts and of choices.
 import { useContext, useState } from 'preact/hooks';
 import { same } from '../../api/json.js';
 import { form as text } from '../../text.js';
-import { Button } from '../../ui/button.jsx';
 import { Check, Field } from '../../ui/field.jsx';
 import { Icon } from '../../ui/icon.jsx';
 import { FormContext } from './context.js';
-import { Member } from './member.jsx';
-import { choices, initial, resolve } from './schema.js';
+import { choices } from './schema.js';
 
 /** A list of texts. Enter or a comma adds the typed text, and Backspace removes the last one. */
 export function Texts({ value, onChange, field }) {
@@ -77,61 +75,3 @@ export function Choices({ schema, value, onChange, field }) {
     </fieldset>
   );
 }
-
-/** A list of any values, which can be moved. */
-export function List({ schema, ui, value, onChange, path, field }) {
-  const { root, readonly } = useContext(FormContext);
-  const items = resolve(schema.items, root);
-  const all = value ?? [];
-  const swap = (i, j) => onChange(all.with(i, all[j]).with(j, all[i]));
-  return (
-    <fieldset class="group">
-      <legend>
-        {field.label} {field.note}
-      </legend>
-      {(field.error || field.help) && <p class={`hint ${field.error ? 'bad' : ''}`}>{field.error || field.help}</p>}
-      {all.map((item, i) => (
-        <div class="item" key={i}>
-          <Member
-            name={String(i + 1)}
-            path={`${path}.${i}`}
-            schema={{ title: `${i + 1}`, ...items }}
-            ui={ui.items ?? {}}
-            value={item}
-            onChange={(next) => onChange(next === undefined ? all.toSpliced(i, 1, null) : all.with(i, next))}
-          />
-          {!readonly && (
-            <div class="row">
-              <Button icon="up" kind="quiet small" only disabled={!i} onClick={() => swap(i, i - 1)}>
-                {text.up}
-              </Button>
-              <Button
-                icon="sink"
-                kind="quiet small"
-                only
-                disabled={i === all.length - 1}
-                onClick={() => swap(i, i + 1)}
-              >
-                {text.down}
-              </Button>
-              <Button icon="trash" kind="quiet small" only onClick={() => onChange(all.toSpliced(i, 1))}>
-                {text.remove(i + 1)}
-              </Button>
-            </div>
-          )}
-        </div>
-      ))}
-      {!readonly && (
-        <Button
-          icon="plus"
-          kind="small"
-          onClick={() => onChange([...all, initial(items, root) ?? empty[items.type] ?? ''])}
-        >
-          {text.add}
-        </Button>
-      )}
-    </fieldset>
-  );
-}
-
-const empty = { number: 0, integer: 0, boolean: false, array: [], object: {} };

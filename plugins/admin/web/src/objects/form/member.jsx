@@ -1,11 +1,14 @@
 // One member of an object, with the control that fits its schema and its value.
+// Objects and lists contain members again, so their controls are here too.
 import { useContext } from 'preact/hooks';
+import { isObject, put } from '../../api/json.js';
 import { form as text } from '../../text.js';
+import { Button } from '../../ui/button.jsx';
 import { Field } from '../../ui/field.jsx';
+import { Add, Remove } from './add.jsx';
 import { FormContext } from './context.js';
 import { Choice, Flag, Json, NumberInput, Text } from './controls.jsx';
-import { Choices, List, Texts } from './list.jsx';
-import { Members } from './members.jsx';
+import { Choices, Texts } from './list.jsx';
 import { choices, fits, initial, mainType, resolve, schemaFor, typeOf, variants } from './schema.js';
 
 const controls = { string: Text, number: NumberInput, integer: NumberInput, boolean: Flag, array: List, object: Group };
@@ -121,3 +124,120 @@ function Inner({ schema, ui, value, onChange, path }) {
     />
   );
 }
+
+/** Sorts the names by ui:order, in which * stands for all others. */
+function ordered(names, order) {
+  if (!Array.isArray(order)) return names;
+  const rest = names.filter((name) => !order.includes(name));
+  const chosen = order.flatMap((name) => (name === '*' ? rest : names.includes(name) ? [name] : []));
+  return order.includes('*') ? chosen : [...chosen, ...rest];
+}
+
+/**
+ * The members of an object: first those in the schema, then all others.
+ * @param {object} props
+ * @param {any} props.schema of the object
+ * @param {any} [props.ui]
+ * @param {any} props.value
+ * @param {string} [props.path]
+ * @param {(value: any) => void} props.onChange
+ */
+export function Members({ schema, ui = {}, value, path = '', onChange }) {
+  const { root, readonly } = useContext(FormContext);
+  const properties = isObject(schema.properties) ? schema.properties : {};
+  const names = ordered(Object.keys(properties), ui['ui:order']);
+  const others = Object.keys(value).filter((name) => !Object.hasOwn(properties, name));
+  const own = (name) => (Object.hasOwn(value, name) ? value[name] : undefined);
+  const at = (name) => (path ? `${path}.${name}` : name);
+  const set = (name) => (next) => onChange(put(value, name, next));
+  // Records with a schema rarely need other fields. Users can still add them in the JSON editor.
+  const open = schema.additionalProperties ?? (!names.length || others.length > 0);
+  const more = isObject(schema.additionalProperties) ? resolve(schema.additionalProperties, root) : {};
+  return (
+    <div class="form">
+      {names.map((name) => (
+        <Member
+          key={name}
+          name={name}
+          path={at(name)}
+          schema={properties[name]}
+          ui={ui[name]}
+          value={own(name)}
+          onChange={set(name)}
+          required={schema.required?.includes?.(name)}
+        />
+      ))}
+      {others.map((name) => (
+        <Member
+          key={name}
+          name={name}
+          path={at(name)}
+          schema={more}
+          ui={ui[name]}
+          value={own(name)}
+          onChange={set(name)}
+          note={!readonly && <Remove name={name} act={() => set(name)(undefined)} />}
+        />
+      ))}
+      {!readonly && open && <Add taken={Object.keys(value)} onAdd={(name, begin) => set(name)(begin)} />}
+    </div>
+  );
+}
+
+/** A list of any values, which can be moved. */
+function List({ schema, ui, value, onChange, path, field }) {
+  const { root, readonly } = useContext(FormContext);
+  const items = resolve(schema.items, root);
+  const all = value ?? [];
+  const swap = (i, j) => onChange(all.with(i, all[j]).with(j, all[i]));
+  return (
+    <fieldset class="group">
+      <legend>
+        {field.label} {field.note}
+      </legend>
+      {(field.error || field.help) && <p class={`hint ${field.error ? 'bad' : ''}`}>{field.error || field.help}</p>}
+      {all.map((item, i) => (
+        <div class="item" key={i}>
+          <Member
+            name={String(i + 1)}
+            path={`${path}.${i}`}
+            schema={{ title: `${i + 1}`, ...items }}
+            ui={ui.items ?? {}}
+            value={item}
+            onChange={(next) => onChange(next === undefined ? all.toSpliced(i, 1, null) : all.with(i, next))}
+          />
+          {!readonly && (
+            <div class="row">
+              <Button icon="up" kind="quiet small" only disabled={!i} onClick={() => swap(i, i - 1)}>
+                {text.up}
+              </Button>
+              <Button
+                icon="sink"
+                kind="quiet small"
+                only
+                disabled={i === all.length - 1}
+                onClick={() => swap(i, i + 1)}
+              >
+                {text.down}
+              </Button>
+              <Button icon="trash" kind="quiet small" only onClick={() => onChange(all.toSpliced(i, 1))}>
+                {text.remove(i + 1)}
+              </Button>
+            </div>
+          )}
+        </div>
+      ))}
+      {!readonly && (
+        <Button
+          icon="plus"
+          kind="small"
+          onClick={() => onChange([...all, initial(items, root) ?? empty[items.type] ?? ''])}
+        >
+          {text.add}
+        </Button>
+      )}
+    </fieldset>
+  );
+}
+
+const empty = { number: 0, integer: 0, boolean: false, array: [], object: {} };

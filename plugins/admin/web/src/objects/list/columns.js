@@ -1,7 +1,7 @@
 // The columns of the table of records.
-import { kept } from '../../ui/kept.js';
 import { isNumber, isObject } from '../../api/json.js';
 import { records as text } from '../../text.js';
+import { kept } from '../../ui/kept.js';
 import { at, brief } from './value.jsx';
 
 const most = 5; // default number of columns

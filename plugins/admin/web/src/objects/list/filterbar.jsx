@@ -1,15 +1,15 @@
 // The filter of a list: one chip for each condition, and a small window to edit it.
 import { useRef, useState } from 'preact/hooks';
-import { useKeys } from '../../ui/keys.jsx';
-import { go, withQuery } from '../../ui/router.js';
 import { common, filter as text } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
 import { Field } from '../../ui/field.jsx';
 import { Icon } from '../../ui/icon.jsx';
+import { useKeys } from '../../ui/keys.jsx';
 import { Popover } from '../../ui/popover.jsx';
+import { go, withQuery } from '../../ui/router.js';
+import { moment } from '../../ui/time.jsx';
 import { choices } from '../form/schema.js';
 import { allFields, titleOf, typeOf } from './columns.js';
-import { moment } from './value.jsx';
 import { comparisons, decodeValue, encodeValue, formatFilters, fromInput, parseFilters, toInput } from './filters.js';
 
 /** Returns the value of a condition for users. */
