@@ -1148,7 +1148,7 @@ export const soon = {
   seconds: (n) => `${n} s`,
 };
 
-export const orders = {
+export const hookCommands = {
   pause: 'Pause',
   pauseTitle: (name) => `Pause ${name}?`,
   pauseText: 'Changes wait until you resume, and nothing is lost.',

@@ -23,7 +23,7 @@ let probed = 0;
  * An error answer of the server. The status is 0 if there was no answer. If a transaction failed, responses
  * has the answer to each part.
  */
-export class Problem extends Error {
+export class ApiError extends Error {
   constructor(status, body, method, path) {
     super(body?.message || body?.error || (status ? failed.status(status) : failed.silent));
     Object.assign(this, {
@@ -133,21 +133,21 @@ export async function raw(method, path, { headers, body }) {
   if (!all.has('Authorization')) all.set('Authorization', session.value.authorization);
   const begun = performance.now();
   const response = await send(base + path, { method, headers: all, body, credentials: 'omit', cache: 'no-store' });
-  if (!response) throw new Problem(0, null, method, path);
+  if (!response) throw new ApiError(0, null, method, path);
   const text = await response.text();
   return { status: response.status, headers: [...response.headers], text, took: performance.now() - begun };
 }
 
 async function read(response, method, path) {
-  if (!response) throw new Problem(0, null, method, path);
+  if (!response) throw new ApiError(0, null, method, path);
   const text = method === 'HEAD' ? '' : await response.text();
   let json = null;
   try {
     json = text ? parse(text) : null;
   } catch {
-    throw new Problem(response.status, { message: failed.noJson }, method, path);
+    throw new ApiError(response.status, { message: failed.noJson }, method, path);
   }
-  if (!response.ok && response.status !== 304) throw new Problem(response.status, json, method, path);
+  if (!response.ok && response.status !== 304) throw new ApiError(response.status, json, method, path);
   const total = response.headers.get('Total-Objects');
   return {
     json,

@@ -1,5 +1,5 @@
 // Reads a whole list as it is at one moment. The server streams it.
-import { Problem } from './client.js';
+import { ApiError } from './client.js';
 import { splitDates } from './dates.js';
 import { parse } from './json.js';
 import { stream } from './stream.js';
@@ -19,7 +19,7 @@ export async function* snapshot(path, signal) {
     const objects = found.filter(({ name }) => name === 'snapshot').map(({ data }) => data.data);
     yield { objects: objects.filter(fits), bytes };
     const end = found.find(({ name }) => name === 'end');
-    if (end) throw new Problem(end.data.status ?? 0, { message: end.data.reason }, 'GET', path);
+    if (end) throw new ApiError(end.data.status ?? 0, { message: end.data.reason }, 'GET', path);
     if (found.some(({ name }) => name === 'ready')) return;
   }
 }

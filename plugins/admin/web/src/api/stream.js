@@ -1,6 +1,6 @@
 // Reads long answers while the server still sends them.
 import { failed } from '../text.js';
-import { Problem, request } from './client.js';
+import { ApiError, request } from './client.js';
 import { Pieces } from './pieces.js';
 
 /** Yields the text of an answer as it comes, and how much was read so far. */
@@ -20,7 +20,7 @@ async function* texts(path, options) {
   }
 }
 
-const lost = (path) => new Problem(0, { message: failed.cut }, 'GET', path);
+const lost = (path) => new ApiError(0, { message: failed.cut }, 'GET', path);
 
 /**
  * Yields an answer in parts, as they come. The caller has to stop at the last one: the end of the answer is

@@ -19,7 +19,7 @@ const isGood = (archive) => !archive.problem && !archive.check?.fault;
 export function Backups() {
   const [report, setReport] = useState(null);
   const [failure, setFailure] = useState(null);
-  const [asked, setAsked] = useState(0); // each order has the state read at once
+  const [asked, setAsked] = useState(0); // each command has the state read at once
   const busy = report?.making || report?.checking;
   useEffect(() => {
     const stop = new AbortController();
@@ -40,7 +40,7 @@ export function Backups() {
     };
   }, [asked, Boolean(busy)]);
 
-  const order = async (path, message) => {
+  const command = async (path, message) => {
     try {
       await request('POST', path, { body: {} });
       if (message) say(message);
@@ -49,12 +49,12 @@ export function Backups() {
     }
     setAsked((n) => n + 1);
   };
-  const check = (name) => order(`/__backups__/${encodeURIComponent(name)}/verify`);
+  const check = (name) => command(`/__backups__/${encodeURIComponent(name)}/verify`);
   return (
     <main class="content" id="main" tabindex="-1">
       <Head title={text.title}>
         {report?.to && !readonly.value && (
-          <Button kind="main" disabled={report.making} onClick={() => order('/__backups__', text.asked)}>
+          <Button kind="main" disabled={report.making} onClick={() => command('/__backups__', text.asked)}>
             {text.now}
           </Button>
         )}

@@ -67,7 +67,7 @@ export function Nodes({ members }) {
                 <span class={`dot ${member.ready ? 'live' : 'ended'}`} /> {member.name} <Role member={member} />
               </th>
               <td>{member.suffrage === 'voter' ? text.yes : text.no}</td>
-              {answers(member) ? <Figures member={member} /> : <td colSpan={6}>–</td>}
+              {answers(member) ? <Metrics member={member} /> : <td colSpan={6}>–</td>}
               {acts && (
                 <td class="act">
                   <Actions member={member} members={members} busy={busy} run={run} />
@@ -90,7 +90,7 @@ function Role({ member }) {
   );
 }
 
-function Figures({ member }) {
+function Metrics({ member }) {
   const { free_bytes: free, disk_bytes: disk, data_bytes: data, certificate_ends: ends } = member;
   const left = ends - Date.now();
   return (

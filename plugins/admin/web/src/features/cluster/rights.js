@@ -15,11 +15,11 @@ export const troubled = signal(false);
 const every = 15_000; // ms, for the mark at the section
 
 /** Sets troubled from an answer of GET /__cluster__. */
-export function judge({ leader, members }) {
+export function checkHealth({ leader, members }) {
   troubled.value = !leader || members.some(({ ready, alarms }) => !ready || alarms?.length > 0);
 }
 
-const look = () => get('/__cluster__').then(({ json }) => judge(json));
+const look = () => get('/__cluster__').then(({ json }) => checkHealth(json));
 
 async function may(request) {
   try {

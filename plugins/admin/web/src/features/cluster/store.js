@@ -5,7 +5,7 @@ import { can, hello } from '../../api/service.js';
 import { cluster as text } from '../../text.js';
 import { say } from '../../ui/toast.jsx';
 import { durations, quantile } from './metrics.js';
-import { judge, steers } from './rights.js';
+import { checkHealth, steers } from './rights.js';
 
 const every = 2000; // ms
 const measureEvery = 10_000; // ms
@@ -56,7 +56,7 @@ async function look(stop, last) {
     if (last && at - last.at < 5 * every && revision >= last.revision && revision - last.revision < 1e9)
       sample.writes = ((revision - last.revision) * 1000) / (at - last.at);
     add(sample);
-    judge(json);
+    checkHealth(json);
     status.value = json;
     failure.value = null;
     return { at, revision };

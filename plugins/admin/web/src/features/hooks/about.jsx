@@ -43,7 +43,7 @@ function brief(hook) {
   }
 }
 
-const asked = (hook) => (hook.asked ?? []).map((order) => text.asked[order]).join('. ');
+const asked = (hook) => (hook.asked ?? []).map((command) => text.asked[command]).join('. ');
 
 /** One line for the table. */
 export function Sentence({ hook }) {

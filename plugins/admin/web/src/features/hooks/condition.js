@@ -14,7 +14,7 @@ import { needsHelp } from './help.js';
  * string}[]} [worst]
  * @property {{time: number, reason: string, by?: string}} [paused]
  * @property {{from: number, to: number, told: boolean}} [lagged] changes that were lost
- * @property {string[]} [asked] orders that are not carried out yet
+ * @property {string[]} [asked] commands that are not carried out yet
  * @property {{of: string, hook: string, url: string}} [declared]
  */
 

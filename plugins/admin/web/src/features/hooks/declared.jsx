@@ -15,7 +15,7 @@ import { Empty, Failure, Loading } from '../../ui/states.jsx';
 import { say } from '../../ui/toast.jsx';
 import { Condition } from './about.jsx';
 import { Form } from './form.jsx';
-import { Letters } from './letters.jsx';
+import { Letters } from './deadletters.jsx';
 import { Failing } from './one.jsx';
 import { hooks } from './state.js';
 

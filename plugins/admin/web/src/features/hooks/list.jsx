@@ -6,7 +6,7 @@ import { Icon } from '../../ui/icon.jsx';
 import { href } from '../../ui/router.js';
 import { Sentence, titleOf } from './about.jsx';
 import { byNeed, conditionOf } from './condition.js';
-import { Orders } from './orders.jsx';
+import { Commands } from './commands.jsx';
 import { hooks } from './state.js';
 
 const columns = ['lag', 'partitions', 'failing', 'delivered', 'dead'];
@@ -66,8 +66,8 @@ function Listener({ hook, operator }) {
         </td>
       ))}
       {operator && (
-        <td class="orders">
-          <Orders hook={hook} small />
+        <td class="commands">
+          <Commands hook={hook} small />
         </td>
       )}
     </tr>

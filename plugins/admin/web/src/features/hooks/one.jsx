@@ -1,7 +1,7 @@
 // One listener: what is wrong, what fails, what was given up, and the newest deliveries.
 import { useEffect, useState } from 'preact/hooks';
 import { get } from '../../api/client.js';
-import { hooks as common, oneHook as text, orders } from '../../text.js';
+import { hookCommands as commands, hooks as common, oneHook as text } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
 import { Head } from '../../ui/head.jsx';
 import { href } from '../../ui/router.js';
@@ -9,8 +9,8 @@ import { Failure, Loading } from '../../ui/states.jsx';
 import { moment } from '../../ui/time.jsx';
 import { Condition, Place, titleOf, until } from './about.jsx';
 import { plainError } from './condition.js';
-import { Letters } from './letters.jsx';
-import { Orders, tests } from './orders.jsx';
+import { Letters } from './deadletters.jsx';
+import { Commands, tests } from './commands.jsx';
 import { failure, hooks } from './state.js';
 
 const first = 20; // deliveries that are shown at once
@@ -45,7 +45,7 @@ export function One({ name }) {
         {details && trouble && <p class="notice bad">{common.trouble(trouble.message)}</p>}
         {details && hook && (
           <>
-            <Condition hook={hook}>{operator && <Orders hook={hook} />}</Condition>
+            <Condition hook={hook}>{operator && <Commands hook={hook} />}</Condition>
             <Tested name={name} />
             {hook.declared && <p class="dim">{common.sentTo(hook.declared.url)}</p>}
             <Failing partitions={hook.worst ?? []} />
@@ -63,7 +63,7 @@ function Tested({ name }) {
   if (!result || result === 'busy') return null;
   return (
     <p class={result.taken ? 'good' : 'bad'} role="status">
-      {orders.lastTest} {result.taken ? orders.testTaken : plainError(result.error)}
+      {commands.lastTest} {result.taken ? commands.testTaken : plainError(result.error)}
     </p>
   );
 }

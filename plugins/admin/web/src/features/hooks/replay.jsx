@@ -7,7 +7,7 @@ import { Dialog } from '../../ui/dialog.jsx';
 import { Field } from '../../ui/field.jsx';
 import { moment } from '../../ui/time.jsx';
 import { say } from '../../ui/toast.jsx';
-import { order } from './state.js';
+import { command } from './state.js';
 
 const hour = 3_600_000; // ms
 const typing = 300; // ms without a key before the server counts
@@ -36,7 +36,7 @@ export function Replay({ name, onClose }) {
   const submit = async (event) => {
     event.preventDefault();
     try {
-      await order(name, 'replay', { from: found.from });
+      await command(name, 'replay', { from: found.from });
       onClose();
       say(text.asked(name));
     } catch (problem) {

@@ -9,7 +9,7 @@ const every = 15_000; // ms, for the mark at the section. Screens read them more
 /**
  * @typedef {object} Hooks
  * @property {import('./condition.js').Hook[]} all
- * @property {boolean} operator whether the user can give orders
+ * @property {boolean} operator whether the user can give commands
  * @property {number} now the clock of the server, in ms
  */
 
@@ -31,8 +31,8 @@ export async function look() {
   }
 }
 
-/** Gives an order. The leader carries it out a moment later, and until then the listener has it in asked. */
-export async function order(name, what, body = {}) {
+/** Gives a command. The leader carries it out a moment later, and until then the listener has it in asked. */
+export async function command(name, what, body = {}) {
   const { json } = await request('POST', `/__hooks__/${encodeURIComponent(name)}/${what}`, { body });
   await look();
   return json;

@@ -8,7 +8,7 @@ import { Ago } from '../../ui/time.jsx';
 import { say } from '../../ui/toast.jsx';
 import { Place } from './about.jsx';
 import { plainError } from './condition.js';
-import { order } from './state.js';
+import { command } from './state.js';
 
 /**
  * Tells the user what became of the changes that were sent again. What the receiver has taken is no longer in the
@@ -48,8 +48,8 @@ export function Letters({ name, letters, operator, onSent }) {
     setBusy(true);
     try {
       those.forEach(watch);
-      if (those.length === letters.length) await order(name, 'redeliver', { all: true });
-      else for (const { revision } of those) await order(name, 'redeliver', { revision });
+      if (those.length === letters.length) await command(name, 'redeliver', { all: true });
+      else for (const { revision } of those) await command(name, 'redeliver', { revision });
       setChosen(new Set());
       onSent();
     } catch (error) {

@@ -1,7 +1,7 @@
 // The buttons that control a listener.
 import { signal } from '@preact/signals';
 import { useState } from 'preact/hooks';
-import { common, orders as text } from '../../text.js';
+import { common, hookCommands as text } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
 import { ask, Dialog } from '../../ui/dialog.jsx';
 import { Field } from '../../ui/field.jsx';
@@ -10,15 +10,15 @@ import { go, href } from '../../ui/router.js';
 import { say } from '../../ui/toast.jsx';
 import { conditionOf, plainError } from './condition.js';
 import { Replay } from './replay.jsx';
-import { order } from './state.js';
+import { command } from './state.js';
 
 /** The result of the last test of each listener. */
 export const tests = signal({});
 
-/** Gives an order, and says what happened. */
+/** Gives a command, and says what happened. */
 async function attempt(name, what, done, undo) {
   try {
-    await order(name, what);
+    await command(name, what);
     say(done, { undo });
   } catch (error) {
     say(error.message, { bad: true });
@@ -27,7 +27,7 @@ async function attempt(name, what, done, undo) {
 
 async function test(name) {
   tests.value = { ...tests.value, [name]: 'busy' };
-  const result = await order(name, 'test').catch((error) => ({ taken: false, error: error.message }));
+  const result = await command(name, 'test').catch((error) => ({ taken: false, error: error.message }));
   tests.value = { ...tests.value, [name]: result };
   say(result.taken ? text.taken(name) : text.refused(name, plainError(result.error)), { bad: !result.taken });
 }
@@ -40,10 +40,10 @@ async function forget(name) {
 }
 
 const resume = ({ name, paused }) =>
-  attempt(name, 'resume', text.resumed(name), paused && (() => order(name, 'pause', { reason: paused.reason })));
+  attempt(name, 'resume', text.resumed(name), paused && (() => command(name, 'pause', { reason: paused.reason })));
 
 /** @param {{hook: import('./condition.js').Hook, small?: boolean}} props */
-export function Orders({ hook, small }) {
+export function Commands({ hook, small }) {
   const [open, setOpen] = useState('');
   const { name } = hook;
   const { kind } = conditionOf(hook);
@@ -98,9 +98,9 @@ function Pause({ name, onClose }) {
   const submit = async (event) => {
     event.preventDefault();
     try {
-      await order(name, 'pause', { reason: new FormData(event.target).get('reason').trim() });
+      await command(name, 'pause', { reason: new FormData(event.target).get('reason').trim() });
       onClose();
-      say(text.paused(name), { undo: () => order(name, 'resume') });
+      say(text.paused(name), { undo: () => command(name, 'resume') });
     } catch (problem) {
       setError(problem.message);
     }
