@@ -11,7 +11,7 @@ groups:
           severity: critical
         annotations:
           summary: "No node of {{ $labels.job }} answers."
-          runbook: docs/alerts/cluster-down.md
+          runbook: docs/how-to/alerts.md#quintoclusterdown
 
       - alert: QuintoNoLeader
         expr: |
@@ -21,7 +21,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.job }} has no leader and takes no writes."
-          runbook: docs/alerts/no-leader.md
+          runbook: docs/how-to/alerts.md#quintonoleader
 
       - alert: QuintoNodeDown
         expr: |
@@ -31,7 +31,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} does not answer."
-          runbook: docs/alerts/node-down.md
+          runbook: docs/how-to/alerts.md#quintonodedown
 
       - alert: QuintoMemberSilent
         expr: |
@@ -42,7 +42,7 @@ groups:
           severity: warning
         annotations:
           summary: "The leader of {{ $labels.job }} does not hear all members."
-          runbook: docs/alerts/member-silent.md
+          runbook: docs/how-to/alerts.md#quintomembersilent
 
       - alert: QuintoNodeNotReady
         expr: |
@@ -52,7 +52,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} runs but cannot serve."
-          runbook: docs/alerts/node-not-ready.md
+          runbook: docs/how-to/alerts.md#quintonodenotready
 
       - alert: QuintoLeaderUnstable
         expr: |
@@ -61,7 +61,7 @@ groups:
           severity: warning
         annotations:
           summary: "The leader of {{ $labels.job }} changes again and again."
-          runbook: docs/alerts/leader-unstable.md
+          runbook: docs/how-to/alerts.md#quintoleaderunstable
 
       - alert: QuintoClocksDiffer
         expr: |
@@ -71,7 +71,7 @@ groups:
           severity: warning
         annotations:
           summary: "The clocks of {{ $labels.job }} differ."
-          runbook: docs/alerts/clocks-differ.md
+          runbook: docs/how-to/alerts.md#quintoclocksdiffer
 
       - alert: QuintoDiskLow
         expr: |
@@ -81,7 +81,7 @@ groups:
           severity: warning
         annotations:
           summary: "The disk of {{ $labels.instance }} is nearly full."
-          runbook: docs/alerts/disk-low.md
+          runbook: docs/how-to/alerts.md#quintodisklow
 
       - alert: QuintoWritesRefused
         expr: |
@@ -91,7 +91,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} has no room for writes."
-          runbook: docs/alerts/writes-refused.md
+          runbook: docs/how-to/alerts.md#quintowritesrefused
 
       - alert: QuintoServerErrors
         expr: |
@@ -102,7 +102,7 @@ groups:
           severity: critical
         annotations:
           summary: "More than 5% of the requests to {{ $labels.job }} fail."
-          runbook: docs/alerts/server-errors.md
+          runbook: docs/how-to/alerts.md#quintoservererrors
 
       - alert: QuintoWritesSlow
         expr: |
@@ -115,7 +115,7 @@ groups:
           severity: warning
         annotations:
           summary: "Writes to {{ $labels.job }} are slow."
-          runbook: docs/alerts/writes-slow.md
+          runbook: docs/how-to/alerts.md#quintowritesslow
 
       - alert: QuintoLimitReached
         expr: |
@@ -125,7 +125,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.job }} refuses clients because of {{ $labels.limit }}."
-          runbook: docs/alerts/limit-reached.md
+          runbook: docs/how-to/alerts.md#quintolimitreached
 
       - alert: QuintoListenerFailing
         expr: |
@@ -135,7 +135,7 @@ groups:
           severity: warning
         annotations:
           summary: "Deliveries to {{ $labels.notifier }} fail."
-          runbook: docs/alerts/listener-failing.md
+          runbook: docs/how-to/alerts.md#quintolistenerfailing
 
       - alert: QuintoListenerBehind
         expr: |
@@ -145,7 +145,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.notifier }} is far behind."
-          runbook: docs/alerts/listener-behind.md
+          runbook: docs/how-to/alerts.md#quintolistenerbehind
 
       - alert: QuintoBackupFailing
         expr: |
@@ -156,7 +156,7 @@ groups:
           severity: warning
         annotations:
           summary: "Backups of {{ $labels.job }} fail."
-          runbook: docs/alerts/backup-failing.md
+          runbook: docs/how-to/alerts.md#quintobackupfailing
 
       - alert: QuintoBackupOld
         expr: |
@@ -167,7 +167,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.job }} has no recent backup."
-          runbook: docs/alerts/backup-old.md
+          runbook: docs/how-to/alerts.md#quintobackupold
 
       - alert: QuintoAttachmentsLost
         expr: |
@@ -177,7 +177,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.job }} has lost attachments."
-          runbook: docs/alerts/attachments-lost.md
+          runbook: docs/how-to/alerts.md#quintoattachmentslost
 
       - alert: QuintoCertificateExpiring
         expr: |
@@ -187,7 +187,7 @@ groups:
           severity: warning
         annotations:
           summary: "The {{ $labels.port }} certificate of {{ $labels.instance }} expires."
-          runbook: docs/alerts/certificate-expiring.md
+          runbook: docs/how-to/alerts.md#quintocertificateexpiring
 
       - alert: QuintoReloadFailed
         expr: |
@@ -197,4 +197,4 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} has refused its new settings."
-          runbook: docs/alerts/reload-failed.md
+          runbook: docs/how-to/alerts.md#quintoreloadfailed
