@@ -14,6 +14,7 @@ Comments say what a reader does without a command, and what cannot run here:
     <!-- first: backup.md -->    the page goes on where that one ends
     <!-- run: stop n3 -->        a command that the page does not show: shell.sh has more of them
     <!-- not run: reason -->     the next block does not run
+    <!-- anew: reason -->        what follows begins in an empty folder, with nothing running
 """
 
 import argparse
@@ -36,7 +37,7 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 ROOT = os.path.normpath(os.path.join(HERE, "..", ".."))
 BLOCK_SECONDS = 240
 PAGES_AT_ONCE = 4
-PART = re.compile(r"^( *)```(\S*)(?: (\S+))?\n(.*?)^ *```$|<!-- (first|run|not run): (.*?) -->", re.M | re.S)
+PART = re.compile(r"^( *)```(\S*)(?: (\S+))?\n(.*?)^ *```$|<!-- (first|run|not run|anew): (.*?) -->", re.M | re.S)
 SERVER = re.compile(r"((?:ssh \S+ )?\S*\bquinto start\b|make (?:run|cluster)\b)")
 OUTPUT = ("text", "console")
 PROGRAMS = {"js": "node", "python": "python"}
@@ -50,8 +51,13 @@ class Page:
     """A folder with everything a reader has, free addresses, and a shell."""
 
     def __init__(self, path, network, folder, env):
-        self.path, self.network, self.folder = path, network, folder
+        self.path, self.network, self.folder, self.env = path, network, folder, env
         self.ran = self.compared = self.skipped = 0
+        self.begin()
+
+    def begin(self):
+        """Fills the empty folder, and starts a shell in it."""
+        folder, env = self.folder, self.env
         for name in ("scripts", "tmp"):
             os.mkdir(os.path.join(folder, name))
         os.symlink(os.path.dirname(env["QUINTO_BIN"]), os.path.join(folder, "bin"))
@@ -115,6 +121,11 @@ class Page:
                 self.compared += 1
                 if not equal(got, body, kind == "console"):
                     return "\n".join([parts[i - 1][2], *difflib.unified_diff(body.splitlines(), got.strip().splitlines(), "the page", "what was printed", lineterm="")])
+            elif kind == "anew":
+                end(self.folder)
+                shutil.rmtree(self.folder)
+                os.mkdir(self.folder, 0o700)
+                self.begin()
             elif kind == "ini" or name and not shown:
                 self.write(name or "added.ini", body, "w" if name else "a")
             elif kind in ("sh", "run", *PROGRAMS):
