@@ -219,9 +219,8 @@ async function run(world, name) {
   assert.deepEqual(scripts, [], "these blocks have not run");
 }
 
-/** Their code is not for a page: platforms.test.mjs runs it, here and in clients/js/test. */
-const elsewhere = ["platforms.md", "storage.md"];
-const files = fs.readdirSync(join(root, "docs/app")).filter((file) => !elsewhere.includes(file));
+// The code of platforms.md is not for a page: platforms.test.mjs runs it, here and in clients/js/test.
+const files = fs.readdirSync(join(root, "docs/app")).filter((file) => file !== "platforms.md");
 
 export default files.map((file, index, all) => ({
   name: `the code of app/${file}`,

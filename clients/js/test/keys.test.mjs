@@ -227,7 +227,7 @@ for (const [how, spoil] of Object.entries({
     await bob.api("PATCH", tasks.uri, { data: { keys } });
   },
 })) {
-  // These are the steps of docs/how-to/restore-encrypted-lists.md.
+  // These are the steps of docs/how-to/restore.md.
   test(`a ring that a writer has replaced ${how} is put back for all devices`, async () => {
     const { tasks, phone, keys, list } = await diary();
     await keys.share(bob.id);

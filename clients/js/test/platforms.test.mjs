@@ -25,7 +25,7 @@ before(async () => {
   await alice.api("PUT", "/buckets/shop", {});
   await alice.api("PUT", tasks, {});
   token = await (await device(alice)).q.apiKey("program", [{ path: "shop/tasks", right: "write" }]);
-  for (const page of ["platforms", "storage"]) project(home, `app/${page}.md`, line.url);
+  project(home, "app/platforms.md", line.url);
   for (const name of ["react", "react-dom"]) {
     fs.symlinkSync(join(process.env.CLIENT_TOOLS, name), join(home, "node_modules", name));
   }
