@@ -55,23 +55,26 @@ e2e: ## up to 40 minutes, with real peers; ONLY=NAME runs a group or a suite (sc
 	@scripts/e2e $(ONLY)
 
 .PHONY: soak
-soak: ## hours: the same as e2e FULL=1; writes docs/results
+soak: ## hours: the same as e2e FULL=1; writes reports/
 	@FULL=1 scripts/e2e $(ONLY)
+
+reports:
+	mkdir -p reports
 
 # A stream's cost for writers is small beside the noise, so that part takes more rounds.
 BENCH_live := --rounds 6 --time 10s
 
 .PHONY: bench
-bench: build ## 40 minutes beside Kinto, etcd and PocketBase; ONLY=rivals, big, queries, files, live, notify…
-	go run ./scripts/bench --quinto $(BIN) --out docs/results $(if $(ONLY),--only '^($(ONLY))(-[0-9]+)?$$') $(BENCH_$(ONLY))
+bench: build | reports ## 40 minutes beside Kinto, etcd and PocketBase; ONLY=rivals, big, queries, files, live, notify…
+	go run ./scripts/bench --quinto $(BIN) --out $(if $(filter live notify slow,$(ONLY)),reports,docs/results) $(if $(ONLY),--only '^($(ONLY))(-[0-9]+)?$$') $(BENCH_$(ONLY))
 
 .PHONY: bench-admin
-bench-admin: build ## the admin page against its budgets: sizes, first paint, 1,000,000 records
-	QUINTO_BIN=$(BIN) scripts/admin-test/bench --out docs/results/admin.md
+bench-admin: build | reports ## the admin page against its budgets: sizes, first paint, 1,000,000 records
+	QUINTO_BIN=$(BIN) scripts/admin-test/bench --out reports/admin.md
 
 .PHONY: bench-client
-bench-client: build ## the package for browsers beside kinto.js, with 50,000 records
-	QUINTO_BIN=$(BIN) scripts/client-bench/run --out docs/results/client.md
+bench-client: build | reports ## the package for browsers beside kinto.js, with 50,000 records
+	QUINTO_BIN=$(BIN) scripts/client-bench/run --out reports/client.md
 
 .PHONY: rules
 rules: ## the format of Go files, and the project's own rules
@@ -119,10 +122,10 @@ release: ## programs, packages and images of this commit in dist/; TARGETS=linux
 	cd scripts/release && go run . $(if $(TARGETS),-targets '$(TARGETS)') $(if $(KEY),-key '$(abspath $(KEY))')
 
 .PHONY: release-test
-release-test: ## as root: install and run a release, the deb with systemd and the image as three containers
-	scripts/release-test/run docs/results/release.md
+release-test: | reports ## as root: install and run a release, the deb with systemd and the image as three containers
+	scripts/release-test/run reports/release.md
 
 .PHONY: deploy-test
-deploy-test: ## as root: the Helm chart on a real Kubernetes, four proxies, and the Compose file
+deploy-test: | reports ## as root: the Helm chart on a real Kubernetes, four proxies, and the Compose file
 	$(MAKE) release TARGETS=linux/$$(go env GOARCH)
-	scripts/deploy-test/run docs/results/deploy.md
+	scripts/deploy-test/run reports/deploy.md

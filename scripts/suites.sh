@@ -25,8 +25,8 @@ tool() { scripts/tools/tools.sh "$@"; }
 # sized SAMPLE FULL: prints the one of its arguments that applies.
 sized() { if [[ -n $FULL ]]; then echo "$2"; else echo "$1"; fi; }
 
-# page NAME: prints the flag with which a full run writes its results.
-page() { sized '' "--out docs/results/$1.md"; }
+# page NAME: prints the flag with which a full run writes its report.
+page() { sized '' "--out reports/$1.md"; }
 
 conformance() { go run ./scripts/conformance --quinto "$QUINTO_BIN" --seed "$SEED" "$@"; }
 faults() { go run ./scripts/faults "$@" --seed "$SEED"; }
@@ -67,7 +67,7 @@ suite_privacy() { scripts/privacy/run --seed "$SEED" $(page privacy); }
 
 suite_timing() {
   tool mailpit >/dev/null
-  go test -count=1 -v ./plugins/people -run TestTiming -rounds 200 -page "$PWD/docs/results/timing.md"
+  go test -count=1 -v ./plugins/people -run TestTiming -rounds 200 -page "$PWD/reports/timing.md"
 }
 
 # --- kinto
@@ -204,7 +204,7 @@ suite_production() { faults production $(page production); }
 suite_faults() {
   tool mailpit >/dev/null
   scripts/harness/sample.sh "$SEED" "$(sized 2 1)" ./scripts/internal/testcluster '' -count=1 -timeout 60m
-  faults $(sized '--small --count 3 --budget 60s --recover 20s' '') $(page faults)
+  faults $(sized '--small --count 3 --budget 60s --recover 20s' '--out docs/results/faults.md')
 }
 
 suite_corruption() { faults corruption --quinto "$QUINTO_BIN" $(sized '--small --budget 30s' '') $(page corruption); }
@@ -227,4 +227,4 @@ suite_mutants() {
 }
 
 suite_sim_mutants() { go run ./scripts/sim --mutants $(page sim-mutants); }
-suite_slow() { go run ./scripts/bench --quinto "$QUINTO_BIN" --only '^slow$' --rounds 5 --out docs/results; }
+suite_slow() { go run ./scripts/bench --quinto "$QUINTO_BIN" --only '^slow$' --rounds 5 --out reports; }

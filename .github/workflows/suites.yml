@@ -34,4 +34,6 @@ jobs:
         uses: actions/upload-artifact@v4
         with:
           name: results-${{ matrix.group }}
-          path: docs/results
+          path: |
+            docs/results
+            reports

@@ -1,6 +1,6 @@
 // Faults runs clusters of real processes, damages them while clients write, and judges
-// what the clients and the receivers of changes saw. Each part writes its own page below
-// docs/results.
+// what the clients and the receivers of changes saw. Each part writes its own report, to
+// docs/results/faults.md or reports/.
 //
 //	go run ./scripts/faults                            every harm, on three and on five nodes
 //	go run ./scripts/faults --only '^isolate-leader$'  one harm

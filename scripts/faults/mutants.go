@@ -56,7 +56,7 @@ func (o *options) runMutants(ctx context.Context) error {
 	}
 	p := &page{"# The checker finds planted faults"}
 	p.text("Made by `make soak ONLY=mutants`. Each fault is planted in a binary built aside, which then runs under the harm that brings it out; the judge is that of\n" +
-		"`make soak ONLY=faults` ([how faults are tested](../explanation/faults.md)).")
+		"`make soak ONLY=faults` ([how faults are tested](../docs/explanation/faults.md)).")
 	p.table("planted | harm | found in run | by violations of", rows)
 	return errors.Join(missed, o.write(p))
 }

@@ -113,7 +113,7 @@ func (s *site) play(ctx context.Context) (p *page, err error) {
 const productionMethod = `## How it is measured
 
 - One cluster lives through all days. Each node has its own network namespace and file system. The files of quinto, HAProxy and Prometheus come from
-  [Production](../how-to/production.md), with DNS names and a shared folder for backups. There is no systemd: the test starts a node again if it fails.
+  [Production](../docs/how-to/production.md), with DNS names and a shared folder for backups. There is no systemd: the test starts a node again if it fails.
 - %d clients write through HAProxy. Each pauses %s between tries, gives a try %s, and repeats a write until it is acknowledged.
   "Without writes" is the longest time in which none of them got an acknowledgement, so that pause is its normal value.
 - Prometheus has the shipped rules, but **all their times are divided by %d**, and it scrapes each second. A real alert takes that much longer.

@@ -46,7 +46,7 @@ var badDays = []badDay{
 	{name: "wrong clock", do: (*site).setClock,
 		story: "The leader's clock is ten minutes ahead, until the alert fires. Only the program's clock is changed."},
 	{name: "two of three lost", do: (*site).loseMajority,
-		story: "The leader and a follower are gone for good. On this day alone, the last acknowledged writes [can be lost](../how-to/repair.md#what-you-may-lose)."},
+		story: "The leader and a follower are gone for good. On this day alone, the last acknowledged writes [can be lost](../docs/how-to/repair.md#what-you-may-lose)."},
 	{name: "deleted bucket", do: (*site).deleteBucket,
 		story: "The administrator deletes the bucket that the clients write to. No alert knows that this is a mistake. The restore waits up to 10 s for the archived log."},
 	{name: "flood", do: (*site).flood,

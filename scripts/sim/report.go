@@ -84,7 +84,7 @@ func (t *totals) line() string {
 // page returns the report in Markdown.
 func (t *totals) page() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "# Simulated clusters\n\nMade by `make soak ONLY=sim` on %s/%s with %d processors: [what is simulated, and how to run a seed again](../explanation/faults.md#simulated-clusters).\n\n",
+	fmt.Fprintf(&b, "# Simulated clusters\n\nMade by `make soak ONLY=sim` on %s/%s with %d processors: [what is simulated, and how to run a seed again](../docs/explanation/faults.md#simulated-clusters).\n\n",
 		runtime.GOOS, runtime.GOARCH, runtime.NumCPU())
 	fmt.Fprintf(&b, "%s.\n\n", t.line())
 	for _, o := range t.bad {

@@ -1,4 +1,4 @@
-// The pages of docs/results.
+// The reports of the long runs.
 
 const number = (n) => n.toLocaleString("en");
 const table = (head, rows) =>
@@ -19,7 +19,7 @@ export function pageOf(results, { commit, seed, ms }) {
 
 Made by \`make soak ONLY=model\`, at commit ${commit}, with seed ${seed}.
 Three devices of two users work on three nodes. After each step, the server and all devices are compared with a model.
-[The test's README](../../clients/js/test/model/README.md) says how, and what it does not cover.
+[The test's README](../clients/js/test/model/README.md) says how, and what it does not cover.
 
 **${summary}.**
 
