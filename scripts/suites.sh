@@ -34,13 +34,15 @@ faults() { go run ./scripts/faults "$@" --seed "$SEED"; }
 # --- source
 
 suite_lint() {
-  local file vale golangci client
+  local file vale mkdocs golangci client
   vale="$(tool vale)"
+  mkdocs="$(tool mkdocs)"
   golangci="$(tool golangci)"
   client="$(tool client)"
   "${MAKE:-make}" --no-print-directory rules
   "$vale" test --coverage scripts/lint/vale
   "$vale" --no-global --output line $(ls ./*.md docs/*.md docs/*/*.md examples/*.md clients/js/*.md | grep -v ^docs/results/)
+  "$mkdocs/bin/python" -B -m mkdocs build --strict --config-file scripts/docs-site/mkdocs.yml
   for file in scripts/suites.sh $(grep -rlE '^#!.*\bbash' scripts .ci); do bash -n "$file"; done
   "$golangci" run ./...
   "${MAKE:-make}" --no-print-directory admin-deps
