@@ -49,7 +49,7 @@ func (n *Node) nodeMetrics() []plugins.Metric {
 		gauge("settings.reload_failed", "1 if the node refused the last reload. A mistake that `quinto reload` finds itself never reaches the node.", truth(n.reloads.failed.Load())),
 		gauge("settings.need_restart", "Changed settings that the last reload could not apply.", float64(n.reloads.waiting.Load())),
 		counter("traces.sent_spans", "Spans that the collector has taken.", float64(sent)),
-		counter("traces.dropped_spans", "Spans that did not reach the collector.", float64(dropped)),
+		counter("traces.dropped_spans", "Spans that were sent, but that the collector has not taken.", float64(dropped)),
 	}
 }
 

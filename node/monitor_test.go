@@ -14,8 +14,7 @@ import (
 	"sync"
 	"testing"
 
-	collector "go.opentelemetry.io/proto/slim/otlp/collector/trace/v1"
-	otlp "go.opentelemetry.io/proto/slim/otlp/trace/v1"
+	otlp "go.opentelemetry.io/proto/otlp/trace/v1"
 	"google.golang.org/protobuf/proto"
 
 	"quinto/node"
@@ -99,7 +98,7 @@ type spans struct{ sync.Map }
 
 // ServeHTTP implements http.Handler.
 func (c *spans) ServeHTTP(_ http.ResponseWriter, r *http.Request) {
-	var got collector.ExportTraceServiceRequest
+	var got otlp.TracesData
 	if body, err := io.ReadAll(r.Body); err == nil && proto.Unmarshal(body, &got) == nil {
 		for _, s := range got.ResourceSpans[0].ScopeSpans[0].Spans {
 			c.Store(string(s.SpanId), s)
@@ -124,6 +123,7 @@ func (c *spans) paths() (all []string) {
 
 func TestWatchedCluster(t *testing.T) {
 	const parent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
+	t.Setenv("OTEL_BSP_SCHEDULE_DELAY", "100")
 	var got spans
 	server := httptest.NewServer(&got)
 	t.Cleanup(server.Close)

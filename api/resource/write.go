@@ -91,7 +91,7 @@ func (s *Service) writeOnce(ctx context.Context, w *write) *protocol.Response {
 	}
 	forwarded := *w.Request
 	forwarded.Hop++
-	span := s.tracer.Of(ctx).Child("forward")
+	span := s.tracer.Of(ctx).Call("forward")
 	if span != nil {
 		forwarded.Header = maps.Clone(w.Header)
 		forwarded.Header[traceHeader] = span.Header()

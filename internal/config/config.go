@@ -153,7 +153,7 @@ type Config struct {
 	LogLevel, LogFormat string
 	// MetricsAddress is HOST:PORT for metrics and health. Empty: there is no such port.
 	MetricsAddress string
-	// TracesURL takes traces by OTLP/HTTP. Empty: there are none.
+	// TracesURL takes traces by OTLP/HTTP. Empty: the variables OTEL_* decide.
 	TracesURL string
 	// TracesOneIn says that one in so many requests gets a trace without asking. 0: none.
 	TracesOneIn int

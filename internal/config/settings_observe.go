@@ -31,9 +31,9 @@ func monitorSettings() []Setting {
 		{Name: "quinto.metrics_address", check: listenAddress, field: func(c *Config) any { return &c.MetricsAddress },
 			Doc: "HOST:PORT for [metrics and health](../how-to/monitor.md), such as `127.0.0.1:9888`. It has neither TLS nor passwords. The public port then has no metrics. Empty: no such port."},
 		{Name: "quinto.traces_url", Secret: true, check: urlWith("http", "https"), field: func(c *Config) any { return &c.TracesURL },
-			Doc: "Where to send [traces](../how-to/monitor.md#traces) by OTLP/HTTP, such as `http://127.0.0.1:4318/v1/traces`. Empty: no traces."},
+			Doc: "Where to send [traces](../how-to/monitor.md#traces) by OTLP/HTTP, such as `http://127.0.0.1:4318/v1/traces`. Empty: where `OTEL_EXPORTER_OTLP_ENDPOINT` says, or no traces."},
 		{Name: "quinto.traces_one_in", Default: "100", Max: 1_000_000_000, field: func(c *Config) any { return &c.TracesOneIn },
-			Doc: "Trace one in so many of the requests that have no header `traceparent`. 0: none of them."},
+			Doc: "Trace one in so many of the requests that have no header `traceparent`. 0: none of them. `OTEL_TRACES_SAMPLER` replaces it."},
 	}
 }
 

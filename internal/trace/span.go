@@ -1,5 +1,6 @@
-// Package trace records where the time of a request goes, and sends that to an OpenTelemetry
-// collector (docs/adr/0031-watching-and-reloading.md).
+// Package trace records where the time of a request goes, with the SDK of OpenTelemetry
+// (docs/adr/0031-watching-and-reloading.md). It sets nothing global, so each node of a process has
+// a Tracer of its own.
 //
 // All methods of a nil *Tracer and of a nil *Span do nothing: they neither allocate nor read the
 // clock. So callers need not ask whether traces are on, or whether a request has one.
@@ -7,37 +8,34 @@ package trace
 
 import (
 	"context"
-	"encoding/binary"
-	"encoding/hex"
-	"fmt"
-	"math/rand/v2"
-	"regexp"
-	"strings"
 	"time"
 
-	common "go.opentelemetry.io/proto/slim/otlp/common/v1"
-	otlp "go.opentelemetry.io/proto/slim/otlp/trace/v1"
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/codes"
+	"go.opentelemetry.io/otel/propagation"
+	oteltrace "go.opentelemetry.io/otel/trace"
 )
 
-// Span is one step of a request. Only one goroutine may change it, and only until End.
+// traceparent is the header of W3C Trace Context.
+const traceparent = "traceparent"
+
+// Span is one step of a request. It is safe for concurrent use.
 type Span struct {
 	tracer *Tracer
-	data   *otlp.Span
+	span   oteltrace.Span
 }
 
+// spanKey is ours, and not OpenTelemetry's. So the spans of a program that embeds a node and those
+// of the node never meet in a context.
 type spanKey struct{}
 
-// traceparent matches the header of W3C Trace Context. Later versions may append fields.
-var traceparent = regexp.MustCompile(`^([0-9a-f]{2})-([0-9a-f]{32})-([0-9a-f]{16})-([0-9a-f]{2})(-|$)`)
-
-// parse reads a traceparent. The ids are nil if it is not valid.
-func parse(header string) (trace, parent []byte, sampled bool) {
-	m := traceparent.FindStringSubmatch(header)
-	if m == nil || m[1] == "ff" || m[1] == "00" && m[5] != "" || strings.Trim(m[2], "0") == "" || strings.Trim(m[3], "0") == "" {
-		return nil, nil, false
+// parentOf returns a context with the span that a traceparent names, if it is valid.
+func parentOf(header string) (ctx context.Context, valid bool) {
+	if header == "" {
+		return context.Background(), false
 	}
-	b, _ := hex.DecodeString(m[2] + m[3] + m[4]) // the pattern has checked them
-	return b[:16], b[16:24], b[24]&1 == 1
+	ctx = propagation.TraceContext{}.Extract(context.Background(), propagation.MapCarrier{traceparent: header})
+	return ctx, oteltrace.SpanContextFromContext(ctx).IsValid()
 }
 
 // Request begins the span of a client's request, or returns nil if it gets no trace. header is its
@@ -46,15 +44,16 @@ func (t *Tracer) Request(header []byte) *Span {
 	if t == nil {
 		return nil
 	}
-	trace, parent, sampled := parse(string(header))
-	switch {
-	case sampled && t.asked.Allow():
-	case trace == nil && t.o.OneIn > 0 && rand.IntN(t.o.OneIn) == 0 && t.drawn.Allow():
-		trace = append(newID(), newID()...)
-	default:
-		return nil
+	parent, asked := parentOf(string(header))
+	limit := t.drawn
+	if asked {
+		limit = t.asked
 	}
-	return t.begin("", otlp.Span_SPAN_KIND_SERVER, trace, parent)
+	s := t.start(parent, "", oteltrace.WithSpanKind(oteltrace.SpanKindServer))
+	if s == nil || !limit.Allow() {
+		return nil // a span that never ends is not sent
+	}
+	return s
 }
 
 // Continue begins a span below that of another node, which has sent its Span.Header.
@@ -62,11 +61,11 @@ func (t *Tracer) Continue(header, name string) *Span {
 	if t == nil {
 		return nil
 	}
-	trace, parent, sampled := parse(header)
-	if !sampled {
+	parent, valid := parentOf(header)
+	if !valid {
 		return nil
 	}
-	return t.begin(name, otlp.Span_SPAN_KIND_SERVER, trace, parent)
+	return t.start(parent, name, oteltrace.WithSpanKind(oteltrace.SpanKindServer))
 }
 
 // Of returns the span that ctx carries, or nil.
@@ -78,12 +77,13 @@ func (t *Tracer) Of(ctx context.Context) *Span {
 	return s
 }
 
-func (t *Tracer) begin(name string, kind otlp.Span_SpanKind, trace, parent []byte) *Span {
-	return &Span{t, &otlp.Span{Name: name, Kind: kind, TraceId: trace, ParentSpanId: parent, SpanId: newID(),
-		StartTimeUnixNano: uint64(time.Now().UnixNano())}}
+func (t *Tracer) start(parent context.Context, name string, option oteltrace.SpanStartOption) *Span {
+	_, span := t.tracer.Start(parent, name, option)
+	if !span.SpanContext().IsSampled() {
+		return nil
+	}
+	return &Span{t, span}
 }
-
-func newID() []byte { return binary.BigEndian.AppendUint64(nil, max(1, rand.Uint64())) }
 
 // In returns a context that carries s.
 func (s *Span) In(ctx context.Context) context.Context {
@@ -93,29 +93,44 @@ func (s *Span) In(ctx context.Context) context.Context {
 	return context.WithValue(ctx, spanKey{}, s)
 }
 
-// Child begins a span below s. Any goroutine may call it.
-func (s *Span) Child(name string) *Span {
+// asParent returns a context in which the SDK finds s.
+func (s *Span) asParent() context.Context {
+	return oteltrace.ContextWithSpan(context.Background(), s.span)
+}
+
+// Child begins a span below s.
+func (s *Span) Child(name string) *Span { return s.child(name, oteltrace.SpanKindInternal) }
+
+// Call begins a span below s for a call of another node.
+func (s *Span) Call(name string) *Span { return s.child(name, oteltrace.SpanKindClient) }
+
+func (s *Span) child(name string, kind oteltrace.SpanKind) *Span {
 	if s == nil {
 		return nil
 	}
-	return s.tracer.begin(name, otlp.Span_SPAN_KIND_INTERNAL, s.data.TraceId, s.data.SpanId)
+	return s.tracer.start(s.asParent(), name, oteltrace.WithSpanKind(kind))
 }
 
 // Past records a step below s that has ended already.
 func (s *Span) Past(name string, begun, ended time.Time) {
-	if c := s.Child(name); c != nil {
-		c.data.StartTimeUnixNano = uint64(begun.UnixNano())
-		c.endAt(ended)
+	if s == nil {
+		return
 	}
+	if ended.Before(begun) {
+		ended = begun
+	}
+	_, span := s.tracer.tracer.Start(s.asParent(), name, oteltrace.WithTimestamp(begun))
+	span.End(oteltrace.WithTimestamp(ended))
 }
 
-// Header marks s as a call of another node, and returns what that node needs for Continue.
+// Header returns what another node needs for Continue.
 func (s *Span) Header() string {
 	if s == nil {
 		return ""
 	}
-	s.data.Kind = otlp.Span_SPAN_KIND_CLIENT
-	return fmt.Sprintf("00-%x-%x-01", s.data.TraceId, s.data.SpanId)
+	headers := propagation.MapCarrier{}
+	propagation.TraceContext{}.Inject(s.asParent(), headers)
+	return headers[traceparent]
 }
 
 // TraceID returns the id of the whole trace, in hex.
@@ -123,31 +138,27 @@ func (s *Span) TraceID() string {
 	if s == nil {
 		return ""
 	}
-	return hex.EncodeToString(s.data.TraceId)
+	return s.span.SpanContext().TraceID().String()
 }
 
 // Rename sets the name of s.
 func (s *Span) Rename(name string) {
 	if s != nil {
-		s.data.Name = name
+		s.span.SetName(name)
 	}
 }
 
 // Text adds an attribute. It must not contain what a client has sent.
 func (s *Span) Text(key, value string) {
 	if s != nil {
-		s.data.Attributes = append(s.data.Attributes, text(key, value))
+		s.span.SetAttributes(attribute.String(key, value))
 	}
-}
-
-func text(key, value string) *common.KeyValue {
-	return &common.KeyValue{Key: key, Value: &common.AnyValue{Value: &common.AnyValue_StringValue{StringValue: value}}}
 }
 
 // Number adds an attribute.
 func (s *Span) Number(key string, value int64) {
 	if s != nil {
-		s.data.Attributes = append(s.data.Attributes, &common.KeyValue{Key: key, Value: &common.AnyValue{Value: &common.AnyValue_IntValue{IntValue: value}}})
+		s.span.SetAttributes(attribute.Int64(key, value))
 	}
 }
 
@@ -157,16 +168,7 @@ func (s *Span) End(failed bool) {
 		return
 	}
 	if failed {
-		s.data.Status = &otlp.Status{Code: otlp.Status_STATUS_CODE_ERROR}
+		s.span.SetStatus(codes.Error, "")
 	}
-	s.endAt(time.Now())
-}
-
-func (s *Span) endAt(at time.Time) {
-	s.data.EndTimeUnixNano = max(s.data.StartTimeUnixNano, uint64(at.UnixNano()))
-	select {
-	case s.tracer.queue <- s.data:
-	default:
-		s.tracer.dropped.Add(1)
-	}
+	s.span.End()
 }

@@ -1,40 +1,36 @@
 package trace
 
 import (
-	"bytes"
+	"cmp"
 	"context"
-	"errors"
-	"io"
 	"log/slog"
-	"net/http"
+	"os"
+	"strings"
 	"sync/atomic"
 	"time"
 
-	common "go.opentelemetry.io/proto/slim/otlp/common/v1"
-	resource "go.opentelemetry.io/proto/slim/otlp/resource/v1"
-	otlp "go.opentelemetry.io/proto/slim/otlp/trace/v1"
+	"go.opentelemetry.io/otel/attribute"
+	"go.opentelemetry.io/otel/exporters/otlp/otlptrace"
+	"go.opentelemetry.io/otel/sdk/resource"
+	sdk "go.opentelemetry.io/otel/sdk/trace"
+	oteltrace "go.opentelemetry.io/otel/trace"
 	"golang.org/x/time/rate"
-	"google.golang.org/protobuf/proto"
 )
 
 const (
 	// MaxPerSecond limits the traces that clients ask a node for. Those that it draws itself have
 	// the same limit apart, so that no client can suppress them.
 	MaxPerSecond = 100
-	// MaxQueued limits the spans that wait for the collector.
-	MaxQueued = 8192
 
-	sendEvery   = time.Second
-	sendTimeout = 5 * time.Second
-	closeGrace  = 2 * time.Second
-	answerBytes = 64 << 10 // that are read, to keep the connection
+	closeGrace = 2 * time.Second
 )
 
-// Options are the options of Open.
+// Options are the options of Open. All else comes from the variables OTEL_*.
 type Options struct {
-	// URL takes traces by OTLP/HTTP. Empty: there are no traces.
+	// URL takes traces by OTLP/HTTP. Empty: the endpoint that the environment names, if any.
 	URL string
 	// OneIn says how many requests without a traceparent there are for each trace. 0: none gets one.
+	// OTEL_TRACES_SAMPLER replaces it.
 	OneIn int
 	// Node and Version describe the sender.
 	Node, Version string
@@ -43,107 +39,96 @@ type Options struct {
 
 // Tracer begins spans, and sends those that have ended. It is safe for concurrent use.
 type Tracer struct {
-	o             Options
-	asked, drawn  *rate.Limiter
-	queue         chan *otlp.Span
-	client        *http.Client
-	sent, dropped atomic.Int64
-	failing       bool // only run uses it
-	closing, done chan struct{}
-	cancel        context.CancelFunc
+	provider     *sdk.TracerProvider
+	tracer       oteltrace.Tracer
+	client       *client
+	exporter     *exporter
+	asked, drawn *rate.Limiter
 }
 
-// Open returns a Tracer that sends until Close, or nil without a URL.
+// Open returns a Tracer that sends until Close, or nil if traces are off. A variable that cannot be
+// used is logged, and does not keep the node from starting: it may be meant for another program.
 func Open(o Options) *Tracer {
-	if o.URL == "" {
+	// The SDK for Go leaves these variables to its user.
+	off := strings.EqualFold(os.Getenv("OTEL_SDK_DISABLED"), "true") || os.Getenv("OTEL_TRACES_EXPORTER") == "none"
+	to := cmp.Or(o.URL, endpoint())
+	if off || to == "" {
 		return nil
 	}
-	ctx, cancel := context.WithCancel(context.Background())
-	t := &Tracer{o: o, asked: rate.NewLimiter(MaxPerSecond, MaxPerSecond), drawn: rate.NewLimiter(MaxPerSecond, MaxPerSecond),
-		queue: make(chan *otlp.Span, MaxQueued), closing: make(chan struct{}), done: make(chan struct{}), cancel: cancel,
-		client: &http.Client{Timeout: sendTimeout, Transport: &http.Transport{Proxy: http.ProxyFromEnvironment}}}
-	go t.run(ctx)
+	c, err := newClient(to)
+	if err != nil {
+		o.Log.Error("no traces are sent", "error", err)
+		return nil
+	}
+	otlp, _ := otlptrace.New(context.Background(), c) // it only fails if c.Start does
+	t := &Tracer{client: c, exporter: &exporter{SpanExporter: otlp, log: o.Log},
+		asked: rate.NewLimiter(MaxPerSecond, MaxPerSecond), drawn: rate.NewLimiter(MaxPerSecond, MaxPerSecond)}
+	options := []sdk.TracerProviderOption{sdk.WithBatcher(t.exporter), sdk.WithResource(o.resource())}
+	if os.Getenv("OTEL_TRACES_SAMPLER") == "" {
+		options = append(options, sdk.WithSampler(sdk.ParentBased(o.sampler())))
+	}
+	t.provider = sdk.NewTracerProvider(options...)
+	t.tracer = t.provider.Tracer("quinto")
 	return t
 }
 
-// Close sends the last spans, if the collector takes them at once. Call it only once.
+// resource describes the sender. What the environment says wins.
+func (o Options) resource() *resource.Resource {
+	r, err := resource.New(context.Background(),
+		resource.WithAttributes(attribute.String("service.name", "quinto"),
+			attribute.String("service.instance.id", o.Node), attribute.String("service.version", o.Version)),
+		resource.WithTelemetrySDK(),
+		resource.WithFromEnv())
+	if err != nil {
+		o.Log.Warn("a part of OTEL_RESOURCE_ATTRIBUTES is left out", "error", err)
+	}
+	return r
+}
+
+func (o Options) sampler() sdk.Sampler {
+	if o.OneIn == 0 {
+		return sdk.NeverSample()
+	}
+	return sdk.TraceIDRatioBased(1 / float64(o.OneIn))
+}
+
+// Close sends the last spans, if the collector takes them at once.
 func (t *Tracer) Close() {
 	if t == nil {
 		return
 	}
-	defer t.cancel()
-	close(t.closing)
-	defer time.AfterFunc(closeGrace, t.cancel).Stop()
-	<-t.done
-	t.client.CloseIdleConnections()
+	// With a deadline, Shutdown would return and leave the SDK's goroutine behind.
+	defer time.AfterFunc(closeGrace, t.client.abort).Stop()
+	_ = t.provider.Shutdown(context.Background()) // the exporter logs what fails
 }
 
-// Counts returns how many spans the collector has taken, and how many are lost.
+// Counts returns how many spans the collector has taken, and how many it has not. Spans that found
+// the SDK's queue full are in neither.
 func (t *Tracer) Counts() (sent, dropped int64) {
 	if t == nil {
 		return 0, 0
 	}
-	return t.sent.Load(), t.dropped.Load()
+	return t.exporter.sent.Load(), t.exporter.dropped.Load()
 }
 
-func (t *Tracer) run(ctx context.Context) {
-	defer close(t.done)
-	tick := time.NewTicker(sendEvery)
-	defer tick.Stop()
-	for {
-		select {
-		case <-tick.C:
-			t.flush(ctx)
-		case <-t.closing:
-			t.flush(ctx)
-			return
-		}
-	}
+// exporter counts spans, and logs failures itself: the SDK would pass each to a global handler.
+type exporter struct {
+	sdk.SpanExporter
+	log           *slog.Logger
+	sent, dropped atomic.Int64
+	failing       bool // the SDK makes one call at a time
 }
 
-// flush sends what waits. It tries only once, because traces are samples anyway.
-func (t *Tracer) flush(ctx context.Context) {
-	spans := make([]*otlp.Span, len(t.queue))
-	if len(spans) == 0 {
-		return
+// ExportSpans implements sdk.SpanExporter.
+func (e *exporter) ExportSpans(ctx context.Context, spans []sdk.ReadOnlySpan) error {
+	err := e.SpanExporter.ExportSpans(ctx, spans)
+	if err != nil && !e.failing {
+		e.log.Warn("traces are dropped until the collector takes them again", "error", err)
 	}
-	for i := range spans {
-		spans[i] = <-t.queue
-	}
-	err := t.send(ctx, spans)
-	if err != nil && !t.failing {
-		t.o.Log.Warn("traces are dropped until the collector takes them again", "error", err)
-	}
-	if t.failing = err != nil; t.failing {
-		t.dropped.Add(int64(len(spans)))
+	if e.failing = err != nil; e.failing {
+		e.dropped.Add(int64(len(spans)))
 	} else {
-		t.sent.Add(int64(len(spans)))
-	}
-}
-
-func (t *Tracer) send(ctx context.Context, spans []*otlp.Span) error {
-	// TracesData has the same encoding as ExportTraceServiceRequest.
-	body, err := proto.Marshal(&otlp.TracesData{ResourceSpans: []*otlp.ResourceSpans{{
-		Resource: &resource.Resource{Attributes: []*common.KeyValue{
-			text("service.name", "quinto"), text("service.instance.id", t.o.Node), text("service.version", t.o.Version)}},
-		ScopeSpans: []*otlp.ScopeSpans{{Scope: &common.InstrumentationScope{Name: "quinto"}, Spans: spans}},
-	}}})
-	if err != nil {
-		return err
-	}
-	r, err := http.NewRequestWithContext(ctx, http.MethodPost, t.o.URL, bytes.NewReader(body))
-	if err != nil {
-		return err
-	}
-	r.Header.Set("Content-Type", "application/x-protobuf")
-	answer, err := t.client.Do(r)
-	if err != nil {
-		return errors.Unwrap(err) // always a url.Error, whose text repeats the URL with its secrets
-	}
-	defer answer.Body.Close()
-	_, _ = io.CopyN(io.Discard, answer.Body, answerBytes) // the status says it all
-	if answer.StatusCode >= http.StatusMultipleChoices {
-		return errors.New(answer.Status)
+		e.sent.Add(int64(len(spans)))
 	}
 	return nil
 }
