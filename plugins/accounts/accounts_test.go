@@ -204,8 +204,8 @@ func TestVerifiedPairsAreBounded(t *testing.T) {
 		r.add(pair{byte(i), byte(i >> 8)}, now.Add(time.Minute))
 		r.use(pair{0, 0}, now, time.Minute)
 	}
-	if len(r.entries) != maxVerified || r.order.Len() != maxVerified {
-		t.Errorf("%d pairs", len(r.entries))
+	if r.until.Len() != maxVerified {
+		t.Errorf("%d pairs", r.until.Len())
 	}
 	if !r.use(pair{0, 0}, now, time.Minute) || r.use(pair{1, 0}, now, time.Minute) {
 		t.Error("the pair that was forgotten was not the least recently used one")

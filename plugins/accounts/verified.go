@@ -1,7 +1,6 @@
 package accounts
 
 import (
-	"container/list"
 	"context"
 	"crypto/hmac"
 	"crypto/rand"
@@ -9,6 +8,8 @@ import (
 	"encoding/binary"
 	"sync"
 	"time"
+
+	"github.com/hashicorp/golang-lru/v2/simplelru"
 
 	"quinto/plugins"
 )
@@ -160,45 +161,25 @@ func (v *verifier) add(p pair, match bool) {
 // recent is a set of pairs with a time to live. When it is full, it forgets the least recently
 // used pair. The zero value is empty.
 type recent struct {
-	entries map[pair]*list.Element
-	order   list.List // of *recentPair, the latest in front
-}
-
-type recentPair struct {
-	pair  pair
-	until time.Time
+	until *simplelru.LRU[pair, time.Time]
 }
 
 // use reports whether p is in the set, and extends its time by keep.
 func (r *recent) use(p pair, now time.Time, keep time.Duration) bool {
-	e, ok := r.entries[p]
-	if !ok {
+	if r.until == nil {
 		return false
 	}
-	at := e.Value.(*recentPair)
-	if !now.Before(at.until) {
-		r.order.Remove(e)
-		delete(r.entries, p)
+	if until, ok := r.until.Peek(p); !ok || !now.Before(until) {
+		r.until.Remove(p)
 		return false
 	}
-	at.until = now.Add(keep)
-	r.order.MoveToFront(e)
+	r.until.Add(p, now.Add(keep))
 	return true
 }
 
 func (r *recent) add(p pair, until time.Time) {
-	if r.entries == nil {
-		r.entries = map[pair]*list.Element{}
+	if r.until == nil {
+		r.until, _ = simplelru.NewLRU[pair, time.Time](maxVerified, nil) // fails only for a size below 1
 	}
-	if e, ok := r.entries[p]; ok {
-		e.Value.(*recentPair).until = until
-		r.order.MoveToFront(e)
-		return
-	}
-	for len(r.entries) >= maxVerified {
-		last := r.order.Back()
-		delete(r.entries, last.Value.(*recentPair).pair)
-		r.order.Remove(last)
-	}
-	r.entries[p] = r.order.PushFront(&recentPair{p, until})
+	r.until.Add(p, until)
 }

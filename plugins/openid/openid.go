@@ -27,7 +27,7 @@ type OpenID struct {
 	settings  plugins.Settings
 
 	mu      sync.Mutex
-	claimed recent[fsm.Path, struct{}] // states whose codes this node has exchanged
+	claimed *recent[fsm.Path, struct{}] // states whose codes this node has exchanged
 }
 
 var (
@@ -41,7 +41,7 @@ var (
 // Provision reads the parameters of the policies of this plugin. There may be none.
 func (o *OpenID) Provision(_ context.Context, s plugins.Settings) error {
 	o.settings, o.callbacks = s, defaultCallbacks(&s)
-	o.claimed = recent[fsm.Path, struct{}]{most: maxStates, mostBytes: maxStates}
+	o.claimed = newRecent[fsm.Path, struct{}](maxStates, maxStates)
 	for _, name := range policies(&s) {
 		c, err := readSettings(&s, name)
 		if err != nil {

@@ -52,7 +52,7 @@ type Policy struct {
 	warned   atomic.Int64 // Unix ms
 
 	mu   sync.Mutex
-	good recent[tokenKey, *verified]
+	good *recent[tokenKey, *verified]
 }
 
 type tokenKey [sha256.Size]byte
@@ -85,7 +85,7 @@ func (p *Policy) Provision(_ context.Context, s plugins.Settings) error {
 			"see docs/how-to/openid.md", "setting", "multiauth.policy."+c.name+".audience")
 	}
 	p.provider, p.log = newProvider(c), s.Log
-	p.good = recent[tokenKey, *verified]{most: maxVerified, mostBytes: maxVerifiedBytes}
+	p.good = newRecent[tokenKey, *verified](maxVerified, maxVerifiedBytes)
 	return nil
 }
 

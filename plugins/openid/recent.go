@@ -1,60 +1,47 @@
 package openid
 
 import (
-	"container/list"
 	"time"
+
+	"github.com/hashicorp/golang-lru/v2/simplelru"
 )
 
 // recent is a map whose entries have a time to live. Above a number of entries or of bytes, it
-// forgets the least recently used ones. The zero value with its limits is empty. It is not safe
-// for concurrent use.
+// forgets the least recently used ones. It is not safe for concurrent use.
 type recent[K comparable, V any] struct {
-	most      int
-	mostBytes int
-	entries   map[K]*list.Element
-	order     list.List // of *recentEntry[K, V], the latest in front
-	bytes     int
+	entries          *simplelru.LRU[K, recentEntry[V]]
+	bytes, mostBytes int
 }
 
-type recentEntry[K comparable, V any] struct {
-	key   K
+type recentEntry[V any] struct {
 	value V
 	bytes int
 	until time.Time
 }
 
+// newRecent returns an empty map. most must be positive.
+func newRecent[K comparable, V any](most, mostBytes int) *recent[K, V] {
+	r := &recent[K, V]{mostBytes: mostBytes}
+	r.entries, _ = simplelru.NewLRU(most, func(_ K, e recentEntry[V]) { r.bytes -= e.bytes })
+	return r
+}
+
 // get returns the value for key. Its time does not change.
 func (r *recent[K, V]) get(key K, now time.Time) (value V, ok bool) {
-	e, ok := r.entries[key]
-	if !ok {
+	e, ok := r.entries.Get(key)
+	if !ok || !now.Before(e.until) {
+		r.entries.Remove(key)
 		return value, false
 	}
-	at := e.Value.(*recentEntry[K, V]) // the list holds nothing else
-	if !now.Before(at.until) {
-		r.drop(e)
-		return value, false
-	}
-	r.order.MoveToFront(e)
-	return at.value, true
+	return e.value, true
 }
 
 // put keeps a value that takes this number of bytes.
 func (r *recent[K, V]) put(key K, value V, bytes int, until time.Time) {
-	if r.entries == nil {
-		r.entries = map[K]*list.Element{}
+	r.entries.Remove(key) // Add would replace it without giving its bytes back
+	for r.entries.Len() > 0 && r.bytes+bytes > r.mostBytes {
+		r.entries.RemoveOldest()
 	}
-	if e, ok := r.entries[key]; ok {
-		r.drop(e)
-	}
-	for len(r.entries) > 0 && (len(r.entries) >= r.most || r.bytes+bytes > r.mostBytes) {
-		r.drop(r.order.Back())
-	}
-	r.entries[key] = r.order.PushFront(&recentEntry[K, V]{key, value, bytes, until})
+	r.entries.Add(key, recentEntry[V]{value, bytes, until})
 	r.bytes += bytes
-}
-
-func (r *recent[K, V]) drop(e *list.Element) {
-	at := r.order.Remove(e).(*recentEntry[K, V]) // the list holds nothing else
-	delete(r.entries, at.key)
-	r.bytes -= at.bytes
 }
