@@ -8,7 +8,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"quinto/cluster/health"
 	"quinto/cluster/raftlog"
+	"quinto/cluster/transport"
 	"quinto/cluster/wire"
 	"quinto/fsm"
 )
@@ -20,7 +22,7 @@ var ErrCompacted = errors.New("cluster: the log begins later")
 var ErrNotAsked = errors.New("cluster: not every member answers")
 
 // maxEntriesBytes limits an answer with entries, unless a single entry is larger. Both fit into
-// MaxCallBytes.
+// transport.MaxCallBytes.
 const maxEntriesBytes = 1 << 20
 
 // Entries calls f for each log entry between two indexes (inclusive), in order, until f returns
@@ -87,7 +89,7 @@ func (n *Node) ownEntries(from, to uint64) (logs []*raft.Log, err error) {
 // peerEntries asks the other members, one after another, for entries that this node lacks. It
 // starts with the member that helped last. missing is the error that says why this node lacks them.
 func (n *Node) peerEntries(ctx context.Context, from, to uint64, missing error) ([]*raft.Log, error) {
-	servers := slices.Clone(n.servers())
+	servers := slices.Clone(n.members.Servers())
 	if last := n.helper.Load(); last != nil {
 		if i := slices.IndexFunc(servers, func(s raft.Server) bool { return string(s.ID) == *last }); i > 0 {
 			servers[0], servers[i] = servers[i], servers[0]
@@ -98,7 +100,7 @@ func (n *Node) peerEntries(ctx context.Context, from, to uint64, missing error) 
 		if name == n.cfg.Name {
 			continue
 		}
-		logs, answered, err := n.askEntries(ctx, name, n.peerAddr(name, string(s.Address)), from, to)
+		logs, answered, err := n.askEntries(ctx, name, n.members.PeerAddr(name, string(s.Address)), from, to)
 		if err == nil && len(logs) > 0 {
 			n.helper.Store(&name)
 			return logs, nil
@@ -116,33 +118,33 @@ func (n *Node) peerEntries(ctx context.Context, from, to uint64, missing error) 
 
 // askEntries asks one member. If answered is false, that member may still have the entries.
 func (n *Node) askEntries(ctx context.Context, name, addr string, from, to uint64) (logs []*raft.Log, answered bool, err error) {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	ctx, cancel := context.WithTimeout(ctx, transport.CallTimeout)
 	defer cancel()
-	f, err := n.client.call(ctx, name, addr, callEntries, wire.Encode(&entriesRequest{from, to}))
+	f, err := n.client.Call(ctx, name, addr, transport.CallEntries, wire.Encode(&entriesRequest{from, to}))
 	if err != nil {
 		return nil, false, err
 	}
-	if f.status != statusOK { // statusRefused: not applied yet
-		return nil, f.status != statusRefused, fmt.Errorf("answer %d %q", f.status, f.payload)
+	if f.Status != transport.StatusOK { // StatusRefused: not applied yet
+		return nil, f.Status != transport.StatusRefused, fmt.Errorf("answer %d %q", f.Status, f.Payload)
 	}
-	logs, err = decodeEntries(f.payload, from, to)
+	logs, err = decodeEntries(f.Payload, from, to)
 	return logs, err == nil, err
 }
 
 // serveEntries answers askEntries. It only returns entries that this node has applied, because
 // later ones may still be replaced.
-func (n *Node) serveEntries(_ context.Context, payload []byte) (callStatusCode, []byte) {
+func (n *Node) serveEntries(_ context.Context, payload []byte) (transport.Status, []byte) {
 	var r entriesRequest
 	err := wire.Decode(payload, &r)
 	from, to := r.from, min(r.to, n.fsm.Applied())
 	if err != nil || from == 0 || from > to {
-		return statusRefused, []byte("no such entries here")
+		return transport.StatusRefused, []byte("no such entries here")
 	}
 	logs, err := n.ownEntries(from, to)
 	if err != nil {
-		return statusFailed, []byte(err.Error())
+		return transport.StatusFailed, []byte(err.Error())
 	}
-	return statusOK, encodeEntries(logs)
+	return transport.StatusOK, encodeEntries(logs)
 }
 
 // entriesRequest asks for the entries between two indexes (inclusive).
@@ -186,7 +188,7 @@ func entryChecksum(l *raft.Log) uint64 {
 
 // decodeEntries refuses an answer that is not the requested run of entries.
 func decodeEntries(b []byte, from, to uint64) (logs []*raft.Log, err error) {
-	a := entriesAnswer{limit: int(min(to-from, MaxCallBytes)) + 1}
+	a := entriesAnswer{limit: int(min(to-from, transport.MaxCallBytes)) + 1}
 	if err := wire.Decode(b, &a); err != nil {
 		return nil, err
 	}
@@ -212,7 +214,7 @@ func (n *Node) Archived(index uint64) {
 func (n *Node) ArchivedElsewhere() { n.archives.Store(false) }
 
 // hearArchived takes the progress of the archive from a member's status.
-func (n *Node) hearArchived(st *nodeStatus) {
+func (n *Node) hearArchived(st *health.Status) {
 	if st.Archived > 0 && st.Archives && !n.archives.Load() {
 		n.archived.Store(st.Archived)
 	}

@@ -11,6 +11,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"quinto/cluster/health"
+	"quinto/cluster/transport"
 	"quinto/cluster/wire"
 	"quinto/fsm"
 )
@@ -141,7 +143,7 @@ func TestWrongEntriesAreRefused(t *testing.T) {
 	n := startNode(t, testConfig(t, "solo"))
 	ready(t, n)
 	for _, q := range [][]byte{nil, wire.Encode(&entriesRequest{0, 1}), wire.Encode(&entriesRequest{200, 201}), wire.Encode(&entriesRequest{2, 1}), {0xff}} {
-		if status, _ := n.serveEntries(t.Context(), q); status != statusRefused {
+		if status, _ := n.serveEntries(t.Context(), q); status != transport.StatusRefused {
 			t.Errorf("%v: status %d", q, status)
 		}
 	}
@@ -165,7 +167,7 @@ func TestArchiverNeedNotLead(t *testing.T) {
 	waitFor(t, "the first to hear it", heard(rest[0], 2))
 	waitFor(t, "the other to hear it", heard(rest[1], 2))
 	rest[1].Archived(1)
-	rest[1].hearArchived(&nodeStatus{Archived: 2, Archives: true})
+	rest[1].hearArchived(&health.Status{Archived: 2, Archives: true})
 	if at := rest[1].archived.Load(); at != 1 {
 		t.Errorf("the archiving node accepted index %d from another node", at)
 	}

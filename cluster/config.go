@@ -6,12 +6,15 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"regexp"
 	"time"
 
 	"github.com/hashicorp/memberlist"
 	"github.com/hashicorp/raft"
 
+	"quinto/cluster/health"
+	"quinto/cluster/membership"
+	"quinto/cluster/transport"
+	"quinto/cluster/wire"
 	"quinto/fsm"
 	"quinto/internal/certs"
 	"quinto/internal/trace"
@@ -20,38 +23,23 @@ import (
 // Limits on what a node keeps or accepts. Beyond a limit the caller gets an error that names it, so
 // memory use stays bounded.
 const (
-	MaxMembers       = 16       // nodes in a cluster
-	MaxNameBytes     = 63       // of a node's name, as in a DNS label
-	MaxAddrBytes     = 128      // of an address, so that the gossip metadata fits
-	MaxConns         = 512      // inbound connections on the cluster port
-	MaxCallBytes     = 8 << 20  // one call or answer between nodes
-	MaxCalls         = 4096     // calls served at the same time
-	MaxCallsBytes    = 96 << 20 // of the requests that are served at the same time
-	MaxQueued        = 8192     // transactions that wait for the proposer, unless configured
+	MaxAddrBytes     = 128  // of an address, so that the gossip metadata fits
+	MaxQueued        = 8192 // transactions that wait for the proposer, unless configured
 	MaxQueuedBytes   = 64 << 20
-	MaxPendingCalls  = 8192  // calls of this node that wait for an answer from one peer
 	MaxWaitingReads  = 16384 // reads of this node that wait for the leader's answer
 	MaxAppendEntries = 32    // × the largest group (512 KiB) = 16 MiB per Raft message
 )
 
 // Timeouts and intervals that are not settings.
 const (
-	leaderWait      = 2 * time.Second        // how long reads and forwarded requests wait for a leader
-	preambleTimeout = 5 * time.Second        // for a new connection to say who it is
-	frameTimeout    = 30 * time.Second       // from the first byte of a frame to the last
-	dialTimeout     = 2 * time.Second        // TCP and preamble
-	statusTimeout   = time.Second            // for one member's answer to a status call
-	quorumPatience  = 3 * time.Second        // for a majority to answer before a voter is removed or demoted
-	callTimeout     = 5 * time.Second        // read index, join
-	enqueueTimeout  = 2 * time.Second        // for Raft to accept a proposal
-	retryMin        = 10 * time.Millisecond  // first pause before the leader is tried again
-	retryMax        = 150 * time.Millisecond // longest such pause
-	formTick        = 150 * time.Millisecond // between attempts to bootstrap or join
-	rejoinInterval  = 5 * time.Second        // between joins of the gossip seeds: memberlist does not heal a partition by itself
-	leaveTimeout    = 500 * time.Millisecond
-	diskInterval    = 2 * time.Second  // between measurements of the disk for the status
-	changeTimeout   = 30 * time.Second // for a change of membership, including a handover before it
+	enqueueTimeout = 2 * time.Second        // for Raft to accept a proposal
+	retryMin       = 10 * time.Millisecond  // first pause before the leader is tried again
+	retryMax       = 150 * time.Millisecond // longest such pause
 )
+
+// leastVoters is the lowest possible Config.MinVoters. With fewer than three voters no node may
+// fail, and that should only happen when an operator decides it.
+const leastVoters = 3
 
 // Config is the identity and the settings of a node. Only Name is required, and DataDir unless
 // Memory is set.
@@ -89,8 +77,8 @@ type Config struct {
 	GossipLabel string
 	// Tracer gets the steps of proposals whose context has a trace. It can be nil.
 	Tracer *trace.Tracer
-	// SettingFingerprints returns a keyed hash of each setting that changes answers, by name. The key
-	// is the cluster id. With TLS, the hashes are compared with the leader's. nil: nothing is
+	// SettingFingerprints returns a keyed hash of each setting that changes answers, by name. The
+	// key is the cluster id. With TLS, the hashes are compared with the leader's. nil: nothing is
 	// compared.
 	SettingFingerprints func(key []byte) map[string][]byte
 	// InsecurePlaintext allows addresses outside loopback without TLS and GossipKeys.
@@ -113,7 +101,8 @@ type Config struct {
 	CompareInterval time.Duration
 	// StallTimeout is how long an append to the log or a commit may hang on the leader before it
 	// closes its connections, so that the others elect a new leader. A follower also gives up a
-	// snapshot if nothing arrives for so long. After StallExit the node goes out of service for good.
+	// snapshot if nothing arrives for so long. After StallExit the node goes out of service for
+	// good.
 	StallTimeout, StallExit time.Duration
 
 	// ExchangeInterval is how often nodes ask each other for their status.
@@ -130,7 +119,7 @@ type Config struct {
 	DeadAfter  time.Duration
 	MinVoters  int
 	// LostAfter is how long a member must have been silent before an empty node can take its name.
-	// 0: an operator has to allow it (ActionReplace).
+	// 0: an operator has to allow it (membership.ActionReplace).
 	LostAfter time.Duration
 	// FeatureLevel is the highest feature level that this node agrees to. The cluster stays at or
 	// below it, so that older programs can still come back. 0: the highest that this program knows.
@@ -164,7 +153,7 @@ type Config struct {
 	// FreeBytes measures free space. nil: the space on the file system of DataDir.
 	FreeBytes func() (uint64, error)
 	// Events passes the store's events to the node's watchdog. nil: none.
-	Events *StoreEvents
+	Events *health.StoreEvents
 
 	// Now is the clock whose time goes into log entries. nil: time.Now.
 	Now func() time.Time
@@ -182,7 +171,6 @@ type Config struct {
 	GossipTransport memberlist.Transport
 
 	inner bool // there is no cluster port
-
 }
 
 func orDuration(v *time.Duration, d time.Duration) {
@@ -255,29 +243,25 @@ func (c Config) withFunctions() Config {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}
 	if c.Events == nil {
-		c.Events = new(StoreEvents)
+		c.Events = new(health.StoreEvents)
 	}
 	if c.ClusterAddr == "" {
-		in := newInner()
-		c.ClusterAddr, c.inner = noPort, true
-		c.Listen, c.Dial = func(string) (net.Listener, error) { return in, nil }, in.dial
+		in := transport.NewInner()
+		c.ClusterAddr, c.inner = transport.NoPort, true
+		c.Listen, c.Dial = func(string) (net.Listener, error) { return in, nil }, in.Dial
 	}
 	return c
 }
-
-// Names may not contain "@" or "/", because they are part of transport addresses and of setting
-// names.
-var nameFormat = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9._-]*$`)
 
 // alone reports whether the node starts a cluster without asking other nodes.
 func (c *Config) alone() bool { return len(c.Join) == 0 && c.Expect <= 1 }
 
 func (c *Config) validate() error {
-	if !nameFormat.MatchString(c.Name) || len(c.Name) > MaxNameBytes {
-		return fmt.Errorf("%w: node name %q: use letters, digits, '.', '_' and '-', at most %d characters", ErrConfig, c.Name, MaxNameBytes)
+	if !membership.ValidName(c.Name) {
+		return fmt.Errorf("%w: node name %q: use letters, digits, '.', '_' and '-', at most %d characters", ErrConfig, c.Name, wire.MaxNameBytes)
 	}
-	if c.Expect > MaxMembers || c.Expect < 0 {
-		return fmt.Errorf("%w: expect %d: at most %d nodes", ErrConfig, c.Expect, MaxMembers)
+	if c.Expect > wire.MaxMembers || c.Expect < 0 {
+		return fmt.Errorf("%w: expect %d: at most %d nodes", ErrConfig, c.Expect, wire.MaxMembers)
 	}
 	if c.Memory && !c.alone() {
 		return fmt.Errorf("%w: the memory backend works only for a single node, because it forgets its vote when it restarts", ErrConfig)

@@ -11,6 +11,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"quinto/cluster/health"
+	"quinto/cluster/membership"
+	"quinto/cluster/transport"
 	"quinto/cluster/wire"
 	"quinto/fsm"
 )
@@ -56,8 +59,8 @@ func decodeStateCheckpoints(b []byte) (map[uint64][sha256.Size]byte, error) {
 	return hashes, nil
 }
 
-func (n *Node) serveCheckpoints(context.Context, []byte) (callStatusCode, []byte) {
-	return statusOK, encodeStateCheckpoints(n.fsm.Checkpoints())
+func (n *Node) serveCheckpoints(context.Context, []byte) (transport.Status, []byte) {
+	return transport.StatusOK, encodeStateCheckpoints(n.fsm.Checkpoints())
 }
 
 // compareLoop compares this node's rolling hash with those of the other voters, at log positions
@@ -72,13 +75,13 @@ func (n *Node) compareLoop() {
 	for {
 		select {
 		case <-tick.C:
-		case <-n.health.failed:
+		case <-n.health.Failed():
 			return
 		case <-n.ctx.Done():
 			return
 		}
 		own := n.fsm.Checkpoints()
-		v := judge(own, n.peerCheckpoints(), n.voters())
+		v := judge(own, n.peerCheckpoints(), n.members.Voters())
 		if v.wrong {
 			n.stopWithWrongState(&v)
 			return
@@ -93,22 +96,22 @@ func (n *Node) compareLoop() {
 // peerCheckpoints asks the other voters for their checkpoints. Voters that do not answer are left
 // out.
 func (n *Node) peerCheckpoints() map[string]map[uint64][sha256.Size]byte {
-	ctx, cancel := context.WithTimeout(n.ctx, statusTimeout)
+	ctx, cancel := context.WithTimeout(n.ctx, health.StatusTimeout)
 	defer cancel()
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	all := map[string]map[uint64][sha256.Size]byte{}
-	for _, s := range n.servers() {
+	for _, s := range n.members.Servers() {
 		name := string(s.ID)
 		if s.Suffrage != raft.Voter || name == n.cfg.Name {
 			continue
 		}
 		wg.Go(func() {
-			f, err := n.client.call(ctx, name, n.peerAddr(name, string(s.Address)), callCheckpoints, nil)
-			if err != nil || f.status != statusOK {
+			f, err := n.client.Call(ctx, name, n.members.PeerAddr(name, string(s.Address)), transport.CallCheckpoints, nil)
+			if err != nil || f.Status != transport.StatusOK {
 				return // no answer
 			}
-			checkpoints, err := decodeStateCheckpoints(f.payload)
+			checkpoints, err := decodeStateCheckpoints(f.Payload)
 			if err != nil {
 				n.log.Warn("bad state hashes from another node", "node", name, "error", err)
 				return
@@ -163,8 +166,8 @@ func judge(own []fsm.Checkpoint, peers map[string]map[uint64][sha256.Size]byte, 
 // stopWithWrongState takes this node out of service because its state is wrong.
 func (n *Node) stopWithWrongState(v *verdict) {
 	why := fmt.Sprintf("the state differs from that of %s after the entries below %d", strings.Join(v.by, ", "), v.at)
-	if err := n.ident.update(func(d *identityData) { d.Damaged = why }); err != nil {
+	if err := n.ident.Update(func(d *membership.IdentityData) { d.Damaged = why }); err != nil {
 		n.log.Error("cannot note that the state is wrong", "error", err)
 	}
-	n.halt(fmt.Errorf("cluster: %w: %s; `quinto cluster rebuild` gets it from the others", ErrDamaged, why))
+	n.health.Halt(fmt.Errorf("cluster: %w: %s; `quinto cluster rebuild` gets it from the others", ErrDamaged, why))
 }

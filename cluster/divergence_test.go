@@ -12,6 +12,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"quinto/cluster/membership"
 	"quinto/cluster/raftlog"
 	"quinto/cluster/wire"
 	"quinto/fsm"
@@ -138,16 +139,16 @@ func TestNodeWithAWrongStateStopsAndIsRebuilt(t *testing.T) {
 	if _, err := tryNode(t, victim.cfg); !errors.Is(err, ErrDamaged) {
 		t.Fatalf("it starts again: %v", err)
 	}
-	before, err := NameOf(victim.cfg.DataDir)
+	before, err := membership.NameOf(victim.cfg.DataDir)
 	if err != nil || before != victim.cfg.Name {
 		t.Fatal(before, err)
 	}
 	if err := Rebuild(victim.cfg, filepath.Join(victim.cfg.DataDir, "state")); err != nil {
 		t.Fatal(err)
 	}
-	id, err := openIdentity(&victim.cfg)
-	if err != nil || !id.get().Rebuilding || id.get().Damaged != "" || id.get().Stage != stageMember {
-		t.Fatalf("%+v %v", id.get(), err)
+	id, err := victim.cfg.openIdentity()
+	if err != nil || !id.Get().Rebuilding || id.Get().Damaged != "" || id.Get().Stage != membership.StageMember {
+		t.Fatalf("%+v %v", id.Get(), err)
 	}
 	for i := range 20 {
 		mustPut(t, leaderOf(t, l, witness), fmt.Sprint("later", i))
@@ -155,7 +156,7 @@ func TestNodeWithAWrongStateStopsAndIsRebuilt(t *testing.T) {
 	back := startNode(t, victim.cfg)
 	ready(t, back)
 	sameState(t, l, witness, back)
-	waitFor(t, "the end of the rebuild", func() bool { return !back.ident.get().Rebuilding })
+	waitFor(t, "the end of the rebuild", func() bool { return !back.ident.Get().Rebuilding })
 	if !has(t, back, "first") || !has(t, back, "later19") {
 		t.Error("the rebuilt node lacks a write")
 	}

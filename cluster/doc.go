@@ -9,7 +9,12 @@
 // Gossip only finds nodes and gives hints. Who is a member and who leads is decided by Raft alone.
 // Nodes are identified by name, so their addresses may change.
 //
-// One TCP port carries everything between nodes. A connection begins with a preamble that names the
-// cluster, the node that connects, and the node that it wants to reach. A connection from another
-// cluster or to the wrong node is closed before anything else is decoded.
+// A Node does the replication itself, and has these parts below it:
+//
+//	membership  who belongs to the cluster: founding, joining, votes, removals
+//	health      whether this node and the others can serve: disks, clocks, stuck followers
+//	transport   the cluster port: connections, TLS, calls
+//	gossip      finds other nodes
+//	raftlog     the log, the term and the vote on the disk
+//	wire        the encoding of messages
 package cluster

@@ -6,6 +6,9 @@ import (
 	"testing"
 	"time"
 
+	"quinto/cluster/membership"
+	"quinto/cluster/transport"
+	"quinto/cluster/wire"
 	"quinto/fsm"
 )
 
@@ -16,7 +19,7 @@ func TestNewerOperationsDoNotReachTheLog(t *testing.T) {
 	l := leaderOf(t, nodes...)
 	mustPut(t, l, "a")
 	waitFor(t, "the new leader's own writes", func() bool {
-		id, err := l.knownID(others(l, nodes)[1].cfg.Name)
+		id, err := l.members.KnownID(others(l, nodes)[1].cfg.Name)
 		return err == nil && id != "" && l.fsm.FeatureLevel() == fsm.FeatureCurrent
 	})
 	last := l.raft.LastIndex()
@@ -65,8 +68,8 @@ func TestFeatureLevelWaitsForEveryMember(t *testing.T) {
 		t.Helper()
 		waitFor(t, "an attempt to raise the level "+when, func() bool {
 			l := leaderOf(t, nodes...)
-			heard := l == old || l.table.status(others(l, rest)[0].cfg.Name, l.freshAge()) != nil
-			return heard && l.raiseLevel() == nil && l.IsLeader()
+			heard := l == old || l.monitor.Status(others(l, rest)[0].cfg.Name) != nil
+			return heard && l.members.RaiseLevel() == nil && l.IsLeader()
 		})
 		mustPut(t, leaderOf(t, rest...), "x")
 		if _, err := leaderOf(t, rest...).Propose(t.Context(), newer); !errors.Is(err, fsm.ErrFeatureLevel) {
@@ -82,7 +85,7 @@ func TestFeatureLevelWaitsForEveryMember(t *testing.T) {
 		t.Helper()
 		waitFor(t, n.cfg.Name+" leads", func() bool {
 			if !n.IsLeader() {
-				_, _ = leaderOf(t, nodes...).change(t.Context(), &Change{Action: ActionTransfer, Name: n.cfg.Name}) // tried again
+				_, _ = leaderOf(t, nodes...).members.Change(t.Context(), &membership.Change{Action: membership.ActionTransfer, Name: n.cfg.Name}) // tried again
 			}
 			return n.IsLeader()
 		})
@@ -98,7 +101,7 @@ func TestFeatureLevelWaitsForEveryMember(t *testing.T) {
 	lead(rest[1])
 	stays("with another leader")
 	apart(true)
-	waitFor(t, "the old member to be silent", func() bool { return rest[1].table.status("n2", rest[1].freshAge()) == nil })
+	waitFor(t, "the old member to be silent", func() bool { return rest[1].monitor.Status("n2") == nil })
 	stays("while the old member is cut off")
 	lead(rest[0])
 	stays("after another change of the leader")
@@ -114,9 +117,9 @@ func TestFeatureLevelWaitsForEveryMember(t *testing.T) {
 	if _, err := leaderOf(t, nodes...).Propose(t.Context(), newer); err != nil {
 		t.Errorf("an operation of that level: %v", err)
 	}
-	older := &joinRequest{Name: "n3", ID: "x", Level: uint64(fsm.FeatureLevel1), Empty: true}
-	if err := leaderOf(t, nodes...).admitNode(t.Context(), older); !errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), "feature level") {
-		t.Errorf("a new node with an older program: %v", err)
+	older := &membership.JoinRequest{Name: "n3", ID: "x", Addr: freeAddr(t), Level: uint64(fsm.FeatureLevel1), Empty: true}
+	if status, text := leaderOf(t, nodes...).members.ServeJoin(t.Context(), wire.Encode(older)); status != transport.StatusRefused || !strings.Contains(string(text), "feature level") {
+		t.Errorf("a new node with an older program: %d %s", status, text)
 	}
 	sameState(t, nodes...)
 }

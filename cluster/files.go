@@ -11,6 +11,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"quinto/cluster/health"
+	"quinto/cluster/membership"
+	"quinto/cluster/transport"
 	"quinto/fsm"
 )
 
@@ -39,7 +42,7 @@ func (n *Node) KeepFiles(k Keeper) { n.keeper = k }
 
 // Holders returns the names of the members with a vote and without, as this node knows them.
 func (n *Node) Holders() (voters, others []string) {
-	for _, s := range n.servers() {
+	for _, s := range n.members.Servers() {
 		if s.Suffrage == raft.Voter {
 			voters = append(voters, string(s.ID))
 		} else {
@@ -53,25 +56,13 @@ func (n *Node) Holders() (voters, others []string) {
 // without asking again, so their copies must not count.
 func (n *Node) stayingVoters() []string {
 	voters, _ := n.Holders()
-	if n.neverRemoved() { // each upload asks, and this is one read in place of two for each voter
+	if n.members.NeverRemoved() { // each upload asks, and this is one read in place of two for each voter
 		return voters
 	}
 	return slices.DeleteFunc(voters, func(name string) bool {
-		id, _ := n.knownID(name) // a state that cannot be read commits nothing
-		return n.removed(id)
+		id, _ := n.members.KnownID(name) // a state that cannot be read commits nothing
+		return n.members.Removed(id)
 	})
-}
-
-// neverRemoved reports whether the state certainly knows of no removal.
-func (n *Node) neverRemoved() bool {
-	v, err := n.fsm.View()
-	if err != nil {
-		return false
-	}
-	defer v.Close()
-	none := true
-	err = v.Settings(removedSetting, func(string, []byte) bool { none = false; return false })
-	return err == nil && none
 }
 
 // Steady returns the voters, on the leader. What is proposed before release is called is committed
@@ -104,7 +95,7 @@ func (n *Node) enterGate(ctx context.Context, parts int64) (*term, error) {
 // emptyGate waits until nobody relies on what he counted in an earlier term: another leader may
 // have changed the voters since.
 func (n *Node) emptyGate() error {
-	ctx, cancel := context.WithTimeout(n.ctx, statusTimeout)
+	ctx, cancel := context.WithTimeout(n.ctx, health.StatusTimeout)
 	defer cancel()
 	if err := n.gate.Acquire(ctx, wholeGate); err != nil {
 		return fmt.Errorf("uploads of an earlier term have not ended: %w", err)
@@ -130,15 +121,15 @@ func (n *Node) closeGate(ctx context.Context) error {
 }
 
 // Settle returns, on any node, when all that was begun under Steady before the call is committed
-// or never will be. Errors: fsm.ErrNoLeader, ErrRefused and those of Steady.
+// or never will be. Errors: fsm.ErrNoLeader, transport.ErrRefused and those of Steady.
 func (n *Node) Settle(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	ctx, cancel := context.WithTimeout(ctx, transport.CallTimeout)
 	defer cancel()
-	return n.askLeader(ctx, func(ctx context.Context, l leader) error {
-		if l.self {
+	return n.askLeader(ctx, func(ctx context.Context, l membership.Leader) error {
+		if l.Self {
 			return n.settle(ctx)
 		}
-		_, err := n.askMember(ctx, l.name, callSettle, nil)
+		_, err := n.askMember(ctx, l.Name, transport.CallSettle, nil)
 		return err
 	})
 }
@@ -151,16 +142,26 @@ func (n *Node) settle(ctx context.Context) error {
 	return err
 }
 
-func (n *Node) serveSettle(ctx context.Context, _ []byte) (callStatusCode, []byte) {
+func (n *Node) serveSettle(ctx context.Context, _ []byte) (transport.Status, []byte) {
 	return answerOf(nil, n.settle(ctx))
 }
 
-// CallFiles returns the answer of another member's Keeper. Errors are those of Ask.
+// CallFiles returns the answer of another member's Keeper. Errors are those of Call.
 func (n *Node) CallFiles(ctx context.Context, member string, request []byte) ([]byte, error) {
-	return n.askMember(ctx, member, callFiles, request)
+	return n.askMember(ctx, member, transport.CallFiles, request)
 }
 
-func (n *Node) serveFiles(ctx context.Context, request []byte) (callStatusCode, []byte) {
+// ReadBlock fills into from the Keeper of another member. Limits and errors are those of
+// transport.Mux.ReadBlock, and membership.ErrNoMember.
+func (n *Node) ReadBlock(ctx context.Context, member string, request, into []byte) (found bool, err error) {
+	s, err := n.members.Find(member)
+	if err != nil {
+		return false, err
+	}
+	return n.mux.ReadBlock(ctx, member, n.members.PeerAddr(member, string(s.Address)), request, into)
+}
+
+func (n *Node) serveFiles(ctx context.Context, request []byte) (transport.Status, []byte) {
 	if !n.keepsFiles() {
 		return answerOf(nil, errors.New("it keeps no attachments"))
 	}
@@ -168,12 +169,14 @@ func (n *Node) serveFiles(ctx context.Context, request []byte) (callStatusCode, 
 }
 
 // keepsFiles is false for an empty folder: it must not speak for the member whose name it has.
-func (n *Node) keepsFiles() bool { return n.keeper != nil && n.ident.get().Stage != stageNew }
+func (n *Node) keepsFiles() bool {
+	return n.keeper != nil && n.ident.Get().Stage != membership.StageNew
+}
 
 // changeVoters calls change, which gives c.Name a vote or takes it, while no upload is between its
-// count and its result. Unless forced, it returns ErrRefused if a file could then be on less than a
-// majority.
-func (n *Node) changeVoters(ctx context.Context, c *Change, change func() error) error {
+// count and its result. Unless forced, it returns transport.ErrRefused if a file could then be on
+// less than a majority.
+func (n *Node) changeVoters(ctx context.Context, c *membership.Change, change func() error) error {
 	if n.keeper == nil {
 		return change()
 	}
@@ -199,16 +202,16 @@ func (n *Node) changeVoters(ctx context.Context, c *Change, change func() error)
 }
 
 // checkFiles demands all files of a new voter, or of a majority of those that are left.
-func (n *Node) checkFiles(ctx context.Context, c *Change) error {
+func (n *Node) checkFiles(ctx context.Context, c *membership.Change) error {
 	voters := n.stayingVoters()
 	asked := []string{c.Name}
-	switch gains := c.Action == ActionPromote; {
+	switch gains := c.Action == membership.ActionPromote; {
 	case c.Force || gains == slices.Contains(voters, c.Name):
 		return nil
 	case !gains:
 		asked = slices.DeleteFunc(voters, func(name string) bool { return name == c.Name })
 	}
-	ctx, cancel := context.WithTimeout(ctx, quorumPatience)
+	ctx, cancel := context.WithTimeout(ctx, membership.QuorumPatience)
 	defer cancel()
 	answers := make(chan error, len(asked))
 	for _, name := range asked {
@@ -222,5 +225,5 @@ func (n *Node) checkFiles(ctx context.Context, c *Change) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("%w: attachments would be on less than a majority: %s", ErrRefused, strings.Join(reasons, "; "))
+	return fmt.Errorf("%w: attachments would be on less than a majority: %s", transport.ErrRefused, strings.Join(reasons, "; "))
 }

@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"quinto/cluster/membership"
+	"quinto/cluster/transport"
 	"quinto/fsm"
 )
 
@@ -61,10 +63,11 @@ func TestFilesBetweenNodes(t *testing.T) {
 	a := keeping(t, "a", new(testKeeper), nil)
 	b := keeping(t, "b", nil, a)
 	ready(t, a, b)
-	ctx, block := t.Context(), make([]byte, MaxBlockBytes)
+	const blockLines = 4 // connections to one peer
+	ctx, block := t.Context(), make([]byte, transport.MaxBlockBytes)
 	for i := range byte(3 * blockLines) {
 		if i == 2*blockLines {
-			a.mux.closeConns() // as after a restart
+			a.mux.CloseConns() // as after a restart
 		}
 		if found, err := b.ReadBlock(ctx, "a", []byte{i}, block); !found || bytes.Count(block, []byte{i}) != len(block) {
 			t.Fatalf("block %d: %v", i, err)
@@ -92,22 +95,23 @@ func TestVotersChangeOnlyWithTheirFiles(t *testing.T) {
 	k.lacking.Store("c", true)
 	a := keeping(t, "a", k, nil)
 	b, c := keeping(t, "b", k, a), keeping(t, "c", k, a)
-	refused := func(action Action, name string) {
+	refused := func(action membership.Action, name string) {
 		t.Helper()
 		waitFor(t, "a refusal", func() bool {
-			_, err := a.ChangeMember(t.Context(), Change{Action: action, Name: name}, nil)
+			_, err := a.ChangeMember(t.Context(), membership.Change{Action: action, Name: name}, nil)
 			if err == nil {
 				t.Fatalf("%s %s was done although c lacks files", action, name)
 			}
-			return errors.Is(err, ErrRefused) && strings.Contains(err.Error(), "lacks files")
+			return errors.Is(err, transport.ErrRefused) && strings.Contains(err.Error(), "lacks files")
 		})
 	}
 	waitFor(t, "the leader to ask c", func() bool { return k.refusals.Load() > 0 })
-	refused(ActionPromote, "c")
+	refused(membership.ActionPromote, "c")
 	k.lacking.Clear()
 	ready(t, a, b, c)
 
-	// An upload that one follower misses is between count and result when the other is to be removed.
+	// An upload that one follower misses is between count and result when the other is to be
+	// removed.
 	var l *testNode
 	var release func()
 	waitFor(t, "a count", func() bool {
@@ -118,7 +122,7 @@ func TestVotersChangeOnlyWithTheirFiles(t *testing.T) {
 	rest := others(l, []*testNode{a, b, c})
 	done := make(chan error, 1)
 	go func() {
-		_, err := l.change(t.Context(), &Change{Action: ActionRemove, Name: rest[0].Name()})
+		_, err := l.members.Change(t.Context(), &membership.Change{Action: membership.ActionRemove, Name: rest[0].Name()})
 		done <- err
 	}()
 	waitFor(t, "the change to wait", func() bool { return len(done) > 0 || !l.gate.TryAcquire(0) })
@@ -127,8 +131,8 @@ func TestVotersChangeOnlyWithTheirFiles(t *testing.T) {
 	if err := <-done; err == nil {
 		t.Fatal("a holder was removed between the count and the result")
 	}
-	refused(ActionDemote, rest[0].Name())
-	if _, err := l.ChangeMember(t.Context(), Change{Action: ActionDemote, Name: rest[0].Name(), Force: true}, nil); err != nil {
+	refused(membership.ActionDemote, rest[0].Name())
+	if _, err := l.ChangeMember(t.Context(), membership.Change{Action: membership.ActionDemote, Name: rest[0].Name(), Force: true}, nil); err != nil {
 		t.Errorf("with force: %v", err)
 	}
 }

@@ -1,54 +1,15 @@
 package cluster
 
 import (
-	"cmp"
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
+	"quinto/cluster/membership"
 	"quinto/fsm"
 )
-
-func TestFoundersMustAllProposeTheSame(t *testing.T) {
-	ident, err := openIdentity(&Config{Name: "a", Memory: true})
-	if err != nil {
-		t.Fatal(err)
-	}
-	n := &Node{cfg: Config{Name: "a", Expect: 3}, ident: ident, addr: "a:1"}
-	b := peerMeta{Name: "b", ID: "ib", Addr: "b:1", Expect: 3, Empty: true}
-	c := peerMeta{Name: "c", ID: "ic", Addr: "c:1", Expect: 3, Empty: true}
-	x := peerMeta{Name: "x", ID: "ix", Addr: "x:1", Expect: 3, Empty: true}
-	set, agreed, err := n.founders([]peerMeta{c, b})
-	if err != nil || agreed || len(set) != 3 || !slices.IsSortedFunc(set, func(p, q founder) int { return cmp.Compare(p.Name, q.Name) }) {
-		t.Fatalf("before any proposal: %v %v %v", set, agreed, err)
-	}
-	hash := foundersHash(set)
-	with := func(p peerMeta, proposal uint64) peerMeta { p.Proposal = proposal; return p }
-	other := b
-	other.Expect = 5
-	for _, tc := range []struct {
-		name  string
-		peers []peerMeta
-		agree bool
-		err   string
-	}{
-		{"all propose it", []peerMeta{with(b, hash), with(c, hash)}, true, ""},
-		{"one has not proposed yet", []peerMeta{with(b, hash), c}, false, ""},
-		{"one proposes another set", []peerMeta{with(b, hash), with(c, 7)}, false, ""},
-		{"another set is complete here", []peerMeta{with(b, hash), with(x, hash)}, false, ""},
-		{"too few", []peerMeta{with(b, hash)}, false, "2 of 3"},
-		{"too many", []peerMeta{with(b, hash), with(c, hash), x}, false, "4 of 3"},
-		{"another size", []peerMeta{with(other, hash), with(c, hash)}, false, "expects 5"},
-	} {
-		_, agreed, err := n.founders(tc.peers)
-		if agreed != tc.agree || (tc.err == "") != (err == nil) || (err != nil && !strings.Contains(err.Error(), tc.err)) {
-			t.Errorf("%s: %v %v", tc.name, agreed, err)
-		}
-	}
-}
 
 func TestLateFounderJoinsTheOthers(t *testing.T) {
 	var nodes []*testNode
@@ -60,11 +21,11 @@ func TestLateFounderJoinsTheOthers(t *testing.T) {
 		c.Join, c.Expect = []string{seeds[0]}, 4 // never reached, so no node starts a cluster by itself
 		nodes = append(nodes, startNode(t, c))
 	}
-	var set []founder
+	var set []membership.Founder
 	for _, n := range nodes {
-		set = append(set, n.founder())
+		set = append(set, n.members.Founder())
 	}
-	if err := nodes[0].bootstrap(set); err != nil {
+	if err := nodes[0].members.Bootstrap(set); err != nil {
 		t.Fatal(err)
 	}
 	ready(t, nodes...)
@@ -105,7 +66,7 @@ func restartElsewhere(t *testing.T, nodes []*testNode) {
 		}
 	}
 	waitFor(t, "the configuration to follow", func() bool {
-		for _, s := range l.servers() {
+		for _, s := range l.members.Servers() {
 			if !slices.ContainsFunc(configs, func(c Config) bool { return c.ClusterAddr == string(s.Address) }) {
 				return false
 			}
@@ -118,7 +79,7 @@ func TestHaltedLeaderHandsOver(t *testing.T) {
 	nodes := trio(t, nil)
 	l := leaderOf(t, nodes...)
 	mustPut(t, l, "a")
-	l.halt(fmt.Errorf("%w: for a test", fsm.ErrHalted))
+	l.health.Halt(fmt.Errorf("%w: for a test", fsm.ErrHalted))
 	begin := time.Now()
 	next := leaderOf(t, others(l, nodes)...)
 	mustPut(t, next, "b")

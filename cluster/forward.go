@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 
+	"quinto/cluster/membership"
+	"quinto/cluster/transport"
 	"quinto/fsm"
 )
 
@@ -24,14 +26,14 @@ func (n *Node) Handle(h func(ctx context.Context, request []byte) []byte) { n.ha
 // fsm.ErrUnknownOutcome something may have been done: send the request again only with the same
 // request id.
 func (n *Node) Forward(ctx context.Context, request []byte) ([]byte, error) {
-	if len(request) > MaxCallBytes {
+	if len(request) > transport.MaxCallBytes {
 		return nil, fmt.Errorf("%w: request of %d bytes", fsm.ErrTooLarge, len(request))
 	}
 	ctx, cancel := context.WithTimeout(ctx, n.cfg.ForwardTimeout)
 	defer cancel()
 	var answer []byte
-	err := n.askLeader(ctx, func(ctx context.Context, l leader) error {
-		if l.self {
+	err := n.askLeader(ctx, func(ctx context.Context, l membership.Leader) error {
+		if l.Self {
 			if n.handler == nil {
 				return fsm.ErrNotLeader
 			}
@@ -40,16 +42,16 @@ func (n *Node) Forward(ctx context.Context, request []byte) ([]byte, error) {
 			}
 			return nil
 		}
-		f, err := n.client.call(ctx, l.name, l.addr, callForward, request)
+		f, err := n.client.Call(ctx, l.Name, l.Addr, transport.CallForward, request)
 		switch {
 		case errors.Is(err, fsm.ErrOverloaded): // a limit of this node
 			return err
-		case errors.Is(err, errUnsent):
+		case errors.Is(err, transport.ErrUnsent):
 			return fmt.Errorf("%w: %w", fsm.ErrNotLeader, err)
 		case err != nil:
 			return fmt.Errorf("%w: %w", fsm.ErrUnknownOutcome, err)
 		}
-		answer = f.payload
+		answer = f.Payload
 		return forwardStatus(f)
 	})
 	if err != nil {
@@ -58,28 +60,28 @@ func (n *Node) Forward(ctx context.Context, request []byte) ([]byte, error) {
 	return answer, nil
 }
 
-func forwardStatus(f *frame) error {
-	switch f.status {
-	case statusOK:
+func forwardStatus(f *transport.Frame) error {
+	switch f.Status {
+	case transport.StatusOK:
 		return nil
-	case statusOverloaded:
-		return &fsm.Overload{Limit: string(f.payload)}
-	case statusNotLeader, statusUnknown: // statusUnknown: this node is not known as a member
+	case transport.StatusOverloaded:
+		return &fsm.Overload{Limit: string(f.Payload)}
+	case transport.StatusNotLeader, transport.StatusUnknown: // the second: this node is not known as a member
 		return fsm.ErrNotLeader
 	default:
-		return fmt.Errorf("%w: the leader says %q", fsm.ErrUnknownOutcome, f.payload)
+		return fmt.Errorf("%w: the leader says %q", fsm.ErrUnknownOutcome, f.Payload)
 	}
 }
 
 // serveForward answers Forward. A node that does not lead never passes a request on. Otherwise two
 // nodes that each take the other for the leader would send it back and forth.
-func (n *Node) serveForward(ctx context.Context, request []byte) (callStatusCode, []byte) {
+func (n *Node) serveForward(ctx context.Context, request []byte) (transport.Status, []byte) {
 	if !n.IsLeader() || n.handler == nil {
-		return statusNotLeader, nil
+		return transport.StatusNotLeader, nil
 	}
 	answer := n.handler(ctx, request)
 	if answer == nil {
-		return statusNotLeader, nil
+		return transport.StatusNotLeader, nil
 	}
-	return statusOK, answer
+	return transport.StatusOK, answer
 }

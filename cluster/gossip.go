@@ -1,280 +1,50 @@
 package cluster
 
 import (
-	"errors"
+	"crypto/hmac"
+	"crypto/sha256"
 	"fmt"
-	"log/slog"
 	"net"
 	"strconv"
-	"strings"
-	"sync"
-	"sync/atomic"
-	"time"
 
-	"github.com/hashicorp/memberlist"
-
-	"quinto/cluster/wire"
-	"quinto/internal/logging"
+	"quinto/cluster/gossip"
 )
 
-// peerMeta is what a node says about itself by gossip. It is only a hint and may be old. Who is a
-// member and who leads is decided by Raft.
-type peerMeta struct {
-	Name     string // from memberlist; not part of the encoding
-	ID       string
-	Addr     string // cluster port
-	HTTP     string
-	Cluster  string // empty until known
-	Expect   uint64
-	Empty    bool   // has no Raft state
-	Proposal uint64 // hash of the founders with which this node would start a cluster
-}
-
-// Fields is part of wire.Message.
-func (p *peerMeta) Fields() wire.Fields {
-	return wire.Fields{1: &p.ID, 2: &p.Addr, 3: &p.HTTP, 4: &p.Cluster, 5: &p.Expect, 6: &p.Empty, 7: &p.Proposal}
-}
-
-func decodeMeta(name string, b []byte) (peerMeta, bool) {
-	p := peerMeta{Name: name}
-	err := wire.Decode(b, &p)
-	return p, err == nil && p.ID != "" && len(name) <= MaxNameBytes
-}
-
-// gossip finds peers. Without a gossip address it knows none.
-type gossip struct {
-	log  *slog.Logger
-	name string // of this node
-	id   string // of this node
-	list *memberlist.Memberlist
-	addr string              // address at which others can join; empty without gossip
-	ring *memberlist.Keyring // nil: plaintext
-
-	meta     atomic.Pointer[peerMeta] // of this node
-	mu       sync.Mutex
-	alive    map[string]peerMeta // updated by events, because memberlist's own list must not be read while it runs
-	seen     map[string]string   // name → gossip address, including nodes that have gone
-	conflict string              // address of another node that uses our name; empty if there is none
-
-	joinError string // from the last attempt to contact the seeds
-}
-
-// openGossip starts to listen. It does not contact anyone yet.
-func openGossip(c *Config, own peerMeta) (*gossip, error) {
-	g := &gossip{log: logging.Named(c.Logger, "gossip"), name: c.Name, id: own.ID, alive: map[string]peerMeta{}, seen: map[string]string{}}
-	g.meta.Store(&own)
+// listenForGossip opens the gossip port, if the node has one.
+func (n *Node) listenForGossip() error {
+	c := &n.cfg
 	if c.GossipAddr == "" {
-		return g, nil
+		return nil
 	}
-	mc, err := gossipConfig(c, g)
-	if err != nil {
-		return nil, err
-	}
-	if mc.Transport == nil {
-		if mc.Transport, err = listenForGossip(mc); err != nil {
-			return nil, fmt.Errorf("cluster: gossip on %q: %w", c.GossipAddr, err)
-		}
-	}
-	if g.list, err = memberlist.Create(mc); err != nil {
-		return nil, fmt.Errorf("cluster: gossip on %q: %w", c.GossipAddr, errors.Join(err, mc.Transport.Shutdown()))
-	}
-	g.addr = net.JoinHostPort(mc.BindAddr, strconv.Itoa(mc.BindPort)) // the port may have been 0
-	return g, nil
-}
-
-func gossipConfig(c *Config, g *gossip) (*memberlist.Config, error) {
 	host, portText, err := net.SplitHostPort(c.GossipAddr)
 	if err != nil {
-		return nil, fmt.Errorf("%w: gossip address %q", ErrConfig, c.GossipAddr)
+		return fmt.Errorf("%w: gossip address %q", ErrConfig, c.GossipAddr)
 	}
 	port, err := strconv.ParseUint(portText, 10, 16)
 	if err != nil {
-		return nil, fmt.Errorf("%w: gossip port %q", ErrConfig, portText)
+		return fmt.Errorf("%w: gossip port %q", ErrConfig, portText)
 	}
 	ip, err := net.ResolveIPAddr("ip", host)
 	if err != nil {
-		return nil, fmt.Errorf("%w: gossip address %q: %w", ErrConfig, c.GossipAddr, err)
+		return fmt.Errorf("%w: gossip address %q: %w", ErrConfig, c.GossipAddr, err)
 	}
-	host = ip.String()
-	mc := memberlist.DefaultLANConfig()
-	if ip.IP.IsLoopback() {
-		mc = memberlist.DefaultLocalConfig()
-	}
-	mc.Name, mc.BindAddr, mc.BindPort = c.Name, host, int(port)
-	mc.AdvertiseAddr, mc.AdvertisePort = host, int(port)
-	mc.Transport = c.GossipTransport
-	mc.Label = c.GossipLabel // also without keys, so that clusters that meet by accident stay apart
-	if keys := c.gossipKeys(); keys != nil {
-		if g.ring, err = memberlist.NewKeyring(keys, keys[0]); err != nil {
-			return nil, fmt.Errorf("%w: gossip keys: %w", ErrConfig, err)
-		}
-		mc.Keyring = g.ring
-		mc.GossipVerifyIncoming, mc.GossipVerifyOutgoing = true, true // unencrypted messages are dropped unread
-	}
-	// Lets a node come back under its name with another address.
-	mc.DeadNodeReclaimTime = 5 * time.Second
-	mc.Delegate, mc.Conflict, mc.Events, mc.Alive = g, g, g, g
-	mc.LogOutput = nil
-	mc.Logger = logging.ForMemberlist(g.log)
-	return mc, nil
-}
-
-// peers returns the living nodes except this one.
-func (g *gossip) peers() []peerMeta {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	out := make([]peerMeta, 0, len(g.alive))
-	for _, p := range g.alive {
-		out = append(out, p)
-	}
-	return out
-}
-
-// peer returns what gossip knows about name.
-func (g *gossip) peer(name string) (peerMeta, bool) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	p, ok := g.alive[name]
-	return p, ok
-}
-
-// NotifyJoin is part of memberlist.EventDelegate.
-func (g *gossip) NotifyJoin(m *memberlist.Node) {
-	p, ok := decodeMeta(m.Name, m.Meta)
-	if !ok || m.Name == g.name {
-		return
-	}
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if _, known := g.seen[m.Name]; known || len(g.seen) < maxGossipPeers {
-		g.alive[m.Name], g.seen[m.Name] = p, m.Address()
-	}
-}
-
-// NotifyAlive is part of memberlist.AliveDelegate. It bounds the nodes that memberlist itself keeps.
-func (g *gossip) NotifyAlive(m *memberlist.Node) error {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if _, known := g.seen[m.Name]; !known && m.Name != g.name && len(g.seen) >= maxGossipPeers {
-		return errors.New("too many names")
-	}
-	if _, ok := decodeMeta(m.Name, m.Meta); !ok {
-		return errGossipForm
+	err = n.gossip.Listen(gossip.Config{IP: ip, Port: int(port), Label: c.GossipLabel, Keys: c.gossipKeys(), Transport: c.GossipTransport})
+	if err != nil {
+		return fmt.Errorf("cluster: gossip on %q: %w", c.GossipAddr, err)
 	}
 	return nil
 }
 
-// NotifyUpdate is part of memberlist.EventDelegate.
-func (g *gossip) NotifyUpdate(m *memberlist.Node) { g.NotifyJoin(m) }
-
-// NotifyLeave is part of memberlist.EventDelegate. It removes a hint, never a member.
-func (g *gossip) NotifyLeave(m *memberlist.Node) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	delete(g.alive, m.Name)
-}
-
-// maxGossipPeers limits how many names strangers can make this node remember.
-const maxGossipPeers = 4 * MaxMembers
-
-// announce changes what this node says about itself.
-func (g *gossip) announce(change func(*peerMeta)) {
-	next := *g.meta.Load()
-	change(&next)
-	if next == *g.meta.Load() {
-		return
-	}
-	g.meta.Store(&next)
-	if g.list != nil {
-		if err := g.list.UpdateNode(leaveTimeout); err != nil {
-			g.log.Debug("metadata not sent yet", "error", err)
-		}
-	}
-}
-
-// join contacts the seeds and all nodes ever seen. It is normal that some do not answer.
-func (g *gossip) join(seeds []string) {
-	if g.list == nil {
-		return
-	}
-	addrs := append([]string(nil), seeds...)
-	g.mu.Lock()
-	for _, a := range g.seen {
-		addrs = append(addrs, a)
-	}
-	g.mu.Unlock()
-	_, err := g.list.Join(addrs)
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.joinError = ""
-	if err != nil {
-		g.log.Debug("join", "error", err)
-		g.joinError = strings.Join(strings.Fields(err.Error()), " ") // one line
-	}
-}
-
-// joinFailure returns why the last attempt to contact the seeds failed, or "".
-func (g *gossip) joinFailure() string {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return g.joinError
-}
-
-// leave tells the others that this node goes, and stops.
-func (g *gossip) leave() error {
-	if g.list == nil {
+// gossipKeys returns the keys at the start; nil: plaintext. Nodes that prove a secret make their key
+// from it. Otherwise a stranger could announce his own address for a node, and relay the proofs.
+func (c *Config) gossipKeys() [][]byte {
+	switch {
+	case c.GossipKeys != nil:
+		return c.GossipKeys.Keys()
+	case c.TLS != nil || c.Secret == nil:
 		return nil
 	}
-	if err := g.list.Leave(leaveTimeout); err != nil {
-		g.log.Debug("leave", "error", err)
-	}
-	return g.list.Shutdown()
-}
-
-// NodeMeta is part of memberlist.Delegate.
-func (g *gossip) NodeMeta(limit int) []byte {
-	b := wire.Encode(g.meta.Load())
-	if len(b) > limit { // unexpected: the lengths were checked when the node was opened
-		g.log.Error("the metadata is too long", "bytes", len(b), "limit", limit)
-		return nil
-	}
-	return b
-}
-
-// NotifyMsg is part of memberlist.Delegate. Nothing is sent this way.
-func (g *gossip) NotifyMsg([]byte) {}
-
-// GetBroadcasts is part of memberlist.Delegate. Nothing is sent this way.
-func (g *gossip) GetBroadcasts(int, int) [][]byte { return nil }
-
-// LocalState is part of memberlist.Delegate. Nothing is sent this way.
-func (g *gossip) LocalState(bool) []byte { return nil }
-
-// MergeRemoteState is part of memberlist.Delegate. Nothing is sent this way.
-func (g *gossip) MergeRemoteState([]byte, bool) {}
-
-// NotifyConflict is part of memberlist.ConflictDelegate. It is called when two living nodes use the
-// same name.
-func (g *gossip) NotifyConflict(existing, other *memberlist.Node) {
-	p, ok := decodeMeta(other.Name, other.Meta)
-	if !ok || p.ID == g.id {
-		return
-	}
-	if known, ok := decodeMeta(existing.Name, existing.Meta); ok && known.ID == p.ID {
-		g.NotifyJoin(other) // the same node with a new address; its departure is not known yet
-		return
-	}
-	g.log.Error("two nodes use the same name", "name", other.Name, "known", existing.Address(), "refused", other.Address())
-	if existing.Name == g.name {
-		g.mu.Lock()
-		g.conflict = other.Address()
-		g.mu.Unlock()
-	}
-}
-
-// nameConflict returns the address of another node that uses our name, or "".
-func (g *gossip) nameConflict() string {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	return g.conflict
+	mac := hmac.New(sha256.New, c.Secret)
+	mac.Write([]byte("gossip"))
+	return [][]byte{mac.Sum(nil)}
 }

@@ -3,35 +3,32 @@ package cluster
 import (
 	"context"
 	"fmt"
-	"time"
 
+	"quinto/cluster/transport"
 	"quinto/cluster/wire"
 	"quinto/fsm"
 )
 
-// hashTime limits the hashing of one node, which reads all of its data.
-const hashTime = 5 * time.Minute
-
 // Hash returns the hashes of all data of the member m, once m has applied revision. The error is
-// the context's, ErrRefused if the member runs an older program, or says why the member does not
-// answer.
+// the context's, transport.ErrRefused if the member runs an older program, or says why the member
+// does not answer.
 func (n *Node) Hash(ctx context.Context, m *fsm.Member, revision fsm.Revision) (fsm.NodeHash, error) {
-	ctx, cancel := context.WithTimeout(ctx, hashTime)
+	ctx, cancel := context.WithTimeout(ctx, transport.HashTimeout)
 	defer cancel()
 	if m.Name == n.cfg.Name {
 		return n.hash(ctx, revision)
 	}
-	f, err := n.client.call(ctx, m.Name, m.Cluster, callHash, encodeNumber(uint64(revision)))
+	f, err := n.client.Call(ctx, m.Name, m.Cluster, transport.CallHash, encodeNumber(uint64(revision)))
 	switch {
 	case err != nil:
 		return fsm.NodeHash{}, err
-	case f.status == statusUnknown:
-		return fsm.NodeHash{}, fmt.Errorf("%w: %s runs an older version", ErrRefused, m.Name)
-	case f.status != statusOK:
-		return fsm.NodeHash{}, fmt.Errorf("cluster: hash of %q: %s", m.Name, f.payload)
+	case f.Status == transport.StatusUnknown:
+		return fsm.NodeHash{}, fmt.Errorf("%w: %s runs an older version", transport.ErrRefused, m.Name)
+	case f.Status != transport.StatusOK:
+		return fsm.NodeHash{}, fmt.Errorf("cluster: hash of %q: %s", m.Name, f.Payload)
 	}
 	var h hashAnswer
-	err = wire.Decode(f.payload, &h)
+	err = wire.Decode(f.Payload, &h)
 	return fsm.NodeHash(h), err
 }
 
@@ -45,16 +42,16 @@ func (n *Node) hash(ctx context.Context, revision fsm.Revision) (fsm.NodeHash, e
 }
 
 // serveHash answers Hash.
-func (n *Node) serveHash(ctx context.Context, payload []byte) (callStatusCode, []byte) {
+func (n *Node) serveHash(ctx context.Context, payload []byte) (transport.Status, []byte) {
 	revision, err := decodeNumber(payload)
 	if err != nil {
-		return statusRefused, []byte(err.Error())
+		return transport.StatusRefused, []byte(err.Error())
 	}
 	h, err := n.hash(ctx, fsm.Revision(revision))
 	if err != nil {
-		return statusFailed, []byte(err.Error())
+		return transport.StatusFailed, []byte(err.Error())
 	}
-	return statusOK, wire.Encode((*hashAnswer)(&h))
+	return transport.StatusOK, wire.Encode((*hashAnswer)(&h))
 }
 
 type hashAnswer fsm.NodeHash

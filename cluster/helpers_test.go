@@ -8,6 +8,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"go.uber.org/goleak"
 
+	"quinto/cluster/health"
 	"quinto/fsm"
 	"quinto/fsm/store"
 	"quinto/internal/freeport"
@@ -82,7 +84,7 @@ func tryNode(t testing.TB, c Config) (*testNode, error) {
 func openNode(c *Config) (*testNode, error) {
 	n := &testNode{cfg: *c, net: newFaultNet()}
 	c.Dial = n.net.dial
-	c.Events = new(StoreEvents)
+	c.Events = new(health.StoreEvents)
 	o := store.Options{Dir: filepath.Join(c.DataDir, "state"), OnEvent: c.Events.On}
 	if c.Memory {
 		o.FS, o.Dir = vfs.NewMem(), "state"
@@ -129,7 +131,7 @@ func (n *testNode) stop(t testing.TB) {
 // does not say goodbye.
 func (n *testNode) crash(t testing.TB) {
 	t.Helper()
-	n.mux.sever(true)
+	n.mux.Sever(true)
 	waitFor(t, "it to lose leadership", func() bool { return !n.IsLeader() })
 	n.stop(t)
 }
@@ -361,5 +363,17 @@ func isolate(n *testNode, rest []*testNode, on bool) {
 	for _, o := range rest {
 		n.net.block(o.ClusterAddr(), on)
 		o.net.block(n.ClusterAddr(), on)
+	}
+}
+
+// setSettings replicates settings through the leader l: a name, its value, the next name, and so on.
+func setSettings(t testing.TB, l *testNode, pairs ...string) {
+	t.Helper()
+	txn := fsm.Txn{Now: l.Now()}
+	for pair := range slices.Chunk(pairs, 2) {
+		txn.Ops = append(txn.Ops, fsm.Op{Type: fsm.OpSetSetting, Name: pair[0], Value: []byte(pair[1])})
+	}
+	if _, err := l.Propose(t.Context(), txn); err != nil {
+		t.Fatal(err)
 	}
 }

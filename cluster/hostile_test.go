@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"encoding/binary"
 	"fmt"
-	"hash/crc32"
 	"io"
 	"math/rand/v2"
 	"net"
@@ -14,8 +13,8 @@ import (
 	"testing"
 	"time"
 
+	"quinto/cluster/transport"
 	"quinto/cluster/wire"
-	"quinto/internal/certs"
 )
 
 // Attacks by strangers on the ports between nodes. On plaintext ports they can send whatever a node
@@ -36,16 +35,14 @@ func noise(seed uint64, n int) []byte {
 
 // giantFrame returns the header of a call with a payload of n bytes, which are never sent.
 func giantFrame(n uint32) []byte {
-	b := make([]byte, frameHead)
+	b := transport.EncodeFrame(&transport.Frame{Kind: transport.CallForward})
 	binary.BigEndian.PutUint32(b, n)
-	b[4] = byte(callForward)
-	binary.BigEndian.PutUint32(b[20:], crc32.Checksum(b[:20], castagnoli))
 	return b
 }
 
 // hostileStreams returns the data to send on one connection each, by name.
-func hostileStreams(h *hello) map[string][]byte {
-	raft, rpc := encodePreamble(channelRaft, h), encodePreamble(channelRPC, h)
+func hostileStreams(h *transport.Hello) map[string][]byte {
+	raft, rpc := transport.EncodePreamble(transport.ChannelRaft, h), transport.EncodePreamble(transport.ChannelRPC, h)
 	join := func(parts ...[]byte) []byte { return bytes.Join(parts, nil) }
 	streams := map[string][]byte{
 		"http on raft":          []byte("POST /v1/batch HTTP/1.1\r\nHost: x\r\nContent-Length: 99999999999\r\n\r\n"),
@@ -54,10 +51,10 @@ func hostileStreams(h *hello) map[string][]byte {
 		"preamble twice":        join(rpc, rpc),
 		"half a frame":          join(rpc, giantFrame(100)[:10]),
 		"frame of 4 GiB":        join(rpc, giantFrame(1<<32-1)),
-		"frame never sent":      join(rpc, giantFrame(MaxCallBytes)),
-		"frame beyond limit":    join(rpc, giantFrame(MaxCallBytes+1)),
-		"unknown call":          join(rpc, encodeFrame(&frame{kind: 250, id: 1, deadline: 1, payload: []byte("x")})),
-		"answer as a call":      join(rpc, encodeFrame(&frame{kind: callStatus, status: statusFailed, id: 1})),
+		"frame never sent":      join(rpc, giantFrame(transport.MaxCallBytes)),
+		"frame beyond limit":    join(rpc, giantFrame(transport.MaxCallBytes+1)),
+		"unknown call":          join(rpc, transport.EncodeFrame(&transport.Frame{Kind: 250, ID: 1, Deadline: 1, Payload: []byte("x")})),
+		"answer as a call":      join(rpc, transport.EncodeFrame(&transport.Frame{Kind: transport.CallStatus, Status: transport.StatusFailed, ID: 1})),
 		"garbage calls":         rpc,
 		"raft: unknown command": join(raft, []byte{0xff, 1, 2, 3}),
 		// In msgpack: a map that claims to have 2^32-1 members, and bytes and text of 4 GiB.
@@ -68,8 +65,8 @@ func hostileStreams(h *hello) map[string][]byte {
 		"raft: deep":        join(raft, []byte{0}, bytes.Repeat([]byte{0x91}, 100_000)),
 		"raft: snapshot":    join(raft, []byte{2, 0x81, 0xa4}, []byte("Size"), []byte{0xcf, 0x7f, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff}),
 	}
-	for kind := callType(0); kind < 20; kind++ {
-		streams["garbage calls"] = append(streams["garbage calls"], encodeFrame(&frame{kind: kind, id: uint64(kind), deadline: 100, payload: noise(uint64(kind), 500)})...)
+	for kind := transport.Call(0); kind < 20; kind++ {
+		streams["garbage calls"] = append(streams["garbage calls"], transport.EncodeFrame(&transport.Frame{Kind: kind, ID: uint64(kind), Deadline: 100, Payload: noise(uint64(kind), 500)})...)
 	}
 	for i := range uint64(10) {
 		streams[fmt.Sprintf("noise %d", i)] = noise(i, 4096)
@@ -120,14 +117,14 @@ func TestHostileBytesOnTheClusterPort(t *testing.T) {
 					if err != nil {
 						t.Fatal(err)
 					}
-					dial = &tls.Config{Certificates: []tls.Certificate{pair}, InsecureSkipVerify: true, NextProtos: []string{alpnProtocol}}
+					dial = &tls.Config{Certificates: []tls.Certificate{pair}, InsecureSkipVerify: true, NextProtos: []string{transport.ALPNProtocol}}
 				}
 			}
 			n := startNode(t, c)
 			ready(t, n)
 			term := n.raft.CurrentTerm()
 			before := allocated()
-			h := &hello{Cluster: n.clusterID(), From: "solo", ID: "x", To: "solo"}
+			h := &transport.Hello{Cluster: n.members.ClusterID(), From: "solo", ID: "x", To: "solo"}
 			for what, b := range hostileStreams(h) {
 				total := allocated()
 				assault(t, n.ClusterAddr(), b, dial)
@@ -141,9 +138,8 @@ func TestHostileBytesOnTheClusterPort(t *testing.T) {
 				t.Error("a stranger has changed the term")
 			}
 			waitFor(t, "the connections to close", func() bool {
-				n.mux.mu.Lock()
-				defer n.mux.mu.Unlock()
-				return n.mux.inbound <= 1 && len(n.mux.greeting) == 0 // its own connection
+				known, greeting := n.mux.Accepted()
+				return known <= 1 && greeting == 0 // its own connection
 			})
 		})
 	}
@@ -160,15 +156,15 @@ func TestPipelinedCallsAndHalfClose(t *testing.T) {
 	}
 	defer func() { _ = conn.Close() }()
 	_ = conn.SetDeadline(time.Now().Add(20 * time.Second))
-	b := encodePreamble(channelRPC, &hello{Cluster: n.clusterID(), From: "solo", ID: "x", To: "solo"})
+	b := transport.EncodePreamble(transport.ChannelRPC, &transport.Hello{Cluster: n.members.ClusterID(), From: "solo", ID: "x", To: "solo"})
 	const calls = 200
 	for i := range calls {
-		b = append(b, encodeFrame(&frame{kind: callStatus, id: uint64(i), deadline: 5000})...)
+		b = append(b, transport.EncodeFrame(&transport.Frame{Kind: transport.CallStatus, ID: uint64(i), Deadline: 5000})...)
 	}
 	if _, err := conn.Write(b); err != nil {
 		t.Fatal(err)
 	}
-	got, want := 0, 1+calls*len(encodeFrame(&frame{payload: wire.Encode(n.status())}))
+	got, want := 0, 1+calls*len(transport.EncodeFrame(&transport.Frame{Payload: wire.Encode(n.status())}))
 	buffer := make([]byte, 64<<10)
 	for got < want-calls { // variable-length numbers in the answers can differ by a byte
 		k, err := conn.Read(buffer)
@@ -240,8 +236,8 @@ func TestHostileBytesOnTheGossipPort(t *testing.T) {
 				defer func() { _ = c.Close() }()
 			}
 			mustPut(t, leaderOf(t, nodes...), "still")
-			n.gossip.join([]string{nodes[1].cfg.GossipAddr})
-			waitFor(t, "all to see each other", func() bool { return len(n.gossip.peers()) == 2 && len(nodes[1].gossip.peers()) == 2 })
+			n.gossip.Join([]string{nodes[1].cfg.GossipAddr})
+			waitFor(t, "all to see each other", func() bool { return len(n.gossip.Peers()) == 2 && len(nodes[1].gossip.Peers()) == 2 })
 		})
 	}
 }
@@ -268,9 +264,9 @@ func TestGossipWithoutTheKey(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		g.gossip.join(c.Join)
-		n.gossip.join([]string{c.GossipAddr})
-		if a, b := g.gossip.peers(), n.gossip.peers(); len(a) > 0 || len(b) > 0 {
+		g.gossip.Join(c.Join)
+		n.gossip.Join([]string{c.GossipAddr})
+		if a, b := g.gossip.Peers(), n.gossip.Peers(); len(a) > 0 || len(b) > 0 {
 			t.Errorf("%s: it sees %v, the member sees %v", name, a, b)
 		}
 		g.stop(t)
@@ -280,25 +276,4 @@ func TestGossipWithoutTheKey(t *testing.T) {
 	s.protect(t, &c, log)
 	friend := startNode(t, c)
 	ready(t, n, friend)
-}
-
-// Keys can be rotated in any order, several at a time. A key that is not in the file is removed.
-func TestGossipKeysAreRotated(t *testing.T) {
-	c := testConfig(t, "solo")
-	c.GossipAddr = freeAddr(t)
-	newSecret(t).protect(t, &c, io.Discard)
-	n := startNode(t, c)
-	key := func(b byte) []byte { return bytes.Repeat([]byte{b}, certs.GossipKeyBytes) }
-	for _, keys := range [][][]byte{{key(1)}, {key(1), key(2)}, {key(2), key(1)}, {key(3), key(2), key(1)}, {key(3), key(1)}, {key(4)}, {key(1), key(2), key(3), key(4)}, {key(4), key(1)}} {
-		n.gossip.setKeys(keys)
-		got := n.gossip.ring.GetKeys()
-		if len(got) != len(keys) {
-			t.Fatalf("%d keys, want %d", len(got), len(keys))
-		}
-		for i := range keys {
-			if !bytes.Equal(got[i], keys[i]) {
-				t.Errorf("key %d: %x, want %x", i, got[i][0], keys[i][0])
-			}
-		}
-	}
 }

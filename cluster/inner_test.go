@@ -4,6 +4,8 @@ import (
 	"errors"
 	"strings"
 	"testing"
+
+	"quinto/cluster/transport"
 )
 
 // A single node opens a port only when it is told to. In this way it can grow into a cluster of
@@ -15,8 +17,8 @@ func TestSingleNodeOpensNoPort(t *testing.T) {
 	c.ClusterAddr = ""
 	for _, id := range []string{"a", "b"} { // start it twice
 		n := startNodeOnce(t, c)
-		if _, ok := n.mux.ln.(*inner); !ok || n.ClusterAddr() != "" {
-			t.Errorf("it listens on %v", n.mux.ln.Addr())
+		if n.mux.Addr() != transport.NoPort || n.ClusterAddr() != "" {
+			t.Errorf("it listens on %v", n.mux.Addr())
 		}
 		mustPut(t, n, id)
 		members, err := n.Members(t.Context())

@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"quinto/cluster/membership"
+	"quinto/cluster/transport"
 	"quinto/cluster/wire"
 )
 
@@ -14,20 +16,18 @@ func TestJoinNeedsACommittedConfiguration(t *testing.T) {
 	nodes := trio(t, nil)
 	l := leaderOf(t, nodes...)
 	rest := others(l, nodes)
-	if err := l.setSettings(t.Context(), setting(nodeSetting+"n3", "x")); err != nil {
-		t.Fatal(err)
-	}
+	setSettings(t, l, "node/n3", "x")
 	isolate(l, rest, true)
-	r := joinRequest{Name: "n3", ID: "x", Addr: freeAddr(t), Level: 1, Empty: true}
-	answers := make(chan callStatusCode, 2)
+	r := membership.JoinRequest{Name: "n3", ID: "x", Addr: freeAddr(t), Level: 1, Empty: true}
+	answers := make(chan transport.Status, 2)
 	for range cap(answers) { // the second attempt finds the configuration that the first one left behind
 		go func() {
-			status, _ := l.serveJoin(t.Context(), wire.Encode(&r))
+			status, _ := l.members.ServeJoin(t.Context(), wire.Encode(&r))
 			answers <- status
 		}()
 	}
 	for range cap(answers) {
-		if status := <-answers; status == statusOK {
+		if status := <-answers; status == transport.StatusOK {
 			t.Error("admitted by a leader that is cut off")
 		}
 	}

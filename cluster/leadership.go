@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"sync"
@@ -122,14 +121,14 @@ func (n *Node) watchLeadership(notify <-chan bool) {
 
 func (n *Node) checkLeadership() {
 	t := n.lead.now.Load()
-	leads := n.raft.State() == raft.Leader && !n.health.out() && n.clockError() == nil
+	leads := n.raft.State() == raft.Leader && !n.health.Out() && n.monitor.ClockError() == nil
 	if t != nil && (!leads || n.raft.CurrentTerm() != t.number) {
 		n.log.Info("leadership lost", "term", t.number)
 		n.lead.set(nil)
 		t = nil
 	}
-	if n.raft.State() == raft.Leader && !leads && !n.mux.cut() {
-		n.giveUp("out of service", errors.Join(n.health.fault(), n.clockError()))
+	if n.raft.State() == raft.Leader && !leads && !n.mux.Severed() {
+		n.giveUp("out of service", errors.Join(n.health.Err(), n.monitor.ClockError()))
 		n.cutOff()
 	}
 	if t != nil || !leads {
@@ -141,11 +140,11 @@ func (n *Node) checkLeadership() {
 }
 
 // cutOff cuts off a leader that is out of service and that nobody has replaced: without heartbeats
-// the others elect a leader. If its disk has recovered in the meantime, nothing would ever connect it
-// again.
+// the others elect a leader. If its disk has recovered in the meantime, nothing would ever connect
+// it again.
 func (n *Node) cutOff() {
-	if n.voters() > 1 && n.raft.State() == raft.Leader {
-		n.health.ifOut(func() { n.mux.sever(true) })
+	if n.members.Voters() > 1 && n.raft.State() == raft.Leader {
+		n.health.IfOut(func() { n.mux.Sever(true) })
 	}
 }
 
@@ -153,9 +152,9 @@ func (n *Node) cutOff() {
 // decide. In a new cluster, that command carries the cluster id.
 func (n *Node) establish() error {
 	number := n.raft.CurrentTerm()
-	if !n.heardMajority() { // so it does not know yet whether its clock is right
-		n.exchange()
-		if err := n.clockError(); err != nil {
+	if !n.monitor.HeardMajority() { // so it does not know yet whether its clock is right
+		n.monitor.Exchange()
+		if err := n.monitor.ClockError(); err != nil {
 			return err
 		}
 	}
@@ -180,14 +179,24 @@ func (n *Node) establish() error {
 	n.lead.won.Add(1)
 	n.lead.set(&term{number: number, cluster: id, since: n.Now(), lost: make(chan struct{})})
 	n.log.Info("leading", "term", number, "cluster", id)
-	n.noteCluster(id)
+	n.members.NoteCluster(id)
 	return nil
+}
+
+// applyFirst applies the first command of a term of this node. It also raises the feature level if
+// it can, so that nothing is written at a lower one.
+func (n *Node) applyFirst(cluster string) (f raft.ApplyFuture) {
+	n.members.WithRaise(func(txns [][]byte) {
+		f = n.raft.Apply(fsm.EncodeGroup(cluster, txns), enqueueTimeout)
+		_ = f.Error() // the caller reads the error; this waits until the command is applied
+	})
+	return f
 }
 
 // leaderClusterID returns the cluster id from the state, from the identity, or from a command that
 // is in the log but not applied yet. If there is none, it returns a new one.
 func (n *Node) leaderClusterID() (string, error) {
-	if id := n.clusterID(); id != "" {
+	if id := n.members.ClusterID(); id != "" {
 		return id, nil
 	}
 	id, err := n.loggedClusterID()
@@ -230,7 +239,7 @@ func (n *Node) loggedClusterID() (string, error) {
 // giveUp hands leadership over because this node cannot use it.
 func (n *Node) giveUp(why string, err error) {
 	n.log.Error("giving up leadership", "why", why, "error", err)
-	if n.voters() < 2 {
+	if n.members.Voters() < 2 {
 		return
 	}
 	if err := n.handOver(); err != nil {
@@ -241,7 +250,7 @@ func (n *Node) giveUp(why string, err error) {
 // handOver hands leadership to the healthy voter with the longest log. If none is known to be
 // healthy, Raft chooses the one that has most of its log.
 func (n *Node) handOver() error {
-	if s, ok := n.successor(); ok {
+	if s, ok := n.monitor.Successor(); ok {
 		if err := n.handTo(s); err == nil || n.raft.State() != raft.Leader {
 			return err
 		}
@@ -263,7 +272,7 @@ func (n *Node) TransferLeadership(reason string) error {
 	if n.raft.State() != raft.Leader {
 		return fsm.ErrNotLeader
 	}
-	if n.voters() < 2 {
+	if n.members.Voters() < 2 {
 		return fmt.Errorf("cluster: %w: no other voter", fsm.ErrNoLeader)
 	}
 	n.log.Info("handing leadership over", "reason", reason)
@@ -278,73 +287,18 @@ func (n *Node) TransferLeadership(reason string) error {
 	return nil
 }
 
-// leaderChores does the regular work that only a leader may do: it records the ids of the nodes,
-// raises the feature level, corrects its own address, gives votes to new nodes and removes dead
-// ones.
-func (n *Node) leaderChores() {
-	tick := time.NewTicker(leaderTick)
-	defer tick.Stop()
-	kept := map[string]time.Time{} // non-voter → time since which it has kept up
-	for {
-		select {
-		case <-tick.C:
-		case <-n.ctx.Done():
-			return
-		}
-		n.checkRemoved()
-		t := n.lead.now.Load()
-		if t == nil {
-			clear(kept)
-			continue
-		}
-		if err := n.recordFacts(); err != nil {
-			n.log.Debug("leader chores", "error", err)
-			continue
-		}
-		if err := n.raiseLevel(); err != nil {
-			n.log.Debug("feature level", "error", err)
-		}
-		n.promote(kept)
-		n.autopilot()
+// electAtOnce makes a single voter stand for election at once. It has no competitors, so it need
+// not wait for heartbeats.
+func (n *Node) electAtOnce() {
+	s := n.members.Servers()
+	if len(s) != 1 || string(s[0].ID) != n.cfg.Name || n.raft.State() == raft.Leader {
+		return
 	}
-}
-
-// recordFacts proposes the settings that a leader needs in the state and that are missing there.
-func (n *Node) recordFacts() error {
-	v, err := n.fsm.View()
-	if err != nil {
-		return err
+	var answer raft.TimeoutNowResponse
+	request := raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{
+		ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(n.cfg.Name), Addr: []byte(n.addr),
+	}}
+	if err := n.trans.TimeoutNow(s[0].ID, raft.ServerAddress(n.addr), &request, &answer); err != nil {
+		n.log.Debug("waiting for the election timeout", "error", err)
 	}
-	defer v.Close()
-	ctx, cancel := context.WithTimeout(n.ctx, callTimeout)
-	defer cancel()
-	if err := n.endRemovals(ctx, v); err != nil {
-		return err
-	}
-	var ops []fsm.Op
-	d := n.ident.get()
-	for _, f := range append([]founder{{Name: d.Name, ID: d.ID}}, d.Bootstrap...) {
-		have, err := v.Setting(nodeSetting + f.Name)
-		if err != nil {
-			return err
-		}
-		if have == nil && n.isMember(f.Name) {
-			ops = append(ops, fsm.Op{Type: fsm.OpSetSetting, Name: nodeSetting + f.Name, Value: []byte(f.ID)})
-		}
-	}
-	if err := n.checkOwnAddress(); err != nil || len(ops) == 0 {
-		return err
-	}
-	_, err = n.Propose(ctx, fsm.Txn{Now: n.Now(), Ops: ops})
-	return err
-}
-
-// checkOwnAddress corrects the configuration when the leader itself has a new address.
-func (n *Node) checkOwnAddress() error {
-	for _, s := range n.servers() {
-		if string(s.ID) == n.cfg.Name && string(s.Address) != n.addr && s.Suffrage == raft.Voter {
-			return n.raft.AddVoter(s.ID, raft.ServerAddress(n.addr), 0, callTimeout).Error()
-		}
-	}
-	return nil
 }

@@ -11,23 +11,26 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/memberlist"
 	"github.com/hashicorp/raft"
 
+	"quinto/cluster/membership"
+	"quinto/cluster/transport"
 	"quinto/fsm"
 )
 
-func change(t testing.TB, n *testNode, action Action, name string) string {
+func change(t testing.TB, n *testNode, action membership.Action, name string) string {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	done, err := n.ChangeMember(ctx, Change{Action: action, Name: name}, nil)
+	done, err := n.ChangeMember(ctx, membership.Change{Action: action, Name: name}, nil)
 	if err != nil {
 		t.Fatalf("%s %s through %s: %v", action, name, n.cfg.Name, err)
 	}
 	return done
 }
 
-func memberList(n *testNode) string { return memberNames(n.servers()) }
+func memberList(n *testNode) string { return membership.Names(n.members.Servers()) }
 
 // expectFailed waits until n is out of service for good with the error want.
 func expectFailed(t testing.TB, n *testNode, want error) {
@@ -51,16 +54,16 @@ func TestRemovedMemberStopsAndStaysOut(t *testing.T) {
 	mustPut(t, l, "a")
 	rest := others(l, nodes)
 	gone, other := rest[0], rest[1]
-	if done := change(t, other, ActionRemove, gone.cfg.Name); !strings.Contains(done, "2 voters are left") {
+	if done := change(t, other, membership.ActionRemove, gone.cfg.Name); !strings.Contains(done, "2 voters are left") {
 		t.Error(done)
 	}
-	expectFailed(t, gone, ErrRemoved)
-	waitFor(t, "two members", func() bool { return len(l.servers()) == 2 })
-	waitFor(t, "the node to record it", func() bool { return gone.ident.get().Removed })
-	change(t, other, ActionRemove, gone.cfg.Name) // again: nothing is left to do
+	expectFailed(t, gone, transport.ErrRemoved)
+	waitFor(t, "two members", func() bool { return len(l.members.Servers()) == 2 })
+	waitFor(t, "the node to record it", func() bool { return gone.ident.Get().Removed })
+	change(t, other, membership.ActionRemove, gone.cfg.Name) // again: nothing is left to do
 	mustPut(t, leaderOf(t, l, other), "b")
 	gone.stop(t)
-	if _, err := tryNode(t, gone.cfg); !errors.Is(err, ErrRemoved) {
+	if _, err := tryNode(t, gone.cfg); !errors.Is(err, transport.ErrRemoved) {
 		t.Fatalf("the removed directory opens: %v", err)
 	}
 	// An empty folder under its name is refused until the name is forgotten.
@@ -71,12 +74,12 @@ func TestRemovedMemberStopsAndStaysOut(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	expectFailed(t, wiped, ErrNameTaken)
+	expectFailed(t, wiped, membership.ErrNameTaken)
 	wiped.stop(t)
 	if _, former, err := other.KnownNodes(); err != nil || len(former) != 1 || former[0].Name != gone.cfg.Name {
 		t.Errorf("former members: %v %v", former, err)
 	}
-	change(t, other, ActionForget, gone.cfg.Name)
+	change(t, other, membership.ActionForget, gone.cfg.Name)
 	c := gone.cfg
 	c.Expect = 0
 	if err := os.RemoveAll(c.DataDir); err != nil {
@@ -97,13 +100,13 @@ func TestNodeRemovedWhileAwayIsToldSo(t *testing.T) {
 	mustPut(t, l, "a")
 	away := others(l, nodes)[0]
 	away.stop(t)
-	change(t, l, ActionRemove, away.cfg.Name)
+	change(t, l, membership.ActionRemove, away.cfg.Name)
 	n, err := tryNode(t, away.cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer n.stop(t)
-	expectFailed(t, n, ErrRemoved)
+	expectFailed(t, n, transport.ErrRemoved)
 	mustPut(t, leaderOf(t, others(away, nodes)...), "b")
 }
 
@@ -113,8 +116,8 @@ func TestRemovingTheLeaderHandsOverFirst(t *testing.T) {
 	l := leaderOf(t, nodes...)
 	mustPut(t, l, "a")
 	rest := others(l, nodes)
-	change(t, l, ActionRemove, l.cfg.Name)
-	expectFailed(t, l, ErrRemoved)
+	change(t, l, membership.ActionRemove, l.cfg.Name)
+	expectFailed(t, l, transport.ErrRemoved)
 	next := leaderOf(t, rest...)
 	mustPut(t, next, "b")
 	if got := memberList(next); strings.Contains(got, l.cfg.Name) {
@@ -132,26 +135,26 @@ func TestRemovalNeedsARemainingMajority(t *testing.T) {
 	defer cancel()
 	rest[0].crash(t)
 	// Of the two voters that would be left, only one answers.
-	_, err := l.ChangeMember(ctx, Change{Action: ActionRemove, Name: rest[1].cfg.Name}, nil)
-	if !errors.Is(err, ErrQuorum) {
+	_, err := l.ChangeMember(ctx, membership.Change{Action: membership.ActionRemove, Name: rest[1].cfg.Name}, nil)
+	if !errors.Is(err, membership.ErrQuorum) {
 		t.Errorf("removal of a running node while another is dead: %v", err)
 	}
-	if _, err = rest[1].ChangeMember(ctx, Change{Action: ActionDemote, Name: rest[1].cfg.Name}, nil); !errors.Is(err, ErrQuorum) {
+	if _, err = rest[1].ChangeMember(ctx, membership.Change{Action: membership.ActionDemote, Name: rest[1].cfg.Name}, nil); !errors.Is(err, membership.ErrQuorum) {
 		t.Errorf("through a follower: %v", err)
 	}
-	if _, err = l.ChangeMember(ctx, Change{Action: ActionRemove, Name: "nobody"}, nil); !errors.Is(err, ErrNoMember) || !strings.Contains(err.Error(), "n0, n1, n2") {
+	if _, err = l.ChangeMember(ctx, membership.Change{Action: membership.ActionRemove, Name: "nobody"}, nil); !errors.Is(err, membership.ErrNoMember) || !strings.Contains(err.Error(), "n0, n1, n2") {
 		t.Errorf("removal of an unknown node: %v", err)
 	}
-	if _, err = rest[1].ChangeMember(ctx, Change{Action: "dance", Name: "n1"}, nil); !errors.Is(err, ErrRefused) {
+	if _, err = rest[1].ChangeMember(ctx, membership.Change{Action: "dance", Name: "n1"}, nil); !errors.Is(err, transport.ErrRefused) {
 		t.Errorf("an unknown action: %v", err)
 	}
 	mustPut(t, l, "b")
 	// The dead one can be removed.
-	change(t, rest[1], ActionRemove, rest[0].cfg.Name)
+	change(t, rest[1], membership.ActionRemove, rest[0].cfg.Name)
 	// After that, so can all but one.
-	change(t, leaderOf(t, l, rest[1]), ActionRemove, rest[1].cfg.Name)
+	change(t, leaderOf(t, l, rest[1]), membership.ActionRemove, rest[1].cfg.Name)
 	waitFor(t, "a single member", func() bool { return memberList(l) == l.cfg.Name })
-	if _, err = l.ChangeMember(ctx, Change{Action: ActionRemove, Name: l.cfg.Name, Force: true}, nil); !errors.Is(err, ErrQuorum) {
+	if _, err = l.ChangeMember(ctx, membership.Change{Action: membership.ActionRemove, Name: l.cfg.Name, Force: true}, nil); !errors.Is(err, membership.ErrQuorum) {
 		t.Errorf("removal of the last voter: %v", err)
 	}
 	mustPut(t, l, "c")
@@ -169,9 +172,9 @@ func TestDeadNodeIsReplaced(t *testing.T) {
 	c.GossipAddr, c.Join = freeAddr(t), []string{l.cfg.GossipAddr}
 	n := startNode(t, c)
 	ready(t, n)
-	waitFor(t, "promotion", func() bool { return l.voters() == 4 })
-	change(t, n, ActionRemove, dead.cfg.Name)
-	waitFor(t, "three members", func() bool { return l.voters() == 3 && !strings.Contains(memberList(l), dead.cfg.Name) })
+	waitFor(t, "promotion", func() bool { return l.members.Voters() == 4 })
+	change(t, n, membership.ActionRemove, dead.cfg.Name)
+	waitFor(t, "three members", func() bool { return l.members.Voters() == 3 && !strings.Contains(memberList(l), dead.cfg.Name) })
 	last := others(l, nodes)[1]
 	last.crash(t) // now a second one can fail
 	mustPut(t, leaderOf(t, l, n), "b")
@@ -186,18 +189,20 @@ func TestDemotedNodeHasNoVoteUntilItIsPromoted(t *testing.T) {
 	l := leaderOf(t, nodes...)
 	mustPut(t, l, "a")
 	f := others(l, nodes)[0]
-	change(t, f, ActionDemote, f.cfg.Name)
-	waitFor(t, "its own configuration to follow", func() bool { role, _ := f.Standing(); return role == nonvoter })
+	change(t, f, membership.ActionDemote, f.cfg.Name)
+	waitFor(t, "its own configuration to follow", func() bool { role, _ := f.Standing(); return role == membership.Nonvoter })
 	time.Sleep(3 * l.cfg.PromoteAfter) // the leader does not promote it by itself
-	if l.voters() != 2 {
-		t.Errorf("%d voters", l.voters())
+	if l.members.Voters() != 2 {
+		t.Errorf("%d voters", l.members.Voters())
 	}
 	members, _, err := l.KnownNodes()
-	if err != nil || !slices.ContainsFunc(members, func(m KnownNode) bool { return m.Name == f.cfg.Name && m.Held && m.Suffrage == nonvoter }) {
+	if err != nil || !slices.ContainsFunc(members, func(m membership.KnownNode) bool {
+		return m.Name == f.cfg.Name && m.Held && m.Suffrage == membership.Nonvoter
+	}) {
 		t.Errorf("%+v %v", members, err)
 	}
-	change(t, l, ActionPromote, f.cfg.Name)
-	waitFor(t, "three voters", func() bool { return l.voters() == 3 })
+	change(t, l, membership.ActionPromote, f.cfg.Name)
+	waitFor(t, "three voters", func() bool { return l.members.Voters() == 3 })
 	ready(t, f)
 	mustPut(t, l, "b")
 	if !has(t, f, "b") {
@@ -212,14 +217,14 @@ func TestTransferToAGivenNode(t *testing.T) {
 	mustPut(t, l, "a")
 	for _, to := range others(l, nodes) {
 		begin := time.Now()
-		if done := change(t, l, ActionTransfer, to.cfg.Name); !strings.HasPrefix(done, to.cfg.Name+" leads") {
+		if done := change(t, l, membership.ActionTransfer, to.cfg.Name); !strings.HasPrefix(done, to.cfg.Name+" leads") {
 			t.Error(done)
 		}
 		waitFor(t, "the new leader", to.IsLeader)
 		t.Logf("transfer took %s", time.Since(begin))
 		mustPut(t, to, "b-"+to.cfg.Name)
 	}
-	change(t, l, ActionTransfer, "")
+	change(t, l, membership.ActionTransfer, "")
 }
 
 // A single voter cannot hand over. The error says so, and the call does not wait for a leader.
@@ -228,8 +233,8 @@ func TestTransferOfTheOnlyVoteIsRefused(t *testing.T) {
 	n := startNode(t, testConfig(t, "solo"))
 	ready(t, n)
 	var steps []string
-	_, err := n.ChangeMember(t.Context(), Change{Action: ActionTransfer}, func(s string) { steps = append(steps, s) })
-	if !errors.Is(err, ErrRefused) || !strings.Contains(fmt.Sprint(err), "only vote") || len(steps) != 1 {
+	_, err := n.ChangeMember(t.Context(), membership.Change{Action: membership.ActionTransfer}, func(s string) { steps = append(steps, s) })
+	if !errors.Is(err, transport.ErrRefused) || !strings.Contains(fmt.Sprint(err), "only vote") || len(steps) != 1 {
 		t.Errorf("%v, steps %q", err, steps)
 	}
 	mustPut(t, n, "a")
@@ -242,13 +247,9 @@ func TestInterruptedRemovalIsCompleted(t *testing.T) {
 	l := leaderOf(t, nodes...)
 	mustPut(t, l, "a")
 	dead := others(l, nodes)[0]
-	waitFor(t, "its id", func() bool { id, _ := l.knownID(dead.cfg.Name); return id != "" })
+	waitFor(t, "its id", func() bool { id, _ := l.members.KnownID(dead.cfg.Name); return id != "" })
 	dead.crash(t)
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-	defer cancel()
-	if err := l.setSettings(ctx, setting(removedSetting+dead.ident.get().ID, dead.cfg.Name)); err != nil {
-		t.Fatal(err)
-	}
+	setSettings(t, l, "removed/"+dead.ident.Get().ID, dead.cfg.Name)
 	waitFor(t, "the removal", func() bool { return !strings.Contains(memberList(l), dead.cfg.Name) })
 }
 
@@ -285,7 +286,7 @@ func pilotOf(t *testing.T, remove bool, more int, want string) {
 	}
 	know(nodes)
 	ready(t, nodes...)
-	waitFor(t, "all votes", func() bool { return leaderOf(t, nodes...).voters() == 3+more })
+	waitFor(t, "all votes", func() bool { return leaderOf(t, nodes...).members.Voters() == 3+more })
 	l = leaderOf(t, nodes...)
 	mustPut(t, l, "a")
 	dead := others(l, nodes)[0]
@@ -313,11 +314,9 @@ func TestAutopilotIgnoresGossip(t *testing.T) {
 	c.GossipAddr, c.Join = freeAddr(t), []string{l.cfg.GossipAddr}
 	n := startNode(t, c)
 	ready(t, n)
-	waitFor(t, "promotion", func() bool { return l.voters() == 4 })
+	waitFor(t, "promotion", func() bool { return l.members.Voters() == 4 })
 	for _, o := range nodes { // as if its gossip did not work
-		o.gossip.mu.Lock()
-		delete(o.gossip.alive, "n3")
-		o.gossip.mu.Unlock()
+		o.gossip.NotifyLeave(&memberlist.Node{Name: "n3"})
 	}
 	time.Sleep(2500 * time.Millisecond)
 	if got := memberList(l); got != "n0, n1, n2, n3" {
@@ -382,7 +381,7 @@ func TestLostQuorumIsRecoveredOnOneSurvivor(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	expectFailed(t, old, ErrRemoved)
+	expectFailed(t, old, transport.ErrRemoved)
 	old.stop(t)
 	fresh := testConfig(t, "n9")
 	fresh.GossipAddr, fresh.Join = freeAddr(t), []string{c.GossipAddr}
@@ -471,7 +470,7 @@ func TestNothingToRecover(t *testing.T) {
 	c := testConfig(t, "solo")
 	n := openOnly(t, c)
 	defer n.stop(t)
-	if err := n.Recover(); !errors.Is(err, ErrRefused) {
+	if err := n.Recover(); !errors.Is(err, transport.ErrRefused) {
 		t.Errorf("an empty folder was recovered: %v", err)
 	}
 }
@@ -485,16 +484,13 @@ func TestGossipHealsThroughTheClusterPort(t *testing.T) {
 	f := others(l, nodes)[0]
 	f.stop(t)
 	for _, o := range others(f, nodes) { // the others have forgotten it
-		o.gossip.mu.Lock()
-		delete(o.gossip.seen, f.cfg.Name)
-		delete(o.gossip.alive, f.cfg.Name)
-		o.gossip.mu.Unlock()
+		o.gossip.NotifyLeave(&memberlist.Node{Name: f.cfg.Name})
 	}
 	c := f.cfg // with a new address, so the seeds of the others do not lead to it
 	c.Join, c.GossipAddr, c.Expect = []string{freeAddr(t)}, freeAddr(t), 0
 	n := startNode(t, c)
 	ready(t, n)
-	waitFor(t, "gossip", func() bool { _, ok := l.gossip.peer(c.Name); return ok && len(n.gossip.peers()) == 2 })
+	waitFor(t, "gossip", func() bool { _, ok := l.gossip.Peer(c.Name); return ok && len(n.gossip.Peers()) == 2 })
 }
 
 // clock is a clock that a test can change.
@@ -515,7 +511,7 @@ func TestLeaderWithAWrongClockHandsOver(t *testing.T) {
 	// A wrong clock on a follower only leads to an alarm.
 	clocks[rest[0].cfg.Name].offset.Store(int64(10 * time.Second))
 	waitFor(t, "an alarm", func() bool { return hasAlarm(t, l, rest[0].cfg.Name, "clock differs") })
-	if !l.IsLeader() && l.clockError() != nil {
+	if !l.IsLeader() && l.monitor.ClockError() != nil {
 		t.Error("the leader's clock counts as wrong because of a follower's")
 	}
 	clocks[rest[0].cfg.Name].offset.Store(0)
@@ -532,8 +528,8 @@ func TestLeaderWithAWrongClockHandsOver(t *testing.T) {
 		t.Errorf("a write with the wrong clock: %v", err)
 	}
 	clocks[l.cfg.Name].offset.Store(0)
-	waitFor(t, "the clock to count as right", func() bool { return l.clockError() == nil })
-	change(t, next, ActionTransfer, l.cfg.Name)
+	waitFor(t, "the clock to count as right", func() bool { return l.monitor.ClockError() == nil })
+	change(t, next, membership.ActionTransfer, l.cfg.Name)
 	waitFor(t, "it to lead again", l.IsLeader)
 }
 
@@ -608,7 +604,7 @@ func TestLeaderWithAFullDiskHandsOver(t *testing.T) {
 		}
 	}
 	full(rest[0], true)
-	waitFor(t, "the leader to know", func() bool { st := l.table.status(rest[0].cfg.Name, time.Minute); return st != nil && !st.Writable })
+	waitFor(t, "the leader to know", func() bool { st := l.monitor.LastStatus(rest[0].cfg.Name); return st != nil && !st.Writable })
 	full(l, true)
 	waitFor(t, "the node with free space to lead", rest[1].IsLeader)
 	waitFor(t, "writes to be refused, as only one voter of three has free space", func() bool { return errors.Is(rest[1].WriteError(), fsm.ErrNoSpace) })
@@ -631,8 +627,8 @@ func TestNodeWithAFullDiskDoesNotBecomeLeader(t *testing.T) {
 	full := rest[0]
 	won := full.lead.won.Load()
 	free[full.cfg.Name].Store(1 << 20)
-	waitFor(t, "the leader to know", func() bool { st := l.table.status(full.cfg.Name, time.Minute); return st != nil && !st.Writable })
-	if _, err := l.transferTo(full.cfg.Name); !errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), "is full") {
+	waitFor(t, "the leader to know", func() bool { st := l.monitor.LastStatus(full.cfg.Name); return st != nil && !st.Writable })
+	if _, err := l.members.Change(t.Context(), &membership.Change{Action: membership.ActionTransfer, Name: full.cfg.Name}); !errors.Is(err, transport.ErrRefused) || !strings.Contains(err.Error(), "is full") {
 		t.Errorf("a transfer to a full node: %v", err)
 	}
 	l.crash(t)
@@ -655,14 +651,14 @@ func TestNodeThatIsCutOffGetsNoRequests(t *testing.T) {
 			t.Errorf("%s: %v", n.cfg.Name, err)
 		}
 	}
-	cut.mux.sever(true)
+	cut.mux.Sever(true)
 	waitFor(t, "the node to be spare", func() bool { return cut.Spare() != nil })
 	for _, n := range others(cut, nodes) {
 		if err := n.Spare(); err != nil {
 			t.Errorf("%s: %v", n.cfg.Name, err)
 		}
 	}
-	cut.mux.sever(false)
+	cut.mux.Sever(false)
 	waitFor(t, "the node not to be spare any more", func() bool { return cut.Spare() == nil })
 }
 
@@ -700,15 +696,6 @@ func TestNodeStopsWhenItsDiskHangsForGood(t *testing.T) {
 
 func TestQueuesAreLimited(t *testing.T) {
 	t.Parallel()
-	c := &clientConn{calls: map[uint64]chan *frame{}}
-	for range MaxPendingCalls {
-		if _, answer := c.register(); answer == nil {
-			t.Fatal("refused too early")
-		}
-	}
-	if _, answer := c.register(); answer != nil || !errors.Is(c.refusal(), fsm.ErrOverloaded) {
-		t.Errorf("one more call: %v", c.refusal())
-	}
 	r := rounds[int]{run: func() (int, error) { return 0, nil }, waiting: MaxWaitingReads}
 	if _, err := r.do(t.Context()); !errors.Is(err, fsm.ErrOverloaded) {
 		t.Errorf("one more read: %v", err)
@@ -727,7 +714,7 @@ func TestHostNamesAreKept(t *testing.T) {
 	nodes := trio(t, func(c *Config) { c.ClusterAddr = strings.Replace(c.ClusterAddr, "127.0.0.1", "localhost", 1) })
 	l := leaderOf(t, nodes...)
 	mustPut(t, l, "a")
-	for _, s := range l.servers() {
+	for _, s := range l.members.Servers() {
 		if !strings.HasPrefix(string(s.Address), "localhost:") {
 			t.Errorf("address %s", s.Address)
 		}

@@ -39,33 +39,22 @@ func (n *Node) Metrics() Metrics {
 	f := Metrics{
 		Term: n.raft.CurrentTerm(), LastIndex: n.raft.LastIndex(), CommitIndex: n.raft.CommitIndex(), Applied: n.fsm.Applied(),
 		Leads: n.IsLeader(), TermsLed: n.lead.won.Load(), Elections: n.lead.elections.Load(),
-		Voters: n.voters(),
+		Voters: n.members.Voters(),
 	}
 	f.LogEntries, f.LogBytes = n.logs.Appended()
 	n.exchangeMetrics(&f)
-	self, err := n.find(n.cfg.Name)
-	f.MayLead = err == nil && self.Suffrage == raft.Voter && errors.Join(n.Err(), n.WriteError(), n.clockError()) == nil
-	_, f.LeaderKnown = n.currentLeader()
+	self, err := n.members.Find(n.cfg.Name)
+	f.MayLead = err == nil && self.Suffrage == raft.Voter && errors.Join(n.Err(), n.WriteError(), n.monitor.ClockError()) == nil
+	_, f.LeaderKnown = n.members.CurrentLeader()
 	f.FirstIndex, _ = n.logs.FirstIndex() // 0 if the log cannot be read
 	return f
 }
 
 func (n *Node) exchangeMetrics(f *Metrics) {
-	f.Behind, f.PendingWrites, f.ServedCalls = n.behind(), len(n.prop.queue), n.server.calls.Load()
-	if free, err := n.freeBytes(); err == nil && !n.cfg.Memory {
+	f.Behind, f.PendingWrites, f.ServedCalls = n.behind(), len(n.prop.queue), n.server.Calls()
+	if free, err := n.watchdog.FreeBytes(); err == nil && !n.cfg.Memory {
 		f.FreeBytes = free
 	}
-	if disk := n.disk.Load(); disk != nil {
-		f.DiskBytes = disk.Size
-	}
-	n.table.mu.Lock()
-	defer n.table.mu.Unlock()
-	f.StuckFollowers = n.table.stuck
-	for _, p := range n.table.by {
-		if time.Since(p.lastHeard()) > n.freshAge() {
-			f.Silent++
-		} else {
-			f.ClockSkew = max(f.ClockSkew, p.skew.Abs())
-		}
-	}
+	f.DiskBytes = n.watchdog.Disk().Size
+	f.ClockSkew, f.StuckFollowers, f.Silent = n.monitor.Summary()
 }

@@ -5,9 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"path/filepath"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,7 +13,11 @@ import (
 	"github.com/hashicorp/raft"
 	"golang.org/x/sync/semaphore"
 
+	"quinto/cluster/gossip"
+	"quinto/cluster/health"
+	"quinto/cluster/membership"
 	"quinto/cluster/raftlog"
+	"quinto/cluster/transport"
 	"quinto/fsm"
 	"quinto/fsm/store"
 	"quinto/internal/logging"
@@ -25,7 +27,6 @@ const (
 	shutdownWait  = 10 * time.Second // for Shutdown without a deadline
 	closeWait     = 10 * time.Second // for Raft and its log to close after that: a disk may hang
 	raftPoolConns = 3                // idle connections per peer on the raft channel
-	identityTick  = 200 * time.Millisecond
 )
 
 // Node is this process's part of the cluster. After Start, its methods can be called from any
@@ -36,43 +37,37 @@ type Node struct {
 	fsm   *fsm.FSM
 	timed *timedFSM // nil without traces
 	store *store.Store
-	ident *identity
+	ident *membership.Identity
 	addr  string // of the cluster port, as others can reach it
 
 	logs     *raftlog.Log
 	stable   *raftlog.Stable
-	mux      *mux
-	client   *client
-	server   *server
-	trans    *transport
+	mux      *transport.Mux
+	client   *transport.Client
+	server   *transport.Server
+	trans    *raftTransport
 	raft     *raft.Raft
-	raftMade atomic.Pointer[raft.Raft] // same as raft, for Raft's own goroutines
-	gossip   *gossip
+	gossip   *gossip.Gossip
+	members  *membership.Manager
+	health   *health.State
+	monitor  *health.Monitor
+	watchdog *health.Watchdog
 
 	lead        *leadership
 	prop        *proposer
-	table       *peerTable
-	pilot       pilot
 	reads       rounds[uint64]
 	confirms    rounds[confirmed]
-	health      *health
-	candidacy   candidacy
 	handler     Handler
 	rpcHandler  RPCHandler
 	guard       Guard
 	keeper      Keeper              // nil: this node keeps no files
-	gate        *semaphore.Weighted // keeps uploads and changes of voters apart; taken after joinMu
-	lines       linePool
-	joinMu      sync.Mutex
-	refused     refusedJoin // under joinMu
+	gate        *semaphore.Weighted // keeps uploads and changes of voters apart
 	differences differences
 	renewed     chan struct{} // signals that new certificates are in use
 	caughtUp    atomic.Bool
 	archived    atomic.Uint64          // see Archived
 	archives    atomic.Bool            // this node archives the log
 	helper      atomic.Pointer[string] // the member that last had entries for the archive
-	disk        atomic.Pointer[Disk]   // nil: not measured yet
-	waits       atomic.Pointer[string] // why this node is not a member yet; nil: it is not waiting
 	started     time.Time
 
 	ctx       context.Context
@@ -86,33 +81,42 @@ type Node struct {
 
 // Open opens the data directory, checks that it is complete, and listens on the cluster port.
 // Nothing runs before Start. The caller still owns the state machine and its store, and closes them
-// after Shutdown. Errors: ErrConfig, ErrPlaintext, ErrOtherNode, ErrFormat, ErrDamaged, or the
-// system's.
+// after Shutdown. Errors: ErrConfig, ErrPlaintext, membership.ErrOtherNode, membership.ErrFormat,
+// ErrDamaged, or the system's.
 func Open(cfg Config, f *fsm.FSM, st *store.Store) (*Node, error) {
 	cfg = cfg.withDefaults()
 	if err := cfg.validate(); err != nil {
 		return nil, err
 	}
-	n := &Node{cfg: cfg, log: logging.Named(cfg.Logger, "cluster"), fsm: f, store: st, lead: newLeadership(), health: newHealth(), table: newPeerTable(), renewed: make(chan struct{}, 1)}
+	n := &Node{cfg: cfg, log: logging.Named(cfg.Logger, "cluster"), fsm: f, store: st, lead: newLeadership(), renewed: make(chan struct{}, 1)}
 	n.ctx, n.cancel = context.WithCancel(context.Background())
-	n.gate, n.lines.to = semaphore.NewWeighted(wholeGate), map[string]chan net.Conn{}
+	n.health = health.NewState(n.log, n.lead.poke)
+	n.gate = semaphore.NewWeighted(wholeGate)
 	n.prop = newProposer(n)
 	n.reads.run, n.confirms.run = n.readRound, n.confirmRound
 	var err error
-	if n.ident, err = openIdentity(&n.cfg); err != nil {
+	if n.ident, err = n.cfg.openIdentity(); err != nil {
 		return nil, err
 	}
 	if err := n.openLogs(); err != nil {
 		return nil, err
 	}
-	if n.mux, err = newMux(&n.cfg); err != nil {
+	n.mux, err = transport.Listen(transport.Config{
+		Addr: cfg.ClusterAddr, TLS: cfg.TLS, Secret: cfg.Secret, Listen: cfg.Listen, Dial: cfg.Dial, CheckAddr: n.cfg.checkAddr, Logger: cfg.Logger,
+	})
+	if err != nil {
 		return nil, errors.Join(err, n.logs.Close())
 	}
-	n.addr = n.mux.ln.Addr().String()
-	if !strings.HasSuffix(cfg.ClusterAddr, ":0") {
-		n.addr = cfg.ClusterAddr // it may be a host name, which stays valid when the IP address changes
-	}
+	n.addr = n.mux.Addr()
+	n.makeParts()
 	return n, nil
+}
+
+func (c *Config) openIdentity() (*membership.Identity, error) {
+	if c.Memory {
+		return membership.OpenIdentity("", c.Name)
+	}
+	return membership.OpenIdentity(c.DataDir, c.Name)
 }
 
 // logPath returns the file of the Raft log.
@@ -135,8 +139,8 @@ func (c *Config) openLog() (*raftlog.Log, *raftlog.Stable, error) {
 func (n *Node) openLogs() (err error) {
 	o := n.cfg.logOptions()
 	o.Snapshot = n.store.SnapshotMeta
-	o.Failed = n.halt
-	o.NoVote = func() uint64 { return n.ident.get().NoVote }
+	o.Failed = func(err error) { n.health.Halt(err) }
+	o.NoVote = func() uint64 { return n.ident.Get().NoVote }
 	if n.cfg.ArchiveHoldBytes > 0 {
 		o.Needed, o.HeldBytes = n.neededByArchive, n.cfg.ArchiveHoldBytes
 	}
@@ -160,11 +164,11 @@ func (n *Node) checkState() error {
 	if err != nil {
 		return fmt.Errorf("cluster: %w: %w", ErrDamaged, err)
 	}
-	d := n.ident.get()
+	d := n.ident.Get()
 	if d.Damaged != "" {
 		return fmt.Errorf("cluster: %w: %s; `quinto cluster rebuild` gets it from the others", ErrDamaged, d.Damaged)
 	}
-	if !existing && d.Stage == stageMember {
+	if !existing && d.Stage == membership.StageMember {
 		return fmt.Errorf("cluster: %w: the Raft log of a member is gone; empty the directory and join under a new name", ErrDamaged)
 	}
 	if err := n.checkTerm(&d); err != nil {
@@ -173,8 +177,8 @@ func (n *Node) checkState() error {
 	if err := n.logs.DropStale(meta); err != nil {
 		return fmt.Errorf("cluster: %w: %w", ErrDamaged, err)
 	}
-	if d.Removed || n.removed(d.ID) {
-		return fmt.Errorf("cluster: %w; empty the folder and join under a new name", ErrRemoved)
+	if d.Removed || membership.IsRemoved(n.fsm, d.ID) {
+		return fmt.Errorf("cluster: %w; empty the folder and join under a new name", transport.ErrRemoved)
 	}
 	if d.Recovering && !n.cfg.Recover {
 		return fmt.Errorf("cluster: %w: run `quinto cluster recover` again", ErrRecovering)
@@ -191,7 +195,7 @@ func (n *Node) checkState() error {
 	if applied := n.store.Applied(); applied > max(last, meta.Index, received) {
 		return fmt.Errorf("cluster: %w: the state is at entry %d, the Raft log ends at %d", ErrDamaged, applied, last)
 	}
-	if existing && d.Stage == stageNew {
+	if existing && d.Stage == membership.StageNew {
 		return fmt.Errorf("cluster: %w: a Raft log without an identity", ErrDamaged)
 	}
 	logged, err := n.loggedClusterID()
@@ -203,23 +207,23 @@ func (n *Node) checkState() error {
 			continue
 		}
 		if d.Cluster != "" {
-			return fmt.Errorf("cluster: %w: identity of %s, state or log of %s", ErrForeignCluster, d.Cluster, id)
+			return fmt.Errorf("cluster: %w: identity of %s, state or log of %s", transport.ErrForeignCluster, d.Cluster, id)
 		}
 		d.Cluster = id
 	}
 	if existing {
-		d.Stage = stageMember
+		d.Stage = membership.StageMember
 	}
-	if now := n.ident.get(); now.Stage == d.Stage && now.Cluster == d.Cluster {
+	if now := n.ident.Get(); now.Stage == d.Stage && now.Cluster == d.Cluster {
 		return nil
 	}
-	return n.ident.update(func(now *identityData) { *now = d })
+	return n.ident.Update(func(now *membership.IdentityData) { *now = d })
 }
 
 // checkTerm refuses a member that does not know its term. Such a member has also forgotten its
 // votes, and perhaps the end of its log, even if its newest snapshot hides that.
-func (n *Node) checkTerm(d *identityData) error {
-	if d.Stage != stageMember || n.cfg.Memory {
+func (n *Node) checkTerm(d *membership.IdentityData) error {
+	if d.Stage != membership.StageMember || n.cfg.Memory {
 		return nil
 	}
 	_, err := n.stable.GetUint64([]byte(raftlog.TermKey))
@@ -236,62 +240,47 @@ func (n *Node) checkTerm(d *identityData) error {
 // finding the other nodes, continue after it returns; see WaitReady and Failed.
 func (n *Node) Start() error {
 	n.started = time.Now()
-	n.server = &server{ctx: n.ctx, member: n.isPeer, next: make(chan func()), handlers: map[callType]callHandler{
-		callForward: n.serveForward, callReadIndex: n.serveReadIndex,
-		callJoin: n.serveJoin, callStatus: n.serveStatus, callTerm: n.serveTerm,
-		callPropose: n.servePropose, callSettings: n.serveSettings, callMember: n.serveChange, callCheckpoints: n.serveCheckpoints,
-		callEntries: n.serveEntries, callHash: n.serveHash, callRPC: n.serveRPC, callFiles: n.serveFiles, callSettle: n.serveSettle,
-	}}
-	n.client = newClient(func(ctx context.Context, name, addr string) (net.Conn, error) {
-		return n.mux.dial(ctx, channelRPC, name, addr)
-	})
-	d := n.ident.get()
-	var err error
-	n.gossip, err = openGossip(&n.cfg, peerMeta{
-		ID: d.ID, Addr: n.addr, HTTP: n.cfg.HTTPAddr, Cluster: d.Cluster,
-		Expect: uint64(n.cfg.Expect), Empty: d.Stage == stageNew,
-	})
-	if err != nil {
+	stage := n.ident.Get().Stage
+	if err := n.listenForGossip(); err != nil {
 		return errors.Join(err, n.abandon())
 	}
-	if err := n.checkOrigin(); err != nil {
-		return errors.Join(err, n.gossip.leave(), n.abandon())
+	if err := n.members.CheckOrigin(); err != nil {
+		return errors.Join(err, n.gossip.Leave(), n.abandon())
 	}
 	// Raft connects as soon as it is created.
-	n.mux.self, n.mux.admit, n.mux.serve, n.mux.gone = n.hello, n.admitPeer, n.server.serve, n.toldRemoved
-	n.mux.files = n.serveBlocks
+	n.mux.Serve(n.members, n.server, n.keeper)
 	notify := make(chan bool, 16)
 	if err := n.startRaft(notify); err != nil {
-		return errors.Join(err, n.gossip.leave(), n.abandon())
+		return errors.Join(err, n.gossip.Leave(), n.abandon())
 	}
 	if err := n.checkAlone(); err != nil {
-		return errors.Join(err, n.raft.Shutdown().Error(), n.gossip.leave(), n.abandon())
+		return errors.Join(err, n.raft.Shutdown().Error(), n.gossip.Leave(), n.abandon())
 	}
-	n.mux.start()
+	n.mux.Start()
 	n.followFiles()
 	n.watchLeadership(notify)
 	for _, loop := range []func(){
-		n.prop.run, n.observeLeader, n.leaderChores, n.snapshotLoop, n.reclaimLoop, n.watch, n.gossipLoop, n.identityLoop, n.catchUp, n.compareSettings,
-		n.exchangeLoop, n.watchHeartbeats, n.compareLoop, n.measureDisk,
-		func() { n.join(d.Stage) },
+		n.prop.run, n.observeLeader, n.snapshotLoop, n.reclaimLoop, n.watchdog.Run, n.catchUp, n.compareSettings,
+		n.exchangeLoop, n.monitor.WatchHeartbeats, n.compareLoop, n.watchdog.MeasureDisk,
 	} {
 		n.goRun(loop)
 	}
+	n.members.Start(stage)
 	return nil
 }
 
 // abandon undoes Open after a failed Start.
 func (n *Node) abandon() error {
 	n.cancel()
-	n.closeOnce.Do(func() { n.closeErr = errors.Join(n.mux.close(), n.logs.Close()) })
+	n.closeOnce.Do(func() { n.closeErr = errors.Join(n.mux.Close(), n.logs.Close()) })
 	return n.closeErr
 }
 
 func (n *Node) startRaft(notify chan<- bool) error {
 	logger := logging.ForRaft(logging.Named(n.cfg.Logger, "raft"), harmless)
-	n.trans = &transport{n: n, rpc: make(chan raft.RPC), NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream:                &raftLayer{m: n.mux, addr: n.addr},
-		ServerAddressProvider: addressProvider{n},
+	n.trans = &raftTransport{n: n, rpc: make(chan raft.RPC), NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
+		Stream:                n.mux.RaftLayer(),
+		ServerAddressProvider: n.members,
 		MaxPool:               raftPoolConns,
 		// 1 turns pipelining off. With it, a follower can get stuck: it hears heartbeats but never
 		// receives an entry again.
@@ -310,7 +299,7 @@ func (n *Node) startRaft(notify chan<- bool) error {
 	c.NotifyCh = notify
 	c.Logger = logger
 	n.goRun(n.trans.listen)
-	if n.ident.get().Rebuilding {
+	if n.ident.Get().Rebuilding {
 		n.goRun(n.endRebuild)
 	}
 	r, err := raft.NewRaft(c, n.stateMachine(), n.logs, n.stable, n.store.Snapshots(), n.trans)
@@ -318,44 +307,8 @@ func (n *Node) startRaft(notify chan<- bool) error {
 		return errors.Join(fmt.Errorf("cluster: raft: %w", err), n.trans.Close())
 	}
 	n.raft = r
-	n.raftMade.Store(r)
+	n.members.SetRaft(r)
 	return nil
-}
-
-// addressProvider gives Raft the current address of a node.
-type addressProvider struct{ n *Node }
-
-// ServerAddr is part of raft.ServerAddressProvider.
-func (p addressProvider) ServerAddr(id raft.ServerID) (raft.ServerAddress, error) {
-	addr := ""
-	if r := p.n.raftMade.Load(); r != nil && string(id) != p.n.cfg.Name {
-		for _, s := range r.GetConfiguration().Configuration().Servers {
-			if s.ID == id {
-				addr = string(s.Address)
-			}
-		}
-	}
-	if addr = p.n.peerAddr(string(id), addr); addr == "" {
-		return "", fmt.Errorf("cluster: no address of %q", id)
-	}
-	return raftAddress(string(id), addr), nil
-}
-
-// peerAddr returns the cluster address of the node called name: the one in gossip, or else fallback,
-// without the name that may stand before an "@". With certificates, gossip only counts for a while
-// after fallback has failed, because a removed node can still forge it.
-func (n *Node) peerAddr(name, fallback string) string {
-	if name == n.cfg.Name {
-		return n.addr
-	}
-	_, addr, ok := strings.Cut(fallback, "@")
-	if !ok {
-		addr = fallback
-	}
-	if p, ok := n.gossip.peer(name); ok && (n.cfg.TLS == nil || addr == "" || n.mux.hasFailed(name, addr)) {
-		return p.Addr
-	}
-	return addr
 }
 
 // goRun runs f in a goroutine that Shutdown waits for.
@@ -371,44 +324,17 @@ func (n *Node) goRun(f func()) {
 func (n *Node) Name() string { return n.cfg.Name }
 
 // ClusterAddr returns host:port of the cluster port, or "" if there is none.
-func (n *Node) ClusterAddr() string { return shownAddr(n.addr) }
+func (n *Node) ClusterAddr() string { return transport.ShownAddr(n.addr) }
 
 // GossipAddr returns the host:port at which other nodes can join, or "" without gossip.
-func (n *Node) GossipAddr() string { return n.gossip.addr }
+func (n *Node) GossipAddr() string { return n.gossip.Addr() }
 
 // Now returns the time that this node puts into log entries, in ms since 1970.
 func (n *Node) Now() fsm.Timestamp { return fsm.Timestamp(n.cfg.Now().UnixMilli()) }
 
-func (n *Node) clusterID() string {
-	if id := n.fsm.ClusterID(); id != "" {
-		return id
-	}
-	return n.ident.get().Cluster
-}
-
-func (n *Node) servers() []raft.Server { return n.raft.GetConfiguration().Configuration().Servers }
-
-func (n *Node) isMember(name string) bool {
-	for _, s := range n.servers() {
-		if string(s.ID) == name {
-			return true
-		}
-	}
-	return false
-}
-
-func (n *Node) voters() int {
-	count := 0
-	for _, s := range n.servers() {
-		if s.Suffrage == raft.Voter {
-			count++
-		}
-	}
-	return count
-}
-
 // WaitReady waits until this node serves linearizable reads, and then returns nil. Otherwise it
-// returns ctx's error, or the reason why the node never will (ErrNameTaken, ErrForeignCluster, …).
+// returns ctx's error, or the reason why the node never will (membership.ErrNameTaken,
+// transport.ErrForeignCluster, …).
 func (n *Node) WaitReady(ctx context.Context) error {
 	tick := time.NewTicker(retryMin)
 	defer tick.Stop()
@@ -419,8 +345,8 @@ func (n *Node) WaitReady(ctx context.Context) error {
 		}
 		select {
 		case <-tick.C:
-		case <-n.health.failed:
-			return n.health.fault()
+		case <-n.health.Failed():
+			return n.health.Err()
 		case <-ctx.Done():
 			return fmt.Errorf("%w: %w", ctx.Err(), err)
 		}
@@ -446,14 +372,14 @@ func (n *Node) shutdown(ctx context.Context) error {
 		n.log.Warn("stopping as leader", "error", err)
 	}
 	n.prop.close()
-	n.server.drain(ctx)
-	errs := []error{n.gossip.leave()}
+	n.server.Drain(ctx)
+	errs := []error{n.gossip.Leave()}
 	n.runMu.Lock()
 	n.closed = true
 	n.runMu.Unlock()
 	n.cancel()
-	n.client.close()
-	n.mux.sever(true) // Raft's own goroutines wait on these connections
+	n.client.Close()
+	n.mux.Sever(true) // Raft's own goroutines wait on these connections
 	n.logs.Stop()
 	// Wait before Raft stops, because then it leaves some futures without an answer.
 	n.await(ctx, func() {
@@ -466,8 +392,8 @@ func (n *Node) shutdown(ctx context.Context) error {
 	closing, end := context.WithTimeout(context.Background(), closeWait)
 	defer end()
 	n.await(closing, func() {
-		errs := []error{n.raft.Shutdown().Error(), n.mux.close()}
-		n.server.wg.Wait()
+		errs := []error{n.raft.Shutdown().Error(), n.mux.Close()}
+		n.server.Wait()
 		n.trans.refuseHeartbeats()
 		stopped <- errors.Join(append(errs, n.logs.Close())...)
 	})
@@ -494,5 +420,23 @@ func (n *Node) await(ctx context.Context, f func()) {
 	case <-done:
 	case <-ctx.Done():
 		n.log.Warn("stopped before all work had ended")
+	}
+}
+
+// checkAlone refuses to run without a port when the cluster has several members, because no other
+// node could reach this one.
+func (n *Node) checkAlone() error {
+	if s := n.members.Servers(); n.cfg.inner && len(s) > 1 {
+		return fmt.Errorf("%w: this node belongs to a cluster of several nodes (%s): start it with its cluster address", ErrConfig, membership.Names(s))
+	}
+	return nil
+}
+
+func pause(ctx context.Context, d time.Duration) {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+	case <-ctx.Done():
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"quinto/cluster/membership"
 	"quinto/cluster/raftlog"
 	"quinto/fsm"
 )
@@ -96,7 +97,7 @@ func TestThreeNodesFormWriteReadAndReport(t *testing.T) {
 		if m.Role == roleLeader {
 			leaders++
 		}
-		if !m.Ready || m.Suffrage != voter || m.HTTP == "" || m.Revision == 0 || m.Lag > 1 {
+		if !m.Ready || m.Suffrage != membership.Voter || m.HTTP == "" || m.Revision == 0 || m.Lag > 1 {
 			t.Errorf("member %+v", m)
 		}
 	}
@@ -110,8 +111,8 @@ func TestThreeNodesFormWriteReadAndReport(t *testing.T) {
 		}
 		defer v.Close()
 		return !slices.ContainsFunc(nodes, func(n *testNode) bool {
-			id, _ := v.Setting(nodeSetting + n.cfg.Name)
-			return string(id) != n.ident.get().ID
+			id, _ := v.Setting("node/" + n.cfg.Name)
+			return string(id) != n.ident.Get().ID
 		})
 	})
 	waitFor(t, "the current feature level", func() bool { return l.fsm.FeatureLevel() == fsm.FeatureCurrent })
@@ -237,7 +238,7 @@ func TestFourthNodeJoinsAndIsPromoted(t *testing.T) {
 	if !has(t, n, "a") {
 		t.Error("the new node lacks a write")
 	}
-	waitFor(t, "promotion", func() bool { return l.voters() == 4 })
+	waitFor(t, "promotion", func() bool { return l.members.Voters() == 4 })
 	if raceDetector {
 		return
 	}
@@ -247,7 +248,7 @@ func TestFourthNodeJoinsAndIsPromoted(t *testing.T) {
 	n = startNode(t, c)
 	ready(t, n)
 	waitFor(t, "the new address", func() bool {
-		for _, s := range l.servers() {
+		for _, s := range l.members.Servers() {
 			if string(s.ID) == "n3" && string(s.Address) == c.ClusterAddr {
 				return true
 			}
@@ -272,7 +273,7 @@ func TestLostDiskUnderAKnownNameIsRefused(t *testing.T) {
 			return false
 		}
 		defer v.Close()
-		id, _ := v.Setting(nodeSetting + victim.cfg.Name)
+		id, _ := v.Setting("node/" + victim.cfg.Name)
 		return id != nil
 	})
 	victim.stop(t)
@@ -286,7 +287,7 @@ func TestLostDiskUnderAKnownNameIsRefused(t *testing.T) {
 	defer n.stop(t)
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	if err := n.WaitReady(ctx); !errors.Is(err, ErrNameTaken) {
+	if err := n.WaitReady(ctx); !errors.Is(err, membership.ErrNameTaken) {
 		t.Errorf("wiped node: %v", err)
 	}
 	if n.raft.CurrentTerm() != 0 {
@@ -313,10 +314,10 @@ func TestDamagedDirectoriesAreRefused(t *testing.T) {
 		damage func(dir string) error
 		want   error
 	}{
-		{"another name", func(string) error { return nil }, ErrOtherNode},
+		{"another name", func(string) error { return nil }, membership.ErrOtherNode},
 		{"log gone", func(d string) error { return os.Remove(filepath.Join(d, raftlog.FileName)) }, ErrDamaged},
-		{"identity gone", func(d string) error { return os.Remove(filepath.Join(d, identityFile)) }, ErrDamaged},
-		{"identity altered", func(d string) error { return flip(filepath.Join(d, identityFile), `"stage":"member"`, 'X') }, ErrDamaged},
+		{"identity gone", func(d string) error { return os.Remove(filepath.Join(d, membership.IdentityFile)) }, ErrDamaged},
+		{"identity altered", func(d string) error { return flip(filepath.Join(d, membership.IdentityFile), `"stage":"member"`, 'X') }, ErrDamaged},
 		{"record altered", func(d string) error { return flip(filepath.Join(d, raftlog.FileName), `{"x":1}`, 'y') }, ErrDamaged},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -328,7 +329,7 @@ func TestDamagedDirectoriesAreRefused(t *testing.T) {
 			if err := tc.damage(d.DataDir); err != nil {
 				t.Fatal(err)
 			}
-			if errors.Is(tc.want, ErrOtherNode) {
+			if errors.Is(tc.want, membership.ErrOtherNode) {
 				d.Name = "other"
 			}
 			n, err := tryNode(t, d)

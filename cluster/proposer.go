@@ -99,7 +99,7 @@ func (n *Node) mayPropose(t *fsm.Txn) error {
 	if !n.IsLeader() {
 		return fsm.ErrNotLeader
 	}
-	if err := n.health.writes(); err != nil && !(t != nil && freesSpace(t)) {
+	if err := n.health.WriteError(); err != nil && !(t != nil && freesSpace(t)) {
 		return err
 	}
 	return nil

@@ -124,7 +124,7 @@ func TestInvalidTransactionsDoNotReachTheLog(t *testing.T) {
 			return false
 		}
 		defer v.Close()
-		id, _ := v.Setting(nodeSetting + "solo")
+		id, _ := v.Setting("node/solo")
 		return id != nil
 	})
 	last, _ := n.logs.LastIndex()

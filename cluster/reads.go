@@ -10,6 +10,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"quinto/cluster/membership"
+	"quinto/cluster/transport"
 	"quinto/cluster/wire"
 	"quinto/fsm"
 )
@@ -105,7 +107,7 @@ func (n *Node) confirm(prove func(*term) error) (confirmed, error) {
 	if n.raft.CurrentTerm() != t.number || n.lead.now.Load() != t {
 		return confirmed{}, fsm.ErrNotLeader
 	}
-	ctx, cancel := context.WithTimeout(n.ctx, callTimeout)
+	ctx, cancel := context.WithTimeout(n.ctx, transport.CallTimeout)
 	defer cancel()
 	if err := n.fsm.WaitApplied(ctx, commit); err != nil {
 		return confirmed{}, err
@@ -118,7 +120,7 @@ func (n *Node) confirm(prove func(*term) error) (confirmed, error) {
 // raft.VerifyLeader does not prove that, because it also counts answers to heartbeats that were
 // sent before it was called. A leader that was paused finds such answers waiting in its socket.
 func (n *Node) proveTerm(t *term) error {
-	servers := n.servers()
+	servers := n.members.Servers()
 	ctx, cancel := context.WithTimeout(n.ctx, proofTimeout)
 	defer cancel() // also cancels the calls that are no longer needed
 	answers := make(chan bool, len(servers))
@@ -157,7 +159,7 @@ func (n *Node) proveTerm(t *term) error {
 // With up to three voters they are.
 func (n *Node) makesMajority(name string) bool {
 	voters, asks := 0, false
-	for _, s := range n.servers() {
+	for _, s := range n.members.Servers() {
 		if s.Suffrage == raft.Voter {
 			voters++
 			asks = asks || string(s.ID) == name && name != n.cfg.Name
@@ -174,18 +176,18 @@ var errNoMajority = errors.New("no majority confirms the term")
 // possible number, which does not support this leader.
 func (n *Node) askTerm(ctx context.Context, s raft.Server) uint64 {
 	name := string(s.ID)
-	f, err := n.client.call(ctx, name, n.peerAddr(name, string(s.Address)), callTerm, nil)
-	if err != nil || f.status != statusOK {
+	f, err := n.client.Call(ctx, name, n.members.PeerAddr(name, string(s.Address)), transport.CallTerm, nil)
+	if err != nil || f.Status != transport.StatusOK {
 		return math.MaxUint64
 	}
-	if v, err := decodeNumber(f.payload); err == nil && v > 0 {
+	if v, err := decodeNumber(f.Payload); err == nil && v > 0 {
 		return v
 	}
 	return math.MaxUint64
 }
 
-func (n *Node) serveTerm(context.Context, []byte) (callStatusCode, []byte) {
-	return statusOK, encodeNumber(n.raft.CurrentTerm())
+func (n *Node) serveTerm(context.Context, []byte) (transport.Status, []byte) {
+	return transport.StatusOK, encodeNumber(n.raft.CurrentTerm())
 }
 
 // number is a message with one number: a term, an index or a revision.
@@ -210,26 +212,26 @@ func (r *readIndexRequest) Fields() wire.Fields { return wire.Fields{1: &r.appli
 // readRound returns the index that this node must have applied for a linearizable read. On a
 // follower, one call to the leader serves all reads that wait.
 func (n *Node) readRound() (uint64, error) {
-	ctx, cancel := context.WithTimeout(n.ctx, callTimeout)
+	ctx, cancel := context.WithTimeout(n.ctx, transport.CallTimeout)
 	defer cancel()
 	var index uint64
-	err := n.askLeader(ctx, func(ctx context.Context, l leader) error {
-		if l.self {
+	err := n.askLeader(ctx, func(ctx context.Context, l membership.Leader) error {
+		if l.Self {
 			c, err := n.confirms.do(ctx)
 			index = c.index
 			return err
 		}
 		request := wire.Encode(&readIndexRequest{n.fsm.Applied(), n.raft.CurrentTerm()})
-		f, err := n.client.call(ctx, l.name, l.addr, callReadIndex, request)
+		f, err := n.client.Call(ctx, l.Name, l.Addr, transport.CallReadIndex, request)
 		if err != nil {
 			return fmt.Errorf("%w: %w", fsm.ErrNotLeader, err) // a read can be repeated
 		}
-		switch f.status {
-		case statusOK:
-			index, err = decodeNumber(f.payload)
+		switch f.Status {
+		case transport.StatusOK:
+			index, err = decodeNumber(f.Payload)
 			return err
-		case statusFailed:
-			return fmt.Errorf("%w: %s", fsm.ErrNoLeader, f.payload)
+		case transport.StatusFailed:
+			return fmt.Errorf("%w: %s", fsm.ErrNoLeader, f.Payload)
 		default:
 			return fsm.ErrNotLeader
 		}
@@ -241,7 +243,7 @@ func (n *Node) readRound() (uint64, error) {
 // unknown). If that node and the leader are a majority, nobody was elected in a later term before
 // that, so there is no need to ask others.
 func (n *Node) confirmFor(ctx context.Context, asker uint64) (confirmed, error) {
-	if asker == 0 || !n.makesMajority(caller(ctx)) {
+	if asker == 0 || !n.makesMajority(transport.Caller(ctx).From) {
 		return n.confirms.do(ctx)
 	}
 	return n.confirm(func(t *term) error {
@@ -252,10 +254,10 @@ func (n *Node) confirmFor(ctx context.Context, asker uint64) (confirmed, error) 
 	})
 }
 
-func (n *Node) serveReadIndex(ctx context.Context, payload []byte) (callStatusCode, []byte) {
+func (n *Node) serveReadIndex(ctx context.Context, payload []byte) (transport.Status, []byte) {
 	var r readIndexRequest
 	if err := wire.Decode(payload, &r); err != nil {
-		return statusRefused, []byte(err.Error())
+		return transport.StatusRefused, []byte(err.Error())
 	}
 	has := max(r.applied, n.tellCommit(ctx, r.applied)) // in parallel with the proof of leadership
 	c, err := n.confirmFor(ctx, r.term)
@@ -264,11 +266,11 @@ func (n *Node) serveReadIndex(ctx context.Context, payload []byte) (callStatusCo
 	}
 	switch {
 	case err == nil:
-		return statusOK, encodeNumber(c.index)
+		return transport.StatusOK, encodeNumber(c.index)
 	case errors.Is(err, fsm.ErrNotLeader):
-		return statusNotLeader, nil
+		return transport.StatusNotLeader, nil
 	default:
-		return statusFailed, []byte(err.Error())
+		return transport.StatusFailed, []byte(err.Error())
 	}
 }
 
@@ -282,7 +284,7 @@ func (n *Node) serveReadIndex(ctx context.Context, payload []byte) (callStatusCo
 // nothing. The term is checked after the index was read, so no later leader can have committed that
 // entry.
 func (n *Node) tellCommit(ctx context.Context, has uint64) uint64 {
-	t, peer := n.lead.now.Load(), caller(ctx)
+	t, peer := n.lead.now.Load(), transport.Caller(ctx).From
 	index := n.raft.CommitIndex()
 	if t == nil || peer == "" || index <= has || n.raft.CurrentTerm() != t.number {
 		return has
@@ -301,33 +303,15 @@ func (n *Node) tellCommit(ctx context.Context, has uint64) uint64 {
 	return index
 }
 
-// leader is the node that leads, and how to reach it.
-type leader struct {
-	name, addr string
-	self       bool
-}
-
-// currentLeader returns the leader that Raft knows, or false during an election.
-func (n *Node) currentLeader() (leader, bool) {
-	addr, id := n.raft.LeaderWithID()
-	if id == "" {
-		return leader{}, false
-	}
-	if string(id) == n.cfg.Name {
-		return leader{name: n.cfg.Name, self: true}, n.IsLeader()
-	}
-	return leader{name: string(id), addr: n.peerAddr(string(id), string(addr))}, true
-}
-
 // askLeader calls f with the leader. As long as f returns fsm.ErrNotLeader (nothing was done), it
-// tries again after short pauses. After leaderWait it returns fsm.ErrNoLeader.
-func (n *Node) askLeader(ctx context.Context, f func(context.Context, leader) error) error {
-	end := time.Now().Add(leaderWait)
+// tries again after short pauses. After membership.LeaderWait it returns fsm.ErrNoLeader.
+func (n *Node) askLeader(ctx context.Context, f func(context.Context, membership.Leader) error) error {
+	end := time.Now().Add(membership.LeaderWait)
 	pause := retryMin
 	for {
 		changed := n.LeadershipChanged()
 		err := fsm.ErrNotLeader
-		if l, ok := n.currentLeader(); ok {
+		if l, ok := n.members.CurrentLeader(); ok {
 			if err = f(ctx, l); !errors.Is(err, fsm.ErrNotLeader) {
 				return err
 			}
@@ -388,8 +372,22 @@ func (n *Node) dropLater(name string) {
 		defer timer.Stop()
 		select {
 		case <-timer.C:
-			n.client.drop(name)
+			n.client.Drop(name)
 		case <-n.ctx.Done():
 		}
 	})
+}
+
+// catchUp returns once this node has had everything that the leader had committed after the node's
+// start. Before that the node is not ready.
+func (n *Node) catchUp() {
+	for n.ctx.Err() == nil {
+		v, err := n.View(n.ctx, fsm.Freshness{Level: fsm.Linearizable})
+		if err == nil {
+			v.Close()
+			n.caughtUp.Store(true)
+			return
+		}
+		pause(n.ctx, retryMin)
+	}
 }

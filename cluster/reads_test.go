@@ -1,11 +1,11 @@
 package cluster
 
 import (
-	"context"
 	"errors"
 	"testing"
 	"time"
 
+	"quinto/cluster/transport"
 	"quinto/fsm"
 )
 
@@ -47,7 +47,7 @@ func TestAskingVoterIsPartOfTheProof(t *testing.T) {
 			t.Errorf("%q and the leader are a majority: %v", name, got)
 		}
 	}
-	ctx := context.WithValue(t.Context(), peerKey{}, &hello{From: voter})
+	ctx := transport.WithCaller(t.Context(), &transport.Hello{From: voter})
 	if c, err := l.confirmFor(ctx, term); err != nil || c.term != term {
 		t.Errorf("%+v %v", c, err)
 	}

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"quinto/cluster/membership"
 	"quinto/cluster/raftlog"
 	"quinto/fsm/store"
 )
@@ -22,11 +23,11 @@ const rebuildFolder = "rebuild" // in the data directory, for the new log
 // it again. ErrDamaged means that the vote cannot be read, so the node has to be replaced.
 func Rebuild(cfg Config, stateDir string) error {
 	cfg = cfg.withDefaults()
-	id, err := openIdentity(&cfg)
+	id, err := cfg.openIdentity()
 	if err != nil {
 		return err
 	}
-	if d := id.get(); d.Stage != stageMember {
+	if d := id.Get(); d.Stage != membership.StageMember {
 		return fmt.Errorf("cluster: %w: the directory does not belong to a member", ErrDamaged)
 	}
 	fresh := cfg
@@ -38,7 +39,7 @@ func Rebuild(cfg Config, stateDir string) error {
 		return err
 	}
 	// From here on, the directory must not be started in its old state.
-	if err := id.update(func(d *identityData) { d.Rebuilding = true }); err != nil {
+	if err := id.Update(func(d *membership.IdentityData) { d.Rebuilding = true }); err != nil {
 		return err
 	}
 	if err := store.Discard(stateDir); err != nil {
@@ -47,7 +48,7 @@ func Rebuild(cfg Config, stateDir string) error {
 	if err := os.Rename(fresh.logPath(), cfg.logPath()); err != nil {
 		return err
 	}
-	return errors.Join(os.RemoveAll(fresh.DataDir), id.update(func(d *identityData) { d.Damaged = "" }))
+	return errors.Join(os.RemoveAll(fresh.DataDir), id.Update(func(d *membership.IdentityData) { d.Damaged = "" }))
 }
 
 // copyVote creates an empty log with the term and the vote of another one.
@@ -71,7 +72,7 @@ func (n *Node) endRebuild() {
 		}
 		pause(n.ctx, retryMin)
 	}
-	if err := n.ident.update(func(d *identityData) { d.Rebuilding = false }); err != nil {
+	if err := n.ident.Update(func(d *membership.IdentityData) { d.Rebuilding = false }); err != nil {
 		n.log.Error("cannot note that the rebuild is done", "error", err)
 		return
 	}

@@ -24,7 +24,7 @@ func (n *Node) reclaimLoop() {
 		case <-n.ctx.Done():
 			return
 		}
-		full, now := errors.Is(n.health.writes(), fsm.ErrNoSpace), n.fsm.Position().Revision
+		full, now := errors.Is(n.health.WriteError(), fsm.ErrNoSpace), n.fsm.Position().Revision
 		deleted = full && (deleted || n.deletedAfter(seen))
 		if full && wasFull { // by now there is a snapshot of the last writes
 			var err error
@@ -66,11 +66,11 @@ func (n *Node) shrinkLog() error {
 // behind than least, or does not answer, counts as being there.
 func (n *Node) appliedByOthers(least uint64) uint64 {
 	applied := uint64(math.MaxUint64)
-	for _, s := range n.servers() {
+	for _, s := range n.members.Servers() {
 		if string(s.ID) == n.cfg.Name {
 			continue
 		}
-		if st := n.table.status(string(s.ID), n.freshAge()); st != nil {
+		if st := n.monitor.Status(string(s.ID)); st != nil {
 			applied = min(applied, st.Applied)
 		} else {
 			applied = 0
@@ -91,7 +91,7 @@ func (n *Node) truncateLog(index uint64) error {
 
 // room returns the free space of the disk in bytes, or 0 if it is not known.
 func (n *Node) room() int64 {
-	free, err := n.freeBytes()
+	free, err := n.watchdog.FreeBytes()
 	if err != nil {
 		return 0
 	}

@@ -8,7 +8,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"quinto/cluster/membership"
 	"quinto/cluster/raftlog"
+	"quinto/cluster/transport"
 	"quinto/fsm"
 )
 
@@ -40,7 +42,7 @@ func (n *Node) Survivor() (Survivor, error) {
 		return Survivor{}, err
 	}
 	slices.Sort(members)
-	s := Survivor{Name: n.cfg.Name, Cluster: n.clusterID(), Applied: n.fsm.Applied(), Revision: n.fsm.Revision(), Members: members}
+	s := Survivor{Name: n.cfg.Name, Cluster: n.members.ClusterID(), Applied: n.fsm.Applied(), Revision: n.fsm.Revision(), Members: members}
 	s.Index, s.Term, err = n.logEnd()
 	return s, err
 }
@@ -64,13 +66,13 @@ func (n *Node) logEnd() (index, term uint64, err error) {
 // Recover makes this node the only voter of its cluster. The node must be opened with
 // Config.Recover, and started alone afterwards. Call Recover between Open and Start, and
 // EndRecovery after Start. After a crash in between, the directory can only be opened for another
-// recovery (ErrRecovering). ErrRefused means that there is nothing to recover.
+// recovery (ErrRecovering). transport.ErrRefused means that there is nothing to recover.
 func (n *Node) Recover() error {
-	d := n.ident.get()
-	if d.Stage != stageMember || n.clusterID() == "" {
-		return fmt.Errorf("cluster: %w: the folder has never been a member of a cluster with data", ErrRefused)
+	d := n.ident.Get()
+	if d.Stage != membership.StageMember || n.members.ClusterID() == "" {
+		return fmt.Errorf("cluster: %w: the folder has never been a member of a cluster with data", transport.ErrRefused)
 	}
-	if err := n.ident.update(func(d *identityData) { d.Recovering = true }); err != nil {
+	if err := n.ident.Update(func(d *membership.IdentityData) { d.Recovering = true }); err != nil {
 		return err
 	}
 	index, term, err := n.logEnd()
@@ -115,41 +117,11 @@ func (n *Node) EndRecovery(ctx context.Context) ([]string, error) {
 	if err := n.beginEpoch(ctx); err != nil {
 		return nil, err
 	}
-	v, err := n.fsm.View()
+	gone, err := n.members.RemoveOthers(ctx)
 	if err != nil {
 		return nil, err
 	}
-	ids := map[string]string{}
-	for _, f := range n.ident.get().Bootstrap {
-		ids[f.Name] = f.ID
-	}
-	err = v.Settings(nodeSetting, func(name string, id []byte) bool {
-		ids[name[len(nodeSetting):]] = string(id)
-		return true
-	})
-	v.Close()
-	if err != nil {
-		return nil, err
-	}
-	delete(ids, n.cfg.Name)
-	var gone []string
-	var ops []fsm.Op
-	for name, id := range ids {
-		if n.removed(id) { // removed earlier; the name may have been forgotten
-			continue
-		}
-		gone = append(gone, name)
-		ops = append(ops, setting(removedSetting+id, name), setting(nodeSetting+name, id), setting(lostSetting+name, id))
-	}
-	slices.Sort(gone)
-	for len(ops) > 0 {
-		count := min(len(ops), recoverOps)
-		if err := n.setSettings(ctx, ops[:count]...); err != nil {
-			return nil, err
-		}
-		ops = ops[count:]
-	}
-	return gone, n.ident.update(func(d *identityData) { d.Recovering = false })
+	return gone, n.ident.Update(func(d *membership.IdentityData) { d.Recovering = false })
 }
 
 // beginEpoch continues the revisions at the next multiple of fsm.EpochStep. So revisions that the
@@ -159,6 +131,3 @@ func (n *Node) beginEpoch(ctx context.Context) error {
 	_, err := n.Propose(ctx, fsm.Txn{Now: n.Now(), Ops: []fsm.Op{{Type: fsm.OpBeginEpoch}}})
 	return err
 }
-
-// recoverOps limits the operations in one transaction of EndRecovery.
-const recoverOps = 1000

@@ -7,6 +7,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"quinto/cluster/membership"
+	"quinto/cluster/transport"
 	"quinto/cluster/wire"
 	"quinto/fsm"
 )
@@ -23,8 +25,8 @@ type Outcome struct {
 // It is for the administrator's own writes and checks no permissions. It waits up to 2 s for a
 // leader. On success, the state of this node has reached at least the returned revision.
 //
-// After fsm.ErrNoLeader, ErrOverloaded, ErrTooLarge, ErrNoSpace and ErrRefused nothing was done.
-// After fsm.ErrUnknownOutcome something may have been done.
+// After fsm.ErrNoLeader, ErrOverloaded, ErrTooLarge, ErrNoSpace and transport.ErrRefused nothing
+// was done. After fsm.ErrUnknownOutcome something may have been done.
 func (n *Node) ProposeAnywhere(ctx context.Context, t fsm.Txn) (Outcome, error) {
 	payload, err := encodeTxn(&t, fsm.FeatureCurrent) // the leader knows the level
 	if err != nil {
@@ -33,28 +35,28 @@ func (n *Node) ProposeAnywhere(ctx context.Context, t fsm.Txn) (Outcome, error) 
 	ctx, cancel := context.WithTimeout(ctx, n.cfg.ForwardTimeout)
 	defer cancel()
 	var out Outcome
-	err = n.askLeader(ctx, func(ctx context.Context, l leader) error {
-		if l.self {
+	err = n.askLeader(ctx, func(ctx context.Context, l membership.Leader) error {
+		if l.Self {
 			r, err := n.proposeGuarded(ctx, t)
 			out = Outcome{Revision: r.Revision, Conflict: r.Conflict != nil}
 			return err
 		}
-		f, err := n.client.call(ctx, l.name, l.addr, callPropose, payload)
+		f, err := n.client.Call(ctx, l.Name, l.Addr, transport.CallPropose, payload)
 		switch {
 		case errors.Is(err, fsm.ErrOverloaded): // a limit of this node
 			return err
-		case errors.Is(err, errUnsent):
+		case errors.Is(err, transport.ErrUnsent):
 			return fmt.Errorf("%w: %w", fsm.ErrNotLeader, err)
 		case err != nil:
 			return fmt.Errorf("%w: %w", fsm.ErrUnknownOutcome, err)
-		case f.status == statusRefused:
-			return fmt.Errorf("%w: the leader: %s", ErrRefused, f.payload)
+		case f.Status == transport.StatusRefused:
+			return fmt.Errorf("%w: the leader: %s", transport.ErrRefused, f.Payload)
 		}
 		if err := forwardStatus(f); err != nil {
 			return err
 		}
 		out = Outcome{}
-		return wire.Decode(f.payload, &out)
+		return wire.Decode(f.Payload, &out)
 	})
 	if err == nil {
 		err = n.fsm.Wait(ctx, out.Revision)
@@ -62,8 +64,8 @@ func (n *Node) ProposeAnywhere(ctx context.Context, t fsm.Txn) (Outcome, error) 
 	return out, err
 }
 
-// Guard is called on the leader before it proposes a transaction of ProposeAnywhere. An error refuses
-// the transaction. Otherwise release is called when the proposal has returned.
+// Guard is called on the leader before it proposes a transaction of ProposeAnywhere. An error
+// refuses the transaction. Otherwise release is called when the proposal has returned.
 type Guard func(ctx context.Context, t *fsm.Txn) (release func(), err error)
 
 // GuardProposals sets the Guard of this node. Call it before Start.
@@ -82,26 +84,26 @@ func (n *Node) proposeGuarded(ctx context.Context, t fsm.Txn) (fsm.Result, error
 }
 
 // servePropose answers ProposeAnywhere.
-func (n *Node) servePropose(ctx context.Context, payload []byte) (callStatusCode, []byte) {
+func (n *Node) servePropose(ctx context.Context, payload []byte) (transport.Status, []byte) {
 	t, err := fsm.DecodeTxn(payload)
 	if err != nil {
-		return statusRefused, []byte(err.Error())
+		return transport.StatusRefused, []byte(err.Error())
 	}
 	r, err := n.proposeGuarded(ctx, t)
 	var full *fsm.Overload
 	switch {
 	case err == nil:
-		return statusOK, wire.Encode(&Outcome{Revision: r.Revision, Conflict: r.Conflict != nil})
+		return transport.StatusOK, wire.Encode(&Outcome{Revision: r.Revision, Conflict: r.Conflict != nil})
 	case errors.Is(err, fsm.ErrNotLeader):
-		return statusNotLeader, nil
+		return transport.StatusNotLeader, nil
 	case errors.As(err, &full):
-		return statusOverloaded, []byte(full.Limit)
+		return transport.StatusOverloaded, []byte(full.Limit)
 	case errors.Is(err, fsm.ErrOverloaded):
-		return statusOverloaded, nil
+		return transport.StatusOverloaded, nil
 	case errors.Is(err, fsm.ErrUnknownOutcome):
-		return statusFailed, []byte(err.Error())
+		return transport.StatusFailed, []byte(err.Error())
 	default:
-		return statusRefused, []byte(err.Error())
+		return transport.StatusRefused, []byte(err.Error())
 	}
 }
 
@@ -143,7 +145,7 @@ func (n *Node) StoredMembers() ([]string, error) {
 		names = append(names, string(s.ID))
 	}
 	if names == nil {
-		for _, f := range n.ident.get().Bootstrap {
+		for _, f := range n.ident.Get().Bootstrap {
 			names = append(names, f.Name)
 		}
 	}

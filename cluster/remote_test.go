@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"quinto/cluster/transport"
 	"quinto/fsm"
 )
 
@@ -29,7 +30,7 @@ func TestProposeAnywhere(t *testing.T) {
 			t.Errorf("%s: too large: %v", n.cfg.Name, err)
 		}
 	}
-	if status, _ := nodes[0].servePropose(ctx, []byte("x")); status != statusRefused {
+	if status, _ := nodes[0].servePropose(ctx, []byte("x")); status != transport.StatusRefused {
 		t.Errorf("bytes that are not a transaction: status %d", status)
 	}
 	if members, err := nodes[1].StoredMembers(); err != nil || len(members) != 3 || !slices.Contains(members, nodes[0].cfg.Name) {

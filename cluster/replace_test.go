@@ -8,6 +8,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"quinto/cluster/membership"
+	"quinto/cluster/transport"
 )
 
 // quickToReplace lets a cluster replace a member after a second of silence.
@@ -50,7 +53,7 @@ func TestMachineThatLostItsDiskComesBack(t *testing.T) {
 			if !c.leads {
 				victim = others(l, nodes)[0]
 			}
-			waitFor(t, "the leader to record the ids", func() bool { id, _ := l.knownID(victim.cfg.Name); return id != "" })
+			waitFor(t, "the leader to record the ids", func() bool { id, _ := l.members.KnownID(victim.cfg.Name); return id != "" })
 			old := lose(t, victim)
 			left := others(victim, nodes)
 			know(left)
@@ -59,18 +62,17 @@ func TestMachineThatLostItsDiskComesBack(t *testing.T) {
 			n := startNode(t, fresh)
 			if fresh.Name != victim.cfg.Name {
 				waitFor(t, "a reason to wait", func() bool {
-					why := n.waits.Load()
-					return why != nil && strings.Contains(*why, "used this address before")
+					return strings.Contains(n.members.Waiting(), "used this address before")
 				})
-				change(t, leaderOf(t, left...), ActionReplace, victim.cfg.Name)
+				change(t, leaderOf(t, left...), membership.ActionReplace, victim.cfg.Name)
 			}
 			ready(t, n)
 			mustPut(t, leaderOf(t, left...), "b")
-			waitFor(t, "three voters", func() bool { return leaderOf(t, append(left, n)...).voters() == 3 })
+			waitFor(t, "three voters", func() bool { return leaderOf(t, append(left, n)...).members.Voters() == 3 })
 			if !has(t, n, "a") || !has(t, n, "b") {
 				t.Error("the new node lacks a write")
 			}
-			if n.ident.get().NoVote == 0 {
+			if n.ident.Get().NoVote == 0 {
 				t.Error("it can vote in terms in which the lost folder may have voted")
 			}
 			sameState(t, append(left, n)...)
@@ -80,7 +82,7 @@ func TestMachineThatLostItsDiskComesBack(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				expectFailed(t, back, ErrRemoved)
+				expectFailed(t, back, transport.ErrRemoved)
 				back.stop(t)
 			}
 			mustPut(t, leaderOf(t, left...), "c")
@@ -102,15 +104,15 @@ func TestLivingMemberIsNotReplaced(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer n.stop(t)
-	expectFailed(t, n, ErrNameTaken)
+	expectFailed(t, n, membership.ErrNameTaken)
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	if _, err := l.ChangeMember(ctx, Change{Action: ActionReplace, Name: twin.Name}, nil); !errors.Is(err, ErrRefused) {
+	if _, err := l.ChangeMember(ctx, membership.Change{Action: membership.ActionReplace, Name: twin.Name}, nil); !errors.Is(err, transport.ErrRefused) {
 		t.Errorf("replaced by a command: %v", err)
 	}
 	ready(t, nodes...)
-	if l := leaderOf(t, nodes...); l.voters() != 3 {
-		t.Errorf("%d voters", l.voters())
+	if l := leaderOf(t, nodes...); l.members.Voters() != 3 {
+		t.Errorf("%d voters", l.members.Voters())
 	}
 }
 
@@ -121,19 +123,19 @@ func TestLostMemberIsReplacedByCommand(t *testing.T) {
 	l := leaderOf(t, nodes...)
 	mustPut(t, l, "a")
 	victim := others(l, nodes)[0]
-	waitFor(t, "the leader to record the ids", func() bool { id, _ := l.knownID(victim.cfg.Name); return id != "" })
+	waitFor(t, "the leader to record the ids", func() bool { id, _ := l.members.KnownID(victim.cfg.Name); return id != "" })
 	lose(t, victim)
 	n, err := tryNode(t, victim.cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
-	expectFailed(t, n, ErrNameTaken)
+	expectFailed(t, n, membership.ErrNameTaken)
 	n.stop(t)
-	change(t, l, ActionReplace, victim.cfg.Name)
-	change(t, l, ActionReplace, victim.cfg.Name) // again: nothing is left to do
+	change(t, l, membership.ActionReplace, victim.cfg.Name)
+	change(t, l, membership.ActionReplace, victim.cfg.Name) // again: nothing is left to do
 	n = startNode(t, victim.cfg)
 	ready(t, n)
-	waitFor(t, "three voters", func() bool { return l.voters() == 3 })
+	waitFor(t, "three voters", func() bool { return l.members.Voters() == 3 })
 	if !has(t, n, "a") {
 		t.Error("the new node lacks a write")
 	}
@@ -147,24 +149,24 @@ func TestReplacedReplicaGetsNoVote(t *testing.T) {
 	l := leaderOf(t, nodes...)
 	mustPut(t, l, "a")
 	rest := others(l, nodes)
-	waitFor(t, "the leader to record the ids", func() bool { id, _ := l.knownID(rest[0].cfg.Name); return id != "" })
-	change(t, l, ActionDemote, rest[0].cfg.Name)
+	waitFor(t, "the leader to record the ids", func() bool { id, _ := l.members.KnownID(rest[0].cfg.Name); return id != "" })
+	change(t, l, membership.ActionDemote, rest[0].cfg.Name)
 	lose(t, rest[0])
 	n := startNode(t, rest[0].cfg)
 	ready(t, n)
-	if l.voters() != 2 {
-		t.Errorf("%d voters", l.voters())
+	if l.members.Voters() != 2 {
+		t.Errorf("%d voters", l.members.Voters())
 	}
-	change(t, l, ActionPromote, n.cfg.Name)
+	change(t, l, membership.ActionPromote, n.cfg.Name)
 	lose(t, n)
 	n = startNode(t, n.cfg)
 	waitFor(t, "the node to catch up", func() bool { return n.caughtUp.Load() })
-	if l.voters() == 2 && n.Ready() == nil {
+	if l.members.Voters() == 2 && n.Ready() == nil {
 		t.Error("ready before it has its vote")
 	}
 	ready(t, n)
-	if l.voters() != 3 {
-		t.Errorf("ready with %d voters", l.voters())
+	if l.members.Voters() != 3 {
+		t.Errorf("ready with %d voters", l.members.Voters())
 	}
 }
 

@@ -3,6 +3,8 @@ package cluster
 import (
 	"errors"
 	"testing"
+
+	"quinto/cluster/membership"
 )
 
 // A restored copy does not start if it finds the cluster that it was copied from. Without that
@@ -20,13 +22,13 @@ func TestCopyDoesNotStartBesideItsOrigin(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := n.ident.update(func(d *identityData) { d.Origin = living.clusterID() }); err != nil {
+		if err := n.ident.Update(func(d *membership.IdentityData) { d.Origin = living.members.ClusterID() }); err != nil {
 			t.Fatal(err)
 		}
 		return n, n.Start()
 	}
 	n, err := restored(c.GossipAddr)
-	if !errors.Is(err, ErrOriginLives) {
+	if !errors.Is(err, membership.ErrOriginLives) {
 		t.Errorf("started beside its origin: %v", err)
 	}
 	if err := n.store.Close(); err != nil {
@@ -36,7 +38,7 @@ func TestCopyDoesNotStartBesideItsOrigin(t *testing.T) {
 		t.Fatal(err)
 	}
 	ready(t, n)
-	if n.ident.get().Origin != "" {
+	if n.ident.Get().Origin != "" {
 		t.Error("the next start would look for the origin again")
 	}
 	n.stop(t)

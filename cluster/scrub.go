@@ -5,13 +5,15 @@ import (
 	"fmt"
 
 	"github.com/hashicorp/raft"
+
+	"quinto/cluster/membership"
 )
 
 // ErrLogNeeded means that a member or the archive of the log still needs entries that have to go.
 var ErrLogNeeded = errors.New("cluster: a member or the archive of the log still needs old entries")
 
 // ScrubbedLog returns the mark of the last ScrubLog on this node; 0: there was none.
-func (n *Node) ScrubbedLog() uint64 { return n.ident.get().Scrubbed }
+func (n *Node) ScrubbedLog() uint64 { return n.ident.Get().Scrubbed }
 
 // ScrubLog removes the entries before index, which the state must have applied, and rewrites the
 // file of the log without its free pages, which still have them. At the end it stores mark. With
@@ -38,5 +40,5 @@ func (n *Node) ScrubLog(index, mark uint64, force bool) error {
 	if err := n.logs.Rewrite(); err != nil {
 		return err
 	}
-	return n.ident.update(func(d *identityData) { d.Scrubbed = mark })
+	return n.ident.Update(func(d *membership.IdentityData) { d.Scrubbed = mark })
 }

@@ -2,11 +2,9 @@ package cluster
 
 import (
 	"encoding/hex"
-	"errors"
-	"io"
-	"net"
 	"testing"
 
+	"quinto/cluster/transport"
 	"quinto/fsm"
 	"quinto/internal/logging"
 )
@@ -20,50 +18,19 @@ func TestStrangersNeedTheSecret(t *testing.T) {
 	})
 	ready(t, nodes...)
 	n, peer := nodes[0], nodes[1]
-	from := hello{Cluster: n.clusterID(), From: peer.cfg.Name, ID: peer.hello("").ID, To: n.cfg.Name}
-	for _, ch := range []channel{channelRaft, channelRPC} {
-		if got, err := stranger(t, n.ClusterAddr(), nil, encodePreamble(ch, &from)); err == nil {
+	from := transport.Hello{Cluster: n.members.ClusterID(), From: peer.cfg.Name, ID: peer.members.Hello("").ID, To: n.cfg.Name}
+	for _, ch := range []transport.Channel{transport.ChannelRaft, transport.ChannelRPC} {
+		if got, err := stranger(t, n.ClusterAddr(), nil, transport.EncodePreamble(ch, &from)); err == nil {
 			t.Errorf("channel %d answers %v without a proof", ch, got)
 		}
 	}
 	waitFor(t, "a line about strangers", func() bool { return log.has("did not prove this cluster's secret") })
 
-	guess := &mux{cfg: &Config{Secret: []byte("a guess")}, self: func(string) *hello { h := from; return &h }}
-	c, err := net.Dial("tcp", n.ClusterAddr())
-	if err != nil {
-		t.Fatal(err)
-	}
-	if answer, err := guess.introduceSelf(c, channelRPC, n.cfg.Name); !errors.Is(err, errNoProof) {
-		t.Errorf("a guessed secret: %v %v", answer, err)
-	}
-	_ = c.Close()
-
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = ln.Close() }()
-	go func() { // on a member's address it accepts everyone
-		for {
-			c, err := ln.Accept()
-			if err != nil {
-				return
-			}
-			_, _, _ = readPreamble(c)
-			_, _ = c.Write([]byte{welcome})
-			_, _ = io.Copy(io.Discard, c)
-			_ = c.Close()
-		}
-	}()
-	if _, err := n.mux.dial(t.Context(), channelRPC, peer.cfg.Name, ln.Addr().String()); !errors.Is(err, errNoProof) {
-		t.Errorf("a stranger on a member's address: %v", err)
-	}
-
 	foreign := testConfig(t, "n9")
 	foreign.GossipAddr, foreign.Join, foreign.Secret = freeAddr(t), []string{n.GossipAddr()}, []byte("theirs")
 	outsider := startNode(t, foreign)
-	if _, err := outsider.gossip.list.Join([]string{n.GossipAddr()}); err == nil || len(outsider.gossip.peers()) > 0 {
-		t.Errorf("a node with another secret is heard by gossip: %v", err)
+	if outsider.gossip.Join([]string{n.GossipAddr()}); outsider.gossip.JoinFailure() == "" || len(outsider.gossip.Peers()) > 0 {
+		t.Error("a node with another secret is heard by gossip")
 	}
 	waitFor(t, "why a stranger was refused", func() bool { return log.has("did not prove") })
 	if members, err := n.Members(t.Context()); err != nil || len(members) != 3 {
@@ -83,10 +50,6 @@ func TestNodeOfAnOlderFormatIsRefused(t *testing.T) {
 		t.Errorf("it gets the answer %v", got)
 	}
 	waitFor(t, "a line about it", func() bool { return log.has("peer speaks another version") })
-	meta, _ := hex.DecodeString("0102753103613a3103683a31026331030109")
-	if _, ok := decodeMeta("n1", meta); ok {
-		t.Error("gossip takes it for a peer")
-	}
 }
 
 // The hashes of a member come through the cluster port.

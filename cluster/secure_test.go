@@ -3,19 +3,13 @@ package cluster
 import (
 	"bytes"
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
-	"crypto/x509/pkix"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
-	"math/big"
 	"net"
-	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
@@ -25,8 +19,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/memberlist"
 	"github.com/hashicorp/raft"
 
+	"quinto/cluster/gossip"
+	"quinto/cluster/membership"
+	"quinto/cluster/transport"
 	"quinto/cluster/wire"
 	"quinto/fsm"
 	"quinto/internal/certs"
@@ -109,12 +107,6 @@ func (l *lines) has(text string) bool {
 	return strings.Contains(l.b.String(), text)
 }
 
-func (l *lines) reset() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.b.Reset()
-}
-
 func (l *lines) String() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -146,170 +138,48 @@ func stranger(t testing.TB, addr string, c *tls.Config, preamble []byte) ([]byte
 	return answer[:n], err
 }
 
-// forge signs a certificate with the authority of s that none of the commands would create.
-func (s *secret) forge(t testing.TB, change func(c *x509.Certificate)) tls.Certificate {
-	t.Helper()
-	ca, err := tls.LoadX509KeyPair(s.path(certs.CAFile), s.path(certs.CAKeyFile))
-	if err != nil {
-		t.Fatal(err)
-	}
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	c := &x509.Certificate{SerialNumber: big.NewInt(7), Subject: pkix.Name{CommonName: "forged"},
-		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
-		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth, x509.ExtKeyUsageServerAuth}}
-	change(c)
-	der, err := x509.CreateCertificate(rand.Reader, c, ca.Leaf, key.Public(), ca.PrivateKey)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}
-}
-
-func nodeURI(name string) []*url.URL {
-	u, _ := url.Parse(certs.NodeURI(name))
-	return []*url.URL{u}
-}
-
-// Nothing from a node that is not a member is read, on either channel, and the log says why it was
-// refused.
+// A node with a valid certificate that is not a member gets nothing, and the log says why.
 func TestStrangersAreRefusedByTheirCertificates(t *testing.T) {
-	s, foreign, log := newSecret(t), newSecret(t), &lines{}
+	s, log := newSecret(t), &lines{}
 	nodes := secureTrio(t, s, log)
 	n := others(leaderOf(t, nodes...), nodes)[0]
-	own := n.clusterID()
-	client := func(c tls.Certificate) *tls.Config {
-		// The certificate is shown whatever the server asks for.
-		show := func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &c, nil }
-		return &tls.Config{GetClientCertificate: show, InsecureSkipVerify: true, NextProtos: []string{alpnProtocol}}
+	s.issue(t, "guest")
+	pair, err := tls.LoadX509KeyPair(s.path("guest.pem"), s.path("guest.key"))
+	if err != nil {
+		t.Fatal(err)
 	}
-	pair := func(s *secret, name string) tls.Certificate {
-		s.issue(t, name)
-		c, err := tls.LoadX509KeyPair(s.path(name+".pem"), s.path(name+".key"))
-		if err != nil {
-			t.Fatal(err)
-		}
-		return c
+	guest := &tls.Config{Certificates: []tls.Certificate{pair}, InsecureSkipVerify: true, NextProtos: []string{transport.ALPNProtocol}}
+	from := &transport.Hello{Cluster: n.members.ClusterID(), From: "guest", ID: "x", To: n.cfg.Name}
+	if got, err := stranger(t, n.ClusterAddr(), guest, transport.EncodePreamble(transport.ChannelRaft, from)); !bytes.Equal(got, []byte{transport.RefuseStranger}) {
+		t.Errorf("answered %v, %v", got, err)
 	}
-	guest := pair(s, "guest")
-	old := client(guest)
-	old.MaxVersion = tls.VersionTLS12
-	http := client(guest)
-	http.NextProtos = []string{"http/1.1"}
-	from := func(name string) *hello { return &hello{Cluster: own, From: name, ID: "x", To: n.cfg.Name} }
-	for name, tc := range map[string]struct {
-		tls    *tls.Config
-		hello  *hello
-		answer byte // 0: none, the handshake fails
-		log    string
-	}{
-		"plaintext":              {nil, from("n1"), 0, "plaintext on a TLS port"},
-		"foreign authority":      {client(pair(foreign, "n1")), from("n1"), 0, "certificate of a foreign authority"},
-		"no certificate":         {&tls.Config{InsecureSkipVerify: true, NextProtos: []string{alpnProtocol}}, from("n1"), 0, "didn't provide a certificate"},
-		"TLS 1.2":                {old, from("n1"), 0, "unsupported versions"},
-		"HTTPS with our CA":      {http, from("guest"), 0, "unsupported application protocols"},
-		"expired":                {client(s.forge(t, func(c *x509.Certificate) { c.NotAfter = time.Now().Add(-time.Minute); c.URIs = nodeURI("n1") })), from("n1"), 0, "certificate has expired"},
-		"for servers only":       {client(s.forge(t, func(c *x509.Certificate) { c.ExtKeyUsage = c.ExtKeyUsage[1:]; c.URIs = nodeURI("n1") })), from("n1"), 0, "not for this use"},
-		"another's name":         {client(guest), from("n1"), refuseName, "certificate of another node"},
-		"no name":                {client(s.forge(t, func(*x509.Certificate) {})), from("n1"), refuseName, "certificate of another node"},
-		"host named like a node": {client(s.forge(t, func(c *x509.Certificate) { c.URIs = nodeURI("guest"); c.DNSNames = []string{"n1"} })), from("n1"), refuseName, "certificate of another node"},
-		"not a member":           {client(guest), from("guest"), refuseStranger, "not a member"},
-	} {
-		for _, ch := range []channel{channelRaft, channelRPC} {
-			if tc.answer == refuseStranger && ch == channelRPC {
-				continue // it can ask to join, see below
-			}
-			n.mux.refused.mu.Lock()
-			clear(n.mux.refused.last) // so that each refusal is logged
-			n.mux.refused.mu.Unlock()
-			log.reset()
-			got, err := stranger(t, n.ClusterAddr(), tc.tls, encodePreamble(ch, tc.hello))
-			if tc.answer == 0 && (err == nil || len(got) > 0) || tc.answer > 0 && !bytes.Equal(got, []byte{tc.answer}) {
-				t.Errorf("%s, channel %d: answered %v, %v", name, ch, got, err)
-			}
-			waitFor(t, "a line about "+name+": "+tc.log, func() bool { return log.has(tc.log) })
-		}
-	}
+	waitFor(t, "a line about it", func() bool { return log.has("not a member") })
 	// A valid certificate of a node that is not a member only allows a request to join.
-	g := newClient(func(ctx context.Context, name, addr string) (net.Conn, error) {
+	g := transport.NewClient(func(ctx context.Context, name, addr string) (net.Conn, error) {
 		conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", addr)
 		if err != nil {
 			return nil, err
 		}
-		c := tls.Client(conn, client(guest))
-		if _, err = c.Write(encodePreamble(channelRPC, from("guest"))); err == nil {
+		c := tls.Client(conn, guest)
+		if _, err = c.Write(transport.EncodePreamble(transport.ChannelRPC, from)); err == nil {
 			_, err = io.ReadFull(c, make([]byte, 1))
 		}
 		return c, err
 	})
-	defer g.close()
+	defer g.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	for _, kind := range []callType{callForward, callReadIndex, callStatus, callTerm, callPropose, callSettings, callMember, callCheckpoints, callEntries, callHash, callRPC} {
-		if f, err := g.call(ctx, n.cfg.Name, n.ClusterAddr(), kind, []byte("x")); err != nil || f.status != statusUnknown {
+	for _, kind := range []transport.Call{transport.CallForward, transport.CallReadIndex, transport.CallStatus, transport.CallTerm, transport.CallPropose, transport.CallSettings, transport.CallMember, transport.CallCheckpoints, transport.CallEntries, transport.CallHash, transport.CallRPC} {
+		if f, err := g.Call(ctx, n.cfg.Name, n.ClusterAddr(), kind, []byte("x")); err != nil || f.Status != transport.StatusUnknown {
 			t.Errorf("call %d from a node that is not a member: %+v %v", kind, f, err)
 		}
 	}
-	r := joinRequest{Name: "n1", ID: "x", Addr: "127.0.0.1:1", Level: 1, Empty: true}
-	if f, err := g.call(ctx, n.cfg.Name, n.ClusterAddr(), callJoin, wire.Encode(&r)); err != nil || f.status != statusRefused || !strings.Contains(string(f.payload), `"guest" speaks for "n1"`) {
+	r := membership.JoinRequest{Name: "n1", ID: "x", Addr: "127.0.0.1:1", Level: 1, Empty: true}
+	if f, err := g.Call(ctx, n.cfg.Name, n.ClusterAddr(), transport.CallJoin, wire.Encode(&r)); err != nil || f.Status != transport.StatusRefused || !strings.Contains(string(f.Payload), `"guest" speaks for "n1"`) {
 		t.Errorf("a join in the name of another node: %+v %v", f, err)
 	}
 	waitFor(t, "a line about calls", func() bool { return log.has("calls from a node that is not a member") })
 	mustPut(t, leaderOf(t, nodes...), "still")
-}
-
-// The node that connects checks too: a valid certificate of another node is not enough.
-func TestDiallerChecksTheNodeName(t *testing.T) {
-	s := newSecret(t)
-	nodes := secureTrio(t, s, io.Discard)
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	for _, name := range []string{nodes[2].cfg.Name, "", "nobody"} {
-		if c, err := nodes[0].mux.dial(ctx, channelRPC, name, nodes[1].ClusterAddr()); err == nil || !strings.Contains(err.Error(), errWrongName.Error()) {
-			t.Errorf("connected to %q, reached %q: %v %v", name, nodes[1].cfg.Name, c, err)
-		}
-	}
-	// Nor is a node with a certificate from another authority accepted.
-	foreign := newSecret(t)
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() { _ = ln.Close() }()
-	foreign.issue(t, "n1")
-	pair, err := tls.LoadX509KeyPair(foreign.path("n1.pem"), foreign.path("n1.key"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	go func() {
-		for {
-			c, err := ln.Accept()
-			if err != nil {
-				return
-			}
-			_ = tls.Server(c, &tls.Config{Certificates: []tls.Certificate{pair}, NextProtos: []string{alpnProtocol}}).Handshake()
-			_ = c.Close()
-		}
-	}()
-	var authority x509.UnknownAuthorityError
-	if _, err := nodes[0].mux.dial(ctx, channelRPC, "n1", ln.Addr().String()); !errors.As(err, &authority) {
-		t.Errorf("a node with a certificate from another authority: %v", err)
-	}
-}
-
-// TLS on a plaintext port, and plaintext on a TLS port: both are logged.
-func TestTLSOnAPlaintextPort(t *testing.T) {
-	log := &lines{}
-	c := testConfig(t, "solo")
-	c.Logger = logging.New(log, logging.Options{Level: slog.LevelWarn})
-	n := startNode(t, c)
-	ready(t, n)
-	if got, err := stranger(t, n.ClusterAddr(), &tls.Config{InsecureSkipVerify: true}, []byte("x")); err == nil {
-		t.Errorf("answered %v", got)
-	}
-	waitFor(t, "a line", func() bool { return log.has("TLS on a plaintext port") })
 }
 
 // Forwarding, reads on followers and a failover work over TLS as they do over plaintext.
@@ -330,7 +200,7 @@ func TestClusterOverTLS(t *testing.T) {
 		}
 	}
 	rest := others(l, nodes)
-	l.mux.sever(true) // as if it were gone
+	l.mux.Sever(true) // as if it were gone
 	know(rest)
 	mustPut(t, leaderOf(t, rest...), "after")
 	sameState(t, rest...)
@@ -351,31 +221,33 @@ func TestJoinAndRemovalUnderTLS(t *testing.T) {
 	n := startNode(t, c)
 	ready(t, n)
 	nodes = append(nodes, n)
-	waitFor(t, "a vote", func() bool { return leaderOf(t, nodes...).voters() == 4 })
+	waitFor(t, "a vote", func() bool { return leaderOf(t, nodes...).members.Voters() == 4 })
 	l := leaderOf(t, nodes...)
 	if l == n {
 		t.Skip("the new node leads already")
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	if _, err := n.askStatus(ctx, l.cfg.Name, l.ClusterAddr()); err != nil {
+	if _, err := n.monitor.Ask(ctx, l.cfg.Name, l.ClusterAddr()); err != nil {
 		t.Fatal(err)
 	}
+	conn, err := n.mux.Dial(ctx, transport.ChannelRaft, l.cfg.Name, l.ClusterAddr())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
 	if err := l.raft.RemoveServer(raft.ServerID("n3"), 0, 5*time.Second).Error(); err != nil {
 		t.Fatal(err)
 	}
 	// Its connection is still open, but useless.
-	if st, err := n.askStatus(ctx, l.cfg.Name, l.ClusterAddr()); err == nil {
+	if st, err := n.monitor.Ask(ctx, l.cfg.Name, l.ClusterAddr()); err == nil {
 		t.Errorf("a removed node gets an answer: %+v", st)
 	}
-	l.mux.review(l.mayLead)
-	l.mux.mu.Lock()
-	for c := range l.mux.conns {
-		if p := c.peer.Load(); p != nil && p.channel == channelRaft && p.name == "n3" {
-			t.Error("a removed node can still send Raft messages")
-		}
+	l.mux.Review(l.members.MayLead)
+	_ = conn.SetReadDeadline(time.Now().Add(20 * time.Second))
+	if _, err := conn.Read(make([]byte, 1)); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
+		t.Errorf("a removed node can still send Raft messages: %v", err)
 	}
-	l.mux.mu.Unlock()
 }
 
 // A node without a leader accepts one that it does not know. That must not let a removed node in,
@@ -384,62 +256,22 @@ func TestWithoutALeaderOnlyMembersGetData(t *testing.T) {
 	t.Parallel()
 	nodes := secureTrio(t, newSecret(t), io.Discard)
 	l := leaderOf(t, nodes...)
-	if err := l.setSettings(t.Context(), setting(nodeSetting+"old", "1"), setting(removedSetting+"1", "old"),
-		setting(nodeSetting+"replaced", "2"), setting(removedSetting+"2", "replaced"), setting(lostSetting+"replaced", "2")); err != nil {
-		t.Fatal(err)
-	}
+	setSettings(t, l, "node/old", "1", "removed/1", "old",
+		"node/replaced", "2", "removed/2", "replaced", "lost/replaced", "2")
 	n := others(l, nodes)[0]
-	waitFor(t, "the removal", func() bool { return n.removed("2") })
-	n.mux.sever(true)
-	waitFor(t, "no leader", func() bool { return n.mayLead("new") })
+	waitFor(t, "the removal", func() bool { return n.members.Removed("2") })
+	n.mux.Sever(true)
+	waitFor(t, "no leader", func() bool { return n.members.MayLead("new") })
 	for name, mayLead := range map[string]bool{"old": false, "new": true, "replaced": true} {
-		h := &hello{Cluster: n.clusterID(), From: name, ID: "x", Proven: true}
-		if got := n.admitPeer(channelRaft, h); (got == welcome) != mayLead || n.isPeer(h, callTerm) != mayLead {
+		h := &transport.Hello{Cluster: n.members.ClusterID(), From: name, ID: "x", Proven: true}
+		if got := n.members.Admit(transport.ChannelRaft, h); (got == transport.Welcome) != mayLead || n.members.Allows(h, transport.CallTerm) != mayLead {
 			t.Errorf("%s as a leader: %d", name, got)
 		}
-		for _, call := range []callType{callEntries, callFiles, callRPC, callHash, callForward, callPropose, callSettings} {
-			if n.isPeer(h, call) {
+		for _, call := range []transport.Call{transport.CallEntries, transport.CallFiles, transport.CallRPC, transport.CallHash, transport.CallForward, transport.CallPropose, transport.CallSettings} {
+			if n.members.Allows(h, call) {
 				t.Errorf("%s can make call %d", name, call)
 			}
 		}
-	}
-}
-
-// Silent connections from strangers do not keep members out, even if there are far more than the
-// port accepts.
-func TestSilentConnectionsDoNotBlockMembers(t *testing.T) {
-	for name, secure := range map[string]bool{"TLS": true, "plaintext": false} {
-		t.Run(name, func(t *testing.T) {
-			c := testConfig(t, "solo")
-			if secure {
-				newSecret(t).protect(t, &c, io.Discard)
-			}
-			n := startNode(t, c)
-			ready(t, n)
-			const most = 100
-			n.mux.mu.Lock()
-			n.mux.maxGreeting = most
-			n.mux.mu.Unlock()
-			for range MaxConns + most {
-				conn, err := net.Dial("tcp", n.ClusterAddr())
-				if err != nil {
-					t.Fatal(err)
-				}
-				t.Cleanup(func() { _ = conn.Close() })
-			}
-			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-			defer cancel()
-			conn, err := n.mux.dial(ctx, channelRPC, "solo", n.ClusterAddr())
-			if err != nil {
-				t.Fatal(err)
-			}
-			_ = conn.Close()
-			n.mux.mu.Lock()
-			defer n.mux.mu.Unlock()
-			if len(n.mux.greeting) > most {
-				t.Errorf("%d silent connections are open", len(n.mux.greeting))
-			}
-		})
 	}
 }
 
@@ -536,20 +368,20 @@ func TestRotationUnderLoad(t *testing.T) {
 		}
 		waitFor(t, "keys: "+rotation.step, func() bool {
 			for _, n := range nodes {
-				if got := n.gossip.ring.GetKeys(); len(got) != rotation.keys || !bytes.Equal(got[0], want[0]) {
+				if got := n.gossip.Keys(); len(got) != rotation.keys || !bytes.Equal(got[0], want[0]) {
 					return false
 				}
 			}
 			return true
 		})
 	}
-	time.Sleep(retireGrace + 500*time.Millisecond) // by then the old connections have ended
+	time.Sleep(transport.RetireGrace + 500*time.Millisecond) // by then the old connections have ended
 	if n := stop(); n < 50 {
 		t.Errorf("only %d writes", n)
 	}
 	sameState(t, nodes...)
 	for _, n := range nodes {
-		if got := len(n.gossip.peers()); got != 2 {
+		if got := len(n.gossip.Peers()); got != 2 {
 			t.Errorf("%s sees %d others", n.cfg.Name, got)
 		}
 	}
@@ -614,7 +446,7 @@ func TestDifferingSettingsAreReported(t *testing.T) {
 		}
 	}
 	// Settings are not compared over plaintext.
-	if status, _ := l.serveSettings(t.Context(), encodeFingerprints(nil)); status != statusRefused {
+	if status, _ := l.serveSettings(t.Context(), encodeFingerprints(nil)); status != transport.StatusRefused {
 		t.Errorf("settings from an unknown node: %d", status)
 	}
 }
@@ -638,6 +470,21 @@ func TestPlaintextStaysOnTheMachine(t *testing.T) {
 		tc.change(&c)
 		if err := c.validate(); !errors.Is(err, tc.want) || tc.want == nil && err != nil {
 			t.Errorf("%s: %v, want %v", name, err, tc.want)
+		}
+	}
+}
+
+// With certificates, a forged address does not replace the one that Raft has.
+func TestGossipCannotMoveAMember(t *testing.T) {
+	t.Parallel()
+	nodes := secureTrio(t, newSecret(t), io.Discard)
+	n, peer := nodes[0], nodes[1]
+	forged := gossip.Meta{ID: "x", Addr: "127.0.0.1:1"}
+	n.gossip.NotifyJoin(&memberlist.Node{Name: peer.cfg.Name, Meta: wire.Encode(&forged)})
+	for i, want := range []string{"127.0.0.1:2", forged.Addr, "127.0.0.1:2"} { // none of them answers
+		got := n.members.PeerAddr(peer.cfg.Name, "127.0.0.1:2")
+		if _, err := n.mux.Dial(t.Context(), transport.ChannelRPC, peer.cfg.Name, got); got != want || err == nil {
+			t.Errorf("try %d: %s, want %s: %v", i, got, want, err)
 		}
 	}
 }

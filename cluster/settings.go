@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"quinto/cluster/transport"
 	"quinto/cluster/wire"
 	"quinto/fsm"
 )
@@ -67,7 +68,7 @@ func (d *differences) replace(by map[string][]string) {
 // is compared because there is no TLS.
 func (n *Node) SettingsDiffer() map[string][]string {
 	d := n.differences.get()
-	maps.DeleteFunc(d, func(node string, _ []string) bool { return !n.isMember(node) }) // nodes that have left
+	maps.DeleteFunc(d, func(node string, _ []string) bool { return !n.members.IsMember(node) }) // nodes that have left
 	if len(d) == 0 {
 		return nil
 	}
@@ -75,7 +76,7 @@ func (n *Node) SettingsDiffer() map[string][]string {
 }
 
 func (n *Node) fingerprints() map[string][]byte {
-	return n.cfg.SettingFingerprints([]byte(n.clusterID()))
+	return n.cfg.SettingFingerprints([]byte(n.members.ClusterID()))
 }
 
 // settingList has the fingerprints of a node, or the settings that differ on the nodes.
@@ -88,7 +89,7 @@ type settingEntry struct {
 
 // Fields is part of wire.Message.
 func (l *settingList) Fields() wire.Fields {
-	return wire.Fields{1: wire.List((*[]settingEntry)(l), MaxMembers*maxSettings, func(e *settingEntry) wire.Fields {
+	return wire.Fields{1: wire.List((*[]settingEntry)(l), wire.MaxMembers*maxSettings, func(e *settingEntry) wire.Fields {
 		return wire.Fields{1: &e.node, 2: &e.name, 3: &e.fingerprint}
 	})}
 }
@@ -147,23 +148,23 @@ func differing(a, b map[string][]byte) (names []string) {
 }
 
 // serveSettings answers sendSettings, on the leader.
-func (n *Node) serveSettings(ctx context.Context, payload []byte) (callStatusCode, []byte) {
-	h, ok := ctx.Value(peerKey{}).(*hello)
+func (n *Node) serveSettings(ctx context.Context, payload []byte) (transport.Status, []byte) {
+	h := transport.Caller(ctx)
 	switch {
-	case !ok || !h.Proven || n.cfg.SettingFingerprints == nil:
-		return statusRefused, []byte("settings are compared under TLS only")
+	case !h.Proven || n.cfg.SettingFingerprints == nil:
+		return transport.StatusRefused, []byte("settings are compared under TLS only")
 	case !n.IsLeader() || !n.differences.collects.Load(): // a new leader first deletes the list that it had as a follower
-		return statusNotLeader, nil
+		return transport.StatusNotLeader, nil
 	}
 	fingerprints, err := decodeFingerprints(payload)
 	if err != nil {
-		return statusRefused, []byte(err.Error())
+		return transport.StatusRefused, []byte(err.Error())
 	}
 	names := differing(fingerprints, n.fingerprints())
 	if n.differences.set(h.From, names) {
 		n.logDifference(h.From, names)
 	}
-	return statusOK, encodeDifferences(n.differences.get())
+	return transport.StatusOK, encodeDifferences(n.differences.get())
 }
 
 func (n *Node) logDifference(node string, names []string) {
@@ -185,7 +186,7 @@ func (n *Node) compareSettings() {
 			n.differences.replace(nil) // the other nodes will send their fingerprints to the new leader
 		}
 		n.differences.collects.Store(led)
-		leader, _ := n.currentLeader()
+		leader, _ := n.members.CurrentLeader()
 		wait := compareInterval
 		if !led {
 			if err := n.sendSettings(); err != nil {
@@ -195,7 +196,7 @@ func (n *Node) compareSettings() {
 		}
 		for end := time.Now().Add(wait); n.ctx.Err() == nil && time.Now().Before(end); {
 			pause(n.ctx, compareRetry)
-			if now, _ := n.currentLeader(); now.name != leader.name || n.IsLeader() != led {
+			if now, _ := n.members.CurrentLeader(); now.Name != leader.Name || n.IsLeader() != led {
 				break
 			}
 		}
@@ -203,20 +204,20 @@ func (n *Node) compareSettings() {
 }
 
 func (n *Node) sendSettings() error {
-	l, ok := n.currentLeader()
-	if !ok || l.self || n.clusterID() == "" {
+	l, ok := n.members.CurrentLeader()
+	if !ok || l.Self || n.members.ClusterID() == "" {
 		return fsm.ErrNoLeader
 	}
-	ctx, cancel := context.WithTimeout(n.ctx, callTimeout)
+	ctx, cancel := context.WithTimeout(n.ctx, transport.CallTimeout)
 	defer cancel()
-	f, err := n.client.call(ctx, l.name, l.addr, callSettings, encodeFingerprints(n.fingerprints()))
+	f, err := n.client.Call(ctx, l.Name, l.Addr, transport.CallSettings, encodeFingerprints(n.fingerprints()))
 	if err != nil {
 		return err
 	}
-	if f.status != statusOK {
-		return fmt.Errorf("%w: answer %d", ErrRefused, f.status)
+	if f.Status != transport.StatusOK {
+		return fmt.Errorf("%w: answer %d", transport.ErrRefused, f.Status)
 	}
-	by, err := decodeDifferences(f.payload)
+	by, err := decodeDifferences(f.Payload)
 	if err != nil {
 		return err
 	}

@@ -37,7 +37,7 @@ func (n *Node) snapshotLoop() {
 		nowEntries, nowBytes := n.logs.Appended()
 		newBytes, newEntries := nowBytes-bytes, nowEntries-entries
 		// On a full disk, the space of deleted data becomes free only with the next snapshot.
-		full := errors.Is(n.health.writes(), fsm.ErrNoSpace) && time.Since(last) > fullPause
+		full := errors.Is(n.health.WriteError(), fsm.ErrNoSpace) && time.Since(last) > fullPause
 		if newEntries == 0 || !full && float64(newBytes) < share*float64(n.cfg.SnapshotBytes) && float64(newEntries) < share*float64(n.cfg.SnapshotEntries) {
 			continue
 		}

@@ -166,8 +166,8 @@ func TestSnapshotIsNotInstalledTwice(t *testing.T) {
 	if err != nil || !answer.Success {
 		t.Errorf("%+v %v", answer, err)
 	}
-	if got := f.fsm.Applied(); got <= index || len(f.servers()) != 3 {
-		t.Errorf("at entry %d with %d members", got, len(f.servers()))
+	if got := f.fsm.Applied(); got <= index || len(f.members.Servers()) != 3 {
+		t.Errorf("at entry %d with %d members", got, len(f.members.Servers()))
 	}
 	mustPut(t, l, "c")
 	sameState(t, nodes...)
@@ -231,7 +231,7 @@ func TestSnapshotFromASilentLeaderIsGivenUp(t *testing.T) {
 	request := raft.InstallSnapshotRequest{
 		RPCHeader:       raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(l.cfg.Name), Addr: []byte(l.addr)},
 		SnapshotVersion: raft.SnapshotVersionMax, Term: l.raft.CurrentTerm(), LastLogIndex: l.fsm.Applied() + 1000, LastLogTerm: l.raft.CurrentTerm(), Size: 5,
-		Configuration: raft.EncodeConfiguration(raft.Configuration{Servers: l.servers()}),
+		Configuration: raft.EncodeConfiguration(raft.Configuration{Servers: l.members.Servers()}),
 	}
 	rest, sent := make(silent), make(chan error, 1)
 	go func() {

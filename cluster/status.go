@@ -4,73 +4,27 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"sync"
 
 	"github.com/hashicorp/raft"
 
+	"quinto/cluster/health"
+	"quinto/cluster/membership"
+	"quinto/cluster/transport"
 	"quinto/cluster/wire"
 	"quinto/fsm"
 )
 
-// nodeStatus is a node's answer to a status call.
-type nodeStatus struct {
-	Name, ID, HTTP, Addr string
-	Term                 uint64
-	Revision             fsm.Revision
-	Applied              uint64 // index of the last entry that was applied
-	Ready                bool
-
-	Clock     uint64 // ms since 1970
-	LastIndex uint64 // of the node's log
-	Received  uint64 // bytes of snapshots
-	Unpacking bool   // the node is unpacking a snapshot
-	Writable  bool
-	Gossip    string // its gossip address
-	Alarms    []alarm
-	Archived  uint64 // index up to which the log is archived; 0: unknown
-	Archives  bool   // whether the node itself archives the log
-	Level     uint32 // highest feature level that the node supports
-
-	Program string // version of the program
-	Disk    Disk
-	Expires uint64 // when the node's first certificate ends, in ms since 1970; 0: it has none
-	Elected uint64 // when this node began to lead, in ms since 1970; 0: it does not
-	Started uint64 // when the process started, in ms since 1970
-	URL     string // for clients
-}
-
-// alarm says what is wrong with a node. It comes from that node or from the leader.
-type alarm struct{ Node, Text string }
-
-// maxAlarms limits the alarms that one node sends.
-const maxAlarms = 4 * MaxMembers
-
-// Fields is part of wire.Message.
-func (s *nodeStatus) Fields() wire.Fields {
-	return wire.Fields{
-		1: &s.Name, 2: &s.ID, 3: &s.HTTP, 4: &s.Addr, 5: &s.Term, 6: (*uint64)(&s.Revision), 7: &s.Applied, 8: &s.Ready,
-		9: &s.Clock, 10: &s.LastIndex, 11: &s.Received, 12: &s.Unpacking, 13: &s.Writable, 14: &s.Gossip,
-		15: wire.List(&s.Alarms, maxAlarms, func(a *alarm) wire.Fields { return wire.Fields{1: &a.Node, 2: &a.Text} }),
-		16: &s.Archived, 17: &s.Archives, 18: &s.Level, 19: &s.Program,
-		20: wire.Fields{1: &s.Disk.Free, 2: &s.Disk.Size, 3: &s.Disk.Data},
-		21: &s.Expires, 22: &s.Elected, 23: &s.Started, 24: &s.URL,
-	}
-}
-
-func (n *Node) status() *nodeStatus {
+func (n *Node) status() *health.Status {
 	received, unpacking := n.store.Receiving()
-	s := &nodeStatus{
-		Name: n.cfg.Name, ID: n.ident.get().ID, HTTP: n.cfg.HTTPAddr, Addr: n.addr,
+	s := &health.Status{
+		Name: n.cfg.Name, ID: n.ident.Get().ID, HTTP: n.cfg.HTTPAddr, Addr: n.addr,
 		Term: n.raft.CurrentTerm(), Revision: n.fsm.Revision(), Applied: n.fsm.Applied(), Ready: n.Ready() == nil,
 		Clock: uint64(max(n.Now(), 0)), LastIndex: n.raft.LastIndex(), Received: received, Unpacking: unpacking,
-		Writable: n.WriteError() == nil, Gossip: n.gossip.addr, Alarms: n.alarms(),
+		Writable: n.WriteError() == nil, Gossip: n.gossip.Addr(), Alarms: n.alarms(),
 		Archived: n.archived.Load(), Archives: n.archives.Load(), Level: n.cfg.FeatureLevel,
-		Program: n.cfg.Program, URL: n.cfg.PublicURL, Started: uint64(max(n.started.UnixMilli(), 0)),
-	}
-	if d := n.disk.Load(); d != nil {
-		s.Disk = *d
+		Program: n.cfg.Program, Disk: n.watchdog.Disk(), URL: n.cfg.PublicURL, Started: uint64(max(n.started.UnixMilli(), 0)),
 	}
 	if ends := n.cfg.Expires(); !ends.IsZero() {
 		s.Expires = uint64(max(ends.UnixMilli(), 1))
@@ -81,28 +35,8 @@ func (n *Node) status() *nodeStatus {
 	return s
 }
 
-func (n *Node) serveStatus(context.Context, []byte) (callStatusCode, []byte) {
-	return statusOK, wire.Encode(n.status())
-}
-
-func (n *Node) askStatus(ctx context.Context, name, addr string) (*nodeStatus, error) {
-	if name == n.cfg.Name {
-		return n.status(), nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
-	defer cancel()
-	f, err := n.client.call(ctx, name, addr, callStatus, nil)
-	if err != nil {
-		return nil, err
-	}
-	if f.status != statusOK {
-		return nil, fmt.Errorf("cluster: status of %q: answer %d", name, f.status)
-	}
-	s := new(nodeStatus)
-	if err := wire.Decode(f.payload, s); err != nil {
-		return nil, err
-	}
-	return s, nil
+func (n *Node) serveStatus(context.Context, []byte) (transport.Status, []byte) {
+	return transport.StatusOK, wire.Encode(n.status())
 }
 
 // Spare returns why a load balancer should send no requests to this node, or nil. There are two
@@ -115,13 +49,13 @@ func (n *Node) Spare() error {
 	if why == nil || n.caughtUp.Load() && n.Staleness() < 2*election {
 		return nil
 	}
-	servers := n.servers()
+	servers := n.members.Servers()
 	if len(servers) == 1 && string(servers[0].ID) == n.cfg.Name {
 		return nil
 	}
 	heard := false
 	for _, s := range servers {
-		st := n.table.status(string(s.ID), n.freshAge())
+		st := n.monitor.Status(string(s.ID))
 		if string(s.ID) == n.cfg.Name || st == nil {
 			continue
 		}
@@ -140,8 +74,8 @@ func (n *Node) Ready() error {
 	switch {
 	case n.ctx.Err() != nil:
 		return fsm.ErrClosed
-	case n.health.fault() != nil:
-		return n.health.fault()
+	case n.health.Err() != nil:
+		return n.health.Err()
 	case n.fsm.HaltError() != nil:
 		return n.fsm.HaltError()
 	case !n.caughtUp.Load():
@@ -153,13 +87,13 @@ func (n *Node) Ready() error {
 	case n.IsLeader():
 		return nil
 	}
-	if l, ok := n.currentLeader(); !ok || l.self {
+	if l, ok := n.members.CurrentLeader(); !ok || l.Self {
 		return fsm.ErrNoLeader
 	}
 	if behind := n.behind(); behind > readyLag {
 		return fmt.Errorf("cluster: catching up, %d entries of the log behind the leader", behind)
 	}
-	if s := n.Staleness(); s > staleLimit*n.cfg.HeartbeatTimeout {
+	if s := n.Staleness(); s > membership.StaleLimit*n.cfg.HeartbeatTimeout {
 		return fmt.Errorf("%w: no contact for %s", fsm.ErrNoLeader, s)
 	}
 	return nil
@@ -167,14 +101,10 @@ func (n *Node) Ready() error {
 
 // awaitsVote reports whether this node is a member without a vote that will be promoted.
 func (n *Node) awaitsVote() bool {
-	return slices.ContainsFunc(n.servers(), func(s raft.Server) bool {
-		return string(s.ID) == n.cfg.Name && s.Suffrage != raft.Voter && !n.demoted(n.cfg.Name)
+	return slices.ContainsFunc(n.members.Servers(), func(s raft.Server) bool {
+		return string(s.ID) == n.cfg.Name && s.Suffrage != raft.Voter && !n.members.Demoted(n.cfg.Name)
 	})
 }
-
-// staleLimit is how many heartbeat timeouts can pass without contact to the leader before a
-// follower is no longer ready.
-const staleLimit = 2
 
 // readyLag is how many log entries a node may lack of those that the leader had applied a moment
 // ago, and still be ready.
@@ -183,13 +113,13 @@ const readyLag = 1024
 // Members returns the members as Raft knows them. It asks each of them for its status and waits for
 // at most a second. A member that does not answer has revision 0 and is not ready.
 func (n *Node) Members(ctx context.Context) ([]fsm.Member, error) {
-	servers := n.servers()
+	servers := n.members.Servers()
 	if len(servers) == 0 {
 		servers = []raft.Server{{ID: raft.ServerID(n.cfg.Name), Address: raft.ServerAddress(n.addr), Suffrage: raft.Nonvoter}}
 	}
 	_, leaderID := n.raft.LeaderWithID()
 	out := make([]fsm.Member, len(servers))
-	alarms, silent := make([][]alarm, len(servers)), make([]bool, len(servers))
+	alarms, silent := make([][]health.Alarm, len(servers)), make([]bool, len(servers))
 	var wg sync.WaitGroup
 	for i, s := range servers {
 		wg.Go(func() {
@@ -229,28 +159,19 @@ func (n *Node) Members(ctx context.Context) ([]fsm.Member, error) {
 const (
 	roleLeader   = "leader"
 	roleFollower = "follower"
-	voter        = "voter"
-	nonvoter     = "nonvoter"
 )
 
-func suffrage(s raft.Server) string {
-	if s.Suffrage == raft.Voter {
-		return voter
-	}
-	return nonvoter
-}
-
 // member fills in m and returns the status of the node, or nil if it does not answer.
-func (n *Node) member(ctx context.Context, s raft.Server, leaderID raft.ServerID, m *fsm.Member) *nodeStatus {
+func (n *Node) member(ctx context.Context, s raft.Server, leaderID raft.ServerID, m *fsm.Member) *health.Status {
 	name := string(s.ID)
-	*m = fsm.Member{Name: name, Role: roleFollower, Suffrage: suffrage(s), Cluster: shownAddr(n.peerAddr(name, string(s.Address)))}
+	*m = fsm.Member{Name: name, Role: roleFollower, Suffrage: membership.Suffrage(s), Cluster: transport.ShownAddr(n.members.PeerAddr(name, string(s.Address)))}
 	if s.ID == leaderID {
 		m.Role = roleLeader
 	}
-	if p, ok := n.gossip.peer(name); ok {
+	if p, ok := n.gossip.Peer(name); ok {
 		m.HTTP = p.HTTP
 	}
-	st, err := n.askStatus(ctx, name, m.Cluster)
+	st, err := n.monitor.Ask(ctx, name, m.Cluster)
 	if err != nil {
 		n.log.Debug("no status", "node", name, "error", err)
 		return nil
@@ -266,11 +187,11 @@ func (n *Node) member(ctx context.Context, s raft.Server, leaderID raft.ServerID
 // PublicURLs returns the Config.PublicURL of each member that has announced one, even if it is down
 // now. It does not ask other nodes.
 func (n *Node) PublicURLs() (all []string) {
-	for _, s := range n.servers() {
+	for _, s := range n.members.Servers() {
 		url := ""
 		if name := string(s.ID); name == n.cfg.Name {
 			url = n.cfg.PublicURL
-		} else if st := n.table.status(name, math.MaxInt64); st != nil { // not by gossip: a removed node can forge that
+		} else if st := n.monitor.LastStatus(name); st != nil { // not by gossip: a removed node can forge that
 			url = st.URL
 		}
 		if url != "" {
@@ -287,8 +208,8 @@ func (n *Node) Standing() (role string, lag uint64) {
 	if n.IsLeader() {
 		return roleLeader, 0
 	}
-	role = nonvoter
-	for _, s := range n.servers() {
+	role = membership.Nonvoter
+	for _, s := range n.members.Servers() {
 		if string(s.ID) == n.cfg.Name && s.Suffrage == raft.Voter {
 			role = roleFollower
 		}
@@ -306,16 +227,16 @@ func (n *Node) Leader() (fsm.Member, bool) {
 	if id == "" {
 		return fsm.Member{}, false
 	}
-	m := fsm.Member{Name: string(id), Role: roleLeader, Suffrage: voter}
-	if m.Name == n.cfg.Name && n.health.out() {
+	m := fsm.Member{Name: string(id), Role: roleLeader, Suffrage: membership.Voter}
+	if m.Name == n.cfg.Name && n.health.Out() {
 		return fsm.Member{}, false // Raft does not notice when a disk hangs
 	}
 	if m.Name == n.cfg.Name {
 		m.HTTP, m.Cluster, m.Revision, m.Ready = n.cfg.HTTPAddr, n.ClusterAddr(), n.fsm.Revision(), n.Ready() == nil
 		return m, true
 	}
-	m.Cluster = n.peerAddr(m.Name, string(addr))
-	if p, ok := n.gossip.peer(m.Name); ok {
+	m.Cluster = n.members.PeerAddr(m.Name, string(addr))
+	if p, ok := n.gossip.Peer(m.Name); ok {
 		m.HTTP = p.HTTP
 	}
 	return m, true

@@ -2,20 +2,18 @@ package cluster
 
 import (
 	"bytes"
-	"errors"
-	"log/slog"
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
+	"quinto/cluster/health"
 	"quinto/internal/logging"
 )
 
 // tellsOf waits until n has an alarm about itself that contains all of parts.
 func tellsOf(t *testing.T, n *testNode, parts ...string) {
 	t.Helper()
-	var got []alarm
+	var got []health.Alarm
 	waitFor(t, "an alarm with "+strings.Join(parts, " … "), func() bool {
 		got = n.alarms()
 		for _, a := range got {
@@ -36,24 +34,10 @@ func TestNodeThatFindsNoClusterSaysWhy(t *testing.T) {
 	t.Parallel()
 	t.Run("no other node", func(t *testing.T) {
 		c := testConfig(t, "alone")
-		var log bytes.Buffer
 		nowhere := freeAddr(t)
 		c.GossipAddr, c.Join = freeAddr(t), []string{nowhere}
 		n := startNode(t, c)
 		tellsOf(t, n, "not a member of a cluster yet", "no node answers", nowhere, "refused")
-		// The running node uses its own logger at any time, so that one cannot be replaced.
-		twin := &Node{cfg: c, gossip: n.gossip, mux: n.mux, log: logging.New(&log, logging.Options{Level: slog.LevelWarn})}
-		w := waiting{}
-		w.tell(twin, nil)
-		if log.Len() > 0 {
-			t.Errorf("logged too early, while other nodes may still be starting: %s", &log)
-		}
-		w.next = time.Now().Add(-time.Millisecond)
-		w.tell(twin, errors.New("1 of 3 expected nodes seen"))
-		w.tell(twin, nil)
-		if text := log.String(); strings.Count(text, "[WARN]") != 1 || !strings.Contains(text, "1 of 3 expected nodes seen; no node answers") {
-			t.Errorf("log %s", text)
-		}
 	})
 	t.Run("too few", func(t *testing.T) {
 		c := testConfig(t, "first")
@@ -71,7 +55,7 @@ func TestNodeThatFindsNoClusterSaysWhy(t *testing.T) {
 	})
 	t.Run("a cluster is found", func(t *testing.T) {
 		for _, n := range trio(t, nil) {
-			waitFor(t, "the end of the alarm", func() bool { return n.waits.Load() == nil })
+			waitFor(t, "the end of the alarm", func() bool { return n.members.Waiting() == "" })
 		}
 	})
 }

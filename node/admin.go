@@ -54,7 +54,7 @@ const (
 	CallStatus       = "cluster-status"  // no input, api.ClusterStatus
 	CallHash         = "cluster-hash"    // no input, HashReport
 	CallMembers      = "cluster-members" // no input, MemberList
-	CallChange       = "cluster-change"  // cluster.Change, a ChangeStep for each step
+	CallChange       = "cluster-change"  // membership.Change, a ChangeStep for each step
 	CallBackup       = "backup"          // BackupRequest, the archive
 	CallBackupStatus = "backup-status"   // no input, BackupState
 	CallHooks        = "hooks"           // dispatch.Command, dispatch.Answer

@@ -10,7 +10,8 @@ import (
 	"path/filepath"
 	"strings"
 
-	"quinto/cluster"
+	"quinto/cluster/health"
+	"quinto/cluster/membership"
 	"quinto/fsm"
 	"quinto/internal/config"
 )
@@ -30,7 +31,7 @@ const startRoom = 1 << 20
 
 // checkRoom returns an error if the disk of a data folder is full.
 func checkRoom(dir string) error {
-	free, err := cluster.FreeBytes(dir)
+	free, err := health.FreeBytes(dir)
 	if err != nil || free >= startRoom {
 		return nil //nolint:nilerr // opening the folder gives a better error
 	}
@@ -46,7 +47,7 @@ func NameOf(c *config.Config) (string, error) {
 	case c.Memory:
 		return memoryName, nil
 	}
-	if name, err := cluster.NameOf(c.Cluster.DataDir); err != nil || name != "" {
+	if name, err := membership.NameOf(c.Cluster.DataDir); err != nil || name != "" {
 		return name, err
 	}
 	path := filepath.Join(c.Cluster.DataDir, NameFile)

@@ -10,16 +10,16 @@ import (
 	"sync"
 
 	"quinto/api"
-	"quinto/cluster"
+	"quinto/cluster/membership"
 	"quinto/fsm"
 	"quinto/internal/audit"
 )
 
 // MemberList is what `quinto cluster members --json` prints. Its format is stable.
 type MemberList struct {
-	Members []cluster.KnownNode `json:"members"`
+	Members []membership.KnownNode `json:"members"`
 	// Former are the nodes that are no longer members, whose names cannot be used again.
-	Former []cluster.KnownNode `json:"former"`
+	Former []membership.KnownNode `json:"former"`
 }
 
 // ChangeStep is one line of the answer to a change. The last one has Done or Error.
@@ -40,7 +40,7 @@ const (
 // changeCode returns the exit code for an error of ChangeMember.
 func changeCode(err error) int {
 	switch {
-	case errors.Is(err, cluster.ErrQuorum):
+	case errors.Is(err, membership.ErrQuorum):
 		return ChangeQuorum
 	case errors.Is(err, fsm.ErrUnknownOutcome):
 		return ChangeUnknown
@@ -85,7 +85,7 @@ var clusterMembersCall = adminCall{name: CallMembers, run: func(ctx context.Cont
 }}
 
 var clusterChangeCall = adminCall{name: CallChange, run: func(ctx context.Context, n *Node, in io.Reader, out io.Writer) error {
-	var change cluster.Change
+	var change membership.Change
 	if err := readAdmin(in, &change); err != nil {
 		return err
 	}

@@ -26,6 +26,7 @@ import (
 	"quinto/api/query/index"
 	"quinto/api/resource"
 	"quinto/cluster"
+	"quinto/cluster/health"
 	"quinto/fsm"
 	"quinto/fsm/store"
 	"quinto/internal/audit"
@@ -179,7 +180,7 @@ func (n *Node) open(ctx context.Context, o Options) error {
 		return err
 	}
 	n.tracer = trace.Open(trace.Options{URL: c.TracesURL, OneIn: c.TracesOneIn, Node: n.name, Version: n.version.Version, Log: logging.Named(n.log, "traces")})
-	events := new(cluster.StoreEvents)
+	events := new(health.StoreEvents)
 	if err := n.openState(events); err != nil {
 		return err
 	}
@@ -272,7 +273,7 @@ func (n *Node) addPolicies(ctx context.Context) error {
 	return nil
 }
 
-func (n *Node) openState(events *cluster.StoreEvents) error {
+func (n *Node) openState(events *health.StoreEvents) error {
 	options := store.Options{Dir: StoreFolder, FS: vfs.NewMem(), CacheBytes: n.config.Store.CacheBytes, OnEvent: events.On, Prepare: fsm.CheckReceived}
 	if !n.config.Memory {
 		if err := cmp.Or(checkRoom(n.config.Cluster.DataDir), CheckRestored(n.config.Cluster.DataDir)); err != nil {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"quinto/cluster"
+	"quinto/cluster/health"
 	"quinto/fsm"
 )
 
@@ -75,7 +76,7 @@ func (n *Node) openStored(recovers bool) error {
 	if n.name, err = NameOf(n.config); err != nil {
 		return err
 	}
-	events := new(cluster.StoreEvents)
+	events := new(health.StoreEvents)
 	if err := n.openState(events); err != nil {
 		return err
 	}
@@ -101,7 +102,7 @@ func OpenDisk(o Options) (Conn, error) {
 	n := newNode(o)
 	var err error
 	if n.name, err = NameOf(n.config); err == nil {
-		err = n.openState(new(cluster.StoreEvents))
+		err = n.openState(new(health.StoreEvents))
 	}
 	if err != nil {
 		return nil, errors.Join(err, n.release())

@@ -8,7 +8,8 @@ import (
 	"slices"
 
 	"quinto/api/admission"
-	"quinto/cluster"
+	"quinto/cluster/membership"
+	"quinto/cluster/transport"
 	"quinto/plugins"
 )
 
@@ -38,13 +39,13 @@ func (n *Node) operatorRoutes() []plugins.Route {
 		n.operatorRoute(http.MethodGet, "/__audit__", "audit", auditDoc, http.StatusOK, n.auditView,
 			"q", "user", "action", "result", "since", "before", "_limit"),
 	}
-	for _, action := range []cluster.Action{cluster.ActionPromote, cluster.ActionDemote, cluster.ActionRemove, cluster.ActionForget} {
+	for _, action := range []membership.Action{membership.ActionPromote, membership.ActionDemote, membership.ActionRemove, membership.ActionForget} {
 		all = append(all, n.operatorRoute(http.MethodPost, "/__cluster__/members/:name/"+string(action), "member_"+string(action), doneDoc, http.StatusOK,
 			func(ctx context.Context, r *plugins.RouteRequest) (any, error) {
 				if err := r.DecodeCommand(&struct{}{}, ""); err != nil {
 					return nil, err
 				}
-				return n.command(ctx, r, cluster.Change{Action: action, Name: r.Params["name"]})
+				return n.command(ctx, r, membership.Change{Action: action, Name: r.Params["name"]})
 			}))
 	}
 	return all
@@ -99,11 +100,11 @@ func (n *Node) transferCommand(ctx context.Context, r *plugins.RouteRequest) (an
 	if err := r.DecodeCommand(&body, `"to", the name of a node`); err != nil {
 		return nil, err
 	}
-	return n.command(ctx, r, cluster.Change{Action: cluster.ActionTransfer, Name: body.To})
+	return n.command(ctx, r, membership.Change{Action: membership.ActionTransfer, Name: body.To})
 }
 
 // command makes a change as the command line does, but never with force.
-func (n *Node) command(ctx context.Context, r *plugins.RouteRequest, c cluster.Change) (any, error) {
+func (n *Node) command(ctx context.Context, r *plugins.RouteRequest, c membership.Change) (any, error) {
 	// The change must not stop half way if the browser is closed.
 	done, err := n.cluster.ChangeMember(context.WithoutCancel(ctx), c, nil)
 	n.logCommand(r, string(c.Action), c.Name, done, err)
@@ -113,9 +114,9 @@ func (n *Node) command(ctx context.Context, r *plugins.RouteRequest, c cluster.C
 // refusedCommand returns the 4xx for a command that was refused, and other errors as they are.
 func refusedCommand(err error) error {
 	switch {
-	case errors.Is(err, cluster.ErrNoMember), errors.Is(err, errNoArchive):
+	case errors.Is(err, membership.ErrNoMember), errors.Is(err, errNoArchive):
 		return &plugins.Error{Status: http.StatusNotFound, Message: OneLine(err)}
-	case errors.Is(err, cluster.ErrQuorum), errors.Is(err, cluster.ErrRefused), errors.Is(err, errNotNow):
+	case errors.Is(err, membership.ErrQuorum), errors.Is(err, transport.ErrRefused), errors.Is(err, errNotNow):
 		return &plugins.Error{Status: http.StatusConflict, Message: OneLine(err)}
 	}
 	return err

@@ -14,12 +14,13 @@ import (
 	"quinto/api/protocol"
 	"quinto/api/resource"
 	"quinto/cluster"
+	"quinto/cluster/health"
 	"quinto/internal/logging"
 	"quinto/plugins"
 	"quinto/plugins/dispatch"
 )
 
-func (n *Node) clusterConfig(events *cluster.StoreEvents) cluster.Config {
+func (n *Node) clusterConfig(events *health.StoreEvents) cluster.Config {
 	c := n.config
 	settings := cluster.Config{
 		Name: n.name, DataDir: c.Cluster.DataDir, Memory: c.Memory,

@@ -1,7 +1,7 @@
 // Package wire encodes the messages between nodes in the same way as the log and forwarded
 // requests: a format byte, then fields in protobuf's wire format. A missing field is zero, and an
 // unknown one is skipped, so neighbouring versions understand each other. A new field gets a new
-// number, and no number is used again. cluster/testdata/formats.golden pins the encodings.
+// number, and no number is used again. The files testdata/formats.golden pin the encodings.
 package wire
 
 import (
@@ -17,6 +17,12 @@ import (
 
 // format is the first byte of a message.
 const format byte = 1
+
+// Limits on what messages can hold.
+const (
+	MaxMembers   = 16 // nodes in a cluster
+	MaxNameBytes = 63 // of a node's name, as in a DNS label
+)
 
 // Message is something that nodes send each other.
 type Message interface{ Fields() Fields }

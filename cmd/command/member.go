@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"quinto/cluster"
+	"quinto/cluster/membership"
 	"quinto/fsm"
 	"quinto/internal/config"
 	"quinto/node"
@@ -34,9 +34,9 @@ type memberFlags struct {
 // memberCommands returns the subcommands of `quinto cluster` that a member passes on to the leader.
 func memberCommands() []*cobra.Command {
 	var f memberFlags
-	act := func(action cluster.Action, use, short, long string, args cobra.PositionalArgs) *cobra.Command {
+	act := func(action membership.Action, use, short, long string, args cobra.PositionalArgs) *cobra.Command {
 		return &cobra.Command{Use: use, Short: short, Long: long, Args: args, RunE: func(c *cobra.Command, args []string) error {
-			change := cluster.Change{Action: action, Force: f.force}
+			change := membership.Change{Action: action, Force: f.force}
 			if len(args) > 0 {
 				change.Name = args[0]
 			}
@@ -47,20 +47,20 @@ func memberCommands() []*cobra.Command {
 	commands := []*cobra.Command{
 		{Use: "members", Short: "List the members, and the names of removed nodes", Args: cobra.NoArgs,
 			RunE: func(c *cobra.Command, _ []string) error { return f.members(c) }},
-		act(cluster.ActionRemove, "remove NAME", "Permanently remove a member from the cluster",
+		act(membership.ActionRemove, "remove NAME", "Permanently remove a member from the cluster",
 			"Permanently remove a member from the cluster. If it is the leader, it first hands over. The removed\n"+
 				"node's process ends, and the cluster never accepts its folder again. To use the machine again, empty\n"+
 				"the folder and join with another name.", one),
-		act(cluster.ActionReplace, "replace NAME", "Remove a member whose disk is lost, so that an empty node can take its name",
+		act(membership.ActionReplace, "replace NAME", "Remove a member whose disk is lost, so that an empty node can take its name",
 			"Permanently remove a member whose disk is lost, so that an empty node can take its name. If an\n"+
 				"empty node is already waiting for the name, it then joins by itself. Without this command, it joins\n"+
 				"after quinto.replace_lost_after_seconds, unless that is 0.", one),
-		act(cluster.ActionPromote, "promote NAME", "Give a vote to a member that has none",
+		act(membership.ActionPromote, "promote NAME", "Give a vote to a member that has none",
 			"Give a vote to a member that has none. New members get one by themselves a few seconds\n"+
 				"after they have caught up.", one),
-		act(cluster.ActionDemote, "demote NAME", "Take away the vote of a member", "Take away the vote of a member. It still follows the leader, and gets no vote until you promote it.", one),
-		act(cluster.ActionTransfer, "transfer [NAME]", "Hand leadership to another member", "Hand leadership to the member NAME, or without NAME to the member that is best prepared.", cobra.MaximumNArgs(1)),
-		act(cluster.ActionForget, "forget NAME", "Free the name of a removed member", "Free the name of a removed member, so that a node with another folder can use it.", one),
+		act(membership.ActionDemote, "demote NAME", "Take away the vote of a member", "Take away the vote of a member. It still follows the leader, and gets no vote until you promote it.", one),
+		act(membership.ActionTransfer, "transfer [NAME]", "Hand leadership to another member", "Hand leadership to the member NAME, or without NAME to the member that is best prepared.", cobra.MaximumNArgs(1)),
+		act(membership.ActionForget, "forget NAME", "Free the name of a removed member", "Free the name of a removed member, so that a node with another folder can use it.", one),
 	}
 	for _, c := range commands {
 		f.add(c)
@@ -125,7 +125,7 @@ func (f *memberFlags) members(c *cobra.Command) error {
 	return t.Flush()
 }
 
-func (f *memberFlags) change(c *cobra.Command, change cluster.Change) error {
+func (f *memberFlags) change(c *cobra.Command, change membership.Change) error {
 	settings, err := f.load(c)
 	if err != nil {
 		return err

@@ -10,6 +10,7 @@ import (
 
 	"quinto/api"
 	"quinto/cluster"
+	"quinto/cluster/membership"
 	"quinto/internal/config"
 	"quinto/node"
 )
@@ -57,7 +58,7 @@ func rebuildCommand() *cobra.Command {
 // deletes it.
 func (r *remote) rebuild(ctx context.Context, c *config.Config) (string, error) {
 	dir := c.Cluster.DataDir
-	name, err := cluster.NameOf(dir)
+	name, err := membership.NameOf(dir)
 	if err == nil && name == "" {
 		err = fmt.Errorf("data folder %q does not belong to a node", dir)
 	}

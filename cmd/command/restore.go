@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"quinto/cluster"
+	"quinto/cluster/membership"
 	"quinto/fsm"
 	"quinto/fsm/store"
 	"quinto/internal/config"
@@ -161,7 +162,7 @@ func (f *restoreFlags) found(ctx context.Context, settings *config.Config, in io
 	}
 	now := fsm.Timestamp(time.Now().UnixMilli())
 	r := fsm.Restore{ClusterID: uuid.NewString(), Index: cluster.RestoredIndex, Term: cluster.RestoredTerm,
-		Above: fsm.Revision(f.above), At: now, Forget: cluster.MembershipSettings()}
+		Above: fsm.Revision(f.above), At: now, Forget: membership.Settings()}
 	if !f.last {
 		r.Raise = max(now, a.Head.Clock)
 	}

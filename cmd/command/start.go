@@ -21,7 +21,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"quinto/api"
-	"quinto/cluster"
+	"quinto/cluster/membership"
 	"quinto/internal/config"
 	"quinto/internal/logging"
 	"quinto/node"
@@ -279,7 +279,7 @@ func loadChecked(o config.Options) (*config.Config, error) {
 
 // checkFormat returns an error if the file `node` in dir is of another format.
 func checkFormat(dir string) error {
-	if _, err := cluster.NameOf(dir); errors.Is(err, cluster.ErrFormat) {
+	if _, err := membership.NameOf(dir); errors.Is(err, membership.ErrFormat) {
 		return err
 	}
 	return nil
@@ -301,7 +301,7 @@ func loadConfig(o config.Options) (c *config.Config, first bool, err error) {
 	}
 	path := filepath.Join(c.Cluster.DataDir, iniName)
 	// New settings would give the rights of account:admin to whoever has that name in the data.
-	if name, _ := cluster.NameOf(c.Cluster.DataDir); name != "" {
+	if name, _ := membership.NameOf(c.Cluster.DataDir); name != "" {
 		return nil, false, fmt.Errorf("%q has data, but no settings: name the old ones with --ini, or copy them to %s. If they are lost, "+
 			"write new ones with `quinto init --ini %[2]s`, and check who has the accounts that these give rights to", c.Cluster.DataDir, path)
 	}

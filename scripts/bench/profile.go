@@ -35,7 +35,7 @@ var duties = []struct {
 	{"writing Raft's log", []string{"github.com/hashicorp/raft-boltdb/v2."}},
 	{"Raft", []string{"github.com/hashicorp/raft.(*raftState)", "github.com/hashicorp/raft.(*Raft)", "github.com/hashicorp/raft.(*NetworkTransport)", "github.com/hashicorp/raft.(*netPipeline)"}},
 	{"deciding writes, on the leader", []string{"quinto/api/resource.(*Service).onLeader"}},
-	{"between the nodes", []string{"quinto/cluster."}},
+	{"between the nodes", []string{"quinto/cluster"}},
 	{"the request: identity, permissions, answer", []string{"quinto/api"}},
 	{"HTTP", []string{"github.com/valyala/fasthttp", "github.com/gofiber/fiber"}},
 	{"switching between goroutines", []string{"runtime."}},

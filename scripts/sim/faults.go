@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"quinto/cluster"
+	"quinto/cluster/membership"
 )
 
 // kind is a kind of fault. do causes it. It returns a text with the nodes that were hit, or ""
@@ -421,7 +421,7 @@ func removeNode(s *strike) (string, func()) {
 		defer close(done)
 		ctx, cancel := context.WithTimeout(context.Background(), 4*time.Second)
 		defer cancel()
-		_, err := p.node.Cluster().ChangeMember(ctx, cluster.Change{Action: cluster.ActionRemove, Name: m.name}, nil)
+		_, err := p.node.Cluster().ChangeMember(ctx, membership.Change{Action: membership.ActionRemove, Name: m.name}, nil)
 		s.w.say("removal of %s: %v", m.name, err)
 		if err == nil {
 			m.retire()

@@ -11,9 +11,9 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// transport sends a node's gossip over the simulated network. Packets may be lost, and streams
+// gossipTransport sends a node's gossip over the simulated network. Packets may be lost, and streams
 // are connections of that network.
-type transport struct {
+type gossipTransport struct {
 	n       *network
 	node    string
 	addr    string
@@ -28,12 +28,12 @@ type transport struct {
 // packetQueue limits the packets that wait for a node. More are lost, as with UDP.
 const packetQueue = 256
 
-func (n *network) gossip(node, addr string, dead <-chan struct{}) (*transport, error) {
+func (n *network) gossip(node, addr string, dead <-chan struct{}) (*gossipTransport, error) {
 	ln, err := n.listen(addr)
 	if err != nil {
 		return nil, err
 	}
-	t := &transport{n: n, node: node, addr: addr, ln: ln, dead: dead, packets: make(chan *memberlist.Packet, packetQueue), streams: make(chan net.Conn), end: make(chan struct{})}
+	t := &gossipTransport{n: n, node: node, addr: addr, ln: ln, dead: dead, packets: make(chan *memberlist.Packet, packetQueue), streams: make(chan net.Conn), end: make(chan struct{})}
 	n.mu.Lock() // from now on, other nodes can send to it
 	ln.packets = t.packets
 	n.mu.Unlock()
@@ -41,7 +41,7 @@ func (n *network) gossip(node, addr string, dead <-chan struct{}) (*transport, e
 	return t, nil
 }
 
-func (t *transport) accept() {
+func (t *gossipTransport) accept() {
 	for {
 		c, err := t.ln.Accept()
 		if err != nil {
@@ -56,7 +56,7 @@ func (t *transport) accept() {
 }
 
 // FinalAdvertiseAddr implements memberlist.Transport.
-func (t *transport) FinalAdvertiseAddr(string, int) (net.IP, int, error) {
+func (t *gossipTransport) FinalAdvertiseAddr(string, int) (net.IP, int, error) {
 	host, text, err := net.SplitHostPort(t.addr)
 	if err != nil {
 		return nil, 0, err
@@ -66,7 +66,7 @@ func (t *transport) FinalAdvertiseAddr(string, int) (net.IP, int, error) {
 }
 
 // WriteTo implements memberlist.Transport.
-func (t *transport) WriteTo(b []byte, addr string) (time.Time, error) {
+func (t *gossipTransport) WriteTo(b []byte, addr string) (time.Time, error) {
 	n, now := t.n, time.Now()
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -98,10 +98,10 @@ func (t *transport) WriteTo(b []byte, addr string) (time.Time, error) {
 }
 
 // PacketCh implements memberlist.Transport.
-func (t *transport) PacketCh() <-chan *memberlist.Packet { return t.packets }
+func (t *gossipTransport) PacketCh() <-chan *memberlist.Packet { return t.packets }
 
 // DialTimeout implements memberlist.Transport.
-func (t *transport) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
+func (t *gossipTransport) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
 	c, err := t.n.dial(ctx, t.node, addr, true)
@@ -109,10 +109,10 @@ func (t *transport) DialTimeout(addr string, timeout time.Duration) (net.Conn, e
 }
 
 // StreamCh implements memberlist.Transport.
-func (t *transport) StreamCh() <-chan net.Conn { return t.streams }
+func (t *gossipTransport) StreamCh() <-chan net.Conn { return t.streams }
 
 // Shutdown implements memberlist.Transport.
-func (t *transport) Shutdown() error {
+func (t *gossipTransport) Shutdown() error {
 	t.once.Do(func() { close(t.end) })
 	return t.ln.Close()
 }

@@ -16,6 +16,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"quinto/cluster"
+	"quinto/cluster/membership"
+	"quinto/cluster/transport"
 	"quinto/fsm/store"
 	"quinto/internal/config"
 	"quinto/internal/logging"
@@ -136,7 +138,7 @@ func (m *machine) settings() map[string]string {
 
 // below returns the machine's simulated disk, network and clock, and the times that have no
 // setting.
-func (p *process) below(gossip *transport) *node.Simulation {
+func (p *process) below(gossip *gossipTransport) *node.Simulation {
 	m, log := p.m, raftLog{p.m.disk, p.m.disk.log}
 	return &node.Simulation{
 		Listen: m.w.web.Listen,
@@ -183,7 +185,7 @@ func (m *machine) supervise(p *process) {
 		err = p.node.Err()
 	}
 	m.w.say("%s is out of service: %v", m.name, err)
-	refused := errors.Is(err, cluster.ErrRemoved) || errors.Is(err, cluster.ErrNameTaken) && !m.w.plan.Replace
+	refused := errors.Is(err, transport.ErrRemoved) || errors.Is(err, membership.ErrNameTaken) && !m.w.plan.Replace
 	if refused && m.w.mayLose(m.name) {
 		m.retire()
 		return

@@ -1,0 +1,71 @@
+package membership
+
+import "quinto/cluster/transport"
+
+// Hello returns what this node says about itself when it connects to the node called to.
+func (m *Manager) Hello(to string) *transport.Hello {
+	d := m.ident.Get()
+	return &transport.Hello{Cluster: m.ClusterID(), Founders: foundersHash(d.Bootstrap), From: d.Name, ID: d.ID, To: to}
+}
+
+// Admit decides on a connection by its hello. On the raft channel both sides must belong to the
+// same cluster or, while the receiver does not know its cluster id yet, to the same founders. A
+// node that belongs to no cluster accepts no Raft messages at all: if it had lost its disk, it
+// could vote a second time.
+func (m *Manager) Admit(ch transport.Channel, h *transport.Hello) byte {
+	d := m.ident.Get()
+	own := m.ClusterID()
+	switch {
+	case h.To != "" && h.To != d.Name:
+		return transport.RefuseMisrouted
+	case h.Cluster != "" && own != "" && h.Cluster != own:
+		return transport.RefuseCluster
+	case m.Removed(h.ID):
+		return transport.RefuseRemoved
+	case ch == transport.ChannelRPC, ch == transport.ChannelFiles && m.node.KeepsFiles(): // Allows is asked for each request
+		return transport.Welcome
+	case ch != transport.ChannelRaft:
+		return transport.RefuseVersion
+	case m.health.Out() && m.node.IsLeader():
+		return transport.RefuseOutService
+	case d.Stage == StageNew:
+		return transport.RefuseNotMember
+	case h.Proven && !m.MayLead(h.From):
+		return transport.RefuseStranger
+	case h.Cluster == own && own != "":
+		return transport.Welcome
+	case own != "": // the other side has no cluster id
+		return transport.RefuseCluster
+	case h.Founders != 0 && h.Founders != foundersHash(d.Bootstrap):
+		return transport.RefuseCluster
+	default:
+		return transport.Welcome
+	}
+}
+
+// Allows reports whether a peer on the rpc channel belongs to this cluster. While there is no
+// cluster id, having the same founders is enough. With TLS, the peer must also be a member,
+// except for the calls that tell no data and that a new leader needs.
+func (m *Manager) Allows(h *transport.Hello, call transport.Call) bool {
+	known := m.knows
+	if call == transport.CallStatus || call == transport.CallTerm {
+		known = m.MayLead
+	}
+	if h.Proven && !known(h.From) {
+		m.mux.LogRefusal("calls from a node that is not a member", h.From)
+		return false
+	}
+	own := m.ClusterID()
+	return own == "" || h.Cluster == own || (h.Founders != 0 && h.Founders == foundersHash(m.ident.Get().Bootstrap))
+}
+
+// MayLead is like knows, for what a leader has to send. A node that hears no leader may have missed
+// new members, and could shut out the very leader that would tell it about them. So it then trusts
+// the certificate authority and Raft's own rules, except for names that it knows to be removed.
+func (m *Manager) MayLead(name string) bool {
+	if known := m.knows(name); known || len(m.Servers()) == 0 {
+		return known
+	}
+	l, ok := m.CurrentLeader()
+	return !m.node.IsLeader() && (!ok || l.Self || m.node.Staleness() > StaleLimit*m.cfg.HeartbeatTimeout) && !m.barred(name)
+}

@@ -1,0 +1,98 @@
+package membership
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"quinto/cluster/transport"
+)
+
+// The leader's autopilot gives votes to new nodes. If a setting allows it, it also removes members
+// that have been silent for a long time. It relies on answers on the cluster port and on Raft's
+// heartbeats, never on gossip.
+
+// pilotPause is the time between two removals, so that the effect of the first one can be seen.
+const pilotPause = time.Minute
+
+// pilot is only used by the leader's chores.
+type pilot struct{ removed time.Time }
+
+// promote gives a vote to non-voters that have kept up for PromoteAfter. kept maps each of them to
+// the time since which it has kept up.
+func (m *Manager) promote(kept map[string]time.Time) {
+	for _, s := range m.Servers() {
+		name := string(s.ID)
+		if s.Suffrage == raft.Voter || m.Demoted(name) {
+			delete(kept, name)
+			continue
+		}
+		commit := m.Raft().CommitIndex()
+		st, err := m.monitor.Ask(m.ctx, name, m.PeerAddr(name, string(s.Address)))
+		if err != nil || st.Applied+promoteLag < commit {
+			delete(kept, name)
+			continue
+		}
+		if _, ok := kept[name]; !ok {
+			kept[name] = time.Now()
+		}
+		if time.Since(kept[name]) < m.cfg.PromoteAfter {
+			continue
+		}
+		if err := m.giveVote(s); err != nil {
+			m.log.Warn("cannot promote", "node", name, "error", err)
+			if errors.Is(err, transport.ErrRefused) { // copying files takes time
+				delete(kept, name)
+			}
+			continue
+		}
+		m.log.Info("promoted to voter", "node", name)
+		delete(kept, name)
+	}
+}
+
+// giveVote promotes s, once it holds all files.
+func (m *Manager) giveVote(s raft.Server) error {
+	ctx, cancel := context.WithTimeout(m.ctx, ChangeTimeout)
+	defer cancel()
+	name := string(s.ID)
+	return m.node.ChangeVoters(ctx, &Change{Action: ActionPromote, Name: name}, func() error {
+		if now, err := m.Find(name); err != nil || now != s || m.Demoted(name) {
+			return fmt.Errorf("%w: %q was changed in the meantime", transport.ErrRefused, name)
+		}
+		return m.changed(ActionPromote, s.ID, m.node.Await(ctx, m.Raft().AddVoter(s.ID, s.Address, 0, transport.CallTimeout)))
+	})
+}
+
+// autopilot removes at most one dead member.
+func (m *Manager) autopilot() {
+	if !m.cfg.RemoveDead || time.Since(m.pilot.removed) < pilotPause && !m.pilot.removed.IsZero() {
+		return
+	}
+	for _, s := range m.Servers() {
+		name := string(s.ID)
+		if name == m.name || !m.monitor.Dead(name, m.cfg.DeadAfter) {
+			continue
+		}
+		if s.Suffrage == raft.Voter && m.Voters()-1 < m.cfg.MinVoters {
+			continue // too few voters would be left
+		}
+		ctx, cancel := context.WithTimeout(m.ctx, transport.CallTimeout)
+		action := ActionRemove
+		if m.cfg.LostAfter > 0 { // its machine may come back with an empty folder
+			action = ActionReplace
+		}
+		done, err := m.Change(ctx, &Change{Action: action, Name: name})
+		cancel()
+		if err != nil {
+			m.log.Warn("cannot remove a dead member", "node", name, "error", err)
+			continue
+		}
+		m.log.Warn("removed by the autopilot", "node", name, "done", done)
+		m.pilot.removed = time.Now()
+		return
+	}
+}

@@ -1,0 +1,190 @@
+package cluster
+
+import (
+	"errors"
+	"io"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// raftTransport is Raft's own network transport, with some messages answered or refused by this node
+// before Raft sees them.
+//
+// When the node stops, raftTransport also waits for heartbeats that are still being handled. Raft
+// handles a heartbeat in the goroutine of its connection, and writes down the term in it if that is
+// new. If the log is already closed, the library panics, because its own shutdown does not wait for
+// these goroutines.
+type raftTransport struct {
+	*raft.NetworkTransport
+	n   *Node
+	rpc chan raft.RPC // messages for Raft
+
+	mu     sync.RWMutex // each heartbeat holds it for reading
+	closed bool
+	handle func(raft.RPC)
+}
+
+var (
+	// errYields means that this node lets others lead.
+	errYields     = errors.New("cluster: no space on the disk, so another node should lead")
+	errRebuilding = errors.New("cluster: this node is being rebuilt, so it neither votes nor stands for election")
+)
+
+// barred reports whether this node takes no part in elections because it is being rebuilt.
+func (t *raftTransport) barred() bool { return !t.n.caughtUp.Load() && t.n.ident.Get().Rebuilding }
+
+// Consumer is part of raft.Transport.
+func (t *raftTransport) Consumer() <-chan raft.RPC { return t.rpc }
+
+// listen passes messages to Raft, except those that answer handles.
+func (t *raftTransport) listen() {
+	for {
+		select {
+		case rpc := <-t.NetworkTransport.Consumer():
+			if t.answer(&rpc) {
+				continue
+			}
+			select {
+			case t.rpc <- rpc:
+			case <-t.n.ctx.Done():
+				rpc.Respond(nil, raft.ErrRaftShutdown)
+			}
+		case <-t.n.ctx.Done():
+			return
+		}
+	}
+}
+
+func (t *raftTransport) answer(rpc *raft.RPC) bool {
+	switch r := rpc.Command.(type) {
+	case *raft.RequestVoteRequest, *raft.RequestPreVoteRequest:
+		if t.barred() {
+			rpc.Respond(nil, errRebuilding)
+			return true
+		}
+	case *raft.AppendEntriesRequest:
+		t.skipCovered(r)
+	case *raft.InstallSnapshotRequest:
+		rpc.Reader = &watchedReader{rpc.Reader, t.n.cfg.StallTimeout, t.n.mux.CloseConns}
+		return t.answerSnapshot(rpc, r)
+	}
+	return false
+}
+
+// skipCovered takes out of a message what this node's snapshot covers: it is committed, so the
+// leader has the same. Raft would look for it in the log, where it no longer is, and refuse the
+// message. The leader would then send its snapshot, hear that this node has it, and send the same
+// message again, forever.
+func (t *raftTransport) skipCovered(r *raft.AppendEntriesRequest) {
+	if r.PrevLogEntry == 0 || !t.n.logs.Covers(r.PrevLogEntry) {
+		return
+	}
+	// Only Raft changes the log, and after this it has nothing else to do.
+	if t.waitForRaft(); !t.n.logs.Covers(r.PrevLogEntry) {
+		return
+	}
+	covered := 0
+	for covered < len(r.Entries) && t.n.logs.Covers(r.Entries[covered].Index) {
+		covered++
+	}
+	r.PrevLogEntry, r.PrevLogTerm, r.Entries = 0, 0, r.Entries[covered:]
+}
+
+// watchedReader reads a snapshot from a leader. While Raft reads, it neither votes nor answers. So
+// if nothing arrives for limit, because the leader's machine is gone, cut has to end the connection.
+// The operating system would notice only after minutes.
+type watchedReader struct {
+	io.Reader
+	limit time.Duration
+	cut   func()
+}
+
+// Read is part of io.Reader.
+func (w *watchedReader) Read(p []byte) (int, error) {
+	defer time.AfterFunc(w.limit, w.cut).Stop()
+	return w.Reader.Read(p)
+}
+
+// answerSnapshot reports a snapshot as installed, without installing it, if this node already has
+// its content (Raft paper, figure 13). A leader sends a snapshot twice if it gets no answer to the
+// first one, or if it sends one for the old member and one for the new member with this name. Raft
+// would install it again: it would return to the earlier state and members, drop the entries behind
+// the snapshot, and still acknowledge them.
+func (t *raftTransport) answerSnapshot(rpc *raft.RPC, r *raft.InstallSnapshotRequest) bool {
+	made := t.n.members.Raft()
+	if made == nil {
+		return false
+	}
+	if t.waitForRaft(); r.Term != made.CurrentTerm() || !t.n.logs.Continues(r.LastLogIndex, r.LastLogTerm) {
+		return false
+	}
+	_, err := io.Copy(io.Discard, rpc.Reader)
+	rpc.Respond(&raft.InstallSnapshotResponse{
+		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(t.n.cfg.Name), Addr: []byte(t.n.addr)},
+		Term:      r.Term, Success: err == nil,
+	}, err)
+	return true
+}
+
+// waitForRaft returns once Raft has handled all messages that it received before. Raft handles one
+// message after another, and answers a message with an old term at once.
+func (t *raftTransport) waitForRaft() {
+	done := make(chan raft.RPCResponse, 1)
+	request := &raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}
+	select {
+	case t.rpc <- raft.RPC{Command: request, RespChan: done}:
+	case <-t.n.ctx.Done():
+		return
+	}
+	select {
+	case <-done:
+	case <-t.n.ctx.Done():
+	}
+}
+
+// RequestVote is part of raft.Transport.
+func (t *raftTransport) RequestVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
+	if t.barred() {
+		return errRebuilding
+	}
+	return t.NetworkTransport.RequestVote(id, target, args, resp)
+}
+
+// RequestPreVote is part of raft.WithPreVote. Every attempt to become the leader begins with it.
+func (t *raftTransport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
+	switch {
+	case t.barred():
+		return errRebuilding
+	case !t.n.watchdog.StandsForElection():
+		return errYields
+	}
+	return t.NetworkTransport.RequestPreVote(id, target, args, resp)
+}
+
+// SetHeartbeatHandler is part of raft.Transport.
+func (t *raftTransport) SetHeartbeatHandler(handle func(raft.RPC)) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.handle = handle
+	t.NetworkTransport.SetHeartbeatHandler(t.heartbeat)
+}
+
+// heartbeat passes a heartbeat to Raft, unless the node is stopping.
+func (t *raftTransport) heartbeat(rpc raft.RPC) {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	if t.closed {
+		rpc.Respond(nil, raft.ErrRaftShutdown)
+		return
+	}
+	t.handle(rpc)
+}
+
+// refuseHeartbeats waits for the heartbeats that are being handled. After it returns, no more are.
+func (t *raftTransport) refuseHeartbeats() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.closed = true
+}
