@@ -331,7 +331,7 @@ func (r *runner) putBack(key string, after fsm.Revision) {
 		return
 	}
 	is := func(x *partition) bool { return x == l }
-	r.ready, r.retry, r.tied = slices.DeleteFunc(r.ready, is), slices.DeleteFunc(r.retry, is), slices.DeleteFunc(r.tied, is)
+	r.ready, r.retry, r.blocked = slices.DeleteFunc(r.ready, is), slices.DeleteFunc(r.retry, is), slices.DeleteFunc(r.blocked, is)
 	if i := slices.IndexFunc(r.waiting, is); i >= 0 {
 		heap.Remove(&r.waiting, i)
 	}

@@ -64,7 +64,7 @@ func (r *runner) save(ctx context.Context) {
 	}
 	r.unsaved, r.looked = false, time.Now()
 	p := r.progress()
-	if p.equal(r.logged) || r.ahead != nil && !r.moved && time.Since(r.idle) < declaredSave {
+	if p.equal(r.logged) || r.hint != nil && !r.moved && time.Since(r.idle) < declaredSave {
 		return
 	}
 	r.moved, r.idle = false, time.Now()

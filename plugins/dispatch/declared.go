@@ -15,10 +15,10 @@ import (
 	"quinto/plugins"
 )
 
-// scout reads the event log once for all declared notifiers, in one term. It tells each of them
+// scanner reads the event log once for all declared notifiers, in one term. It tells each of them
 // where its events are, starts new notifiers, and ends those that are no longer declared. So
 // hundreds of notifiers that have nothing to do read nothing.
-type scout struct {
+type scanner struct {
 	d       *Dispatcher
 	log     interface{ Warn(string, ...any) }
 	term    uint64
@@ -39,17 +39,17 @@ type declaredRunner struct {
 	end context.CancelFunc
 }
 
-// ahead is what the scout told one runner.
-type ahead struct {
-	scout *scout
-	wake  chan struct{} // has a value when there is something new
+// hint is what the scanner told one runner.
+type hint struct {
+	scanner *scanner
+	wake    chan struct{} // has a value when there is something new
 
 	mu          sync.Mutex
 	first, last fsm.Revision // of the events found since take; 0: none
 }
 
 // note records that the event at revision r is for this runner.
-func (a *ahead) note(r fsm.Revision) {
+func (a *hint) note(r fsm.Revision) {
 	a.mu.Lock()
 	if a.first == 0 {
 		a.first = r
@@ -58,7 +58,7 @@ func (a *ahead) note(r fsm.Revision) {
 	a.mu.Unlock()
 }
 
-func (a *ahead) ring() {
+func (a *hint) ring() {
 	select {
 	case a.wake <- struct{}{}:
 	default:
@@ -66,8 +66,8 @@ func (a *ahead) ring() {
 }
 
 // take returns the range of the noted events, and the revision up to which there are no others.
-func (a *ahead) take() (first, last, sorted fsm.Revision) {
-	sorted = fsm.Revision(a.scout.sorted.Load()) // read first: all events up to it were noted
+func (a *hint) take() (first, last, sorted fsm.Revision) {
+	sorted = fsm.Revision(a.scanner.sorted.Load()) // read first: all events up to it were noted
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	first, last = a.first, a.last
@@ -78,10 +78,10 @@ func (a *ahead) take() (first, last, sorted fsm.Revision) {
 // skip moves the frontier of a declared notifier over events that are not for it, once it has
 // read all that were noted.
 func (r *runner) skip() {
-	if r.ahead == nil || r.frontier < r.readTo {
+	if r.hint == nil || r.frontier < r.readTo {
 		return
 	}
-	first, last, sorted := r.ahead.take()
+	first, last, sorted := r.hint.take()
 	if last <= r.frontier {
 		r.frontier = max(r.frontier, sorted)
 		return
@@ -111,9 +111,9 @@ func (d *Dispatcher) declared(v *fsm.View) (map[string]plugins.ScopedNotifier, [
 	return all, tidy, nil
 }
 
-// follow runs a scout until ctx ends or the dispatcher closes.
+// follow runs a scanner until ctx ends or the dispatcher closes.
 func (d *Dispatcher) follow(ctx context.Context, term uint64, cluster string) {
-	s := &scout{d: d, log: d.log, term: term, cluster: cluster, stale: true, running: map[string]*declaredRunner{}, scopes: map[fsm.Path][]*runner{}}
+	s := &scanner{d: d, log: d.log, term: term, cluster: cluster, stale: true, running: map[string]*declaredRunner{}, scopes: map[fsm.Path][]*runner{}}
 	defer s.wg.Wait()
 	retry := time.NewTicker(errorPause)
 	defer retry.Stop()
@@ -141,7 +141,7 @@ func (d *Dispatcher) follow(ctx context.Context, term uint64, cluster string) {
 
 // look sorts a part of the log, and checks the declarations if they may have changed. more means
 // that there is more to sort now.
-func (s *scout) look(ctx context.Context) (more bool, err error) {
+func (s *scanner) look(ctx context.Context) (more bool, err error) {
 	v, err := s.d.view(s.term)
 	if err != nil {
 		return false, err
@@ -161,7 +161,7 @@ func (s *scout) look(ctx context.Context) (more bool, err error) {
 
 // sort tells the runners about a part of the log. It stops after a change of declarations,
 // because later events may be for a new notifier.
-func (s *scout) sort(v *fsm.View) error {
+func (s *scanner) sort(v *fsm.View) error {
 	end, read := v.Revision(), 0
 	found := map[*runner]bool{}
 	err := v.Events(max(s.at, v.EventFloor()), func(e *fsm.Event) bool {
@@ -179,19 +179,19 @@ func (s *scout) sort(v *fsm.View) error {
 	s.at = max(s.at, end)
 	s.sorted.Store(uint64(s.at))
 	for r := range found {
-		r.ahead.ring()
+		r.hint.ring()
 	}
 	return nil
 }
 
 // spot notes e for the runners whose notifiers match it.
-func (s *scout) spot(e *fsm.Event, found map[*runner]bool) {
+func (s *scanner) spot(e *fsm.Event, found map[*runner]bool) {
 	at := fsm.Path("")
 	plugins.Segments(e.Path, func(plural, id string) bool {
 		at = at.Child(plural).Child(id)
 		for _, r := range s.scopes[at] {
 			if r.matches(e) {
-				r.ahead.note(e.Revision)
+				r.hint.note(e.Revision)
 				found[r] = true
 			}
 		}
@@ -200,7 +200,7 @@ func (s *scout) spot(e *fsm.Event, found map[*runner]bool) {
 }
 
 // sync starts and ends runners, so that there is one for each notifier that v declares.
-func (s *scout) sync(ctx context.Context, v *fsm.View) error {
+func (s *scanner) sync(ctx context.Context, v *fsm.View) error {
 	v.Record() // the operations that clean up depend on what is read here
 	wanted, tidy, err := s.d.declared(v)
 	if err != nil {
@@ -263,7 +263,7 @@ func (s *scout) sync(ctx context.Context, v *fsm.View) error {
 }
 
 // start begins to deliver to n, unless a runner already does.
-func (s *scout) start(ctx context.Context, n plugins.ScopedNotifier, from fsm.Notifier) {
+func (s *scanner) start(ctx context.Context, n plugins.ScopedNotifier, from fsm.Notifier) {
 	if s.running[n.Name()] != nil {
 		return
 	}
@@ -272,10 +272,10 @@ func (s *scout) start(ctx context.Context, n plugins.ScopedNotifier, from fsm.No
 	}
 	r := newBoundedRunner(s.d, n, s.term, s.cluster, from, bounds{min(declaredWorkers, s.d.o.Workers), min(declaredEvents, s.d.o.QueueEvents), declaredPartitions})
 	r.metric = "listeners.declared.seconds" // one metric for all, because names come and go
-	r.ahead = &ahead{scout: s, wake: make(chan struct{}, 1)}
+	r.hint = &hint{scanner: s, wake: make(chan struct{}, 1)}
 	r.idle = time.Now().Add(-rand.N(declaredSave)) // so that they do not all save at the same time
 	r.readTo = fsm.Revision(s.sorted.Load())       // it reads earlier events itself
-	r.ahead.ring()
+	r.hint.ring()
 	inner, end := context.WithCancel(ctx)
 	s.running[n.Name()] = &declaredRunner{r, end}
 	s.d.addRunner(r)
@@ -287,7 +287,7 @@ func (s *scout) start(ctx context.Context, n plugins.ScopedNotifier, from fsm.No
 }
 
 // ended stops a runner, and reports whether it has ended.
-func (s *scout) ended(name string) bool {
+func (s *scanner) ended(name string) bool {
 	r := s.running[name]
 	if r == nil {
 		return true
@@ -303,7 +303,7 @@ func (s *scout) ended(name string) bool {
 	}
 }
 
-func (s *scout) index() {
+func (s *scanner) index() {
 	clear(s.scopes)
 	for _, r := range s.running {
 		if n, ok := r.n.(plugins.ScopedNotifier); ok {

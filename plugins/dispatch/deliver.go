@@ -73,10 +73,10 @@ func (r *runner) deliver(ctx context.Context, j job) (err error) {
 	d := plugins.Delivery{Notifier: r.name, Cluster: r.cluster, Event: j.event, Attempt: j.attempt,
 		ID: plugins.DeliveryID(r.cluster, r.name, j.event.Revision)}
 	if g, ok := r.n.(plugins.GroupNotifier); ok && g.Grouped() {
-		var ties []tie
-		d.Impacted, ties, err = r.group(j.event)
-		if err == nil && len(ties) > 0 && !j.free {
-			err = &tiedError{ties}
+		var dependencies []dependency
+		d.Impacted, dependencies, err = r.group(j.event)
+		if err == nil && len(dependencies) > 0 && !j.free {
+			err = &blockedError{dependencies}
 		}
 		if err != nil || d.Impacted == nil {
 			return err

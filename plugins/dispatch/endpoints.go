@@ -19,8 +19,8 @@ import (
 // request gives up.
 const testTimeout = 8 * time.Second
 
-// steering has the commands that POST /__hooks__/NAME/COMMAND accepts.
-var steering = []string{CommandPause, CommandResume, CommandRetry, CommandReplay, CommandRedeliver, CommandTest, CommandForget}
+// commandNames has the commands that POST /__hooks__/NAME/COMMAND accepts.
+var commandNames = []string{CommandPause, CommandResume, CommandRetry, CommandReplay, CommandRedeliver, CommandTest, CommandForget}
 
 // Routes returns the endpoints of event listeners. GET /__hooks__ shows the same as `quinto
 // hooks`, to Options.Watchers and Options.Operators. POST gives the same commands, and is only for
@@ -28,7 +28,7 @@ var steering = []string{CommandPause, CommandResume, CommandRetry, CommandReplay
 // who may write a bucket or a collection see the webhooks that its metadata declares.
 func (d *Dispatcher) Routes() []plugins.Route {
 	var all []plugins.Route
-	for _, do := range steering {
+	for _, do := range commandNames {
 		all = append(all, plugins.Route{Method: http.MethodPost, Path: "/__hooks__/:name/" + do, Name: "hook-" + do,
 			Plan: func(ctx context.Context, r *plugins.RouteRequest) (*plugins.RoutePlan, error) {
 				return d.planCommand(ctx, r, do)

@@ -12,9 +12,9 @@ import (
 // group returns what a GroupNotifier gets for e: all objects of its group, beginning with e's.
 // It returns nil if e belongs to the group of an earlier event. Only the log decides this, and
 // it always has whole transactions. So every leader forms the same groups, wherever it
-// continues. ties is what e's partition must wait for if the groups of the request have several
-// partitions. Errors: those of bodies.
-func (r *runner) group(e *fsm.Event) (all []plugins.Impacted, ties []tie, err error) {
+// continues. dependencies is what e's partition must wait for if the groups of the request have
+// several partitions. Errors: those of bodies.
+func (r *runner) group(e *fsm.Event) (all []plugins.Impacted, dependencies []dependency, err error) {
 	v, err := r.d.view(r.term)
 	if err != nil {
 		return nil, nil, fmt.Errorf("%w: %w", errFenced, err)
@@ -24,9 +24,9 @@ func (r *runner) group(e *fsm.Event) (all []plugins.Impacted, ties []tie, err er
 	from := e.Revision - min(e.Revision, fsm.Revision(min(e.Position, plugins.MaxImpacted))+1)
 	own := r.n.Partition(e)
 	var firsts []*fsm.Event // the first event of each group of the request
-	wait := func(one tie) {
-		if one.key != own && !slices.Contains(ties, one) {
-			ties = append(ties, one)
+	wait := func(one dependency) {
+		if one.key != own && !slices.Contains(dependencies, one) {
+			dependencies = append(dependencies, one)
 		}
 	}
 	var failed error
@@ -48,13 +48,13 @@ func (r *runner) group(e *fsm.Event) (all []plugins.Impacted, ties []tie, err er
 			return true
 		case first.Revision < e.Revision:
 			if other.Revision == e.Revision || partition == own { // a group of another partition that has an object in this one
-				wait(tie{r.n.Partition(first), first.Revision})
+				wait(dependency{r.n.Partition(first), first.Revision})
 			}
 			return other.Revision != e.Revision
 		case first.Revision != e.Revision:
 			return true
 		}
-		wait(tie{partition, e.Revision - 1})
+		wait(dependency{partition, e.Revision - 1})
 		one := plugins.Impacted{Event: other}
 		if one.Old, one.New, failed = bodiesOf(v, other); failed == nil {
 			all = append(all, one)
@@ -66,5 +66,5 @@ func (r *runner) group(e *fsm.Event) (all []plugins.Impacted, ties []tie, err er
 	if errors.Is(err, fsm.ErrTrimmed) || e.Revision <= v.EventFloor() {
 		return nil, nil, errGone
 	}
-	return all, ties, errors.Join(err, failed)
+	return all, dependencies, errors.Join(err, failed)
 }

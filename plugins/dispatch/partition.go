@@ -14,7 +14,7 @@ const (
 	partitionReady                         // in runner.ready or runner.retry
 	partitionSending                       // with a worker
 	partitionWaiting                       // in runner.waiting until due
-	partitionTied                          // in runner.tied until other partitions have caught up
+	partitionBlocked                       // in runner.blocked until other partitions have caught up
 )
 
 // partition is a sequence of events that must be delivered in order. The runner forgets a partition
@@ -39,8 +39,8 @@ type partition struct {
 	back     fsm.Revision
 	needs    bool // is in runner.needy
 
-	ties []tie        // what it waits for
-	free fsm.Revision // revision of the head, once it has waited for its ties
+	dependencies []dependency // what it waits for
+	free         fsm.Revision // revision of the head, once it has waited for its dependencies
 }
 
 // position returns the revision up to which everything in the partition is delivered.

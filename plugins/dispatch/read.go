@@ -10,7 +10,7 @@ import (
 // read fills the partitions with a bounded number of events from the log, and reports whether there
 // is more to read now.
 func (r *runner) read() bool {
-	if r.skip(); !r.beyond(r.readTo) && len(r.needy) == 0 && r.ahead != nil {
+	if r.skip(); !r.beyond(r.readTo) && len(r.needy) == 0 && r.hint != nil {
 		return false
 	}
 	v, err := r.d.view(r.term)
@@ -37,7 +37,7 @@ func (r *runner) read() bool {
 // beyond reports whether there may be events above the frontier, up to the log's last revision
 // end, and room for them.
 func (r *runner) beyond(end fsm.Revision) bool {
-	if r.ahead != nil {
+	if r.hint != nil {
 		end = min(end, r.readTo)
 	}
 	return r.frontier < end && !r.full()
@@ -56,11 +56,11 @@ func (r *runner) full() bool {
 	return r.queued >= r.bounds.events || len(r.partitions) >= r.bounds.partitions
 }
 
-// room returns how many events a partition may keep in memory. A partition that fails or is tied
+// room returns how many events a partition may keep in memory. A partition that fails or is blocked
 // only keeps its head. While the memory is full, every partition only keeps its head, so that
 // failing partitions cannot stop the others.
 func (r *runner) room(l *partition) int {
-	if l.failures > 0 || l.state == partitionTied || r.queued >= r.bounds.events {
+	if l.failures > 0 || l.state == partitionBlocked || r.queued >= r.bounds.events {
 		return 1
 	}
 	return r.d.o.PartitionEvents
@@ -81,7 +81,7 @@ func (r *runner) forward(v *fsm.View) error {
 		r.frontier = v.EventFloor()
 	}
 	end, read := v.Revision(), 0
-	if r.ahead != nil {
+	if r.hint != nil {
 		end = min(end, r.readTo)
 	}
 	last := end

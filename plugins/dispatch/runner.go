@@ -33,7 +33,7 @@ type runner struct {
 	cluster string
 
 	bounds bounds
-	ahead  *ahead       // where the events of a declared notifier are; nil: it reads all events
+	hint   *hint        // where the events of a declared notifier are; nil: it reads all events
 	readTo fsm.Revision // for a declared notifier: nothing to read when the frontier is above it
 	moved  bool         // something was delivered, or failed, since the last cursor entry
 	idle   time.Time    // time of the last cursor entry
@@ -45,7 +45,7 @@ type runner struct {
 	retry      []*partition // heads that failed and are due now
 	needy      []*partition // behind, with room in the queue
 	waiting    waiting
-	tied       []*partition // waiting for other partitions
+	blocked    []*partition // waiting for other partitions
 	passes     uint64
 	catchUp    bool // whose turn it is, if there is something to read beyond the frontier and for partitions behind it
 
@@ -223,8 +223,8 @@ func (r *runner) news() <-chan struct{} {
 	if r.full() || r.stopped || time.Now().Before(r.broken) {
 		return nil
 	}
-	if r.ahead != nil {
-		return r.ahead.wake
+	if r.hint != nil {
+		return r.hint.wake
 	}
 	if r.changed == nil {
 		r.changed = r.d.o.State.Changed(r.frontier)
@@ -296,12 +296,12 @@ func (r *runner) settle(res result) {
 		r.retrying--
 	}
 	r.note(&res)
-	var tied *tiedError
+	var blocked *blockedError
 	switch {
 	case l.rewound:
 		r.restart(l, min(l.back, l.queue[0].Revision-1))
-	case errors.As(res.err, &tied):
-		r.tie(l, tied.ties)
+	case errors.As(res.err, &blocked):
+		r.block(l, blocked.dependencies)
 	case errors.Is(res.err, errFenced):
 		// Not delivered, but not because of the receiver: the term ends, or the state could not
 		// be read for a moment.

@@ -72,7 +72,7 @@ func TestGroupOfSeveralPartitions(t *testing.T) {
 }
 
 // A partition that waits for a failing one takes no more memory than the failing one.
-func TestTiedPartitionDelaysNoOther(t *testing.T) {
+func TestBlockedPartitionDelaysNoOther(t *testing.T) {
 	c, n, r, broken := failingAt(t, record(2, 0), errors.New("not now"))
 	o := quick(n, grouping{r})
 	o.QueueEvents = 4
@@ -91,10 +91,10 @@ func TestTiedPartitionDelaysNoOther(t *testing.T) {
 	}
 	until(t, "another partition is served", taken(record(4, 1)))
 	if taken(collection(1))() || taken(record(1, 9))() {
-		t.Error("the tied partition did not wait")
+		t.Error("the blocked partition did not wait")
 	}
 	broken.Store(false)
-	until(t, "all of the tied partition is taken", taken(record(1, 9)))
+	until(t, "all of the blocked partition is taken", taken(record(1, 9)))
 }
 
 // Many requests change collections and their records. The deliveries have the same groups as in

@@ -7,8 +7,8 @@ import (
 	"quinto/fsm"
 )
 
-// tie is something that a partition waits for before its head is sent: another partition must be
-// delivered up to a revision.
+// dependency is something that a partition waits for before its head is sent: another partition
+// must be delivered up to a revision.
 //
 // In Kinto, one group can have objects of several partitions, for example when one request creates
 // two collections. The group is one delivery, in the place of its first object, and the order
@@ -16,31 +16,31 @@ import (
 // partitions have delivered everything before the group. The other partitions wait until the group
 // is delivered. A partition only waits for smaller revisions, so partitions can never wait for each
 // other in a circle.
-type tie struct {
+type dependency struct {
 	key  string
 	upTo fsm.Revision
 }
 
-// tiedError means that a worker sent nothing, because the partition must wait for others.
-type tiedError struct{ ties []tie }
+// blockedError means that a worker sent nothing, because the partition must wait for others.
+type blockedError struct{ dependencies []dependency }
 
 // Error implements error.
-func (e *tiedError) Error() string {
-	return fmt.Sprintf("dispatch: waits for %d partitions", len(e.ties))
+func (e *blockedError) Error() string {
+	return fmt.Sprintf("dispatch: waits for %d partitions", len(e.dependencies))
 }
 
-// tie makes l wait. The partitions that it waits for may fail, so l takes no more memory than a
+// block makes l wait. The partitions that it waits for may fail, so l takes no more memory than a
 // failing partition.
-func (r *runner) tie(l *partition, ties []tie) {
+func (r *runner) block(l *partition, dependencies []dependency) {
 	r.keepHead(l)
-	l.ties, l.state = ties, partitionTied
-	r.tied = append(r.tied, l)
+	l.dependencies, l.state = dependencies, partitionBlocked
+	r.blocked = append(r.blocked, l)
 }
 
 // release lets partitions continue that no longer have to wait.
 func (r *runner) release() {
-	r.tied = slices.DeleteFunc(r.tied, func(l *partition) bool {
-		for _, t := range l.ties {
+	r.blocked = slices.DeleteFunc(r.blocked, func(l *partition) bool {
+		for _, t := range l.dependencies {
 			at := r.frontier
 			if other := r.partitions[t.key]; other != nil {
 				at = other.position(r.frontier)
@@ -49,7 +49,7 @@ func (r *runner) release() {
 				return false
 			}
 		}
-		l.free, l.ties, l.state = l.queue[0].Revision, nil, partitionReady
+		l.free, l.dependencies, l.state = l.queue[0].Revision, nil, partitionReady
 		if l.failures > 0 {
 			r.retry = append(r.retry, l)
 		} else {
