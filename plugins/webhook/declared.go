@@ -22,11 +22,11 @@ type declared struct {
 	sender   *poster
 	id, name string
 	scope    fsm.Path
-	now      atomic.Pointer[terms]
+	now      atomic.Pointer[config]
 }
 
-// terms are the current values from the metadata.
-type terms struct {
+// config has the current values from the metadata.
+type config struct {
 	text    string // text of the definition, to notice changes
 	url     *url.URL
 	signers outbound.Signers
@@ -39,7 +39,7 @@ func (h *declared) set(d *definition) error {
 	if t := h.now.Load(); t != nil && t.text == text {
 		return nil
 	}
-	t := &terms{text: text}
+	t := &config{text: text}
 	var err error
 	if t.url, err = outbound.ParseURL(d.URL); err != nil {
 		return err

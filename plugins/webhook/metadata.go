@@ -56,7 +56,7 @@ type Metadata struct {
 	mu    sync.Mutex
 	known map[string]*declared // by the notifier's name
 
-	promises promises
+	reservations reservations
 }
 
 // Provision reads the settings webhooks.*.

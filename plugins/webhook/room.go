@@ -12,17 +12,17 @@ import (
 	"quinto/plugins"
 )
 
-// promiseFor is how long an allowed write may take until its hooks are in the state.
-const promiseFor = 5 * time.Second
+// reservationTTL is how long an allowed write may take until its hooks are in the state.
+const reservationTTL = 5 * time.Second
 
-// promises are the hooks of allowed writes that may not be in the state yet. Without them, many
+// reservations are the hooks of allowed writes that may not be in the state yet. Without them, many
 // simultaneous writes would all see the same free places.
-type promises struct {
+type reservations struct {
 	mu  sync.Mutex
-	all map[fsm.Path]promise
+	all map[fsm.Path]reservation
 }
 
-type promise struct {
+type reservation struct {
 	by          string
 	hooks, more int64 // hooks of the object, and how many of them are new
 	until       time.Time
@@ -31,7 +31,7 @@ type promise struct {
 
 // missing counts the hooks that rows, read at a revision, do not have yet, and how many of them
 // belong to user. Other requests may use newer or older states. The caller holds the lock.
-func (p *promises) missing(rows map[fsm.Path]int64, at fsm.Revision, user string) (all, own int64) {
+func (p *reservations) missing(rows map[fsm.Path]int64, at fsm.Revision, user string) (all, own int64) {
 	for path, one := range p.all {
 		there := rows[path] >= one.hooks
 		if there && at > one.asked && (one.seen == 0 || at < one.seen) { // in the state, and not only in this request
@@ -57,8 +57,8 @@ func (m *Metadata) room(settings fsm.SettingReader, c *plugins.Change, now, befo
 	if now <= before {
 		return nil
 	}
-	m.promises.mu.Lock()
-	defer m.promises.mu.Unlock()
+	m.reservations.mu.Lock()
+	defer m.reservations.mu.Unlock()
 	var failed error
 	var all, own int64
 	rows := map[fsm.Path]int64{}
@@ -77,20 +77,20 @@ func (m *Metadata) room(settings fsm.SettingReader, c *plugins.Change, now, befo
 	if err := errors.Join(err, failed); err != nil {
 		return err
 	}
-	delete(m.promises.all, c.Path) // this write is planned again, or comes after that one
+	delete(m.reservations.all, c.Path) // this write is planned again, or comes after that one
 	at := c.View.Revision()
-	promised, his := m.promises.missing(rows, at, c.UserID)
-	all, own = all+promised, own+his
+	reserved, his := m.reservations.missing(rows, at, c.UserID)
+	all, own = all+reserved, own+his
 	switch free := m.most - all; {
 	case now-before > free:
 		return refusal("This server allows at most %d webhooks in metadata (webhooks.max_hooks).", m.most)
 	case own >= free:
 		return refusal("You have already declared %d webhooks in metadata. The remaining ones are reserved for others (webhooks.max_hooks).", own)
 	}
-	if m.promises.all == nil {
-		m.promises.all = map[fsm.Path]promise{}
+	if m.reservations.all == nil {
+		m.reservations.all = map[fsm.Path]reservation{}
 	}
-	m.promises.all[c.Path] = promise{by: c.UserID, hooks: now, more: now - before, until: time.Now().Add(promiseFor), asked: at}
+	m.reservations.all[c.Path] = reservation{by: c.UserID, hooks: now, more: now - before, until: time.Now().Add(reservationTTL), asked: at}
 	return nil
 }
 
