@@ -41,9 +41,9 @@ type Queue struct {
 	mu        sync.Mutex
 	free      int       // above 0 only if nobody is waiting
 	all       list.List // of *waiter, the oldest first
-	root      claimant  // parent of the addresses
-	addresses map[uint64]*claimant
-	users     map[Who]*claimant
+	root      flow      // parent of the addresses
+	addresses map[uint64]*flow
+	users     map[Who]*flow
 	given     uint // slots given to somebody who was waiting
 	order     uint64
 	// unit is what a second of use counts. It doubles in each halfLife, so earlier use counts
@@ -64,41 +64,41 @@ func ForProcessors() *Queue {
 	return s
 }
 
-// claimant is an address or one of its users.
-type claimant struct {
-	parent  *claimant // a user's address, or the root for an address
+// flow is an address or one of its users.
+type flow struct {
+	parent  *flow     // a user's address, or the root for an address
 	used    float64   // in units of its time
 	order   uint64    // among those with equal use, the lowest goes first
 	at      int       // index in parent.waiting; -1: it is not waiting
-	waiting claimants // claimants below that are waiting
+	waiting flows     // flows below that are waiting
 	turns   list.List // of a user: of *waiter, the oldest first
 	users   int       // of an address: number of its users
 }
 
 // waits reports whether p, or anybody below it, is waiting.
-func (p *claimant) waits() bool { return p.turns.Len() > 0 || len(p.waiting) > 0 }
+func (p *flow) waits() bool { return p.turns.Len() > 0 || len(p.waiting) > 0 }
 
-// claimants is a heap of those who are waiting. The one who has used least comes first.
-type claimants []*claimant
+// flows is a heap of those who are waiting. The one who has used least comes first.
+type flows []*flow
 
-func (h claimants) Len() int { return len(h) }
-func (h claimants) Less(i, j int) bool {
+func (h flows) Len() int { return len(h) }
+func (h flows) Less(i, j int) bool {
 	return h[i].used < h[j].used || h[i].used == h[j].used && h[i].order < h[j].order
 }
-func (h claimants) Swap(i, j int) {
+func (h flows) Swap(i, j int) {
 	h[i], h[j] = h[j], h[i]
 	h[i].at, h[j].at = i, j
 }
 
 // Push implements heap.Interface.
-func (h *claimants) Push(x any) {
-	p := x.(*claimant)
+func (h *flows) Push(x any) {
+	p := x.(*flow)
 	p.at = len(*h)
 	*h = append(*h, p)
 }
 
 // Pop implements heap.Interface.
-func (h *claimants) Pop() any {
+func (h *flows) Pop() any {
 	last := len(*h) - 1
 	p := (*h)[last]
 	(*h)[last], p.at = nil, -1
@@ -108,7 +108,7 @@ func (h *claimants) Pop() any {
 
 // waiter is one turn that waits for a slot.
 type waiter struct {
-	user     *claimant
+	user     *flow
 	own, all *list.Element // in user.turns and Queue.all
 	ready    chan struct{} // closed when it has a slot
 }
@@ -131,7 +131,7 @@ func (s *Queue) Charge(who Who, cost time.Duration) {
 	s.charge(s.user(who), cost)
 }
 
-func (s *Queue) charge(u *claimant, cost time.Duration) {
+func (s *Queue) charge(u *flow, cost time.Duration) {
 	s.age()
 	for p := u; p.parent != nil; p = p.parent {
 		p.used += cost.Seconds() * s.unit
@@ -161,8 +161,8 @@ func (s *Queue) age() {
 	s.unit = 1
 }
 
-// user returns the claimant for who. It makes one if there is none.
-func (s *Queue) user(who Who) *claimant {
+// user returns the flow for who. It makes one if there is none.
+func (s *Queue) user(who Who) *flow {
 	u := s.users[who]
 	if u == nil && len(s.users) >= MaxNames && !s.forget() {
 		who = Who{}
@@ -172,15 +172,15 @@ func (s *Queue) user(who Who) *claimant {
 		return u
 	}
 	if s.users == nil {
-		s.users, s.addresses = map[Who]*claimant{}, map[uint64]*claimant{}
+		s.users, s.addresses = map[Who]*flow{}, map[uint64]*flow{}
 	}
 	a := s.addresses[who.site()]
 	if a == nil {
-		a = &claimant{parent: &s.root, at: -1}
+		a = &flow{parent: &s.root, at: -1}
 		s.addresses[who.site()] = a
 	}
 	a.users++
-	u = &claimant{parent: a, at: -1}
+	u = &flow{parent: a, at: -1}
 	s.users[who] = u
 	return u
 }
@@ -189,7 +189,7 @@ func (s *Queue) user(who Who) *claimant {
 // has used least, who loses nothing by that. It returns false if there is none.
 func (s *Queue) forget() bool {
 	var least Who
-	var found *claimant
+	var found *flow
 	seen := 0
 	for who, u := range s.users {
 		if u.at < 0 && (found == nil || u.used < found.used) {
