@@ -282,8 +282,9 @@ func (s *story) ways(who string) map[string]string {
 	return all
 }
 
-// judge checks that a person is not shown anything from the past that he could not see at the time.
-func (s *story) judge(who string, ways map[string]string) (shown int) {
+// checkShown checks that a person is not shown anything from the past that he could not see at the
+// time.
+func (s *story) checkShown(who string, ways map[string]string) (shown int) {
 	s.t.Helper()
 	for _, name := range slices.Sorted(maps.Keys(ways)) {
 		for _, v := range valueForm.FindAllString(ways[name], -1) {
@@ -386,7 +387,7 @@ func (s *story) tell() (shown int) {
 	}
 	for _, who := range []string{"owner", "reader", "successor"} {
 		ways := s.ways(who)
-		shown += s.judge(who, ways)
+		shown += s.checkShown(who, ways)
 		s.miss(who, ways["feed of the server"], 0)
 		s.miss(who, ways["feed of the bucket"], 0)
 		if s.calm < len(s.sights)-1 {
@@ -395,7 +396,7 @@ func (s *story) tell() (shown int) {
 		}
 	}
 	who := pick(s, "owner", "reader", "successor")
-	return shown + s.judge(who, s.follow(who))
+	return shown + s.checkShown(who, s.follow(who))
 }
 
 // privacySettings are the settings of the nodes on which stories run.

@@ -26,12 +26,12 @@ const sitePrefix = 64
 type sums struct {
 	most    limits
 	written int
-	by      map[likeness]*sum
+	by      map[sumKey]*sum
 	objects map[string]int // by action: how many of by are for one object
 }
 
-// likeness is what the events of a sum have in common.
-type likeness struct {
+// sumKey is what the events of a sum have in common.
+type sumKey struct {
 	user, network, action, result string
 	object, detail                string // see byObject
 	level                         int    // 1: without the network; 2: without the user too
@@ -72,12 +72,12 @@ const various = "*"
 // still shows whose account is attacked. Beyond that it is one for all users.
 func (s *sums) find(e *Event) (one *sum, exact bool) {
 	if s.by == nil {
-		s.by, s.objects = map[likeness]*sum{}, map[string]int{}
+		s.by, s.objects = map[sumKey]*sum{}, map[string]int{}
 	}
 	if one := s.byObject(e); one != nil {
 		return one, true
 	}
-	key := likeness{user: e.User, network: network(e.Address), action: e.Action, result: e.Result}
+	key := sumKey{user: e.User, network: network(e.Address), action: e.Action, result: e.Result}
 	if s.by[key] == nil && len(s.by) >= s.most.lines {
 		key.level, key.network = 1, ""
 	}
@@ -96,7 +96,7 @@ func (s *sums) byObject(e *Event) *sum {
 	if e.Class != moreAdmins || e.Result == Failed {
 		return nil
 	}
-	key := likeness{action: e.Action, result: e.Result, object: e.Object, detail: e.Detail}
+	key := sumKey{action: e.Action, result: e.Result, object: e.Object, detail: e.Detail}
 	if s.by[key] == nil && s.objects[e.Action] < s.most.lines {
 		s.by[key] = new(sum)
 		s.objects[e.Action]++

@@ -110,7 +110,7 @@ func (g *Gatekeeper) send(ctx context.Context, id string, body []byte, record bo
 	case err != nil:
 		return g.unanswered(ctx)
 	}
-	return g.judge(resp.StatusCode, answer, record)
+	return g.interpret(resp.StatusCode, answer, record)
 }
 
 // unanswered returns a verdict that tells clients nothing more than this, because a network
@@ -122,8 +122,9 @@ func (g *Gatekeeper) unanswered(ctx context.Context) *verdict {
 	return failed("it does not answer")
 }
 
-// judge interprets an answer. 408 and 429 are about the call, and do not refuse the change.
-func (g *Gatekeeper) judge(status int, answer []byte, record bool) *verdict {
+// interpret makes a verdict of an answer. 408 and 429 are about the call, and do not refuse the
+// change.
+func (g *Gatekeeper) interpret(status int, answer []byte, record bool) *verdict {
 	switch {
 	case status >= 200 && status <= 299:
 		return allowed(answer, record)
