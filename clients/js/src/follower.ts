@@ -90,7 +90,7 @@ export class Follower {
     this.#notBefore = looking ? Infinity : performance.now() + backoff(this.failures++);
     for (const subscription of this.subscriptions.values()) {
       subscription.broken = true;
-      if (subscription.standing?.[0] === "live") subscription.standing = undefined;
+      if (subscription.syncState?.[0] === "live") subscription.syncState = undefined;
     }
     this.#step();
   }
@@ -143,7 +143,7 @@ export class Follower {
       http,
       token: this.#head.token,
       asks,
-      waits: [...this.#numbered.values()].every(({ standing }) => standing?.[0] === "live"),
+      waits: [...this.#numbered.values()].every(({ syncState }) => syncState?.[0] === "live"),
       hear: (n, event) => this.#hear(n, event, node),
       ended: (how) => this.#ended(how, node),
     });
@@ -165,7 +165,7 @@ export class Follower {
     if (how === "done") return this.#step();
     // A WebSocket shows nothing of a large message until it is whole, and a proxy can hold back an
     // event stream. A WebSocket that stalls with nothing to catch up on has only lost its network.
-    const behind = [...this.subscriptions.values()].some(({ standing }) => !standing);
+    const behind = [...this.subscriptions.values()].some(({ syncState }) => !syncState);
     if (how === "stalled" && (behind || transports[used] !== "websocket")) this.#fallBack(used);
     // Looking for a transport that works is not being offline.
     const looking = how === "failed" && !this.failures;
@@ -234,9 +234,9 @@ export class Follower {
   }
 
   /** Later events would move the resume point past what was not stored. */
-  #giveUp(subscription: Subscription, standing: Subscription["standing"], pause: number) {
+  #giveUp(subscription: Subscription, syncState: Subscription["syncState"], pause: number) {
     this.#forget(subscription, true);
-    Object.assign(subscription, { inbox: [], standing, notBefore: performance.now() + pause });
+    Object.assign(subscription, { inbox: [], syncState, notBefore: performance.now() + pause });
   }
 
   /** Draws the conclusions from events that are in the local copy now. */
@@ -244,11 +244,11 @@ export class Follower {
     for (const { event, id, data } of events) {
       if (event === "refused" || event === "end") return this.#refused(subscription, data);
       const current = !subscription.broken;
-      if (event === "reset") subscription.standing = undefined;
-      if (event === "ready" && current) subscription.standing = ["live"];
+      if (event === "reset") subscription.syncState = undefined;
+      if (event === "ready" && current) subscription.syncState = ["live"];
       if (event === "ready") subscription.failures = 0;
       if (event === "snapshot" || (event === "ready" && current)) this.failures = 0;
-      if (id && subscription.standing?.[0] === "live") this.#tab.outbox.saw(id);
+      if (id && subscription.syncState?.[0] === "live") this.#tab.outbox.saw(id);
     }
   }
 
@@ -261,7 +261,7 @@ export class Follower {
     this.#giveUp(subscription, [state, status, data], backoff(subscription.failures++));
     if (final) this.failures = 0;
     // A node that is cut off from the others refuses everything. Another one may do better.
-    const works = [...this.subscriptions.values()].some(({ standing }) => standing?.[0] === "live");
+    const works = [...this.subscriptions.values()].some(({ syncState }) => syncState?.[0] === "live");
     if (!final && !works) this.#ended("broken", this.#tab.http.node);
   }
 }

@@ -8,7 +8,7 @@ import { needsKeys } from "./packing.js";
 import { Refused } from "./refused.js";
 import { open, openRow } from "./sealing.js";
 import { type Change, type Head, ownerOf, visitOf } from "./store.js";
-import { nameOf, type Standing } from "./subscription.js";
+import { nameOf, type SyncState } from "./subscription.js";
 import { IDLE, type Reader, type Tab } from "./tab.js";
 import { notify, pacer, serial, type Serial, subscribe } from "./tasks.js";
 import type { Cipher, List, Row, State, Unsent } from "./types.js";
@@ -26,7 +26,7 @@ interface Contents {
   /** The view that is being prepared, if that takes too long for one step. */
   next?: View;
   cursor?: Cursor;
-  standing: Standing;
+  syncState: SyncState;
   error?: Refused;
   complete?: boolean;
 }
@@ -64,8 +64,8 @@ export class LiveList implements List<Fields> {
       records: ({ view }) => view.records,
       pending: ({ view }) => view.pending,
       unsent: ({ view }) => view.unsent,
-      state: ({ standing }) =>
-        failure() ? (failure()!.status ? "storage-full" : "offline") : standing[0],
+      state: ({ syncState }) =>
+        failure() ? (failure()!.status ? "storage-full" : "offline") : syncState[0],
       error: ({ error }) => failure() ?? error,
     };
     for (const name in members) {
@@ -155,7 +155,7 @@ export class LiveList implements List<Fields> {
     // Until the store has been read, nobody knows whose the list is.
     if (known && !known.head.clock && !known.cursor) known.head = head;
     if (known && ownerOf(known.head) === ownerOf(head)) return known;
-    this.#contents = { head, view: new View(this.#filter), standing: ["loading"] };
+    this.#contents = { head, view: new View(this.#filter), syncState: ["loading"] };
     if (this.#path !== null) readers.add(this.#reader);
     this.#refresh();
     return this.#contents;
@@ -198,17 +198,17 @@ export class LiveList implements List<Fields> {
   #needsKeys = (head: Head) => this.#asked.filter.query && this.#tab.isEncrypted(this.#uri(head));
 
   /** Returns how the list stands, and the query of the stream that is live for it. */
-  #standing(head: Head): [Standing, string?] {
+  #syncState(head: Head): [SyncState, string?] {
     if (this.#needsSignIn(head)) return [["signed-out"]];
     if (this.#needsKeys(head)) return [["refused", 400, needsKeys()]];
-    const { standings } = this.#tab;
+    const { syncStates } = this.#tab;
     const { query } = this.#asked.filter;
-    const [own, whole] = [query, ""].map((query) => standings[nameOf(this.#uri(head), query)]);
+    const [own, whole] = [query, ""].map((query) => syncStates[nameOf(this.#uri(head), query)]);
     if (!this.#subscribers.size) return [["cached"]];
     if (whole?.[0] === "live") return [whole, ""];
     if (own?.[0] === "live") return [own, query];
     return [
-      own ?? (whole?.[0] !== "storage-full" ? whole : undefined) ?? standings[""] ?? ["cached"],
+      own ?? (whole?.[0] !== "storage-full" ? whole : undefined) ?? syncStates[""] ?? ["cached"],
     ];
   }
 
@@ -232,7 +232,7 @@ export class LiveList implements List<Fields> {
   async #readNews(pace: () => Promise<void>) {
     if (!this.#contents || this.#path === null) return;
     let contents!: Contents;
-    let standing!: Standing;
+    let syncState!: SyncState;
     const news = await this.#tab.store.read((state): News | undefined => {
       if (!this.#contents) return;
       const usedAt = this.#usedAt;
@@ -244,8 +244,8 @@ export class LiveList implements List<Fields> {
       const theirs = head.user && visitOf(head) === (this.#keyHolder ??= visitOf(head));
       if (this.#keys && theirs) this.#tab.useKeys(this.#keys, this.#uri(head));
       let live;
-      [standing, live] = this.#standing(state.head);
-      if (standing[0] !== contents.standing[0] && next === view) this.#retryUnreadable();
+      [syncState, live] = this.#syncState(state.head);
+      if (syncState[0] !== contents.syncState[0] && next === view) this.#retryUnreadable();
       const news = cursor.read(state, live, next.items);
       contents.cursor = cursor;
       return news;
@@ -266,11 +266,11 @@ export class LiveList implements List<Fields> {
     for (const [i, item] of items.entries()) next.set(news.sources[i][0], item);
     if (news.partial)
       contents.next?.sort(); // they are sorted piece by piece, too
-    else this.#show(contents, news, standing);
+    else this.#show(contents, news, syncState);
     return news.partial;
   }
 
-  #show(contents: Contents, { sources, clock, complete }: News, told: Standing) {
+  #show(contents: Contents, { sources, clock, complete }: News, told: SyncState) {
     const { next } = contents;
     const view = (contents.view = next?.inherit(contents.view) ?? contents.view);
     contents.next = undefined;
@@ -279,12 +279,12 @@ export class LiveList implements List<Fields> {
     const locked = [...view.special.values()]
       .map(({ unreadable }) => unreadable)
       .find((error) => error?.status === 403 || error?.status === 409);
-    const standing: Standing = locked ? ["refused", locked.status, locked] : told;
-    const [state, status, body] = standing;
-    const other = state !== contents.standing[0] || status !== contents.standing[1];
+    const syncState: SyncState = locked ? ["refused", locked.status, locked] : told;
+    const [state, status, body] = syncState;
+    const other = state !== contents.syncState[0] || status !== contents.syncState[1];
     if (other) {
       const failed = state === "refused" || state === "storage-full";
-      Object.assign(contents, { standing, error: failed ? new Refused(status!, body) : undefined });
+      Object.assign(contents, { syncState, error: failed ? new Refused(status!, body) : undefined });
     }
     const completes = complete && !contents.complete;
     contents.complete = complete;

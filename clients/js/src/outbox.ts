@@ -9,7 +9,7 @@ import { type Facts, needsKeys, pack, refuse, type Step } from "./packing.js";
 import { batchesOf, editsOf, fileOf, markTried, nextTurn, type Outcome } from "./queue.js";
 import { recordOf, settle, type Turn, unchanged } from "./queue.js";
 import { Refused } from "./refused.js";
-import { type Batch, type Context, judge } from "./requests.js";
+import { type Batch, type Context, outcomeOf } from "./requests.js";
 import type { Head } from "./store.js";
 import type { Tab } from "./tab.js";
 import { backoff, serial, type Timer } from "./tasks.js";
@@ -35,7 +35,7 @@ const TRIES = {
 const MAX_PAUSE = 60_000;
 
 /** Ends a step. It is tried again after a pause. */
-class Later {
+class RetryLater {
   constructor(readonly answer?: Partial<Answer>) {}
 }
 
@@ -101,7 +101,7 @@ export class Outbox {
       }
       await (turn.batch ? this.#send(turn, turn.batch) : this.#pack(turn));
     } catch (error) {
-      const answer = error instanceof Later ? error.answer : void console.error(error);
+      const answer = error instanceof RetryLater ? error.answer : void console.error(error);
       if (answer?.status === 401) tab.renew();
       const asked = Math.min(Number(answer?.headers?.get("Retry-After")) * 1000, MAX_PAUSE);
       this.#newest = undefined;
@@ -137,7 +137,7 @@ export class Outbox {
       if (group) keys = await this.#tab.keysOf(group);
       return { keys, sealedWith: await keys?.refresh?.() };
     } catch (error: any) {
-      if (error.status !== undefined && mustWait(error)) throw new Later({ status: error.status });
+      if (error.status !== undefined && mustWait(error)) throw new RetryLater({ status: error.status });
       return { keys, error };
     }
   }
@@ -172,7 +172,7 @@ export class Outbox {
       });
       const part: Answer | undefined = answer.body?.responses?.[0];
       if (!part && (mustWait(answer) || !isError(answer))) {
-        if (mustWait(answer) || path === "/") throw new Later(answer);
+        if (mustWait(answer) || path === "/") throw new RetryLater(answer);
         // A balancer can give each second request to a broken node. A hotel's page would answer
         // for the root, too.
         if (failures > 1) return refusalOf(answer);
@@ -224,7 +224,7 @@ export class Outbox {
     if (!genuine || [500, 503].includes(whole.status)) return this.#suspect(turn, edits, whole);
     // If the session still works, a 401 is a gatekeeper's refusal.
     if (single && whole.body?.errno === 104) await this.#arrived(head, batch);
-    else if (!parts && mustWait(whole)) throw new Later(whole);
+    else if (!parts && mustWait(whole)) throw new RetryLater(whole);
     if (!parts && !single) return this.#refuseAll(turn, edits, whole);
     // Without the right, a file is refused unread, even if an earlier try has brought it.
     const unread = single && again && whole.status === 403;
@@ -246,7 +246,7 @@ export class Outbox {
     const outcomes: Outcome[] = [];
     for (const [i, answer] of (answers ?? [whole]).entries()) {
       if (aborted && failed !== i) continue; // it was not done, and goes again
-      outcomes.push(await judge(edits[i], batch.parts[i], answer, context));
+      outcomes.push(await outcomeOf(edits[i], batch.parts[i], answer, context));
     }
     const store = (outcomes: Outcome[]) =>
       this.#store(turn, (tx) => {
@@ -257,7 +257,7 @@ export class Outbox {
     // Without room for the records, the queue must still go on. A stream brings them later.
     await store(outcomes).catch(() => store(outcomes.map((o) => ({ ...o, version: undefined }))));
     if (outcomes.some(({ done, error }) => done || error)) this.#failures = 0;
-    else if (this.#failures++) throw new Later(); // others keep writing first
+    else if (this.#failures++) throw new RetryLater(); // others keep writing first
   }
 
   /** Sends a batch once. A file travels alone, and not as a batch. */
@@ -277,7 +277,7 @@ export class Outbox {
     const form = first.file ? new FormData() : undefined;
     if (form) {
       const bytes = await this.#tab.store.get(fileOf(head, first.file!));
-      if (bytes === undefined) throw new Later(); // another tab was faster
+      if (bytes === undefined) throw new RetryLater(); // another tab was faster
       const { filename = SEALED_FILE, mimetype } = first.sealed ? {} : first.data!.attachment;
       if (body) form.set("data", JSON.stringify(body.data));
       form.set("attachment", new Blob([bytes], { type: mimetype }), filename);
@@ -289,7 +289,7 @@ export class Outbox {
     const answer = await this.#ask(head, "GET", aliased(recordOf(edit), head));
     const row = answer.status === 200 ? answer.body?.data : undefined;
     if (row || (answer.status === 404 && isError(answer))) return { row, ...revisionOf(answer) };
-    if (mustWait(answer)) throw new Later(answer);
+    if (mustWait(answer)) throw new RetryLater(answer);
   }
 
   /** Asks whether a batch has been done, by using its key for a request that changes nothing. */
@@ -299,7 +299,7 @@ export class Outbox {
     const used = answer.status === 400 && isError(answer);
     if (!used && !answer.body?.responses) {
       this.#suspicion = ["", 0];
-      throw new Later(answer);
+      throw new RetryLater(answer);
     }
     return used;
   }
@@ -316,7 +316,7 @@ export class Outbox {
     if (tries % 2) await this.#arrived(turn.head, turn.batch!);
     const arrived = await this.#arrived(turn.head, turn.batch!);
     this.#suspicion = [key, tries];
-    if (tries < triesFor(answer)[edits[1] && !arrived ? "batch" : "edit"]) throw new Later(answer);
+    if (tries < triesFor(answer)[edits[1] && !arrived ? "batch" : "edit"]) throw new RetryLater(answer);
     this.#failures = 0;
     if (!arrived) return this.#refuseAll(turn, edits, answer, 1);
     const body = { errno: 122, message: "The edit has arrived, but its answer does not" };

@@ -1,7 +1,7 @@
 // How tabs work together. The one that holds a lock leads: it follows the lists of all, and sends
 // the edits. That only saves work. Nothing is lost or doubled if two tabs believe that they lead.
 import type { Channel, Locks } from "./platform.js";
-import type { Standing } from "./subscription.js";
+import type { SyncState } from "./subscription.js";
 import { ignore } from "./tasks.js";
 import { randomHex } from "./values.js";
 
@@ -21,7 +21,7 @@ export interface Status {
   /** The encrypted lists whose edits it can send. "" stands for all. */
   unlocked: string[];
   /** Only from the leader: how the streams stand. "" stands for those that are not named. */
-  standings?: Record<string, Standing | undefined>;
+  syncStates?: Record<string, SyncState | undefined>;
 }
 
 /** What `Peers` needs of its tab. */
@@ -79,7 +79,7 @@ export class Peers {
     const before = this.#others.get(id);
     if (status) this.#others.set(id, { status, text, silence: 0 });
     else this.#others.delete(id);
-    if (status?.standings) this.#leaderless = 0;
+    if (status?.syncStates) this.#leaderless = 0;
     if (!before || Math.abs(Date.now() - this.#saidAt) > REPLY_AFTER) this.speak(!!status);
     if (text !== before?.text) this.member.heard();
   }

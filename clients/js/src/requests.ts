@@ -114,7 +114,7 @@ async function hasEffect(edit: Edit, row: Fields | undefined, keys?: Cipher) {
   }
 }
 
-/** What `judge` needs besides the answer to a part. */
+/** What `outcomeOf` needs besides the answer to a part. */
 export interface Context {
   /** The revision and the history of the whole answer. */
   revision: number;
@@ -127,7 +127,7 @@ export interface Context {
 }
 
 /** Returns what the answer to a part means. */
-export async function judge(edit: Edit, part: Part, answer: Answer, c: Context): Promise<Outcome> {
+export async function outcomeOf(edit: Edit, part: Part, answer: Answer, c: Context): Promise<Outcome> {
   const { status, body, headers } = answer;
   const { kind } = edit;
   const at = (row?: Fields) => ({ row, revision: c.revision, history: c.history });

@@ -9,7 +9,7 @@ import type { Fields } from "./values.js";
 import type { Filter } from "./where.js";
 
 /** How a stream stands, with the error as the server sends it. */
-export type Standing = [State, status?: number, body?: Fields];
+export type SyncState = [State, status?: number, body?: Fields];
 
 /** A stream that some tab wants. */
 export interface Subscription {
@@ -29,7 +29,7 @@ export interface Subscription {
   broken?: boolean;
   /** Events that have not been stored yet. */
   inbox: Event[];
-  standing?: Standing;
+  syncState?: SyncState;
   failures: number;
   /** When it may be asked for again, by `performance.now`. */
   notBefore: number;
@@ -44,7 +44,7 @@ export const nameOf = (uri: string, query: string) => `${uri}/records?${query}`;
  */
 export function store(
   tx: Transaction,
-  { uri, filter, from, setBacks, writer, standing }: Subscription,
+  { uri, filter, from, setBacks, writer, syncState }: Subscription,
   events: Event[],
   followed: (name: string) => boolean,
 ) {
@@ -64,7 +64,7 @@ export function store(
     const claim = stream!.next ?? stream!.claim;
     if (event === "snapshot" || event === "change") apply(replica, query, claim, data);
     if (!id || event === "start") continue;
-    const completes = event === "ready" && (stream!.next || standing?.[0] !== "live");
+    const completes = event === "ready" && (stream!.next || syncState?.[0] !== "live");
     if (event === "ready") Object.assign(stream!, { claim, next: undefined });
     stream!.id = id;
     if (!stream!.next) stream!.revision = parseInt(id);

@@ -32,7 +32,7 @@ const TRANSPORTS: Transport[] = ["websocket", "events", "polling"];
 
 /** A list that is in use. */
 export interface Reader {
-  /** Is called at once when the store has changed, or with nothing when the standings have. */
+  /** Is called at once when the store has changed, or with nothing when the sync states have. */
   changed(changes: Change[]): void;
   /** Resolves when it shows what the store has now. */
   refresh(): Promise<void>;
@@ -70,7 +70,7 @@ export class Tab implements Member {
   editor = new Editor(this);
   user: User | null = null;
   /** How the streams stand. The store is never behind what this says. */
-  standings: NonNullable<Status["standings"]> = {};
+  syncStates: NonNullable<Status["syncStates"]> = {};
   /** Is set while the storage fails or hangs. All lists then have this error. */
   failure?: Refused;
   closed = false;
@@ -85,7 +85,7 @@ export class Tab implements Member {
   #owner?: string;
   #keys = new Map<string, Cipher>();
   #findKeys?: (uri: string) => Promise<Cipher>;
-  #nextChores = 0;
+  #nextMaintenance = 0;
 
   constructor(nodes: string[], options: Options) {
     const { transports = TRANSPORTS } = options;
@@ -148,7 +148,7 @@ export class Tab implements Member {
       if (ownerOf(head) !== this.#owner) [this.#keys, this.#findKeys] = [new Map(), undefined];
       [this.#session, this.#owner] = [sessionOf(head), ownerOf(head)];
       this.user = head.token ? head.user! : null;
-      this.standings = {};
+      this.syncStates = {};
       this.reconnect();
     }
     for (const reader of [...this.readers]) reader.changed(changes);
@@ -163,7 +163,7 @@ export class Tab implements Member {
     this.#peers.tick();
     const needed = [...this.readers].flatMap((reader) => reader.tick() ?? []);
     this.store.evict(IDLE, [...needed, editsOf(this.head), collectionsOf(this.head)]);
-    this.#chores();
+    this.#maintain();
   }
 
   /** It counts ticks and not time, because the storage of a tab that sleeps has not failed. */
@@ -179,20 +179,20 @@ export class Tab implements Member {
   }
 
   status(): Status {
-    const standings = this.#peers.leads ? this.#ownStandings() : undefined;
+    const syncStates = this.#peers.leads ? this.#ownSyncStates() : undefined;
     const unlocked = this.failure ? [] : [...this.#keys.keys(), ...(this.#findKeys ? [""] : [])];
     const wants = [...this.readers].map((reader) => reader.want()).filter((want) => !!want);
-    return { session: sessionOf(this.head), wants: Object.fromEntries(wants), unlocked, standings };
+    return { session: sessionOf(this.head), wants: Object.fromEntries(wants), unlocked, syncStates };
   }
 
-  #ownStandings() {
-    const standings: Tab["standings"] = { "": [offline() ? "offline" : "cached"] };
+  #ownSyncStates() {
+    const syncStates: Tab["syncStates"] = { "": [offline() ? "offline" : "cached"] };
     for (const { subscriptions, failures } of this.#followers) {
-      for (const [name, { standing }] of subscriptions) {
-        standings[name] = standing ?? (failures || offline() ? ["offline"] : ["cached"]);
+      for (const [name, { syncState }] of subscriptions) {
+        syncStates[name] = syncState ?? (failures || offline() ? ["offline"] : ["cached"]);
       }
     }
-    return standings;
+    return syncStates;
   }
 
   /** Follows what is wanted if this tab leads, and brings all tabs up to date about that. */
@@ -201,12 +201,12 @@ export class Tab implements Member {
     const others = this.#peers.others(session);
     if (this.#peers.leads) await this.#follow([this.status(), ...others]);
     this.#peers.speak();
-    const told = others.find((status) => status.standings)?.standings ?? {};
-    const standings = this.#peers.leads ? this.#ownStandings() : told;
-    if (JSON.stringify(standings) === JSON.stringify(this.standings)) return;
-    if (standings === told) await this.store.sync(); // the rows are stored before "live" is told
+    const told = others.find((status) => status.syncStates)?.syncStates ?? {};
+    const syncStates = this.#peers.leads ? this.#ownSyncStates() : told;
+    if (JSON.stringify(syncStates) === JSON.stringify(this.syncStates)) return;
+    if (syncStates === told) await this.store.sync(); // the rows are stored before "live" is told
     if (session !== sessionOf(this.head)) return;
-    this.standings = standings;
+    this.syncStates = syncStates;
     for (const reader of [...this.readers]) reader.changed([]);
   });
 
@@ -217,12 +217,12 @@ export class Tab implements Member {
     const wants = new Map(tabs.flatMap((tab) => Object.entries(tab.wants)));
     // The first write gives the local copy its id, and so starts all streams over.
     if (wants.size && !this.head.id) return this.store.write(ignore);
-    const standings = this.#ownStandings();
+    const syncStates = this.#ownSyncStates();
     for (const [name, [uri]] of [...wants]) {
       // The whole list has all that a filter of it could bring.
       const whole = nameOf(uri, "");
-      const state = standings[whole]?.[0];
-      const covers = state === "live" || (state !== "storage-full" && !standings[name]);
+      const state = syncStates[whole]?.[0];
+      const covers = state === "live" || (state !== "storage-full" && !syncStates[name]);
       if (name !== whole && wants.has(whole) && covers) wants.delete(name);
     }
     for (const follower of this.#followers) {
@@ -237,7 +237,7 @@ export class Tab implements Member {
       if (!free) followers.push(new Follower(this));
       (free ?? followers.at(-1)!).add(name, uri, filterOf(where));
     }
-    this.#chores();
+    this.#maintain();
   }
 
   /** Notes the keys of a list, or how to find those of all lists. */
@@ -301,13 +301,13 @@ export class Tab implements Member {
     });
   });
 
-  async #chores() {
+  async #maintain() {
     const inUse = this.head.token || this.#followers[0];
-    if (!inUse || !this.#peers.leads || performance.now() < this.#nextChores) return;
-    this.#nextChores = performance.now() + 5000; // in case no node answers
+    if (!inUse || !this.#peers.leads || performance.now() < this.#nextMaintenance) return;
+    this.#nextMaintenance = performance.now() + 5000; // in case no node answers
     const nodes = (await this.http.send("GET", "/__nodes__")).body?.data;
     if (!Array.isArray(nodes)) return;
-    this.#nextChores = performance.now() + RENEW_EVERY;
+    this.#nextMaintenance = performance.now() + RENEW_EVERY;
     if (Math.abs(Date.now() - this.head.renewed!) > RENEW_EVERY) this.renew();
     this.store.write(({ head }) => (head.nodes = nodes)).catch(ignore);
   }

@@ -8,7 +8,7 @@ import { away, becomes, byID, collection, device, follow, refusals, settled } fr
 import { start, until, user, usual } from "./harness.mjs";
 
 /** The gatekeeper refuses all changes with this status, while it is set, and orphans. */
-let veto;
+let forced;
 const gate = createServer(async (asked, answer) => {
   const question = await text(asked);
   if (question.includes("poison")) return answer.writeHead(500).end();
@@ -19,7 +19,7 @@ const gate = createServer(async (asked, answer) => {
       () => undefined,
       () => 400,
     ));
-  answer.writeHead(veto ?? missing ?? 200).end();
+  answer.writeHead(forced ?? missing ?? 200).end();
 });
 await once(gate.listen(0, "127.0.0.1"), "listening");
 after(() => gate.close().closeAllConnections());
@@ -99,8 +99,8 @@ for (const status of [401, 404, 412]) {
   test(`a gatekeeper's ${status} is a refusal, and says nothing about the record`, async (t) => {
     const records = { a: { n: 1 }, b: { n: 1 }, c: { n: 1 } };
     const { tasks, list } = await usual(alice, records);
-    veto = status;
-    t.after(() => (veto = undefined));
+    forced = status;
+    t.after(() => (forced = undefined));
     await list.remove("a");
     await list.update("b", { n: 2 });
     await list.attach("c", new File(["text"], "c.txt"));
@@ -156,9 +156,9 @@ test("an edit on which a gatekeeper crashes is given up after 20 pauses at most"
 test("edits wait while a gatekeeper is restarted", async (t) => {
   const { tasks, phone, list } = await usual(alice);
   let tries = 0;
-  veto = 502;
-  t.after(() => (veto = undefined));
-  phone.line.onRequest = ({ body }) => void (body.includes("Milk") && ++tries > 6 && (veto = 204));
+  forced = 502;
+  t.after(() => (forced = undefined));
+  phone.line.onRequest = ({ body }) => void (body.includes("Milk") && ++tries > 6 && (forced = 204));
   await Promise.all([list.create({ text: "Milk" }, "a"), list.create({}, "b")]);
   await settled(list);
   assert.deepEqual([await tasks.stored(), list.unsent], [{ a: { text: "Milk" }, b: {} }, []]);

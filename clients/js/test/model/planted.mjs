@@ -60,8 +60,8 @@ export const PLANTED = [
   client(
     "a list is live as soon as its stream starts",
     "follower.ts",
-    'if (event === "ready" && current) subscription.standing',
-    "if (/start|ready/.test(event) && current) subscription.standing",
+    'if (event === "ready" && current) subscription.syncState',
+    "if (/start|ready/.test(event) && current) subscription.syncState",
   ),
   client(
     "what a restore has lost is not offered",

@@ -96,9 +96,9 @@ export class Service {
 
   /** Gets the `keys` of the diary on a new device of Alice, which follows no list. */
   async #getKeys() {
-    this.office?.close();
+    this.keysClient?.close();
     const { q, keysOf } = await this.#unlocked("alice");
-    this.office = q;
+    this.keysClient = q;
     this.keys = await keysOf(this.uris.diary);
   }
 
@@ -232,7 +232,7 @@ export class Service {
   }
 
   stop() {
-    this.office?.close();
+    this.keysClient?.close();
     this.cluster.stop();
   }
 }
