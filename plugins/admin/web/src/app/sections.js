@@ -1,7 +1,7 @@
 // The sections on the left. Each one is a folder with an index.jsx. All except the first are in
 // features, and are loaded when they are first shown.
 import { Data } from '../data/index.jsx';
-import { sees, steers, troubled } from '../features/cluster/rights.js';
+import { sees, mayOperate, troubled } from '../features/cluster/rights.js';
 import { alarm, hooks } from '../features/hooks/state.js';
 import { sections as text } from '../text.js';
 import { lazy } from '../ui/lazy.jsx';
@@ -40,7 +40,7 @@ export const sections = [
     name: 'backups',
     label: text.backups,
     icon: 'backups',
-    shown: () => steers.value,
+    shown: () => mayOperate.value,
     Screen: lazy(() => import('../more.js'), 'Backups'),
   },
   { name: 'users', label: text.users, icon: 'users', Screen: lazy(() => import('../more.js'), 'Users') },
@@ -49,21 +49,21 @@ export const sections = [
     name: 'settings',
     label: text.settings,
     icon: 'settings',
-    shown: () => steers.value,
+    shown: () => mayOperate.value,
     Screen: lazy(() => import('../more.js'), 'NodeSettings'),
   },
   {
     name: 'log',
     label: text.log,
     icon: 'list',
-    shown: () => steers.value,
+    shown: () => mayOperate.value,
     Screen: lazy(() => import('../more.js'), 'NodeLog'),
   },
   {
     name: 'audit',
     label: text.audit,
     icon: 'lock',
-    shown: () => steers.value,
+    shown: () => mayOperate.value,
     Screen: lazy(() => import('../more.js'), 'Audit'),
   },
 ];

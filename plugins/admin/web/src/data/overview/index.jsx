@@ -4,7 +4,7 @@ import { get } from '../../api/client.js';
 import { curl } from '../../api/curl.js';
 import { parsePath } from '../../api/paths.js';
 import { session } from '../../api/session.js';
-import { sees, steers, troubled } from '../../features/cluster/rights.js';
+import { sees, mayOperate, troubled } from '../../features/cluster/rights.js';
 import { alarm } from '../../features/hooks/state.js';
 import { buckets, pins, recent } from '../../objects/buckets.js';
 import { common, overview as text } from '../../text.js';
@@ -43,7 +43,7 @@ export function Overview({ onNew }) {
       {sees.value && troubled.value && <Alarm section="cluster" />}
       {alarm() && <Alarm section="hooks" />}
       <div class="overview">
-        {steers.value && <Exposure />}
+        {mayOperate.value && <Exposure />}
         {!buckets.value && <Loading />}
         {empty && <FirstSteps onNew={onNew} />}
         {!empty && places.length > 0 && (

@@ -1,4 +1,4 @@
-// The section Cluster: the nodes, what is wrong with them, and orders.
+// The section Cluster: the nodes, what is wrong with them, and commands.
 import { useEffect } from 'preact/hooks';
 import { readonly } from '../../api/service.js';
 import { cluster as text, count as number } from '../../text.js';
@@ -10,7 +10,7 @@ import { Chart } from './chart.jsx';
 import { Commands } from './commands.jsx';
 import { command, Nodes } from './nodes.jsx';
 import { RestartGuide } from './restart.jsx';
-import { steers } from './rights.js';
+import { mayOperate } from './rights.js';
 import { failure, follow, former, loadFormer, samples, status } from './store.js';
 import { count } from './votes.js';
 
@@ -22,7 +22,7 @@ export function Cluster() {
   }, []);
   useEffect(() => {
     loadFormer().catch(() => {});
-  }, [steers.value]);
+  }, [mayOperate.value]);
   const now = status.value;
   return (
     <main class="content" id="main" tabindex="-1">
@@ -34,7 +34,7 @@ export function Cluster() {
           <Alarms status={now} />
           <Nodes members={now.members} />
           <Charts />
-          {steers.value && !readonly.value && former.value.length > 0 && <Former members={now.members} />}
+          {mayOperate.value && !readonly.value && former.value.length > 0 && <Former members={now.members} />}
           <Commands members={now.members} />
         </div>
       )}

@@ -5,7 +5,7 @@ import { cluster as text, count as number, size, span } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
 import { ask } from '../../ui/dialog.jsx';
 import { Menu } from '../../ui/menu.jsx';
-import { steers } from './rights.js';
+import { mayOperate } from './rights.js';
 import { order } from './store.js';
 import { after, answers, count } from './votes.js';
 
@@ -39,7 +39,7 @@ export async function command(members, action, name, begin = () => {}) {
 
 export function Nodes({ members }) {
   const [busy, setBusy] = useState('');
-  const acts = steers.value && !readonly.value;
+  const acts = mayOperate.value && !readonly.value;
   const run = async (action, name) => {
     const node = name ?? members.find(({ role }) => role === 'leader')?.name;
     try {

@@ -1,4 +1,4 @@
-// Whether the user may see the cluster, and steer it. The sections for operators depend on it.
+// Whether the user may see the cluster, and operate it. The sections for operators depend on it.
 import { effect, signal } from '@preact/signals';
 import { get } from '../../api/client.js';
 import { session } from '../../api/session.js';
@@ -7,7 +7,7 @@ import { session } from '../../api/session.js';
 export const sees = signal(false);
 
 /** Whether the user is one of quinto.cluster_principals. */
-export const steers = signal(false);
+export const mayOperate = signal(false);
 
 /** Whether there is no leader, or a node is not ready or has an alarm. */
 export const troubled = signal(false);
@@ -37,7 +37,7 @@ effect(() => {
   asked = user;
   may(look()).then(async (seen) => {
     sees.value = seen;
-    steers.value = seen && (await may(get('/__cluster__/members')));
+    mayOperate.value = seen && (await may(get('/__cluster__/members')));
   });
 });
 setInterval(() => session.value && sees.value && !document.hidden && may(look()), every);

@@ -5,7 +5,7 @@ import { can, hello } from '../../api/service.js';
 import { cluster as text } from '../../text.js';
 import { say } from '../../ui/toast.jsx';
 import { durations, quantile } from './metrics.js';
-import { checkHealth, steers } from './rights.js';
+import { checkHealth, mayOperate } from './rights.js';
 
 const every = 2000; // ms
 const measureEvery = 10_000; // ms
@@ -81,13 +81,13 @@ async function measure(stop, before) {
 
 /** Reads the names of removed nodes. */
 export async function loadFormer() {
-  if (!steers.value) return;
+  if (!mayOperate.value) return;
   const { json } = await get('/__cluster__/members');
   former.value = json.former.map(({ name }) => name);
 }
 
 /**
- * Gives an order to the cluster, and shows what was done.
+ * Gives a command to the cluster, and shows what was done.
  * @param {'transfer' | 'promote' | 'demote' | 'remove' | 'forget'} action
  * @param {string} [name] of the node; without it, 'transfer' takes the best one
  */

@@ -13,7 +13,7 @@ export function count(members) {
   return { votes: voters.length, alive, spare: alive - Math.floor(voters.length / 2) - 1 };
 }
 
-/** Returns the members as they are after an order. */
+/** Returns the members as they are after a command. */
 export function after(members, action, name) {
   const suffrage = { promote: 'voter', demote: 'nonvoter' }[action];
   if (action === 'remove') return members.filter((member) => member.name !== name);

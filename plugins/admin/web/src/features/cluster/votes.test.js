@@ -13,7 +13,7 @@ const node = (name, more) => ({
 });
 const silent = { feature_level: 0, ready: false, started: undefined };
 
-test('an order shows beforehand how many nodes may be away', () => {
+test('a command shows beforehand how many nodes may be away', () => {
   const members = [node('a', { role: 'leader' }), node('b'), node('c')];
   assert.deepEqual(count(members), { votes: 3, alive: 3, spare: 1 });
   assert.deepEqual(count(after(members, 'remove', 'c')), { votes: 2, alive: 2, spare: 0 });
