@@ -79,13 +79,13 @@ type Node interface {
 	Term() uint64
 	// Ready returns why this node cannot serve linearizable reads now, or nil.
 	Ready() error
-	// Spare returns why a load balancer should not use this node, or nil.
-	Spare() error
+	// OutOfRotation returns why a load balancer should not use this node, or nil.
+	OutOfRotation() error
 	// WriteError returns why this node refuses writes now, or nil.
 	WriteError() error
-	// Standing returns the role of the node ("leader", "follower" or "nonvoter") and how many
+	// Role returns the role of the node ("leader", "follower" or "nonvoter") and how many
 	// revisions it is behind the leader.
-	Standing() (role string, lag uint64)
+	Role() (role string, lag uint64)
 }
 
 // State is this node's own state. *fsm.FSM implements it.

@@ -169,7 +169,7 @@ type heartbeatBody struct {
 // lbheartbeat tells a load balancer whether to use this node. If no node can serve, all nodes say
 // yes: clients then at least get reads that may be stale, and errors that say what is wrong.
 func (s *Server) lbheartbeat(context.Context, *protocol.Request) *protocol.Response {
-	if s.options.Node.Spare() != nil {
+	if s.options.Node.OutOfRotation() != nil {
 		return s.problem(errSpare)
 	}
 	return jsonResponse(fasthttp.StatusOK, []byte("{}"))
@@ -187,7 +187,7 @@ func (s *Server) heartbeat(ctx context.Context, _ *protocol.Request) *protocol.R
 		b.Revision, b.Storage, b.Permission = fresh, true, true
 		_, b.Leader = s.options.Node.Leader()
 	}
-	b.Role, b.Lag = s.options.Node.Standing()
+	b.Role, b.Lag = s.options.Node.Role()
 	b.Ready, b.Writable = s.options.Node.Ready() == nil, s.options.Node.WriteError() == nil
 	files := true
 	if health := s.options.FilesHealth; health != nil {

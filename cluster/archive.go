@@ -90,7 +90,7 @@ func (n *Node) ownEntries(from, to uint64) (logs []*raft.Log, err error) {
 // starts with the member that helped last. missing is the error that says why this node lacks them.
 func (n *Node) peerEntries(ctx context.Context, from, to uint64, missing error) ([]*raft.Log, error) {
 	servers := slices.Clone(n.members.Servers())
-	if last := n.helper.Load(); last != nil {
+	if last := n.lastSource.Load(); last != nil {
 		if i := slices.IndexFunc(servers, func(s raft.Server) bool { return string(s.ID) == *last }); i > 0 {
 			servers[0], servers[i] = servers[i], servers[0]
 		}
@@ -102,7 +102,7 @@ func (n *Node) peerEntries(ctx context.Context, from, to uint64, missing error) 
 		}
 		logs, answered, err := n.askEntries(ctx, name, n.members.PeerAddr(name, string(s.Address)), from, to)
 		if err == nil && len(logs) > 0 {
-			n.helper.Store(&name)
+			n.lastSource.Store(&name)
 			return logs, nil
 		}
 		if ctx.Err() != nil { // the missing answer proves nothing

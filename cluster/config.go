@@ -170,7 +170,7 @@ type Config struct {
 	// GossipTransport carries gossip in a simulation. nil: the network.
 	GossipTransport memberlist.Transport
 
-	inner bool // there is no cluster port
+	noPort bool // there is no cluster port
 }
 
 func orDuration(v *time.Duration, d time.Duration) {
@@ -246,8 +246,8 @@ func (c Config) withFunctions() Config {
 		c.Events = new(health.StoreEvents)
 	}
 	if c.ClusterAddr == "" {
-		in := transport.NewInner()
-		c.ClusterAddr, c.inner = transport.NoPort, true
+		in := transport.NewPipeListener()
+		c.ClusterAddr, c.noPort = transport.NoPort, true
 		c.Listen, c.Dial = func(string) (net.Listener, error) { return in, nil }, in.Dial
 	}
 	return c
@@ -272,7 +272,7 @@ func (c *Config) validate() error {
 	if !c.alone() && c.GossipAddr == "" {
 		return fmt.Errorf("%w: join and expect need a gossip address", ErrConfig)
 	}
-	if c.inner && (!c.alone() || c.GossipAddr != "") {
+	if c.noPort && (!c.alone() || c.GossipAddr != "") {
 		return fmt.Errorf("%w: gossip, join and expect need a cluster address, where others reach this node", ErrConfig)
 	}
 	for _, a := range append([]string{c.ClusterAddr, c.GossipAddr}, c.Join...) {

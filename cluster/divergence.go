@@ -81,7 +81,7 @@ func (n *Node) compareLoop() {
 			return
 		}
 		own := n.fsm.Checkpoints()
-		v := judge(own, n.peerCheckpoints(), n.members.Voters())
+		v := compareCheckpoints(own, n.peerCheckpoints(), n.members.Voters())
 		if v.wrong {
 			n.stopWithWrongState(&v)
 			return
@@ -125,18 +125,18 @@ func (n *Node) peerCheckpoints() map[string]map[uint64][sha256.Size]byte {
 	return all
 }
 
-// verdict is the result of a comparison.
-type verdict struct {
+// comparison is the result of a comparison.
+type comparison struct {
 	wrong bool     // a majority contradicts this node
 	by    []string // the nodes of that majority
 	at    uint64   // the log position
 	text  string   // the nodes that differ when there is no majority; empty: none
 }
 
-// judge looks for the newest log position at which a majority of the voters agrees, and says
-// whether this node is part of it.
-func judge(own []fsm.Checkpoint, peers map[string]map[uint64][sha256.Size]byte, voters int) verdict {
-	var open verdict
+// compareCheckpoints looks for the newest log position at which a majority of the voters agrees,
+// and says whether this node is part of it.
+func compareCheckpoints(own []fsm.Checkpoint, peers map[string]map[uint64][sha256.Size]byte, voters int) comparison {
+	var open comparison
 	for _, m := range slices.Backward(own) {
 		by := map[[sha256.Size]byte][]string{}
 		for name, checkpoints := range peers {
@@ -145,7 +145,7 @@ func judge(own []fsm.Checkpoint, peers map[string]map[uint64][sha256.Size]byte, 
 			}
 		}
 		if len(by[m.Hash])+1 > voters/2 && len(by[m.Hash]) > 0 {
-			return verdict{}
+			return comparison{}
 		}
 		for h, names := range by {
 			if h == m.Hash {
@@ -153,10 +153,10 @@ func judge(own []fsm.Checkpoint, peers map[string]map[uint64][sha256.Size]byte, 
 			}
 			slices.Sort(names)
 			if len(names) > voters/2 {
-				return verdict{wrong: true, by: names, at: m.Index}
+				return comparison{wrong: true, by: names, at: m.Index}
 			}
 			if open.text == "" {
-				open = verdict{at: m.Index, text: fmt.Sprintf("%s before entry %d", strings.Join(names, ", "), m.Index)}
+				open = comparison{at: m.Index, text: fmt.Sprintf("%s before entry %d", strings.Join(names, ", "), m.Index)}
 			}
 		}
 	}
@@ -164,7 +164,7 @@ func judge(own []fsm.Checkpoint, peers map[string]map[uint64][sha256.Size]byte, 
 }
 
 // stopWithWrongState takes this node out of service because its state is wrong.
-func (n *Node) stopWithWrongState(v *verdict) {
+func (n *Node) stopWithWrongState(v *comparison) {
 	why := fmt.Sprintf("the state differs from that of %s after the entries below %d", strings.Join(v.by, ", "), v.at)
 	if err := n.ident.Update(func(d *membership.IdentityData) { d.Damaged = why }); err != nil {
 		n.log.Error("cannot note that the state is wrong", "error", err)

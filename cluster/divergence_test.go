@@ -19,7 +19,7 @@ import (
 	"quinto/fsm/store"
 )
 
-func TestJudge(t *testing.T) {
+func TestCompareCheckpoints(t *testing.T) {
 	a, b, c := sha256.Sum256([]byte("a")), sha256.Sum256([]byte("b")), sha256.Sum256([]byte("c"))
 	type checkpoints = map[uint64][sha256.Size]byte
 	own := []fsm.Checkpoint{{Index: 256, Hash: a}, {Index: 512, Hash: a}, {Index: 600, Hash: a}}
@@ -41,7 +41,7 @@ func TestJudge(t *testing.T) {
 		"two of five contradict":   {map[string]checkpoints{"x": {256: b}, "y": {256: b}}, 5, false, true},
 		"three of five contradict": {map[string]checkpoints{"x": {256: b}, "y": {256: b}, "z": {256: b}, "w": {256: a}}, 5, true, false},
 	} {
-		if v := judge(own, test.peers, test.voters); v.wrong != test.wrong || (v.text != "") != test.open {
+		if v := compareCheckpoints(own, test.peers, test.voters); v.wrong != test.wrong || (v.text != "") != test.open {
 			t.Errorf("%s: %+v", name, v)
 		}
 	}

@@ -21,8 +21,8 @@ import (
 // file before it proposes its name, and makes sure that a change of voters keeps each count true
 // (docs/adr/0019-files-beside-the-log.md).
 
-// Keeper keeps the files of a node. Requests and answers are in its own encoding.
-type Keeper interface {
+// FileStore has the files of a node. Requests and answers are in its own encoding.
+type FileStore interface {
 	// Answer answers CallFiles.
 	Answer(ctx context.Context, request []byte) ([]byte, error)
 	// Block answers ReadBlock: it fills all of into, or reports that it does not have the bytes.
@@ -34,14 +34,14 @@ type Keeper interface {
 	Alarms() []string
 }
 
-// wholeGate is all of Node.gate. Steady takes one part of it.
+// wholeGate is all of Node.gate. LockVoters takes one part of it.
 const wholeGate = math.MaxInt32
 
-// KeepFiles sets the Keeper. Call it before Start, or never.
-func (n *Node) KeepFiles(k Keeper) { n.keeper = k }
+// SetFileStore sets the FileStore. Call it before Start, or never.
+func (n *Node) SetFileStore(k FileStore) { n.files = k }
 
-// Holders returns the names of the members with a vote and without, as this node knows them.
-func (n *Node) Holders() (voters, others []string) {
+// MemberNames returns the names of the members with a vote and without, as this node knows them.
+func (n *Node) MemberNames() (voters, others []string) {
 	for _, s := range n.members.Servers() {
 		if s.Suffrage == raft.Voter {
 			voters = append(voters, string(s.ID))
@@ -55,7 +55,7 @@ func (n *Node) Holders() (voters, others []string) {
 // stayingVoters returns the voters whose removal has not begun. Any leader finishes a removal
 // without asking again, so their copies must not count.
 func (n *Node) stayingVoters() []string {
-	voters, _ := n.Holders()
+	voters, _ := n.MemberNames()
 	if n.members.NeverRemoved() { // each upload asks, and this is one read in place of two for each voter
 		return voters
 	}
@@ -65,10 +65,10 @@ func (n *Node) stayingVoters() []string {
 	})
 }
 
-// Steady returns the voters, on the leader. What is proposed before release is called is committed
-// with these voters, or not at all. Changes of voters and this node's next term wait for release,
-// so call it soon after lost is closed. Errors: fsm.ErrNotLeader, fsm.ErrTimeOver.
-func (n *Node) Steady(ctx context.Context) (voters []string, lost <-chan struct{}, release func(), err error) {
+// LockVoters returns the voters, on the leader. What is proposed before release is called is
+// committed with these voters, or not at all. Changes of voters and this node's next term wait for
+// release, so call it soon after lost is closed. Errors: fsm.ErrNotLeader, fsm.ErrTimeOver.
+func (n *Node) LockVoters(ctx context.Context) (voters []string, lost <-chan struct{}, release func(), err error) {
 	t, err := n.enterGate(ctx, 1)
 	if err != nil {
 		return nil, nil, nil, err
@@ -120,21 +120,22 @@ func (n *Node) closeGate(ctx context.Context) error {
 	return err
 }
 
-// Settle returns, on any node, when all that was begun under Steady before the call is committed
-// or never will be. Errors: fsm.ErrNoLeader, transport.ErrRefused and those of Steady.
-func (n *Node) Settle(ctx context.Context) error {
+// Barrier returns, on any node, when all that was begun under LockVoters before the call is
+// committed or never will be. Errors: fsm.ErrNoLeader, transport.ErrRefused and those of
+// LockVoters.
+func (n *Node) Barrier(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, transport.CallTimeout)
 	defer cancel()
 	return n.askLeader(ctx, func(ctx context.Context, l membership.Leader) error {
 		if l.Self {
-			return n.settle(ctx)
+			return n.barrier(ctx)
 		}
-		_, err := n.askMember(ctx, l.Name, transport.CallSettle, nil)
+		_, err := n.askMember(ctx, l.Name, transport.CallBarrier, nil)
 		return err
 	})
 }
 
-func (n *Node) settle(ctx context.Context) error {
+func (n *Node) barrier(ctx context.Context) error {
 	err := n.closeGate(ctx)
 	if err == nil {
 		n.gate.Release(wholeGate)
@@ -142,16 +143,16 @@ func (n *Node) settle(ctx context.Context) error {
 	return err
 }
 
-func (n *Node) serveSettle(ctx context.Context, _ []byte) (transport.Status, []byte) {
-	return answerOf(nil, n.settle(ctx))
+func (n *Node) serveBarrier(ctx context.Context, _ []byte) (transport.Status, []byte) {
+	return answerOf(nil, n.barrier(ctx))
 }
 
-// CallFiles returns the answer of another member's Keeper. Errors are those of Call.
+// CallFiles returns the answer of another member's FileStore. Errors are those of Call.
 func (n *Node) CallFiles(ctx context.Context, member string, request []byte) ([]byte, error) {
 	return n.askMember(ctx, member, transport.CallFiles, request)
 }
 
-// ReadBlock fills into from the Keeper of another member. Limits and errors are those of
+// ReadBlock fills into from the FileStore of another member. Limits and errors are those of
 // transport.Mux.ReadBlock, and membership.ErrNoMember.
 func (n *Node) ReadBlock(ctx context.Context, member string, request, into []byte) (found bool, err error) {
 	s, err := n.members.Find(member)
@@ -162,22 +163,22 @@ func (n *Node) ReadBlock(ctx context.Context, member string, request, into []byt
 }
 
 func (n *Node) serveFiles(ctx context.Context, request []byte) (transport.Status, []byte) {
-	if !n.keepsFiles() {
+	if !n.servesFiles() {
 		return answerOf(nil, errors.New("it keeps no attachments"))
 	}
-	return answerOf(n.keeper.Answer(ctx, request))
+	return answerOf(n.files.Answer(ctx, request))
 }
 
-// keepsFiles is false for an empty folder: it must not speak for the member whose name it has.
-func (n *Node) keepsFiles() bool {
-	return n.keeper != nil && n.ident.Get().Stage != membership.StageNew
+// servesFiles is false for an empty folder: it must not speak for the member whose name it has.
+func (n *Node) servesFiles() bool {
+	return n.files != nil && n.ident.Get().Stage != membership.StageNew
 }
 
 // changeVoters calls change, which gives c.Name a vote or takes it, while no upload is between its
 // count and its result. Unless forced, it returns transport.ErrRefused if a file could then be on
 // less than a majority.
 func (n *Node) changeVoters(ctx context.Context, c *membership.Change, change func() error) error {
-	if n.keeper == nil {
+	if n.files == nil {
 		return change()
 	}
 	if err := n.checkFiles(ctx, c); err != nil { // uploads need not wait for a refusal
@@ -211,11 +212,11 @@ func (n *Node) checkFiles(ctx context.Context, c *membership.Change) error {
 	case !gains:
 		asked = slices.DeleteFunc(voters, func(name string) bool { return name == c.Name })
 	}
-	ctx, cancel := context.WithTimeout(ctx, membership.QuorumPatience)
+	ctx, cancel := context.WithTimeout(ctx, membership.QuorumTimeout)
 	defer cancel()
 	answers := make(chan error, len(asked))
 	for _, name := range asked {
-		go func() { answers <- n.keeper.Complete(ctx, name) }()
+		go func() { answers <- n.files.Complete(ctx, name) }()
 	}
 	var reasons []string
 	for i := range asked {

@@ -16,23 +16,23 @@ import (
 	"quinto/fsm"
 )
 
-// testKeeper is the Keeper of all nodes. A block is its request's one byte, repeated.
-type testKeeper struct {
+// testFileStore is the FileStore of all nodes. A block is its request's one byte, repeated.
+type testFileStore struct {
 	lacking  sync.Map // names of members
 	refusals atomic.Int64
 }
 
-func (*testKeeper) Answer(_ context.Context, request []byte) ([]byte, error) { return request, nil }
-func (*testKeeper) Alarms() []string                                         { return nil }
+func (*testFileStore) Answer(_ context.Context, request []byte) ([]byte, error) { return request, nil }
+func (*testFileStore) Alarms() []string                                         { return nil }
 
-func (*testKeeper) Block(request, into []byte) (bool, error) {
+func (*testFileStore) Block(request, into []byte) (bool, error) {
 	if len(request) > 1 {
 		return false, errors.New("the disk fails")
 	}
 	return copy(into, bytes.Repeat(request, len(into))) > 0, nil
 }
 
-func (k *testKeeper) Complete(_ context.Context, member string) error {
+func (k *testFileStore) Complete(_ context.Context, member string) error {
 	if _, lacks := k.lacking.Load(member); lacks {
 		k.refusals.Add(1)
 		return errors.New("lacks files")
@@ -41,14 +41,14 @@ func (k *testKeeper) Complete(_ context.Context, member string) error {
 }
 
 // keeping starts a node that joins first, or a cluster. k can be nil.
-func keeping(t *testing.T, name string, k Keeper, first *testNode) *testNode {
+func keeping(t *testing.T, name string, k FileStore, first *testNode) *testNode {
 	c := testConfig(t, name)
 	if c.GossipAddr = freeAddr(t); first != nil {
 		c.Join = []string{first.GossipAddr()}
 	}
 	n, err := openNode(&c)
 	if err == nil {
-		n.KeepFiles(k)
+		n.SetFileStore(k)
 		err = n.Start()
 	}
 	if err != nil {
@@ -60,13 +60,13 @@ func keeping(t *testing.T, name string, k Keeper, first *testNode) *testNode {
 
 func TestFilesBetweenNodes(t *testing.T) {
 	t.Parallel()
-	a := keeping(t, "a", new(testKeeper), nil)
+	a := keeping(t, "a", new(testFileStore), nil)
 	b := keeping(t, "b", nil, a)
 	ready(t, a, b)
-	const blockLines = 4 // connections to one peer
+	const blockConns = 4 // connections to one peer
 	ctx, block := t.Context(), make([]byte, transport.MaxBlockBytes)
-	for i := range byte(3 * blockLines) {
-		if i == 2*blockLines {
+	for i := range byte(3 * blockConns) {
+		if i == 2*blockConns {
 			a.mux.CloseConns() // as after a restart
 		}
 		if found, err := b.ReadBlock(ctx, "a", []byte{i}, block); !found || bytes.Count(block, []byte{i}) != len(block) {
@@ -85,13 +85,13 @@ func TestFilesBetweenNodes(t *testing.T) {
 	}
 	waitFor(t, "calls", func() bool {
 		answer, _ := b.CallFiles(ctx, "a", []byte("x"))
-		return string(answer) == "x" && b.Settle(ctx) == nil
+		return string(answer) == "x" && b.Barrier(ctx) == nil
 	})
 }
 
 func TestVotersChangeOnlyWithTheirFiles(t *testing.T) {
 	t.Parallel()
-	k := new(testKeeper)
+	k := new(testFileStore)
 	k.lacking.Store("c", true)
 	a := keeping(t, "a", k, nil)
 	b, c := keeping(t, "b", k, a), keeping(t, "c", k, a)
@@ -116,7 +116,7 @@ func TestVotersChangeOnlyWithTheirFiles(t *testing.T) {
 	var release func()
 	waitFor(t, "a count", func() bool {
 		l = leaderOf(t, a, b, c)
-		_, _, release, _ = l.Steady(t.Context())
+		_, _, release, _ = l.LockVoters(t.Context())
 		return release != nil
 	})
 	rest := others(l, []*testNode{a, b, c})
@@ -139,9 +139,9 @@ func TestVotersChangeOnlyWithTheirFiles(t *testing.T) {
 
 func TestCountsDoNotOutliveATerm(t *testing.T) {
 	t.Parallel()
-	n := keeping(t, "a", new(testKeeper), nil)
+	n := keeping(t, "a", new(testFileStore), nil)
 	ready(t, n)
-	_, lost, release, err := n.Steady(t.Context())
+	_, lost, release, err := n.LockVoters(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -22,7 +22,7 @@ func (n *Node) WriteError() error { return n.health.WriteError() }
 
 // LacksSpace reports whether writes are refused because disks are nearly full.
 func (n *Node) LacksSpace() bool {
-	return errors.Is(n.health.WriteError(), fsm.ErrNoSpace) || n.monitor.RoomOfPeers() != nil
+	return errors.Is(n.health.WriteError(), fsm.ErrNoSpace) || n.monitor.PeerSpaceError() != nil
 }
 
 func (n *Node) exchangeLoop() {
@@ -55,11 +55,11 @@ func (n *Node) alarms() []health.Alarm {
 	if why := n.members.Waiting(); why != "" {
 		add(n.cfg.Name, "not a member of a cluster yet: %s", why)
 	}
-	if why := n.members.Foreigners(); why != "" {
+	if why := n.members.ForeignNodes(); why != "" {
 		add(n.cfg.Name, "%s", why)
 	}
-	if n.keeper != nil {
-		for _, text := range n.keeper.Alarms() {
+	if n.files != nil {
+		for _, text := range n.files.Alarms() {
 			add(n.cfg.Name, "%s", text)
 		}
 	}

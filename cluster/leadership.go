@@ -128,7 +128,7 @@ func (n *Node) checkLeadership() {
 		t = nil
 	}
 	if n.raft.State() == raft.Leader && !leads && !n.mux.Severed() {
-		n.giveUp("out of service", errors.Join(n.health.Err(), n.monitor.ClockError()))
+		n.stepDown("out of service", errors.Join(n.health.Err(), n.monitor.ClockError()))
 		n.cutOff()
 	}
 	if t != nil || !leads {
@@ -170,7 +170,7 @@ func (n *Node) establish() error {
 		return err
 	}
 	if err, failed := f.Response().(error); failed {
-		n.giveUp("cannot apply its own commands", err)
+		n.stepDown("cannot apply its own commands", err)
 		return err
 	}
 	if n.raft.State() != raft.Leader || n.raft.CurrentTerm() != number {
@@ -236,8 +236,8 @@ func (n *Node) loggedClusterID() (string, error) {
 	return "", nil
 }
 
-// giveUp hands leadership over because this node cannot use it.
-func (n *Node) giveUp(why string, err error) {
+// stepDown hands leadership over because this node cannot use it.
+func (n *Node) stepDown(why string, err error) {
 	n.log.Error("giving up leadership", "why", why, "error", err)
 	if n.members.Voters() < 2 {
 		return
@@ -251,14 +251,14 @@ func (n *Node) giveUp(why string, err error) {
 // healthy, Raft chooses the one that has most of its log.
 func (n *Node) handOver() error {
 	if s, ok := n.monitor.Successor(); ok {
-		if err := n.handTo(s); err == nil || n.raft.State() != raft.Leader {
+		if err := n.transferTo(s); err == nil || n.raft.State() != raft.Leader {
 			return err
 		}
 	}
 	return n.raft.LeadershipTransfer().Error()
 }
 
-func (n *Node) handTo(s raft.Server) error {
+func (n *Node) transferTo(s raft.Server) error {
 	n.log.Info("handing leadership over", "to", s.ID)
 	err := n.raft.LeadershipTransferToServer(s.ID, s.Address).Error()
 	n.lead.poke()

@@ -190,7 +190,7 @@ func TestDemotedNodeHasNoVoteUntilItIsPromoted(t *testing.T) {
 	mustPut(t, l, "a")
 	f := others(l, nodes)[0]
 	change(t, f, membership.ActionDemote, f.cfg.Name)
-	waitFor(t, "its own configuration to follow", func() bool { role, _ := f.Standing(); return role == membership.Nonvoter })
+	waitFor(t, "its own configuration to follow", func() bool { role, _ := f.Role(); return role == membership.Nonvoter })
 	time.Sleep(3 * l.cfg.PromoteAfter) // the leader does not promote it by itself
 	if l.members.Voters() != 2 {
 		t.Errorf("%d voters", l.members.Voters())
@@ -267,12 +267,12 @@ func TestAutopilotRemovesDeadNodesOnlyIfAllowed(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
-			pilotOf(t, tc.remove, tc.members, tc.want)
+			checkAutopilot(t, tc.remove, tc.members, tc.want)
 		})
 	}
 }
 
-func pilotOf(t *testing.T, remove bool, more int, want string) {
+func checkAutopilot(t *testing.T, remove bool, more int, want string) {
 	set := func(c *Config) {
 		c.RemoveDead, c.DeadAfter, c.ExchangeInterval = remove, 1500*time.Millisecond, 100*time.Millisecond
 	}
@@ -647,19 +647,19 @@ func TestNodeThatIsCutOffGetsNoRequests(t *testing.T) {
 	l := leaderOf(t, nodes...)
 	cut := others(l, nodes)[0]
 	for _, n := range nodes {
-		if err := n.Spare(); err != nil {
+		if err := n.OutOfRotation(); err != nil {
 			t.Errorf("%s: %v", n.cfg.Name, err)
 		}
 	}
 	cut.mux.Sever(true)
-	waitFor(t, "the node to be spare", func() bool { return cut.Spare() != nil })
+	waitFor(t, "the node to be out of rotation", func() bool { return cut.OutOfRotation() != nil })
 	for _, n := range others(cut, nodes) {
-		if err := n.Spare(); err != nil {
+		if err := n.OutOfRotation(); err != nil {
 			t.Errorf("%s: %v", n.cfg.Name, err)
 		}
 	}
 	cut.mux.Sever(false)
-	waitFor(t, "the node not to be spare any more", func() bool { return cut.Spare() == nil })
+	waitFor(t, "the node to be back in rotation", func() bool { return cut.OutOfRotation() == nil })
 }
 
 // If a disk hangs for good, the node stops. In the meantime it never claims to be the leader.

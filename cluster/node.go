@@ -60,14 +60,14 @@ type Node struct {
 	handler     Handler
 	rpcHandler  RPCHandler
 	guard       Guard
-	keeper      Keeper              // nil: this node keeps no files
+	files       FileStore           // nil: this node keeps no files
 	gate        *semaphore.Weighted // keeps uploads and changes of voters apart
 	differences differences
 	renewed     chan struct{} // signals that new certificates are in use
 	caughtUp    atomic.Bool
 	archived    atomic.Uint64          // see Archived
 	archives    atomic.Bool            // this node archives the log
-	helper      atomic.Pointer[string] // the member that last had entries for the archive
+	lastSource  atomic.Pointer[string] // the member that last had entries for the archive
 	started     time.Time
 
 	ctx       context.Context
@@ -248,7 +248,7 @@ func (n *Node) Start() error {
 		return errors.Join(err, n.gossip.Leave(), n.abandon())
 	}
 	// Raft connects as soon as it is created.
-	n.mux.Serve(n.members, n.server, n.keeper)
+	n.mux.Serve(n.members, n.server, n.files)
 	notify := make(chan bool, 16)
 	if err := n.startRaft(notify); err != nil {
 		return errors.Join(err, n.gossip.Leave(), n.abandon())
@@ -277,7 +277,7 @@ func (n *Node) abandon() error {
 }
 
 func (n *Node) startRaft(notify chan<- bool) error {
-	logger := logging.ForRaft(logging.Named(n.cfg.Logger, "raft"), harmless)
+	logger := logging.ForRaft(logging.Named(n.cfg.Logger, "raft"), isBenign)
 	n.trans = &raftTransport{n: n, rpc: make(chan raft.RPC), NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream:                n.mux.RaftLayer(),
 		ServerAddressProvider: n.members,
@@ -426,7 +426,7 @@ func (n *Node) await(ctx context.Context, f func()) {
 // checkAlone refuses to run without a port when the cluster has several members, because no other
 // node could reach this one.
 func (n *Node) checkAlone() error {
-	if s := n.members.Servers(); n.cfg.inner && len(s) > 1 {
+	if s := n.members.Servers(); n.cfg.noPort && len(s) > 1 {
 		return fmt.Errorf("%w: this node belongs to a cluster of several nodes (%s): start it with its cluster address", ErrConfig, membership.Names(s))
 	}
 	return nil

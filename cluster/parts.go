@@ -41,7 +41,7 @@ func (n *Node) makeParts() {
 		transport.CallForward: n.serveForward, transport.CallReadIndex: n.serveReadIndex, transport.CallTerm: n.serveTerm, transport.CallPropose: n.servePropose,
 		transport.CallJoin: n.members.ServeJoin, transport.CallMember: n.serveChange, transport.CallStatus: n.serveStatus,
 		transport.CallSettings: n.serveSettings, transport.CallCheckpoints: n.serveCheckpoints, transport.CallHash: n.serveHash,
-		transport.CallEntries: n.serveEntries, transport.CallRPC: n.serveRPC, transport.CallFiles: n.serveFiles, transport.CallSettle: n.serveSettle,
+		transport.CallEntries: n.serveEntries, transport.CallRPC: n.serveRPC, transport.CallFiles: n.serveFiles, transport.CallBarrier: n.serveBarrier,
 	})
 }
 
@@ -49,12 +49,12 @@ func (n *Node) makeParts() {
 // users of a Node must not call them.
 type forParts struct{ *Node }
 
-func (p forParts) Status() *health.Status     { return p.status() }
-func (p forParts) Heard(s *health.Status)     { p.hearArchived(s) }
-func (p forParts) ElectAtOnce()               { p.electAtOnce() }
-func (p forParts) HandTo(s raft.Server) error { return p.handTo(s) }
-func (p forParts) KeepsFiles() bool           { return p.keepsFiles() }
-func (p forParts) Go(f func())                { p.goRun(f) }
+func (p forParts) Status() *health.Status         { return p.status() }
+func (p forParts) OnStatus(s *health.Status)      { p.hearArchived(s) }
+func (p forParts) ElectAtOnce()                   { p.electAtOnce() }
+func (p forParts) TransferTo(s raft.Server) error { return p.transferTo(s) }
+func (p forParts) ServesFiles() bool              { return p.servesFiles() }
+func (p forParts) Go(f func())                    { p.goRun(f) }
 
 func (forParts) Await(ctx context.Context, f raft.Future) error { return await(ctx, f) }
 
@@ -74,15 +74,15 @@ func (p forParts) DataBytes() uint64 {
 	return data
 }
 
-func (p forParts) GiveUp(why string, err error) { p.goRun(func() { p.giveUp(why, err) }) }
+func (p forParts) StepDown(why string, err error) { p.goRun(func() { p.stepDown(why, err) }) }
 
-func (p forParts) Unstick(reconnect, handOver bool) {
+func (p forParts) OnStuck(reconnect, handOver bool) {
 	t := p.lead.now.Load()
 	if reconnect {
 		p.trans.CloseStreams()
 	}
 	if handOver && t != nil && t.handed.CompareAndSwap(false, true) {
-		p.GiveUp("replication is stuck", errStuck)
+		p.StepDown("replication is stuck", errStuck)
 	}
 }
 

@@ -176,7 +176,7 @@ func TestEmptyNodeGetsNoRequestsBeforeItJoins(t *testing.T) {
 	t.Parallel()
 	c := testConfig(t, "empty")
 	c.GossipAddr, c.Join = freeAddr(t), []string{freeAddr(t)}
-	if startNode(t, c).Spare() == nil {
+	if startNode(t, c).OutOfRotation() == nil {
 		t.Error("it asks for requests")
 	}
 }

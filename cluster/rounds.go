@@ -8,7 +8,7 @@ import (
 )
 
 // rounds runs one function for many waiting callers. A caller joins the next round to start, never
-// the one in progress, whose answer could be older than the caller's question.
+// the one in progress, whose answer could be older than the caller's request.
 type rounds[T any] struct {
 	run func() (T, error) // never called in parallel; must not block forever
 

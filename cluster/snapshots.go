@@ -68,11 +68,11 @@ func (n *Node) setTrailing(mean int64) {
 	}
 }
 
-// harmless finds errors and warnings of Raft that are none: after a start, and after a snapshot was
+// isBenign finds errors and warnings of Raft that are none: after a start, and after a snapshot was
 // installed, Raft finds nothing to snapshot and calls that an error; a connection that this node
 // closed itself is not an error; and a follower that is told of a commit may not have the entry yet
 // (see tellCommit).
-func harmless(level slog.Level, message string, args []any) bool {
+func isBenign(level slog.Level, message string, args []any) bool {
 	if level < slog.LevelError {
 		return message == "failed to get previous log"
 	}

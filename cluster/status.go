@@ -39,11 +39,11 @@ func (n *Node) serveStatus(context.Context, []byte) (transport.Status, []byte) {
 	return transport.StatusOK, wire.Encode(n.status())
 }
 
-// Spare returns why a load balancer should send no requests to this node, or nil. There are two
-// reasons: this node cannot serve and another one can, or this node has heard no other node for
+// OutOfRotation returns why a load balancer should send no requests to this node, or nil. There are
+// two reasons: this node cannot serve and another one can, or this node has heard no other node for
 // longer than an election takes. Two nodes that hear each other but have no majority both stay in
 // use. A node that waits to join a cluster has heard nobody.
-func (n *Node) Spare() error {
+func (n *Node) OutOfRotation() error {
 	why := n.Ready()
 	election := n.cfg.HeartbeatTimeout + n.cfg.ElectionTimeout
 	if why == nil || n.caughtUp.Load() && n.Staleness() < 2*election {
@@ -201,10 +201,10 @@ func (n *Node) PublicURLs() (all []string) {
 	return all
 }
 
-// Standing returns the role of this node ("leader", "follower", or "nonvoter" while it has no
+// Role returns the role of this node ("leader", "follower", or "nonvoter" while it has no
 // vote), and how many revisions it is behind what the leader had a moment ago. It does not ask
 // other nodes.
-func (n *Node) Standing() (role string, lag uint64) {
+func (n *Node) Role() (role string, lag uint64) {
 	if n.IsLeader() {
 		return roleLeader, 0
 	}

@@ -102,7 +102,7 @@ func TestPublicURLsSpreadAndOutliveTheirNode(t *testing.T) {
 	}
 }
 
-func TestStrangersOnTheClusterPortDoNoHarm(t *testing.T) {
+func TestStrangersOnTheClusterPortAreRefused(t *testing.T) {
 	n := startNode(t, testConfig(t, "solo"))
 	ready(t, n)
 	own := n.members.ClusterID()

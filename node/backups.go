@@ -72,8 +72,8 @@ type backupAnswer struct {
 	NotNow   string        `json:"not_now,omitempty"`   // the command was refused with errNotNow
 }
 
-// archivist returns the name of the node that makes the archives, as far as this one knows.
-func (n *Node) archivist() string {
+// archiver returns the name of the node that makes the archives, as far as this one knows.
+func (n *Node) archiver() string {
 	if name := n.config.Backup.Node; name != "" {
 		return name
 	}
@@ -86,7 +86,7 @@ func (n *Node) archivist() string {
 // askArchivist asks the node that makes the archives. Errors are errNoArchive, errNotNow, and those
 // of cluster.Node.Ask.
 func (n *Node) askArchivist(ctx context.Context, q backupRPC) (*BackupReport, string, error) {
-	name := n.archivist()
+	name := n.archiver()
 	request, err := json.Marshal(q)
 	if err != nil {
 		return nil, name, err

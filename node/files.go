@@ -40,7 +40,7 @@ func (n *Node) openFiles() error {
 		Cluster: n.cluster, Lists: links.Lists, Uses: usesOf, Log: logging.Named(n.log, "files"),
 		SweepEvery: min(c.SweepEvery, erasure/erasureShare/2), GoneFor: min(c.GoneFor, erasure/2), Needed: n.archiveNeeds(),
 	})
-	n.cluster.KeepFiles(n.files)
+	n.cluster.SetFileStore(n.files)
 	return nil
 }
 

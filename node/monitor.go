@@ -125,7 +125,7 @@ func (m *monitor) close() {
 
 // serveReady says whether this node should get requests.
 func (n *Node) serveReady(w http.ResponseWriter, _ *http.Request) {
-	switch err := n.cluster.Spare(); {
+	switch err := n.cluster.OutOfRotation(); {
 	case n.stopping():
 		http.Error(w, "stopping", http.StatusServiceUnavailable)
 	case n.state.ClusterID() == "":

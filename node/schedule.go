@@ -53,7 +53,7 @@ type BackupState struct {
 type scheduler struct {
 	n           *Node
 	c           config.Backup
-	place       backup.Place
+	place       backup.Storage
 	to          *backup.Recipients
 	fileArchive func() *backup.FileArchive // only to be called once the cluster has an id
 	log         *slog.Logger
@@ -85,7 +85,7 @@ func newScheduler(n *Node, log *slog.Logger) (*scheduler, error) {
 	if err != nil {
 		return nil, err
 	}
-	place, err := backup.OpenPlace(c.To, S3Options(n.config, c.S3Endpoint, c.S3Region))
+	place, err := backup.OpenStorage(c.To, S3Options(n.config, c.S3Endpoint, c.S3Region))
 	if err != nil {
 		return nil, err
 	}

@@ -40,19 +40,19 @@ func unseal(keys [][]byte, sealed, authenticated []byte) (plain []byte, ok bool)
 	return nil, false
 }
 
-// soundNode reads what a message says of a node, and reports whether it has all six versions.
-func soundNode(d *codec.Decoder) bool {
+// validNode reads what a message says of a node, and reports whether it has all six versions.
+func validNode(d *codec.Decoder) bool {
 	var node struct{ Vsn []uint8 }
 	return d.Decode(&node) == nil && len(node.Vsn) == 6
 }
 
-// soundPacket reports whether a node could have sent a decrypted packet.
-func soundPacket(b []byte) bool {
+// validPacket reports whether a node could have sent a decrypted packet.
+func validPacket(b []byte) bool {
 	if len(b) >= 5 && b[0] == gossipCRC {
 		b = b[5:]
 	}
 	if len(b) < 2 || b[0] != gossipCompound {
-		return soundPart(b)
+		return validPart(b)
 	}
 	count := int(b[1])
 	if len(b) < 2+2*count {
@@ -61,7 +61,7 @@ func soundPacket(b []byte) bool {
 	lengths, rest := b[2:], b[2+2*count:]
 	for i := range count {
 		n := int(binary.BigEndian.Uint16(lengths[2*i:]))
-		if n > len(rest) || !soundPart(rest[:n]) {
+		if n > len(rest) || !validPart(rest[:n]) {
 			return false
 		}
 		rest = rest[n:]
@@ -69,7 +69,7 @@ func soundPacket(b []byte) bool {
 	return true
 }
 
-func soundPart(b []byte) bool {
+func validPart(b []byte) bool {
 	if len(b) == 0 {
 		return false
 	}
@@ -77,13 +77,13 @@ func soundPart(b []byte) bool {
 	case gossipPing, gossipIndirect, gossipAck, gossipNack, gossipSuspect, gossipDead:
 		return true
 	case gossipAlive:
-		return soundNode(codec.NewDecoderBytes(b[1:], new(codec.MsgpackHandle)))
+		return validNode(codec.NewDecoderBytes(b[1:], new(codec.MsgpackHandle)))
 	}
 	return false
 }
 
-// soundStream reports whether a node could have sent the decrypted message of a connection.
-func soundStream(b []byte) bool {
+// validStream reports whether a node could have sent the decrypted message of a connection.
+func validStream(b []byte) bool {
 	if len(b) == 0 {
 		return false
 	}
@@ -96,7 +96,7 @@ func soundStream(b []byte) bool {
 		return false
 	}
 	for range head.Nodes {
-		if !soundNode(d) {
+		if !validNode(d) {
 			return false
 		}
 	}

@@ -96,16 +96,16 @@ func (p *gossipPort) checkPacket(packet *memberlist.Packet) (*memberlist.Packet,
 	if len(b) > 1 && b[0] == gossipLabel {
 		b = b[min(2+int(b[1]), len(b)):]
 	}
-	return packet, p.ring == nil || p.check(b, nil, soundPacket) == nil
+	return packet, p.ring == nil || p.check(b, nil, validPacket) == nil
 }
 
 // check returns why memberlist must not get an encrypted message. head is authenticated with it.
-func (p *gossipPort) check(sealed, head []byte, sound func(plain []byte) bool) error {
+func (p *gossipPort) check(sealed, head []byte, valid func(plain []byte) bool) error {
 	if len(sealed) == 0 || sealed[0] != gossipVersion {
 		return errGossipVersion
 	}
 	// If no key fits, memberlist says so.
-	if plain, ok := unseal(p.ring.GetKeys(), sealed[1:], slices.Concat(head, []byte(p.label))); ok && !sound(plain) {
+	if plain, ok := unseal(p.ring.GetKeys(), sealed[1:], slices.Concat(head, []byte(p.label))); ok && !valid(plain) {
 		return errGossipForm
 	}
 	return nil
@@ -205,7 +205,7 @@ func (s *gossipStream) receive(from io.Reader) error {
 	if _, err := io.ReadFull(from, sealed); err != nil {
 		return err
 	}
-	return s.port.check(sealed, head, soundStream)
+	return s.port.check(sealed, head, validStream)
 }
 
 // Close is part of net.Conn.

@@ -23,7 +23,7 @@ func (s *sent) Read(b []byte) (int, error) { return s.from.Read(b) }
 func (s *sent) Close() error               { s.closed = true; return nil }
 
 // memberlist would panic at each of the refused messages, or allocate what they say.
-func TestOnlySoundGossipIsPassedOn(t *testing.T) {
+func TestOnlyValidGossipIsPassedOn(t *testing.T) {
 	const six, one = "\x81\xa3Vsn\xa6\x01\x05\x02\x00\x00\x00", "\x81\xa3Vsn\xa1\x01"
 	key := make([]byte, 32)
 	ring, _ := memberlist.NewKeyring(nil, key)

@@ -31,17 +31,17 @@ type Node interface {
 	Now() fsm.Timestamp
 	// Status returns its own status.
 	Status() *Status
-	// Heard is told each status of a member. It must not call the Monitor.
-	Heard(*Status)
+	// OnStatus is told each status of a member. It must not call the Monitor.
+	OnStatus(*Status)
 	// Hanging returns for how long an append to the log and a commit have made no progress.
 	Hanging() (appending, committing time.Duration)
 	// DataBytes returns the size of its database and its log.
 	DataBytes() uint64
-	// GiveUp begins to hand leadership over.
-	GiveUp(why string, err error)
-	// Unstick is for a follower that gets no entries: it makes Raft's connections anew, and begins
+	// StepDown begins to hand leadership over.
+	StepDown(why string, err error)
+	// OnStuck is for a follower that gets no entries: it makes Raft's connections anew, and begins
 	// to hand leadership over, once per term.
-	Unstick(reconnect, handOver bool)
+	OnStuck(reconnect, handOver bool)
 }
 
 // Members says who belongs to the cluster.

@@ -130,8 +130,8 @@ func (m *Monitor) Exchange() {
 		}
 	}
 	wg.Wait()
-	m.judgeClocks(servers)
-	m.judgeReplication(servers)
+	m.checkClocks(servers)
+	m.checkReplication(servers)
 }
 
 func (m *Monitor) askPeer(s raft.Server) {
@@ -154,16 +154,16 @@ func (m *Monitor) askPeer(s raft.Server) {
 		p.moved = time.Now()
 	}
 	p.status, p.heard, p.rtt = st, time.Now(), rtt
-	m.node.Heard(st)
+	m.node.OnStatus(st)
 	if st.Clock != 0 {
 		p.skew = time.Duration(int64(st.Clock)-int64(asked))*time.Millisecond - rtt/2
 	}
 }
 
-// judgeClocks compares this node's clock with those of the voters. This node's clock only counts as
+// checkClocks compares this node's clock with those of the voters. This node's clock only counts as
 // wrong if a majority of all voters agrees on that and on the direction. With one clock against
 // another, nobody knows which one is wrong.
-func (m *Monitor) judgeClocks(servers []raft.Server) {
+func (m *Monitor) checkClocks(servers []raft.Server) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	voters, ahead, behind := 0, 0, 0
@@ -210,10 +210,10 @@ func (m *Monitor) ClockError() error {
 	return m.clock
 }
 
-// judgeReplication looks, on the leader, for followers that answer the exchange but receive no
+// checkReplication looks, on the leader, for followers that answer the exchange but receive no
 // entries that they lack. Raft does not notice this, because its heartbeats still arrive. First all
 // of Raft's connections are made anew. If that does not help, the leader hands over, once per term.
-func (m *Monitor) judgeReplication(servers []raft.Server) {
+func (m *Monitor) checkReplication(servers []raft.Server) {
 	leads := m.node.IsLeader()
 	commit := m.members.Raft().CommitIndex()
 	reset, handOver := false, false
@@ -241,7 +241,7 @@ func (m *Monitor) judgeReplication(servers []raft.Server) {
 		handOver = handOver || still > stuckHandOver*m.cfg.StuckAfter
 	}
 	m.mu.Unlock()
-	m.node.Unstick(reset, handOver)
+	m.node.OnStuck(reset, handOver)
 }
 
 // stuckHandOver times Config.StuckAfter is when the leader hands over.
@@ -256,9 +256,9 @@ func (p *seen) lastHeard() time.Time {
 	return p.heard
 }
 
-// RoomOfPeers returns fsm.ErrNoSpace, on the leader, when so many voters have a full disk that an
+// PeerSpaceError returns fsm.ErrNoSpace, on the leader, when so many voters have a full disk that an
 // entry might not reach a majority.
-func (m *Monitor) RoomOfPeers() error {
+func (m *Monitor) PeerSpaceError() error {
 	if !m.node.IsLeader() {
 		return nil
 	}

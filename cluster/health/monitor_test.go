@@ -9,7 +9,7 @@ import (
 )
 
 // A clock only counts as wrong if a majority of the voters differs from it in the same direction.
-func TestClockIsJudgedByAMajority(t *testing.T) {
+func TestClockIsWrongOnlyAgainstAMajority(t *testing.T) {
 	servers := []raft.Server{{ID: "self"}, {ID: "a"}, {ID: "b"}}
 	for _, c := range []struct {
 		a, b  time.Duration
@@ -20,7 +20,7 @@ func TestClockIsJudgedByAMajority(t *testing.T) {
 		m := NewMonitor(t.Context(), Config{ClockMax: time.Minute, ExchangeInterval: time.Hour}, state, nil, nil, nil)
 		m.by["a"] = &seen{status: new(Status), heard: time.Now(), skew: c.a}
 		m.by["b"] = &seen{status: new(Status), heard: time.Now(), skew: c.b}
-		m.judgeClocks(servers)
+		m.checkClocks(servers)
 		if err := m.ClockError(); (err != nil) != c.wrong || told != c.wrong {
 			t.Errorf("%+v: %v, the node was told: %v", c, err, told)
 		}

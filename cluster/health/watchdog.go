@@ -72,12 +72,12 @@ func (w *Watchdog) Run() {
 		}
 		own := refusal
 		if refusal == nil {
-			refusal = w.RoomOfPeers()
+			refusal = w.PeerSpaceError()
 		}
-		w.judge(refusal, stalled)
+		w.update(refusal, stalled)
 		if refusal = own; refusal != nil && w.node.IsLeader() && time.Since(handed) > w.handOverPause() {
 			handed = time.Now()
-			w.node.GiveUp("no space", refusal)
+			w.node.StepDown("no space", refusal)
 		}
 	}
 }
@@ -145,8 +145,8 @@ func (h *hang) look(now time.Time, hangs bool, limit time.Duration) (lasts time.
 	return now.Sub(h.since), stopped
 }
 
-// judge applies the findings and logs what has changed.
-func (w *Watchdog) judge(refusal, stalled error) {
+// update applies the findings and logs what has changed.
+func (w *Watchdog) update(refusal, stalled error) {
 	before, was := w.health.WriteError(), w.health.Out()
 	w.health.Set(refusal, stalled)
 	if (refusal != nil) != (before != nil) {

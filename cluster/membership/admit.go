@@ -22,7 +22,7 @@ func (m *Manager) Admit(ch transport.Channel, h *transport.Hello) byte {
 		return transport.RefuseCluster
 	case m.Removed(h.ID):
 		return transport.RefuseRemoved
-	case ch == transport.ChannelRPC, ch == transport.ChannelFiles && m.node.KeepsFiles(): // Allows is asked for each request
+	case ch == transport.ChannelRPC, ch == transport.ChannelFiles && m.node.ServesFiles(): // Allows is asked for each request
 		return transport.Welcome
 	case ch != transport.ChannelRaft:
 		return transport.RefuseVersion

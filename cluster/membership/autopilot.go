@@ -15,11 +15,8 @@ import (
 // that have been silent for a long time. It relies on answers on the cluster port and on Raft's
 // heartbeats, never on gossip.
 
-// pilotPause is the time between two removals, so that the effect of the first one can be seen.
-const pilotPause = time.Minute
-
-// pilot is only used by the leader's chores.
-type pilot struct{ removed time.Time }
+// removalInterval is the time between two removals, so that the effect of the first one can be seen.
+const removalInterval = time.Minute
 
 // promote gives a vote to non-voters that have kept up for PromoteAfter. kept maps each of them to
 // the time since which it has kept up.
@@ -69,7 +66,7 @@ func (m *Manager) giveVote(s raft.Server) error {
 
 // autopilot removes at most one dead member.
 func (m *Manager) autopilot() {
-	if !m.cfg.RemoveDead || time.Since(m.pilot.removed) < pilotPause && !m.pilot.removed.IsZero() {
+	if !m.cfg.RemoveDead || time.Since(m.lastRemoval) < removalInterval && !m.lastRemoval.IsZero() {
 		return
 	}
 	for _, s := range m.Servers() {
@@ -92,7 +89,7 @@ func (m *Manager) autopilot() {
 			continue
 		}
 		m.log.Warn("removed by the autopilot", "node", name, "done", done)
-		m.pilot.removed = time.Now()
+		m.lastRemoval = time.Now()
 		return
 	}
 }

@@ -107,7 +107,7 @@ func (m *Manager) checkQuorum(ctx context.Context, name string, force bool) erro
 // countAnswers returns how many of the members answer. It stops as soon as need have answered. It
 // asks again if a member is slow or if the connection was to an earlier process of it.
 func (m *Manager) countAnswers(ctx context.Context, members []raft.Server, need int) (count int) {
-	ctx, cancel := context.WithTimeout(ctx, QuorumPatience)
+	ctx, cancel := context.WithTimeout(ctx, QuorumTimeout)
 	defer cancel()
 	alive := make(chan bool, len(members))
 	for _, s := range members {
@@ -137,8 +137,8 @@ func (m *Manager) countAnswers(ctx context.Context, members []raft.Server, need 
 }
 
 // removeMember first records that the directory is removed, so that it cannot come back if the
-// leader crashes in between. Then it removes the node from Raft's configuration. The leader's
-// chores finish removals that were interrupted.
+// leader crashes in between. Then it removes the node from Raft's configuration. leaderLoop
+// finishes removals that were interrupted.
 func (m *Manager) removeMember(ctx context.Context, c *Change) (string, error) {
 	s, err := m.Find(c.Name)
 	if err != nil {
@@ -294,7 +294,7 @@ func (m *Manager) transferTo(name string) (string, error) {
 		if st := m.monitor.Status(name); st != nil && !st.Writable && m.health.WriteError() == nil {
 			return "", fmt.Errorf("%w: the disk of %q is full, so it would refuse all writes", transport.ErrRefused, name)
 		}
-		if err := m.node.HandTo(s); err != nil {
+		if err := m.node.TransferTo(s); err != nil {
 			return "", fmt.Errorf("%w: %q does not take over: %w", transport.ErrRefused, name, err)
 		}
 	}

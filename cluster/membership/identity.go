@@ -21,7 +21,7 @@ import (
 	"quinto/cluster/wire"
 )
 
-// The stages of a node's life, as the identity file records them.
+// The stages of a node, as the identity file records them.
 const (
 	StageNew       = "new"       // knows no cluster
 	StageBootstrap = "bootstrap" // has decided on the configuration in Bootstrap, which may not be in the log yet

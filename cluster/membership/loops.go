@@ -48,7 +48,7 @@ func (m *Manager) gossipLoop() {
 	defer quick.Stop()
 	foreign := ""
 	for {
-		foreign = m.noteForeigners(foreign)
+		foreign = m.logForeignNodes(foreign)
 		if len(m.gossip.Peers())+1 < max(m.cfg.Expect, min(len(m.cfg.Join)+1, 2)) || m.gossipLacks() {
 			m.gossip.Join(append(m.monitor.GossipAddrs(), m.cfg.Join...))
 		}
@@ -122,11 +122,11 @@ func pause(ctx context.Context, d time.Duration) {
 	}
 }
 
-// leaderChores does the regular work that only a leader may do: it records the ids of the nodes,
+// leaderLoop does the regular work that only a leader may do: it records the ids of the nodes,
 // raises the feature level, corrects its own address, gives votes to new nodes and removes dead
 // ones.
-func (m *Manager) leaderChores() {
-	tick := time.NewTicker(choreTick)
+func (m *Manager) leaderLoop() {
+	tick := time.NewTicker(reconcileInterval)
 	defer tick.Stop()
 	kept := map[string]time.Time{} // non-voter → time since which it has kept up
 	for {
@@ -140,8 +140,8 @@ func (m *Manager) leaderChores() {
 			clear(kept)
 			continue
 		}
-		if err := m.recordFacts(); err != nil {
-			m.log.Debug("leader chores", "error", err)
+		if err := m.reconcile(); err != nil {
+			m.log.Debug("cannot reconcile the members", "error", err)
 			continue
 		}
 		if err := m.RaiseLevel(); err != nil {
@@ -152,8 +152,8 @@ func (m *Manager) leaderChores() {
 	}
 }
 
-// recordFacts proposes the settings that a leader needs in the state and that are missing there.
-func (m *Manager) recordFacts() error {
+// reconcile proposes the settings that a leader needs in the state and that are missing there.
+func (m *Manager) reconcile() error {
 	v, err := m.fsm.View()
 	if err != nil {
 		return err

@@ -16,15 +16,15 @@ import (
 
 // Timeouts and intervals that are not settings.
 const (
-	LeaderWait     = 2 * time.Second        // how long reads and forwarded requests wait for a leader
-	QuorumPatience = 3 * time.Second        // for a majority to answer before a voter is removed or demoted
-	ChangeTimeout  = 30 * time.Second       // for a change of membership, including a handover before it
-	formTick       = 150 * time.Millisecond // between attempts to bootstrap or join
-	rejoinInterval = 5 * time.Second        // between joins of the gossip seeds: memberlist does not heal a partition by itself
-	choreTick      = 200 * time.Millisecond // between the leader's chores
-	identityTick   = 200 * time.Millisecond // between checks whether the identity is up to date
-	leaderPoll     = 10 * time.Millisecond  // between checks whether there is a new leader
-	askAgain       = 150 * time.Millisecond // before a member that did not answer is asked again
+	LeaderWait        = 2 * time.Second        // how long reads and forwarded requests wait for a leader
+	QuorumTimeout     = 3 * time.Second        // for a majority to answer before a voter is removed or demoted
+	ChangeTimeout     = 30 * time.Second       // for a change of membership, including a handover before it
+	formTick          = 150 * time.Millisecond // between attempts to bootstrap or join
+	rejoinInterval    = 5 * time.Second        // between joins of the gossip seeds: memberlist does not heal a partition by itself
+	reconcileInterval = 200 * time.Millisecond // between rounds of leaderLoop
+	identityTick      = 200 * time.Millisecond // between checks whether the identity is up to date
+	leaderPoll        = 10 * time.Millisecond  // between checks whether there is a new leader
+	askAgain          = 150 * time.Millisecond // before a member that did not answer is asked again
 )
 
 // StaleLimit is how many heartbeat timeouts can pass without contact to the leader before a
@@ -63,10 +63,10 @@ type Node interface {
 	ElectAtOnce()
 	// TransferLeadership hands leadership to the best follower.
 	TransferLeadership(reason string) error
-	// HandTo hands leadership to s.
-	HandTo(s raft.Server) error
-	// KeepsFiles reports whether other members can ask it for files.
-	KeepsFiles() bool
+	// TransferTo hands leadership to s.
+	TransferTo(s raft.Server) error
+	// ServesFiles reports whether other members can ask it for files.
+	ServesFiles() bool
 	// ChangeVoters calls change, unless that could leave a file on less than a majority.
 	ChangeVoters(ctx context.Context, c *Change, change func() error) error
 	// Go runs f in a goroutine that the node waits for when it stops.
@@ -85,10 +85,10 @@ type Manager struct {
 	health  *health.State
 	monitor *health.Monitor
 
-	joinMu  sync.Mutex  // held for each change; taken before Node.ChangeVoters
-	refused refusedJoin // under joinMu
-	pilot   pilot
-	waits   atomic.Pointer[string] // why this node is not a member yet; nil: it is not waiting
+	joinMu      sync.Mutex             // held for each change; taken before Node.ChangeVoters
+	refused     refusedJoin            // under joinMu
+	lastRemoval time.Time              // by the autopilot; only leaderLoop uses it
+	waits       atomic.Pointer[string] // why this node is not a member yet; nil: it is not waiting
 }
 
 // NewManager returns the Manager of the node that has these parts. Its work ends with ctx.
@@ -98,7 +98,7 @@ func NewManager(ctx context.Context, cfg Config, c *Cluster, node Node, client *
 
 // Start begins the background work, once Raft runs. stage is that of the identity before Raft began.
 func (m *Manager) Start(stage string) {
-	for _, loop := range []func(){m.leaderChores, m.gossipLoop, m.identityLoop, func() { m.join(stage) }} {
+	for _, loop := range []func(){m.leaderLoop, m.gossipLoop, m.identityLoop, func() { m.join(stage) }} {
 		m.node.Go(loop)
 	}
 }

@@ -57,9 +57,9 @@ func (m *Manager) whyWaiting(err error) string {
 	}
 }
 
-// Foreigners describes the nodes of other clusters that gossip finds. It returns "" when there are
+// ForeignNodes describes the nodes of other clusters that gossip finds. It returns "" when there are
 // none.
-func (m *Manager) Foreigners() string {
+func (m *Manager) ForeignNodes() string {
 	own := m.ClusterID()
 	foreign := slices.DeleteFunc(m.gossip.Peers(), func(p gossip.Meta) bool { return p.Cluster == "" || own == "" || p.Cluster == own })
 	if len(foreign) == 0 {
@@ -68,10 +68,10 @@ func (m *Manager) Foreigners() string {
 	return "gossip finds nodes of another cluster, to which this data folder does not belong: " + peerNames(foreign)
 }
 
-// noteForeigners logs the nodes of other clusters when they change, and returns the current
+// logForeignNodes logs the nodes of other clusters when they change, and returns the current
 // description.
-func (m *Manager) noteForeigners(before string) string {
-	now := m.Foreigners()
+func (m *Manager) logForeignNodes(before string) string {
+	now := m.ForeignNodes()
 	if now != before && now != "" {
 		m.log.Warn("gossip connects two clusters", "why", now)
 	}

@@ -24,8 +24,8 @@ const blockHead = 5
 const (
 	// MaxBlockBytes limits a block of ReadBlock.
 	MaxBlockBytes = 256 << 10
-	// blockLines limits the connections for blocks to one peer. Further readers wait in turn.
-	blockLines = 4
+	// blockConns limits the connections for blocks to one peer. Further readers wait in turn.
+	blockConns = 4
 	// blockIdle is how long the serving side keeps a connection that is not used.
 	blockIdle = time.Minute
 )
@@ -36,18 +36,18 @@ type BlockSource interface {
 	Block(request, into []byte) (found bool, err error)
 }
 
-// linePool has blockLines slots for each peer. A slot is a connection that is not in use, or nil.
-type linePool struct {
+// connPool has blockConns slots for each peer. A slot is a connection that is not in use, or nil.
+type connPool struct {
 	mu sync.Mutex
 	to map[string]chan net.Conn
 }
 
-func (l *linePool) of(name string) chan net.Conn {
+func (l *connPool) of(name string) chan net.Conn {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.to[name] == nil {
-		l.to[name] = make(chan net.Conn, blockLines)
-		for range blockLines {
+		l.to[name] = make(chan net.Conn, blockConns)
+		for range blockConns {
 			l.to[name] <- nil
 		}
 	}
@@ -60,7 +60,7 @@ func (l *linePool) of(name string) chan net.Conn {
 func (m *Mux) ReadBlock(ctx context.Context, name, addr string, request, into []byte) (found bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, CallTimeout)
 	defer cancel()
-	slots := m.lines.of(name)
+	slots := m.pool.of(name)
 	var conn net.Conn
 	select {
 	case conn = <-slots:

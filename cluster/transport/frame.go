@@ -34,8 +34,8 @@ const (
 	CallEntries     Call = 18 // committed entries of the log, for the archive
 	CallHash        Call = 19 // hashes of all data of a node
 	CallRPC         Call = 20 // an RPC about what only that node knows; see cluster.Node.Call
-	CallFiles       Call = 21 // a request for the Keeper of files
-	CallSettle      Call = 22 // see cluster.Node.Settle
+	CallFiles       Call = 21 // a request for the cluster.FileStore
+	CallBarrier     Call = 22 // see cluster.Node.Barrier
 )
 
 // Status says how a call ended. The numbers are permanent.

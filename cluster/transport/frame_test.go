@@ -31,7 +31,7 @@ func TestFormatsDoNotChange(t *testing.T) {
 		{"block request", encodeBlockRequest([]byte("x"), 300)},
 		{"block", sealBlock([]byte("head:x"), true)},
 		{"no block", sealBlock([]byte("head:x"), false)},
-		{"numbers of files", []byte{byte(ChannelFiles), byte(CallFiles), byte(CallSettle)}},
+		{"numbers of files", []byte{byte(ChannelFiles), byte(CallFiles), byte(CallBarrier)}},
 	}
 	var got strings.Builder
 	for _, e := range lines {

@@ -59,7 +59,7 @@ type Mux struct {
 	host   Host
 	server *Server     // serves the rpc channel
 	blocks BlockSource // serves the files channel
-	lines  linePool
+	pool   connPool
 	ln     net.Listener
 	raft   chan net.Conn // accepted on the raft channel
 
@@ -114,7 +114,7 @@ func Listen(cfg Config) (*Mux, error) {
 		return nil, fmt.Errorf("cluster: listen on %q: %w", cfg.Addr, err)
 	}
 	return &Mux{
-		cfg: cfg, ln: ln, gate: certs.NewGate(), maxGreeting: MaxGreeting, lines: linePool{to: map[string]chan net.Conn{}},
+		cfg: cfg, ln: ln, gate: certs.NewGate(), maxGreeting: MaxGreeting, pool: connPool{to: map[string]chan net.Conn{}},
 		raft: make(chan net.Conn), closed: make(chan struct{}), conns: map[*muxConn]struct{}{},
 	}, nil
 }

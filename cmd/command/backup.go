@@ -146,7 +146,7 @@ func (f *backupFlags) bar(in io.Reader, size int64) (io.Reader, func()) {
 
 // openArchive opens the place in an address, and returns the name of the archive in it, which is
 // empty if the address only names a place. with decrypts what is read there.
-func openArchive(address string, c *config.Config, with backup.Identities) (backup.Place, string, error) {
+func openArchive(address string, c *config.Config, with backup.Identities) (backup.Storage, string, error) {
 	place, name := backup.Split(address, func(path string) bool {
 		info, err := os.Stat(path)
 		return err == nil && info.IsDir() || strings.HasSuffix(path, string(filepath.Separator))
@@ -154,7 +154,7 @@ func openArchive(address string, c *config.Config, with backup.Identities) (back
 	if place == "" {
 		place = "."
 	}
-	p, err := backup.OpenPlace(place, node.S3Options(c, c.Backup.S3Endpoint, c.Backup.S3Region))
+	p, err := backup.OpenStorage(place, node.S3Options(c, c.Backup.S3Endpoint, c.Backup.S3Region))
 	return backup.WithKeys(p, backup.Keys{With: with}), name, err
 }
 

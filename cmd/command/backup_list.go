@@ -34,7 +34,7 @@ func backupListCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			all, err := listPlace(c.Context(), args[0], settings)
+			all, err := listStorage(c.Context(), args[0], settings)
 			if err != nil {
 				return failure{err}
 			}
@@ -49,7 +49,7 @@ func backupListCommand() *cobra.Command {
 	return c
 }
 
-func listPlace(ctx context.Context, address string, settings *config.Config) (*listed, error) {
+func listStorage(ctx context.Context, address string, settings *config.Config) (*listed, error) {
 	place, name, err := openArchive(address, settings, nil)
 	if err != nil {
 		return nil, err
@@ -116,7 +116,7 @@ func verifyLog(ctx context.Context, address string, settings *config.Config, wit
 	if err != nil || count == 0 {
 		return "", err
 	}
-	all, err := listPlace(ctx, address, settings)
+	all, err := listStorage(ctx, address, settings)
 	if err != nil {
 		return "", err
 	}

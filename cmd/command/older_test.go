@@ -48,7 +48,7 @@ func TestOlderArchiveIsRefused(t *testing.T) {
 }
 
 func TestOlderSegmentIsRefused(t *testing.T) {
-	place, err := backup.OpenPlace(olderPlace, backup.S3Options{})
+	place, err := backup.OpenStorage(olderPlace, backup.S3Options{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -19,7 +19,7 @@ import (
 // archivedFiles brings back the files of attachments, from inside an archive and from beside it. The
 // restored state says which are needed, so none can be forgotten on the way.
 type archivedFiles struct {
-	place    backup.Place // nil: the archive comes from standard input
+	place    backup.Storage // nil: the archive comes from standard input
 	selected importexport.Selection
 	dry      bool // files are checked, and not stored
 	mayLack  bool

@@ -31,7 +31,7 @@ const replayFolder = "replay"
 
 // history is an archive and the segments of the log that continue it.
 type history struct {
-	place    backup.Place
+	place    backup.Storage
 	name     string
 	head     *backup.Head
 	segments []backup.Segment

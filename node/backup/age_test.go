@@ -217,7 +217,7 @@ func TestGoldenEncrypted(t *testing.T) {
 	p := WithKeys(dir, Keys{With: with})
 	segments, err := Segments(t.Context(), p)
 	check(t, err)
-	for _, place := range []Place{dir, p} {
+	for _, place := range []Storage{dir, p} {
 		_, err = LastTerm(t.Context(), place, segmentCluster, &segments[0])
 		check(t, err)
 	}

@@ -180,8 +180,8 @@ func TestFolder(t *testing.T) {
 	places(t, &Folder{filepath.Join(t.TempDir(), "new")})
 }
 
-// places checks what every Place must do.
-func places(t *testing.T, p Place) {
+// places checks what every Storage must do.
+func places(t *testing.T, p Storage) {
 	t.Helper()
 	ctx := t.Context()
 	data, head := archive(t)

@@ -24,7 +24,7 @@ type candidate struct {
 // Newest takes the cluster whose segments reach p, or, for Latest, the one whose segments reach
 // furthest. It passes over archives of an older format. Errors are ErrPoint, ErrNone, ErrSeveral,
 // ErrOlder if there are only such archives, and those of the place.
-func (p Point) Newest(ctx context.Context, place Place, cluster string) (string, *Head, error) {
+func (p Point) Newest(ctx context.Context, place Storage, cluster string) (string, *Head, error) {
 	names, err := place.List(ctx)
 	if err != nil {
 		return "", nil, err
@@ -68,7 +68,7 @@ func (p Point) Newest(ctx context.Context, place Place, cluster string) (string,
 }
 
 // among chooses between the archives of several clusters.
-func (p Point) among(ctx context.Context, place Place, found []candidate) (string, *Head, error) {
+func (p Point) among(ctx context.Context, place Storage, found []candidate) (string, *Head, error) {
 	segments, err := Segments(ctx, place)
 	if err != nil {
 		return "", nil, err

@@ -27,8 +27,8 @@ const rereadOneIn = 30
 // file of another. Its methods can be called from any goroutine, but Fill and Prune only one at a
 // time.
 type FileArchive struct {
-	place   Place // of the archives
-	folder  Place
+	place   Storage // of the archives
+	folder  Storage
 	cluster string
 	keys    Keys
 	reread  int // see rereadOneIn
@@ -39,7 +39,7 @@ type FileArchive struct {
 }
 
 // NewFileArchive returns the file archive of a cluster in a place of archives. It reads nothing.
-func NewFileArchive(p Place, cluster string) *FileArchive {
+func NewFileArchive(p Storage, cluster string) *FileArchive {
 	folder := p.Below(path.Join(FileFolder, cluster[:min(clusterPart, len(cluster))]))
 	return &FileArchive{place: p, folder: folder, cluster: cluster, keys: keysOf(p), reread: rereadOneIn}
 }

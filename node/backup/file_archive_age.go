@@ -134,7 +134,7 @@ func (m *manifest) named() (list []files.File) {
 }
 
 // ofManifest returns the files that an encrypted archive or segment expects in the file archive.
-func ofManifest(ctx context.Context, p Place, name string) ([]files.File, error) {
+func ofManifest(ctx context.Context, p Storage, name string) ([]files.File, error) {
 	m, err := readManifest(ctx, p, name)
 	if err != nil {
 		return nil, err

@@ -42,27 +42,27 @@ type Keys struct {
 
 // WithKeys returns p with keys, for the functions of this package. Its own methods pass bytes on as
 // they are, but Remove also removes the manifest.
-func WithKeys(p Place, k Keys) Place { return keyed{p, k} }
+func WithKeys(p Storage, k Keys) Storage { return keyed{p, k} }
 
 type keyed struct {
-	Place
+	Storage
 	keys Keys
 }
 
-func keysOf(p Place) Keys {
+func keysOf(p Storage) Keys {
 	k, _ := p.(keyed)
 	return k.keys
 }
 
-// Below implements Place.
-func (k keyed) Below(folder string) Place { return keyed{k.Place.Below(folder), k.keys} }
+// Below implements Storage.
+func (k keyed) Below(folder string) Storage { return keyed{k.Storage.Below(folder), k.keys} }
 
-// Remove implements Place.
+// Remove implements Storage.
 func (k keyed) Remove(ctx context.Context, name string) error {
-	if err := k.Place.Remove(ctx, name); err != nil {
+	if err := k.Storage.Remove(ctx, name); err != nil {
 		return err
 	}
-	if err := k.Place.Below(ManifestFolder).Remove(ctx, name); !errors.Is(err, fs.ErrNotExist) {
+	if err := k.Storage.Below(ManifestFolder).Remove(ctx, name); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	return nil
@@ -75,8 +75,8 @@ type readCloser struct {
 }
 
 // OpenPlain opens an archive or a segment, and decrypts it with the keys of p if it is encrypted.
-// Errors are those of Place.Open and Identities.Decrypt.
-func OpenPlain(ctx context.Context, p Place, name string) (io.ReadCloser, error) {
+// Errors are those of Storage.Open and Identities.Decrypt.
+func OpenPlain(ctx context.Context, p Storage, name string) (io.ReadCloser, error) {
 	rc, err := p.Open(ctx, name)
 	if err != nil {
 		return nil, err
@@ -90,7 +90,7 @@ func OpenPlain(ctx context.Context, p Place, name string) (io.ReadCloser, error)
 
 // Authenticate reads an archive to its end if it is encrypted, so that a wrong key and any changed
 // byte are found before the first one is used. Errors are those of OpenPlain.
-func Authenticate(ctx context.Context, p Place, name string) error {
+func Authenticate(ctx context.Context, p Storage, name string) error {
 	rc, err := p.Open(ctx, name)
 	if err != nil {
 		return err
@@ -110,7 +110,7 @@ func Authenticate(ctx context.Context, p Place, name string) error {
 // storeEncrypted puts size encrypted bytes into a place, reads them back, and compares them. After
 // an error there is nothing with this name. What has a name of this package gets a manifest with
 // files. That is stored before the last byte, so that no crash leaves the one without the other.
-func storeEncrypted(ctx context.Context, p Place, name string, r io.Reader, size int64, files []string) error {
+func storeEncrypted(ctx context.Context, p Storage, name string, r io.Reader, size int64, files []string) error {
 	sum, m := sha256.New(), manifest{Version: manifestVersion, Files: files}
 	r = io.TeeReader(r, sum)
 	var last [1]byte
@@ -160,7 +160,7 @@ func (l *lazyReader) Read(p []byte) (int, error) {
 	return l.r.Read(p)
 }
 
-func (m *manifest) store(ctx context.Context, p Place, name string) error {
+func (m *manifest) store(ctx context.Context, p Storage, name string) error {
 	var b bytes.Buffer
 	z := gzip.NewWriter(&b)
 	if err := errors.Join(json.NewEncoder(z).Encode(m), z.Close()); err != nil {
@@ -171,7 +171,7 @@ func (m *manifest) store(ctx context.Context, p Place, name string) error {
 
 // readManifest returns the manifest of name. Errors are ErrDamaged, also if there is none, ErrNewer,
 // and those of the place.
-func readManifest(ctx context.Context, p Place, name string) (*manifest, error) {
+func readManifest(ctx context.Context, p Storage, name string) (*manifest, error) {
 	rc, err := p.Below(ManifestFolder).Open(ctx, name)
 	if errors.Is(err, ErrNone) {
 		return nil, fmt.Errorf("%w: %s/%s has no manifest, so only its private key can check it", ErrDamaged, p, name)
@@ -197,8 +197,8 @@ func readManifest(ctx context.Context, p Place, name string) (*manifest, error) 
 }
 
 // checkEncrypted compares every byte of name with its manifest, and returns that. Errors are those of
-// Place.Open and readManifest.
-func checkEncrypted(ctx context.Context, p Place, name string) (*manifest, error) {
+// Storage.Open and readManifest.
+func checkEncrypted(ctx context.Context, p Storage, name string) (*manifest, error) {
 	m, err := readManifest(ctx, p, name)
 	if err != nil {
 		return nil, err
@@ -206,7 +206,7 @@ func checkEncrypted(ctx context.Context, p Place, name string) (*manifest, error
 	return m, m.check(ctx, p, name)
 }
 
-func (m *manifest) check(ctx context.Context, p Place, name string) error {
+func (m *manifest) check(ctx context.Context, p Storage, name string) error {
 	rc, err := p.Open(ctx, name)
 	if err != nil {
 		return err

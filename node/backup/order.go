@@ -76,7 +76,7 @@ func byCluster(names []string, cluster string) [][]stateName {
 // Newest returns the newest archive in a place, of any cluster, or of the given one unless it
 // is empty. It takes one of an older format only if no cluster has another. Errors are ErrNone and
 // those of the place.
-func Newest(ctx context.Context, p Place, cluster string) (string, error) {
+func Newest(ctx context.Context, p Storage, cluster string) (string, error) {
 	names, err := p.List(ctx)
 	if err != nil {
 		return "", err
@@ -106,7 +106,7 @@ func Newest(ctx context.Context, p Place, cluster string) (string, error) {
 // LastMade returns the archive of a cluster that was made last, and when it was made. It
 // ignores archives from after now, which come from a clock that was ahead. Errors are ErrNone
 // and those of the place.
-func LastMade(ctx context.Context, p Place, cluster string, now time.Time) (string, time.Time, error) {
+func LastMade(ctx context.Context, p Storage, cluster string, now time.Time) (string, time.Time, error) {
 	names, err := p.List(ctx)
 	if err != nil {
 		return "", time.Time{}, err

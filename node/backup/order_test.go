@@ -15,7 +15,7 @@ import (
 )
 
 // putState stores an archive without content.
-func putState(t *testing.T, p Place, h Head) string {
+func putState(t *testing.T, p Storage, h Head) string {
 	t.Helper()
 	h.Kind, h.Level = KindState, 1
 	var out bytes.Buffer
@@ -111,7 +111,7 @@ func TestPlaceWithSeveralClusters(t *testing.T) {
 	}
 }
 
-func segmentNames(t *testing.T, p Place) []string {
+func segmentNames(t *testing.T, p Storage) []string {
 	t.Helper()
 	names, err := p.Below(SegmentFolder).List(t.Context())
 	check(t, err)

@@ -90,7 +90,7 @@ type Row struct {
 
 // List describes the archives of a place, cluster by cluster, the oldest first, and returns the
 // segments too. It only reads the heads of archives.
-func List(ctx context.Context, p Place) ([]Row, []Segment, error) {
+func List(ctx context.Context, p Storage) ([]Row, []Segment, error) {
 	names, err := p.List(ctx)
 	if err != nil {
 		return nil, nil, err

@@ -54,7 +54,7 @@ const s3Scheme = "s3://"
 // parts, so larger archives need larger parts.
 const partBytes = 16 << 20
 
-// S3 is a Place in a bucket, under a prefix.
+// S3 is a Storage in a bucket, under a prefix.
 type S3 struct {
 	client         *minio.Client
 	bucket, prefix string
@@ -95,17 +95,17 @@ func OpenS3(address string, o S3Options) (*S3, error) {
 	return &S3{client: client, bucket: bucket, prefix: strings.Trim(prefix, "/")}, nil
 }
 
-// String implements Place.
+// String implements Storage.
 func (s *S3) String() string { return s3Scheme + path.Join(s.bucket, s.prefix) }
 
-// Below implements Place.
-func (s *S3) Below(folder string) Place {
+// Below implements Storage.
+func (s *S3) Below(folder string) Storage {
 	return &S3{client: s.client, bucket: s.bucket, prefix: path.Join(s.prefix, folder)}
 }
 
 func (s *S3) key(name string) string { return path.Join(s.prefix, name) }
 
-// Put implements Place. An object appears when its last part has arrived.
+// Put implements Storage. An object appears when its last part has arrived.
 func (s *S3) Put(ctx context.Context, name string, r io.Reader, size int64) error {
 	if _, err := s.client.PutObject(ctx, s.bucket, s.key(name), r, size, putOptions(size)); err != nil {
 		return fmt.Errorf("%s: %w", s, err)
@@ -121,7 +121,7 @@ func putOptions(size int64) minio.PutObjectOptions {
 	return o
 }
 
-// Open implements Place.
+// Open implements Storage.
 func (s *S3) Open(ctx context.Context, name string) (io.ReadCloser, error) {
 	object, err := s.client.GetObject(ctx, s.bucket, s.key(name), minio.GetObjectOptions{})
 	if err == nil {
@@ -136,7 +136,7 @@ func (s *S3) Open(ctx context.Context, name string) (io.ReadCloser, error) {
 	return nil, fmt.Errorf("%s: %w", s, err)
 }
 
-// List implements Place.
+// List implements Storage.
 func (s *S3) List(ctx context.Context) ([]string, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel() // stops the listing after an error
@@ -157,7 +157,7 @@ func (s *S3) List(ctx context.Context) ([]string, error) {
 	return names, nil
 }
 
-// Remove implements Place.
+// Remove implements Storage.
 func (s *S3) Remove(ctx context.Context, name string) error {
 	if err := s.client.RemoveObject(ctx, s.bucket, s.key(name), minio.RemoveObjectOptions{}); err != nil {
 		return fmt.Errorf("%s: %w", s, err)
@@ -165,9 +165,9 @@ func (s *S3) Remove(ctx context.Context, name string) error {
 	return nil
 }
 
-// OpenPlace opens a place by its address: s3://bucket/prefix, or a folder. It fails if the
+// OpenStorage opens a Storage by its address: s3://bucket/prefix, or a folder. It fails if the
 // address is wrong.
-func OpenPlace(address string, o S3Options) (Place, error) {
+func OpenStorage(address string, o S3Options) (Storage, error) {
 	if strings.HasPrefix(address, s3Scheme) {
 		return OpenS3(address, o)
 	}

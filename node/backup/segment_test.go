@@ -154,7 +154,7 @@ func TestForeignAndNewerSegments(t *testing.T) {
 	}
 }
 
-func keep(t testing.TB, p Place, head SegmentHead, first, last uint64) Segment {
+func keep(t testing.TB, p Storage, head SegmentHead, first, last uint64) Segment {
 	t.Helper()
 	h, data := segment(t, head, first, last)
 	check(t, StoreSegment(t.Context(), p, h, data))

@@ -65,7 +65,7 @@ func (s *Segment) Of(cluster string, epoch fsm.Revision) bool {
 }
 
 // Segments lists the segments in a place of archives, sorted by cluster, epoch and first entry.
-func Segments(ctx context.Context, p Place) ([]Segment, error) {
+func Segments(ctx context.Context, p Storage) ([]Segment, error) {
 	names, err := p.Below(SegmentFolder).List(ctx)
 	if err != nil {
 		return nil, err
@@ -113,13 +113,13 @@ func Follow(all []Segment, cluster string, epoch fsm.Revision, index uint64) (ro
 }
 
 // HeadIn reads the head of an archive in a place. It needs no key.
-func HeadIn(ctx context.Context, p Place, name string) (*Head, error) {
+func HeadIn(ctx context.Context, p Storage, name string) (*Head, error) {
 	h, _, err := peekIn(ctx, p, name)
 	return h, err
 }
 
 // peekIn is HeadIn, and also returns the length of the archive in bytes.
-func peekIn(ctx context.Context, p Place, name string) (*Head, int64, error) {
+func peekIn(ctx context.Context, p Storage, name string) (*Head, int64, error) {
 	rc, err := p.Open(ctx, name)
 	if err != nil {
 		return nil, 0, err
@@ -133,7 +133,7 @@ func peekIn(ctx context.Context, p Place, name string) (*Head, int64, error) {
 
 // OpenSegment opens a segment in a place of archives, and checks that its head agrees with its
 // name. Errors name the file.
-func OpenSegment(ctx context.Context, p Place, s *Segment) (*SegmentReader, io.Closer, error) {
+func OpenSegment(ctx context.Context, p Storage, s *Segment) (*SegmentReader, io.Closer, error) {
 	below := p.Below(SegmentFolder)
 	rc, err := OpenPlain(ctx, below, s.Name)
 	if err != nil {
@@ -151,7 +151,7 @@ func OpenSegment(ctx context.Context, p Place, s *Segment) (*SegmentReader, io.C
 
 // StoreSegment puts a segment into a place of archives, reads it back, and checks it. After an
 // error there is no segment with this name.
-func StoreSegment(ctx context.Context, p Place, h *SegmentHead, data []byte) error {
+func StoreSegment(ctx context.Context, p Storage, h *SegmentHead, data []byte) error {
 	below, s := p.Below(SegmentFolder), Segment{Name: SegmentName(h), First: h.First, Last: h.Last}
 	if err := below.Put(ctx, s.Name, bytes.NewReader(data), int64(len(data))); err != nil {
 		return err
@@ -165,7 +165,7 @@ func StoreSegment(ctx context.Context, p Place, h *SegmentHead, data []byte) err
 
 // storeEncryptedSegment is StoreSegment for a place with recipients. The segment needs the names
 // beside in the file archive.
-func storeEncryptedSegment(ctx context.Context, p Place, h SegmentHead, data []byte, beside []string) error {
+func storeEncryptedSegment(ctx context.Context, p Storage, h SegmentHead, data []byte, beside []string) error {
 	plain, err := NewSegmentReader(bytes.NewReader(data)) // checked now, because later it takes a key
 	if err == nil {
 		err = NewChain(p, h.Cluster, h.Epoch, h.First-1).read(plain, func(Entry) error { return nil })
@@ -187,7 +187,7 @@ func storeEncryptedSegment(ctx context.Context, p Place, h SegmentHead, data []b
 
 // LastTerm checks every byte of a segment of a cluster, and returns the term of its last entry. It
 // needs no key. Errors are those of Chain.Read.
-func LastTerm(ctx context.Context, p Place, cluster string, s *Segment) (term uint64, err error) {
+func LastTerm(ctx context.Context, p Storage, cluster string, s *Segment) (term uint64, err error) {
 	chain := NewChain(p, cluster, s.Epoch, s.First-1)
 	err = chain.Read(ctx, s, func(e Entry) error { term = e.Term; return nil }, nil)
 	if !errors.Is(err, ErrEncrypted) {
@@ -217,7 +217,7 @@ func LastTerm(ctx context.Context, p Place, cluster string, s *Segment) (term ui
 
 // Chain reads consecutive segments, and checks that they belong together.
 type Chain struct {
-	place   Place
+	place   Storage
 	cluster string
 	epoch   fsm.Revision
 	index   uint64 // of the last entry that was read, or that is in the archive
@@ -231,7 +231,7 @@ const maxSums = 1 << 20
 
 // NewChain returns a Chain that begins after the entry index, in an epoch of a cluster. If
 // cluster is "", the first segment decides.
-func NewChain(p Place, cluster string, epoch fsm.Revision, index uint64) *Chain {
+func NewChain(p Storage, cluster string, epoch fsm.Revision, index uint64) *Chain {
 	return &Chain{place: p, cluster: cluster, epoch: epoch, index: index}
 }
 
@@ -304,7 +304,7 @@ func (c *Chain) read(r *SegmentReader, each func(Entry) error) error {
 // VerifySegments reads all segments of a place, checks every byte, and checks that overlapping
 // segments agree. It returns the number of segments and of entries. After a damaged segment it
 // goes on, and joins the errors. Gaps are not errors; List reports them.
-func VerifySegments(ctx context.Context, p Place) (count int, entries uint64, err error) {
+func VerifySegments(ctx context.Context, p Storage) (count int, entries uint64, err error) {
 	all, err := Segments(ctx, p)
 	if err != nil {
 		return 0, 0, err

@@ -133,12 +133,12 @@ func Peek(r io.Reader) (*Head, int64, io.Reader, error) {
 
 // Store puts an archive into a place, reads it back, and checks it. After an error there is no
 // archive with this name.
-func Store(ctx context.Context, p Place, name string, r io.Reader) (*Summary, error) {
+func Store(ctx context.Context, p Storage, name string, r io.Reader) (*Summary, error) {
 	return storeArchive(ctx, p, name, r, nil)
 }
 
 // storeArchive is Store for an archive that needs the names beside in the file archive.
-func storeArchive(ctx context.Context, p Place, name string, r io.Reader, beside []string) (*Summary, error) {
+func storeArchive(ctx context.Context, p Storage, name string, r io.Reader, beside []string) (*Summary, error) {
 	h, size, r, err := Peek(r)
 	if err != nil {
 		return nil, err
@@ -173,7 +173,7 @@ func storeArchive(ctx context.Context, p Place, name string, r io.Reader, beside
 }
 
 // VerifyIn verifies an archive in a place.
-func VerifyIn(ctx context.Context, p Place, name string) (*Summary, error) {
+func VerifyIn(ctx context.Context, p Storage, name string) (*Summary, error) {
 	rc, err := OpenPlain(ctx, p, name)
 	if err != nil {
 		return nil, err

@@ -214,12 +214,12 @@ func (s *Store) bucketComplete() error {
 }
 
 // sweepBucket is the leader's part of a Sweep that began at begin. An object that had sweepAge then
-// was not confirmed since, so if the state does not name it after Settle, it never will.
+// was not confirmed since, so if the state does not name it after Barrier, it never will.
 //
 // A copy of a data folder would mark the newer files of the original, so only the owner sweeps. A
 // copy can become that before the original notices. So a mark has to stand for markAge.
 func (s *Store) sweepBucket(ctx context.Context, begin time.Time, named func(string) bool) error {
-	_, _, release, err := s.o.Cluster.Steady(ctx)
+	_, _, release, err := s.o.Cluster.LockVoters(ctx)
 	if errors.Is(err, fsm.ErrNotLeader) {
 		return nil
 	} else if err != nil {

@@ -81,12 +81,12 @@ type transport struct {
 	m    *member
 }
 
-func (w transport) Name() string                     { return w.name }
-func (transport) Holders() (voters, others []string) { return []string{"a", "b", "c"}, nil }
+func (w transport) Name() string                         { return w.name }
+func (transport) MemberNames() (voters, others []string) { return []string{"a", "b", "c"}, nil }
 
-func (w transport) Steady(ctx context.Context) ([]string, <-chan struct{}, func(), error) {
-	_, lost, release, err := w.Node.Steady(ctx)
-	voters, _ := w.Holders()
+func (w transport) LockVoters(ctx context.Context) ([]string, <-chan struct{}, func(), error) {
+	_, lost, release, err := w.Node.LockVoters(ctx)
+	voters, _ := w.MemberNames()
 	return voters, lost, release, err
 }
 

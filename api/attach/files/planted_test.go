@@ -18,7 +18,7 @@ var bugs = []mutants.Bug{
 	{"a refusal counts as a copy", "spread.go", "case err := <-answers:", "case err := <-answers: if BUG { err = nil }"},
 	{"a refused upload stays on the disk", "folder.go", "_ = d.fs.Remove(temp) // or the next start does", "if !BUG { _ = d.fs.Remove(temp) }"},
 	{"a sweep takes named files", "sweep.go", "if named(name) {", "if named(name) && !BUG {"},
-	{"a sweep does not wait for proposals", "sweep.go", "if err := s.o.Cluster.Settle(ctx)", "if BUG {} else if err := s.o.Cluster.Settle(ctx)"},
+	{"a sweep does not wait for proposals", "sweep.go", "if err := s.o.Cluster.Barrier(ctx)", "if BUG {} else if err := s.o.Cluster.Barrier(ctx)"},
 	{"a sweep does not wait for backups", "sweep.go", "s.pins.Load() > 0", "s.pins.Load() > 0 && !BUG"},
 	{"hashes are not compared", "file.go", "== v.file.Hash():", "== v.file.Hash(), v.left == 0 && BUG:"},
 	{"the last bytes leave before the hash is right", "file.go", "n, v.err = 0, fmt.Errorf", "if !BUG { n = 0 }; v.err = fmt.Errorf"},

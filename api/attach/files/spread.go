@@ -32,7 +32,7 @@ func (s *Store) holders() (voters, others []string) {
 	if s.o.Cluster == nil {
 		return []string{s.name}, nil
 	}
-	return s.o.Cluster.Holders()
+	return s.o.Cluster.MemberNames()
 }
 
 // Spread asks all members to hold f, and returns when a majority of the voters has synced it. It
@@ -60,7 +60,7 @@ func (s *Store) Confirm(ctx context.Context, files ...File) (release func(), err
 		if _, err := s.own(ctx, markEvery); err != nil { // before a file that no copy of the state knows
 			return nil, err
 		}
-		if voters, lost, release, err = s.o.Cluster.Steady(ctx); err != nil {
+		if voters, lost, release, err = s.o.Cluster.LockVoters(ctx); err != nil {
 			return nil, err
 		}
 	}

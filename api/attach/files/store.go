@@ -19,13 +19,14 @@ import (
 type Cluster interface {
 	// Name returns the name of this node.
 	Name() string
-	// Holders returns the names of the members with a vote and without.
-	Holders() (voters, others []string)
-	// Steady returns the voters, or fsm.ErrNotLeader. What is proposed before release is committed
-	// with these voters, or not at all. lost is closed when this node no longer leads.
-	Steady(ctx context.Context) (voters []string, lost <-chan struct{}, release func(), err error)
-	// Settle returns when all that any leader has begun under Steady is committed, or never will be.
-	Settle(ctx context.Context) error
+	// MemberNames returns the names of the members with a vote and without.
+	MemberNames() (voters, others []string)
+	// LockVoters returns the voters, or fsm.ErrNotLeader. What is proposed before release is
+	// committed with these voters, or not at all. lost is closed when this node no longer leads.
+	LockVoters(ctx context.Context) (voters []string, lost <-chan struct{}, release func(), err error)
+	// Barrier returns when all that any leader has begun under LockVoters is committed, or never
+	// will be.
+	Barrier(ctx context.Context) error
 	// View returns the state of this node, as fresh as asked.
 	View(ctx context.Context, f fsm.Freshness) (*fsm.View, error)
 	// CallFiles calls Answer of another member's Store.

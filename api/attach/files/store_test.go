@@ -37,7 +37,7 @@ func TestNoMajority(t *testing.T) {
 	is(t, a.Spread(t.Context(), f), fsm.ErrOverloaded)
 	_, err := a.Confirm(t.Context(), held, f)
 	is(t, err, ErrUnavailable)
-	must(t, a.log.Settle(t.Context())) // it has released
+	must(t, a.log.Barrier(t.Context())) // it has released
 	b.disk.fill()
 	is(t, a.Spread(t.Context(), f), fsm.ErrNoSpace)
 	c.down.Store(false)

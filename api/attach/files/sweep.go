@@ -32,7 +32,7 @@ func (s *Store) pressed() bool { return s.Room(s.folder.reserve) != nil }
 // aside. Without a leader it does nothing. Errors are the cluster's and the system's.
 //
 // No clock decides whether that is safe. A leader that counted a copy before it was put aside has
-// its result after Settle, so the rows show it. One that counts it later takes it back.
+// its result after Barrier, so the rows show it. One that counts it later takes it back.
 func (s *Store) Sweep(ctx context.Context) error {
 	s.sweeping.Lock()
 	defer s.sweeping.Unlock()
@@ -40,7 +40,7 @@ func (s *Store) Sweep(ctx context.Context) error {
 	if s.pressed() {
 		young, goneFor = min(young, choreTick), 0
 	}
-	if err := s.o.Cluster.Settle(ctx); err != nil {
+	if err := s.o.Cluster.Barrier(ctx); err != nil {
 		return err
 	}
 	named, err := s.named(ctx)

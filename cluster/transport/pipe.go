@@ -24,18 +24,20 @@ func ShownAddr(addr string) string {
 	return addr
 }
 
-// Inner is a listener that only its own process can reach.
-type Inner struct {
+// PipeListener is a listener that only its own process can reach.
+type PipeListener struct {
 	conns  chan net.Conn
 	closed chan struct{}
 	once   sync.Once
 }
 
-// NewInner returns a listener for a node without a port.
-func NewInner() *Inner { return &Inner{conns: make(chan net.Conn), closed: make(chan struct{})} }
+// NewPipeListener returns a listener for a node without a port.
+func NewPipeListener() *PipeListener {
+	return &PipeListener{conns: make(chan net.Conn), closed: make(chan struct{})}
+}
 
 // Dial connects the node to itself. It cannot reach any other address.
-func (l *Inner) Dial(ctx context.Context, addr string) (net.Conn, error) {
+func (l *PipeListener) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	if addr != NoPort {
 		return nil, errors.New("this node has no cluster port and cannot reach other nodes: start it with --cluster")
 	}
@@ -51,7 +53,7 @@ func (l *Inner) Dial(ctx context.Context, addr string) (net.Conn, error) {
 }
 
 // Accept is part of net.Listener.
-func (l *Inner) Accept() (net.Conn, error) {
+func (l *PipeListener) Accept() (net.Conn, error) {
 	select {
 	case c := <-l.conns:
 		return c, nil
@@ -61,10 +63,10 @@ func (l *Inner) Accept() (net.Conn, error) {
 }
 
 // Close is part of net.Listener.
-func (l *Inner) Close() error {
+func (l *PipeListener) Close() error {
 	l.once.Do(func() { close(l.closed) })
 	return nil
 }
 
 // Addr is part of net.Listener.
-func (l *Inner) Addr() net.Addr { return textAddr(NoPort) }
+func (l *PipeListener) Addr() net.Addr { return textAddr(NoPort) }

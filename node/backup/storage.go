@@ -18,9 +18,9 @@ import (
 	"quinto/api/attach/files"
 )
 
-// Place is where archives are stored, under the names that Name and SegmentName make, and
+// Storage is where archives are stored, under the names that Name and SegmentName make, and
 // those of files.
-type Place interface {
+type Storage interface {
 	// Put stores an archive of exactly size bytes under a name, either completely or not at
 	// all.
 	Put(ctx context.Context, name string, r io.Reader, size int64) error
@@ -32,7 +32,7 @@ type Place interface {
 	// Remove deletes an archive.
 	Remove(ctx context.Context, name string) error
 	// Below returns a folder in this place, for log segments or files.
-	Below(folder string) Place
+	Below(folder string) Storage
 	// String is the name of the place in messages.
 	String() string
 }
@@ -70,16 +70,16 @@ func isName(name string) bool {
 	return files.ValidName(strings.TrimSuffix(name, encryptedSuffix)) || nameForm.MatchString(name) || segmentForm.MatchString(name)
 }
 
-// Folder is a Place on a file system.
+// Folder is a Storage on a file system.
 type Folder struct{ Dir string }
 
-// String implements Place.
+// String implements Storage.
 func (f *Folder) String() string { return filepath.Clean(f.Dir) }
 
-// Below implements Place.
-func (f *Folder) Below(folder string) Place { return &Folder{filepath.Join(f.Dir, folder)} }
+// Below implements Storage.
+func (f *Folder) Below(folder string) Storage { return &Folder{filepath.Join(f.Dir, folder)} }
 
-// Put implements Place. It writes a file with another name, syncs it, and renames it.
+// Put implements Storage. It writes a file with another name, syncs it, and renames it.
 func (f *Folder) Put(ctx context.Context, name string, r io.Reader, size int64) error {
 	if err := os.MkdirAll(f.Dir, 0o700); err != nil {
 		return err
@@ -115,7 +115,7 @@ func WriteFile(path string, write func(io.Writer) error) error {
 	return errors.Join(d.Sync(), d.Close())
 }
 
-// Open implements Place.
+// Open implements Storage.
 func (f *Folder) Open(_ context.Context, name string) (io.ReadCloser, error) {
 	file, err := os.Open(filepath.Join(f.Dir, name))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -124,7 +124,7 @@ func (f *Folder) Open(_ context.Context, name string) (io.ReadCloser, error) {
 	return file, err
 }
 
-// List implements Place. A folder that does not exist is empty.
+// List implements Storage. A folder that does not exist is empty.
 func (f *Folder) List(context.Context) ([]string, error) {
 	all, err := os.ReadDir(f.Dir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -140,7 +140,7 @@ func (f *Folder) List(context.Context) ([]string, error) {
 	return names, err
 }
 
-// Remove implements Place.
+// Remove implements Storage.
 func (f *Folder) Remove(_ context.Context, name string) error {
 	return os.Remove(filepath.Join(f.Dir, name))
 }
