@@ -95,8 +95,8 @@ docs: ## write the documentation that is made from code
 	go test -count=1 ./internal/config -run TestDocs -update
 
 .PHONY: docs-serve
-docs-serve: ## the documentation with a search, on http://127.0.0.1:8000/; needs Python
-	tools="$$(scripts/tools/tools.sh mkdocs)"; exec "$$tools/bin/python" -B -m mkdocs serve --config-file scripts/docs-site/mkdocs.yml
+docs-serve: ## the documentation with a search, on http://localhost:8000/; needs Python
+	tools="$$(scripts/tools/tools.sh zensical)"; exec "$$tools/bin/python" scripts/docs-site/run.py serve
 
 .PHONY: client
 client: ## build clients/js/dist, and check its types and sizes; commit the result

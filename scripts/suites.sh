@@ -34,15 +34,15 @@ faults() { go run ./scripts/faults "$@" --seed "$SEED"; }
 # --- source
 
 suite_lint() {
-  local file vale mkdocs golangci client
+  local file vale zensical golangci client
   vale="$(tool vale)"
-  mkdocs="$(tool mkdocs)"
+  zensical="$(tool zensical)"
   golangci="$(tool golangci)"
   client="$(tool client)"
   "${MAKE:-make}" --no-print-directory rules
   "$vale" test --coverage scripts/lint/vale
   "$vale" --no-global --output line $(ls ./*.md docs/*.md docs/*/*.md examples/*.md clients/js/*.md | grep -v ^docs/results/)
-  "$mkdocs/bin/python" -B -m mkdocs build --strict --config-file scripts/docs-site/mkdocs.yml
+  "$zensical/bin/python" scripts/docs-site/run.py build --strict
   for file in scripts/suites.sh $(grep -rlE '^#!.*\bbash' scripts .ci); do bash -n "$file"; done
   "$golangci" run ./...
   "${MAKE:-make}" --no-print-directory admin-deps

@@ -5,7 +5,7 @@
 #   scripts/tools/tools.sh venv          Python: Kinto, granian, kinto-http, standardwebhooks, requests
 #   scripts/tools/tools.sh schemathesis  Python: schemathesis
 #   scripts/tools/tools.sh s3            Python: moto, a server that speaks S3
-#   scripts/tools/tools.sh mkdocs        Python: MkDocs with the theme Material
+#   scripts/tools/tools.sh zensical      Python: Zensical, which makes a site of the documentation
 #   scripts/tools/tools.sh plugins       Python: Kinto with kinto-changes, kinto-emailer and kinto-redis
 #   scripts/tools/tools.sh attachment    Python: the same with kinto-attachment
 #   scripts/tools/tools.sh admin         a built kinto-admin, out of a Python package of Kinto
@@ -282,7 +282,7 @@ tools_install_pocketbase() {
 tools_venv() { tools_environment venv tools/requirements.txt; }
 tools_schemathesis() { tools_environment schemathesis schemathesis/requirements.txt; }
 tools_s3() { tools_environment s3 s3/requirements.txt; }
-tools_mkdocs() { tools_environment mkdocs docs-site/requirements.txt; }
+tools_zensical() { tools_environment zensical docs-site/requirements.txt; }
 tools_plugins() { tools_environment plugins conformance/plugins/requirements.txt; }
 tools_attachment() {
   tools_once attachment "$ATTACHMENT_VERSION $(tools_key "$TOOLS_ROOT/scripts/conformance/plugins/requirements.txt")" tools_install_attachment && echo "$TOOLS_CACHE/attachment"
@@ -379,9 +379,9 @@ tools_main() {
   [[ $# -gt 0 ]] || { sed -n '2,/^$/s/^# \{0,1\}//p' "${BASH_SOURCE[0]}" >&2; return 2; }
   for name in "$@"; do
     case "$name" in
-      venv | schemathesis | s3 | mkdocs | plugins | attachment | admin | npm | tus | client | next | postgres | browser | firefox | golangci | govulncheck | vale | advisories | redis | age | nats | etcd | helm | pocketbase | smtp | mailpit | postfix | prometheus | proxies | varnish) "tools_$name" || return 1 ;;
-      all) tools_main venv schemathesis s3 mkdocs plugins attachment admin npm tus client next postgres browser firefox golangci govulncheck vale advisories redis age nats etcd helm pocketbase smtp mailpit postfix prometheus proxies varnish || return 1 ;;
-      *) tools_die "unknown tool '$name': venv, schemathesis, s3, mkdocs, plugins, attachment, admin, npm, tus, client, next, postgres, browser, firefox, golangci, govulncheck, vale, advisories, redis, age, nats, etcd, helm, pocketbase, smtp, mailpit, postfix, prometheus, proxies, varnish or all" || return 2 ;;
+      venv | schemathesis | s3 | zensical | plugins | attachment | admin | npm | tus | client | next | postgres | browser | firefox | golangci | govulncheck | vale | advisories | redis | age | nats | etcd | helm | pocketbase | smtp | mailpit | postfix | prometheus | proxies | varnish) "tools_$name" || return 1 ;;
+      all) tools_main venv schemathesis s3 zensical plugins attachment admin npm tus client next postgres browser firefox golangci govulncheck vale advisories redis age nats etcd helm pocketbase smtp mailpit postfix prometheus proxies varnish || return 1 ;;
+      *) tools_die "unknown tool '$name': venv, schemathesis, s3, zensical, plugins, attachment, admin, npm, tus, client, next, postgres, browser, firefox, golangci, govulncheck, vale, advisories, redis, age, nats, etcd, helm, pocketbase, smtp, mailpit, postfix, prometheus, proxies, varnish or all" || return 2 ;;
     esac
   done
 }
