@@ -248,10 +248,21 @@ type RouteRequest struct {
 	// sender one of permissions. A group counts if the sender belongs to it and it already
 	// existed then.
 	Named func(o *fsm.Object, permissions ...string) (bool, error)
+	// Page filters, sorts and pages objects by a query string, as the GET of a list does. at is the
+	// timestamp of their list, and fields are those that the query may use. The error is an *Error for a
+	// wrong query.
+	Page func(query string, all []fsm.Object, at fsm.Timestamp, fields []string) (Page, error)
 	// BySession says that the sender showed a session's token, and not the user's own credentials.
 	BySession bool
 	// As returns an Actor for a user. It is nil in Handle.
 	As func(userID string) Actor
+}
+
+// Page is the part of a list that a query asks for.
+type Page struct {
+	Objects   []byte        // a JSON array
+	Timestamp fsm.Timestamp // of the list when its first page was read, for the ETag
+	Next      string        // the query string of the next page; empty: there is none
 }
 
 // Actor acts for a user in the Plan of a Route. What it writes comes before RoutePlan.Ops, and

@@ -1,12 +1,19 @@
 package plugins
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 	"strings"
 
 	"quinto/internal/config"
 )
+
+// LocalAdminHost is the name of the admin page on the node's own machine, if the page is kept apart.
+const LocalAdminHost = config.LocalAdminHost
+
+// Rate is how often something may happen: Count times in the time Per. The zero value has no limit.
+type Rate = config.Rate
 
 // Text returns a setting of [app:main], or otherwise if it is not set.
 func (s *Settings) Text(name, otherwise string) string {
@@ -55,3 +62,18 @@ func (s *Settings) Number(name string, otherwise, least, most int64) (int64, err
 	}
 	return n, nil
 }
+
+// Rate returns a setting of the form COUNT/SECONDS. If it is not set, a rate of the server has its
+// documented default, and any other has no limit. The error names the setting.
+func (s *Settings) Rate(name string) (Rate, error) {
+	text := s.Text(name, cmp.Or(config.DefaultRate(name), "0"))
+	r, ok := config.ParseRate(text)
+	if !ok {
+		return r, fmt.Errorf("%s: %q cannot be used (allowed: %s)", name, text, config.RateForm)
+	}
+	return r, nil
+}
+
+// AsKinto reports whether quinto.accounts_as_kinto ends the rules for users that Kinto does not have.
+// The error names the setting.
+func (s *Settings) AsKinto() (bool, error) { return s.Flag(config.AsKintoSetting, false) }

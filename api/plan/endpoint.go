@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"errors"
 	"maps"
 	"net/http"
@@ -11,7 +12,9 @@ import (
 	"quinto/api/kinds"
 	"quinto/api/protocol"
 	"quinto/api/protocol/reply"
+	"quinto/api/query"
 	"quinto/fsm"
+	"quinto/fsm/canon"
 	"quinto/plugins"
 )
 
@@ -42,8 +45,8 @@ func (p *Plan) endpoint(r *protocol.Request, at *kinds.Endpoint) (*reply.Reply, 
 	}
 	asked := &plugins.RouteRequest{Method: r.Method, Path: r.Path, Query: r.Query, Base: r.URL(""), Params: at.Params(r.Path), Header: r.Header,
 		Body: r.Body, UserID: who.User, Is: p.noting(who.Is), Principals: who.All, View: p.state, Now: p.now, Client: r.Client,
-		BySession: p.bySession(r),
-		May:       func(permission string, at fsm.Path) (bool, error) { return p.May(who, permission, at) },
+		BySession: p.bySession(r), Page: p.pageOf,
+		May: func(permission string, at fsm.Path) (bool, error) { return p.May(who, permission, at) },
 		Could: func(permission string, at fsm.Path, r fsm.Revision) (bool, error) {
 			return p.couldHave(who, permission, at, r)
 		},
@@ -72,6 +75,40 @@ func (p *Plan) endpoint(r *protocol.Request, at *kinds.Endpoint) (*reply.Reply, 
 		out.Unstored = replyOf(planned.Unstored, r)
 	}
 	return out, nil
+}
+
+// pageOf is plugins.RouteRequest.Page.
+func (p *Plan) pageOf(text string, all []fsm.Object, at fsm.Timestamp, fields []string) (page plugins.Page, err error) {
+	q, err := query.Parse(text, query.Options{Now: int64(max(p.now, at)), KnownFields: fields})
+	if bad := new(query.Error); errors.As(err, &bad) && len(bad.Details) > 0 {
+		d := bad.Details[0]
+		err = &plugins.Error{Status: http.StatusBadRequest, Location: cmp.Or(d.Location, query.Location), Name: d.Name, Message: d.Description}
+	}
+	if err != nil {
+		return page, err
+	}
+	sorted := q.NewPage(0)
+	for i := range all {
+		if o := (query.Object{ID: all[i].Path.ID(), LastModified: int64(all[i].LastModified), Data: all[i].Data}); q.Match(o) {
+			sorted.Add(o)
+		}
+	}
+	shown, more := sorted.Objects()
+	var objects canon.ArrayBuilder
+	for _, o := range shown {
+		if q.Fields != nil {
+			o.Data = q.Fields.Project(o)
+		}
+		objects.Add(canon.Splice(nil, o.ID, o.LastModified, o.Data))
+	}
+	began := q.Began(int64(at))
+	page = plugins.Page{Objects: objects.Value(), Timestamp: fsm.Timestamp(began)}
+	if more {
+		var token string
+		token, err = q.EncodeToken(shown[len(shown)-1], query.Token{Revision: uint64(p.state.Revision()), Timestamp: began})
+		page.Next = q.NextPage(token)
+	}
+	return page, err
 }
 
 // routeError returns the error of a plugin's route as an answer, if it is ErrDenied.

@@ -91,8 +91,11 @@ func New(o Options) (*Planner, error) {
 	p := &Planner{cfg: o.Config, policies: o.Authenticators, sessions: o.Sessions, hooks: o.Hooks, aliases: o.Aliases, other: o.Other, cors: cors.New(o.Config),
 		schemas: kinds.SchemaCache{Backtrack: o.Config.SchemaBacktracking}, meter: o.Meter, log: o.Logger,
 		capabilities: o.Capabilities, providers: o.Providers, users: o.Users, version: o.Version, configInfo: o.ConfigInfo,
-		declarations: o.Declarations, maxGranted: cmp.Or(o.MaxGranted, MaxGranted)}
-	p.requests, p.quotas = rate.Follow(config.RateUser, func() string { return o.Config.Current().Rates.User }), o.Quotas
+		declarations: o.Declarations, quotas: o.Quotas, maxGranted: cmp.Or(o.MaxGranted, MaxGranted)}
+	p.requests = rate.Follow(config.RateUser, func() plugins.Rate {
+		r, _ := config.ParseRate(o.Config.Current().Rates.User) // the settings have checked it
+		return r
+	})
 	p.auditing = newAuditing(o.Audit, o.Config)
 	if p.configInfo == nil {
 		p.configInfo = []byte("null")

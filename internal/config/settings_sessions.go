@@ -48,11 +48,14 @@ const RateForm = "COUNT/SECONDS, both from 1 to 1000000, or 0 for no limit"
 // ParseRate reads a rate such as "10/60".
 func ParseRate(text string) (r Rate, ok bool) {
 	const most = 1_000_000
+	if text == "0" { // most requests come here
+		return Rate{}, true
+	}
 	first, second, _ := strings.Cut(text, "/")
 	count, _ := strconv.Atoi(first)
 	seconds, _ := strconv.Atoi(second)
 	if min(count, seconds) < 1 || max(count, seconds) > most {
-		return Rate{}, text == "0"
+		return Rate{}, false
 	}
 	return Rate{count, time.Duration(seconds) * time.Second}, true
 }

@@ -19,7 +19,7 @@ const module = "quinto"
 var floors = map[string]int{"internal": 1, "fsm": 2, "plugins": 3, "api": 4, "cluster": 4, "node": 5, "cmd": 6, "scripts": 7, "examples": 7}
 
 // rule forbids imports that the floors would allow. A pattern that ends with /... is a folder and all
-// below it.
+// below it. With /*/... it is only what is below it.
 type rule struct {
 	from, to []string
 	except   []string // these may be imported all the same
@@ -41,6 +41,7 @@ var rules = []rule{
 	{[]string{"api/..."}, []string{"api"}, nil, "only the port knows HTTP"},
 	{[]string{"plugins/..."}, []string{"plugins/..."}, []string{"plugins", "plugins/kit/..."}, "a plugin uses no other plugin"},
 	{[]string{"cmd/...", "node/...", "api/..."}, []string{"plugins/..."}, []string{"plugins", "plugins/kit/...", "plugins/dispatch"}, "only plugins/standard imports a plugin, and only main imports that"},
+	{[]string{"plugins/*/..."}, []string{"internal/..."}, nil, "a plugin imports only what a stranger can: offer it through package plugins"},
 	{program, []string{"internal/servers", "internal/freeport", "internal/mutants", "node/nodetest", "plugins/kit/mailer/mailtest"}, nil, "that is for tests"},
 	{[]string{"scripts/internal/checker", "scripts/internal/clients", "internal/servers"}, program, nil, "a checker must not depend on the code that it checks"},
 }
@@ -67,6 +68,9 @@ var bans = []ban{
 }
 
 func matches(pattern, path string) bool {
+	if folder, below := strings.CutSuffix(pattern, "*/..."); below {
+		return strings.HasPrefix(path, folder)
+	}
 	folder, all := strings.CutSuffix(pattern, "...")
 	return pattern == path || all && strings.HasPrefix(path+"/", folder)
 }
@@ -79,8 +83,7 @@ func matchesAny(patterns []string, path string) bool {
 func refusal(from, to string) string {
 	top, _, _ := strings.Cut(from, "/")
 	other, _, _ := strings.Cut(to, "/")
-	upward := from == "plugins/changes" && to == "api/query" // the last one
-	if top != other && floors[top] <= floors[other] && !upward {
+	if top != other && floors[top] <= floors[other] {
 		return fmt.Sprintf("%s is not on a floor beneath %s", other, top)
 	}
 	if from == "plugins/standard" && other == "plugins" || from == "cmd/quinto" && to == "plugins/standard" {
@@ -193,6 +196,13 @@ func TestImportRulesFindMistakes(t *testing.T) {
 		{"node", "quinto/plugins/dispatch", false},
 		{"api/plan", "quinto/plugins/history", true},
 		{"scripts/faults", "quinto/plugins/webhook", false},
+		{"plugins/accounts", "quinto/internal/config", true},
+		{"plugins/kit/rate", "quinto/internal/config", true},
+		{"plugins/changes", "quinto/api/query", true},
+		{"plugins/changes", "quinto/node", true},
+		{"plugins/changes", "quinto/fsm/canon", false},
+		{"plugins/kit/mailer/mailtest", "quinto/internal/servers", false},
+		{"plugins", "quinto/internal/config", false},
 		{"plugins", "quinto/api", true},
 		{"internal/config", "quinto/fsm", true},
 		{"internal/trace", "quinto/fsm/canon", true},

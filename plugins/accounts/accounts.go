@@ -15,7 +15,6 @@ import (
 
 	"quinto/fsm"
 	"quinto/fsm/canon"
-	"quinto/internal/config"
 	"quinto/plugins"
 	"quinto/plugins/kit/accountmail"
 	"quinto/plugins/kit/rate"
@@ -32,6 +31,13 @@ const (
 	maxNameBytes  = 512
 )
 
+// Names of settings.
+const (
+	confirmSetting  = "quinto.confirm_needs_credentials"
+	firstUseSetting = "quinto.accounts_on_first_use"
+	loginRate       = "quinto.rate_login"
+)
+
 // policyClasses are the names that Kinto's configuration files use for the policy.
 var policyClasses = []string{
 	moduleName + ".AccountsPolicy",
@@ -41,9 +47,9 @@ var policyClasses = []string{
 
 func init() {
 	plugins.Register(plugins.Module{Name: moduleName, New: func() any { return new(Accounts) },
-		Settings: "account_cache_ttl_seconds quinto.hide_password_hashes " + config.ConfirmSetting + " " + minLength})
+		Settings: "account_cache_ttl_seconds quinto.hide_password_hashes " + confirmSetting + " " + minLength})
 	for _, class := range policyClasses {
-		plugins.Register(plugins.Module{Name: class, Policy: true, New: func() any { return new(Policy) }, Settings: "account_cache_ttl_seconds " + config.FirstUseSetting})
+		plugins.Register(plugins.Module{Name: class, Policy: true, New: func() any { return new(Policy) }, Settings: "account_cache_ttl_seconds " + firstUseSetting})
 	}
 }
 
@@ -52,7 +58,7 @@ type Accounts struct {
 	settings   plugins.Settings
 	admins     []string // account_write_principals, and the administrators of all data
 	hide       bool
-	anyName    bool // see AnyName
+	anyName    bool // anybody can take any free name
 	mailPolicy *accountmail.Policy
 	signUps    *rate.Limit
 	policy     PasswordPolicy
@@ -77,13 +83,13 @@ func (a *Accounts) Provision(_ context.Context, s plugins.Settings) (err error) 
 	if a.mailPolicy, err = accountmail.Open(&s); err != nil {
 		return err
 	}
-	if a.signUps, err = rate.Open(&s, config.RateSignup); err != nil {
+	if a.signUps, err = rate.Open(&s, "quinto.rate_signup"); err != nil {
 		return err
 	}
 	if a.policy, err = NewPasswordPolicy(&s); err != nil {
 		return err
 	}
-	if a.anyName, err = AnyName(&s); err == nil {
+	if a.anyName, err = s.AsKinto(); err == nil {
 		a.hide, err = s.Flag("quinto.hide_password_hashes", false)
 	}
 	return err

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"quinto/fsm/canon"
-	"quinto/internal/config"
 	"quinto/plugins"
 	"quinto/plugins/kit/accountmail"
 	"quinto/plugins/kit/profiles"
@@ -23,10 +22,10 @@ var errWrongKey = &plugins.Error{Status: http.StatusForbidden, Message: "Account
 // readKeyAlone returns who can confirm the address of an account with the key alone, as the clients of
 // Kinto 19 do. By default that is only possible where no stranger can have signed up.
 func readKeyAlone(s *plugins.Settings) (func(context.Context) bool, error) {
-	if s.Text(config.ConfirmSetting, "") == "" && s.Local {
+	if s.Text(confirmSetting, "") == "" && s.Local {
 		return fromHere, nil
 	}
-	needs, err := s.Flag(config.ConfirmSetting, true)
+	needs, err := s.Flag(confirmSetting, true)
 	return func(context.Context) bool { return !needs }, err
 }
 

@@ -9,7 +9,6 @@ import (
 
 	"quinto/fsm"
 	"quinto/fsm/canon"
-	"quinto/internal/config"
 	"quinto/plugins"
 	"quinto/plugins/kit/accountmail"
 	"quinto/plugins/kit/mailer"
@@ -26,7 +25,7 @@ const MailModule = accountmail.Name
 const maxResetBytes = 16 << 10
 
 func init() {
-	plugins.Register(plugins.Module{Name: MailModule, Settings: accountmail.Settings + " " + config.ConfirmSetting,
+	plugins.Register(plugins.Module{Name: MailModule, Settings: accountmail.Settings + " " + confirmSetting,
 		Auto: accountmail.Wanted, New: func() any { return new(mails) }})
 }
 
@@ -41,7 +40,7 @@ type mails struct {
 
 // Provision reads the settings.
 func (m *mails) Provision(_ context.Context, s plugins.Settings) (err error) {
-	logins, err := rate.Open(&s, config.RateLogin)
+	logins, err := rate.Open(&s, loginRate)
 	if err != nil {
 		return err
 	}

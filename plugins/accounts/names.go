@@ -6,8 +6,6 @@ import (
 	"strings"
 
 	"quinto/fsm"
-	"quinto/internal/config"
-	"quinto/plugins"
 	"quinto/plugins/kit/profiles"
 	"quinto/plugins/kit/reserved"
 )
@@ -33,9 +31,6 @@ func Exists(r fsm.Reader, name string) (bool, error) {
 	o, err := r.Get(root.Child(name))
 	return err == nil && o.Exists(), err
 }
-
-// AnyName reports whether the settings let anybody take any free name.
-func AnyName(s *plugins.Settings) (bool, error) { return s.Flag(config.AsKintoSetting, false) }
 
 // userOf returns the user id of an account.
 func userOf(name string) string { return policyName + ":" + name }

@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"quinto/internal/config"
 	"quinto/plugins"
 	"quinto/plugins/kit/rate"
 )
@@ -38,7 +37,7 @@ func TestGuessesCountForTheAddressAndForTheName(t *testing.T) {
 		"address after address": func(i int) (context.Context, string) { return from(i), "ann" },
 	} {
 		var g guesses
-		g.limit(rate.New("guesses", config.Rate{Count: 2, Per: time.Hour}))
+		g.limit(rate.New("guesses", plugins.Rate{Count: 2, Per: time.Hour}))
 		g.welcome(from(200), "ann")
 		made := 0
 		for i := range 50 {
@@ -56,7 +55,7 @@ func TestGuessesCountForTheAddressAndForTheName(t *testing.T) {
 
 func TestGuessesBehindAnUnknownProxyCountForEachName(t *testing.T) {
 	var g guesses
-	g.limit(rate.New("guesses", config.Rate{Count: 2, Per: time.Hour}))
+	g.limit(rate.New("guesses", plugins.Rate{Count: 2, Per: time.Hour}))
 	ctx, made := plugins.WithClient(t.Context(), "10.0.0.1"), 0
 	for i := range 150 {
 		_ = g.try(ctx, fmt.Sprint("user", i%50), pair{}, func() (bool, error) { made++; return false, nil })

@@ -8,7 +8,6 @@ import (
 
 	"quinto/fsm"
 	"quinto/fsm/canon"
-	"quinto/internal/config"
 	"quinto/plugins"
 	"quinto/plugins/kit/accountmail"
 	"quinto/plugins/kit/profiles"
@@ -44,7 +43,7 @@ func (p *Policy) Provision(_ context.Context, s plugins.Settings) error {
 		return err
 	}
 	p.verifier = newVerifier(time.Duration(seconds) * time.Second)
-	logins, err := rate.Open(&s, config.RateLogin)
+	logins, err := rate.Open(&s, loginRate)
 	if err != nil {
 		return err
 	}
@@ -54,7 +53,7 @@ func (p *Policy) Provision(_ context.Context, s plugins.Settings) error {
 		return err
 	}
 	p.firstUse = s.Trial && !p.validation // a login has no address
-	_, err = s.Flag(config.FirstUseSetting, false)
+	_, err = s.Flag(firstUseSetting, false)
 	return err
 }
 

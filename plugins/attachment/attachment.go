@@ -14,12 +14,11 @@ import (
 
 	"quinto/fsm"
 	"quinto/fsm/canon"
-	"quinto/internal/config"
 	"quinto/plugins"
 )
 
 // Name is the name of the plugin in `includes`.
-const Name = config.AttachmentPlugin
+const Name = "kinto_attachment"
 
 const (
 	version   = "9.0.1" // of kinto-attachment, whose answers these follow

@@ -23,7 +23,6 @@ import (
 
 	"github.com/google/uuid"
 
-	"quinto/api/query"
 	"quinto/fsm"
 	"quinto/fsm/canon"
 	"quinto/plugins"
@@ -132,24 +131,17 @@ func answering(f func(r *plugins.RouteRequest) (*plugins.RouteResponse, error)) 
 	return func(_ context.Context, r *plugins.RouteRequest) *plugins.RouteResponse {
 		resp, err := f(r)
 		if err != nil {
-			return &plugins.RouteResponse{Err: refusal(err)}
+			return &plugins.RouteResponse{Err: err}
 		}
 		return resp
 	}
 }
 
-// refusal returns Kinto's 400 for a query that cannot be parsed.
-func refusal(err error) error {
-	var bad *query.Error
-	if !errors.As(err, &bad) || len(bad.Details) == 0 {
-		return err
-	}
-	d := bad.Details[0]
-	return &plugins.Error{Status: http.StatusBadRequest, Location: cmp.Or(d.Location, query.Location), Name: d.Name, Message: d.Description}
-}
+// fields are those of an entry.
+var fields = []string{"host", "bucket", "collection"}
 
 // entries returns the published collections with their timestamps.
-func (c *Changes) entries(r fsm.Reader) (all []query.Object, err error) {
+func (c *Changes) entries(r fsm.Reader) (all []fsm.Object, err error) {
 	seen := map[fsm.Path]bool{}
 	add := func(bucket, collection string) error {
 		p := fsm.Path("/buckets/" + bucket + "/collections/" + collection)
@@ -162,7 +154,7 @@ func (c *Changes) entries(r fsm.Reader) (all []query.Object, err error) {
 		b = canon.AppendString(append(b, `,"collection":`...), collection)
 		b = append(canon.AppendString(append(b, `,"host":`...), c.host), '}')
 		id := uuid.UUID(md5.Sum([]byte(c.host + string(p)))).String() //nolint:gosec // see the import
-		all = append(all, query.Object{ID: id, LastModified: int64(l.Timestamp), Data: b})
+		all = append(all, fsm.Object{Path: fsm.Path("/" + id), LastModified: l.Timestamp, Data: b})
 		return nil
 	}
 	for _, uri := range c.resources {
@@ -188,11 +180,11 @@ func (c *Changes) entries(r fsm.Reader) (all []query.Object, err error) {
 	return all, nil
 }
 
-func newest(all []query.Object, now fsm.Timestamp) int64 {
+func newest(all []fsm.Object, now fsm.Timestamp) fsm.Timestamp {
 	if len(all) == 0 {
-		return int64(now)
+		return now
 	}
-	return slices.MaxFunc(all, func(a, b query.Object) int { return cmp.Compare(a.LastModified, b.LastModified) }).LastModified
+	return slices.MaxFunc(all, func(a, b fsm.Object) int { return cmp.Compare(a.LastModified, b.LastModified) }).LastModified
 }
 
 // list answers with the list of published collections.
@@ -205,33 +197,23 @@ func (c *Changes) list(r *plugins.RouteRequest) (*plugins.RouteResponse, error) 
 		return nil, err
 	}
 	at := newest(all, r.Now)
-	q, err := query.Parse(r.Query, query.Options{Now: max(int64(r.Now), at), KnownFields: []string{"host", "bucket", "collection"}})
+	page, err := r.Page(r.Query, all, at, fields)
 	if err != nil {
 		return nil, err
 	}
-	began := q.Began(at)
+	began := int64(page.Timestamp)
 	header := map[string]string{"ETag": `"` + strconv.FormatInt(began, 10) + `"`, "Last-Modified": time.UnixMilli(began).UTC().Format(http.TimeFormat)}
-	known, err := precondition(r, at, header)
-	if err != nil {
+	switch known, err := precondition(r, int64(at), header); {
+	case err != nil:
 		return nil, err
-	}
-	sorted := q.NewPage(0)
-	for _, o := range all {
-		if !known && q.Match(o) { // caches do not store a 304, so a client that is up to date gets an empty list
-			sorted.Add(o)
-		}
-	}
-	shown, more := sorted.Objects()
-	if more {
-		token, err := q.EncodeToken(shown[len(shown)-1], query.Token{Revision: uint64(r.View.Revision()), Timestamp: began})
-		if err != nil {
-			return nil, err
-		}
-		header["Next-Page"] = r.Base + r.Path + "?" + q.NextPage(token)
+	case known: // caches do not store a 304, so a client that is up to date gets an empty list
+		page.Objects = []byte("[]")
+	case page.Next != "":
+		header["Next-Page"] = r.Base + r.Path + "?" + page.Next
 	}
 	header["Cache-Control"] = "no-cache, no-store" // the default for a list; the settings can replace it
 	c.cache(header, r, monitorBucket, changesCollection)
-	body := append(appendAll([]byte(`{"data":[`), shown, q.Fields), "]}"...)
+	body := fmt.Appendf(nil, `{"data":%s}`, page.Objects)
 	return &plugins.RouteResponse{Status: http.StatusOK, Header: header, Body: body}, nil
 }
 
@@ -263,23 +245,6 @@ func precondition(r *plugins.RouteRequest, at int64, header map[string]string) (
 		return false, &plugins.Error{Status: http.StatusPreconditionFailed, Message: "Resource was modified meanwhile", Header: header}
 	}
 	return false, nil
-}
-
-func appendAll(b []byte, all []query.Object, fields *query.Fields) []byte {
-	for i, o := range all {
-		if i > 0 {
-			b = append(b, ',')
-		}
-		data := o.Data
-		switch {
-		case fields != nil:
-			data = fields.Project(o)
-		case o.Deleted:
-			data = canon.Value(`{"deleted":true}`)
-		}
-		b = canon.Splice(b, o.ID, o.LastModified, data)
-	}
-	return b
 }
 
 // timestamp parses digits in quotes.

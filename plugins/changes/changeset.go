@@ -8,7 +8,6 @@ import (
 	"strconv"
 	"time"
 
-	"quinto/api/query"
 	"quinto/fsm"
 	"quinto/fsm/canon"
 	"quinto/plugins"
@@ -25,7 +24,7 @@ type asked struct {
 }
 
 func invalid(name, description string) error {
-	return &plugins.Error{Status: http.StatusBadRequest, Location: query.Location, Name: name, Message: description}
+	return &plugins.Error{Status: http.StatusBadRequest, Location: "querystring", Name: name, Message: description}
 }
 
 func readQuery(raw string) (a asked, err error) {
@@ -132,19 +131,8 @@ func (c *Changes) monitorChangeset(r *plugins.RouteRequest, a asked) (body []byt
 	if a.limit > 0 {
 		filter.Set("_limit", strconv.Itoa(a.limit))
 	}
-	q, err := query.Parse(filter.Encode(), query.Options{Now: max(int64(r.Now), at), KnownFields: []string{"host", "bucket", "collection"}})
-	if err != nil {
-		return nil, 0, err
-	}
-	page := q.NewPage(0)
-	for _, o := range all {
-		if q.Match(o) {
-			page.Add(o)
-		}
-	}
-	shown, _ := page.Objects()
-	b := strconv.AppendInt([]byte(`{"metadata":{"bucket":"`+monitorBucket+`"},"timestamp":`), at, 10)
-	return append(appendAll(append(b, `,"changes":[`...), shown, nil), "]}"...), at, nil
+	page, err := r.Page(filter.Encode(), all, at, fields)
+	return fmt.Appendf(nil, `{"metadata":{"bucket":"%s"},"timestamp":%d,"changes":%s}`, monitorBucket, at, page.Objects), int64(at), err
 }
 
 func recordsChangeset(v fsm.Reader, p fsm.Path, a asked) (body []byte, modified int64, err error) {
@@ -172,7 +160,11 @@ func recordsChangeset(v fsm.Reader, p fsm.Path, a asked) (body []byte, modified 
 		if n++; n > 1 {
 			b = append(b, ',')
 		}
-		b = appendAll(b, []query.Object{{ID: o.Path.ID(), LastModified: int64(o.LastModified), Deleted: o.Deleted, Data: o.Data}}, nil)
+		data := o.Data
+		if o.Deleted {
+			data = []byte(`{"deleted":true}`)
+		}
+		b = canon.Splice(b, o.Path.ID(), int64(o.LastModified), data)
 		large = len(b) > MaxChangesetBytes
 		return !large && n != a.limit
 	})

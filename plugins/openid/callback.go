@@ -4,7 +4,6 @@ import (
 	"regexp"
 	"slices"
 
-	"quinto/internal/config"
 	"quinto/plugins"
 )
 
@@ -15,7 +14,7 @@ func defaultCallbacks(s *plugins.Settings) []string {
 	if !slices.Contains(s.List("includes"), "kinto.plugins.admin") {
 		return all
 	}
-	for _, origin := range append(slices.Clip(s.AdminOrigins), "http://"+config.LocalAdminHost+":*") {
+	for _, origin := range append(slices.Clip(s.AdminOrigins), "http://"+plugins.LocalAdminHost+":*") {
 		all = append(all, origin+"/v1/admin/*")
 	}
 	return all

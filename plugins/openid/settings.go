@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"quinto/internal/config"
 	"quinto/plugins"
 )
 
@@ -92,7 +91,7 @@ func readSettings(s *plugins.Settings, name string) (*settings, error) {
 	flag(&c.verifyIDToken, "verify_id_token", true)
 	flag(&c.anyEmail, "trust_unverified_email", false)
 	if err == nil {
-		c.asKinto, err = s.Flag(config.AsKintoSetting, false)
+		c.asKinto, err = s.AsKinto()
 	}
 	c.stateBytes = int(stateBytes)
 	if err == nil && !c.askUserInfo && c.audience == "" {

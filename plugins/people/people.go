@@ -13,7 +13,6 @@ import (
 
 	"quinto/fsm"
 	"quinto/fsm/canon"
-	"quinto/internal/config"
 	"quinto/plugins"
 	"quinto/plugins/kit/accountmail"
 	"quinto/plugins/kit/rate"
@@ -40,7 +39,7 @@ func (p *plugin) Provision(_ context.Context, s plugins.Settings) (err error) {
 		return accountmail.ErrNoSecret
 	}
 	if p.mailPolicy, err = accountmail.Open(&s); err == nil {
-		p.searches, err = rate.Open(&s, config.RatePeople)
+		p.searches, err = rate.Open(&s, "quinto.rate_people")
 	}
 	return err
 }

@@ -16,7 +16,6 @@ import (
 	"strings"
 
 	"quinto/fsm"
-	"quinto/internal/config"
 	"quinto/plugins"
 	"quinto/plugins/kit/rate"
 	"quinto/plugins/kit/trusted"
@@ -98,7 +97,7 @@ func Open(s *plugins.Settings) (o *Policy, err error) {
 	if o.pattern, err = regexp.Compile("^(?:" + s.Text(kinto+"email_regexp", anyAddress) + ")"); err != nil {
 		return nil, fmt.Errorf("%semail_regexp: %w", kinto, err)
 	}
-	if o.mailbox, err = rate.Open(s, config.RateMail); err != nil {
+	if o.mailbox, err = rate.Open(s, "quinto.rate_mail"); err != nil {
 		return nil, err
 	}
 	o.senders, o.hooks = o.mailbox.Times(senderShare), o.mailbox.Times(hookShare)

@@ -14,7 +14,6 @@ import (
 	"sync"
 	"time"
 
-	"quinto/internal/config"
 	"quinto/plugins"
 )
 
@@ -36,47 +35,39 @@ var seed = maphash.MakeSeed()
 // the key "".
 type Limit struct {
 	name    string
-	rate    func() config.Rate // a reload can change it
-	private bool               // private addresses count
-	warn    func()             // of a private address; nil: nobody is told
+	rate    func() plugins.Rate // a reload can change it
+	private bool                // private addresses count
+	warn    func()              // of a private address; nil: nobody is told
 	begun   time.Time
 
 	mu   sync.Mutex
-	used config.Rate              // that full was counted with
+	used plugins.Rate             // that full was counted with
 	full map[uint64]time.Duration // by hash of the key: how long after begun its bucket is full again
 }
 
 // New returns a Limit, or nil if the rate has none. Refusals contain the name.
-func New(name string, r config.Rate) *Limit {
+func New(name string, r plugins.Rate) *Limit {
 	if r.Count == 0 {
 		return nil
 	}
-	return newLimit(name, func() config.Rate { return r })
+	return Follow(name, func() plugins.Rate { return r })
 }
 
-// Follow returns a Limit that asks for its rate at each use, as a text for config.ParseRate. When
-// the rate changes, all keys begin anew.
-func Follow(name string, text func() string) *Limit {
-	return newLimit(name, func() (r config.Rate) {
-		if now := text(); now != "0" { // most requests come here, so do not parse that
-			r, _ = config.ParseRate(now)
-		}
-		return r
-	})
-}
-
-func newLimit(name string, rate func() config.Rate) *Limit {
+// Follow returns a Limit that asks for its rate at each use. When the rate changes, all keys begin
+// anew.
+func Follow(name string, rate func() plugins.Rate) *Limit {
 	return &Limit{name: name, rate: rate, begun: time.Now(), full: map[uint64]time.Duration{}}
 }
 
-// Open returns the Limit of a setting, such as config.RateLogin. The error is about its value.
+// Open returns the Limit of a setting, such as "quinto.rate_login". The error is about its value.
 func Open(s *plugins.Settings, name string) (*Limit, error) {
-	otherwise := config.DefaultRate(name)
-	text := func() string { return s.Text(name, otherwise) }
-	if _, ok := config.ParseRate(text()); !ok {
-		return nil, fmt.Errorf("%s: %q cannot be used (allowed: %s)", name, text(), config.RateForm)
+	if _, err := s.Rate(name); err != nil {
+		return nil, err
 	}
-	l := Follow(name, text)
+	l := Follow(name, func() plugins.Rate {
+		r, _ := s.Rate(name) // a reload has checked it
+		return r
+	})
 	_, l.private = s.Lookup("quinto.trusted_proxies")
 	if log := s.Log; log != nil {
 		l.warn = sync.OnceFunc(func() {
@@ -87,9 +78,9 @@ func Open(s *plugins.Settings, name string) (*Limit, error) {
 }
 
 // Rate returns how much l allows.
-func (l *Limit) Rate() config.Rate {
+func (l *Limit) Rate() plugins.Rate {
 	if l == nil {
-		return config.Rate{}
+		return plugins.Rate{}
 	}
 	return l.rate()
 }
@@ -99,7 +90,7 @@ func (l *Limit) Times(n int) *Limit {
 	if l == nil {
 		return nil
 	}
-	more := newLimit(l.name, func() config.Rate {
+	more := Follow(l.name, func() plugins.Rate {
 		r := l.rate()
 		r.Count *= n
 		return r

@@ -9,13 +9,12 @@ import (
 	"testing/synctest"
 	"time"
 
-	"quinto/internal/config"
 	"quinto/plugins"
 )
 
 func TestTokensComeBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := New("tries", config.Rate{Count: 3, Per: time.Minute})
+		l := New("tries", plugins.Rate{Count: 3, Per: time.Minute})
 		left := func(key string, want int) {
 			t.Helper()
 			got := 0
@@ -43,7 +42,7 @@ func TestTokensComeBack(t *testing.T) {
 }
 
 func TestARequestPaysOnce(t *testing.T) {
-	l, ctx := New("tries", config.Rate{Count: 2, Per: time.Hour}), plugins.WithMemo(t.Context())
+	l, ctx := New("tries", plugins.Rate{Count: 2, Per: time.Hour}), plugins.WithMemo(t.Context())
 	for _, what := range []string{"x", "x", "y", "x", "z"} {
 		if err := l.Take(ctx, "a", what); (err != nil) != (what == "z") {
 			t.Errorf("%s: %v", what, err)
@@ -52,7 +51,7 @@ func TestARequestPaysOnce(t *testing.T) {
 }
 
 func TestAFloodOfKeysRefillsNoBucket(t *testing.T) {
-	l := New("tries", config.Rate{Count: 2, Per: time.Hour})
+	l := New("tries", plugins.Rate{Count: 2, Per: time.Hour})
 	l.use("a", 1)
 	l.use("a", 1)
 	for i := range 2 * MaxKeys {
@@ -65,7 +64,7 @@ func TestAFloodOfKeysRefillsNoBucket(t *testing.T) {
 
 func TestAddressesOfProxiesDoNotCount(t *testing.T) {
 	for named, private := range map[bool]string{false: "", true: "10.0.0.1"} {
-		l, err := Open(&plugins.Settings{Lookup: func(name string) (string, bool) { return "", named && name != config.RateLogin }}, config.RateLogin)
+		l, err := Open(&plugins.Settings{Lookup: func(name string) (string, bool) { return "", named && name != "quinto.rate_login" }}, "quinto.rate_login")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -80,7 +79,7 @@ func TestAddressesOfProxiesDoNotCount(t *testing.T) {
 
 func TestAPrivateAddressWithoutALimitIsAWarning(t *testing.T) {
 	var log strings.Builder
-	l, err := Open(&plugins.Settings{Lookup: func(string) (string, bool) { return "", false }, Log: slog.New(slog.NewTextHandler(&log, nil))}, config.RateLogin)
+	l, err := Open(&plugins.Settings{Lookup: func(string) (string, bool) { return "", false }, Log: slog.New(slog.NewTextHandler(&log, nil))}, "quinto.rate_login")
 	for _, address := range []string{"127.0.0.1", "192.0.2.1", "10.0.0.1", "10.0.0.2"} {
 		l.Address(address)
 	}
