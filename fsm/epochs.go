@@ -15,7 +15,7 @@ const EpochStep Revision = 1 << 40
 
 // epochPrefix begins the names of the settings that record restores. The rest of the name is
 // Epoch.Next, so they sort by time.
-const epochPrefix = "life/"
+const epochPrefix = "epoch/"
 
 // Epoch is one restore, or one recovery from a lost quorum, in the history of a state. If
 // revisions above Last and below Next were given out, it was by an epoch that was lost.

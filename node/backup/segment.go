@@ -46,7 +46,7 @@ type SegmentHead struct {
 	Kind    string `json:"kind"`
 	Cluster string `json:"cluster"`
 	// Epoch is the revision at which the epoch of the entries began.
-	Epoch fsm.Revision `json:"life"`
+	Epoch fsm.Revision `json:"epoch"`
 	// First and Last are indexes of the log. The segment has every entry between them.
 	First     uint64 `json:"first"`
 	Last      uint64 `json:"last"`
