@@ -12,10 +12,10 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"quinto/api/audit"
 	"quinto/api/auth/session"
 	"quinto/api/protocol"
 	"quinto/fsm"
-	"quinto/internal/audit"
 	"quinto/plugins"
 )
 

@@ -9,9 +9,9 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"quinto/api/audit"
 	"quinto/api/protocol"
 	"quinto/api/query"
-	"quinto/internal/audit"
 )
 
 const (

@@ -27,6 +27,7 @@ import (
 	"github.com/gofiber/fiber/v2"
 	"github.com/valyala/fasthttp"
 
+	"quinto/api/audit"
 	"quinto/api/auth/session"
 	"quinto/api/auth/ticket"
 	"quinto/api/live"
@@ -37,7 +38,6 @@ import (
 	"quinto/api/protocol/cors"
 	"quinto/api/search"
 	"quinto/fsm"
-	"quinto/internal/audit"
 	"quinto/internal/config"
 	"quinto/internal/trace"
 	"quinto/plugins"

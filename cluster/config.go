@@ -11,12 +11,12 @@ import (
 	"github.com/hashicorp/memberlist"
 	"github.com/hashicorp/raft"
 
+	"quinto/cluster/certs"
 	"quinto/cluster/health"
 	"quinto/cluster/membership"
 	"quinto/cluster/transport"
 	"quinto/cluster/wire"
 	"quinto/fsm"
-	"quinto/internal/certs"
 	"quinto/internal/trace"
 )
 

@@ -22,12 +22,12 @@ import (
 	"github.com/hashicorp/memberlist"
 	"github.com/hashicorp/raft"
 
+	"quinto/cluster/certs"
 	"quinto/cluster/gossip"
 	"quinto/cluster/membership"
 	"quinto/cluster/transport"
 	"quinto/cluster/wire"
 	"quinto/fsm"
-	"quinto/internal/certs"
 	"quinto/internal/logging"
 )
 

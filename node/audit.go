@@ -18,7 +18,7 @@ import (
 	"syscall"
 	"time"
 
-	"quinto/internal/audit"
+	"quinto/api/audit"
 	"quinto/internal/config"
 	"quinto/plugins"
 )

@@ -14,7 +14,7 @@ import (
 
 	"github.com/pquerna/otp/totp"
 
-	"quinto/internal/audit"
+	"quinto/api/audit"
 	"quinto/internal/logging"
 	"quinto/node"
 	"quinto/node/nodetest"

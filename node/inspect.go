@@ -14,7 +14,7 @@ import (
 	"sync"
 	"time"
 
-	"quinto/internal/audit"
+	"quinto/api/audit"
 	"quinto/internal/config"
 	"quinto/internal/logging"
 	"quinto/plugins"

@@ -10,9 +10,9 @@ import (
 	"sync"
 
 	"quinto/api"
+	"quinto/api/audit"
 	"quinto/cluster/membership"
 	"quinto/fsm"
-	"quinto/internal/audit"
 )
 
 // MemberList is what `quinto cluster members --json` prints. Its format is stable.

@@ -21,6 +21,7 @@ import (
 
 	"quinto/api"
 	"quinto/api/attach/files"
+	"quinto/api/audit"
 	"quinto/api/auth"
 	"quinto/api/live"
 	"quinto/api/query/index"
@@ -29,7 +30,6 @@ import (
 	"quinto/cluster/health"
 	"quinto/fsm"
 	"quinto/fsm/store"
-	"quinto/internal/audit"
 	"quinto/internal/config"
 	"quinto/internal/logging"
 	"quinto/internal/trace"

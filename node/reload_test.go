@@ -15,7 +15,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"quinto/internal/certs"
+	"quinto/cluster/certs"
 	"quinto/node"
 	"quinto/node/nodetest"
 	_ "quinto/plugins/gatekeeper"

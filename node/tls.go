@@ -12,10 +12,10 @@ import (
 	"strconv"
 	"time"
 
-	"quinto/internal/acme"
-	"quinto/internal/certs"
+	"quinto/cluster/certs"
 	"quinto/internal/config"
 	"quinto/internal/logging"
+	"quinto/node/acme"
 	"quinto/plugins"
 )
 

@@ -8,13 +8,13 @@ import (
 	"strconv"
 	"strings"
 
+	"quinto/api/audit"
 	"quinto/api/auth"
 	"quinto/api/auth/session"
 	"quinto/api/kinds"
 	"quinto/api/protocol"
 	"quinto/fsm"
 	"quinto/fsm/canon"
-	"quinto/internal/audit"
 	"quinto/internal/config"
 	"quinto/plugins"
 )

@@ -4,11 +4,11 @@ import (
 	"context"
 	"net/http"
 
+	"quinto/api/audit"
 	"quinto/api/auth"
 	"quinto/api/plan"
 	"quinto/api/protocol"
 	"quinto/fsm"
-	"quinto/internal/audit"
 )
 
 // The node that decides a request records its events, once the decision is final. So a write that

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"quinto/api/audit"
 	"quinto/fsm"
-	"quinto/internal/audit"
 )
 
 func auditedClient(t *testing.T) (*client, *loneNode, *strings.Builder) {

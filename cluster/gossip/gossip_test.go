@@ -7,7 +7,7 @@ import (
 	"net"
 	"testing"
 
-	"quinto/internal/certs"
+	"quinto/cluster/certs"
 )
 
 // Keys can be rotated in any order, several at a time. A key that is not in the file is removed.

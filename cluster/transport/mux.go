@@ -13,7 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"quinto/internal/certs"
+	"quinto/cluster/certs"
 )
 
 // MaxGreeting limits the accepted connections that have not said yet who they are. Beyond it the

@@ -14,8 +14,8 @@ import (
 	"sync"
 	"time"
 
+	"quinto/cluster/certs"
 	"quinto/fsm"
-	"quinto/internal/certs"
 )
 
 // The cluster port under TLS. Only version 1.3 is allowed, and both sides show a certificate from

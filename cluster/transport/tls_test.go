@@ -21,7 +21,7 @@ import (
 	"testing"
 	"time"
 
-	"quinto/internal/certs"
+	"quinto/cluster/certs"
 )
 
 // secret is a folder with an authority and certificates.

@@ -14,7 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"quinto/internal/certs"
+	"quinto/cluster/certs"
 )
 
 const certsDir = "certs" // the default of --dir

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"quinto/internal/certs"
+	"quinto/cluster/certs"
 )
 
 // tlsFlags are the flags of `quinto start` that protect the connections, by the names of their

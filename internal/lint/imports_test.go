@@ -62,7 +62,7 @@ var bans = []ban{
 	{"github.com/google/uuid", []string{"fsm", "fsm/store"}, false, "new ids are random: the leader must make them and put them into the command"},
 	{"net", []string{"fsm", "fsm/store"}, false, "the state machine must not use the network: what it needs is in the command"},
 	{"github.com/hashicorp/go-hclog", []string{"internal/logging"}, true, "log with log/slog"},
-	{"go.uber.org/zap", []string{"internal/acme", "scripts/..."}, true, "log with log/slog: only certmagic and etcd's client want zap"},
+	{"go.uber.org/zap", []string{"node/acme", "scripts/..."}, true, "log with log/slog: only certmagic and etcd's client want zap"},
 	{"go.opentelemetry.io", []string{"internal/trace"}, true, "use internal/trace, which costs nothing while traces are off"},
 	{"github.com/gofiber", []string{"api", "plugins/...", "scripts/..."}, true, "Fiber reuses its buffers after the handler: copy the bytes in the handler, and pass no Fiber context on"},
 }

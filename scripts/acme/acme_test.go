@@ -23,11 +23,11 @@ import (
 	"github.com/letsencrypt/pebble/v2/va"
 	"github.com/letsencrypt/pebble/v2/wfe"
 
-	"quinto/internal/acme"
 	"quinto/internal/config"
 	"quinto/internal/freeport"
 	"quinto/internal/logging"
 	"quinto/node"
+	"quinto/node/acme"
 )
 
 // authority is Let's Encrypt's server for tests. It sends its challenges to address.

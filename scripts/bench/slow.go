@@ -16,7 +16,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"quinto/internal/certs"
+	"quinto/cluster/certs"
 	"quinto/scripts/internal/testcluster"
 )
 

@@ -15,7 +15,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"quinto/internal/certs"
+	"quinto/cluster/certs"
 	"quinto/scripts/internal/testcluster"
 )
 

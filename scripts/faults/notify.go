@@ -15,7 +15,7 @@ import (
 	"sync"
 	"time"
 
-	"quinto/internal/certs"
+	"quinto/cluster/certs"
 	"quinto/plugins/webhook"
 	"quinto/scripts/internal/checker"
 	"quinto/scripts/internal/testcluster"

@@ -16,7 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"quinto/internal/certs"
+	"quinto/cluster/certs"
 	"quinto/scripts/internal/testcluster"
 )
 

@@ -19,7 +19,7 @@ import (
 
 	"golang.org/x/net/dns/dnsmessage"
 
-	"quinto/internal/certs"
+	"quinto/cluster/certs"
 	"quinto/internal/servers"
 	"quinto/scripts/internal/testcluster"
 )

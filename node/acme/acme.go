@@ -17,7 +17,7 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 
-	"quinto/internal/certs"
+	"quinto/cluster/certs"
 	"quinto/internal/config"
 	"quinto/internal/logging"
 )
