@@ -33,6 +33,7 @@ var (
 )
 
 var rules = []rule{
+	{[]string{"internal/..."}, []string{"internal/config"}, nil, "a library takes options, and knows no settings"},
 	{[]string{"fsm/store", "fsm/canon"}, everything, nil, "it only knows bytes"},
 	{[]string{"fsm"}, []string{"internal/..."}, nil, "settings and the like could make replicas differ"},
 	{[]string{"api/...", "plugins/..."}, []string{"fsm/store"}, nil, "read through a view"},
@@ -206,6 +207,7 @@ func TestImportRulesFindMistakes(t *testing.T) {
 		{"plugins", "quinto/api", true},
 		{"internal/config", "quinto/fsm", true},
 		{"internal/trace", "quinto/fsm/canon", true},
+		{"internal/trace", "quinto/internal/config", true},
 		{"node", "quinto/cmd/command", true},
 		{"cmd/command", "quinto/internal/servers", true},
 		{"scripts/conformance", "quinto/fsm/canon", false},
