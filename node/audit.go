@@ -34,8 +34,6 @@ const (
 	auditSearchTime = 4 * time.Second
 )
 
-const auditDoc = `{"200":{"description":"The newest matching events in the audit logs of all nodes.","schema":{"type":"object"}}}`
-
 // openAudit opens the audit log, once the node has its name.
 func (n *Node) openAudit() error {
 	c := n.config

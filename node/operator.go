@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	_ "embed"
 	"encoding/json"
 	"errors"
 	"net/http"
@@ -13,34 +14,25 @@ import (
 	"quinto/plugins"
 )
 
-// The documentation of the endpoints for operators, by status.
-const (
-	doneDoc    = `{"200":{"description":"Done, or done already. \"done\" says what.","schema":{"type":"object","properties":{"done":{"type":"string"}}}},` + refusedDoc
-	takenDoc   = `{"202":{"description":"The node has begun. GET /__backups__ shows the result.","schema":{"type":"object","properties":{"node":{"type":"string"}}}},` + refusedDoc
-	refusedDoc = `"401":{"description":"Nobody is signed in."},"403":{"description":"The user is not in quinto.cluster_principals."},` +
-		`"404":{"description":"There is no such node or archive."},"409":{"description":"Refused. Nothing was done."}}`
-	membersDoc  = `{"200":{"description":"The members, and the former members whose names are still taken.","schema":{"type":"object"}}}`
-	settingsDoc = `{"200":{"description":"The settings of each node, without secrets.","schema":{"type":"object"}}}`
-	logDoc      = `{"200":{"description":"The newest lines of the log of each node.","schema":{"type":"object"}}}`
-	backupsDoc  = `{"200":{"description":"The schedule, the archives, and the times that can be restored.","schema":{"type":"object"}}}`
-)
+//go:embed openapi.yaml
+var openAPI string
 
 // operatorRoutes returns the endpoints with which the users in quinto.cluster_principals, and whoever
 // signs in with `quinto admin`, steer the cluster and its backups. They do the same as the commands, and any node takes them.
 func (n *Node) operatorRoutes() []plugins.Route {
 	all := []plugins.Route{
-		n.operatorRoute(http.MethodGet, "/__cluster__/members", "cluster_members", membersDoc, http.StatusOK, n.membersView),
-		n.operatorRoute(http.MethodPost, "/__cluster__/transfer", "cluster_transfer", doneDoc, http.StatusOK, n.transferCommand),
-		n.operatorRoute(http.MethodGet, "/__backups__", "backups", backupsDoc, http.StatusOK, n.backupsView),
-		n.operatorRoute(http.MethodPost, "/__backups__", "backup", takenDoc, http.StatusAccepted, n.backupCommand),
-		n.operatorRoute(http.MethodPost, "/__backups__/:name/verify", "backup_verify", takenDoc, http.StatusAccepted, n.verifyCommand),
-		n.operatorRoute(http.MethodGet, "/__settings__", "settings", settingsDoc, http.StatusOK, n.settingsView),
-		n.operatorRoute(http.MethodGet, "/__log__", "log", logDoc, http.StatusOK, n.logView, "level", "_since"),
-		n.operatorRoute(http.MethodGet, "/__audit__", "audit", auditDoc, http.StatusOK, n.auditView,
+		n.operatorRoute(http.MethodGet, "/__cluster__/members", "cluster_members", http.StatusOK, n.membersView),
+		n.operatorRoute(http.MethodPost, "/__cluster__/transfer", "cluster_transfer", http.StatusOK, n.transferCommand),
+		n.operatorRoute(http.MethodGet, "/__backups__", "backups", http.StatusOK, n.backupsView),
+		n.operatorRoute(http.MethodPost, "/__backups__", "backup", http.StatusAccepted, n.backupCommand),
+		n.operatorRoute(http.MethodPost, "/__backups__/:name/verify", "backup_verify", http.StatusAccepted, n.verifyCommand),
+		n.operatorRoute(http.MethodGet, "/__settings__", "settings", http.StatusOK, n.settingsView),
+		n.operatorRoute(http.MethodGet, "/__log__", "log", http.StatusOK, n.logView, "level", "_since"),
+		n.operatorRoute(http.MethodGet, "/__audit__", "audit", http.StatusOK, n.auditView,
 			"q", "user", "action", "result", "since", "before", "_limit"),
 	}
 	for _, action := range []membership.Action{membership.ActionPromote, membership.ActionDemote, membership.ActionRemove, membership.ActionForget} {
-		all = append(all, n.operatorRoute(http.MethodPost, "/__cluster__/members/:name/"+string(action), "member_"+string(action), doneDoc, http.StatusOK,
+		all = append(all, n.operatorRoute(http.MethodPost, "/__cluster__/members/:name/"+string(action), "member_"+string(action), http.StatusOK,
 			func(ctx context.Context, r *plugins.RouteRequest) (any, error) {
 				if err := r.DecodeCommand(&struct{}{}, ""); err != nil {
 					return nil, err
@@ -52,13 +44,10 @@ func (n *Node) operatorRoutes() []plugins.Route {
 }
 
 // operatorRoute returns an endpoint that answers with what do returns. query is its Route.Query.
-func (n *Node) operatorRoute(method, path, name, responses string, status int, do func(context.Context, *plugins.RouteRequest) (any, error), query ...string) plugins.Route {
+func (n *Node) operatorRoute(method, path, name string, status int, do func(context.Context, *plugins.RouteRequest) (any, error), query ...string) plugins.Route {
 	route := plugins.Route{Method: method, Path: path, Name: name, Query: query, Here: true}
 	if len(n.config.ClusterPrincipals) > 0 { // otherwise clients cannot use it
-		route.Doc = &plugins.Doc{Tag: "Operation", Responses: responses}
-		if method == http.MethodPost {
-			route.Doc.Consumes = []string{"application/json"}
-		}
+		route.OpenAPI = openAPI
 	}
 	route.Handle = func(ctx context.Context, r *plugins.RouteRequest) *plugins.RouteResponse {
 		if !r.Is(plugins.LocalAdministrator) && !slices.ContainsFunc(n.config.ClusterPrincipals, r.Is) {

@@ -46,8 +46,9 @@ type Kind struct {
 	// match, or "" if there may be several. Only the entries about that object are then read.
 	// where returns the text that a field must have in all matches.
 	About func(list fsm.Path, where func(field string) (text string, ok bool)) fsm.Path
-	// Doc describes the data in the API document.
-	Doc KindDoc
+	// OpenAPI is the text of a file as for Route.OpenAPI. Its definition with the kind's name is the
+	// schema of the data in the API document. Empty: any data is shown as allowed.
+	OpenAPI string
 	// Check validates and completes the data of a PUT or POST, or the merged data of a PATCH.
 	// The data is a JSON object without white space, and may have id and last_modified. Check
 	// returns the data to store and the mistakes, with names relative to the data. Nil accepts
@@ -116,15 +117,6 @@ type Draft struct {
 	New    []byte // without id and last_modified
 }
 
-// KindDoc describes the data of a kind in the API document.
-type KindDoc struct {
-	Properties string   // a JSON object of schemas by name; empty: none are shown
-	Required   []string // properties that a client must send
-	Closed     bool     // no other properties are allowed
-	Label      string   // used in tags and names of operations; empty: the plural
-	Param      string   // name of the object's id in the path; empty: "id"
-}
-
 // SecurityDescriber is an Authenticator that describes itself in the API document.
 type SecurityDescriber interface {
 	// Security returns a security definition of Swagger 2.0, such as {"type":"basic"}.
@@ -135,17 +127,6 @@ type SecurityDescriber interface {
 type Challenger interface {
 	// Challenge returns the value of the WWW-Authenticate header in a 401.
 	Challenge() string
-}
-
-// Doc describes a route in the API document, in the terms of Swagger 2.0.
-type Doc struct {
-	ID         string   // operationId; empty: made from the method and Name, as in "create_flush"
-	Tag        string   // empty: Name with a capital letter
-	Path       string   // a template; empty: Route.Path with its names in braces
-	Open       bool     // needs no user
-	Consumes   []string // media types of the body; nil: none
-	Parameters []string // JSON objects
-	Responses  string   // a JSON object by status; empty: none are shown. Errors always have the schema of errors
 }
 
 // KindProvider adds kinds of objects.
@@ -196,8 +177,10 @@ type Route struct {
 	Path string
 	// Name is Kinto's name for the endpoint, such as "flush". Metrics use it. Empty: Path.
 	Name string
-	// Doc describes the route in the API document. Nil: it is not shown there.
-	Doc *Doc
+	// OpenAPI is the text of a file in OpenAPI 2.0, usually the plugin's embedded openapi.yaml. Its
+	// operation with this method and path goes into the API document. Empty: the route is not shown
+	// there. docs/reference/plugins.md says what the file can leave out.
+	OpenAPI string
 	// Query names the parameters that the query string can have, each once. Others get a 400, except
 	// for those that clients add to get past caches. With AnyParameter, the route itself decides.
 	Query []string

@@ -4,11 +4,17 @@
 package attach
 
 import (
+	_ "embed"
 	"io"
 
 	"quinto/api/protocol"
 	"quinto/plugins/kit/fairqueue"
 )
+
+// OpenAPI describes the endpoints that package api serves with this package.
+//
+//go:embed openapi.yaml
+var OpenAPI string
 
 // Word is in every path that this package answers. The port tells other requests by it, at almost
 // no cost.

@@ -4,6 +4,7 @@
 package kinds
 
 import (
+	_ "embed"
 	"slices"
 
 	"quinto/fsm/canon"
@@ -41,6 +42,9 @@ func grants(kind string, permissions ...string) (all []plugins.Grant) {
 	return all
 }
 
+//go:embed openapi.yaml
+var openAPI string
+
 // Core returns Kinto's own kinds, as new rows in each call.
 func Core() []*Kind {
 	write, read := grants("bucket", "write"), grants("bucket", "write", "read")
@@ -53,14 +57,14 @@ func Core() []*Kind {
 			"group:create":      grants("bucket", "write", "group:create"),
 			"collection:create": grants("bucket", "write", "collection:create"),
 		},
-		Children: []string{"collections", "groups"}, NewID: NewName, ValidID: ValidName, Check: checkBucket, Doc: plugins.KindDoc{Properties: bucketProperties},
+		Children: []string{"collections", "groups"}, NewID: NewName, ValidID: ValidName, Check: checkBucket, OpenAPI: openAPI,
 	}}, {Kind: plugins.Kind{
 		Name: "group", Plural: "groups", Parent: "bucket", Permissions: []string{"read", "write"},
 		Grants: map[string][]plugins.Grant{
 			"write": slices.Concat(write, grants("group", "write")),
 			"read":  slices.Concat(read, grants("group", "write", "read")),
 		},
-		NewID: NewName, ValidID: ValidName, Check: checkGroup, Doc: plugins.KindDoc{Properties: groupProperties},
+		NewID: NewName, ValidID: ValidName, Check: checkGroup, OpenAPI: openAPI,
 	}, Members: groupMembers}, {Kind: plugins.Kind{
 		Name: "collection", Plural: "collections", Parent: "bucket", Permissions: []string{"read", "write", "record:create"},
 		Grants: map[string][]plugins.Grant{
@@ -69,7 +73,7 @@ func Core() []*Kind {
 			"read:attributes": slices.Concat(read, grants("collection", "write", "read", "record:create")),
 			"record:create":   slices.Concat(write, grants("collection", "write", "record:create")),
 		},
-		Children: []string{"records"}, NewID: NewName, ValidID: ValidName, Check: checkCollection, Doc: plugins.KindDoc{Properties: collectionProperties},
+		Children: []string{"records"}, NewID: NewName, ValidID: ValidName, Check: checkCollection, OpenAPI: openAPI,
 	}}, {Kind: plugins.Kind{
 		Name: "record", Plural: "records", Parent: "collection", NeedsParent: true, Permissions: []string{"read", "write"},
 		Grants: map[string][]plugins.Grant{
@@ -79,14 +83,6 @@ func Core() []*Kind {
 		NewID: NewUUID, ValidID: ValidName,
 	}}}
 }
-
-// The properties of the data of Kinto's kinds, for the API document.
-const (
-	bucketProperties = `{"collection:schema":{"additionalProperties":{},"type":"object"},"group:schema":{"additionalProperties":{},"type":"object"},` +
-		`"record:schema":{"additionalProperties":{},"type":"object"}}`
-	groupProperties      = `{"members":{"default":[],"items":{"type":"string"},"title":"Members","type":"array"}}`
-	collectionProperties = `{"cache_expires":{"title":"Cache Expires","type":"integer"},"schema":{"additionalProperties":{},"title":"Schema","type":"object"}}`
-)
 
 // ReadGrants returns what allows a GET of an object.
 func (k *Kind) ReadGrants() []plugins.Grant {

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	_ "embed"
 	"errors"
 	"time"
 
@@ -11,6 +12,11 @@ import (
 
 	"quinto/api/protocol"
 )
+
+// OpenAPI describes the endpoints that package api serves with this package.
+//
+//go:embed openapi.yaml
+var OpenAPI string
 
 // Limits of a long poll. Beyond one of them, its answer ends after the next event with an id. So the
 // client can always go on from there, and a snapshot that has no ids is sent whole.

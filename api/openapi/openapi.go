@@ -1,182 +1,195 @@
-// Package openapi describes the API as Kinto does (Swagger 2.0) and in OpenAPI 3.1. The kinds of
-// objects, the utility endpoints and the routes of plugins come from the caller.
+// Package openapi puts the API's description together, as Kinto has it (Swagger 2.0) and in
+// OpenAPI 3.1. Each feature describes itself in the file openapi.yaml beside its code. The tests of
+// this package compare the result with the answers of a node.
+//
+// A file has the paths, parameters, responses and definitions of OpenAPI 2.0, in YAML or JSON. A
+// $ref must stay within its file. An operation can leave out:
+//
+//   - the parameters in its path, which are then strings;
+//   - produces, which is then JSON;
+//   - security: it then needs a user, of any policy. With "security: []" it needs none;
+//   - the schemas of its errors, which are then that of error.yaml;
+//   - its responses, which Kinto's document then calls undocumented.
 package openapi
 
 import (
-	"bytes"
-	"cmp"
+	_ "embed"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 )
 
-// object is a JSON object.
-type object = map[string]any
+//go:embed error.yaml
+var errorFile string
 
-// Resource is a kind of object, with a URL for its list and one for each object.
-type Resource struct {
-	Name, Plural string // "bucket", "buckets"
-	// Path is the path of the list: "/buckets/{bucket_id}/groups".
-	Path        string
-	Permissions []string
-	// Properties are the members of the data, as JSON Schema; empty: they are not described.
-	// Required are those that a client must send.
-	Properties json.RawMessage
-	Required   []string
-	// Closed says that the data has no other properties.
-	Closed bool
-	// Label is the name in tags and operation ids; "": Plural. Param is the name of the object's id
-	// in the path; "": "id".
-	Label, Param string
-	// ListMethods and ObjectMethods are the methods that exist. HEAD and OPTIONS are not shown.
-	ListMethods, ObjectMethods []string
+const mediaJSON = "application/json"
+
+// Route is an endpoint that does not belong to a Resource.
+type Route struct {
+	// Method and Path choose the operation in File. A segment with a parameter, such as ":id" or
+	// "*rest", matches one with any parameter, such as "{name}".
+	Method, Path string
+	File         string
 }
 
-// Operation is an endpoint that does not belong to a Resource.
-type Operation struct {
-	Method, Path string // the path can have parameters: "/openid/{provider}/login"
-	ID, Tag      string
-	// Open says that no authentication is needed.
-	Open bool
-	// Consumes are the media types of the body; nil: there is no body.
-	Consumes []string
-	// Produces is the media type of answers that are no errors; "": JSON.
-	Produces string
-	// Parameters and Responses are in the format of Swagger 2.0. The parameters in the path are
-	// added.
-	Parameters []json.RawMessage
-	Responses  json.RawMessage
-}
-
-// Document describes a whole API.
+// Document describes a whole API. A file is given by its text.
 type Document struct {
 	Title, Version, BasePath string
 	Resources                []Resource
-	Operations               []Operation
+	Routes                   []Route
+	// Files are those of which all operations exist.
+	Files []string
+	// Public are the ids of operations that the settings open to clients without a user.
+	Public []string
 	// Security has the security definitions of Swagger 2.0 by name.
 	Security map[string]json.RawMessage
 }
 
 // Swagger returns Kinto's document. scheme and host are those of the server's URL.
 func (d *Document) Swagger(scheme, host string) ([]byte, error) {
-	doc, err := d.swagger(scheme, host)
+	b, err := d.build()
 	if err != nil {
 		return nil, err
 	}
-	return json.Marshal(doc)
+	return json.Marshal(object{
+		"swagger": "2.0", "info": d.info(), "basePath": d.BasePath, "host": host, "schemes": []any{scheme},
+		"securityDefinitions": b.definitions, "tags": b.tags, "paths": b.paths,
+	})
 }
 
-// OpenAPI returns the document in OpenAPI 3.1.
-func (d *Document) OpenAPI(scheme, host string) ([]byte, error) {
-	doc, err := d.swagger(scheme, host)
-	if err != nil {
-		return nil, err
-	}
-	// toOpenAPI31 changes its argument, so it gets a copy in which nothing is shared.
-	text, err := json.Marshal(doc)
-	if err != nil {
-		return nil, err
-	}
-	var copied object
-	decoder := json.NewDecoder(bytes.NewReader(text))
-	decoder.UseNumber()
-	if err := decoder.Decode(&copied); err != nil {
-		return nil, err
-	}
-	return json.Marshal(toOpenAPI31(copied))
+func (d *Document) info() object { return object{"title": d.Title, "version": d.Version} }
+
+// builder collects the parts of a document in Swagger 2.0.
+type builder struct {
+	paths       object
+	tags        []object
+	definitions map[string]object // of security, by policy
+	security    []any             // of an operation that needs a user
+	public      []string
+	errorSchema object
+	files       map[string]object // of routes, by their text
 }
 
-func (d *Document) swagger(scheme, host string) (object, error) {
-	paths, tags, seen := object{}, []any{}, map[string]bool{}
-	security := []any{}
-	definitions := object{}
+func (d *Document) build() (*builder, error) {
+	shared, err := load(errorFile)
+	if err != nil {
+		return nil, err
+	}
+	b := &builder{paths: object{}, tags: []object{}, definitions: map[string]object{}, security: []any{}, public: d.Public,
+		errorSchema: at(shared, "definitions", "Error"), files: map[string]object{}}
 	for _, name := range slices.Sorted(maps.Keys(d.Security)) {
-		definitions[name] = d.Security[name]
-		security = append(security, object{name: []any{}})
+		var definition object
+		if err := json.Unmarshal(d.Security[name], &definition); err != nil {
+			return nil, fmt.Errorf("policy %s: %w", name, err)
+		}
+		b.definitions[name], b.security = definition, append(b.security, object{name: []any{}})
 	}
-	add := func(path, method, tag string, op object) error {
-		item, _ := paths[path].(object)
-		if item == nil {
-			item = object{}
-			if parameters := pathParameters(path); len(parameters) > 0 {
-				item["parameters"] = parameters
-			}
-			paths[path] = item
+	for _, r := range d.Routes {
+		if err := b.addRoute(r); err != nil {
+			return nil, fmt.Errorf("route %s %s: %w", r.Method, r.Path, err)
 		}
-		method = strings.ToLower(method)
-		if item[method] != nil {
-			return fmt.Errorf("openapi: %s %s is described twice", method, path)
-		}
-		op["tags"] = []any{tag}
-		item[method] = op
-		if !seen[tag] {
-			seen[tag] = true
-			tags = append(tags, object{"name": tag})
-		}
-		return nil
 	}
-	for i := range d.Operations {
-		o := &d.Operations[i]
-		if err := add(o.Path, o.Method, o.Tag, o.render(security)); err != nil {
+	for _, text := range d.Files {
+		if err := b.addFile(text); err != nil {
 			return nil, err
 		}
 	}
 	for i := range d.Resources {
-		if err := d.Resources[i].addTo(security, add); err != nil {
+		if err := b.addResource(&d.Resources[i]); err != nil {
 			return nil, err
 		}
 	}
-	return object{
-		"swagger": "2.0", "info": object{"title": d.Title, "version": d.Version}, "basePath": d.BasePath, "host": host, "schemes": []any{scheme},
-		"securityDefinitions": definitions, "tags": tags, "paths": paths,
-	}, nil
+	return b, nil
 }
 
-// pathParameters returns a description of each parameter in the path.
-func pathParameters(path string) (all []any) {
-	for rest := path; ; {
-		_, after, found := strings.Cut(rest, "{")
-		name, tail, closed := strings.Cut(after, "}")
-		if !found || !closed {
-			return all
+var (
+	variableSegment = regexp.MustCompile(`/([:*]|[^/]*\{)[^/]*`)
+	pathParameter   = regexp.MustCompile(`\{([^}]*)\}`)
+)
+
+func (b *builder) addRoute(r Route) (err error) {
+	if b.files[r.File] == nil {
+		if b.files[r.File], err = load(r.File); err != nil {
+			return err
 		}
-		all = append(all, object{"in": "path", "name": name, "required": true, "type": "string"})
-		rest = tail
 	}
+	shape := func(path string) string { return variableSegment.ReplaceAllString(path, "/{}") }
+	paths, method := at(b.files[r.File], "paths"), strings.ToLower(r.Method)
+	for path := range paths {
+		if op := at(paths, path, method); op != nil && shape(path) == shape(r.Path) {
+			return b.add(path, method, op)
+		}
+	}
+	return errors.New("its file does not describe it")
 }
 
-func (o *Operation) render(security []any) object {
-	op := object{"operationId": o.ID, "produces": []any{cmp.Or(o.Produces, mediaJSON)}, "security": security}
-	if o.Open {
-		op["security"] = []any{}
+func (b *builder) addFile(text string) error {
+	file, err := load(text)
+	if err != nil {
+		return err
 	}
-	if o.Consumes != nil {
-		op["consumes"] = o.Consumes
+	paths := at(file, "paths")
+	for _, path := range slices.Sorted(maps.Keys(paths)) {
+		if err := b.addPath(path, at(paths, path)); err != nil {
+			return err
+		}
 	}
-	if len(o.Parameters) > 0 {
-		op["parameters"] = o.Parameters
+	return nil
+}
+
+// addPath adds the operations of item, which has them by method.
+func (b *builder) addPath(path string, item object) error {
+	for _, method := range slices.Sorted(maps.Keys(item)) {
+		if err := b.add(path, method, at(item, method)); err != nil {
+			return err
+		}
 	}
-	op["responses"] = o.Responses
-	if len(o.Responses) == 0 {
+	return nil
+}
+
+func (b *builder) add(path, method string, op object) error {
+	item := at(b.paths, path)
+	if item[method] != nil {
+		return fmt.Errorf("%s %s is described twice", method, path)
+	}
+	if item == nil {
+		item = object{}
+		for _, match := range pathParameter.FindAllStringSubmatch(path, -1) {
+			item["parameters"] = append(list(item["parameters"]), object{"in": "path", "name": match[1], "required": true, "type": "string"})
+		}
+		b.paths[path] = item
+	}
+	item[method] = op
+	b.complete(op)
+	for _, name := range list(op["tags"]) {
+		if !slices.ContainsFunc(b.tags, func(tag object) bool { return tag["name"] == name }) {
+			b.tags = append(b.tags, object{"name": name})
+		}
+	}
+	return nil
+}
+
+// complete adds what a file can leave out.
+func (b *builder) complete(op object) {
+	responses := at(op, "responses")
+	for status := range responses {
+		if r := at(responses, status); r != nil && r["schema"] == nil && (status >= "400" || status == "default") {
+			r["schema"] = b.errorSchema
+		}
+	}
+	if responses == nil {
 		op["responses"] = object{"default": object{"description": "UNDOCUMENTED RESPONSE"}}
 	}
-	return op
-}
-
-// Utilities is the tag of the endpoints that tell something about the server.
-const Utilities = "Utilities"
-
-// AnyObject returns the responses of an endpoint that answers 200 with a JSON object.
-func AnyObject(description string) json.RawMessage {
-	text, err := json.Marshal(object{"200": object{"description": description, "schema": anyObject()}})
-	if err != nil {
-		panic(err) // strings can always be encoded
+	if op["produces"] == nil {
+		op["produces"] = []any{mediaJSON}
 	}
-	return text
-}
-
-func anyObject() object {
-	return object{"title": "SchemaNode", "type": "object", "additionalProperties": object{}}
+	if id, _ := op["operationId"].(string); slices.Contains(b.public, id) {
+		op["security"] = []any{}
+	} else if op["security"] == nil {
+		op["security"] = b.security
+	}
 }

@@ -1,32 +1,62 @@
 package openapi
 
-import "strings"
+import (
+	_ "embed"
+	"encoding/json"
+	"maps"
+	"strings"
+)
 
-// toOpenAPI31 converts a Swagger 2.0 document to OpenAPI 3.1, and changes it while doing so. It
-// adds what Swagger cannot express: JSON patches, and that answers may lack members that requests
-// must have.
-func toOpenAPI31(doc object) object {
-	scheme := doc["schemes"].([]any)[0].(string)
-	schemes := object{}
-	for name, definition := range doc["securityDefinitions"].(object) {
-		schemes[name] = securityScheme(definition.(object))
+//go:embed openapi31.yaml
+var additionsFile string
+
+const (
+	mediaMerge = "application/merge-patch+json"
+	mediaPatch = "application/json-patch+json"
+)
+
+// OpenAPI returns the document in OpenAPI 3.1. It adds what Kinto does not have, and what Swagger
+// cannot express: JSON patches, and that answers may lack members that requests must have.
+func (d *Document) OpenAPI(scheme, host string) ([]byte, error) {
+	b, err := d.build()
+	if err != nil {
+		return nil, err
 	}
-	paths := doc["paths"].(object)
-	for path, item := range paths {
-		for method, entry := range item.(object) {
+	more, err := load(additionsFile)
+	if err != nil {
+		return nil, err
+	}
+	for name, definition := range b.definitions {
+		b.definitions[name] = securityScheme(definition)
+	}
+	for path := range b.paths {
+		for method, entry := range at(b.paths, path) {
 			if method == "parameters" {
-				upgradeParameters(entry.([]any))
-			} else {
-				addQueries(entry.(object))
-				addSync(path, method, entry.(object))
-				upgradeOperation(entry.(object))
+				upgradeParameters(list(entry))
+				continue
 			}
+			op := at(b.paths, path, method)
+			id, _ := op["operationId"].(string)
+			extend(op, at(more, "x-additions", id))
+			upgradeOperation(op, at(more, "definitions", "JSONPatch"))
 		}
 	}
-	return object{
-		"openapi": "3.1.0", "info": doc["info"], "tags": doc["tags"], "paths": paths,
-		"servers":    []any{object{"url": scheme + "://" + doc["host"].(string) + doc["basePath"].(string)}},
-		"components": object{"securitySchemes": schemes, "schemas": object{"Error": ErrorSchema()}},
+	return json.Marshal(object{
+		"openapi": "3.1.0", "info": d.info(), "tags": b.tags, "paths": b.paths,
+		"servers":    []any{object{"url": scheme + "://" + host + d.BasePath}},
+		"components": object{"securitySchemes": b.definitions, "schemas": object{"Error": b.errorSchema}},
+	})
+}
+
+// extend adds parameters to an operation, and headers to its answers that are no errors.
+func extend(op, additions object) {
+	op["parameters"] = append(list(op["parameters"]), list(additions["parameters"])...)
+	for status := range at(op, "responses") {
+		if r := at(op, "responses", status); strings.HasPrefix(status, "2") && additions["headers"] != nil {
+			headers := maps.Clone(at(additions, "headers"))
+			maps.Copy(headers, at(r, "headers"))
+			r["headers"] = headers
+		}
 	}
 }
 
@@ -40,17 +70,12 @@ func securityScheme(definition object) object {
 	return definition
 }
 
-func upgradeOperation(op object) {
-	consumes, _ := op["consumes"].([]any)
-	produces := mediaJSON
-	if all, ok := op["produces"].([]any); ok {
-		produces = all[0].(string)
-	}
+func upgradeOperation(op, jsonPatch object) {
+	consumes, produces := list(op["consumes"]), list(op["produces"])[0].(string)
 	delete(op, "consumes")
 	delete(op, "produces")
 	var kept []any
-	parameters, _ := op["parameters"].([]any)
-	for _, p := range formAsBody(parameters) {
+	for _, p := range formAsBody(list(op["parameters"])) {
 		parameter := p.(object)
 		if parameter["in"] != "body" {
 			kept = append(kept, parameter)
@@ -61,7 +86,7 @@ func upgradeOperation(op object) {
 			content[media.(string)] = object{"schema": parameter["schema"]}
 		}
 		if content[mediaMerge] != nil {
-			content[mediaPatch] = object{"schema": jsonPatch()}
+			content[mediaPatch] = object{"schema": jsonPatch}
 		}
 		op["requestBody"] = object{"required": parameter["required"], "content": content}
 	}
@@ -75,7 +100,7 @@ func upgradeOperation(op object) {
 		upgradeResponse(r.(object), strings.HasPrefix(status, "2"), produces)
 	}
 	if responses["default"] == nil { // such as limits, a missing leader, or invalid HTTP
-		responses["default"] = errorReference(textUnexpected)
+		responses["default"] = errorReference("Unexpected error.")
 	}
 }
 
@@ -166,11 +191,4 @@ func dropRequired(schema any) {
 			dropRequired(child)
 		}
 	}
-}
-
-// jsonPatch returns the schema of a JSON patch (RFC 6902).
-func jsonPatch() object {
-	return object{"type": "array", "items": object{"type": "object", "required": []any{"op", "path"}, "properties": object{
-		"op": object{"enum": []any{"add", "remove", "replace", "move", "copy", "test"}}, "path": object{"type": "string"},
-		"from": object{"type": "string"}, "value": object{}}}}
 }

@@ -49,14 +49,7 @@ type reason struct {
 const hiddenSettings = "settings"
 
 func (p *Planner) explainRoute() plugins.Route {
-	return plugins.Route{Method: http.MethodGet, Path: "/__access__", Name: "access", Query: []string{"uri", "principal"}, Handle: p.explain, Doc: &plugins.Doc{Tag: "Permissions",
-		Parameters: []string{`{"in":"query","name":"uri","required":true,"type":"string","description":"Of a bucket, group, collection or record, such as /buckets/blog."}`,
-			`{"in":"query","name":"principal","type":"string","description":"Such as account:bob. Without it, the answer is about everybody."}`},
-		Responses: `{"200":{"description":"The permissions on the object, and why the principal has them.","schema":{"type":"array","items":{"type":"object",` +
-			`"properties":{"permission":{"type":"string"},"because":{"type":"array","items":{"type":"object","properties":{"uri":{"type":"string"},` +
-			`"permission":{"type":"string"},"as":{"type":"string"},"setting":{"type":"string"}}}},"hidden":{"type":"array","items":{"type":"string"}},"more":{"type":"boolean"}}}}},` +
-			`"400":{"description":"The URI is not that of an object with permissions."},"401":{"description":"Only users with write permission can ask this."},` +
-			`"403":{"description":"Only users with write permission can ask this."},"404":{"description":"The object does not exist."}}`}}
+	return plugins.Route{Method: http.MethodGet, Path: "/__access__", Name: "access", Query: []string{"uri", "principal"}, Handle: p.explain, OpenAPI: openAPI}
 }
 
 func (p *Planner) explain(ctx context.Context, r *plugins.RouteRequest) *plugins.RouteResponse {

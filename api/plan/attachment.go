@@ -280,3 +280,15 @@ func (c *call) checkAttachmentField(data canon.Value) error {
 	}
 	return &protocol.Error{Status: 400, Errno: protocol.ErrnoUndefined, Message: "Attachment metadata cannot be modified."}
 }
+
+// formData is the media type of an upload.
+const formData = "multipart/form-data"
+
+// attachmentRoutes returns the endpoint of a record's attachment.
+func attachmentRoutes() []plugins.Route {
+	const path = "/buckets/:bucket_id/collections/:collection_id/records/:id/" + attachmentField
+	return []plugins.Route{
+		{Method: http.MethodPost, Path: path, Name: attachmentField, OpenAPI: openAPI},
+		{Method: http.MethodDelete, Path: path, Name: attachmentField, OpenAPI: openAPI},
+	}
+}

@@ -31,17 +31,11 @@ var errGranted = &protocol.Error{Status: 400, Errno: protocol.ErrnoInvalidParame
 
 // permissionsKind is the row for /permissions in the table of kinds.
 func permissionsKind() *kinds.Kind {
-	return &kinds.Kind{Kind: plugins.Kind{Name: permissionsName, Plural: "permissions", Doc: plugins.KindDoc{Label: "permissionss", Closed: true,
-		Properties: permissionsProperties, Required: []string{"uri", "resource_name", "bucket_id"}},
+	return &kinds.Kind{Kind: plugins.Kind{Name: permissionsName, Plural: "permissions", OpenAPI: openAPI,
 		NewID: kinds.NewName, ValidID: kinds.ValidName,
 		ListMethods: []string{http.MethodHead, http.MethodGet}, ObjectMethods: []string{},
 		Fields: []string{"uri", "resource_name", "bucket_id", "collection_id", "group_id", "record_id"}}}
 }
-
-// permissionsProperties are Kinto's, for the API document. Kinto leaves out some that an entry has.
-const permissionsProperties = `{"bucket_id":{"title":"Bucket Id","type":"string"},"collection_id":{"title":"Collection Id","type":"string"},` +
-	`"group_id":{"title":"Group Id","type":"string"},"record_id":{"title":"Record Id","type":"string"},` +
-	`"resource_name":{"title":"Resource Name","type":"string"},"uri":{"title":"Uri","type":"string"}}`
 
 var permissionsCapability = plugins.Capability{Name: "permissions_endpoint", Body: `{"description":"The permissions endpoint can be used to list all user objects permissions.",` +
 	`"url":"https://kinto.readthedocs.io/en/latest/configuration/settings.html#activating-the-permissions-endpoint"}`}

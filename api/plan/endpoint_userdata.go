@@ -35,7 +35,7 @@ const maxUserDataBytes = 2 << 20
 
 // userDataKind is the row for the endpoint in the table of kinds.
 func userDataKind() *kinds.Kind {
-	return &kinds.Kind{Kind: plugins.Kind{Name: userDataName, Plural: "__user_data__", Doc: plugins.KindDoc{Label: "user-datas", Param: "principal"},
+	return &kinds.Kind{Kind: plugins.Kind{Name: userDataName, Plural: "__user_data__",
 		NewID: kinds.NewName, ValidID: func(string) bool { return true },
 		ListMethods: []string{}, ObjectMethods: []string{http.MethodDelete}}}
 }

@@ -127,14 +127,7 @@ func (w *write) checkIndexes(data canon.Value) error {
 }
 
 func indexesRoute() plugins.Route {
-	const refused = `{"description":"Only those who can read all records of the collection can ask this."}`
-	return plugins.Route{Method: http.MethodGet, Path: "/buckets/:bucket/collections/:collection/indexes", Name: "indexes",
-		Doc: &plugins.Doc{Tag: "Indexes", Path: "/buckets/{bucket_id}/collections/{collection_id}/indexes",
-			Parameters: []string{`{"in":"path","name":"bucket_id","required":true,"type":"string"}`, `{"in":"path","name":"collection_id","required":true,"type":"string"}`},
-			Responses: `{"200":{"description":"The declared indexes: how far this node has built them, and which queries use them.","schema":{"type":"object",` +
-				`"properties":{"data":{"type":"array","items":{"type":"object","properties":{"id":{"type":"string"},"state":{"type":"string","enum":["building","ready"]},` +
-				`"progress":{"type":"integer"},"bytes":{"type":"integer"},"uses":{"type":"integer"},"queries":{"type":"array","items":{"type":"object"}}}}}}}},` +
-				`"401":` + refused + `,"403":` + refused + `,"404":{"description":"The collection does not exist."}}`}}
+	return plugins.Route{Method: http.MethodGet, Path: "/buckets/:bucket/collections/:collection/indexes", Name: "indexes", OpenAPI: openAPI}
 }
 
 // showIndexes answers GET of the indexes of a collection. Their sizes say how much there is, so it

@@ -8,6 +8,7 @@ package search
 
 import (
 	"context"
+	_ "embed"
 	"errors"
 	"net/url"
 	"strconv"
@@ -23,6 +24,11 @@ import (
 	"quinto/fsm"
 	"quinto/fsm/canon"
 )
+
+// OpenAPI describes the endpoints that package api serves with this package.
+//
+//go:embed openapi.yaml
+var OpenAPI string
 
 // Path is the endpoint, below the version prefix.
 const Path = "/__search__"

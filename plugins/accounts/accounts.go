@@ -5,6 +5,7 @@ package accounts
 
 import (
 	"context"
+	_ "embed"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -131,10 +132,13 @@ func (a *Accounts) Capabilities() []plugins.Capability {
 		`"url":"https://kinto.readthedocs.io/en/latest/api/1.x/accounts.html","validation_enabled":` + strconv.FormatBool(a.mailPolicy.Required) + "}"}}
 }
 
+//go:embed openapi.yaml
+var openAPI string
+
 // Kinds implements plugins.KindProvider.
 func (a *Accounts) Kinds() []plugins.Kind {
 	kind := plugins.Kind{Name: kindName, Plural: "accounts", Permissions: []string{"read", "write"}, ValidID: validID,
-		Doc:       plugins.KindDoc{Properties: `{"password":{"title":"Password","type":"string"}}`, Required: []string{passwordField}},
+		OpenAPI:   openAPI,
 		NeedsData: true, Check: check, Scope: a.scope, Complete: a.complete, User: userOf, Exposure: a.examples.exposure}
 	kind.KeepTombstones = !a.anyName // they tell which names were used before
 	kind.Credentials = []string{passwordField, emailField, pendingField, validatedField}

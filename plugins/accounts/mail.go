@@ -58,18 +58,9 @@ func (m *mails) Provision(_ context.Context, s plugins.Settings) (err error) {
 // Routes implements plugins.RouteProvider, with the URLs of Kinto 19. No GET takes a key, because mail
 // scanners open links.
 func (m *mails) Routes() []plugins.Route {
-	doc := func(id, answer string, names ...string) *plugins.Doc {
-		d := &plugins.Doc{ID: id, Tag: "Accounts", Open: true, Responses: `{"200":{"description":"` + answer + `","schema":{"type":"object"}}}`}
-		for _, name := range names {
-			d.Parameters = append(d.Parameters, `{"in":"path","name":"`+name+`","required":true,"type":"string"}`)
-		}
-		return d
-	}
 	return []plugins.Route{
-		{Method: http.MethodPost, Path: "/accounts/:id/validate/:key", Name: "account-validation", Plan: m.validate,
-			Doc: doc("validate_account", "The address is confirmed. The request needs the credentials of the account.", "id", "key")},
-		{Method: http.MethodPost, Path: "/accounts/:id/reset-password", Name: "reset-password", Plan: m.askReset,
-			Doc: doc("reset_password", "If the account has an address, a mail is on its way.", "id")},
+		{Method: http.MethodPost, Path: "/accounts/:id/validate/:key", Name: "account-validation", Plan: m.validate, OpenAPI: openAPI},
+		{Method: http.MethodPost, Path: "/accounts/:id/reset-password", Name: "reset-password", Plan: m.askReset, OpenAPI: openAPI},
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/md5" //nolint:gosec // no security: kinto-changes makes its ids with MD5
+	_ "embed"
 	"errors"
 	"fmt"
 	"net/http"
@@ -112,17 +113,17 @@ func (c *Changes) Capabilities() []plugins.Capability {
 	return []plugins.Capability{{Name: "changes", Body: string(append(b, "]}"...))}}
 }
 
+//go:embed openapi.yaml
+var openAPI string
+
 // Routes implements plugins.RouteProvider.
 func (c *Changes) Routes() []plugins.Route {
 	return []plugins.Route{
 		{Method: http.MethodGet, Path: "/buckets/" + monitorBucket + "/collections/" + changesCollection + "/records", Name: "changes-plural", Listing: true, Handle: answering(c.list),
-			Query: []string{plugins.AnyParameter}, // filters
-			Doc:   &plugins.Doc{ID: "get_changes", Tag: "Changes", Open: true, Responses: `{"200":{"description":"The published collections and their timestamps.","schema":{"type":"object"}}}`}},
+			Query:   []string{plugins.AnyParameter}, // filters
+			OpenAPI: openAPI},
 		{Method: http.MethodGet, Path: "/buckets/:bid/collections/:cid/changeset", Name: "collection-changeset", Handle: answering(c.changeset),
-			Query: []string{"_since", "_limit", "bucket", "collection"},
-			Doc: &plugins.Doc{ID: "get_collection-changeset", Tag: "Changes",
-				Parameters: []string{`{"in":"query","name":"_expected","required":true,"type":"string"}`, `{"in":"query","name":"_since","type":"string"}`},
-				Responses:  `{"200":{"description":"Metadata, timestamp and records of a collection.","schema":{"type":"object"}}}`}},
+			Query: []string{"_since", "_limit", "bucket", "collection"}, OpenAPI: openAPI},
 	}
 }
 

@@ -4,6 +4,7 @@ package counters
 
 import (
 	"context"
+	_ "embed"
 	"net/http"
 	"strconv"
 
@@ -28,9 +29,12 @@ type plugin struct{}
 var counted = [...]struct{ list, name string }{{"accounts", "account"}, {"buckets", "bucket"}, {"groups", "group"}, {"collections", "collection"},
 	{"records", "record"}, {"history", "history"}, {"attachments", "attachments"}}
 
+//go:embed openapi.yaml
+var openAPI string
+
 // Routes implements plugins.RouteProvider.
 func (plugin) Routes() []plugins.Route {
-	return []plugins.Route{{Method: http.MethodGet, Path: Path, Name: "counters", Doc: &plugins.Doc{Open: true}, Handle: count}}
+	return []plugins.Route{{Method: http.MethodGet, Path: Path, Name: "counters", OpenAPI: openAPI, Handle: count}}
 }
 
 // count adds up the counts that the lists keep: it reads a small row for each list, and no

@@ -3,6 +3,7 @@ package dispatch
 import (
 	"cmp"
 	"context"
+	_ "embed"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -227,7 +228,8 @@ type declaredHook struct {
 	DeadLetters []DeadLetter      `json:"dead_letters"` // the newest
 }
 
-const declaredDoc = `{"200":{"description":"State, lag, last errors and dead letters of the webhooks that the object declares.","schema":{"type":"object"}}}`
+//go:embed openapi.yaml
+var openAPI string
 
 // declaredRoutes returns the endpoints that show declared webhooks to users who may write the
 // declaring object. Without a plugin that declares any, there are none.
@@ -236,8 +238,7 @@ func (d *Dispatcher) declaredRoutes() []plugins.Route {
 		return nil
 	}
 	route := func(path, id string) plugins.Route {
-		return plugins.Route{Method: http.MethodGet, Path: path, Name: id, Plan: d.planDeclared,
-			Doc: &plugins.Doc{ID: "get_" + id, Tag: "Webhooks", Responses: declaredDoc}}
+		return plugins.Route{Method: http.MethodGet, Path: path, Name: id, Plan: d.planDeclared, OpenAPI: openAPI}
 	}
 	return []plugins.Route{
 		route("/buckets/:bucket_id/webhooks", "bucket_webhooks"),

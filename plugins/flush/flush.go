@@ -4,6 +4,7 @@ package flush
 
 import (
 	"context"
+	_ "embed"
 	"net/http"
 
 	"quinto/fsm"
@@ -26,9 +27,12 @@ type plugin struct{}
 // to objects.
 var cached = [...]string{plugins.CachePrefix, plugins.NoncePrefix, plugins.DeclaredPrefix}
 
+//go:embed openapi.yaml
+var openAPI string
+
 // Routes implements plugins.RouteProvider. The body and the headers are ignored, as in Kinto.
 func (plugin) Routes() []plugins.Route {
-	return []plugins.Route{{Method: http.MethodPost, Path: Path, Name: "flush", Doc: &plugins.Doc{Open: true},
+	return []plugins.Route{{Method: http.MethodPost, Path: Path, Name: "flush", OpenAPI: openAPI,
 		Plan: func(context.Context, *plugins.RouteRequest) (*plugins.RoutePlan, error) {
 			return &plugins.RoutePlan{Ops: []fsm.Op{{Type: fsm.OpFlush, Members: cached[:]}},
 				Response: plugins.RouteResponse{Status: http.StatusAccepted, Body: []byte("{}")}}, nil

@@ -6,6 +6,7 @@ package history
 
 import (
 	"context"
+	_ "embed"
 	"fmt"
 	"slices"
 	"strings"
@@ -99,6 +100,9 @@ func (h *History) describe() (plugins.Capability, error) {
 // Capabilities implements plugins.CapabilityProvider.
 func (h *History) Capabilities() []plugins.Capability { return []plugins.Capability{h.capability} }
 
+//go:embed openapi.yaml
+var openAPI string
+
 // Kinds implements plugins.KindProvider. Entries have a list but, as in Kinto since version 26,
 // no URL of their own.
 func (h *History) Kinds() []plugins.Kind {
@@ -119,8 +123,8 @@ func (h *History) Kinds() []plugins.Kind {
 			"read":  slices.Concat(on("bucket", "write"), on("history", "write", "read")),
 			"write": slices.Concat(on("bucket", "write"), on("history", "write")),
 		},
-		Doc:   plugins.KindDoc{Properties: properties, Required: []string{"user_id", "uri", "action", "date", "resource_name", "target"}, Closed: true},
-		NewID: uuid.NewString, ListMethods: []string{"GET", "HEAD", "DELETE"}, ObjectMethods: []string{}, PlainHead: true,
+		OpenAPI: openAPI,
+		NewID:   uuid.NewString, ListMethods: []string{"GET", "HEAD", "DELETE"}, ObjectMethods: []string{}, PlainHead: true,
 		Fields: append([]string{"user_id", "uri", "action", "date", "resource_name", "group_id", target}, texts...), TextFields: texts,
 		Show: show, Late: target, About: about,
 	}}
@@ -143,24 +147,11 @@ func about(list fsm.Path, where func(string) (string, bool)) fsm.Path {
 
 // Routes implements plugins.RouteProvider.
 func (h *History) Routes() []plugins.Route {
-	path := func(name, kind string) string {
-		return fmt.Sprintf(`{"in":"path","name":%q,"required":true,"type":%q}`, name, kind)
-	}
-	return []plugins.Route{{Method: "GET", Path: "/buckets/:bucket/snapshot/collections/:at", Name: "history_snapshot", Handle: h.snapshot,
-		Doc: &plugins.Doc{Path: "/buckets/{bucket_id}/snapshot/collections/{collection_id}@{timestamp}",
-			Parameters: []string{path("bucket_id", "string"), path("collection_id", "string"), path("timestamp", "integer")},
-			Responses: `{"200":{"description":"Returns the records at the given timestamp."},"401":{"description":"The collection is not publicly readable."},` +
-				`"403":{"description":"No permission to read this collection."}}`}}}
+	return []plugins.Route{{Method: "GET", Path: "/buckets/:bucket/snapshot/collections/:at", Name: "history_snapshot", Handle: h.snapshot, OpenAPI: openAPI}}
 }
 
 // MetricName implements plugins.MetricNamer, with the name that Kinto's listener has.
 func (h *History) MetricName() string { return "plugins.history" }
-
-// properties describes an entry for the API document.
-const properties = `{"action":{"title":"Action","type":"string"},"bucket_id":{"title":"Bucket Id","type":"string"},` +
-	`"collection_id":{"title":"Collection Id","type":"string"},"date":{"title":"Date","type":"string"},"group_id":{"title":"Group Id","type":"string"},` +
-	`"record_id":{"title":"Record Id","type":"string"},"resource_name":{"title":"Resource Name","type":"string"},"target":{"title":"Target","type":"object"},` +
-	`"uri":{"title":"Uri","type":"string"},"user_id":{"title":"User Id","type":"string"}}`
 
 const (
 	plural = "history" // in the URI of the list

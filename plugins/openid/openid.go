@@ -5,6 +5,7 @@ package openid
 
 import (
 	"context"
+	_ "embed"
 	"net/http"
 	"slices"
 	"sync"
@@ -127,32 +128,16 @@ func (o *OpenID) UserInfo(ctx context.Context, userID string, _ fsm.Reader) (map
 	return map[string][]byte{"profile": profile}, nil
 }
 
-const failureSchema = `{"properties":{"code":{"title":"Code","type":"integer"},"details":{},"errno":{"title":"Errno","type":"integer"},` +
-	`"error":{"title":"Error","type":"string"},"info":{"title":"Info","type":"string"},"message":{"title":"Message","type":"string"}},` +
-	`"required":["code","errno","error"],"title":"ErrorSchema","type":"object"}`
+//go:embed openapi.yaml
+var openAPI string
 
 // Routes implements plugins.RouteProvider. As in Kinto, the endpoints also exist without a
 // provider.
 func (o *OpenID) Routes() []plugins.Route {
-	query := func(name string, required bool, more string) string {
-		b := canon.AppendString([]byte(`{"in":"query","name":`), name)
-		if required {
-			return string(b) + `,"required":true,"type":"string"` + more + `}`
-		}
-		return string(b) + `,"required":false,"type":"string"` + more + `}`
-	}
 	foreign := []string{plugins.AnyParameter} // OAuth wants unknown ones ignored (RFC 6749, 3.1 and 4.1.2)
 	return []plugins.Route{
-		{Method: http.MethodGet, Path: "/openid/:provider/login", Name: "openid_login", Plan: o.login, Query: foreign, Doc: &plugins.Doc{
-			Path: "/openid/{provider}/login", Tag: "Openid_login",
-			Parameters: []string{query("callback", true, `,"format":"url","maxLength":2048,"minLength":1`), query("scope", true, ""),
-				query("prompt", false, `,"pattern":"none"`)},
-			Responses: `{"307":{"description":"Successful redirection.","headers":{"Location":{"type":"string"}}},` +
-				`"400":{"description":"The request is invalid.","schema":` + failureSchema + `}}`}},
-		{Method: http.MethodGet, Path: "/openid/:provider/token", Name: "openid_token", Plan: o.token, Query: foreign, Doc: &plugins.Doc{
-			Path: "/openid/{provider}/token", Tag: "Openid_token",
-			Parameters: []string{query("code", false, ""), query("state", true, ""), query("error", false, ""), query("error_description", false, "")},
-			Responses:  `{"default":{"description":"UNDOCUMENTED RESPONSE"}}`}},
+		{Method: http.MethodGet, Path: "/openid/:provider/login", Name: "openid_login", Plan: o.login, Query: foreign, OpenAPI: openAPI},
+		{Method: http.MethodGet, Path: "/openid/:provider/token", Name: "openid_token", Plan: o.token, Query: foreign, OpenAPI: openAPI},
 	}
 }
 

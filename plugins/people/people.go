@@ -5,6 +5,7 @@ package people
 
 import (
 	"context"
+	_ "embed"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -51,53 +52,34 @@ func (p *plugin) Capabilities() []plugins.Capability {
 	}}}
 }
 
+//go:embed openapi.yaml
+var openAPI string
+
 // Routes implements plugins.RouteProvider.
 func (p *plugin) Routes() []plugins.Route {
-	const (
-		id   = `{"in":"path","name":"id","required":true,"type":"string"}`
-		text = `{"type":"string"}`
-	)
-	query := func(name string) string {
-		return `{"in":"query","name":"` + name + `","required":false,"type":"string"}`
-	}
-	object := func(properties string) string { return `{"type":"object","properties":{` + properties + `}}` }
-	body := func(properties string) string {
-		return `{"in":"body","name":"body","required":true,"schema":` + object(properties) + `}`
-	}
-	erasure := route("DELETE /people/me", erase, "delete_profile", "200 All data of the sender are deleted.|202 Some are left: ask again.")
+	erasure := route("DELETE /people/me", erase)
 	erasure.Concurrent = true // thousands of objects take longer than a lock lasts
-	find := route("GET /people", p.find, "get_people", "200 The user with exactly this id or address, or nobody.", query("id"), query("email"))
+	find := route("GET /people", p.find)
 	find.Query = []string{"id", "email"}
 	return []plugins.Route{
 		find,
-		route("GET /people/me", p.show, "get_profile", "200 The sender's profile."),
-		route("PATCH /people/me", p.publish, "patch_profile", "200 The new profile.",
-			body(`"data":`+object(`"name":`+text+`,"email":`+text+`,"findable":{"type":"boolean"},"key":{"type":"object"}`))),
+		route("GET /people/me", p.show),
+		route("PATCH /people/me", p.publish),
 		erasure,
-		route("GET /invitations", p.list, "get_invitations", "200 The sender's open invitations."),
-		route("POST /invitations", p.invite, "create_invitation", "201 The invitation.",
-			body(`"data":`+object(`"uri":`+text+`,"email":`+text+`,"right":{"type":"string","enum":["read","write","member"]}`))),
-		route("DELETE /invitations/:id", withdraw, "delete_invitation", "200 The invitation is withdrawn.", id),
-		route("POST /invitations/:id/accept", p.accept, "accept_invitation", "200 The sender has the right.", id, body(`"key":`+text)),
+		route("GET /invitations", p.list),
+		route("POST /invitations", p.invite),
+		route("DELETE /invitations/:id", withdraw),
+		route("POST /invitations/:id/accept", p.accept),
 	}
 }
 
 // handler decides the request of a user who is signed in.
 type handler func(context.Context, *plugins.RouteRequest) (*plugins.RoutePlan, error)
 
-// route makes a route for users. answers are separated by "|", and each begins with its status.
-func route(request string, h handler, id, answers string, parameters ...string) plugins.Route {
+// route makes a route for users.
+func route(request string, h handler) plugins.Route {
 	method, path, _ := strings.Cut(request, " ")
-	var responses canon.ObjectBuilder
-	for one := range strings.SplitSeq(answers, "|") {
-		status, text, _ := strings.Cut(one, " ")
-		responses.Add(status, canon.Value(`{"description":"`+text+`","schema":{"type":"object"}}`))
-	}
-	out := plugins.Route{Method: method, Path: path, Name: strings.Split(path, "/")[1],
-		Doc: &plugins.Doc{ID: id, Tag: "People", Parameters: parameters, Responses: string(responses.Value())}}
-	if method == http.MethodPost || method == http.MethodPatch {
-		out.Doc.Consumes = []string{"application/json"}
-	}
+	out := plugins.Route{Method: method, Path: path, Name: strings.Split(path, "/")[1], OpenAPI: openAPI}
 	if method == http.MethodGet {
 		out.Handle = h.read
 	} else {

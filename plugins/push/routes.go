@@ -2,6 +2,7 @@ package push
 
 import (
 	"context"
+	_ "embed"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -32,23 +33,15 @@ var (
 	errMissing   = &plugins.Error{Status: http.StatusNotFound, Errno: errnoMissing, Message: "There is no such subscription."}
 )
 
+//go:embed openapi.yaml
+var openAPI string
+
 // Routes implements plugins.RouteProvider.
 func (p *Push) Routes() []plugins.Route {
-	const (
-		id   = `{"in":"path","name":"id","required":true,"type":"string","description":"the first 16 hexadecimal digits of the SHA-256 of the endpoint"}`
-		body = `{"in":"body","name":"subscription","required":true,"schema":{"type":"object","required":["data"],"properties":{"data":{"type":"object",` +
-			`"required":["endpoint","keys"],"properties":{"endpoint":{"type":"string"},"lists":{"type":"array","items":{"type":"string"}},` +
-			`"keys":{"type":"object","required":["p256dh","auth"],"properties":{"p256dh":{"type":"string"},"auth":{"type":"string"}}}}}}}}`
-	)
-	doc := func(id, answer string, parameters ...string) *plugins.Doc {
-		return &plugins.Doc{ID: id, Tag: "Push", Parameters: parameters, Responses: `{"200":{"description":"` + answer + `","schema":{"type":"object"}}}`}
-	}
-	subscribe := doc("update_push_subscription", "The subscription, with the lists that it has got.", id, body)
-	subscribe.Consumes = []string{"application/json"}
 	return []plugins.Route{
-		{Method: http.MethodGet, Path: "/push", Name: "push-plural", Handle: p.list, Doc: doc("get_push_subscriptions", "The subscriptions of the user.")},
-		{Method: http.MethodPut, Path: "/push/:id", Name: "push-object", Plan: p.subscribe, Doc: subscribe},
-		{Method: http.MethodDelete, Path: "/push/:id", Name: "push-object", Plan: unsubscribe, Doc: doc("delete_push_subscription", "The subscription has ended.", id)},
+		{Method: http.MethodGet, Path: "/push", Name: "push-plural", Handle: p.list, OpenAPI: openAPI},
+		{Method: http.MethodPut, Path: "/push/:id", Name: "push-object", Plan: p.subscribe, OpenAPI: openAPI},
+		{Method: http.MethodDelete, Path: "/push/:id", Name: "push-object", Plan: unsubscribe, OpenAPI: openAPI},
 	}
 }
 

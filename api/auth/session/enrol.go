@@ -37,18 +37,12 @@ var (
 
 // totpRoutes returns the endpoints below TOTPPath.
 func (s *Sessions) totpRoutes() []plugins.Route {
-	doc := func(id, status, text string) *plugins.Doc {
-		return &plugins.Doc{ID: id, Tag: "Sessions", Responses: responses(status, text)}
-	}
-	confirm := doc("confirm_totp", "200", "Signing in needs a code from now on. The answer has the recovery codes.")
-	confirm.Consumes, confirm.Parameters = []string{"application/json"}, []string{bodyParameter("code", true, `"secret":{"type":"string"},"code":{"type":"string"}`)}
 	return []plugins.Route{
-		{Method: http.MethodGet, Path: TOTPPath, Name: "totp", Handle: s.showTOTP, Doc: doc("get_totp", "200", "Whether the user has one-time codes.")},
-		{Method: http.MethodPost, Path: TOTPPath, Name: "totp", Plan: s.enrol, Doc: doc("create_totp", "201", "A secret for an authenticator.")},
-		{Method: http.MethodDelete, Path: TOTPPath, Name: "totp", Plan: s.removeTOTP, Doc: doc("delete_totp", "200", "The password is enough again.")},
-		{Method: http.MethodPost, Path: TOTPPath + "/confirm", Name: "totp-confirm", Plan: s.confirm, Doc: confirm},
-		{Method: http.MethodPost, Path: TOTPPath + "/recovery-codes", Name: "recovery-codes", Plan: s.renewRecovery,
-			Doc: doc("create_recovery_codes", "200", "New recovery codes. The old ones work no more.")},
+		{Method: http.MethodGet, Path: TOTPPath, Name: "totp", Handle: s.showTOTP, OpenAPI: openAPI},
+		{Method: http.MethodPost, Path: TOTPPath, Name: "totp", Plan: s.enrol, OpenAPI: openAPI},
+		{Method: http.MethodDelete, Path: TOTPPath, Name: "totp", Plan: s.removeTOTP, OpenAPI: openAPI},
+		{Method: http.MethodPost, Path: TOTPPath + "/confirm", Name: "totp-confirm", Plan: s.confirm, OpenAPI: openAPI},
+		{Method: http.MethodPost, Path: TOTPPath + "/recovery-codes", Name: "recovery-codes", Plan: s.renewRecovery, OpenAPI: openAPI},
 	}
 }
 

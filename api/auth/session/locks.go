@@ -138,16 +138,11 @@ func EndAll(r fsm.Reader) (ops []fsm.Op, more bool, err error) {
 
 // lockRoutes returns the endpoints below LocksPath.
 func (s *Sessions) lockRoutes() []plugins.Route {
-	doc := func(id, text string) *plugins.Doc {
-		return &plugins.Doc{ID: id, Tag: "Sessions", Path: LocksPath + "/{user}", Responses: responses("200", text),
-			Parameters: []string{`{"in":"path","name":"user","required":true,"type":"string","description":"with its prefix, such as account:bob"}`}}
-	}
 	const one = LocksPath + "/*user" // ids of OpenID users can have slashes
 	return []plugins.Route{
-		{Method: http.MethodGet, Path: LocksPath, Name: "locks", Handle: s.listLocks,
-			Doc: &plugins.Doc{ID: "get_locks", Tag: "Sessions", Responses: responses("200", "The users who are locked out.")}},
-		{Method: http.MethodPut, Path: one, Name: "lock", Plan: s.lock, Doc: doc("lock_user", "The user is locked out.")},
-		{Method: http.MethodDelete, Path: one, Name: "lock", Plan: s.unlock, Doc: doc("unlock_user", "The user can sign in again.")},
+		{Method: http.MethodGet, Path: LocksPath, Name: "locks", Handle: s.listLocks, OpenAPI: openAPI},
+		{Method: http.MethodPut, Path: one, Name: "lock", Plan: s.lock, OpenAPI: openAPI},
+		{Method: http.MethodDelete, Path: one, Name: "lock", Plan: s.unlock, OpenAPI: openAPI},
 	}
 }
 

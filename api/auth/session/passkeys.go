@@ -72,23 +72,12 @@ func (p *Passkeys) Capability() plugins.Capability {
 
 // Routes returns the endpoints.
 func (p *Passkeys) Routes() []plugins.Route {
-	doc := func(id, status, text string, parameters ...string) *plugins.Doc {
-		return &plugins.Doc{ID: id, Tag: "Passkeys", Parameters: parameters, Responses: responses(status, text)}
-	}
-	step := func(id, status, text, properties string) *plugins.Doc {
-		d := doc(id, status, text, bodyParameter("ceremony", true, properties))
-		d.Open, d.Consumes = true, []string{"application/json"}
-		return d
-	}
 	return []plugins.Route{
 		// It writes nothing. But the leader answers, so that the times of ceremonies are from one clock.
-		{Method: http.MethodPost, Path: PasskeysPath + "/begin", Name: "passkey-begin", Plan: p.begin,
-			Doc: step("begin_passkey", "200", "Options for the browser, and a state to send back.", `"purpose":{"type":"string","enum":["register","sign-in"]}`)},
-		{Method: http.MethodPost, Path: PasskeysPath + "/finish", Name: "passkey-finish", Plan: p.finish,
-			Doc: step("finish_passkey", "201", "The new passkey, or the new session.", nameProperty+`,"short":{"type":"boolean"},"sudo":{"type":"boolean"},"state":{"type":"string"},"credential":{"type":"object"}`)},
-		{Method: http.MethodGet, Path: PasskeysPath, Name: "passkeys", Handle: p.list, Doc: doc("get_passkeys", "200", "The passkeys of the user.")},
-		{Method: http.MethodDelete, Path: PasskeysPath + "/:id", Name: "passkey", Plan: p.delete,
-			Doc: doc("delete_passkey", "200", "The passkey works no more.", `{"in":"path","name":"id","required":true,"type":"string"}`)},
+		{Method: http.MethodPost, Path: PasskeysPath + "/begin", Name: "passkey-begin", Plan: p.begin, OpenAPI: openAPI},
+		{Method: http.MethodPost, Path: PasskeysPath + "/finish", Name: "passkey-finish", Plan: p.finish, OpenAPI: openAPI},
+		{Method: http.MethodGet, Path: PasskeysPath, Name: "passkeys", Handle: p.list, OpenAPI: openAPI},
+		{Method: http.MethodDelete, Path: PasskeysPath + "/:id", Name: "passkey", Plan: p.delete, OpenAPI: openAPI},
 	}
 }
 

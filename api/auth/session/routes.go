@@ -2,9 +2,9 @@ package session
 
 import (
 	"context"
+	_ "embed"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
@@ -42,39 +42,17 @@ func (s *row) shown(current fsm.Path, now fsm.Timestamp) shown {
 	return shown{s.at.ID(), s.Name, s.Agent, s.Created, s.Renewed, s.Until, s.at == current, s.Grants, s.sudo(now)}
 }
 
-// Parts of the API document.
-
-const nameProperty = `"name":{"type":"string","maxLength":100}`
-
-func responses(status, text string) string {
-	return `{"` + status + `":{"description":"` + text + `","schema":{"type":"object"}}}`
-}
-
-func bodyParameter(name string, required bool, properties string) string {
-	return fmt.Sprintf(`{"in":"body","name":%q,"required":%t,"schema":{"type":"object","properties":{"data":{"type":"object","properties":{%s}}}}}`, name, required, properties)
-}
+//go:embed openapi.yaml
+var openAPI string
 
 // Routes returns the endpoints.
 func (s *Sessions) Routes() []plugins.Route {
-	const id = `{"in":"path","name":"id","required":true,"type":"string","description":"the id of a session, or current"}`
-	doc := func(id, responses string, parameters ...string) *plugins.Doc {
-		d := &plugins.Doc{ID: id, Tag: "Sessions", Responses: responses, Parameters: parameters}
-		if id == "create_session" {
-			d.Consumes = []string{"application/json"}
-		}
-		return d
-	}
 	return append([]plugins.Route{
-		{Method: http.MethodPost, Path: Path, Name: "sessions", Plan: s.open, Query: []string{"short"},
-			Doc: doc("create_session", responses("201", "A token that replaces the credentials until the session ends."),
-				bodyParameter("session", false, nameProperty+`,"code":{"type":"string"},"sudo":{"type":"boolean"},"until":{"type":"integer"},"grants":{"type":"array","minItems":1,"maxItems":20,"items":`+
-					`{"type":"object","required":["uri","right"],"properties":{"uri":{"type":"string"},"right":{"type":"string","enum":["read","write"]}}}}`),
-				`{"in":"query","name":"short","required":false,"type":"string","description":"true: a session like those of the admin page"}`)},
-		{Method: http.MethodGet, Path: Path, Name: "sessions", Handle: s.list, Doc: doc("get_sessions", responses("200", "The sessions of the user."))},
-		{Method: http.MethodDelete, Path: Path, Name: "sessions", Plan: s.endOthers, Query: []string{"user"}, Doc: doc("delete_sessions", responses("200", "All other sessions of the user have ended."),
-			`{"in":"query","name":"user","required":false,"type":"string","description":"for administrators: end all sessions, API keys and passkeys of this user"}`)},
-		{Method: http.MethodPatch, Path: Path + "/:id", Name: "session", Plan: s.renew, Doc: doc("renew_session", responses("200", "The session lasts longer."), id)},
-		{Method: http.MethodDelete, Path: Path + "/:id", Name: "session", Plan: s.end, Doc: doc("delete_session", responses("200", "The session has ended."), id)},
+		{Method: http.MethodPost, Path: Path, Name: "sessions", Plan: s.open, Query: []string{"short"}, OpenAPI: openAPI},
+		{Method: http.MethodGet, Path: Path, Name: "sessions", Handle: s.list, OpenAPI: openAPI},
+		{Method: http.MethodDelete, Path: Path, Name: "sessions", Plan: s.endOthers, Query: []string{"user"}, OpenAPI: openAPI},
+		{Method: http.MethodPatch, Path: Path + "/:id", Name: "session", Plan: s.renew, OpenAPI: openAPI},
+		{Method: http.MethodDelete, Path: Path + "/:id", Name: "session", Plan: s.end, OpenAPI: openAPI},
 	}, slices.Concat(s.lockRoutes(), s.totpRoutes())...)
 }
 

@@ -11,6 +11,7 @@ import (
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
+	_ "embed"
 	"encoding/base64"
 	"encoding/binary"
 	"encoding/hex"
@@ -55,14 +56,13 @@ type Tickets struct{ limiter *fairqueue.Limiter }
 // New returns a Tickets.
 func New() *Tickets { return &Tickets{fairqueue.NewLimiter("tickets", slots/2, 0)} }
 
+//go:embed openapi.yaml
+var openAPI string
+
 // Routes returns the endpoints: one gives a ticket, by the other a node asks the leader to use one.
 func (t *Tickets) Routes() []plugins.Route {
 	return []plugins.Route{
-		{Method: http.MethodPost, Path: Path, Name: "stream-tickets", Plan: t.give,
-			Doc: &plugins.Doc{ID: "create_stream_ticket", Tag: "Streams", Consumes: []string{protocol.JSON},
-				Parameters: []string{`{"in":"body","name":"stream","required":false,"schema":{"type":"object","additionalProperties":false,` +
-					`"properties":{"uri":{"type":"string","description":"The path and query of the only stream that the ticket opens."}}}}`},
-				Responses: `{"201":{"description":"A ticket that works once, for a few seconds, in the parameter ` + Param + ` of a stream.","schema":{"type":"object"}}}`}},
+		{Method: http.MethodPost, Path: Path, Name: "stream-tickets", Plan: t.give, OpenAPI: openAPI},
 		{Method: http.MethodDelete, Path: Path + "/:place", Name: "stream-ticket", Plan: use},
 	}
 }
