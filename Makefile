@@ -44,6 +44,7 @@ check test: export GOFLAGS += -gcflags=all=-dwarf=false
 .PHONY: check
 check: rules ## a minute: rules, vet, and short tests of the changed packages and of those that import them
 	go vet ./...
+	go vet -C scripts ./...
 	@scripts/check $(BASE)
 
 .PHONY: test
@@ -66,7 +67,7 @@ BENCH_live := --rounds 6 --time 10s
 
 .PHONY: bench
 bench: build | reports ## 40 minutes beside Kinto, etcd and PocketBase; ONLY=rivals, big, queries, files, live, notify…
-	go run ./scripts/bench --quinto $(BIN) --out $(if $(filter live notify slow,$(ONLY)),reports,docs/results) $(if $(ONLY),--only '^($(ONLY))(-[0-9]+)?$$') $(BENCH_$(ONLY))
+	scripts/run bench --quinto $(BIN) --out $(if $(filter live notify slow,$(ONLY)),reports,docs/results) $(if $(ONLY),--only '^($(ONLY))(-[0-9]+)?$$') $(BENCH_$(ONLY))
 
 .PHONY: bench-admin
 bench-admin: build | reports ## the admin page against its budgets: sizes, first paint, 1,000,000 records
@@ -89,6 +90,11 @@ lint: ## the rules, golangci-lint, the language of the documentation, and that a
 .PHONY: fmt
 fmt: ## format all Go files
 	"$$(scripts/tools/tools.sh golangci)" fmt ./...
+
+# The other modules follow the program's go.mod, so it comes first.
+.PHONY: tidy
+tidy: ## after a change of dependencies: go mod tidy in every module
+	for file in go.mod scripts/go.mod scripts/*/go.mod $(wildcard examples/*/go.mod); do go mod tidy -C "$$(dirname $$file)"; done
 
 .PHONY: docs
 docs: ## write the documentation that is made from code

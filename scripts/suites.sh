@@ -28,8 +28,8 @@ sized() { if [[ -n $FULL ]]; then echo "$2"; else echo "$1"; fi; }
 # page NAME: prints the flag with which a full run writes its report.
 page() { sized '' "--out reports/$1.md"; }
 
-conformance() { go run ./scripts/conformance --quinto "$QUINTO_BIN" --seed "$SEED" "$@"; }
-faults() { go run ./scripts/faults "$@" --seed "$SEED"; }
+conformance() { scripts/run conformance --quinto "$QUINTO_BIN" --seed "$SEED" "$@"; }
+faults() { scripts/run faults "$@" --seed "$SEED"; }
 
 # --- source
 
@@ -45,12 +45,13 @@ suite_lint() {
   "$zensical/bin/python" scripts/docs-site/run.py build --strict
   for file in scripts/suites.sh $(grep -rlE '^#!.*\bbash' scripts .ci); do bash -n "$file"; done
   "$golangci" run ./...
+  (cd scripts && "$golangci" run ./...)
   "${MAKE:-make}" --no-print-directory admin-deps
   node plugins/admin/web/build.mjs --check
   node clients/js/build.mjs "$client" --check
 }
 
-suite_vuln() { go run ./scripts/vuln "$QUINTO_BIN"; }
+suite_vuln() { scripts/run vuln "$QUINTO_BIN"; }
 
 # The sample is a quarter of the tests where goroutines meet most, and a quarter of the other
 # packages. Those that are left out start processes, or run nothing at the same time.
@@ -58,8 +59,11 @@ suite_race() {
   local core others
   tool redis nats age mailpit >/dev/null
   core="$(go list ./cluster ./fsm ./node ./cmd/command ./api/resource)"
-  others="$(go list ./... | grep -v -e /internal/testcluster -e /internal/lint -e /scripts/conformance | grep -vxF "$core")"
+  others="$(go list ./... | grep -v /internal/lint | grep -vxF "$core")"
   scripts/harness/sample.sh "$SEED" "$(sized 4 1)" "$core" "$(xargs <<<"$others")" -count=1 -race -short -timeout 30m
+  cd scripts
+  others="$(go list ./... | grep -v -e /internal/testcluster -e /conformance)"
+  harness/sample.sh "$SEED" "$(sized 4 1)" '' "$(xargs <<<"$others")" -count=1 -race -short -timeout 30m
 }
 
 suite_fuzz() { scripts/fuzz/run "$(sized 10s "${FUZZTIME:-2m}")" ./... $(sized "3 $SEED" ''); }
@@ -175,7 +179,7 @@ suite_peers() {
     xargs awk '/^func / { name = $2 ~ /^Test/ ? substr($2, 1, index($2, "(") - 1) : "." }
       /servers\.Missing\(|mailtest\.Open\(/ { folder = FILENAME; sub(/\/[^\/]*$/, "", folder); print folder, name }')"
   for folder in $(cut -d ' ' -f 1 <<<"$tests" | sort -u); do
-    go test -count=1 -run "$(sed -n "s,^$folder ,,p" <<<"$tests" | sort -u | paste -sd '|')" "./$folder"
+    go test -C "$folder" -count=1 -run "$(sed -n "s,^$folder ,,p" <<<"$tests" | sort -u | paste -sd '|')" .
   done
 }
 
@@ -198,14 +202,14 @@ suite_full_disk() {
     go test -count=1 -v -run TestFullDiskIsWritableAfterADeletion ./cmd/command'
 }
 
-suite_acme() { go test -count=1 -tags acme ./scripts/acme; }
+suite_acme() { go test -C scripts -count=1 -tags acme ./acme; }
 suite_production() { faults production $(page production); }
 
 # --- clusters
 
 suite_faults() {
   tool mailpit >/dev/null
-  scripts/harness/sample.sh "$SEED" "$(sized 2 1)" ./scripts/internal/testcluster '' -count=1 -timeout 60m
+  (cd scripts && harness/sample.sh "$SEED" "$(sized 2 1)" ./internal/testcluster '' -count=1 -timeout 60m)
   faults $(sized '--small --count 3 --budget 60s --recover 20s' '--out docs/results/faults.md')
 }
 
@@ -218,8 +222,8 @@ suite_faults_notify() {
 }
 
 suite_upgrade() { faults upgrade --quinto "$QUINTO_BIN" $(sized --small '') $(page upgrade); }
-suite_sim() { go run ./scripts/sim --seeds "$(sized 100 500)" --from "$SEED" $(page sim); }
-suite_abuse() { go run ./scripts/abuse $(sized "--small --length 2s --seed $SEED" '') $(page abuse); }
+suite_sim() { scripts/run sim --seeds "$(sized 100 500)" --from "$SEED" $(page sim); }
+suite_abuse() { scripts/run abuse $(sized "--small --length 2s --seed $SEED" '') $(page abuse); }
 suite_faults_files() { faults files $(page faults-files); }
 suite_failover() { faults failover --count "${KILLS:-100}" $(page failover); }
 
@@ -228,5 +232,5 @@ suite_mutants() {
   go test -count=1 -v ./api/attach/files -run TestPlantedBugsAreFound -plant
 }
 
-suite_sim_mutants() { go run ./scripts/sim --mutants $(page sim-mutants); }
-suite_slow() { go run ./scripts/bench --quinto "$QUINTO_BIN" --only '^slow$' --rounds 5 --out reports; }
+suite_sim_mutants() { scripts/run sim --mutants $(page sim-mutants); }
+suite_slow() { scripts/run bench --quinto "$QUINTO_BIN" --only '^slow$' --rounds 5 --out reports; }

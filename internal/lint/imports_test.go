@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -127,10 +128,11 @@ type listedPackage struct {
 	Imports    []string
 }
 
-func listPackages(t *testing.T) []listedPackage {
+// listPackages returns the packages of the module in a folder of the project.
+func listPackages(t *testing.T, folder string) []listedPackage {
 	t.Helper()
 	command := exec.Command("go", "list", "-e", "-json=ImportPath,Imports", "./...")
-	command.Dir = root
+	command.Dir = filepath.Join(root, folder)
 	var complaint bytes.Buffer
 	command.Stderr = &complaint
 	out, err := command.Output()
@@ -151,7 +153,7 @@ func listPackages(t *testing.T) []listedPackage {
 
 // Packages only import what the floors and the rules allow. The error says why.
 func TestImports(t *testing.T) {
-	for _, p := range listPackages(t) {
+	for _, p := range append(listPackages(t, "."), listPackages(t, "scripts")...) {
 		for _, problem := range checkImports(strings.TrimPrefix(p.ImportPath, module+"/"), p.Imports) {
 			t.Error(problem)
 		}

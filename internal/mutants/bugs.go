@@ -7,6 +7,8 @@ import (
 	"path"
 	"path/filepath"
 	"strings"
+
+	"quinto/internal/servers"
 )
 
 // Bug is a fault for the tests of one package. All are planted at once, so that one build is enough.
@@ -24,11 +26,11 @@ func Bugs(folder, dir string, bugs []Bug, try func(Bug, *exec.Cmd)) error {
 			Edit{File: file, Old: "import (", New: fmt.Sprintf(`import (os%d "os";`, i)},
 			Edit{File: file, Old: b.Old, New: strings.ReplaceAll(b.New, "BUG", fmt.Sprintf(`(os%d.Getenv("PLANTED") == %q)`, i, b.What))})
 	}
-	root, err := Root()
+	root, err := servers.Root()
 	if err != nil {
 		return err
 	}
-	flags, err := all.Plant(root, dir)
+	flags, err := all.Plant(root, ".", dir)
 	if err != nil || try == nil {
 		return err
 	}

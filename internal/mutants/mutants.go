@@ -37,13 +37,14 @@ func (e *Edit) apply(text string) (string, error) {
 }
 
 // Plant writes changed copies of files into dir, and returns the flags with which go build uses
-// them. root is the folder of the project. Errors are ErrStale and those of the system.
-func (m *Mutant) Plant(root, dir string) ([]string, error) {
+// them. root is the folder of the project. The build must run in the module whose folder below root
+// is module. Errors are ErrStale and those of the system.
+func (m *Mutant) Plant(root, module, dir string) ([]string, error) {
 	replaced := map[string]string{}
 	for i := range m.Edits {
 		e := &m.Edits[i]
 		if e.Module != "" {
-			return e.plantModule(root, dir)
+			return e.plantModule(filepath.Join(root, module), dir)
 		}
 		path := filepath.Join(root, e.File)
 		source := path
@@ -104,22 +105,4 @@ func (e *Edit) plantModule(root, dir string) ([]string, error) {
 	modfile := filepath.Join(dir, "mutant.mod")
 	return []string{"-modfile", modfile}, errors.Join(os.Remove(path), os.WriteFile(path, []byte(changed), 0o600),
 		os.WriteFile(modfile, mod, 0o600), os.WriteFile(filepath.Join(dir, "mutant.sum"), sum, 0o600))
-}
-
-// Root returns the folder with go.mod at or above the working directory, or an error if there
-// is none.
-func Root() (string, error) {
-	dir, err := os.Getwd()
-	if err != nil {
-		return "", err
-	}
-	for {
-		if _, err := os.Stat(filepath.Join(dir, "go.mod")); err == nil {
-			return dir, nil
-		}
-		if dir == filepath.Dir(dir) {
-			return "", errors.New("no go.mod above the working directory")
-		}
-		dir = filepath.Dir(dir)
-	}
 }

@@ -2,8 +2,8 @@
 // measures how fast other users write and read with and without it, and how much memory and disk
 // each node needs. The attack comes from one login or from twenty, on one node or on three.
 //
-//	go run ./scripts/abuse [-only EXPRESSION] [-out FILE]
-//	go run ./scripts/abuse -small [-seed N]
+//	scripts/run abuse [-only EXPRESSION] [-out FILE]
+//	scripts/run abuse -small [-seed N]
 //
 // The exit code is 1 if a result exceeds a bound in bounds.go.
 package main

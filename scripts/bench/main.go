@@ -2,11 +2,11 @@
 // and PocketBase, under a long load, with hooks, many records, files, live streams, webhooks and
 // slow connections.
 //
-//	go run ./scripts/bench                        the parts of docs/results/bench.md, but not `big`; and queries-1
-//	go run ./scripts/bench --only 'live|notify'   other parts, by name
-//	go run ./scripts/bench --only baseline --baseline PROGRAM    what has changed since an earlier program
-//	go run ./scripts/bench --small                little of everything: seconds, and no figures to rely on
-//	go run ./scripts/bench --out docs/results     write the pages too
+//	scripts/run bench                        the parts of docs/results/bench.md, but not `big`; and queries-1
+//	scripts/run bench --only 'live|notify'   other parts, by name
+//	scripts/run bench --only baseline --baseline PROGRAM    what has changed since an earlier program
+//	scripts/run bench --small                little of everything: seconds, and no figures to rely on
+//	scripts/run bench --out docs/results     write the pages too
 //
 // Only the ratios within one round are meaningful, because absolute figures depend on the
 // machine. All servers have their data in one temporary folder on one disk, and only listen on

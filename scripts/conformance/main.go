@@ -1,11 +1,11 @@
 // Conformance sends the same requests to Kinto and to quinto, and compares the answers.
 //
-//	go run ./scripts/conformance --quinto bin/quinto      compare quinto with real Kinto
-//	go run ./scripts/conformance --target kinto           compare Kinto with itself: proves the scenarios, must find nothing
-//	go run ./scripts/conformance --only-kinto -v          show what Kinto answers, for writing scenarios
-//	go run ./scripts/conformance --effects --redis … --smtp … --quinto bin/quinto   compare what kinto-redis and kinto-emailer send out
-//	go run ./scripts/conformance --record --quinto bin/quinto   record Kinto's answers to new and changed scenarios, for `go test`
-//	go run ./scripts/conformance --table                  write scripts/conformance/rules.md and docs/reference/differences-from-kinto.md
+//	scripts/run conformance --quinto bin/quinto      compare quinto with real Kinto
+//	scripts/run conformance --target kinto           compare Kinto with itself: proves the scenarios, must find nothing
+//	scripts/run conformance --only-kinto -v          show what Kinto answers, for writing scenarios
+//	scripts/run conformance --effects --redis … --smtp … --quinto bin/quinto   compare what kinto-redis and kinto-emailer send out
+//	scripts/run conformance --record --quinto bin/quinto   record Kinto's answers to new and changed scenarios, for `go test`
+//	scripts/run conformance --table                  write scripts/conformance/rules.md and docs/reference/differences-from-kinto.md
 //
 // The scenarios are text files; scenarios/README.md explains their form. The exit code is 0 if
 // deviations.txt explains all differences.
@@ -24,6 +24,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"quinto/internal/servers"
 )
 
 // options are the flags.
@@ -54,7 +56,7 @@ func main() {
 func parseFlags(args []string) (options, error) {
 	var o options
 	f := flag.NewFlagSet("conformance", flag.ContinueOnError)
-	f.StringVar(&o.root, "root", "", "the checkout (default: the folder with go.mod above the working directory)")
+	f.StringVar(&o.root, "root", "", "the checkout (default: the one that has the working directory)")
 	f.StringVar(&o.venv, "kinto-venv", "", "Python virtual environment with Kinto (default: .cache/venv in the checkout)")
 	f.StringVar(&o.target, "target", "", "URL of a running server, or `kinto` for a second Kinto")
 	f.StringVar(&o.quinto, "quinto", "", "the quinto binary to start and compare")
@@ -85,7 +87,7 @@ func parseFlags(args []string) (options, error) {
 // complete sets the defaults that depend on the checkout, and refuses contradictory flags.
 func (o *options) complete() error {
 	if o.root == "" {
-		root, err := findRoot()
+		root, err := servers.Root()
 		if err != nil {
 			return err
 		}
@@ -127,17 +129,6 @@ func (o *options) complete() error {
 		return errors.New("use one of --quinto PATH, --target URL, --target kinto, --only-kinto")
 	}
 	return nil
-}
-
-func findRoot() (string, error) {
-	dir, err := os.Getwd()
-	for err == nil && dir != filepath.Dir(dir) {
-		if _, missing := os.Stat(filepath.Join(dir, "go.mod")); missing == nil {
-			return dir, nil
-		}
-		dir = filepath.Dir(dir)
-	}
-	return "", errors.Join(errors.New("no go.mod above the working directory"), err)
 }
 
 // run does everything. The code is 0 if all differences are explained, 1 if not, and 2 if the

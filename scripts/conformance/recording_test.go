@@ -23,7 +23,7 @@ import (
 	_ "quinto/plugins/prometheus"
 )
 
-const recordCommand = `make build && go run ./scripts/conformance --record --quinto bin/quinto --kinto-venv "$(scripts/tools/tools.sh venv)"`
+const recordCommand = `make build && scripts/run conformance --record --quinto bin/quinto --kinto-venv "$(scripts/tools/tools.sh venv)"`
 
 // TestMain lets the test binary be quinto too. That saves linking another program, and go test
 // knows that a change of quinto ends the result in its cache.

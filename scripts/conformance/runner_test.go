@@ -244,7 +244,7 @@ func TestTablesInDocsAreUpToDate(t *testing.T) {
 			t.Fatal(err)
 		}
 		if got, err := os.ReadFile(filepath.Join("..", "..", name)); err != nil || !bytes.Equal(got, want) {
-			t.Errorf("docs/%s is old: go run ./scripts/conformance --table", name)
+			t.Errorf("docs/%s is old: scripts/run conformance --table", name)
 		}
 	}
 }

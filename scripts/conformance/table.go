@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	tableBegin = "<!-- table:begin, written by `go run ./scripts/conformance --table` -->"
+	tableBegin = "<!-- table:begin, written by `scripts/run conformance --table` -->"
 	tableEnd   = "<!-- table:end -->"
 )
 

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"quinto/internal/mutants"
+	"quinto/internal/servers"
 	"quinto/scripts/internal/checker"
 	"quinto/scripts/internal/planted"
 )
@@ -12,12 +12,12 @@ import (
 // Every mutant still fits the source, and its harm exists. `make soak ONLY=mutants` proves that the
 // judge finds it.
 func TestMutantsFitTheSource(t *testing.T) {
-	root, err := mutants.Root()
+	root, err := servers.Root()
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, m := range planted.All() {
-		if _, err := m.Plant(root, t.TempDir()); err != nil {
+		if _, err := m.Plant(root, ".", t.TempDir()); err != nil {
 			t.Errorf("%s: %v", m.Name, err)
 		}
 		harmNamed(provocations[m.Name].harm)

@@ -2,17 +2,17 @@
 // what the clients and the receivers of changes saw. Each part writes its own report, to
 // docs/results/faults.md or reports/.
 //
-//	go run ./scripts/faults                            every harm, on three and on five nodes
-//	go run ./scripts/faults --only '^isolate-leader$'  one harm
-//	go run ./scripts/faults --small                    a selection that differs by --seed
-//	go run ./scripts/faults check FILE...              judge recorded histories again
-//	go run ./scripts/faults mutants                    prove that the judge finds planted bugs
-//	go run ./scripts/faults failover                   how long nothing is acknowledged when the leader changes
-//	go run ./scripts/faults notify                     kill leaders before they note what they delivered
-//	go run ./scripts/faults files                      harms while attachments are uploaded, swept and backed up
-//	go run ./scripts/faults corruption                 damage the files of a node
-//	go run ./scripts/faults upgrade                    replace the program by one with a higher feature level
-//	go run ./scripts/faults production                 bad days behind a load balancer, with alerts
+//	scripts/run faults                            every harm, on three and on five nodes
+//	scripts/run faults --only '^isolate-leader$'  one harm
+//	scripts/run faults --small                    a selection that differs by --seed
+//	scripts/run faults check FILE...              judge recorded histories again
+//	scripts/run faults mutants                    prove that the judge finds planted bugs
+//	scripts/run faults failover                   how long nothing is acknowledged when the leader changes
+//	scripts/run faults notify                     kill leaders before they note what they delivered
+//	scripts/run faults files                      harms while attachments are uploaded, swept and backed up
+//	scripts/run faults corruption                 damage the files of a node
+//	scripts/run faults upgrade                    replace the program by one with a higher feature level
+//	scripts/run faults production                 bad days behind a load balancer, with alerts
 //
 // All harms are possible as root on Linux, where each node has its own network namespace.
 // Elsewhere the output says which harms are skipped, and why. A failed run keeps its folder

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"quinto/internal/mutants"
+	"quinto/internal/servers"
 	"quinto/scripts/internal/planted"
 	"quinto/scripts/internal/testcluster"
 )
@@ -87,11 +88,11 @@ func (o *options) hunt(ctx context.Context, m *mutants.Mutant) (out *outcome, tr
 	if err := errors.Join(os.RemoveAll(own.folder), os.MkdirAll(own.folder, 0o700)); err != nil {
 		return nil, 0, err
 	}
-	root, err := mutants.Root()
+	root, err := servers.Root()
 	if err != nil {
 		return nil, 0, err
 	}
-	flags, err := m.Plant(root, own.folder)
+	flags, err := m.Plant(root, ".", own.folder)
 	if err != nil {
 		return nil, 0, err
 	}

@@ -52,7 +52,7 @@ func (o *options) runUpgrade(ctx context.Context) error {
 		return err
 	}
 	p := &page{"# Rolling upgrade"}
-	p.text("Written by `go run ./scripts/faults upgrade`. The new binary is the same source with a second feature level, which only tests\n"+
+	p.text("Written by `scripts/run faults upgrade`. The new binary is the same source with a second feature level, which only tests\n"+
 		"have, and which changes a rule of Apply. Three nodes get it one by one, the leader last, then one goes back and forth, which\n"+
 		"`quinto.feature_level = 1` allows, and all start again without that setting, while %d clients write. After each step, with both\n"+
 		"binaries in the cluster, all nodes have the same hashes and every acknowledged record once. Another status than 201 or 503 (sent\n"+

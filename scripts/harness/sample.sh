@@ -1,11 +1,10 @@
 #!/usr/bin/env bash
 # Runs a sample of the tests, chosen by a seed: one in SHARE of the tests in each package of the first
 # list, and all tests in one of SHARE packages of the second list. Other commits have other seeds, and
-# run other tests.
+# run other tests. The packages are those of the module in the working directory.
 #
 #   scripts/harness/sample.sh SEED SHARE "PACKAGES" "PACKAGES" FLAGS OF go test...
 set -euo pipefail
-cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
 [[ $# -ge 4 ]] || { sed -n '2,/^set/s/^# \{0,1\}//p' "$0" >&2; exit 2; }
 seed="$1" share="$2" tested="$3" rotated="$4"

@@ -2,10 +2,10 @@
 // and clocks. It causes faults while clients write and poll, and scripts/internal/checker checks what
 // the clients saw: docs/explanation/faults.md.
 //
-//	go run ./scripts/sim --seeds 100 --from 1     many seeds
-//	go run ./scripts/sim --again 17               one seed, 20 times
-//	go run ./scripts/sim --plan 17                what a seed does
-//	go run ./scripts/sim --mutants                prove that planted faults are found
+//	scripts/run sim --seeds 100 --from 1     many seeds
+//	scripts/run sim --again 17               one seed, 20 times
+//	scripts/run sim --plan 17                what a seed does
+//	scripts/run sim --mutants                prove that planted faults are found
 //
 // The seed determines the cluster, the workload, the faults and their times, but not the order
 // of goroutines. So the whole history of a failed run is kept in .cache/sim/SEED.

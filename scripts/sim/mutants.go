@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"quinto/internal/mutants"
+	"quinto/internal/servers"
 	"quinto/scripts/internal/planted"
 )
 
@@ -68,7 +69,7 @@ func (h *hunted) by() string {
 
 // runMutants builds each mutant of this program and runs seeds until one fails.
 func (o *options) runMutants(ctx context.Context) error {
-	root, err := mutants.Root()
+	root, err := servers.Root()
 	if err != nil {
 		return err
 	}
@@ -102,14 +103,14 @@ func (o *options) hunt(ctx context.Context, root string, m *mutants.Mutant) (*hu
 	if err := errors.Join(os.RemoveAll(dir), os.MkdirAll(dir, 0o755)); err != nil {
 		return nil, err
 	}
-	flags, err := m.Plant(root, dir)
+	flags, err := m.Plant(root, "scripts", dir)
 	if err != nil {
 		return nil, err
 	}
 	run := *o
 	run.binary, run.keep, run.only = filepath.Join(dir, "sim"), dir, provocations[m.Name]
-	cmd := exec.CommandContext(ctx, "go", append(append([]string{"build", "-o", run.binary}, flags...), "./scripts/sim")...)
-	cmd.Dir = root
+	cmd := exec.CommandContext(ctx, "go", append(append([]string{"build", "-o", run.binary}, flags...), "./sim")...)
+	cmd.Dir = filepath.Join(root, "scripts")
 	if text, err := cmd.CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("%w: %s", err, text)
 	}

@@ -1,6 +1,6 @@
 // Command vuln says which known vulnerabilities in dependencies a quinto binary contains.
 //
-//	go run ./scripts/vuln BINARY
+//	scripts/run vuln BINARY
 //
 // The advisories come from the Go project, through the module proxy. The exit code is 1 if the
 // binary contains a vulnerable function for which a fixed release exists. Vulnerabilities in Go

@@ -186,11 +186,18 @@ func sleep(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// Build compiles quinto into dir, with further flags of go build, and returns the
-// path of the binary.
+// Build compiles quinto into dir, with further flags of go build, and returns the path of the
+// binary. It builds in the program's own module, so paths in flags start at the project's root.
 func Build(ctx context.Context, dir string, flags ...string) (string, error) {
-	out := filepath.Join(dir, "quinto")
-	args := append(append([]string{"build"}, flags...), "-o", out, "quinto/cmd/quinto")
-	_, err := servers.Run(exec.CommandContext(ctx, "go", args...))
+	root, err := servers.Root()
+	if err != nil {
+		return "", err
+	}
+	out, err := filepath.Abs(filepath.Join(dir, "quinto"))
+	if err != nil {
+		return "", err
+	}
+	args := append(append([]string{"build", "-C", root}, flags...), "-o", out, "./cmd/quinto")
+	_, err = servers.Run(exec.CommandContext(ctx, "go", args...))
 	return out, err
 }
