@@ -13,9 +13,6 @@ import (
 // FilterSettings are the names in Settings.Params that NewFilter reads.
 var FilterSettings = [...]string{"bucket", "collection", "id", "fields"}
 
-// AccountMail is the list of the mails that the server sends to its users. No Filter chooses them.
-const AccountMail = fsm.Path("/letters")
-
 // Filter chooses changes by the settings actions, resources, bucket, collection, id and fields
 // of a listener. An empty list accepts everything.
 type Filter struct {
@@ -71,7 +68,7 @@ func (f *Filter) Match(e *fsm.Event) bool {
 	if e.Action == fsm.ActionFlush { // only if the settings name it: Kinto's listeners never get it
 		return slices.Contains(f.actions, e.Action.String())
 	}
-	return !e.Path.Under(AccountMail) && f.Accepts(e.Action, e.Path)
+	return !slices.ContainsFunc(outboxes, e.Path.Under) && f.Accepts(e.Action, e.Path)
 }
 
 // Accepts reports whether the filter chooses this action on the object at p, ignoring its data.

@@ -291,7 +291,7 @@ func (st *Stream) endIfRevoked(v *fsm.View) {
 // endLockedOut ends the streams of users whose access an operator has ended. That makes no event, so
 // the reader looks before it delivers anything from v.
 func (h *Hub) endLockedOut(v *fsm.View) error {
-	l, err := v.List(stamp.Locks)
+	l, err := v.List(stamp.Locks.List())
 	if err == nil && l.Revision != h.locks {
 		h.locks = l.Revision
 		h.each(func(st *Stream) { st.endIfRevoked(v) })

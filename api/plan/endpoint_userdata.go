@@ -15,8 +15,7 @@ import (
 	"quinto/fsm"
 	"quinto/fsm/canon"
 	"quinto/plugins"
-	"quinto/plugins/kit/profiles"
-	"quinto/plugins/kit/stamp"
+	"quinto/plugins/kit/reserved"
 )
 
 // DELETE /__user_data__/{principal} (conformance row 1.18) deletes the objects that only this
@@ -134,7 +133,7 @@ func (c *call) deleteUser() (*reply.Reply, error) {
 	}
 	done, err := (&actor{c.Plan, c.r, c.who}).erase(user, c.current.Path)
 	if done || err != nil {
-		c.also = append(c.also, profiles.NoteErased(user))
+		c.also = append(c.also, reserved.NoteErased(user))
 		return nil, err
 	}
 	c.also = nil // it belongs to the deletion of the object
@@ -176,7 +175,7 @@ func (a *actor) eraseWithAccount(principal string) (done bool, err error) {
 		err = c.stageChange(fsm.ActionDelete, c.removal(account.Path))
 	}
 	if err == nil {
-		_, err = p.stage(profiles.NoteErased(principal))
+		_, err = p.stage(reserved.NoteErased(principal))
 	}
 	return true, err
 }
@@ -266,15 +265,14 @@ func (p *Plan) accountOf(user string) (fsm.Object, error) {
 	return fsm.Object{}, nil
 }
 
-// forget deletes the rows that the server keeps about a user.
+// forget deletes the rows that the server and its plugins keep about a user.
 func (p *Plan) forget(user string) error {
-	ops, err := profiles.Forget(user, p.state)
+	rows, err := plugins.EraseUser(p.state, user)
 	sessions, failed := session.Forget(user, p.state)
-	codes, unread := stamp.DropSecondFactor(user, p.state)
-	if err = errors.Join(err, failed, unread); err != nil {
+	if err = errors.Join(err, failed); err != nil {
 		return err
 	}
-	return p.stageAll(slices.Concat(ops, sessions, codes))
+	return p.stageAll(append(rows, sessions...))
 }
 
 // objectsNaming returns the objects that name a principal in their permissions, and the groups that

@@ -105,7 +105,7 @@ func (p *Plan) Transaction() (fsm.Txn, error) {
 	// Credentials, accounts and locks must not be written after the sender was locked out. Data that
 	// are on their way may still arrive: comparing would slow down each write.
 	if slices.ContainsFunc(p.ops, func(o fsm.Op) bool { return !o.Path.Under("/buckets") }) {
-		p.dependOn(stamp.Locks)
+		p.dependOn(stamp.Locks.List())
 	}
 	for _, list := range p.lists {
 		if err := p.view.RequireList(list); err != nil {

@@ -10,6 +10,7 @@ import (
 
 	"quinto/api/kinds"
 	"quinto/fsm"
+	"quinto/plugins"
 )
 
 // owns reports whether an import from the same source wrote o.
@@ -79,7 +80,7 @@ func someOf(names []string) string {
 
 // loses returns a warning if an item takes the place of an object that did not come from the source.
 func (p *Planner) loses(old *fsm.Object, i *Item) []string {
-	if p.Source == 0 || !old.Exists() || p.owns(old) || ofProfiles(i.list()) || !i.Deleted && old.LastModified == i.LastModified {
+	if p.Source == 0 || !old.Exists() || p.owns(old) || plugins.IsExported(i.list()) || !i.Deleted && old.LastModified == i.LastModified {
 		return nil
 	}
 	what := "version"

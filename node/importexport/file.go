@@ -15,6 +15,7 @@ import (
 	"quinto/api/kinds"
 	"quinto/fsm"
 	"quinto/fsm/canon"
+	"quinto/plugins"
 )
 
 // The versions in the first line of an export. Others are refused.
@@ -116,9 +117,9 @@ func export(v *fsm.View, w io.Writer, content func(write func(*Item) error) erro
 	return errors.Join(err, out.Flush())
 }
 
-// exported reports whether a list belongs into an export: it is in the table of kinds, or it has the
-// profiles or addresses of users. Those are the lists that an import takes. All other rows are
-// private to the server that made them, whichever plugin they belong to. Files have their own lines.
+// exported reports whether a list belongs into an export: it is that of a kind, or of a table that
+// asks for it. Those are the lists that an import takes. All other rows are private to the server that
+// made them. Files have their own lines.
 func exported(list fsm.Path, all []*kinds.Kind) bool {
 	parent := ""
 	for i, part := range strings.Split(string(list[1:]), "/") {
@@ -127,7 +128,7 @@ func exported(list fsm.Path, all []*kinds.Kind) bool {
 		}
 		k := slices.IndexFunc(all, func(k *kinds.Kind) bool { return k.Parent == parent && k.Plural == part })
 		if k < 0 {
-			return ofProfiles(list)
+			return plugins.IsExported(list)
 		}
 		parent = all[k].Name
 	}

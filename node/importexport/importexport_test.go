@@ -56,7 +56,8 @@ func TestPlan(t *testing.T) {
 		{"tombstone of nothing", Item{Path: "/buckets/e", LastModified: 12, Deleted: true}, fsm.OpPutTombstone, ""},
 		{"the same tombstone", Item{Path: "/buckets/d", LastModified: 20, Deleted: true}, 0, ""},
 		{"record of nothing", Item{Path: "/buckets/b/collections/c/records/r", Data: []byte(`{}`)}, 0, "does not exist"},
-		{"confirmed address", Item{Path: "/people/all/addresses/0a", Data: []byte(`{"user":"x"}`)}, fsm.OpPutSystemRow, ""},
+		{"row of a table", Item{Path: "/people/all/locks/0a", Data: []byte(`{"user":"x"}`)}, fsm.OpPutSystemRow, ""},
+		{"row of a private table", Item{Path: "/people/all/erasures/0a", Data: []byte(`{}`)}, 0, "kinto.includes"},
 		{"bad id", Item{Path: "/buckets/a b", Data: []byte(`{}`)}, 0, "cannot be the id"},
 		{"no kind", Item{Path: "/things/a", Data: []byte(`{}`)}, 0, "kinto.includes"},
 		{"no path", Item{Path: "/buckets", Data: []byte(`{}`)}, 0, "no path"},
@@ -72,7 +73,7 @@ func TestPlan(t *testing.T) {
 		p.Source, p.Mode.Export = 1, test.why == NewerHere
 		ops, done, err := p.Plan(here, []Item{test.item}, false)
 		if test.op == fsm.OpPutTombstone || test.op == fsm.OpDeleteTree { // the name of the bucket may have rights
-			if len(ops) != 2 || ops[0].Path.List() != reserved.List {
+			if len(ops) != 2 || ops[0].Path.List() != reserved.Names.List() {
 				t.Fatalf("%s: %v", test.name, ops)
 			}
 			ops = ops[1:]

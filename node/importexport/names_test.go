@@ -56,7 +56,7 @@ func TestImportWarnsOfNamesInTheSettings(t *testing.T) {
 
 // After a purge, only the row says that a name is reserved.
 func TestReservedNamesTravel(t *testing.T) {
-	if !exported(reserved.List, kinds.Core()) {
+	if !exported(reserved.Names.List(), kinds.Core()) {
 		t.Error("an export leaves them out")
 	}
 	row := reserved.Reserve("/buckets/b", []string{"ann"})

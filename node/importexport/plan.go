@@ -10,9 +10,8 @@ import (
 	"quinto/api/kinds"
 	"quinto/fsm"
 	"quinto/fsm/canon"
-	"quinto/plugins/kit/profiles"
+	"quinto/plugins"
 	"quinto/plugins/kit/reserved"
-	"quinto/plugins/kit/stamp"
 )
 
 // Planner decides on a node how to store items.
@@ -137,7 +136,7 @@ func (p *Planner) replace(r fsm.Reader, kind *kinds.Kind, old *fsm.Object, i *It
 		}
 		return p.removal(r, kind, old, i)
 	}
-	if i.list() == reserved.List && old.LastModified > i.LastModified {
+	if i.list() == reserved.Names.List() && old.LastModified > i.LastModified {
 		return nil, nil // the name is reserved either way
 	}
 	// In Kinto, an object that is made again can have an earlier time. But an export may just be older.
@@ -168,7 +167,8 @@ func hasParent(r fsm.Reader, i *Item, exists map[fsm.Path]bool, anyParent bool) 
 			return fmt.Errorf("%w: %s", errNoParent, parent)
 		}
 	}
-	if parent == "" || ofProfiles(i.list()) || exists[parent] || anyParent {
+	// Only a table in a bucket has a parent.
+	if parent == "" || plugins.IsExported(i.list()) && !parent.Under("/buckets") || exists[parent] || anyParent {
 		return nil
 	}
 	o, err := r.Get(parent)
@@ -201,7 +201,7 @@ func (p *Planner) object(kind *kinds.Kind, old *fsm.Object, i *Item) ([]fsm.Op, 
 		}
 	}
 	op := fsm.Op{Type: fsm.OpPut, Path: i.Path, Data: data, ACL: fsm.NewACL(i.Permissions), LastModified: i.LastModified, HasTime: true, Exact: true, Origin: p.origin(i)}
-	if ofProfiles(i.list()) {
+	if plugins.IsExported(i.list()) {
 		op.Type = fsm.OpPutSystemRow
 	}
 	if kind.Members != nil {
@@ -250,18 +250,12 @@ func (p *Planner) list(r fsm.Reader, i *Item, exists map[fsm.Path]bool, anyParen
 	return []fsm.Op{op}, i.Path.CheckList()
 }
 
-// ofProfiles reports whether a list has the profiles, confirmed addresses or locks of users, or the
-// reserved names. These rows have no kind and no parent.
-func ofProfiles(list fsm.Path) bool {
-	return list == profiles.Profiles || list == profiles.Addresses || list == stamp.Locks || list == reserved.List
-}
-
 // kindOf returns the kind of the object at path, and checks its ids.
 func (p *Planner) kindOf(path fsm.Path) (*kinds.Kind, error) {
 	if path.CheckObject() != nil {
 		return nil, refusef("the path is longer than %d bytes, or no path", fsm.MaxPathBytes)
 	}
-	if ofProfiles(path.List()) {
+	if plugins.IsExported(path.List()) { // rows have no kind
 		return &kinds.Kind{}, nil
 	}
 	var kind *kinds.Kind

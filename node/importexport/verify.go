@@ -39,7 +39,7 @@ func (r *run) compares(i *Item) bool {
 // verify compares each list with the source. What was read completely is read back. For the other lists
 // the sums have to be equal.
 func (r *run) verify(ctx context.Context) error {
-	delete(r.lists, reserved.List) // the cluster has more of these rows
+	delete(r.lists, reserved.Names.List()) // the cluster has more of these rows
 	var whole, parts, stale []fsm.Path
 	for _, list := range slices.Sorted(maps.Keys(r.lists)) {
 		switch p := r.lists[list]; {

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"quinto/fsm"
-	"quinto/plugins/kit/profiles"
 	"quinto/plugins/kit/reserved"
 )
 
@@ -48,7 +47,7 @@ func notFree(r fsm.Reader, privileged []string, name string, address bool) (stri
 		return why, err
 	}
 	tombstone, err := r.Get(account.Path)
-	erased, failed := profiles.Erased(account.Principal, &tombstone, r)
+	erased, failed := reserved.Erased(account.Principal, &tombstone, r)
 	if erased {
 		why = ""
 	}

@@ -84,15 +84,15 @@ func (o *OpenID) login(ctx context.Context, r *plugins.RouteRequest) (*plugins.R
 	if err != nil {
 		return &plugins.RoutePlan{Response: providerFailed(callback, err)}, nil
 	}
-	state, kept, ops, err := begin(r.View, r.Now, p, pending{callback: callback, redirectURI: redirectURI(r, p)}, p.verifyIDToken && slices.Contains(scopes, "openid"))
+	state, kept, ops, err := begin(r.View, r.Now, p, pending{Callback: callback, RedirectURI: redirectURI(r, p)}, p.verifyIDToken && slices.Contains(scopes, "openid"))
 	if err != nil {
 		return nil, err
 	}
 	// Kinto's parameters in Kinto's order, and then ours.
 	challenge, method := kept.challenge()
 	to := found.Authorization
-	for i, pair := range [...][2]string{{"client_id", p.clientID}, {"response_type", "code"}, {"scope", scope}, {"redirect_uri", kept.redirectURI},
-		{"state", state}, {"prompt", prompt}, {"audience", p.audience}, {"nonce", kept.nonce}, {"code_challenge", challenge}, {"code_challenge_method", method}} {
+	for i, pair := range [...][2]string{{"client_id", p.clientID}, {"response_type", "code"}, {"scope", scope}, {"redirect_uri", kept.RedirectURI},
+		{"state", state}, {"prompt", prompt}, {"audience", p.audience}, {"nonce", kept.Nonce}, {"code_challenge", challenge}, {"code_challenge_method", method}} {
 		switch {
 		case pair[1] == "":
 			continue
@@ -237,17 +237,17 @@ func (o *OpenID) token(ctx context.Context, r *plugins.RouteRequest) (*plugins.R
 	if err != nil {
 		return nil, err
 	}
-	if kept.redirectURI != redirectURI(r, p) && !p.asKinto { // somebody has begun this login under another host
+	if kept.RedirectURI != redirectURI(r, p) && !p.asKinto { // somebody has begun this login under another host
 		return nil, invalidState()
 	}
-	plan := &plugins.RoutePlan{Ops: []fsm.Op{{Type: fsm.OpDropSystemRows, Path: path.List(), Members: []string{path.ID()}}}}
+	plan := &plugins.RoutePlan{Ops: []fsm.Op{states.Delete(path)}}
 	if problem != "" {
-		plan.Response = failed(kept.callback, problem, q.Get("error_description"))
+		plan.Response = failed(kept.Callback, problem, q.Get("error_description"))
 		return plan, nil
 	}
 	found, known := plugins.Recall(ctx, tradeKey{path})
 	if !known {
-		kept.redirectURI = redirectURI(r, p)
+		kept.RedirectURI = redirectURI(r, p)
 		return nil, o.trade(p, path, code, kept)
 	}
 	got, _ := found.(traded)
@@ -255,10 +255,10 @@ func (o *OpenID) token(ctx context.Context, r *plugins.RouteRequest) (*plugins.R
 	case got.used:
 		return nil, invalidState()
 	case got.err != nil:
-		plan.Response = providerFailed(kept.callback, got.err)
+		plan.Response = providerFailed(kept.Callback, got.err)
 	default:
-		plan.Response = failed(kept.callback, serverError, "The answer was lost on its way.")
-		plan.Unstored = &plugins.RouteResponse{Redirect: kept.callback + encodeAnswer(got.body)}
+		plan.Response = failed(kept.Callback, serverError, "The answer was lost on its way.")
+		plan.Unstored = &plugins.RouteResponse{Redirect: kept.Callback + encodeAnswer(got.body)}
 	}
 	return plan, nil
 }

@@ -266,9 +266,9 @@ func (p *provider) exchange(ctx context.Context, code string, login pending) ([]
 		return nil, err
 	}
 	form := url.Values{"code": {code}, "client_id": {p.clientID}, "client_secret": {p.clientSecret},
-		"redirect_uri": {login.redirectURI}, "grant_type": {"authorization_code"}}
-	if login.verifier != "" {
-		form.Set("code_verifier", login.verifier)
+		"redirect_uri": {login.RedirectURI}, "grant_type": {"authorization_code"}}
+	if login.Verifier != "" {
+		form.Set("code_verifier", login.Verifier)
 	}
 	status, body, err := p.post(ctx, m.Token, form, false)
 	if err != nil {
@@ -279,7 +279,7 @@ func (p *provider) exchange(ctx context.Context, code string, login pending) ([]
 		return nil, fmt.Errorf("the token endpoint answers %d with %d bytes, which are not a JSON object, or too many", status, len(body))
 	}
 	token, given := canon.Value(value).Get("id_token")
-	if !given || !p.verifyIDToken || p.asKinto && login.nonce == "" {
+	if !given || !p.verifyIDToken || p.asKinto && login.Nonce == "" {
 		return body, nil
 	}
 	text, _ := token.String()
@@ -287,7 +287,7 @@ func (p *provider) exchange(ctx context.Context, code string, login pending) ([]
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("%w: ID token: %w (verify_id_token = false forwards it anyway)", errRefused, err)
-	case id.Nonce != login.nonce:
+	case id.Nonce != login.Nonce:
 		return nil, fmt.Errorf("%w: the ID token belongs to another login", errRefused)
 	}
 	return body, nil

@@ -5,18 +5,18 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/hex"
+	"errors"
 	"regexp"
 	"strconv"
 
 	"quinto/fsm"
-	"quinto/fsm/canon"
 	"quinto/plugins"
 )
 
-// A login in progress is a replicated row /openid/<provider>/states/<state>. So it can be
-// completed on any node, after any failover, but only once, because the transaction that
-// completes the login deletes the row. The row causes no event: hooks, history and webhooks do
-// not see it. Clients cannot read it, and a flush deletes it.
+// states has a row for each login in progress, in a list for each provider. So a login can be completed
+// on any node, after any failover, but only once, because the transaction that completes it deletes
+// the row.
+var states = plugins.NewTable[pending](plugins.TableOptions{Path: "/openid/*/states"})
 
 const (
 	// maxStates limits the logins in progress for a provider, because anybody can start one.
@@ -30,73 +30,52 @@ var stateForm = regexp.MustCompile(`^(?:[0-9a-f]{2}){1,` + strconv.Itoa(maxState
 
 // pending is what is stored about a login.
 type pending struct {
-	callback    string
-	redirectURI string // where the login has to end
-	nonce       string // must be in the ID token; empty: any
-	verifier    string // of PKCE (RFC 7636); empty: none
-	until       fsm.Timestamp
+	Callback    string        `json:"callback"`
+	Nonce       string        `json:"nonce"`        // must be in the ID token; empty: any
+	RedirectURI string        `json:"redirect_uri"` // where the login has to end
+	Verifier    string        `json:"verifier"`     // of PKCE (RFC 7636); empty: none
+	Until       fsm.Timestamp `json:"until"`
 }
 
 // challenge returns the parameters of PKCE for the provider, which tie its code to this login.
 func (p *pending) challenge() (challenge, method string) {
-	if p.verifier == "" {
+	if p.Verifier == "" {
 		return "", ""
 	}
-	sum := sha256.Sum256([]byte(p.verifier))
+	sum := sha256.Sum256([]byte(p.Verifier))
 	return base64.RawURLEncoding.EncodeToString(sum[:]), "S256"
 }
-
-func (p *pending) encode() []byte {
-	b := canon.AppendString([]byte(`{"callback":`), p.callback)
-	b = canon.AppendString(append(b, `,"nonce":`...), p.nonce)
-	b = canon.AppendString(append(b, `,"redirect_uri":`...), p.redirectURI)
-	b = canon.AppendString(append(b, `,"verifier":`...), p.verifier)
-	return append(strconv.AppendInt(append(b, `,"until":`...), int64(p.until), 10), '}')
-}
-
-func decodePending(data canon.Value) (p pending) {
-	text := func(name string) string {
-		v, _ := data.Get(name)
-		s, _ := v.String()
-		return s
-	}
-	until, _ := data.Get("until")
-	n, _ := until.Int()
-	return pending{text("callback"), text("redirect_uri"), text("nonce"), text("verifier"), fsm.Timestamp(n)}
-}
-
-// states returns the list of a provider's states.
-func states(provider string) fsm.Path { return fsm.Path("/openid").Child(provider).Child("states") }
 
 // begin makes a state, and the operations that store it and delete old ones.
 func begin(r fsm.Reader, now fsm.Timestamp, p *provider, asked pending, nonce bool) (state string, kept pending, ops []fsm.Op, err error) {
 	kept = asked
-	kept.until = now + fsm.Timestamp(p.stateSeconds*1000)
+	kept.Until = now + fsm.Timestamp(p.stateSeconds*1000)
 	state = random(p.stateBytes)
 	if !p.asKinto {
-		kept.verifier = random(32)
+		kept.Verifier = random(32)
 	}
 	if nonce {
-		kept.nonce = random(16)
+		kept.Nonce = random(16)
 	}
-	list := states(p.name)
+	list := states.List(p.name)
 	info, err := r.List(list)
 	if err != nil {
 		return "", kept, nil, err
 	}
 	surplus := info.Count + 1 - maxStates
 	var old []string
-	err = r.Scan(list, fsm.ScanOptions{}, func(o *fsm.Object) bool {
-		if int64(len(old)) >= surplus && decodePending(o.Data).until > now || len(old) == maxDrop {
+	err = states.Scan(r, list, func(at fsm.Path, login pending) bool {
+		if int64(len(old)) >= surplus && login.Until > now || len(old) == maxDrop {
 			return false
 		}
-		old = append(old, o.Path.ID())
+		old = append(old, at.ID())
 		return true
 	})
 	if len(old) > 0 {
-		ops = append(ops, fsm.Op{Type: fsm.OpDropSystemRows, Path: list, Members: old})
+		ops = append(ops, states.DeleteIn(list, old...))
 	}
-	return state, kept, append(ops, fsm.Op{Type: fsm.OpPutSystemRow, Path: list.Child(state), Data: kept.encode()}), err
+	op, failed := states.Put(list.Child(state), kept)
+	return state, kept, append(ops, op), errors.Join(err, failed)
 }
 
 // resume returns the login of a state. It refuses a state that is unknown, used or too old.
@@ -104,13 +83,12 @@ func resume(r fsm.Reader, now fsm.Timestamp, provider, state string) (fsm.Path, 
 	if !stateForm.MatchString(state) {
 		return "", pending{}, invalidState()
 	}
-	path := states(provider).Child(state)
-	o, err := r.Get(path)
+	path := states.List(provider).Child(state)
+	kept, found, err := states.Get(r, path)
 	if err != nil {
 		return "", pending{}, err
 	}
-	kept := decodePending(o.Data)
-	if !o.Exists() || kept.until <= now {
+	if !found || kept.Until <= now {
 		return "", pending{}, invalidState()
 	}
 	return path, kept, nil

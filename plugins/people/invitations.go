@@ -3,7 +3,6 @@ package people
 import (
 	"context"
 	"crypto/rand"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -14,7 +13,6 @@ import (
 	"quinto/fsm/canon"
 	"quinto/plugins"
 	"quinto/plugins/kit/accountmail"
-	"quinto/plugins/kit/profiles"
 	"quinto/plugins/kit/stamp"
 )
 
@@ -26,6 +24,11 @@ const (
 	ownLength = 16
 	// member is the right to be in a group.
 	member = "member"
+)
+
+var (
+	invitations = plugins.NewTable[invitation](plugins.TableOptions{Path: "/people/{user}/invitations"})
+	marks       = plugins.NewTable[mark](plugins.TableOptions{Path: "/buckets/*/invitations"})
 )
 
 var errNoInvitation = &plugins.Error{Status: http.StatusForbidden, Message: "This invitation is wrong, was used or withdrawn, or has ended."}
@@ -58,7 +61,7 @@ func (o *offer) markAt() fsm.Path {
 	for bucket.Depth() > 2 {
 		bucket = bucket.Parent()
 	}
-	return bucket + "/invitations/mark"
+	return marks.List(bucket.ID()).Child("mark")
 }
 
 func (i *invitation) message() accountmail.Message {
@@ -87,20 +90,19 @@ func (p *plugin) shown(r *plugins.RouteRequest, i *invitation, logged bool) show
 
 // mine returns the sender's open invitations, and the operations that remove those that have ended.
 func mine(r *plugins.RouteRequest) (open []invitation, ended []fsm.Op, err error) {
-	now, failed := stamp.Of(stamp.Invitation, r.UserID, r.View)
-	if failed != nil {
-		return nil, nil, failed
+	now, err := stamp.Of(stamp.Invitation, r.UserID, r.View)
+	if err != nil {
+		return nil, nil, err
 	}
-	err = r.View.Scan(profiles.Invitations(profiles.Digest(r.UserID)), fsm.ScanOptions{}, func(o *fsm.Object) bool {
-		i := invitation{at: o.Path}
-		if failed = json.Unmarshal(o.Data, &i); i.Until > r.Now && i.Stamp == now {
+	err = invitations.Scan(r.View, invitations.Of(r.UserID), func(at fsm.Path, i invitation) bool {
+		if i.at = at; i.Until > r.Now && i.Stamp == now {
 			open = append(open, i)
 		} else {
-			ended = append(ended, profiles.Drop(i.at))
+			ended = append(ended, invitations.Delete(at))
 		}
-		return failed == nil
+		return true
 	})
-	return open, ended, errors.Join(err, failed)
+	return open, ended, err
 }
 
 func (p *plugin) list(_ context.Context, r *plugins.RouteRequest) (*plugins.RoutePlan, error) {
@@ -143,7 +145,7 @@ func (p *plugin) invite(ctx context.Context, r *plugins.RouteRequest) (*plugins.
 	if err != nil {
 		return nil, err
 	}
-	i := &invitation{at: profiles.Invitations(profiles.Digest(r.UserID)).Child(strings.ToLower(rand.Text()[:ownLength])),
+	i := &invitation{at: invitations.Of(r.UserID).Child(strings.ToLower(rand.Text()[:ownLength])),
 		By: r.UserID, Until: r.Now + invitationTime}
 	i.Email = addressIn(data)
 	if i.offer, err = readOffer(r, data); err != nil {
@@ -182,24 +184,24 @@ func (i *invitation) add(r *plugins.RouteRequest) ([]fsm.Op, error) {
 	if i.Stamp, err = stamp.Of(stamp.Invitation, i.By, r.View); err != nil {
 		return nil, err
 	}
-	m := mark{rand.Text()}
-	found, err := profiles.Read(r.View, i.markAt(), &m)
+	m, found, err := marks.Get(r.View, i.markAt())
 	if !found {
-		op, failed := profiles.Put(i.markAt(), m)
+		m.Mark = rand.Text()
+		op, failed := marks.Put(i.markAt(), m)
 		ops, err = append(ops, op), errors.Join(err, failed)
 	}
 	i.Mark = m.Mark
-	op, failed := profiles.Put(i.at, i)
+	op, failed := invitations.Put(i.at, *i)
 	return append(ops, op), errors.Join(err, failed)
 }
 
 // named returns the invitation in the path of a request. By is empty if there is none.
 func named(r *plugins.RouteRequest) (i invitation, err error) {
 	id := r.Params["id"]
-	if len(id) == profiles.DigestLength+ownLength {
-		if i.at = profiles.Invitations(id[:profiles.DigestLength]).Child(id[profiles.DigestLength:]); i.at.IsObject() {
-			_, err = profiles.Read(r.View, i.at, &i)
-		}
+	if len(id) == plugins.DigestLength+ownLength {
+		at := invitations.List(id[:plugins.DigestLength]).Child(id[plugins.DigestLength:])
+		i, _, err = invitations.Get(r.View, at)
+		i.at = at
 	}
 	return i, err
 }
@@ -209,7 +211,7 @@ func withdraw(_ context.Context, r *plugins.RouteRequest) (*plugins.RoutePlan, e
 	if err == nil && i.By != r.UserID {
 		err = &plugins.Error{Status: http.StatusNotFound, Message: "You have no such invitation."}
 	}
-	return answer(http.StatusOK, map[string]string{"id": r.Params["id"]}, profiles.Drop(i.at)), err
+	return answer(http.StatusOK, map[string]string{"id": r.Params["id"]}, invitations.Delete(i.at)), err
 }
 
 // accept gives the sender what an invitation offers, if its author could still give it.
@@ -230,11 +232,10 @@ func (p *plugin) accept(_ context.Context, r *plugins.RouteRequest) (*plugins.Ro
 	if !p.mailPolicy.Fits(key, i.message(), r.Now) || i.By == "" {
 		return nil, errNoInvitation
 	}
-	var m mark
 	author := r.As(i.By)
 	may, err := author.May("write", i.URI)
 	target, failed := r.View.Get(i.URI)
-	_, unread := profiles.Read(r.View, i.markAt(), &m)
+	m, _, unread := marks.Get(r.View, i.markAt())
 	holds, unknown := stamp.Holds(stamp.Invitation, i.By, i.Stamp, r.View)
 	switch err = errors.Join(err, failed, unread, unknown); {
 	case err != nil:
@@ -245,7 +246,7 @@ func (p *plugin) accept(_ context.Context, r *plugins.RouteRequest) (*plugins.Ro
 		return answer(http.StatusOK, i.offer), nil
 	}
 	data, acl := i.given(&target, r.UserID)
-	out := answer(http.StatusOK, i.offer, profiles.Drop(i.at))
+	out := answer(http.StatusOK, i.offer, invitations.Delete(i.at))
 	out.Audit = i.audit("accept")
 	return out, author.Update(&target, data, acl)
 }

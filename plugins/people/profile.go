@@ -81,7 +81,7 @@ func (p *plugin) lookUp(r *plugins.RouteRequest, user, address string) (_ []publ
 		}
 		user = accountPrefix + name
 	}
-	profile, err := profiles.ByDigest(profiles.Digest(user), r.View)
+	profile, err := profiles.ByDigest(plugins.Digest(user), r.View)
 	account, failed := accountOf(user, r.View)
 	exists := profile.User != ""
 	if profile.User = user; strings.HasPrefix(user, accountPrefix) {

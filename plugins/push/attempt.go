@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"quinto/fsm"
+	"quinto/plugins"
 	"quinto/plugins/kit/fairqueue"
 	"quinto/plugins/kit/outbound"
 )
@@ -105,10 +106,12 @@ func (s *sender) recipient(v *fsm.View, d device, one *notice) (to *subscription
 	if err != nil || !member.Exists() || member.Revision > one.Revision { // the last: it came after the change
 		return nil, nil, err
 	}
-	leave := []fsm.Op{drop(member.Path)}
-	if to, err = load[subscription](v, d.path()); err != nil || to == nil {
+	leave := []fsm.Op{audiences.Delete(member.Path)}
+	row, found, err := subscriptions.Get(v, d.path())
+	if !found {
 		return nil, leave, err
 	}
+	to = &row
 	if lasts, err := s.host.SessionLasts(to.Session, v); err != nil || !lasts {
 		return nil, append(leave, to.end(d.path())...), err
 	}
@@ -138,7 +141,7 @@ func (p *Push) request(to *subscription, m message) (*http.Request, error) {
 	r.Header.Set("Content-Encoding", "aes128gcm")
 	r.Header.Set("TTL", strconv.Itoa(int(Lifetime.Seconds())))
 	r.Header.Set("Urgency", "normal")
-	r.Header.Set("Topic", digest(to.Keys.Auth+m.Tag, hashBytes)) // with a secret, so that the service cannot tell who shares a list
+	r.Header.Set("Topic", plugins.Digest(to.Keys.Auth+m.Tag)) // with a secret, so that the service cannot tell who shares a list
 	return r, nil
 }
 
@@ -166,8 +169,8 @@ func (s *sender) forgive(d device) {
 // end deletes a subscription. If that fails, the next notice leads here again.
 func (s *sender) end(d device) {
 	err := s.host.Write(s.ctx, func(v *fsm.View) ([]fsm.Op, error) {
-		row, err := load[subscription](v, d.path())
-		if err != nil || row == nil {
+		row, found, err := subscriptions.Get(v, d.path())
+		if !found {
 			return nil, err
 		}
 		return row.end(d.path()), nil

@@ -1,7 +1,6 @@
 package push
 
 import (
-	"encoding/json"
 	"errors"
 	"slices"
 
@@ -15,13 +14,13 @@ func (n *notice) erased(r fsm.Reader) bool {
 }
 
 // Copies implements plugins.Eraser: messages can have fields of records.
-func (p *Push) Copies(list fsm.Path) bool { return list == allNews }
+func (p *Push) Copies(list fsm.Path) bool { return allNews.Has(list) }
 
 // Erase implements plugins.Eraser.
 func (p *Push) Erase(r fsm.Reader, row *fsm.Object) ([]fsm.Op, error) {
-	var n news
-	if err := json.Unmarshal(row.Data, &n); err != nil {
-		return nil, errors.Join(fsm.ErrCorrupt, err)
+	n, err := allNews.Decode(row)
+	if err != nil {
+		return nil, err
 	}
 	had := len(n.Notices)
 	n.Notices = slices.DeleteFunc(n.Notices, func(one notice) bool { return one.erased(r) })
@@ -29,7 +28,8 @@ func (p *Push) Erase(r fsm.Reader, row *fsm.Object) ([]fsm.Op, error) {
 	case had:
 		return nil, nil
 	case 0:
-		return []fsm.Op{drop(row.Path)}, nil
+		return []fsm.Op{allNews.Delete(row.Path)}, nil
 	}
-	return put(row.Path, n)
+	op, err := allNews.Put(row.Path, n)
+	return []fsm.Op{op}, err
 }

@@ -91,7 +91,7 @@ func (s *site) signIn(user string) (token string) {
 func (s *site) subscribe(status int, authorization, endpoint string, k keys, lists ...string) string {
 	s.t.Helper()
 	body := must(json.Marshal(map[string]any{"data": map[string]any{"endpoint": endpoint, "keys": k, "lists": lists}}))
-	return s.do(status, authorization, "PUT", "/push/"+digest(endpoint, idBytes), string(body))
+	return s.do(status, authorization, "PUT", "/push/"+idOf(endpoint), string(body))
 }
 
 // phone returns a device that has subscribed to tasks.
@@ -137,7 +137,7 @@ func TestOnlyOthersWhoMayReadAreTold(t *testing.T) {
 	s.do(201, s.alice, "PUT", "/buckets/family/groups/g", `{"data":{"members":["`+s.userID(bob)+`"]}}`)
 	s.do(200, s.alice, "PATCH", tasks, `{"permissions":{"write":[],"read":["/buckets/family/groups/g"]}}`)
 	s.do(200, signedOut, "DELETE", "/sessions/current", "")
-	s.do(200, unsubscribed, "DELETE", "/push/"+digest(silent[0].URL+"/device", idBytes), "")
+	s.do(200, unsubscribed, "DELETE", "/push/"+idOf(silent[0].URL+"/device"), "")
 	s.write("first")
 	if m := reader.await("first"); m.Body != "create: Milk" || m.URL != "/#tasks" || m.Tag == "" {
 		t.Errorf("%+v", m)
@@ -147,7 +147,7 @@ func TestOnlyOthersWhoMayReadAreTold(t *testing.T) {
 	}
 	s.do(200, s.alice, "DELETE", tasks+"/records/first", "") // not among the default actions
 	reader.await("r29")
-	s.await(allNews, 0)
+	s.await(allNews.List(), 0)
 	s.await(audience(tasks), 2)
 	for i, p := range silent {
 		if len(p.requests()) > 0 {
@@ -164,7 +164,7 @@ func TestOnlyOthersWhoMayReadAreTold(t *testing.T) {
 	s.await(audience(tasks), 0)
 	id := s.userID(bob)
 	must(s.nodes[0].Write(t.Context(), func(v *fsm.View) ([]fsm.Op, error) { return session.Forget(id, v) }))
-	s.await(subscriptionsOf(id), 0)
+	s.await(subscriptions.Of(id), 0)
 }
 
 func TestAnswersOfPushServices(t *testing.T) {
@@ -182,11 +182,11 @@ func TestAnswersOfPushServices(t *testing.T) {
 	if at := busy.requests(); at[1].Sub(at[0]) < time.Second {
 		t.Errorf("Retry-After is ignored: %v", at)
 	}
-	s.await(allNews, 0)
+	s.await(allNews.List(), 0)
 	if n := len(good.requests()); n != 1 {
 		t.Errorf("served %d times", n)
 	}
-	s.await(subscriptionsOf(s.userID(bob)), 4)
+	s.await(subscriptions.Of(s.userID(bob)), 4)
 	s.await(audience(tasks), 4)
 }
 
@@ -212,9 +212,12 @@ func TestNextLeaderServesWhoIsLeft(t *testing.T) {
 	}
 	stuck.answer(500)
 	eventually(t, "who is left", func() bool {
-		return read(s, func(v *fsm.View) bool { return len(must(load[news](v, newsOf(tasks))).Notices[0].Only) == 2 })
+		return read(s, func(v *fsm.View) bool {
+			row := must(v.Get(newsOf(tasks)))
+			return len(must(allNews.Decode(&row)).Notices[0].Only) == 2
+		})
 	})
-	served, forgotten := len(good.requests()), subscriptionsOf(s.userID(dave))
+	served, forgotten := len(good.requests()), subscriptions.Of(s.userID(dave))
 	s.subscribe(200, dave, "http://127.0.0.1:1/", exampleKeys)
 	s.do(200, dave, "DELETE", "/sessions/current", "")
 
@@ -229,7 +232,7 @@ func TestNextLeaderServesWhoIsLeft(t *testing.T) {
 		p.answer(201)
 		p.await("second")
 	}
-	s.await(allNews, 0)
+	s.await(allNews.List(), 0)
 	if n := len(good.requests()); n != served {
 		t.Errorf("served %d times, and %d before", n, served)
 	}
@@ -268,7 +271,7 @@ func TestSubscribing(t *testing.T) {
 	if s.subscribe(200, bob, endpoint, exampleKeys, tasks); read(s, (*fsm.View).Revision) != before {
 		t.Error("the same subscription is written again")
 	}
-	id := digest(endpoint, idBytes)
+	id := idOf(endpoint)
 	if got := s.do(200, bob, "GET", "/push", ""); got != fmt.Sprintf(`{"data":[{"id":%q,"endpoint":%q,"lists":[%q]}]}`, id, endpoint, tasks) {
 		t.Error(got)
 	}
@@ -281,7 +284,7 @@ func TestSubscribing(t *testing.T) {
 		all.Go(func() { s.subscribe(200, bob, fmt.Sprint(endpoint, i), exampleKeys, tasks) })
 	}
 	all.Wait()
-	s.await(subscriptionsOf(s.userID(bob)), PerUser)
+	s.await(subscriptions.Of(s.userID(bob)), PerUser)
 	s.await(audience(tasks), PerUser)
 }
 
@@ -290,9 +293,9 @@ func TestErasedNoticeIsDeleted(t *testing.T) {
 	stuck := s.phone(s.signIn("bob"), hang)
 	s.write("hers")
 	stuck.awaitRequest()
-	s.await(allNews, 1)
+	s.await(allNews.List(), 1)
 	alice := s.userID(s.alice)
 	must(s.nodes[0].Write(t.Context(), func(*fsm.View) ([]fsm.Op, error) { return []fsm.Op{{Type: fsm.OpErase, Name: alice}}, nil }))
-	s.await(allNews, 0)
+	s.await(allNews.List(), 0)
 	stuck.answer(201)
 }

@@ -85,11 +85,12 @@ func (p *Push) Deliver(ctx context.Context, d plugins.Delivery) error {
 	}
 	at := newsOf(d.Event.Path.Parent())
 	err = p.host.Write(ctx, func(v *fsm.View) ([]fsm.Op, error) {
-		old, err := load[news](v, at)
+		old, _, err := allNews.Get(v, at)
 		if err != nil || old.latest() >= one.Revision {
 			return nil, err
 		}
-		return put(at, old.with(*one))
+		op, err := allNews.Put(at, *old.with(*one))
+		return []fsm.Op{op}, err
 	})
 	if s := p.sending.Load(); s != nil { // otherwise the next sender finds the row when it begins
 		s.wake(at)
@@ -108,7 +109,7 @@ func (p *Push) noticeOf(ctx context.Context, d *plugins.Delivery) (one *notice, 
 	if err != nil || devices.Count == 0 {
 		return nil, err
 	}
-	author := digest(e.UserID, hashBytes)
+	author := plugins.Digest(e.UserID)
 	err = p.compute(ctx, author, func(v *fsm.View) error {
 		o, err := v.Get(collection)
 		if err != nil || !o.Exists() {

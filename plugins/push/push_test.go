@@ -34,10 +34,10 @@ func TestExampleOfRFC8291(t *testing.T) {
 
 // The key is in every browser that has subscribed, and the rows are on disks.
 func TestKeyAndRowsNeverChange(t *testing.T) {
-	at := subscriptionsOf("account:bob").Child(digest("https://push.example/1", idBytes))
-	ops := must(put(at, subscription{"account:bob", "/sessions/u/tokens/1", "https://push.example/1", keys{"p", "a"}, []fsm.Path{tasks}}))
-	ops = append(ops, mark(deviceAt(at).in(tasks)))
-	ops = append(ops, must(put(newsOf(tasks), news{[]notice{{7, 8, tasks + "/records/r", "a", message{"t", "b", "/", "g"}, []device{"d"}}}}))...)
+	at := subscriptions.Of("account:bob").Child(idOf("https://push.example/1"))
+	ops := []fsm.Op{must(subscriptions.Put(at, subscription{"account:bob", "/sessions/u/tokens/1", "https://push.example/1", keys{"p", "a"}, []fsm.Path{tasks}}))}
+	ops = append(ops, audiences.PutEmpty(deviceAt(at).in(tasks)))
+	ops = append(ops, must(allNews.Put(newsOf(tasks), news{[]notice{{7, 8, tasks + "/records/r", "a", message{"t", "b", "/", "g"}, []device{"d"}}}})))
 	got := must(newVAPID("secret", "")).public + "\n"
 	for _, op := range ops {
 		got += string(op.Path) + " " + string(op.Data) + "\n"

@@ -68,8 +68,8 @@ func (p *Push) subscribe(_ context.Context, r *plugins.RouteRequest) (*plugins.R
 	if err != nil {
 		return nil, err
 	}
-	at := subscriptionsOf(r.UserID).Child(r.Params["id"])
-	old, err := load[subscription](r.View, at)
+	at := subscriptions.Of(r.UserID).Child(r.Params["id"])
+	old, found, err := subscriptions.Get(r.View, at)
 	if err != nil {
 		return nil, err
 	}
@@ -77,27 +77,27 @@ func (p *Push) subscribe(_ context.Context, r *plugins.RouteRequest) (*plugins.R
 	if err != nil {
 		return nil, err
 	}
-	if old == nil {
+	if !found {
 		// A scan is not part of a decision. With a row that they all read and write, PUTs at the same
 		// time cannot pass the limit together.
-		fence := fences.Child(digest(r.UserID, 1))
+		fence := fences.List().Child(plugins.Digest(r.UserID)[:2])
 		_, unread := r.View.Get(fence)
 		room, err := p.prune(r.View, at.List(), PerUser-1)
 		if err = errors.Join(unread, err); err != nil {
 			return nil, err
 		}
-		ops, old = append(append(ops, room...), mark(fence)), &subscription{}
+		ops = append(append(ops, room...), fences.PutEmpty(fence))
 	}
 	for _, collection := range old.Lists {
 		if !slices.Contains(s.Lists, collection) {
-			ops = append(ops, drop(deviceAt(at).in(collection)))
+			ops = append(ops, audiences.Delete(deviceAt(at).in(collection)))
 		}
 	}
-	var row []fsm.Op
-	if len(ops) > 0 || !reflect.DeepEqual(old, s) {
-		row, err = put(at, s)
+	row, err := subscriptions.Put(at, *s)
+	if len(ops) > 0 || !reflect.DeepEqual(&old, s) {
+		ops = append(ops, row)
 	}
-	return &plugins.RoutePlan{Ops: append(ops, row...), Response: answer(shown{at.ID(), s.Endpoint, s.Lists, refused})}, err
+	return &plugins.RoutePlan{Ops: ops, Response: answer(shown{at.ID(), s.Endpoint, s.Lists, refused})}, err
 }
 
 // readSubscription returns what a PUT asks for, or its refusal.
@@ -121,7 +121,7 @@ func (p *Push) readSubscription(r *plugins.RouteRequest) (*subscription, error) 
 	if _, err := p.parseEndpoint(s.Endpoint); err != nil {
 		return nil, invalid("data.endpoint", err.Error())
 	}
-	if id := digest(s.Endpoint, idBytes); id != r.Params["id"] {
+	if id := idOf(s.Endpoint); id != r.Params["id"] {
 		return nil, &plugins.Error{Status: http.StatusBadRequest, Location: "path", Name: "id", Message: "the id of this endpoint is " + id}
 	}
 	if _, _, err := s.Keys.decode(); err != nil {
@@ -179,7 +179,7 @@ func (s *subscription) join(r *plugins.RouteRequest, d device) (ops []fsm.Op, re
 		case others.Count >= MaxDevices:
 			refused[collection] = "full"
 		default:
-			s.Lists, ops = append(s.Lists, collection), append(ops, mark(d.in(collection)))
+			s.Lists, ops = append(s.Lists, collection), append(ops, audiences.PutEmpty(d.in(collection)))
 		}
 	}
 	return ops, refused, nil
@@ -192,13 +192,13 @@ func (p *Push) each(r fsm.Reader, list fsm.Path, f func(at fsm.Path, s *subscrip
 		return err
 	}
 	for _, at := range slices.Backward(all) {
-		s, err := load[subscription](r, at)
-		if err != nil || s == nil {
+		s, found, err := subscriptions.Get(r, at)
+		if !found {
 			return err
 		}
 		lasts, err := p.host.SessionLasts(s.Session, r)
 		if err == nil {
-			err = f(at, s, lasts)
+			err = f(at, &s, lasts)
 		}
 		if err != nil {
 			return err
@@ -226,7 +226,7 @@ func (p *Push) list(_ context.Context, r *plugins.RouteRequest) *plugins.RouteRe
 		return &plugins.RouteResponse{Err: plugins.ErrDenied}
 	}
 	all := []shown{}
-	err := p.each(r.View, subscriptionsOf(r.UserID), func(at fsm.Path, s *subscription, lasts bool) error {
+	err := p.each(r.View, subscriptions.Of(r.UserID), func(at fsm.Path, s *subscription, lasts bool) error {
 		if !lasts {
 			return nil
 		}
@@ -254,15 +254,12 @@ func unsubscribe(_ context.Context, r *plugins.RouteRequest) (*plugins.RoutePlan
 	if r.UserID == "" {
 		return nil, plugins.ErrDenied
 	}
-	at := subscriptionsOf(r.UserID).Child(r.Params["id"])
-	if at.CheckObject() != nil {
-		return nil, errMissing
-	}
-	s, err := load[subscription](r.View, at)
+	at := subscriptions.Of(r.UserID).Child(r.Params["id"])
+	s, found, err := subscriptions.Get(r.View, at)
 	if err != nil {
 		return nil, err
 	}
-	if s == nil {
+	if !found {
 		return nil, errMissing
 	}
 	return &plugins.RoutePlan{Ops: s.end(at), Response: answer(map[string]any{"id": at.ID(), "deleted": true})}, nil

@@ -1,51 +1,42 @@
 package push
 
 import (
-	"crypto/sha256"
-	"encoding/hex"
-	"encoding/json"
-	"fmt"
-
 	"quinto/fsm"
-	"quinto/fsm/canon"
+	"quinto/plugins"
 )
 
-// All rows are entries: they cause no event, and clients cannot read them.
-//
-//	/sessions/<user>/push/<id>                  a subscription, beside the user's sessions
-//	/buckets/<b>/push-<collection>/<user><id>   empty: that subscription wants this collection
-//	/push/all/news/<collection>                 what still has to be sent about a collection
-//	/push/all/fences/<first byte of user>       empty: see Push.subscribe
-//
-// <user> and <collection> are hashes. The second kind is deleted with its bucket, so somebody who
-// takes the bucket's name later cannot reach its subscribers.
+var (
+	// subscriptions end with the user's sessions.
+	subscriptions = plugins.NewTable[subscription](plugins.TableOptions{Path: users + "/{user}/push", Credentials: true})
+	// audiences have a list for each collection, by its Digest, with a row for each device that wants it.
+	// They are deleted with their bucket, so somebody who takes its name later cannot reach its
+	// subscribers.
+	audiences = plugins.NewTable[struct{}](plugins.TableOptions{Path: "/buckets/*/push-*"})
+	// allNews has what still has to be sent about a collection, by its Digest.
+	allNews = plugins.NewTable[news](plugins.TableOptions{Path: "/push/all/news"})
+	// fences are by the first byte of the Digest of a user: see Push.subscribe.
+	fences = plugins.NewTable[struct{}](plugins.TableOptions{Path: "/push/all/fences"})
+)
+
 const (
-	users         = fsm.Path("/sessions")
-	subscriptions = "push"
-	allNews       = fsm.Path("/push/all/news")
-	fences        = fsm.Path("/push/all/fences")
-
-	hashBytes = 16
-	idBytes   = 8
+	users    = fsm.Path("/sessions")
+	idLength = 16 // of a subscription
 )
 
-// digest returns the first bytes of a SHA-256 in hexadecimal.
-func digest(text string, bytes int) string {
-	sum := sha256.Sum256([]byte(text))
-	return hex.EncodeToString(sum[:bytes])
-}
+// idOf returns the id of the subscription with an endpoint.
+func idOf(endpoint string) string { return plugins.Digest(endpoint)[:idLength] }
 
 // device names a subscription: the hash of its user, and its id.
 type device string
 
 func deviceAt(p fsm.Path) device { return device(p.Parent().ID() + p.ID()) }
 
-func (d device) valid() bool { return len(d) == 2*(hashBytes+idBytes) }
+func (d device) valid() bool { return len(d) == plugins.DigestLength+idLength }
 
-func (d device) user() string { return string(d[:2*hashBytes]) }
+func (d device) user() string { return string(d[:plugins.DigestLength]) }
 
 func (d device) path() fsm.Path {
-	return users.Child(d.user()).Child(subscriptions).Child(string(d[2*hashBytes:]))
+	return subscriptions.List(d.user()).Child(string(d[plugins.DigestLength:]))
 }
 
 // in returns the row that says that the device wants a collection.
@@ -53,15 +44,11 @@ func (d device) in(collection fsm.Path) fsm.Path { return audience(collection).C
 
 // audience returns the list of the devices that want a collection.
 func audience(collection fsm.Path) fsm.Path {
-	return collection.Parent().Child("push-" + digest(string(collection), hashBytes))
-}
-
-func subscriptionsOf(user string) fsm.Path {
-	return users.Child(digest(user, hashBytes)).Child(subscriptions)
+	return audiences.List(collection.Parent().ID(), plugins.Digest(string(collection)))
 }
 
 func newsOf(collection fsm.Path) fsm.Path {
-	return allNews.Child(digest(string(collection), hashBytes))
+	return allNews.List().Child(plugins.Digest(string(collection)))
 }
 
 // anyRecord returns a record that cannot exist. Whoever may read it may read all of the collection.
@@ -78,24 +65,11 @@ type subscription struct {
 
 // end returns the operations that delete the subscription at a path.
 func (s *subscription) end(at fsm.Path) []fsm.Op {
-	ops := []fsm.Op{drop(at)}
+	ops := []fsm.Op{subscriptions.Delete(at)}
 	for _, collection := range s.Lists {
-		ops = append(ops, drop(deviceAt(at).in(collection)))
+		ops = append(ops, audiences.Delete(deviceAt(at).in(collection)))
 	}
 	return ops
-}
-
-// load returns the row at a path, or nil if there is none.
-func load[T any](r fsm.Reader, at fsm.Path) (*T, error) {
-	o, err := r.Get(at)
-	if err != nil || !o.Exists() {
-		return nil, err
-	}
-	row := new(T)
-	if err := json.Unmarshal(o.Data, row); err != nil {
-		return nil, fmt.Errorf("%w: %s: %w", fsm.ErrCorrupt, at, err)
-	}
-	return row, nil
 }
 
 // paths returns the rows of a list, the oldest first.
@@ -105,19 +79,4 @@ func paths(r fsm.Reader, list fsm.Path) (all []fsm.Path, err error) {
 		return true
 	})
 	return all, err
-}
-
-func put(at fsm.Path, row any) ([]fsm.Op, error) {
-	data, err := json.Marshal(row)
-	if err == nil {
-		data, err = canon.Canonical(data, canon.Limits{})
-	}
-	return []fsm.Op{{Type: fsm.OpPutSystemRow, Path: at, Data: data}}, err
-}
-
-// mark returns the operation that writes an empty row.
-func mark(at fsm.Path) fsm.Op { return fsm.Op{Type: fsm.OpPutSystemRow, Path: at, Data: []byte("{}")} }
-
-func drop(at fsm.Path) fsm.Op {
-	return fsm.Op{Type: fsm.OpDropSystemRows, Path: at.List(), Members: []string{at.ID()}}
 }

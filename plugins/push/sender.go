@@ -88,7 +88,7 @@ func (s *sender) pause(d time.Duration) bool {
 // resume goes on with the news that earlier leaders have left.
 func (s *sender) resume() error {
 	return s.host.Read(func(v *fsm.View) error {
-		all, err := paths(v, allNews)
+		all, err := paths(v, allNews.List())
 		for _, at := range all {
 			s.wake(at)
 		}
@@ -145,7 +145,7 @@ func (s *sender) follow(r *round) {
 
 // assign makes the tasks for news that it has not seen yet.
 func (s *sender) assign(v *fsm.View, r *round) error {
-	n, err := load[news](v, r.at)
+	n, _, err := allNews.Get(v, r.at)
 	if err != nil || n.latest() <= r.news.latest() { // only this goroutine replaces r.news
 		return err
 	}
@@ -156,7 +156,7 @@ func (s *sender) assign(v *fsm.View, r *round) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	served := r.served // devices that have left are forgotten
-	r.news, r.served = n, map[device]fsm.Revision{}
+	r.news, r.served = &n, map[device]fsm.Revision{}
 	for _, member := range members {
 		d := device(member.ID())
 		r.served[d] = served[d]
@@ -191,19 +191,20 @@ func (s *sender) record(r *round) error {
 		return nil
 	}
 	return s.host.Write(s.ctx, func(v *fsm.View) ([]fsm.Op, error) {
-		n, err := load[news](v, r.at)
+		n, found, err := allNews.Get(v, r.at)
 		switch {
-		case err != nil || n == nil || n.latest() > r.news.latest(): // whoever wrote later news signals it
+		case !found || n.latest() > r.news.latest(): // whoever wrote later news signals it
 			return nil, err
 		case len(left) == 0:
-			return []fsm.Op{drop(r.at)}, nil
+			return []fsm.Op{allNews.Delete(r.at)}, nil
 		case n.latest() == 0 || slices.Equal(n.Notices[0].Only, left):
 			return nil, nil
 		}
 		for i := range n.Notices {
 			n.Notices[i].Only = left
 		}
-		return put(r.at, n)
+		op, err := allNews.Put(r.at, n)
+		return []fsm.Op{op}, err
 	})
 }
 

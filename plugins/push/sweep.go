@@ -38,7 +38,7 @@ func (s *sender) sweepFrom(first fsm.Path) (next fsm.Path, err error) {
 				return false
 			case left < 0:
 				next = list
-			case list.ID() == subscriptions && l.Count > 0:
+			case subscriptions.Has(list) && l.Count > 0:
 				lists = append(lists, list)
 			}
 			return next == ""

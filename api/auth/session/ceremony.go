@@ -170,8 +170,8 @@ func (p *Passkeys) register(r *plugins.RouteRequest, c *ceremony, sent *proof) (
 		return nil, &plugins.Error{Status: http.StatusConflict, Message: "You have this passkey already."}
 	}
 	pin(r.View, k.at().List())
-	op, err := put(k.at(), k)
-	ops := []fsm.Op{drop(k.at().List(), ring.ended...), op}
+	op, err := passkeys.Put(k.at(), k)
+	ops := []fsm.Op{passkeys.DeleteIn(k.at().List(), ring.ended...), op}
 	if to := p.sessions.Announcer; to != nil {
 		notice, failed := to.NewPasskey(r)
 		ops, err = append(ops, notice...), errors.Join(err, failed)
@@ -215,7 +215,7 @@ func (p *Passkeys) signIn(r *plugins.RouteRequest, c *ceremony, sent *proof) (*p
 		return nil, forbidden("This passkey was added without the password, so it cannot stand for it.")
 	}
 	k.Used, k.Counter = c.Begun, used.Authenticator.SignCount
-	op, err := put(k.at(), k)
+	op, err := passkeys.Put(k.at(), k)
 	if err != nil {
 		return nil, err
 	}

@@ -100,11 +100,11 @@ func (s *Sessions) enrol(_ context.Context, r *plugins.RouteRequest) (*plugins.R
 	if err = errors.Join(err, failed); err != nil {
 		return nil, err
 	}
-	f := &totpRow{Secret: sealer.Seal(nil, nil, []byte(key.Secret()), []byte(r.UserID)), Created: r.Now}
+	f := stamp.SecondFactor{Secret: sealer.Seal(nil, nil, []byte(key.Secret()), []byte(r.UserID)), Created: r.Now}
 	if f.Stamp, err = stamp.Of(stamp.PendingTOTP, r.UserID, r.View); err != nil {
 		return nil, err
 	}
-	op, err := put(stamp.SecondFactor(r.UserID).Child(pendingTOTP), f)
+	op, err := stamp.SecondFactors.Put(stamp.SecondFactors.Of(r.UserID).Child(pendingTOTP), f)
 	image, unmade := qrCode(key)
 	if err = errors.Join(err, unmade); err != nil {
 		return nil, err
@@ -150,7 +150,7 @@ func (s *Sessions) confirm(_ context.Context, r *plugins.RouteRequest) (*plugins
 	if err != nil {
 		return nil, err
 	}
-	ops = append(ops, drop(f.at.List(), pendingTOTP))
+	ops = append(ops, stamp.SecondFactors.DeleteIn(f.at.List(), pendingTOTP))
 	f.at, f.Stamp = f.at.List().Child(confirmedTOTP), ""
 	notice, err := s.announceTOTP(r)
 	if err != nil {
@@ -173,7 +173,7 @@ func (s *Sessions) endAllButThis(r *plugins.RouteRequest) ([]fsm.Op, error) {
 	}
 	by.Strong = true
 	by.Stamp, err = s.Stamp(by.way(), r.UserID, after)
-	op, failed := put(by.at, by)
+	op, failed := tokens.Put(by.at, by)
 	return append(ops, op), errors.Join(err, failed)
 }
 
@@ -220,7 +220,7 @@ func (s *Sessions) proven(r *plugins.RouteRequest) (*totpRow, error) {
 // withRecoveryCodes returns the plan that stores f with new recovery codes, after ops.
 func withRecoveryCodes(action string, f *totpRow, ops ...fsm.Op) (*plugins.RoutePlan, error) {
 	codes := f.newRecoveryCodes()
-	op, err := put(f.at, f)
+	op, err := f.put()
 	if err != nil {
 		return nil, err
 	}

@@ -87,7 +87,7 @@ func (s *Sessions) signIn(r *plugins.RouteRequest, w *wish) (*plugins.RoutePlan,
 	if w.strong, err = s.use(f, w.Code, r.Now); err != nil {
 		return nil, err
 	}
-	op, err := put(f.at, f)
+	op, err := f.put()
 	if err != nil {
 		return nil, err
 	}

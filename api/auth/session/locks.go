@@ -120,7 +120,7 @@ func EndAll(r fsm.Reader) (ops []fsm.Op, more bool, err error) {
 	const maxOps = 200 // two for each user
 	var failed error
 	err = r.Lists(func(list fsm.Path, l fsm.ListInfo) bool {
-		if l.Count == 0 || !list.Under(root) || list.ID() != "tokens" {
+		if l.Count == 0 || !tokens.Has(list) {
 			return true
 		}
 		var all []*row

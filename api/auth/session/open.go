@@ -33,7 +33,7 @@ const (
 // opened is the list of all sessions. Its ids are those of the user and of the session. A session has
 // ended at most Lifetime after the time of its line. With this list, a new session can remove the rows
 // of old ones, whose users may never come back.
-var opened = root.Child("all").Child("opened")
+var opened = plugins.NewTable[struct{}](plugins.TableOptions{Path: "/sessions/all/opened"})
 
 // grantable matches the URIs of buckets, groups, collections and records.
 var grantable = regexp.MustCompile(`^/buckets/[\w-]+(/groups/[\w-]+|/collections/[\w-]+(/records/[\w-]+)?)?$`)
@@ -240,11 +240,12 @@ func (s *row) line() string { return s.at.Parent().ID() + s.at.ID() }
 
 // store returns the operations that store a session.
 func store(_ *plugins.RouteRequest, one *row) ([]fsm.Op, error) {
-	line := fsm.Op{Type: fsm.OpPutSystemRow, Path: opened.Child(one.line()), Data: []byte("{}"), LastModified: one.Created, HasTime: true, Exact: true}
+	line := opened.PutEmpty(opened.List().Child(one.line()))
+	line.LastModified, line.HasTime, line.Exact = one.Created, true, true
 	if one.End != 0 {
 		line.LastModified = one.Until
 	}
-	op, err := put(one.at, one)
+	op, err := tokens.Put(one.at, one)
 	return []fsm.Op{op, line}, err
 }
 
@@ -257,7 +258,7 @@ func remove(all ...*row) []fsm.Op {
 	for _, one := range all {
 		ids, lines = append(ids, one.at.ID()), append(lines, one.line())
 	}
-	return []fsm.Op{drop(all[0].at.List(), ids...), drop(opened, lines...)}
+	return []fsm.Op{tokens.DeleteIn(all[0].at.List(), ids...), opened.DeleteIn(opened.List(), lines...)}
 }
 
 // dropSurplus makes room for a session of the same user. It never ends an API key: a program that
@@ -292,7 +293,7 @@ func pin(r fsm.Reader, list fsm.Path) {
 // dropOld removes the rows of the oldest sessions that have ended by time.
 func dropOld(r *plugins.RouteRequest, _ *row) (ops []fsm.Op, err error) {
 	var old []string
-	err = r.View.Scan(opened, fsm.ScanOptions{}, func(o *fsm.Object) bool {
+	err = r.View.Scan(opened.List(), fsm.ScanOptions{}, func(o *fsm.Object) bool {
 		if o.LastModified+ms(Lifetime) > r.Now || len(old) == maxOld {
 			return false
 		}
@@ -300,10 +301,10 @@ func dropOld(r *plugins.RouteRequest, _ *row) (ops []fsm.Op, err error) {
 		return true
 	})
 	for _, id := range old {
-		ops = append(ops, drop(root.Child(id[:2*userBytes]).Child("tokens"), id[2*userBytes:]))
+		ops = append(ops, tokens.DeleteIn(tokens.List(id[:2*userBytes]), id[2*userBytes:]))
 	}
 	if len(old) > 0 {
-		ops = append(ops, drop(opened, old...))
+		ops = append(ops, opened.DeleteIn(opened.List(), old...))
 	}
 	return ops, err
 }
@@ -316,6 +317,6 @@ func Local(now fsm.Timestamp, r fsm.Reader) (token string, begin, end fsm.Op, er
 		return "", begin, end, err
 	}
 	token = one.newToken()
-	begin, err = put(one.at, one)
-	return token, begin, drop(one.at.List(), one.at.ID()), err
+	begin, err = tokens.Put(one.at, one)
+	return token, begin, tokens.Delete(one.at), err
 }

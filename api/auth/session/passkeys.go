@@ -81,8 +81,10 @@ func (p *Passkeys) Routes() []plugins.Route {
 	}
 }
 
-// passkey is the row /sessions/<user>/passkeys/<hash of the credential's id>. It is also the user
-// whom package webauthn asks for.
+// passkeys are by a hash of the credential's id.
+var passkeys = plugins.NewTable[*passkey](plugins.TableOptions{Path: "/sessions/{user}/passkeys", Credentials: true})
+
+// passkey is a row of passkeys. It is also the user whom package webauthn asks for.
 type passkey struct {
 	User       string        `json:"user"`
 	Stamp      string        `json:"stamp"` // as for a session
@@ -119,10 +121,8 @@ func (k *passkey) WebAuthnCredentials() []webauthn.Credential {
 		Flags: webauthn.CredentialFlags{UserPresent: true, UserVerified: true, BackupEligible: k.synced}}}
 }
 
-func passkeysOf(user string) fsm.Path { return root.Child(digest(user, userBytes)).Child("passkeys") }
-
 func passkeyAt(handle, credential []byte) fsm.Path {
-	return root.Child(hex.EncodeToString(handle)).Child("passkeys").Child(digest(string(credential), idBytes))
+	return passkeys.List(hex.EncodeToString(handle)).Child(plugins.Digest(string(credential))[:2*idBytes])
 }
 
 func (k *passkey) at() fsm.Path { return passkeyAt(k.WebAuthnID(), k.Credential) }
@@ -150,7 +150,7 @@ func (s *Sessions) keyringOf(user string, r fsm.Reader) (ring keyring, err error
 	if ring.stamp, err = s.Stamp(stamp.Passkey, user, r); err != nil {
 		return ring, err
 	}
-	err = r.Scan(passkeysOf(user), fsm.ScanOptions{}, func(o *fsm.Object) bool {
+	err = r.Scan(passkeys.Of(user), fsm.ScanOptions{}, func(o *fsm.Object) bool {
 		if k := new(passkey); json.Unmarshal(o.Data, k) == nil && k.Stamp == ring.stamp {
 			ring.keys = append(ring.keys, k)
 		} else {
@@ -180,7 +180,7 @@ func (p *Passkeys) delete(_ context.Context, r *plugins.RouteRequest) (*plugins.
 	for _, k := range ring.keys {
 		if at := k.at(); at.ID() == r.Params["id"] {
 			out, err := answer(http.StatusOK, map[string]string{"id": at.ID()})
-			return &plugins.RoutePlan{Ops: []fsm.Op{drop(at.List(), at.ID())}, Response: out}, err
+			return &plugins.RoutePlan{Ops: []fsm.Op{passkeys.Delete(at)}, Response: out}, err
 		}
 	}
 	return nil, &plugins.Error{Status: http.StatusNotFound, Message: "You have no such passkey."}

@@ -12,19 +12,16 @@ import (
 
 	"quinto/api/auth"
 	"quinto/fsm"
-	"quinto/fsm/canon"
+	"quinto/plugins"
 	"quinto/plugins/kit/stamp"
 )
 
-// A session is a replicated row /sessions/<user>/tokens/<id>. The row causes no event: hooks,
-// history and webhooks do not see it. Clients cannot read it, and a flush deletes it.
-
-// root contains a list of sessions for each user, and the list opened.
-const root = fsm.Path("/sessions")
+// tokens has a row for each session.
+var tokens = plugins.NewTable[*row](plugins.TableOptions{Path: "/sessions/{user}/tokens", Credentials: true})
 
 const (
 	tokenStart  = "qs_"
-	userBytes   = 16 // of the hash of the user's id
+	userBytes   = plugins.DigestLength / 2 // of the hash of the user's id
 	idBytes     = 8
 	secretBytes = 32
 )
@@ -60,15 +57,10 @@ func (s *row) way() stamp.Way {
 	return stamp.Session
 }
 
-// digest returns the first bytes of a SHA-256 in hexadecimal.
-func digest(text string, bytes int) string {
-	sum := sha256.Sum256([]byte(text))
-	return hex.EncodeToString(sum[:bytes])
-}
-
-// listOf returns the list of a user's sessions.
-func listOf(user string) fsm.Path {
-	return root.Child(digest(user, userBytes)).Child("tokens")
+// hashOf returns the SHA-256 of a secret in hexadecimal.
+func hashOf(secret string) string {
+	sum := sha256.Sum256([]byte(secret))
+	return hex.EncodeToString(sum[:])
 }
 
 // newToken draws the token of a new session for user, and sets where its row is.
@@ -83,8 +75,8 @@ func (s *row) newToken() (token string) {
 
 // split returns where the row of a token is, and the hash that the row must have.
 func split(raw []byte) (at fsm.Path, hash string) {
-	at = root.Child(hex.EncodeToString(raw[:userBytes])).Child("tokens").Child(hex.EncodeToString(raw[userBytes : userBytes+idBytes]))
-	return at, digest(string(raw[userBytes+idBytes:]), sha256.Size)
+	at = tokens.List(hex.EncodeToString(raw[:userBytes])).Child(hex.EncodeToString(raw[userBytes : userBytes+idBytes]))
+	return at, hashOf(string(raw[userBytes+idBytes:]))
 }
 
 // IsToken reports whether an Authorization header has the token of a session, valid or not.
@@ -158,18 +150,4 @@ func decode(o *fsm.Object) *row {
 		return nil
 	}
 	return s
-}
-
-// put returns the operation that stores a session or a passkey.
-func put(at fsm.Path, value any) (fsm.Op, error) {
-	data, err := json.Marshal(value)
-	if err == nil {
-		data, err = canon.Canonical(data, canon.Limits{})
-	}
-	return fsm.Op{Type: fsm.OpPutSystemRow, Path: at, Data: data}, err
-}
-
-// drop returns the operation that ends sessions of one list.
-func drop(list fsm.Path, ids ...string) fsm.Op {
-	return fsm.Op{Type: fsm.OpDropSystemRows, Path: list, Members: ids}
 }

@@ -183,26 +183,14 @@ func Link(user string, now fsm.Timestamp, r fsm.Reader) (token string, op fsm.Op
 		return "", op, cmp.Or(err, fmt.Errorf("%s is locked out: use quinto unlock-user %[1]s first", user))
 	}
 	token = one.newToken()
-	op, err = put(one.at, one)
+	op, err = tokens.Put(one.at, one)
 	return token, op, err
 }
 
-// Forget returns the operations that delete a user's sessions and API keys, and all rows beside them,
-// whoever wrote them, such as passkeys and push subscriptions. Only the second factor stays, because a
-// lock must not turn it off.
+// Forget returns the operations that delete a user's sessions and API keys, and his other credentials
+// that tables declare, such as passkeys.
 func Forget(user string, r fsm.Reader) ([]fsm.Op, error) {
 	all, err := of(user, r)
-	lists, failed := r.ListsUnder(listOf(user).List())
-	ops, err := remove(all...), errors.Join(err, failed)
-	for _, list := range lists {
-		var ids []string
-		err = errors.Join(err, r.Scan(list, fsm.ScanOptions{}, func(o *fsm.Object) bool {
-			ids = append(ids, o.Path.ID())
-			return true
-		}))
-		if len(ids) > 0 && list != stamp.SecondFactor(user) {
-			ops = append(ops, drop(list, ids...))
-		}
-	}
-	return ops, err
+	others, failed := plugins.DeleteCredentials(r, user)
+	return append(remove(all...), others...), errors.Join(err, failed)
 }

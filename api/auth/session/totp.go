@@ -6,7 +6,6 @@ import (
 	"crypto/hkdf"
 	"crypto/rand"
 	"crypto/sha256"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -41,26 +40,20 @@ const (
 	errnoCapacity = 117
 )
 
-// The ids of a user's rows in stamp.SecondFactor.
+// The ids of a user's rows in stamp.SecondFactors.
 const (
 	pendingTOTP   = "pending"
 	confirmedTOTP = "confirmed"
 )
 
-// totpRow is what is stored about a user's authenticator. Unlike a passkey it outlives a new password:
-// otherwise a reset by mail would get around it.
+// totpRow is a user's authenticator, and where it is stored.
 type totpRow struct {
+	stamp.SecondFactor
 	at   fsm.Path
 	user string
-
-	Secret   []byte        `json:"secret"`          // sealed
-	Stamp    string        `json:"stamp,omitempty"` // while it is pending; as for a session
-	Created  fsm.Timestamp `json:"created"`
-	Step     int64         `json:"step"`     // of the last code that was accepted, in CodeTime since 1970
-	Recovery []string      `json:"recovery"` // hashes of the unused recovery codes
-	Failures int           `json:"failures"` // wrong codes in a row
-	Failed   fsm.Timestamp `json:"failed"`   // the last of them
 }
+
+func (f *totpRow) put() (fsm.Op, error) { return stamp.SecondFactors.Put(f.at, f.SecondFactor) }
 
 // loadTOTP returns a row of a user, or nil if there is none. Each request with a password asks, so it
 // looks at the list first, which is cheaper.
@@ -68,16 +61,15 @@ func loadTOTP(user, id string, r fsm.Reader) (*totpRow, error) {
 	if !strings.HasPrefix(user, "account:") {
 		return nil, nil
 	}
-	list := stamp.SecondFactor(user)
+	list := stamp.SecondFactors.Of(user)
 	if l, err := r.List(list); err != nil || l.Count == 0 {
 		return nil, err
 	}
-	o, err := r.Get(list.Child(id))
-	if err != nil || !o.Exists() {
+	stored, found, err := stamp.SecondFactors.Get(r, list.Child(id))
+	if !found {
 		return nil, err
 	}
-	f := &totpRow{at: o.Path, user: user}
-	return f, json.Unmarshal(o.Data, f)
+	return &totpRow{stored, list.Child(id), user}, nil
 }
 
 // sealer returns what encrypts the secrets of authenticators, so that a copy of the data has none.
@@ -165,7 +157,7 @@ func (f *totpRow) wait(now fsm.Timestamp) fsm.Timestamp {
 	return f.Failed + ms(min(CodeTime<<min(f.Failures-FreeGuesses, mostDoublings), MaxCodeWait)) - now
 }
 
-func (f *totpRow) hash(code string) string { return digest(f.user+" "+tidy(code), sha256.Size) }
+func (f *totpRow) hash(code string) string { return hashOf(f.user + " " + tidy(code)) }
 
 // newRecoveryCodes replaces the recovery codes, and returns them in groups of four letters.
 func (f *totpRow) newRecoveryCodes() (codes []string) {

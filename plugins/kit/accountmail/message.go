@@ -6,8 +6,10 @@ import (
 	"crypto/sha256"
 	"encoding/base32"
 	"encoding/binary"
+	"encoding/json"
 
 	"quinto/fsm"
+	"quinto/fsm/canon"
 )
 
 // Purpose says what a message is for. It is the name of its template. The texts are in the log.
@@ -40,6 +42,15 @@ type Message struct {
 	Known   bool              `json:"known,omitempty"`
 	Until   fsm.Timestamp     `json:"until"`             // ms; the key ends, and the mail is no longer sent
 	Context map[string]string `json:"context,omitempty"` // from Policy.Context
+}
+
+// encode returns the data of a message's object.
+func (l *Message) encode() ([]byte, error) {
+	data, err := json.Marshal(l)
+	if err != nil {
+		return nil, err
+	}
+	return canon.Canonical(data, canon.Limits{})
 }
 
 // A key is the time at which it ends, and a signature.

@@ -11,7 +11,6 @@ import (
 	"quinto/fsm/canon"
 	"quinto/plugins"
 	"quinto/plugins/kit/mailer"
-	"quinto/plugins/kit/profiles"
 )
 
 // open takes pairs of names and values.
@@ -45,8 +44,8 @@ func TestFormats(t *testing.T) {
 		t.Errorf("key %s", key)
 	}
 	const want = `{"purpose":"reset","to":"bob@example.com","user":"account:bob","name":"bob","stamp":"b","known":true,"until":1800000000000}`
-	if op, err := profiles.Put(slot(0), example); err != nil || !canon.Equal(op.Data, canon.Value(want)) {
-		t.Errorf("message %s, %v", op.Data, err)
+	if data, err := example.encode(); err != nil || !canon.Equal(data, canon.Value(want)) {
+		t.Errorf("message %s, %v", data, err)
 	}
 }
 
@@ -120,7 +119,7 @@ func TestSettings(t *testing.T) {
 }
 
 func TestOnlyTheSenderGetsMessages(t *testing.T) {
-	e := &fsm.Event{Action: fsm.ActionCreate, Path: slot(1)}
+	e := &fsm.Event{Action: fsm.ActionCreate, Path: outbox.Child(slot(1))}
 	if new(plugins.Filter).Match(e) || !mustOpen(t).Match(e) {
 		t.Error("a listener without a filter gets the message, or the sender does not")
 	}

@@ -28,7 +28,12 @@ const (
 	noticeTime = 3 * Day
 )
 
-func slot(n int) fsm.Path { return plugins.AccountMail.Child(fmt.Sprintf("%02x", n)) }
+var (
+	outbox = plugins.NewOutbox("/letters")
+	counts = plugins.NewTable[count](plugins.TableOptions{Path: outbox + "/*/counts"})
+)
+
+func slot(n int) string { return fmt.Sprintf("%02x", n) }
 
 // count is a token bucket.
 type count struct {
@@ -83,8 +88,8 @@ func (o *Policy) Post(r fsm.Reader, now fsm.Timestamp, l Message) ([]fsm.Op, err
 	if l.hasKey() && l.Stamp == "" {
 		l.To = ""
 	}
-	at := slot(rand.IntN(slots))
-	ops, err := o.sweep(r, now, at.Child("counts"))
+	at := outbox.Child(slot(rand.IntN(slots)))
+	ops, err := o.sweep(r, now, counts.List(at.ID()))
 	if err != nil {
 		return nil, err
 	}
@@ -97,9 +102,9 @@ func (o *Policy) Post(r fsm.Reader, now fsm.Timestamp, l Message) ([]fsm.Op, err
 	case wait > 0:
 		l.To = ""
 	}
-	put, err := profiles.Put(at, l)
+	data, err := l.encode()
 	// As its only writer, the user takes the message's event with him when he is erased.
-	put.Type, put.ACL = fsm.OpPut, fsm.NewACL(map[string][]string{"write": {l.User}})
+	put := fsm.Op{Type: fsm.OpPut, Path: at, Data: data, ACL: fsm.NewACL(map[string][]string{"write": {l.User}})}
 	// The first leader may take requests before it has registered the notifier.
 	register := fsm.Op{Type: fsm.OpRegisterNotifier, Name: Name, Value: filterHash}
 	return append(append(ops, counted...), register, put, fsm.Op{Type: fsm.OpDelete, Path: at}), err
@@ -118,14 +123,13 @@ func (o *Policy) count(r fsm.Reader, now fsm.Timestamp, l *Message) (_ []fsm.Op,
 		box = fmt.Sprint(l.Known, " ", l.User, " ", box)
 	}
 	hash := o.sign("count", string(l.Purpose), box)
-	at := slot(int(hash[0])).Child("counts").Child(hex.EncodeToString(hash[1:]))
-	var c count
-	_, err = profiles.Read(r, at, &c)
+	at := counts.List(slot(int(hash[0]))).Child(hex.EncodeToString(hash[1:]))
+	c, _, err := counts.Get(r, at)
 	full := max(c.Full, now) + fsm.Timestamp(limit.Per.Milliseconds()/int64(limit.Count))
 	if wait = time.Duration(full-now)*time.Millisecond - limit.Per; wait <= 0 {
 		c.Full = full
 	}
-	op, failed := profiles.Put(at, c)
+	op, failed := counts.Put(at, c)
 	return []fsm.Op{op}, wait, errors.Join(err, failed)
 }
 
@@ -143,7 +147,7 @@ func mailbox(address string) string {
 func (o *Policy) sweep(r fsm.Reader, now fsm.Timestamp, list fsm.Path) (ops []fsm.Op, err error) {
 	end := fsm.Position{LastModified: now - fsm.Timestamp(o.mailbox.Rate().Per.Milliseconds())}
 	err = r.Scan(list, fsm.ScanOptions{End: &end}, func(old *fsm.Object) bool {
-		ops = append(ops, profiles.Drop(old.Path))
+		ops = append(ops, counts.Delete(old.Path))
 		return len(ops) < maxSwept
 	})
 	return ops, err
@@ -176,5 +180,5 @@ const ProfilePrefix = "_"
 
 // ToProfile returns the message with which a user without an account confirms the pending address.
 func ToProfile(p *profiles.Profile) Message {
-	return Message{Purpose: Validate, To: p.Pending, User: p.User, Name: ProfilePrefix + profiles.Digest(p.User), Stamp: p.Stamp() + profiles.Digest(p.Email)}
+	return Message{Purpose: Validate, To: p.Pending, User: p.User, Name: ProfilePrefix + plugins.Digest(p.User), Stamp: p.Stamp() + plugins.Digest(p.Email)}
 }

@@ -77,12 +77,12 @@ func (*Sender) FilterHash() []byte { return filterHash }
 
 // Match implements plugins.Notifier.
 func (*Sender) Match(e *fsm.Event) bool {
-	return e.Action == fsm.ActionCreate && e.Path.List() == plugins.AccountMail
+	return e.Action == fsm.ActionCreate && e.Path.List() == outbox
 }
 
 // Partition implements plugins.Notifier. Each message has its own, so that none waits for another.
 func (*Sender) Partition(e *fsm.Event) string {
-	return string(plugins.AccountMail.Child(strconv.FormatUint(uint64(e.Revision), 10)))
+	return string(outbox.Child(strconv.FormatUint(uint64(e.Revision), 10)))
 }
 
 // Test implements plugins.Tester.

@@ -7,22 +7,24 @@ package reserved
 import (
 	"crypto/sha256"
 	"encoding/base64"
-	"encoding/json"
-	"fmt"
 	"slices"
 	"strings"
 
 	"quinto/fsm"
+	"quinto/plugins"
 )
 
-// List has a row for each deleted name that is reserved. Unlike a tombstone, the row outlasts a purge
+// Names has a row for each deleted name that is reserved. Unlike a tombstone, the row outlasts a purge
 // and the deletion of the parent. It has only hashes, so it can outlast an erasure too.
-const List = fsm.Path("/names/all/reserved")
+var Names = plugins.NewTable[row](plugins.TableOptions{Path: "/names/all/reserved", Export: true})
+
+// erasures has a row for each user whose account was erased, by his Digest.
+var erasures = plugins.NewTable[struct{}](plugins.TableOptions{Path: "/people/all/erasures"})
 
 // MaxOwners limits how many earlier owners of a name are remembered.
 const MaxOwners = 16
 
-// row is the data of an entry of List.
+// row is a row of Names.
 type row struct {
 	Owners []string `json:"owners"`
 }
@@ -32,7 +34,7 @@ func digest(parts ...string) string {
 	return base64.RawURLEncoding.EncodeToString(sum[:16])
 }
 
-func rowOf(at fsm.Path) fsm.Path { return List.Child(digest(string(at))) }
+func rowOf(at fsm.Path) fsm.Path { return Names.List().Child(digest(string(at))) }
 
 // Concerns reports whether a path is that of a bucket or a group.
 func Concerns(at fsm.Path) bool {
@@ -49,22 +51,28 @@ func Reserve(at fsm.Path, owners []string) fsm.Op {
 			kept.Owners = append(kept.Owners, digest(string(at), owner))
 		}
 	}
-	data, _ := json.Marshal(kept) // texts never fail
-	return fsm.Op{Type: fsm.OpPutSystemRow, Path: rowOf(at), Data: data}
+	op, _ := Names.Put(rowOf(at), kept) // a digest and texts never fail
+	return op
 }
 
 // Find reports whether Reserve was called for a path, and whether it named a user as an owner.
 // Errors come from r.
 func Find(r fsm.Reader, at fsm.Path, user string) (found, owner bool, err error) {
-	o, err := r.Get(rowOf(at))
-	if err != nil || !o.Exists() {
-		return false, false, err
-	}
-	var kept row
-	if err := json.Unmarshal(o.Data, &kept); err != nil {
-		return false, false, fmt.Errorf("%w: %s: %w", fsm.ErrCorrupt, o.Path, err)
-	}
-	return true, slices.Contains(kept.Owners, digest(string(at), user)), nil
+	kept, found, err := Names.Get(r, rowOf(at))
+	return found, slices.Contains(kept.Owners, digest(string(at), user)), err
+}
+
+// NoteErased returns the operation that Erased looks for. It has to come after the deletion of the
+// user's account.
+func NoteErased(user string) fsm.Op {
+	return erasures.PutEmpty(erasures.List().Child(plugins.Digest(user)))
+}
+
+// Erased reports whether a user's data were erased with the deletion that left this tombstone of the
+// account, or after it. Then no object names the user any more. Errors come from r.
+func Erased(user string, tombstone *fsm.Object, r fsm.Reader) (bool, error) {
+	o, err := r.Get(erasures.List().Child(plugins.Digest(user)))
+	return o.Exists() && o.Revision > tombstone.Revision, err
 }
 
 // Name is the name of an object that is about to be created.

@@ -1,29 +1,27 @@
 package stamp
 
 import (
-	"crypto/sha256"
-	"encoding/hex"
-
 	"quinto/fsm"
+	"quinto/plugins"
 )
 
-// SecondFactor returns the list with a user's authenticator for one-time codes, beside the sessions.
-// It gives no access by itself, and a new stamp must not end it: the password alone would then be
-// enough.
-func SecondFactor(user string) fsm.Path {
-	sum := sha256.Sum256([]byte(user))
-	return fsm.Path("/sessions").Child(hex.EncodeToString(sum[:digestBytes])).Child("totp")
+// SecondFactors has the authenticators for one-time codes. One gives no access by itself, and neither a
+// lock nor a new stamp must end it: the password alone would then be enough, and a reset by mail would
+// get around it.
+var SecondFactors = plugins.NewTable[SecondFactor](plugins.TableOptions{Path: "/sessions/{user}/totp"})
+
+// SecondFactor is a row of SecondFactors.
+type SecondFactor struct {
+	Secret   []byte        `json:"secret"`          // sealed
+	Stamp    string        `json:"stamp,omitempty"` // while it is pending; as for a session
+	Created  fsm.Timestamp `json:"created"`
+	Step     int64         `json:"step"`     // of the last code that was accepted, counted since 1970
+	Recovery []string      `json:"recovery"` // hashes of the unused recovery codes
+	Failures int           `json:"failures"` // wrong codes in a row
+	Failed   fsm.Timestamp `json:"failed"`   // the last of them
 }
 
-// DropSecondFactor returns the operations that empty that list. Errors come from r.
+// DropSecondFactor returns the operations that turn a user's one-time codes off. Errors come from r.
 func DropSecondFactor(user string, r fsm.Reader) ([]fsm.Op, error) {
-	op := fsm.Op{Type: fsm.OpDropSystemRows, Path: SecondFactor(user)}
-	err := r.Scan(op.Path, fsm.ScanOptions{}, func(o *fsm.Object) bool {
-		op.Members = append(op.Members, o.Path.ID())
-		return true
-	})
-	if len(op.Members) == 0 {
-		return nil, err
-	}
-	return []fsm.Op{op}, err
+	return SecondFactors.Clear(r, SecondFactors.Of(user))
 }

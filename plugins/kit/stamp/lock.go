@@ -2,19 +2,16 @@ package stamp
 
 import (
 	"bytes"
-	"crypto/sha256"
-	"encoding/hex"
-	"encoding/json"
 	"errors"
+	"slices"
 
 	"quinto/fsm"
-	"quinto/fsm/canon"
+	"quinto/plugins"
 )
 
-// Locks is the list with a row for each user whose access an operator has ended, by a hash of the
-// user. The rows cause no events. They outlive the account and an erasure: otherwise those would
-// undo a lock.
-const Locks = fsm.Path("/people/all/locks")
+// Locks has a row for each user whose access an operator has ended, by the Digest of the user. The rows
+// outlive the account and an erasure: otherwise those would undo a lock.
+var Locks = plugins.NewTable[Lock](plugins.TableOptions{Path: "/people/all/locks", Export: true})
 
 // Lock is a row of Locks.
 type Lock struct {
@@ -23,23 +20,17 @@ type Lock struct {
 	NotBefore fsm.Timestamp `json:"not_before"` // ms; it rises each time
 }
 
-func rowOf(user string) fsm.Path {
-	sum := sha256.Sum256([]byte(user))
-	return Locks.Child(hex.EncodeToString(sum[:digestBytes]))
-}
+func rowOf(user string) fsm.Path { return Locks.List().Child(plugins.Digest(user)) }
 
-func read(user string, r fsm.Reader) (l Lock, err error) {
-	o, err := r.Get(rowOf(user))
-	if err == nil && o.Exists() {
-		err = json.Unmarshal(o.Data, &l)
-	}
+func read(user string, r fsm.Reader) (Lock, error) {
+	l, _, err := Locks.Get(r, rowOf(user))
 	return l, err
 }
 
 // peek is read for each request: it costs one look into a map while Locks is empty. A write then does
 // not depend on the result, unless it compares the list.
 func peek(user string, r fsm.Reader) (Lock, error) {
-	if l, err := r.List(Locks); err != nil || l.Count == 0 {
+	if l, err := r.List(Locks.List()); err != nil || l.Count == 0 {
 		return Lock{}, err
 	}
 	return read(user, r)
@@ -53,15 +44,14 @@ func Locked(user string, r fsm.Reader) (bool, error) {
 
 // All returns the users who are locked out, the latest first.
 func All(r fsm.Reader) (all []Lock, err error) {
-	var failed error
-	err = r.Scan(Locks, fsm.ScanOptions{Reverse: true}, func(o *fsm.Object) bool {
-		var l Lock
-		if failed = json.Unmarshal(o.Data, &l); l.Locked {
+	err = Locks.Scan(r, Locks.List(), func(_ fsm.Path, l Lock) bool {
+		if l.Locked {
 			all = append(all, l)
 		}
-		return failed == nil
+		return true
 	})
-	return all, errors.Join(err, failed)
+	slices.Reverse(all)
+	return all, err
 }
 
 // End returns the operations that give a user a new stamp, and leave only the user in the
@@ -95,11 +85,8 @@ func (l Lock) store(user string) ([]fsm.Op, error) {
 	if l.Locked {
 		l.User = user
 	}
-	data, err := json.Marshal(l)
-	if err == nil {
-		data, err = canon.Canonical(data, canon.Limits{})
-	}
-	return []fsm.Op{{Type: fsm.OpPutSystemRow, Path: rowOf(user), Data: data}}, err
+	op, err := Locks.Put(rowOf(user), l)
+	return []fsm.Op{op}, err
 }
 
 // OnlyOwner returns the permissions of an account that only its user may read and write.

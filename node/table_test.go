@@ -1,0 +1,94 @@
+package node_test
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"quinto/fsm"
+	"quinto/node"
+	"quinto/node/nodetest"
+	"quinto/plugins"
+)
+
+// journal is a plugin as a stranger can write it. It notes which buckets a user has made, and what he
+// sends to its endpoint.
+type journal struct{}
+
+type journalLine struct {
+	Text string `json:"text"`
+}
+
+var (
+	journalLines  = plugins.NewTable[journalLine](plugins.TableOptions{Path: "/journal/{user}/lines", Export: true})
+	journalLatest = plugins.NewTable[journalLine](plugins.TableOptions{Path: "/journal/all/latest"})
+)
+
+func latestOf(user string) fsm.Path { return journalLatest.List().Child(plugins.Digest(user)) }
+
+func init() {
+	plugins.Register(plugins.Module{Name: "example.journal", New: func() any { return journal{} }})
+	plugins.RegisterUserEraser(func(r fsm.Reader, user string) ([]fsm.Op, error) {
+		if _, found, err := journalLatest.Get(r, latestOf(user)); !found {
+			return nil, err
+		}
+		return []fsm.Op{journalLatest.Delete(latestOf(user))}, nil
+	})
+}
+
+func (journal) BeforeCommit(_ context.Context, c *plugins.Change) error {
+	if c.Kind != "bucket" || c.Action != fsm.ActionCreate {
+		return nil
+	}
+	op, err := journalLines.Put(journalLines.Of(c.UserID).Child(c.Path.ID()), journalLine{"made"})
+	c.Also(op)
+	return err
+}
+
+func (journal) Routes() []plugins.Route {
+	write := func(_ context.Context, r *plugins.RouteRequest) (*plugins.RoutePlan, error) {
+		line, err := journalLines.Put(journalLines.Of(r.UserID).Child(r.Params["id"]), journalLine{"written"})
+		latest, failed := journalLatest.Put(latestOf(r.UserID), journalLine{r.Params["id"]})
+		return &plugins.RoutePlan{Ops: []fsm.Op{line, latest}, Response: plugins.RouteResponse{Status: http.StatusOK}}, errors.Join(err, failed)
+	}
+	read := func(_ context.Context, r *plugins.RouteRequest) *plugins.RouteResponse {
+		latest, _, err := journalLatest.Get(r.View, latestOf(r.Params["id"]))
+		body := []byte(latest.Text)
+		failed := journalLines.Scan(r.View, journalLines.Of(r.Params["id"]), func(at fsm.Path, l journalLine) bool {
+			body = fmt.Appendf(body, ", %s %s", at.ID(), l.Text)
+			return true
+		})
+		return &plugins.RouteResponse{Status: http.StatusOK, Body: body, Err: errors.Join(err, failed)}
+	}
+	return []plugins.Route{{Method: http.MethodPut, Path: "/journal/:id", Plan: write}, {Method: http.MethodGet, Path: "/journal/:id", Handle: read}}
+}
+
+func TestTablesOfAStranger(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	n := nodetest.Open(t, nodetest.Options{Dir: dir, INI: strings.Replace(erasureINI, "quinto.people", "example.journal", 1)})[0]
+	anybody, users := user{t, n, ""}, map[string]user{}
+	for _, name := range []string{"erased", "deleted", "listed", "staying"} {
+		users[name] = signUp(t, n, name, "")
+		users[name].must("PUT /buckets/"+name, "{}")
+		users[name].must("PUT /journal/monday", "")
+	}
+	export := call(t, filepath.Join(dir, "data0"), node.CallExport, "{}")
+	if !bytes.Contains(export, []byte(journalLines.Of("account:staying")+"/monday")) || bytes.Contains(export, []byte(journalLatest.List())) {
+		t.Errorf("the export:\n%s", export)
+	}
+
+	users["erased"].must("DELETE /accounts/erased?data=true", "")
+	users["deleted"].must("DELETE /accounts/deleted", "")
+	signUp(t, n, "root", "").must("DELETE /accounts?id=listed", "")
+	for name, want := range map[string]string{"erased": "", "deleted": "", "listed": "", "staying": "monday, staying made, monday written"} {
+		if got := anybody.must("GET /journal/account:"+name, ""); got != want {
+			t.Errorf("%s has %q, want %q", name, got, want)
+		}
+	}
+}
