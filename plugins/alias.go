@@ -12,6 +12,9 @@ type Alias interface {
 	// Resolve returns what a covered path means. An *Error refuses the request. It is called on
 	// any node and must have no effects.
 	Resolve(r *AliasRequest) (*AliasTarget, error)
+	// Claim says whether the object at a path is the bucket to which the alias leads a user. Nobody
+	// else may create that one. userID is empty for nobody in particular.
+	Claim(at fsm.Path, userID string) Claim
 }
 
 // AliasRequest is the input of Alias.Resolve.
@@ -33,13 +36,6 @@ type AliasTarget struct {
 	OldID, NewID string
 	// EmptyBody replaces a missing body of a PUT, PATCH or POST, as JSON. nil: nothing does.
 	EmptyBody []byte
-}
-
-// PersonalAlias is an Alias that leads each user to a bucket of his own. Nobody else may create it.
-type PersonalAlias interface {
-	Alias
-	// Claim says whose the object at a path is. userID is empty for nobody in particular.
-	Claim(at fsm.Path, userID string) Claim
 }
 
 // Claim says whether an object is the personal bucket of a user.

@@ -1,18 +1,42 @@
-// Package plugins is what the author of a plugin reads: the interfaces that a
-// plugin may implement, how it is registered, and what it is handed.
+// Package plugins has the interfaces that a plugin can implement, and the registry of plugins.
 //
-// A plugin is one folder. Its init calls Register with a name and a
-// constructor; the configuration names it; the server makes it (New), sets it
-// up (Provision), lets it refuse its settings (Validate), uses it by the
-// interfaces it implements, and at the end closes it (Close).
+// A plugin is a package whose init calls [Register] with a name and a constructor. If the settings
+// name it, a node makes it (New), gives it its settings ([Provisioner]), uses it by the interfaces
+// that it implements, and closes it at the end ([io.Closer]). Package plugins/standard imports all
+// plugins that come with quinto. docs/how-to/write-a-plugin.md builds a server with one more.
 //
-//	BeforeCommit   on the leader, inside the decision on a write: may refuse or edit it
-//	Notifier       on the leader, after commit: at least once, in order, across failovers
-//	Observer       on every node, after a change was applied: best effort
-//	Authenticator  who is the sender of a request
-//	KindProvider   further kinds of objects
-//	RouteProvider  further endpoints
+// # Writes
 //
-// The delivery to notifiers is package plugins/dispatch. docs/how-to/write-a-plugin.md has
-// complete examples, docs/reference/plugins.md the rules.
+//   - [BeforeCommit] refuses or edits a write, while the leader decides it.
+//   - [RedactorProvider] removes secrets, also from what an operator imports.
+//   - [DeclarationReader] reads keys of data.quinto in buckets and collections.
+//   - [Eraser] removes copies of erased data from rows of its own.
+//
+// # Changes
+//
+//   - [Observer] is told of each change on every node, without a guarantee.
+//   - [Notifier] gets each change on the leader: at least once, in order, also across failovers.
+//     It can also be an [Enricher], a [GroupNotifier], a [LossNotifier] and a [Tester].
+//   - [Declarer] has notifiers that the data declares, each a [ScopedNotifier].
+//
+// # Users
+//
+//   - [Authenticator] finds out who sends a request. As a [SecurityStamper] or a [SessionLimiter]
+//     it also says when sessions end.
+//   - [Announcer] tells users of their new credentials.
+//
+// # The API and the command line
+//
+//   - [KindProvider] adds kinds of objects.
+//   - [RouteProvider] adds endpoints. With an [Actor], one writes on behalf of a user.
+//   - [Alias] gives a path another meaning for each user.
+//   - [CapabilityProvider] adds to the hello view.
+//   - [CommandProvider] adds commands.
+//
+// # In the background
+//
+//   - [LeaderTask] works while its node leads, with the node as its [Host].
+//   - [Metrics] collects measurements.
+//
+// The API of this package is stable.
 package plugins

@@ -2,18 +2,16 @@ package plugins_test
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
+	"log"
 	"os"
 	"path/filepath"
 	"strings"
-	"testing"
 
 	"quinto/fsm"
+	"quinto/fsm/canon"
 	"quinto/plugins"
 )
-
-// The example of docs/how-to/write-a-plugin.md, from here
 
 func init() {
 	plugins.Register(plugins.Module{Name: "example.shout", New: func() any { return new(Shout) }})
@@ -28,11 +26,6 @@ type Shout struct {
 // Provision takes the settings event_listeners.<name>.*.
 func (s *Shout) Provision(_ context.Context, c plugins.Settings) error {
 	s.name, s.path = c.Name, c.Params["path"]
-	return nil
-}
-
-// Validate refuses settings that cannot work.
-func (s *Shout) Validate() error {
 	if s.path == "" {
 		return fmt.Errorf("path is needed")
 	}
@@ -44,18 +37,13 @@ func (s *Shout) BeforeCommit(_ context.Context, c *plugins.Change) error {
 	if c.Kind != "record" || c.New == nil {
 		return nil
 	}
-	var record map[string]any
-	if err := json.Unmarshal(c.New.Data, &record); err != nil {
-		return err
-	}
-	title, _ := record["title"].(string)
+	value, _ := canon.Value(c.New.Data).Get("title")
+	title, _ := value.String()
 	if title == "" {
 		return &plugins.Error{Status: 400, Message: "a record needs a title"}
 	}
-	record["title"] = strings.ToUpper(title)
-	data, err := json.Marshal(record)
-	c.New.Data = data
-	return err
+	c.New.Data = canon.Set(c.New.Data, "title", canon.AppendString(nil, strings.ToUpper(title)))
+	return nil
 }
 
 // Name is where the progress is stored: the listener's name.
@@ -85,55 +73,42 @@ func (s *Shout) Deliver(_ context.Context, d plugins.Delivery) error {
 
 var (
 	_ plugins.Provisioner  = (*Shout)(nil)
-	_ plugins.Validator    = (*Shout)(nil)
 	_ plugins.BeforeCommit = (*Shout)(nil)
 	_ plugins.Notifier     = (*Shout)(nil)
 )
 
-// to here.
-
-func TestExample(t *testing.T) {
-	ctx, path := context.Background(), filepath.Join(t.TempDir(), "out")
-	if _, err := plugins.Registered().Load(ctx, plugins.Settings{Name: "shout", Use: "example.shout"}); err == nil {
-		t.Error("no path, and no complaint")
-	}
-	set, err := plugins.Registered().Open(ctx, []plugins.Settings{{Name: "shout", Use: "example.shout", Params: map[string]string{"path": path}}})
+// A node calls the plugin like this, for a write and after its commit.
+func Example() {
+	dir, err := os.MkdirTemp("", "shout")
 	if err != nil {
-		t.Fatal(err)
+		log.Fatal(err)
 	}
-	change := &plugins.Change{Kind: "record", New: &fsm.Object{Data: []byte(`{"title":"hello"}`)}}
-	if err := plugins.RunBefore(ctx, set.BeforeCommit, change); err != nil || string(change.New.Data) != `{"title":"HELLO"}` {
-		t.Errorf("%s, %v", change.New.Data, err)
+	defer os.RemoveAll(dir)
+	ctx, path := context.Background(), filepath.Join(dir, "out")
+	settings := plugins.Settings{Name: "shout", Use: "example.shout"}
+	_, err = plugins.Registered().Load(ctx, settings)
+	fmt.Println(err)
+	settings.Params = map[string]string{"path": path}
+	set, err := plugins.Registered().Open(ctx, []plugins.Settings{settings})
+	if err != nil {
+		fmt.Println(err)
+		return
 	}
-	change.New.Data = []byte(`{}`)
-	if err := plugins.RunBefore(ctx, set.BeforeCommit, change); err == nil {
-		t.Error("a record without title was accepted")
+
+	for _, data := range []string{`{"title":"hello","n":9007199254740993}`, `{}`} {
+		change := &plugins.Change{Kind: "record", New: &fsm.Object{Data: []byte(data)}}
+		err := plugins.RunBefore(ctx, set.BeforeCommit, change)
+		fmt.Println(string(change.New.Data), err)
 	}
+
 	e := &fsm.Event{Revision: 1, Action: fsm.ActionCreate, Path: "/buckets/b/collections/c/records/r"}
-	if err := set.Notifiers[0].Deliver(ctx, plugins.Delivery{ID: "msg_1", Event: e}); err != nil {
-		t.Fatal(err)
-	}
-	if out, err := os.ReadFile(path); err != nil || string(out) != "msg_1 create /buckets/b/collections/c/records/r\n" {
-		t.Errorf("%q, %v", out, err)
-	}
-	if err := set.Close(); err != nil {
-		t.Error(err)
-	}
-}
-
-// What the page shows is what is compiled here.
-func TestDocsShowTheExample(t *testing.T) {
-	source, err := os.ReadFile("example_test.go")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, rest, _ := strings.Cut(string(source), "from here\n")
-	example, _, ok := strings.Cut(rest, "// to here.")
-	page, err := os.ReadFile("../docs/how-to/write-a-plugin.md")
-	if err != nil || !ok {
-		t.Fatal(ok, err)
-	}
-	if !strings.Contains(string(page), strings.TrimSpace(example)) {
-		t.Error("docs/how-to/write-a-plugin.md does not hold the example as it is in example_test.go")
-	}
+	fmt.Println(set.Notifiers[0].Deliver(ctx, plugins.Delivery{ID: "msg_1", Event: e}), set.Close())
+	written, _ := os.ReadFile(path)
+	fmt.Print(string(written))
+	// Output:
+	// path is needed (plugin "shout")
+	// {"title":"HELLO","n":9007199254740993} <nil>
+	// {} refused with 400: a record needs a title
+	// <nil> <nil>
+	// msg_1 create /buckets/b/collections/c/records/r
 }

@@ -55,6 +55,7 @@ type Change struct {
 	Principals Principals    // lists principals of the sender
 	View       fsm.Reader    // the state that the write is decided on; everything read here becomes part of the decision
 	Now        fsm.Timestamp // the leader's clock, ms
+	Meter      *Meter        // takes the hook's measurements; its methods also work if it is nil
 	// Header has the headers of the request, with lower-case names. Read only.
 	Header map[string]string
 	// Also adds an operation to the transaction of the change, after the request's own
@@ -85,12 +86,6 @@ type Change struct {
 // of its own.
 type BeforeCommit interface {
 	BeforeCommit(ctx context.Context, c *Change) error
-}
-
-// EarlyHook is a BeforeCommit that runs before all others, whatever the order in the settings.
-// It can remove data that no other hook may see.
-type EarlyHook interface {
-	Early()
 }
 
 // ErrDenied refuses a request because of missing permissions. The answer is a 401 with
@@ -159,9 +154,6 @@ func RunBefore(ctx context.Context, hooks []BeforeCommit, c *Change) error {
 
 // hasAccounts reports whether the objects of a kind stand for users, and h provides that kind.
 func hasAccounts(h BeforeCommit, kind string) bool {
-	if timed, ok := h.(*timedHook); ok {
-		h = timed.hook
-	}
 	p, ok := h.(KindProvider)
 	return ok && slices.ContainsFunc(p.Kinds(), func(k Kind) bool { return k.Name == kind && k.User != nil })
 }
@@ -200,4 +192,9 @@ type Authenticator interface {
 	// authenticator, or if the credentials are wrong. An error means that it could not find out.
 	// It must not read anything except r.
 	Authenticate(ctx context.Context, authorization string, r fsm.Reader) (userID string, ok bool, err error)
+	// Challenge returns the value of the WWW-Authenticate header in a 401; "": none.
+	Challenge() string
+	// Security returns a security definition of Swagger 2.0 for the API document, such as
+	// {"type":"basic"}; "": none.
+	Security() string
 }

@@ -1,9 +1,6 @@
 package plugins
 
-import (
-	"context"
-	"time"
-)
+import "time"
 
 // Label is one dimension of a measurement.
 type Label struct{ Name, Value string }
@@ -100,37 +97,4 @@ func (m *Meter) Since(begun time.Time, name string, labels ...Label) {
 		return
 	}
 	m.Time(name, time.Since(begun).Seconds(), labels...)
-}
-
-// MetricNamer is a hook whose duration is measured.
-type MetricNamer interface {
-	// MetricName returns the name of the measurement, such as "plugins.history".
-	MetricName() string
-}
-
-// TimeHooks returns the same hooks, and measures how long each MetricNamer takes. m can be nil.
-func (m *Meter) TimeHooks(hooks []BeforeCommit) []BeforeCommit {
-	if m == nil {
-		return hooks
-	}
-	out := make([]BeforeCommit, len(hooks))
-	for i, h := range hooks {
-		if x, ok := h.(MetricNamer); ok {
-			h = &timedHook{h, m, x.MetricName() + ".seconds"}
-		}
-		out[i] = h
-	}
-	return out
-}
-
-type timedHook struct {
-	hook  BeforeCommit
-	meter *Meter
-	name  string
-}
-
-// BeforeCommit calls the hook and measures its duration.
-func (t *timedHook) BeforeCommit(ctx context.Context, c *Change) error {
-	defer t.meter.Since(time.Now(), t.name)
-	return t.hook.BeforeCommit(ctx, c)
 }

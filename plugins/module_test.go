@@ -77,13 +77,6 @@ func TestBinaryWithOwnPlugin(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	read := func(path string) string {
-		b, err := os.ReadFile(path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return string(b)
-	}
 	dir := t.TempDir()
 	write := func(name, text string) {
 		path := filepath.Join(dir, name)
@@ -94,7 +87,7 @@ func TestBinaryWithOwnPlugin(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	page := read("../docs/how-to/write-a-plugin.md")
+	page := read(t, "../docs/how-to/write-a-plugin.md")
 	write("main.go", block(t, page, "package main"))
 	write("shout/shout.go", block(t, page, "package shout"))
 	write("shout/shout_test.go", block(t, page, "package shout_test"))
@@ -103,8 +96,8 @@ func TestBinaryWithOwnPlugin(t *testing.T) {
 	if out, err := asOnThePage(t, page, dir, root); err != nil {
 		t.Logf("the commands of the page, without a network: %v: %s", err, out)
 		// This is what "go mod tidy" would write.
-		write("go.mod", regexp.MustCompile(`(?m)^module .*$`).ReplaceAllString(read("../go.mod"), "module example.com/mine\n\nrequire quinto v0.0.0\n\nreplace quinto => "+strconv.Quote(root)))
-		write("go.sum", read("../go.sum"))
+		write("go.mod", regexp.MustCompile(`(?m)^module .*$`).ReplaceAllString(read(t, "../go.mod"), "module example.com/mine\n\nrequire quinto v0.0.0\n\nreplace quinto => "+strconv.Quote(root)))
+		write("go.sum", read(t, "../go.sum"))
 	}
 	write("data/quinto.ini", "[app:main]\nuse = egg:kinto\nkinto.userid_hmac_secret = x\nkinto.bucket_create_principals = system.Authenticated\n"+
 		strings.Replace(settings(t, page, "event_listeners = shout"), "/tmp/shout", filepath.Join(dir, "out"), 1)+settings(t, page, "kinto.includes = example.tally"))

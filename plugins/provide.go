@@ -117,18 +117,6 @@ type Draft struct {
 	New    []byte // without id and last_modified
 }
 
-// SecurityDescriber is an Authenticator that describes itself in the API document.
-type SecurityDescriber interface {
-	// Security returns a security definition of Swagger 2.0, such as {"type":"basic"}.
-	Security() string
-}
-
-// Challenger is an Authenticator that tells anonymous clients how to authenticate.
-type Challenger interface {
-	// Challenge returns the value of the WWW-Authenticate header in a 401.
-	Challenge() string
-}
-
 // KindProvider adds kinds of objects.
 type KindProvider interface {
 	Kinds() []Kind
@@ -149,24 +137,16 @@ type Capability struct {
 	// BodyAt, if not nil, replaces Body. base is the URL of the version prefix for the client that
 	// asks, such as "http://host/v1".
 	BodyAt func(base string) string
+	// Prepare, if not nil, is called before BodyAt. It returns a *Deferred if slow work has to be
+	// done first, such as asking another server. Any other error fails the request.
+	Prepare func() error
+	// User, if not nil, returns members for "user" in the hello view, by name, as JSON.
+	User func(ctx context.Context, userID string, r fsm.Reader) (map[string][]byte, error)
 }
 
 // CapabilityProvider adds capabilities to the hello view. It is called for each hello view.
 type CapabilityProvider interface {
 	Capabilities() []Capability
-}
-
-// Preparer is a CapabilityProvider that has to ask another server before it knows its
-// capabilities.
-type Preparer interface {
-	// Prepare returns a *Deferred if slow work has to be done before Capabilities is called, and
-	// otherwise nil. Any other error fails the request for the hello view.
-	Prepare(ctx context.Context) error
-}
-
-// UserInfo adds members to "user" in the hello view, by name, as JSON.
-type UserInfo interface {
-	UserInfo(ctx context.Context, userID string, r fsm.Reader) (map[string][]byte, error)
 }
 
 // Route is an endpoint outside the table of resources. It has either Handle or Plan.
@@ -287,7 +267,7 @@ type RoutePlan struct {
 	Audit Audit
 }
 
-// RouteProvider adds endpoints. It is called once, after Validate.
+// RouteProvider adds endpoints. It is called once, after Provision.
 type RouteProvider interface {
 	Routes() []Route
 }

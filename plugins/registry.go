@@ -59,15 +59,11 @@ type Settings struct {
 	Local bool
 }
 
-// Provisioner is a plugin that needs its settings before it is used. Provision must not start
-// goroutines or open connections. That happens with the first use.
+// Provisioner is a plugin that needs its settings before it is used.
 type Provisioner interface {
+	// Provision reads and checks the settings. An error stops the start. It must not start
+	// goroutines or open connections: that happens with the first use.
 	Provision(ctx context.Context, s Settings) error
-}
-
-// Validator is a plugin that checks its settings after Provision.
-type Validator interface {
-	Validate() error
 }
 
 // Registry holds modules by name.
@@ -129,7 +125,7 @@ func (r *Registry) SettingPatterns() (all []string) {
 }
 
 // Load creates the plugin that s.Use names, and sets it up. The error is ErrUnknownModule if
-// there is none, or otherwise that of Provision or Validate.
+// there is none, or otherwise that of Provision.
 func (r *Registry) Load(ctx context.Context, s Settings) (any, error) {
 	m, ok := r.modules[s.Use]
 	if !ok {
@@ -142,15 +138,10 @@ func (r *Registry) Load(ctx context.Context, s Settings) (any, error) {
 		s.Lookup = func(string) (string, bool) { return "", false }
 	}
 	p := m.New()
-	var err error
 	if x, ok := p.(Provisioner); ok {
-		err = x.Provision(ctx, s)
-	}
-	if x, ok := p.(Validator); ok && err == nil {
-		err = x.Validate()
-	}
-	if err != nil {
-		return nil, errors.Join(fmt.Errorf("%w (plugin %q)", err, s.Name), closePlugin(p))
+		if err := x.Provision(ctx, s); err != nil {
+			return nil, errors.Join(fmt.Errorf("%w (plugin %q)", err, s.Name), closePlugin(p))
+		}
 	}
 	return p, nil
 }
@@ -166,7 +157,6 @@ type Set struct {
 	Kinds          []KindProvider
 	Routes         []RouteProvider
 	Capabilities   []CapabilityProvider
-	Users          []UserInfo
 	Aliases        []Alias
 	Metrics        []Metrics
 	Redactors      []RedactorProvider
@@ -196,7 +186,7 @@ func (r *Registry) Open(ctx context.Context, settings []Settings) (*Set, error) 
 // one.
 func (s *Set) Add(p any) bool {
 	found := appendIf(&s.BeforeCommit, p)
-	if _, first := p.(EarlyHook); first && found {
+	if _, first := p.(RedactorProvider); first && found {
 		last := len(s.BeforeCommit) - 1
 		s.BeforeCommit = append([]BeforeCommit{s.BeforeCommit[last]}, s.BeforeCommit[:last]...)
 	}
@@ -208,7 +198,6 @@ func (s *Set) Add(p any) bool {
 	found = appendIf(&s.Kinds, p) || found
 	found = appendIf(&s.Routes, p) || found
 	found = appendIf(&s.Capabilities, p) || found
-	found = appendIf(&s.Users, p) || found
 	found = appendIf(&s.Aliases, p) || found
 	found = appendIf(&s.Metrics, p) || found
 	found = appendIf(&s.Redactors, p) || found

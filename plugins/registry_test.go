@@ -27,7 +27,6 @@ func (p *stepPlugin) step(name string) error {
 func (p *stepPlugin) Provision(_ context.Context, s Settings) error {
 	return p.step("provision " + s.Name)
 }
-func (p *stepPlugin) Validate() error    { return p.step("validate") }
 func (p *stepPlugin) Close() error       { return p.step("close") }
 func (p *stepPlugin) Observe(*fsm.Event) {}
 
@@ -36,9 +35,8 @@ func TestLifeOfAPlugin(t *testing.T) {
 		fail string
 		want []string
 	}{
-		"used":                 {"", []string{"provision a", "validate", "close"}},
-		"refuses its settings": {"validate", []string{"provision a", "validate", "close"}},
-		"cannot be set up":     {"provision a", []string{"provision a", "close"}},
+		"used":                 {"", []string{"provision a", "close"}},
+		"refuses its settings": {"provision a", []string{"provision a", "close"}},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {

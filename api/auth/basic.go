@@ -20,11 +20,7 @@ type Basic struct {
 	macs sync.Pool // of hash.Hash: reusing one takes half as long as making it
 }
 
-var (
-	_ plugins.Authenticator     = (*Basic)(nil)
-	_ plugins.SecurityDescriber = (*Basic)(nil)
-	_ plugins.Challenger        = (*Basic)(nil)
-)
+var _ plugins.Authenticator = (*Basic)(nil)
 
 // NewBasic returns a policy with this name. secret is the key of the HMAC (userid_hmac_secret).
 func NewBasic(name, secret string) *Basic {
@@ -34,10 +30,10 @@ func NewBasic(name, secret string) *Basic {
 // Name implements plugins.Authenticator.
 func (b *Basic) Name() string { return b.name }
 
-// Security implements plugins.SecurityDescriber.
+// Security implements plugins.Authenticator.
 func (b *Basic) Security() string { return `{"type":"basic"}` }
 
-// Challenge implements plugins.Challenger.
+// Challenge implements plugins.Authenticator.
 func (b *Basic) Challenge() string { return `Basic realm="Realm"` }
 
 // Authenticate implements plugins.Authenticator.

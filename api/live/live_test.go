@@ -111,6 +111,9 @@ type byName struct{}
 
 func (byName) Name() string { return "basicauth" }
 
+func (byName) Challenge() string { return "" }
+func (byName) Security() string  { return "" }
+
 func (byName) Authenticate(_ context.Context, name string, _ fsm.Reader) (string, bool, error) {
 	return name, true, nil
 }

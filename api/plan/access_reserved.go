@@ -73,9 +73,7 @@ func (a *access) writesFromAbove() (bool, error) {
 // claim returns whether an alias leads to a path.
 func (p *Planner) claim(at fsm.Path, user string) (claim plugins.Claim) {
 	for _, a := range p.aliases {
-		if personal, ok := a.(plugins.PersonalAlias); ok {
-			claim = max(claim, personal.Claim(at, user))
-		}
+		claim = max(claim, a.Claim(at, user))
 	}
 	return claim
 }

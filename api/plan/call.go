@@ -221,7 +221,7 @@ func (c *call) askHooks(action fsm.Action, old *fsm.Object, op *fsm.Op) error {
 	}
 	change := &plugins.Change{Kind: c.Kind.Name, Action: action, Path: op.Path, UserID: c.who.User,
 		Is: c.who.Is, Principals: c.who.All, View: c.state, Now: c.now, Header: c.r.Header,
-		BySession: c.bySession(c.r), Scope: c.scope, Erasure: c.erasing,
+		BySession: c.bySession(c.r), Scope: c.scope, Erasure: c.erasing, Meter: c.meter,
 		Memo: c.memo, Also: func(op fsm.Op) { c.also = append(c.also, op) }}
 	if old.Exists() {
 		change.Old = old

@@ -68,16 +68,16 @@ func (p *Plan) hello(r *protocol.Request) (*reply.Reply, error) {
 	settings.Add("readonly", strconv.AppendBool(nil, p.cfg.ReadOnly))
 	settings.Add("explicit_permissions", strconv.AppendBool(nil, p.cfg.ExplicitPermissions))
 	b.Add("settings", settings.Value())
-	user, err := p.describeUser(who)
+	all, err := p.allCapabilities()
+	if err != nil {
+		return nil, err
+	}
+	user, err := p.describeUser(who, all)
 	if err != nil {
 		return nil, err
 	}
 	if user != nil {
 		b.Add("user", user)
-	}
-	all, err := p.allCapabilities()
-	if err != nil {
-		return nil, err
 	}
 	for _, c := range all {
 		if c.BodyAt != nil {
@@ -107,7 +107,7 @@ func (p *Plan) describeConfig(who *auth.Identity) canon.Value {
 }
 
 // describeUser returns the sender with his principals and what plugins add; nil: he is anonymous.
-func (p *Plan) describeUser(who *auth.Identity) (canon.Value, error) {
+func (p *Plan) describeUser(who *auth.Identity, capabilities []plugins.Capability) (canon.Value, error) {
 	if who.User == "" {
 		return nil, nil
 	}
@@ -125,8 +125,11 @@ func (p *Plan) describeUser(who *auth.Identity) (canon.Value, error) {
 	if p.isAdmin(who) {
 		user.Add("administrator", canon.Value("true"))
 	}
-	for _, source := range p.users {
-		info, err := source.UserInfo(p.ctx, who.User, p.state)
+	for _, c := range capabilities {
+		if c.User == nil {
+			continue
+		}
+		info, err := c.User(p.ctx, who.User, p.state)
 		if err != nil {
 			return nil, err
 		}
@@ -143,12 +146,12 @@ func (p *Plan) allCapabilities() ([]plugins.Capability, error) {
 		all = append(all, nodesCapability)
 	}
 	for _, provider := range p.providers {
-		if slow, ok := provider.(plugins.Preparer); ok {
-			if err := slow.Prepare(p.ctx); err != nil {
-				return nil, err
-			}
-		}
 		for _, c := range provider.Capabilities() {
+			if c.Prepare != nil {
+				if err := c.Prepare(); err != nil {
+					return nil, err
+				}
+			}
 			// Several listeners can be of one module.
 			if !slices.ContainsFunc(all, func(known plugins.Capability) bool { return known.Name == c.Name }) {
 				all = append(all, c)

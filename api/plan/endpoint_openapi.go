@@ -7,7 +7,6 @@ import (
 
 	"quinto/api/kinds"
 	"quinto/api/openapi"
-	"quinto/plugins"
 )
 
 //go:embed openapi.yaml
@@ -18,10 +17,8 @@ var openAPI string
 func (p *Planner) Document() openapi.Document {
 	d := openapi.Document{Title: p.cfg.Project.Name, Version: APIVersion, BasePath: "/v1", Security: map[string]json.RawMessage{}}
 	for _, policy := range p.policies {
-		if x, ok := policy.(plugins.SecurityDescriber); ok {
-			if definition := x.Security(); definition != "" {
-				d.Security[policy.Name()] = json.RawMessage(definition)
-			}
+		if definition := policy.Security(); definition != "" {
+			d.Security[policy.Name()] = json.RawMessage(definition)
 		}
 	}
 	for _, e := range p.endpoints {

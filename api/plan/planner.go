@@ -28,16 +28,15 @@ type Options struct {
 	Kinds          []*kinds.Kind           // nil: kinds.Core()
 	Capabilities   []plugins.Capability    // for the hello view, besides those of the settings
 	Providers      []plugins.CapabilityProvider
-	Users          []plugins.UserInfo // describe the user in the hello view
-	Endpoints      []plugins.Route    // answered besides the table of kinds, also in batches
-	Aliases        []plugins.Alias    // asked in order about each path
-	Attachments    AttachmentRules    // nil: records have no files
-	Quotas         QuotaRules         // nil: buckets and collections have none
-	Version        string             // of the program, for the hello view
-	ConfigInfo     []byte             // JSON for the hello view's config; nil: null
-	Meter          *plugins.Meter     // of durations; nil: none
-	Logger         *slog.Logger       // of errors that clients only see as 500; nil: none
-	Audit          *audit.Log         // nil: plans note no events
+	Endpoints      []plugins.Route // answered besides the table of kinds, also in batches
+	Aliases        []plugins.Alias // asked in order about each path
+	Attachments    AttachmentRules // nil: records have no files
+	Quotas         QuotaRules      // nil: buckets and collections have none
+	Version        string          // of the program, for the hello view
+	ConfigInfo     []byte          // JSON for the hello view's config; nil: null
+	Meter          *plugins.Meter  // of durations; nil: none
+	Logger         *slog.Logger    // of errors that clients only see as 500; nil: none
+	Audit          *audit.Log      // nil: plans note no events
 	// Declarations read keys of data.quinto, besides those of the core.
 	Declarations []plugins.DeclarationReader
 	// MaxGranted replaces the constant in tests; 0: it does not.
@@ -76,7 +75,6 @@ type Planner struct {
 	// For the hello view.
 	capabilities []plugins.Capability
 	providers    []plugins.CapabilityProvider
-	users        []plugins.UserInfo
 	version      string
 	configInfo   []byte
 
@@ -90,7 +88,7 @@ type Planner struct {
 func New(o Options) (*Planner, error) {
 	p := &Planner{cfg: o.Config, policies: o.Authenticators, sessions: o.Sessions, hooks: o.Hooks, aliases: o.Aliases, other: o.Other, cors: cors.New(o.Config),
 		schemas: kinds.SchemaCache{Backtrack: o.Config.SchemaBacktracking}, meter: o.Meter, log: o.Logger,
-		capabilities: o.Capabilities, providers: o.Providers, users: o.Users, version: o.Version, configInfo: o.ConfigInfo,
+		capabilities: o.Capabilities, providers: o.Providers, version: o.Version, configInfo: o.ConfigInfo,
 		declarations: o.Declarations, quotas: o.Quotas, maxGranted: cmp.Or(o.MaxGranted, MaxGranted)}
 	p.requests = rate.Follow(config.RateUser, func() plugins.Rate {
 		r, _ := config.ParseRate(o.Config.Current().Rates.User) // the settings have checked it
@@ -133,8 +131,8 @@ func New(o Options) (*Planner, error) {
 		p.capabilities = append(slices.Clip(p.capabilities), permissionsCapability)
 	}
 	for _, a := range o.Authenticators {
-		if c, ok := a.(plugins.Challenger); ok {
-			p.challenges = append(p.challenges, protocol.Field("WWW-Authenticate", c.Challenge()))
+		if c := a.Challenge(); c != "" {
+			p.challenges = append(p.challenges, protocol.Field("WWW-Authenticate", c))
 		}
 	}
 	return p, nil

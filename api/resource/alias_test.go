@@ -15,6 +15,8 @@ type mine struct{}
 
 func (mine) Covers(path string) bool { return path == "/mine" || strings.HasPrefix(path, "/mine/") }
 
+func (mine) Claim(fsm.Path, string) plugins.Claim { return plugins.ClaimNone }
+
 func (mine) Resolve(r *plugins.AliasRequest) (*plugins.AliasTarget, error) {
 	bucket := fsm.Path("/buckets/of-" + r.UserID[len(r.UserID)-6:])
 	rest := strings.TrimPrefix(r.Path, "/mine")

@@ -23,6 +23,9 @@ func (hashes) Name() string { return "account" }
 
 func (h hashes) SecurityStamp(user string, _ fsm.Reader) (string, error) { return h[user], nil }
 
+func (hashes) Challenge() string { return "" }
+func (hashes) Security() string  { return "" }
+
 func (h hashes) Authenticate(_ context.Context, header string, _ fsm.Reader) (string, bool, error) {
 	user, _, _ := plugins.Credentials(header)
 	return user, h[user] != "", nil

@@ -28,6 +28,9 @@ func (p *tokens) Provision(_ context.Context, s plugins.Settings) error {
 
 func (p *tokens) Name() string { return p.name }
 
+func (*tokens) Challenge() string { return "" }
+func (*tokens) Security() string  { return "" }
+
 func (*tokens) Authenticate(_ context.Context, authorization string, _ fsm.Reader) (string, bool, error) {
 	return "tina", authorization == "Bearer good" && !revoked.Load(), nil
 }

@@ -68,7 +68,6 @@ type Accounts struct {
 
 var (
 	_ plugins.Provisioner        = (*Accounts)(nil)
-	_ plugins.Validator          = (*Accounts)(nil)
 	_ plugins.KindProvider       = (*Accounts)(nil)
 	_ plugins.CapabilityProvider = (*Accounts)(nil)
 	_ plugins.CommandProvider    = (*Accounts)(nil)
@@ -93,12 +92,15 @@ func (a *Accounts) Provision(_ context.Context, s plugins.Settings) (err error) 
 	if a.anyName, err = s.AsKinto(); err == nil {
 		a.hide, err = s.Flag("quinto.hide_password_hashes", false)
 	}
-	return err
+	if err != nil {
+		return err
+	}
+	return a.checkSettings()
 }
 
-// Validate applies Kinto's rules about settings that would lock everybody out or let the wrong
+// checkSettings applies Kinto's rules about settings that would lock everybody out or let the wrong
 // policy decide.
-func (a *Accounts) Validate() error {
+func (a *Accounts) checkSettings() error {
 	policies := a.settings.List("multiauth.policies")
 	own := ""
 	for _, name := range append(slices.Clone(policies), policyName, "accounts") {

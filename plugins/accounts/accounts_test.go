@@ -72,9 +72,6 @@ func TestStartUpRules(t *testing.T) {
 	} {
 		a := new(Accounts)
 		err := a.Provision(context.Background(), settings(c.lines))
-		if err == nil {
-			err = a.Validate()
-		}
 		if fmt.Sprint(err) == "<nil>" != (c.want == "") || err != nil && (!strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), "\n")) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}

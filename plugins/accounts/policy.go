@@ -61,8 +61,11 @@ func (p *Policy) Provision(_ context.Context, s plugins.Settings) error {
 // account:<name>, as in Kinto.
 func (*Policy) Name() string { return policyName }
 
-// Challenge implements plugins.Challenger.
+// Challenge implements plugins.Authenticator.
 func (*Policy) Challenge() string { return `Basic realm="Realm"` }
+
+// Security implements plugins.Authenticator. As in Kinto, the API document does not name this policy.
+func (*Policy) Security() string { return "" }
 
 // Authenticate implements plugins.Authenticator. For an unknown pair of name and password it
 // returns a *plugins.Deferred that verifies it. An account that does not exist takes as long as a

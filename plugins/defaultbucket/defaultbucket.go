@@ -56,7 +56,7 @@ func (p *plugin) Covers(path string) bool {
 	return ok && (rest == "" || rest[0] == '/')
 }
 
-// Claim implements plugins.PersonalAlias. An id does not tell its user, so its form has to do. Of 32
+// Claim implements plugins.Alias. An id does not tell its user, so its form has to do. Of 32
 // personal ids, only one looks like the random UUIDs of clients.
 func (p *plugin) Claim(at fsm.Path, userID string) plugins.Claim {
 	id, err := uuid.Parse(at.ID())
@@ -95,13 +95,13 @@ func (p *plugin) Resolve(r *plugins.AliasRequest) (*plugins.AliasTarget, error) 
 	return t, nil
 }
 
-// UserInfo implements plugins.UserInfo: the hello view shows the id of the bucket.
-func (p *plugin) UserInfo(_ context.Context, userID string, _ fsm.Reader) (map[string][]byte, error) {
+// userInfo shows the id of the bucket in the hello view.
+func (p *plugin) userInfo(_ context.Context, userID string, _ fsm.Reader) (map[string][]byte, error) {
 	return map[string][]byte{"bucket": canon.AppendString(nil, BucketID(p.secret, userID))}, nil
 }
 
 // Capabilities implements plugins.CapabilityProvider, with Kinto's text.
 func (p *plugin) Capabilities() []plugins.Capability {
-	return []plugins.Capability{{Name: "default_bucket", Body: `{"description":"The default bucket is an alias for a personal bucket ` +
+	return []plugins.Capability{{Name: "default_bucket", User: p.userInfo, Body: `{"description":"The default bucket is an alias for a personal bucket ` +
 		`where collections are created implicitly.","url":"https://kinto.readthedocs.io/en/latest/api/1.x/buckets.html#personal-bucket-default"}`}}
 }

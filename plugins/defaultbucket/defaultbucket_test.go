@@ -32,7 +32,7 @@ func TestBucketID(t *testing.T) {
 		if got := BucketID(p.secret, user); got != want {
 			t.Errorf("%s: %s, want %s", user, got, want)
 		}
-		info, err := p.UserInfo(context.Background(), user, nil)
+		info, err := p.Capabilities()[0].User(context.Background(), user, nil)
 		if err != nil || string(info["bucket"]) != `"`+want+`"` {
 			t.Errorf("hello: %s %v", info, err)
 		}

@@ -93,11 +93,6 @@ func (x *Exec) Provision(_ context.Context, s plugins.Settings) error {
 			s.Log.Warn("unknown setting of an exec listener", "setting", name)
 		}
 	}
-	return nil
-}
-
-// Validate checks that the program exists.
-func (x *Exec) Validate() error {
 	if len(x.command) == 0 || !filepath.IsAbs(x.command[0]) {
 		return errors.New("command must be a program with its full path, as in /usr/local/bin/index --fast")
 	}
@@ -203,7 +198,6 @@ var (
 	_ plugins.Notifier      = (*Exec)(nil)
 	_ plugins.GroupNotifier = (*Exec)(nil)
 	_ plugins.Provisioner   = (*Exec)(nil)
-	_ plugins.Validator     = (*Exec)(nil)
 	_ plugins.Tester        = (*Exec)(nil)
 	_ plugins.LossNotifier  = (*Exec)(nil)
 )

@@ -42,7 +42,6 @@ var (
 	_ plugins.RouteProvider      = (*History)(nil)
 	_ plugins.CapabilityProvider = (*History)(nil)
 	_ plugins.Eraser             = (*History)(nil)
-	_ plugins.MetricNamer        = (*History)(nil)
 )
 
 // mostEntries is the upper limit of the settings with numbers of entries.
@@ -150,9 +149,6 @@ func (h *History) Routes() []plugins.Route {
 	return []plugins.Route{{Method: "GET", Path: "/buckets/:bucket/snapshot/collections/:at", Name: "history_snapshot", Handle: h.snapshot, OpenAPI: openAPI}}
 }
 
-// MetricName implements plugins.MetricNamer, with the name that Kinto's listener has.
-func (h *History) MetricName() string { return "plugins.history" }
-
 const (
 	plural = "history" // in the URI of the list
 	target = "target"
@@ -189,6 +185,7 @@ func bucketOf(p fsm.Path) fsm.Path {
 
 // BeforeCommit implements plugins.BeforeCommit: it adds an entry for the change.
 func (h *History) BeforeCommit(_ context.Context, c *plugins.Change) error {
+	defer c.Meter.Since(c.Meter.Now(), "plugins.history.seconds") // the name of Kinto's listener
 	if _, recorded := idsOf(c.Path); !recorded {
 		return nil
 	}

@@ -35,8 +35,6 @@ var (
 	_ plugins.Provisioner        = (*OpenID)(nil)
 	_ plugins.RouteProvider      = (*OpenID)(nil)
 	_ plugins.CapabilityProvider = (*OpenID)(nil)
-	_ plugins.Preparer           = (*OpenID)(nil)
-	_ plugins.UserInfo           = (*OpenID)(nil)
 )
 
 // Provision reads the parameters of the policies of this plugin. There may be none.
@@ -70,9 +68,8 @@ func (o *OpenID) find(name string) *provider {
 	return o.providers[i]
 }
 
-// Prepare implements plugins.Preparer: the first hello view waits until the providers have
-// answered or timed out.
-func (o *OpenID) Prepare(context.Context) error {
+// prepare makes the first hello view wait until the providers have answered or timed out.
+func (o *OpenID) prepare() error {
 	if !slices.ContainsFunc(o.providers, func(p *provider) bool { return !p.asked() }) {
 		return nil
 	}
@@ -90,12 +87,17 @@ func (o *OpenID) Prepare(context.Context) error {
 	}}
 }
 
-// Capabilities implements plugins.CapabilityProvider, with Kinto's text. For a provider that has
-// not answered yet, it returns what the settings contain.
+// Capabilities implements plugins.CapabilityProvider.
 func (o *OpenID) Capabilities() []plugins.Capability {
 	if len(o.providers) == 0 {
 		return nil
 	}
+	return []plugins.Capability{{Name: "openid", Prepare: o.prepare, BodyAt: o.describe, User: userInfo}}
+}
+
+// describe returns the capability, with Kinto's text. For a provider that has not answered yet, it
+// has what the settings contain.
+func (o *OpenID) describe(string) string {
 	b := []byte(`{"description":"OpenID connect support.","url":"http://kinto.readthedocs.io/en/stable/api/1.x/authentication.html","providers":[`)
 	for i, p := range o.providers {
 		m := p.refresh()
@@ -112,15 +114,11 @@ func (o *OpenID) Capabilities() []plugins.Capability {
 		}
 		b = append(b, '}')
 	}
-	return []plugins.Capability{{Name: "openid", Body: string(append(b, `]}`...))}}
+	return string(append(b, `]}`...))
 }
 
-// UserInfo implements plugins.UserInfo. It returns the profile of a user who sent a token, and
-// {} for others.
-func (o *OpenID) UserInfo(ctx context.Context, userID string, _ fsm.Reader) (map[string][]byte, error) {
-	if len(o.providers) == 0 {
-		return nil, nil
-	}
+// userInfo returns the profile of a user who sent a token, and {} for others.
+func userInfo(ctx context.Context, userID string, _ fsm.Reader) (map[string][]byte, error) {
 	profile := []byte("{}")
 	if found, ok := plugins.Recall(ctx, profileKey{userID}); ok {
 		profile, _ = found.([]byte)

@@ -67,11 +67,9 @@ type memoKey struct {
 type profileKey struct{ user string }
 
 var (
-	_ plugins.Authenticator     = (*Policy)(nil)
-	_ plugins.Provisioner       = (*Policy)(nil)
-	_ plugins.SecurityDescriber = (*Policy)(nil)
-	_ plugins.SessionLimiter    = (*Policy)(nil)
-	_ plugins.Challenger        = (*Policy)(nil)
+	_ plugins.Authenticator  = (*Policy)(nil)
+	_ plugins.Provisioner    = (*Policy)(nil)
+	_ plugins.SessionLimiter = (*Policy)(nil)
 )
 
 // Provision reads the parameters of the policy.
@@ -105,12 +103,12 @@ func (p *Policy) SessionLifetime() time.Duration {
 	return time.Duration(p.provider.maxSeconds) * time.Second
 }
 
-// Challenge implements plugins.Challenger.
+// Challenge implements plugins.Authenticator.
 func (p *Policy) Challenge() string {
 	return p.provider.headerType + ` realm="` + p.provider.realm + `"`
 }
 
-// Security implements plugins.SecurityDescriber. The provider is asked where users log in;
+// Security implements plugins.Authenticator. The provider is asked where users log in;
 // while it does not answer, nothing is told.
 func (p *Policy) Security() string {
 	ctx, cancel := context.WithTimeout(p.provider.base, callTimeout)

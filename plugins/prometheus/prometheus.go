@@ -4,6 +4,7 @@
 package prometheus
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -77,11 +78,11 @@ func (p *Prometheus) Provision(_ context.Context, s plugins.Settings) error {
 	if err := p.registry.Register(collectors.NewGoCollector()); err != nil {
 		return err
 	}
-	return p.registry.Register(collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	return cmp.Or(p.checkPrefix(), p.registry.Register(collectors.NewProcessCollector(collectors.ProcessCollectorOpts{})))
 }
 
-// Validate refuses a prefix that cannot begin the name of a metric.
-func (p *Prometheus) Validate() error {
+// checkPrefix refuses a prefix that cannot begin the name of a metric.
+func (p *Prometheus) checkPrefix() error {
 	for i, c := range p.prefix {
 		letter := c >= 'a' && c <= 'z' || c == '_'
 		if !letter && (i == 0 || c < '0' || c > '9') {
@@ -189,7 +190,6 @@ func (p *Prometheus) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
 
 var (
 	_ plugins.Provisioner        = (*Prometheus)(nil)
-	_ plugins.Validator          = (*Prometheus)(nil)
 	_ plugins.Metrics            = (*Prometheus)(nil)
 	_ plugins.CapabilityProvider = (*Prometheus)(nil)
 	_ plugins.RouteProvider      = (*Prometheus)(nil)

@@ -102,9 +102,6 @@ func (m *Metadata) Capabilities() []plugins.Capability {
 // DeclarationKeys implements plugins.DeclarationReader.
 func (m *Metadata) DeclarationKeys(string) []string { return []string{metadataHooks} }
 
-// Early implements plugins.EarlyHook, so that no other hook sees a secret.
-func (m *Metadata) Early() {}
-
 // BeforeCommit checks the webhooks of a bucket or a collection, removes their secrets from its
 // data, and stores them in the row of the object.
 func (m *Metadata) BeforeCommit(_ context.Context, c *plugins.Change) error {
@@ -258,7 +255,6 @@ func (m *Metadata) bring(p fsm.Path, d *definition) (*declared, error) {
 var (
 	_ plugins.Declarer           = (*Metadata)(nil)
 	_ plugins.BeforeCommit       = (*Metadata)(nil)
-	_ plugins.EarlyHook          = (*Metadata)(nil)
 	_ plugins.Provisioner        = (*Metadata)(nil)
 	_ plugins.CapabilityProvider = (*Metadata)(nil)
 	_ io.Closer                  = (*Metadata)(nil)

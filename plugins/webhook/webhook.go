@@ -103,8 +103,12 @@ func (w *Webhook) Provision(_ context.Context, s plugins.Settings) error {
 	// The operator chose the address, so it may be private or loopback, unless the settings say
 	// that only public ones are allowed.
 	guard, err := readGuard(s.Params)
+	if err != nil {
+		return err
+	}
 	w.client = outbound.NewClient(guard)
-	return err
+	w.warnOfUnused()
+	return nil
 }
 
 // readGuard reads the settings public_only and allow_networks. It returns nil if any address is
@@ -127,8 +131,8 @@ func readGuard(params map[string]string) (*outbound.Guard, error) {
 	}
 }
 
-// Validate warns about settings without effect.
-func (w *Webhook) Validate() error {
+// warnOfUnused warns about settings without effect.
+func (w *Webhook) warnOfUnused() {
 	for name := range w.settings.Params {
 		if !slices.Contains(append(plugins.FilterSettings[:], "timeout_seconds", "grouped", "public_only", "allow_networks"), name) {
 			w.log.Warn("unknown setting of a webhook", "setting", name)
@@ -142,7 +146,6 @@ func (w *Webhook) Validate() error {
 			w.log.Warn("unknown resource", "resource", r)
 		}
 	}
-	return nil
 }
 
 // Close closes the idle connections.
@@ -202,6 +205,5 @@ var (
 	_ plugins.Tester        = (*Webhook)(nil)
 	_ plugins.LossNotifier  = (*Webhook)(nil)
 	_ plugins.Provisioner   = (*Webhook)(nil)
-	_ plugins.Validator     = (*Webhook)(nil)
 	_ io.Closer             = (*Webhook)(nil)
 )
