@@ -73,12 +73,7 @@ func (f *adminFlags) load(c *cobra.Command) (*config.Config, error) {
 	if f.data != "" {
 		o.Flags["quinto.data_dir"] = f.data
 	}
-	path, err := settingsFile(&o, f.data != "")
-	if err != nil {
-		return nil, err
-	}
-	o.Path = path
-	return loadChecked(o)
+	return node.LoadSettings(o)
 }
 
 // options returns the options for a node that this process opens itself.

@@ -39,7 +39,7 @@ func siteOf(t *testing.T, n *node.Node) *site { return &site{t: t, program: &pro
 
 func (s *site) set(settings ...string) {
 	s.t.Helper()
-	ini := filepath.Join(s.data, iniName)
+	ini := filepath.Join(s.data, node.SettingsFile)
 	plainINI(s.t, ini)
 	replaced(s.t, ini, "[app:main]\n", "[app:main]\nkinto.includes = kinto_attachment\n"+strings.Join(settings, "\n")+"\n")
 }
@@ -133,7 +133,7 @@ func TestArchiveHasFilesInside(t *testing.T) {
 	fresh.do("0 differ", bucket...).serves(all...)
 
 	old.end(t)
-	plainINI(t, filepath.Join(old.data, iniName)) // stopped, and without the plugin
+	plainINI(t, filepath.Join(old.data, node.SettingsFile)) // stopped, and without the plugin
 	old.do("3 files of 400004 bytes in the archive", "backup", "--to", archive+"3")
 	member, err := (&adminFlags{data: old.data}).load(backupCommand())
 	if err != nil {

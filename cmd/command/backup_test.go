@@ -283,12 +283,12 @@ func TestRestoreOfTheLastState(t *testing.T) {
 	p.end(t)
 	good(t, "backup", "--data", a, "--to", archive) // no process is running
 	for i, dir := range []string{b, c} {
-		ini, err := os.ReadFile(filepath.Join(a, iniName))
+		ini, err := os.ReadFile(filepath.Join(a, node.SettingsFile))
 		if err == nil {
 			err = os.MkdirAll(dir, 0o700)
 		}
 		if err == nil {
-			err = os.WriteFile(filepath.Join(dir, iniName), ini, 0o600)
+			err = os.WriteFile(filepath.Join(dir, node.SettingsFile), ini, 0o600)
 		}
 		if err != nil {
 			t.Fatal(err)

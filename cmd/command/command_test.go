@@ -23,6 +23,7 @@ import (
 	"quinto/api"
 	"quinto/internal/freeport"
 	"quinto/internal/servers"
+	"quinto/node"
 	_ "quinto/plugins/accounts"
 	_ "quinto/plugins/admin"
 	_ "quinto/plugins/attachment"
@@ -93,7 +94,7 @@ func plainINI(t *testing.T, path string) {
 func startProgram(t *testing.T, args ...string) *program {
 	t.Helper()
 	if i := slices.Index(args, "--data"); i >= 0 && !slices.Contains(args, "--ini") && os.Getenv("KINTO_INI") == "" {
-		if path := filepath.Join(args[i+1], iniName); !exists(path) {
+		if path := filepath.Join(args[i+1], node.SettingsFile); !exists(path) {
 			plainINI(t, path)
 		}
 	}
@@ -184,7 +185,7 @@ func TestFirstStartAndRestart(t *testing.T) {
 	}
 	dir := filepath.Join(t.TempDir(), "new", "data")
 	p := startAsGiven(t, "--data", dir, "--port", "0")
-	ini, err := os.ReadFile(filepath.Join(dir, iniName))
+	ini, err := os.ReadFile(filepath.Join(dir, node.SettingsFile))
 	if err != nil || !strings.Contains(string(ini), "userid_hmac_secret") {
 		t.Fatalf("%v: %s", err, ini)
 	}

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"quinto/node"
 )
 
 // request sends a request as user ("name:password", or empty) from the address client (empty: without
@@ -94,7 +96,7 @@ func TestRestoredDataGetsNoFirstSettings(t *testing.T) {
 	}
 	p.end(t)
 	code, _, stderr := run(t, "start", "--data", restored, "--port", "0")
-	if code != ExitUsage || !strings.Contains(stderr, "has data, but no settings") || exists(filepath.Join(restored, iniName)) {
+	if code != ExitUsage || !strings.Contains(stderr, "has data, but no settings") || exists(filepath.Join(restored, node.SettingsFile)) {
 		t.Errorf("exit %d: %s", code, stderr)
 	}
 }

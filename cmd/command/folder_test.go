@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"quinto/node"
 )
 
 // folderState describes each file and folder below dir.
@@ -38,7 +40,7 @@ func folderState(t *testing.T, dir string) map[string]string {
 func TestOlderFolderIsRefusedAndNotTouched(t *testing.T) {
 	t.Parallel()
 	data, other := t.TempDir(), filepath.Join(t.TempDir(), "other")
-	if err := errors.Join(unpack("testdata/older-datadir.tar.gz", data), os.Remove(filepath.Join(data, iniName))); err != nil {
+	if err := errors.Join(unpack("testdata/older-datadir.tar.gz", data), os.Remove(filepath.Join(data, node.SettingsFile))); err != nil {
 		t.Fatal(err) // without its settings, a start would write new ones
 	}
 	before := folderState(t, data)

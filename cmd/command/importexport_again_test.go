@@ -11,6 +11,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"quinto/node"
 )
 
 // readsAll lets an import over HTTP see the tombstones of buckets.
@@ -221,7 +223,7 @@ func TestImportTakesAwayAFileThatTheSourceHasRemoved(t *testing.T) {
 func TestImportWithOverwriteUndoesATrial(t *testing.T) {
 	t.Parallel()
 	s, to := newSite(t).start(), newSite(t)
-	replaced(t, filepath.Join(to.data, iniName), "= kinto_attachment", "= kinto_attachment kinto.plugins.history")
+	replaced(t, filepath.Join(to.data, node.SettingsFile), "= kinto_attachment", "= kinto_attachment kinto.plugins.history")
 	to.start()
 	s.attach("a", "text")
 	to.imports(ExitOK, s.url, nil)

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"quinto/node"
 	"quinto/node/nodetest"
 )
 
@@ -35,7 +36,7 @@ func TestExportAndImportFiles(t *testing.T) {
 	for i := range nodes {
 		text := fmt.Sprint("through ", i)
 		location := s.attach("b", text)
-		good(t, "import", "--from", s.url, "--auth", "alice:secret", "--attachments", "--ini", filepath.Join(dir, iniName), "--data", filepath.Join(dir, fmt.Sprint("data", i)))
+		good(t, "import", "--from", s.url, "--auth", "alice:secret", "--attachments", "--ini", filepath.Join(dir, node.SettingsFile), "--data", filepath.Join(dir, fmt.Sprint("data", i)))
 		if copies, _ := filepath.Glob(fmt.Sprintf("%s/data?/files/??/%x-*", dir, sha256.Sum256([]byte(text)))); len(copies) < 2 {
 			t.Error(copies)
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"quinto/internal/config"
+	"quinto/node"
 )
 
 // initFlags are the flags of Kinto's init, with the backends that quinto has.
@@ -29,7 +30,7 @@ func initCommand() *cobra.Command {
 		RunE: func(c *cobra.Command, _ []string) error { return f.run(c) },
 	}
 	flags := c.Flags()
-	flags.StringVar(&f.ini, "ini", "", "write `FILE` (default $KINTO_INI, otherwise "+kintoINI+")")
+	flags.StringVar(&f.ini, "ini", "", "write `FILE` (default $KINTO_INI, otherwise "+node.KintoFile+")")
 	flags.StringVar(&f.data, "data", "", "keep everything in the folder `DIR` (default \"data\" beside the file)")
 	flags.StringVar(&f.host, "host", "127.0.0.1", "listen on `ADDRESS`")
 	flags.StringVar(&f.backend, "backend", "durable", "`BACKEND` is durable, or memory for a single node that loses all data when its process ends")
@@ -56,9 +57,9 @@ func (f *initFlags) run(c *cobra.Command) error {
 		path = os.Getenv("KINTO_INI")
 	}
 	if path == "" {
-		path = filepath.FromSlash(kintoINI)
+		path = filepath.FromSlash(node.KintoFile)
 	}
-	if err := checkFormat(filepath.Dir(path)); err != nil { // init writes nowhere else
+	if err := node.CheckFormat(filepath.Dir(path)); err != nil { // init writes nowhere else
 		return err
 	}
 	switch err := config.WriteInit(path, o); {

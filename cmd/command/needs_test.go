@@ -9,6 +9,7 @@ import (
 
 	"quinto/api/attach/links"
 	"quinto/fsm"
+	"quinto/node"
 	"quinto/node/nodetest"
 )
 
@@ -78,7 +79,7 @@ func TestNewRecordDoesNotGetTheOldFile(t *testing.T) {
 	s := newSite(t, privateFiles).start()
 	file := s.attach("a", "secret")
 	s.end(t)
-	ini := filepath.Join(s.data, iniName)
+	ini := filepath.Join(s.data, node.SettingsFile)
 	plainINI(t, ini)
 	s.refuses("add kinto_attachment to kinto.includes")
 

@@ -11,10 +11,12 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"quinto/node"
 )
 
 func TestHangupReloadsAndAllLinesAreJSON(t *testing.T) {
-	ini := filepath.Join(t.TempDir(), iniName)
+	ini := filepath.Join(t.TempDir(), node.SettingsFile)
 	write := func(more string) {
 		os.WriteFile(ini, []byte("[server:main]\nport = 0\n[app:main]\nquinto.data_dir = %(here)s\nquinto.log_format = json\ntypo = 1\n"+more), 0o600)
 	}

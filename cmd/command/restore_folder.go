@@ -17,7 +17,7 @@ import (
 var errNotEmptyFolder = errors.New("is not empty: an archive can only be restored into a new cluster")
 
 // mayStay are the files that an empty data folder can have.
-var mayStay = []string{iniName, node.NameFile, node.AuditFolder, "lost+found"}
+var mayStay = []string{node.SettingsFile, node.NameFile, node.AuditFolder, "lost+found"}
 
 // intoFolder prepares the empty folder dir, or one that an interrupted restore has left, and calls
 // fill to create a new cluster in it. After an error the folder is as empty as before.

@@ -6,13 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"log/slog"
-	"maps"
 	"net"
 	"os"
 	"os/signal"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"syscall"
@@ -21,18 +18,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"quinto/api"
-	"quinto/cluster/membership"
 	"quinto/internal/config"
 	"quinto/internal/logging"
 	"quinto/node"
 	"quinto/plugins"
 )
-
-// iniName is the settings file that the first start writes to the data folder.
-const iniName = "quinto.ini"
-
-// kintoINI is the file from which Kinto's commands read their settings.
-const kintoINI = "config/kinto.ini"
 
 type startFlags struct {
 	ini, data, http, cluster, gossip, name string
@@ -48,8 +38,8 @@ func startCommand() *cobra.Command {
 		Use:   "start",
 		Short: "Run a node",
 		Long: "Run a node. Without --join and --expect, it is a single node with a cluster of its own.\n\n" +
-			"Settings come from --ini, or $KINTO_INI, or " + iniName + " in the data folder, or, if you give no\n" +
-			"--data, from " + kintoINI + ". If there is none, the first start writes " + iniName + " to the data\n" +
+			"Settings come from --ini, or $KINTO_INI, or " + node.SettingsFile + " in the data folder, or, if you give no\n" +
+			"--data, from " + node.KintoFile + ". If there is none, the first start writes " + node.SettingsFile + " to the data\n" +
 			"folder: one for trying quinto out if only this machine can reach the node, and otherwise one in\n" +
 			"which only the administrator creates accounts.\n\n" +
 			"Flags override the environment, and the environment overrides the file.",
@@ -114,7 +104,7 @@ func (f *startFlags) run(ctx context.Context, given func(string) bool, environ [
 		return err
 	}
 	known := plugins.Registered()
-	c, first, err := loadConfig(config.Options{Path: f.ini, Environ: environ, Flags: settings,
+	c, first, err := node.LoadOrWriteSettings(config.Options{Path: f.ini, Environ: environ, Flags: settings,
 		Policies: known.Policies(), Plugins: known.Plugins(), Effective: known.SettingPatterns()})
 	if err != nil {
 		return err
@@ -220,97 +210,3 @@ func serve(ctx context.Context, n *node.Node, ready func()) error {
 
 // closeLimit limits the time for closing a node that has failed.
 const closeLimit = 30 * time.Second
-
-// settingsFile finds the settings file in the same way for every command: --ini, then $KINTO_INI,
-// then the file in the data folder, then config/kinto.ini, Kinto's place, but that only if no data
-// folder was given. It returns "" if there is none. If the file is in the data folder, settingsFile
-// also sets the data folder in o.Flags.
-func settingsFile(o *config.Options, dataGiven bool) (string, error) {
-	if o.Path != "" {
-		return o.Path, nil
-	}
-	// Of all settings only the data folder: others may need those in the file.
-	folder := config.Options{Flags: map[string]string{}}
-	if dir, ok := o.Flags["quinto.data_dir"]; ok {
-		folder.Flags["quinto.data_dir"] = dir
-	}
-	for _, pair := range o.Environ {
-		if path, ok := strings.CutPrefix(pair, "KINTO_INI="); ok && path != "" {
-			return path, nil
-		}
-		if strings.HasPrefix(pair, "QUINTO_DATA_DIR=") || strings.HasPrefix(pair, "KINTO_QUINTO_DATA_DIR=") {
-			dataGiven, folder.Environ = true, append(folder.Environ, pair)
-		}
-	}
-	c, err := config.Load(folder) // to find the data folder
-	if err != nil {
-		return "", err
-	}
-	path := filepath.Join(c.Cluster.DataDir, iniName)
-	_, err = os.Stat(path)
-	switch {
-	case err == nil:
-		// The file may name another data folder, but only this one was searched.
-		flags := map[string]string{"quinto.data_dir": c.Cluster.DataDir}
-		maps.Copy(flags, o.Flags)
-		o.Flags = flags
-		return path, nil
-	case !errors.Is(err, fs.ErrNotExist):
-		return "", fmt.Errorf("data folder: %w", err)
-	}
-	if _, err := os.Stat(kintoINI); err == nil && !dataGiven {
-		return kintoINI, nil
-	}
-	return "", nil
-}
-
-// loadChecked loads the settings, and refuses a data folder of another format. Every command that
-// reads settings begins with it, so that nothing is written to such a folder.
-func loadChecked(o config.Options) (*config.Config, error) {
-	c, err := config.Load(o)
-	if err != nil || c.Memory {
-		return c, err
-	}
-	if err := checkFormat(c.Cluster.DataDir); err != nil {
-		return nil, err
-	}
-	return c, nil
-}
-
-// checkFormat returns an error if the file `node` in dir is of another format.
-func checkFormat(dir string) error {
-	if _, err := membership.NameOf(dir); errors.Is(err, membership.ErrFormat) {
-		return err
-	}
-	return nil
-}
-
-// loadConfig loads the file that settingsFile finds. If there is none, this is a first start, and
-// it writes one to the data folder, unless that has data.
-func loadConfig(o config.Options) (c *config.Config, first bool, err error) {
-	_, dataGiven := o.Flags["quinto.data_dir"]
-	if o.Path, err = settingsFile(&o, dataGiven); err != nil {
-		return nil, false, err
-	}
-	if c, err = loadChecked(o); err != nil || o.Path != "" {
-		return c, false, err
-	}
-	if !c.Cluster.Alone() && c.Auth.UserIDSecret == "" {
-		return nil, false, errors.New("--join and --expect need --ini: the settings of all nodes must have the same secrets, " +
-			"or a user has a different id on each node (`quinto start --data DIR` alone writes a file that you can copy)")
-	}
-	path := filepath.Join(c.Cluster.DataDir, iniName)
-	// New settings would give the rights of account:admin to whoever has that name in the data.
-	if name, _ := membership.NameOf(c.Cluster.DataDir); name != "" {
-		return nil, false, fmt.Errorf("%q has data, but no settings: name the old ones with --ini, or copy them to %s. If they are lost, "+
-			"write new ones with `quinto init --ini %[2]s`, and check who has the accounts that these give rights to", c.Cluster.DataDir, path)
-	}
-	if err := config.WriteDefault(path, c.Reachable() == ""); err != nil {
-		return nil, false, fmt.Errorf("data folder %q: %w", c.Cluster.DataDir, err)
-	}
-	if o.Path, err = settingsFile(&o, true); err != nil {
-		return nil, false, err
-	}
-	c, err = config.Load(o)
-	return c, true, err
-}
