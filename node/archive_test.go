@@ -25,7 +25,7 @@ func alone(t *testing.T, place string) *Node {
 	if err != nil {
 		t.Fatal(err)
 	}
-	n, err := Open(t.Context(), Options{Config: c})
+	n, err := Setup{Config: c}.Open(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -190,7 +190,7 @@ func commandEvent(ctx context.Context, name string, by caller) audit.Event {
 }
 
 // Audit records a command that has changed the data folder of a stopped node without opening it.
-func Audit(ctx context.Context, o Options, name, object string) (err error) {
+func Audit(ctx context.Context, o Setup, name, object string) (err error) {
 	n := newNode(o)
 	if n.name, err = NameOf(n.config); err == nil {
 		err = n.openAudit()

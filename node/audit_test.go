@@ -45,8 +45,8 @@ type audited struct {
 
 func openAudited(t *testing.T, count int, ini string) *audited {
 	a := &audited{t: t, dir: t.TempDir(), log: new(lines)}
-	a.nodes = nodetest.Open(t, nodetest.Options{Nodes: count, Dir: a.dir, INI: auditedINI + ini, Stderr: io.Discard,
-		Logger: logging.New(a.log, logging.Options{Level: slog.LevelWarn})})
+	a.nodes = nodetest.Start(t, nodetest.Nodes(count), nodetest.Dir(a.dir), nodetest.INI(auditedINI+ini), nodetest.RequestLog(io.Discard),
+		nodetest.Logger(logging.New(a.log, logging.Options{Level: slog.LevelWarn}))).Nodes
 	for _, name := range []string{"op", "ann"} {
 		a.as(0, "", 201, "PUT", "/accounts/"+name, `{"data": {"password": "secret"}}`, nil)
 	}

@@ -322,7 +322,7 @@ func (w *traces) gone(t *testing.T, dir string) {
 func TestErasureLeavesNoWordInFeedsFolderOrBackup(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	n := nodetest.Open(t, nodetest.Options{Dir: dir, INI: erasureINI})[0]
+	n := nodetest.Start(t, nodetest.Dir(dir), nodetest.INI(erasureINI)).Nodes[0]
 	dir = filepath.Join(dir, "data0")
 	w := leaveTraces(t, n)
 	entry := fmt.Sprintf(`{"action":"create","uri":"%s/records/gone","resource_name":"record","target":{"data":{"id":"gone","last_modified":5,"text":%q},"permissions":{"write":["account:ann"]}}}`,
@@ -350,7 +350,7 @@ func TestErasureLeavesNoWordInFeedsFolderOrBackup(t *testing.T) {
 func TestErasureHoldsOnThreeNodesAcrossAFailover(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	c := nodetest.OpenCluster(t, nodetest.Options{Nodes: 3, Dir: dir, INI: erasureINI})
+	c := nodetest.Start(t, nodetest.Nodes(3), nodetest.Dir(dir), nodetest.INI(erasureINI))
 	folder := func(i int) string { return filepath.Join(dir, fmt.Sprint("data", i)) }
 	w := leaveTraces(t, c.Nodes[0])
 	for i := range c.Nodes {
@@ -404,7 +404,7 @@ func TestNobodyCanRefuseAnErasureOrGetsItsDataLater(t *testing.T) {
 			ini += "kinto.event_listeners." + name + "." + line + "\n"
 		}
 	}
-	n, m := nodetest.Open(t, nodetest.Options{INI: ini})[0], marks{}
+	n, m := nodetest.Start(t, nodetest.INI(ini)).Nodes[0], marks{}
 	ann, eve := signUp(t, n, "ann", ""), signUp(t, n, "eve", "")
 	eve.must("PUT /buckets/town", "")
 	eve.must("PUT "+forum, `{"permissions":{"record:create":["system.Authenticated"]}}`)
@@ -439,7 +439,7 @@ func TestNobodyCanRefuseAnErasureOrGetsItsDataLater(t *testing.T) {
 func TestExportHasNoPrivateRows(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	n, m := nodetest.Open(t, nodetest.Options{Dir: dir, INI: erasureINI})[0], marks{}
+	n, m := nodetest.Start(t, nodetest.Dir(dir), nodetest.INI(erasureINI)).Nodes[0], marks{}
 	bob := signUp(t, n, "bob", "")
 	bob.must("PUT /buckets/town", m.text(stays))
 	var ops []fsm.Op
@@ -463,7 +463,7 @@ func TestExportHasNoPrivateRows(t *testing.T) {
 // A stranger names her in more than one request can change, in a bucket that is full.
 func TestErasureInStepsPassesAFullQuotaAndTakesTheAccountLast(t *testing.T) {
 	t.Parallel()
-	n := nodetest.Open(t, nodetest.Options{INI: erasureINI + "quinto.quota_user_items = 4\nkinto.user-data_delete_principals = account:ann\n"})[0]
+	n := nodetest.Start(t, nodetest.INI(erasureINI+"quinto.quota_user_items = 4\nkinto.user-data_delete_principals = account:ann\n")).Nodes[0]
 	ann, eve := signUp(t, n, "ann", ""), signUp(t, n, "eve", "")
 	eve.must("PUT /buckets/town", "")
 	eve.must("PUT "+forum, "")

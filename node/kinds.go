@@ -66,7 +66,7 @@ func (n *Node) withGrants(kinds []*kinds.Kind) *config.Config {
 
 // Kinds returns the rows of the table of resources for a node with these settings.
 func Kinds(ctx context.Context, c *config.Config) ([]*kinds.Kind, error) {
-	n := newNode(Options{Config: c})
+	n := newNode(Setup{Config: c})
 	if err := n.loadPlugins(ctx); err != nil {
 		return nil, errors.Join(err, n.closePlugins())
 	}

@@ -127,8 +127,8 @@ func TestWatchedCluster(t *testing.T) {
 	var got spans
 	server := httptest.NewServer(&got)
 	t.Cleanup(server.Close)
-	nodes := nodetest.Open(t, nodetest.Options{Nodes: 3, INI: watchedINI + "includes = kinto.plugins.prometheus\n" +
-		"quinto.backup_to = %(here)s/archives\nquinto.traces_one_in = 0\nquinto.traces_url = " + server.URL})
+	nodes := nodetest.Start(t, nodetest.Nodes(3), nodetest.INI(watchedINI+"includes = kinto.plugins.prometheus\n"+
+		"quinto.backup_to = %(here)s/archives\nquinto.traces_one_in = 0\nquinto.traces_url = "+server.URL)).Nodes
 	for i, n := range nodes {
 		ask(t, n, 404, "GET", "/__metrics__", "", nil)
 		ask(t, n, 201, "POST", "/buckets", "{}", nil, "Quinto-Trace", strings.ReplaceAll(parent, "a", "b"))

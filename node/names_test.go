@@ -36,13 +36,13 @@ func newPerson(t *testing.T, n *node.Node, name string) *person {
 func town(t *testing.T, more string) (ann, bob, eve *person, data string) {
 	t.Helper()
 	dir := t.TempDir()
-	n := nodetest.Open(t, nodetest.Options{Dir: dir, INI: `[app:main]
+	n := nodetest.Start(t, nodetest.Dir(dir), nodetest.INI(`[app:main]
 kinto.userid_hmac_secret = a
 kinto.default_bucket_hmac_secret = b
 kinto.includes = kinto.plugins.default_bucket
 kinto.bucket_create_principals = system.Authenticated
 multiauth.policies = basicauth
-` + more})[0]
+`+more)).Nodes[0]
 	return newPerson(t, n, "ann"), newPerson(t, n, "bob"), newPerson(t, n, "eve"), filepath.Join(dir, "data0")
 }
 

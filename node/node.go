@@ -1,6 +1,3 @@
-// Package node is the running node: it opens all parts, connects them, and closes them in order.
-// Commands talk to a running node through a socket in its data folder
-// (docs/adr/0010-admin-channel.md).
 package node
 
 import (
@@ -37,8 +34,9 @@ import (
 	"quinto/plugins/dispatch"
 )
 
-// Options are the options of Open.
-type Options struct {
+// Setup describes a node whose settings are already loaded. It is for the command line and the
+// simulation: other programs call Open.
+type Setup struct {
 	Config *config.Config
 	// Version is the version of the program, for the hello view and archives.
 	Version api.Version
@@ -90,11 +88,14 @@ type Node struct {
 	archive    *archiver  // nil unless the log is archived
 	needs      needState
 	chores     []*chore // of erasures
+	clients    clients
 
 	failed    chan struct{}
 	failOnce  sync.Once
 	err       error // set before failed is closed
 	stopped   chan struct{}
+	done      chan struct{} // closed by finish
+	finish    func()
 	wg        sync.WaitGroup
 	closeOnce sync.Once
 	closeErr  error
@@ -102,7 +103,7 @@ type Node struct {
 
 // Open opens a node and starts to serve. After an error, nothing is left open. The error is
 // about a setting, a port or a folder. ctx only limits the start.
-func Open(ctx context.Context, o Options) (*Node, error) {
+func (o Setup) Open(ctx context.Context) (*Node, error) {
 	n := newNode(o)
 	if err := n.open(ctx, o); err != nil {
 		if n.listener != nil {
@@ -133,7 +134,7 @@ func Open(ctx context.Context, o Options) (*Node, error) {
 	return n, nil
 }
 
-func newNode(o Options) *Node {
+func newNode(o Setup) *Node {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
@@ -144,8 +145,10 @@ func newNode(o Options) *Node {
 		o.Simulation = &noSimulation
 	}
 	log, recent := keepLog(o.Logger)
+	done := make(chan struct{})
 	return &Node{config: o.Config, below: o.Simulation, version: o.Version, known: o.Plugins, stderr: o.Stderr,
-		log: log, logLevel: o.LogLevel, recent: recent, failed: make(chan struct{}), stopped: make(chan struct{})}
+		log: log, logLevel: o.LogLevel, recent: recent, failed: make(chan struct{}), stopped: make(chan struct{}),
+		done: done, finish: sync.OnceFunc(func() { close(done) })}
 }
 
 // listen opens the HTTP port. The server's origins need its number.
@@ -161,7 +164,7 @@ func (n *Node) listen() (err error) {
 	return nil
 }
 
-func (n *Node) open(ctx context.Context, o Options) error {
+func (n *Node) open(ctx context.Context, o Setup) error {
 	c := n.config
 	err := n.listen() // first, because it is the most frequent problem, and easy to close again
 	if err != nil {
@@ -311,19 +314,29 @@ func (n *Node) fail(err error) {
 	n.failOnce.Do(func() {
 		n.err = err
 		close(n.failed)
+		n.finish()
 	})
 }
 
-// Failed returns a channel that is closed when the node has failed for good. Err says why.
-func (n *Node) Failed() <-chan struct{} { return n.failed }
+// Done returns a channel that is closed when the node no longer serves: it has failed for good, or
+// Close has ended. A node that has failed must still be closed.
+func (n *Node) Done() <-chan struct{} { return n.done }
 
-// Err returns why the node failed. Call it only after Failed is closed.
-func (n *Node) Err() error { return n.err }
+// Err returns why the node has failed, or nil if it has not.
+func (n *Node) Err() error {
+	select {
+	case <-n.failed:
+		return n.err
+	default:
+		return nil
+	}
+}
 
 // Name returns the node's name in the cluster.
 func (n *Node) Name() string { return n.name }
 
-// URL returns the root of the API for clients on this machine.
+// URL returns the root of the API for clients on this machine, such as
+// "http://127.0.0.1:8888/v1/".
 func (n *Node) URL() string {
 	if domains := n.config.HTTP.ACME.Domains; len(domains) > 0 { // the certificate fits no other name
 		_, port, _ := net.SplitHostPort(n.listener.Addr().String())
@@ -343,6 +356,7 @@ func (n *Node) WaitReady(ctx context.Context) error { return n.cluster.WaitReady
 // configured time, and releases the port and the folder. It may be called more than once.
 func (n *Node) Close() error {
 	n.closeOnce.Do(func() { n.closeErr = n.close() })
+	n.finish()
 	return n.closeErr
 }
 

@@ -27,7 +27,7 @@ var ErrSeveral = errors.New("one of several")
 // port, does not look for other nodes, and delivers nothing. An empty folder becomes a cluster
 // of one node, as with `quinto start`. There is an error if another process serves the folder,
 // and ErrSeveral if the cluster has several members, because a write then needs the others.
-func OpenAlone(ctx context.Context, o Options) (Conn, error) {
+func OpenAlone(ctx context.Context, o Setup) (Conn, error) {
 	n := newNode(o)
 	mayFound := n.config.Cluster.Alone()
 	n.isolate()
@@ -98,7 +98,7 @@ func (n *Node) startAlone(ctx context.Context) error {
 }
 
 // OpenDisk opens the store of a stopped member of a cluster with several nodes, only to read it.
-func OpenDisk(o Options) (Conn, error) {
+func OpenDisk(o Setup) (Conn, error) {
 	n := newNode(o)
 	var err error
 	if n.name, err = NameOf(n.config); err == nil {
@@ -121,7 +121,7 @@ type Recovery struct {
 
 // Recover examines the node of a data folder that no process serves. With yes, it makes the node
 // the only member of its cluster.
-func Recover(ctx context.Context, o Options, yes bool) (r Recovery, err error) {
+func Recover(ctx context.Context, o Setup, yes bool) (r Recovery, err error) {
 	r.Removed = []string{}
 	n := newNode(o)
 	dir := n.config.Cluster.DataDir

@@ -42,7 +42,7 @@ func (l *lines) count(part string) int {
 func operated(t *testing.T, count int, log io.Writer) []*node.Node {
 	t.Helper()
 	dir := t.TempDir()
-	return nodetest.Open(t, nodetest.Options{Nodes: count, Dir: dir, Logger: logging.New(log, logging.Options{Level: slog.LevelInfo}), INI: `[app:main]
+	return nodetest.Start(t, nodetest.Nodes(count), nodetest.Dir(dir), nodetest.Logger(logging.New(log, logging.Options{Level: slog.LevelInfo})), nodetest.INI(`[app:main]
 kinto.userid_hmac_secret = a
 kinto.includes = kinto.plugins.accounts
 kinto.account_create_principals = system.Everyone
@@ -50,7 +50,7 @@ quinto.accounts_as_kinto = true
 multiauth.policies = account
 multiauth.policy.account.use = kinto.plugins.accounts.AccountsPolicy
 quinto.cluster_principals = account:op
-quinto.backup_to = ` + filepath.Join(dir, "archives") + "\n"})
+quinto.backup_to = `+filepath.Join(dir, "archives")+"\n")).Nodes
 }
 
 // ask sends a request to a node, and fails unless the answer has the status. v gets the body.

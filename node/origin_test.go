@@ -40,8 +40,8 @@ func TestAdminPageAndApplicationShareNoOrigin(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(app, "index.html"), []byte("the application"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	n := nodetest.Open(t, nodetest.Options{INI: "[app:main]\nkinto.includes = kinto.plugins.admin\nkinto.http_scheme = https\n" +
-		"kinto.http_host = app.example.com\nquinto.admin_host = admin.example.com\nquinto.app_dir = " + app})[0]
+	n := nodetest.Start(t, nodetest.INI("[app:main]\nkinto.includes = kinto.plugins.admin\nkinto.http_scheme = https\n"+
+		"kinto.http_host = app.example.com\nquinto.admin_host = admin.example.com\nquinto.app_dir = "+app)).Nodes[0]
 	for host, admin := range map[string]bool{"app.example.com": false, "127.0.0.1:8888": false, "localhost": false, "admin.example.com:8443": false,
 		"admin.example.com": true, "Admin.Example.com:443": true, "admin.localhost:1": true} {
 		for _, path := range []string{"/v1/admin/", "/v1/%61dmin/", "/v1/admin/index.html"} {
@@ -59,7 +59,7 @@ func TestAdminPageAndApplicationShareNoOrigin(t *testing.T) {
 
 // A stranger's name that leads to 127.0.0.1 would give his page the origin of the server.
 func TestTrialKnowsOnlyLocalNames(t *testing.T) {
-	n := nodetest.Open(t, nodetest.Options{INI: "[app:main]\nquinto.accounts_on_first_use = true\n"})[0]
+	n := nodetest.Start(t, nodetest.INI("[app:main]\nquinto.accounts_on_first_use = true\n")).Nodes[0]
 	for host, want := range map[string]int{"evil.example.net:8888": 421, "localhost.example.net": 421, "localhost:5173": 200, "[::1]:1": 200, "10.0.2.2": 200} {
 		if status, _ := browse(t, n, host, "/v1/"); status != want {
 			t.Errorf("%s: %d, want %d", host, status, want)
@@ -69,7 +69,7 @@ func TestTrialKnowsOnlyLocalNames(t *testing.T) {
 
 func TestOnlyAdministratorsSeeTheSettingsFile(t *testing.T) {
 	for admins, shown := range map[string]bool{"system.Authenticated": true, "account:other": false} {
-		n := nodetest.Open(t, nodetest.Options{INI: "[app:main]\nmultiauth.policies = basicauth\nquinto.admin_principals = " + admins})[0]
+		n := nodetest.Start(t, nodetest.INI("[app:main]\nmultiauth.policies = basicauth\nquinto.admin_principals = "+admins)).Nodes[0]
 		var user, nobody struct{ Config json.RawMessage }
 		ask(t, n, 200, "GET", "/", "", &user)
 		ask(t, n, 200, "GET", "/", "", &nobody, "Authorization", "")

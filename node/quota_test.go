@@ -28,9 +28,9 @@ type spender struct {
 
 func newSpender(t *testing.T, quota string) spender {
 	t.Parallel()
-	n := nodetest.Open(t, nodetest.Options{INI: fmt.Sprintf("[app:main]\nincludes = kinto.plugins.history kinto.plugins.accounts kinto.plugins.default_bucket\n"+
+	n := nodetest.Start(t, nodetest.INI(fmt.Sprintf("[app:main]\nincludes = kinto.plugins.history kinto.plugins.accounts kinto.plugins.default_bucket\n"+
 		"multiauth.policies = account basicauth\nmultiauth.policy.account.use = kinto.plugins.accounts.AccountsPolicy\nuserid_hmac_secret = s\n"+
-		"account_create_principals = system.Everyone\nquinto.quota_%s_bytes = %d\n", quota, quotaBytes)})[0]
+		"account_create_principals = system.Everyone\nquinto.quota_%s_bytes = %d\n", quota, quotaBytes))).Nodes[0]
 	s := spender{t, strings.TrimSuffix(n.URL(), "/")}
 	s.want(201, "PUT /buckets/b", "")
 	s.want(201, "PUT /buckets/b/collections/c", "")

@@ -37,7 +37,7 @@ func hookINI(name, use, url string) string {
 // the changes, or of the error.
 func reloading(t *testing.T, settings string) (n *node.Node, reload func(settings, want string)) {
 	dir := t.TempDir()
-	n = nodetest.Open(t, nodetest.Options{Dir: dir, INI: watchedINI + settings})[0]
+	n = nodetest.Start(t, nodetest.Dir(dir), nodetest.INI(watchedINI+settings)).Nodes[0]
 	return n, func(settings, want string) {
 		t.Helper()
 		if err := os.WriteFile(filepath.Join(dir, "quinto.ini"), []byte(watchedINI+settings), 0o600); err != nil {

@@ -103,7 +103,7 @@ func LoadOrWriteSettings(o config.Options) (c *config.Config, first bool, err er
 		return nil, false, fmt.Errorf("%q has data, but no settings: name the old ones with --ini, or copy them to %s. If they are lost, "+
 			"write new ones with `quinto init --ini %[2]s`, and check who has the accounts that these give rights to", c.Cluster.DataDir, path)
 	}
-	if err := config.WriteDefault(path, c.Reachable() == ""); err != nil {
+	if err := c.WriteFirst(path); err != nil {
 		return nil, false, fmt.Errorf("data folder %q: %w", c.Cluster.DataDir, err)
 	}
 	c, err = LoadSettings(o)

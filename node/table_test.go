@@ -71,7 +71,7 @@ func (journal) Routes() []plugins.Route {
 func TestTablesOfAStranger(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	n := nodetest.Open(t, nodetest.Options{Dir: dir, INI: strings.Replace(erasureINI, "quinto.people", "example.journal", 1)})[0]
+	n := nodetest.Start(t, nodetest.Dir(dir), nodetest.INI(strings.Replace(erasureINI, "quinto.people", "example.journal", 1))).Nodes[0]
 	anybody, users := user{t, n, ""}, map[string]user{}
 	for _, name := range []string{"erased", "deleted", "listed", "staying"} {
 		users[name] = signUp(t, n, name, "")

@@ -132,12 +132,12 @@ func (n *Node) settings(name, use string) plugins.Settings {
 }
 
 // PluginSettings returns what a module gets from a node with these options. It is for commands.
-func PluginSettings(o Options, module string) plugins.Settings {
+func PluginSettings(o Setup, module string) plugins.Settings {
 	return newNode(o).settings(module, module)
 }
 
 // requestLog returns the log of requests according to the settings, or nil.
-func requestLog(o *Options) *api.RequestLog {
+func requestLog(o *Setup) *api.RequestLog {
 	to := o.Stderr
 	if o.Config.Logging.Stdout {
 		to = o.Stdout

@@ -42,11 +42,11 @@ type site struct {
 func open(t *testing.T, nodes int, settings ...string) *site {
 	t.Helper()
 	s := &site{T: t, dir: t.TempDir()}
-	s.nodes = nodetest.Open(t, nodetest.Options{Nodes: nodes, Dir: s.dir, INI: `[app:main]
+	s.nodes = nodetest.Start(t, nodetest.Nodes(nodes), nodetest.Dir(s.dir), nodetest.INI(`[app:main]
 kinto.includes = kinto_attachment kinto.plugins.default_bucket
 kinto.userid_hmac_secret = a secret of the tests
 kinto.multiauth.policies = basicauth
-` + strings.Join(settings, "\n")})
+`+strings.Join(settings, "\n"))).Nodes
 	t.Cleanup(http.DefaultClient.CloseIdleConnections)
 	s.do("PUT", "buckets/b", "").want(201)
 	s.do("PUT", "buckets/b/collections/c", "").want(201)

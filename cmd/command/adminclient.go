@@ -76,10 +76,10 @@ func (f *adminFlags) load(c *cobra.Command) (*config.Config, error) {
 	return node.LoadSettings(o)
 }
 
-// options returns the options for a node that this process opens itself.
-func (f *adminFlags) options(c *config.Config) node.Options {
+// setup describes a node that this process opens itself.
+func (f *adminFlags) setup(c *config.Config) node.Setup {
 	log := logging.New(f.stderr, logging.Options{Name: "quinto", Level: logging.Level(logLevel(f.quiet, f.verbose))})
-	return node.Options{Config: c, Version: api.BuildVersion(Release), Logger: log, Stderr: f.stderr}
+	return node.Setup{Config: c, Version: api.BuildVersion(Release), Logger: log, Stderr: f.stderr}
 }
 
 // call sends one request to the node: in is encoded as JSON, and the answer is decoded into out,
@@ -111,7 +111,7 @@ func (f *adminFlags) connect(ctx context.Context, c *config.Config) (node.Conn, 
 		if _, err := os.Stat(filepath.Join(c.Cluster.DataDir, node.StoreFolder)); f.existing && errors.Is(err, fs.ErrNotExist) {
 			return nil, failure{fmt.Errorf("data folder %q does not belong to a node", c.Cluster.DataDir)}
 		}
-		conn, err = node.OpenAlone(ctx, f.options(c))
+		conn, err = node.OpenAlone(ctx, f.setup(c))
 	}
 	if err != nil {
 		return nil, failure{err}

@@ -69,7 +69,7 @@ func (f *backupFlags) run(ctx context.Context, c *cobra.Command, settings *confi
 	conn, err := f.connect(ctx, settings)
 	if errors.Is(err, node.ErrSeveral) {
 		fmt.Fprintln(f.stderr, "quinto: no process uses the data folder: the archive will have what is on its disk, which may lack acknowledged writes")
-		if conn, err = node.OpenDisk(f.options(settings)); err != nil {
+		if conn, err = node.OpenDisk(f.setup(settings)); err != nil {
 			err = failure{err}
 		}
 	}

@@ -139,7 +139,7 @@ func TestArchiveHasFilesInside(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	conn, err := node.OpenDisk(node.Options{Config: member}) // as for one of several
+	conn, err := node.OpenDisk(node.Setup{Config: member}) // as for one of several
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -249,7 +249,7 @@ func TestFilesInS3(t *testing.T) {
 	s.serves(location, long).do("0 missing, 0 lost", "attachments", "check").do("1 files", "backup", "--to", place+"/back")
 	newSite(t, settings[0]).do("all 1 files", "restore", "--from", place+"/back").start().serves(location, long)
 
-	nodes := nodetest.Open(t, nodetest.Options{Nodes: 3, INI: threeINI + strings.Join(settings, "\n")})
+	nodes := nodetest.Start(t, nodetest.Nodes(3), nodetest.INI(threeINI+strings.Join(settings, "\n"))).Nodes
 	for i, n := range nodes {
 		siteOf(t, nodes[(i+1)%3]).serves(siteOf(t, n).attach("a", long), long)
 		if status, body := send(t, "GET", n.URL()+"__heartbeat__", ""); status != 200 {

@@ -32,7 +32,7 @@ func TestExportAndImportFiles(t *testing.T) {
 	to.do("\n3 written", with...).do("\n0 written", with...).serves(kept, "kept", now, "now", orphan, "of another collection with this name")
 
 	// From a running server, through each node of three: a majority has the file when the command ends.
-	nodes := nodetest.Open(t, nodetest.Options{Nodes: 3, Dir: dir, INI: threeINI})
+	nodes := nodetest.Start(t, nodetest.Nodes(3), nodetest.Dir(dir), nodetest.INI(threeINI)).Nodes
 	for i := range nodes {
 		text := fmt.Sprint("through ", i)
 		location := s.attach("b", text)

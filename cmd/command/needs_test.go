@@ -61,7 +61,7 @@ func TestMemberWithPublicSettingsStopsBeforeItVotes(t *testing.T) {
 
 func TestNodeWithPublicSettingsKeepsFilesPrivate(t *testing.T) {
 	t.Parallel()
-	n := nodetest.Open(t, nodetest.Options{INI: threeINI})[0]
+	n := nodetest.Start(t, nodetest.INI(threeINI)).Nodes[0]
 	s := siteOf(t, n)
 	file := s.attach("a", "secret")
 	s.givesAStranger(file, http.StatusOK)

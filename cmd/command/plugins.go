@@ -38,7 +38,7 @@ func pluginCommand(module string, command plugins.Command) *cobra.Command {
 				}
 			}
 			if command.Prepare != nil {
-				in := plugins.Invocation{Flags: args, Settings: node.PluginSettings(f.options(settings), module),
+				in := plugins.Invocation{Flags: args, Settings: node.PluginSettings(f.setup(settings), module),
 					Stdin: c.InOrStdin(), Stdout: c.OutOrStdout(), Stderr: c.ErrOrStderr()}
 				if f.quiet {
 					in.Stdout = io.Discard

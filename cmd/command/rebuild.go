@@ -38,7 +38,7 @@ func rebuildCommand() *cobra.Command {
 			defer r.client.CloseIdleConnections()
 			name, err := r.rebuild(c.Context(), settings)
 			if err == nil {
-				err = node.Audit(c.Context(), f.options(settings), "rebuild", name)
+				err = node.Audit(c.Context(), f.setup(settings), "rebuild", name)
 			}
 			if err != nil {
 				return failure{err}

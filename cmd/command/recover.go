@@ -24,7 +24,7 @@ func recoverCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			r, err := node.Recover(c.Context(), f.options(settings), yes)
+			r, err := node.Recover(c.Context(), f.setup(settings), yes)
 			if err != nil {
 				return failure{err}
 			}

@@ -118,7 +118,7 @@ func (f *restoreFlags) run(ctx context.Context, c *cobra.Command, settings *conf
 		if done, err = f.found(ctx, settings, in); err != nil {
 			return failure{fmt.Errorf("%s: %w", name, err)}
 		}
-		return node.Audit(ctx, f.options(settings), "restore", name)
+		return node.Audit(ctx, f.setup(settings), "restore", name)
 	})
 	if err != nil {
 		return err

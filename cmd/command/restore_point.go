@@ -67,7 +67,7 @@ func (f *restoreFlags) toPoint(ctx context.Context, c *cobra.Command, settings *
 		if f.dry {
 			return nil
 		}
-		return node.Audit(ctx, f.options(settings), "restore", h.name+" to "+f.to)
+		return node.Audit(ctx, f.setup(settings), "restore", h.name+" to "+f.to)
 	}
 	if f.dry {
 		err = fill()

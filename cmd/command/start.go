@@ -10,6 +10,7 @@ import (
 	"net"
 	"os"
 	"os/signal"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -122,8 +123,8 @@ func (f *startFlags) run(ctx context.Context, given func(string) bool, environ [
 	level := new(slog.LevelVar)
 	level.Set(logging.Level(c.LogLevel))
 	tuneCollector()
-	n, err := node.Open(ctx, node.Options{Config: c, Version: api.BuildVersion(Release), Stdout: stdout, Stderr: stderr,
-		Logger: notes.logger(level), LogLevel: level})
+	n, err := node.Setup{Config: c, Version: api.BuildVersion(Release), Stdout: stdout, Stderr: stderr,
+		Logger: notes.logger(level), LogLevel: level}.Open(ctx)
 	if err != nil {
 		return err
 	}
@@ -139,7 +140,9 @@ func (f *startFlags) run(ctx context.Context, given func(string) bool, environ [
 		if !first || notes.json.Load() {
 			return
 		}
-		fmt.Fprintf(notes, "quinto: for a link that signs you in as administrator, run: %s admin --data %s\n", os.Args[0], c.Cluster.DataDir)
+		if slices.Contains(known.Names(), node.AdminModule) && slices.Contains(c.Includes, node.AdminModule) {
+			fmt.Fprintf(notes, "quinto: for a link that signs you in as administrator, run: %s admin --data %s\n", os.Args[0], c.Cluster.DataDir)
+		}
 		if c.Trial() { // the account stays, so nobody else should know its password
 			fmt.Fprintf(stdout, "Open it in a browser, or try it:\n  curl -u you:%s -X PUT %sbuckets/first\n", rand.Text(), n.URL())
 		}
@@ -187,7 +190,7 @@ func serve(ctx context.Context, n *node.Node, ready func()) error {
 	var failed error
 	select {
 	case <-ctx.Done():
-	case <-n.Failed():
+	case <-n.Done():
 		failed = n.Err()
 	}
 	cancel()

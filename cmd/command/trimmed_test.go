@@ -18,7 +18,7 @@ import (
 // longer kept. The writes are not made by requests, because requests keep their events for a while.
 func trimmedNode(t *testing.T) (url string) {
 	t.Helper()
-	n := nodetest.Open(t, nodetest.Options{INI: "[server:main]\nhost = 127.0.0.1\n[app:main]\nkinto.storage_backend = kinto.core.storage.memory\nkinto.userid_hmac_secret = a\nmultiauth.policies = basicauth\n"})[0]
+	n := nodetest.Start(t, nodetest.INI("[server:main]\nhost = 127.0.0.1\n[app:main]\nkinto.storage_backend = kinto.core.storage.memory\nkinto.userid_hmac_secret = a\nmultiauth.policies = basicauth\n")).Nodes[0]
 	write := func(ops ...fsm.Op) {
 		t.Helper()
 		if _, err := n.Write(t.Context(), func(*fsm.View) ([]fsm.Op, error) { return ops, nil }); err != nil {

@@ -65,7 +65,7 @@ func TestSettingsOfThePages(t *testing.T) {
 			}
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
-			n, err := node.Open(ctx, node.Options{Config: c})
+			n, err := node.Setup{Config: c}.Open(ctx)
 			if err != nil {
 				t.Fatal(err)
 			}

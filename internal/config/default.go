@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 )
 
 // secretBytes is the length of a new secret, the same as in `kinto init`.
@@ -21,6 +22,38 @@ const secretBytes = 32
 func WriteDefault(path string, trial bool) error {
 	return writeINI(path, "%(here)s", trial, InitOptions{Host: "127.0.0.1"})
 }
+
+// WriteFirst writes the file for the first start of a node with the flags of c. It is WriteDefault,
+// unless the program was built without accounts, on which those settings rely.
+func (c *Config) WriteFirst(path string) error {
+	local := c.Reachable() == ""
+	if slices.Contains(c.from.opts.Plugins, "kinto.plugins.accounts") {
+		return WriteDefault(path, local)
+	}
+	creators := ""
+	if local {
+		creators = authenticated
+	}
+	return writeNew(path, fmt.Sprintf(bareINI, newSecret(), creators))
+}
+
+const bareINI = `# Settings of a quinto server without accounts. docs/reference/settings.md lists all of them.
+# Keep a copy of this file: the ids of users depend on its secret.
+
+[server:main]
+host = 127.0.0.1
+port = %%(http_port)s
+
+[app:main]
+quinto.data_dir = %%(here)s
+# Plugins, separated by spaces.
+kinto.includes =
+# Every name and password is a user.
+multiauth.policies = basicauth
+kinto.userid_hmac_secret = %s
+# Who can create buckets.
+kinto.bucket_create_principals = %s
+`
 
 // writeNew writes text to a file that must not exist yet, completely or not at all.
 func writeNew(path, text string) error {

@@ -63,6 +63,7 @@ var bans = []ban{
 	{"crypto/rand", []string{"fsm", "fsm/store"}, false, "random numbers make replicas differ: the leader must make them and put them into the command"},
 	{"github.com/google/uuid", []string{"fsm", "fsm/store"}, false, "new ids are random: the leader must make them and put them into the command"},
 	{"net", []string{"fsm", "fsm/store"}, false, "the state machine must not use the network: what it needs is in the command"},
+	{"os/signal", []string{"cmd/...", "scripts/..."}, true, "signals belong to the program that embeds a node"},
 	{"github.com/hashicorp/go-hclog", []string{"internal/logging"}, true, "log with log/slog"},
 	{"go.uber.org/zap", []string{"node/acme", "scripts/..."}, true, "log with log/slog: only certmagic and etcd's client want zap"},
 	{"go.opentelemetry.io", []string{"internal/trace"}, true, "use internal/trace, which costs nothing while traces are off"},

@@ -19,7 +19,7 @@ import (
 
 func nodes(t *testing.T) (urls []string) {
 	ini := strings.Replace(accountsINI, "includes = ", "includes = kinto.plugins.default_bucket ", 1)
-	for _, n := range nodetest.Open(t, nodetest.Options{INI: ini + "quinto.accounts_as_kinto = true\n", Nodes: 3}) {
+	for _, n := range nodetest.Start(t, nodetest.INI(ini+"quinto.accounts_as_kinto = true\n"), nodetest.Nodes(3)).Nodes {
 		urls = append(urls, n.URL())
 	}
 	return urls

@@ -32,7 +32,7 @@ quinto.request_timeout_seconds = 120
 // start starts a cluster of n nodes, and returns their URLs.
 func start(t *testing.T, n int, more string) (urls []string) {
 	t.Helper()
-	for _, n := range nodetest.Open(t, nodetest.Options{INI: accountsINI + more, Nodes: n}) {
+	for _, n := range nodetest.Start(t, nodetest.INI(accountsINI+more), nodetest.Nodes(n)).Nodes {
 		urls = append(urls, n.URL())
 	}
 	return urls

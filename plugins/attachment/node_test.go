@@ -14,12 +14,12 @@ import (
 
 // A node with the plugin says so, and sweeps the rows of a deleted tree by itself.
 func TestNode(t *testing.T) {
-	base := nodetest.Open(t, nodetest.Options{INI: `[app:main]
+	base := nodetest.Start(t, nodetest.INI(`[app:main]
 kinto.includes = kinto_attachment kinto.plugins.counters kinto.plugins.flush
 kinto.userid_hmac_secret = secret
 kinto.bucket_create_principals = system.Everyone
 kinto.attachment.resources.b.randomize = false
-`})[0].URL()
+`)).Nodes[0].URL()
 	do := func(method, path, form string) string {
 		r, _ := http.NewRequestWithContext(t.Context(), method, base+path, strings.NewReader(form))
 		if form != "" {

@@ -86,7 +86,7 @@ kinto.event_listeners.gate.failure = %s
 // start opens a cluster of one node with a gatekeeper, and creates a collection.
 func start(t *testing.T, g *gate, failure string) func(method, path, body string) (int, string, http.Header) {
 	t.Helper()
-	node := nodetest.Open(t, nodetest.Options{INI: fmt.Sprintf(gateINI, secret, g.URL, failure)})[0]
+	node := nodetest.Start(t, nodetest.INI(fmt.Sprintf(gateINI, secret, g.URL, failure))).Nodes[0]
 	ask := func(method, path, body string) (int, string, http.Header) {
 		t.Helper()
 		r, err := http.NewRequest(method, strings.TrimSuffix(node.URL(), "/")+path, strings.NewReader(body))
@@ -122,7 +122,7 @@ func TestTwoGatekeepersAreOneCapability(t *testing.T) {
 	ini := fmt.Sprintf(gateINI, secret, "http://127.0.0.1:9", "open")
 	_, first, _ := strings.Cut(ini, "kinto.event_listeners = gate\n")
 	ini = strings.Replace(ini, "= gate\n", "= gate other\n", 1) + strings.ReplaceAll(first, ".gate.", ".other.")
-	node := nodetest.Open(t, nodetest.Options{INI: ini})[0]
+	node := nodetest.Start(t, nodetest.INI(ini)).Nodes[0]
 	resp, err := http.Get(strings.TrimSuffix(node.URL(), "/") + "/")
 	if err != nil {
 		t.Fatal(err)

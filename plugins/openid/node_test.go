@@ -111,7 +111,7 @@ func start(t *testing.T, n int, ini string) (urls []string) {
 // startIn is like start, with all files below a folder.
 func startIn(t *testing.T, root string, n int, ini string) (urls []string) {
 	t.Helper()
-	for _, n := range nodetest.Open(t, nodetest.Options{INI: ini, Nodes: n, Dir: root}) {
+	for _, n := range nodetest.Start(t, nodetest.INI(ini), nodetest.Nodes(n), nodetest.Dir(root)).Nodes {
 		urls = append(urls, strings.TrimSuffix(n.URL(), "/"))
 	}
 	return urls

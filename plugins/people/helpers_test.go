@@ -42,7 +42,7 @@ type client struct {
 
 func start(t *testing.T, settings string) client {
 	t.Helper()
-	return client{t, nodetest.Open(t, nodetest.Options{INI: commonINI + settings})[0].URL(), http.Header{"Content-Type": {"application/json"}}}
+	return client{t, nodetest.Start(t, nodetest.INI(commonINI+settings)).Nodes[0].URL(), http.Header{"Content-Type": {"application/json"}}}
 }
 
 func startWithMail(t *testing.T, settings string) (client, *mailtest.Server) {

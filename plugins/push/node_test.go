@@ -33,13 +33,13 @@ type site struct {
 
 func openSite(t *testing.T, nodes int) *site {
 	t.Parallel()
-	s := &site{t: t, nodes: nodetest.Open(t, nodetest.Options{Nodes: nodes, INI: `[app:main]
+	s := &site{t: t, nodes: nodetest.Start(t, nodetest.Nodes(nodes), nodetest.INI(`[app:main]
 kinto.userid_hmac_secret = x
 kinto.includes = quinto.plugins.push
 multiauth.policies = basicauth
 quinto.push_subject = ops@example.com
 quinto.push_allow = 127.0.0.1/32
-`})}
+`)).Nodes}
 	s.vapid, s.alice = text(s.do(200, "", "GET", "/", ""), "capabilities", "push", "vapid"), s.signIn("alice")
 	s.create()
 	eventually(t, "the notifier", func() bool { return read(s, func(v *fsm.View) bool { return len(must(v.Notifiers())) > 0 }) })

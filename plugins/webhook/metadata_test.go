@@ -124,7 +124,7 @@ type testNode struct {
 func open(t *testing.T, more string) *testNode {
 	t.Helper()
 	log := logging.New(quiet{t}, logging.Options{Level: slog.LevelDebug})
-	return &testNode{t, nodetest.Open(t, nodetest.Options{INI: metadataINI + more, Logger: log, Stderr: quiet{t}})[0]}
+	return &testNode{t, nodetest.Start(t, nodetest.INI(metadataINI+more), nodetest.Logger(log), nodetest.RequestLog(quiet{t})).Nodes[0]}
 }
 
 // trusting opens a node that may call the receivers.

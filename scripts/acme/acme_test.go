@@ -89,7 +89,7 @@ func TestNodeGetsAndKeepsItsCertificate(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 2 {
-		n, err := node.Open(t.Context(), node.Options{Config: c, Logger: a.log})
+		n, err := node.Setup{Config: c, Logger: a.log}.Open(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -110,7 +110,7 @@ func (p *process) open() error {
 		return err
 	}
 	log := logging.New(m.w.log, logging.Options{Name: m.name, Level: slog.LevelInfo, TimeFormat: "05.000"})
-	p.node, err = node.Open(context.Background(), node.Options{Config: c, Plugins: known, Logger: log, Simulation: p.below(gossip)})
+	p.node, err = node.Setup{Config: c, Plugins: known, Logger: log, Simulation: p.below(gossip)}.Open(context.Background())
 	return err
 }
 
@@ -181,8 +181,10 @@ func (m *machine) supervise(p *process) {
 	select {
 	case <-p.dead:
 		return
-	case <-p.node.Failed():
-		err = p.node.Err()
+	case <-p.node.Done():
+		if err = p.node.Err(); err == nil { // it was stopped
+			return
+		}
 	}
 	m.w.say("%s is out of service: %v", m.name, err)
 	refused := errors.Is(err, transport.ErrRemoved) || errors.Is(err, membership.ErrNameTaken) && !m.w.plan.Replace

@@ -85,7 +85,7 @@ func start(t *testing.T, smtp *mailtest.Server, settings string) *world {
 		settings += "quinto.app_urls = https://app.example/*\nkinto.mail.default_sender = tasks@app.example\n" + smtp.INI()
 	}
 	dir := t.TempDir()
-	w.url = nodetest.Open(t, nodetest.Options{INI: ini + settings, Dir: dir})[0].URL()
+	w.url = nodetest.Start(t, nodetest.INI(ini+settings), nodetest.Dir(dir)).Nodes[0].URL()
 	var err error
 	if w.socket, err = node.Dial(t.Context(), filepath.Join(dir, "data0")); err != nil {
 		t.Fatal(err)
