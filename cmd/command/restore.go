@@ -200,7 +200,7 @@ func unpackState(ctx context.Context, a *backup.Reader, dir string, meta raft.Sn
 	if err != nil {
 		return nil, err
 	}
-	if err := s.Restore(contextReader{ctx, a}, a.Head.Size, meta); err != nil {
+	if err := s.Restore(backup.ContextReader(ctx, a), a.Head.Size, meta); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
 	return s, nil
@@ -220,18 +220,4 @@ func checkContent(h *backup.Head, db *pebble.DB) error {
 		return fmt.Errorf("%w: %w", backup.ErrDamaged, err)
 	}
 	return nil
-}
-
-// contextReader returns an error once its context has ended.
-type contextReader struct {
-	ctx context.Context
-	r   io.Reader
-}
-
-// Read is part of io.Reader.
-func (c contextReader) Read(p []byte) (int, error) {
-	if err := c.ctx.Err(); err != nil {
-		return 0, err
-	}
-	return c.r.Read(p)
 }

@@ -259,12 +259,12 @@ func TestKnownNames(t *testing.T) {
 		statsd_url statsd_prefix statsd_backend sentry_dsn newrelic_config profiler_enabled profiler_dir admin_assets_path
 		transaction_per_request tm.annotate_user json_renderer initialization_sequence logging_renderer plural_bucket_post_enabled
 		object_record_delete_enabled user-data_delete_principals use`) {
-		if known, _ := Known(name); !known {
+		if known, _ := knowledge(nil)(name); !known {
 			t.Errorf("%s is not known", name)
 		}
 	}
 	for _, name := range []string{"quinto.nothing", "server.host", "readonly2", ""} {
-		if known, _ := Known(name); known {
+		if known, _ := knowledge(nil)(name); known {
 			t.Errorf("%s is known", name)
 		}
 	}

@@ -27,7 +27,7 @@ func TestWarningsSayWhatToDoInstead(t *testing.T) {
 func TestAdviceNamesSettingsThatExist(t *testing.T) {
 	for _, group := range kintoWithoutEffect() {
 		for _, name := range regexp.MustCompile(`quinto\.\w+`).FindAllString(group.what, -1) {
-			if known, _ := Known(name); !known {
+			if known, _ := knowledge(nil)(name); !known {
 				t.Errorf("the advice for %s names %s", group.names, name)
 			}
 		}

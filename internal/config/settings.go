@@ -52,12 +52,9 @@ func Settings() []Setting {
 	return append(rows, quintoSettings()...)
 }
 
-// Known reports whether quinto or Kinto has a setting with this name (without `kinto.`), and
-// whether it has an effect in quinto.
-func Known(name string) (known, effect bool) { return knowledge(nil)(name) }
-
-// knowledge is Known for many names, because it creates the table only once. Names that match
-// one of effective have an effect.
+// knowledge returns a function that reports whether quinto or Kinto has a setting with a name
+// (without `kinto.`), and whether it has an effect in quinto. Names that match one of effective have
+// an effect.
 func knowledge(effective []string) func(name string) (known, effect bool) {
 	rows := map[string]bool{"use": true}
 	for _, row := range Settings() {

@@ -145,7 +145,9 @@ func (f *Folder) Remove(_ context.Context, name string) error {
 	return os.Remove(filepath.Join(f.Dir, name))
 }
 
-// contextReader returns the error of its context once that has ended.
+// ContextReader returns a reader of r that returns the error of ctx once that has ended.
+func ContextReader(ctx context.Context, r io.Reader) io.Reader { return contextReader{ctx, r} }
+
 type contextReader struct {
 	ctx context.Context
 	r   io.Reader

@@ -2,8 +2,6 @@ package accounts
 
 import (
 	"errors"
-	"slices"
-	"strings"
 
 	"quinto/fsm"
 	"quinto/plugins/kit/reserved"
@@ -12,18 +10,6 @@ import (
 // Account names are principals: a new account gets everything that its name was granted, by the
 // settings or by users who shared something with a deleted account of that name. So strangers
 // cannot take these names, unless the settings allow it.
-
-// Privileged returns the sorted names of the accounts among principals. These are the accounts
-// that the settings give rights to.
-func Privileged(principals []string) (names []string) {
-	for _, p := range principals {
-		if name, ok := strings.CutPrefix(p, policyName+":"); ok && validID(name) {
-			names = append(names, name)
-		}
-	}
-	slices.Sort(names)
-	return slices.Compact(names)
-}
 
 // Exists reports whether there is an account with this name. Errors come from r.
 func Exists(r fsm.Reader, name string) (bool, error) {

@@ -110,26 +110,20 @@ func (o Options) withDefaults() Options {
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
-	o.Workers = orInt(o.Workers, DefaultWorkers)
-	o.QueueEvents = orInt(o.QueueEvents, DefaultQueueEvents)
-	o.PartitionEvents = orInt(o.PartitionEvents, DefaultPartitionEvents)
-	o.Partitions = min(orInt(o.Partitions, DefaultPartitions), MaxPartitions)
-	o.CursorInterval = orDuration(o.CursorInterval, DefaultCursorInterval)
-	o.DeliverTimeout = orDuration(o.DeliverTimeout, DefaultDeliverTimeout)
-	o.Grace = orDuration(o.Grace, DefaultGrace)
+	o.Workers = positiveOr(o.Workers, DefaultWorkers)
+	o.QueueEvents = positiveOr(o.QueueEvents, DefaultQueueEvents)
+	o.PartitionEvents = positiveOr(o.PartitionEvents, DefaultPartitionEvents)
+	o.Partitions = min(positiveOr(o.Partitions, DefaultPartitions), MaxPartitions)
+	o.CursorInterval = positiveOr(o.CursorInterval, DefaultCursorInterval)
+	o.DeliverTimeout = positiveOr(o.DeliverTimeout, DefaultDeliverTimeout)
+	o.Grace = positiveOr(o.Grace, DefaultGrace)
 	o.Retry = o.Retry.withDefaults()
 	o.Retention = o.Retention.withDefaults()
 	return o
 }
 
-func orInt(v, d int) int {
-	if v > 0 {
-		return v
-	}
-	return d
-}
-
-func orDuration(v, d time.Duration) time.Duration {
+// positiveOr returns v if it is positive, and otherwise d.
+func positiveOr[T int | time.Duration](v, d T) T {
 	if v > 0 {
 		return v
 	}
@@ -150,10 +144,10 @@ func (r Retry) withDefaults() Retry {
 	if len(r.First) == 0 {
 		r.First = []time.Duration{500 * time.Millisecond, time.Second, 2 * time.Second, 5 * time.Second}
 	}
-	r.Max = orDuration(r.Max, time.Hour)
-	r.GiveUp = orDuration(r.GiveUp, 72*time.Hour)
-	r.Patience = orDuration(r.Patience, time.Hour)
-	r.Bury = orDuration(r.Bury, time.Second)
+	r.Max = positiveOr(r.Max, time.Hour)
+	r.GiveUp = positiveOr(r.GiveUp, 72*time.Hour)
+	r.Patience = positiveOr(r.Patience, time.Hour)
+	r.Bury = positiveOr(r.Bury, time.Second)
 	return r
 }
 
@@ -187,7 +181,7 @@ func (r Retention) withDefaults() Retention {
 		r.HardCap = max(DefaultHardCapEvents, 2*r.Keep)
 	}
 	r.HardCap = max(r.HardCap, r.Keep)
-	r.Every = orDuration(r.Every, 10*time.Second)
+	r.Every = positiveOr(r.Every, 10*time.Second)
 	if r.Step == 0 {
 		r.Step = 500
 	}
