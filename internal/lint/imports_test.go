@@ -161,6 +161,14 @@ func TestImports(t *testing.T) {
 	}
 }
 
+// gRPC is large, and the program has no use for it. One import of OpenTelemetry's exporters, or of
+// the messages of its collector, would bring it back.
+func TestProgramNeedsNoGRPC(t *testing.T) {
+	if bytes.Contains(projectFiles(t)["go.mod"], []byte("google.golang.org/grpc ")) {
+		t.Error("go.mod has gRPC: `go mod why -m google.golang.org/grpc` shows who imports it")
+	}
+}
+
 func TestImportRulesFindMistakes(t *testing.T) {
 	cases := []struct {
 		from, imported string
