@@ -71,11 +71,11 @@ bench: build | reports ## 40 minutes beside Kinto, etcd and PocketBase; ONLY=riv
 
 .PHONY: bench-admin
 bench-admin: build | reports ## the admin page against its budgets: sizes, first paint, 1,000,000 records
-	QUINTO_BIN=$(BIN) scripts/admin-test/bench --out reports/admin.md
+	QUINTO_BIN=$(BIN) scripts/admin-page/bench --out reports/admin.md
 
 .PHONY: bench-client
 bench-client: build | reports ## the package for browsers beside kinto.js, with 50,000 records
-	QUINTO_BIN=$(BIN) scripts/client-bench/run --out reports/client.md
+	QUINTO_BIN=$(BIN) scripts/js-client-bench/run --out reports/client.md
 
 .PHONY: rules
 rules: ## the format of Go files, and the project's own rules
@@ -133,9 +133,9 @@ release: ## programs, packages and images of this commit in dist/; TARGETS=linux
 
 .PHONY: release-test
 release-test: | reports ## as root: install and run a release, the deb with systemd and the image as three containers
-	scripts/release-test/run reports/release.md
+	scripts/installation/run reports/release.md
 
 .PHONY: deploy-test
 deploy-test: | reports ## as root: the Helm chart on a real Kubernetes, four proxies, and the Compose file
 	$(MAKE) release TARGETS=linux/$$(go env GOARCH)
-	scripts/deploy-test/run reports/deploy.md
+	scripts/deployment/run reports/deploy.md

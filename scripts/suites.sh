@@ -4,9 +4,9 @@
 # A line is a group, its suites, and those that only run with FULL=1.
 GROUPS_OF_SUITES="\
 source    | lint vuln race fuzz | indexes privacy timing packages
-kinto     | conformance conformance-plugins import schemathesis | conformance-attachments csv
-browsers  | clients demo restore admin-test client-test model app-test live streams | model-mutants
-documents | docs-run alerts peers caches s3 full-disk | acme production
+kinto     | conformance conformance-plugins import openapi | conformance-attachments csv
+browsers  | kinto-clients demo restore admin-page js-client model applications live streams | model-mutants
+documents | docs-commands alerts peers caches s3 full-disk | acme production
 clusters  | faults corruption faults-notify upgrade sim abuse | faults-files failover mutants sim-mutants slow"
 
 # need PROGRAM...: fails, with the names of those that are missing. "root" is the user.
@@ -102,7 +102,7 @@ suite_conformance_attachments() {
 }
 
 suite_import() { scripts/import/run $(sized '--records 2000' '') $(page import); }
-suite_schemathesis() { scripts/schemathesis/run $(sized '--requests 600 --seconds 35' '--requests 10000') $(page schemathesis); }
+suite_openapi() { scripts/openapi/run $(sized '--requests 600 --seconds 35' '--requests 10000') $(page openapi); }
 
 suite_csv() {
   local venv
@@ -117,14 +117,14 @@ suite_csv() {
 
 # --- browsers
 
-suite_clients() { scripts/clients/run; }
+suite_kinto_clients() { scripts/kinto-clients/run; }
 suite_demo() { scripts/demo/run $(sized '--records 2000' ''); }
 suite_restore() { scripts/restore/run; }
-suite_admin_test() { scripts/admin-test/run $(sized --small ''); }
-suite_client_test() { scripts/client-test/run --seed "$SEED" $(sized '' --full); }
+suite_admin_page() { scripts/admin-page/run $(sized --small ''); }
+suite_js_client() { scripts/js-client/run --seed "$SEED" $(sized '' --full); }
 suite_model() { scripts/model/run --seed "$SEED" $(sized '' '--steps 100000 --jobs 4') $(page model); }
 suite_model_mutants() { scripts/model/run --planted --patience 10 --seed "$SEED" $(page model-mutants); }
-suite_app_test() { scripts/app-test/run --seed "$SEED" $(sized --small '') $(page app); }
+suite_applications() { scripts/applications/run --seed "$SEED" $(sized --small '') $(page app); }
 
 suite_live() {
   local venv browser
@@ -143,8 +143,8 @@ suite_streams() {
 # --- documents
 
 # PAGES names other pages. Of those that are left out, import runs from-kinto.md, the tests of
-# ./plugins run write-a-plugin.md, and app-test runs first-application.md and docs/app.
-suite_docs_run() {
+# ./plugins run write-a-plugin.md, and applications runs first-application.md and docs/app.
+suite_docs_commands() {
   local venv npm s3 redis age
   venv="$(tool venv)"
   npm="$(tool npm)"
@@ -152,7 +152,7 @@ suite_docs_run() {
   redis="$(tool redis)"
   age="$(tool age)"
   : "${PAGES:=$(ls -- *.md docs/*.md docs/*/*.md | grep -vE '^docs/(app/|results/|tutorials/(first-application|from-kinto)|how-to/write-a-plugin)')}"
-  PATH="$PATH:$s3/bin:$age:$(dirname "$redis")" "$venv/bin/python" -B scripts/docs-run/run.py \
+  PATH="$PATH:$s3/bin:$age:$(dirname "$redis")" "$venv/bin/python" -B scripts/docs-commands/run.py \
     --quinto "$QUINTO_BIN" --node-path "$npm/node_modules" $PAGES
 }
 

@@ -135,7 +135,7 @@ tools_install_node() {
     (cd "$TOOLS_CACHE/$1" && npm ci --no-audit --no-fund --ignore-scripts --loglevel=error)
 }
 tools_install_npm() { tools_install_node npm "$TOOLS_HERE"; }
-tools_install_tus() { tools_install_node tus "$TOOLS_ROOT/scripts/clients/tus"; }
+tools_install_tus() { tools_install_node tus "$TOOLS_ROOT/scripts/kinto-clients/tus"; }
 
 # Prints the folder of PostgreSQL's server programs, which Debian does not put into PATH.
 tools_postgres_bin() {
@@ -280,7 +280,7 @@ tools_install_pocketbase() {
 }
 
 tools_venv() { tools_environment venv tools/requirements.txt; }
-tools_schemathesis() { tools_environment schemathesis schemathesis/requirements.txt; }
+tools_schemathesis() { tools_environment schemathesis openapi/requirements.txt; }
 tools_s3() { tools_environment s3 s3/requirements.txt; }
 tools_zensical() { tools_environment zensical docs-site/requirements.txt; }
 tools_plugins() { tools_environment plugins conformance/plugins/requirements.txt; }
@@ -291,13 +291,13 @@ tools_admin() {
   tools_once kinto-admin "$KINTO_WITH_ADMIN" tools_install_admin && echo "$TOOLS_CACHE/kinto-admin/kinto/plugins/admin/build"
 }
 tools_tus() {
-  tools_once tus "$(tools_key "$TOOLS_ROOT/scripts/clients/tus/package-lock.json")" tools_install_tus && echo "$TOOLS_CACHE/tus"
+  tools_once tus "$(tools_key "$TOOLS_ROOT/scripts/kinto-clients/tus/package-lock.json")" tools_install_tus && echo "$TOOLS_CACHE/tus"
 }
 tools_client() {
   tools_once client "$(tools_key "$TOOLS_HERE/client/package-lock.json")" tools_install_node client "$TOOLS_HERE/client" && echo "$TOOLS_CACHE/client"
 }
 tools_next() {
-  tools_once next "$(tools_key "$TOOLS_ROOT/scripts/app-test/next/package-lock.json")" tools_install_node next "$TOOLS_ROOT/scripts/app-test/next" && echo "$TOOLS_CACHE/next"
+  tools_once next "$(tools_key "$TOOLS_ROOT/scripts/applications/next/package-lock.json")" tools_install_node next "$TOOLS_ROOT/scripts/applications/next" && echo "$TOOLS_CACHE/next"
 }
 tools_npm() {
   tools_once npm "$(tools_key "$TOOLS_HERE/package.json" "$TOOLS_HERE/package-lock.json")" tools_install_npm && echo "$TOOLS_CACHE/npm"

@@ -1,5 +1,5 @@
 // What the tests in Node share: one real node for each file, and users, collections and devices.
-// scripts/client-test/run runs them. A device and its tabs end with the test that has made them.
+// scripts/js-client/run runs them. A device and its tabs end with the test that has made them.
 import assert from "node:assert/strict";
 import { createRequire } from "node:module";
 import { after, afterEach } from "node:test";

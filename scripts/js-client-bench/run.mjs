@@ -1,4 +1,4 @@
-// Measures clients/js beside kinto.js; scripts/client-bench/run says how.
+// Measures clients/js beside kinto.js; scripts/js-client-bench/run says how.
 import { once } from "node:events";
 import fs from "node:fs";
 import { createServer } from "node:http";
@@ -21,7 +21,7 @@ const LONGEST_FRAME = 100;
 const NAMES = ["quinto", "kinto.js"];
 const [size, rounds, names] = [Number(options.records), Number(options.rounds), options.only ? [options.only] : NAMES];
 if (!Number.isInteger(size) || size < EDITS || !(rounds >= 1) || !NAMES.includes(names[0])) {
-  console.error("client-bench: an option has a wrong value; see --help");
+  console.error("js-client-bench: an option has a wrong value; see --help");
   process.exit(2);
 }
 // Nodes and browsers are stopped on "exit", which a signal alone would skip.

@@ -1,4 +1,4 @@
-// Measures the admin page against its budgets: see scripts/admin-test/bench.
+// Measures the admin page against its budgets: see scripts/admin-page/bench.
 import { writeFileSync } from "node:fs";
 import { availableParallelism, loadavg } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";

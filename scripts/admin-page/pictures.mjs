@@ -1,4 +1,4 @@
-// Makes the pictures of the admin page in docs/images: see scripts/admin-test/pictures.
+// Makes the pictures of the admin page in docs/images: see scripts/admin-page/pictures.
 import { parseArgs } from "node:util";
 import { startChromium } from "../harness/browsers.mjs";
 import { Server } from "../harness/server.mjs";

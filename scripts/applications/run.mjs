@@ -1,4 +1,4 @@
-// Runs the tests of applications; scripts/app-test/run says how. Each file *.test.mjs in this folder
+// Runs the tests of applications; scripts/applications/run says how. Each file *.test.mjs in this folder
 // exports a list of {name, small, run(world)}. CI runs those that are `small`, which can be a
 // function of the seed; in Firefox, only those of browser.test.mjs. A test that has `notFirefox` gives
 // there the reason why it cannot run in Firefox.
@@ -76,7 +76,7 @@ function report() {
   const files = fs.readdirSync(dist).filter((file) => file.endsWith(".js"));
   return [
     "# The client and the example applications\n",
-    `Written by \`make soak ONLY=app-test\`, with seed ${options.seed}, in ${versions.join(" and ")}.\n`,
+    `Written by \`make soak ONLY=applications\`, with seed ${options.seed}, in ${versions.join(" and ")}.\n`,
     "| test | Chromium | Firefox | measured |\n| --- | --- | --- | --- |",
     ...tests.map(row),
     "\n| file in `clients/js/dist` | bytes after gzip |\n| --- | --- |",

@@ -2,7 +2,7 @@
 # machine.sh CGROUP COMMAND: makes new namespaces look like a machine that Docker or Kubernetes can
 # own, and runs the command there. When this process ends, the kernel ends all others.
 set -euo pipefail
-[[ $$ == 1 ]] || { echo "machine.sh: run scripts/deploy-test/run" >&2; exit 2; }
+[[ $$ == 1 ]] || { echo "machine.sh: run scripts/deployment/run" >&2; exit 2; }
 
 export HOME="$WORK"
 hostname machine

@@ -1,4 +1,4 @@
-"""The official clients, unmodified, on three nodes behind a round robin: see scripts/clients/run."""
+"""The official clients, unmodified, on three nodes behind a round robin: see scripts/kinto-clients/run."""
 
 import argparse
 import concurrent.futures

@@ -1,4 +1,4 @@
-"""What the tests of the Compose file and of the chart share. scripts/deploy-test/run starts them."""
+"""What the tests of the Compose file and of the chart share. scripts/deployment/run starts them."""
 
 import contextlib
 import json

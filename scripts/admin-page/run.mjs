@@ -1,4 +1,4 @@
-// Runs the tests of the admin page; scripts/admin-test/run says how. Each test gets a page of a new browser
+// Runs the tests of the admin page; scripts/admin-page/run says how. Each test gets a page of a new browser
 // profile. It fails if the page has an error, or breaks its own Content-Security-Policy.
 import { mkdirSync } from "node:fs";
 import { parseArgs } from "node:util";
