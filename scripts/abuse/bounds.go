@@ -30,8 +30,8 @@ var (
 // event, in the state, and one more while these are compacted.
 const copies = 4
 
-// judge returns what exceeds the bounds.
-func (b *bounds) judge(o *outcome) (faults []string) {
+// check returns what exceeds the bounds.
+func (b *bounds) check(o *outcome) (faults []string) {
 	fault := func(format string, args ...any) { faults = append(faults, fmt.Sprintf(format, args...)) }
 	if o.kind.name == control {
 		return nil

@@ -20,7 +20,7 @@ const (
 )
 
 // caller is one connection of one user. It needs much less time than net/http's client, so that
-// the figures describe the nodes and not the clients.
+// the metrics describe the nodes and not the clients.
 type caller struct {
 	ctx        context.Context // cancels requests in progress
 	addr, user string          // anonymous if user is empty

@@ -106,7 +106,7 @@ func run(ctx context.Context, f *flags) error {
 	failed := 0
 	load := loadAverage()
 	for begun := time.Now(); len(done) < len(all) && !(f.small && time.Since(begun) > f.budget); {
-		o, err := all[len(done)].judge(ctx, f, dir, b)
+		o, err := all[len(done)].check(ctx, f, dir, b)
 		if err != nil {
 			return errors.Join(err, ctx.Err())
 		}
@@ -126,7 +126,7 @@ func run(ctx context.Context, f *flags) error {
 	}
 	fmt.Printf("%d trials, seed %d: %d beyond the bounds\n", len(done), f.seed, failed)
 	if failed > 0 {
-		return errors.New("the abuse harms other users")
+		return errors.New("the abuse affects other users")
 	}
 	return nil
 }

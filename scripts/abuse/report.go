@@ -12,7 +12,7 @@ import (
 // p returns the n-th percentile.
 func (d *doing) p(n int) time.Duration { return servers.Percentile(d.took, float64(n)/100) }
 
-// row returns one line of the table: each figure without and with the abuse.
+// row returns one line of the table: each metric without and with the abuse.
 func (o *outcome) row() string {
 	cells := []string{o.kind.name, o.who(), fmt.Sprint(o.nodes)}
 	for _, d := range [][2]*doing{{&o.quiet.writes, &o.beside.writes}, {&o.quiet.reads, &o.beside.reads}} {
@@ -59,7 +59,7 @@ row says. Times are in ms; "a → b" is without the abuse and beside it. Growth 
 
 Bounds: others keep half of their writes and reads a second; p99 stays below four times its value, or below %s, or below twice what it is on a machine that is busy with other programs (the first rows); nobody waits a second for the next
 answer; no node needs 300 MB more memory, or as much more disk than what was sent takes; none ends. Beside the abuse a retry with an Idempotency-Key finds its first answer, a webhook can be
-declared, and who has an account can log in. A trial beyond them is repeated, at most twice: the figures are those of the last time.
+declared, and who has an account can log in. A trial beyond them is repeated, at most twice: the metrics are those of the last time.
 
 | abuse | by | nodes | writes/s | p50 | p99 | reads/s | p50 | p99 | longest gap | memory | log | disk | sent | |
 | --- | --- | --- | --- | --- | --- | --- | --- | --- | --- | --- | --- | --- | --- | --- |

@@ -34,14 +34,14 @@ type outcome struct {
 	faults        []string
 }
 
-// judge repeats a trial that exceeds the bounds. Other work on the machine only affects some
+// check repeats a trial that exceeds the bounds. Other work on the machine only affects some
 // measurements, but a bug affects all of them.
-func (t trial) judge(ctx context.Context, f *flags, dir string, b *bounds) (o *outcome, err error) {
+func (t trial) check(ctx context.Context, f *flags, dir string, b *bounds) (o *outcome, err error) {
 	for range b.tries {
 		if o, err = t.run(ctx, f, dir); err != nil {
 			return nil, fmt.Errorf("%s: %w", t, err)
 		}
-		if o.faults = append(o.faults, b.judge(o)...); len(o.faults) == 0 {
+		if o.faults = append(o.faults, b.check(o)...); len(o.faults) == 0 {
 			break
 		}
 		fmt.Fprintf(os.Stderr, "%s: %q\n", t, o.faults)

@@ -85,7 +85,7 @@ func watchMemory(ctx context.Context, nodes []*testcluster.Node) (addTo func(usa
 	}
 }
 
-// most returns the growth of the node that grew most, for each figure.
+// most returns the growth of the node that grew most, for each metric.
 func (before usages) most(after usages) (u usage) {
 	for i := range before {
 		u.memory = max(u.memory, after[i].memory-before[i].memory)

@@ -123,7 +123,7 @@ function time(what, key, budget) {
 }
 
 // What, measured, budget, unit, remark.
-const figures = [
+const metrics = [
   ["all files, gzip", (await sizeOfAll(server)) / 1000, most / 1000, "KB", ""],
   ["the first page, gzip", first / 1000, mostFirst / 1000, "KB", "login and overview"],
   time("first paint with content", "paint", 200),
@@ -135,11 +135,11 @@ const figures = [
   ["scrolling: longest frame", frames.at(-1), 100, "ms", `of ${whole(frames.length)}; median ${whole(frames[frames.length >> 1])}, p99 ${whole(frames[Math.floor(frames.length * 0.99)])}`],
   ["scrolling: most memory of scripts", Math.max(...parts.map(({ heap }) => heap)), 32, "MB", `after each tenth: ${parts.map(({ heap }) => heap.toFixed(1)).join(", ")}`],
 ];
-const held = figures.filter(([, value, budget]) => value <= budget).length;
+const held = metrics.filter(([, value, budget]) => value <= budget).length;
 const report = `# The admin page
 
 Made by \`make bench-admin\` with Chromium ${browser.version()} on ${availableParallelism()} processors, which the browser shares with one
-node. Load average at the start: ${load.toFixed(2)}. ${held} of ${figures.length} budgets held.
+node. Load average at the start: ${load.toFixed(2)}. ${held} of ${metrics.length} budgets held.
 
 The collection has ${whole(count)} records. Times are the median of ${rounds} visits over loopback, each with a new
 profile and so without cached files. A change counts from before its request is sent. Scrolling
@@ -147,9 +147,9 @@ loads every record, from the first to the last, and took ${whole(frames.reduce((
 
 | | measured | budget | | remark |
 | --- | --- | --- | --- | --- |
-${figures.map(([what, value, budget, unit, remark]) => `| ${what} | ${whole(value)} ${unit} | ${budget} ${unit} | ${value <= budget ? "held" : "**missed**"} | ${remark} |`).join("\n")}
+${metrics.map(([what, value, budget, unit, remark]) => `| ${what} | ${whole(value)} ${unit} | ${budget} ${unit} | ${value <= budget ? "held" : "**missed**"} | ${remark} |`).join("\n")}
 `;
 console.log(report);
 if (options.out) writeFileSync(options.out, report);
 await browser.close();
-process.exit(held === figures.length ? 0 : 1);
+process.exit(held === metrics.length ? 0 : 1);

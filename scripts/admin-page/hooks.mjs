@@ -127,11 +127,11 @@ export default [
       folder.broken = true;
       const records = await server.orders("papers", 2);
       const page = await user.visit("#/hooks/printer");
-      const letters = page.getByRole("region", { name: "Given up" });
-      await letters.getByText("papers / orders / o1").waitFor();
+      const deadLetters = page.getByRole("region", { name: "Given up" });
+      await deadLetters.getByText("papers / orders / o1").waitFor();
       const send = async (change) => {
-        await letters.getByRole("row").filter({ hasText: change }).getByRole("checkbox").check();
-        await letters.getByRole("button", { name: "Send 1 again" }).click();
+        await deadLetters.getByRole("row").filter({ hasText: change }).getByRole("checkbox").check();
+        await deadLetters.getByRole("button", { name: "Send 1 again" }).click();
       };
       await send("orders / o0");
       await page.getByText(/1 change failed again:.*no paper/).waitFor();
@@ -139,7 +139,7 @@ export default [
       await send("orders / o0");
       await user.message("1 change was delivered.").waitFor();
       if (!folder.printed.includes(`${records}/o0`)) throw new Error(folder.printed);
-      await letters.getByRole("link", { name: "Open record" }).click();
+      await deadLetters.getByRole("link", { name: "Open record" }).click();
       await page.getByLabel("Order number").waitFor();
       if (!page.url().endsWith("#/data/papers/orders/o1")) throw new Error(page.url());
     }),

@@ -2,7 +2,7 @@
 //
 // Each counted edit leaves a trace that no other edit overwrites: a field of its own, a record of
 // its own, or the removal of one. So the loss of any single edit changes what is there in the end.
-// The seed fixes the edits and the harms, but not the timing.
+// The seed fixes the edits and the faults, but not the timing.
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -61,7 +61,7 @@ async function replaceTabs(run, device, count) {
   }
 }
 
-const harms = {
+const faults = {
   "leader killed": (run) => run.cluster.killLeader(),
   "oldest tab closed": (run, device) => replaceTabs(run, device, 1),
   "all tabs closed": (run, device) => replaceTabs(run, device, 2),
@@ -88,7 +88,7 @@ const harms = {
 async function prepare(world) {
   const home = await family(world);
   const { small } = world;
-  // In each round there is one harm, and each device makes a burst of edits.
+  // In each round there is one fault, and each device makes a burst of edits.
   const [total, burst] = small ? [270, 15] : [10_000, 50];
   const run = { ...home, small, total, burst, made: 0, draw: dice(world.seed), devices: [] };
   run.expected = { list: {}, sealed: {} };
@@ -122,7 +122,7 @@ const type = (tab, edits) =>
     for (const [list, method, ...args] of edits) await window[list][method](...args);
   }, edits);
 
-async function judge(world, { api, devices, expected, stored, total }) {
+async function check(world, { api, devices, expected, stored, total }) {
   const tabs = devices.flatMap((device) => device.tabs);
   // A long queue takes as long as the machine needs. But it must neither stand still nor go round.
   const ask = (question) => Promise.all(tabs.map((tab) => tab.evaluate(question)));
@@ -158,20 +158,20 @@ async function marathon(world) {
     context.on("request", (request) => keys.add(request.headers()["idempotency-key"]));
   }
   for (let left = []; run.made < run.total;) {
-    if (!left.length) left = Object.keys(harms);
-    const [harm] = left.splice(draw(left.length), 1);
-    counts[harm] = (counts[harm] ?? 0) + 1;
+    if (!left.length) left = Object.keys(faults);
+    const [fault] = left.splice(draw(left.length), 1);
+    counts[fault] = (counts[fault] ?? 0) + 1;
     for (const device of devices)
       device.typing = type(device.tabs[draw(2)], drawEdits(run, device));
-    await Promise.all([harms[harm](run, devices[draw(3)]), ...devices.map(({ typing }) => typing)]);
+    await Promise.all([faults[fault](run, devices[draw(3)]), ...devices.map(({ typing }) => typing)]);
     world.progress();
   }
   for (const { context } of devices) await context.setOffline(false);
-  await judge(world, run);
-  const done = Object.keys(harms).map((harm) => `${harm} ${counts[harm]}`);
+  await check(world, run);
+  const done = Object.keys(faults).map((fault) => `${fault} ${counts[fault]}`);
   keys.delete(undefined);
   world.note(`0 of ${run.made} edits lost, from 6 tabs on 3 devices, in ${keys.size} batches.`);
-  world.note(`Harms: ${done.join(", ")}.`);
+  world.note(`Faults: ${done.join(", ")}.`);
 }
 
 export default [

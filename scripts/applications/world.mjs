@@ -114,7 +114,7 @@ export class World {
   /** Returns the last requests of the devices, with their answers. */
   requests = () => [...this.#requests.values()].slice(-LAST_REQUESTS);
 
-  /** Adds a sentence with measured figures to the results. */
+  /** Adds a sentence with measured numbers to the results. */
   note = (text) => this.notes.push(text);
 
   /** Calls a function when the test is over. */

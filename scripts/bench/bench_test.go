@@ -201,7 +201,7 @@ func TestInterruptEndsARequest(t *testing.T) {
 }
 
 // Ratios are computed for each round, and not from medians. A target with an error is missed.
-func TestTargetsAreJudgedByRound(t *testing.T) {
+func TestTargetsAreCheckedByRound(t *testing.T) {
 	r := &row{workload: workloadNamed("create"), best: 16, quinto: make([][]cell, 3)}
 	for i, factor := range []float64{30, 20, 25} {
 		kinto := float64(100 + 10*i)

@@ -72,15 +72,15 @@ func measureBig(ctx context.Context, o options, dir string) (_ *part, err error)
 	if err = errors.Join(err, atRest); err != nil {
 		return nil, err
 	}
-	p.say("- load: %s records/s in batches of %d over %d connections; %d MB on disk at the end", figure(pace), bigBatch, fillConns, folderBytes(c.Nodes[0].Dir)/1e6)
+	p.say("- load: %s records/s in batches of %d over %d connections; %d MB on disk at the end", rounded(pace), bigBatch, fillConns, folderBytes(c.Nodes[0].Dir)/1e6)
 	fmt.Fprintf(&p.text, "- kill -9 right after the last acknowledged batch, %d times; from process start to the first linearizable read: %s s, all records there\n", o.rounds, starts)
 	fmt.Fprintf(&p.text, "- memory after the last start: %s\n- memory after the workloads below: %s\n", idle, c.memory())
 	p.table(fmt.Sprintf("%d connections", bigConns), fmt.Sprintf("/s with %d records", bigFirst), "p50 / p99 ms", "/s with all", "p50 / p99 ms", "ratio")
 	for i, w := range bigWorkloads {
 		before, after := few[i].cell, all[i].cell
 		what, kept := w.what, after.Rate/max(before.Rate, 1)
-		p.row(what, figure(before.Rate), latencies(before), figure(after.Rate), latencies(after), "**"+figure(kept)+"**")
-		p.aim(kept >= bigPaceAim, figure(kept), "%s: ≥ %.1f of the pace at %d records", what, bigPaceAim, bigFirst)
+		p.row(what, rounded(before.Rate), latencies(before), rounded(after.Rate), latencies(after), "**"+rounded(kept)+"**")
+		p.aim(kept >= bigPaceAim, rounded(kept), "%s: ≥ %.1f of the pace at %d records", what, bigPaceAim, bigFirst)
 	}
 	p.profiles([]profiled{few[0], all[0], few[len(few)-1], all[len(all)-1]})
 	p.aim(starts.most <= bigStartAim.Seconds(), starts.String()+" s", "%d records: each start after kill -9 to the first linearizable read ≤ %s", records, bigStartAim)
@@ -120,7 +120,7 @@ func (c *contender) paces(ctx context.Context, o options, records int) ([]profil
 			return nil, err
 		}
 		measured.what += fmt.Sprintf(", %d records", records)
-		progress("%s: %s/s", measured.what, figure(measured.cell.Rate))
+		progress("%s: %s/s", measured.what, rounded(measured.cell.Rate))
 		out = append(out, measured)
 	}
 	return out, nil

@@ -141,7 +141,7 @@ func (p *part) smallFiles(ctx context.Context, o options, three, one, pocket *co
 	}
 	p.table(fmt.Sprintf("files of %d B, %d connections", smallFileBytes, fileConns), "/s", "p50 / p99 ms", "CPU ms", "errors", "ratio to PocketBase", "to the plain copy")
 	for i, c := range cells {
-		p.row(names[i], over(c, rate), latencies(c...), figure(over(c, processor).median), failures(c), ratio(c, cells[2], rate), ratio(c, cells[3], rate))
+		p.row(names[i], over(c, rate), latencies(c...), rounded(over(c, processor).median), failures(c), ratio(c, cells[2], rate), ratio(c, cells[3], rate))
 	}
 	for i, c := range cells[:2] {
 		p.aim(over(c, rate).median >= smallFilesAim, over(c, rate), "%s: ≥ %d small files a second", names[i], smallFilesAim)
@@ -193,7 +193,7 @@ func (p *part) largeFile(ctx context.Context, o options, c *contender, dir strin
 	timed := func(what string, do func() error) error {
 		begun := time.Now()
 		err := do()
-		p.row(what, figure(float64(size)/1e6/time.Since(begun).Seconds()))
+		p.row(what, rounded(float64(size)/1e6/time.Since(begun).Seconds()))
 		return err
 	}
 	var answer bytes.Buffer

@@ -146,7 +146,7 @@ func measureHooks(ctx context.Context, o options, dir string) (_ *part, err erro
 		"The nodes have two plugins more (`scripts/bench/hooks.go`).", o.rounds, o.time)}
 	p.table(fmt.Sprintf("create one record, %d connections", hookConns), "/s", "p50 / p99 ms", "CPU ms", "errors", "ratio of each round")
 	for _, k := range kinds {
-		p.row(k.what, over(k.cells, rate), latencies(k.cells...), figure(over(k.cells, processor).median), failures(k.cells), fmt.Sprintf("**%s**", ratio(k.cells, kinds[0].cells, rate)))
+		p.row(k.what, over(k.cells, rate), latencies(k.cells...), rounded(over(k.cells, processor).median), failures(k.cells), fmt.Sprintf("**%s**", ratio(k.cells, kinds[0].cells, rate)))
 	}
 	return p, nil
 }

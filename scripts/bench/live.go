@@ -198,7 +198,7 @@ func measureLive(ctx context.Context, o options, dir string) (_ *part, err error
 	p.table("writes", "/s without", "/s with streams", "p50 / p99 ms without", "p50 / p99 ms with", "CPU ms without", "CPU ms with", "ratio of the p99")
 	for _, r := range rows {
 		slower := ratio(r.with, r.without, p99)
-		p.row(r.what, over(r.without, rate), over(r.with, rate), latencies(r.without...), latencies(r.with...), figure(over(r.without, processor).median), figure(over(r.with, processor).median), fmt.Sprintf("**%s**", slower))
+		p.row(r.what, over(r.without, rate), over(r.with, rate), latencies(r.without...), latencies(r.with...), rounded(over(r.without, processor).median), rounded(over(r.with, processor).median), fmt.Sprintf("**%s**", slower))
 		p.aim(slower.median <= liveWriterAim, slower, "writers' p99 with streams, of that without, %s: ≤ %.1f", r.what, liveWriterAim)
 	}
 	return p, nil

@@ -5,10 +5,10 @@
 //	scripts/run bench                        the parts of docs/results/bench.md, but not `big`; and queries-1
 //	scripts/run bench --only 'live|notify'   other parts, by name
 //	scripts/run bench --only baseline --baseline PROGRAM    what has changed since an earlier program
-//	scripts/run bench --small                little of everything: seconds, and no figures to rely on
+//	scripts/run bench --small                little of everything: seconds, and no numbers to rely on
 //	scripts/run bench --out docs/results     write the pages too
 //
-// Only the ratios within one round are meaningful, because absolute figures depend on the
+// Only the ratios within one round are meaningful, because absolute numbers depend on the
 // machine. All servers have their data in one temporary folder on one disk, and only listen on
 // 127.0.0.1.
 //

@@ -24,7 +24,7 @@ import (
 const (
 	notifyRateAim   = 2000 // events delivered per second
 	notifyAim       = 20   // ms from a write to its delivery
-	notifyDeadAim   = 1.2  // maximum ratio to the figures without dead receivers
+	notifyDeadAim   = 1.2  // maximum ratio to the metrics without dead receivers
 	notifyRepeatAim = 2.0  // seconds of deliveries before a failover that may be repeated
 )
 
@@ -329,9 +329,9 @@ func (p *part) failovers(ctx context.Context, o options, h *hooked) error {
 		if err != nil {
 			return err
 		}
-		p.row(before, twice, figure(old), figure(gap), figure(pace(came)))
+		p.row(before, twice, rounded(old), rounded(gap), rounded(pace(came)))
 	}
-	p.aim(oldest <= notifyRepeatAim, figure(oldest)+" s", "kill -9 of the leader with %d events in a dead partition: what is repeated of the others is ≤ %.0f s old", behind, notifyRepeatAim)
+	p.aim(oldest <= notifyRepeatAim, rounded(oldest)+" s", "kill -9 of the leader with %d events in a dead partition: what is repeated of the others is ≤ %.0f s old", behind, notifyRepeatAim)
 	return nil
 }
 

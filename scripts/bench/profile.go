@@ -67,7 +67,7 @@ func measureProfile(ctx context.Context, o options, dir string) (_ *part, err er
 			}
 			p.what += fmt.Sprintf(", %d connections", conns)
 			all = append(all, p)
-			progress("%s: %s/s", p.what, figure(p.cell.Rate))
+			progress("%s: %s/s", p.what, rounded(p.cell.Rate))
 		}
 	}
 	p := &part{title: "Where the processor time goes", how: "Microseconds of processor time for one operation, of all three nodes together, from profiles of each (`quinto profile`); in brackets what the kernel took of it. " +
@@ -145,7 +145,7 @@ func dutyOf(s *profile.Sample) (duty int, kernel bool) {
 
 // profiles adds a table with a column for each workload.
 func (p *part) profiles(all []profiled) {
-	micros := func(d time.Duration) string { return figure(float64(d) / float64(time.Microsecond)) }
+	micros := func(d time.Duration) string { return rounded(float64(d) / float64(time.Microsecond)) }
 	row := func(write func(cells ...any), name string, of func(profiled) string) {
 		cells := []any{name}
 		for _, column := range all {
@@ -168,6 +168,6 @@ func (p *part) profiles(all []profiled) {
 	row(p.row, "the client", func(c profiled) string {
 		return micros(time.Duration(c.cell.ClientCPU / c.cell.Rate * float64(time.Second)))
 	})
-	row(p.row, "KB read from the disk", func(c profiled) string { return figure(c.disk / 1000) })
-	row(p.row, "operations a second", func(c profiled) string { return figure(c.cell.Rate) })
+	row(p.row, "KB read from the disk", func(c profiled) string { return rounded(c.disk / 1000) })
+	row(p.row, "operations a second", func(c profiled) string { return rounded(c.cell.Rate) })
 }

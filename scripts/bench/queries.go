@@ -180,7 +180,7 @@ func (p *part) builder(ctx context.Context, o options, c *contender, n orders) e
 	p.row("before and after", len(without), over(without, p50), over(without, p99), failures(without))
 	p.row("while an index is built", len(with), over(with, p50), over(with, p99), failures(with))
 	times := over(with, p99).median / over(without, p99).median
-	p.aim(times <= builderAim && failures(with) == "0", figure(times), "p99 of writers while an index is built: ≤ %v times that without", builderAim)
+	p.aim(times <= builderAim && failures(with) == "0", rounded(times), "p99 of writers while an index is built: ≤ %v times that without", builderAim)
 	return nil
 }
 
@@ -198,6 +198,6 @@ func (p *part) indexCost(ctx context.Context, o options, c *contender, n orders)
 	p.row("without indexes", over(without, rate), over(without, micros), failures(without))
 	p.row(fmt.Sprintf("with %d", valueIndexCount), over(with, rate), over(with, micros), failures(with))
 	each := 100 * (ratio(with, without, processor).median - 1) / valueIndexCount
-	p.aim(each <= indexCostAim, figure(each)+" %", "processor time of a create, for each index: ≤ %d %% more", indexCostAim)
+	p.aim(each <= indexCostAim, rounded(each)+" %", "processor time of a create, for each index: ≤ %d %% more", indexCostAim)
 	return err
 }

@@ -133,7 +133,7 @@ func (a *answers) ask(c *contender, q *question, n orders, round int) {
 		}
 		if err != nil {
 			progress("%s, %s: %v", c.Name, q.what, err)
-			a.failure = fmt.Sprintf("failed after %s s", figure(took.Seconds()))
+			a.failure = fmt.Sprintf("failed after %s s", rounded(took.Seconds()))
 			return
 		}
 		a.took, a.spent, a.how = append(a.took, took), a.spent+took, string(s.resp.Header.Peek("Quinto-Query"))
@@ -148,7 +148,7 @@ func (a *answers) String() string {
 	case a.failure != "" || len(a.took) == 0:
 		return cmp.Or(a.failure, "–")
 	case len(a.took) < 10:
-		return fmt.Sprintf("%s (of %d)", figure(a.median()), len(a.took))
+		return fmt.Sprintf("%s (of %d)", rounded(a.median()), len(a.took))
 	}
-	return figure(a.median())
+	return rounded(a.median())
 }

@@ -16,7 +16,7 @@ import (
 	"quinto/internal/servers"
 )
 
-// spread is a figure over all rounds.
+// spread is a metric over all rounds.
 type spread struct{ median, least, most float64 }
 
 func spreadOf(values []float64) spread {
@@ -29,11 +29,11 @@ func spreadOf(values []float64) spread {
 
 // String returns "median (least..most)".
 func (s spread) String() string {
-	return fmt.Sprintf("%s (%s..%s)", figure(s.median), figure(s.least), figure(s.most))
+	return fmt.Sprintf("%s (%s..%s)", rounded(s.median), rounded(s.least), rounded(s.most))
 }
 
-// figure formats a number with about three digits.
-func figure(v float64) string {
+// rounded formats a number with about three digits.
+func rounded(v float64) string {
 	switch {
 	case v >= 100:
 		return fmt.Sprintf("%.0f", v)
@@ -46,13 +46,13 @@ func figure(v float64) string {
 
 func milliseconds(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }
 
-// Figures of a cell, for over and ratio.
+// Metrics of a cell, for over and ratio.
 func rate(c cell) float64      { return c.Rate }
 func p50(c cell) float64       { return milliseconds(c.P50) }
 func p99(c cell) float64       { return milliseconds(c.P99) }
 func processor(c cell) float64 { return milliseconds(c.ServerCPU) }
 
-// over returns a figure of the cells of all rounds.
+// over returns a metric of the cells of all rounds.
 func over(cells []cell, of func(cell) float64) spread {
 	var values []float64
 	for _, c := range cells {
@@ -61,7 +61,7 @@ func over(cells []cell, of func(cell) float64) spread {
 	return spreadOf(values)
 }
 
-// ratio divides a figure by that of other cells, for each round.
+// ratio divides a metric by that of other cells, for each round.
 func ratio(cells, by []cell, of func(cell) float64) spread {
 	var values []float64
 	for i := range min(len(cells), len(by)) {
@@ -74,7 +74,7 @@ func ratio(cells, by []cell, of func(cell) float64) spread {
 
 // latencies returns "p50 / p99" in ms, as medians over the rounds.
 func latencies(cells ...cell) string {
-	return figure(over(cells, p50).median) + " / " + figure(over(cells, p99).median)
+	return rounded(over(cells, p50).median) + " / " + rounded(over(cells, p99).median)
 }
 
 // failures returns the share of failed operations.
@@ -86,7 +86,7 @@ func failures(cells []cell) string {
 	if failed == 0 {
 		return "0"
 	}
-	return fmt.Sprintf("%d of %d (%s %%)", failed, all, figure(100*float64(failed)/float64(all)))
+	return fmt.Sprintf("%d of %d (%s %%)", failed, all, rounded(100*float64(failed)/float64(all)))
 }
 
 // step is one cell of each round.
@@ -106,7 +106,7 @@ func takeRounds(ctx context.Context, rounds int, steps []step) error {
 				return fmt.Errorf("%s: %w", s.what, err)
 			}
 			*s.into = append(*s.into, c)
-			progress("round %d, %s: %s/s, %s ms, %d errors %s", round+1, s.what, figure(c.Rate), latencies(c), c.Errors, c.FirstErr)
+			progress("round %d, %s: %s/s, %s ms, %d errors %s", round+1, s.what, rounded(c.Rate), latencies(c), c.Errors, c.FirstErr)
 			time.Sleep(settle)
 		}
 		slices.Reverse(steps)
@@ -161,7 +161,7 @@ func (p *part) markdown(where string) string {
 	return fmt.Sprintf("## %s\n\n%s\n\n%s\n%s", p.title, where, p.how, p.text.String())
 }
 
-// conditions describes what all figures depend on: the day, the binary and the machine, without
+// conditions describes what all metrics depend on: the day, the binary and the machine, without
 // names or paths.
 func conditions(ctx context.Context, binary, dir string) string {
 	said := func(name string, args ...string) string {
@@ -199,9 +199,9 @@ workload asks for counts as an error, and not as an operation.
 
 "CPU ms" is the processor time that all processes of a server (nodes; workers and database) used for
 one operation. It says more than the rates if the machine has other work. A ratio compares two cells
-of one round; absolute figures are this machine's.
+of one round; absolute numbers are this machine's.
 `,
-	"queries.md": `# Queries in figures
+	"queries.md": `# Queries in numbers
 
 This page is written by ` + "`make bench ONLY=queries`" + `. All three servers have the same records of 300 B,
 and run on one machine. One client sends a request after the other over HTTP, and checks each answer.
@@ -219,9 +219,9 @@ Ids rise with time on all three, which makes the load faster than with random id
 that the server was not asked, because it has no such query. "(of 3)" is the number of requests
 behind a median, if there were fewer than ten.
 `,
-	"files.md":  "# Attachments in figures\n\nThis page is written by `make bench ONLY=files`.\n",
+	"files.md":  "# Attachments in numbers\n\nThis page is written by `make bench ONLY=files`.\n",
 	"live.md":   "# Live streams\n\nThis page is written by `make bench ONLY=live`.\n",
-	"notify.md": "# Webhooks in figures\n\nThis page is written by `make bench ONLY=notify`.\n",
+	"notify.md": "# Webhooks in numbers\n\nThis page is written by `make bench ONLY=notify`.\n",
 	"slow.md":   "# Slow connections\n\nThis page is written by `make soak ONLY=slow`.\n",
 }
 

@@ -100,7 +100,7 @@ func measureRivals(ctx context.Context, o options, dir string) (_ *part, err err
 		times := ratio(row[0], row[1], rate)
 		p.aim(times.median >= rivalAims[i], times, "%s, at %d: ≥ %v times etcd", line[0], line[1], rivalAims[i])
 		for n, cells := range row {
-			line = append(line, over(cells, rate), figure(over(cells, p99).median))
+			line = append(line, over(cells, rate), rounded(over(cells, p99).median))
 			if n > 0 {
 				line = append(line, fmt.Sprintf("**%s**", ratio(row[0], cells, rate)))
 			}
@@ -136,7 +136,7 @@ func (p *part) ownWrites(ctx context.Context, c *contender, times int) error {
 	p.row("on the leader", latencies(leads))
 	p.row("on a follower", latencies(follows))
 	more := p50(follows) - p50(leads)
-	p.aim(more <= ownWriteAim, figure(more)+" ms", "a read behind one's own write: a follower takes ≤ %v ms more than the leader", ownWriteAim)
+	p.aim(more <= ownWriteAim, rounded(more)+" ms", "a read behind one's own write: a follower takes ≤ %v ms more than the leader", ownWriteAim)
 	return nil
 }
 

@@ -49,9 +49,9 @@ func measureSteady(ctx context.Context, o options, dir string) (_ *part, err err
 	for i, c := range cells {
 		what, order := workloadNamed(names[i]).what, slices.Sorted(slices.Values(c.Seconds))
 		middle, worst := order[len(order)/2], order[0]
-		p.row(what, figure(c.Rate), latencies(c), middle, worst, c.Errors, tenths(c.Seconds), slowest(c.Seconds))
+		p.row(what, rounded(c.Rate), latencies(c), middle, worst, c.Errors, tenths(c.Seconds), slowest(c.Seconds))
 		times := float64(middle) / float64(max(worst, 1))
-		p.aim(times <= steadyAim, figure(times)+" times", "%s: the worst second of %.0f takes ≤ %.0f times as long for each as the middle one", what, span.Seconds(), steadyAim)
+		p.aim(times <= steadyAim, rounded(times)+" times", "%s: the worst second of %.0f takes ≤ %.0f times as long for each as the middle one", what, span.Seconds(), steadyAim)
 	}
 	p.explain(cells[0].Seconds, cells[1].Seconds, machine)
 	return p, nil
@@ -70,7 +70,7 @@ func (p *part) explain(creates, reads []int, machine []usage) {
 	p.table("second", "creates", "reads", "processors: nodes, ms", "idle or waiting for the disk", "taken by the host", "other programs", "disk: MB written", "read")
 	row := func(name any, i int) {
 		u := machine[i]
-		p.row(name, creates[i], reads[i], figure(u.nodes), figure(u.idle), figure(u.stolen), figure(u.others), figure(u.written/1e6), figure(u.read/1e6))
+		p.row(name, creates[i], reads[i], rounded(u.nodes), rounded(u.idle), rounded(u.stolen), rounded(u.others), rounded(u.written/1e6), rounded(u.read/1e6))
 	}
 	row("the middle one", order[len(order)/2])
 	for _, i := range order[:min(len(order), slowSeconds)] {
@@ -87,7 +87,7 @@ func tenths(seconds []int) string {
 		for _, n := range part {
 			sum += n
 		}
-		out = append(out, figure(float64(sum)/float64(len(part))))
+		out = append(out, rounded(float64(sum)/float64(len(part))))
 	}
 	return strings.Join(out, ", ")
 }

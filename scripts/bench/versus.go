@@ -198,21 +198,21 @@ func (p *part) versus(rows []*row, syncs spread) {
 		for i, conns := range r.conns {
 			q := r.quinto[i]
 			client = max(client, over(q, func(c cell) float64 { return c.ClientCPU }).most)
-			p.row(r.what, conns, over(q, rate), latencies(q...), figure(over(q, processor).median), failures(q),
-				fmt.Sprintf("%s at %d", over(r.kinto, rate), r.best), latencies(r.kinto...), figure(over(r.kinto, processor).median), failures(r.kinto),
+			p.row(r.what, conns, over(q, rate), latencies(q...), rounded(over(q, processor).median), failures(q),
+				fmt.Sprintf("%s at %d", over(r.kinto, rate), r.best), latencies(r.kinto...), rounded(over(r.kinto, processor).median), failures(r.kinto),
 				fmt.Sprintf("**%s**", ratio(q, r.kinto, rate)))
 		}
-		p.judge(r, syncs)
+		p.checkTarget(r, syncs)
 	}
 	p.say("Kinto's best number of connections, from a short round before (operations per second):\n")
 	for _, r := range rows {
 		fmt.Fprintf(&p.text, "- %s: **%d** (", r.what, r.best)
 		for i, c := range r.tried {
-			fmt.Fprintf(&p.text, "%s%d: %s", strings.Repeat(", ", min(i, 1)), c.Conns, figure(c.Rate))
+			fmt.Fprintf(&p.text, "%s%d: %s", strings.Repeat(", ", min(i, 1)), c.Conns, rounded(c.Rate))
 		}
 		p.text.WriteString(")\n")
 	}
-	p.say("fdatasync of an appended 4 KiB on the same disk, right after create at one connection: p50 %s ms.\nThe client used up to %s cores while quinto was measured.", syncs, figure(client))
+	p.say("fdatasync of an appended 4 KiB on the same disk, right after create at one connection: p50 %s ms.\nThe client used up to %s cores while quinto was measured.", syncs, rounded(client))
 	p.say("Settings, beside defaults:\n\n- PostgreSQL: `%s`\n- granian: `%s`\n- quinto and Kinto: basic authentication; Kinto keeps everything in PostgreSQL",
 		strings.Join(postgresSettings, " "), strings.Join(granianSettings, " "))
 }
@@ -220,8 +220,8 @@ func (p *part) versus(rows []*row, syncs spread) {
 // aims are the ratios to reach, with the best number of connections on both sides.
 var aims = map[string]float64{"create": 20, "read": 50, "since0": 50, "since10": 50, "batch": 50}
 
-// judge compares a workload with its target.
-func (p *part) judge(r *row, syncs spread) {
+// checkTarget compares a workload with its target.
+func (p *part) checkTarget(r *row, syncs spread) {
 	aim := aims[r.name]
 	if aim == 0 {
 		return
@@ -231,7 +231,7 @@ func (p *part) judge(r *row, syncs spread) {
 	p.aim(found.median >= aim && failures(q) == "0", fmt.Sprintf("%s times, errors: %s", found, failures(q)), "%s, %d connections: ≥ %.0f times Kinto's best, no error", r.what, q[0].Conns, aim)
 	if r.name == "create" {
 		limit, found := 2*syncs.median+milliseconds(createOverhead), over(r.quinto[0], p50)
-		p.aim(found.median <= limit, found.String()+" ms", "create, 1 connection: p50 ≤ two fdatasyncs + 3 ms = %s ms", figure(limit))
+		p.aim(found.median <= limit, found.String()+" ms", "create, 1 connection: p50 ≤ two fdatasyncs + 3 ms = %s ms", rounded(limit))
 	}
 }
 

@@ -43,9 +43,9 @@ func misreadFilter(target string) string {
 	return ""
 }
 
-// judgeMisread checks that quinto refuses such a filter by its name. It returns false for other
+// checkMisread checks that quinto refuses such a filter by its name. It returns false for other
 // requests, and for those that Kinto refuses before it reads the query.
-func judgeMisread(o *Outcome) bool {
+func checkMisread(o *Outcome) bool {
 	name := misreadFilter(o.Sent[1].Target)
 	if name == "" || slices.Contains([]int{http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound}, o.Answers[0].Status) {
 		return false

@@ -205,7 +205,7 @@ func TestEachSequenceEndsWithAFilterThatHasToBeRefused(t *testing.T) {
 		o := &Outcome{Scenario: &Scenario{}, Request: &Request{}}
 		o.Sent[1].Target = "/buckets?has_n=no"
 		o.Answers[1] = Answer{Status: 400, Body: []byte(`{"errno":107,"details":[{"location":"querystring","name":"` + name + `"}]}`)}
-		if !judgeMisread(o) || (len(o.Diffs) == 0) != right {
+		if !checkMisread(o) || (len(o.Diffs) == 0) != right {
 			t.Errorf("an error about %s: %v", name, o.Diffs)
 		}
 	}

@@ -170,7 +170,7 @@ func (s *Suite) runScenario(ctx context.Context, number int, sc *Scenario) []Out
 			unlock()
 			continue
 		}
-		s.judge(&o, rel, times, outcomes)
+		s.check(&o, rel, times, outcomes)
 		for side := range servers {
 			answers[side][r.Label] = o.Answers[side]
 		}
@@ -241,9 +241,9 @@ func prepare(r *Request, vars variables, answers map[string]Answer) (Sent, []int
 	return sent, times, nil
 }
 
-// judge compares the answers to one request, and separates explained from unexplained
+// check compares the answers to one request, and separates explained from unexplained
 // differences.
-func (s *Suite) judge(o *Outcome, rel *relations, times [2][]int64, before []Outcome) {
+func (s *Suite) check(o *Outcome, rel *relations, times [2][]int64, before []Outcome) {
 	if want := o.Request.statusOn(s.Backend); want != 0 && o.Answers[0].Err == nil && o.Answers[0].Status != want {
 		o.Diffs = append(o.Diffs, Difference{Field: "scenario", Kinto: fmt.Sprintf("answers %d", o.Answers[0].Status), Target: fmt.Sprintf("the scenario says %d", want)})
 	}
@@ -253,7 +253,7 @@ func (s *Suite) judge(o *Outcome, rel *relations, times [2][]int64, before []Out
 		}
 		return
 	}
-	if o.Scenario.Generated && s.IsQuinto && judgeMisread(o) {
+	if o.Scenario.Generated && s.IsQuinto && checkMisread(o) {
 		return
 	}
 	for i := range min(len(times[0]), len(times[1])) {

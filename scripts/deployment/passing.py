@@ -50,13 +50,13 @@ def stream(url, path):
 def live(url, path):
     """A WebSocket client (RFC 6455) for short messages."""
     to = urllib.parse.urlsplit(url)
-    wire = socket.create_connection((to.hostname, to.port or 443), READ_SECONDS)
+    connection = socket.create_connection((to.hostname, to.port or 443), READ_SECONDS)
     if to.scheme == "https":
-        wire = ssl.create_default_context(cafile=os.environ["REQUESTS_CA_BUNDLE"]).wrap_socket(wire, server_hostname=to.hostname)
+        connection = ssl.create_default_context(cafile=os.environ["REQUESTS_CA_BUNDLE"]).wrap_socket(connection, server_hostname=to.hostname)
     text, ping, pong = 0x81, 0x89, 0x8A
 
     def send(kind, payload):
-        wire.sendall(bytes([kind, 0x80 | len(payload), 0, 0, 0, 0]) + payload)
+        connection.sendall(bytes([kind, 0x80 | len(payload), 0, 0, 0, 0]) + payload)
 
     def messages(reader):
         while head := reader.read(2):
@@ -65,9 +65,9 @@ def live(url, path):
                 send(pong, payload)
             yield payload
 
-    with wire, wire.makefile("rb") as reader:
+    with connection, connection.makefile("rb") as reader:
         login = call("GET", url + path).request.headers["Authorization"]
-        wire.sendall(f"GET /v1/live HTTP/1.1\r\nHost: {to.netloc}\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n"
+        connection.sendall(f"GET /v1/live HTTP/1.1\r\nHost: {to.netloc}\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n"
                      "Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\n\r\n".encode())
         assert b" 101 " in reader.readline() and b"\r\n" in reader, f"{url}: no WebSocket"
         for message in ({"authorization": login}, {"n": 1, "get": path}):

@@ -56,9 +56,9 @@ type damaged struct {
 
 // mutation is a change of a file, and its result.
 type mutation struct {
-	kind, file, harm, outcome, line string
-	fault                           error // something that must not happen
-	took                            time.Duration
+	kind, file, damage, outcome, line string
+	err                               error // something that must not happen
+	took                              time.Duration
 }
 
 // job is a number of mutations on one cluster, of data files or of certificates.
@@ -145,9 +145,9 @@ func (o *options) damage(ctx context.Context, j job) (done []mutation, err error
 			return done, err
 		}
 		done = append(done, m)
-		o.say("%-12s %-28s %-26s %-8s %4d ms  %.150s", m.kind, m.file, m.harm, m.outcome, m.took.Milliseconds(), m.line)
-		if m.fault != nil {
-			faults = errors.Join(faults, fmt.Errorf("%s, %s: %w", m.file, m.harm, m.fault))
+		o.say("%-12s %-28s %-26s %-8s %4d ms  %.150s", m.kind, m.file, m.damage, m.outcome, m.took.Milliseconds(), m.line)
+		if m.err != nil {
+			faults = errors.Join(faults, fmt.Errorf("%s, %s: %w", m.file, m.damage, m.err))
 		}
 	}
 	d.pen.Lock()
@@ -253,7 +253,7 @@ func (d *damaged) same(ctx context.Context, n *testcluster.Node) error {
 
 var errNoFile = errors.New("the node has no file of this kind")
 
-// mutate damages a file of the victim, and judges what the victim does.
+// mutate damages a file of the victim, and checks what the victim does.
 func (d *damaged) mutate(ctx context.Context, m *mutation) error {
 	ctx, cancel := context.WithTimeout(ctx, caseLimit)
 	defer cancel()
@@ -283,17 +283,17 @@ func (d *damaged) mutate(ctx context.Context, m *mutation) error {
 	begun := time.Now()
 	logged := len(d.victim.Log())
 	log := func() string { return d.victim.Log()[logged:] }
-	if m.harm, err = spoil(d.rand, file); err != nil {
+	if m.damage, err = spoil(d.rand, file); err != nil {
 		return err
 	}
 	if hot {
-		m.harm = "running: " + m.harm
-		d.judgeHot(ctx, m, log)
+		m.damage = "running: " + m.damage
+		d.checkHot(ctx, m, log)
 	} else {
-		d.judge(ctx, m, log)
+		d.check(ctx, m, log)
 	}
 	m.took = time.Since(begun)
-	if m.fault != nil {
+	if m.err != nil {
 		m.outcome = faulty
 	}
 	switch {
@@ -305,7 +305,7 @@ func (d *damaged) mutate(ctx context.Context, m *mutation) error {
 			return err
 		}
 		if !said(ctx, log, takenLine) { // the whole file is another change
-			m.outcome, m.fault = faulty, errors.New("the whole file is not read again")
+			m.outcome, m.err = faulty, errors.New("the whole file is not read again")
 		}
 		return nil
 	}

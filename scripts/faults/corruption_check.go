@@ -28,9 +28,9 @@ const (
 	takenLine = "read again"    // it can
 )
 
-// judge starts the victim and waits until it is clear what the harm did.
-func (d *damaged) judge(ctx context.Context, m *mutation, log func() string) {
-	if m.fault = d.victim.Start(); m.fault != nil {
+// check starts the victim and waits until it is clear what the damage did.
+func (d *damaged) check(ctx context.Context, m *mutation, log func() string) {
+	if m.err = d.victim.Start(); m.err != nil {
 		return
 	}
 	wrong := make(chan error, 1)
@@ -52,30 +52,30 @@ func (d *damaged) judge(ctx context.Context, m *mutation, log func() string) {
 		for d.victim.Running() && pause(ctx, 20*time.Millisecond) == nil {
 		}
 		if d.victim.Running() {
-			m.fault = errors.Join(errors.New("neither serves nor ends"), ready, state)
+			m.err = errors.Join(errors.New("neither serves nor ends"), ready, state)
 		}
 	}
 	m.line = lastLine(log())
-	m.fault = errors.Join(m.fault, <-wrong, d.clean(log()))
+	m.err = errors.Join(m.err, <-wrong, d.clean(log()))
 	if differs(state) {
-		m.fault = errors.Join(m.fault, state)
+		m.err = errors.Join(m.err, state)
 	}
 }
 
-// judgeHot waits until the running victim has looked at the file. It must say whether it
+// checkHot waits until the running victim has looked at the file. It must say whether it
 // can use it, and serve either way.
-func (d *damaged) judgeHot(ctx context.Context, m *mutation, log func() string) {
+func (d *damaged) checkHot(ctx context.Context, m *mutation, log func() string) {
 	m.outcome = equal
 	if !said(ctx, log, keptLine, takenLine) {
-		m.fault = errors.New("the node says nothing about a file that has changed")
+		m.err = errors.New("the node says nothing about a file that has changed")
 	} else if strings.Contains(log(), keptLine) {
 		m.outcome = kept
 	}
 	if !d.victim.Running() {
-		m.fault = errors.New("the node ended because a file changed")
+		m.err = errors.New("the node ended because a file changed")
 		return
 	}
-	m.fault = errors.Join(m.fault, d.compare(ctx))
+	m.err = errors.Join(m.err, d.compare(ctx))
 }
 
 // said waits until the log contains one of these texts.

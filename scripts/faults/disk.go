@@ -160,13 +160,13 @@ func tryDisk(dir string) error {
 	return errors.Join(err, os.RemoveAll(n.Dir))
 }
 
-// disk returns the disk of a node. In a harm that needs disks, each node has one.
+// disk returns the disk of a node. In a fault that needs disks, each node has one.
 func (w *world) disk(n *testcluster.Node) *disk {
 	return w.disks[slices.IndexFunc(w.disks, func(d *disk) bool { return d.node == n })]
 }
 
-func diskHarms() []*harm {
-	all := []*harm{
+func diskFaults() []*fault {
+	all := []*fault{
 		{name: "hung-disk-leader", do: hungDisk, hold: 15 * time.Second, weight: 2},
 		{name: "slow-disk-leader", do: slowDisk, weight: 1},
 		{name: "full-disk-leader", do: fullDisk(leader), weight: 1},
@@ -192,7 +192,7 @@ func slowDisk(_ context.Context, r *run) (string, func() error, error) {
 	return r.leader.Name, d.fast, d.slow()
 }
 
-func fullDisk(who whom) blow {
+func fullDisk(who whom) injector {
 	return func(_ context.Context, r *run) (string, func() error, error) {
 		n := who(r)[0]
 		path, err := r.disk(n).fill()
@@ -200,7 +200,7 @@ func fullDisk(who whom) blow {
 	}
 }
 
-func powerCut(who whom) blow {
+func powerCut(who whom) injector {
 	return func(ctx context.Context, r *run) (string, func() error, error) {
 		hit := who(r)
 		return names(hit), func() error { return each(hit, start) }, errors.Join(

@@ -24,10 +24,10 @@ const (
 
 // failover is one way to lose the leader.
 type failover struct {
-	title, harm string
-	times       int
-	hold        time.Duration
-	bar         time.Duration // that p99 must not pass
+	title, fault string
+	times        int
+	hold         time.Duration
+	bar          time.Duration // that p99 must not pass
 }
 
 var failovers = []failover{
@@ -46,7 +46,7 @@ func (o *options) runFailover(ctx context.Context) error {
 		return err
 	}
 	o.before, o.after = time.Second, time.Second
-	r, err := o.newRun(ctx, &harm{name: "failover", disks: o.noDisks == ""}, 3, o.seed)
+	r, err := o.newRun(ctx, &fault{name: "failover", disks: o.noDisks == ""}, 3, o.seed)
 	if err != nil {
 		return r.finish(err)
 	}
@@ -58,11 +58,11 @@ func (o *options) runFailover(ctx context.Context) error {
 	}
 	var failed error
 	for _, f := range failovers {
-		h := *harmNamed(f.harm)
+		h := *faultNamed(f.fault)
 		if failed == nil && h.missing(o) == "" { // after a failure the cluster may not be whole
 			h.times, h.hold, h.do = min(f.times, cmp.Or(o.count, f.times)), f.hold, untilReady(h.do)
-			r.harm = &h
-			failed = r.harmed(ctx)
+			r.fault = &h
+			failed = r.inject(ctx)
 		}
 	}
 	stop()
@@ -99,7 +99,7 @@ func (r *run) writeSteadily(ctx context.Context, writer int) {
 
 // untilReady makes healing take until all nodes serve, so that the next leader is not missed
 // for two reasons.
-func untilReady(do blow) blow {
+func untilReady(do injector) injector {
 	return func(ctx context.Context, r *run) (string, func() error, error) {
 		hit, heal, err := do(ctx, r)
 		return hit, func() error { return errors.Join(heal(), r.cluster.WaitReady(ctx, r.cluster.Nodes...)) }, err
@@ -144,12 +144,12 @@ func (o *options) reportFailover(h *checker.History, reads []staleRead, failed e
 	for _, f := range failovers {
 		var all []time.Duration
 		for _, t := range timesOf(h, f.hold) {
-			if t.fault.Name == f.harm {
+			if t.fault.Name == f.fault {
 				all = append(all, t.outage)
 			}
 		}
 		if len(all) == 0 {
-			rows = append(rows, []any{f.title, "skipped: " + cmp.Or(harmNamed(f.harm).missing(o), "none was seen through"), "", "", "", "", f.bar.String()})
+			rows = append(rows, []any{f.title, "skipped: " + cmp.Or(faultNamed(f.fault).missing(o), "none was seen through"), "", "", "", "", f.bar.String()})
 			continue
 		}
 		slices.Sort(all)
@@ -159,11 +159,11 @@ func (o *options) reportFailover(h *checker.History, reads []staleRead, failed e
 			failed = errors.Join(failed, fmt.Errorf("%s: p99 is %s, the bar %s", f.title, p99, f.bar))
 		}
 	}
-	stale, err := judgeStale(reads, h.Faults)
+	stale, err := checkStale(reads, h.Faults)
 	failed = errors.Join(failed, err)
 	p := &page{"# Failover"}
 	p.text("Made by `make soak ONLY=failover`: three nodes at the shipped time-outs, %d writers that turn to another node when one does not answer, and a reader of\n"+
-		"`stale` at each node. The figure is the longest time without an acknowledged write around the event.", steadyWriters)
+		"`stale` at each node. The table has the longest time without an acknowledged write around the event.", steadyWriters)
 	p.table("event | times | p50 | p95 | p99 | longest | bar (p99)", rows)
 	if failed != nil {
 		p.text("Not as it should be:\n\n- %s", strings.ReplaceAll(failed.Error(), "\n", "\n- "))
@@ -173,8 +173,8 @@ func (o *options) reportFailover(h *checker.History, reads []staleRead, failed e
 	return errors.Join(failed, o.write(p))
 }
 
-// judgeStale says how the nodes that were not hit answered.
-func judgeStale(reads []staleRead, faults []*checker.Fault) (string, error) {
+// checkStale says how the nodes that were not hit answered.
+func checkStale(reads []staleRead, faults []*checker.Fault) (string, error) {
 	var answered, unanswered int
 	var longest time.Duration
 	var first error

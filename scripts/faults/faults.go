@@ -12,10 +12,10 @@ import (
 	"quinto/scripts/internal/testcluster"
 )
 
-// harm is one way to do damage.
-type harm struct {
+// fault is one thing that can go wrong.
+type fault struct {
 	name  string
-	do    blow
+	do    injector
 	times int           // in one run; 0: once
 	hold  time.Duration // until it is healed; 0: as options say
 	// What it needs of the machine, and of the program.
@@ -23,9 +23,9 @@ type harm struct {
 	weight                  int // chance to be in the small selection
 }
 
-// blow starts a harm. It returns which nodes it hit, and how to heal it. If heal is nil, the
-// harm is already over.
-type blow func(ctx context.Context, r *run) (hit string, heal func() error, err error)
+// injector starts a fault. It returns which nodes it hit, and how to heal it. If heal is nil, the
+// fault is already over.
+type injector func(ctx context.Context, r *run) (hit string, heal func() error, err error)
 
 // whom chooses the nodes to hit.
 type whom func(r *run) []*testcluster.Node
@@ -37,8 +37,8 @@ func majority(r *run) []*testcluster.Node {
 	return append(leader(r), r.others[:len(r.cluster.Nodes)/2]...)
 }
 
-// missing says why the harm cannot be done here; empty: it can.
-func (h *harm) missing(o *options) string {
+// missing says why the fault cannot be done here; empty: it can.
+func (h *fault) missing(o *options) string {
 	switch {
 	case h.network && o.noNetwork != "":
 		return "needs network namespaces: " + o.noNetwork
@@ -50,8 +50,8 @@ func (h *harm) missing(o *options) string {
 	return ""
 }
 
-func harms() []*harm {
-	return slices.Concat([]*harm{
+func faults() []*fault {
+	return slices.Concat([]*fault{
 		{name: "kill-leader", do: kill(leader), times: 2, weight: 3},
 		{name: "kill-follower", do: kill(follower), weight: 1},
 		{name: "kill-majority", do: kill(majority), weight: 2},
@@ -69,12 +69,12 @@ func harms() []*harm {
 		{name: "crash-in-restore", do: crashInRestore, hold: time.Second, weight: 1},
 		{name: "webhook-down", do: whileHook(failing, kill(leader)), weight: 1},
 		{name: "webhook-slow", do: whileHook(slow, kill(leader)), weight: 1},
-	}, memberHarms(), clockHarms(), networkHarms(), diskHarms())
+	}, memberFaults(), clockFaults(), networkFaults(), diskFaults())
 }
 
-func harmNamed(name string) *harm {
-	all := harms()
-	i := slices.IndexFunc(all, func(h *harm) bool { return h.name == name })
+func faultNamed(name string) *fault {
+	all := faults()
+	i := slices.IndexFunc(all, func(h *fault) bool { return h.name == name })
 	return all[i] // a test checks the names
 }
 
@@ -87,16 +87,16 @@ func names(nodes []*testcluster.Node) string {
 }
 
 // ended ends processes in some way. Healing starts them again.
-func ended(who whom, end func(*testcluster.Node) error) blow {
+func ended(who whom, end func(*testcluster.Node) error) injector {
 	return func(_ context.Context, r *run) (string, func() error, error) {
 		hit := who(r)
 		return names(hit), func() error { return each(hit, start) }, each(hit, end)
 	}
 }
 
-func kill(who whom) blow { return ended(who, (*testcluster.Node).Kill) }
+func kill(who whom) injector { return ended(who, (*testcluster.Node).Kill) }
 
-func freeze(who whom) blow {
+func freeze(who whom) injector {
 	return func(_ context.Context, r *run) (string, func() error, error) {
 		hit := who(r)
 		return names(hit), func() error { return each(hit, (*testcluster.Node).Resume) }, each(hit, (*testcluster.Node).Pause)
@@ -167,8 +167,8 @@ func addressChange(_ context.Context, r *run) (string, func() error, error) {
 	}, n.Kill()
 }
 
-// whileHook does a harm while the webhook's receiver is in a bad mood.
-func whileHook(m mood, do blow) blow {
+// whileHook causes a fault while the webhook's receiver is in a bad mood.
+func whileHook(m mood, do injector) injector {
 	return func(ctx context.Context, r *run) (string, func() error, error) {
 		r.hook.feel(func() mood { return m })
 		hit, heal, err := do(ctx, r)

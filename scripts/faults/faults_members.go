@@ -17,9 +17,9 @@ const (
 	exitUnknown = 4 // of `quinto cluster …`: the change was perhaps made, ask again
 )
 
-// memberHarms change the members with quinto's own commands while clients write.
-func memberHarms() []*harm {
-	return []*harm{
+// memberFaults change the members with quinto's own commands while clients write.
+func memberFaults() []*fault {
+	return []*fault{
 		{name: "remove-follower", do: removed(false), weight: 1},
 		{name: "remove-leader", do: removed(true), weight: 2},
 		{name: "remove-dead-and-replace", do: removeDead, weight: 2},
@@ -77,7 +77,7 @@ func (r *run) replace(ctx context.Context) error {
 }
 
 // removed takes out the leader or a follower. Then another node joins.
-func removed(leads bool) blow {
+func removed(leads bool) injector {
 	return func(ctx context.Context, r *run) (string, func() error, error) {
 		n, through := r.others[0], r.leader
 		if leads {

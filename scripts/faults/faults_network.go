@@ -10,23 +10,23 @@ import (
 
 var bothPlanes = []testcluster.Plane{testcluster.RaftPlane, testcluster.GossipPlane}
 
-// wire lays rules over the network until it is healed, and returns whom they hit.
-type wire func(r *run) (hit string)
+// linkRules lays rules over the network until it is healed, and returns whom they hit.
+type linkRules func(r *run) (hit string)
 
-func networkHarms() []*harm {
+func networkFaults() []*fault {
 	down, whole := testcluster.Link{Down: true}, testcluster.Link{}
-	all := []*harm{
-		{name: "isolate-leader", do: wired(around(leader, bothPlanes, down, down)), times: 2, weight: 3},
-		{name: "isolate-follower", do: wired(around(follower, bothPlanes, down, down)), weight: 1},
-		{name: "leader-hears-nobody", do: wired(around(leader, bothPlanes, down, whole)), weight: 1},
-		{name: "nobody-hears-leader", do: wired(around(leader, bothPlanes, whole, down)), weight: 1},
-		{name: "raft-cut-gossip-whole", do: wired(around(leader, bothPlanes[:1], down, down)), weight: 1},
-		{name: "gossip-cut-raft-whole", do: wired(around(leader, bothPlanes[1:], down, down)), weight: 1},
-		{name: "bridge", do: wired(bridge), weight: 1},
+	all := []*fault{
+		{name: "isolate-leader", do: withRules(around(leader, bothPlanes, down, down)), times: 2, weight: 3},
+		{name: "isolate-follower", do: withRules(around(follower, bothPlanes, down, down)), weight: 1},
+		{name: "leader-hears-nobody", do: withRules(around(leader, bothPlanes, down, whole)), weight: 1},
+		{name: "nobody-hears-leader", do: withRules(around(leader, bothPlanes, whole, down)), weight: 1},
+		{name: "raft-cut-gossip-whole", do: withRules(around(leader, bothPlanes[:1], down, down)), weight: 1},
+		{name: "gossip-cut-raft-whole", do: withRules(around(leader, bothPlanes[1:], down, down)), weight: 1},
+		{name: "bridge", do: withRules(bridge), weight: 1},
 		{name: "flapping", do: flapping, weight: 1},
-		{name: "loss-5", do: wired(everywhere(testcluster.Link{Loss: 0.05})), weight: 1},
-		{name: "loss-30", do: wired(everywhere(testcluster.Link{Loss: 0.3})), weight: 1},
-		{name: "delay-100", do: wired(everywhere(testcluster.Link{Delay: 100 * time.Millisecond, Jitter: 50 * time.Millisecond})), weight: 1},
+		{name: "loss-5", do: withRules(everywhere(testcluster.Link{Loss: 0.05})), weight: 1},
+		{name: "loss-30", do: withRules(everywhere(testcluster.Link{Loss: 0.3})), weight: 1},
+		{name: "delay-100", do: withRules(everywhere(testcluster.Link{Delay: 100 * time.Millisecond, Jitter: 50 * time.Millisecond})), weight: 1},
 	}
 	for _, h := range all {
 		h.network = true
@@ -34,14 +34,14 @@ func networkHarms() []*harm {
 	return all
 }
 
-func wired(lay wire) blow {
+func withRules(lay linkRules) injector {
 	return func(_ context.Context, r *run) (string, func() error, error) {
 		return lay(r), func() error { r.network.Heal(); return nil }, nil
 	}
 }
 
 // around rules what nodes hear (in), and what others hear of them (out).
-func around(who whom, planes []testcluster.Plane, in, out testcluster.Link) wire {
+func around(who whom, planes []testcluster.Plane, in, out testcluster.Link) linkRules {
 	return func(r *run) string {
 		hit := who(r)
 		for _, p := range planes {
@@ -56,7 +56,7 @@ func around(who whom, planes []testcluster.Plane, in, out testcluster.Link) wire
 	}
 }
 
-func everywhere(l testcluster.Link) wire { return around(everyone, bothPlanes, l, l) }
+func everywhere(l testcluster.Link) linkRules { return around(everyone, bothPlanes, l, l) }
 
 // bridge divides the cluster into two halves. One node reaches both.
 func bridge(r *run) string {

@@ -9,8 +9,8 @@ import (
 	"quinto/scripts/internal/planted"
 )
 
-// Every mutant still fits the source, and its harm exists. `make soak ONLY=mutants` proves that the
-// judge finds it.
+// Every mutant still fits the source, and its fault exists. `make soak ONLY=mutants` proves that the
+// checker finds it.
 func TestMutantsFitTheSource(t *testing.T) {
 	root, err := servers.Root()
 	if err != nil {
@@ -20,23 +20,23 @@ func TestMutantsFitTheSource(t *testing.T) {
 		if _, err := m.Plant(root, ".", t.TempDir()); err != nil {
 			t.Errorf("%s: %v", m.Name, err)
 		}
-		harmNamed(provocations[m.Name].harm)
+		faultNamed(provocations[m.Name].fault)
 	}
-	for _, name := range fileHarms {
-		harmNamed(name)
+	for _, name := range fileFaults {
+		faultNamed(name)
 	}
 	for _, f := range failovers {
-		harmNamed(f.harm)
+		faultNamed(f.fault)
 	}
 }
 
-// A seed chooses as many harms as it is told, and other seeds choose others.
+// A seed chooses as many faults as it is told, and other seeds choose others.
 func TestSelectionFollowsTheSeed(t *testing.T) {
 	pick := func(seed uint64) (names string) {
 		o := &options{seed: seed, count: 5}
-		all := o.sample(harms())
+		all := o.sample(faults())
 		if len(all) != 5 {
-			t.Fatalf("%d harms chosen", len(all))
+			t.Fatalf("%d faults chosen", len(all))
 		}
 		for _, h := range all {
 			names += h.name + " "

@@ -25,8 +25,8 @@ func (w *world) skew(n *testcluster.Node, d time.Duration) error {
 	return errors.Join(os.MkdirAll(w.clocks(), 0o700), os.WriteFile(file+".new", []byte(d.String()), 0o600), os.Rename(file+".new", file))
 }
 
-func clockHarms() []*harm {
-	return []*harm{
+func clockFaults() []*fault {
+	return []*fault{
 		{name: "clock-ahead-then-failover", do: clockThenKill(time.Hour), skewing: true, weight: 1},
 		{name: "clock-behind-then-failover", do: clockThenKill(-time.Hour), skewing: true, weight: 1},
 		{name: "clock-jumps", do: clockJumps, skewing: true, weight: 1},
@@ -35,7 +35,7 @@ func clockHarms() []*harm {
 
 // clockThenKill makes the leader's clock wrong, and kills it when it has written for a while.
 // The clock of the next leader is right.
-func clockThenKill(d time.Duration) blow {
+func clockThenKill(d time.Duration) injector {
 	return func(ctx context.Context, r *run) (string, func() error, error) {
 		n := r.leader
 		if err := errors.Join(r.skew(n, d), pause(ctx, 2*time.Second)); err != nil {

@@ -30,12 +30,12 @@ const (
 	noFile      = "none"           // in place of a hash
 )
 
-// fileHarms are the harms that are done while files are uploaded.
-var fileHarms = []string{"kill-leader", "kill-majority", "kill-all", "pause-leader", "pause-follower", "isolate-leader",
+// fileFaults are the faults that happen while files are uploaded.
+var fileFaults = []string{"kill-leader", "kill-majority", "kill-all", "pause-leader", "pause-follower", "isolate-leader",
 	"wiped-disk-same-name", "remove-leader", "add-and-promote", "demote-and-promote", "transfer",
 	"hung-disk-leader", "full-disk-follower", "power-cut-majority", "power-cut-all"}
 
-// runFiles does harms while clients upload, replace, delete and download files.
+// runFiles causes faults while clients upload, replace, delete and download files.
 func (o *options) runFiles(ctx context.Context) error {
 	if err := o.probe(); err != nil {
 		return err
@@ -44,9 +44,9 @@ func (o *options) runFiles(ctx context.Context) error {
 		return err
 	}
 	o.attach = true
-	all := []*harm{{name: "lose-leaders-for-good", do: loseLeader, times: 3, hold: time.Second}}
-	for _, name := range fileHarms {
-		all = append(all, harmNamed(name))
+	all := []*fault{{name: "lose-leaders-for-good", do: loseLeader, times: 3, hold: time.Second}}
+	for _, name := range fileFaults {
+		all = append(all, faultNamed(name))
 	}
 	var rows [][]any
 	var failed error
@@ -59,7 +59,7 @@ func (o *options) runFiles(ctx context.Context) error {
 		if why := h.missing(o); why != "" {
 			verdict = "skipped: " + why
 		} else if c, err = o.playFiles(ctx, h, o.seed+uint64(i)); err != nil {
-			verdict, failed = "FAILED: "+oneLine(err), errHarmed
+			verdict, failed = "FAILED: "+oneLine(err), errViolations
 		}
 		o.say("%s: %+v: %s", h.name, c, verdict)
 		rows = append(rows, []any{h.name, c.acked, c.resumed, c.unknown, c.kept, c.backups, c.lost, c.wrong, c.leftOver, verdict})
@@ -73,9 +73,9 @@ func (o *options) runFiles(ctx context.Context) error {
 	return errors.Join(o.write(p), failed, ctx.Err())
 }
 
-// playFiles does one harm to a new cluster. The other clients stay idle: their judge wants an event
+// playFiles causes one fault in a new cluster. The other clients stay idle: their checker wants an event
 // for each revision, and rows of files make none.
-func (o *options) playFiles(ctx context.Context, h *harm, seed uint64) (fileCounts, error) {
+func (o *options) playFiles(ctx context.Context, h *fault, seed uint64) (fileCounts, error) {
 	ctx, cancel := context.WithTimeout(ctx, runLimit)
 	defer cancel()
 	r, err := o.newRun(ctx, h, o.sizes[0], seed)
@@ -83,7 +83,7 @@ func (o *options) playFiles(ctx context.Context, h *harm, seed uint64) (fileCoun
 		err = r.startFiles(ctx)
 	}
 	if err == nil {
-		err = errors.Join(r.harmed(ctx), r.files.end(ctx), r.judgeFiles(ctx), each(r.cluster.Nodes, noPanic))
+		err = errors.Join(r.inject(ctx), r.files.end(ctx), r.checkFiles(ctx), each(r.cluster.Nodes, noPanic))
 	}
 	return r.files.fileCounts, r.finish(err)
 }
@@ -216,15 +216,15 @@ func (l *fileLoad) end(ctx context.Context) error {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		if l.uploads.Load() == before || l.resumed == 0 {
-			return errors.New("no upload is acknowledged after the harm, or none in pieces")
+			return errors.New("no upload is acknowledged after the fault, or none in pieces")
 		}
 		return nil
 	})
 }
 
-// judgeFiles compares what the clients were told with the records, and those with each node's
+// checkFiles compares what the clients were told with the records, and those with each node's
 // folder and downloads.
-func (r *run) judgeFiles(ctx context.Context) error {
+func (r *run) checkFiles(ctx context.Context) error {
 	l, nodes := &r.files, slices.DeleteFunc(slices.Clone(r.cluster.Nodes), func(n *testcluster.Node) bool { return !n.Running() })
 	if err := r.cluster.WaitReady(ctx, nodes...); err != nil || len(nodes) < r.o.sizes[0] {
 		return errors.Join(fmt.Errorf("%d nodes run", len(nodes)), err)

@@ -53,7 +53,7 @@ func (l *fileLoad) resume(ctx context.Context, id string, source *rand.ChaCha8) 
 	}
 }
 
-// sendPieces goes on through all harms. It returns false if a node forgets acknowledged bytes.
+// sendPieces goes on through all faults. It returns false if a node forgets acknowledged bytes.
 func (c resumer) sendPieces(ctx context.Context, upload string, data []byte) bool {
 	for at := 0; at < len(data) && pause(ctx, uploadPause) == nil; {
 		piece := data[at:min(len(data), at+1+c.chance.IntN(pieceBytes))]

@@ -1,21 +1,21 @@
-// Faults runs clusters of real processes, damages them while clients write, and judges
+// Faults runs clusters of real processes, damages them while clients write, and checks
 // what the clients and the receivers of changes saw. Each part writes its own report, to
 // docs/results/faults.md or reports/.
 //
-//	scripts/run faults                            every harm, on three and on five nodes
-//	scripts/run faults --only '^isolate-leader$'  one harm
+//	scripts/run faults                            every fault, on three and on five nodes
+//	scripts/run faults --only '^isolate-leader$'  one fault
 //	scripts/run faults --small                    a selection that differs by --seed
-//	scripts/run faults check FILE...              judge recorded histories again
-//	scripts/run faults mutants                    prove that the judge finds planted bugs
+//	scripts/run faults check FILE...              check recorded histories again
+//	scripts/run faults mutants                    prove that the checker finds planted bugs
 //	scripts/run faults failover                   how long nothing is acknowledged when the leader changes
 //	scripts/run faults notify                     kill leaders before they note what they delivered
-//	scripts/run faults files                      harms while attachments are uploaded, swept and backed up
+//	scripts/run faults files                      faults while attachments are uploaded, swept and backed up
 //	scripts/run faults corruption                 damage the files of a node
 //	scripts/run faults upgrade                    replace the program by one with a higher feature level
 //	scripts/run faults production                 bad days behind a load balancer, with alerts
 //
-// All harms are possible as root on Linux, where each node has its own network namespace.
-// Elsewhere the output says which harms are skipped, and why. A failed run keeps its folder
+// All faults are possible as root on Linux, where each node has its own network namespace.
+// Elsewhere the output says which faults are skipped, and why. A failed run keeps its folder
 // with the nodes' logs.
 package main
 
@@ -52,16 +52,16 @@ type options struct {
 	count               int
 	small, keep, list   bool
 	recover, budget     time.Duration
-	before, hold, after time.Duration // the load before a harm, during it and after it
+	before, hold, after time.Duration // the load before a fault, during it and after it
 
 	folder                        string // of everything that a run writes
 	attach                        bool   // the nodes keep attachments
 	begun                         time.Time
-	noNetwork, noDisks, noSkewing string // why there are no harms of this kind; empty: there are
+	noNetwork, noDisks, noSkewing string // why there are no faults of this kind; empty: there are
 }
 
 var parts = map[string]func(*options, context.Context) error{
-	"harms":      (*options).runHarms,
+	"faults":     (*options).runFaults,
 	"check":      (*options).runCheck,
 	"mutants":    (*options).runMutants,
 	"failover":   (*options).runFailover,
@@ -85,7 +85,7 @@ func main() {
 }
 
 func runPart(ctx context.Context, args []string) error {
-	part := "harms"
+	part := "faults"
 	if len(args) > 0 && !strings.HasPrefix(args[0], "-") {
 		part, args = args[0], args[1:]
 	}
@@ -108,15 +108,15 @@ func parseFlags(args []string) (*options, error) {
 	f := flag.NewFlagSet("faults", flag.ExitOnError)
 	f.StringVar(&o.quinto, "quinto", "", "the program to test (default: built with -tags faults)")
 	f.StringVar(&o.out, "out", "", "write the result to this Markdown `file`")
-	only := f.String("only", "", "regular expression for the names of harms, days, mutants or kinds of files")
-	sizes := f.String("nodes", "3,5", "sizes of the clusters that are harmed")
+	only := f.String("only", "", "regular expression for the names of faults, days, mutants or kinds of files")
+	sizes := f.String("nodes", "3,5", "sizes of the clusters that get the faults")
 	f.Uint64Var(&o.seed, "seed", 1, "decides all random choices")
-	f.IntVar(&o.count, "count", 0, "number of harms with --small, of killed leaders, or of mutations for each kind of file")
+	f.IntVar(&o.count, "count", 0, "number of faults with --small, of killed leaders, or of mutations for each kind of file")
 	f.BoolVar(&o.small, "small", false, "a short run for CI")
 	f.DurationVar(&o.budget, "budget", 100*time.Second, "with --small: begin nothing new after this time")
-	f.DurationVar(&o.recover, "recover", 10*time.Second, "a write must be acknowledged within this time after a harm")
+	f.DurationVar(&o.recover, "recover", 10*time.Second, "a write must be acknowledged within this time after a fault")
 	f.BoolVar(&o.keep, "keep", false, "keep the folders of good runs too")
-	f.BoolVar(&o.list, "list", false, "list the harms, and why one cannot be done here")
+	f.BoolVar(&o.list, "list", false, "list the faults, and why one cannot be done here")
 	if err := f.Parse(args); err != nil {
 		return nil, err
 	}
@@ -142,7 +142,7 @@ func (o *options) say(format string, args ...any) {
 	fmt.Printf("[%5.1f s] %s\n", time.Since(o.begun).Seconds(), fmt.Sprintf(format, args...))
 }
 
-// probe finds out which harms this machine allows. In `make e2e`, which sets QUINTO_E2E, it must
+// probe finds out which faults this machine allows. In `make e2e`, which sets QUINTO_E2E, it must
 // allow all of them.
 func (o *options) probe() error {
 	w, err := testcluster.NewNetwork(o.seed)
@@ -219,4 +219,4 @@ func (o *options) write(p *page) error {
 	return os.WriteFile(o.out, []byte(p.String()), 0o644)
 }
 
-var errHarmed = errors.New("there are violations or failed runs")
+var errViolations = errors.New("there are violations or failed runs")

@@ -19,19 +19,19 @@ import (
 
 const mutantSeeds = 6 // runs, each with another seed, before a mutant counts as not found
 
-// provocations are the harms that bring the mutants out.
+// provocations are the faults that bring the mutants out.
 var provocations = map[string]struct {
-	harm  string
+	fault string
 	times int
 	hold  time.Duration
 }{
-	"fsync-skipped":                {harm: "power-cut-all"},
-	"acknowledged-before-commit":   {harm: "isolate-leader", times: 3, hold: 3 * time.Second},
-	"stale-read-on-leader":         {harm: "pause-leader", times: 5, hold: 3500 * time.Millisecond},
-	"412-of-a-deposed-leader":      {harm: "pause-leader", times: 5, hold: 3500 * time.Millisecond},
-	"etag-and-list-from-two-views": {harm: "kill-follower"},
-	"chance-in-apply":              {harm: "kill-follower"},
-	"request-table-dropped":        {harm: "kill-leader"},
+	"fsync-skipped":                {fault: "power-cut-all"},
+	"acknowledged-before-commit":   {fault: "isolate-leader", times: 3, hold: 3 * time.Second},
+	"stale-read-on-leader":         {fault: "pause-leader", times: 5, hold: 3500 * time.Millisecond},
+	"412-of-a-deposed-leader":      {fault: "pause-leader", times: 5, hold: 3500 * time.Millisecond},
+	"etag-and-list-from-two-views": {fault: "kill-follower"},
+	"chance-in-apply":              {fault: "kill-follower"},
+	"request-table-dropped":        {fault: "kill-leader"},
 }
 
 func (o *options) runMutants(ctx context.Context) error {
@@ -50,15 +50,15 @@ func (o *options) runMutants(ctx context.Context) error {
 		}
 		by := foundBy(out)
 		o.say("%s: found in run %d by: %s", m.Name, tries, by)
-		rows = append(rows, []any{m.What, out.harm.name, tries, by})
+		rows = append(rows, []any{m.What, out.fault.name, tries, by})
 		if out.skipped == "" && !out.bad() {
 			missed = errors.Join(missed, fmt.Errorf("%s was not found", m.Name))
 		}
 	}
 	p := &page{"# The checker finds planted faults"}
-	p.text("Made by `make soak ONLY=mutants`. Each fault is planted in a binary built aside, which then runs under the harm that brings it out; the judge is that of\n" +
+	p.text("Made by `make soak ONLY=mutants`. Each bug is planted in a binary built aside, which then runs under the fault that brings it out; the checker is that of\n" +
 		"`make soak ONLY=faults` ([how faults are tested](../docs/explanation/faults.md)).")
-	p.table("planted | harm | found in run | by violations of", rows)
+	p.table("planted | fault | found in run | by violations of", rows)
 	return errors.Join(missed, o.write(p))
 }
 
@@ -81,7 +81,7 @@ func foundBy(out *outcome) string {
 	return strings.Join(parts, ", ")
 }
 
-// hunt builds a mutant and runs it under its harm until it is found. It returns the last run.
+// hunt builds a mutant and runs it under its fault until it is found. It returns the last run.
 func (o *options) hunt(ctx context.Context, m *mutants.Mutant) (out *outcome, tries int, err error) {
 	own := *o
 	own.folder, own.noSkewing = filepath.Join(o.folder, "mutant-"+m.Name), ""
@@ -100,7 +100,7 @@ func (o *options) hunt(ctx context.Context, m *mutants.Mutant) (out *outcome, tr
 		return nil, 0, err
 	}
 	by := provocations[m.Name]
-	h := *harmNamed(by.harm)
+	h := *faultNamed(by.fault)
 	h.times, h.hold = by.times, by.hold
 	for tries < mutantSeeds && (out == nil || out.skipped == "" && !out.bad()) && ctx.Err() == nil {
 		out = own.play(ctx, &h, 3, o.seed+uint64(tries))

@@ -46,7 +46,7 @@ type notified struct {
 }
 
 // runNotify kills leaders after they delivered a change and before they noted that. Then it
-// judges what the receivers got: HTTP servers in bad health, Redis, NATS and two mail servers,
+// checks what the receivers got: HTTP servers in bad health, Redis, NATS and two mail servers,
 // which are killed now and then too. Each receiver sees at least --count such kills. The
 // servers come from scripts/tools/tools.sh. Postfix has a cluster of its own, because a cluster
 // has one mail server, and only root can run it.
@@ -157,7 +157,7 @@ func (n *notified) openHook(name string, config *tls.Config) (*hook, error) {
 	return h, h.open(net.Listen)
 }
 
-// play kills leaders until each receiver has seen enough of that, and judges.
+// play kills leaders until each receiver has seen enough of that, and checks.
 func (n *notified) play(ctx context.Context) error {
 	begun, wanted := time.Now(), cmp.Or(n.o.count, 20)
 	settings, err := n.receivers(n, ctx)
@@ -178,7 +178,7 @@ func (n *notified) play(ctx context.Context) error {
 			return fmt.Errorf("%s cluster, kill %d: %w", n.title, n.kills+1, err)
 		}
 	}
-	if err := n.judge(ctx); err != nil {
+	if err := n.check(ctx); err != nil {
 		return err
 	}
 	n.took = time.Since(begun)
@@ -319,8 +319,8 @@ func (n *notified) resume(ctx context.Context) error {
 	return err
 }
 
-// judge waits until each receiver has everything.
-func (n *notified) judge(ctx context.Context) error {
+// check waits until each receiver has everything.
+func (n *notified) check(ctx context.Context) error {
 	for i, c := range n.channels {
 		var changes, all int
 		if err := until(ctx, func() error {

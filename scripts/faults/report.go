@@ -13,11 +13,11 @@ import (
 	"quinto/scripts/internal/checker"
 )
 
-// runHarms does all harms, those that are named, or a selection.
-func (o *options) runHarms(ctx context.Context) error {
-	chosen := slices.DeleteFunc(harms(), func(h *harm) bool { return !o.only.MatchString(h.name) })
+// runFaults causes all faults, those that are named, or a selection.
+func (o *options) runFaults(ctx context.Context) error {
+	chosen := slices.DeleteFunc(faults(), func(h *fault) bool { return !o.only.MatchString(h.name) })
 	if len(chosen) == 0 {
-		return fmt.Errorf("no harm is called %q", o.only)
+		return fmt.Errorf("no fault is called %q", o.only)
 	}
 	if err := o.probe(); err != nil {
 		return err
@@ -38,7 +38,7 @@ func (o *options) runHarms(ctx context.Context) error {
 	for _, size := range o.sizes {
 		for i, h := range chosen {
 			if o.small && i > 0 && time.Since(o.begun) > o.budget {
-				o.say("%s are over: %d harms are left out", o.budget, len(chosen)-i)
+				o.say("%s are over: %d faults are left out", o.budget, len(chosen)-i)
 				break
 			}
 			all = append(all, o.play(ctx, h, size, o.seed+uint64(i)))
@@ -52,15 +52,15 @@ func (o *options) runHarms(ctx context.Context) error {
 	return o.report(all)
 }
 
-// sample draws some of the harms that can be done here, by their weights.
-func (o *options) sample(all []*harm) (out []*harm) {
-	var pool []*harm
+// sample draws some of the faults that can be done here, by their weights.
+func (o *options) sample(all []*fault) (out []*fault) {
+	var pool []*fault
 	for _, h := range all {
 		if why := h.missing(o); why != "" {
 			o.say("SKIPPED %s: %s", h.name, why)
 			continue
 		}
-		pool = append(pool, slices.Repeat([]*harm{h}, h.weight)...)
+		pool = append(pool, slices.Repeat([]*fault{h}, h.weight)...)
 	}
 	r := rand.New(rand.NewPCG(o.seed, 3))
 	r.Shuffle(len(pool), func(i, j int) { pool[i], pool[j] = pool[j], pool[i] })
@@ -72,7 +72,7 @@ func (o *options) sample(all []*harm) (out []*harm) {
 	return out
 }
 
-// runCheck judges recorded histories and prints the verdicts.
+// runCheck checks recorded histories and prints the verdicts.
 func (o *options) runCheck(context.Context) error {
 	var failed error
 	for _, path := range o.files {
@@ -86,7 +86,7 @@ func (o *options) runCheck(context.Context) error {
 			fmt.Println("  " + v)
 		}
 		if !r.OK() {
-			failed = errHarmed
+			failed = errViolations
 		}
 	}
 	return failed
@@ -94,7 +94,7 @@ func (o *options) runCheck(context.Context) error {
 
 // tell prints an outcome.
 func (o *options) tell(out *outcome) {
-	name := fmt.Sprintf("%s on %d nodes, seed %d", out.harm.name, out.size, out.seed)
+	name := fmt.Sprintf("%s on %d nodes, seed %d", out.fault.name, out.size, out.seed)
 	switch {
 	case out.skipped != "":
 		o.say("SKIPPED %s: %s", name, out.skipped)
@@ -154,7 +154,7 @@ func (o *options) report(all []*outcome) error {
 		}
 		r := out.report
 		if r == nil {
-			rows = append(rows, []any{out.harm.name, out.size, "", "", "", "", out.verdict()})
+			rows = append(rows, []any{out.fault.name, out.size, "", "", "", "", out.verdict()})
 			continue
 		}
 		sum.Acked, sum.Retried, sum.Replayed, sum.Unknown = sum.Acked+r.Acked, sum.Retried+r.Retried, sum.Replayed+r.Replayed, sum.Unknown+r.Unknown
@@ -163,7 +163,7 @@ func (o *options) report(all []*outcome) error {
 		for _, t := range out.times {
 			outage, recovery = max(outage, t.outage), max(recovery, t.recovery)
 		}
-		rows = append(rows, []any{out.harm.name, out.size, r.Acked, r.Unknown, outage, recovery, out.verdict()})
+		rows = append(rows, []any{out.fault.name, out.size, r.Acked, r.Unknown, outage, recovery, out.verdict()})
 	}
 	o.say("%d runs, %d bad, %d skipped", len(all)-skipped, bad, skipped)
 	p, load := &page{"# Faults"}, loadOptions(0, time.Time{}, nil)
@@ -178,5 +178,5 @@ func (o *options) report(all []*outcome) error {
 	if err := o.write(p); err != nil || bad == 0 {
 		return err
 	}
-	return errHarmed
+	return errViolations
 }

@@ -17,28 +17,28 @@ import (
 )
 
 const (
-	runLimit  = 5 * time.Minute  // for a run with all that belongs to it
-	harmLimit = 2 * time.Minute  // for a harm, from its beginning until it is healed
-	calmLimit = 90 * time.Second // for all nodes to serve and to be at rest after a run
-	restLooks = 20               // how often late writes are waited for
+	runLimit   = 5 * time.Minute  // for a run with all that belongs to it
+	faultLimit = 2 * time.Minute  // for a fault, from its beginning until it is healed
+	calmLimit  = 90 * time.Second // for all nodes to serve and to be at rest after a run
+	restLooks  = 20               // how often late writes are waited for
 )
 
-// run is one harm to one cluster, with the clients and the history of what they saw.
+// run is one fault in one cluster, with the clients and the history of what they saw.
 type run struct {
 	*world
-	harm  *harm
+	fault *fault
 	load  *clients.Load
 	files fileLoad // idle unless options.attach is set
 	hook  *hook
 	rec   *checker.Recorder
 	start time.Time
 
-	leader *testcluster.Node // when the harm starts
+	leader *testcluster.Node // when the fault starts
 	others []*testcluster.Node
 }
 
 // loadOptions returns a load in which requests conflict often, and which porcupine can still
-// judge.
+// checker.
 func loadOptions(seed uint64, start time.Time, rec *checker.Recorder) clients.Options {
 	return clients.Options{
 		Seed: seed, Start: start, Add: rec.Add,
@@ -53,9 +53,9 @@ func (r *run) history() string { return filepath.Join(r.dir, "history.jsonl") }
 
 // newRun starts a cluster with a webhook, for a load that does not write yet. The run has to
 // be closed also after an error.
-func (o *options) newRun(ctx context.Context, h *harm, size int, seed uint64) (*run, error) {
+func (o *options) newRun(ctx context.Context, h *fault, size int, seed uint64) (*run, error) {
 	w, err := o.newWorld(fmt.Sprintf("%s-%d-%d", h.name, size, seed), seed)
-	r := &run{world: w, harm: h, start: time.Now()}
+	r := &run{world: w, fault: h, start: time.Now()}
 	if err != nil {
 		return r, err
 	}
@@ -100,7 +100,7 @@ func (o *options) newRun(ctx context.Context, h *harm, size int, seed uint64) (*
 
 // prepare gives a node its disk, and the webhook's receiver in its network.
 func (r *run) prepare(n *testcluster.Node) error {
-	if r.harm.disks {
+	if r.fault.disks {
 		d, err := newDisk(r.dir, n)
 		if err != nil {
 			return err
@@ -129,7 +129,7 @@ func (r *run) use(nodes []*testcluster.Node) {
 
 // outcome is what became of a run.
 type outcome struct {
-	harm    *harm
+	fault   *fault
 	size    int
 	seed    uint64
 	report  *checker.Report // nil: there is no history
@@ -155,9 +155,9 @@ func (out *outcome) verdict() string {
 	return "no violation"
 }
 
-// play does one harm to a new cluster and judges the history.
-func (o *options) play(ctx context.Context, h *harm, size int, seed uint64) *outcome {
-	out := &outcome{harm: h, size: size, seed: seed}
+// play causes one fault in a new cluster and checks the history.
+func (o *options) play(ctx context.Context, h *fault, size int, seed uint64) *outcome {
+	out := &outcome{fault: h, size: size, seed: seed}
 	if out.skipped = h.missing(o); out.skipped != "" {
 		return out
 	}
@@ -168,7 +168,7 @@ func (o *options) play(ctx context.Context, h *harm, size int, seed uint64) *out
 		r.load.Run()
 		pollers := r.load.NewPollers()
 		r.load.Follow(pollers)
-		err = r.harmed(ctx)
+		err = r.inject(ctx)
 		r.load.End()
 		err = errors.Join(err, r.calm(ctx, pollers))
 	}
@@ -183,14 +183,14 @@ func (o *options) play(ctx context.Context, h *harm, size int, seed uint64) *out
 	return out
 }
 
-// harmed does the harm while the load runs, as often as it says.
-func (r *run) harmed(ctx context.Context) error {
+// inject causes the fault while the load runs, as often as it says.
+func (r *run) inject(ctx context.Context) error {
 	if err := pause(ctx, r.o.before); err != nil {
 		return err
 	}
-	for range max(r.harm.times, 1) {
+	for range max(r.fault.times, 1) {
 		if err := r.once(ctx); err != nil {
-			return fmt.Errorf("%s: %w", r.harm.name, err)
+			return fmt.Errorf("%s: %w", r.fault.name, err)
 		}
 		if err := pause(ctx, r.o.after); err != nil {
 			return err
@@ -200,9 +200,9 @@ func (r *run) harmed(ctx context.Context) error {
 }
 
 func (r *run) once(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, harmLimit)
+	ctx, cancel := context.WithTimeout(ctx, faultLimit)
 	defer cancel()
-	f := checker.Fault{Name: r.harm.name, Begin: r.load.Now()}
+	f := checker.Fault{Name: r.fault.name, Begin: r.load.Now()}
 	var err error
 	if r.leader, err = r.cluster.Leader(ctx); err != nil {
 		return err
@@ -210,10 +210,10 @@ func (r *run) once(ctx context.Context) error {
 	r.others = slices.DeleteFunc(slices.Clone(r.cluster.Nodes), func(n *testcluster.Node) bool { return n == r.leader || !n.Running() })
 	r.rand.Shuffle(len(r.others), func(i, j int) { r.others[i], r.others[j] = r.others[j], r.others[i] })
 	var heal func() error
-	if f.Target, heal, err = r.harm.do(ctx, r); err != nil {
+	if f.Target, heal, err = r.fault.do(ctx, r); err != nil {
 		return err
 	}
-	if err := pause(ctx, cmp.Or(r.harm.hold, r.o.hold)); err != nil {
+	if err := pause(ctx, cmp.Or(r.fault.hold, r.o.hold)); err != nil {
 		return err
 	}
 	if heal != nil {
@@ -295,10 +295,10 @@ func (r *run) rest(ctx context.Context, live []*testcluster.Node, pollers []*cli
 	}
 	last := finals[len(finals)-1].Revision
 	if err := until(ctx, func() error { return r.hook.has(last) }); err != nil {
-		r.o.say("  %v", err) // the judge finds what is missing
+		r.o.say("  %v", err) // the checker finds what is missing
 	}
 	if len(hashes) >= 2 {
-		unequal = nil // the judge compares them
+		unequal = nil // the checker compares them
 	}
 	return unequal
 }

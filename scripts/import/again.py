@@ -74,7 +74,7 @@ def further(run, what, most):
     """Imports again. It may read `most` items."""
     begun = time.monotonic()
     code, out = run.step("import", check=False)
-    run.proofs.figure(f"a further import {what}", f"{time.monotonic() - begun:.1f} s")
+    run.proofs.metric(f"a further import {what}", f"{time.monotonic() - begun:.1f} s")
     good = code == 0 and " 0 differ" in out and read(out) <= most
     run.proofs.check(good, f"it ends well, and reads at most {most} items" + ("" if good else "\n" + out))
     return out

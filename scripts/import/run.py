@@ -74,14 +74,14 @@ format = %(message)s
 class Proofs:
     def __init__(self):
         self.passed = self.failed = 0
-        self.figures = []
+        self.metrics = []
 
     def check(self, good, what):
         self.passed, self.failed = self.passed + bool(good), self.failed + (not good)
         print(("ok     " if good else "FAILED ") + what, flush=True)
 
-    def figure(self, what, value):
-        self.figures.append((what, value))
+    def metric(self, what, value):
+        self.metrics.append((what, value))
         print(f"       {what}: {value}", flush=True)
 
 
@@ -207,7 +207,7 @@ class Run:
         self.proofs.check(code == 0 and " 0 differ" in out, "the import ends well, and its own comparison finds no difference")
         self.proofs.check(any(line.split()[:1] == ["history"] for line in out.splitlines()), "the history comes along")
         rest = ", of what was left after it was killed" if self.o.records >= 50_000 else ""
-        self.proofs.figure(f"import from PostgreSQL, with its comparison{rest}", f"{took:.1f} s, {out.split(' written')[0].split()[-1]} items written")
+        self.proofs.metric(f"import from PostgreSQL, with its comparison{rest}", f"{took:.1f} s, {out.split(' written')[0].split()[-1]} items written")
         print(out)
 
     def interrupted(self):
@@ -267,7 +267,7 @@ class Run:
         code, out = servers.shell(f"quinto import --ini quinto.ini --data http {limited}--from {self.old} --auth {json.dumps(':'.join(seed.ADMIN))}", self.folder, self.env, check=False)
         self.proofs.check(code == 0 and " 0 differ" in out, "an import over HTTP ends well")
         self.proofs.check("left out: the history" in out, "and says that the history is left out there")
-        self.proofs.figure("import over HTTP of the small buckets", f"{time.monotonic() - begun:.1f} s")
+        self.proofs.metric("import over HTTP of the small buckets", f"{time.monotonic() - begun:.1f} s")
         servers.shell(f"quinto import --ini quinto.ini --data sql {limited}--from {self.pg.dsn}", self.folder, self.env)
         for name in ("http", "sql"):
             servers.shell(f"quinto export --ini quinto.ini --data {name} --to {name}.ndjson", self.folder, self.env)
@@ -317,7 +317,7 @@ def write_page(options, proofs):
                 "(`scripts/import/run`).\n\n")
         f.write(f"- {options.records} records in the large collection, a tenth of them tombstones, each of the others with a permission of its own; beside it accounts, groups and odd data\n")
         f.write(f"- {os.cpu_count()} cores, {platform.system()} {platform.machine()}; both servers and the database on one machine\n")
-        for what, value in proofs.figures:
+        for what, value in proofs.metrics:
             f.write(f"- {what}: {value}\n")
         f.write(f"- {proofs.passed} proofs passed, {proofs.failed} failed\n")
 

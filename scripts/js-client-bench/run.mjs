@@ -77,7 +77,7 @@ async function round(name) {
   async function measure(phases) {
     const keys = Object.keys(phases);
     if (options.profile) await Promise.all([page.send("Profiler.enable"), page.send("Profiler.start")]);
-    for (const [i, figures] of (await page.call("measure", ...Object.values(phases))).entries()) result[keys[i]] = figures;
+    for (const [i, metrics] of (await page.call("measure", ...Object.values(phases))).entries()) result[keys[i]] = metrics;
     if (!options.profile) return;
     fs.mkdirSync(options.profile, { recursive: true });
     fs.writeFileSync(join(options.profile, `${name}-${keys[0]}.cpuprofile`), JSON.stringify((await page.send("Profiler.stop")).profile));
@@ -119,7 +119,7 @@ const phases = [
 function report(results) {
   const verdicts = [];
   const verdict = (held) => (verdicts.push(held), held ? "held" : "**missed**");
-  const both = (key, figure, sum = median) => NAMES.map((name) => sum(results[name].map((r) => r[key][figure])));
+  const both = (key, metric, sum = median) => NAMES.map((name) => sum(results[name].map((r) => r[key][metric])));
   const times = phases.map(([key, what, target]) => {
     const [ours, theirs] = both(key, "time");
     const ratio = ours < 1 ? "" : (theirs / ours).toFixed(1);

@@ -100,7 +100,7 @@ func (w *world) run() error {
 	w.load.Run()
 	pollers := w.load.NewPollers()
 	w.load.Follow(pollers)
-	w.harm()
+	w.inject()
 	w.await(recoverLimit, func() bool { return w.lastAck() > w.healed() })
 	w.wait(calmAfter)
 	w.load.End()
@@ -175,8 +175,8 @@ func (w *world) ready(ctx context.Context) error {
 	return nil
 }
 
-// harm starts the faults at their times, and ends them.
-func (w *world) harm() {
+// inject starts the faults at their times, and ends them.
+func (w *world) inject() {
 	begin := time.Now()
 	f := &checker.Fault{Name: "the faults of the plan", Begin: w.load.Now() + int64(calmBefore)}
 	var under sync.WaitGroup
