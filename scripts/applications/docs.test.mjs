@@ -181,7 +181,7 @@ async function run(world, name) {
 
   const site = scratch(world);
   fs.cpSync(dist, site, { recursive: true });
-  fs.copyFileSync(join(root, "examples/common/sw.js"), join(site, "sw.js"));
+  fs.copyFileSync(join(root, "clients/js/starter/sw.js"), join(site, "sw.js"));
   fs.writeFileSync(join(site, "index.html"), "<!doctype html><title>Test</title>");
   const mails = await mailbox(world);
   let host;

@@ -199,7 +199,7 @@ async function board(world) {
 async function oneCommand(world) {
   for (const name of ["plain", "react", "notes", "board"]) {
     const env = { PORT: await freePort(), DATA: scratch(world), QUINTO_BIN: world.quinto };
-    const stop = terminal(world, `examples/${name}/run`, root, env);
+    const stop = terminal(world, `examples/run ${name}`, root, env);
     const url = `http://127.0.0.1:${env.PORT}`;
     await until(`${name} runs`, async () => (await fetch(`${url}/v1/__heartbeat__`)).ok);
     const alice = await Person.at(world, url);

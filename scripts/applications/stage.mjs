@@ -62,7 +62,10 @@ export function terminal(world, commands, cwd, env) {
 export async function bundle(source, site) {
   const page = fs.readFileSync(join(source, "index.html"), "utf8");
   const [script, entry] = page.match(/<script type="module" src="(.*?)">/);
-  await exec("cp", ["-RL", join(source, "public"), site]);
+  const own = join(source, "public");
+  fs.cpSync(fs.existsSync(own) ? own : join(root, "clients/js/starter"), site, { recursive: true });
+  const manifest = join(source, "manifest.json");
+  if (fs.existsSync(manifest)) fs.copyFileSync(manifest, join(site, "manifest.json"));
   const modules = join(site, "../modules");
   fs.mkdirSync(modules);
   fs.symlinkSync(join(root, "clients/js"), join(modules, "quinto"));
@@ -113,7 +116,7 @@ export async function example(world, name, settings) {
   const DATA = scratch(world);
   const site = join(DATA, "site");
   if (world.small && fs.existsSync(join(source, "package.json"))) await bundle(source, site);
-  else await exec(join(source, "run"), ["build"], { env: { ...process.env, DATA } });
+  else await exec(join(root, "examples/run"), [name, "build"], { env: { ...process.env, DATA } });
   const cluster = await serve(world, site, settings);
   const known = async () => (await cluster.api("GET", "/__nodes__")).data.length === 3;
   await until("the first node knows the others", known);

@@ -21,7 +21,7 @@ async function tutorial(world) {
 
   // A clone in which the program is built already.
   fs.mkdirSync(join(clone, "bin"), { recursive: true });
-  for (const name of ["clients", "examples"]) fs.symlinkSync(join(root, name), join(clone, name));
+  fs.symlinkSync(join(root, "clients"), join(clone, "clients"));
   fs.symlinkSync(world.quinto, join(clone, "bin/quinto"));
   const makefile = fs.readFileSync(join(root, "Makefile"), "utf8");
   fs.writeFileSync(join(clone, "Makefile"), makefile.replace(/^run: build/m, "run:"));

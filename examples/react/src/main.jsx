@@ -1,7 +1,6 @@
 import { QuintoProvider } from "quinto/react";
 import { StrictMode } from "react";
 import { createRoot } from "react-dom/client";
-import "./style.css";
 import { App } from "./App.jsx";
 import { q } from "./quinto.js";
 
