@@ -13,9 +13,9 @@ import (
 	"quinto/plugins/dispatch"
 )
 
-// An erasure hides data at once. Chores then remove them (docs/adr/0037-erasure.md): the leader
+// An erasure hides data at once. Tasks then remove them (docs/adr/0037-erasure.md): the leader
 // purges the rows of the state, and each node scrubs its store and its log. What is left to do
-// follows from the data folder, so the chores go on after a restart, under another leader, and in a
+// follows from the data folder, so the tasks go on after a restart, under another leader, and in a
 // restored backup.
 
 const (
@@ -32,8 +32,8 @@ const (
 	purgeOps = 1000
 )
 
-// chore removes erased data from one place, in rounds.
-type chore struct {
+// erasureTask removes erased data from one place, in rounds.
+type erasureTask struct {
 	place string
 	// due returns the latest erasure that the place may still have data of; 0: there is none.
 	due  func(v *fsm.View) fsm.Revision
@@ -42,27 +42,27 @@ type chore struct {
 	since atomic.Int64 // Unix nanoseconds at which work became due; 0: none is
 }
 
-// round is the work of a chore for the erasures up to one.
+// round is the work of a task for the erasures up to one.
 type round struct {
 	upTo    fsm.Revision
 	applied uint64 // an entry at which that erasure was due
 	late    bool   // it has waited for long enough
 }
 
-// startErasing starts the chores. They end when the node stops.
+// startErasing starts the tasks. They end when the node stops.
 func (n *Node) startErasing() {
 	ctx, cancel := context.WithCancel(context.Background())
 	n.wg.Go(func() {
 		<-n.stopped
 		cancel()
 	})
-	for _, c := range n.chores {
-		n.wg.Go(func() { n.runChore(ctx, c) })
+	for _, c := range n.erasures {
+		n.wg.Go(func() { n.runErasureTask(ctx, c) })
 	}
 }
 
-func (n *Node) erasureChores() []*chore {
-	return []*chore{
+func (n *Node) newErasureTasks() []*erasureTask {
+	return []*erasureTask{
 		{place: "state", due: n.purgeDue, work: n.purge},
 		{place: "store", due: n.storeDue, work: func(ctx context.Context, r round) error {
 			return n.store.Scrub(ctx, uint64(r.upTo), func() error { return n.indexes.Scrub(ctx, n.config.Store.Erasure/erasureShare) })
@@ -73,9 +73,9 @@ func (n *Node) erasureChores() []*chore {
 	}
 }
 
-// runChore does the rounds of a chore. A round that fails is tried again as it is, so that later
-// erasures cannot keep it from ending.
-func (n *Node) runChore(ctx context.Context, c *chore) {
+// runErasureTask does the rounds of a task. A round that fails is tried again as it is, so that
+// later erasures cannot keep it from ending.
+func (n *Node) runErasureTask(ctx context.Context, c *erasureTask) {
 	longest := n.config.Store.Erasure / erasureShare
 	var r round
 	var next, warned time.Time
@@ -114,7 +114,7 @@ func (n *Node) runChore(ctx context.Context, c *chore) {
 }
 
 // waiting returns for how long work has been due.
-func (c *chore) waiting() time.Duration {
+func (c *erasureTask) waiting() time.Duration {
 	if since := c.since.Load(); since != 0 {
 		return time.Since(time.Unix(0, since))
 	}
@@ -123,7 +123,7 @@ func (c *chore) waiting() time.Duration {
 
 func (n *Node) erasureMetrics() []plugins.Metric {
 	var longest time.Duration
-	for _, c := range n.chores {
+	for _, c := range n.erasures {
 		longest = max(longest, c.waiting())
 	}
 	return []plugins.Metric{gauge("erasure.pending_seconds", "For how long this node has had erased data to remove from its state, its store or its log.", longest.Seconds())}

@@ -87,7 +87,7 @@ type Node struct {
 	backups    *scheduler // nil without a schedule
 	archive    *archiver  // nil unless the log is archived
 	needs      needState
-	chores     []*chore // of erasures
+	erasures   []*erasureTask
 	clients    clients
 
 	failed    chan struct{}
@@ -229,7 +229,7 @@ func (n *Node) open(ctx context.Context, o Setup) error {
 	}
 	n.backups.start()
 	n.archive.start()
-	n.chores = n.erasureChores()
+	n.erasures = n.newErasureTasks()
 	n.meter.Collect(n.metrics)
 	return nil
 }
