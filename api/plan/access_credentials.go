@@ -63,7 +63,7 @@ func (p *Planner) CheckSession(name, path string, state fsm.Reader) error {
 }
 
 // Stamp returns the stamp of a user, see session.Sessions.Stamp.
-func (p *Planner) Stamp(w stamp.Way, user string, state fsm.Reader) (string, error) {
+func (p *Planner) Stamp(w stamp.Kind, user string, state fsm.Reader) (string, error) {
 	if p.sessions == nil {
 		return stamp.Of(w, user, state)
 	}

@@ -172,7 +172,7 @@ func (s *Sessions) endAllButThis(r *plugins.RouteRequest) ([]fsm.Op, error) {
 		return nil, err
 	}
 	by.Strong = true
-	by.Stamp, err = s.Stamp(by.way(), r.UserID, after)
+	by.Stamp, err = s.Stamp(by.kind(), r.UserID, after)
 	op, failed := tokens.Put(by.at, by)
 	return append(ops, op), errors.Join(err, failed)
 }

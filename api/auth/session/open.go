@@ -166,7 +166,7 @@ func (s *Sessions) begin(r *plugins.RouteRequest, user string, w *wish, ops ...f
 			one.End = min(one.End, r.Now+ms(FreshTime))
 		}
 	}
-	if one.Stamp, err = s.Stamp(one.way(), user, r.View); err != nil {
+	if one.Stamp, err = s.Stamp(one.kind(), user, r.View); err != nil {
 		return nil, err
 	}
 	token := one.newToken()

@@ -47,7 +47,7 @@ type row struct {
 	Sudo   bool `json:"sudo,omitempty"`   // for FreshTime, it stands for the user's own credentials
 }
 
-func (s *row) way() stamp.Way {
+func (s *row) kind() stamp.Kind {
 	switch {
 	case s.Link:
 		return stamp.AdminLink

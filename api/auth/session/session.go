@@ -127,7 +127,7 @@ func (s *Sessions) lasts(one *row, r fsm.Reader) (bool, error) {
 			return false, err
 		}
 	}
-	now, err := s.Stamp(one.way(), one.User, r)
+	now, err := s.Stamp(one.kind(), one.User, r)
 	return now != "" && now == one.Stamp, err
 }
 
@@ -150,7 +150,7 @@ func (s *Sessions) HasAccount(user string) bool {
 }
 
 // Stamp is like stamp.Of, but also "" for somebody whom no policy would sign in.
-func (s *Sessions) Stamp(w stamp.Way, user string, r fsm.Reader) (_ string, err error) {
+func (s *Sessions) Stamp(w stamp.Kind, user string, r fsm.Reader) (_ string, err error) {
 	var credentials string
 	switch p := s.policy(user).(type) {
 	case nil:

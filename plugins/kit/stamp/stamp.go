@@ -17,11 +17,11 @@ import (
 	"quinto/fsm/canon"
 )
 
-// Way is a way to get access later. Only those below exist, and a test fails for one that has no row
-// in the table of table_test.go.
-type Way struct{ name string }
+// Kind is a kind of credentials: of what gives access later. Only those below exist, and a test
+// fails for one that has no row in the table of table_test.go.
+type Kind struct{ name string }
 
-// The ways to get access later.
+// The kinds of credentials.
 var (
 	Session     = declare("session")
 	APIKey      = declare("API key")
@@ -37,39 +37,39 @@ var (
 	ProfileKey  = declare("profile key")
 )
 
-var ways []Way
+var kinds []Kind
 
-func declare(name string) Way {
-	ways = append(ways, Way{name})
-	return Way{name}
+func declare(name string) Kind {
+	kinds = append(kinds, Kind{name})
+	return Kind{name}
 }
 
-// Ways returns all ways.
-func Ways() []Way { return slices.Clone(ways) }
+// Kinds returns all kinds.
+func Kinds() []Kind { return slices.Clone(kinds) }
 
 // String returns the name of a way.
-func (w Way) String() string { return w.name }
+func (k Kind) String() string { return k.name }
 
-var errNoWay = errors.New("stamp: this way is not declared")
+var errNoKind = errors.New("stamp: this kind is not declared")
 
 const digestBytes = 16
 
 // Of returns the stamp of a user of any policy, for something that is made or used now. It is ""
 // while the user is locked out: nothing may be made or accepted then. Errors come from r.
-func Of(w Way, user string, r fsm.Reader) (string, error) {
+func Of(k Kind, user string, r fsm.Reader) (string, error) {
 	account, err := accountOf(user, r)
 	if err != nil {
 		return "", err
 	}
 	password, _ := canon.Value(account.Data).Get("password")
 	hash, _ := password.String()
-	return With(w, user, hash, r)
+	return With(k, user, hash, r)
 }
 
 // With is Of for a caller that has the user's credentials: the hash of a password that is about to be
 // stored, or what a plugins.SecurityStamper returned.
-func With(w Way, user, credentials string, r fsm.Reader) (string, error) {
-	l, err := load(w, user, r)
+func With(k Kind, user, credentials string, r fsm.Reader) (string, error) {
+	l, err := load(k, user, r)
 	if err != nil || l.Locked {
 		return "", err
 	}
@@ -78,21 +78,21 @@ func With(w Way, user, credentials string, r fsm.Reader) (string, error) {
 }
 
 // Holds reports whether something that has noted a result of Of still works.
-func Holds(w Way, user, noted string, r fsm.Reader) (bool, error) {
-	now, err := Of(w, user, r)
+func Holds(k Kind, user, noted string, r fsm.Reader) (bool, error) {
+	now, err := Of(k, user, r)
 	return now != "" && now == noted, err
 }
 
 // NotBefore returns when an operator has last ended the access of a user, in ms; 0: never. It is for
 // what cannot note a stamp, such as the token of another server.
-func NotBefore(w Way, user string, r fsm.Reader) (fsm.Timestamp, error) {
-	l, err := load(w, user, r)
+func NotBefore(k Kind, user string, r fsm.Reader) (fsm.Timestamp, error) {
+	l, err := load(k, user, r)
 	return l.NotBefore, err
 }
 
-func load(w Way, user string, r fsm.Reader) (Lock, error) {
-	if w == (Way{}) {
-		return Lock{}, errNoWay
+func load(k Kind, user string, r fsm.Reader) (Lock, error) {
+	if k == (Kind{}) {
+		return Lock{}, errNoKind
 	}
 	return peek(user, r)
 }

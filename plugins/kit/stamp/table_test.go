@@ -59,7 +59,7 @@ var events = []event{
 
 // row is a way to get access later. Each event ends it, except those in outlives.
 type row struct {
-	name  string   // that of a stamp.Way, if it is one
+	name  string   // that of a stamp.Kind, if it is one
 	kinds []string // of users
 	made  string   // the operations of the API document that make it
 	// outlives has names of events. With a kind and a colon before it, one only counts for that kind.
@@ -212,12 +212,12 @@ func try(u *user, e event, rows ...row) {
 }
 
 func TestEachWayHasARow(t *testing.T) {
-	for _, way := range stamp.Ways() {
+	for _, way := range stamp.Kinds() {
 		if !slices.ContainsFunc(table, func(r row) bool { return r.name == way.String() }) {
 			t.Errorf("the table has no row %q", way)
 		}
 	}
-	if _, err := stamp.With(stamp.Way{}, "account:ann", "", nil); err == nil {
+	if _, err := stamp.With(stamp.Kind{}, "account:ann", "", nil); err == nil {
 		t.Error("a way that is not declared has a stamp")
 	}
 }
