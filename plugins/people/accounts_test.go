@@ -12,7 +12,7 @@ import (
 	"testing"
 )
 
-func TestLifeOfAnAccount(t *testing.T) {
+func TestAccountLifecycle(t *testing.T) {
 	t.Parallel()
 	c, smtp := startWithMail(t, withAccounts+"kinto.account_validation = true\n")
 	c.do(200, "GET ", "").has(`"validation_enabled":true`)

@@ -28,7 +28,7 @@ const (
 
 var (
 	invitations = plugins.NewTable[invitation](plugins.TableOptions{Path: "/people/{user}/invitations"})
-	marks       = plugins.NewTable[mark](plugins.TableOptions{Path: "/buckets/*/invitations"})
+	nonces      = plugins.NewTable[nonce](plugins.TableOptions{Path: "/buckets/*/invitations"})
 )
 
 var errNoInvitation = &plugins.Error{Status: http.StatusForbidden, Message: "This invitation is wrong, was used or withdrawn, or has ended."}
@@ -46,22 +46,22 @@ type invitation struct {
 	By    string        `json:"by"`
 	Email string        `json:"email,omitempty"`
 	Until fsm.Timestamp `json:"until"` // ms
-	Mark  string        `json:"mark"`  // of the bucket
+	Nonce string        `json:"nonce"` // of the bucket
 	Stamp string        `json:"stamp"` // of By
 }
 
-// mark is a row with a random text in a bucket. It is deleted with the bucket, so invitations do not
-// work for a later bucket of the same name.
-type mark struct {
-	Mark string `json:"mark"`
+// nonce is a row with a random text in a bucket. It is deleted with the bucket, so invitations do
+// not work for a later bucket of the same name.
+type nonce struct {
+	Nonce string `json:"nonce"`
 }
 
-func (o *offer) markAt() fsm.Path {
+func (o *offer) nonceAt() fsm.Path {
 	bucket := o.URI
 	for bucket.Depth() > 2 {
 		bucket = bucket.Parent()
 	}
-	return marks.List(bucket.ID()).Child("mark")
+	return nonces.List(bucket.ID()).Child("nonce")
 }
 
 func (i *invitation) message() accountmail.Message {
@@ -184,13 +184,13 @@ func (i *invitation) add(r *plugins.RouteRequest) ([]fsm.Op, error) {
 	if i.Stamp, err = stamp.Of(stamp.Invitation, i.By, r.View); err != nil {
 		return nil, err
 	}
-	m, found, err := marks.Get(r.View, i.markAt())
+	m, found, err := nonces.Get(r.View, i.nonceAt())
 	if !found {
-		m.Mark = rand.Text()
-		op, failed := marks.Put(i.markAt(), m)
+		m.Nonce = rand.Text()
+		op, failed := nonces.Put(i.nonceAt(), m)
 		ops, err = append(ops, op), errors.Join(err, failed)
 	}
-	i.Mark = m.Mark
+	i.Nonce = m.Nonce
 	op, failed := invitations.Put(i.at, *i)
 	return append(ops, op), errors.Join(err, failed)
 }
@@ -235,12 +235,12 @@ func (p *plugin) accept(_ context.Context, r *plugins.RouteRequest) (*plugins.Ro
 	author := r.As(i.By)
 	may, err := author.May("write", i.URI)
 	target, failed := r.View.Get(i.URI)
-	m, _, unread := marks.Get(r.View, i.markAt())
+	m, _, unread := nonces.Get(r.View, i.nonceAt())
 	holds, unknown := stamp.Holds(stamp.Invitation, i.By, i.Stamp, r.View)
 	switch err = errors.Join(err, failed, unread, unknown); {
 	case err != nil:
 		return nil, err
-	case !holds || !may || !target.Exists() || m.Mark != i.Mark:
+	case !holds || !may || !target.Exists() || m.Nonce != i.Nonce:
 		return nil, errNoInvitation
 	case i.By == r.UserID: // people try their own links
 		return answer(http.StatusOK, i.offer), nil

@@ -80,7 +80,7 @@ func Open(s *plugins.Settings) (o *Policy, err error) {
 	if secret == "" && o.Mails {
 		return nil, ErrNoSecret
 	}
-	if o.secret, err = hkdf.Key(sha256.New, []byte(secret), nil, "letters", sha256.Size); err != nil {
+	if o.secret, err = hkdf.Key(sha256.New, []byte(secret), nil, "account mail", sha256.Size); err != nil {
 		return nil, err
 	}
 	for _, pattern := range o.urls {

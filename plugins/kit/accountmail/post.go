@@ -16,9 +16,9 @@ import (
 	"quinto/plugins/kit/profiles"
 )
 
-// A message is an object /letters/<slot> that is created and deleted in one transaction. Its event
-// stays until the mail is sent, and the state keeps nothing but a tombstone for each slot. The rows
-// /letters/<slot>/counts/<hash> count the mails to each mailbox.
+// A message is an object /accountmail/<slot> that is created and deleted in one transaction. Its
+// event stays until the mail is sent, and the state keeps nothing but a tombstone for each slot.
+// The rows /accountmail/<slot>/counts/<hash> count the mails to each mailbox.
 const (
 	// slots is how many paths messages have, so that two requests rarely conflict.
 	slots = 256
@@ -29,7 +29,7 @@ const (
 )
 
 var (
-	outbox = plugins.NewOutbox("/letters")
+	outbox = plugins.NewOutbox("/accountmail")
 	counts = plugins.NewTable[count](plugins.TableOptions{Path: outbox + "/*/counts"})
 )
 
