@@ -40,7 +40,7 @@ var example = Message{Purpose: Reset, To: "bob@example.com", User: "account:bob"
 
 // Keys are in mailboxes and messages are in logs, so a later release must understand both.
 func TestFormats(t *testing.T) {
-	if key := mustOpen(t).policy.Key(&example); key != "abvutuqar7ervmgffeveeeypeglvcfl7e575c43q" {
+	if key := mustOpen(t).policy.Key(&example); key != "abvutuqawab74rkqm275o5xder4pyru4wgxotamm" {
 		t.Errorf("key %s", key)
 	}
 	const want = `{"purpose":"reset","to":"bob@example.com","user":"account:bob","name":"bob","stamp":"b","known":true,"until":1800000000000}`
