@@ -92,6 +92,9 @@ func refusal(from, to string) string {
 	if from == "plugins/standard" && other == "plugins" || from == "cmd/quinto" && to == "plugins/standard" {
 		return ""
 	}
+	if matches("plugins/accounts/...", from) && matches("plugins/accounts/...", to) {
+		return "" // the plugins about users have one home
+	}
 	for _, r := range rules {
 		if matchesAny(r.from, from) && matchesAny(r.to, to) && !matchesAny(r.except, to) && !slices.Contains(forTests, from) {
 			return r.why
@@ -197,6 +200,8 @@ func TestImportRulesFindMistakes(t *testing.T) {
 		{"cluster", "github.com/gofiber/fiber/v2", true},
 		{"plugins/webhook", "quinto/plugins", false},
 		{"plugins/webhook", "quinto/plugins/history", true},
+		{"plugins/mail", "quinto/plugins/accounts/accountmail", true},
+		{"plugins/accounts/people", "quinto/plugins/accounts/profiles", false},
 		{"plugins/webhook", "quinto/cluster", true},
 		{"plugins/webhook", "quinto/plugins/standard", true},
 		{"plugins/standard", "quinto/plugins/webhook", false},

@@ -183,24 +183,10 @@ func check(data []byte) ([]byte, []plugins.FieldError) {
 		return data, nil
 	}
 	fieldError := plugins.FieldError{Name: passwordField, Description: "Required"}
-	if !empty(password) {
+	if !canon.Falsy(password) {
 		fieldError.Description = canon.Python(password) + " is not a string: {'password': ''}"
 	}
 	return data, []plugins.FieldError{fieldError}
-}
-
-// empty reports whether Python's "not v" is true.
-func empty(v canon.Value) bool {
-	switch v.Kind() {
-	case canon.Missing, canon.Null:
-		return true
-	case canon.Bool:
-		return v[0] == 'f'
-	case canon.Number:
-		f, _ := v.Float()
-		return f == 0
-	}
-	return len(v) == 2 // "", [], {}
 }
 
 // scope isolates the accounts of users as Kinto does: an admin reaches all accounts, another

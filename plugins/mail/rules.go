@@ -1,6 +1,7 @@
 package mail
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,8 +11,8 @@ import (
 
 	"quinto/fsm/canon"
 	"quinto/plugins"
-	"quinto/plugins/kit/accountmail"
 	"quinto/plugins/kit/mailer"
+	"quinto/plugins/kit/rate"
 )
 
 // A hook makes the server send in the operator's name. So the operator says who can write hooks and
@@ -22,17 +23,20 @@ const (
 	sendersSetting    = "quinto.emailer_senders"
 	// asKinto is the setting that ends these rules.
 	asKinto = "quinto.accounts_as_kinto"
+	// hookShare multiplies quinto.rate_mail for the mails that one user causes. A hook has many recipients.
+	hookShare = 100
 )
 
 // rules are the operator's rules for hooks. Kinto has none, which is nil.
 type rules struct {
-	authors    []string // principals
-	senders    []string // addresses
-	mailPolicy *accountmail.Policy
+	authors   []string    // principals
+	senders   []string    // addresses
+	mailboxes *rate.Limit // by recipient
+	users     *rate.Limit // by the user who causes a mail
 }
 
 func readRules(s *plugins.Settings) (r *rules, err error) {
-	if none, err := s.Flag(asKinto, false); none || err != nil {
+	if none, err := s.AsKinto(); none || err != nil {
 		return nil, err
 	}
 	r = &rules{authors: append(s.List(principalsSetting), s.Admins()...)}
@@ -43,7 +47,8 @@ func readRules(s *plugins.Settings) (r *rules, err error) {
 		}
 		r.senders = append(r.senders, strings.ToLower(a.Address))
 	}
-	r.mailPolicy, err = accountmail.Open(s)
+	r.mailboxes, err = rate.Open(s, "quinto.rate_mail")
+	r.users = r.mailboxes.Times(hookShare)
 	return r, err
 }
 
@@ -84,7 +89,7 @@ func (r *rules) send(ctx context.Context, server *mailer.Server, user string, l 
 	}
 	var over error
 	l.To = slices.DeleteFunc(slices.Clone(l.To), func(to string) bool {
-		if err := r.mailPolicy.Admit(user, to); err != nil {
+		if err := r.admit(user, to); err != nil {
 			over = plugins.Permanent(fmt.Errorf("%s: %w", to, err))
 			return true
 		}
@@ -98,8 +103,28 @@ func (r *rules) send(ctx context.Context, server *mailer.Server, user string, l 
 	}
 	for _, to := range l.To {
 		if !slices.Contains(taken, to) { // the next attempt counts it again
-			r.mailPolicy.Refund(user, to)
+			r.refund(user, to)
 		}
 	}
 	return taken, err
+}
+
+// admit counts a mail to a recipient, which a change of user has caused. The error says that one of
+// them has had their share. A delivery cannot write, so the counts are in memory.
+func (r *rules) admit(user, recipient string) error {
+	ctx := context.Background() // without a memo, each call counts
+	if err := r.users.Take(ctx, cmp.Or(user, plugins.Everyone), ""); err != nil {
+		return err
+	}
+	err := r.mailboxes.Take(ctx, mailer.Mailbox(recipient), "")
+	if err != nil {
+		r.users.Return(cmp.Or(user, plugins.Everyone))
+	}
+	return err
+}
+
+// refund undoes admit, for a mail that will be tried again.
+func (r *rules) refund(user, recipient string) {
+	r.users.Return(cmp.Or(user, plugins.Everyone))
+	r.mailboxes.Return(mailer.Mailbox(recipient))
 }

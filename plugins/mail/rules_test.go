@@ -61,3 +61,18 @@ func TestEmailerIsNoRelay(t *testing.T) {
 		t.Errorf("%d mails", len(got))
 	}
 }
+
+func TestCountOfTheMailsThatAUserCauses(t *testing.T) {
+	r, err := readRules(&plugins.Settings{Lookup: func(string) (string, bool) { return "", false }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i := range 3*hookShare + 1 {
+		if err := r.admit("", fmt.Sprint(i, "@example.com")); (err == nil) != (i < 3*hookShare) {
+			t.Fatalf("mail %d: %v", i, err)
+		}
+	}
+	if err := r.admit("account:ann", "0@example.com"); err != nil {
+		t.Error(err)
+	}
+}

@@ -1,7 +1,6 @@
 package accountmail
 
 import (
-	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -163,17 +162,5 @@ func TestCountOfAMailbox(t *testing.T) {
 		if len(early) > 0 || len(late) == 0 {
 			t.Errorf("swept early: %v, late: %v", early, late)
 		}
-	}
-}
-
-func TestCountOfTheMailsThatAUserCauses(t *testing.T) {
-	o := mustOpen(t).policy
-	for i := range 3*hookShare + 1 {
-		if err := o.Admit("", fmt.Sprint(i, "@example.com")); (err == nil) != (i < 3*hookShare) {
-			t.Fatalf("mail %d: %v", i, err)
-		}
-	}
-	if err := o.Admit("account:ann", "0@example.com"); err != nil {
-		t.Error(err)
 	}
 }

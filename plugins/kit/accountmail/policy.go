@@ -36,8 +36,6 @@ const (
 	daySeconds = 24 * 3600
 	// senderShare multiplies quinto.rate_mail for the mails that one user or one client asks for.
 	senderShare = 10
-	// hookShare does the same for the mails of hooks that one user causes. A hook has many recipients.
-	hookShare = 100
 )
 
 // ErrNoSecret says that keys cannot be made.
@@ -55,9 +53,8 @@ type Policy struct {
 	home    string   // the first of them as a URL
 	pattern *regexp.Regexp
 	lasts   map[Purpose]fsm.Timestamp // ms
-	mailbox *rate.Limit               // counts the mails of hooks; the counts of messages are in the state
+	mailbox *rate.Limit               // has the rate; the counts are in the state
 	senders *rate.Limit
-	hooks   *rate.Limit
 }
 
 // Wanted reports whether the settings turn mails to users on.
@@ -100,7 +97,7 @@ func Open(s *plugins.Settings) (o *Policy, err error) {
 	if o.mailbox, err = rate.Open(s, "quinto.rate_mail"); err != nil {
 		return nil, err
 	}
-	o.senders, o.hooks = o.mailbox.Times(senderShare), o.mailbox.Times(hookShare)
+	o.senders = o.mailbox.Times(senderShare)
 	validate, err := s.Number(kinto+"validation_key_cache_ttl_seconds", 7*daySeconds, 1, 365*daySeconds)
 	reset, failed := s.Number(kinto+"reset_password_cache_ttl_seconds", 3600, 1, 365*daySeconds)
 	o.lasts = map[Purpose]fsm.Timestamp{Validate: fsm.Timestamp(validate * 1000), Reset: fsm.Timestamp(reset * 1000)}

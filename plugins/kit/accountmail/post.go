@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"strings"
 	"time"
 
 	"quinto/fsm"
@@ -55,27 +54,7 @@ func (o *Policy) AllowTo(ctx context.Context, user, address string) error {
 	if err := o.Allow(ctx, user, address); err != nil || o.senders.Address(plugins.Client(ctx)) != "" {
 		return err
 	}
-	return o.senders.Take(ctx, " "+mailbox(address), "")
-}
-
-// Admit counts the mail of a hook to a recipient, which a change of user has caused. The error says
-// that one of them has had their share. A delivery cannot write, so the counts are in memory.
-func (o *Policy) Admit(user, recipient string) error {
-	ctx := context.Background() // without a memo, each call counts
-	if err := o.hooks.Take(ctx, cmp.Or(user, plugins.Everyone), ""); err != nil {
-		return err
-	}
-	err := o.mailbox.Take(ctx, mailbox(recipient), "")
-	if err != nil {
-		o.hooks.Return(cmp.Or(user, plugins.Everyone))
-	}
-	return err
-}
-
-// Refund undoes Admit, for a mail that will be tried again.
-func (o *Policy) Refund(user, recipient string) {
-	o.hooks.Return(cmp.Or(user, plugins.Everyone))
-	o.mailbox.Return(mailbox(recipient))
+	return o.senders.Take(ctx, " "+mailer.Mailbox(address), "")
 }
 
 // Post returns the operations that send a message. If the mailbox has had its share, an invitation
@@ -118,7 +97,7 @@ func (o *Policy) count(r fsm.Reader, now fsm.Timestamp, l *Message) (_ []fsm.Op,
 	if limit.Count == 0 {
 		return nil, 0, nil
 	}
-	box := mailbox(l.To)
+	box := mailer.Mailbox(l.To)
 	if l.Purpose != Invite || l.To == "" { // an invitation is refused aloud
 		box = fmt.Sprint(l.Known, " ", l.User, " ", box)
 	}
@@ -131,16 +110,6 @@ func (o *Policy) count(r fsm.Reader, now fsm.Timestamp, l *Message) (_ []fsm.Op,
 	}
 	op, failed := counts.Put(at, c)
 	return []fsm.Op{op}, wait, errors.Join(err, failed)
-}
-
-// mailbox returns one text for all addresses that large providers deliver to the same mailbox.
-func mailbox(address string) string {
-	if a, err := mailer.ParseAddress(address); err == nil { // it may have a name
-		address = a.Address
-	}
-	local, domain, _ := strings.Cut(strings.ToLower(address), "@")
-	local, _, _ = strings.Cut(local, "+")
-	return strings.ReplaceAll(local, ".", "") + "@" + domain
 }
 
 // sweep removes some counts of a list that are full again.

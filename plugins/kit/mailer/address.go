@@ -54,3 +54,13 @@ func Normal(address string) string {
 func IsASCII(text string) bool {
 	return !strings.ContainsFunc(text, func(r rune) bool { return r > unicode.MaxASCII })
 }
+
+// Mailbox returns one text for all addresses that large providers deliver to the same mailbox.
+func Mailbox(address string) string {
+	if a, err := ParseAddress(address); err == nil { // it may have a name
+		address = a.Address
+	}
+	local, domain, _ := strings.Cut(strings.ToLower(address), "@")
+	local, _, _ = strings.Cut(local, "+")
+	return strings.ReplaceAll(local, ".", "") + "@" + domain
+}
