@@ -30,7 +30,7 @@ import (
 	"quinto/node"
 	"quinto/node/backup"
 	"quinto/node/nodetest"
-	_ "quinto/plugins/people"
+	_ "quinto/plugins/accounts/people"
 
 	_ "quinto/plugins/attachment"
 	_ "quinto/plugins/gatekeeper"

@@ -73,7 +73,7 @@ suite_privacy() { scripts/privacy/run --seed "$SEED" $(page privacy); }
 
 suite_timing() {
   tool mailpit >/dev/null
-  go test -count=1 -v ./plugins/people -run TestTiming -rounds 200 -page "$PWD/reports/timing.md"
+  go test -count=1 -v ./plugins/accounts/people -run TestTiming -rounds 200 -page "$PWD/reports/timing.md"
 }
 
 # --- kinto

@@ -25,11 +25,11 @@ import (
 	"quinto/internal/servers"
 	"quinto/node"
 	_ "quinto/plugins/accounts"
+	_ "quinto/plugins/accounts/people"
 	_ "quinto/plugins/admin"
 	_ "quinto/plugins/attachment"
 	_ "quinto/plugins/defaultbucket"
 	_ "quinto/plugins/history"
-	_ "quinto/plugins/people"
 	_ "quinto/plugins/webhook"
 )
 

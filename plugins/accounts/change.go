@@ -12,9 +12,9 @@ import (
 	"quinto/fsm"
 	"quinto/fsm/canon"
 	"quinto/plugins"
-	"quinto/plugins/kit/accountmail"
+	"quinto/plugins/accounts/accountmail"
+	"quinto/plugins/accounts/profiles"
 	"quinto/plugins/kit/mailer"
-	"quinto/plugins/kit/profiles"
 	"quinto/plugins/kit/stamp"
 )
 

@@ -9,8 +9,8 @@ import (
 
 	"quinto/fsm/canon"
 	"quinto/plugins"
-	"quinto/plugins/kit/accountmail"
-	"quinto/plugins/kit/profiles"
+	"quinto/plugins/accounts/accountmail"
+	"quinto/plugins/accounts/profiles"
 )
 
 // A key proves the mailbox, and credentials prove the user. Anybody can enter somebody else's address,

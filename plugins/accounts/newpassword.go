@@ -4,8 +4,8 @@ import (
 	"quinto/fsm"
 	"quinto/fsm/canon"
 	"quinto/plugins"
-	"quinto/plugins/kit/accountmail"
-	"quinto/plugins/kit/profiles"
+	"quinto/plugins/accounts/accountmail"
+	"quinto/plugins/accounts/profiles"
 )
 
 // passwordChange says how an account gets a new password.

@@ -9,8 +9,8 @@ import (
 	"quinto/fsm"
 	"quinto/fsm/canon"
 	"quinto/plugins"
-	"quinto/plugins/kit/accountmail"
-	"quinto/plugins/kit/profiles"
+	"quinto/plugins/accounts/accountmail"
+	"quinto/plugins/accounts/profiles"
 	"quinto/plugins/kit/rate"
 )
 

@@ -9,6 +9,7 @@ package standard
 import (
 	// Each of them registers itself.
 	_ "quinto/plugins/accounts"
+	_ "quinto/plugins/accounts/people"
 	_ "quinto/plugins/admin"
 	_ "quinto/plugins/attachment"
 	_ "quinto/plugins/changes"
@@ -20,7 +21,6 @@ import (
 	_ "quinto/plugins/history"
 	_ "quinto/plugins/mail"
 	_ "quinto/plugins/openid"
-	_ "quinto/plugins/people"
 	_ "quinto/plugins/prometheus"
 	_ "quinto/plugins/push"
 	_ "quinto/plugins/queue"

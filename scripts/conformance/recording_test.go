@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"quinto/cmd/command"
-	_ "quinto/plugins/people"
+	_ "quinto/plugins/accounts/people"
 	_ "quinto/plugins/webhook"
 
 	_ "quinto/plugins/accounts"

@@ -24,8 +24,8 @@ import (
 	"quinto/node"
 	"quinto/node/nodetest"
 	plugin "quinto/plugins/accounts"
+	_ "quinto/plugins/accounts/people"
 	"quinto/plugins/kit/mailer/mailtest"
-	_ "quinto/plugins/people"
 
 	_ "quinto/plugins/admin"
 	_ "quinto/plugins/openid"

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"quinto/plugins/people"
+	"quinto/plugins/accounts/people"
 )
 
 func TestProfile(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 	"quinto/fsm"
 	"quinto/fsm/canon"
 	"quinto/plugins"
-	"quinto/plugins/kit/accountmail"
+	"quinto/plugins/accounts/accountmail"
 	"quinto/plugins/kit/rate"
 )
 
