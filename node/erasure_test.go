@@ -32,7 +32,6 @@ import (
 	"quinto/node/nodetest"
 	_ "quinto/plugins/accounts/people"
 
-	_ "quinto/plugins/attachment"
 	_ "quinto/plugins/gatekeeper"
 	_ "quinto/plugins/history"
 	_ "quinto/plugins/webhook"

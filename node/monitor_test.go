@@ -19,7 +19,6 @@ import (
 
 	"quinto/node"
 	"quinto/node/nodetest"
-	_ "quinto/plugins/attachment"
 	_ "quinto/plugins/prometheus"
 )
 

@@ -15,7 +15,6 @@ import (
 
 	"quinto/node"
 	"quinto/node/nodetest"
-	_ "quinto/plugins/attachment"
 	_ "quinto/plugins/defaultbucket"
 )
 

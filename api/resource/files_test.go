@@ -14,7 +14,6 @@ import (
 	"quinto/fsm"
 	"quinto/fsm/canon"
 	"quinto/plugins"
-	"quinto/plugins/attachment"
 	"quinto/plugins/defaultbucket"
 )
 
@@ -34,7 +33,7 @@ func newUploader(t testing.TB, hooks []plugins.BeforeCommit, settings ...string)
 		flags[name] = value
 	}
 	cfg, n := testConfig(t, flags), newNode(t)
-	set, err := plugins.Registered().Open(t.Context(), []plugins.Settings{{Use: attachment.Name, Lookup: cfg.Lookup, Names: cfg.Names}, {Use: defaultbucket.Name}})
+	set, err := plugins.Registered().Open(t.Context(), []plugins.Settings{{Use: links.Name, Lookup: cfg.Lookup, Names: cfg.Names}, {Use: defaultbucket.Name}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,7 +10,6 @@ import (
 
 	"quinto/api/plan"
 	"quinto/plugins"
-	"quinto/plugins/quotas"
 )
 
 // withQuotas returns a client of n. Settings are written "name=value".
@@ -21,7 +20,7 @@ func withQuotas(t *testing.T, n *loneNode, settings ...string) *client {
 		flags[name] = value
 	}
 	cfg := testConfig(t, flags)
-	p, err := plugins.Registered().Load(t.Context(), plugins.Settings{Use: quotas.Name, Lookup: cfg.Lookup, Names: cfg.Names})
+	p, err := plugins.Registered().Load(t.Context(), plugins.Settings{Use: plan.QuotasModule, Lookup: cfg.Lookup, Names: cfg.Names})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,7 +15,6 @@ import (
 	"quinto/node"
 	"quinto/node/backup"
 	"quinto/node/nodetest"
-	_ "quinto/plugins/attachment"
 )
 
 // site is a data folder whose settings include attachments.

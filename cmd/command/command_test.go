@@ -27,7 +27,6 @@ import (
 	_ "quinto/plugins/accounts"
 	_ "quinto/plugins/accounts/people"
 	_ "quinto/plugins/admin"
-	_ "quinto/plugins/attachment"
 	_ "quinto/plugins/defaultbucket"
 	_ "quinto/plugins/history"
 	_ "quinto/plugins/webhook"

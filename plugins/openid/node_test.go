@@ -27,7 +27,6 @@ import (
 	"quinto/node/nodetest"
 	_ "quinto/plugins/accounts"
 	_ "quinto/plugins/admin"
-	_ "quinto/plugins/attachment"
 	_ "quinto/plugins/defaultbucket"
 	_ "quinto/plugins/flush"
 	_ "quinto/plugins/history"

@@ -11,7 +11,6 @@ import (
 	_ "quinto/plugins/accounts"
 	_ "quinto/plugins/accounts/people"
 	_ "quinto/plugins/admin"
-	_ "quinto/plugins/attachment"
 	_ "quinto/plugins/changes"
 	_ "quinto/plugins/counters"
 	_ "quinto/plugins/defaultbucket"
@@ -24,7 +23,6 @@ import (
 	_ "quinto/plugins/prometheus"
 	_ "quinto/plugins/push"
 	_ "quinto/plugins/queue"
-	_ "quinto/plugins/quotas"
 	_ "quinto/plugins/statsd"
 	_ "quinto/plugins/webhook"
 )

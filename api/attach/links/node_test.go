@@ -1,4 +1,4 @@
-package attachment_test
+package links_test
 
 import (
 	"io"
@@ -13,7 +13,7 @@ import (
 )
 
 // A node with the plugin says so, and sweeps the rows of a deleted tree by itself.
-func TestNode(t *testing.T) {
+func TestNodeSweepsRows(t *testing.T) {
 	base := nodetest.Start(t, nodetest.INI(`[app:main]
 kinto.includes = kinto_attachment kinto.plugins.counters kinto.plugins.flush
 kinto.userid_hmac_secret = secret

@@ -1,4 +1,4 @@
-package attachment
+package links
 
 import (
 	"slices"
@@ -9,8 +9,8 @@ import (
 	"quinto/plugins"
 )
 
-// load takes settings as "name=value,name=value", without the prefix.
-func load(t *testing.T, settings string) (*plugin, error) {
+// loadRules takes settings as "name=value,name=value", without the prefix.
+func loadRules(t *testing.T, settings string) (*plugin, error) {
 	values := map[string]string{}
 	s := plugins.Settings{Lookup: func(name string) (string, bool) { text, ok := values[name]; return text, ok }}
 	for pair := range strings.SplitSeq(settings, ",") {
@@ -36,7 +36,7 @@ func TestLocations(t *testing.T) {
 		{"folder=all,resources.b.randomize=false,resources.b.c.folder=own,resources.b.d.folder=other", "a.txt", "own/a.txt"},
 		{"resources.c.randomize=false", "a.txt", "U.txt"},
 	} {
-		p, err := load(t, tc[0])
+		p, err := loadRules(t, tc[0])
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -48,7 +48,7 @@ func TestLocations(t *testing.T) {
 }
 
 func TestEveryLocationCanBeExportedAsAPath(t *testing.T) {
-	p, err := load(t, "randomize=false,folder={id},filename_pattern={rid}-{filename}")
+	p, err := loadRules(t, "randomize=false,folder={id},filename_pattern={rid}-{filename}")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -67,7 +67,7 @@ func TestExtensions(t *testing.T) {
 		{"extensions=images+exe FOO", "a.png a.exe a.foo", "a.txt"},
 		{"extensions=any", "a a.exe", ""},
 	} {
-		p, err := load(t, tc[0])
+		p, err := loadRules(t, tc[0])
 		if got := slices.DeleteFunc(strings.Fields(tc[1]+" "+tc[2]), p.Allows); err != nil || strings.Join(got, " ") != tc[2] {
 			t.Errorf("%q refuses %q: %v", tc[0], got, err)
 		}
@@ -78,7 +78,7 @@ func TestSettingsThatStopTheStart(t *testing.T) {
 	for _, setting := range []string{"aws.bucket_name=x", "gcloud.credentials=x", "resources.b=1", "resources.b.c.d.randomize=true", "resources.b.extensions=any",
 		"resources.b.max_size=x", "randomize=perhaps", "mimetypes=.ftl", "folder={rid}", "folder=a/../b", "filename_pattern={filename}?x"} {
 		name, _, _ := strings.Cut(setting, "=")
-		if _, err := load(t, setting); err == nil || !strings.HasPrefix(err.Error(), prefix+name+":") {
+		if _, err := loadRules(t, setting); err == nil || !strings.HasPrefix(err.Error(), prefix+name+":") {
 			t.Errorf("%s: %v", setting, err)
 		}
 	}

@@ -1,6 +1,4 @@
-// Package quotas is kinto.plugins.quotas, which Kinto had until 19.6. It only reads the settings.
-// Package fsm counts what is stored, and package plan refuses what does not fit.
-package quotas
+package plan
 
 import (
 	"context"
@@ -13,13 +11,13 @@ import (
 	"quinto/plugins"
 )
 
-// Name is the name of the plugin in `includes`.
-const Name = "kinto.plugins.quotas"
+// QuotasModule is the name of the plugin in `includes`.
+const QuotasModule = "kinto.plugins.quotas"
 
-var settingName = regexp.MustCompile(`^quotas\.(bucket|collection)_(.+_)?max_(bytes|items|bytes_per_item)$`)
+var quotaSetting = regexp.MustCompile(`^quotas\.(bucket|collection)_(.+_)?max_(bytes|items|bytes_per_item)$`)
 
 func init() {
-	plugins.Register(plugins.Module{Name: Name, Settings: "quotas.*", New: func() any { return new(plugin) }})
+	plugins.Register(plugins.Module{Name: QuotasModule, Settings: "quotas.*", New: func() any { return new(plugin) }})
 }
 
 // plugin looks settings up for each write, because the environment may have one for any bucket.
@@ -32,7 +30,7 @@ func (p *plugin) Provision(_ context.Context, s plugins.Settings) error {
 		if !strings.HasPrefix(name, "quotas.") {
 			continue
 		}
-		if !settingName.MatchString(name) {
+		if !quotaSetting.MatchString(name) {
 			return fmt.Errorf("%s: there is no such quota", name)
 		}
 		if _, err := p.first([]string{""}, name); err != nil {
@@ -56,7 +54,7 @@ func (*plugin) Capabilities() []plugins.Capability {
 
 // Quota implements plan.QuotaRules.
 func (p *plugin) Quota(scope fsm.Path) (fsm.Usage, error) {
-	all := prefixes(scope)
+	all := quotaPrefixes(scope)
 	bytes, err := p.first(all, "max_bytes")
 	items, failed := p.first(all, "max_items")
 	limits := fsm.NoLimits()
@@ -67,11 +65,11 @@ func (p *plugin) Quota(scope fsm.Path) (fsm.Usage, error) {
 // ItemQuota implements plan.QuotaRules. The setting of a collection wins over that of its bucket.
 func (p *plugin) ItemQuota(at fsm.Path) (int64, error) {
 	bucket, collection := fsm.Scopes(at)
-	return p.first(append(prefixes(collection), prefixes(bucket)...), "max_bytes_per_item")
+	return p.first(append(quotaPrefixes(collection), quotaPrefixes(bucket)...), "max_bytes_per_item")
 }
 
-// prefixes returns how the settings of a scope begin, the most specific first.
-func prefixes(scope fsm.Path) []string {
+// quotaPrefixes returns how the settings of a scope begin, the most specific first.
+func quotaPrefixes(scope fsm.Path) []string {
 	switch bucket, collection := fsm.Scopes(scope); {
 	case collection != "":
 		inBucket := "quotas.collection_" + bucket.ID() + "_"

@@ -1,7 +1,4 @@
-// Package attachment is Kinto's plugin kinto_attachment: files on records. It has the plugin's
-// settings, which say what a file may be called and where it is found. With it in `includes`, a node
-// stores files (api/attach/files), receives and serves them (api), and ties them to records (api/plan).
-package attachment
+package links
 
 import (
 	"cmp"
