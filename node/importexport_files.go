@@ -112,7 +112,7 @@ var exportFileCall = adminCall{name: CallExportFile, run: func(ctx context.Conte
 
 // keepsOld returns importexport.Planner.KeepsOld.
 func (n *Node) keepsOld() func(fsm.Path) bool {
-	if rules := n.attachmentRules(); rules != nil {
+	if rules := included[links.Rules](n.plugins); rules != nil {
 		return rules.KeepsOld
 	}
 	return nil

@@ -9,7 +9,6 @@ import (
 	"quinto/api/attach"
 	"quinto/api/attach/files"
 	"quinto/api/attach/links"
-	"quinto/api/plan"
 	"quinto/fsm"
 )
 
@@ -23,16 +22,6 @@ const (
 	// linksTimeout bounds the wait for the transaction of a step.
 	linksTimeout = 5 * time.Second
 )
-
-// attachmentRules returns the plugin for attachments, or nil.
-func (n *Node) attachmentRules() plan.AttachmentRules {
-	for _, p := range n.plugins.Capabilities {
-		if rules, ok := p.(plan.AttachmentRules); ok {
-			return rules
-		}
-	}
-	return nil
-}
 
 // transfers returns what answers uploads and downloads, or nil.
 func (n *Node) transfers(service attach.Service) api.Files {
@@ -58,7 +47,7 @@ func (n *Node) filesHealth() func(context.Context) error {
 // sweepLinks sweeps the rows of files whenever this node leads and the state has changed, until the
 // node stops. The first pass is a thorough one.
 func (n *Node) sweepLinks() {
-	rules := n.attachmentRules()
+	rules := included[links.Rules](n.plugins)
 	var swept fsm.Revision
 	for rules != nil && n.pause(linksEvery) {
 		v, _, err := n.cluster.LeaderView()

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"quinto/api"
+	"quinto/api/attach/links"
 	"quinto/api/plan"
 	"quinto/api/protocol"
 	"quinto/api/resource"
@@ -68,8 +69,8 @@ func (n *Node) service() (*resource.Service, error) {
 		Providers:      n.plugins.Capabilities,
 		Endpoints:      n.routes(),
 		Aliases:        n.plugins.Aliases,
-		Attachments:    n.attachmentRules(),
-		Quotas:         n.quotaRules(),
+		Attachments:    included[links.Rules](n.plugins),
+		Quotas:         included[plan.Quotas](n.plugins),
 		Version:        n.version.Version,
 		ConfigInfo:     configInfo(n.config.Path),
 		Logger:         logging.Named(n.log, "resource"),
@@ -99,11 +100,11 @@ func (n *Node) announcer() plugins.Announcer {
 	return nil
 }
 
-// quotaRules returns the plugin for quotas, or nil.
-func (n *Node) quotaRules() plan.QuotaRules {
-	for _, p := range n.plugins.Capabilities {
-		if rules, ok := p.(plan.QuotaRules); ok {
-			return rules
+// included returns the settings of a part of the server that `includes` switches on, or nil if it is off.
+func included[T any](set *plugins.Set) *T {
+	for _, p := range set.Capabilities {
+		if settings, ok := any(p).(*T); ok {
+			return settings
 		}
 	}
 	return nil

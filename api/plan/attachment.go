@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
-	"iter"
 	"maps"
 	"net/http"
 	"strconv"
@@ -21,23 +20,6 @@ import (
 
 // POST and DELETE of a record's attachment are a PATCH of the record, or a PUT if there is none. The
 // same transaction changes the rows of package links.
-
-// AttachmentRules are the settings of kinto-attachment. The methods have no effects.
-type AttachmentRules interface {
-	// Allows reports whether a file may have this name.
-	Allows(filename string) bool
-	// MediaType returns the type of all files with such a name; "": the client says it.
-	MediaType(filename string) string
-	// MaxBytes bounds the file of a record; 0: no limit.
-	MaxBytes(record fsm.Path) int64
-	// KeepsOld reports whether the files that a record loses stay at their locations.
-	KeepsOld(record fsm.Path) bool
-	// Locations returns a bounded number of locations for a file, the best first. The last one
-	// contains uuid.
-	Locations(record fsm.Path, filename, uuid string, now fsm.Timestamp) iter.Seq[string]
-	// URL returns a location as records show it.
-	URL(location string) string
-}
 
 const (
 	// attachmentField is the field of a record, and the last segment of the endpoint.

@@ -25,7 +25,7 @@ type Allowance struct {
 	byServer int64 // quinto.attachments_max_bytes
 	quotas   []quota
 
-	rules     AttachmentRules
+	rules     *links.Rules
 	encrypted bool // the collection is
 }
 

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"slices"
 
+	"quinto/api/attach/links"
 	"quinto/api/audit"
 	"quinto/api/auth/session"
 	"quinto/api/auth/ticket"
@@ -30,8 +31,8 @@ type Options struct {
 	Providers      []plugins.CapabilityProvider
 	Endpoints      []plugins.Route // answered besides the table of kinds, also in batches
 	Aliases        []plugins.Alias // asked in order about each path
-	Attachments    AttachmentRules // nil: records have no files
-	Quotas         QuotaRules      // nil: buckets and collections have none
+	Attachments    *links.Rules    // nil: records have no files
+	Quotas         *Quotas         // nil: buckets and collections have none
 	Version        string          // of the program, for the hello view
 	ConfigInfo     []byte          // JSON for the hello view's config; nil: null
 	Meter          *plugins.Meter  // of durations; nil: none
@@ -52,7 +53,7 @@ type Planner struct {
 	policies   []plugins.Authenticator
 	sessions   *session.Sessions
 	requests   *rate.Limit // by user
-	quotas     QuotaRules
+	quotas     *Quotas
 	challenges []protocol.HeaderField // of the policies, for a 401
 	hooks      []plugins.BeforeCommit
 	table      *kinds.Table
@@ -69,7 +70,7 @@ type Planner struct {
 	auditing   auditing
 
 	// Both are nil if records have no files.
-	rules       AttachmentRules
+	rules       *links.Rules
 	attachments *kinds.Endpoint
 
 	// For the hello view.

@@ -15,14 +15,6 @@ import (
 	"quinto/plugins"
 )
 
-// QuotaRules are the quotas of buckets and collections. Errors are about the settings.
-type QuotaRules interface {
-	// Quota returns how much a bucket or a collection may contain, or fsm.NoLimit for a measure.
-	Quota(scope fsm.Path) (fsm.Usage, error)
-	// ItemQuota returns the largest fsm.Size for the object at a path, or fsm.NoLimit.
-	ItemQuota(at fsm.Path) (int64, error)
-}
-
 const (
 	quotaParam  = "_quota"
 	quotaHeader = "Quinto-Quota"

@@ -11,20 +11,22 @@ import (
 	"quinto/plugins"
 )
 
-// QuotasModule is the name of the plugin in `includes`.
+// QuotasModule switches the quotas of buckets and collections on in `includes`. Kinto had that plugin
+// until 19.6. Here package fsm counts what is stored, and a plan refuses what does not fit.
 const QuotasModule = "kinto.plugins.quotas"
 
 var quotaSetting = regexp.MustCompile(`^quotas\.(bucket|collection)_(.+_)?max_(bytes|items|bytes_per_item)$`)
 
 func init() {
-	plugins.Register(plugins.Module{Name: QuotasModule, Settings: "quotas.*", New: func() any { return new(plugin) }})
+	plugins.Register(plugins.Module{Name: QuotasModule, Settings: "quotas.*", New: func() any { return new(Quotas) }})
 }
 
-// plugin looks settings up for each write, because the environment may have one for any bucket.
-type plugin struct{ settings plugins.Settings }
+// Quotas are the settings quotas.*. They are looked up for each write, because the environment may have
+// one for any bucket.
+type Quotas struct{ settings plugins.Settings }
 
 // Provision refuses wrong names and values.
-func (p *plugin) Provision(_ context.Context, s plugins.Settings) error {
+func (p *Quotas) Provision(_ context.Context, s plugins.Settings) error {
 	p.settings = s
 	for _, name := range s.Names {
 		if !strings.HasPrefix(name, "quotas.") {
@@ -48,12 +50,13 @@ func (p *plugin) Provision(_ context.Context, s plugins.Settings) error {
 }
 
 // Capabilities implements plugins.CapabilityProvider, with Kinto's text.
-func (*plugin) Capabilities() []plugins.Capability {
+func (*Quotas) Capabilities() []plugins.Capability {
 	return []plugins.Capability{{Name: "quotas", Body: `{"description":"Quotas Management on buckets and collections.","url":"https://kinto.readthedocs.io"}`}}
 }
 
-// Quota implements plan.QuotaRules.
-func (p *plugin) Quota(scope fsm.Path) (fsm.Usage, error) {
+// Quota returns how much a bucket or a collection may contain, or fsm.NoLimit for a measure. The error
+// is about the settings.
+func (p *Quotas) Quota(scope fsm.Path) (fsm.Usage, error) {
 	all := quotaPrefixes(scope)
 	bytes, err := p.first(all, "max_bytes")
 	items, failed := p.first(all, "max_items")
@@ -62,8 +65,9 @@ func (p *plugin) Quota(scope fsm.Path) (fsm.Usage, error) {
 	return limits, errors.Join(err, failed)
 }
 
-// ItemQuota implements plan.QuotaRules. The setting of a collection wins over that of its bucket.
-func (p *plugin) ItemQuota(at fsm.Path) (int64, error) {
+// ItemQuota is like Quota, for the fsm.Size of the object at a path. The setting of a collection wins
+// over that of its bucket.
+func (p *Quotas) ItemQuota(at fsm.Path) (int64, error) {
 	bucket, collection := fsm.Scopes(at)
 	return p.first(append(quotaPrefixes(collection), quotaPrefixes(bucket)...), "max_bytes_per_item")
 }
@@ -81,7 +85,7 @@ func quotaPrefixes(scope fsm.Path) []string {
 }
 
 // first returns the first of some settings that is set, or fsm.NoLimit.
-func (p *plugin) first(prefixes []string, name string) (int64, error) {
+func (p *Quotas) first(prefixes []string, name string) (int64, error) {
 	for _, prefix := range prefixes {
 		if limit, err := p.settings.Number(prefix+name, fsm.NoLimit, 0, 1<<50); err != nil || limit != fsm.NoLimit {
 			return limit, err

@@ -21,7 +21,7 @@ import (
 type uploader struct {
 	*client
 	node    *loneNode
-	rules   plan.AttachmentRules
+	rules   *links.Rules
 	aliases []plugins.Alias
 }
 
@@ -33,11 +33,11 @@ func newUploader(t testing.TB, hooks []plugins.BeforeCommit, settings ...string)
 		flags[name] = value
 	}
 	cfg, n := testConfig(t, flags), newNode(t)
-	set, err := plugins.Registered().Open(t.Context(), []plugins.Settings{{Use: links.Name, Lookup: cfg.Lookup, Names: cfg.Names}, {Use: defaultbucket.Name}})
+	set, err := plugins.Registered().Open(t.Context(), []plugins.Settings{{Use: "kinto_attachment", Lookup: cfg.Lookup, Names: cfg.Names}, {Use: defaultbucket.Name}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := &uploader{node: n, rules: set.Capabilities[0].(plan.AttachmentRules), aliases: set.Aliases}
+	c := &uploader{node: n, rules: set.Capabilities[0].(*links.Rules), aliases: set.Aliases}
 	c.client = &client{t, newServiceOf(t, n, Options{Config: cfg, Attachments: c.rules, Hooks: hooks, Aliases: c.aliases})}
 	c.s.UseFiles(func(context.Context, string, int64) (func(), error) { return func() {}, nil })
 	c.withRecords(0)

@@ -24,7 +24,7 @@ func withQuotas(t *testing.T, n *loneNode, settings ...string) *client {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &client{t, newServiceOf(t, n, Options{Config: cfg, Quotas: p.(plan.QuotaRules)})}
+	return &client{t, newServiceOf(t, n, Options{Config: cfg, Quotas: p.(*plan.Quotas)})}
 }
 
 // ofTheDisk matches the numbers that node tests.

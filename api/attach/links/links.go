@@ -1,5 +1,6 @@
-// Package links has the rows that tie files to records (docs/adr/0020-rows-of-files.md). They are
-// entries below /files: they make no events, name no principal, and no URL leads to them.
+// Package links ties files to records. It has the Rules for their names and locations, and the system
+// rows below /files (docs/adr/0020-rows-of-files.md). Those make no events, name no principal, and no
+// URL leads to them.
 //
 //	/files/locations/entries/H(location)      the file at a location
 //	/files/H(collection)/attachments/H(id)    the file of a record: the same row again

@@ -11,11 +11,9 @@ import (
 
 	"quinto/fsm"
 	"quinto/fsm/canon"
+	"quinto/internal/config"
 	"quinto/plugins"
 )
-
-// Name is the name of the plugin in `includes`.
-const Name = "kinto_attachment"
 
 const (
 	version   = "9.0.1" // of kinto-attachment, whose answers these follow
@@ -23,23 +21,25 @@ const (
 	resources = prefix + "resources."
 )
 
+// Attachments are part of the server. They are a module because Kinto switches them on in `includes`.
 func init() {
-	plugins.Register(plugins.Module{Name: Name, New: func() any { return new(plugin) },
+	plugins.Register(plugins.Module{Name: config.AttachmentPlugin, New: func() any { return new(Rules) },
 		Settings: "attachment.base_url attachment.extra.base_url attachment.extensions attachment.mimetypes attachment.resources.* " +
 			prefix + strings.Join(ofResources, " "+prefix)})
 }
 
-// plugin implements plan.AttachmentRules.
-type plugin struct {
-	baseURL    string            // before locations; empty, or with a last slash
-	shownURL   string            // for the capability; the same
-	extensions []string          // allowed ones, without the dot; empty: all
-	types      map[string]string // by extension, with the dot
-	rules      map[string]rules  // by "", "BUCKET" and "BUCKET.COLLECTION"
+// Rules are the settings attachment.*, which say what a file may be called and where it is found. The
+// methods have no effects.
+type Rules struct {
+	baseURL    string                // before locations; empty, or with a last slash
+	shownURL   string                // for the capability; the same
+	extensions []string              // allowed ones, without the dot; empty: all
+	types      map[string]string     // by extension, with the dot
+	rules      map[string]scopeRules // by "", "BUCKET" and "BUCKET.COLLECTION"
 }
 
-// rules are the settings that a bucket or a collection can have for itself.
-type rules struct {
+// scopeRules are the settings that a bucket or a collection can have for itself.
+type scopeRules struct {
 	randomize, keepOld bool
 	folder, pattern    string
 	maxBytes           int64
@@ -49,7 +49,7 @@ type rules struct {
 var ofResources = []string{"randomize", "keep_old_files", "folder", "filename_pattern", "max_size_bytes", "max_size"}
 
 // Provision implements plugins.Provisioner.
-func (p *plugin) Provision(_ context.Context, s plugins.Settings) (err error) {
+func (p *Rules) Provision(_ context.Context, s plugins.Settings) (err error) {
 	p.baseURL = withSlash(s.Text(prefix+"base_url", ""))
 	p.shownURL = cmp.Or(withSlash(s.Text(prefix+"extra.base_url", "")), p.baseURL)
 	p.extensions = parseExtensions(s.Text(prefix+"extensions", "default"))
@@ -60,8 +60,8 @@ func (p *plugin) Provision(_ context.Context, s plugins.Settings) (err error) {
 	if err != nil {
 		return err
 	}
-	p.rules = map[string]rules{}
-	if p.rules[""], err = (rules{randomize: true}).with(&s, prefix); err != nil {
+	p.rules = map[string]scopeRules{}
+	if p.rules[""], err = (scopeRules{randomize: true}).with(&s, prefix); err != nil {
 		return err
 	}
 	for _, scope := range scopes {
@@ -103,7 +103,7 @@ func scopesOf(names []string) (scopes []string, err error) {
 }
 
 // with returns r, changed by the settings whose names begin with at.
-func (r rules) with(s *plugins.Settings, at string) (rules, error) {
+func (r scopeRules) with(s *plugins.Settings, at string) (scopeRules, error) {
 	var errs [6]error
 	r.randomize, errs[0] = s.Flag(at+"randomize", r.randomize)
 	r.keepOld, errs[1] = s.Flag(at+"keep_old_files", r.keepOld)
@@ -115,7 +115,7 @@ func (r rules) with(s *plugins.Settings, at string) (rules, error) {
 }
 
 // first returns the rules of the first scope that has some, or those for all.
-func (p *plugin) first(scopes ...string) rules {
+func (p *Rules) first(scopes ...string) scopeRules {
 	for _, scope := range scopes {
 		if r, ok := p.rules[scope]; ok {
 			return r
@@ -124,22 +124,22 @@ func (p *plugin) first(scopes ...string) rules {
 	return p.rules[""]
 }
 
-func (p *plugin) of(record fsm.Path) rules {
+func (p *Rules) of(record fsm.Path) scopeRules {
 	bucket := record.Parent().Parent().ID()
 	return p.first(bucket+"."+record.Parent().ID(), bucket)
 }
 
-// MaxBytes returns max_size_bytes for a record.
-func (p *plugin) MaxBytes(record fsm.Path) int64 { return p.of(record).maxBytes }
+// MaxBytes returns max_size_bytes for a record; 0: no limit.
+func (p *Rules) MaxBytes(record fsm.Path) int64 { return p.of(record).maxBytes }
 
-// KeepsOld returns keep_old_files for a record.
-func (p *plugin) KeepsOld(record fsm.Path) bool { return p.of(record).keepOld }
+// KeepsOld reports whether the files that a record loses stay at their locations.
+func (p *Rules) KeepsOld(record fsm.Path) bool { return p.of(record).keepOld }
 
 // URL puts base_url before a location.
-func (p *plugin) URL(location string) string { return p.baseURL + location }
+func (p *Rules) URL(location string) string { return p.baseURL + location }
 
 // Capabilities implements plugins.CapabilityProvider, with Kinto's text.
-func (p *plugin) Capabilities() []plugins.Capability {
+func (p *Rules) Capabilities() []plugins.Capability {
 	return []plugins.Capability{{Name: "attachments", BodyAt: func(base string) string {
 		return `{"description":"Add file attachments to records","url":"https://github.com/Kinto/kinto-attachment/","version":"` + version +
 			`","base_url":` + string(canon.AppendString(nil, cmp.Or(p.shownURL, base+"/attachments/"))) + `}`

@@ -64,12 +64,12 @@ func parseTypes(text string) (map[string]string, error) {
 func extension(name string) string { return path.Ext(strings.TrimLeft(name, ".")) }
 
 // Allows reports whether the extension of a name is allowed.
-func (p *plugin) Allows(filename string) bool {
+func (p *Rules) Allows(filename string) bool {
 	return len(p.extensions) == 0 || slices.Contains(p.extensions, strings.ToLower(strings.TrimPrefix(extension(filename), ".")))
 }
 
 // MediaType returns the type that the settings give to an extension, or "".
-func (p *plugin) MediaType(filename string) string { return p.types[extension(filename)] }
+func (p *Rules) MediaType(filename string) string { return p.types[extension(filename)] }
 
 var (
 	notASCII  = regexp.MustCompile(`[^\x00-\x7f]`)
@@ -114,7 +114,8 @@ func plainName(name string) string {
 const maxNumber = 100
 
 // Locations returns the location that the settings give to a file, and then the same with -1, -2, ….
-func (p *plugin) Locations(record fsm.Path, filename, uuid string, now fsm.Timestamp) iter.Seq[string] {
+// The last one contains uuid.
+func (p *Rules) Locations(record fsm.Path, filename, uuid string, now fsm.Timestamp) iter.Seq[string] {
 	r, name := p.of(record), cmp.Or(plainName(filename), uuid)
 	if ext := plainName(extension(filename)); r.randomize || name == ext { // only the extension is plain
 		name = strings.TrimSuffix(uuid+"."+strings.ToLower(ext), ".")

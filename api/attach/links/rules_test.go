@@ -10,14 +10,14 @@ import (
 )
 
 // loadRules takes settings as "name=value,name=value", without the prefix.
-func loadRules(t *testing.T, settings string) (*plugin, error) {
+func loadRules(t *testing.T, settings string) (*Rules, error) {
 	values := map[string]string{}
 	s := plugins.Settings{Lookup: func(name string) (string, bool) { text, ok := values[name]; return text, ok }}
 	for pair := range strings.SplitSeq(settings, ",") {
 		name, value, _ := strings.Cut(pair, "=")
 		values[prefix+name], s.Names = value, append(s.Names, prefix+name)
 	}
-	p := new(plugin)
+	p := new(Rules)
 	return p, p.Provision(t.Context(), s)
 }
 
