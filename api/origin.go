@@ -10,6 +10,7 @@ import (
 
 	"quinto/api/protocol"
 	"quinto/internal/config"
+	"quinto/plugins"
 )
 
 var (
@@ -35,7 +36,7 @@ func (s *Server) locate(ctx *fasthttp.RequestCtx, r *protocol.Request) *edgeErro
 	switch {
 	case s.trial && !admin && !ctx.IsTLS() && mayBeRebound(r.Host):
 		return errUnknownHost
-	case c.AdminApart() && !admin && strings.HasPrefix(r.Path+"/", adminPage):
+	case c.AdminApart() && !admin && strings.HasPrefix(r.Path+"/", plugins.AdminPath):
 		return errAdminApart
 	}
 	if c.PublicScheme != "" && (!admin || config.Hostname(r.Host) != config.LocalAdminHost) {

@@ -12,6 +12,7 @@ import (
 	"quinto/api/protocol"
 	"quinto/api/query"
 	"quinto/fsm"
+	"quinto/plugins"
 )
 
 // outside answers requests for paths that are not under /v1. Like Kinto, it redirects paths without
@@ -21,7 +22,7 @@ func (s *Server) outside(ctx *fasthttp.RequestCtx, r *protocol.Request) *protoco
 	redirects := s.options.Config.Redirects
 	switch {
 	case path == "/" && s.browsed(r):
-		return s.home(prefix[1:] + adminPage)
+		return s.home(prefix[1:] + plugins.AdminPath)
 	case path == prefix && redirects.Slash:
 		return s.redirect(r, prefix+"/", redirects.SlashSeconds)
 	case strings.HasPrefix(path, prefix) && strings.HasSuffix(path, "/") && redirects.Slash: // "/v10/", "/v1x/"
@@ -47,14 +48,11 @@ func wholePath(ctx *fasthttp.RequestCtx) string {
 	return query.Unescape(raw)
 }
 
-// adminPage is the path of the web administration, if its plugin is loaded.
-const adminPage = "/admin/"
-
 // browsed reports whether somebody has opened the address in a browser, and there is a page to show.
 // API clients accept JSON or anything, but not explicitly HTML.
 func (s *Server) browsed(r *protocol.Request) bool {
 	c := &s.options.Config.HTTP
-	return r.Safe() && strings.Contains(r.Header["accept"], "text/html") && s.options.Service.Serves(adminPage) && (!c.AdminApart() || c.IsAdminHost(r.Host))
+	return r.Safe() && strings.Contains(r.Header["accept"], "text/html") && s.options.Service.Serves(plugins.AdminPath) && (!c.AdminApart() || c.IsAdminHost(r.Host))
 }
 
 // home redirects to a page. The path is relative, because a proxy can put another path before ours.

@@ -17,6 +17,7 @@ import (
 	"quinto/api/protocol"
 	"quinto/fsm/canon"
 	"quinto/internal/config"
+	"quinto/plugins"
 )
 
 // RequestLog writes a line for each request and for each part of a batch, with the fields of
@@ -99,7 +100,7 @@ func withUser(fields []field, user string) []field {
 // loggedPath hides the key that confirms the address of an account.
 func loggedPath(path string) string {
 	const before = "/validate/"
-	if at := strings.Index(path, before); at >= 0 && strings.HasPrefix(strings.TrimPrefix(path, prefix), "/accounts/") {
+	if at := strings.Index(path, before); at >= 0 && strings.HasPrefix(strings.TrimPrefix(path, prefix), string(plugins.Accounts)+"/") {
 		return path[:at] + before + hiddenSecret
 	}
 	return path
@@ -108,7 +109,7 @@ func loggedPath(path string) string {
 // loggedQuery hides tickets, the signatures of links, and what completes a login by OpenID. If the
 // request was refused, they are still valid.
 func loggedQuery(path, query string) string {
-	login := strings.HasPrefix(strings.TrimPrefix(path, prefix), "/openid/")
+	login := strings.HasPrefix(strings.TrimPrefix(path, prefix), plugins.OpenIDPath)
 	pairs := strings.Split(query[:min(len(query), maxLoggedText+1)], "&")
 	for i, pair := range pairs {
 		raw, _, _ := strings.Cut(pair, "=")

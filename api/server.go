@@ -355,7 +355,7 @@ func (s *Server) route(ctx *fasthttp.RequestCtx) {
 		return
 	}
 	if r.Path == "/" && s.browsed(r) {
-		s.render(ctx, s.home(adminPage[1:]))
+		s.render(ctx, s.home(plugins.AdminPath[1:]))
 		return
 	}
 	work, cancel := context.WithTimeout(s.traced(ctx), s.options.Config.Timeouts.Request)

@@ -63,12 +63,13 @@ func Scopes(p Path) (bucket, collection Path) {
 	return "", ""
 }
 
-// historyName is the name of the list with the entries of a bucket.
-const historyName = "history"
+// HistoryName is the name of the list with the entries of a bucket. A plugin writes them, but every
+// node must count and trim them in the same way, whatever its settings are.
+const HistoryName = "history"
 
 func isGroup(p Path) bool { return p.List().ID() == "groups" && p.Depth() == systemRowDepth }
 
-func inHistory(p Path) bool { return p.List().ID() == historyName && p.Depth() == systemRowDepth }
+func inHistory(p Path) bool { return p.List().ID() == HistoryName && p.Depth() == systemRowDepth }
 
 const (
 	// rowBytes is what a row takes besides names and data: times, revisions, and what the store adds.

@@ -100,7 +100,7 @@ func (a *applier) trimHistory(bucket Path, excess int64) error {
 	if err != nil || excess <= 0 || u.used[History] == 0 {
 		return err
 	}
-	list := bucket.Child(historyName)
+	list := bucket.Child(HistoryName)
 	prefix := listPrefix(spaceObject, list)
 	start := prefix
 	if u.trimmedTo != 0 { // the store is slow to pass over deleted rows

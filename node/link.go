@@ -15,9 +15,6 @@ import (
 	"quinto/plugins"
 )
 
-// AdminModule is the name of the admin page in `includes`.
-const AdminModule = "kinto.plugins.admin"
-
 // Link signs somebody in to the admin page, once.
 type Link struct {
 	URL   string    `json:"url"`
@@ -37,10 +34,10 @@ var linkCall = adminCall{name: CallLink, run: func(ctx context.Context, n *Node,
 	}
 	user, screen := plugins.LocalAdministrator, ""
 	if q.Account != "" {
-		user, screen = "account:"+q.Account, "/users/-/second-factor"
+		user, screen = plugins.AccountPrefix+q.Account, "/users/-/second-factor"
 	}
-	if !slices.Contains(n.config.Includes, AdminModule) {
-		return fmt.Errorf("this server has no admin page: add %s to includes, and restart it", AdminModule)
+	if !slices.Contains(n.config.Includes, plugins.AdminModule) {
+		return fmt.Errorf("this server has no admin page: add %s to includes, and restart it", plugins.AdminModule)
 	}
 	if n.listener == nil {
 		return errors.New("this node has no HTTP port")

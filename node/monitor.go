@@ -25,9 +25,6 @@ const (
 	monitorWrite       = 30 * time.Second
 )
 
-// metricsModule serves /metrics, if the program has it.
-const metricsModule = "kinto.plugins.prometheus"
-
 // ownDefaults replace Kinto's defaults, unless includes names Kinto's plugin. The dashboard and the
 // alerts need a fixed prefix, and most requests are faster than Kinto's first bucket.
 var ownDefaults = map[string]string{
@@ -71,8 +68,8 @@ func (n *Node) openMonitor(ctx context.Context) error {
 
 // loadMetrics returns what answers GET /metrics.
 func (n *Node) loadMetrics(ctx context.Context) (http.Handler, error) {
-	s := n.settings(metricsModule, metricsModule)
-	if !slices.Contains(n.config.Includes, metricsModule) {
+	s := n.settings(plugins.PrometheusModule, plugins.PrometheusModule)
+	if !slices.Contains(n.config.Includes, plugins.PrometheusModule) {
 		s.Lookup = func(name string) (text string, ok bool) {
 			if text, ok = n.config.Lookup(name); !ok {
 				text, ok = ownDefaults[name]
@@ -89,7 +86,7 @@ func (n *Node) loadMetrics(ctx context.Context) (http.Handler, error) {
 		http.Handler
 	})
 	if !ok {
-		n.log.Warn("quinto.metrics_address has no /metrics: this program was built without the plugin", "plugin", metricsModule)
+		n.log.Warn("quinto.metrics_address has no /metrics: this program was built without the plugin", "plugin", plugins.PrometheusModule)
 		return http.NotFoundHandler(), nil
 	}
 	n.plugins.Metrics = append(n.plugins.Metrics, metrics) // but not its route

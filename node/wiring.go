@@ -113,7 +113,7 @@ func included[T any](set *plugins.Set) *T {
 func (n *Node) pluginSettings() []plugins.Settings {
 	var all []plugins.Settings
 	for _, name := range n.config.Includes {
-		private := name == metricsModule && n.config.MetricsAddress != "" // openMonitor loads it
+		private := name == plugins.PrometheusModule && n.config.MetricsAddress != "" // openMonitor loads it
 		if slices.Contains(n.known.Plugins(), name) && !private {
 			all = append(all, n.settings(name, name))
 		}

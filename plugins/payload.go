@@ -35,7 +35,7 @@ type Impacted struct {
 // request, and have the same list and action (kinto.core.events, EventCollector). In Kinto, each
 // account is in a list of its own (kinto.plugins.accounts, get_parent_id).
 func SameGroup(a, b *fsm.Event) bool {
-	if a.Path != b.Path && KindName(a.Path) == "account" {
+	if a.Path != b.Path && KindName(a.Path) == AccountKind {
 		return false
 	}
 	return len(a.RequestID) > 0 && string(a.RequestID) == string(b.RequestID) && a.Action == b.Action && a.Path.List() == b.Path.List() &&
@@ -122,7 +122,7 @@ func (i *Impacted) append(b []byte) []byte {
 // outgoing returns the data of o without what must not leave the service: the hash of an
 // account's password, which would help to guess the password.
 func outgoing(o *fsm.Object) canon.Value {
-	if KindName(o.Path) == "account" {
+	if KindName(o.Path) == AccountKind {
 		return canon.Delete(o.Data, "password")
 	}
 	return o.Data

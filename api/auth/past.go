@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"quinto/fsm"
+	"quinto/plugins"
 )
 
 // Past is a state in which objects have the permissions and members that they had after an earlier
@@ -21,7 +22,7 @@ func (p Past) Get(path fsm.Path) (fsm.Object, error) { return p.AsOf(path, p.At)
 // to somebody else: then it is an anonymous user.
 func (w *Identity) In(p Past) (*Identity, error) {
 	existed := w.User != ""
-	if account, ok := AccountOf(w.User); ok {
+	if account, ok := plugins.AccountOf(w.User); ok {
 		o, err := p.Get(account)
 		if err != nil {
 			return nil, err
@@ -45,18 +46,12 @@ func (w *Identity) Unchanged(v *fsm.View, at fsm.Revision) (bool, error) {
 	if err != nil || since > at {
 		return false, err
 	}
-	account, ok := AccountOf(w.User)
+	account, ok := plugins.AccountOf(w.User)
 	if !ok {
 		return true, nil
 	}
 	o, err := v.Get(account)
 	return o.Exists() && o.Revision <= at, err
-}
-
-// AccountOf returns the object with the account of a user; ok is false if there is none.
-func AccountOf(user string) (account fsm.Path, ok bool) {
-	name, ok := strings.CutPrefix(user, "account:")
-	return fsm.Path("/accounts").Child(name), ok
 }
 
 // Named reports whether an object that is about the past gives one of permissions to the user, or
@@ -77,7 +72,7 @@ func (w *Identity) Named(v *fsm.View, o *fsm.Object, permissions ...string) (fou
 
 // existed reports whether a principal is the same as after a revision.
 func (w *Identity) existed(v *fsm.View, principal string, at fsm.Revision) bool {
-	p, isObject := AccountOf(principal)
+	p, isObject := plugins.AccountOf(principal)
 	if strings.HasPrefix(principal, "/") {
 		p, isObject = fsm.Path(principal), true
 	}

@@ -40,9 +40,6 @@ func permissionsKind() *kinds.Kind {
 var permissionsCapability = plugins.Capability{Name: "permissions_endpoint", Body: `{"description":"The permissions endpoint can be used to list all user objects permissions.",` +
 	`"url":"https://kinto.readthedocs.io/en/latest/configuration/settings.html#activating-the-permissions-endpoint"}`}
 
-// adminPlugin needs /permissions, so the list exists if the plugin is loaded.
-const adminPlugin = "kinto.plugins.admin"
-
 // listPermissions answers GET and HEAD. The list has no time: its ETag is the time of the answer,
 // and it is never unmodified.
 func (c *call) listPermissions(problems []protocol.FieldError) (*reply.Reply, error) {

@@ -59,7 +59,7 @@ func newAuditing(log *audit.Log, c *config.Config) auditing {
 		slices.Sort(all)
 		return slices.Compact(all)
 	}
-	return auditing{log, named(c.Privileged), named(c.Admins, c.ClusterPrincipals, c.HooksPrincipals, c.Granted("account", "write"))}
+	return auditing{log, named(c.Privileged), named(c.Admins, c.ClusterPrincipals, c.HooksPrincipals, c.Granted(plugins.AccountKind, "write"))}
 }
 
 func isCommon(principal string) bool {

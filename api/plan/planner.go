@@ -106,7 +106,7 @@ func New(o Options) (*Planner, error) {
 		o.Kinds = kinds.Core()
 	}
 	all := append(slices.Clip(o.Kinds), userDataKind())
-	listsPermissions := o.Config.PermissionsEndpoint || slices.Contains(o.Config.Includes, adminPlugin)
+	listsPermissions := o.Config.PermissionsEndpoint || slices.Contains(o.Config.Includes, plugins.AdminModule)
 	if listsPermissions {
 		all = append(all, permissionsKind())
 	}

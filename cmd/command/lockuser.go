@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"quinto/node"
+	"quinto/plugins"
 )
 
 const userHelp = "USER is the name of an account, or the id of any user with its prefix, such as google:bob@example.com.\n" +
@@ -18,7 +19,7 @@ func userID(arg string) string {
 	if strings.Contains(arg, ":") {
 		return arg
 	}
-	return "account:" + arg
+	return plugins.AccountPrefix + arg
 }
 
 func lockUserCommand() *cobra.Command {

@@ -140,7 +140,7 @@ func (f *startFlags) run(ctx context.Context, given func(string) bool, environ [
 		if !first || notes.json.Load() {
 			return
 		}
-		if slices.Contains(known.Names(), node.AdminModule) && slices.Contains(c.Includes, node.AdminModule) {
+		if slices.Contains(known.Names(), plugins.AdminModule) && slices.Contains(c.Includes, plugins.AdminModule) {
 			fmt.Fprintf(notes, "quinto: for a link that signs you in as administrator, run: %s admin --data %s\n", os.Args[0], c.Cluster.DataDir)
 		}
 		if c.Trial() { // the account stays, so nobody else should know its password

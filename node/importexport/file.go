@@ -135,9 +135,6 @@ func exported(list fsm.Path, all []*kinds.Kind) bool {
 	return true
 }
 
-// historyPlural is the list of entries in a bucket, which only some nodes have.
-const historyPlural = "history"
-
 func exportList(v *fsm.View, list fsm.Path, all []*kinds.Kind, selected Selection, write func(*Item) error) error {
 	var failed error
 	at := slices.IndexFunc(all, func(k *kinds.Kind) bool { return k.Plural == list.ID() && k.Show != nil })

@@ -98,7 +98,7 @@ func redact(text string) string {
 type lister struct{ resource, plural, parent string }
 
 var listers = []lister{{"account", "accounts", ""}, {"bucket", "buckets", ""}, {"group", "groups", "bucket"},
-	{"collection", "collections", "bucket"}, {"record", "records", "collection"}, {"history", historyPlural, "bucket"}}
+	{"collection", "collections", "bucket"}, {"record", "records", "collection"}, {"history", fsm.HistoryName, "bucket"}}
 
 // list returns the list of the objects with this parent_id.
 func (l lister) list(parent string) fsm.Path {
@@ -206,7 +206,7 @@ func (p *postgresSource) list(ctx context.Context, l lister, path fsm.Path, here
 	switch {
 	case empty:
 		end.part = &part{}
-	case skips && held.Sum == list.sum, here.noHistory && l.plural == historyPlural:
+	case skips && held.Sum == list.sum, here.noHistory && l.plural == fsm.HistoryName:
 		end.part = &part{sum: list.sum}
 	case skips && len(held.Pages) > 1:
 		end.part, err = p.changes(ctx, l, path, here, yield)

@@ -60,7 +60,7 @@ func (r *Report) refuse(i *Item, reason string) {
 }
 
 func (r *Report) deleted(p fsm.Path) {
-	if isRecord(p) || p.List().ID() == historyPlural {
+	if isRecord(p) || p.List().ID() == fsm.HistoryName {
 		p = p.List()
 	}
 	r.Deleted[p]++

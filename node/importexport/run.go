@@ -125,7 +125,7 @@ func Run(ctx context.Context, o Options) (*Report, error) {
 		return r.report, err
 	}
 	r.here = inventory{target: o.Target, selected: o.Selected, flush: r.flush, full: o.Full, files: o.Files != nil, dry: o.Dry,
-		noHistory: !slices.Contains(plurals, historyPlural)}
+		noHistory: !slices.Contains(plurals, fsm.HistoryName)}
 	err = o.Source.Items(ctx, &r.here, func(i *Item) error { return r.add(ctx, i) })
 	if err == nil {
 		err = r.pruneStaying(ctx)
@@ -194,7 +194,7 @@ func (r *run) add(ctx context.Context, i *Item) error {
 	return r.queue(ctx, i)
 }
 
-func (r *run) leavesOut(list fsm.Path) bool { return r.here.noHistory && list.ID() == historyPlural }
+func (r *run) leavesOut(list fsm.Path) bool { return r.here.noHistory && list.ID() == fsm.HistoryName }
 
 // endList handles the timestamp that follows the objects of a list.
 func (r *run) endList(ctx context.Context, i *Item) error {

@@ -81,7 +81,7 @@ func (r *run) verify(ctx context.Context) error {
 // cluster: tombstones, or entries of the history. Those are no difference, or a trial would count for ever.
 func (r *run) onlyTraces(list fsm.Path) bool {
 	p, h := r.lists[list], r.here.of(list)
-	if !h.Mixed || len(h.Others) > 0 && list.ID() != historyPlural {
+	if !h.Mixed || len(h.Others) > 0 && list.ID() != fsm.HistoryName {
 		return false
 	}
 	if p.part != nil {

@@ -14,7 +14,6 @@ import (
 	"strconv"
 	"strings"
 
-	"quinto/fsm"
 	"quinto/fsm/canon"
 	"quinto/plugins"
 	"quinto/plugins/accounts/accountmail"
@@ -23,11 +22,11 @@ import (
 
 const (
 	moduleName = "kinto.plugins.accounts"
-	policyName = "account"
+	policyName = plugins.AccountKind
 	// root is the list of all accounts.
-	root = fsm.Path("/accounts")
+	root = plugins.Accounts
 
-	kindName      = "account"
+	kindName      = plugins.AccountKind
 	passwordField = "password"
 	maxNameBytes  = 512
 )

@@ -15,7 +15,7 @@ import (
 )
 
 func init() {
-	plugins.Register(plugins.Module{Name: "kinto.plugins.admin", Settings: "admin_assets_path quinto.admin_*", New: func() any { return new(Admin) }})
+	plugins.Register(plugins.Module{Name: plugins.AdminModule, Settings: "admin_assets_path quinto.admin_*", New: func() any { return new(Admin) }})
 }
 
 // Release is the version of kinto-admin that Kinto 26.5 comes with; it is shown as

@@ -11,7 +11,7 @@ import (
 // page, and the ports of the user's own machine, on which command-line clients listen.
 func defaultCallbacks(s *plugins.Settings) []string {
 	all := []string{"http://localhost:*/*", "http://127.0.0.1:*/*"}
-	if !slices.Contains(s.List("includes"), "kinto.plugins.admin") {
+	if !slices.Contains(s.List("includes"), plugins.AdminModule) {
 		return all
 	}
 	for _, origin := range append(slices.Clip(s.AdminOrigins), "http://"+plugins.LocalAdminHost+":*") {

@@ -107,7 +107,7 @@ func checkName(s *plugins.Settings, name string) error {
 		return fmt.Errorf("multiauth.policies: %q cannot be the name of an OpenID policy, because the name is part of a path", name)
 	}
 	same := func(other string) bool { return other != name && strings.EqualFold(other, name) }
-	if slices.ContainsFunc(s.List("multiauth.policies"), same) || strings.ToLower(name) == "account" {
+	if slices.ContainsFunc(s.List("multiauth.policies"), same) || strings.ToLower(name) == plugins.AccountKind {
 		return fmt.Errorf("multiauth.policies: %q cannot be the name of an OpenID policy, because its users would have the ids of others", name)
 	}
 	return nil

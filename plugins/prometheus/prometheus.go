@@ -26,7 +26,7 @@ func init() {
 }
 
 // Name is the name of the plugin in includes.
-const Name = "kinto.plugins.prometheus"
+const Name = plugins.PrometheusModule
 
 // Path is the endpoint, below the version prefix.
 const Path = "/__metrics__"

@@ -73,7 +73,7 @@ func ownTOTP(r *plugins.RouteRequest) (*totpRow, error) {
 	switch {
 	case r.UserID == "":
 		return nil, plugins.ErrDenied
-	case !strings.HasPrefix(r.UserID, "account:"):
+	case !strings.HasPrefix(r.UserID, plugins.AccountPrefix):
 		return nil, forbidden("Only users with an account can have one-time codes.")
 	case r.BySession:
 		return nil, errNeedsSudo

@@ -61,10 +61,10 @@ func (s *Sessions) checkUser(user string, r fsm.Reader) error {
 		return &plugins.Error{Status: http.StatusBadRequest, Message: "The id of a user with its prefix is needed, such as account:bob."}
 	case s.policy(user) == nil:
 		return notFound("This server has no users whose ids begin with %q.", policy+":")
-	case policy != "account":
+	case policy != plugins.AccountKind:
 		return nil
 	}
-	account, err := r.Get(fsm.Path("/accounts").Child(id))
+	account, err := r.Get(plugins.Accounts.Child(id))
 	if err == nil && !account.Exists() && !account.Deleted {
 		err = notFound("There is no account %q.", id)
 	}

@@ -58,7 +58,7 @@ func (f *totpRow) put() (fsm.Op, error) { return stamp.SecondFactors.Put(f.at, f
 // loadTOTP returns a row of a user, or nil if there is none. Each request with a password asks, so it
 // looks at the list first, which is cheaper.
 func loadTOTP(user, id string, r fsm.Reader) (*totpRow, error) {
-	if !strings.HasPrefix(user, "account:") {
+	if !strings.HasPrefix(user, plugins.AccountPrefix) {
 		return nil, nil
 	}
 	list := stamp.SecondFactors.Of(user)

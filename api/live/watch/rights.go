@@ -7,7 +7,6 @@ import (
 	"maps"
 	"slices"
 
-	"quinto/api/auth"
 	"quinto/fsm"
 	"quinto/plugins"
 )
@@ -27,7 +26,7 @@ func (w *Watch) Regrants(ctx context.Context, c *Change) (bool, error) {
 		return false, nil
 	}
 	if !e.Path.Under(buckets) { // an account that is created again may belong to somebody else
-		account, ok := auth.AccountOf(w.who.User)
+		account, ok := plugins.AccountOf(w.who.User)
 		return ok && e.Path == account && !c.stores(), nil
 	}
 	changed, err := w.byMembers(ctx, c)

@@ -18,7 +18,7 @@ var historyIndexes = []Def{
 }
 
 func isHistory(list fsm.Path) bool {
-	return list.ID() == "history" && list.Parent() == "/buckets"
+	return list.ID() == fsm.HistoryName && list.Parent() == "/buckets"
 }
 
 func isCollections(list fsm.Path) bool {

@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"quinto/fsm"
+	"quinto/plugins"
 	"quinto/plugins/kit/mailer"
 )
 
@@ -50,10 +51,8 @@ func AccountName(addresses bool, text string, r fsm.Reader) (string, error) {
 	if folded == text {
 		return text, nil
 	}
-	if at := fsm.Path("/accounts").Child(text); at.Depth() == 2 && at.IsObject() {
-		if account, err := r.Get(at); err != nil || account.Exists() {
-			return text, err
-		}
+	if account, err := plugins.Account(r, plugins.AccountPrefix+text); err != nil || account.Exists() {
+		return text, err
 	}
 	return folded, nil
 }

@@ -21,9 +21,8 @@ import (
 )
 
 const (
-	accountPrefix = "account:"
-	maxName       = 100 // characters
-	maxKeyBytes   = 4 << 10
+	maxName     = 100 // characters
+	maxKeyBytes = 4 << 10
 )
 
 var (
@@ -42,16 +41,6 @@ type public struct {
 func nameOf(p *profiles.Profile) string {
 	_, id, _ := strings.Cut(p.User, ":")
 	return cmp.Or(p.Name, id)
-}
-
-// accountOf returns the account of a user. It does not exist for users of other policies.
-func accountOf(user string, r fsm.Reader) (fsm.Object, error) {
-	name, ok := strings.CutPrefix(user, accountPrefix)
-	at := fsm.Path("/accounts").Child(name)
-	if !ok || at.Depth() != 2 || !at.IsObject() {
-		return fsm.Object{}, nil
-	}
-	return r.Get(at)
 }
 
 // find answers with the one user who has exactly this id or address.
@@ -75,16 +64,16 @@ func (p *plugin) lookUp(r *plugins.RouteRequest, user, address string) (_ []publ
 			return nil, err
 		}
 	}
-	if name := strings.TrimPrefix(user, accountPrefix); !strings.Contains(name, ":") {
+	if name := strings.TrimPrefix(user, plugins.AccountPrefix); !strings.Contains(name, ":") {
 		if name, err = accountmail.AccountName(p.mailPolicy.Required, name, r.View); err != nil {
 			return nil, err
 		}
-		user = accountPrefix + name
+		user = plugins.AccountPrefix + name
 	}
 	profile, err := profiles.ByDigest(plugins.Digest(user), r.View)
-	account, failed := accountOf(user, r.View)
+	account, failed := plugins.Account(r.View, user)
 	exists := profile.User != ""
-	if profile.User = user; strings.HasPrefix(user, accountPrefix) {
+	if profile.User = user; strings.HasPrefix(user, plugins.AccountPrefix) {
 		exists = account.Exists() && !(p.mailPolicy.Required && profiles.Waits(account.Data))
 	}
 	// An id can be an address.
@@ -106,7 +95,7 @@ func (p *plugin) show(_ context.Context, r *plugins.RouteRequest) (*plugins.Rout
 }
 
 func (p *plugin) profile(r *plugins.RouteRequest, profile profiles.Profile, ops ...fsm.Op) (*plugins.RoutePlan, error) {
-	account, err := accountOf(r.UserID, r.View)
+	account, err := plugins.Account(r.View, r.UserID)
 	if pending, ok := canon.Value(account.Data).Get("email_pending"); ok && p.mailPolicy.Mails {
 		profile.Pending, _ = pending.String()
 	}
@@ -181,7 +170,7 @@ func tooDeep(key canon.Value) bool {
 // needsCredentials refuses sessions, and users who have to use their account instead.
 func needsCredentials(r *plugins.RouteRequest) error {
 	switch {
-	case strings.HasPrefix(r.UserID, accountPrefix):
+	case strings.HasPrefix(r.UserID, plugins.AccountPrefix):
 		return errHasAccount
 	case r.BySession:
 		return errBySession

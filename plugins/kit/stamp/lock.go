@@ -59,7 +59,7 @@ func All(r fsm.Reader) (all []Lock, err error) {
 // stays as it is.
 func End(user string, lock bool, now fsm.Timestamp, r fsm.Reader) ([]fsm.Op, error) {
 	l, err := read(user, r)
-	account, failed := accountOf(user, r)
+	account, failed := plugins.Account(r, user)
 	if err = errors.Join(err, failed); err != nil {
 		return nil, err
 	}

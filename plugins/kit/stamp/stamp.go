@@ -11,10 +11,10 @@ import (
 	"encoding/hex"
 	"errors"
 	"slices"
-	"strings"
 
 	"quinto/fsm"
 	"quinto/fsm/canon"
+	"quinto/plugins"
 )
 
 // Kind is a kind of credentials: of what gives access later. Only those below exist, and a test
@@ -57,7 +57,7 @@ const digestBytes = 16
 // Of returns the stamp of a user of any policy, for something that is made or used now. It is ""
 // while the user is locked out: nothing may be made or accepted then. Errors come from r.
 func Of(k Kind, user string, r fsm.Reader) (string, error) {
-	account, err := accountOf(user, r)
+	account, err := plugins.Account(r, user)
 	if err != nil {
 		return "", err
 	}
@@ -95,13 +95,4 @@ func load(k Kind, user string, r fsm.Reader) (Lock, error) {
 		return Lock{}, errNoKind
 	}
 	return peek(user, r)
-}
-
-// accountOf returns the account of a user. It does not exist for users of other policies.
-func accountOf(user string, r fsm.Reader) (fsm.Object, error) {
-	name, ok := strings.CutPrefix(user, "account:")
-	if !ok || strings.Contains(name, "/") {
-		return fsm.Object{}, nil
-	}
-	return r.Get(fsm.Path("/accounts").Child(name))
 }
