@@ -56,7 +56,7 @@ func TestPlan(t *testing.T) {
 		{"tombstone of nothing", Item{Path: "/buckets/e", LastModified: 12, Deleted: true}, fsm.OpPutTombstone, ""},
 		{"the same tombstone", Item{Path: "/buckets/d", LastModified: 20, Deleted: true}, 0, ""},
 		{"record of nothing", Item{Path: "/buckets/b/collections/c/records/r", Data: []byte(`{}`)}, 0, "does not exist"},
-		{"row of a table", Item{Path: "/people/all/locks/0a", Data: []byte(`{"user":"x"}`)}, fsm.OpPutSystemRow, ""},
+		{"row of a table", Item{Path: "/names/all/reserved/0a", Data: []byte(`{"owners":[]}`)}, fsm.OpPutSystemRow, ""},
 		{"row of a private table", Item{Path: "/people/all/erasures/0a", Data: []byte(`{}`)}, 0, "kinto.includes"},
 		{"bad id", Item{Path: "/buckets/a b", Data: []byte(`{}`)}, 0, "cannot be the id"},
 		{"no kind", Item{Path: "/things/a", Data: []byte(`{}`)}, 0, "kinto.includes"},
