@@ -1,4 +1,4 @@
-package resource
+package resource_test
 
 import (
 	"context"
@@ -6,6 +6,8 @@ import (
 	"sync"
 	"testing"
 
+	"quinto/api/internal/apitest"
+	"quinto/api/resource"
 	"quinto/fsm"
 	"quinto/plugins"
 )
@@ -45,19 +47,19 @@ func (a asked) BeforeCommit(_ context.Context, c *plugins.Change) error {
 	return nil
 }
 
-func newAliased(t *testing.T, flags map[string]string) (*client, *loneNode, *[]string) {
-	n, paths := newNode(t), &[]string{}
-	return &client{t, newServiceOf(t, n, Options{Config: testConfig(t, flags), Aliases: []plugins.Alias{mine{}}, Hooks: []plugins.BeforeCommit{asked{new(sync.Mutex), paths}}})}, n, paths
+func newAliased(t *testing.T, flags map[string]string) (*apitest.Client, *apitest.Node, *[]string) {
+	n, paths := apitest.NewNode(t), &[]string{}
+	return &apitest.Client{T: t, Service: apitest.NewServiceOf(t, n, resource.Options{Config: apitest.Config(t, flags), Aliases: []plugins.Alias{mine{}}, Hooks: []plugins.BeforeCommit{asked{new(sync.Mutex), paths}}})}, n, paths
 }
 
 // A read writes if it has to create something, and only then.
 func TestAliasCreatesOnRead(t *testing.T) {
 	c, n, hooks := newAliased(t, nil)
-	c.want(401, "", "", "GET /mine/collections/c/records", "")
-	if n.machine.Revision() != 0 {
+	c.Want(401, "", "", "GET /mine/collections/c/records", "")
+	if n.Machine.Revision() != 0 {
 		t.Fatal("nobody's access has written")
 	}
-	c.want(200, `{"data":[]}`, "alice", "GET /mine/collections/c/records", "")
+	c.Want(200, `{"data":[]}`, "alice", "GET /mine/collections/c/records", "")
 	if got := strings.Join(*hooks, ", "); got != "create bucket, create collection" {
 		t.Errorf("hooks: %s", got)
 	}
@@ -71,15 +73,15 @@ func TestAliasCreatesOnRead(t *testing.T) {
 			t.Errorf("%s: what a hook wanted to write is not there", name)
 		}
 	}
-	at := n.machine.Applied()
+	at := n.Machine.Applied()
 	for _, line := range []string{"GET /mine/collections/c/records", "HEAD /mine/collections/c", "GET /mine"} {
-		c.want(200, "", "alice", line, "")
+		c.Want(200, "", "alice", line, "")
 	}
-	c.want(200, `"path":"/v1/mine"`, "alice", "POST /batch", `{"requests":[{"path":"/mine"},{"path":"/mine/collections/c/records"}]}`)
-	if n.machine.Applied() != at {
+	c.Want(200, `"path":"/v1/mine"`, "alice", "POST /batch", `{"requests":[{"path":"/mine"},{"path":"/mine/collections/c/records"}]}`)
+	if n.Machine.Applied() != at {
 		t.Error("a read that found everything has written")
 	}
-	c.want(200, `{"data":[]}`, "alice", "GET /mine/collections/c/records?_consistency=session&_since=5", "")
+	c.Want(200, `{"data":[]}`, "alice", "GET /mine/collections/c/records?_consistency=session&_since=5", "")
 }
 
 // What an access has created stays if the request is then refused. An unknown path or method, an
@@ -87,19 +89,19 @@ func TestAliasCreatesOnRead(t *testing.T) {
 func TestAliasAndRefusals(t *testing.T) {
 	c, n, _ := newAliased(t, nil)
 	for line, status := range map[string]int{"GET /mine/nowhere": 404, "PUT /mine/collections": 405, "GET /mine/collections/bad!": 400, "GET /mine/forbidden": 403} {
-		c.want(status, "", "alice", line, "")
-		c.want(200, `"status":`, "alice", "POST /batch", `{"requests":[{"method":"`+strings.Replace(line, " ", `","path":"`, 1)+`"}]}`)
+		c.Want(status, "", "alice", line, "")
+		c.Want(200, `"status":`, "alice", "POST /batch", `{"requests":[{"method":"`+strings.Replace(line, " ", `","path":"`, 1)+`"}]}`)
 	}
-	if n.machine.Revision() != 0 {
+	if n.Machine.Revision() != 0 {
 		t.Fatal("refused before anything was there, and written")
 	}
-	c.want(404, `"resource_name":"record"`, "alice", "GET /mine/collections/c/records/none", "")
-	c.want(200, `"id":"c"`, "alice", "GET /mine/collections", "")
-	c.want(200, `"status":404`, "bob", "POST /batch", `{"requests":[{"path":"/mine/collections/c/records/none"},{"path":"/mine/collections"}]}`)
-	c.want(200, `"id":"c"`, "bob", "GET /mine/collections", "")
-	at := n.machine.Revision()
-	c.want(404, `"status":404`, "carol", "POST /batch", `{"transaction":true,"requests":[{"path":"/mine/collections/c/records/none"}]}`)
-	if n.machine.Revision() != at {
+	c.Want(404, `"resource_name":"record"`, "alice", "GET /mine/collections/c/records/none", "")
+	c.Want(200, `"id":"c"`, "alice", "GET /mine/collections", "")
+	c.Want(200, `"status":404`, "bob", "POST /batch", `{"requests":[{"path":"/mine/collections/c/records/none"},{"path":"/mine/collections"}]}`)
+	c.Want(200, `"id":"c"`, "bob", "GET /mine/collections", "")
+	at := n.Machine.Revision()
+	c.Want(404, `"status":404`, "carol", "POST /batch", `{"transaction":true,"requests":[{"path":"/mine/collections/c/records/none"}]}`)
+	if n.Machine.Revision() != at {
 		t.Error("a transaction that failed has made something")
 	}
 }
@@ -107,31 +109,31 @@ func TestAliasAndRefusals(t *testing.T) {
 // The id in the body has to be that of the path, and a missing body is an empty object.
 func TestAliasBodies(t *testing.T) {
 	c, _, _ := newAliased(t, nil)
-	c.want(200, `"a":1`, "alice", "PUT /mine", `{"data":{"id":"mine","a":1}}`)
-	c.want(400, "does not match", "alice", "PUT /mine", `{"data":{"id":"other"}}`)
-	c.want(200, `"a":1`, "alice", "PUT /mine", `{}`)
-	if r := c.want(200, "", "alice", "PUT /mine", ""); strings.Contains(string(r.Body), `"a":1`) {
+	c.Want(200, `"a":1`, "alice", "PUT /mine", `{"data":{"id":"mine","a":1}}`)
+	c.Want(400, "does not match", "alice", "PUT /mine", `{"data":{"id":"other"}}`)
+	c.Want(200, `"a":1`, "alice", "PUT /mine", `{}`)
+	if r := c.Want(200, "", "alice", "PUT /mine", ""); strings.Contains(string(r.Body), `"a":1`) {
 		t.Errorf("no body kept the data: %s", r.Body)
 	}
-	c.want(400, "Invalid JSON", "alice", "PUT /mine", `{"data":{"id":"mine"`)
-	c.want(400, "", "alice", "POST /mine/collections", `["mine"]`)
+	c.Want(400, "Invalid JSON", "alice", "PUT /mine", `{"data":{"id":"mine"`)
+	c.Want(400, "", "alice", "POST /mine/collections", `["mine"]`)
 }
 
 // If a request that created the bucket is repeated, it gets the same answer.
 func TestAliasIsIdempotent(t *testing.T) {
 	c, n, _ := newAliased(t, nil)
-	first := c.want(200, "", "alice", "GET /mine", "", "idempotency-key", "k")
-	at := n.machine.Revision()
-	again := c.want(200, string(first.Body), "alice", "GET /mine", "", "idempotency-key", "k")
-	if n.machine.Revision() != at || again.Get("ETag") != first.Get("ETag") {
-		t.Errorf("revision %d after %d: %v", n.machine.Revision(), at, again.Header)
+	first := c.Want(200, "", "alice", "GET /mine", "", "idempotency-key", "k")
+	at := n.Machine.Revision()
+	again := c.Want(200, string(first.Body), "alice", "GET /mine", "", "idempotency-key", "k")
+	if n.Machine.Revision() != at || again.Get("ETag") != first.Get("ETag") {
+		t.Errorf("revision %d after %d: %v", n.Machine.Revision(), at, again.Header)
 	}
 }
 
 func TestAliasOfReadonly(t *testing.T) {
 	c, _, _ := newAliased(t, map[string]string{"readonly": "true"})
-	c.want(405, "", "alice", "GET /mine", "")
-	c.want(401, "", "", "GET /mine", "")
+	c.Want(405, "", "alice", "GET /mine", "")
+	c.Want(401, "", "", "GET /mine", "")
 }
 
 // When many first requests arrive at once, they create one bucket.
@@ -139,14 +141,14 @@ func TestAliasTogether(t *testing.T) {
 	c, n, _ := newAliased(t, nil)
 	done := make(chan int)
 	for range 8 {
-		go func() { done <- c.do("alice", "GET /mine/collections/c/records", "").Status }()
+		go func() { done <- c.Do("alice", "GET /mine/collections/c/records", "").Status }()
 	}
 	for range 8 {
 		if status := <-done; status != 200 {
 			t.Errorf("status %d", status)
 		}
 	}
-	if r := n.machine.Revision(); r > 6 { // the bucket, the collection and the timestamps of their lists
+	if r := n.Machine.Revision(); r > 6 { // the bucket, the collection and the timestamps of their lists
 		t.Errorf("revision %d", r)
 	}
 }

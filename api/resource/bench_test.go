@@ -1,17 +1,19 @@
-package resource
+package resource_test
 
 import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"quinto/api/internal/apitest"
 )
 
 // This measures the service alone: one node with a state machine in memory, without network and
 // log.
-func benchClient(b *testing.B) *client {
-	c, _ := newClient(b, nil)
-	c.want(201, "", "alice", "PUT /buckets/b", "")
-	c.want(201, "", "alice", "PUT /buckets/b/collections/c", "")
+func benchClient(b *testing.B) *apitest.Client {
+	c, _ := apitest.New(b, nil)
+	c.Want(201, "", "alice", "PUT /buckets/b", "")
+	c.Want(201, "", "alice", "PUT /buckets/b/collections/c", "")
 	return c
 }
 
@@ -20,36 +22,36 @@ var benchRecord = `{"data":{"name":"` + strings.Repeat("x", 250) + `","populatio
 func BenchmarkCreate(b *testing.B) {
 	c := benchClient(b)
 	for b.Loop() {
-		c.want(201, "", "alice", "POST /buckets/b/collections/c/records", benchRecord)
+		c.Want(201, "", "alice", "POST /buckets/b/collections/c/records", benchRecord)
 	}
 }
 
 func BenchmarkCreateUnderQuotas(b *testing.B) {
-	c, _ := newClient(b, map[string]string{"quinto.quota_user_bytes": "1000000000", "quinto.quota_bucket_bytes": "10000000000"})
-	c.withRecords(0)
+	c, _ := apitest.New(b, map[string]string{"quinto.quota_user_bytes": "1000000000", "quinto.quota_bucket_bytes": "10000000000"})
+	c.WithRecords(0)
 	for b.Loop() {
-		c.want(201, "", "alice", "POST /buckets/b/collections/c/records", benchRecord)
+		c.Want(201, "", "alice", "POST /buckets/b/collections/c/records", benchRecord)
 	}
 }
 
 func BenchmarkSinceNothing(b *testing.B) {
 	c := benchClient(b)
-	r := c.want(201, "", "alice", "PUT /buckets/b/collections/c/records/r", benchRecord)
+	r := c.Want(201, "", "alice", "PUT /buckets/b/collections/c/records/r", benchRecord)
 	since := "GET /buckets/b/collections/c/records?_since=" + strings.Trim(r.Get("ETag"), `"`)
 	for b.Loop() {
-		c.want(200, "", "alice", since, "")
+		c.Want(200, "", "alice", since, "")
 	}
 }
 
 func BenchmarkSinceTen(b *testing.B) {
 	c := benchClient(b)
-	r := c.want(201, "", "alice", "PUT /buckets/b/collections/c/records/r", benchRecord)
+	r := c.Want(201, "", "alice", "PUT /buckets/b/collections/c/records/r", benchRecord)
 	since := "GET /buckets/b/collections/c/records?_since=" + strings.Trim(r.Get("ETag"), `"`)
 	for i := range 10 {
-		c.want(201, "", "alice", fmt.Sprintf("PUT /buckets/b/collections/c/records/r%d", i), benchRecord)
+		c.Want(201, "", "alice", fmt.Sprintf("PUT /buckets/b/collections/c/records/r%d", i), benchRecord)
 	}
 	for b.Loop() {
-		c.want(200, "", "alice", since, "")
+		c.Want(200, "", "alice", since, "")
 	}
 }
 
@@ -61,6 +63,6 @@ func BenchmarkBatchOf25(b *testing.B) {
 	}
 	body := `{"requests":[` + strings.Join(parts, ",") + `]}`
 	for b.Loop() {
-		c.want(200, "", "alice", "POST /batch", body)
+		c.Want(200, "", "alice", "POST /batch", body)
 	}
 }

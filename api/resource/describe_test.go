@@ -1,11 +1,13 @@
-package resource
+package resource_test
 
 import (
 	"context"
 	"fmt"
 	"testing"
 
+	"quinto/api/internal/apitest"
 	"quinto/api/protocol"
+	"quinto/api/resource"
 	"quinto/plugins"
 )
 
@@ -13,7 +15,7 @@ func TestEndpointNames(t *testing.T) {
 	handle := func(context.Context, *plugins.RouteRequest) *plugins.RouteResponse {
 		return &plugins.RouteResponse{Status: 200, Body: []byte("{}")}
 	}
-	s := newServiceOf(t, newNode(t), Options{Endpoints: []plugins.Route{{Method: "POST", Path: "/__flush__", Name: "flush", Handle: handle},
+	s := apitest.NewServiceOf(t, apitest.NewNode(t), resource.Options{Endpoints: []plugins.Route{{Method: "POST", Path: "/__flush__", Name: "flush", Handle: handle},
 		{Method: "GET", Path: "/files/:file", Handle: handle}}})
 	for path, want := range map[string]string{
 		"/": "{hello map[]}", "/batch": "{batch map[]}", "/buckets": "{bucket-plural map[]}", "/buckets/b": "{bucket-object map[bucket_id:b]}",
@@ -28,7 +30,7 @@ func TestEndpointNames(t *testing.T) {
 }
 
 func TestPartsOfABatch(t *testing.T) {
-	s := newServiceOf(t, newNode(t), Options{})
+	s := apitest.NewServiceOf(t, apitest.NewNode(t), resource.Options{})
 	body := `{"defaults":{"method":"PUT"},"requests":[{"path":"/v1/buckets/a"},{"path":"/buckets/a","method":"GET","headers":{"Authorization":"x"}},` +
 		`{"path":"/nope","method":"GET"},{"path":"/buckets/a","body":{"x":1}}]}`
 	r := &protocol.Request{ID: make([]byte, 16), Method: "POST", Path: "/batch", Header: protocol.Header{"authorization": "Basic YTpi"}, Body: []byte(body), Prefix: "/v1"}

@@ -1,4 +1,4 @@
-package resource
+package resource_test
 
 import (
 	"encoding/json"
@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"quinto/api/internal/apitest"
 	"quinto/api/kinds"
 )
 
@@ -25,16 +26,16 @@ type explanation struct {
 }
 
 // explains asks who may do what, and expects this status. principal can be empty.
-func (c *client) explains(status int, user, uri, principal string) (all []explanation) {
-	c.t.Helper()
+func explains(c *apitest.Client, status int, user, uri, principal string) (all []explanation) {
+	c.T.Helper()
 	query := url.Values{"uri": {uri}}
 	if principal != "" {
 		query.Set("principal", principal)
 	}
-	r := c.want(status, "", user, "GET /__access__?"+query.Encode(), "")
+	r := c.Want(status, "", user, "GET /__access__?"+query.Encode(), "")
 	if r.Status == 200 {
 		if err := json.Unmarshal(r.Body, &all); err != nil {
-			c.t.Fatalf("%v: %s", err, r.Body)
+			c.T.Fatalf("%v: %s", err, r.Body)
 		}
 	}
 	return all
@@ -43,7 +44,7 @@ func (c *client) explains(status int, user, uri, principal string) (all []explan
 // jungle makes random trees of permissions.
 type jungle struct {
 	*rand.Rand
-	c     *client
+	c     *apitest.Client
 	users map[string]string // ids by name; "" is an anonymous client
 	names []string
 }
@@ -106,8 +107,8 @@ func (j *jungle) plant(number int) map[string]string {
 	members := []string{j.users[j.one(j.names[:3])]}
 	parts = append(parts, part{bucket + "/groups/h", map[string]any{"data": map[string]any{"members": members}}})
 	body, _ := json.Marshal(map[string]any{"defaults": map[string]string{"method": "PUT"}, "requests": parts}) // of texts
-	if r := j.c.want(200, "", "root", "POST /batch", string(body)); strings.Count(string(r.Body), `"status":201`) != len(parts) {
-		j.c.t.Fatalf("%s\n%s", body, r.Body)
+	if r := j.c.Want(200, "", "root", "POST /batch", string(body)); strings.Count(string(r.Body), `"status":201`) != len(parts) {
+		j.c.T.Fatalf("%s\n%s", body, r.Body)
 	}
 	return uris
 }
@@ -121,9 +122,9 @@ func (j *jungle) does(user, uri, permission string) bool {
 	case permission == "write":
 		line, body, headers = "PATCH "+uri, `{"data":{}}`, []string{"if-match", `"1"`} // 412 if allowed
 	}
-	status := j.c.do(user, line, body, headers...).Status
+	status := j.c.Do(user, line, body, headers...).Status
 	if !slices.Contains([]int{200, 400, 401, 403, 412}, status) {
-		j.c.t.Fatalf("%s as %q: %d", line, user, status)
+		j.c.T.Fatalf("%s as %q: %d", line, user, status)
 	}
 	return status != 401 && status != 403
 }
@@ -137,9 +138,9 @@ func TestExplanationsAreTrue(t *testing.T) {
 	}
 	t.Logf("QUINTO_SEED=%d", seed)
 	j := &jungle{Rand: rand.New(rand.NewPCG(seed, 1)), users: map[string]string{"": "system.Everyone"}, names: []string{"ann", "ben", "cem", ""}}
-	first, _ := newClient(t, nil)
+	first, _ := apitest.New(t, nil)
 	for _, name := range append(j.names[:3:3], "root") {
-		j.users[name] = userOf(t, first, name)
+		j.users[name] = apitest.UserOf(t, first, name)
 	}
 	forests, trees := 20, 50
 	if testing.Short() {
@@ -147,12 +148,12 @@ func TestExplanationsAreTrue(t *testing.T) {
 	}
 	allowed, refused := 0, 0
 	for range forests {
-		j.c, _ = newClient(t, j.settings(j.users["root"]))
+		j.c, _ = apitest.New(t, j.settings(j.users["root"]))
 		for number := range trees {
 			for _, uri := range j.plant(number) {
 				user := j.one(j.names)
-				told := j.c.explains(200, user, uri, j.users[user])
-				if all := j.c.explains(200, "root", uri, j.users[user]); !reflect.DeepEqual(all, told) {
+				told := explains(j.c, 200, user, uri, j.users[user])
+				if all := explains(j.c, 200, "root", uri, j.users[user]); !reflect.DeepEqual(all, told) {
 					t.Fatalf("%s: an administrator is told %+v, %q %+v", uri, all, user, told)
 				}
 				for _, e := range told {
@@ -175,92 +176,92 @@ func TestExplanationsAreTrue(t *testing.T) {
 
 // askAsAnother checks that others only learn about a user what is true, if they may write the object.
 func (j *jungle) askAsAnother(uri, user string, truth []explanation) {
-	j.c.t.Helper()
+	j.c.T.Helper()
 	other := j.one(j.names)
 	if other == user || user == "" {
 		return
 	}
 	if !j.does(other, uri, "write") {
-		j.c.explains(map[bool]int{true: 401, false: 403}[other == ""], other, uri, j.users[user])
+		explains(j.c, map[bool]int{true: 401, false: 403}[other == ""], other, uri, j.users[user])
 		return
 	}
-	for i, e := range j.c.explains(200, other, uri, j.users[user]) {
+	for i, e := range explains(j.c, 200, other, uri, j.users[user]) {
 		for _, because := range e.Because {
 			if !slices.Contains(truth[i].Because, because) {
-				j.c.t.Fatalf("%s: %q is told about %q: %+v, true is %+v", uri, other, user, because, truth[i])
+				j.c.T.Fatalf("%s: %q is told about %q: %+v, true is %+v", uri, other, user, because, truth[i])
 			}
 		}
 		if e.Hidden == nil && len(e.Because) != len(truth[i].Because) {
-			j.c.t.Fatalf("%s: %q is told about %q: %+v, true is %+v", uri, other, user, e, truth[i])
+			j.c.T.Fatalf("%s: %q is told about %q: %+v, true is %+v", uri, other, user, e, truth[i])
 		}
 	}
 }
 
 func TestExplanations(t *testing.T) {
-	first, _ := newClient(t, nil)
-	alice, bob, carol, root := userOf(t, first, "alice"), userOf(t, first, "bob"), userOf(t, first, "carol"), userOf(t, first, "root")
-	c, _ := newClient(t, map[string]string{"quinto.admin_principals": root, "record_read_principals": carol})
-	c.withGroup(`"` + bob + `"`)
+	first, _ := apitest.New(t, nil)
+	alice, bob, carol, root := apitest.UserOf(t, first, "alice"), apitest.UserOf(t, first, "bob"), apitest.UserOf(t, first, "carol"), apitest.UserOf(t, first, "root")
+	c, _ := apitest.New(t, map[string]string{"quinto.admin_principals": root, "record_read_principals": carol})
+	c.WithGroup(`"` + bob + `"`)
 	r1 := records + "/r1"
 	group := reason{URI: "/buckets/b/collections/c", Permission: "write", As: "/buckets/b/groups/g"}
-	if got, want := c.explains(200, "bob", r1, bob), []explanation{{Permission: "read", Because: []reason{group}}, {Permission: "write", Because: []reason{group}}}; !reflect.DeepEqual(got, want) {
+	if got, want := explains(c, 200, "bob", r1, bob), []explanation{{Permission: "read", Because: []reason{group}}, {Permission: "write", Because: []reason{group}}}; !reflect.DeepEqual(got, want) {
 		t.Errorf("%+v", got)
 	}
-	if got := c.explains(200, "carol", r1, carol)[0].Because; !reflect.DeepEqual(got, []reason{{Permission: "read", As: carol, Setting: "record_read_principals"}}) {
+	if got := explains(c, 200, "carol", r1, carol)[0].Because; !reflect.DeepEqual(got, []reason{{Permission: "read", As: carol, Setting: "record_read_principals"}}) {
 		t.Errorf("%+v", got)
 	}
-	if got := c.explains(200, "root", r1, root)[1].Because; !reflect.DeepEqual(got, []reason{{Permission: "write", As: root, Setting: "quinto.admin_principals"}}) {
+	if got := explains(c, 200, "root", r1, root)[1].Because; !reflect.DeepEqual(got, []reason{{Permission: "write", As: root, Setting: "quinto.admin_principals"}}) {
 		t.Errorf("%+v", got)
 	}
 	// Without a principal, the answer is about everybody. Only administrators see the settings.
-	if got := fmt.Sprint(c.explains(200, "alice", r1, "")[0]); !strings.Contains(got, alice) || !strings.Contains(got, "groups/g") || strings.Contains(got, carol) || !strings.Contains(got, "[settings]") {
+	if got := fmt.Sprint(explains(c, 200, "alice", r1, "")[0]); !strings.Contains(got, alice) || !strings.Contains(got, "groups/g") || strings.Contains(got, carol) || !strings.Contains(got, "[settings]") {
 		t.Error(got)
 	}
-	if got := fmt.Sprint(c.explains(200, "root", r1, "")[0]); !strings.Contains(got, carol) || strings.Contains(got, "[settings]") {
+	if got := fmt.Sprint(explains(c, 200, "root", r1, "")[0]); !strings.Contains(got, carol) || strings.Contains(got, "[settings]") {
 		t.Error(got)
 	}
 	for _, uri := range []string{"", "/", "/buckets", "/permissions", "/nope/x", "/__user_data__/x", "/buckets/b/history/x", "buckets/b"} {
-		c.explains(400, "alice", uri, bob)
+		explains(c, 400, "alice", uri, bob)
 	}
-	c.explains(404, "alice", records+"/none", bob)
-	c.explains(403, "carol", "/buckets/none", bob)
-	if got := fmt.Sprint(c.explains(200, "carol", "/buckets/none", carol)); got != fmt.Sprint(c.explains(200, "carol", "/buckets/b", carol)) {
+	explains(c, 404, "alice", records+"/none", bob)
+	explains(c, 403, "carol", "/buckets/none", bob)
+	if got := fmt.Sprint(explains(c, 200, "carol", "/buckets/none", carol)); got != fmt.Sprint(explains(c, 200, "carol", "/buckets/b", carol)) {
 		t.Errorf("carol learns that there is no such bucket: %s", got)
 	}
-	c.want(405, "", "alice", "POST /__access__", "")
-	c.want(200, `"because":[{"uri"`, "alice", "POST /batch", `{"requests":[{"path":"/__access__?uri=/buckets/b"}]}`)
+	c.Want(405, "", "alice", "POST /__access__", "")
+	c.Want(200, `"because":[{"uri"`, "alice", "POST /batch", `{"requests":[{"path":"/__access__?uri=/buckets/b"}]}`)
 }
 
 // Nobody finds out who is in a group by naming it in an object of his own, and nobody sees the
 // permissions above his object.
 func TestExplanationsKeepSecrets(t *testing.T) {
-	c, _ := newClient(t, nil)
-	bob, carol := userOf(t, c, "bob"), userOf(t, c, "carol")
-	c.withGroup(`"` + carol + `"`)
-	c.want(201, "", "bob", "PUT /buckets/mine", `{"permissions":{"read":["/buckets/b/groups/g"]}}`)
-	for _, principal := range []string{carol, userOf(t, c, "dan")} {
-		if got := c.explains(200, "bob", "/buckets/mine", principal)[0]; len(got.Because) > 0 || !slices.Equal(got.Hidden, []string{"/buckets/b/groups"}) {
+	c, _ := apitest.New(t, nil)
+	bob, carol := apitest.UserOf(t, c, "bob"), apitest.UserOf(t, c, "carol")
+	c.WithGroup(`"` + carol + `"`)
+	c.Want(201, "", "bob", "PUT /buckets/mine", `{"permissions":{"read":["/buckets/b/groups/g"]}}`)
+	for _, principal := range []string{carol, apitest.UserOf(t, c, "dan")} {
+		if got := explains(c, 200, "bob", "/buckets/mine", principal)[0]; len(got.Because) > 0 || !slices.Equal(got.Hidden, []string{"/buckets/b/groups"}) {
 			t.Errorf("%+v", got)
 		}
 	}
-	c.want(200, "", "alice", "PATCH "+records+"/r1", `{"permissions":{"write":["`+bob+`"]}}`)
-	if got := c.explains(200, "bob", records+"/r1", carol)[0]; len(got.Because) > 0 || !slices.Equal(got.Hidden, []string{"/buckets/b", "/buckets/b/collections/c"}) {
+	c.Want(200, "", "alice", "PATCH "+records+"/r1", `{"permissions":{"write":["`+bob+`"]}}`)
+	if got := explains(c, 200, "bob", records+"/r1", carol)[0]; len(got.Because) > 0 || !slices.Equal(got.Hidden, []string{"/buckets/b", "/buckets/b/collections/c"}) {
 		t.Errorf("%+v", got)
 	}
 }
 
 // An explanation has a bound, however many principals an object has.
 func TestExplanationsAreBounded(t *testing.T) {
-	c, _ := newClient(t, nil)
+	c, _ := apitest.New(t, nil)
 	all := make([]string, 9000)
 	for i := range all {
 		all[i] = fmt.Sprintf(`"/buckets/g%d/groups/g"`, i)
 	}
-	c.want(201, "", "alice", "PUT /buckets/many", `{"permissions":{"read":[`+strings.Join(all, ",")+`]}}`)
-	if got := c.explains(200, "alice", "/buckets/many", "")[0]; len(got.Because) != 1000 || !got.More {
+	c.Want(201, "", "alice", "PUT /buckets/many", `{"permissions":{"read":[`+strings.Join(all, ",")+`]}}`)
+	if got := explains(c, 200, "alice", "/buckets/many", "")[0]; len(got.Because) != 1000 || !got.More {
 		t.Errorf("%d reasons, more: %v", len(got.Because), got.More)
 	}
-	if got := c.explains(200, "alice", "/buckets/many", "account:bob")[0]; len(got.Because) != 0 || len(got.Hidden) != 20 {
+	if got := explains(c, 200, "alice", "/buckets/many", "account:bob")[0]; len(got.Because) != 0 || len(got.Hidden) != 20 {
 		t.Errorf("%d reasons, hidden: %d", len(got.Because), len(got.Hidden))
 	}
 }

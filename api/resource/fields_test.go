@@ -1,4 +1,4 @@
-package resource
+package resource_test
 
 import (
 	"encoding/json"
@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"quinto/api/internal/apitest"
 )
 
 // hostileKeys are keys that mean something else in a query, or that Kinto cannot name.
@@ -23,36 +25,36 @@ func toJSON(v any) string {
 func exactName(key string) string { return strings.ReplaceAll(toJSON(key), ".", `\u002e`) }
 
 func TestEachFieldCanBeFilteredSortedGroupedAndIndexed(t *testing.T) {
-	c, _ := newClient(t, nil)
-	c.withRecords(0)
+	c, _ := apitest.New(t, nil)
+	c.WithRecords(0)
 	for _, n := range []int{2, 3, 1} {
 		data := map[string]any{"a": map[string]int{"b": 9}}
 		for _, key := range hostileKeys {
 			data[key] = n
 		}
-		c.want(201, "", "alice", fmt.Sprintf("PUT %s/r%d", records, n), toJSON(map[string]any{"data": data}))
+		c.Want(201, "", "alice", fmt.Sprintf("PUT %s/r%d", records, n), toJSON(map[string]any{"data": data}))
 	}
 	for _, key := range hostileKeys {
 		name := url.QueryEscape(exactName(key))
-		c.want(200, "", "alice", "PATCH /buckets/b/collections/c",
+		c.Want(200, "", "alice", "PATCH /buckets/b/collections/c",
 			fmt.Sprintf(`{"data":{"quinto":{"indexes":{"i":{"fields":[%s]},"words":{"text":[%[1]s]}}}}}`, toJSON(exactName(key))))
-		c.finds("alice", name+"=2", "r2")
-		c.finds("alice", "words=3", "r3")
-		c.finds("alice", "min_"+name+"=2&_sort="+name, "r2 r3")
-		if pages := c.follow("GET " + records + "?_limit=2&_sort=-" + name); strings.Join(pages, "|") != "r3 r2|r1" {
+		finds(c, "alice", name+"=2", "r2")
+		finds(c, "alice", "words=3", "r3")
+		finds(c, "alice", "min_"+name+"=2&_sort="+name, "r2 r3")
+		if pages := follow(c, "GET "+records+"?_limit=2&_sort=-"+name); strings.Join(pages, "|") != "r3 r2|r1" {
 			t.Errorf("sorted by %q: %q", key, pages)
 		}
 		var rows struct{ Data []map[string]any }
-		r := c.want(200, "", "alice", "GET "+records+"?id=r2&_fields="+name, "")
+		r := c.Want(200, "", "alice", "GET "+records+"?id=r2&_fields="+name, "")
 		if err := json.Unmarshal(r.Body, &rows); err != nil || rows.Data[0][key] != 2.0 {
 			t.Errorf("only %q: %s", key, r.Body)
 		}
-		r = c.want(200, `"sum":3,`, "alice", "GET "+records+"?_group="+name+"&_sum="+name, "")
+		r = c.Want(200, `"sum":3,`, "alice", "GET "+records+"?_group="+name+"&_sum="+name, "")
 		if err := json.Unmarshal(r.Body, &rows); err != nil || toJSON(rows.Data[2]["group"]) != toJSON(map[string]int{key: 3}) {
 			t.Errorf("grouped by %q: %s", key, r.Body)
 		}
 	}
-	c.want(200, `{"data":[]}`, "alice", "DELETE "+records+`?none=[{"has_due-date":true}]`, "")
+	c.Want(200, `{"data":[]}`, "alice", "DELETE "+records+`?none=[{"has_due-date":true}]`, "")
 }
 
 // randomQuery returns a query with hostile names, which need not be valid.
@@ -78,11 +80,11 @@ func randomQuery(r *rand.Rand, keys []string) string {
 
 // Alice may delete all records. Bob may read all, and delete those with an even number.
 func TestDeleteRemovesExactlyWhatGetListed(t *testing.T) {
-	c, _ := newClient(t, nil)
-	c.withRecords(0)
-	bob, r := userOf(t, c, "bob"), rand.New(rand.NewPCG(33, 1))
+	c, _ := apitest.New(t, nil)
+	c.WithRecords(0)
+	bob, r := apitest.UserOf(t, c, "bob"), rand.New(rand.NewPCG(33, 1))
 	live := func() []string {
-		return strings.Fields(ids(t, c.want(200, "", "alice", "GET "+records, "").Body))
+		return strings.Fields(apitest.IDs(t, c.Want(200, "", "alice", "GET "+records, "").Body))
 	}
 	deletions := 0
 	for range 200 {
@@ -92,13 +94,13 @@ func TestDeleteRemovesExactlyWhatGetListed(t *testing.T) {
 			requests = append(requests, map[string]any{"method": "PUT", "path": fmt.Sprintf("%s/r%d", records, n), "body": map[string]any{
 				"data": map[string]int{keys[r.IntN(2)]: r.IntN(3), keys[r.IntN(2)]: r.IntN(3)}, "permissions": map[string]any{[]string{"write", "read"}[n%2]: []string{bob}}}})
 		}
-		c.want(200, "", "alice", "POST /batch", toJSON(map[string]any{"requests": requests}))
+		c.Want(200, "", "alice", "POST /batch", toJSON(map[string]any{"requests": requests}))
 		user, query, before := []string{"alice", "bob"}[r.IntN(2)], randomQuery(r, keys), live()
-		listed, deleted := c.do(user, "GET "+records+"?"+query, ""), c.do(user, "DELETE "+records+"?"+query, "")
+		listed, deleted := c.Do(user, "GET "+records+"?"+query, ""), c.Do(user, "DELETE "+records+"?"+query, "")
 		var want []string
 		switch {
 		case deleted.Status == 200 && listed.Status == 200:
-			want = slices.DeleteFunc(strings.Fields(ids(t, listed.Body)), func(id string) bool {
+			want = slices.DeleteFunc(strings.Fields(apitest.IDs(t, listed.Body)), func(id string) bool {
 				return !slices.Contains(before, id) || user == "bob" && id[1]%2 == 1
 			})
 		case deleted.Status != 400 || listed.Status != 400 && !strings.Contains(query, "search"): // see checkMeaning
@@ -117,20 +119,20 @@ func TestDeleteRemovesExactlyWhatGetListed(t *testing.T) {
 }
 
 func TestStreamsAndFeedsRefuseUnknownParameters(t *testing.T) {
-	c, _ := newClient(t, nil)
-	c.withRecords(0)
+	c, _ := apitest.New(t, nil)
+	c.WithRecords(0)
 	for _, target := range []string{"/changes?_since_revison=1", "/buckets/b/changes?status=open", records + "?_snapshots=true", "/buckets/b?status=open", "/buckets/b?_limit=1"} {
-		if _, _, refusal := c.s.Watch(t.Context(), request("alice", "GET "+target, ""), "", 0); refusal == nil || refusal.Status != 400 {
+		if _, _, refusal := c.Service.Watch(t.Context(), apitest.Request("alice", "GET "+target, ""), "", 0); refusal == nil || refusal.Status != 400 {
 			t.Errorf("%s: %v", target, refusal)
 		}
 	}
 }
 
 func TestRequestsWithoutFiltersRefuseUnknownParameters(t *testing.T) {
-	c, _ := newClient(t, nil)
-	c.withRecords(0)
+	c, _ := apitest.New(t, nil)
+	c.WithRecords(0)
 	const one = records + "/r"
-	etag := c.want(201, "", "alice", "PUT "+one, `{"data":{"status":"new"}}`).Get("ETag")
+	etag := c.Want(201, "", "alice", "PUT "+one, `{"data":{"status":"new"}}`).Get("ETag")
 	for request, says := range map[string]string{
 		"DELETE " + one + "?status=old":                      `"name":"status"`,
 		"DELETE " + one + "?status=old;":                     "not well formed",
@@ -151,32 +153,32 @@ func TestRequestsWithoutFiltersRefuseUnknownParameters(t *testing.T) {
 		"GET /buckets/b/collections/c/indexes?state=ready":   `"name":"state"`,
 		"GET /__access__?uri=/buckets/b&principle=x":         `"name":"principle"`,
 	} {
-		c.want(400, says, "alice", request, `{"data":{}}`)
+		c.Want(400, says, "alice", request, `{"data":{}}`)
 	}
-	c.want(200, `"status":400`, "alice", "POST /batch", `{"requests":[{"method":"DELETE","path":"`+one+`?status=old"}]}`)
-	c.want(401, "", "", "DELETE "+one+"?status=old", "")
-	if now := c.want(200, "new", "alice", "GET "+one+`?_expected="1"&_=2&_fields=a&_fields=status`, "").Get("ETag"); now != etag {
+	c.Want(200, `"status":400`, "alice", "POST /batch", `{"requests":[{"method":"DELETE","path":"`+one+`?status=old"}]}`)
+	c.Want(401, "", "", "DELETE "+one+"?status=old", "")
+	if now := c.Want(200, "new", "alice", "GET "+one+`?_expected="1"&_=2&_fields=a&_fields=status`, "").Get("ETag"); now != etag {
 		t.Errorf("the record has changed: %s, then %s", etag, now)
 	}
-	c.want(200, "", "alice", "DELETE "+one+"?last_modified=1&_expected=1", "")
+	c.Want(200, "", "alice", "DELETE "+one+"?last_modified=1&_expected=1", "")
 }
 
 func TestDeleteOfAListRefusesAConditionInItsBody(t *testing.T) {
-	c, _ := newClient(t, nil)
-	c.withRecords(2)
+	c, _ := apitest.New(t, nil)
+	c.WithRecords(2)
 	for _, body := range []string{`{"filter":{"n":1}}`, `["r1"]`, `{"data":{"n":1}}`} {
-		c.want(400, "not from a body", "alice", "DELETE "+records, body)
+		c.Want(400, "not from a body", "alice", "DELETE "+records, body)
 	}
-	c.want(400, "not from a body", "alice", "DELETE "+records, "n=1", "content-type", "application/x-www-form-urlencoded")
-	c.want(200, `"status":400`, "alice", "POST /batch", `{"requests":[{"method":"DELETE","path":"`+records+`","body":{"data":{"id":"r1"}}}]}`)
-	c.want(200, `"deleted":true`, "alice", "DELETE "+records, "{}")
+	c.Want(400, "not from a body", "alice", "DELETE "+records, "n=1", "content-type", "application/x-www-form-urlencoded")
+	c.Want(200, `"status":400`, "alice", "POST /batch", `{"requests":[{"method":"DELETE","path":"`+records+`","body":{"data":{"id":"r1"}}}]}`)
+	c.Want(200, `"deleted":true`, "alice", "DELETE "+records, "{}")
 }
 
 func TestKintosRulesIgnoreWhatItsOwnTestsSend(t *testing.T) {
-	c, _ := newClient(t, map[string]string{"quinto.accounts_as_kinto": "true"})
-	c.withRecords(1)
-	c.want(200, "", "alice", "GET "+records+"/r1?data=x", "")
-	c.want(400, "", "alice", "DELETE "+records+"/r1?status=old", "")
-	c.want(400, "", "alice", "DELETE "+records, `{"ids":["r2"]}`)
-	c.want(200, `"deleted":true`, "alice", "DELETE "+records, `{"data":{"foo":"bar"}}`)
+	c, _ := apitest.New(t, map[string]string{"quinto.accounts_as_kinto": "true"})
+	c.WithRecords(1)
+	c.Want(200, "", "alice", "GET "+records+"/r1?data=x", "")
+	c.Want(400, "", "alice", "DELETE "+records+"/r1?status=old", "")
+	c.Want(400, "", "alice", "DELETE "+records, `{"ids":["r2"]}`)
+	c.Want(200, `"deleted":true`, "alice", "DELETE "+records, `{"data":{"foo":"bar"}}`)
 }

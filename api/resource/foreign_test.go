@@ -1,4 +1,4 @@
-package resource
+package resource_test
 
 import (
 	"context"
@@ -6,7 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"quinto/api/internal/apitest"
 	"quinto/api/protocol"
+	"quinto/api/resource"
 	"quinto/plugins"
 )
 
@@ -14,7 +16,7 @@ import (
 // credentials. It cannot hide that the request comes from another site.
 func TestRequestsFromOtherSites(t *testing.T) {
 	done := 0
-	s := newServiceOf(t, newNode(t), Options{Endpoints: []plugins.Route{{Method: "POST", Path: "/__command__", Name: "command",
+	s := apitest.NewServiceOf(t, apitest.NewNode(t), resource.Options{Endpoints: []plugins.Route{{Method: "POST", Path: "/__command__", Name: "command",
 		Handle: func(context.Context, *plugins.RouteRequest) *plugins.RouteResponse {
 			done++
 			return &plugins.RouteResponse{Status: http.StatusOK}

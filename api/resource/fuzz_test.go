@@ -1,4 +1,4 @@
-package resource
+package resource_test
 
 import (
 	"encoding/json"
@@ -7,6 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"quinto/api/internal/apitest"
 	"quinto/api/protocol"
 )
 
@@ -35,8 +36,8 @@ var pieces = []string{"buckets", "b", "collections", "c", "records", "r1", "grou
 // Whatever the method, path, query, headers and body are, the status is below 500 and the body is
 // Kinto's JSON.
 func TestGarbageIsAnswered(t *testing.T) {
-	c, _ := newClient(t, nil)
-	c.withRecords(2)
+	c, _ := apitest.New(t, nil)
+	c.WithRecords(2)
 	value := rapid.SampledFrom([]string{"", "null", "true", "1", "-1", "1.5", "1e400", "9223372036854775808", `"x"`, `""`, "[]", "{}", `["x",1,null]`, `{"a":{"b":[1]}}`,
 		`"\u0000"`, `"\ud800"`, "NaN", `{"id":"r1"}`, `{"id":5}`, `{"members":["a"]}`, `{"last_modified":-9223372036854775808}`, `{"last_modified":0}`, `{"schema":{"type":[]}}`,
 		`{"read":["system.Everyone"]}`, `{"read":null,"x":[]}`, `"/buckets/b"`, `[{"path":"/buckets/b"},{"path":"/","method":"PUT"}]`})
@@ -58,58 +59,58 @@ func TestGarbageIsAnswered(t *testing.T) {
 			rapid.SampledFrom([]string{"", "*", `"1"`, `"99999999999999999999"`, "W/\"1\"", "text/html", "application/json", "stale", "session", "application/merge-patch+json", "diff", "k\x00"}).Draw(rt, "hv"),
 		}
 		user := rapid.SampledFrom([]string{"", "alice", "bob"}).Draw(rt, "user")
-		r := request(user, method+" "+path, body, headers...)
+		r := apitest.Request(user, method+" "+path, body, headers...)
 		r.Path, r.Query = path, query
 		if r.Header["quinto-consistency"] == "session" {
 			delete(r.Header, "quinto-revision")
 		}
-		checkAnswer(rt, method+" "+path+"?"+query+" "+body, c.s.Do(t.Context(), r))
+		checkAnswer(rt, method+" "+path+"?"+query+" "+body, c.Service.Do(t.Context(), r))
 	})
 }
 
 func FuzzBody(f *testing.F) {
-	c, _ := newClient(f, nil)
-	c.withRecords(1)
+	c, _ := apitest.New(f, nil)
+	c.WithRecords(1)
 	f.Add(`{"data":{"a":1},"permissions":{"read":["x"]}}`)
 	f.Add(`{"requests":[{"path":"/buckets","method":"POST","body":{"data":{}}}],"defaults":{"headers":{"a":"b"}}}`)
 	f.Add(`{"data":{"schema":{"properties":{"a":{"type":"x"}}},"cache_expires":"1"}}`)
 	lines := []string{"PUT " + records + "/r1", "PATCH " + records + "/r1", "POST " + records, "PUT /buckets/b/groups/g", "PATCH /buckets/b/collections/c", "POST /batch"}
 	f.Fuzz(func(t *testing.T, body string) {
-		c := &client{t, c.s}
+		c := &apitest.Client{T: t, Service: c.Service}
 		for _, line := range lines {
-			checkAnswer(t, line, c.do("alice", line, body))
+			checkAnswer(t, line, c.Do("alice", line, body))
 		}
 	})
 }
 
 func BenchmarkGetRecord(b *testing.B) {
-	c, _ := newClient(b, nil)
-	c.withRecords(100)
-	r := request("alice", "GET "+records+"/r50", "")
+	c, _ := apitest.New(b, nil)
+	c.WithRecords(100)
+	r := apitest.Request("alice", "GET "+records+"/r50", "")
 	for b.Loop() {
-		if c.s.Do(b.Context(), r).Status != 200 {
+		if c.Service.Do(b.Context(), r).Status != 200 {
 			b.Fatal("not found")
 		}
 	}
 }
 
 func BenchmarkPageOf100(b *testing.B) {
-	c, _ := newClient(b, nil)
-	c.withRecords(300)
-	r := request("alice", "GET "+records+"?_limit=100", "")
+	c, _ := apitest.New(b, nil)
+	c.WithRecords(300)
+	r := apitest.Request("alice", "GET "+records+"?_limit=100", "")
 	for b.Loop() {
-		if c.s.Do(b.Context(), r).Status != 200 {
+		if c.Service.Do(b.Context(), r).Status != 200 {
 			b.Fatal("not found")
 		}
 	}
 }
 
 func BenchmarkPlanPut(b *testing.B) {
-	c, _ := newClient(b, nil)
-	c.withRecords(1)
-	r := request("alice", "PUT "+records+"/r1", `{"data":{"name":"x","n":1}}`)
+	c, _ := apitest.New(b, nil)
+	c.WithRecords(1)
+	r := apitest.Request("alice", "PUT "+records+"/r1", `{"data":{"name":"x","n":1}}`)
 	for b.Loop() {
-		if c.s.Do(b.Context(), r).Status != 200 {
+		if c.Service.Do(b.Context(), r).Status != 200 {
 			b.Fatal("refused")
 		}
 	}

@@ -1,25 +1,29 @@
-package resource
+package resource_test
 
-import "testing"
+import (
+	"testing"
+
+	"quinto/api/internal/apitest"
+)
 
 func TestInheritedPermissionsEndWithTheCollection(t *testing.T) {
-	c, _ := newClient(t, nil)
-	c.withRecords(2)
+	c, _ := apitest.New(t, nil)
+	c.WithRecords(2)
 	const collection, header = "/buckets/b/collections/c", "quinto-permissions"
-	c.want(200, "", "alice", "PATCH "+collection, `{"permissions":{"write":["system.Authenticated"]}}`)
-	c.want(200, "", "bob", "PATCH "+records+"/r1", `{"data":{"n":0}}`)
-	c.want(201, "", "bob", "PUT "+records+"/r6", "")
-	c.want(200, "", "bob", "PATCH "+records+"/r2", `{"data":{"n":0}}`, header, "inherit")
-	c.want(200, `"status":201`, "bob", "POST /batch", `{"requests":[{"method":"PUT","path":"`+records+`/r3"}]}`, header, "inherit")
-	c.want(400, "should be inherit", "bob", "PUT "+records+"/r4", "", header, "none")
+	c.Want(200, "", "alice", "PATCH "+collection, `{"permissions":{"write":["system.Authenticated"]}}`)
+	c.Want(200, "", "bob", "PATCH "+records+"/r1", `{"data":{"n":0}}`)
+	c.Want(201, "", "bob", "PUT "+records+"/r6", "")
+	c.Want(200, "", "bob", "PATCH "+records+"/r2", `{"data":{"n":0}}`, header, "inherit")
+	c.Want(200, `"status":201`, "bob", "POST /batch", `{"requests":[{"method":"PUT","path":"`+records+`/r3"}]}`, header, "inherit")
+	c.Want(400, "should be inherit", "bob", "PUT "+records+"/r4", "", header, "none")
 
 	// Somebody who may only create records needs the permission, and so does the creator of a bucket.
-	c.want(200, "", "alice", "PATCH "+collection, `{"permissions":{"write":[],"record:create":["system.Authenticated"]}}`)
-	c.want(201, "", "bob", "PUT "+records+"/r5", "", header, "inherit")
-	c.want(201, "", "bob", "PUT /buckets/own", "", header, "inherit")
-	c.want(200, "", "bob", "GET /buckets/own", "")
+	c.Want(200, "", "alice", "PATCH "+collection, `{"permissions":{"write":[],"record:create":["system.Authenticated"]}}`)
+	c.Want(201, "", "bob", "PUT "+records+"/r5", "", header, "inherit")
+	c.Want(201, "", "bob", "PUT /buckets/own", "", header, "inherit")
+	c.Want(200, "", "bob", "GET /buckets/own", "")
 
-	if got := ids(t, c.do("bob", "GET "+records+"?_sort=id", "").Body); got != "r5 r6" {
+	if got := apitest.IDs(t, c.Do("bob", "GET "+records+"?_sort=id", "").Body); got != "r5 r6" {
 		t.Errorf("bob has the records %q, want r5 r6", got)
 	}
 }

@@ -1,4 +1,4 @@
-package resource
+package resource_test
 
 import (
 	"fmt"
@@ -6,14 +6,16 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"quinto/api/internal/apitest"
 )
 
 // follow reads a list and all its next pages, and returns the ids on each page.
-func (c *client) follow(line string) (pages []string) {
-	c.t.Helper()
+func follow(c *apitest.Client, line string) (pages []string) {
+	c.T.Helper()
 	for method, _, _ := strings.Cut(line, " "); line != ""; {
-		r := c.want(200, "", "alice", line, "")
-		pages = append(pages, ids(c.t, r.Body))
+		r := c.Want(200, "", "alice", line, "")
+		pages = append(pages, apitest.IDs(c.T, r.Body))
 		next, more := strings.CutPrefix(r.Get("Next-Page"), "http://example.org/v1")
 		if line = ""; more {
 			line = method + " " + next
@@ -25,16 +27,16 @@ func (c *client) follow(line string) (pages []string) {
 // TestPagesEndByBytes checks that a client that follows Next-Page gets each record once and in
 // order, whatever the size of the records.
 func TestPagesEndByBytes(t *testing.T) {
-	c, _ := newClient(t, map[string]string{"quinto.limit_page_bytes": "2000"})
-	c.withRecords(0)
+	c, _ := apitest.New(t, map[string]string{"quinto.limit_page_bytes": "2000"})
+	c.WithRecords(0)
 	var all []string
 	for i := range 40 {
 		id := fmt.Sprintf("r%02d", i)
 		all = append(all, id)
-		c.want(201, "", "alice", "PUT "+records+"/"+id, fmt.Sprintf(`{"data":{"n":%d,"odd":%v,"x":%q}}`, i*7%40, i%2 == 1, strings.Repeat("x", i*i%1500)))
+		c.Want(201, "", "alice", "PUT "+records+"/"+id, fmt.Sprintf(`{"data":{"n":%d,"odd":%v,"x":%q}}`, i*7%40, i%2 == 1, strings.Repeat("x", i*i%1500)))
 	}
-	since := c.do("alice", "GET "+records+"/r09", "").Get("ETag")
-	c.want(200, "", "alice", "DELETE "+records+"/r20", "")
+	since := c.Do("alice", "GET "+records+"/r09", "").Get("ETag")
+	c.Want(200, "", "alice", "DELETE "+records+"/r20", "")
 	live := slices.Delete(slices.Clone(all), 20, 21)
 	odd := slices.DeleteFunc(slices.Clone(all), func(id string) bool { return (id[2]-'0')%2 == 0 })
 	for query, want := range map[string][]string{
@@ -51,7 +53,7 @@ func TestPagesEndByBytes(t *testing.T) {
 		"_sort=odd,-last_modified&min_n=0&odd=true":   reversed(odd),
 		"_sort=-last_modified&_before=" + since + "&": reversed(all[:9]),
 	} {
-		pages := c.follow("GET " + records + "?" + query)
+		pages := follow(c, "GET "+records+"?"+query)
 		if got := strings.Join(pages, " "); got != strings.Join(want, " ") {
 			t.Errorf("%s:\n%s, want\n%s", query, got, want)
 		}
@@ -59,29 +61,29 @@ func TestPagesEndByBytes(t *testing.T) {
 			t.Errorf("%s: one page", query)
 		}
 	}
-	if r := c.do("alice", "HEAD "+records, ""); r.Get("Total-Records") != "39" {
+	if r := c.Do("alice", "HEAD "+records, ""); r.Get("Total-Records") != "39" {
 		t.Errorf("HEAD: %v", r.Header)
 	}
-	if r := c.do("alice", "HEAD "+records+"?odd=true", ""); r.Get("Total-Records") != "20" {
+	if r := c.Do("alice", "HEAD "+records+"?odd=true", ""); r.Get("Total-Records") != "20" {
 		t.Errorf("HEAD: %v", r.Header)
 	}
 }
 
 func TestDeleteEndsWhereThePageOfGetEnds(t *testing.T) {
-	c, _ := newClient(t, map[string]string{"quinto.limit_page_bytes": "2000", "paginate_by": "8"})
-	c.withRecords(0)
+	c, _ := apitest.New(t, map[string]string{"quinto.limit_page_bytes": "2000", "paginate_by": "8"})
+	c.WithRecords(0)
 	for _, query := range []string{"", "odd=true", "_sort=n", "_sort=-id", "_sort=x"} {
 		for i := range 30 {
-			c.do("alice", fmt.Sprintf("PUT %s/r%02d", records, i), fmt.Sprintf(`{"data":{"n":%d,"odd":%v,"x":%q}}`, i*7%30, i%2 == 1, strings.Repeat("x", i*i)))
+			c.Do("alice", fmt.Sprintf("PUT %s/r%02d", records, i), fmt.Sprintf(`{"data":{"n":%d,"odd":%v,"x":%q}}`, i*7%30, i%2 == 1, strings.Repeat("x", i*i)))
 		}
-		listed := c.follow("GET " + records + "?" + query)
-		if deleted := c.follow("DELETE " + records + "?" + query); len(listed) < 3 || !slices.Equal(deleted, listed) {
+		listed := follow(c, "GET "+records+"?"+query)
+		if deleted := follow(c, "DELETE "+records+"?"+query); len(listed) < 3 || !slices.Equal(deleted, listed) {
 			t.Errorf("%s: deleted %q, listed %q", query, deleted, listed)
 		}
 	}
 	// The first page only has tombstones.
-	c.want(201, "", "alice", "PUT "+records+"/z", "{}")
-	c.want(200, `{"data":[]}`, "alice", "DELETE "+records+"?_since=0&_sort=id", "")
+	c.Want(201, "", "alice", "PUT "+records+"/z", "{}")
+	c.Want(200, `{"data":[]}`, "alice", "DELETE "+records+"?_since=0&_sort=id", "")
 }
 
 func reversed(ids []string) []string {
@@ -93,11 +95,11 @@ func reversed(ids []string) []string {
 // TestListsOfABatchShareAPage checks that all lists in a batch share the limit of one page, so that
 // its answer cannot get too large.
 func TestListsOfABatchShareAPage(t *testing.T) {
-	c, _ := newClient(t, map[string]string{"quinto.limit_page_bytes": "4000"})
-	c.withRecords(20)
+	c, _ := apitest.New(t, map[string]string{"quinto.limit_page_bytes": "4000"})
+	c.WithRecords(20)
 	read, short := fmt.Sprintf(`{"path":"/v1%s"}`, records), regexp.MustCompile(`\{"data":\[\{"n":20,[^{}]*\}\]\}`)
 	for _, last := range []string{read, `{"method":"PUT","path":"/v1/buckets/other"}`} {
-		body := c.want(200, "Next-Page", "alice", "POST /batch", `{"requests":[`+strings.Repeat(read+",", 9)+last+`]}`).Body
+		body := c.Want(200, "Next-Page", "alice", "POST /batch", `{"requests":[`+strings.Repeat(read+",", 9)+last+`]}`).Body
 		if !short.Match(body) || len(body) > 4000+10*900 {
 			t.Errorf("%d bytes: %.2000s", len(body), body)
 		}

@@ -1,4 +1,4 @@
-package resource
+package resource_test
 
 import (
 	"context"
@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"quinto/api/auth/session"
+	"quinto/api/internal/apitest"
+	"quinto/api/resource"
 	"quinto/fsm"
 	"quinto/plugins"
 )
@@ -33,8 +35,8 @@ func (h hashes) Authenticate(_ context.Context, header string, _ fsm.Reader) (st
 
 // device is a browser with one passkey.
 type device struct {
-	*client
-	node           *loneNode
+	*apitest.Client
+	Node           *apitest.Node
 	key            ed25519.PrivateKey
 	origin, handle string
 	flags, counter byte
@@ -42,8 +44,8 @@ type device struct {
 
 // ceremony begins one, and returns the body that finishes it.
 func (d *device) ceremony(purpose string, headers ...string) string {
-	d.t.Helper()
-	d.node.advance(time.Second)
+	d.T.Helper()
+	d.Node.Advance(time.Second)
 	var begun struct {
 		Data struct {
 			State   string
@@ -53,7 +55,7 @@ func (d *device) ceremony(purpose string, headers ...string) string {
 			}
 		}
 	}
-	json.Unmarshal(d.want(200, "", "", "POST /passkeys/begin", `{"data":{"purpose":"`+purpose+`"}}`, headers...).Body, &begun)
+	json.Unmarshal(d.Want(200, "", "", "POST /passkeys/begin", `{"data":{"purpose":"`+purpose+`"}}`, headers...).Body, &begun)
 	text, id, domain := base64.RawURLEncoding.EncodeToString, []byte("0123456789abcdef"), sha256.Sum256([]byte("example.org"))
 	client := fmt.Appendf(nil, `{"type":"webauthn.%s","challenge":%q,"origin":%q}`,
 		map[string]string{"register": "create", "sign-in": "get"}[purpose], begun.Data.Options.Challenge, d.origin)
@@ -72,23 +74,23 @@ const finish = "POST /passkeys/finish"
 
 // newDevice returns a device with a passkey of alice, and the session that has registered it.
 func newDevice(t *testing.T, accounts hashes) (*device, []string) {
-	n := newNode(t)
-	cfg := testConfig(t, map[string]string{"quinto.passkey_origins": "https://example.org"})
-	c := &client{t, newServiceOf(t, n, Options{Config: cfg, Authenticators: []plugins.Authenticator{accounts}})}
+	n := apitest.NewNode(t)
+	cfg := apitest.Config(t, map[string]string{"quinto.passkey_origins": "https://example.org"})
+	c := &apitest.Client{T: t, Service: apitest.NewServiceOf(t, n, resource.Options{Config: cfg, Authenticators: []plugins.Authenticator{accounts}})}
 	_, key, _ := ed25519.GenerateKey(nil)
-	d := &device{client: c, node: n, key: key, origin: "https://example.org", flags: 5} // the user is present and verified
-	_, by := c.signIn("alice")
-	c.want(201, `"name":"phone"`, "", finish, d.ceremony("register", by...), by...)
+	d := &device{Client: c, Node: n, key: key, origin: "https://example.org", flags: 5} // the user is present and verified
+	_, by := c.SignIn("alice")
+	c.Want(201, `"name":"phone"`, "", finish, d.ceremony("register", by...), by...)
 	return d, by
 }
 
 func TestSignInWithAPasskey(t *testing.T) {
 	d, _ := newDevice(t, hashes{"alice": "1"})
 	proof := d.ceremony("sign-in")
-	d.want(200, `"id":"account:alice"`, "", "GET /", "", d.token("", finish, proof)...)
-	d.want(401, "", "", finish, proof)
+	d.Want(200, `"id":"account:alice"`, "", "GET /", "", d.Token("", finish, proof)...)
+	d.Want(401, "", "", finish, proof)
 	d.counter = 5
-	d.token("", finish, d.ceremony("sign-in"))
+	d.Token("", finish, d.ceremony("sign-in"))
 	d.counter++
 	for _, forge := range []func(*device){
 		func(d *device) { d.origin = "https://evil.example.org" },
@@ -99,19 +101,19 @@ func TestSignInWithAPasskey(t *testing.T) {
 	} {
 		forged := *d
 		forge(&forged)
-		d.want(401, "not accepted", "", finish, forged.ceremony("sign-in"))
+		d.Want(401, "not accepted", "", finish, forged.ceremony("sign-in"))
 	}
 	proof = d.ceremony("sign-in")
-	d.want(400, "data.state", "", finish, proof[:20]+"AAAAAAAA"+proof[28:])
-	d.node.advance(session.CeremonyTime)
-	d.want(400, "data.state", "", finish, proof)
-	d.token("", finish, d.ceremony("sign-in"))
+	d.Want(400, "data.state", "", finish, proof[:20]+"AAAAAAAA"+proof[28:])
+	d.Node.Advance(session.CeremonyTime)
+	d.Want(400, "data.state", "", finish, proof)
+	d.Token("", finish, d.ceremony("sign-in"))
 }
 
 func TestAPasskeyWorksAfterItIsSynced(t *testing.T) {
 	d, _ := newDevice(t, hashes{"alice": "1"})
 	for _, d.flags = range []byte{5 | 0x18, 5} { // with "backup eligible" and "backed up", and without
-		d.token("", finish, d.ceremony("sign-in"))
+		d.Token("", finish, d.ceremony("sign-in"))
 	}
 }
 
@@ -120,27 +122,27 @@ func TestPasskeysComeAndGo(t *testing.T) {
 	d, by := newDevice(t, accounts)
 	proof := d.ceremony("register", by...)
 	for user, status := range map[string]int{"alice": 409, "bob": 400, "no account": 403, "": 401} {
-		d.want(status, "", user, finish, proof)
+		d.Want(status, "", user, finish, proof)
 	}
-	id := ids(t, d.want(200, "", "alice", "GET /passkeys", "").Body)
-	d.want(404, "", "bob", "DELETE /passkeys/"+id, "")
-	d.want(200, "", "alice", "DELETE /passkeys/"+id, "")
-	d.want(401, "", "", finish, d.ceremony("sign-in"))
+	id := apitest.IDs(t, d.Want(200, "", "alice", "GET /passkeys", "").Body)
+	d.Want(404, "", "bob", "DELETE /passkeys/"+id, "")
+	d.Want(200, "", "alice", "DELETE /passkeys/"+id, "")
+	d.Want(401, "", "", finish, d.ceremony("sign-in"))
 
-	d.want(201, "", "alice", finish, proof)
+	d.Want(201, "", "alice", finish, proof)
 	accounts["alice"] = "another password"
-	d.want(401, "", "", finish, d.ceremony("sign-in"))
-	d.want(200, `"data":[]`, "alice", "GET /passkeys", "")
-	d.want(201, "", "alice", finish, proof)
-	by = d.token("", finish, d.ceremony("sign-in"))
-	d.node.advance(session.FreshTime)
-	d.want(403, "Sign in again", "", "POST /passkeys/begin", `{"data":{"purpose":"register"}}`, by...)
+	d.Want(401, "", "", finish, d.ceremony("sign-in"))
+	d.Want(200, `"data":[]`, "alice", "GET /passkeys", "")
+	d.Want(201, "", "alice", finish, proof)
+	by = d.Token("", finish, d.ceremony("sign-in"))
+	d.Node.Advance(session.FreshTime)
+	d.Want(403, "Sign in again", "", "POST /passkeys/begin", `{"data":{"purpose":"register"}}`, by...)
 
-	_, err := d.node.ProposeExclusive(t.Context(), func(v *fsm.View) (fsm.Txn, error) {
+	_, err := d.Node.ProposeExclusive(t.Context(), func(v *fsm.View) (fsm.Txn, error) {
 		ops, err := session.Forget("account:alice", v)
 		return fsm.Txn{Ops: ops}, err
 	})
-	if left := rows(t, d.node, "/sessions/"); left != 0 || err != nil {
+	if left := rows(t, d.Node, "/sessions/"); left != 0 || err != nil {
 		t.Errorf("%d rows, %v", left, err)
 	}
 }

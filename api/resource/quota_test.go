@@ -1,4 +1,4 @@
-package resource
+package resource_test
 
 import (
 	"encoding/json"
@@ -8,47 +8,49 @@ import (
 	"sync"
 	"testing"
 
+	"quinto/api/internal/apitest"
 	"quinto/api/plan"
+	"quinto/api/resource"
 	"quinto/plugins"
 )
 
 // withQuotas returns a client of n. Settings are written "name=value".
-func withQuotas(t *testing.T, n *loneNode, settings ...string) *client {
+func withQuotas(t *testing.T, n *apitest.Node, settings ...string) *apitest.Client {
 	flags := map[string]string{}
 	for _, s := range settings {
 		name, value, _ := strings.Cut(s, "=")
 		flags[name] = value
 	}
-	cfg := testConfig(t, flags)
+	cfg := apitest.Config(t, flags)
 	p, err := plugins.Registered().Load(t.Context(), plugins.Settings{Use: plan.QuotasModule, Lookup: cfg.Lookup, Names: cfg.Names})
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &client{t, newServiceOf(t, n, Options{Config: cfg, Quotas: p.(*plan.Quotas)})}
+	return &apitest.Client{T: t, Service: apitest.NewServiceOf(t, n, resource.Options{Config: cfg, Quotas: p.(*plan.Quotas)})}
 }
 
 // ofTheDisk matches the numbers that node tests.
 var ofTheDisk = regexp.MustCompile(`, (user-)?(stored|history)=\d+`)
 
-func (c *client) uses(user, path, want string) {
-	c.t.Helper()
-	got := c.want(200, "", user, "GET "+path+"?_quota=true", "").Get("Quinto-Quota")
+func uses(c *apitest.Client, user, path, want string) {
+	c.T.Helper()
+	got := c.Want(200, "", user, "GET "+path+"?_quota=true", "").Get("Quinto-Quota")
 	if got = ofTheDisk.ReplaceAllString(got, ""); !strings.HasSuffix(got, want) {
-		c.t.Errorf("%s uses %q, not %q", path, got, want)
+		c.T.Errorf("%s uses %q, not %q", path, got, want)
 	}
 }
 
-// batchOf sends requests without bodies as a batch of alice, and checks their statuses.
-func (c *client) batchOf(want string, lines ...string) {
-	c.t.Helper()
+// wantStatuses sends requests without bodies as a batch of alice, and checks their statuses.
+func wantStatuses(c *apitest.Client, want string, lines ...string) {
+	c.T.Helper()
 	for i, line := range lines {
 		method, path, _ := strings.Cut(line, " ")
 		lines[i] = fmt.Sprintf(`{"method":%q,"path":%q}`, method, path)
 	}
 	var got struct{ Responses []struct{ Status int } }
-	json.Unmarshal(c.want(200, "", "alice", "POST /batch", `{"requests":[`+strings.Join(lines, ",")+`]}`).Body, &got)
+	json.Unmarshal(c.Want(200, "", "alice", "POST /batch", `{"requests":[`+strings.Join(lines, ",")+`]}`).Body, &got)
 	if text := strings.NewReplacer("{", "", "}", "").Replace(fmt.Sprint(got.Responses)); text != "["+want+"]" {
-		c.t.Errorf("%s, not %s", text, want)
+		c.T.Errorf("%s, not %s", text, want)
 	}
 }
 
@@ -64,72 +66,72 @@ func TestEachQuota(t *testing.T) {
 		"quinto.quota_bucket_bytes=1600":                                              "Bucket maximum total size exceeded (",
 		"quinto.quota_user_items=1":                                                   "User maximum number of objects exceeded (2 > 1 objects).",
 	} {
-		n := newNode(t)
+		n := apitest.NewNode(t)
 		c := withQuotas(t, n, strings.Fields(settings)...)
-		c.withRecords(1)
-		c.want(507, message, "alice", "PUT "+records+"/r2", `{"data":{"n":22}}`)
-		c.want(200, "", "alice", "PUT "+records+"/r1", `{"data":{"n":2}}`)
+		c.WithRecords(1)
+		c.Want(507, message, "alice", "PUT "+records+"/r2", `{"data":{"n":22}}`)
+		c.Want(200, "", "alice", "PUT "+records+"/r1", `{"data":{"n":2}}`)
 	}
 }
 
 func TestQuotasInBatchesAndCascades(t *testing.T) {
-	n := newNode(t)
+	n := apitest.NewNode(t)
 	c := withQuotas(t, n, "quotas.bucket_max_items=2", "quinto.quota_user_buckets=1")
 	put := "PUT " + records
-	c.batchOf("201 201 201 201 507 507", "PUT /buckets/b", "PUT "+collection, put+"/1", put+"/2", put+"/3", "PUT /buckets/b2")
-	c.batchOf("200 201 507", "DELETE "+records+"/1", put+"/3", put+"/4")
-	c.batchOf("200 201 201 201 507", "DELETE "+collection, "PUT "+collection, put+"/1", put+"/2", put+"/3")
-	c.batchOf("200 201 201 201", "DELETE /buckets/b", "PUT /buckets/b", "PUT "+collection, put+"/1")
-	c.uses("alice", "/buckets/b", "bytes=120, items=1;max=2, user-items=1, user-buckets=1;max=1")
-	c.uses("alice", collection, "bytes=80, items=1")
+	wantStatuses(c, "201 201 201 201 507 507", "PUT /buckets/b", "PUT "+collection, put+"/1", put+"/2", put+"/3", "PUT /buckets/b2")
+	wantStatuses(c, "200 201 507", "DELETE "+records+"/1", put+"/3", put+"/4")
+	wantStatuses(c, "200 201 201 201 507", "DELETE "+collection, "PUT "+collection, put+"/1", put+"/2", put+"/3")
+	wantStatuses(c, "200 201 201 201", "DELETE /buckets/b", "PUT /buckets/b", "PUT "+collection, put+"/1")
+	uses(c, "alice", "/buckets/b", "bytes=120, items=1;max=2, user-items=1, user-buckets=1;max=1")
+	uses(c, "alice", collection, "bytes=80, items=1")
 
 	// A bucket counts for its creator, whoever has sent the batch or may write it now.
-	c.want(200, `"status":201`, "", "POST /batch", fmt.Sprintf(`{"requests":[{"method":"PUT","path":"/buckets/o","headers":{"Authorization":%q},`+
-		`"body":{"permissions":{"write":["system.Authenticated"]}}}]}`, request("bob", "GET /", "").Header["authorization"]))
-	c.want(200, "", "alice", "PUT /buckets/o", `{"permissions":{"write":[]}}`)
-	c.uses("alice", "/buckets/o", "bytes=40, items=0;max=2")
-	c.want(507, `"errno":121`, "bob", "PUT /buckets/o2", "")
+	c.Want(200, `"status":201`, "", "POST /batch", fmt.Sprintf(`{"requests":[{"method":"PUT","path":"/buckets/o","headers":{"Authorization":%q},`+
+		`"body":{"permissions":{"write":["system.Authenticated"]}}}]}`, apitest.Request("bob", "GET /", "").Header["authorization"]))
+	c.Want(200, "", "alice", "PUT /buckets/o", `{"permissions":{"write":[]}}`)
+	uses(c, "alice", "/buckets/o", "bytes=40, items=0;max=2")
+	c.Want(507, `"errno":121`, "bob", "PUT /buckets/o2", "")
 }
 
 func TestQuotasWithConcurrentWrites(t *testing.T) {
-	n := newNode(t)
+	n := apitest.NewNode(t)
 	c := withQuotas(t, n, "quinto.quota_user_items=20")
-	c.withRecords(0)
-	meanwhile := func(f func()) { n.beforePropose = func() { n.beforePropose = nil; f() } }
-	other, before := withQuotas(t, n, "quinto.quota_user_items=20"), n.proposed
-	meanwhile(func() { other.want(201, "", "alice", "PUT "+records+"/1", "") })
-	if c.want(201, "", "alice", "PUT "+records+"/2", ""); n.proposed != before+2 {
+	c.WithRecords(0)
+	meanwhile := func(f func()) { n.BeforePropose = func() { n.BeforePropose = nil; f() } }
+	other, before := withQuotas(t, n, "quinto.quota_user_items=20"), n.Proposed
+	meanwhile(func() { other.Want(201, "", "alice", "PUT "+records+"/1", "") })
+	if c.Want(201, "", "alice", "PUT "+records+"/2", ""); n.Proposed != before+2 {
 		t.Error("writes conflict although both fit")
 	}
 	var wg sync.WaitGroup
 	for range 40 {
-		wg.Go(func() { c.do("alice", "POST "+records, "{}") })
+		wg.Go(func() { c.Do("alice", "POST "+records, "{}") })
 	}
 	wg.Wait()
-	c.uses("alice", collection, "items=20")
+	uses(c, "alice", collection, "items=20")
 
-	c.want(200, "", "alice", "DELETE "+records+"/1", "")
-	c.want(201, "", "alice", "PUT "+collection+"2", "")
-	meanwhile(func() { other.want(201, "", "alice", "PUT "+collection+"2/records/1", "") })
-	c.want(507, "", "alice", "PUT "+records+"/1", "")
+	c.Want(200, "", "alice", "DELETE "+records+"/1", "")
+	c.Want(201, "", "alice", "PUT "+collection+"2", "")
+	meanwhile(func() { other.Want(201, "", "alice", "PUT "+collection+"2/records/1", "") })
+	c.Want(507, "", "alice", "PUT "+records+"/1", "")
 	// The room of a deleted tree is not used twice.
-	meanwhile(func() { other.batchOf("200 201", "DELETE "+collection+"2/records/1", "PUT "+records+"/3") })
-	c.batchOf("200 507", "DELETE "+collection+"2", "PUT "+records+"/1")
+	meanwhile(func() { wantStatuses(other, "200 201", "DELETE "+collection+"2/records/1", "PUT "+records+"/3") })
+	wantStatuses(c, "200 507", "DELETE "+collection+"2", "PUT "+records+"/1")
 }
 
 func TestQuotasCountWhatWasThereBefore(t *testing.T) {
-	n := newNode(t)
-	withQuotas(t, n).withRecords(3)
+	n := apitest.NewNode(t)
+	withQuotas(t, n).WithRecords(3)
 	c := withQuotas(t, n, "quinto.quota_user_items=1")
-	c.batchOf("200", "DELETE "+records+"/r1")
-	c.uses("alice", "/buckets/b", "user-items=2;max=1, user-buckets=1")
-	c.batchOf("507 200 200", "PUT "+records+"/r4", "PUT "+records+"/r2", "DELETE "+records+"/r3")
+	wantStatuses(c, "200", "DELETE "+records+"/r1")
+	uses(c, "alice", "/buckets/b", "user-items=2;max=1, user-buckets=1")
+	wantStatuses(c, "507 200 200", "PUT "+records+"/r4", "PUT "+records+"/r2", "DELETE "+records+"/r3")
 }
 
 func TestQuotasLetPermissionsOfLargeObjectsChange(t *testing.T) {
-	c, n := newClient(t, nil)
-	c.withRecords(1)
+	c, n := apitest.New(t, nil)
+	c.WithRecords(1)
 	c = withQuotas(t, n, "quotas.bucket_max_bytes_per_item=1")
-	c.want(200, "", "alice", "PATCH "+records+"/r1", `{"permissions":{"read":["account:bob"]}}`)
-	c.want(507, "per object", "alice", "PATCH "+records+"/r1", `{"data":{"n":11}}`)
+	c.Want(200, "", "alice", "PATCH "+records+"/r1", `{"permissions":{"read":["account:bob"]}}`)
+	c.Want(507, "per object", "alice", "PATCH "+records+"/r1", `{"data":{"n":11}}`)
 }

@@ -1,9 +1,10 @@
-package resource
+package resource_test
 
 import (
 	"fmt"
 	"testing"
 
+	"quinto/api/internal/apitest"
 	"quinto/fsm"
 )
 
@@ -12,10 +13,10 @@ const kintoUnavailable = `{"code":503,"errno":201,"error":"Service Unavailable",
 
 // Without a leader, the answer is the same as that of Kinto without its storage.
 func TestUnavailable(t *testing.T) {
-	c, n := newClient(t, nil)
-	c.withRecords(0)
-	n.answer = func(error) error { return fsm.ErrNoLeader }
-	r := c.want(503, `"errno":201`, "alice", "POST "+records, "{}")
+	c, n := apitest.New(t, nil)
+	c.WithRecords(0)
+	n.Answer = func(error) error { return fsm.ErrNoLeader }
+	r := c.Want(503, `"errno":201`, "alice", "POST "+records, "{}")
 	if string(r.Body) != kintoUnavailable || r.Get("Retry-After") != "3" {
 		t.Errorf("%s, Retry-After %q", r.Body, r.Get("Retry-After"))
 	}
@@ -24,16 +25,16 @@ func TestUnavailable(t *testing.T) {
 // A batch makes one event for each object that it writes, in order. Kinto combines events of the
 // same kind.
 func TestBatchEvents(t *testing.T) {
-	c, n := newClient(t, nil)
-	c.withRecords(0)
-	before, err := n.machine.View()
+	c, n := apitest.New(t, nil)
+	c.WithRecords(0)
+	before, err := n.Machine.View()
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer before.Close()
-	c.want(200, "", "alice", "POST /batch", `{"defaults":{"method":"PUT"},"requests":[{"path":"`+records+`/a"},{"path":"`+records+`/b"},
+	c.Want(200, "", "alice", "POST /batch", `{"defaults":{"method":"PUT"},"requests":[{"path":"`+records+`/a"},{"path":"`+records+`/b"},
 		{"path":"`+records+`/a","body":{"data":{"x":1}}},{"path":"`+records+`/b","method":"DELETE"},{"path":"`+records+`/none","method":"DELETE"}]}`)
-	v, err := n.machine.View()
+	v, err := n.Machine.View()
 	if err != nil {
 		t.Fatal(err)
 	}

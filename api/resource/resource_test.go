@@ -1,101 +1,21 @@
-package resource
+package resource_test
 
 import (
-	"context"
-	"crypto/rand"
-	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"net/url"
 	"strings"
 	"testing"
 
-	"quinto/api/protocol"
+	"quinto/api/internal/apitest"
 	"quinto/fsm"
 	"quinto/plugins"
 )
 
-// client sends requests to a Service. Tests write them in a short form: "METHOD path[?query]", and
-// "name: value" pairs for headers.
-type client struct {
-	t testing.TB
-	s *Service
-}
-
-func request(user, line, body string, headers ...string) *protocol.Request {
-	method, target, _ := strings.Cut(line, " ")
-	path, query, _ := strings.Cut(target, "?")
-	decoded, err := url.PathUnescape(path)
-	if err != nil {
-		decoded = path
-	}
-	id := make([]byte, 16)
-	_, _ = rand.Read(id)
-	r := &protocol.Request{ID: id, Method: method, Path: decoded, Query: query, Header: protocol.Header{}, Body: []byte(body),
-		Scheme: "http", Host: "example.org", Prefix: "/v1"}
-	if user != "" {
-		r.Header["authorization"] = "Basic " + base64.StdEncoding.EncodeToString([]byte(user+":"))
-	}
-	if body != "" {
-		r.Header["content-type"] = "application/json"
-	}
-	for i := 0; i+1 < len(headers); i += 2 {
-		r.Header[headers[i]] = headers[i+1]
-	}
-	return r
-}
-
-func (c *client) do(user, line, body string, headers ...string) *protocol.Response {
-	c.t.Helper()
-	return c.s.Do(context.Background(), request(user, line, body, headers...))
-}
-
-// want sends a request and fails the test unless the answer has this status and, if text is not "",
-// this text in its body.
-func (c *client) want(status int, text, user, line, body string, headers ...string) *protocol.Response {
-	c.t.Helper()
-	r := c.do(user, line, body, headers...)
-	if r.Status != status || !strings.Contains(string(r.Body), text) {
-		c.t.Errorf("%s %s: got %d %s\nwant %d with %s", line, body, r.Status, r.Body, status, text)
-	}
-	return r
-}
-
-func newClient(t testing.TB, flags map[string]string, hooks ...plugins.BeforeCommit) (*client, *loneNode) {
-	n := newNode(t)
-	return &client{t, newService(t, n, flags, hooks...)}, n
-}
-
-const records = "/buckets/b/collections/c/records"
-
-// withRecords creates a bucket and a collection of alice, with the records r1 to rn. The field n of
-// a record is its number.
-func (c *client) withRecords(n int) {
-	c.t.Helper()
-	c.want(201, "", "alice", "PUT /buckets/b", "")
-	c.want(201, "", "alice", "PUT /buckets/b/collections/c", "")
-	for i := 1; i <= n; i++ {
-		c.want(201, "", "alice", fmt.Sprintf("PUT %s/r%d", records, i), fmt.Sprintf(`{"data":{"n":%d}}`, i))
-	}
-}
-
-func ids(t testing.TB, body []byte) string {
-	t.Helper()
-	var list struct{ Data []struct{ ID string } }
-	if err := json.Unmarshal(body, &list); err != nil {
-		t.Fatalf("%v: %s", err, body)
-	}
-	out := make([]string, len(list.Data))
-	for i := range list.Data {
-		out[i] = list.Data[i].ID
-	}
-	return strings.Join(out, " ")
-}
-
 // These texts are from Kinto 26.5. scripts/conformance compares whole answers with it.
 func TestAnswersAreKintos(t *testing.T) {
-	c, _ := newClient(t, nil)
-	c.withRecords(2)
+	c, _ := apitest.New(t, nil)
+	c.WithRecords(2)
 	cases := []struct {
 		status           int
 		text, user, line string
@@ -143,7 +63,7 @@ func TestAnswersAreKintos(t *testing.T) {
 		{400, `{"location":"header","name":"Quinto-Consistency"`, "", "GET /buckets", "", []string{"quinto-consistency", "maybe"}},
 	}
 	for _, tc := range cases {
-		r := c.want(tc.status, tc.text, tc.user, tc.line, tc.body, tc.headers...)
+		r := c.Want(tc.status, tc.text, tc.user, tc.line, tc.body, tc.headers...)
 		if r.Get("Quinto-Revision") == "" {
 			t.Errorf("%s: no Quinto-Revision", tc.line)
 		}
@@ -151,74 +71,63 @@ func TestAnswersAreKintos(t *testing.T) {
 }
 
 func TestWritesAreSeen(t *testing.T) {
-	c, _ := newClient(t, nil)
-	c.withRecords(1)
-	put := c.want(200, `"data":{"a":[1,2.0,100000.0],"id":"r1","last_modified":`, "alice", "PUT "+records+"/r1", `{"data": {"a": [1, 2.0, 1e5]}}`)
-	c.want(200, `{"permissions":{"write":["basicauth:`, "alice", "GET "+records+"/r1", "")
-	c.want(304, "", "alice", "GET "+records+"/r1", "", "if-none-match", put.Get("ETag"))
-	c.want(200, `"data":{"a":null,"b":1,"id":"r1"`, "alice", "PATCH "+records+"/r1", `{"data":{"a":null,"b":1}}`)
-	c.want(412, "", "alice", "DELETE "+records+"/r1", "", "if-match", put.Get("ETag"))
-	c.want(200, `"deleted":true}`, "alice", "DELETE "+records+"/r1", "")
-	c.want(200, `{"data":[{"id":"r1","last_modified":`, "alice", "GET "+records+"?_since=0", "")
-	c.want(200, `{"data":[]}`, "alice", "GET "+records, "")
+	c, _ := apitest.New(t, nil)
+	c.WithRecords(1)
+	put := c.Want(200, `"data":{"a":[1,2.0,100000.0],"id":"r1","last_modified":`, "alice", "PUT "+records+"/r1", `{"data": {"a": [1, 2.0, 1e5]}}`)
+	c.Want(200, `{"permissions":{"write":["basicauth:`, "alice", "GET "+records+"/r1", "")
+	c.Want(304, "", "alice", "GET "+records+"/r1", "", "if-none-match", put.Get("ETag"))
+	c.Want(200, `"data":{"a":null,"b":1,"id":"r1"`, "alice", "PATCH "+records+"/r1", `{"data":{"a":null,"b":1}}`)
+	c.Want(412, "", "alice", "DELETE "+records+"/r1", "", "if-match", put.Get("ETag"))
+	c.Want(200, `"deleted":true}`, "alice", "DELETE "+records+"/r1", "")
+	c.Want(200, `{"data":[{"id":"r1","last_modified":`, "alice", "GET "+records+"?_since=0", "")
+	c.Want(200, `{"data":[]}`, "alice", "GET "+records, "")
 	// When the bucket is deleted, everything in it is deleted. A new bucket of the same name is
 	// empty.
-	c.want(200, "", "alice", "DELETE /buckets/b", "")
-	c.withRecords(0)
-	c.want(200, `{"data":[]}`, "alice", "GET "+records+"?_since=0", "")
+	c.Want(200, "", "alice", "DELETE /buckets/b", "")
+	c.WithRecords(0)
+	c.Want(200, `{"data":[]}`, "alice", "GET "+records+"?_since=0", "")
 }
 
 func TestPermissionsOfListsAndGroups(t *testing.T) {
-	c, _ := newClient(t, nil)
-	c.withRecords(3)
-	bob := "basicauth:" + strings.TrimPrefix(userOf(t, c, "bob"), "basicauth:")
-	c.want(200, "", "alice", "PUT "+records+"/r2", `{"permissions":{"read":["`+bob+`"]}}`)
-	shared := c.want(200, "", "bob", "GET "+records, "")
-	if got := ids(t, shared.Body); got != "r2" {
+	c, _ := apitest.New(t, nil)
+	c.WithRecords(3)
+	bob := "basicauth:" + strings.TrimPrefix(apitest.UserOf(t, c, "bob"), "basicauth:")
+	c.Want(200, "", "alice", "PUT "+records+"/r2", `{"permissions":{"read":["`+bob+`"]}}`)
+	shared := c.Want(200, "", "bob", "GET "+records, "")
+	if got := apitest.IDs(t, shared.Body); got != "r2" {
 		t.Errorf("bob sees %q", got)
 	}
-	if h := c.do("bob", "HEAD "+records, ""); h.Get("Total-Objects") != "1" {
+	if h := c.Do("bob", "HEAD "+records, ""); h.Get("Total-Objects") != "1" {
 		t.Errorf("bob counts %s", h.Get("Total-Objects"))
 	}
-	c.want(403, "", "bob", "DELETE "+records, "")
-	c.want(200, `"permissions":{},`, "bob", "GET "+records+"/r2", "")
+	c.Want(403, "", "bob", "DELETE "+records, "")
+	c.Want(200, `"permissions":{},`, "bob", "GET "+records+"/r2", "")
 	// Changes of a group have an effect at once.
-	c.want(201, "", "alice", "PUT /buckets/b/groups/g", `{"data":{"members":["`+bob+`"]}}`)
-	c.want(200, "", "alice", "PATCH /buckets/b/collections/c", `{"permissions":{"read":["/buckets/b/groups/g"]}}`)
-	c.want(200, `"id":"r1"`, "bob", "GET "+records, "")
-	c.want(200, "", "alice", "DELETE /buckets/b/groups/g", "")
-	if got := ids(t, c.want(200, "", "bob", "GET "+records, "").Body); got != "r2" {
+	c.Want(201, "", "alice", "PUT /buckets/b/groups/g", `{"data":{"members":["`+bob+`"]}}`)
+	c.Want(200, "", "alice", "PATCH /buckets/b/collections/c", `{"permissions":{"read":["/buckets/b/groups/g"]}}`)
+	c.Want(200, `"id":"r1"`, "bob", "GET "+records, "")
+	c.Want(200, "", "alice", "DELETE /buckets/b/groups/g", "")
+	if got := apitest.IDs(t, c.Want(200, "", "bob", "GET "+records, "").Body); got != "r2" {
 		t.Errorf("bob sees %q after the group is gone", got)
 	}
 	// Users who may only create objects get an empty list, and never see the content of existing
 	// objects.
-	c.want(200, "", "alice", "PATCH /buckets/b/collections/c", `{"permissions":{"record:create":["`+userOf(t, c, "carol")+`"]}}`)
-	c.want(200, `{"data":[]}`, "carol", "GET "+records, "")
-	if r := c.want(412, "", "carol", "PUT "+records+"/r1", "{}", "if-none-match", "*"); strings.Contains(string(r.Body), "existing") {
+	c.Want(200, "", "alice", "PATCH /buckets/b/collections/c", `{"permissions":{"record:create":["`+apitest.UserOf(t, c, "carol")+`"]}}`)
+	c.Want(200, `{"data":[]}`, "carol", "GET "+records, "")
+	if r := c.Want(412, "", "carol", "PUT "+records+"/r1", "{}", "if-none-match", "*"); strings.Contains(string(r.Body), "existing") {
 		t.Errorf("a creator reads what exists: %s", r.Body)
 	}
-	c.want(403, "", "carol", "GET "+records+"/r1", "")
-}
-
-func userOf(t testing.TB, c *client, user string) string {
-	t.Helper()
-	var hello struct {
-		User struct{ ID string }
-	}
-	if err := json.Unmarshal(c.want(200, "", user, "GET /", "").Body, &hello); err != nil {
-		t.Fatal(err)
-	}
-	return hello.User.ID
+	c.Want(403, "", "carol", "GET "+records+"/r1", "")
 }
 
 func TestPagesVisitEachRecordOnce(t *testing.T) {
-	c, _ := newClient(t, nil)
-	c.withRecords(7)
+	c, _ := apitest.New(t, nil)
+	c.WithRecords(7)
 	for _, query := range []string{"?_limit=2", "?_limit=3&_sort=n", "?_limit=2&_sort=-n", "?_limit=4&_sort=last_modified", "?_limit=2&id=r3", "?_limit=2&in_id=r1,r2,r5"} {
 		var seen []string
 		for line := "GET " + records + query; line != ""; {
-			r := c.want(200, "", "alice", line, "")
-			if s := ids(t, r.Body); s != "" {
+			r := c.Want(200, "", "alice", line, "")
+			if s := apitest.IDs(t, r.Body); s != "" {
 				seen = append(seen, s)
 			}
 			next := r.Get("Next-Page")
@@ -233,10 +142,10 @@ func TestPagesVisitEachRecordOnce(t *testing.T) {
 			t.Errorf("%s: %s, want %s", query, got, want)
 		}
 	}
-	if r := c.do("alice", "HEAD "+records+"?min_n=3&_limit=1", ""); r.Get("Total-Objects") != "5" || r.Get("Next-Page") != "" {
+	if r := c.Do("alice", "HEAD "+records+"?min_n=3&_limit=1", ""); r.Get("Total-Objects") != "5" || r.Get("Next-Page") != "" {
 		t.Errorf("HEAD: %v", r.Header)
 	}
-	if r := c.do("alice", "HEAD "+records, ""); r.Get("Total-Records") != "7" {
+	if r := c.Do("alice", "HEAD "+records, ""); r.Get("Total-Records") != "7" {
 		t.Errorf("HEAD: %v", r.Header)
 	}
 }
@@ -245,19 +154,19 @@ func TestPagesVisitEachRecordOnce(t *testing.T) {
 // never see a record that was written while it read the pages.
 func TestPagesHaveTheETagOfTheFirst(t *testing.T) {
 	for _, query := range []string{"?_limit=2", "?_limit=2&_sort=n"} { // streamed, and sorted
-		c, _ := newClient(t, nil)
-		c.withRecords(5)
-		page := c.want(200, "", "alice", "GET "+records+query, "")
+		c, _ := apitest.New(t, nil)
+		c.WithRecords(5)
+		page := c.Want(200, "", "alice", "GET "+records+query, "")
 		first := page.Get("ETag")
 		for n := 6; page.Get("Next-Page") != ""; n++ {
-			c.want(201, "", "alice", fmt.Sprintf("PUT %s/late%d", records, n), fmt.Sprintf(`{"data":{"n":%d}}`, n-10))
-			page = c.want(200, "", "alice", "GET "+strings.TrimPrefix(page.Get("Next-Page"), "http://example.org/v1"), "")
+			c.Want(201, "", "alice", fmt.Sprintf("PUT %s/late%d", records, n), fmt.Sprintf(`{"data":{"n":%d}}`, n-10))
+			page = c.Want(200, "", "alice", "GET "+strings.TrimPrefix(page.Get("Next-Page"), "http://example.org/v1"), "")
 			if page.Get("ETag") != first || page.Get("Last-Modified") == "" {
 				t.Errorf("%s: a page has the ETag %s, and the first one has %s", query, page.Get("ETag"), first)
 			}
 		}
-		missed := c.want(200, "", "alice", "GET "+records+"?_sort=last_modified&_since="+url.QueryEscape(first), "")
-		if got := ids(t, missed.Body); got != "late6 late7" {
+		missed := c.Want(200, "", "alice", "GET "+records+"?_sort=last_modified&_since="+url.QueryEscape(first), "")
+		if got := apitest.IDs(t, missed.Body); got != "late6 late7" {
 			t.Errorf("%s: _since finds %q", query, got)
 		}
 	}
@@ -266,23 +175,23 @@ func TestPagesHaveTheETagOfTheFirst(t *testing.T) {
 // For DELETE of a list, Kinto makes the token from a tombstone, and skips records if the list is
 // sorted by another field. Here all records are deleted, and a token works once.
 func TestDeleteByPages(t *testing.T) {
-	c, _ := newClient(t, nil)
-	c.withRecords(5)
-	first := c.want(200, "", "alice", "DELETE "+records+"?_limit=2&_sort=n", "")
+	c, _ := apitest.New(t, nil)
+	c.WithRecords(5)
+	first := c.Want(200, "", "alice", "DELETE "+records+"?_limit=2&_sort=n", "")
 	next := "DELETE " + strings.TrimPrefix(first.Get("Next-Page"), "http://example.org/v1")
-	second := c.want(200, "", "alice", next, "")
-	if got := ids(t, first.Body) + " " + ids(t, second.Body); got != "r1 r2 r3 r4" {
+	second := c.Want(200, "", "alice", next, "")
+	if got := apitest.IDs(t, first.Body) + " " + apitest.IDs(t, second.Body); got != "r1 r2 r3 r4" {
 		t.Errorf("deleted %s", got)
 	}
-	c.want(400, "_token was already used or has expired.", "alice", next, "")
-	c.want(200, "", "alice", "DELETE "+records, "")
-	c.want(200, `{"data":[]}`, "alice", "GET "+records, "")
+	c.Want(400, "_token was already used or has expired.", "alice", next, "")
+	c.Want(200, "", "alice", "DELETE "+records, "")
+	c.Want(200, `{"data":[]}`, "alice", "GET "+records, "")
 }
 
 func TestBatch(t *testing.T) {
-	c, _ := newClient(t, nil)
-	c.withRecords(1)
-	r := c.want(200, "", "alice", "POST /batch", `{"defaults":{"method":"PUT","body":{"data":{"q":1}}},"requests":[
+	c, _ := apitest.New(t, nil)
+	c.WithRecords(1)
+	r := c.Want(200, "", "alice", "POST /batch", `{"defaults":{"method":"PUT","body":{"data":{"q":1}}},"requests":[
 		{"path":"`+records+`/a"},{"path":"/v1`+records+`/b?_=1","body":{"data":{"z":2}}},{"path":"/buckets/none/collections/x"},
 		{"path":"`+records+`/a","method":"GET","body":{}},{"path":"`+records+`","method":"HEAD"},{"path":"`+records+`?_sort=id","method":"GET"}]}`)
 	var out struct {
@@ -312,33 +221,29 @@ func TestBatch(t *testing.T) {
 	if e := out.Responses[4]; string(e.Body) != `""` || e.Headers["Total-Objects"] != "3" {
 		t.Errorf("HEAD: %s %v", e.Body, e.Headers)
 	}
-	if got := ids(t, out.Responses[5].Body); got != "a b r1" {
+	if got := apitest.IDs(t, out.Responses[5].Body); got != "a b r1" {
 		t.Errorf("list inside the batch: %s", got)
 	}
-	c.want(200, `"q":1`, "alice", "GET "+records+"/a", "")
+	c.Want(200, `"q":1`, "alice", "GET "+records+"/a", "")
 }
 
 func TestBatchAsTransaction(t *testing.T) {
-	c, _ := newClient(t, nil)
-	c.withRecords(1)
-	r := c.want(412, `"status":424`, "alice", "POST /batch", `{"transaction":true,"requests":[{"method":"PUT","path":"`+records+`/a"},
+	c, _ := apitest.New(t, nil)
+	c.WithRecords(1)
+	r := c.Want(412, `"status":424`, "alice", "POST /batch", `{"transaction":true,"requests":[{"method":"PUT","path":"`+records+`/a"},
 		{"method":"PUT","path":"`+records+`/r1","headers":{"If-None-Match":"*"}},{"method":"PUT","path":"`+records+`/b"}]}`)
 	if r.Get("Quinto-Failed-Request") != "1" || strings.Count(string(r.Body), `"status":424`) != 2 {
 		t.Errorf("%v %s", r.Header, r.Body)
 	}
-	if got := ids(t, c.want(200, "", "alice", "GET "+records, "").Body); got != "r1" {
+	if got := apitest.IDs(t, c.Want(200, "", "alice", "GET "+records, "").Body); got != "r1" {
 		t.Errorf("something of a failed transaction was done: %s", got)
 	}
-	c.want(200, `"status":201`, "alice", "POST /batch", `{"transaction":true,"requests":[{"method":"PUT","path":"`+records+`/a"}]}`)
+	c.Want(200, `"status":201`, "alice", "POST /batch", `{"transaction":true,"requests":[{"method":"PUT","path":"`+records+`/a"}]}`)
 }
 
-type hook func(c *plugins.Change) error
-
-func (h hook) BeforeCommit(_ context.Context, c *plugins.Change) error { return h(c) }
-
 func TestHooksMayEditAndRefuse(t *testing.T) {
-	var c *client
-	c, _ = newClient(t, nil, hook(func(ch *plugins.Change) error {
+	var c *apitest.Client
+	c, _ = apitest.New(t, nil, apitest.Hook(func(ch *plugins.Change) error {
 		switch {
 		case ch.Kind != "record":
 			return nil
@@ -351,27 +256,27 @@ func TestHooksMayEditAndRefuse(t *testing.T) {
 		}
 		return nil
 	}))
-	c.withRecords(2)
-	c.want(200, `{"edited":true,"id":"r2"`, "alice", "GET "+records+"?id=r2", "")
-	c.want(403, `"errno":121,"error":"Forbidden","message":"r1 stays"`, "alice", "DELETE "+records+"/r1", "")
-	c.want(403, "r1 stays", "alice", "DELETE "+records, "")
-	c.want(500, `"errno":999`, "alice", "PUT "+records+"/r1", "{}")
-	if r := c.want(500, `"errno":999`, "alice", "POST /batch", `{"requests":[{"method":"PUT","path":"`+records+`/new"},{"method":"PUT","path":"`+records+`/r1"}]}`); r.Status == 500 {
-		c.want(404, "", "alice", "GET "+records+"/new", "") // a part that fails with a 5xx undoes the whole batch
+	c.WithRecords(2)
+	c.Want(200, `{"edited":true,"id":"r2"`, "alice", "GET "+records+"?id=r2", "")
+	c.Want(403, `"errno":121,"error":"Forbidden","message":"r1 stays"`, "alice", "DELETE "+records+"/r1", "")
+	c.Want(403, "r1 stays", "alice", "DELETE "+records, "")
+	c.Want(500, `"errno":999`, "alice", "PUT "+records+"/r1", "{}")
+	if r := c.Want(500, `"errno":999`, "alice", "POST /batch", `{"requests":[{"method":"PUT","path":"`+records+`/new"},{"method":"PUT","path":"`+records+`/r1"}]}`); r.Status == 500 {
+		c.Want(404, "", "alice", "GET "+records+"/new", "") // a part that fails with a 5xx undoes the whole batch
 	}
 }
 
 // Kinto's history fails if the answer to a patch is to be shorter than the object.
 func TestHooksSeeAllOfAPatch(t *testing.T) {
 	var seen string
-	c, _ := newClient(t, nil, hook(func(ch *plugins.Change) error {
+	c, _ := apitest.New(t, nil, apitest.Hook(func(ch *plugins.Change) error {
 		seen = string(ch.New.Data)
 		return nil
 	}))
-	c.withRecords(0)
+	c.WithRecords(0)
 	for _, behavior := range []string{"light", "diff"} {
-		c.want(201, "", "alice", "PUT "+records+"/"+behavior, `{"data":{"a":1,"b":2}}`)
-		c.want(200, `{"data":{`, "alice", "PATCH "+records+"/"+behavior, `{"data":{"a":3}}`, "response-behavior", behavior)
+		c.Want(201, "", "alice", "PUT "+records+"/"+behavior, `{"data":{"a":1,"b":2}}`)
+		c.Want(200, `{"data":{`, "alice", "PATCH "+records+"/"+behavior, `{"data":{"a":3}}`, "response-behavior", behavior)
 		if seen != `{"a":3,"b":2}` {
 			t.Errorf("%s: the hook saw %s", behavior, seen)
 		}

@@ -1,4 +1,4 @@
-package resource
+package resource_test
 
 import (
 	"encoding/json"
@@ -7,71 +7,52 @@ import (
 	"time"
 
 	"quinto/api/auth/session"
+	"quinto/api/internal/apitest"
 	"quinto/api/protocol"
 	"quinto/fsm"
 	"quinto/plugins"
 )
 
-// signIn opens a session for a user, and returns its id and its headers.
-func (c *client) signIn(user string, headers ...string) (id string, authorization []string) {
-	c.t.Helper()
-	var made struct {
-		Data struct{ ID, Token, User string }
-	}
-	if err := json.Unmarshal(c.want(201, "", user, "POST /sessions", "", headers...).Body, &made); err != nil || made.Data.Token == "" {
-		c.t.Fatalf("%v: %+v", err, made)
-	}
-	return made.Data.ID, bearer(made.Data.Token)
-}
-
-// advance moves the clock forward.
-func (n *loneNode) advance(by time.Duration) {
-	before := n.clock
-	n.clock = func() fsm.Timestamp { return before() + fsm.Timestamp(by.Milliseconds()) }
-}
-
-func bearer(token string) []string { return []string{"authorization", "Bearer " + token} }
-
 func TestSessions(t *testing.T) {
-	c, _ := newClient(t, nil)
-	c.withRecords(1)
+	c, _ := apitest.New(t, nil)
+	c.WithRecords(1)
 	mine := "GET " + records + "/r1"
-	id, first := c.signIn("alice", "user-agent", "curl/8")
-	other, second := c.signIn("alice")
+	id, first := c.SignIn("alice", "user-agent", "curl/8")
+	other, second := c.SignIn("alice")
 	for _, by := range [][]string{first, second} {
-		c.want(200, `"n":1`, "", mine, "", by...)
+		c.Want(200, `"n":1`, "", mine, "", by...)
 	}
 	// The user of the session can do what the user can.
-	c.want(200, "", "", "PATCH "+records+"/r1", `{"data":{"m":2}}`, first...)
-	if got := c.want(200, `"agent":"curl/8"`, "", "GET /sessions", "", first...); strings.Count(string(got.Body), `"id"`) != 2 || strings.Count(string(got.Body), `"current":true`) != 1 {
+	c.Want(200, "", "", "PATCH "+records+"/r1", `{"data":{"m":2}}`, first...)
+	if got := c.Want(200, `"agent":"curl/8"`, "", "GET /sessions", "", first...); strings.Count(string(got.Body), `"id"`) != 2 || strings.Count(string(got.Body), `"current":true`) != 1 {
 		t.Errorf("%s", got.Body)
 	}
 	// Others can neither see nor end it, and a session can open no other.
-	c.want(200, `{"data":[]}`, "bob", "GET /sessions", "")
-	c.want(404, "", "bob", "DELETE /sessions/"+id, "")
-	c.want(403, "cannot open another", "", "POST /sessions", "", first...)
+	c.Want(200, `{"data":[]}`, "bob", "GET /sessions", "")
+	c.Want(404, "", "bob", "DELETE /sessions/"+id, "")
+	c.Want(403, "cannot open another", "", "POST /sessions", "", first...)
 
-	c.want(200, "", "", "DELETE /sessions/"+other, "", first...)
-	c.want(401, "", "", mine, "", second...)
-	_, third := c.signIn("alice")
-	c.want(200, id, "", "DELETE /sessions", "", third...)
-	c.want(401, "", "", mine, "", first...)
-	c.want(200, "", "", "DELETE /sessions/current", "", third...)
-	c.want(401, "", "", mine, "", third...)
-	c.want(401, "", "", "PATCH /sessions/current", "{}", third...)
-	c.want(404, "", "alice", "DELETE /sessions/current", "")
+	c.Want(200, "", "", "DELETE /sessions/"+other, "", first...)
+	c.Want(401, "", "", mine, "", second...)
+	_, third := c.SignIn("alice")
+	c.Want(200, id, "", "DELETE /sessions", "", third...)
+	c.Want(401, "", "", mine, "", first...)
+	c.Want(200, "", "", "DELETE /sessions/current", "", third...)
+	c.Want(401, "", "", mine, "", third...)
+	c.Want(401, "", "", "PATCH /sessions/current", "{}", third...)
+	c.Want(404, "", "alice", "DELETE /sessions/current", "")
 }
 
 // Whoever reads the data, a log of answers, or a part of a token cannot use a session.
 func TestSessionTokensAreSecret(t *testing.T) {
-	c, n := newClient(t, nil)
-	c.withRecords(1)
-	_, by := c.signIn("alice", "idempotency-key", "k")
+	c, n := apitest.New(t, nil)
+	c.WithRecords(1)
+	_, by := c.SignIn("alice", "idempotency-key", "k")
 	token := strings.TrimPrefix(by[1], "Bearer ")
-	if again := c.want(201, `"user"`, "alice", "POST /sessions", "", "idempotency-key", "k"); strings.Contains(string(again.Body), "token") {
+	if again := c.Want(201, `"user"`, "alice", "POST /sessions", "", "idempotency-key", "k"); strings.Contains(string(again.Body), "token") {
 		t.Errorf("a repeated request gets the token: %s", again.Body)
 	}
-	if part := c.want(200, `"status":201`, "alice", "POST /batch", `{"requests":[{"method":"POST","path":"/sessions"}]}`); strings.Contains(string(part.Body), "qs_") {
+	if part := c.Want(200, `"status":201`, "alice", "POST /batch", `{"requests":[{"method":"POST","path":"/sessions"}]}`); strings.Contains(string(part.Body), "qs_") {
 		t.Errorf("%s", part.Body)
 	}
 	v, err := n.View(t.Context(), fsm.Freshness{})
@@ -91,44 +72,44 @@ func TestSessionTokensAreSecret(t *testing.T) {
 		t.Error(err)
 	}
 	for _, wrong := range []string{token[:len(token)-1], token + "A", token[:40] + strings.Repeat("A", len(token)-40), "qs_", "qs_!", "qs_" + strings.Repeat("A", 10_000)} {
-		c.want(401, "", "", "GET "+records+"/r1", "", bearer(wrong)...)
-		c.want(401, "", "", "POST /sessions", "", bearer(wrong)...)
+		c.Want(401, "", "", "GET "+records+"/r1", "", apitest.Bearer(wrong)...)
+		c.Want(401, "", "", "POST /sessions", "", apitest.Bearer(wrong)...)
 	}
 }
 
 func TestSessionsEndByTime(t *testing.T) {
-	c, n := newClient(t, map[string]string{"quinto.admin_session_minutes": "60"})
-	c.withRecords(1)
+	c, n := apitest.New(t, map[string]string{"quinto.admin_session_minutes": "60"})
+	c.WithRecords(1)
 	mine := "GET " + records + "/r1"
-	minutes := func(m int64) { n.advance(time.Duration(m) * time.Minute) }
-	idle := c.token("alice", "POST /sessions?short=true", "")
+	minutes := func(m int64) { n.Advance(time.Duration(m) * time.Minute) }
+	idle := c.Token("alice", "POST /sessions?short=true", "")
 	minutes(59)
-	c.want(200, "", "", mine, "", idle...)
+	c.Want(200, "", "", mine, "", idle...)
 	minutes(2)
-	c.want(401, "", "", mine, "", idle...)
-	c.want(401, "", "", "PATCH /sessions/current", "{}", idle...)
-	c.want(200, `{"data":[]}`, "alice", "GET /sessions", "")
+	c.Want(401, "", "", mine, "", idle...)
+	c.Want(401, "", "", "PATCH /sessions/current", "{}", idle...)
+	c.Want(200, `{"data":[]}`, "alice", "GET /sessions", "")
 
-	used := c.token("alice", "POST /sessions?short=true", "")
+	used := c.Token("alice", "POST /sessions?short=true", "")
 	for range 9 {
 		minutes(50)
-		c.want(200, "", "", "PATCH /sessions/current", "{}", used...)
+		c.Want(200, "", "", "PATCH /sessions/current", "{}", used...)
 	}
 	minutes(29)
-	c.want(200, "", "", mine, "", used...)
+	c.Want(200, "", "", mine, "", used...)
 	minutes(2) // 8 h after the start
-	c.want(401, "", "", mine, "", used...)
+	c.Want(401, "", "", mine, "", used...)
 
 	// The next session of anybody removes the rows of old ones.
 	minutes(int64(session.Lifetime / time.Minute))
-	c.signIn("bob")
+	c.SignIn("bob")
 	if got := rows(t, n, "/sessions/"); got != 2 { // of bob: the session, and its line in the list of all
 		t.Errorf("%d rows", got)
 	}
 }
 
 // rows counts the objects in lists whose path has this beginning.
-func rows(t *testing.T, n *loneNode, start string) (count int64) {
+func rows(t *testing.T, n *apitest.Node, start string) (count int64) {
 	t.Helper()
 	v, err := n.View(t.Context(), fsm.Freshness{})
 	if err != nil {
@@ -147,41 +128,41 @@ func rows(t *testing.T, n *loneNode, start string) (count int64) {
 }
 
 func TestSessionsOfAUserAreLimited(t *testing.T) {
-	c, _ := newClient(t, nil)
-	c.withRecords(1)
+	c, _ := apitest.New(t, nil)
+	c.WithRecords(1)
 	mine := "GET " + records + "/r1"
-	_, first := c.signIn("alice")
-	_, renewed := c.signIn("alice")
+	_, first := c.SignIn("alice")
+	_, renewed := c.SignIn("alice")
 	for i := range session.PerUser - 1 {
 		if i == session.PerUser/2 {
-			c.want(200, "", "", "PATCH /sessions/current", "{}", renewed...)
+			c.Want(200, "", "", "PATCH /sessions/current", "{}", renewed...)
 		}
-		c.signIn("alice")
+		c.SignIn("alice")
 	}
-	c.want(401, "", "", mine, "", first...)
-	c.want(200, "", "", mine, "", renewed...)
+	c.Want(401, "", "", mine, "", first...)
+	c.Want(200, "", "", mine, "", renewed...)
 }
 
 func TestBadSessionRequests(t *testing.T) {
-	c, _ := newClient(t, nil)
-	_, by := c.signIn("alice")
-	c.want(401, "", "", "POST /sessions", "")
-	c.want(401, "", "", "GET /sessions", "")
-	c.want(401, "", "", "DELETE /sessions", "")
-	c.want(400, "a JSON object", "alice", "POST /sessions", `{"data":{"scopes":[]}}`)
-	c.want(400, "a JSON object", "alice", "POST /sessions", `[`)
-	c.want(400, "data.name", "alice", "POST /sessions", `{"data":{"name":"`+strings.Repeat("é", 101)+`"}}`)
-	c.want(201, "", "alice", "POST /sessions", `{"data":{"name":"`+strings.Repeat("é", 100)+`"}}`)
+	c, _ := apitest.New(t, nil)
+	_, by := c.SignIn("alice")
+	c.Want(401, "", "", "POST /sessions", "")
+	c.Want(401, "", "", "GET /sessions", "")
+	c.Want(401, "", "", "DELETE /sessions", "")
+	c.Want(400, "a JSON object", "alice", "POST /sessions", `{"data":{"scopes":[]}}`)
+	c.Want(400, "a JSON object", "alice", "POST /sessions", `[`)
+	c.Want(400, "data.name", "alice", "POST /sessions", `{"data":{"name":"`+strings.Repeat("é", 101)+`"}}`)
+	c.Want(201, "", "alice", "POST /sessions", `{"data":{"name":"`+strings.Repeat("é", 100)+`"}}`)
 	for _, id := range []string{"%2e%2e", "0123456789abcdef", "all", strings.Repeat("a", 5000)} {
-		c.want(404, "", "", "DELETE /sessions/"+id, "", by...)
+		c.Want(404, "", "", "DELETE /sessions/"+id, "", by...)
 	}
-	c.want(404, "", "alice", "PATCH /sessions/current", "{}")
-	c.want(405, "", "alice", "PUT /sessions", "{}")
+	c.Want(404, "", "alice", "PATCH /sessions/current", "{}")
+	c.Want(405, "", "alice", "PUT /sessions", "{}")
 }
 
 // A link opens one session, and nothing else.
 func TestLinkOpensOneSession(t *testing.T) {
-	c, n := newClient(t, nil)
+	c, n := apitest.New(t, nil)
 	link := func() []string {
 		v, err := n.View(t.Context(), fsm.Freshness{})
 		if err != nil {
@@ -195,36 +176,36 @@ func TestLinkOpensOneSession(t *testing.T) {
 		if _, err := n.Propose(t.Context(), fsm.Txn{Now: n.Now(), Ops: []fsm.Op{op}}); err != nil {
 			t.Fatal(err)
 		}
-		return bearer(token)
+		return apitest.Bearer(token)
 	}
 	one := link()
-	c.want(401, "", "", "GET /sessions", "", one...)
-	c.want(401, "", "", "PATCH /sessions/current", "{}", one...)
-	_, by := c.signIn("", one...)
-	c.want(200, `"id":"quinto:admin"`, "", "GET /", "", by...)
-	c.want(401, "", "", "POST /sessions", "", one...)
+	c.Want(401, "", "", "GET /sessions", "", one...)
+	c.Want(401, "", "", "PATCH /sessions/current", "{}", one...)
+	_, by := c.SignIn("", one...)
+	c.Want(200, `"id":"quinto:admin"`, "", "GET /", "", by...)
+	c.Want(401, "", "", "POST /sessions", "", one...)
 	late := link()
-	n.advance(session.LinkTime)
-	c.want(401, "", "", "POST /sessions", "", late...)
+	n.Advance(session.LinkTime)
+	c.Want(401, "", "", "POST /sessions", "", late...)
 }
 
 // A stream ends together with the session that opened it, also if a ticket stands between them.
 func TestWatchesEndWithTheirSession(t *testing.T) {
-	c, n := newClient(t, nil)
-	c.withRecords(1)
-	id, by := c.signIn("alice")
+	c, n := apitest.New(t, nil)
+	c.WithRecords(1)
+	id, by := c.SignIn("alice")
 	var ticket struct{ Ticket string }
-	if err := json.Unmarshal(c.want(201, "", "", "POST /stream-tickets", "", by...).Body, &ticket); err != nil {
+	if err := json.Unmarshal(c.Want(201, "", "", "POST /stream-tickets", "", by...).Body, &ticket); err != nil {
 		t.Fatal(err)
 	}
-	r := request("", "GET "+records, "")
-	owner, refusal := c.s.ClaimTicket(t.Context(), r, ticket.Ticket)
+	r := apitest.Request("", "GET "+records, "")
+	owner, refusal := c.Service.ClaimTicket(t.Context(), r, ticket.Ticket)
 	if refusal != nil {
 		t.Fatalf("%s", refusal.Body)
 	}
 	lasts := func(want bool, r *protocol.Request, owner string) {
 		t.Helper()
-		w, v, refusal := c.s.Watch(t.Context(), r, owner, 0)
+		w, v, refusal := c.Service.Watch(t.Context(), r, owner, 0)
 		if refusal != nil {
 			t.Fatalf("%s", refusal.Body)
 		}
@@ -232,7 +213,7 @@ func TestWatchesEndWithTheirSession(t *testing.T) {
 		if want {
 			return
 		}
-		c.want(200, "", "alice", "DELETE /sessions/"+id, "")
+		c.Want(200, "", "alice", "DELETE /sessions/"+id, "")
 		now, err := n.View(t.Context(), fsm.Freshness{})
 		if err != nil {
 			t.Fatal(err)
@@ -244,14 +225,14 @@ func TestWatchesEndWithTheirSession(t *testing.T) {
 	}
 	lasts(true, r, owner)
 	lasts(false, r, owner)
-	id, by = c.signIn("alice")
-	lasts(false, request("", "GET "+records, "", by...), "")
+	id, by = c.SignIn("alice")
+	lasts(false, apitest.Request("", "GET "+records, "", by...), "")
 }
 
 // Sessions also work on a read-only server.
 func TestSessionsOfAReadOnlyServer(t *testing.T) {
-	c, _ := newClient(t, map[string]string{"readonly": "true"})
-	_, by := c.signIn("alice")
-	c.want(200, "", "", "DELETE /sessions/current", "", by...)
-	c.want(405, "", "alice", "PUT /buckets/b", "")
+	c, _ := apitest.New(t, map[string]string{"readonly": "true"})
+	_, by := c.SignIn("alice")
+	c.Want(200, "", "", "DELETE /sessions/current", "", by...)
+	c.Want(405, "", "alice", "PUT /buckets/b", "")
 }

@@ -1,4 +1,4 @@
-package resource
+package resource_test
 
 import (
 	"context"
@@ -6,55 +6,43 @@ import (
 	"strings"
 	"testing"
 
+	"quinto/api/internal/apitest"
 	"quinto/api/protocol"
 )
 
 // TestWorkEndsWithTheRequest checks that a request whose time is over is answered with 503, and
 // that no write is proposed.
 func TestWorkEndsWithTheRequest(t *testing.T) {
-	c, n := newClient(t, nil)
-	c.withRecords(3)
+	c, n := apitest.New(t, nil)
+	c.WithRecords(3)
 	for i := range 3 {
-		c.want(201, "", "alice", fmt.Sprintf("PUT %s/long%d", records, i), `{"data":{"x":"`+strings.Repeat("x", 70<<10)+`"}}`)
+		c.Want(201, "", "alice", fmt.Sprintf("PUT %s/long%d", records, i), `{"data":{"x":"`+strings.Repeat("x", 70<<10)+`"}}`)
 	}
-	done := n.proposed
+	done := n.Proposed
 	over, cancel := context.WithCancel(context.Background())
 	cancel()
 	for _, line := range []string{"GET " + records, "GET " + records + "?_sort=x", "HEAD " + records + "?x=1",
 		"DELETE " + records, "DELETE " + records + "?n=1", "PUT " + records + "/r1", "DELETE " + records + "/r1"} {
-		resp := c.s.Do(over, request("alice", line, ""))
+		resp := c.Service.Do(over, apitest.Request("alice", line, ""))
 		if resp.Status != 503 || resp.Get("Retry-After") == "" {
 			t.Errorf("%s: %d %s", line, resp.Status, resp.Body)
 		}
 	}
-	if n.proposed != done {
-		t.Errorf("%d transactions after the end", n.proposed-done)
+	if n.Proposed != done {
+		t.Errorf("%d transactions after the end", n.Proposed-done)
 	}
-	c.want(200, "", "alice", "GET "+records, "")
-}
-
-// brief is the context of a request. Its time is over when Err has been called a number of times.
-type brief struct {
-	context.Context
-	left int
-}
-
-func (b *brief) Err() error {
-	if b.left--; b.left < 0 {
-		return context.DeadlineExceeded
-	}
-	return nil
+	c.Want(200, "", "alice", "GET "+records, "")
 }
 
 // TestWholeAnswersOrNone checks that work on large data notices the end of the time. Whenever that
 // is, the answer is a 503 and nothing is done: there are no partial answers.
 func TestWholeAnswersOrNone(t *testing.T) {
-	c, n := newClient(t, map[string]string{"experimental_collection_schema_validation": "true"})
-	c.withRecords(0)
-	c.want(200, "", "alice", "PATCH /buckets/b/collections/c", `{"data":{"schema":{"properties":{"l":{"items":{"type":"integer","minimum":0}}}}}}`)
+	c, n := apitest.New(t, map[string]string{"experimental_collection_schema_validation": "true"})
+	c.WithRecords(0)
+	c.Want(200, "", "alice", "PATCH /buckets/b/collections/c", `{"data":{"schema":{"properties":{"l":{"items":{"type":"integer","minimum":0}}}}}}`)
 	list := "[" + strings.Repeat("1,", 2000) + "1]"
 	for i := range 5 {
-		c.want(201, "", "alice", fmt.Sprintf("PUT %s/r%d", records, i), `{"data":{"l":`+list+`}}`)
+		c.Want(201, "", "alice", fmt.Sprintf("PUT %s/r%d", records, i), `{"data":{"l":`+list+`}}`)
 	}
 	filters, sorts, tests := "", "", ""
 	for i := range 20 {
@@ -72,25 +60,25 @@ func TestWholeAnswersOrNone(t *testing.T) {
 		"POST /batch":                                    `{"requests":[{"path":"` + records + `?` + filters[1:] + `"},{"path":"/"}]}`,
 	} {
 		ask := func(left int) (*protocol.Response, int) {
-			ctx := &brief{context.Background(), left}
-			r := request("alice", line, body)
+			ctx := &apitest.Countdown{Context: context.Background(), Left: left}
+			r := apitest.Request("alice", line, body)
 			if strings.HasPrefix(line, "PATCH") {
 				r.Header["content-type"] = protocol.JSONPatch
 			}
-			return c.s.Do(ctx, r), left - ctx.left
+			return c.Service.Do(ctx, r), left - ctx.Left
 		}
 		whole, asked := ask(1 << 30)
 		if whole.Status != 200 || asked < 4 {
 			t.Errorf("%s: %d after %d questions: %.200s", line, whole.Status, asked, whole.Body)
 		}
-		done := n.proposed
+		done := n.Proposed
 		for left := range asked {
 			if got, _ := ask(left); got.Status != 503 || got.Get("Retry-After") == "" {
 				t.Errorf("%s: %d when time is over at question %d of %d: %.200s", line, got.Status, left+1, asked, got.Body)
 			}
 		}
-		if n.proposed != done {
-			t.Errorf("%s: %d transactions when time was over", line, n.proposed-done)
+		if n.Proposed != done {
+			t.Errorf("%s: %d transactions when time was over", line, n.Proposed-done)
 		}
 	}
 }

@@ -30,7 +30,7 @@ type rule struct {
 var (
 	everything = []string{"..."}
 	program    = []string{"cmd/...", "node/...", "api/...", "cluster/...", "plugins/...", "fsm/..."}
-	forTests   = []string{"node/nodetest", "plugins/kit/mailer/mailtest"}
+	forTests   = []string{"api/internal/apitest", "node/nodetest", "plugins/kit/mailer/mailtest"}
 )
 
 var rules = []rule{
@@ -44,7 +44,7 @@ var rules = []rule{
 	{[]string{"plugins/..."}, []string{"plugins/..."}, []string{"plugins", "plugins/kit/..."}, "a plugin uses no other plugin"},
 	{[]string{"cmd/...", "node/...", "api/..."}, []string{"plugins/..."}, []string{"plugins", "plugins/kit/...", "plugins/dispatch"}, "only plugins/standard imports a plugin, and only main imports that"},
 	{[]string{"plugins/*/..."}, []string{"internal/..."}, nil, "a plugin imports only what a stranger can: offer it through package plugins"},
-	{program, []string{"internal/servers", "internal/freeport", "internal/mutants", "node/nodetest", "plugins/kit/mailer/mailtest"}, nil, "that is for tests"},
+	{program, []string{"api/internal/apitest", "internal/servers", "internal/freeport", "internal/mutants", "node/nodetest", "plugins/kit/mailer/mailtest"}, nil, "that is for tests"},
 	{[]string{"scripts/internal/checker", "scripts/internal/clients", "internal/servers"}, program, nil, "a checker must not depend on the code that it checks"},
 }
 
