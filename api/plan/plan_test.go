@@ -15,8 +15,8 @@ import (
 	"quinto/internal/config"
 )
 
-// newPlanner returns a Planner and a state with these objects. Most tests of this package are in
-// api/resource, which has a whole node.
+// newPlanner returns a Planner and a state with these objects. Most tests of this package send
+// whole requests instead, with package apitest.
 func newPlanner(t *testing.T, objects ...fsm.Op) (*Planner, *fsm.View) {
 	t.Helper()
 	st, err := store.Open(store.Options{FS: vfs.NewMem(), Dir: "state", MemTableBytes: 4 << 20})

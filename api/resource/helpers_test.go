@@ -2,7 +2,4 @@ package resource_test
 
 import "quinto/api/internal/apitest"
 
-const (
-	collection = apitest.Collection
-	records    = apitest.Records
-)
+const records = apitest.Records

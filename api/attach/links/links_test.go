@@ -8,7 +8,7 @@ import (
 	"quinto/fsm"
 )
 
-// The paths and the data of rows are in states, logs and archives. The tests of api/resource show what
+// The paths and the data of rows are in states, logs and archives. The tests of api/plan show what
 // the rows do.
 func TestRowsAreGolden(t *testing.T) {
 	row := Row{Location: "b/cat.jpg", File: "name", Size: 8, Type: "image/jpeg", Filename: "é.jpg", Record: "/buckets/b/collections/c/records/r", User: "account:a"}

@@ -1,4 +1,4 @@
-package resource_test
+package search_test
 
 import (
 	"context"

@@ -1,4 +1,4 @@
-package resource_test
+package auth_test
 
 import (
 	"strings"

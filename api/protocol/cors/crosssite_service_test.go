@@ -1,4 +1,4 @@
-package resource_test
+package cors_test
 
 import (
 	"context"

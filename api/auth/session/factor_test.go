@@ -1,4 +1,4 @@
-package resource_test
+package session_test
 
 import (
 	"encoding/json"

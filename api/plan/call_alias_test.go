@@ -1,4 +1,4 @@
-package resource_test
+package plan_test
 
 import (
 	"context"

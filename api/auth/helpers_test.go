@@ -1,0 +1,5 @@
+package auth_test
+
+import "quinto/api/internal/apitest"
+
+const records = apitest.Records
