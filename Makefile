@@ -94,7 +94,7 @@ fmt: ## format all Go files
 # The other modules follow the program's go.mod, so it comes first.
 .PHONY: tidy
 tidy: ## after a change of dependencies: go mod tidy in every module
-	for file in go.mod scripts/go.mod scripts/*/go.mod $(wildcard examples/*/go.mod); do go mod tidy -C "$$(dirname $$file)"; done
+	for file in go.mod scripts/go.mod scripts/*/go.mod; do go mod tidy -C "$$(dirname $$file)"; done
 
 .PHONY: docs
 docs: ## write the documentation that is made from code

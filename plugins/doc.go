@@ -12,6 +12,11 @@
 //   - [DeclarationReader] reads keys of data.quinto in buckets and collections.
 //   - [Eraser] removes copies of erased data from rows of its own.
 //
+// # Private rows
+//
+//   - [Table] has rows that are replicated, and that no client can read.
+//   - [UserEraser] deletes what else a plugin has about a user.
+//
 // # Changes
 //
 //   - [Observer] is told of each change on every node, without a guarantee.

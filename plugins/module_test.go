@@ -67,8 +67,37 @@ func asOnThePage(t *testing.T, page, dir, root string) (said string, err error) 
 	return "", nil
 }
 
+// startBinary starts the program in dir, and returns the root of its API.
+func startBinary(ctx context.Context, t *testing.T, dir, log string) (url string, stop func()) {
+	t.Helper()
+	server, err := servers.Start(filepath.Join(dir, log), exec.Command(filepath.Join(dir, "mine"), "start", "--data", filepath.Join(dir, "data"), "--port", "0"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	stop = func() {
+		if err := server.End(syscall.SIGINT, time.Minute); err != nil || server.ExitCode() != 0 {
+			t.Errorf("%v, exit code %d: %s", err, server.ExitCode(), server.Log())
+		}
+		if strings.Contains(server.Log(), "without effect") || strings.Contains(server.Log(), "unknown settings") {
+			t.Errorf("the binary lacks something: %s", server.Log())
+		}
+	}
+	if err := server.Wait(ctx, func(context.Context) error {
+		url = strings.TrimSuffix(regexp.MustCompile(`http://127\.0\.0\.1:\d+/v1/`).FindString(server.Log()), "/")
+		if url == "" {
+			return errors.New("it has not logged its address yet")
+		}
+		return nil
+	}); err != nil {
+		stop()
+		t.Fatal(err)
+	}
+	return url, stop
+}
+
 // A module with main.go and the plugins of docs/how-to/write-a-plugin.md passes its test and
-// builds, and the binary does what the page says.
+// builds. The binary is the whole server, and does what the page says with the settings that its
+// first start writes.
 func TestBinaryWithOwnPlugin(t *testing.T) {
 	if testing.Short() || raced {
 		t.Skip("it links the whole program: only without -short and -race")
@@ -99,9 +128,7 @@ func TestBinaryWithOwnPlugin(t *testing.T) {
 		write("go.mod", regexp.MustCompile(`(?m)^module .*$`).ReplaceAllString(read(t, "../go.mod"), "module example.com/mine\n\nrequire quinto v0.0.0\n\nreplace quinto => "+strconv.Quote(root)))
 		write("go.sum", read(t, "../go.sum"))
 	}
-	write("data/quinto.ini", "[app:main]\nuse = egg:kinto\nkinto.userid_hmac_secret = x\nkinto.bucket_create_principals = system.Authenticated\n"+
-		strings.Replace(settings(t, page, "event_listeners = shout"), "/tmp/shout", filepath.Join(dir, "out"), 1)+settings(t, page, "kinto.includes = example.tally"))
-	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute)
 	defer cancel()
 	for _, args := range [][]string{{"test", "./shout"}, {"build", "-buildvcs=false", "-o", "mine", "."}} {
 		run := exec.CommandContext(ctx, "go", args...)
@@ -110,31 +137,20 @@ func TestBinaryWithOwnPlugin(t *testing.T) {
 			t.Fatalf("go %s: %v: %s", args[0], err, out)
 		}
 	}
-	server, err := servers.Start(filepath.Join(dir, "log"), exec.Command(filepath.Join(dir, "mine"), "start", "--data", filepath.Join(dir, "data"), "--port", "0"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer func() {
-		if err := server.End(syscall.SIGINT, time.Minute); err != nil || server.ExitCode() != 0 {
-			t.Errorf("%v, exit code %d: %s", err, server.ExitCode(), server.Log())
-		}
-	}()
-	url := ""
-	if err := server.Wait(ctx, func(context.Context) error {
-		url = strings.TrimSuffix(regexp.MustCompile(`http://127\.0\.0\.1:\d+/v1/`).FindString(server.Log()), "/")
-		if url == "" {
-			return errors.New("it has not logged its address yet")
-		}
-		return nil
-	}); err != nil {
-		t.Fatal(err)
-	}
+	_, stop := startBinary(ctx, t, dir, "first.log")
+	stop()
+	ini := strings.NewReplacer("quinto.people\n", "quinto.people\n    example.tally\n", "policies = account\n", "policies = account keys\n").
+		Replace(read(t, filepath.Join(dir, "data/quinto.ini")))
+	write("data/quinto.ini", ini+strings.Replace(settings(t, page, "event_listeners = shout"), "/tmp/shout", filepath.Join(dir, "out"), 1)+
+		settings(t, page, "tally.word = counted"))
+	url, stop := startBinary(ctx, t, dir, "second.log")
+	defer stop()
 	ask := func(method, path, body, authorization string) string {
 		r, err := http.NewRequest(method, url+path, strings.NewReader(body))
 		if err != nil {
 			t.Fatal(err)
 		}
-		r.SetBasicAuth("a", "b")
+		r.SetBasicAuth("alice", "secret")
 		if authorization != "" {
 			r.Header.Set("Authorization", authorization)
 		}
@@ -161,6 +177,10 @@ func TestBinaryWithOwnPlugin(t *testing.T) {
 	}
 	const ann = "Key d2hhdGV2ZXI"
 	for _, c := range []struct{ method, path, body, authorization, want string }{
+		{"GET", "/admin/", "", "", "200 OK"},
+		{"GET", "/buckets/default", "", "", "200 OK"},
+		{"GET", "/buckets/b/history", "", "", `"HELLO"`},
+		{"GET", "/", "", "", `"attachments":`},
 		{"GET", "/", "", ann, `"id":"keys:ann"`},
 		{"PUT", "/notes/n", `{"data":{"text":"x"}}`, ann, "201 Created"},
 		{"GET", "/notes", "", ann, `"text":"x"`},
@@ -180,5 +200,17 @@ func TestBinaryWithOwnPlugin(t *testing.T) {
 		if time.Now().After(end) {
 			t.Fatal("the notifier wrote nothing")
 		}
+	}
+}
+
+// examples/plugin is another module, so the compiler keeps it from using internal packages.
+func TestExampleModule(t *testing.T) {
+	if testing.Short() || raced {
+		t.Skip("it links the whole program: only without -short and -race")
+	}
+	run := exec.CommandContext(t.Context(), "go", "test", "-timeout", "5m", "./...")
+	run.Dir, run.Env = "../examples/plugin", append(os.Environ(), "GOWORK=")
+	if out, err := run.CombinedOutput(); err != nil {
+		t.Errorf("%v: %s", err, out)
 	}
 }

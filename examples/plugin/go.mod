@@ -1,0 +1,7 @@
+module example.com/mine
+
+go 1.26.0
+
+require quinto v0.0.0
+
+replace quinto => ../..
