@@ -8,7 +8,7 @@
 // fasthttp reads the requests, and Fiber routes them. Be careful with two of their habits. All
 // strings of a request point into a buffer that the next request overwrites, so they are copied
 // before anything else happens. And helpers such as Ctx.Body decompress a body without a limit; use
-// receive instead.
+// receive instead. Its API is not stable.
 package api
 
 import (

@@ -17,4 +17,6 @@
 //	gossip      finds other nodes
 //	raftlog     the log, the term and the vote on the disk
 //	wire        the encoding of messages
+//
+// The API of this package is not stable.
 package cluster

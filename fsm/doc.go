@@ -8,4 +8,6 @@
 // There are few types. A Txn is what the log contains: what was read (Compare), what is written
 // (Op), and when. Apply checks the compares, performs all operations or none, and returns a
 // Result. A View is the state at one revision.
+//
+// The types and errors that package plugins uses are stable, and the rest is not.
 package fsm

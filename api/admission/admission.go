@@ -3,7 +3,7 @@
 //
 // The user and address that had least lately go first (package shares). While a request waits for
 // the log, for another node or for a lock, it does not take part in the competition for processor
-// time.
+// time. Its API is not stable.
 package admission
 
 import (

@@ -1,6 +1,6 @@
 // Package attach moves the files of records between clients and the store of files. No file is ever
 // in memory as a whole. What a request may do is decided by package plan; the connection belongs to
-// package api.
+// package api. Its API is not stable.
 package attach
 
 import (

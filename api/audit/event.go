@@ -4,6 +4,8 @@
 // Whoever can cause lines cheaply must not be able to push others out. So events are of several
 // classes, and each class has its own files and its own room. The files of the two important classes
 // are only deleted by age (files.go). In the others, floods are summed up (sums.go).
+//
+// The API of this package is not stable.
 package audit
 
 import (

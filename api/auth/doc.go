@@ -8,5 +8,5 @@
 // plugins/accounts, and the tokens of identity providers in plugins/openid.
 //
 // The folders below have the credentials that the server gives out: session has sessions, API keys
-// and second factors, and ticket has the tickets that open a stream.
+// and second factors, and ticket has the tickets that open a stream. Its API is not stable.
 package auth

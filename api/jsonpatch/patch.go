@@ -1,6 +1,6 @@
 // Package jsonpatch changes JSON documents by JSON Patch (RFC 6902) and by JSON Merge Patch (RFC
 // 7396). Errors are in the words of Kinto and of the Python libraries that it uses, jsonpatch and
-// jsonpointer.
+// jsonpointer. Its API is not stable.
 package jsonpatch
 
 import (

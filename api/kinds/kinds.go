@@ -1,6 +1,8 @@
 // Package kinds has the table of the kinds of objects: Kinto's own, and those of plugins. It says
 // where their URLs are, how their ids look, who may do what with them, and what their data has to
 // be, also by a JSON Schema. [Endpoints] has the URLs that belong to no kind.
+//
+// The API of this package is not stable.
 package kinds
 
 import (

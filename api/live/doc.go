@@ -34,5 +34,5 @@
 // parent, a group, an account, a deletion), the reader decides the GET again before it goes on. The
 // stream ends if it is refused. If the change lets the user read other objects, the client is told
 // to start over, by the reader and by a replay alike (see upsets). Credentials that expire without an
-// event are checked every ReauthenticateEvery.
+// event are checked every ReauthenticateEvery. Its API is not stable.
 package live

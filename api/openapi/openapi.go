@@ -10,6 +10,8 @@
 //   - security: it then needs a user, of any policy. With "security: []" it needs none;
 //   - the schemas of its errors, which are then that of error.yaml;
 //   - its responses, which Kinto's document then calls undocumented.
+//
+// The API of this package is not stable.
 package openapi
 
 import (

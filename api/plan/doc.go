@@ -61,4 +61,6 @@
 //
 // The subjects are one package, because they work on one Plan. What needs no Plan is in the
 // packages beside this one: auth, kinds, query, jsonpatch, openapi and protocol.
+//
+// The API of this package is not stable.
 package plan

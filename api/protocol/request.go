@@ -3,7 +3,7 @@
 // messages about invalid bodies.
 //
 // The folders below have the headers for browsers (cors), and the answers that are complete only
-// once their transaction is applied (reply).
+// once their transaction is applied (reply). Its API is not stable.
 package protocol
 
 import (

@@ -6,7 +6,7 @@
 // whether an object matches (Match), and a Page sorts the matches and keeps one page.
 //
 // The rules are those of kinto.core.resource and of Kinto's PostgreSQL backend, which is the one
-// for production.
+// for production. Its API is not stable.
 package query
 
 import (

@@ -3,7 +3,7 @@
 // What a request means is decided by package plan, on one state. This package chooses the state:
 // reads are answered here, as fresh as the client asks for (read.go). Everything that may write is
 // decided on the leader (write.go, propose.go), and again if others changed what it depends on. A
-// repeated request gets the answer of the first one.
+// repeated request gets the answer of the first one. Its API is not stable.
 package resource
 
 import (

@@ -3,7 +3,7 @@
 // The records are read, the newest first. So a search can stop at any place, from where the next
 // request goes on. In a collection with a text index, it looks for the beginnings of words in the
 // fields of the index, and only reads records that have them. Elsewhere it reads all, and finds the
-// words anywhere.
+// words anywhere. Its API is not stable.
 package search
 
 import (

@@ -2,7 +2,7 @@
 // and gossip keys. It watches the files, so that they can be replaced while a node runs.
 //
 // A node's certificate contains the name of the node in a URI (NodeURI), because node names are
-// not host names: they are case-sensitive, and stay when addresses change.
+// not host names: they are case-sensitive, and stay when addresses change. Its API is not stable.
 package certs
 
 import (

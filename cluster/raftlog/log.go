@@ -1,6 +1,6 @@
 // Package raftlog stores on a node's disk what Raft has to remember: its log, its term and its
 // vote. Every record has a checksum. If something is damaged, opening the log returns an error;
-// entries and votes never disappear silently.
+// entries and votes never disappear silently. Its API is not stable.
 package raftlog
 
 import (

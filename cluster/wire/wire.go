@@ -2,6 +2,8 @@
 // requests: a format byte, then fields in protobuf's wire format. A missing field is zero, and an
 // unknown one is skipped, so neighbouring versions understand each other. A new field gets a new
 // number, and no number is used again. The files testdata/formats.golden pin the encodings.
+//
+// The API of this package is not stable.
 package wire
 
 import (

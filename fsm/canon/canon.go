@@ -7,7 +7,7 @@
 // canonical form has no white space. It is ASCII with upper-case \uXXXX escapes. Keys are
 // unique, with the position of the first duplicate and the value of the last one. Integers from
 // -2^63 to 2^64-1 are exact, and doubles are the shortest text that reads back as the same
-// double.
+// double. Its API is stable.
 package canon
 
 import (

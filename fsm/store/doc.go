@@ -8,7 +8,7 @@
 // one rename. After a crash at any point there is either the old state or the new one.
 //
 // The package knows nothing about the service. The keys belong to its user, except those that
-// begin with ReservedPrefix.
+// begin with ReservedPrefix. Its API is not stable.
 package store
 
 import "errors"

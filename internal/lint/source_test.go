@@ -6,6 +6,7 @@ import (
 	"go/parser"
 	"go/token"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -13,6 +14,13 @@ import (
 const (
 	maxFunctionLines = 70
 	maxFileLines     = 600
+)
+
+var (
+	// closed matches the files of packages that are not for other modules.
+	closed = regexp.MustCompile(`(^|/)internal/|^(scripts|examples)/`)
+	// promise matches a package comment that says whether the API is stable.
+	promise = regexp.MustCompile(`\b(is|are)\s+(not\s+)?stable\b`)
 )
 
 // checkGo returns what is wrong with one Go file. name is relative to the root.
@@ -149,6 +157,9 @@ func TestSource(t *testing.T) {
 		if err == nil && !strings.HasSuffix(name, "_test.go") {
 			folder := filepath.Dir(name)
 			documented[folder] = documented[folder] || file.Doc.Text() != ""
+			if file.Doc != nil && file.Name.Name != "main" && !closed.MatchString(name) && !promise.MatchString(file.Doc.Text()) {
+				t.Errorf("%s: strangers can import the package, so its comment must say whether its API is stable", name)
+			}
 		}
 	}
 	for folder, ok := range documented {

@@ -1,5 +1,7 @@
 // Package acme gets and renews the certificates of a single node's public port (RFC 8555). It
 // answers the authority's challenge on that same port (RFC 8737), so the node opens no other.
+//
+// The API of this package is not stable.
 package acme
 
 import (

@@ -6,6 +6,8 @@
 // blocks contain a stream of fsm/store. Each block is checked separately, so an error can say
 // where the fault is: at which byte of the archive, and in which file of the database.
 // docs/adr/0013-backup-archives.md has the reasons. age.go says how all of it is encrypted.
+//
+// The API of this package is not stable.
 package backup
 
 import (

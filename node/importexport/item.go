@@ -6,7 +6,7 @@
 // operations on a node. Run does the import and checks the result. Clients can go on from their
 // last `_since`, because ids, last_modified, tombstones and the timestamps of lists stay the
 // same. Each object keeps its origin, so that a further import reads only what has changed, and
-// removes what the source no longer has.
+// removes what the source no longer has. Its API is not stable.
 package importexport
 
 import (

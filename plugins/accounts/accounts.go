@@ -1,6 +1,8 @@
 // Package accounts is Kinto's built-in plugin of the same name. It stores users with names and
 // passwords as objects under /accounts (conformance row 6.3), and has the policy that
 // authenticates them. If the server sends mails, it also confirms addresses and resets passwords.
+//
+// The API of this package is not stable.
 package accounts
 
 import (

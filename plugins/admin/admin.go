@@ -1,6 +1,8 @@
 // Package admin is Kinto's plugin kinto.plugins.admin, which serves the web administration below
 // /admin/. By default that is quinto's own page, which is part of the program (see web/README.md).
 // If admin_assets_path names a folder with a built kinto-admin, that is served instead.
+//
+// The API of this package is not stable.
 package admin
 
 import (

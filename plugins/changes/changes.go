@@ -6,7 +6,7 @@
 //	kinto.changes.resources = /buckets/main /buckets/blog/collections/articles
 //
 // It is compared with kinto_remote_settings.changes, a part of Mozilla's remote-settings. That
-// replaced kinto-changes, and today's clients expect its answers.
+// replaced kinto-changes, and today's clients expect its answers. Its API is not stable.
 package changes
 
 import (

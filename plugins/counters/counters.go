@@ -1,5 +1,5 @@
 // Package counters is Kinto's plugin kinto.plugins.counters: GET /__counters__ answers with the
-// number of objects and tombstones of each kind.
+// number of objects and tombstones of each kind. Its API is not stable.
 package counters
 
 import (

@@ -1,6 +1,6 @@
 // Package defaultbucket is Kinto's plugin kinto.plugins.default_bucket. For each user,
 // /buckets/default is an alias of a personal bucket. The bucket and its collections are created
-// when they are first used.
+// when they are first used. Its API is not stable.
 package defaultbucket
 
 import (

@@ -26,5 +26,5 @@
 // The cursor is logged about once a second, so a crash repeats up to about a second of
 // deliveries. Pauses and counts of failures are not replicated, so a new leader tries at once.
 // Events above a hard cap are removed even if a notifier has not had them. That notifier is then
-// marked as lagged, and an error is logged.
+// marked as lagged, and an error is logged. Its API is not stable.
 package dispatch

@@ -10,7 +10,7 @@
 //	event_listeners.index.permanent_exit_code = 65
 //	event_listeners.index.timeout_seconds = 10
 //
-// and the filters of the webhook.
+// and the filters of the webhook. Its API is not stable.
 package exec
 
 import (

@@ -1,5 +1,5 @@
 // Package flush is Kinto's plugin kinto.plugins.flush: POST /__flush__ removes everything that
-// clients see. It needs no authentication, because it is meant for tests.
+// clients see. It needs no authentication, because it is meant for tests. Its API is not stable.
 package flush
 
 import (

@@ -11,7 +11,7 @@
 //	event_listeners.gate.timeout_seconds = 3
 //
 // and the filters of the webhook. No locks are held while the receiver is asked. The request is
-// decided again with its answer.
+// decided again with its answer. Its API is not stable.
 package gatekeeper
 
 import (

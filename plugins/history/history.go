@@ -1,7 +1,7 @@
 // Package history is Kinto's plugin kinto.plugins.history: it records who wrote what. Each write
 // of a bucket, group, collection or record adds an entry to /buckets/{id}/history, in the same
 // transaction. An entry refers to the written version and does not copy it
-// (docs/adr/0006-history-refers-to-versions.md).
+// (docs/adr/0006-history-refers-to-versions.md). Its API is not stable.
 package history
 
 import (

@@ -7,6 +7,8 @@
 //	mail.username = kinto
 //	mail.password = …
 //	mail.default_sender = Kinto <kinto@example.com>
+//
+// The API of this package is not stable.
 package mail
 
 import (

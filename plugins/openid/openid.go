@@ -1,6 +1,8 @@
 // Package openid is Kinto's plugin kinto.plugins.openid: users authenticate with an OpenID
 // provider (conformance row 6.4). The policy identifies the user of an access token. The plugin
 // has the endpoints through which a browser gets a token, and lists the providers.
+//
+// The API of this package is not stable.
 package openid
 
 import (

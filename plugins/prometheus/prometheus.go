@@ -1,6 +1,6 @@
 // Package prometheus is Kinto's plugin kinto.plugins.prometheus: GET /__metrics__ returns
 // measurements in Prometheus' text format, without authentication. They have Kinto's names. The
-// node's own metrics are added.
+// node's own metrics are added. Its API is not stable.
 package prometheus
 
 import (

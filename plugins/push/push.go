@@ -7,7 +7,7 @@
 // A change is delivered in two steps. The notifier only writes down that a collection has news
 // (notice.go). On the leader, a sender takes them to each device (sender.go), and removes them when
 // all have been served. So a push service that fails or hangs holds back no other device, and a new
-// leader finds what is left to do. Decision 26 has the reasons.
+// leader finds what is left to do. Decision 26 has the reasons. Its API is not stable.
 package push
 
 import (

@@ -8,7 +8,7 @@
 //	event_listeners.redis.actions = create update
 //	event_listeners.redis.resources = record
 //
-// To add a queue, write one file with a backend, and add a row to backends.
+// To add a queue, write one file with a backend, and add a row to backends. Its API is not stable.
 package queue
 
 import (

@@ -3,7 +3,7 @@
 //	import _ "quinto/plugins/standard"
 //
 // The settings decide which of them a node uses. For a smaller program, import single plugins
-// instead. No other package of the program may import a plugin.
+// instead. No other package of the program may import a plugin. Its API is stable.
 package standard
 
 import (

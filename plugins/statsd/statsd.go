@@ -1,5 +1,5 @@
 // Package statsd is Kinto's plugin kinto.plugins.statsd: it sends measurements to a statsd
-// server in UDP packets, with Kinto's names.
+// server in UDP packets, with Kinto's names. Its API is not stable.
 package statsd
 
 import (

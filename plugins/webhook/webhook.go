@@ -16,6 +16,8 @@
 //	event_listeners.hook.allow_networks = 10.1.0.0/16
 //	event_listeners.hook.timeout_seconds = 10
 //	event_listeners.hook.grouped = true
+//
+// The API of this package is not stable.
 package webhook
 
 import (

@@ -1,6 +1,6 @@
 // Package files keeps the bytes of attachments: in a folder on each node, and on a majority of the
 // nodes before a record names them. The log only carries names.
-// docs/adr/0019-files-beside-the-log.md says why no file is lost.
+// docs/adr/0019-files-beside-the-log.md says why no file is lost. Its API is not stable.
 package files
 
 import (

@@ -8,7 +8,7 @@
 //	/files/uploads/H(user)/H(record)          an unfinished upload: see Resumable and Piece
 //
 // A file has to exist for as long as it has the first row. Without the second it is an old file
-// that is kept.
+// that is kept. Its API is not stable.
 package links
 
 import (

@@ -8,7 +8,7 @@
 //
 // Applications get long sessions, and the admin page short ones. An API key is a long session with
 // grants, which needs no renewal. A passkey is one more way to open a session. An account with
-// one-time codes can only be used through sessions.
+// one-time codes can only be used through sessions. Its API is not stable.
 package session
 
 import (

@@ -3,7 +3,7 @@
 // works once, on any node, and only for a short time.
 //
 // Only the hash of a ticket is stored, in one of a fixed number of replicated settings. A new
-// ticket overwrites the old one in its setting.
+// ticket overwrites the old one in its setting. Its API is not stable.
 package ticket
 
 import (

@@ -2,7 +2,7 @@
 // 2020-12, like Python's jsonschema, which Kinto uses: it reports the same one of several
 // faults, in the same words. What Python does not limit is limited here: references are never
 // fetched, patterns are RE2, and a validation takes a bounded number of steps. docs/adr says
-// why this is not a library.
+// why this is not a library. Its API is not stable.
 package jsonschema
 
 import (

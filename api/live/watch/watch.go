@@ -1,5 +1,7 @@
 // Package watch decides which changes a client may see that follows a URL: by a stream or by a
 // feed. The rules are those of a GET of that URL, at the time of the change and now.
+//
+// The API of this package is not stable.
 package watch
 
 import (

@@ -1,6 +1,6 @@
 // Package cors has what browsers need to know about requests from pages of other sites: the headers
 // and preflights of CORS, as Kinto answers them, and protection against what such a page
-// sends in a user's name.
+// sends in a user's name. Its API is not stable.
 package cors
 
 import (

@@ -1,6 +1,6 @@
 // Package reply has answers that are decided before the objects in them exist: their times are only
 // known once the state machine has applied the transaction. A reply is stored in the log with the
-// transaction, so that a repeated request gets the same answer.
+// transaction, so that a repeated request gets the same answer. Its API is not stable.
 package reply
 
 import (

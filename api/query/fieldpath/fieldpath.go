@@ -4,6 +4,8 @@
 // A name is written as it is, or as a JSON string. Its dots lead into objects, and where that finds
 // nothing, keys with dots count (canon.Value.Nested). In a JSON string, \u002e is a dot that only
 // belongs to a key. It tells the two fields of {"a.b": 1, "a": {"b": 2}} apart.
+//
+// The API of this package is not stable.
 package fieldpath
 
 import (

@@ -4,6 +4,8 @@
 // background, and Apply keeps it up to date in the same batch as the objects. So a view of the
 // state has the indexes of exactly that state. An index only proposes objects. The caller tests
 // each of them, as it does in a scan (docs/adr/0030-indexes-beside-the-state.md).
+//
+// The API of this package is not stable.
 package index
 
 import (

@@ -4,7 +4,7 @@
 //
 // A word is a run of letters, digits and marks, in its folded form. Scripts without spaces between
 // their words become pairs of letters: 東京都 is 東京, 京都 and 都. So each letter begins a word.
-// A pictograph, such as an emoji, is a word of its own.
+// A pictograph, such as an emoji, is a word of its own. Its API is not stable.
 package words
 
 import (

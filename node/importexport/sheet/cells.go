@@ -1,6 +1,6 @@
 // Package sheet reads and writes the records of one collection as CSV or JSON lines, without
 // changing or dropping anything. docs/reference/csv.md has the rules. The admin page follows the
-// same ones, and the tests of both read testdata/examples.json.
+// same ones, and the tests of both read testdata/examples.json. Its API is not stable.
 package sheet
 
 import (

@@ -3,7 +3,7 @@
 //
 // A request puts a Message into the log, and the Sender on the leader mails it, at least once. A
 // message contains no secret: the node that sends a key and the node that checks it both compute
-// it. docs/adr/0025-account-mail-and-people.md has the reasons.
+// it. docs/adr/0025-account-mail-and-people.md has the reasons. Its API is not stable.
 package accountmail
 
 import (

@@ -1,6 +1,6 @@
 // Package people is the plugin quinto.people. With it, the users of an application find each other
 // by name or address, publish a key for encryption, and invite others to what they own. It works for
-// the users of every policy.
+// the users of every policy. Its API is not stable.
 package people
 
 import (

@@ -1,6 +1,6 @@
 // Package profiles has what the server knows about a user of any policy: the confirmed address, and
 // what the user shows to others. These are replicated rows that cause no events. No client can write
-// them directly, so they can be trusted, unlike the data of an account.
+// them directly, so they can be trusted, unlike the data of an account. Its API is not stable.
 package profiles
 
 import (

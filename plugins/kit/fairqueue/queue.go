@@ -2,7 +2,7 @@
 // it. Only a few have a slot at the same time. Of those who wait, the one who has used least
 // lately goes first. The address counts first, and then the user, so many logins from one
 // address get no more than one. Nobody is refused, and there is no fixed rate: an idle machine
-// serves everybody.
+// serves everybody. Its API is stable.
 package fairqueue
 
 import (

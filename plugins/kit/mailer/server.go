@@ -1,4 +1,6 @@
 // Package mailer fills in templates and sends mails to the SMTP server of the settings mail.*.
+//
+// The API of this package is stable.
 package mailer
 
 import (

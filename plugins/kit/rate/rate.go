@@ -2,6 +2,8 @@
 //
 // A Limit has a token bucket for each key, in the memory of one node. Counting writes nothing to the
 // log. So a client that uses all nodes of a cluster gets the rate from each of them.
+//
+// The API of this package is stable.
 package rate
 
 import (

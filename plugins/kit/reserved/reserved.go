@@ -1,7 +1,7 @@
 // Package reserved has the rule for names that carry rights. Rights are given to a name, such as
 // that of an account or a group, and a later object of that name has them all. So a name is reserved
 // if the settings give rights to it or to something below it, or if such an object was deleted.
-// docs/adr/0040-names-and-origins.md has the reasons.
+// docs/adr/0040-names-and-origins.md has the reasons. Its API is stable.
 package reserved
 
 import (

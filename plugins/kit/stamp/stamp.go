@@ -2,7 +2,7 @@
 // notes the security stamp of its user when it is made, and only works while the user has the same
 // one. The stamp changes with the password, and when an operator ends the user's sessions or locks
 // the user out. So nothing has to be found and deleted for that, and it holds on every node at
-// once.
+// once. Its API is stable.
 package stamp
 
 import (

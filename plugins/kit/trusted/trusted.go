@@ -1,4 +1,6 @@
 // Package trusted compares a URL that a client sent with the patterns that the operator trusts.
+//
+// The API of this package is stable.
 package trusted
 
 import (

@@ -1,5 +1,5 @@
 // Package mailtest runs Mailpit, a real and strict SMTP server, for the tests of packages two folders
-// below the root.
+// below the root. Its API is stable.
 package mailtest
 
 import (
