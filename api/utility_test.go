@@ -101,7 +101,7 @@ func TestClusterStatusIsGuarded(t *testing.T) {
 			Header: []protocol.HeaderField{protocol.Field(protocol.StalenessHeader, "1200")}}
 	}
 	if a := s.send(t, "GET", prefix+ClusterPath, allowed, ""); a.StatusCode != http.StatusOK || a.Header.Get(protocol.StalenessHeader) != "1200" {
-		t.Errorf("who may steer the cluster does not see it, or how old the state is: %d %v", a.StatusCode, a.Header)
+		t.Errorf("who may manage the cluster does not see it, or how old the state is: %d %v", a.StatusCode, a.Header)
 	}
 	s = start(t, nil)
 	stranger(s, allowed) // without the setting, nobody is allowed

@@ -28,7 +28,7 @@ func TestCopyDoesNotStartBesideItsOrigin(t *testing.T) {
 		return n, n.Start()
 	}
 	n, err := restored(c.GossipAddr)
-	if !errors.Is(err, membership.ErrOriginLives) {
+	if !errors.Is(err, membership.ErrOriginAlive) {
 		t.Errorf("started beside its origin: %v", err)
 	}
 	if err := n.store.Close(); err != nil {

@@ -83,9 +83,9 @@ func (n *Node) archiver() string {
 	return n.name
 }
 
-// askArchivist asks the node that makes the archives. Errors are errNoArchive, errNotNow, and those
+// askArchiver asks the node that makes the archives. Errors are errNoArchive, errNotNow, and those
 // of cluster.Node.Ask.
-func (n *Node) askArchivist(ctx context.Context, q backupRPC) (*BackupReport, string, error) {
+func (n *Node) askArchiver(ctx context.Context, q backupRPC) (*BackupReport, string, error) {
 	name := n.archiver()
 	request, err := json.Marshal(q)
 	if err != nil {
@@ -137,7 +137,7 @@ func (n *Node) answerBackups(ctx context.Context, request []byte) ([]byte, error
 }
 
 func (n *Node) backupsView(ctx context.Context, _ *plugins.RouteRequest) (any, error) {
-	report, _, err := n.askArchivist(ctx, backupRPC{Do: askReport})
+	report, _, err := n.askArchiver(ctx, backupRPC{Do: askReport})
 	return report, err
 }
 
@@ -156,7 +156,7 @@ func (n *Node) commandArchiver(ctx context.Context, r *plugins.RouteRequest, q b
 	if _, ok := backup.MadeAt(q.Name); q.Name != "" && !ok { // it could be a path
 		return nil, errNoArchive
 	}
-	_, node, err := n.askArchivist(ctx, q)
+	_, node, err := n.askArchiver(ctx, q)
 	n.logCommand(r, q.Do+" backup", q.Name, "begun by "+node, err)
 	return map[string]string{"node": node}, err
 }

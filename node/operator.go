@@ -18,7 +18,8 @@ import (
 var openAPI string
 
 // operatorRoutes returns the endpoints with which the users in quinto.cluster_principals, and whoever
-// signs in with `quinto admin`, steer the cluster and its backups. They do the same as the commands, and any node takes them.
+// signs in with `quinto admin`, manage the cluster and its backups. They do the same as the
+// commands, and any node takes them.
 func (n *Node) operatorRoutes() []plugins.Route {
 	all := []plugins.Route{
 		n.operatorRoute(http.MethodGet, "/__cluster__/members", "cluster_members", http.StatusOK, n.membersView),

@@ -92,7 +92,7 @@ func until(t *testing.T, what string, f func() bool) {
 	}
 }
 
-// Only the users in quinto.cluster_principals steer the cluster, and no page of another site does
+// Only the users in quinto.cluster_principals manage the cluster, and no page of another site does
 // it in their name.
 func TestCommandsAreGuarded(t *testing.T) {
 	var log lines
@@ -132,7 +132,7 @@ func TestCommandsAreGuarded(t *testing.T) {
 }
 
 // The endpoints do what the command line does, from any node.
-func TestCommandsSteerTheCluster(t *testing.T) {
+func TestCommandsManageTheCluster(t *testing.T) {
 	var log lines
 	nodes := operated(t, 3, &log)
 	ask(t, nodes[0], 201, "PUT", "/accounts/op", `{"data": {"password": "secret"}}`, nil, "Authorization", "")

@@ -30,7 +30,7 @@ func (p *stepPlugin) Provision(_ context.Context, s Settings) error {
 func (p *stepPlugin) Close() error       { return p.step("close") }
 func (p *stepPlugin) Observe(*fsm.Event) {}
 
-func TestLifeOfAPlugin(t *testing.T) {
+func TestPluginLifecycle(t *testing.T) {
 	cases := map[string]struct {
 		fail string
 		want []string

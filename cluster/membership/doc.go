@@ -15,9 +15,9 @@ var (
 	// ErrNameTaken means that the cluster knows this name with another data directory. A node that
 	// lost its disk has forgotten its votes, so it must come back under a new name.
 	ErrNameTaken = errors.New("node name is taken by another data directory")
-	// ErrOriginLives means that the cluster from which this one was restored is still running, and
+	// ErrOriginAlive means that the cluster from which this one was restored is still running, and
 	// that both have the same settings.
-	ErrOriginLives = errors.New("the cluster that this one was restored from is alive")
+	ErrOriginAlive = errors.New("the cluster that this one was restored from is alive")
 	// ErrQuorum means that the change would leave the cluster without a majority of running nodes.
 	ErrQuorum = errors.New("no living majority would be left")
 	// ErrNoMember means that the cluster has no member with that name.

@@ -230,7 +230,7 @@ func (m *Manager) CheckOrigin() error {
 	for _, p := range m.gossip.Peers() {
 		if p.Cluster == d.Origin {
 			return fmt.Errorf("cluster: %w: %s, at %s, is a member of it. To run a copy beside it, give all nodes of the copy settings of their own: "+
-				"quinto.cluster_label, quinto.join, quinto.backup_to and event_listeners", ErrOriginLives, p.Name, p.Addr)
+				"quinto.cluster_label, quinto.join, quinto.backup_to and event_listeners", ErrOriginAlive, p.Name, p.Addr)
 		}
 	}
 	return m.ident.Update(func(d *IdentityData) { d.Origin = "" })

@@ -41,7 +41,7 @@ async function signUp(world, cluster, name) {
 
 const gives = async (tab, action, want) => assert.deepEqual(await tab.evaluate(action), want);
 
-async function lifeOfAnAccount(world) {
+async function accountLifecycle(world) {
   const cluster = await world.cluster(settings);
   const tab = await signUp(world, cluster, "ann");
   const other = await open(world, cluster.urls, tab.context());
@@ -196,7 +196,7 @@ async function openID(world) {
 }
 
 export default [
-  ["an account from sign-up to deletion, with an API key", lifeOfAnAccount],
+  ["an account from sign-up to deletion, with an API key", accountLifecycle],
   ["edits wait for their own user while another uses the device", twoUsersOfADevice],
   ["sharing by name, link and group, and a file", sharing],
   ["a passkey signs in, until it is removed", passkey, NO_AUTHENTICATOR],

@@ -46,7 +46,7 @@ export const orderSchema = {
 export class Server {
   /**
    * @param {{ini?: string, port?: number, flags?: string[], operators?: string, validates?: boolean}} [settings] ini: other policies than
-   *   accounts; operators: who may steer the cluster
+   *   accounts; operators: who may manage the cluster
    */
   static async start(quinto, { ini: more = accounts, port, flags = [], operators = "system.Authenticated", validates = true } = {}) {
     const server = new Server();

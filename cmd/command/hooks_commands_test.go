@@ -73,7 +73,7 @@ func TestHooksAreControlledOverHTTP(t *testing.T) {
 	}
 	shown := func() string { _, body := send(t, "GET", p.url+"__hooks__/hook", ""); return body }
 	until("registration", func() bool { return strings.Contains(shown(), `"delivering"`) })
-	steer := func(do, body string, want int, says string) {
+	operate := func(do, body string, want int, says string) {
 		t.Helper()
 		if code, answer := send(t, "POST", p.url+"__hooks__/"+do, body); code != want || !strings.Contains(answer, says) {
 			t.Errorf("%s %s: %d %s, want %d %s", do, body, code, answer, want, says)
@@ -81,24 +81,24 @@ func TestHooksAreControlledOverHTTP(t *testing.T) {
 	}
 	send(t, "PUT", p.url+"buckets/b", "")
 	until("a delivery", func() bool { return hooked.Load() == 1 })
-	steer("hook/pause", `{"reason": "works"}`, 202, `"works"`)
+	operate("hook/pause", `{"reason": "works"}`, 202, `"works"`)
 	until("the pause", func() bool { return strings.Contains(shown(), `"paused"`) && strings.Contains(shown(), "works") })
 	send(t, "PUT", p.url+"buckets/c", "")
-	steer("hook/resume", "{}", 202, `"resume"`)
+	operate("hook/resume", "{}", 202, `"resume"`)
 	until("the next delivery", func() bool { return hooked.Load() == 2 })
-	steer("hook/replay", `{"from": 1}`, 202, `"revision":1`)
+	operate("hook/replay", `{"from": 1}`, 202, `"revision":1`)
 	until("the replay", func() bool { return hooked.Load() == 4 })
-	steer("hook/test", "{}", 200, `{"taken":true}`)
+	operate("hook/test", "{}", 200, `{"taken":true}`)
 	status.Store(500)
-	steer("hook/test", "{}", 200, `receiver answered 500`)
+	operate("hook/test", "{}", 200, `receiver answered 500`)
 	if hooked.Load() != 6 {
 		t.Errorf("%d calls for two tests", hooked.Load()-4)
 	}
-	steer("gate/test", "{}", 200, `{"taken":true}`)
+	operate("gate/test", "{}", 200, `{"taken":true}`)
 	status.Store(0)
-	steer("hook/test", "{}", 200, `{"taken":false,"error":"no answer within 8s"}`)
+	operate("hook/test", "{}", 200, `{"taken":false,"error":"no answer within 8s"}`)
 	status.Store(204)
-	steer("hook/pause", "{}", 202, `paused by basicauth:`)
+	operate("hook/pause", "{}", 202, `paused by basicauth:`)
 	for _, foreign := range []string{"text/plain", "application/x-www-form-urlencoded", ""} { // content types that any web page can send
 		r, err := http.NewRequest(http.MethodPost, p.url+"__hooks__/hook/resume", strings.NewReader("{}"))
 		if err != nil {
@@ -123,7 +123,7 @@ func TestHooksAreControlledOverHTTP(t *testing.T) {
 		{"hook/redeliver", `{"revision": 3}`, 404}, {"hook/forget", "{}", 409}, {"hook/resume", `{"reason": "x"}`, 400}, {"hook/pause", `[]`, 400}, {"hook/pause", `{}{}`, 400},
 		{"hook/pause", `{"reson": "x"}`, 400}, {"hook/pause", `{"reason": "` + strings.Repeat("x", 501) + `"}`, 400},
 	} {
-		steer(bad.do, bad.body, bad.want, `"message"`)
+		operate(bad.do, bad.body, bad.want, `"message"`)
 	}
 	for query, want := range map[string]string{
 		"hook/replay?from=1": `200 {"from":1,`, "hook/replay?since=0": `"changes":2,"partitions":2}`, "hook/replay?since=99999999999999": `"changes":0`,
