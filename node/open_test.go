@@ -1,10 +1,14 @@
 package node_test
 
 import (
+	"crypto/x509"
+	"encoding/pem"
 	"errors"
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -89,5 +93,20 @@ func TestClientIsItsUserWithAllRules(t *testing.T) {
 	}
 	if got := fetch(n.Client(admin), "GET", n.URL()+"sessions", ""); strings.Count(got, `"id"`) != 1 {
 		t.Errorf("the clients of a user do not share a session: %s", got)
+	}
+}
+
+func TestClientOfANodeWithTLS(t *testing.T) {
+	s := httptest.NewTLSServer(nil) // for its certificate
+	defer s.Close()
+	key, err := x509.MarshalPKCS8PrivateKey(s.TLS.Certificates[0].PrivateKey)
+	file := filepath.Join(t.TempDir(), "both.pem")
+	both := append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw}), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key})...)
+	if err := errors.Join(err, os.WriteFile(file, both, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	n := nodetest.Start(t, nodetest.Setting("quinto.http_tls_cert", file), nodetest.Setting("quinto.http_tls_key", file)).Nodes[0]
+	if got := fetch(n.Client("basicauth:ann"), "PUT", n.URL()+"buckets/b", "{}"); !strings.HasPrefix(n.URL(), "https:") || !strings.HasPrefix(got, "201") {
+		t.Errorf("%s: %s", n.URL(), got)
 	}
 }
