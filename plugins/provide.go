@@ -2,6 +2,7 @@ package plugins
 
 import (
 	"context"
+	"encoding/json"
 
 	"quinto/fsm"
 )
@@ -253,6 +254,13 @@ type RouteResponse struct {
 	// Err, if not nil, replaces the answer: ErrDenied, an *Error, or any other error, which
 	// becomes a 500.
 	Err error
+}
+
+// Data returns an answer with the body {"data": data}, which no cache may store. If data has no
+// JSON form, Err says so.
+func Data(status int, data any) RouteResponse {
+	body, err := json.Marshal(map[string]any{"data": data})
+	return RouteResponse{Status: status, Header: map[string]string{"Cache-Control": "no-store"}, Body: body, Err: err}
 }
 
 // RoutePlan is the result of a Route's Plan. Without Ops, nothing is written.

@@ -53,11 +53,6 @@ type shown struct {
 	Refused  map[fsm.Path]string `json:"refused,omitempty"` // why a PUT has left lists out
 }
 
-func answer(data any) plugins.RouteResponse {
-	body, err := json.Marshal(map[string]any{"data": data})
-	return plugins.RouteResponse{Status: http.StatusOK, Header: map[string]string{"Cache-Control": "no-store"}, Body: body, Err: err}
-}
-
 func invalid(name, why string) error {
 	return &plugins.Error{Status: http.StatusBadRequest, Location: "body", Name: name, Message: why}
 }
@@ -97,7 +92,7 @@ func (p *Push) subscribe(_ context.Context, r *plugins.RouteRequest) (*plugins.R
 	if len(ops) > 0 || !reflect.DeepEqual(&old, s) {
 		ops = append(ops, row)
 	}
-	return &plugins.RoutePlan{Ops: ops, Response: answer(shown{at.ID(), s.Endpoint, s.Lists, refused})}, err
+	return &plugins.RoutePlan{Ops: ops, Response: plugins.Data(http.StatusOK, shown{at.ID(), s.Endpoint, s.Lists, refused})}, err
 }
 
 // readSubscription returns what a PUT asks for, or its refusal.
@@ -246,7 +241,7 @@ func (p *Push) list(_ context.Context, r *plugins.RouteRequest) *plugins.RouteRe
 	if err != nil {
 		return &plugins.RouteResponse{Err: err}
 	}
-	out := answer(all)
+	out := plugins.Data(http.StatusOK, all)
 	return &out
 }
 
@@ -262,5 +257,5 @@ func unsubscribe(_ context.Context, r *plugins.RouteRequest) (*plugins.RoutePlan
 	if !found {
 		return nil, errMissing
 	}
-	return &plugins.RoutePlan{Ops: s.end(at), Response: answer(map[string]any{"id": at.ID(), "deleted": true})}, nil
+	return &plugins.RoutePlan{Ops: s.end(at), Response: plugins.Data(http.StatusOK, map[string]any{"id": at.ID(), "deleted": true})}, nil
 }

@@ -75,8 +75,8 @@ func (p *Passkeys) begin(_ context.Context, r *plugins.RouteRequest) (*plugins.R
 		return nil, err
 	}
 	text, err := json.Marshal(c)
-	out, failed := answer(http.StatusOK, map[string]any{"options": options, "state": base64.RawURLEncoding.EncodeToString(append(p.sign(text), text...))})
-	return &plugins.RoutePlan{Response: out}, errors.Join(err, failed)
+	out := plugins.Data(http.StatusOK, map[string]any{"options": options, "state": base64.RawURLEncoding.EncodeToString(append(p.sign(text), text...))})
+	return &plugins.RoutePlan{Response: out}, err
 }
 
 // mayRegister returns the passkeys of the sender, if he may add one in a ceremony that began then.
@@ -176,9 +176,9 @@ func (p *Passkeys) register(r *plugins.RouteRequest, c *ceremony, sent *proof) (
 		notice, failed := to.NewPasskey(r)
 		ops, err = append(ops, notice...), errors.Join(err, failed)
 	}
-	out, failed := answer(http.StatusCreated, k.shown())
+	out := plugins.Data(http.StatusCreated, k.shown())
 	return &plugins.RoutePlan{Ops: ops, Response: out,
-		Audit: plugins.Audit{Action: "passkey.create", Object: PasskeysPath + "/" + k.at().ID()}}, errors.Join(err, failed)
+		Audit: plugins.Audit{Action: "passkey.create", Object: PasskeysPath + "/" + k.at().ID()}}, err
 }
 
 // errWrongPasskey is the same whatever was wrong, so that it does not tell who has an account.

@@ -62,8 +62,8 @@ func (s *Sessions) showTOTP(_ context.Context, r *plugins.RouteRequest) *plugins
 	if f != nil {
 		shown = totpShown{Enabled: true, Left: len(f.Recovery)}
 	}
-	out, failed := answer(http.StatusOK, shown)
-	out.Err = errors.Join(err, failed)
+	out := plugins.Data(http.StatusOK, shown)
+	out.Err = errors.Join(err, out.Err)
 	return &out
 }
 
@@ -134,9 +134,8 @@ func qrCode(key *otp.Key) (string, error) {
 
 // withSecret returns a plan whose answer has a secret. Only stored goes into the log.
 func withSecret(action string, status int, stored, secret any, ops ...fsm.Op) (*plugins.RoutePlan, error) {
-	plain, err := answer(status, stored)
-	whole, failed := answer(status, secret)
-	return &plugins.RoutePlan{Ops: ops, Response: plain, Unstored: &whole, Audit: plugins.Audit{Action: action}}, errors.Join(err, failed)
+	plain, whole := plugins.Data(status, stored), plugins.Data(status, secret)
+	return &plugins.RoutePlan{Ops: ops, Response: plain, Unstored: &whole, Audit: plugins.Audit{Action: action}}, whole.Err
 }
 
 // confirm makes the pending authenticator the user's second factor. A session may do that: only
@@ -241,6 +240,6 @@ func (s *Sessions) removeTOTP(_ context.Context, r *plugins.RouteRequest) (*plug
 	}
 	ops, err := stamp.DropSecondFactor(r.UserID, r.View)
 	notice, unsent := s.announceTOTP(r)
-	out, failed := answer(http.StatusOK, totpShown{})
-	return &plugins.RoutePlan{Ops: append(ops, notice...), Response: out, Audit: plugins.Audit{Action: "totp.delete"}}, errors.Join(err, unsent, failed)
+	out := plugins.Data(http.StatusOK, totpShown{})
+	return &plugins.RoutePlan{Ops: append(ops, notice...), Response: out, Audit: plugins.Audit{Action: "totp.delete"}}, errors.Join(err, unsent)
 }

@@ -155,8 +155,8 @@ func (s *Sessions) listLocks(_ context.Context, r *plugins.RouteRequest) *plugin
 		return &plugins.RouteResponse{Err: plugins.ErrDenied}
 	}
 	all, err := Lockouts(r.View)
-	out, failed := answer(http.StatusOK, all)
-	out.Err = errors.Join(err, failed)
+	out := plugins.Data(http.StatusOK, all)
+	out.Err = errors.Join(err, out.Err)
 	return &out
 }
 
@@ -183,8 +183,8 @@ func (s *Sessions) revoke(r *plugins.RouteRequest, user string, lock bool) (*plu
 	if lock {
 		line.Action = "user.lock"
 	}
-	out, err := answer(http.StatusOK, ended)
-	return &plugins.RoutePlan{Ops: ops, Response: out, Audit: line}, err
+	out := plugins.Data(http.StatusOK, ended)
+	return &plugins.RoutePlan{Ops: ops, Response: out, Audit: line}, nil
 }
 
 func (s *Sessions) unlock(_ context.Context, r *plugins.RouteRequest) (*plugins.RoutePlan, error) {
@@ -195,6 +195,6 @@ func (s *Sessions) unlock(_ context.Context, r *plugins.RouteRequest) (*plugins.
 	if err != nil {
 		return nil, err
 	}
-	out, err := answer(http.StatusOK, map[string]string{"user": r.Params["user"]})
-	return &plugins.RoutePlan{Ops: ops, Response: out, Audit: plugins.Audit{Action: "user.unlock", Object: r.Params["user"]}}, err
+	out := plugins.Data(http.StatusOK, map[string]string{"user": r.Params["user"]})
+	return &plugins.RoutePlan{Ops: ops, Response: out, Audit: plugins.Audit{Action: "user.unlock", Object: r.Params["user"]}}, nil
 }

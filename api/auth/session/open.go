@@ -189,9 +189,8 @@ func (s *Sessions) begin(r *plugins.RouteRequest, user string, w *wish, ops ...f
 		User  string        `json:"user"`
 		Until fsm.Timestamp `json:"until"`
 	}
-	stored, err := answer(http.StatusCreated, created{one.at.ID(), "", user, one.Until})
-	secret, failed := answer(http.StatusCreated, created{one.at.ID(), token, user, one.Until})
-	return &plugins.RoutePlan{Ops: ops, Response: stored, Unstored: &secret, Audit: one.audit("create")}, errors.Join(err, failed)
+	stored, secret := plugins.Data(http.StatusCreated, created{one.at.ID(), "", user, one.Until}), plugins.Data(http.StatusCreated, created{one.at.ID(), token, user, one.Until})
+	return &plugins.RoutePlan{Ops: ops, Response: stored, Unstored: &secret, Audit: one.audit("create")}, secret.Err
 }
 
 // audit describes the beginning or the end of a session for the audit log.

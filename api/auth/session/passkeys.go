@@ -167,8 +167,8 @@ func (p *Passkeys) list(_ context.Context, r *plugins.RouteRequest) *plugins.Rou
 	for _, k := range ring.keys {
 		data = append(data, k.shown())
 	}
-	out, failed := answer(http.StatusOK, data)
-	out.Err = errors.Join(err, failed)
+	out := plugins.Data(http.StatusOK, data)
+	out.Err = errors.Join(err, out.Err)
 	return &out
 }
 
@@ -179,8 +179,8 @@ func (p *Passkeys) delete(_ context.Context, r *plugins.RouteRequest) (*plugins.
 	}
 	for _, k := range ring.keys {
 		if at := k.at(); at.ID() == r.Params["id"] {
-			out, err := answer(http.StatusOK, map[string]string{"id": at.ID()})
-			return &plugins.RoutePlan{Ops: []fsm.Op{passkeys.Delete(at)}, Response: out}, err
+			out := plugins.Data(http.StatusOK, map[string]string{"id": at.ID()})
+			return &plugins.RoutePlan{Ops: []fsm.Op{passkeys.Delete(at)}, Response: out}, nil
 		}
 	}
 	return nil, &plugins.Error{Status: http.StatusNotFound, Message: "You have no such passkey."}

@@ -3,7 +3,6 @@ package session
 import (
 	"context"
 	_ "embed"
-	"encoding/json"
 	"errors"
 	"net/http"
 	"net/url"
@@ -56,14 +55,6 @@ func (s *Sessions) Routes() []plugins.Route {
 	}, slices.Concat(s.lockRoutes(), s.totpRoutes())...)
 }
 
-// private is in all answers: they are for nobody else.
-var private = map[string]string{"Cache-Control": "no-store"}
-
-func answer(status int, data any) (plugins.RouteResponse, error) {
-	body, err := json.Marshal(map[string]any{"data": data})
-	return plugins.RouteResponse{Status: status, Header: private, Body: body}, err
-}
-
 // of returns the rows of a user, the one that was not renewed for longest first.
 func of(user string, r fsm.Reader) (all []*row, err error) {
 	err = r.Scan(tokens.Of(user), fsm.ScanOptions{}, func(o *fsm.Object) bool {
@@ -99,8 +90,7 @@ func (s *Sessions) list(_ context.Context, r *plugins.RouteRequest) *plugins.Rou
 			data = append(data, one.shown(at, r.Now))
 		}
 	}
-	out, err := answer(http.StatusOK, data)
-	out.Err = err
+	out := plugins.Data(http.StatusOK, data)
 	return &out
 }
 
@@ -139,8 +129,8 @@ func (s *Sessions) renew(_ context.Context, r *plugins.RouteRequest) (*plugins.R
 	}
 	s.extend(one, r.Now)
 	ops, err := store(r, one)
-	out, failed := answer(http.StatusOK, one.shown(one.at, r.Now))
-	return &plugins.RoutePlan{Ops: ops, Response: out, Audit: plugins.Audit{Skip: true}}, errors.Join(err, failed)
+	out := plugins.Data(http.StatusOK, one.shown(one.at, r.Now))
+	return &plugins.RoutePlan{Ops: ops, Response: out, Audit: plugins.Audit{Skip: true}}, err
 }
 
 // end ends one session.
@@ -151,8 +141,8 @@ func (s *Sessions) end(_ context.Context, r *plugins.RouteRequest) (*plugins.Rou
 	}
 	ended := one.audit("delete")
 	ended.Routine = ended.Routine && r.Params["id"] == current
-	out, err := answer(http.StatusOK, map[string]string{"id": one.at.ID()})
-	return &plugins.RoutePlan{Ops: remove(one), Response: out, Audit: ended}, err
+	out := plugins.Data(http.StatusOK, map[string]string{"id": one.at.ID()})
+	return &plugins.RoutePlan{Ops: remove(one), Response: out, Audit: ended}, nil
 }
 
 // endOthers ends all sessions of the user, except the one that asks. API keys stay. With the parameter
@@ -174,6 +164,6 @@ func (s *Sessions) endOthers(_ context.Context, r *plugins.RouteRequest) (*plugi
 	for _, one := range all {
 		ids = append(ids, one.at.ID())
 	}
-	out, unmade := answer(http.StatusOK, ids)
-	return &plugins.RoutePlan{Ops: remove(all...), Response: out}, errors.Join(err, failed, unmade)
+	out := plugins.Data(http.StatusOK, ids)
+	return &plugins.RoutePlan{Ops: remove(all...), Response: out}, errors.Join(err, failed)
 }

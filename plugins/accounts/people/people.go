@@ -6,7 +6,6 @@ package people
 import (
 	"context"
 	_ "embed"
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"slices"
@@ -105,8 +104,7 @@ func (h handler) read(ctx context.Context, r *plugins.RouteRequest) *plugins.Rou
 
 // answer returns an answer that is only for the sender.
 func answer(status int, data any, ops ...fsm.Op) *plugins.RoutePlan {
-	body, err := json.Marshal(map[string]any{"data": data})
-	return &plugins.RoutePlan{Ops: ops, Response: plugins.RouteResponse{Status: status, Header: map[string]string{"Cache-Control": "no-store"}, Body: body, Err: err}}
+	return &plugins.RoutePlan{Ops: ops, Response: plugins.Data(status, data)}
 }
 
 // readBody returns the body. Any web page can make a browser send text, so it has to be JSON.
