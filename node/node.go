@@ -68,7 +68,7 @@ type Node struct {
 	listener   net.Listener
 	store      *store.Store
 	state      *fsm.FSM
-	indexes    *index.Keeper
+	indexes    *index.Manager
 	cluster    *cluster.Node
 	files      *files.Store // nil without attachments
 	plugins    *plugins.Set

@@ -306,7 +306,7 @@ func show(ctx context.Context, w *watch.Watch, item *watch.Change) ([]byte, erro
 	case err != nil || !w.Covers(item.Event.Path):
 		return nil, err
 	}
-	verdict, err := w.Judge(ctx, item)
+	verdict, err := w.Evaluate(ctx, item)
 	switch {
 	case err != nil:
 		return nil, err

@@ -161,7 +161,7 @@ func (d *delivery) sendTo(set map[*Stream]struct{}) {
 
 // send sends the change to a stream if its user may see it.
 func (d *delivery) send(st *Stream) {
-	verdict, err := st.watch.Judge(d.hub.base, d.Change)
+	verdict, err := st.watch.Evaluate(d.hub.base, d.Change)
 	lost := false
 	if err == nil && verdict == watch.Ignore {
 		if lost, err = st.watch.Loses(d.hub.base, d.Change); err == nil && !lost {

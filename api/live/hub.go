@@ -62,7 +62,7 @@ type Service interface {
 	Watch(ctx context.Context, r *protocol.Request, owner string, since fsm.Revision) (*watch.Watch, *fsm.View, *protocol.Response)
 	// Confirm returns nil once this node has all writes that were acknowledged before the call.
 	Confirm(ctx context.Context) error
-	// Change returns the change of an event, for Watch.Judge.
+	// Change returns the change of an event, for Watch.Evaluate.
 	Change(v *fsm.View, e *fsm.Event) *watch.Change
 	// Watches reports whether the changes of what a path shows can be followed.
 	Watches(path string) bool

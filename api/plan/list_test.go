@@ -139,7 +139,7 @@ func TestStreamsSearch(t *testing.T) {
 	var got []any
 	v.Events(from, func(e *fsm.Event) bool {
 		if e.Path.List() == records {
-			verdict, _ := w.Judge(ctx, c.Service.Change(v, e))
+			verdict, _ := w.Evaluate(ctx, c.Service.Change(v, e))
 			got = append(got, verdict)
 		} else {
 			redefines, _ := w.Redefines(c.Service.Change(v, e))

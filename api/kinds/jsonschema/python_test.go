@@ -58,7 +58,7 @@ func (c *pythonCase) check(t *testing.T) {
 	if want := c.Definition; err != nil || want == nil && definition != "" || want != nil && definition != shorten(*want) {
 		t.Errorf("definition of %s: %q %v, Python says %v", schema, definition, err, show(want))
 	}
-	outcome, field, message := judge(schema, data)
+	outcome, field, message := evaluate(schema, data)
 	switch {
 	case c.Outcome == "crash":
 	case outcome != c.Outcome, c.Message != "" && message != shorten(c.Message), string(c.Field) != "null" && string(c.Field) != "" && !canon.Equal(field, compact(c.Field)):
@@ -66,7 +66,7 @@ func (c *pythonCase) check(t *testing.T) {
 	}
 }
 
-func judge(schema, data canon.Value) (outcome string, field canon.Value, message string) {
+func evaluate(schema, data canon.Value) (outcome string, field canon.Value, message string) {
 	s, err := Compile(schema)
 	if err != nil {
 		return "refused", nil, ""

@@ -155,19 +155,19 @@ func join(base, ref string) string {
 // the newest first.
 type place struct {
 	base  string
-	via   *passage
+	via   *dynamicScope
 	draft *draft
 }
 
-type passage struct {
+type dynamicScope struct {
 	uri  string
-	next *passage
+	next *dynamicScope
 }
 
 // to returns the place after a reference into the resource uri.
 func (at place) to(uri string) place {
 	if at.base != "" && (at.via == nil || uri != at.base) {
-		at.via = &passage{at.base, at.via}
+		at.via = &dynamicScope{at.base, at.via}
 	}
 	at.base = uri
 	return at

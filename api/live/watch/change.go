@@ -20,7 +20,7 @@ import (
 // Change is one change in the log. It reads objects once, for all watches. It is for one goroutine.
 type Change struct {
 	Event *fsm.Event
-	// Hurried says that others wait. Regrants and Judge then return ErrHurried for long work.
+	// Hurried says that others wait. Regrants and Evaluate then return ErrHurried for long work.
 	Hurried bool
 
 	view    *fsm.View
@@ -158,9 +158,9 @@ const (
 	Reset                  // the client has to start over: the user could not see the object then, or cannot now
 )
 
-// Judge returns what a change in the scope means for the watch. Only users who could read the
+// Evaluate returns what a change in the scope means for the watch. Only users who could read the
 // object at the time of the change, and can read it now, see the change.
-func (w *Watch) Judge(ctx context.Context, c *Change) (Verdict, error) {
+func (w *Watch) Evaluate(ctx context.Context, c *Change) (Verdict, error) {
 	before, after := c.Event.OldRevision != 0, c.stores()
 	var err error
 	if w.Narrow() {

@@ -11,7 +11,7 @@ import (
 // worker works in the background, in short steps. It holds neither a view nor a lock between two
 // of them, so anything can happen there.
 type worker struct {
-	*Keeper
+	*Manager
 	role int
 	// rest is called after each step. idle says that nobody writes. An error ends the work.
 	rest func() (idle bool, err error)

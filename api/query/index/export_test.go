@@ -14,23 +14,23 @@ import (
 )
 
 // Shrink makes the thresholds so small that some dozen records reach them.
-func (k *Keeper) Shrink(r *rand.Rand) {
+func (k *Manager) Shrink(r *rand.Rand) {
 	k.sizes = sizes{step: 2 + r.IntN(30), work: 1 << r.IntN(13), pending: 1 << r.IntN(7), history: 3, segment: 100 + r.IntN(900), tail: 1 + r.IntN(3),
 		marks: 1 + r.IntN(8), merged: 1 + r.IntN(8), glance: 1 << r.IntN(8), collected: 4 << r.IntN(8), run: 1 + r.IntN(4)}
 }
 
-// Workers lets a test say when the workers of a Keeper take a step.
+// Workers lets a test say when the workers of a Manager take a step.
 type Workers struct {
 	next [workers]func() (bool, bool)
 	stop [workers]func()
 	Err  error
 }
 
-func (k *Keeper) Workers() *Workers {
+func (k *Manager) Workers() *Workers {
 	all := &Workers{}
 	for role := range workers {
 		all.next[role], all.stop[role] = iter.Pull(func(yield func(busy bool) bool) {
-			w := &worker{Keeper: k, role: role, rest: func() (bool, error) {
+			w := &worker{Manager: k, role: role, rest: func() (bool, error) {
 				if !yield(true) {
 					return false, context.Canceled
 				}
@@ -63,8 +63,8 @@ func (w *Workers) Stop() {
 	}
 }
 
-func (k *Keeper) CheckSome(seed uint64) error {
-	return (&worker{Keeper: k, rest: func() (bool, error) { return true, nil }}).checkSome(seed)
+func (k *Manager) CheckSome(seed uint64) error {
+	return (&worker{Manager: k, rest: func() (bool, error) { return true, nil }}).checkSome(seed)
 }
 
 // CheckAll checks all records, and that each row belongs to an index or a segment that is known.

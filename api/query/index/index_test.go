@@ -163,7 +163,7 @@ func (n *node) rows() (all [][2][]byte) {
 func TestAFaultIsFoundAndMended(t *testing.T) {
 	for _, c := range []struct {
 		name, index string
-		harm        func(b fsm.Batch, rows [][2][]byte) error
+		corrupt     func(b fsm.Batch, rows [][2][]byte) error
 	}{
 		{"a row is missing", `{"fields":["shop"]}`, func(b fsm.Batch, r [][2][]byte) error { return b.Delete(r[0][0]) }},
 		{"a row is left", `{"fields":["shop"]}`, func(b fsm.Batch, r [][2][]byte) error { return b.Set(append(r[0][0], 'x'), r[0][1]) }},
@@ -173,12 +173,12 @@ func TestAFaultIsFoundAndMended(t *testing.T) {
 		n := newShop(t, `{"x":`+c.index+`}`, 1)
 		n.settle()
 		rows := n.rows()
-		n.must(n.state.Derive(func(_ *fsm.View, b fsm.Batch) error { return c.harm(b, rows) }))
+		n.must(n.state.Derive(func(_ *fsm.View, b fsm.Batch) error { return c.corrupt(b, rows) }))
 		for seed := range uint64(2) {
-			n.must(n.keeper.CheckSome(seed))
+			n.must(n.manager.CheckSome(seed))
 			n.settle()
 		}
-		if faults := n.keeper.Stats().Faults; faults != 1 || len(n.rows()) != len(rows) {
+		if faults := n.manager.Stats().Faults; faults != 1 || len(n.rows()) != len(rows) {
 			t.Errorf("%s: %d faults and %d rows, want 1 and %d", c.name, faults, len(n.rows()), len(rows))
 		}
 	}
@@ -200,7 +200,7 @@ func TestAnIndexCannotHoldUpApply(t *testing.T) {
 	n.want(200, `"state":"building"`, "alice", "GET "+main+"/indexes", "")
 	n.settle()
 	n.wantCost("GET "+records+"?contains_tags=101", "index=tag", 1)
-	if got := n.keeper.Stats().Overloads; got != 1 {
+	if got := n.manager.Stats().Overloads; got != 1 {
 		t.Errorf("%d overloads", got)
 	}
 }
@@ -218,9 +218,9 @@ func TestManyOrdinaryRecordsCannotHoldUpApply(t *testing.T) {
 			n.catchUp()
 		}
 	}
-	before := n.keeper.Stats().Overloads
+	before := n.manager.Stats().Overloads
 	n.want(200, "", "alice", "DELETE "+records+"?not_id=r0", "")
-	if got := n.keeper.Stats().Overloads; before != 0 || got != 1 {
+	if got := n.manager.Stats().Overloads; before != 0 || got != 1 {
 		t.Errorf("%d overloads before the DELETE, and %d after it", before, got)
 	}
 	n.settle()
@@ -243,7 +243,7 @@ func TestIndexesCatchUpWithALargeRecord(t *testing.T) {
 		}
 		n.settle()
 	}
-	if built := n.keeper.Stats(); built.Overloads != 1 || built.Built != 100 || len(n.rows()) != rows+1 {
+	if built := n.manager.Stats(); built.Overloads != 1 || built.Built != 100 || len(n.rows()) != rows+1 {
 		t.Errorf("%+v, and %d rows after %d", built, len(n.rows()), rows)
 	}
 	n.want(200, "", "alice", "PUT "+main, declaring(`{"new":{"fields":["shop"]}}`))
@@ -261,8 +261,8 @@ func TestOneBudgetForAllListsOfATransaction(t *testing.T) {
 	}
 	n.settle()
 	n.append(ops...)
-	if n.catchUp(); n.keeper.Stats().Overloads != 9 {
-		t.Errorf("%d of 12 lists are behind", n.keeper.Stats().Overloads)
+	if n.catchUp(); n.manager.Stats().Overloads != 9 {
+		t.Errorf("%d of 12 lists are behind", n.manager.Stats().Overloads)
 	}
 }
 
@@ -351,10 +351,10 @@ func TestTextIndexDoesNotGrowWithUpdates(t *testing.T) {
 func TestNothingIsBuiltOnAFullDisk(t *testing.T) {
 	n := newShop(t, shopIndexes, 100)
 	n.full = true
-	if n.settle(); n.keeper.Stats().Built != 0 || n.workers.Err == nil {
-		t.Errorf("%+v, error %v", n.keeper.Stats(), n.workers.Err)
+	if n.settle(); n.manager.Stats().Built != 0 || n.workers.Err == nil {
+		t.Errorf("%+v, error %v", n.manager.Stats(), n.workers.Err)
 	}
-	n.full, n.workers = false, n.keeper.Workers()
+	n.full, n.workers = false, n.manager.Workers()
 	n.settle()
 	n.wantCost("HEAD "+records+"?shop=1", "index=shop", 1)
 }
@@ -382,8 +382,8 @@ func TestIndexesOutliveARestartButNotARestore(t *testing.T) {
 
 func TestWorkersBuildBesideAWriter(t *testing.T) {
 	n := newShop(t, shopIndexes, 500)
-	n.keeper.Start()
-	defer n.keeper.Close(context.Background())
+	n.manager.Start()
+	defer n.manager.Close(context.Background())
 	end := time.Now().Add(2 * time.Minute)
 	for i := 0; i < 100 || bytes.Contains(n.want(200, "", "alice", "GET "+main+"/indexes", "").Body, []byte("building")); i++ {
 		n.append(article(i * 31 % 500))

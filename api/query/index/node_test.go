@@ -73,7 +73,7 @@ type node struct {
 	disk    vfs.FS
 	store   *store.Store
 	state   *fsm.FSM
-	keeper  *index.Keeper // nil: like a release without indexes
+	manager *index.Manager // nil: like a release without indexes
 	workers *index.Workers
 	service *resource.Service
 }
@@ -101,19 +101,19 @@ func (n *node) open(indexes bool) {
 	if n.must(err); !indexes {
 		return
 	}
-	n.keeper, err = index.Open(n.state, index.Options{HasRoom: func() bool { return !n.full }})
+	n.manager, err = index.Open(n.state, index.Options{HasRoom: func() bool { return !n.full }})
 	if n.must(err); n.random != nil {
-		n.keeper.Shrink(n.random)
+		n.manager.Shrink(n.random)
 	}
-	n.workers = n.keeper.Workers()
+	n.workers = n.manager.Workers()
 }
 
 // crash loses what was not flushed.
 func (n *node) crash() {
-	if n.keeper != nil {
+	if n.manager != nil {
 		n.workers.Stop()
 	}
-	n.keeper = nil
+	n.manager = nil
 	n.must(n.store.Close())
 }
 
@@ -130,7 +130,7 @@ func (n *node) catchUp() (last fsm.Result) {
 // settle lets the workers do all that there is to do.
 func (n *node) settle() {
 	n.catchUp()
-	for steps := 0; n.keeper != nil && (n.workers.Step(0) || n.workers.Step(1) || n.workers.Step(0)); steps++ {
+	for steps := 0; n.manager != nil && (n.workers.Step(0) || n.workers.Step(1) || n.workers.Step(0)); steps++ {
 		if steps > 1_000_000 {
 			n.t.Fatal("the workers do not come to an end")
 		}

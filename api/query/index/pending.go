@@ -35,7 +35,7 @@ func decodePending(at fsm.Path, v []byte) *fsm.Object {
 
 func (c catalog) behind() bool { return c.find(func(x *index) bool { return x.Behind }) != nil }
 
-func (k *Keeper) setBehind(b fsm.Batch, list fsm.Path, c catalog, behind bool) error {
+func (k *Manager) setBehind(b fsm.Batch, list fsm.Path, c catalog, behind bool) error {
 	for _, x := range c {
 		x.Behind = behind && !x.isText()
 	}
@@ -43,7 +43,7 @@ func (k *Keeper) setBehind(b fsm.Batch, list fsm.Path, c catalog, behind bool) e
 }
 
 // postpone leaves it to a worker to add (+1) or remove (-1) the rows of an object.
-func (k *Keeper) postpone(b fsm.Batch, c catalog, o *fsm.Object, by int64) error {
+func (k *Manager) postpone(b fsm.Batch, c catalog, o *fsm.Object, by int64) error {
 	var held []byte
 	if by < 0 {
 		held = encodePending(o)

@@ -19,7 +19,7 @@ import (
 // Reader reads the indexes of one list for one query. It is for one goroutine, and one call of
 // Each, Words, Count or Groups. Their errors are those of the View.
 type Reader struct {
-	keeper     *Keeper
+	manager    *Manager
 	sizes      sizes
 	view       *fsm.View
 	list       fsm.Path
@@ -59,11 +59,11 @@ var errEnough = errors.New("enough")
 // Read returns a Reader of the objects of a list within bounds, or nil if no index can help. state
 // is v, or an overlay on it. Errors are those of v.
 func Read(v *fsm.View, state fsm.Reader, list fsm.Path, bounds fsm.ScanOptions) (*Reader, error) {
-	k, ok := v.Deriver().(*Keeper)
+	k, ok := v.Deriver().(*Manager)
 	if !ok || !k.lists.has(list) && !isHistory(list) {
 		return nil, nil
 	}
-	r := &Reader{keeper: k, sizes: k.sizes, view: v, list: list, bounds: bounds, last: lastMoment}
+	r := &Reader{manager: k, sizes: k.sizes, view: v, list: list, bounds: bounds, last: lastMoment}
 	if bounds.Start != nil {
 		r.first = momentOf(bounds.Start.LastModified)
 	}
@@ -114,7 +114,7 @@ func (r *Reader) Plan(q *query.Query, paged bool) (ok bool, building string) {
 		return false, "" // they have no rows
 	}
 	r.q = q
-	r.wish()
+	r.requestIndexes()
 	choose := func(c catalog) catalog {
 		if r.plan, r.sorter = planFor(c, q.Filters()), nil; paged {
 			r.sorter = r.sorterFor(c)
@@ -132,14 +132,14 @@ func (r *Reader) Plan(q *query.Query, paged bool) (ok bool, building string) {
 	return choose(r.ready) != nil, building
 }
 
-// wish asks for the indexes of a history that the query could use.
-func (r *Reader) wish() {
+// requestIndexes asks for the indexes of a history that the query could use.
+func (r *Reader) requestIndexes() {
 	if !isHistory(r.list) || r.info.Count < int64(r.sizes.history) {
 		return
 	}
 	for _, d := range historyIndexes {
 		if r.all.of(d) == nil && planFor(catalog{{Def: d}}, r.q.Filters()) != nil {
-			r.keeper.queues[bulk].push(task{r.list, d.Name})
+			r.manager.queues[bulk].push(task{r.list, d.Name})
 		}
 	}
 }
@@ -185,7 +185,7 @@ func (r *Reader) Used(shape string, now fsm.Timestamp) (names string, rows int) 
 	for _, x := range r.used {
 		if !slices.Contains(all, x.Name) {
 			all = append(all, x.Name)
-			r.keeper.uses.note(x, shape, now)
+			r.manager.uses.note(x, shape, now)
 		}
 	}
 	return strings.Join(all, ","), r.rows

@@ -139,7 +139,7 @@ func (r *run) step() {
 	case n < 49:
 		r.destroy(collection)
 	case n < 52:
-		r.harm(pick(r.dice, r.nodes...))
+		r.injectFault(pick(r.dice, r.nodes...))
 	case n < 57:
 		r.batch(collection)
 	case n < 61:
@@ -162,7 +162,7 @@ func (r *run) work(n *node) {
 	if r.oneIn(3) {
 		n.catchUp()
 	}
-	if n.keeper == nil {
+	if n.manager == nil {
 		if r.oneIn(10) {
 			r.must(n.store.Flush())
 			n.crash()
@@ -218,7 +218,7 @@ func (r *run) destroy(collection string) {
 	r.create()
 }
 
-func (r *run) harm(n *node) {
+func (r *run) injectFault(n *node) {
 	what := pick(r.dice, "restarts", "crashes", "downgrades", "snapshots")
 	if from := pick(r.dice, r.plain, r.nodes[0], r.nodes[1]); what == "snapshots" {
 		if from == n {
@@ -357,11 +357,11 @@ func (r *run) end() {
 		n.read(func(v *fsm.View) {
 			hash, err := v.Hash()
 			r.must(err)
-			if hashes[fmt.Sprint(hash, v.StateHash())] = true; n.keeper != nil {
+			if hashes[fmt.Sprint(hash, v.StateHash())] = true; n.manager != nil {
 				r.must(index.CheckAll(v))
 			}
 		})
-		if got := n.do(r.request("alice", "GET "+main+"/indexes", "")); got.Status != 200 || n.keeper != nil && strings.Contains(string(got.Body), "building") {
+		if got := n.do(r.request("alice", "GET "+main+"/indexes", "")); got.Status != 200 || n.manager != nil && strings.Contains(string(got.Body), "building") {
 			r.t.Errorf("not all indexes are built: %s", got.Body)
 		}
 	}

@@ -16,9 +16,9 @@ const scrubPoll = 50 * time.Millisecond
 // Scrub returns when no index has rows of the records that were deleted before the call. For that,
 // all segments of text indexes are made again, and pending rows are worked off. Queries use the
 // indexes meanwhile. Those that are not done after patience are dropped and built again, so that the
-// writer of one list cannot hold up all. The Keeper must be started. Errors are those of ctx and of
+// writer of one list cannot hold up all. The Manager must be started. Errors are those of ctx and of
 // the state.
-func (k *Keeper) Scrub(ctx context.Context, patience time.Duration) error {
+func (k *Manager) Scrub(ctx context.Context, patience time.Duration) error {
 	begun := time.Now()
 	epoch := k.epoch.Load()
 	var last uint64
@@ -50,7 +50,7 @@ func (k *Keeper) Scrub(ctx context.Context, patience time.Duration) error {
 	return err
 }
 
-func (k *Keeper) dropAll(list fsm.Path) error {
+func (k *Manager) dropAll(list fsm.Path) error {
 	return k.state.Derive(func(_ *fsm.View, b fsm.Batch) error {
 		c, err := k.catalog(b, list)
 		for _, x := range c {
@@ -60,7 +60,7 @@ func (k *Keeper) dropAll(list fsm.Path) error {
 	})
 }
 
-func (k *Keeper) look(read func(*fsm.View) error) error {
+func (k *Manager) look(read func(*fsm.View) error) error {
 	v, err := k.state.View()
 	if err != nil {
 		return err

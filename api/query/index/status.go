@@ -34,7 +34,7 @@ type Shape struct {
 func Statuses(v *fsm.View, list fsm.Path, declared []Def) ([]Status, error) {
 	l, err := v.List(list)
 	var c catalog
-	k, kept := v.Deriver().(*Keeper)
+	k, kept := v.Deriver().(*Manager)
 	if kept && err == nil {
 		c, err = readCatalog(v, list)
 	}

@@ -26,7 +26,7 @@ def field(e):
         return None
 
 
-def judge(schema, data):
+def evaluate(schema, data):
     case = {"Schema": schema, "Data": data, "Definition": None, "Outcome": "valid", "Field": None, "Message": ""}
     try:
         Draft7Validator.check_schema(schema)
@@ -56,7 +56,7 @@ def main():
         if not line.strip() or line.startswith("#"):
             continue
         if line.startswith(" "):
-            cases.append(judge(schema, json.loads(line)))
+            cases.append(evaluate(schema, json.loads(line)))
         else:
             schema = json.loads(line)
     print("[\n" + ",\n".join(json.dumps(c) for c in cases) + "\n]")

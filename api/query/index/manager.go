@@ -14,9 +14,9 @@ import (
 	"quinto/fsm"
 )
 
-// Keeper keeps the indexes of one state machine. It is safe for concurrent use.
-type Keeper struct {
-	upkeep
+// Manager keeps the indexes of one state machine. It is safe for concurrent use.
+type Manager struct {
+	maintenance
 	state   *fsm.FSM
 	log     *slog.Logger
 	hasRoom func() bool
@@ -64,8 +64,8 @@ type Options struct {
 
 // Open makes a state machine keep its indexes up to date. Call it before the machine is used.
 // Errors are those of fsm.FSM.SetDeriver.
-func Open(state *fsm.FSM, o Options) (*Keeper, error) {
-	k := &Keeper{state: state, log: o.Log, hasRoom: o.HasRoom, sizes: realSizes}
+func Open(state *fsm.FSM, o Options) (*Manager, error) {
+	k := &Manager{state: state, log: o.Log, hasRoom: o.HasRoom, sizes: realSizes}
 	if k.log == nil {
 		k.log = slog.New(slog.DiscardHandler)
 	}
@@ -79,7 +79,7 @@ func Open(state *fsm.FSM, o Options) (*Keeper, error) {
 }
 
 // Start begins to build and to check indexes in the background, until Close.
-func (k *Keeper) Start() {
+func (k *Manager) Start() {
 	ctx, stop := context.WithCancel(context.Background())
 	k.stop, k.stopped = stop, make(chan struct{})
 	go func() {
@@ -93,7 +93,7 @@ func (k *Keeper) Start() {
 }
 
 // Close ends the work in the background. It waits for that until ctx ends, as a disk may hang.
-func (k *Keeper) Close(ctx context.Context) {
+func (k *Manager) Close(ctx context.Context) {
 	if k.stop == nil {
 		return
 	}
@@ -113,7 +113,7 @@ type Stats struct {
 }
 
 // Stats returns the current metrics.
-func (k *Keeper) Stats() Stats {
+func (k *Manager) Stats() Stats {
 	return Stats{k.faults.Load(), k.overloads.Load(), k.built.Load(), k.queues[bulk].len() + k.queues[fresh].len()}
 }
 
@@ -137,9 +137,9 @@ const (
 	checkEvery = time.Minute
 )
 
-func (k *Keeper) run(ctx context.Context, role int) {
+func (k *Manager) run(ctx context.Context, role int) {
 	p := &pace{ctx: ctx, batches: &k.batches, factor: restFactor[role]}
-	w := &worker{Keeper: k, role: role, rest: p.rest}
+	w := &worker{Manager: k, role: role, rest: p.rest}
 	var check <-chan time.Time
 	for ctx.Err() == nil {
 		if check == nil && role == bulk && !k.lists.empty() {
@@ -222,13 +222,13 @@ type queue struct {
 	has   map[task]bool
 }
 
-func (k *Keeper) ask(role int, list fsm.Path) {
+func (k *Manager) ask(role int, list fsm.Path) {
 	if !k.queues[role].push(task{list: list}) {
 		k.survey()
 	}
 }
 
-func (k *Keeper) survey() {
+func (k *Manager) survey() {
 	k.resurvey.Store(true)
 	k.queues[bulk].signal()
 }

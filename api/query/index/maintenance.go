@@ -13,9 +13,9 @@ import (
 	"quinto/fsm"
 )
 
-// upkeep is what Apply and the steps of the workers share. The state machine calls them one at a
+// maintenance is what Apply and the steps of the workers share. The state machine calls them one at a
 // time, so it needs no lock.
-type upkeep struct {
+type maintenance struct {
 	stamped  bool                 // the store has had indexes, so it needs a stamp
 	catalogs map[fsm.Path]catalog // a cache
 	counts   map[string]change    // by key; the batch has yet to write them
@@ -41,7 +41,7 @@ const (
 	countWork = 4
 )
 
-var _ fsm.Deriver = (*Keeper)(nil)
+var _ fsm.Deriver = (*Manager)(nil)
 
 // formats begins the stamp.
 var formats = fmt.Appendf(nil, "%d %s ", format, words.Version)
@@ -49,13 +49,13 @@ var formats = fmt.Appendf(nil, "%d %s ", format, words.Version)
 func stamp(stateHash [sha256.Size]byte) []byte { return slices.Concat(formats, stateHash[:]) }
 
 // Adopt implements fsm.Deriver. It deletes all indexes unless they agree with the state.
-func (k *Keeper) Adopt(b fsm.Batch, stateHash [sha256.Size]byte) error {
+func (k *Manager) Adopt(b fsm.Batch, stateHash [sha256.Size]byte) error {
 	k.epoch.Add(1)
 	k.lists.clear()
 	k.uses.clear()
 	k.survey()
 	was, found, err := b.Row([]byte{spaceStamp})
-	k.upkeep = upkeep{catalogs: map[fsm.Path]catalog{}, counts: map[string]change{}}
+	k.maintenance = maintenance{catalogs: map[fsm.Path]catalog{}, counts: map[string]change{}}
 	if err != nil || !found {
 		return err
 	}
@@ -70,10 +70,10 @@ func (k *Keeper) Adopt(b fsm.Batch, stateHash [sha256.Size]byte) error {
 }
 
 // Begin implements fsm.Deriver.
-func (k *Keeper) Begin() { k.left = k.sizes.work }
+func (k *Manager) Begin() { k.left = k.sizes.work }
 
 // Changed implements fsm.Deriver.
-func (k *Keeper) Changed(b fsm.Batch, p fsm.Path, was, now fsm.Object) error {
+func (k *Manager) Changed(b fsm.Batch, p fsm.Path, was, now fsm.Object) error {
 	list := p.List()
 	if isCollections(list) && !bytes.Equal(Declarations(was.Data), Declarations(now.Data)) {
 		k.ask(bulk, p.Child("records"))
@@ -94,7 +94,7 @@ func (k *Keeper) Changed(b fsm.Batch, p fsm.Path, was, now fsm.Object) error {
 
 // moveRows adds (+1) or removes (-1) the rows of an object in the indexes of values that cover it,
 // if the budget of the transaction allows that.
-func (k *Keeper) moveRows(b fsm.Batch, c catalog, o *fsm.Object, by int64) error {
+func (k *Manager) moveRows(b fsm.Batch, c catalog, o *fsm.Object, by int64) error {
 	if !o.Exists() {
 		return nil
 	}
@@ -132,7 +132,7 @@ func (k *Keeper) moveRows(b fsm.Batch, c catalog, o *fsm.Object, by int64) error
 }
 
 // writeRows adds (+1) or removes (-1) rows at a place, and returns the work in rows.
-func (k *Keeper) writeRows(b fsm.Batch, x *index, place []byte, tuples []tuple, by int64) (work int, err error) {
+func (k *Manager) writeRows(b fsm.Batch, x *index, place []byte, tuples []tuple, by int64) (work int, err error) {
 	for _, t := range tuples {
 		key := x.key(partValues, t.values, place)
 		if work += 1 + len(key)/keyBytesPerRow; by > 0 {
@@ -148,7 +148,7 @@ func (k *Keeper) writeRows(b fsm.Batch, x *index, place []byte, tuples []tuple, 
 }
 
 // count notes a change of a count, and returns the work in rows: each is read once in a batch.
-func (k *Keeper) count(key, lengths []byte, by int64) (work int) {
+func (k *Manager) count(key, lengths []byte, by int64) (work int) {
 	c, known := k.counts[string(key)]
 	k.counts[string(key)] = change{lengths, c.by + by}
 	if known {
@@ -157,7 +157,7 @@ func (k *Keeper) count(key, lengths []byte, by int64) (work int) {
 	return countWork
 }
 
-func (k *Keeper) writeCounts(b fsm.Batch) error {
+func (k *Manager) writeCounts(b fsm.Batch) error {
 	if len(k.counts) == 0 {
 		return nil
 	}
@@ -192,7 +192,7 @@ func countIn(v []byte) int64 { return int64(binary.BigEndian.Uint64(v[len(v)-8:]
 
 // markText notes at which times the postings no longer say what the list has. A new record is
 // usually beyond the horizon, and needs no row.
-func (k *Keeper) markText(b fsm.Batch, x *index, was, now *fsm.Object) (err error) {
+func (k *Manager) markText(b fsm.Batch, x *index, was, now *fsm.Object) (err error) {
 	mark := func(part byte, o *fsm.Object) {
 		if at := momentOf(o.LastModified); o.Exists() && at <= x.Horizon {
 			err = errors.Join(err, b.Set(at.key(x.key(part)), binary.BigEndian.AppendUint64(nil, uint64(now.Revision))))
@@ -206,7 +206,7 @@ func (k *Keeper) markText(b fsm.Batch, x *index, was, now *fsm.Object) (err erro
 }
 
 // Cleared implements fsm.Deriver.
-func (k *Keeper) Cleared(b fsm.Batch, root fsm.Path) error {
+func (k *Manager) Cleared(b fsm.Batch, root fsm.Path) error {
 	if !k.stamped {
 		return nil
 	}
@@ -225,7 +225,7 @@ func (k *Keeper) Cleared(b fsm.Batch, root fsm.Path) error {
 }
 
 // Finish implements fsm.Deriver.
-func (k *Keeper) Finish(b fsm.Batch, stateHash [sha256.Size]byte) error {
+func (k *Manager) Finish(b fsm.Batch, stateHash [sha256.Size]byte) error {
 	k.batches.Add(1)
 	if !k.stamped {
 		return nil
@@ -234,7 +234,7 @@ func (k *Keeper) Finish(b fsm.Batch, stateHash [sha256.Size]byte) error {
 }
 
 // catalog returns the indexes of a list as the batch has them. Who changes one calls save.
-func (k *Keeper) catalog(b fsm.Batch, list fsm.Path) (catalog, error) {
+func (k *Manager) catalog(b fsm.Batch, list fsm.Path) (catalog, error) {
 	if c, ok := k.catalogs[list]; ok {
 		return c, nil
 	}
@@ -248,7 +248,7 @@ func (k *Keeper) catalog(b fsm.Batch, list fsm.Path) (catalog, error) {
 	return c, err
 }
 
-func (k *Keeper) save(b fsm.Batch, list fsm.Path, c catalog) error {
+func (k *Manager) save(b fsm.Batch, list fsm.Path, c catalog) error {
 	if len(c) == 0 {
 		return b.Delete(listKey(spaceCatalog, list))
 	}
@@ -257,7 +257,7 @@ func (k *Keeper) save(b fsm.Batch, list fsm.Path, c catalog) error {
 }
 
 // add begins an index, unless the list has it.
-func (k *Keeper) add(v *fsm.View, b fsm.Batch, list fsm.Path, d Def) error {
+func (k *Manager) add(v *fsm.View, b fsm.Batch, list fsm.Path, d Def) error {
 	c, err := k.catalog(b, list)
 	if err != nil || c.of(d) != nil {
 		return err
@@ -273,7 +273,7 @@ func (k *Keeper) add(v *fsm.View, b fsm.Batch, list fsm.Path, d Def) error {
 }
 
 // drop deletes an index that is in the catalog. If it is still declared, it is built again.
-func (k *Keeper) drop(b fsm.Batch, x *index) error {
+func (k *Manager) drop(b fsm.Batch, x *index) error {
 	c, err := k.catalog(b, x.list)
 	c = slices.DeleteFunc(slices.Clone(c), func(other *index) bool { return other.Number == x.Number })
 	delete(k.catalogs, x.list)
