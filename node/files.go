@@ -36,7 +36,7 @@ func (n *Node) openFiles() error {
 	// It takes two sweeps to put a new file aside, and one to delete it.
 	c, erasure := &n.config.Attachments, n.config.Store.Erasure
 	n.files = files.New(files.Options{
-		Folder: folder, Bucket: bucket, Owner: ownerMarks{n}, TakeOver: n.config.Forces(config.StoreSetting),
+		Folder: folder, Bucket: bucket, Owner: ownerTokens{n}, TakeOver: n.config.Forces(config.StoreSetting),
 		Cluster: n.cluster, Lists: links.Lists, Uses: usesOf, Log: logging.Named(n.log, "files"),
 		SweepEvery: min(c.SweepEvery, erasure/erasureShare/2), GoneFor: min(c.GoneFor, erasure/2), Needed: n.archiveNeeds(),
 	})

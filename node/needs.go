@@ -182,11 +182,11 @@ func (n *Node) mayArchivePlain() error {
 	return err
 }
 
-// ownerMarks implements files.Owner.
-type ownerMarks struct{ n *Node }
+// ownerTokens implements files.Owner.
+type ownerTokens struct{ n *Node }
 
-// Marks implements files.Owner.
-func (o ownerMarks) Marks(ctx context.Context) ([]string, error) {
+// Tokens implements files.Owner.
+func (o ownerTokens) Tokens(ctx context.Context) ([]string, error) {
 	v, err := o.n.cluster.View(ctx, fsm.Freshness{Level: fsm.Linearizable})
 	if err != nil {
 		return nil, err
@@ -196,9 +196,9 @@ func (o ownerMarks) Marks(ctx context.Context) ([]string, error) {
 	return strings.Fields(string(value)), err
 }
 
-// SetMarks implements files.Owner.
-func (o ownerMarks) SetMarks(ctx context.Context, marks []string) error {
-	op := fsm.Op{Type: fsm.OpSetSetting, Name: ownerSetting, Value: []byte(strings.Join(marks, " "))}
+// SetTokens implements files.Owner.
+func (o ownerTokens) SetTokens(ctx context.Context, tokens []string) error {
+	op := fsm.Op{Type: fsm.OpSetSetting, Name: ownerSetting, Value: []byte(strings.Join(tokens, " "))}
 	_, err := o.n.cluster.Propose(ctx, fsm.Txn{Now: o.n.cluster.Now(), Ops: []fsm.Op{op}})
 	return err
 }

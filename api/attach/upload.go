@@ -57,7 +57,7 @@ func (c *call) makeRoom(bytes int64) error {
 	if err := c.store.Room(max(bytes, 0)); err != nil {
 		return err
 	}
-	if err := c.checkIntake(max(bytes, 0)); err != nil {
+	if err := c.checkShare(max(bytes, 0)); err != nil {
 		return err
 	}
 	user := fairqueue.By("", c.allowed.User)
@@ -66,7 +66,7 @@ func (c *call) makeRoom(bytes int64) error {
 	}
 	ctx, cancel := c.brief()
 	defer cancel()
-	leave, err := c.turns.enter(ctx, user)
+	leave, err := c.perUser.enter(ctx, user)
 	if err != nil {
 		return err
 	}

@@ -41,8 +41,8 @@ func TestFormatsDoNotChange(t *testing.T) {
 	expect(t, got == "080112016e18ac0220052a0161320178", "message %s", got)
 	back, err := decode(append(m.encode(), 0x38, 1)) // with a field of a later version
 	expect(t, err == nil && reflect.DeepEqual(back, m), "%+v %v", back, err)
-	verbs := [...]verb{askHold, askBlock, askComplete, askVerify, sayYes, sayNotYet, sayNoSpace, sayNo}
-	expect(t, verbs == [...]verb{1, 2, 3, 4, 16, 17, 18, 19}, "verbs %v", verbs)
+	types := [...]messageType{askHold, askBlock, askComplete, askVerify, sayYes, sayNotYet, sayNoSpace, sayNo}
+	expect(t, types == [...]messageType{1, 2, 3, 4, 16, 17, 18, 19}, "types %v", types)
 }
 
 // The tests in memory do not take the direct way.
@@ -134,13 +134,13 @@ func FuzzRequests(f *testing.F) {
 	f.Cleanup(s.Close)
 	file, err := s.Put(f.Context(), strings.NewReader("abc"), -1)
 	must(f, err)
-	for _, v := range []verb{askHold, askBlock, askVerify, 99} {
-		f.Add(message{verb: v, file: file, at: 1 << 62}.encode())
-		f.Add(message{verb: v, file: File{Name: "/"}}.encode())
-		f.Add(message{verb: v, file: File{Name: file.Name, Size: 1}, data: []byte("a")}.encode())
+	for _, v := range []messageType{askHold, askBlock, askVerify, 99} {
+		f.Add(message{messageType: v, file: file, at: 1 << 62}.encode())
+		f.Add(message{messageType: v, file: File{Name: "/"}}.encode())
+		f.Add(message{messageType: v, file: File{Name: file.Name, Size: 1}, data: []byte("a")}.encode())
 	}
 	f.Fuzz(func(t *testing.T, request []byte) {
-		if m, _ := decode(request); m.verb != askComplete { // which waits
+		if m, _ := decode(request); m.messageType != askComplete { // which waits
 			_, _ = s.Answer(t.Context(), request)
 		}
 		_, _ = s.Block(request, make([]byte, 2))

@@ -7,23 +7,23 @@ import (
 	"time"
 )
 
-// marks is the Owner of one state.
-type marks struct{ all []string }
+// tokens is the Owner of one state.
+type tokens struct{ all []string }
 
-func (m *marks) Marks(context.Context) ([]string, error) { return slices.Clone(m.all), nil }
+func (m *tokens) Tokens(context.Context) ([]string, error) { return slices.Clone(m.all), nil }
 
-func (m *marks) SetMarks(_ context.Context, all []string) error {
+func (m *tokens) SetTokens(_ context.Context, all []string) error {
 	m.all = all
 	return nil
 }
 
 func TestACopyDeletesNothingWhileTheOriginalIsDown(t *testing.T) {
 	original, copied, bucket := withBucket(t)
-	state := new(marks)
+	state := new(tokens)
 	original.o.Owner = state
 	original.sweep(1)
-	copied.o.Owner, copied.o.Lists = &marks{slices.Clone(state.all)}, nil // from before the file
-	original.owner.renewed = time.Time{}                                  // a restart
+	copied.o.Owner, copied.o.Lists = &tokens{slices.Clone(state.all)}, nil // from before the file
+	original.owner.renewed = time.Time{}                                   // a restart
 	f, _ := original.put(1)
 	must(t, original.Spread(t.Context(), f))
 	release, err := original.Confirm(t.Context(), f)
@@ -41,15 +41,15 @@ func TestACopyDeletesNothingWhileTheOriginalIsDown(t *testing.T) {
 	is(t, original.Sweep(t.Context()), errDisputed)
 	expect(t, slices.Contains(original.Alarms(), errDisputed.Error()), "%v", original.Alarms())
 	original.o.TakeOver, original.owner.renewed = true, time.Time{}
-	original.sweep(2 * keptMarks)
-	expect(t, len(state.all) == keptMarks && !original.owner.disputed.Load(), "%v", state.all)
+	original.sweep(2 * keptTokens)
+	expect(t, len(state.all) == keptTokens && !original.owner.disputed.Load(), "%v", state.all)
 	is(t, copied.Sweep(t.Context()), errDisputed)
 	is(t, original.Sweep(t.Context()), errDisputed) // it takes over only once
 }
 
 func TestTheNextLeaderOwnsTheBucket(t *testing.T) {
 	a, b, bucket := withBucket(t)
-	a.o.Owner = new(marks)
+	a.o.Owner = new(tokens)
 	b.o.Owner = a.o.Owner
 	a.sweep(1)
 	late, _ := bucket.get(ownerKey)

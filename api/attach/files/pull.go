@@ -72,7 +72,7 @@ func (r *remote) Read(p []byte) (int, error) {
 		return 0, io.EOF
 	}
 	p = p[:min(int64(len(p)), blockBytes, r.end-r.at)]
-	request := message{verb: askBlock, file: r.file, at: r.at}.encode()
+	request := message{messageType: askBlock, file: r.file, at: r.at}.encode()
 	for ; len(r.sources) > 0; r.sources = r.sources[1:] {
 		member := r.sources[0]
 		found, err := r.store.o.Cluster.ReadBlock(r.ctx, member, request, p)
@@ -94,7 +94,7 @@ func (r *remote) Read(p []byte) (int, error) {
 // complain tells the members that have sent bytes that some were wrong.
 func (r *remote) complain() {
 	for _, member := range r.used {
-		r.store.call(r.ctx, member, message{verb: askVerify, file: r.file})
+		r.store.call(r.ctx, member, message{messageType: askVerify, file: r.file})
 	}
 }
 

@@ -28,20 +28,20 @@ type repair struct {
 	began atomic.Pointer[time.Time] // of the current round; nil: there is none
 
 	mu    sync.Mutex
-	lacks map[Use]*lack
+	lacks map[Use]*missingFile
 	// missing and lost count the lacks, and those beyond maxLacks.
 	missing, lost int
 	why           error     // of the last one that is missing
 	overflow      time.Time // when the first missing one was not remembered; zero: all are
 }
 
-// lack is a file that this node could not get.
-type lack struct {
+// missingFile is a file that this node could not get.
+type missingFile struct {
 	lost  bool // all members have said that they do not have it
 	tried time.Time
 }
 
-func (r *repair) tally(l *lack, n int) {
+func (r *repair) tally(l *missingFile, n int) {
 	if l.lost {
 		r.lost += n
 	} else {
@@ -63,7 +63,7 @@ func (r *repair) note(u Use, err error) (lost bool) {
 	}
 	wasLost := old != nil && old.lost
 	// A member that is silent now has said no before.
-	l := &lack{lost: errors.Is(err, ErrLost) || wasLost && errors.Is(err, ErrUnavailable), tried: time.Now()}
+	l := &missingFile{lost: errors.Is(err, ErrLost) || wasLost && errors.Is(err, ErrUnavailable), tried: time.Now()}
 	if r.tally(l, 1); !l.lost {
 		r.why = err
 	}
@@ -220,7 +220,7 @@ func (s *Store) Complete(ctx context.Context, member string) error {
 	if s.namesNothing(ctx) { // then a member needs no Store
 		return nil
 	}
-	if a := s.call(ctx, member, message{verb: askComplete}); a.verb != sayYes {
+	if a := s.call(ctx, member, message{messageType: askComplete}); a.messageType != sayYes {
 		return fmt.Errorf("%s: %s", member, a.data)
 	}
 	return nil

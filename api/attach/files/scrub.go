@@ -34,7 +34,7 @@ func (s *Store) scrubLoop() {
 			}
 		}
 	})
-	for pause(s.ctx, choreTick) {
+	for pause(s.ctx, sweepTick) {
 		if err := s.scrub(s.ctx, time.Now()); err != nil && s.ctx.Err() == nil {
 			s.o.Log.Warn("cannot read old files again", "error", err)
 			pause(s.ctx, scrubSlot)

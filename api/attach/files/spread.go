@@ -42,7 +42,7 @@ func (s *Store) Spread(ctx context.Context, f File) error {
 		return s.lift(ctx, f)
 	}
 	voters, others := s.holders()
-	m := message{verb: askHold, file: f, from: s.name}
+	m := message{messageType: askHold, file: f, from: s.name}
 	if f.Size <= smallBytes && len(voters)+len(others) > 1 {
 		m.data, _ = s.readSmall(f) // without them, the others look for the file
 	}
@@ -57,7 +57,7 @@ func (s *Store) Confirm(ctx context.Context, files ...File) (release func(), err
 	voters, release := []string{s.name}, func() {}
 	var lost <-chan struct{}
 	if s.o.Cluster != nil && len(files) > 0 {
-		if _, err := s.own(ctx, markEvery); err != nil { // before a file that no copy of the state knows
+		if _, err := s.own(ctx, tokenEvery); err != nil { // before a file that no copy of the state knows
 			return nil, err
 		}
 		if voters, lost, release, err = s.o.Cluster.LockVoters(ctx); err != nil {
@@ -73,7 +73,7 @@ func (s *Store) Confirm(ctx context.Context, files ...File) (release func(), err
 			if s.o.Bucket != nil {
 				return s.confirmInBucket(ctx, f)
 			}
-			return s.count(ctx, message{verb: askHold, file: f, from: s.name}, voters, nil, lost)
+			return s.count(ctx, message{messageType: askHold, file: f, from: s.name}, voters, nil, lost)
 		})
 	}
 	if err := g.Wait(); err != nil {
@@ -128,17 +128,17 @@ func (s *Store) urge(ctx context.Context, member string, m message) error {
 	p := s.peer(member)
 	at, moved, refusals := int64(0), time.Now(), 0
 	for {
-		a := message{verb: sayNotYet}
+		a := message{messageType: sayNotYet}
 		if p.asking.Add(1) <= maxAsking {
 			a = s.call(s.ctx, member, m)
 		}
 		p.asking.Add(-1)
 		switch {
-		case a.verb == sayYes:
+		case a.messageType == sayYes:
 			return nil
-		case a.verb == sayNoSpace:
+		case a.messageType == sayNoSpace:
 			return fmt.Errorf("%w: for the file on %s", fsm.ErrNoSpace, member)
-		case a.verb != sayNotYet:
+		case a.messageType != sayNotYet:
 			refusals++
 		case a.at > at:
 			at, moved = a.at, time.Now()
@@ -157,7 +157,7 @@ func (s *Store) hold(ctx context.Context, m message) message {
 	}
 	c := s.copy(m)
 	if c == nil {
-		return message{verb: sayNotYet}
+		return message{messageType: sayNotYet}
 	}
 	select {
 	case <-c.done:
@@ -167,5 +167,5 @@ func (s *Store) hold(ctx context.Context, m message) message {
 	case <-time.After(answerTime):
 	case <-ctx.Done():
 	}
-	return message{verb: sayNotYet, at: c.arrived.Load()}
+	return message{messageType: sayNotYet, at: c.arrived.Load()}
 }

@@ -41,9 +41,9 @@ type Options struct {
 	Folder *Folder
 	// Bucket has the files in place of the nodes. nil: the nodes have them.
 	Bucket Bucket
-	// Owner keeps the marks by which the state owns Bucket. nil: it always does.
+	// Owner keeps the tokens by which the state owns Bucket. nil: it always does.
 	Owner Owner
-	// TakeOver makes the state the owner of Bucket, once, whatever mark that has.
+	// TakeOver makes the state the owner of Bucket, once, whatever token that has.
 	TakeOver bool
 	// Cluster leads to the other copies. nil: there are none, and no state: the Store can only put,
 	// confirm and open files.
@@ -98,7 +98,7 @@ func New(o Options) *Store {
 	o.SweepEvery = cmp.Or(o.SweepEvery, time.Hour)
 	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
 	s := &Store{o: o, folder: o.Folder, doubts: make(chan File, maxDoubts), copies: map[string]*copying{}, peers: map[string]*peer{}}
-	s.repair.asked, s.repair.lacks = make(chan chan error), map[Use]*lack{}
+	s.repair.asked, s.repair.lacks = make(chan chan error), map[Use]*missingFile{}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	if o.Cluster != nil {
 		s.name = o.Cluster.Name()

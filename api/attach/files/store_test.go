@@ -42,7 +42,7 @@ func TestNoMajority(t *testing.T) {
 	is(t, a.Spread(t.Context(), f), fsm.ErrNoSpace)
 	c.down.Store(false)
 	must(t, a.Spread(t.Context(), f))
-	is(t, a.count(t.Context(), message{verb: askHold, file: f}, []string{"a", "b"}, []string{"c"}, nil), fsm.ErrNoSpace) // c has no vote
+	is(t, a.count(t.Context(), message{messageType: askHold, file: f}, []string{"a", "b"}, []string{"c"}, nil), fsm.ErrNoSpace) // c has no vote
 }
 
 func TestSweep(t *testing.T) {
@@ -240,7 +240,7 @@ func TestMissingAndLost(t *testing.T) {
 }
 
 func TestLacksAreBounded(t *testing.T) {
-	r := repair{lacks: map[Use]*lack{}}
+	r := repair{lacks: map[Use]*missingFile{}}
 	for i := range int64(maxLacks + 5) {
 		r.note(Use{File: File{Size: i}}, ErrUnavailable)
 	}

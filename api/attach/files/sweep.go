@@ -7,13 +7,13 @@ import (
 	"time"
 )
 
-// choreTick is the time before the first sweep, between sweeps while the disk is nearly full, and
+// sweepTick is the time before the first sweep, between sweeps while the disk is nearly full, and
 // between looks at what is due.
-const choreTick = 5 * time.Minute
+const sweepTick = 5 * time.Minute
 
 func (s *Store) sweepLoop() {
 	var last time.Time
-	for pause(s.ctx, min(s.o.SweepEvery, choreTick)) {
+	for pause(s.ctx, min(s.o.SweepEvery, sweepTick)) {
 		if time.Since(last) < s.o.SweepEvery && !s.pressed() {
 			continue
 		}
@@ -38,7 +38,7 @@ func (s *Store) Sweep(ctx context.Context) error {
 	defer s.sweeping.Unlock()
 	begin, young, goneFor := time.Now(), s.o.SweepEvery, s.o.GoneFor
 	if s.pressed() {
-		young, goneFor = min(young, choreTick), 0
+		young, goneFor = min(young, sweepTick), 0
 	}
 	if err := s.o.Cluster.Barrier(ctx); err != nil {
 		return err

@@ -11,29 +11,29 @@ import (
 	"quinto/fsm"
 )
 
-// verb says what a message between two Stores means. The numbers are permanent.
-type verb uint64
+// messageType says what a message between two Stores means. The numbers are permanent.
+type messageType uint64
 
 const (
-	askHold     verb = 1 // sync file: it is data, or the node called from has it
-	askBlock    verb = 2 // send bytes of file, from at on
-	askComplete verb = 3 // say whether you hold all files
-	askVerify   verb = 4 // read file again: what you sent was wrong
+	askHold     messageType = 1 // sync file: it is data, or the node called from has it
+	askBlock    messageType = 2 // send bytes of file, from at on
+	askComplete messageType = 3 // say whether you hold all files
+	askVerify   messageType = 4 // read file again: what you sent was wrong
 
-	sayYes     verb = 16
-	sayNotYet  verb = 17 // at bytes have arrived: ask again
-	sayNoSpace verb = 18
-	sayNo      verb = 19 // data says why
+	sayYes     messageType = 16
+	sayNotYet  messageType = 17 // at bytes have arrived: ask again
+	sayNoSpace messageType = 18
+	sayNo      messageType = 19 // data says why
 )
 
 // message is a request or an answer. Its fields are encoded as in Protocol Buffers, and numbered
 // in this order. Unknown ones are ignored.
 type message struct {
-	verb verb
-	file File // name, size
-	at   int64
-	from string
-	data []byte
+	messageType messageType
+	file        File // name, size
+	at          int64
+	from        string
+	data        []byte
 }
 
 func (m message) encode() []byte {
@@ -44,7 +44,7 @@ func (m message) encode() []byte {
 	text := func(field protowire.Number, v []byte) {
 		b = protowire.AppendBytes(protowire.AppendTag(b, field, protowire.BytesType), v)
 	}
-	number(1, uint64(m.verb))
+	number(1, uint64(m.messageType))
 	text(2, []byte(m.file.Name))
 	number(3, uint64(m.file.Size))
 	number(4, uint64(m.at))
@@ -57,7 +57,7 @@ func decode(b []byte) (m message, err error) {
 	err = fsm.EachField(b, func(field protowire.Number, v []byte, n uint64) error {
 		switch field {
 		case 1:
-			m.verb = verb(n)
+			m.messageType = messageType(n)
 		case 2:
 			m.file.Name = string(v)
 		case 3:
@@ -78,11 +78,11 @@ func decode(b []byte) (m message, err error) {
 func outcome(err error) message {
 	switch {
 	case err == nil:
-		return message{verb: sayYes}
+		return message{messageType: sayYes}
 	case errors.Is(err, fsm.ErrNoSpace):
-		return message{verb: sayNoSpace, data: []byte(err.Error())}
+		return message{messageType: sayNoSpace, data: []byte(err.Error())}
 	}
-	return message{verb: sayNo, data: []byte(err.Error())}
+	return message{messageType: sayNo, data: []byte(err.Error())}
 }
 
 // call asks a member, which can be this node. No answer is a no.
@@ -113,20 +113,20 @@ func (s *Store) Answer(ctx context.Context, request []byte) ([]byte, error) {
 
 func (s *Store) answer(ctx context.Context, m message) message {
 	switch err := m.file.check(); {
-	case m.verb == askComplete:
+	case m.messageType == askComplete:
 		return outcome(s.complete(ctx))
 	case err != nil:
 		return outcome(err)
-	case m.verb == askHold:
+	case m.messageType == askHold:
 		return s.hold(ctx, m)
-	case m.verb == askVerify:
+	case m.messageType == askVerify:
 		select {
 		case s.doubts <- m.file:
 		default: // the peer says it again after its next try
 		}
 		return outcome(nil)
 	}
-	return outcome(fmt.Errorf("%w: request %d about files", fsm.ErrUnknownType, m.verb))
+	return outcome(fmt.Errorf("%w: request %d about files", fsm.ErrUnknownType, m.messageType))
 }
 
 // Block fills into with the bytes that another member's Store asks for. After an error, this node

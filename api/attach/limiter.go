@@ -8,9 +8,9 @@ import (
 	"quinto/plugins/kit/fairqueue"
 )
 
-// turns limits the uploads of each user. Further ones wait, because a page that sends an album sends
+// userLimiter limits the uploads of each user. Further ones wait, because a page that sends an album sends
 // all its pictures at once.
-type turns struct {
+type userLimiter struct {
 	most  int
 	mu    sync.Mutex
 	users map[fairqueue.Who]*queue
@@ -25,7 +25,7 @@ type queue struct {
 const maxWaiting = 256
 
 // enter waits for a turn until ctx ends. The error is an *fsm.Overload.
-func (t *turns) enter(ctx context.Context, who fairqueue.Who) (leave func(), err error) {
+func (t *userLimiter) enter(ctx context.Context, who fairqueue.Who) (leave func(), err error) {
 	if q, calls := t.count(who, 1); calls <= t.most+maxWaiting {
 		select {
 		case q.running <- struct{}{}:
@@ -38,7 +38,7 @@ func (t *turns) enter(ctx context.Context, who fairqueue.Who) (leave func(), err
 }
 
 // count adds to the calls of a user, and returns how many there are.
-func (t *turns) count(who fairqueue.Who, more int) (q *queue, calls int) {
+func (t *userLimiter) count(who fairqueue.Who, more int) (q *queue, calls int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if q = t.users[who]; q == nil {

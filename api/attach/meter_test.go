@@ -45,7 +45,7 @@ func TestDeadFilesOfOneUserLeaveRoomForOthers(t *testing.T) {
 						taken++
 					}
 				}
-				if err := c.checkIntake(size); taken != want || !errors.Is(err, fsm.ErrOverloaded) {
+				if err := c.checkShare(size); taken != want || !errors.Is(err, fsm.ErrOverloaded) {
 					t.Errorf("%s: %d files, want %d; then %v", user, taken, want, err)
 				}
 			}

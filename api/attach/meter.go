@@ -12,10 +12,10 @@ import (
 
 // Files that were refused, replaced or deleted count for no quota, but stay on all disks until they
 // are swept. So a node counts what it takes in for an account. Beyond its quota, the rule is that of
-// package shares: an account gets only as much as is still free.
+// package fairqueue: an account gets only as much as is still free.
 
 const (
-	intakeLimit = "files that wait for the sweep"
+	unsweptLimit = "files that wait for the sweep"
 	// quotasFree is how many times its quota an account can always send. Resumable uploads store each
 	// byte twice.
 	quotasFree = 2
@@ -25,15 +25,15 @@ const (
 	maxAccounts = 50_000
 )
 
-// intake counts the bytes of each account, in this period and in the one before.
-type intake struct {
+// uploadMeter counts the bytes of each account, in this period and in the one before.
+type uploadMeter struct {
 	mu          sync.Mutex
 	begun       time.Time
 	now, before map[links.Account]int64
 }
 
 // add counts more bytes, and returns all of the account.
-func (i *intake) add(a links.Account, more int64, period time.Duration) int64 {
+func (i *uploadMeter) add(a links.Account, more int64, period time.Duration) int64 {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	if age := time.Since(i.begun); age >= period || len(i.now) >= maxAccounts {
@@ -47,22 +47,22 @@ func (i *intake) add(a links.Account, more int64, period time.Duration) int64 {
 	return i.now[a] + i.before[a]
 }
 
-// takeIn counts more bytes for the user, or for the bucket if only buckets have a quota. It returns
+// countBytes counts more bytes for the user, or for the bucket if only buckets have a quota. It returns
 // by how many the account is beyond quotasFree. Without quotas, the largest file stands for one.
-func (c *call) takeIn(more int64) (excess int64) {
+func (c *call) countBytes(more int64) (excess int64) {
 	limits := &c.config.Current().Attachments
 	account, quota := links.User(c.allowed.User), cmp.Or(limits.UserBytes, limits.MaxBytes)
 	if limits.UserBytes == 0 && limits.BucketBytes != 0 {
 		account, quota = links.Bucket(c.allowed.Record), limits.BucketBytes
 	}
 	stay := limits.GoneFor + 3*limits.SweepEvery // one sweep spares a file, one puts it aside, one deletes it
-	return c.intake.add(account, more, stay) - quotasFree*quota
+	return c.meter.add(account, more, stay) - quotasFree*quota
 }
 
-// checkIntake returns an *fsm.Overload if so many more bytes would pass the share of the account.
-func (c *call) checkIntake(bytes int64) error {
-	if excess := c.takeIn(0); excess+bytes > 0 && c.store.Room(excess+bytes) != nil {
-		return &fsm.Overload{Limit: intakeLimit}
+// checkShare returns an *fsm.Overload if so many more bytes would pass the share of the account.
+func (c *call) checkShare(bytes int64) error {
+	if excess := c.countBytes(0); excess+bytes > 0 && c.store.Room(excess+bytes) != nil {
+		return &fsm.Overload{Limit: unsweptLimit}
 	}
 	return nil
 }
@@ -71,13 +71,13 @@ func (c *call) checkIntake(bytes int64) error {
 // not count.
 func (c *call) spread(file files.File) error {
 	bytes := max(file.Size, leastBytes)
-	c.takeIn(bytes) // first, so that uploads side by side see each other
-	err := c.checkIntake(0)
+	c.countBytes(bytes) // first, so that uploads side by side see each other
+	err := c.checkShare(0)
 	if err == nil {
 		err = c.store.Spread(c.ctx, file)
 	}
 	if err != nil {
-		c.takeIn(-bytes)
+		c.countBytes(-bytes)
 	}
 	return err
 }
