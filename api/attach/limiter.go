@@ -8,8 +8,8 @@ import (
 	"quinto/plugins/kit/fairqueue"
 )
 
-// userLimiter limits the uploads of each user. Further ones wait, because a page that sends an album sends
-// all its pictures at once.
+// userLimiter limits the uploads of each user. Further ones wait, because a page that sends an
+// album sends all its pictures at once.
 type userLimiter struct {
 	most  int
 	mu    sync.Mutex

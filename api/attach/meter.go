@@ -47,8 +47,9 @@ func (i *uploadMeter) add(a links.Account, more int64, period time.Duration) int
 	return i.now[a] + i.before[a]
 }
 
-// countBytes counts more bytes for the user, or for the bucket if only buckets have a quota. It returns
-// by how many the account is beyond quotasFree. Without quotas, the largest file stands for one.
+// countBytes counts more bytes for the user, or for the bucket if only buckets have a quota. It
+// returns by how many the account is beyond quotasFree. Without quotas, the largest file stands for
+// one.
 func (c *call) countBytes(more int64) (excess int64) {
 	limits := &c.config.Current().Attachments
 	account, quota := links.User(c.allowed.User), cmp.Or(limits.UserBytes, limits.MaxBytes)

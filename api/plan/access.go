@@ -53,26 +53,27 @@ func (a *access) load(i int) (*fsm.Object, error) {
 	return &a.loaded[i], nil
 }
 
-// permit is one way in which an action can be allowed: a permission on the object path[at].
-type permit struct {
+// pathGrant is one way in which an action can be allowed: a permission on the object path[at].
+type pathGrant struct {
 	at         int
 	permission string
 }
 
-// permits returns the ways to be allowed what grants allow, on the objects in path.
-func permits(path []kinds.Link, grants []plugins.Grant) (all []permit) {
+// pathGrants returns the ways to be allowed what grants allow, on the objects in path.
+func pathGrants(path []kinds.Link, grants []plugins.Grant) (all []pathGrant) {
 	for i := range path {
 		for _, g := range grants {
 			if g.Kind == path[i].Kind.Name {
-				all = append(all, permit{i, g.Permission})
+				all = append(all, pathGrant{i, g.Permission})
 			}
 		}
 	}
 	return all
 }
 
-// ground is a place that can allow an action: the permissions of an object in the path, or a setting.
-type ground struct {
+// grantSource is a place that can allow an action: the permissions of an object in the path, or a
+// setting.
+type grantSource struct {
 	object     *fsm.Object // nil: a setting
 	permission string      // which is given
 	setting    string      // its name
@@ -82,20 +83,20 @@ type ground struct {
 // setting returns the setting <kind>_<permission>_principals (conformance row 5.3,
 // RouteFactory.check_permission). A permission that begins with the name of the kind, such as
 // record:create, is the name of the setting itself.
-func (a *access) setting(permission string) ground {
+func (a *access) setting(permission string) grantSource {
 	name := a.Kind.Name + "_" + permission
 	if strings.HasPrefix(permission, a.Kind.Name) {
 		name = strings.ReplaceAll(permission, ":", "_")
 	}
-	return ground{permission: permission, setting: name + "_principals", principals: a.cfg.Principals[name]}
+	return grantSource{permission: permission, setting: name + "_principals", principals: a.cfg.Principals[name]}
 }
 
-// grounds calls f for each place that can allow an action in one of ways, until f returns false:
-// for the settings first. Without any ways, as for a root list, only the setting for the permission
-// required counts. Every decision about permissions is made by what grounds finds, and so is every
-// explanation of one.
-func (a *access) grounds(ways []permit, required string, f func(g ground) (more bool)) error {
-	if !f(ground{permission: "write", setting: config.AdminsSetting, principals: a.cfg.Admins}) {
+// grantSources calls f for each place that can allow an action in one of ways, until f returns
+// false: for the settings first. Without any ways, as for a root list, only the setting for the
+// permission required counts. Every decision about permissions is made by what grantSources finds,
+// and so is every explanation of one.
+func (a *access) grantSources(ways []pathGrant, required string, f func(g grantSource) (more bool)) error {
+	if !f(grantSource{permission: "write", setting: config.AdminsSetting, principals: a.cfg.Admins}) {
 		return nil
 	}
 	if len(ways) == 0 {
@@ -103,7 +104,7 @@ func (a *access) grounds(ways []permit, required string, f func(g ground) (more 
 		return nil
 	}
 	for i, w := range ways {
-		asked := slices.ContainsFunc(ways[:i], func(o permit) bool { return o.permission == w.permission })
+		asked := slices.ContainsFunc(ways[:i], func(o pathGrant) bool { return o.permission == w.permission })
 		if !asked && !f(a.setting(w.permission)) {
 			return nil
 		}
@@ -113,7 +114,7 @@ func (a *access) grounds(ways []permit, required string, f func(g ground) (more 
 		if err != nil {
 			return err
 		}
-		if o.Exists() && !f(ground{object: o, permission: w.permission}) {
+		if o.Exists() && !f(grantSource{object: o, permission: w.permission}) {
 			return nil
 		}
 	}
@@ -122,8 +123,8 @@ func (a *access) grounds(ways []permit, required string, f func(g ground) (more 
 
 // allowed reports whether one of ways, or a setting, allows the sender an action. It looks at
 // groups last, because each has to be read.
-func (a *access) allowed(ways []permit, required string) (ok bool, err error) {
-	err = a.grounds(ways, required, func(g ground) bool {
+func (a *access) allowed(ways []pathGrant, required string) (ok bool, err error) {
+	err = a.grantSources(ways, required, func(g grantSource) bool {
 		if g.object == nil {
 			if ok = a.who.ForSettings().IsAny(g.principals); ok && !slices.ContainsFunc(g.principals, isCommon) {
 				a.noteRight(ways, required)
@@ -136,7 +137,7 @@ func (a *access) allowed(ways []permit, required string) (ok bool, err error) {
 	if ok || err != nil || len(ways) == 0 {
 		return ok, err
 	}
-	err = a.grounds(ways, required, func(g ground) bool {
+	err = a.grantSources(ways, required, func(g grantSource) bool {
 		ok = g.object != nil && a.who.MayByGroup(g.object.ACL, g.permission)
 		return !ok
 	})
@@ -159,23 +160,25 @@ func (p *Planner) isAdmin(who *auth.Identity) bool {
 
 // onList returns the ways to be allowed an action on the list: "read", "write" or "<kind>:create".
 // They are permissions on the parent.
-func (a *access) onList(action string) []permit {
+func (a *access) onList(action string) []pathGrant {
 	parents := a.Parents()
 	if len(parents) == 0 {
 		return nil
 	}
-	return permits(parents, parents[len(parents)-1].Kind.Grants[action])
+	return pathGrants(parents, parents[len(parents)-1].Kind.Grants[action])
 }
 
 // toRead, toWrite and toCreate return the ways to be allowed to read or write the last object in the
 // path, or to create one in the list, and the permission that this needs.
-func (a *access) toRead() ([]permit, string) { return permits(a.path, a.Kind.ReadGrants()), "read" }
-
-func (a *access) toWrite() ([]permit, string) {
-	return permits(a.path, a.Kind.Grants["write"]), "write"
+func (a *access) toRead() ([]pathGrant, string) {
+	return pathGrants(a.path, a.Kind.ReadGrants()), "read"
 }
 
-func (a *access) toCreate() ([]permit, string) { return a.onList(a.Kind.Name + ":create"), "create" }
+func (a *access) toWrite() ([]pathGrant, string) {
+	return pathGrants(a.path, a.Kind.Grants["write"]), "write"
+}
+
+func (a *access) toCreate() ([]pathGrant, string) { return a.onList(a.Kind.Name + ":create"), "create" }
 
 // mayRead reports whether the sender may read the last object in the path.
 func (a *access) mayRead() (bool, error) { return a.allowed(a.toRead()) }
@@ -191,7 +194,7 @@ func (p *Plan) May(who *auth.Identity, permission string, at fsm.Path) (bool, er
 		return newAccess(p, rt, who).mayRead()
 	}
 	a := newAccess(p, rt, who)
-	return a.allowed(permits(a.path, rt.Kind.Grants[permission]), permission)
+	return a.allowed(pathGrants(a.path, rt.Kind.Grants[permission]), permission)
 }
 
 // MayRead reports whether who may read the object at a route, if it has the permissions of o. These
@@ -291,7 +294,7 @@ func (c *call) authorizeList() error {
 	}
 	ways := c.onList(required)
 	if c.Kind.Guarded {
-		ways = permits(c.Parents(), grants)
+		ways = pathGrants(c.Parents(), grants)
 	}
 	ok, err := c.allowed(ways, required)
 	if err != nil || ok || c.Kind.Guarded && c.bySettings(required) {
@@ -315,7 +318,7 @@ func (c *call) authorizeList() error {
 		return c.denied(c.bySettings("create"), nil)
 	}
 	create := c.Kind.Name + ":create"
-	ways = []permit{{len(c.Parents()) - 1, create}}
+	ways = []pathGrant{{len(c.Parents()) - 1, create}}
 	if c.Kind.Guarded {
 		ways = append(ways, c.onList(required)...)
 	}
@@ -363,7 +366,7 @@ func (c *call) checkWildcard(grants []plugins.Grant) error {
 		return nil
 	}
 	patterns := map[string][]wildcard{} // by permission
-	for _, w := range permits(parents, grants) {
+	for _, w := range pathGrants(parents, grants) {
 		patterns[w.permission] = append(patterns[w.permission], newWildcard(parents[w.at].Path))
 	}
 	for _, permission := range c.shared.Permissions {

@@ -151,9 +151,9 @@ func (e *explainer) permissions(rt kinds.Route, at fsm.Path) []explained {
 }
 
 // permission explains one permission, which one of ways gives.
-func (e *explainer) permission(name string, a *access, ways []permit, required string) explained {
+func (e *explainer) permission(name string, a *access, ways []pathGrant, required string) explained {
 	out := explained{Permission: name, Because: []reason{}}
-	err := a.grounds(ways, required, func(g ground) bool {
+	err := a.grantSources(ways, required, func(g grantSource) bool {
 		if g.object == nil {
 			for _, principal := range g.principals {
 				e.consider(&out, &g, principal)
@@ -173,8 +173,8 @@ func (e *explainer) permission(name string, a *access, ways []permit, required s
 	return out
 }
 
-// consider adds a principal whom a ground names to an explanation, if it is about him.
-func (e *explainer) consider(out *explained, g *ground, principal string) {
+// consider adds a principal whom a source of grants names to an explanation, if it is about him.
+func (e *explainer) consider(out *explained, g *grantSource, principal string) {
 	if hidden := e.hides(g, principal); hidden != "" {
 		if !slices.Contains(out.Hidden, hidden) && len(out.Hidden) < maxChecked {
 			out.Hidden = append(out.Hidden, hidden)
@@ -194,9 +194,9 @@ func (e *explainer) consider(out *explained, g *ground, principal string) {
 	out.Because = append(out.Because, because)
 }
 
-// hides returns what the asker would have to see to know whether a ground allows anything by this
-// principal; "": nothing is hidden. The result must not depend on whether it does.
-func (e *explainer) hides(g *ground, principal string) string {
+// hides returns what the asker would have to see to know whether a source of grants allows anything
+// by this principal; "": nothing is hidden. The result must not depend on whether it does.
+func (e *explainer) hides(g *grantSource, principal string) string {
 	switch {
 	case e.all, strings.HasPrefix(principal, "system.") && e.asker.Is(principal): // then it also holds for the asker
 		return ""

@@ -67,7 +67,7 @@ func (w *write) granted(group fsm.Path) (why string, err error) {
 // writesFromAbove reports whether the sender may write the last object in the path, whatever its own
 // permissions are.
 func (a *access) writesFromAbove() (bool, error) {
-	return a.allowed(permits(a.path[:len(a.path)-1], a.Kind.Grants["write"]), "write")
+	return a.allowed(pathGrants(a.path[:len(a.path)-1], a.Kind.Grants["write"]), "write")
 }
 
 // claim returns whether an alias leads to a path.

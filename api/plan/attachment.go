@@ -195,20 +195,20 @@ func (c *call) setAttachment(sent, value canon.Value) (*reply.Reply, error) {
 	return out, c.stageRest()
 }
 
-// draw is what is left to chance in a location. A request that is decided again has the same one, for
-// the reason that makeID gives.
-type draw struct {
+// locationSeed is what is left to chance in a location. A request that is decided again has the
+// same one, for the reason that makeID gives.
+type locationSeed struct {
 	uuid string
 	now  fsm.Timestamp
 }
 
 // freeLocation finds the location for a new file. freed is one that the request gives up.
 func (c *call) freeLocation(filename, freed string) (string, error) {
-	d := draw{kinds.NewUUID(), c.now}
-	if earlier, ok := plugins.Recall(c.ctx, draw{}); ok {
-		d = earlier.(draw)
+	d := locationSeed{kinds.NewUUID(), c.now}
+	if earlier, ok := plugins.Recall(c.ctx, locationSeed{}); ok {
+		d = earlier.(locationSeed)
 	}
-	plugins.Remember(c.ctx, draw{}, d)
+	plugins.Remember(c.ctx, locationSeed{}, d)
 	for location := range c.rules.Locations(c.last().Path, filename, d.uuid, d.now) {
 		if taken, err := links.At(c.state, location); taken == nil || location == freed {
 			return location, err

@@ -344,7 +344,7 @@ func InTime(ctx context.Context) error {
 	return nil
 }
 
-// SlowWork returns the wish for slow work in an error of Decide; nil: there is none.
+// SlowWork returns the request for slow work in an error of Decide; nil: there is none.
 func SlowWork(err error) *plugins.Deferred {
 	var later *plugins.Deferred
 	if errors.As(err, &later) {

@@ -79,12 +79,12 @@ func (p *Plan) note(a plugins.Audit) {
 }
 
 // noteRight notes whether only a setting that names the sender allows an action.
-func (a *access) noteRight(ways []permit, required string) {
+func (a *access) noteRight(ways []pathGrant, required string) {
 	if a.auditing.log == nil || a.trail.byRight || a.who.User == "" {
 		return
 	}
 	own := false
-	err := a.grounds(ways, required, func(g ground) bool {
+	err := a.grantSources(ways, required, func(g grantSource) bool {
 		own = slices.ContainsFunc(g.principals, isCommon) || g.object != nil && a.who.May(g.object.ACL, g.permission)
 		return !own
 	})

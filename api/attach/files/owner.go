@@ -47,8 +47,8 @@ type ownership struct {
 	disputed atomic.Bool
 }
 
-// own renews the token unless it is younger than age, and reports whether the state owns the bucket.
-// Errors are those of the bucket and of the Owner.
+// own renews the token unless it is younger than age, and reports whether the state owns the
+// bucket. Errors are those of the bucket and of the Owner.
 func (s *Store) own(ctx context.Context, age time.Duration) (bool, error) {
 	if s.o.Bucket == nil || s.o.Owner == nil {
 		return true, nil

@@ -219,7 +219,7 @@ func (p *Passkeys) signIn(r *plugins.RouteRequest, c *ceremony, sent *proof) (*p
 	if err != nil {
 		return nil, err
 	}
-	plan, err := p.sessions.begin(r, k.User, &wish{Name: sent.Name, Sudo: sent.Sudo, short: sent.Short, strong: k.Strong}, op)
+	plan, err := p.sessions.begin(r, k.User, &openRequest{Name: sent.Name, Sudo: sent.Sudo, short: sent.Short, strong: k.Strong}, op)
 	if err == nil {
 		plan.Audit.Detail = strings.TrimSpace(plan.Audit.Detail + " with the passkey " + k.at().ID())
 	}

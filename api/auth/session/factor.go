@@ -69,7 +69,7 @@ func (s *Sessions) mustBeStrong(user string, r fsm.Reader) (bool, error) {
 func IsSignIn(method, path string) bool { return method == http.MethodPost && path == Path }
 
 // signIn opens a session for a sender with the user's own credentials, and perhaps a code.
-func (s *Sessions) signIn(r *plugins.RouteRequest, w *wish) (*plugins.RoutePlan, error) {
+func (s *Sessions) signIn(r *plugins.RouteRequest, w *openRequest) (*plugins.RoutePlan, error) {
 	if w.Code == "" {
 		if err := s.CheckFactor(r.UserID, r.View); err != nil {
 			return nil, err

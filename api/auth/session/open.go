@@ -38,8 +38,8 @@ var opened = plugins.NewTable[struct{}](plugins.TableOptions{Path: "/sessions/al
 // grantable matches the URIs of buckets, groups, collections and records.
 var grantable = regexp.MustCompile(`^/buckets/[\w-]+(/groups/[\w-]+|/collections/[\w-]+(/records/[\w-]+)?)?$`)
 
-// wish is what a client asks of a new session.
-type wish struct {
+// openRequest is what a client asks of a new session.
+type openRequest struct {
 	Name   string         `json:"name"`
 	Until  *fsm.Timestamp `json:"until"`
 	Grants []auth.Grant   `json:"grants"`
@@ -80,7 +80,7 @@ func checkName(name string) error {
 }
 
 // check refuses what no session can be.
-func (s *Sessions) check(w *wish, r *plugins.RouteRequest) error {
+func (s *Sessions) check(w *openRequest, r *plugins.RouteRequest) error {
 	for i, g := range w.Grants {
 		if !grantable.MatchString(string(g.URI)) {
 			return invalid(fmt.Sprintf("data.grants.%d.uri", i), "Not the URI of a bucket, group, collection or record")
@@ -118,7 +118,7 @@ func (s *Sessions) open(_ context.Context, r *plugins.RouteRequest) (*plugins.Ro
 	if r.UserID == "" && !link {
 		return nil, plugins.ErrDenied
 	}
-	w, err := readData[wish](r.Body, `{"name": "my phone", "grants": [{"uri": "/buckets/blog", "right": "read"}]}`)
+	w, err := readData[openRequest](r.Body, `{"name": "my phone", "grants": [{"uri": "/buckets/blog", "right": "read"}]}`)
 	if err != nil {
 		return nil, err
 	}
@@ -155,7 +155,7 @@ func fresh(by *row, now fsm.Timestamp) bool {
 }
 
 // begin returns the plan for a new session of a user who has proved who he is, after ops.
-func (s *Sessions) begin(r *plugins.RouteRequest, user string, w *wish, ops ...fsm.Op) (_ *plugins.RoutePlan, err error) {
+func (s *Sessions) begin(r *plugins.RouteRequest, user string, w *openRequest, ops ...fsm.Op) (_ *plugins.RoutePlan, err error) {
 	agent := r.Header["user-agent"]
 	one := &row{User: user, Name: w.Name, Grants: w.Grants, Strong: w.strong, Sudo: w.Sudo, Created: r.Now,
 		Agent: strings.ToValidUTF8(agent[:min(len(agent), maxAgent)], "")}
@@ -189,7 +189,8 @@ func (s *Sessions) begin(r *plugins.RouteRequest, user string, w *wish, ops ...f
 		User  string        `json:"user"`
 		Until fsm.Timestamp `json:"until"`
 	}
-	stored, secret := plugins.Data(http.StatusCreated, created{one.at.ID(), "", user, one.Until}), plugins.Data(http.StatusCreated, created{one.at.ID(), token, user, one.Until})
+	stored := plugins.Data(http.StatusCreated, created{one.at.ID(), "", user, one.Until})
+	secret := plugins.Data(http.StatusCreated, created{one.at.ID(), token, user, one.Until})
 	return &plugins.RoutePlan{Ops: ops, Response: stored, Unstored: &secret, Audit: one.audit("create")}, secret.Err
 }
 

@@ -90,7 +90,7 @@ func (t *Tickets) give(_ context.Context, r *plugins.RouteRequest) (*plugins.Rou
 		return nil, &fsm.Overload{Limit: t.limiter.Limit()}
 	}
 	time.AfterFunc(Lifetime, reservation.Free)
-	ticket, hash, err := draw(r, uri)
+	ticket, hash, err := generate(r, uri)
 	if err != nil {
 		return nil, err
 	}
@@ -118,9 +118,9 @@ func (g given) Idle() int64 { return int64(g) }
 // End implements fairqueue.Use. The ticket works until another one overwrites it.
 func (given) End() bool { return true }
 
-// draw makes a ticket. It looks for a setting without a valid ticket, and gives up after some
+// generate makes a ticket. It looks for a setting without a valid ticket, and gives up after some
 // attempts. With a nil uri, the ticket is for any stream.
-func draw(r *plugins.RouteRequest, uri *url.URL) (ticket string, hash [sha256.Size]byte, err error) {
+func generate(r *plugins.RouteRequest, uri *url.URL) (ticket string, hash [sha256.Size]byte, err error) {
 	settings, ok := r.View.(fsm.SettingReader)
 	for range attempts {
 		secret := make([]byte, secretBytes)

@@ -177,8 +177,8 @@ func (w *Watch) byMembers(ctx context.Context, c *Change) (bool, error) {
 	return m.inLog(ctx)
 }
 
-// Loses reports whether a deletion that Evaluate ignores may have deleted objects that the user could
-// read. The event says whom the deleted objects named, unless there were too many.
+// Loses reports whether a deletion that Evaluate ignores may have deleted objects that the user
+// could read. The event says whom the deleted objects named, unless there were too many.
 func (w *Watch) Loses(ctx context.Context, c *Change) (bool, error) {
 	e := c.Event
 	if e.Action != fsm.ActionDeleteTree || w.list {

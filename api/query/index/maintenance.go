@@ -13,8 +13,8 @@ import (
 	"quinto/fsm"
 )
 
-// maintenance is what Apply and the steps of the workers share. The state machine calls them one at a
-// time, so it needs no lock.
+// maintenance is what Apply and the steps of the workers share. The state machine calls them one at
+// a time, so it needs no lock.
 type maintenance struct {
 	stamped  bool                 // the store has had indexes, so it needs a stamp
 	catalogs map[fsm.Path]catalog // a cache

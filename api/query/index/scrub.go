@@ -16,8 +16,8 @@ const scrubPoll = 50 * time.Millisecond
 // Scrub returns when no index has rows of the records that were deleted before the call. For that,
 // all segments of text indexes are made again, and pending rows are worked off. Queries use the
 // indexes meanwhile. Those that are not done after patience are dropped and built again, so that the
-// writer of one list cannot hold up all. The Manager must be started. Errors are those of ctx and of
-// the state.
+// writer of one list cannot hold up all. The Manager must be started. Errors are those of ctx and
+// of the state.
 func (k *Manager) Scrub(ctx context.Context, patience time.Duration) error {
 	begun := time.Now()
 	epoch := k.epoch.Load()
