@@ -11,7 +11,7 @@ import (
 
 	"quinto/api"
 	"quinto/api/attach/links"
-	"quinto/api/plan"
+	"quinto/api/plan/quotas"
 	"quinto/api/protocol"
 	"quinto/api/resource"
 	"quinto/cluster"
@@ -70,7 +70,7 @@ func (n *Node) service() (*resource.Service, error) {
 		Endpoints:      n.routes(),
 		Aliases:        n.plugins.Aliases,
 		Attachments:    included[links.Rules](n.plugins),
-		Quotas:         included[plan.Quotas](n.plugins),
+		Quotas:         included[quotas.Limits](n.plugins),
 		Version:        n.version.Version,
 		ConfigInfo:     configInfo(n.config.Path),
 		Logger:         logging.Named(n.log, "resource"),

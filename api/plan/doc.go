@@ -17,6 +17,7 @@
 //	planner     what all decisions share
 //	  _cors         which headers a browser may show
 //	  _metrics      the names under which requests are measured
+//	  _openapi      what goes into /__api__
 //	plan        one decision: its sender, its state, its operations
 //	  _audit        what gets a line in the audit log
 //	access      who may do what, by permissions and by settings
@@ -54,13 +55,13 @@
 //	  _actor        what a plugin changes in the name of a sender
 //	  _batch        /batch
 //	  _hello        /
-//	  _openapi      /__api__
 //	  _permissions  /permissions
 //	  _userdata     /__user_data__
 //	errors      how errors become Kinto's answers
 //
 // The subjects are one package, because they work on one Plan. What needs no Plan is in the
-// packages beside this one: auth, kinds, query, jsonpatch, openapi and protocol.
+// packages beside this one: auth, kinds, query, jsonpatch, openapi and protocol. Package quotas
+// below it reads settings.
 //
 // The API of this package is not stable.
 package plan

@@ -11,6 +11,7 @@ import (
 	"quinto/api/auth/session"
 	"quinto/api/auth/ticket"
 	"quinto/api/kinds"
+	"quinto/api/plan/quotas"
 	"quinto/api/protocol"
 	"quinto/api/protocol/cors"
 	"quinto/fsm/canon"
@@ -32,7 +33,7 @@ type Options struct {
 	Endpoints      []plugins.Route // answered besides the table of kinds, also in batches
 	Aliases        []plugins.Alias // asked in order about each path
 	Attachments    *links.Rules    // nil: records have no files
-	Quotas         *Quotas         // nil: buckets and collections have none
+	Quotas         *quotas.Limits  // nil: buckets and collections have none
 	Version        string          // of the program, for the hello view
 	ConfigInfo     []byte          // JSON for the hello view's config; nil: null
 	Meter          *plugins.Meter  // of durations; nil: none
@@ -53,7 +54,7 @@ type Planner struct {
 	policies   []plugins.Authenticator
 	sessions   *session.Sessions
 	requests   *rate.Limit // by user
-	quotas     *Quotas
+	quotas     *quotas.Limits
 	challenges []protocol.HeaderField // of the policies, for a 401
 	hooks      []plugins.BeforeCommit
 	table      *kinds.Table

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"quinto/api/internal/apitest"
-	"quinto/api/plan"
+	"quinto/api/plan/quotas"
 	"quinto/api/resource"
 	"quinto/plugins"
 )
@@ -22,11 +22,11 @@ func withQuotas(t *testing.T, n *apitest.Node, settings ...string) *apitest.Clie
 		flags[name] = value
 	}
 	cfg := apitest.Config(t, flags)
-	p, err := plugins.Registered().Load(t.Context(), plugins.Settings{Use: plan.QuotasModule, Lookup: cfg.Lookup, Names: cfg.Names})
+	p, err := plugins.Registered().Load(t.Context(), plugins.Settings{Use: quotas.Module, Lookup: cfg.Lookup, Names: cfg.Names})
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &apitest.Client{T: t, Service: apitest.NewServiceOf(t, n, resource.Options{Config: cfg, Quotas: p.(*plan.Quotas)})}
+	return &apitest.Client{T: t, Service: apitest.NewServiceOf(t, n, resource.Options{Config: cfg, Quotas: p.(*quotas.Limits)})}
 }
 
 // ofTheDisk matches the numbers that node tests.

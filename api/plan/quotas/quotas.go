@@ -1,4 +1,7 @@
-package plan
+// Package quotas reads the settings quotas.* of Kinto: how much a bucket or a collection may contain.
+//
+// The API of this package is not stable.
+package quotas
 
 import (
 	"context"
@@ -11,22 +14,22 @@ import (
 	"quinto/plugins"
 )
 
-// QuotasModule switches the quotas of buckets and collections on in `includes`. Kinto had that plugin
+// Module switches the quotas of buckets and collections on in `includes`. Kinto had that plugin
 // until 19.6. Here package fsm counts what is stored, and a plan refuses what does not fit.
-const QuotasModule = "kinto.plugins.quotas"
+const Module = "kinto.plugins.quotas"
 
 var quotaSetting = regexp.MustCompile(`^quotas\.(bucket|collection)_(.+_)?max_(bytes|items|bytes_per_item)$`)
 
 func init() {
-	plugins.Register(plugins.Module{Name: QuotasModule, Settings: "quotas.*", New: func() any { return new(Quotas) }})
+	plugins.Register(plugins.Module{Name: Module, Settings: "quotas.*", New: func() any { return new(Limits) }})
 }
 
-// Quotas are the settings quotas.*. They are looked up for each write, because the environment may have
+// Limits are the settings quotas.*. They are looked up for each write, because the environment may have
 // one for any bucket.
-type Quotas struct{ settings plugins.Settings }
+type Limits struct{ settings plugins.Settings }
 
 // Provision refuses wrong names and values.
-func (p *Quotas) Provision(_ context.Context, s plugins.Settings) error {
+func (p *Limits) Provision(_ context.Context, s plugins.Settings) error {
 	p.settings = s
 	for _, name := range s.Names {
 		if !strings.HasPrefix(name, "quotas.") {
@@ -50,13 +53,13 @@ func (p *Quotas) Provision(_ context.Context, s plugins.Settings) error {
 }
 
 // Capabilities implements plugins.CapabilityProvider, with Kinto's text.
-func (*Quotas) Capabilities() []plugins.Capability {
+func (*Limits) Capabilities() []plugins.Capability {
 	return []plugins.Capability{{Name: "quotas", Body: `{"description":"Quotas Management on buckets and collections.","url":"https://kinto.readthedocs.io"}`}}
 }
 
 // Quota returns how much a bucket or a collection may contain, or fsm.NoLimit for a measure. The error
 // is about the settings.
-func (p *Quotas) Quota(scope fsm.Path) (fsm.Usage, error) {
+func (p *Limits) Quota(scope fsm.Path) (fsm.Usage, error) {
 	all := quotaPrefixes(scope)
 	bytes, err := p.first(all, "max_bytes")
 	items, failed := p.first(all, "max_items")
@@ -67,7 +70,7 @@ func (p *Quotas) Quota(scope fsm.Path) (fsm.Usage, error) {
 
 // ItemQuota is like Quota, for the fsm.Size of the object at a path. The setting of a collection wins
 // over that of its bucket.
-func (p *Quotas) ItemQuota(at fsm.Path) (int64, error) {
+func (p *Limits) ItemQuota(at fsm.Path) (int64, error) {
 	bucket, collection := fsm.Scopes(at)
 	return p.first(append(quotaPrefixes(collection), quotaPrefixes(bucket)...), "max_bytes_per_item")
 }
@@ -85,7 +88,7 @@ func quotaPrefixes(scope fsm.Path) []string {
 }
 
 // first returns the first of some settings that is set, or fsm.NoLimit.
-func (p *Quotas) first(prefixes []string, name string) (int64, error) {
+func (p *Limits) first(prefixes []string, name string) (int64, error) {
 	for _, prefix := range prefixes {
 		if limit, err := p.settings.Number(prefix+name, fsm.NoLimit, 0, 1<<50); err != nil || limit != fsm.NoLimit {
 			return limit, err
