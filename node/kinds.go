@@ -8,6 +8,7 @@ import (
 
 	"quinto/api/kinds"
 	"quinto/internal/config"
+	"quinto/internal/setting"
 	"quinto/plugins"
 )
 
@@ -56,7 +57,7 @@ func (n *Node) withGrants(kinds []*kinds.Kind) *config.Config {
 				continue
 			}
 			if text, given := c.Lookup(key + "_principals"); given {
-				c.Principals[key] = config.List(text)
+				c.Principals[key] = setting.List(text)
 			}
 		}
 	}

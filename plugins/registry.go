@@ -21,9 +21,12 @@ type Module struct {
 	// Policy means that Name is a class for multiauth.policy.<name>.use, and not a name for
 	// includes. New must then return an Authenticator.
 	Policy bool
-	// Settings has patterns, separated by spaces, for the settings of [app:main] that the module
-	// reads with Settings.Lookup, such as "history.*".
-	Settings string
+	// Settings are the settings of [app:main] that the module reads with Settings.Lookup. Several
+	// modules may declare the same one.
+	Settings []Setting
+	// Exposure says what strangers can do if includes or a policy names the module. The operator of
+	// a node that others can reach is warned of it. s only has Name, Use and Lookup. Nil: nothing.
+	Exposure func(s *Settings) Exposure
 	// Auto reports whether the settings turn the module on without a line in includes. Nil: never.
 	Auto func(s *Settings) bool
 }
@@ -119,7 +122,9 @@ func (r *Registry) where(is func(Module) bool) []string {
 // SettingPatterns returns the patterns of the settings that the named modules read.
 func (r *Registry) SettingPatterns() (all []string) {
 	for _, name := range r.Names() {
-		all = append(all, strings.Fields(r.modules[name].Settings)...)
+		for _, s := range r.modules[name].Settings {
+			all = append(all, strings.Fields(s.Name)...)
+		}
 	}
 	return all
 }

@@ -16,6 +16,7 @@ import (
 	"quinto/api/protocol/cors"
 	"quinto/fsm/canon"
 	"quinto/internal/config"
+	"quinto/internal/setting"
 	"quinto/plugins"
 	"quinto/plugins/kit/rate"
 )
@@ -93,8 +94,8 @@ func New(o Options) (*Planner, error) {
 		capabilities: o.Capabilities, providers: o.Providers, version: o.Version, configInfo: o.ConfigInfo,
 		declarations: o.Declarations, quotas: o.Quotas, maxGranted: cmp.Or(o.MaxGranted, MaxGranted)}
 	p.requests = rate.Follow(config.RateUser, func() plugins.Rate {
-		r, _ := config.ParseRate(o.Config.Current().Rates.User) // the settings have checked it
-		return r
+		r, _ := setting.ParseRate(o.Config.Current().Rates.User) // the settings have checked it
+		return plugins.Rate(r)
 	})
 	p.auditing = newAuditing(o.Audit, o.Config)
 	if p.configInfo == nil {

@@ -7,6 +7,8 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+
+	"quinto/internal/setting"
 )
 
 // FirstUseSetting is the setting for trying quinto out: anybody on the node's machine can sign up,
@@ -51,7 +53,7 @@ func (c *Config) Trial() bool { return c.flag(FirstUseSetting) && c.Reachable() 
 // flag reports whether a plugin's setting is true. The plugin refuses a wrong value.
 func (c *Config) flag(name string) bool {
 	text, _ := c.Lookup(name)
-	on, _ := Flag(text)
+	on, _ := setting.Flag(text)
 	return on
 }
 
@@ -118,7 +120,7 @@ func (c *Config) principalNames() []string {
 
 func (c *Config) principalsOf(name string) []string {
 	text, _ := c.Lookup(name)
-	return append(List(text), c.Principals[strings.TrimSuffix(name, "_principals")]...)
+	return append(setting.List(text), c.Principals[strings.TrimSuffix(name, "_principals")]...)
 }
 
 // allowedBy puts a setting such as bucket_create_principals into words.
@@ -150,7 +152,7 @@ func (c *Config) openDoors() (lines []string) {
 	}{
 		{has("flush"), "strangers can delete all data (includes has kinto.plugins.flush)"},
 		{c.flag("quinto.accounts_as_kinto"), "strangers can take a free name that has rights, also an administrator's (quinto.accounts_as_kinto)"},
-		{Text(confirm) != "" && !c.flag(ConfirmSetting), "strangers can get an account with somebody else's address, if its owner clicks one link (" + ConfirmSetting + " is false)"},
+		{setting.Text(confirm) != "" && !c.flag(ConfirmSetting), "strangers can get an account with somebody else's address, if its owner clicks one link (" + ConfirmSetting + " is false)"},
 		{c.HasAttachments() && c.Attachments.Public(), "strangers can download each file whose location they know (quinto.attachments_access is public)"},
 		{c.MetricsAddress != "" && !loopback(c.MetricsAddress) || c.MetricsAddress == "" && has("prometheus"),
 			"strangers can read the metrics if they reach " + cmp.Or(c.MetricsAddress, "/__metrics__") + " (quinto.metrics_address)"},

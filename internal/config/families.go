@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"quinto/internal/setting"
 )
 
 // BasicAuthPolicy is the class of the policy that every program has (conformance row 6.2).
@@ -39,7 +41,7 @@ func (l *loader) family(prefix, member string, names ...string) map[string]entry
 func texts(params map[string]entry) map[string]string {
 	all := make(map[string]string, len(params))
 	for name, from := range params {
-		all[name] = Text(from.text)
+		all[name] = setting.Text(from.text)
 	}
 	return all
 }
@@ -48,7 +50,7 @@ func texts(params map[string]entry) map[string]string {
 func (l *loader) policies(c *Config) error {
 	list := l.values["multiauth.policies"]
 	supported := append([]string{BasicAuthPolicy}, l.opts.Policies...)
-	for _, name := range List(list.text) {
+	for _, name := range setting.List(list.text) {
 		params := l.family(policyPrefix, name, "use")
 		use, given := params["use"]
 		if !given && name == "basicauth" { // Kinto's default for this name
@@ -58,7 +60,7 @@ func (l *loader) policies(c *Config) error {
 			return list.fail(fmt.Sprintf("policy %q is not defined", name), policyPrefix+name+".use = "+strings.Join(supported, " or "))
 		}
 		delete(params, "use")
-		class := Text(use.text)
+		class := setting.Text(use.text)
 		switch {
 		case slices.Contains(supported, class):
 			c.Auth.Policies = append(c.Auth.Policies, Policy{Name: name, Use: class, Params: texts(params)})
@@ -75,7 +77,7 @@ func (l *loader) policies(c *Config) error {
 // by its module, the last part of that name is used in the names of its settings.
 func (l *loader) listeners(c *Config) error {
 	list := l.values["event_listeners"]
-	names := List(list.text)
+	names := setting.List(list.text)
 	if len(names) > c.Limits.Listeners {
 		return list.fail(fmt.Sprintf("%d listeners are too many", len(names)), fmt.Sprintf("up to quinto.limit_listeners = %d", c.Limits.Listeners))
 	}
@@ -89,14 +91,14 @@ func (l *loader) listeners(c *Config) error {
 		params := l.family(listenerPrefix, name, "use", "actions", "resources", "url", "secret")
 		all := texts(params)
 		listener := Listener{Name: name, Use: all["use"], Actions: []string{"create", "update", "delete"},
-			Resources: List(params["resources"].text), URL: all["url"], Secret: all["secret"], Params: all}
+			Resources: setting.List(params["resources"].text), URL: all["url"], Secret: all["secret"], Params: all}
 		if listener.Use == "" && name != module {
 			listener.Use = module
 		}
 		if listener.Use == "" {
 			return list.fail(fmt.Sprintf("listener %q is not defined", name), listenerPrefix+name+".use = MODULE")
 		}
-		if actions := List(params["actions"].text); len(actions) > 0 {
+		if actions := setting.List(params["actions"].text); len(actions) > 0 {
 			listener.Actions = actions
 		}
 		for _, action := range listener.Actions {

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+
+	"quinto/internal/setting"
 )
 
 const (
@@ -97,7 +99,7 @@ func (l *loader) build() (*Config, error) {
 			return nil, err
 		}
 	}
-	c.Memory = Text(l.values["storage_backend"].text) == memoryStorage
+	c.Memory = setting.Text(l.values["storage_backend"].text) == memoryStorage
 	c.Logging.JSON = c.Logging.JSON || c.LogFormat == "json"
 	c.EOS.At, _ = parseDate(c.EOS.Date) // checked by its row
 	if err := l.edgeFamilies(c); err != nil {
@@ -307,12 +309,12 @@ func (l *loader) crossChecks(c *Config) error {
 func (l *loader) privileged() (all []string) {
 	for name, from := range l.values {
 		if strings.HasSuffix(name, "_principals") {
-			all = append(all, List(from.text)...)
+			all = append(all, setting.List(from.text)...)
 		}
 	}
 	for variable, from := range l.env { // plugins look up settings that have no row
 		if strings.HasSuffix(variable, "_PRINCIPALS") {
-			all = append(all, List(from.text)...)
+			all = append(all, setting.List(from.text)...)
 		}
 	}
 	slices.Sort(all)

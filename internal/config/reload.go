@@ -5,6 +5,8 @@ import (
 	"path"
 	"slices"
 	"strings"
+
+	"quinto/internal/setting"
 )
 
 // reloadable has patterns for the settings that a running node can change, besides event listeners
@@ -107,7 +109,7 @@ func (l *loader) texts() map[string]string {
 		all[row.Name] = row.Default
 	}
 	for name, from := range l.values {
-		all[name] = strings.TrimSpace(Text(from.text))
+		all[name] = strings.TrimSpace(setting.Text(from.text))
 	}
 	return all
 }

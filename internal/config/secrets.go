@@ -12,6 +12,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode/utf8"
+
+	"quinto/internal/setting"
 )
 
 // fileSuffix makes the name of the setting that says which file has the value of a secret one.
@@ -80,7 +82,7 @@ func readSecret(all map[string]entry, key string, rivals ...string) error {
 			return from.fail("is given together with "+other.key, "one of the two")
 		}
 	}
-	from.file = strings.TrimSpace(Text(from.text))
+	from.file = strings.TrimSpace(setting.Text(from.text))
 	data, err := readBounded(from.file)
 	if cause, ok := errors.AsType[*fs.PathError](err); ok && !filepath.IsAbs(from.file) {
 		err = cause.Err // it may be the secret itself, in the wrong line
@@ -98,7 +100,7 @@ func readSecret(all map[string]entry, key string, rivals ...string) error {
 	if from.text = strings.TrimSpace(text); from.text == "" {
 		return from.fail("its file "+from.file+" is empty", "the path of a file that has the value")
 	}
-	if Text(from.text) != from.text { // it looks like JSON, but a password is meant as it is
+	if setting.Text(from.text) != from.text { // it looks like JSON, but a password is meant as it is
 		quoted, _ := json.Marshal(from.text) // a text cannot fail
 		from.text = string(quoted)
 	}
@@ -130,7 +132,7 @@ func (c *Config) Hide(err error) error {
 	}
 	text := err.Error()
 	for _, from := range c.from.given() {
-		if value := Text(from.text); from.file != "" {
+		if value := setting.Text(from.text); from.file != "" {
 			text = strings.ReplaceAll(text, strconv.Quote(value), "the value in "+from.file)
 			if len(value) >= shortestSecret {
 				text = strings.ReplaceAll(text, value, "…")

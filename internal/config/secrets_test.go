@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"quinto/internal/setting"
 )
 
 func TestSecretsComeFromFiles(t *testing.T) {
@@ -124,8 +126,8 @@ func TestSecretFilesOfOtherPrograms(t *testing.T) {
 		}
 	}
 	for _, secret := range []string{`"quoted"`, "null", `["a"]`} {
-		if got, _ := mustLoad(t, from("mail.password", secret)).Lookup("mail.password"); Text(got) != secret {
-			t.Errorf("%s is read as %s", secret, Text(got))
+		if got, _ := mustLoad(t, from("mail.password", secret)).Lookup("mail.password"); setting.Text(got) != secret {
+			t.Errorf("%s is read as %s", secret, setting.Text(got))
 		}
 	}
 	for _, utf16 := range []string{"\xff\xfes\x00e\x00", "s\x00e\x00"} {

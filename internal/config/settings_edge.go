@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"quinto/internal/setting"
 )
 
 // CORS is what web pages from other sites may do.
@@ -113,7 +115,7 @@ func (l *loader) edgeFamilies(c *Config) error {
 		}
 		from := l.values[name]
 		row := Setting{Name: name, Max: maxSeconds, Optional: true}
-		text := strings.TrimSpace(Text(from.text))
+		text := strings.TrimSpace(setting.Text(from.text))
 		var problem *SettingError
 		if of, cache := strings.CutSuffix(name, cacheSuffix); !cache {
 			enabled := true
@@ -137,7 +139,7 @@ func (c *Config) EndpointEnabled(endpoint, resource, method string) bool {
 
 // origins reports whether a list of patterns is valid.
 func origins(text string) (string, bool) {
-	for _, pattern := range List(text) {
+	for _, pattern := range setting.List(text) {
 		if _, err := OriginPattern(pattern); err != nil {
 			return "origins such as https://example.com, with `*`, `?` and `[…]` for other characters", false
 		}
@@ -152,7 +154,7 @@ func proxies(text string) (string, bool) {
 
 // networks parses a list of addresses and networks.
 func networks(text string) (all []netip.Prefix, ok bool) {
-	for _, word := range List(text) {
+	for _, word := range setting.List(text) {
 		network, err := netip.ParsePrefix(word)
 		if address, alone := netip.ParseAddr(word); alone == nil {
 			network, err = address.Unmap().Prefix(address.Unmap().BitLen())

@@ -3,6 +3,8 @@ package config
 import (
 	"slices"
 	"strings"
+
+	"quinto/internal/setting"
 )
 
 // The settings of which the data knows what it needs (docs/adr/0038). ForceSetting can name them.
@@ -17,12 +19,12 @@ const (
 const ForceSetting = "quinto.force_settings"
 
 // Forces reports whether ForceSetting names a setting.
-func (c *Config) Forces(setting string) bool { return slices.Contains(c.Forced, setting) }
+func (c *Config) Forces(name string) bool { return slices.Contains(c.Forced, name) }
 
 func needSettings() []Setting {
 	names := []string{IncludesSetting, AccessSetting, StoreSetting, RecipientsSetting}
 	check := func(text string) (string, bool) {
-		return strings.Join(names, ", "), !slices.ContainsFunc(List(text), func(name string) bool { return !slices.Contains(names, name) })
+		return strings.Join(names, ", "), !slices.ContainsFunc(setting.List(text), func(name string) bool { return !slices.Contains(names, name) })
 	}
 	return []Setting{
 		{Name: ForceSetting, check: check, field: func(c *Config) any { return &c.Forced },

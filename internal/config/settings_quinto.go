@@ -4,6 +4,8 @@ import (
 	"regexp"
 	"slices"
 	"time"
+
+	"quinto/internal/setting"
 )
 
 const (
@@ -75,7 +77,7 @@ const AdminsSetting = "quinto.admin_principals"
 
 // notStrangers refuses to give a right to anonymous clients.
 func notStrangers(text string) (string, bool) {
-	return "users and groups, such as account:admin", !slices.Contains(List(text), "system.Everyone")
+	return "users and groups, such as account:admin", !slices.Contains(setting.List(text), "system.Everyone")
 }
 
 // MaxConnections is the highest value of quinto.limit_connections.

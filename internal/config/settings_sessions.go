@@ -4,9 +4,10 @@ import (
 	"net/netip"
 	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
+
+	"quinto/internal/setting"
 )
 
 // Sessions has the settings of long sessions and of passkeys.
@@ -36,30 +37,6 @@ const (
 	RateUser   = "quinto.rate_user"
 )
 
-// Rate is how often something may happen. The zero value has no limit.
-type Rate struct {
-	Count int
-	Per   time.Duration
-}
-
-// RateForm says which texts ParseRate accepts.
-const RateForm = "COUNT/SECONDS, both from 1 to 1000000, or 0 for no limit"
-
-// ParseRate reads a rate such as "10/60".
-func ParseRate(text string) (r Rate, ok bool) {
-	const most = 1_000_000
-	if text == "0" { // most requests come here
-		return Rate{}, true
-	}
-	first, second, _ := strings.Cut(text, "/")
-	count, _ := strconv.Atoi(first)
-	seconds, _ := strconv.Atoi(second)
-	if min(count, seconds) < 1 || max(count, seconds) > most {
-		return Rate{}, false
-	}
-	return Rate{count, time.Duration(seconds) * time.Second}, true
-}
-
 // DefaultRate returns the default of a rate limit's setting.
 func DefaultRate(name string) string {
 	return map[string]string{RateLogin: "10/60", RateSignup: "5/3600", RateMail: "3/3600", RatePeople: "30/60", RateUser: "0"}[name]
@@ -70,8 +47,8 @@ func sessionSettings() []Setting {
 	rate := func(name, doc string, field func(c *Config) any) Setting {
 		return Setting{Name: name, Default: DefaultRate(name), Doc: doc + ", as COUNT/SECONDS. 0: no limit.", field: field,
 			check: func(text string) (string, bool) {
-				_, ok := ParseRate(text)
-				return RateForm, ok
+				_, ok := setting.ParseRate(text)
+				return setting.RateForm, ok
 			}}
 	}
 	return []Setting{
@@ -106,7 +83,7 @@ func sessionSettings() []Setting {
 func (l *loader) administrators() (all []string) {
 	for name, from := range l.values {
 		if strings.HasSuffix(name, "_principals") && name != "bucket_create_principals" && name != "permissions_read_principals" {
-			all = append(all, List(from.text)...)
+			all = append(all, setting.List(from.text)...)
 		}
 	}
 	slices.Sort(all)
@@ -116,7 +93,7 @@ func (l *loader) administrators() (all []string) {
 // passkeyOrigins refuses origins on which no browser offers passkeys.
 func passkeyOrigins(text string) (allowed string, ok bool) {
 	allowed = "origins such as https://app.example.com or http://localhost:8888, with neither a path nor an IP address"
-	for _, origin := range List(text) {
+	for _, origin := range setting.List(text) {
 		u, err := url.Parse(origin)
 		if err != nil || u.Hostname() == "" || origin != u.Scheme+"://"+u.Host {
 			return allowed, false

@@ -5,6 +5,8 @@ import (
 	"net"
 	"regexp"
 	"slices"
+
+	"quinto/internal/setting"
 )
 
 // Transport says how the traffic between nodes is protected.
@@ -33,7 +35,7 @@ type ACME struct {
 var domainName = regexp.MustCompile(`^([a-z0-9][a-z0-9-]*\.)*[a-z][a-z0-9-]*$`)
 
 func domainNames(text string) (string, bool) {
-	return "names in lower case, such as data.example.com; no wildcards", !slices.ContainsFunc(List(text), func(name string) bool { return !domainName.MatchString(name) })
+	return "names in lower case, such as data.example.com; no wildcards", !slices.ContainsFunc(setting.List(text), func(name string) bool { return !domainName.MatchString(name) })
 }
 
 const insecureWarning = "--insecure-plaintext-cluster: anybody who can reach the cluster or gossip port can read and change all data"

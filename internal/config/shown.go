@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"quinto/internal/setting"
 )
 
 // Shown is a setting as an operator may see it. It contains no secret.
@@ -97,7 +99,7 @@ func (l *loader) secrets() []string {
 	all := slices.Clone(l.formerSecrets)
 	for name, from := range l.given() {
 		if from.file != "" || secretName.MatchString(name) && !harmless.MatchString(name) {
-			all = append(append(all, Text(from.text)), List(from.text)...)
+			all = append(append(all, setting.Text(from.text)), setting.List(from.text)...)
 		}
 	}
 	slices.SortFunc(all, func(a, b string) int { return cmp.Or(len(b)-len(a), cmp.Compare(a, b)) })
@@ -134,7 +136,7 @@ func (l *loader) given() map[string]entry {
 	return all
 }
 
-func (e entry) line() string { return strings.Join(strings.Fields(Text(e.text)), " ") }
+func (e entry) line() string { return strings.Join(strings.Fields(setting.Text(e.text)), " ") }
 
 func (e entry) origin() string {
 	if e.section != "" {

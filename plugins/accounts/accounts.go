@@ -33,13 +33,6 @@ const (
 	maxNameBytes  = 512
 )
 
-// Names of settings.
-const (
-	confirmSetting  = "quinto.confirm_needs_credentials"
-	firstUseSetting = "quinto.accounts_on_first_use"
-	loginRate       = "quinto.rate_login"
-)
-
 // policyClasses are the names that Kinto's configuration files use for the policy.
 var policyClasses = []string{
 	moduleName + ".AccountsPolicy",
@@ -48,10 +41,9 @@ var policyClasses = []string{
 }
 
 func init() {
-	plugins.Register(plugins.Module{Name: moduleName, New: func() any { return new(Accounts) },
-		Settings: "account_cache_ttl_seconds quinto.hide_password_hashes " + confirmSetting + " " + minLength})
+	plugins.Register(plugins.Module{Name: moduleName, New: func() any { return new(Accounts) }, Settings: declared, Exposure: exposure})
 	for _, class := range policyClasses {
-		plugins.Register(plugins.Module{Name: class, Policy: true, New: func() any { return new(Policy) }, Settings: "account_cache_ttl_seconds " + firstUseSetting})
+		plugins.Register(plugins.Module{Name: class, Policy: true, New: func() any { return new(Policy) }})
 	}
 }
 
@@ -84,7 +76,7 @@ func (a *Accounts) Provision(_ context.Context, s plugins.Settings) (err error) 
 	if a.mailPolicy, err = accountmail.Open(&s); err != nil {
 		return err
 	}
-	if a.signUps, err = rate.Open(&s, "quinto.rate_signup"); err != nil {
+	if a.signUps, err = rate.Open(&s, signUpRate); err != nil {
 		return err
 	}
 	if a.policy, err = NewPasswordPolicy(&s); err != nil {

@@ -25,7 +25,7 @@ const MailModule = accountmail.Name
 const maxResetBytes = 16 << 10
 
 func init() {
-	plugins.Register(plugins.Module{Name: MailModule, Settings: accountmail.Settings + " " + confirmSetting,
+	plugins.Register(plugins.Module{Name: MailModule, Settings: accountmail.Settings,
 		Auto: accountmail.Wanted, New: func() any { return new(mails) }})
 }
 

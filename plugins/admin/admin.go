@@ -17,7 +17,13 @@ import (
 )
 
 func init() {
-	plugins.Register(plugins.Module{Name: plugins.AdminModule, Settings: "admin_assets_path quinto.admin_*", New: func() any { return new(Admin) }})
+	plugins.Register(plugins.Module{Name: plugins.AdminModule, New: func() any { return new(Admin) },
+		Settings: []plugins.Setting{
+			{Name: "admin_assets_path", Doc: "`kinto.plugins.admin`: folder with a built kinto-admin, which is then served instead of [quinto's own page](../how-to/use-the-admin-page.md)"},
+			{Name: "quinto.admin_title quinto.admin_color", PerNode: true, Doc: "the same: a name and a colour (`#c00`) at the top of the page, so that you can tell your servers apart"},
+			{Name: "quinto.admin_dev", PerNode: true, Doc: "the same: serve the page from this folder, while you [change it](../../CONTRIBUTING.md)"},
+			{Name: "quinto.admin_*", PerNode: true},
+		}})
 }
 
 // Release is the version of kinto-admin that Kinto 26.5 comes with; it is shown as

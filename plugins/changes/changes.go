@@ -47,7 +47,7 @@ const (
 func init() {
 	for _, name := range []string{Name, RemoteSettingsName} {
 		plugins.Register(plugins.Module{Name: name, New: func() any { return new(Changes) },
-			Settings: "changes.* *_cache_maximum_expires_seconds *_cache_minimum_expires_seconds"})
+			Settings: []plugins.Setting{{Name: "changes.* *_cache_maximum_expires_seconds *_cache_minimum_expires_seconds"}}})
 	}
 }
 

@@ -27,7 +27,9 @@ const (
 )
 
 func init() {
-	plugins.Register(plugins.Module{Name: Name, Settings: secretSetting, New: func() any { return new(plugin) }})
+	plugins.Register(plugins.Module{Name: Name, New: func() any { return new(plugin) },
+		Settings: []plugins.Setting{{Name: secretSetting, Doc: "`kinto.plugins.default_bucket`: secret from which the ids of personal buckets are made"}},
+		Exposure: func(*plugins.Settings) plugins.Exposure { return plugins.Exposure{Storage: true} }})
 }
 
 // plugin only keeps the secret, because the id of a bucket follows from its user.

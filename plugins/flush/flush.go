@@ -18,7 +18,10 @@ const Name = "kinto.plugins.flush"
 const Path = "/__flush__"
 
 func init() {
-	plugins.Register(plugins.Module{Name: Name, New: func() any { return plugin{} }})
+	plugins.Register(plugins.Module{Name: Name, New: func() any { return plugin{} },
+		Exposure: func(*plugins.Settings) plugins.Exposure {
+			return plugins.Exposure{Warnings: []string{"strangers can delete all data (includes has " + Name + ")"}}
+		}})
 }
 
 type plugin struct{}

@@ -19,7 +19,12 @@ import (
 )
 
 func init() {
-	plugins.Register(plugins.Module{Name: "kinto.plugins.history", New: func() any { return new(History) }, Settings: "history.*"})
+	plugins.Register(plugins.Module{Name: "kinto.plugins.history", New: func() any { return new(History) },
+		Settings: []plugins.Setting{
+			{Name: "history.exclude_resources history.exclude_user_ids", Doc: "`kinto.plugins.history`: URIs and users for which no history is kept"},
+			{Name: "history.auto_trim_max_count history.auto_trim_threshold history.auto_trim_user_ids", Doc: "`kinto.plugins.history`: how much history is kept"},
+			{Name: "history.*"},
+		}})
 }
 
 // History is the plugin. Its settings never change after Provision.

@@ -43,7 +43,7 @@ func TestValidation(t *testing.T) {
 		hooks(strings.TrimSuffix(strings.Repeat(`{`+good+`},`, MaxHooks+1), ",")):              `Invalid "hooks": up to 100 are allowed.`,
 		hooks(`"x"`): `Invalid "hooks": a list of objects is needed.`,
 	} {
-		m := load(t, map[string]string{asKinto: "true"})
+		m := load(t, map[string]string{plugins.AsKintoSetting: "true"})
 		for kind, path := range map[string]fsm.Path{"bucket": "/buckets/b", "collection": "/buckets/b/collections/c", "record": "/buckets/b/collections/c/records/r"} {
 			err := m.BeforeCommit(context.Background(), &plugins.Change{Kind: kind, Path: path, New: &fsm.Object{Path: path, Data: []byte(data)}})
 			var answer *plugins.Error

@@ -42,7 +42,12 @@ const (
 )
 
 func init() {
-	plugins.Register(plugins.Module{Name: Name, Settings: "mail.* " + principalsSetting + " " + sendersSetting + " " + asKinto, New: func() any { return new(Mail) }})
+	plugins.Register(plugins.Module{Name: Name, New: func() any { return new(Mail) },
+		Settings: []plugins.Setting{
+			mailer.ServerSettings,
+			mailer.MailboxRate,
+			{Name: principalsSetting + " " + sendersSetting, Doc: "`kinto_emailer`, only in quinto: who can write hooks, and which senders they can have; see [Mail](plugins.md#mail)"},
+		}})
 }
 
 // Mail is the plugin.

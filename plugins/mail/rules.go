@@ -21,8 +21,6 @@ import (
 const (
 	principalsSetting = "quinto.emailer_principals"
 	sendersSetting    = "quinto.emailer_senders"
-	// asKinto is the setting that ends these rules.
-	asKinto = "quinto.accounts_as_kinto"
 	// hookShare multiplies quinto.rate_mail for the mails that one user causes. A hook has many recipients.
 	hookShare = 100
 )
@@ -47,7 +45,7 @@ func readRules(s *plugins.Settings) (r *rules, err error) {
 		}
 		r.senders = append(r.senders, strings.ToLower(a.Address))
 	}
-	r.mailboxes, err = rate.Open(s, "quinto.rate_mail")
+	r.mailboxes, err = rate.Open(s, mailer.MailboxRate)
 	r.users = r.mailboxes.Times(hookShare)
 	return r, err
 }

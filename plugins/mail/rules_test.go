@@ -34,7 +34,7 @@ func TestOnlyTheOperatorsChoiceCanWriteHooks(t *testing.T) {
 			if err := load(t, settings).BeforeCommit(t.Context(), change); err != nil && !errors.As(err, &refused) || refused.Status != c.status {
 				t.Errorf("%+v: %v", c, err)
 			}
-			if err := load(t, map[string]string{asKinto: "true"}).BeforeCommit(t.Context(), change); err != nil {
+			if err := load(t, map[string]string{plugins.AsKintoSetting: "true"}).BeforeCommit(t.Context(), change); err != nil {
 				t.Errorf("as Kinto, %+v: %v", c, err)
 			}
 		}

@@ -20,7 +20,23 @@ import (
 
 func init() {
 	plugins.Register(plugins.Module{Name: moduleName, New: func() any { return new(OpenID) }})
-	plugins.Register(plugins.Module{Name: policyClass, Policy: true, New: func() any { return new(Policy) }})
+	plugins.Register(plugins.Module{Name: policyClass, Policy: true, New: func() any { return new(Policy) },
+		Settings: declared, Exposure: exposure})
+}
+
+var declared = []plugins.Setting{
+	{Name: "multiauth.policy.*.issuer multiauth.policy.*.client_id multiauth.policy.*.client_secret multiauth.policy.*.audience multiauth.policy.*.userid_field " +
+		"multiauth.policy.*.header_type multiauth.policy.*.realm multiauth.policy.*.verification_ttl_seconds multiauth.policy.*.state_ttl_seconds " +
+		"multiauth.policy.*.state_length multiauth.policy.*.allowed_scopes multiauth.policy.*.trusted_callback_urls",
+		Doc: "`kinto.plugins.openid.OpenIDConnectPolicy`: see [OpenID](../how-to/openid.md)"},
+	{Name: "multiauth.policy.*.ask_userinfo multiauth.policy.*.verify_id_token multiauth.policy.*.trust_unverified_email " +
+		"multiauth.policy.*.session_max_seconds multiauth.policy.*.trusted_client_ids",
+		Doc: "the same policy, only in quinto"},
+}
+
+func exposure(s *plugins.Settings) plugins.Exposure {
+	issuer := s.Text("multiauth.policy."+s.Name+".issuer", "")
+	return plugins.Exposure{SignIn: true, Warnings: []string{"everybody with an account at " + issuer + " can sign in (the policy " + s.Name + ")"}}
 }
 
 // OpenID is the plugin.

@@ -22,7 +22,14 @@ import (
 )
 
 func init() {
-	plugins.Register(plugins.Module{Name: Name, Settings: "prometheus_*", New: func() any { return new(Prometheus) }})
+	plugins.Register(plugins.Module{Name: Name, New: func() any { return new(Prometheus) },
+		Settings: []plugins.Setting{{Name: "prometheus_*", PerNode: true, Doc: "`kinto.plugins.prometheus`: names and labels of [metrics](metrics.md)"}},
+		Exposure: func(s *plugins.Settings) plugins.Exposure {
+			if s.Text("quinto.metrics_address", "") != "" {
+				return plugins.Exposure{} // the public port has no metrics then
+			}
+			return plugins.Exposure{Warnings: []string{"strangers can read the metrics if they reach " + Path + " (quinto.metrics_address)"}}
+		}})
 }
 
 // Name is the name of the plugin in includes.

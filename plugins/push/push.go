@@ -44,7 +44,8 @@ const (
 )
 
 func init() {
-	plugins.Register(plugins.Module{Name: Name, Settings: "quinto.push_subject quinto.push_hosts quinto.push_allow", New: func() any { return new(Push) }})
+	plugins.Register(plugins.Module{Name: Name, New: func() any { return new(Push) },
+		Settings: []plugins.Setting{{Name: "quinto.push_subject quinto.push_hosts quinto.push_allow", PerNode: true, Doc: "`quinto.plugins.push`: see [Web Push](push.md)"}}})
 }
 
 // Push is the plugin.

@@ -17,7 +17,8 @@ import (
 )
 
 func init() {
-	plugins.Register(plugins.Module{Name: "kinto.plugins.statsd", Settings: "statsd_*", New: func() any { return new(StatsD) }})
+	plugins.Register(plugins.Module{Name: "kinto.plugins.statsd", New: func() any { return new(StatsD) },
+		Settings: []plugins.Setting{{Name: "statsd_*", PerNode: true, Doc: "`kinto.plugins.statsd`: names, labels and destination of [metrics](metrics.md)"}}})
 }
 
 const (

@@ -32,7 +32,8 @@ const (
 )
 
 func init() {
-	plugins.Register(plugins.Module{Name: MetadataName, Settings: "webhooks.*", New: func() any { return new(Metadata) }})
+	plugins.Register(plugins.Module{Name: MetadataName, New: func() any { return new(Metadata) },
+		Settings: []plugins.Setting{{Name: "webhooks.*"}}})
 }
 
 // Metadata is the plugin of webhooks that the metadata of a bucket or a collection declares:

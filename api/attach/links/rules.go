@@ -24,8 +24,9 @@ const (
 // Attachments are part of the server. They are a module because Kinto switches them on in `includes`.
 func init() {
 	plugins.Register(plugins.Module{Name: config.AttachmentPlugin, New: func() any { return new(Rules) },
-		Settings: "attachment.base_url attachment.extra.base_url attachment.extensions attachment.mimetypes attachment.resources.* " +
-			prefix + strings.Join(ofResources, " "+prefix)})
+		Settings: []plugins.Setting{{Doc: "`kinto_attachment`: see [Attachments](plugins.md#attachments)",
+			Name: "attachment.base_url attachment.extra.base_url attachment.extensions attachment.mimetypes attachment.resources.* " +
+				prefix + strings.Join(ofResources, " "+prefix)}}})
 }
 
 // Rules are the settings attachment.*, which say what a file may be called and where it is found. The

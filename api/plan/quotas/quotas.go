@@ -21,7 +21,8 @@ const Module = "kinto.plugins.quotas"
 var quotaSetting = regexp.MustCompile(`^quotas\.(bucket|collection)_(.+_)?max_(bytes|items|bytes_per_item)$`)
 
 func init() {
-	plugins.Register(plugins.Module{Name: Module, Settings: "quotas.*", New: func() any { return new(Limits) }})
+	plugins.Register(plugins.Module{Name: Module, New: func() any { return new(Limits) },
+		Settings: []plugins.Setting{{Name: "quotas.*", Doc: "quotas"}}})
 }
 
 // Limits are the settings quotas.*. They are looked up for each write, because the environment may have

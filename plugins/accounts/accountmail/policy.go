@@ -17,6 +17,7 @@ import (
 
 	"quinto/fsm"
 	"quinto/plugins"
+	"quinto/plugins/kit/mailer"
 	"quinto/plugins/kit/rate"
 	"quinto/plugins/kit/trusted"
 )
@@ -24,8 +25,6 @@ import (
 const (
 	// RequiredSetting is the setting of Policy.Required.
 	RequiredSetting = "account_validation"
-	// Settings are the patterns of the settings that this package reads.
-	Settings = RequiredSetting + " " + kinto + "* mail.* " + urlsSetting + " " + templatesSetting
 	// Day is a day in milliseconds.
 	Day = fsm.Timestamp(daySeconds * 1000)
 
@@ -37,6 +36,16 @@ const (
 	// senderShare multiplies quinto.rate_mail for the mails that one user or one client asks for.
 	senderShare = 10
 )
+
+// Settings declares the settings that this package reads.
+var Settings = []plugins.Setting{
+	{Name: urlsSetting, Doc: "the addresses of your application; `*` stands for any text. Links in [mails to users](people.md#mails) lead to the first"},
+	{Name: templatesSetting, PerNode: true, Doc: "folder with your own [texts for these mails](people.md#templates)"},
+	{Name: RequiredSetting, Doc: "`kinto.plugins.accounts`: with `true`, nobody can sign in before the address is confirmed"},
+	{Name: kinto + "*", Doc: "sender, texts and times of mails to users, with Kinto's names; see [People](people.md#settings)"},
+	mailer.ServerSettings,
+	mailer.MailboxRate,
+}
 
 // ErrNoSecret says that keys cannot be made.
 var ErrNoSecret = errors.New("userid_hmac_secret is empty, but the keys in mails and invitations are made from it")
@@ -94,7 +103,7 @@ func Open(s *plugins.Settings) (o *Policy, err error) {
 	if o.pattern, err = regexp.Compile("^(?:" + s.Text(kinto+"email_regexp", anyAddress) + ")"); err != nil {
 		return nil, fmt.Errorf("%semail_regexp: %w", kinto, err)
 	}
-	if o.mailbox, err = rate.Open(s, "quinto.rate_mail"); err != nil {
+	if o.mailbox, err = rate.Open(s, mailer.MailboxRate); err != nil {
 		return nil, err
 	}
 	o.senders = o.mailbox.Times(senderShare)

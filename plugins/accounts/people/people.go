@@ -24,8 +24,11 @@ const Name = "quinto.people"
 // maxBodyBytes limits the body of a request.
 const maxBodyBytes = 16 << 10
 
+var searchRate = plugins.Setting{Name: "quinto.rate_people", DefaultRate: "30/60", Doc: "Searches for people by one user"}
+
 func init() {
-	plugins.Register(plugins.Module{Name: Name, Settings: accountmail.Settings, New: func() any { return new(plugin) }})
+	plugins.Register(plugins.Module{Name: Name, New: func() any { return new(plugin) },
+		Settings: append([]plugins.Setting{searchRate}, accountmail.Settings...)})
 }
 
 type plugin struct {
@@ -39,7 +42,7 @@ func (p *plugin) Provision(_ context.Context, s plugins.Settings) (err error) {
 		return accountmail.ErrNoSecret
 	}
 	if p.mailPolicy, err = accountmail.Open(&s); err == nil {
-		p.searches, err = rate.Open(&s, "quinto.rate_people")
+		p.searches, err = rate.Open(&s, searchRate)
 	}
 	return err
 }

@@ -15,6 +15,14 @@ import (
 	"quinto/plugins"
 )
 
+var (
+	// ServerSettings declares what NewServer reads, for a plugins.Module.
+	ServerSettings = plugins.Setting{Name: "mail.*",
+		Doc: "`kinto_emailer` and mails to users: the SMTP server, with pyramid_mailer's names; see [Mail](plugins.md#mail)"}
+	// MailboxRate declares the rate limit that all who send mails obey.
+	MailboxRate = plugins.Setting{Name: "quinto.rate_mail", DefaultRate: "3/3600", Doc: "Mails of one kind to one mailbox"}
+)
+
 // Server is the mail server, from the settings of pyramid_mailer.
 type Server struct {
 	// Operators are the addresses in mail.lost_to.

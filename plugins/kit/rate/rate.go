@@ -61,19 +61,19 @@ func Follow(name string, rate func() plugins.Rate) *Limit {
 	return &Limit{name: name, rate: rate, begun: time.Now(), full: map[uint64]time.Duration{}}
 }
 
-// Open returns the Limit of a setting, such as "quinto.rate_login". The error is about its value.
-func Open(s *plugins.Settings, name string) (*Limit, error) {
-	if _, err := s.Rate(name); err != nil {
+// Open returns the Limit of a setting that has a DefaultRate. The error is about its value.
+func Open(s *plugins.Settings, setting plugins.Setting) (*Limit, error) {
+	if _, err := s.Rate(setting); err != nil {
 		return nil, err
 	}
-	l := Follow(name, func() plugins.Rate {
-		r, _ := s.Rate(name) // a reload has checked it
+	l := Follow(setting.Name, func() plugins.Rate {
+		r, _ := s.Rate(setting) // a reload has checked it
 		return r
 	})
 	_, l.private = s.Lookup("quinto.trusted_proxies")
 	if log := s.Log; log != nil {
 		l.warn = sync.OnceFunc(func() {
-			log.Warn("rate limits cannot tell clients with private addresses apart: set quinto.trusted_proxies to your proxies, or to 127.0.0.1 if there are none", "limit", name)
+			log.Warn("rate limits cannot tell clients with private addresses apart: set quinto.trusted_proxies to your proxies, or to 127.0.0.1 if there are none", "limit", setting.Name)
 		})
 	}
 	return l, nil

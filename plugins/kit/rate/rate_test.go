@@ -62,9 +62,11 @@ func TestAFloodOfKeysRefillsNoBucket(t *testing.T) {
 	}
 }
 
+var logins = plugins.Setting{Name: "quinto.rate_login", DefaultRate: "10/60"}
+
 func TestAddressesOfProxiesDoNotCount(t *testing.T) {
 	for named, private := range map[bool]string{false: "", true: "10.0.0.1"} {
-		l, err := Open(&plugins.Settings{Lookup: func(name string) (string, bool) { return "", named && name != "quinto.rate_login" }}, "quinto.rate_login")
+		l, err := Open(&plugins.Settings{Lookup: func(name string) (string, bool) { return "", named && name != logins.Name }}, logins)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -79,7 +81,7 @@ func TestAddressesOfProxiesDoNotCount(t *testing.T) {
 
 func TestAPrivateAddressWithoutALimitIsAWarning(t *testing.T) {
 	var log strings.Builder
-	l, err := Open(&plugins.Settings{Lookup: func(string) (string, bool) { return "", false }, Log: slog.New(slog.NewTextHandler(&log, nil))}, "quinto.rate_login")
+	l, err := Open(&plugins.Settings{Lookup: func(string) (string, bool) { return "", false }, Log: slog.New(slog.NewTextHandler(&log, nil))}, logins)
 	for _, address := range []string{"127.0.0.1", "192.0.2.1", "10.0.0.1", "10.0.0.2"} {
 		l.Address(address)
 	}
