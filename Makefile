@@ -98,7 +98,7 @@ tidy: ## after a change of dependencies: go mod tidy in every module
 
 .PHONY: docs
 docs: ## write the documentation that is made from code
-	go test -count=1 ./internal/config -run TestDocs -update
+	go test -count=1 ./api/config -run TestDocs -update
 
 .PHONY: docs-serve
 docs-serve: ## the documentation with a search, on http://localhost:8000/; needs Python

@@ -3,8 +3,8 @@ package api
 import (
 	"time"
 
+	"quinto/api/config"
 	"quinto/fsm/canon"
-	"quinto/internal/config"
 )
 
 // alertHeader tells clients that the service will end, or has ended (conformance row 8.3).

@@ -4,7 +4,7 @@ import (
 	"net/netip"
 	"testing"
 
-	"quinto/internal/config"
+	"quinto/api/config"
 )
 
 func TestClientBehindProxies(t *testing.T) {

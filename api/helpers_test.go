@@ -19,13 +19,13 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"go.uber.org/goleak"
 
+	"quinto/api/config"
 	"quinto/api/openapi"
 	"quinto/api/plan"
 	"quinto/api/protocol"
 	"quinto/api/search"
 	"quinto/fsm"
 	"quinto/fsm/store"
-	"quinto/internal/config"
 )
 
 func TestMain(m *testing.M) {

@@ -11,9 +11,9 @@ import (
 	"sync"
 	"testing"
 
+	"quinto/api/config"
 	"quinto/api/plan"
 	"quinto/api/protocol"
-	"quinto/internal/config"
 	"quinto/plugins"
 )
 

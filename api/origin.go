@@ -8,8 +8,8 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"quinto/api/config"
 	"quinto/api/protocol"
-	"quinto/internal/config"
 	"quinto/plugins"
 )
 

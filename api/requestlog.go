@@ -13,10 +13,10 @@ import (
 	"github.com/google/uuid"
 
 	"quinto/api/auth/ticket"
+	"quinto/api/config"
 	"quinto/api/plan"
 	"quinto/api/protocol"
 	"quinto/fsm/canon"
-	"quinto/internal/config"
 	"quinto/plugins"
 )
 

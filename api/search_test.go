@@ -14,11 +14,11 @@ import (
 	"github.com/hashicorp/raft"
 
 	"quinto/api/auth"
+	"quinto/api/config"
 	"quinto/api/plan"
 	"quinto/api/protocol"
 	"quinto/api/search"
 	"quinto/fsm"
-	"quinto/internal/config"
 	"quinto/plugins/kit/fairqueue"
 )
 

@@ -11,9 +11,9 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"quinto/api/config"
 	"quinto/cluster"
 	"quinto/fsm"
-	"quinto/internal/config"
 	"quinto/node/backup"
 	"quinto/plugins"
 )

@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"quinto/api/config"
 	"quinto/cluster"
 	"quinto/fsm"
-	"quinto/internal/config"
 )
 
 // alone opens a node that archives to place, but only when the test says so.

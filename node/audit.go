@@ -19,7 +19,7 @@ import (
 	"time"
 
 	"quinto/api/audit"
-	"quinto/internal/config"
+	"quinto/api/config"
 	"quinto/plugins"
 )
 

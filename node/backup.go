@@ -14,8 +14,8 @@ import (
 	"golang.org/x/time/rate"
 
 	"quinto/api/attach/files"
+	"quinto/api/config"
 	"quinto/fsm"
-	"quinto/internal/config"
 	"quinto/node/backup"
 )
 

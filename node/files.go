@@ -12,8 +12,8 @@ import (
 
 	"quinto/api/attach/files"
 	"quinto/api/attach/links"
+	"quinto/api/config"
 	"quinto/fsm"
-	"quinto/internal/config"
 	"quinto/internal/logging"
 	"quinto/node/backup"
 	"quinto/plugins"

@@ -10,10 +10,10 @@ import (
 	"path/filepath"
 	"strings"
 
+	"quinto/api/config"
 	"quinto/cluster/health"
 	"quinto/cluster/membership"
 	"quinto/fsm"
-	"quinto/internal/config"
 )
 
 // Names in a data folder.

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"quinto/api/auth"
+	"quinto/api/config"
 	"quinto/api/kinds"
 	"quinto/fsm"
 	"quinto/fsm/canon"
-	"quinto/internal/config"
 	"quinto/node/importexport"
 )
 

@@ -11,8 +11,8 @@ import (
 
 	"quinto/api/attach/files"
 	"quinto/api/attach/links"
+	"quinto/api/config"
 	"quinto/fsm"
-	"quinto/internal/config"
 	"quinto/node/importexport"
 )
 

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"quinto/api/audit"
-	"quinto/internal/config"
+	"quinto/api/config"
 	"quinto/internal/logging"
 	"quinto/plugins"
 )

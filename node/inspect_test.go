@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"quinto/internal/config"
+	"quinto/api/config"
 	"quinto/node"
 )
 

@@ -6,8 +6,8 @@ import (
 	"maps"
 	"slices"
 
+	"quinto/api/config"
 	"quinto/api/kinds"
-	"quinto/internal/config"
 	"quinto/internal/setting"
 	"quinto/plugins"
 )

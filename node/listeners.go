@@ -8,7 +8,7 @@ import (
 	"reflect"
 	"slices"
 
-	"quinto/internal/config"
+	"quinto/api/config"
 	"quinto/plugins"
 )
 

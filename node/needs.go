@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"quinto/api/attach/links"
+	"quinto/api/config"
 	"quinto/fsm"
-	"quinto/internal/config"
 )
 
 // The state knows what it needs from the settings of a node, in replicated settings, so that this

@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"quinto/api"
+	"quinto/api/config"
 	"quinto/fsm"
-	"quinto/internal/config"
 	"quinto/plugins"
 )
 

@@ -10,8 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"quinto/api/config"
 	"quinto/fsm"
-	"quinto/internal/config"
 	"quinto/internal/logging"
 )
 

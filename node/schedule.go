@@ -12,7 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"quinto/internal/config"
+	"quinto/api/config"
 	"quinto/node/backup"
 	"quinto/plugins"
 )

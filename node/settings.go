@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 	"strings"
 
+	"quinto/api/config"
 	"quinto/cluster/membership"
-	"quinto/internal/config"
 )
 
 // SettingsFile is the settings file that the first start writes to the data folder.

@@ -12,8 +12,8 @@ import (
 	"strconv"
 	"time"
 
+	"quinto/api/config"
 	"quinto/cluster/certs"
-	"quinto/internal/config"
 	"quinto/internal/logging"
 	"quinto/node/acme"
 	"quinto/plugins"

@@ -11,11 +11,11 @@ import (
 
 	"quinto/api/attach/files"
 	"quinto/api/attach/links"
+	"quinto/api/config"
 	"quinto/api/plan"
 	"quinto/api/protocol"
 	"quinto/api/protocol/cors"
 	"quinto/fsm"
-	"quinto/internal/config"
 	"quinto/plugins"
 	"quinto/plugins/kit/fairqueue"
 )

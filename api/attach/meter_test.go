@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"quinto/api/attach/files"
+	"quinto/api/config"
 	"quinto/api/plan"
 	"quinto/fsm"
-	"quinto/internal/config"
 )
 
 // smallDisk is a Store that never sweeps.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"quinto/internal/config"
+	"quinto/api/config"
 )
 
 // idAlphabet has the characters of generated ids. The first 62 can be the first character of an id.

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"quinto/internal/config"
+	"quinto/api/config"
 	"quinto/plugins"
 )
 

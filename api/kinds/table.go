@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"quinto/api/config"
 	"quinto/fsm"
-	"quinto/internal/config"
 )
 
 // Table finds the kind that a path belongs to.

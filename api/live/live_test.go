@@ -19,11 +19,11 @@ import (
 	"github.com/hashicorp/raft"
 	"go.uber.org/goleak"
 
+	"quinto/api/config"
 	"quinto/api/protocol"
 	"quinto/api/resource"
 	"quinto/fsm"
 	"quinto/fsm/store"
-	"quinto/internal/config"
 	"quinto/plugins"
 	"quinto/plugins/kit/fairqueue"
 )

@@ -8,10 +8,10 @@ import (
 	"strings"
 
 	"quinto/api/auth"
+	"quinto/api/config"
 	"quinto/api/kinds"
 	"quinto/api/protocol"
 	"quinto/fsm"
-	"quinto/internal/config"
 	"quinto/plugins"
 )
 

@@ -11,11 +11,11 @@ import (
 	"quinto/api/audit"
 	"quinto/api/auth"
 	"quinto/api/auth/session"
+	"quinto/api/config"
 	"quinto/api/kinds"
 	"quinto/api/protocol"
 	"quinto/fsm"
 	"quinto/fsm/canon"
-	"quinto/internal/config"
 	"quinto/plugins"
 )
 

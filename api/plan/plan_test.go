@@ -9,10 +9,10 @@ import (
 	"github.com/hashicorp/raft"
 
 	"quinto/api/auth"
+	"quinto/api/config"
 	"quinto/api/protocol"
 	"quinto/fsm"
 	"quinto/fsm/store"
-	"quinto/internal/config"
 )
 
 // newPlanner returns a Planner and a state with these objects. Most tests of this package send

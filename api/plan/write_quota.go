@@ -8,10 +8,10 @@ import (
 	"slices"
 	"strings"
 
+	"quinto/api/config"
 	"quinto/api/protocol"
 	"quinto/api/protocol/reply"
 	"quinto/fsm"
-	"quinto/internal/config"
 	"quinto/plugins"
 )
 

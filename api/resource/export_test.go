@@ -4,9 +4,9 @@ import (
 	"context"
 
 	"quinto/api/admission"
+	"quinto/api/config"
 	"quinto/api/protocol"
 	"quinto/fsm"
-	"quinto/internal/config"
 )
 
 const (

@@ -17,11 +17,11 @@ import (
 	"github.com/hashicorp/raft"
 
 	"quinto/api/auth"
+	"quinto/api/config"
 	"quinto/api/plan"
 	"quinto/api/protocol"
 	"quinto/fsm"
 	"quinto/fsm/store"
-	"quinto/internal/config"
 	"quinto/plugins"
 )
 

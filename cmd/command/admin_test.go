@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"quinto/internal/config"
+	"quinto/api/config"
 )
 
 // makeTombstones creates and deletes n records in /buckets/b/collections/c.

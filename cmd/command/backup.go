@@ -18,7 +18,7 @@ import (
 	"github.com/schollz/progressbar/v3"
 	"github.com/spf13/cobra"
 
-	"quinto/internal/config"
+	"quinto/api/config"
 	"quinto/node"
 	"quinto/node/backup"
 )

@@ -12,8 +12,8 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/spf13/cobra"
 
+	"quinto/api/config"
 	"quinto/fsm"
-	"quinto/internal/config"
 	"quinto/node/backup"
 )
 

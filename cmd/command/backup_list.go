@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"quinto/api/attach/files"
-	"quinto/internal/config"
+	"quinto/api/config"
 	"quinto/node/backup"
 )
 

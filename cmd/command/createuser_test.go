@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"quinto/internal/config"
+	"quinto/api/config"
 )
 
 // The exit codes of Kinto's create-user.

@@ -15,8 +15,8 @@ import (
 	"github.com/schollz/progressbar/v3"
 	"github.com/spf13/cobra"
 
+	"quinto/api/config"
 	"quinto/fsm"
-	"quinto/internal/config"
 	"quinto/node"
 	"quinto/node/backup"
 	"quinto/node/importexport"

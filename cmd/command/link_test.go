@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"quinto/internal/config"
+	"quinto/api/config"
 )
 
 // The link of `quinto admin` lets somebody without a password create the first account and a bucket.

@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"quinto/api/config"
 	"quinto/cluster/membership"
 	"quinto/fsm"
-	"quinto/internal/config"
 	"quinto/node"
 )
 

@@ -9,9 +9,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"quinto/api"
+	"quinto/api/config"
 	"quinto/cluster"
 	"quinto/cluster/membership"
-	"quinto/internal/config"
 	"quinto/node"
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"quinto/internal/config"
+	"quinto/api/config"
 	"quinto/node"
 )
 

@@ -15,11 +15,11 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/spf13/cobra"
 
+	"quinto/api/config"
 	"quinto/cluster"
 	"quinto/cluster/membership"
 	"quinto/fsm"
 	"quinto/fsm/store"
-	"quinto/internal/config"
 	"quinto/node"
 	"quinto/node/backup"
 )

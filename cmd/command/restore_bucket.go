@@ -13,10 +13,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"quinto/api/attach/files"
+	"quinto/api/config"
 	"quinto/cluster"
 	"quinto/fsm"
 	"quinto/fsm/store"
-	"quinto/internal/config"
 	"quinto/node"
 	"quinto/node/backup"
 	"quinto/node/importexport"

@@ -11,7 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"quinto/api/attach/files"
-	"quinto/internal/config"
+	"quinto/api/config"
 	"quinto/node/backup"
 	"quinto/node/importexport"
 )

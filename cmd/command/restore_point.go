@@ -19,8 +19,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"quinto/api"
+	"quinto/api/config"
 	"quinto/fsm"
-	"quinto/internal/config"
 	"quinto/node"
 	"quinto/node/backup"
 )

@@ -19,7 +19,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"quinto/api"
-	"quinto/internal/config"
+	"quinto/api/config"
 	"quinto/internal/logging"
 	"quinto/node"
 	"quinto/plugins"

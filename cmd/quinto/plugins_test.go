@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"quinto/internal/config"
+	"quinto/api/config"
 	"quinto/node"
 	"quinto/plugins"
 )

@@ -19,8 +19,8 @@ import (
 	"go.uber.org/zap"
 	"go.uber.org/zap/zapcore"
 
+	"quinto/api/config"
 	"quinto/cluster/certs"
-	"quinto/internal/config"
 	"quinto/internal/logging"
 )
 

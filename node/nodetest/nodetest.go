@@ -20,7 +20,7 @@ import (
 	"testing"
 	"time"
 
-	"quinto/internal/config"
+	"quinto/api/config"
 	"quinto/internal/freeport"
 	"quinto/node"
 	"quinto/plugins"

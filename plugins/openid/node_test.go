@@ -378,7 +378,7 @@ func TestStartWithoutProvider(t *testing.T) {
 // The settings that kinto init writes work unchanged after OpenID is switched on beside the
 // other plugins.
 func TestKintoInit(t *testing.T) {
-	text, err := os.ReadFile("../../internal/config/testdata/kinto_init.ini")
+	text, err := os.ReadFile("../../api/config/testdata/kinto_init.ini")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -23,7 +23,7 @@ import (
 	"github.com/letsencrypt/pebble/v2/va"
 	"github.com/letsencrypt/pebble/v2/wfe"
 
-	"quinto/internal/config"
+	"quinto/api/config"
 	"quinto/internal/freeport"
 	"quinto/internal/logging"
 	"quinto/node"

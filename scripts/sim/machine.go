@@ -15,11 +15,11 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"quinto/api/config"
 	"quinto/cluster"
 	"quinto/cluster/membership"
 	"quinto/cluster/transport"
 	"quinto/fsm/store"
-	"quinto/internal/config"
 	"quinto/internal/logging"
 	"quinto/node"
 	"quinto/plugins"

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"strings"
 
+	"quinto/api/config"
 	"quinto/fsm"
 	"quinto/fsm/canon"
-	"quinto/internal/config"
 	"quinto/plugins"
 )
 

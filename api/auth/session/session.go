@@ -19,8 +19,8 @@ import (
 	"time"
 
 	"quinto/api/auth"
+	"quinto/api/config"
 	"quinto/fsm"
-	"quinto/internal/config"
 	"quinto/plugins"
 	"quinto/plugins/kit/fairqueue"
 	"quinto/plugins/kit/stamp"

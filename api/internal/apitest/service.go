@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"quinto/api/auth"
+	"quinto/api/config"
 	"quinto/api/resource"
-	"quinto/internal/config"
 	"quinto/plugins"
 )
 

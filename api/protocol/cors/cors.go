@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
+	"quinto/api/config"
 	"quinto/api/protocol"
-	"quinto/internal/config"
 )
 
 // Exposure names a list of headers that a browser may show to a script

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"quinto/api/config"
 	"quinto/api/protocol"
-	"quinto/internal/config"
 )
 
 func TestForeignPagesCannotUseARememberedPassword(t *testing.T) {

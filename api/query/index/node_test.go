@@ -15,13 +15,13 @@ import (
 	"github.com/hashicorp/raft"
 
 	"quinto/api/auth"
+	"quinto/api/config"
 	"quinto/api/kinds"
 	"quinto/api/protocol"
 	"quinto/api/query/index"
 	"quinto/api/resource"
 	"quinto/fsm"
 	"quinto/fsm/store"
-	"quinto/internal/config"
 	"quinto/plugins"
 	"quinto/plugins/history"
 )

@@ -296,7 +296,7 @@ func TestDocs(t *testing.T) {
 		}
 	}
 	if got, err := os.ReadFile(path); err != nil || string(got) != Markdown() {
-		t.Errorf("docs/reference/settings.md is not up to date (%v): go test ./internal/config -run TestDocs -update", err)
+		t.Errorf("docs/reference/settings.md is not up to date (%v): go test ./api/config -run TestDocs -update", err)
 	}
 }
 

@@ -102,7 +102,7 @@ func (s Setting) kind() string {
 const (
 	docsIntro = `# Settings
 
-~make docs~ writes this page from the tables in ~internal/config~.
+~make docs~ writes this page from the tables in ~api/config~.
 
 The settings file has Kinto's INI format: ~[server:main]~ has the host and the port, and
 ~[app:main]~ everything else. A warning names each other key of ~[server:main]~.
