@@ -39,7 +39,7 @@ func (s *Server) locate(ctx *fasthttp.RequestCtx, r *protocol.Request) *edgeErro
 	case c.AdminApart() && !admin && strings.HasPrefix(r.Path+"/", plugins.AdminPath):
 		return errAdminApart
 	}
-	if c.PublicScheme != "" && (!admin || config.Hostname(r.Host) != config.LocalAdminHost) {
+	if c.PublicScheme != "" && (!admin || config.Hostname(r.Host) != plugins.LocalAdminHost) {
 		r.Scheme = c.PublicScheme
 	}
 	if c.PublicHost != "" && !admin {

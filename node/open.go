@@ -45,8 +45,7 @@ func Open(ctx context.Context, o Options) (*Node, error) {
 	if o.DataDir != "" {
 		given["quinto.data_dir"] = o.DataDir
 	}
-	c, _, err := LoadOrWriteSettings(config.Options{Path: o.SettingsFile, Flags: given,
-		Policies: o.Plugins.Policies(), Plugins: o.Plugins.Plugins(), Effective: o.Plugins.SettingPatterns()})
+	c, _, err := LoadOrWriteSettings(config.Options{Path: o.SettingsFile, Flags: given, Modules: o.Plugins.Modules()})
 	if err != nil {
 		return nil, err
 	}

@@ -109,24 +109,9 @@ func (r *Registry) Modules() (all []Module) {
 	return all
 }
 
-// Policies returns the names of the modules that are classes of policies, sorted.
-func (r *Registry) Policies() []string { return r.where(func(m Module) bool { return m.Policy }) }
-
-// Plugins returns the names of the other modules, sorted.
-func (r *Registry) Plugins() []string { return r.where(func(m Module) bool { return !m.Policy }) }
-
-func (r *Registry) where(is func(Module) bool) []string {
-	return slices.DeleteFunc(r.Names(), func(name string) bool { return !is(r.modules[name]) })
-}
-
-// SettingPatterns returns the patterns of the settings that the named modules read.
-func (r *Registry) SettingPatterns() (all []string) {
-	for _, name := range r.Names() {
-		for _, s := range r.modules[name].Settings {
-			all = append(all, strings.Fields(s.Name)...)
-		}
-	}
-	return all
+// Plugins returns the names of the modules that are no classes of policies, sorted.
+func (r *Registry) Plugins() []string {
+	return slices.DeleteFunc(r.Names(), func(name string) bool { return r.modules[name].Policy })
 }
 
 // Load creates the plugin that s.Use names, and sets it up. The error is ErrUnknownModule if

@@ -8,8 +8,10 @@
 // with its default, limits and meaning. The parser, the list of known names and
 // docs/reference/settings.md all use it.
 //
-// The package imports nothing else from the project. A Config is plain data that is created at
-// the start and only read afterwards. A reload makes a new one: see Config.Current.
+// Plugins declare their own settings in their plugins.Module. A Config is plain data that is created
+// at the start and only read afterwards. A reload makes a new one: see Config.Current.
+//
+// The API of this package is not stable.
 package config
 
 import (
@@ -18,6 +20,8 @@ import (
 	"net/netip"
 	"strings"
 	"time"
+
+	"quinto/plugins"
 )
 
 // ErrInvalid is wrapped by every error about a setting that cannot be used. The text of such an
@@ -172,8 +176,9 @@ type Config struct {
 	// SessionIdle is how long a short session lasts that is not renewed.
 	SessionIdle time.Duration
 	Sessions    Sessions
-	Rates       Rates
 	Quota       Quota
+	// UserRate limits the requests of one user.
+	UserRate plugins.Rate
 
 	// Unknown are the keys in the file that neither quinto nor Kinto has, sorted.
 	Unknown []string

@@ -2,7 +2,6 @@ package config
 
 import (
 	"errors"
-	"flag"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -10,9 +9,17 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"quinto/plugins"
 )
 
-var update = flag.Bool("update", false, "write docs/reference/settings.md")
+// standard returns the modules of the standard program, which docs_test.go imports.
+func standard() []plugins.Module { return plugins.Registered().Modules() }
+
+// reading returns a plugin that declares these settings.
+func reading(names string) []plugins.Module {
+	return []plugins.Module{{Name: "example", Settings: []plugins.Setting{{Name: names}}}}
+}
 
 // write writes an INI file with these lines of [app:main] into its own folder.
 func write(t *testing.T, text string) string {
@@ -61,16 +68,16 @@ func TestFileOfKintoInit(t *testing.T) {
 	if got := c.Granted("bucket", "create"); !reflect.DeepEqual(got, []string{"account:admin"}) {
 		t.Errorf("bucket_create %q", got)
 	}
-	if len(c.Unknown) > 0 {
-		t.Errorf("unknown settings: %q", c.Unknown)
-	}
 	warning := strings.Join(c.Warnings(), "\n")
 	for _, part := range []string{"policy account (kinto.plugins.accounts.AccountsPolicy)", "includes kinto.plugins.admin", "kinto.default_bucket_hmac_secret"} {
 		if !strings.Contains(warning, part) {
 			t.Errorf("the warning lacks %q: %s", part, warning)
 		}
 	}
-	with := mustLoad(t, Options{Path: "testdata/kinto_init.ini", Policies: kintoPolicies[:], Plugins: includes})
+	with := mustLoad(t, Options{Path: "testdata/kinto_init.ini", Modules: standard()})
+	if len(with.Unknown) > 0 {
+		t.Errorf("unknown settings: %q", with.Unknown)
+	}
 	if len(with.Auth.Policies) != 1 || with.Auth.Policies[0].Name != "account" {
 		t.Errorf("policies %+v", with.Auth.Policies)
 	}
@@ -159,7 +166,7 @@ event_listeners.hook.resources = record
                                  collection
 event_listeners.hook.timeout = 5
 `)
-	c := mustLoad(t, Options{Path: path, Policies: []string{"example.Policy"}})
+	c := mustLoad(t, Options{Path: path, Modules: []plugins.Module{{Name: "example.Policy", Policy: true}}})
 	policies := []Policy{{"first", BasicAuthPolicy, map[string]string{"realm": "r"}}, {"second", "example.Policy", map[string]string{}}}
 	if !reflect.DeepEqual(c.Auth.Policies, policies) {
 		t.Errorf("policies %+v", c.Auth.Policies)
@@ -259,12 +266,12 @@ func TestKnownNames(t *testing.T) {
 		statsd_url statsd_prefix statsd_backend sentry_dsn newrelic_config profiler_enabled profiler_dir admin_assets_path
 		transaction_per_request tm.annotate_user json_renderer initialization_sequence logging_renderer plural_bucket_post_enabled
 		object_record_delete_enabled user-data_delete_principals use`) {
-		if known, _ := knowledge(nil)(name); !known {
+		if known, _ := knowledge(declaredBy(standard()))(name); !known {
 			t.Errorf("%s is not known", name)
 		}
 	}
 	for _, name := range []string{"quinto.nothing", "server.host", "readonly2", ""} {
-		if known, _ := knowledge(nil)(name); known {
+		if known, _ := knowledge(declaredBy(standard()))(name); known {
 			t.Errorf("%s is known", name)
 		}
 	}
@@ -272,7 +279,7 @@ func TestKnownNames(t *testing.T) {
 
 func TestTableOfSettings(t *testing.T) {
 	seen := map[string]bool{}
-	for _, row := range Settings() {
+	for _, row := range append(Settings(), declaredBy(standard()).rates()...) {
 		if seen[row.Name] || row.Doc == "" || !strings.HasSuffix(row.Doc, ".") {
 			t.Errorf("%s: twice, or without a sentence", row.Name)
 		}
@@ -285,21 +292,6 @@ func TestTableOfSettings(t *testing.T) {
 	}
 }
 
-func TestDocs(t *testing.T) {
-	path := filepath.Join("..", "..", "docs", "reference", "settings.md")
-	if *update {
-		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.WriteFile(path, []byte(Markdown()), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if got, err := os.ReadFile(path); err != nil || string(got) != Markdown() {
-		t.Errorf("docs/reference/settings.md is not up to date (%v): go test ./api/config -run TestDocs -update", err)
-	}
-}
-
 func TestWriteDefault(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "data", "quinto.ini")
 	if err := WriteDefault(path, true); err != nil {
@@ -309,8 +301,7 @@ func TestWriteDefault(t *testing.T) {
 	if err != nil || info.Mode().Perm() != 0o600 {
 		t.Fatalf("mode %v, %v", info.Mode(), err)
 	}
-	all := Options{Path: path, Policies: kintoPolicies[:], Plugins: []string{"kinto.plugins.default_bucket", "kinto.plugins.accounts", "kinto.plugins.history", "kinto.plugins.admin", AttachmentPlugin, "quinto.people"},
-		Effective: []string{"default_bucket_hmac_secret", "account_*_principals", "quinto.accounts_on_first_use", "quinto.password_min_length", "quinto.hide_password_hashes", ConfirmSetting}}
+	all := Options{Path: path, Modules: standard()}
 	c := mustLoad(t, all)
 	if c.Memory || c.Cluster.DataDir != filepath.Dir(path) || len(c.Auth.UserIDSecret) != 2*secretBytes || len(c.Auth.Policies) != 1 {
 		t.Errorf("%+v", c)

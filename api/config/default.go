@@ -8,7 +8,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 )
 
 // secretBytes is the length of a new secret, the same as in `kinto init`.
@@ -27,7 +26,7 @@ func WriteDefault(path string, trial bool) error {
 // unless the program was built without accounts, on which those settings rely.
 func (c *Config) WriteFirst(path string) error {
 	local := c.Reachable() == ""
-	if slices.Contains(c.from.opts.Plugins, "kinto.plugins.accounts") {
+	if c.from.opts.plugin("kinto.plugins.accounts") != nil {
 		return WriteDefault(path, local)
 	}
 	creators := ""

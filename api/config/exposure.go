@@ -1,7 +1,6 @@
 package config
 
 import (
-	"cmp"
 	"fmt"
 	"net"
 	"net/url"
@@ -9,15 +8,12 @@ import (
 	"strings"
 
 	"quinto/internal/setting"
+	"quinto/plugins"
 )
 
 // FirstUseSetting is the setting for trying quinto out: anybody on the node's machine can sign up,
 // also by logging in with a new name. It has no effect on a node that others can reach.
 const FirstUseSetting = "quinto.accounts_on_first_use"
-
-// ConfirmSetting says whether the key in a mail needs the credentials of its account to confirm an
-// address.
-const ConfirmSetting = "quinto.confirm_needs_credentials"
 
 const (
 	everyone      = "system.Everyone"
@@ -64,12 +60,13 @@ func (c *Config) Exposure() []string {
 	if c.Reachable() == "" {
 		return nil
 	}
-	lines := c.waysIn()
+	policies, included := c.policyExposure(), c.pluginExposure()
+	lines, signIn := policies.Warnings, policies.SignIn || included.SignIn
 	open := []string{everyone}
-	if len(lines) > 0 {
+	if signIn {
 		open = append(open, authenticated)
 	}
-	stores := len(lines) > 0 && slices.Contains(c.Includes, "kinto.plugins.default_bucket")
+	stores := signIn && (policies.Storage || included.Storage)
 	for _, name := range c.principalNames() {
 		for _, principal := range open {
 			if slices.Contains(c.principalsOf(name), principal) {
@@ -85,24 +82,39 @@ func (c *Config) Exposure() []string {
 	if stores && c.HasAttachments() {
 		lines = append(lines, "each stranger can store "+amount(c.Attachments.UserBytes)+" of files (quinto.attachments_user_bytes)")
 	}
-	return append(lines, c.openDoors()...)
+	return slices.Concat(lines, included.Warnings, c.openDoors())
 }
 
-// waysIn lists how a stranger becomes a user.
-func (c *Config) waysIn() (lines []string) {
+// policyExposure says how a stranger becomes a user.
+func (c *Config) policyExposure() (e plugins.Exposure) {
 	if slices.Contains(c.Granted("account", "create"), everyone) {
-		lines = append(lines, "strangers can sign up (account_create_principals has "+everyone+")")
+		e.SignIn, e.Warnings = true, []string{"strangers can sign up (account_create_principals has " + everyone + ")"}
 	}
 	for _, p := range c.Auth.Policies {
-		issuer, _ := c.Lookup("multiauth.policy." + p.Name + ".issuer")
-		switch {
-		case p.Use == BasicAuthPolicy:
-			lines = append(lines, "strangers can sign in with any name and password (the policy "+p.Name+")")
-		case issuer != "":
-			lines = append(lines, "everybody with an account at "+issuer+" can sign in (the policy "+p.Name+")")
+		if p.Use == BasicAuthPolicy {
+			e.SignIn, e.Warnings = true, append(e.Warnings, "strangers can sign in with any name and password (the policy "+p.Name+")")
 		}
+		c.addExposure(&e, p.Name, c.from.opts.policy(p.Use))
 	}
-	return lines
+	return e
+}
+
+// pluginExposure says what the plugins in includes allow.
+func (c *Config) pluginExposure() (e plugins.Exposure) {
+	for _, name := range c.Includes {
+		c.addExposure(&e, name, c.from.opts.plugin(name))
+	}
+	return e
+}
+
+// addExposure adds what a module allows under a name. m can be nil.
+func (c *Config) addExposure(sum *plugins.Exposure, name string, m *plugins.Module) {
+	if m == nil || m.Exposure == nil {
+		return
+	}
+	e := m.Exposure(&plugins.Settings{Name: name, Use: m.Name, Lookup: c.Lookup})
+	sum.Warnings = append(sum.Warnings, e.Warnings...)
+	sum.SignIn, sum.Storage = sum.SignIn || e.SignIn, sum.Storage || e.Storage
 }
 
 // principalNames returns the sorted names of the settings that give rights, except for signing up and
@@ -143,19 +155,14 @@ func amount(bytes int64) string {
 
 // openDoors lists what needs no user at all.
 func (c *Config) openDoors() (lines []string) {
-	has := func(plugin string) bool { return slices.Contains(c.Includes, "kinto.plugins."+plugin) }
 	secure := c.HTTP.TLSCert != "" || len(c.HTTP.ACME.Domains) > 0 || c.HTTP.PublicScheme == "https" || strings.HasPrefix(c.HTTP.PublicURL, "https:")
-	confirm, _ := c.Lookup(ConfirmSetting)
 	for _, door := range []struct {
 		open bool
 		what string
 	}{
-		{has("flush"), "strangers can delete all data (includes has kinto.plugins.flush)"},
-		{c.flag("quinto.accounts_as_kinto"), "strangers can take a free name that has rights, also an administrator's (quinto.accounts_as_kinto)"},
-		{setting.Text(confirm) != "" && !c.flag(ConfirmSetting), "strangers can get an account with somebody else's address, if its owner clicks one link (" + ConfirmSetting + " is false)"},
+		{c.AsKinto, "strangers can take a free name that has rights, also an administrator's (quinto.accounts_as_kinto)"},
 		{c.HasAttachments() && c.Attachments.Public(), "strangers can download each file whose location they know (quinto.attachments_access is public)"},
-		{c.MetricsAddress != "" && !loopback(c.MetricsAddress) || c.MetricsAddress == "" && has("prometheus"),
-			"strangers can read the metrics if they reach " + cmp.Or(c.MetricsAddress, "/__metrics__") + " (quinto.metrics_address)"},
+		{c.MetricsAddress != "" && !loopback(c.MetricsAddress), "strangers can read the metrics if they reach " + c.MetricsAddress + " (quinto.metrics_address)"},
 		{!secure, "strangers on the network can read passwords and tokens, unless a proxy adds HTTPS (http_scheme is not https)"},
 	} {
 		if door.open {

@@ -29,14 +29,17 @@ func TestExposure(t *testing.T) {
 		"rights of everybody":   {false, https + "KINTO_RECORD_READ_PRINCIPALS=system.Everyone", []string{"can read every record"}},
 		"any name and password": {false, https + "MULTIAUTH_POLICIES=basicauth KINTO_INCLUDES= QUINTO_CLUSTER_STATUS_PRINCIPALS=system.Authenticated", []string{"any name", "special rights"}},
 		"plugins":               {false, https + "KINTO_INCLUDES=kinto.plugins.flush QUINTO_METRICS_ADDRESS=0.0.0.0:9", []string{"delete all data", "metrics"}},
-		"a key alone confirms":  {false, https + "QUINTO_CONFIRM_NEEDS_CREDENTIALS=false", []string{"clicks one link"}},
-		"names as in Kinto":     {false, https + "QUINTO_ACCOUNTS_AS_KINTO=true", []string{"administrator's"}},
+		"public metrics":        {false, https + "KINTO_INCLUDES=kinto.plugins.prometheus", []string{"reach /__metrics__"}},
+		"OpenID": {false, https + "MULTIAUTH_POLICIES=id MULTIAUTH_POLICY_ID_USE=kinto.plugins.openid.OpenIDConnectPolicy MULTIAUTH_POLICY_ID_ISSUER=https://id.example",
+			[]string{"at https://id.example can sign in (the policy id)", "of data", "of files"}},
+		"a key alone confirms": {false, https + "QUINTO_CONFIRM_NEEDS_CREDENTIALS=false", []string{"clicks one link"}},
+		"names as in Kinto":    {false, https + "QUINTO_ACCOUNTS_AS_KINTO=true", []string{"administrator's"}},
 	} {
 		path := filepath.Join(t.TempDir(), "quinto.ini")
 		if err := WriteDefault(path, c.trial); err != nil {
 			t.Fatal(err)
 		}
-		got := mustLoad(t, Options{Path: path, Policies: kintoPolicies[:], Environ: strings.Fields(c.environ)}).Exposure()
+		got := mustLoad(t, Options{Path: path, Modules: standard(), Environ: strings.Fields(c.environ)}).Exposure()
 		right := len(got) == len(c.want)
 		for i := 0; right && i < len(got); i++ {
 			right = strings.Contains(got[i], c.want[i])
@@ -54,7 +57,7 @@ func TestDeploymentsBeginWithSafeSettings(t *testing.T) {
 	if err := WriteInit(path, InitOptions{Host: "0.0.0.0"}); err != nil {
 		t.Fatal(err)
 	}
-	safe := mustLoad(t, Options{Path: path, Policies: kintoPolicies[:]})
+	safe := mustLoad(t, Options{Path: path, Modules: standard()})
 	for file, equals := range map[string]string{"compose/quinto.ini": " = ", "helm/values.yaml": ": "} {
 		text, err := os.ReadFile("../../deploy/" + file)
 		if err != nil {
@@ -72,7 +75,7 @@ func TestDeploymentsBeginWithSafeSettings(t *testing.T) {
 
 func TestNodesCompareTheirRights(t *testing.T) {
 	fingerprints := func(environ ...string) map[string][]byte {
-		return mustLoad(t, Options{Environ: environ}).Fingerprints([]byte("key"))
+		return mustLoad(t, Options{Environ: environ, Modules: standard()}).Fingerprints([]byte("key"))
 	}
 	for variable, compared := range map[string]bool{"QUINTO_ADMIN_PRINCIPALS=account:bob": true, "QUINTO_CLUSTER_PRINCIPALS=account:bob": true,
 		"QUINTO_ADMIN_SECOND_FACTOR=true": true, "QUINTO_QUOTA_USER_BYTES=1": true, "QUINTO_ATTACHMENTS_ACCESS=record": true, "QUINTO_NAME=n2": false} {

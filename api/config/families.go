@@ -49,7 +49,12 @@ func texts(params map[string]entry) map[string]string {
 // policies fills Auth.Policies from multiauth.policies (conformance row 6.1).
 func (l *loader) policies(c *Config) error {
 	list := l.values["multiauth.policies"]
-	supported := append([]string{BasicAuthPolicy}, l.opts.Policies...)
+	supported := []string{BasicAuthPolicy}
+	for _, m := range l.opts.Modules {
+		if m.Policy {
+			supported = append(supported, m.Name)
+		}
+	}
 	for _, name := range setting.List(list.text) {
 		params := l.family(policyPrefix, name, "use")
 		use, given := params["use"]

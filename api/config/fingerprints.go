@@ -11,7 +11,7 @@ import (
 const fingerprintBytes = 8
 
 // ofOneNode are settings that may differ between nodes, because they do not change answers.
-var ofOneNode = []string{serverPrefix, "quinto.", "aws_", "statsd", "prometheus", "heartbeat_timeout_seconds", "version_json_path"}
+var ofOneNode = []string{serverPrefix, "quinto.", "aws_", "heartbeat_timeout_seconds", "version_json_path"}
 
 // Fingerprints returns an HMAC of each setting that changes answers, by its name. If two nodes
 // differ in one, they answer the same request differently. Nobody can read the values, which
@@ -30,14 +30,14 @@ func (c *Config) Fingerprints(key []byte) map[string][]byte {
 // answering collects the settings that change answers, from the table and from what plugins
 // read.
 func (l *loader) answering() map[string]string {
-	knows := knowledge(l.opts.Effective)
+	knows := knowledge(l.declared)
 	all := map[string]string{}
 	add := func(name, text string) {
-		if changesAnswers(name) {
+		if l.changesAnswers(name) {
 			all[name] = entry{text: text}.line()
 		}
 	}
-	for _, row := range Settings() {
+	for _, row := range l.table() {
 		add(row.Name, row.Default)
 	}
 	for name, from := range l.values {
@@ -50,10 +50,18 @@ func (l *loader) answering() map[string]string {
 
 // ofAllNodes are those of quinto's own settings that say who may do what, and how much. A node that
 // differs in one is a way around the others.
-var ofAllNodes = regexp.MustCompile(`^quinto\.(.*_principals$|limit_|quota_|rate_|session_|passkey_|password_|hide_|accounts_|confirm_|emailer_|` +
-	`erasure_|admin_second_factor|backup_recipients|app_urls|attachments_(access|store|user_bytes|bucket_bytes))`)
+var ofAllNodes = regexp.MustCompile(`^quinto\.(.*_principals$|limit_|quota_|rate_|session_|passkey_|accounts_as_kinto|` +
+	`erasure_|admin_second_factor|backup_recipients|attachments_(access|store|user_bytes|bucket_bytes))`)
 
-func changesAnswers(name string) bool { return ofAllNodes.MatchString(name) || !ofNode(name) }
+func (l *loader) changesAnswers(name string) bool {
+	if ofAllNodes.MatchString(name) {
+		return true
+	}
+	if s, ok := l.declared.find(name); ok {
+		return !s.PerNode
+	}
+	return !ofNode(name)
+}
 
 func ofNode(name string) bool {
 	for _, prefix := range ofOneNode {

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"quinto/internal/setting"
+	"quinto/plugins"
 )
 
 const (
@@ -29,14 +30,8 @@ type Options struct {
 	// Flags are settings from the command line, by their names in the table (`quinto.data_dir`,
 	// HostKey, PortKey). They win over everything else.
 	Flags map[string]string
-	// Policies are the classes of authentication policies that the program has besides
-	// BasicAuthPolicy.
-	Policies []string
-	// Plugins are the names that `includes` may load.
-	Plugins []string
-	// Effective are patterns of further names that have an effect, because plugins read them
-	// (`history.*`).
-	Effective []string
+	// Modules are the plugins and the classes of authentication policies that the program has.
+	Modules []plugins.Module
 	// Beside is for a command that reads the settings of a node which may get other settings
 	// from flags. The settings about the connections to other nodes may then be incomplete.
 	Beside bool
@@ -50,10 +45,11 @@ type entry struct {
 
 // loader collects the values for one Load, by name without `kinto.`.
 type loader struct {
-	opts    Options
-	env     map[string]entry // by variable
-	values  map[string]entry
-	logging Logging
+	opts     Options
+	declared declarations     // by opts.Modules
+	env      map[string]entry // by variable
+	values   map[string]entry
+	logging  Logging
 
 	ofWaitress []string // keys of [server:main] for Kinto's own HTTP server
 
@@ -67,14 +63,14 @@ type loader struct {
 // Load reads the file, the environment and the flags. The error is one line and
 // wraps ErrInvalid.
 func Load(opts Options) (*Config, error) {
-	l := &loader{opts: opts, env: environment(opts.Environ), values: map[string]entry{}, lookedUp: map[string]entry{}}
+	l := &loader{opts: opts, declared: declaredBy(opts.Modules), env: environment(opts.Environ), values: map[string]entry{}, lookedUp: map[string]entry{}}
 	if err := l.readFile(); err != nil {
 		return nil, err
 	}
 	if err := l.readSecrets(); err != nil {
 		return nil, err
 	}
-	for _, row := range Settings() {
+	for _, row := range l.table() {
 		if !strings.HasPrefix(row.Name, serverPrefix) {
 			l.fromEnv(row.Name)
 		}
@@ -94,7 +90,7 @@ func Load(opts Options) (*Config, error) {
 func (l *loader) build() (*Config, error) {
 	c := &Config{Path: l.opts.Path, Principals: map[string][]string{}, from: l, Logging: l.logging,
 		CacheExpires: map[string]int64{}, Disabled: map[string]bool{}, IDGenerators: map[string]string{}}
-	for _, row := range Settings() {
+	for _, row := range l.table() {
 		if err := l.assign(c, row); err != nil {
 			return nil, err
 		}
@@ -228,7 +224,7 @@ func (e entry) fail(problem, allowed string) error {
 
 // sortOut lists settings from the file and the environment that have no effect.
 func (l *loader) sortOut(c *Config) {
-	knows := knowledge(l.opts.Effective)
+	knows := knowledge(l.declared)
 	for name, from := range l.values {
 		if strings.HasPrefix(name, serverPrefix) {
 			continue
@@ -246,7 +242,7 @@ func (l *loader) sortOut(c *Config) {
 		c.noteNoEffect("["+serverSection+"] "+key, adviceForServer(key))
 	}
 	for _, plugin := range c.Includes {
-		if !slices.Contains(l.opts.Plugins, plugin) {
+		if l.opts.plugin(plugin) == nil {
 			c.noteNoEffect("includes "+plugin, noSuchPlugin)
 		}
 	}
@@ -258,7 +254,7 @@ func (l *loader) sortOut(c *Config) {
 // dangerousWithout reports whether a missing plugin would protect data from other users. A
 // warning would not be enough then.
 func (l *loader) dangerousWithout(plugin string) bool {
-	return !slices.Contains(l.opts.Plugins, plugin) && slices.Contains([]string{"kinto_remote_settings", "kinto_remote_settings.signer", "kinto_signer"}, plugin)
+	return l.opts.plugin(plugin) == nil && slices.Contains([]string{"kinto_remote_settings", "kinto_remote_settings.signer", "kinto_signer"}, plugin)
 }
 
 // crossChecks checks rules that involve more than one setting.

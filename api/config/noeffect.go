@@ -71,7 +71,7 @@ func matchesVariable(patterns []string, name string) bool {
 // sortOutEnvironment notes settings without effect that are only in the environment, as is usual in
 // containers. Variables without kintoVariable can be meant for other programs.
 func (l *loader) sortOutEnvironment(c *Config) {
-	read := append([]string{policyPrefix + "*", listenerPrefix + "*", "quinto.*"}, l.opts.Effective...)
+	read := append([]string{policyPrefix + "*", listenerPrefix + "*", "quinto.*"}, l.declared.patterns()...)
 	read = slices.AppendSeq(read, maps.Keys(l.values))
 	for variable, from := range l.env {
 		name, ours := strings.CutPrefix(variable, kintoVariable)

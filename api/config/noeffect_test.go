@@ -9,7 +9,7 @@ import (
 
 func TestWarningsSayWhatToDoInstead(t *testing.T) {
 	c := mustLoad(t, Options{Path: write(t, "[app:main]\nkinto.storage_url = x\nkinto.storage_pool_size = 1\ncache_pool_size = 1\nincludes = kinto_ldap\n"),
-		Effective: []string{"attachment.max_size_bytes"},
+		Modules: reading("attachment.max_size_bytes"),
 		Environ: []string{"KINTO_SENTRY_DSN=x", "KINTO_STORAGE_URL=y", "SENTRY_ENV=x", "KINTO_PORT=x", "KINTO_ATTACHMENT_MAX_SIZE_BYTES=1",
 			"KINTO_BUCKET_CREATE_PRINCIPALS=x", "KINTO_EVENT_LISTENERS_A_POOL_SIZE=1"}})
 	if want := []string{"KINTO_SENTRY_DSN", "KINTO_STORAGE_URL", "cache_pool_size", "includes kinto_ldap", "kinto.storage_pool_size"}; !slices.Equal(c.NoEffect, want) {
@@ -27,7 +27,7 @@ func TestWarningsSayWhatToDoInstead(t *testing.T) {
 func TestAdviceNamesSettingsThatExist(t *testing.T) {
 	for _, group := range kintoWithoutEffect() {
 		for _, name := range regexp.MustCompile(`quinto\.\w+`).FindAllString(group.what, -1) {
-			if known, _ := knowledge(nil)(name); !known {
+			if known, _ := knowledge(declaredBy(standard()))(name); !known {
 				t.Errorf("the advice for %s names %s", group.names, name)
 			}
 		}

@@ -8,15 +8,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"quinto/plugins"
 )
 
 // A client chooses the Host of its request. So Host may shape the URLs in the answer to that client,
 // but whatever the server trusts comes from the lists in this file.
-
-// LocalAdminHost is the name of the admin page on the node's own machine, if the page is kept apart
-// from an application. Browsers resolve it to loopback (RFC 6761, 6.3). 127.0.0.1 would not do: a
-// proxy can send that as the Host of the application's visitors.
-const LocalAdminHost = "admin.localhost"
 
 // TLS reports whether the port itself speaks HTTPS.
 func (h *HTTP) TLS() bool { return h.TLSCert != "" || len(h.ACME.Domains) > 0 }
@@ -54,17 +51,17 @@ func (h *HTTP) Origins() (all []string) {
 func (h *HTTP) AdminOrigins() []string {
 	switch {
 	case h.AdminHost != "":
-		return []string{origin(h.scheme(), h.AdminHost), h.direct(LocalAdminHost)}
+		return []string{origin(h.scheme(), h.AdminHost), h.direct(plugins.LocalAdminHost)}
 	case h.AdminApart():
-		return []string{h.direct(LocalAdminHost)}
+		return []string{h.direct(plugins.LocalAdminHost)}
 	}
 	return h.Origins()
 }
 
-// IsAdminHost reports whether a Host names the admin page that is kept apart. LocalAdminHost can
+// IsAdminHost reports whether a Host names the admin page that is kept apart. The one on localhost can
 // have any port, for tunnels and containers.
 func (h *HTTP) IsAdminHost(host string) bool {
-	return h.AdminApart() && (Hostname(host) == LocalAdminHost || h.AdminHost != "" && origin(h.scheme(), host) == origin(h.scheme(), h.AdminHost))
+	return h.AdminApart() && (Hostname(host) == plugins.LocalAdminHost || h.AdminHost != "" && origin(h.scheme(), host) == origin(h.scheme(), h.AdminHost))
 }
 
 // Hostname returns HOST or HOST:PORT in lower case, without the port and without brackets.

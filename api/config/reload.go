@@ -2,15 +2,14 @@ package config
 
 import (
 	"maps"
-	"path"
 	"slices"
 	"strings"
 
 	"quinto/internal/setting"
 )
 
-// reloadable has patterns for the settings that a running node can change, besides event listeners
-// and certificates. Whoever uses one of them reads it from Config.Current.
+// reloadable has patterns for the settings that a running node can change, besides event listeners,
+// certificates and the rates of plugins. Whoever uses one of them reads it from Config.Current.
 const reloadable = `quinto.log_level quinto.rate_* quinto.quota_* backoff backoff_percentage
 	batch_max_requests paginate_by storage_max_fetch_size quinto.last_modified_ahead_hours
 	quinto.limit_body_bytes quinto.limit_record_bytes quinto.limit_page_bytes quinto.limit_depth
@@ -51,12 +50,12 @@ func (c *Config) Reread() (*Config, error) { return Load(c.from.opts) }
 // fit one that stays.
 func (c *Config) Merge(wanted *Config, listeners bool) (*Config, Changes, error) {
 	old := c.Current().from
-	l := &loader{opts: old.opts, env: maps.Clone(old.env), values: maps.Clone(old.values), logging: old.logging, formerSecrets: old.secrets()}
+	l := &loader{opts: old.opts, declared: old.declared, env: maps.Clone(old.env), values: maps.Clone(old.values), logging: old.logging, formerSecrets: old.secrets()}
 	old.mu.Lock()
 	l.lookedUp = maps.Clone(old.lookedUp)
 	old.mu.Unlock()
 	var changes Changes
-	knows := knowledge(l.opts.Effective)
+	knows := knowledge(l.declared)
 	before, after := old.texts(), wanted.from.texts()
 	for name, from := range l.lookedUp { // a variable can name a file that has changed
 		now, _ := wanted.from.environ(name)
@@ -69,7 +68,7 @@ func (c *Config) Merge(wanted *Config, listeners bool) (*Config, Changes, error)
 		case before[name] == after[name]:
 		case !effect && !strings.HasPrefix(name, serverPrefix):
 			changes.Ignored = append(changes.Ignored, name)
-		case canChange(name, before[name], after[name], listeners):
+		case l.canChange(name, before[name], after[name], listeners):
 			changes.Applied = append(changes.Applied, name)
 			delete(l.values, name)
 			if from, given := wanted.from.values[name]; given {
@@ -89,23 +88,21 @@ func (c *Config) Merge(wanted *Config, listeners bool) (*Config, Changes, error)
 	return next, changes, err
 }
 
-func canChange(name, before, after string, listeners bool) bool {
+func (l *loader) canChange(name, before, after string, listeners bool) bool {
 	switch {
 	case strings.HasPrefix(name+".", listenerPrefix):
 		return listeners
 	case strings.HasPrefix(name, "quinto.http_tls_"), strings.HasPrefix(name, "quinto.cluster_tls_"):
 		return before != "" && after != "" // an open port cannot begin or stop to use TLS
 	}
-	return slices.ContainsFunc(strings.Fields(reloadable), func(pattern string) bool {
-		match, _ := path.Match(pattern, name) // the patterns are valid
-		return match
-	})
+	s, _ := l.declared.find(name)
+	return s.DefaultRate != "" || matches(reloadable, name)
 }
 
 // texts returns the values of all settings, also the defaults.
 func (l *loader) texts() map[string]string {
 	all := map[string]string{}
-	for _, row := range Settings() {
+	for _, row := range l.table() {
 		all[row.Name] = row.Default
 	}
 	for name, from := range l.values {

@@ -25,7 +25,7 @@ func TestReloadableAreDocumented(t *testing.T) {
 func TestReloadKeepsFlagsAndOldSecrets(t *testing.T) {
 	ini := filepath.Join(t.TempDir(), "quinto.ini")
 	os.WriteFile(ini, []byte("[app:main]\nevent_listeners.a.secret = the-first-one\n"), 0o600)
-	c, err := Load(Options{Path: ini, Flags: map[string]string{LogLevelKey: "debug"}})
+	c, err := Load(Options{Path: ini, Modules: standard(), Flags: map[string]string{LogLevelKey: "debug"}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -39,7 +39,7 @@ func TestReloadKeepsFlagsAndOldSecrets(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.Adopt(next)
-	login, _ := c.Lookup(RateLogin)
+	login, _ := c.Lookup("quinto.rate_login")
 	if got := c.Censor()("the-first-one the-second-one ") + c.Current().LogLevel + " " + login; got != "… … debug 1/2" {
 		t.Error(got)
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io/fs"
 	"maps"
-	"path"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -62,15 +61,8 @@ func (l *loader) readSecrets() error {
 
 // isOurs reports whether a variable without the prefix stands for a setting outside the table.
 func (l *loader) isOurs(variable string) bool {
-	patterns := append([]string{"quinto.*", policyPrefix + "*", listenerPrefix + "*"}, l.opts.Effective...)
-	for _, group := range kintoOfPlugins() {
-		patterns = append(patterns, strings.Fields(group.names)...)
-	}
-	patterns = slices.AppendSeq(patterns, maps.Keys(l.values))
-	return slices.ContainsFunc(patterns, func(pattern string) bool {
-		match, _ := path.Match(variableOf(pattern), variable) // an invalid pattern matches nothing
-		return match
-	})
+	patterns := append([]string{"quinto.*", policyPrefix + "*", listenerPrefix + "*"}, l.declared.patterns()...)
+	return matchesVariable(slices.AppendSeq(patterns, maps.Keys(l.values)), variable)
 }
 
 // readSecret replaces all[key], which names a file, by the content under the key without its suffix.

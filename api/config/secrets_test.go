@@ -30,7 +30,7 @@ func TestSecretsComeFromFiles(t *testing.T) {
 			{Path: write(t, family+name+" = old"), Environ: []string{"KINTO_" + variableOf(name) + "_FILE=" + file}},
 			{Path: write(t, family+name+"_file = /nowhere"), Environ: []string{variableOf(name) + "_FILE=" + file}},
 		} {
-			o.Effective = []string{"some_plugin.*"}
+			o.Modules = append(standard(), reading("some_plugin.*")...)
 			c := mustLoad(t, o)
 			if got, _ := c.Lookup(name); got != secret || len(c.Unknown) > 0 || len(c.Listeners[0].Params) > 0 {
 				t.Errorf("%s %v: %q, %v, %v", name, o.Environ, got, c.Unknown, c.Listeners)
@@ -62,7 +62,7 @@ func TestBadSecretFiles(t *testing.T) {
 		{"userid_hmac_secret_file = " + write(t, " \n"), "", "is empty"},
 		{"quinto.traces_url_file = " + file, "", "quinto.traces_url_file: the value cannot be used"},
 	} {
-		_, err := Load(Options{Path: write(t, "[app:main]\n"+c.ini), Environ: strings.Fields(c.env)})
+		_, err := Load(Options{Path: write(t, "[app:main]\n"+c.ini), Environ: strings.Fields(c.env), Modules: standard()})
 		if !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%s %s: %v", c.ini, c.env, err)
 		}
@@ -81,7 +81,7 @@ func TestOtherFilesAreNotRead(t *testing.T) {
 
 func TestReloadReadsSecretFilesAgain(t *testing.T) {
 	file := write(t, "the-first-one")
-	c := mustLoad(t, Options{Effective: []string{"mail.*"},
+	c := mustLoad(t, Options{Modules: reading("mail.*"),
 		Path:    write(t, "[app:main]\nevent_listeners = a b\nevent_listeners.a.use = x\nevent_listeners.b.use = x\nevent_listeners.a.secret_file = "+file),
 		Environ: []string{"EVENT_LISTENERS_B_SECRET_FILE=" + file, "AWS_SECRET_ACCESS_KEY_FILE=" + file, "MAIL_PASSWORD_FILE=" + file}})
 	c.Lookup("mail.password")
@@ -106,7 +106,7 @@ func TestReloadReadsSecretFilesAgain(t *testing.T) {
 
 func TestAppDirPublishesNoSecretFile(t *testing.T) {
 	file := write(t, "hunter2")
-	c := mustLoad(t, Options{Environ: []string{"MAIL_PASSWORD_FILE=" + file, "QUINTO_APP_DIR=" + filepath.Dir(file)}})
+	c := mustLoad(t, Options{Modules: standard(), Environ: []string{"MAIL_PASSWORD_FILE=" + file, "QUINTO_APP_DIR=" + filepath.Dir(file)}})
 	if err := c.CheckAppDir(); err == nil || !strings.Contains(err.Error(), file) {
 		t.Error(err)
 	}

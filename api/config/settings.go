@@ -2,9 +2,11 @@ package config
 
 import (
 	"fmt"
-	"path"
+	"slices"
 	"strings"
 	"time"
+
+	"quinto/plugins"
 )
 
 // Setting is one row of the table of settings.
@@ -26,8 +28,8 @@ type Setting struct {
 
 	// check refuses a text and says what is allowed. Nil accepts everything.
 	check func(text string) (allowed string, ok bool)
-	// field returns where the value is stored: a pointer to string, bool, int, int64, []string
-	// or time.Duration, a grant or a named. Nil: the setting is known, but has no effect.
+	// field returns where the value is stored: a pointer to string, bool, int, int64, []string,
+	// time.Duration or plugins.Rate, a grant or a named. Nil: the setting is known, but has no effect.
 	field func(c *Config) any
 }
 
@@ -53,31 +55,22 @@ func Settings() []Setting {
 }
 
 // knowledge returns a function that reports whether quinto or Kinto has a setting with a name
-// (without `kinto.`), and whether it has an effect in quinto. Names that match one of effective have
+// (without `kinto.`), and whether it has an effect in quinto. Those that plugins declare have
 // an effect.
-func knowledge(effective []string) func(name string) (known, effect bool) {
+func knowledge(declared declarations) func(name string) (known, effect bool) {
 	rows := map[string]bool{"use": true}
 	for _, row := range Settings() {
 		rows[row.Name] = !strings.HasPrefix(row.Name, serverPrefix)
 	}
-	groups := append(kintoOfPlugins(), kintoWithoutEffect()...)
+	groups := kintoWithoutEffect()
 	return func(name string) (known, effect bool) {
 		if rows[name] || strings.HasPrefix(name, policyPrefix) || strings.HasPrefix(name, listenerPrefix) || edgeFamily(name) {
 			return true, true
 		}
-		for _, pattern := range effective {
-			if match, err := path.Match(pattern, name); err == nil && match {
-				return true, true
-			}
+		if _, ok := declared.find(name); ok {
+			return true, true
 		}
-		for _, group := range groups {
-			for pattern := range strings.FieldsSeq(group.names) {
-				if match, err := path.Match(pattern, name); err == nil && match {
-					return true, false
-				}
-			}
-		}
-		return false, false
+		return slices.ContainsFunc(groups, func(group nameGroup) bool { return matches(group.names, name) }), false
 	}
 }
 
@@ -102,7 +95,7 @@ func (s Setting) kind() string {
 const (
 	docsIntro = `# Settings
 
-~make docs~ writes this page from the tables in ~api/config~.
+~make docs~ writes this page from the tables in ~api/config~, and from what plugins declare.
 
 The settings file has Kinto's INI format: ~[server:main]~ has the host and the port, and
 ~[app:main]~ everything else. A warning names each other key of ~[server:main]~.
@@ -151,8 +144,15 @@ holds for variables that begin with ~KINTO_~.
 `
 )
 
-// Markdown renders the table as docs/reference/settings.md.
-func Markdown() string {
+// Markdown renders the table and the settings of modules as docs/reference/settings.md.
+func Markdown(modules []plugins.Module) string {
+	declared := declaredBy(modules)
+	var ofPlugins []nameGroup
+	for _, s := range declared {
+		if s.Doc != "" && s.DefaultRate == "" {
+			ofPlugins = append(ofPlugins, nameGroup{s.Name, s.Doc})
+		}
+	}
 	var b strings.Builder
 	text := func(s string) { b.WriteString(strings.ReplaceAll(s, "~", "`")) }
 	section := func(title string, rows []Setting) {
@@ -176,9 +176,9 @@ func Markdown() string {
 	section("[server:main]", serverSettings())
 	section("[app:main]: Kinto's settings", append(kintoSettings(), principalSettings()...))
 	text(docsFamilies)
-	section("[app:main]: quinto's own settings", quintoSettings())
+	section("[app:main]: quinto's own settings", append(quintoSettings(), declared.rates()...))
 	text(docsPlugins)
-	groups("for", kintoOfPlugins())
+	groups("for", ofPlugins)
 	b.WriteString("\n")
 	text(docsIgnored)
 	groups("what to do instead", kintoWithoutEffect())

@@ -111,40 +111,6 @@ func principalSettings() []Setting {
 // nameGroup lists names of Kinto that have no row, and a text about them.
 type nameGroup struct{ names, what string }
 
-// kintoOfPlugins lists Kinto's names that its built-in plugins read. They have an effect if the
-// plugin is in includes, see plugins.Module.
-func kintoOfPlugins() []nameGroup {
-	return []nameGroup{
-		{"quotas.*", "quotas"},
-		{"default_bucket_hmac_secret", "`kinto.plugins.default_bucket`: secret from which the ids of personal buckets are made"},
-		{"history.exclude_resources history.exclude_user_ids", "`kinto.plugins.history`: URIs and users for which no history is kept"},
-		{"account_cache_ttl_seconds", "`kinto.plugins.accounts`: how long a node remembers a correct password"},
-		{FirstUseSetting, "`kinto.plugins.accounts`, only in quinto: with `true`, anybody on the node's machine can sign up, also by logging in with a new name. It has no effect on [a node that others can reach](../explanation/security.md#two-kinds-of-first-settings)"},
-		{"quinto.password_min_length", "`kinto.plugins.accounts`, only in quinto: how many characters a new password needs. The first settings have 12. It has no effect together with `quinto.accounts_on_first_use`"},
-		{"quinto.app_urls", "the addresses of your application; `*` stands for any text. Links in [mails to users](people.md#mails) lead to the first"},
-		{"quinto.mail_templates", "folder with your own [texts for these mails](people.md#templates)"},
-		{"account_validation", "`kinto.plugins.accounts`: with `true`, nobody can sign in before the address is confirmed"},
-		{"account_validation.*", "sender, texts and times of mails to users, with Kinto's names; see [People](people.md#settings)"},
-		{ConfirmSetting, "`kinto.plugins.accounts`, only in quinto: `false` lets the key in a mail confirm an address without the account's credentials, as in Kinto 19. " +
-			"Without the setting, that only works from the node's own machine, on a node that others cannot reach: see [People](people.md#addresses-and-passwords)"},
-		{"quinto.hide_password_hashes", "`kinto.plugins.accounts`, only in quinto: `true` removes password hashes from answers"},
-		{"multiauth.policy.*.issuer multiauth.policy.*.client_id multiauth.policy.*.client_secret multiauth.policy.*.audience multiauth.policy.*.userid_field " +
-			"multiauth.policy.*.header_type multiauth.policy.*.realm multiauth.policy.*.verification_ttl_seconds multiauth.policy.*.state_ttl_seconds " +
-			"multiauth.policy.*.state_length multiauth.policy.*.allowed_scopes multiauth.policy.*.trusted_callback_urls", "`kinto.plugins.openid.OpenIDConnectPolicy`: see [OpenID](../how-to/openid.md)"},
-		{"multiauth.policy.*.ask_userinfo multiauth.policy.*.verify_id_token multiauth.policy.*.trust_unverified_email multiauth.policy.*.session_max_seconds multiauth.policy.*.trusted_client_ids", "the same policy, only in quinto"},
-		{"admin_assets_path", "`kinto.plugins.admin`: folder with a built kinto-admin, which is then served instead of [quinto's own page](../how-to/use-the-admin-page.md)"},
-		{"quinto.admin_title quinto.admin_color", "the same: a name and a colour (`#c00`) at the top of the page, so that you can tell your servers apart"},
-		{"quinto.admin_dev", "the same: serve the page from this folder, while you [change it](../../CONTRIBUTING.md)"},
-		{"prometheus_* statsd_*", "`kinto.plugins.prometheus`, `kinto.plugins.statsd`: names, labels and destination of [metrics](metrics.md)"},
-		{"attachment.base_url attachment.extra.base_url attachment.folder attachment.randomize attachment.filename_pattern attachment.keep_old_files " +
-			"attachment.extensions attachment.mimetypes attachment.max_size_bytes attachment.max_size attachment.resources.*", "`kinto_attachment`: see [Attachments](plugins.md#attachments)"},
-		{"mail.*", "`kinto_emailer` and mails to users: the SMTP server, with pyramid_mailer's names; see [Mail](plugins.md#mail)"},
-		{"quinto.emailer_principals quinto.emailer_senders", "`kinto_emailer`, only in quinto: who can write hooks, and which senders they can have; see [Mail](plugins.md#mail)"},
-		{"quinto.push_subject quinto.push_hosts quinto.push_allow", "`quinto.plugins.push`: see [Web Push](push.md)"},
-		{"history.auto_trim_max_count history.auto_trim_threshold history.auto_trim_user_ids", "`kinto.plugins.history`: how much history is kept"},
-	}
-}
-
 // kintoWithoutEffect must have every name that Kinto documents and that has no row, so that none
 // is called unknown. Each group says what to do instead. `*` stands for any text. A specific name
 // must come before the patterns that match it too.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"quinto/internal/setting"
+	"quinto/plugins"
 )
 
 const (
@@ -57,7 +58,7 @@ func clusterSettings() []Setting {
 			field: func(c *Config) any { return &c.SchemaBacktracking }},
 		{Name: "quinto.last_modified_ahead_hours", Default: "24", Min: 1, Max: 1_000_000, Unit: time.Hour, Doc: "How far in the future a client's `last_modified` can be; above that, 400. Kinto has no limit, so one such write can stop a list's clock.",
 			field: func(c *Config) any { return &c.Limits.Ahead }},
-		{Name: AdminsSetting, check: notStrangers, Doc: "Administrators of the data. They can read, change, share and delete everything, and see all permissions and histories. quinto does not add them to the permissions of what they create or change. Empty: nobody.",
+		{Name: plugins.AdminsSetting, check: notStrangers, Doc: "Administrators of the data. They can read, change, share and delete everything, and see all permissions and histories. quinto does not add them to the permissions of what they create or change. Empty: nobody.",
 			field: func(c *Config) any { return &c.Admins }},
 		{Name: "quinto.cluster_status_principals", Doc: "Who can read the status and hashes of the cluster (`/__cluster__`) and the state of event listeners (`/__hooks__`) over HTTP. Empty: nobody. `quinto cluster status` does not need this.",
 			field: func(c *Config) any { return &c.StatusPrincipals }},
@@ -71,9 +72,6 @@ func clusterSettings() []Setting {
 			Doc: "Sign users of the [admin page](../how-to/use-the-admin-page.md) out after this time without use. Other short [sessions](http-api.md#sessions) end if they are not renewed for so long."},
 	}
 }
-
-// AdminsSetting is the name of the setting with the administrators.
-const AdminsSetting = "quinto.admin_principals"
 
 // notStrangers refuses to give a right to anonymous clients.
 func notStrangers(text string) (string, bool) {

@@ -21,36 +21,23 @@ type Sessions struct {
 	Guarded []string
 }
 
-// Rates has the rate limits, as texts for ParseRate.
-type Rates struct{ Login, Signup, Mail, People, User string }
-
 // Quota is what the buckets that one user has created may take together, and what any one bucket
 // may take. 0: no limit.
 type Quota struct{ UserBuckets, UserItems, UserBytes, BucketBytes int64 }
 
-// The settings of rate limits.
-const (
-	RateLogin  = "quinto.rate_login"
-	RateSignup = "quinto.rate_signup"
-	RateMail   = "quinto.rate_mail"
-	RatePeople = "quinto.rate_people"
-	RateUser   = "quinto.rate_user"
-)
+// RateUser is the setting of Config.UserRate.
+const RateUser = "quinto.rate_user"
 
-// DefaultRate returns the default of a rate limit's setting.
-func DefaultRate(name string) string {
-	return map[string]string{RateLogin: "10/60", RateSignup: "5/3600", RateMail: "3/3600", RatePeople: "30/60", RateUser: "0"}[name]
+func rateSetting(name, initial, doc string, field func(c *Config) any) Setting {
+	return Setting{Name: name, Default: initial, Doc: doc + ", as COUNT/SECONDS. 0: no limit.", field: field,
+		check: func(text string) (string, bool) {
+			_, ok := setting.ParseRate(text)
+			return setting.RateForm, ok
+		}}
 }
 
 func sessionSettings() []Setting {
 	const tenYears = 10 * 365 * 24 * 3600
-	rate := func(name, doc string, field func(c *Config) any) Setting {
-		return Setting{Name: name, Default: DefaultRate(name), Doc: doc + ", as COUNT/SECONDS. 0: no limit.", field: field,
-			check: func(text string) (string, bool) {
-				_, ok := setting.ParseRate(text)
-				return setting.RateForm, ok
-			}}
-	}
 	return []Setting{
 		{Name: "quinto.session_seconds", Default: "2592000", Min: 60, Max: tenYears, Unit: time.Second, field: func(c *Config) any { return &c.Sessions.Idle },
 			Doc: "How long a [session](http-api.md#sessions) lasts if it is not renewed."},
@@ -70,11 +57,7 @@ func sessionSettings() []Setting {
 			Doc: "How many bytes all buckets that one user has created can take, with permissions, tombstones and indexes. Their histories get what is left. 0: no limit."},
 		{Name: "quinto.quota_bucket_bytes", Default: "0", Max: 1 << 50, field: func(c *Config) any { return &c.Quota.BucketBytes },
 			Doc: "The same for each bucket, also for an administrator's. 0: no limit."},
-		rate(RateLogin, "Wrong passwords for one name from one address (ten times as many for an address, or for a name)", func(c *Config) any { return &c.Rates.Login }),
-		rate(RateSignup, "Sign-ups from one address", func(c *Config) any { return &c.Rates.Signup }),
-		rate(RateMail, "Mails of one kind to one mailbox", func(c *Config) any { return &c.Rates.Mail }),
-		rate(RatePeople, "Searches for people by one user", func(c *Config) any { return &c.Rates.People }),
-		rate(RateUser, "Requests of one user", func(c *Config) any { return &c.Rates.User }),
+		rateSetting(RateUser, "0", "Requests of one user", func(c *Config) any { return &c.UserRate }),
 	}
 }
 

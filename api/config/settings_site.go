@@ -6,13 +6,12 @@ import (
 	"path/filepath"
 	"regexp"
 	"time"
+
+	"quinto/plugins"
 )
 
 // maxPublicURL limits quinto.public_url, in bytes.
 const maxPublicURL = 128
-
-// AsKintoSetting is the setting of Config.AsKinto.
-const AsKintoSetting = "quinto.accounts_as_kinto"
 
 var publicURL = regexp.MustCompile(`^https?://[\w.:\[\]-]+(/[\w.~%-]+)*/?$`)
 
@@ -33,7 +32,7 @@ func siteSettings() []Setting {
 			Doc: "Host and port of the admin page, such as `admin.example.com`. With this or `quinto.app_dir`, the page is only served there and at `admin.localhost`, and the application is not."},
 		{Name: "quinto.hsts_seconds", Default: "31536000", Max: maxSeconds, Unit: time.Second, field: func(c *Config) any { return &c.HTTP.HSTS },
 			Doc: "How long browsers refuse plain HTTP for this host (`Strict-Transport-Security`), if the node itself has TLS. 0: the header is not sent."},
-		{Name: AsKintoSetting, Default: "false", field: func(c *Config) any { return &c.AsKinto },
+		{Name: plugins.AsKintoSetting, Default: "false", field: func(c *Config) any { return &c.AsKinto },
 			Doc: "Behave as Kinto does where quinto [is stricter](differences-from-kinto.md#what-quinto-restricts), such as about names that carry rights. Not for servers that strangers can reach."},
 		{Name: "quinto.stream_users", Default: "false", field: func(c *Config) any { return &c.HTTP.StreamUsers },
 			Doc: "Say in streams and feeds who made a change (`by`). All readers of a list then learn who writes to it."},

@@ -24,7 +24,7 @@ type Shown struct {
 	Ignored bool `json:"ignored,omitempty"`
 	// Shared means that the setting changes answers, so that all nodes need the same value.
 	Shared bool `json:"shared,omitempty"`
-	// Doc describes the setting. It is empty for those of plugins.
+	// Doc describes the setting. It is empty for those of plugins, except rates.
 	Doc string `json:"doc,omitempty"`
 }
 
@@ -48,9 +48,9 @@ func (c *Config) Shown() []Shown {
 	if c.from == nil {
 		return nil
 	}
-	given, knows := c.Current().from.given(), knowledge(c.from.opts.Effective)
+	given, knows := c.Current().from.given(), knowledge(c.from.declared)
 	var all []Shown
-	for _, row := range Settings() {
+	for _, row := range c.from.table() {
 		from, ok := given[row.Name]
 		if !ok {
 			from = entry{text: row.Default, source: "default"}
@@ -75,7 +75,7 @@ func (c *Config) Shown() []Shown {
 		all = append(all, s)
 	}
 	for i := range all {
-		all[i].Shared = !all[i].Ignored && changesAnswers(all[i].Name)
+		all[i].Shared = !all[i].Ignored && c.from.changesAnswers(all[i].Name)
 	}
 	slices.SortFunc(all, func(a, b Shown) int { return cmp.Compare(a.Name, b.Name) })
 	return all

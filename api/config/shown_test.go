@@ -26,7 +26,7 @@ kinto.event_listeners.chat.command = send --as hush
 `), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	c, err := Load(Options{Path: path, Effective: []string{"mail.*"}, Flags: map[string]string{"quinto.name": "n1"},
+	c, err := Load(Options{Path: path, Modules: reading("mail.*"), Flags: map[string]string{"quinto.name": "n1"},
 		Environ: []string{"KINTO_BACKOFF=3", "MAIL_PASSWORD=hush-of-mail", "OTHER=hush"}})
 	if err != nil {
 		t.Fatal(err)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"quinto/internal/setting"
+	"quinto/plugins"
 )
 
 // assign parses raw for a row, and stores the result in c. The error says what is wrong and what
@@ -26,6 +27,9 @@ func (s Setting) assign(c *Config, raw string) *SettingError {
 		*place = setting.List(raw)
 	case *[]netip.Prefix:
 		*place, _ = networks(raw) // check has read it
+	case *plugins.Rate:
+		rate, _ := setting.ParseRate(text) // check has read it
+		*place = plugins.Rate(rate)
 	case named:
 		place.into[place.key] = text
 	case grant:

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"quinto/api/auth"
-	"quinto/api/config"
 	"quinto/api/kinds"
 	"quinto/api/protocol"
 	"quinto/fsm"
@@ -96,7 +95,7 @@ func (a *access) setting(permission string) grantSource {
 // permission required counts. Every decision about permissions is made by what grantSources finds,
 // and so is every explanation of one.
 func (a *access) grantSources(ways []pathGrant, required string, f func(g grantSource) (more bool)) error {
-	if !f(grantSource{permission: "write", setting: config.AdminsSetting, principals: a.cfg.Admins}) {
+	if !f(grantSource{permission: "write", setting: plugins.AdminsSetting, principals: a.cfg.Admins}) {
 		return nil
 	}
 	if len(ways) == 0 {

@@ -16,7 +16,6 @@ import (
 	"quinto/api/protocol"
 	"quinto/api/protocol/cors"
 	"quinto/fsm/canon"
-	"quinto/internal/setting"
 	"quinto/plugins"
 	"quinto/plugins/kit/rate"
 )
@@ -93,10 +92,7 @@ func New(o Options) (*Planner, error) {
 		schemas: kinds.SchemaCache{Backtrack: o.Config.SchemaBacktracking}, meter: o.Meter, log: o.Logger,
 		capabilities: o.Capabilities, providers: o.Providers, version: o.Version, configInfo: o.ConfigInfo,
 		declarations: o.Declarations, quotas: o.Quotas, maxGranted: cmp.Or(o.MaxGranted, MaxGranted)}
-	p.requests = rate.Follow(config.RateUser, func() plugins.Rate {
-		r, _ := setting.ParseRate(o.Config.Current().Rates.User) // the settings have checked it
-		return plugins.Rate(r)
-	})
+	p.requests = rate.Follow(config.RateUser, func() plugins.Rate { return o.Config.Current().UserRate })
 	p.auditing = newAuditing(o.Audit, o.Config)
 	if p.configInfo == nil {
 		p.configInfo = []byte("null")

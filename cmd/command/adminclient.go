@@ -69,7 +69,7 @@ func logLevel(quiet, verbose bool) string {
 func (f *adminFlags) load(c *cobra.Command) (*config.Config, error) {
 	f.stderr = c.ErrOrStderr()
 	o := config.Options{Path: f.ini, Environ: os.Environ(), Flags: map[string]string{}, Beside: true,
-		Plugins: plugins.Registered().Names(), Policies: plugins.Registered().Policies()}
+		Modules: plugins.Registered().Modules()}
 	if f.data != "" {
 		o.Flags["quinto.data_dir"] = f.data
 	}

@@ -105,8 +105,7 @@ func (f *startFlags) run(ctx context.Context, given func(string) bool, environ [
 		return err
 	}
 	known := plugins.Registered()
-	c, first, err := node.LoadOrWriteSettings(config.Options{Path: f.ini, Environ: environ, Flags: settings,
-		Policies: known.Policies(), Plugins: known.Plugins(), Effective: known.SettingPatterns()})
+	c, first, err := node.LoadOrWriteSettings(config.Options{Path: f.ini, Environ: environ, Flags: settings, Modules: known.Modules()})
 	if err != nil {
 		return err
 	}

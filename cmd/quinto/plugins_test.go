@@ -56,7 +56,7 @@ func TestSettingsOfThePages(t *testing.T) {
 			if err := os.WriteFile(ini, []byte(head+text), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			c, err := config.Load(config.Options{Path: ini, Flags: map[string]string{config.PortKey: "0"}, Policies: known.Policies(), Plugins: known.Plugins(), Effective: known.SettingPatterns()})
+			c, err := config.Load(config.Options{Path: ini, Flags: map[string]string{config.PortKey: "0"}, Modules: known.Modules()})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -98,7 +98,7 @@ func Start(t testing.TB, with ...Option) *Cluster {
 			flags["quinto.cluster"], flags["quinto.gossip"] = peers[2*i], peers[2*i+1]
 			flags["quinto.expect"], flags["quinto.join"] = fmt.Sprint(count), peers[1]
 		}
-		settings, err := config.Load(config.Options{Path: ini, Flags: flags, Policies: known.Policies(), Plugins: known.Plugins(), Effective: known.SettingPatterns()})
+		settings, err := config.Load(config.Options{Path: ini, Flags: flags, Modules: known.Modules()})
 		if err != nil {
 			t.Fatal(err)
 		}

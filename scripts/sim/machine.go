@@ -101,7 +101,7 @@ func (p *process) open() error {
 	m := p.m
 	known := plugins.NewRegistry()
 	known.Add(plugins.Module{Name: "simulation.history", New: func() any { return &hook{p} }})
-	c, err := config.Load(config.Options{Flags: m.settings(), Plugins: known.Plugins()})
+	c, err := config.Load(config.Options{Flags: m.settings(), Modules: known.Modules()})
 	if err != nil {
 		return err
 	}
