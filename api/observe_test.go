@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"quinto/api/config"
 	"quinto/api/plan"
@@ -119,7 +120,9 @@ func TestRequestLog(t *testing.T) {
 				o.RequestLog = NewRequestLog(o.Config, &out)
 			})
 			header := http.Header{"User-Agent": {`ag"ent`}, "X-Request-Id": {"r1"}, "Accept-Language": {"de"}, "Authorization": {"Basic secret"}}
+			begun := time.Now()
 			s.send(t, "PATCH", "/v1/buckets/gone?_limit=1&a=%0A", header, "body")
+			atMost := time.Since(begun).Milliseconds()
 			line := out.String()
 			if strings.Count(line, "\n") != 1 || strings.Contains(line, "secret") || strings.Contains(line, "body") {
 				t.Fatalf("%q", line)
@@ -129,7 +132,11 @@ func TestRequestLog(t *testing.T) {
 				return
 			}
 			head, rest, _ := strings.Cut(line, " agent=")
-			if head != `"PATCH /v1/buckets/gone?_limit=1&a=%0A" 404 (0 ms)` || !strings.HasPrefix(rest, `ag"ent authn_type=basicauth errno=110 lang=de rid=r1 time=`) ||
+			var took int64
+			if _, err := fmt.Sscanf(head, `"PATCH /v1/buckets/gone?_limit=1&a=%%0A" 404 (%d ms)`, &took); err != nil || took < 0 || took > atMost {
+				t.Errorf("%q after %d ms: %v", head, atMost, err)
+			}
+			if !strings.HasSuffix(head, " ms)") || !strings.HasPrefix(rest, `ag"ent authn_type=basicauth errno=110 lang=de rid=r1 time=`) ||
 				!strings.HasSuffix(rest, " uid=a:b\n") {
 				t.Errorf("%q", line)
 			}
