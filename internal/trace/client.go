@@ -16,6 +16,7 @@ import (
 	"time"
 
 	otlp "go.opentelemetry.io/proto/otlp/trace/v1"
+	"golang.org/x/net/http/httpguts"
 	"google.golang.org/protobuf/proto"
 )
 
@@ -83,10 +84,11 @@ func newClient(to string) (*client, error) {
 	for pair := range strings.FieldsFuncSeq(variable("HEADERS"), func(r rune) bool { return r == ',' }) {
 		name, escaped, found := strings.Cut(pair, "=")
 		value, err := url.PathUnescape(escaped)
-		if !found || err != nil {
+		name = strings.TrimSpace(name)
+		if !found || err != nil || !httpguts.ValidHeaderFieldName(name) { // or an upload would log the name
 			return nil, errors.New("OTEL_EXPORTER_OTLP_HEADERS must be like name=value,name=value")
 		}
-		header.Set(strings.TrimSpace(name), strings.TrimSpace(value))
+		header.Set(name, strings.TrimSpace(value))
 	}
 	header.Set("Content-Type", "application/x-protobuf")
 	if variable("COMPRESSION") == "gzip" {

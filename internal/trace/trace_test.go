@@ -104,6 +104,8 @@ func TestVariablesThatSwitchTracesOff(t *testing.T) {
 		{"OTEL_EXPORTER_OTLP_ENDPOINT", "secret:4317", true},
 		{"OTEL_EXPORTER_OTLP_TIMEOUT", "5s", true},
 		{"OTEL_EXPORTER_OTLP_HEADERS", "secret", true},
+		{"OTEL_EXPORTER_OTLP_HEADERS", "Authorization: Basic secret=", true},
+		{"OTEL_EXPORTER_OTLP_HEADERS", "a=b,Bearer secret==", true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Setenv("OTEL_EXPORTER_OTLP_ENDPOINT", "http://127.0.0.1:1")
