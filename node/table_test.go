@@ -27,6 +27,7 @@ type journalLine struct {
 var (
 	journalLines  = plugins.NewTable[journalLine](plugins.TableOptions{Path: "/journal/{user}/lines", Export: true})
 	journalLatest = plugins.NewTable[journalLine](plugins.TableOptions{Path: "/journal/all/latest"})
+	journalKeys   = plugins.NewTable[journalLine](plugins.TableOptions{Path: "/journal/{user}/keys", Credentials: true})
 )
 
 func latestOf(user string) fsm.Path { return journalLatest.List().Child(plugins.Digest(user)) }
@@ -89,6 +90,43 @@ func TestTablesOfAStranger(t *testing.T) {
 	for name, want := range map[string]string{"erased": "", "deleted": "", "listed": "", "staying": "monday, staying made, monday written"} {
 		if got := anybody.must("GET /journal/account:"+name, ""); got != want {
 			t.Errorf("%s has %q, want %q", name, got, want)
+		}
+	}
+}
+
+func TestCredentialsOfAStrangerEndWithTheSessions(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	n := nodetest.Start(t, nodetest.Dir(dir), nodetest.INI(erasureINI)).Nodes[0]
+	admin, ann := n.Client(plugins.LocalAdministrator), plugins.AccountPrefix+"ann"
+	request := func(method, path, body string) func() {
+		return func() {
+			if got := fetch(admin, method, n.URL()+path, body); !strings.HasPrefix(got, "20") {
+				t.Fatalf("%s %s: %s", method, path, got)
+			}
+		}
+	}
+	createUser := func() { call(t, filepath.Join(dir, "data0"), "create-user", `{"name":"ann","hash":"a hash"}`) }
+	key := journalKeys.Of(ann).Child("key")
+	for name, end := range map[string]func(){
+		"a new password":    request("PATCH", "accounts/ann", `{"data":{"password":"another one"}}`),
+		"create-user":       createUser,
+		"a sign-out":        request("DELETE", "sessions?user="+ann, ""),
+		"a deletion":        request("DELETE", "accounts/ann", ""),
+		"a list's deletion": request("DELETE", "accounts?id=ann", ""),
+	} {
+		createUser()
+		if _, err := n.Write(t.Context(), func(*fsm.View) ([]fsm.Op, error) { return []fsm.Op{journalKeys.PutEmpty(key)}, nil }); err != nil {
+			t.Fatal(err)
+		}
+		end()
+		var found bool
+		err := n.View(t.Context(), func(r fsm.Reader) (err error) {
+			_, found, err = journalKeys.Get(r, key)
+			return err
+		})
+		if found || err != nil {
+			t.Errorf("after %s: the key is there: %t, %v", name, found, err)
 		}
 	}
 }

@@ -32,14 +32,14 @@ func Digest(text string) string {
 type TableOptions struct {
 	// Path is that of the lists with the rows, and has three segments: "/shout/all/words". The first
 	// is the plugin's own, and no plural of a kind. A "*" stands for any id. "{user}" as the second
-	// segment gives each user a list, which is emptied when he is deleted or erased. Lists such as
-	// "/buckets/*/shouts" are deleted with their bucket.
+	// segment, in a path without "*", gives each user a list, which is emptied when he is deleted or
+	// erased. Lists such as "/buckets/*/shouts" are deleted with their bucket.
 	Path fsm.Path
 	// Export puts the rows into `quinto export`, and lets `quinto import` take them. Backups always
 	// have them.
 	Export bool
-	// Credentials means that the rows of a "{user}" give access in his name. They end with his
-	// sessions, so also when an operator signs him out or locks him out.
+	// Credentials means that the rows of a "{user}" give access in his name. They are also deleted
+	// when he gets a new password, and when an operator signs him out or locks him out.
 	Credentials bool
 }
 
@@ -74,6 +74,9 @@ var (
 // or the path is taken, because such a program must not start.
 func NewTable[T any](o TableOptions) *Table[T] {
 	t := table{o, strings.Replace(string(o.Path), "/"+userSegment+"/", "/*/", 1)}
+	if t.perUser() && strings.Contains(string(o.Path), "*") { // an erasure would not find the lists
+		panic(fmt.Sprintf("plugins: the table %s has both %s and *", o.Path, userSegment))
+	}
 	switch {
 	case o.Path.CheckList() != nil || o.Path.Depth() != 3 || strings.ContainsAny(t.pattern, `?[\{`):
 		panic(fmt.Sprintf("plugins: %q is not the path of a table, such as /shout/all/words", o.Path))
@@ -104,7 +107,7 @@ func IsExported(list fsm.Path) bool {
 }
 
 // EraseUser returns the operations that delete what the tables and the UserErasers of the program have
-// about a user, except for his credentials. The server calls it. Errors come from r and the erasers.
+// about a user. The server calls it. Errors come from r and the erasers.
 func EraseUser(r fsm.Reader, user string) ([]fsm.Op, error) {
 	ops, err := clearUser(r, user, false)
 	for _, erase := range userErasers {
@@ -118,9 +121,9 @@ func EraseUser(r fsm.Reader, user string) ([]fsm.Op, error) {
 // The server calls it when all his sessions end. Errors come from r.
 func DeleteCredentials(r fsm.Reader, user string) ([]fsm.Op, error) { return clearUser(r, user, true) }
 
-func clearUser(r fsm.Reader, user string, credentials bool) (ops []fsm.Op, err error) {
+func clearUser(r fsm.Reader, user string, onlyCredentials bool) (ops []fsm.Op, err error) {
 	for _, t := range tables {
-		if t.perUser() && t.Credentials == credentials {
+		if t.perUser() && (t.Credentials || !onlyCredentials) {
 			more, failed := clearList(r, t.list(Digest(user)))
 			ops, err = append(ops, more...), errors.Join(err, failed)
 		}

@@ -25,6 +25,15 @@ func ExampleTable() {
 
 var anything = plugins.NewTable[any](plugins.TableOptions{Path: "/anything/*/rows-*"})
 
+func TestTableThatNoErasureWouldFindPanics(t *testing.T) {
+	defer func() {
+		if recover() == nil {
+			t.Error("it was declared")
+		}
+	}()
+	plugins.NewTable[struct{}](plugins.TableOptions{Path: "/notes/{user}/folder-*"})
+}
+
 func TestTableRefusesWhatIsNoRow(t *testing.T) {
 	list := anything.List("*", "b")
 	if list != "/anything/*/rows-b" || !anything.Has(list) || plugins.IsExported(list) || !plugins.IsExported(bookmarks.Of("x")) {

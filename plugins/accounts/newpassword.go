@@ -17,9 +17,9 @@ type passwordChange struct {
 
 // newPassword completes each change of a password: by the user, a reset, an administrator and
 // create-user. All that has noted the user's stamp ends by itself. This removes the rest of what a
-// thief of the old password can have left: permissions on the account, and an address that waits.
-// An operator cannot tell whose the confirmed address is, so that goes too. It edits now, and
-// returns more operations.
+// thief of the old password can have left: credentials in the tables of plugins, permissions on the
+// account, and an address that waits. An operator cannot tell whose the confirmed address is, so that
+// goes too. It edits now, and returns more operations.
 func newPassword(old, now *fsm.Object, how passwordChange, r fsm.Reader) ([]fsm.Op, error) {
 	name := now.Path.ID()
 	if !how.keepPermissions {
@@ -28,8 +28,9 @@ func newPassword(old, now *fsm.Object, how passwordChange, r fsm.Reader) ([]fsm.
 	if how.mails && !profiles.Waits(now.Data) && field(now.Data, pendingField) == field(old.Data, pendingField) {
 		now.Data = canon.Delete(now.Data, pendingField)
 	}
-	if !how.byOperator {
-		return nil, nil
+	ops, err := plugins.DeleteCredentials(r, userOf(name))
+	if err != nil || !how.byOperator {
+		return ops, err
 	}
 	p, err := profiles.Load(userOf(name), r)
 	switch {
@@ -40,9 +41,10 @@ func newPassword(old, now *fsm.Object, how passwordChange, r fsm.Reader) ([]fsm.
 	case field(old.Data, emailField) != "" && field(now.Data, emailField) == "": // from before the server sent mails
 		p.HadAddress = true
 	default:
-		return nil, nil
+		return ops, nil
 	}
-	return p.Save("")
+	profile, err := p.Save("")
+	return append(ops, profile...), err
 }
 
 var _ plugins.Announcer = (*mails)(nil)

@@ -57,7 +57,7 @@ func (s *Sessions) Routes() []plugins.Route {
 
 // of returns the rows of a user, the one that was not renewed for longest first.
 func of(user string, r fsm.Reader) (all []*row, err error) {
-	err = r.Scan(tokens.Of(user), fsm.ScanOptions{}, func(o *fsm.Object) bool {
+	err = r.Scan(tokens.List(plugins.Digest(user)), fsm.ScanOptions{}, func(o *fsm.Object) bool {
 		if one := decode(o); one != nil && one.User == user {
 			all = append(all, one)
 		}
@@ -105,7 +105,7 @@ func (s *Sessions) asked(r *plugins.RouteRequest) (*row, error) {
 	if id == current {
 		found, err = find(r.Header["authorization"], r.View)
 	} else if idForm(id) {
-		found, err = load(tokens.Of(r.UserID).Child(id), r.View)
+		found, err = load(tokens.List(plugins.Digest(r.UserID)).Child(id), r.View)
 	}
 	if err == nil && (found == nil || found.User != r.UserID || found.Link) {
 		err = &plugins.Error{Status: http.StatusNotFound, Message: "You have no such session."}

@@ -16,8 +16,9 @@ import (
 	"quinto/plugins/kit/stamp"
 )
 
-// tokens has a row for each session.
-var tokens = plugins.NewTable[*row](plugins.TableOptions{Path: "/sessions/{user}/tokens", Credentials: true})
+// tokens has a row for each session, in a list for the Digest of each user. This package deletes them
+// itself, together with their lines in opened.
+var tokens = plugins.NewTable[*row](plugins.TableOptions{Path: "/sessions/*/tokens"})
 
 const (
 	tokenStart  = "qs_"
