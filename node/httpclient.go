@@ -34,8 +34,9 @@ type clients struct {
 // everything. Begin its URLs with URL.
 //
 // The client needs no password: the node opens a session for the user, and another when that ends.
-// So all rules apply, from permissions to the audit log. A request fails with an error if the user
-// is locked out, or if no policy has such a user.
+// So all rules apply, from permissions to the audit log, and what needs the password itself is refused,
+// such as a new password or an API key. A request fails with an error if the user is locked out, or if
+// no policy has such a user.
 func (n *Node) Client(user string) *http.Client {
 	c := &n.clients
 	c.mu.Lock()
@@ -132,9 +133,9 @@ func (t *userTransport) lasts(ctx context.Context) (bool, error) {
 func (t *userTransport) signIn(ctx context.Context) error {
 	n, link := t.node, ""
 	_, err := n.Write(ctx, func(v *fsm.View) ([]fsm.Op, error) {
-		token, op, err := session.Link(t.user, n.cluster.Now(), v)
+		token, ops, err := n.sessions().ProgramLink(t.user, v)
 		link = token
-		return []fsm.Op{op}, err
+		return ops, err
 	})
 	if err != nil {
 		return err

@@ -70,8 +70,7 @@ func TestOpenAgainFindsSettingsAndData(t *testing.T) {
 }
 
 func TestClientIsItsUserWithAllRules(t *testing.T) {
-	n := nodetest.Start(t, nodetest.INI("[app:main]\nincludes = kinto.plugins.accounts\nmultiauth.policies = account\n"+
-		"multiauth.policy.account.use = kinto.plugins.accounts.AccountsPolicy\n")).Nodes[0]
+	n := nodetest.Start(t, nodetest.INI(accountsINI)).Nodes[0]
 	other := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("a token has left the node") }))
 	defer other.Close()
 	const ann, admin = "account:ann", plugins.LocalAdministrator
@@ -108,5 +107,42 @@ func TestClientOfANodeWithTLS(t *testing.T) {
 	n := nodetest.Start(t, nodetest.Setting("quinto.http_tls_cert", file), nodetest.Setting("quinto.http_tls_key", file)).Nodes[0]
 	if got := fetch(n.Client("basicauth:ann"), "PUT", n.URL()+"buckets/b", "{}"); !strings.HasPrefix(n.URL(), "https:") || !strings.HasPrefix(got, "201") {
 		t.Errorf("%s: %s", n.URL(), got)
+	}
+}
+
+const accountsINI = "[app:main]\nincludes = kinto.plugins.accounts\nmultiauth.policies = account\n" +
+	"multiauth.policy.account.use = kinto.plugins.accounts.AccountsPolicy\n"
+
+// A program may pass on what a user sends. That must not be worth more than the user's own session.
+func TestClientDoesNotStandForThePassword(t *testing.T) {
+	n := nodetest.Start(t, nodetest.INI(accountsINI)).Nodes[0]
+	fetch(n.Client(plugins.LocalAdministrator), "PUT", n.URL()+"accounts/ann", `{"data":{"password":"the first password"}}`)
+	for _, c := range []struct{ method, path, body string }{
+		{"POST", "sessions", `{"data":{"grants":[{"uri":"/buckets/b","right":"write"}]}}`},
+		{"PATCH", "accounts/ann", `{"data":{"password":"that of a thief"}}`},
+		{"DELETE", "accounts/ann", ""},
+	} {
+		if got := fetch(n.Client("account:ann"), c.method, n.URL()+c.path, c.body); !strings.HasPrefix(got, "403") {
+			t.Errorf("%s %s: %s", c.method, c.path, got)
+		}
+	}
+}
+
+// Such rows would name a user who was erased, and would pile up with each request.
+func TestClientOfNobodyLeavesNoRows(t *testing.T) {
+	n := nodetest.Start(t, nodetest.INI(accountsINI)).Nodes[0]
+	for _, user := range []string{"account:erased", "nobody:x"} {
+		fetch(n.Client(user), "GET", n.URL(), "")
+	}
+	err := n.View(t.Context(), func(r fsm.Reader) error {
+		return r.Lists(func(list fsm.Path, l fsm.ListInfo) bool {
+			if list.Under("/sessions") && l.Count > 0 {
+				t.Errorf("%s has %d rows", list, l.Count)
+			}
+			return true
+		})
+	})
+	if err != nil {
+		t.Error(err)
 	}
 }

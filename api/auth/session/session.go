@@ -187,6 +187,19 @@ func Link(user string, now fsm.Timestamp, r fsm.Reader) (token string, op fsm.Op
 	return token, op, err
 }
 
+// ProgramLink is like Link, for a program that acts in a user's name. Its session is no sudo session,
+// and its row is swept if it is never used. It also fails if no policy has such a user.
+func (s *Sessions) ProgramLink(user string, r fsm.Reader) (token string, ops []fsm.Op, err error) {
+	now := s.now()
+	one := &row{User: user, Created: now, Renewed: now, Until: now + ms(LinkTime), Link: true, Strong: true}
+	if one.Stamp, err = s.Stamp(stamp.AdminLink, user, r); one.Stamp == "" {
+		return "", nil, cmp.Or(err, fmt.Errorf("no session for the user %q, who does not exist or is locked out", user))
+	}
+	token = one.newToken()
+	ops, err = store(nil, one)
+	return token, ops, err
+}
+
 // Forget returns the operations that delete a user's sessions and API keys, and his other credentials
 // that tables declare, such as passkeys.
 func Forget(user string, r fsm.Reader) ([]fsm.Op, error) {
