@@ -6,6 +6,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"syscall"
@@ -89,7 +90,7 @@ func lockDir(fsys vfs.FS, dir string) (io.Closer, error) {
 	if err := makeDir(fsys, dir); err != nil {
 		return nil, fmt.Errorf("store: cannot create data directory %q: %w", dir, err)
 	}
-	lock, err := fsys.Lock(fsys.PathJoin(dir, lockName))
+	lock, err := fsys.Lock(fsys.PathJoin(realPath(fsys, dir), lockName))
 	if err == nil {
 		return lock, nil
 	}
@@ -104,6 +105,22 @@ func lockDir(fsys vfs.FS, dir string) (io.Closer, error) {
 		return nil, fmt.Errorf("store: cannot lock data directory %q: %w", dir, err)
 	}
 	return nil, fmt.Errorf("store: %q: %w", dir, ErrLocked)
+}
+
+// realPath returns the same name for all paths to a directory. The system lets a process lock a
+// file twice, and Pebble only refuses that for the same name.
+func realPath(fsys vfs.FS, dir string) string {
+	if fsys != vfs.Default {
+		return dir
+	}
+	path, err := filepath.Abs(dir)
+	if err == nil {
+		path, err = filepath.EvalSymlinks(path)
+	}
+	if err != nil {
+		return dir
+	}
+	return path
 }
 
 // sweep deletes what a crash left behind: every database except the live one, snapshots that

@@ -93,6 +93,19 @@ func TestSecondOpenIsRefused(t *testing.T) {
 	}
 }
 
+// The system does not keep a process from locking a file twice.
+func TestSecondOpenByAnotherPathIsRefused(t *testing.T) {
+	t.Chdir(t.TempDir())
+	defer mustClose(t, mustOpen(t, testOptions(nil, "db")))
+	absolute, err := filepath.Abs("db")
+	check(t, errors.Join(err, os.Symlink("db", "link")))
+	for _, dir := range []string{absolute, "link"} {
+		if _, err := Open(testOptions(nil, dir)); !errors.Is(err, ErrLocked) {
+			t.Fatalf("%s: %v", dir, err)
+		}
+	}
+}
+
 // readOnlyFS returns from Lock what the system returns where files cannot be created.
 type readOnlyFS struct{ *vfs.MemFS }
 
