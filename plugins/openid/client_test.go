@@ -74,3 +74,14 @@ func TestPoliciesShareNoUsers(t *testing.T) {
 		}
 	}
 }
+
+// Programs that embed a node often wrap it, for traces or in tests.
+func TestDefaultTransportCanHaveAnyType(t *testing.T) {
+	f, before := newFake(t), http.DefaultTransport
+	http.DefaultTransport = struct{ http.RoundTripper }{before}
+	defer func() { http.DefaultTransport = before }()
+	p, _ := newPolicy(t, f, nil)
+	if got := who(t, p, "Bearer "+f.sign(t, "k1", map[string]any{"aud": "cid"})); got != "alice" {
+		t.Errorf("%q", got)
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"sync"
 	"time"
@@ -38,8 +39,9 @@ var (
 // newClient returns an HTTP client for a provider. Its calls end with base. Like Kinto, it uses
 // the proxy from the environment.
 func newClient(base context.Context) (client *http.Client, idle func()) {
-	t := http.DefaultTransport.(*http.Transport).Clone() // always has this type
-	t.MaxResponseHeaderBytes, t.MaxConnsPerHost, t.IdleConnTimeout = maxHeaderBytes, maxCalls, 30*time.Second
+	t := &http.Transport{Proxy: http.ProxyFromEnvironment, ForceAttemptHTTP2: true,
+		DialContext: (&net.Dialer{Timeout: callTimeout}).DialContext, TLSHandshakeTimeout: callTimeout,
+		MaxResponseHeaderBytes: maxHeaderBytes, MaxConnsPerHost: maxCalls, IdleConnTimeout: 30 * time.Second}
 	follow := func(r *http.Request, via []*http.Request) error {
 		if len(via) > maxRedirects || via[0].Method != http.MethodGet {
 			return http.ErrUseLastResponse
