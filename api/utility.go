@@ -2,9 +2,12 @@ package api
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"os"
+	"path"
+	"reflect"
 	"runtime/debug"
 	"slices"
 	"strings"
@@ -30,31 +33,41 @@ type Version struct {
 // unreleased is the version of a build that is not a release. It names the next release.
 const unreleased = "0.1.0-dev"
 
-// BuildVersion returns the Version of this program, from what the Go tool has written into it. If
+// BuildVersion returns the Version of quinto, from what the Go tool has written into the program. If
 // release is "", a build from a checkout is called unreleased.
 func BuildVersion(release string) Version {
-	v := Version{Name: "quinto", Version: release}
-	if info, ok := debug.ReadBuildInfo(); ok {
-		if v.Version == "" {
-			v.Version = strings.TrimPrefix(strings.Trim(info.Main.Version, "()"), "v")
-		}
-		if strings.Contains(info.Main.Path, ".") { // the path of the module is a URL
-			v.Source = "https://" + info.Main.Path
-		}
-		for _, s := range info.Settings {
-			if s.Key == "vcs.revision" {
-				v.Commit = s.Value
-			}
+	info, _ := debug.ReadBuildInfo()
+	v := versionOf(path.Dir(reflect.TypeFor[Version]().PkgPath()), cmp.Or(info, &debug.BuildInfo{}))
+	if release != "" {
+		v.Version = releaseVersion(release)
+	}
+	return v
+}
+
+// versionOf returns the version of a module. It says nothing of another program that embeds a node,
+// because anybody can read it.
+func versionOf(module string, info *debug.BuildInfo) Version {
+	v := Version{Name: "quinto", Version: unreleased}
+	for _, m := range append([]*debug.Module{&info.Main}, info.Deps...) {
+		if m.Path == module {
+			v.Version = releaseVersion(strings.TrimPrefix(strings.Trim(m.Version, "()"), "v"))
 		}
 	}
-	v.Version = releaseVersion(v.Version)
+	if strings.Contains(module, ".") { // the path of the module is a URL
+		v.Source = "https://" + module
+	}
+	for _, s := range info.Settings {
+		if s.Key == "vcs.revision" && info.Main.Path == module {
+			v.Commit = s.Value
+		}
+	}
 	return v
 }
 
 // releaseVersion returns the version of a release, or unreleased for what the Go tool writes into a
-// build of an untagged checkout: "devel", or "0.0.0-" with a time and a commit.
+// build of an untagged checkout: "devel", or "0.0.0", maybe with a time and a commit.
 func releaseVersion(version string) string {
-	if version == "" || version == "devel" || strings.HasPrefix(version, "0.0.0-") {
+	if version == "" || version == "devel" || strings.HasPrefix(version, "0.0.0") {
 		return unreleased
 	}
 	return version

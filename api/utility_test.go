@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"strings"
 	"testing"
 
@@ -36,6 +37,21 @@ func TestHeartbeat(t *testing.T) {
 	}
 	s.node.spare = errors.New("cut off")
 	checkError(t, s.send(t, "GET", "/v1/__lbheartbeat__", nil, ""), 503, 201)
+}
+
+func TestVersionIsNotThatOfAnotherProgram(t *testing.T) {
+	const module = "example.com/quinto"
+	theirs := debug.Module{Path: "example.com/billing", Version: "v7.0.0"}
+	for want, info := range map[Version]debug.BuildInfo{
+		{"quinto", "1.2.3", "abc", "https://" + module}: {Main: debug.Module{Path: module, Version: "v1.2.3"}},
+		{"quinto", "1.2.3", "", "https://" + module}:    {Main: theirs, Deps: []*debug.Module{{Path: module, Version: "v1.2.3"}}},
+		{"quinto", unreleased, "", "https://" + module}: {Main: theirs, Deps: []*debug.Module{{Path: module, Version: "v0.0.0"}}},
+	} {
+		info.Settings = []debug.BuildSetting{{Key: "vcs.revision", Value: "abc"}}
+		if got := versionOf(module, &info); got != want {
+			t.Errorf("%v, want %v", got, want)
+		}
+	}
 }
 
 func TestVersion(t *testing.T) {
