@@ -154,7 +154,8 @@ type CapabilityProvider interface {
 type Route struct {
 	Method string // "GET", which serves HEAD too
 	// Path is below the version prefix, for example "/attachments/:id". A last segment "*name"
-	// matches the rest of a path, even an empty one.
+	// matches the rest of a path, even an empty one. The first pattern that matches gets a request,
+	// whatever its method, and before any kind. A node does not start if that hides a whole route.
 	Path string
 	// Name is Kinto's name for the endpoint, such as "flush". Metrics use it. Empty: Path.
 	Name string

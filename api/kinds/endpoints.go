@@ -18,7 +18,8 @@ type Endpoint struct {
 	segments []string        // ":name" takes one segment, "*name" at the end takes the rest
 }
 
-// NewEndpoints makes the table. It returns an error if a route is not complete or is there twice.
+// NewEndpoints makes the table. It returns an error if a route is not complete, is there twice, or
+// if an earlier pattern takes all its requests.
 func NewEndpoints(routes []plugins.Route) (all Endpoints, err error) {
 	for _, r := range routes {
 		if (r.Handle == nil) == (r.Plan == nil) || !strings.HasPrefix(r.Path, "/") {
@@ -27,7 +28,11 @@ func NewEndpoints(routes []plugins.Route) (all Endpoints, err error) {
 		segments := strings.Split(r.Path[1:], "/")
 		at := slices.IndexFunc(all, func(e *Endpoint) bool { return slices.Equal(e.segments, segments) })
 		if at < 0 {
-			at, all = len(all), append(all, &Endpoint{segments: segments})
+			e := &Endpoint{segments: segments}
+			if first := all.At(r.Path); first != nil && (first.takesRest() || !e.takesRest()) {
+				return nil, fmt.Errorf("routes: no request can reach %s %q, because %q comes first", r.Method, r.Path, first.Routes[0].Path)
+			}
+			at, all = len(all), append(all, e)
 		}
 		if all[at].Route(r.Method) != nil {
 			return nil, fmt.Errorf("routes: %s %q is there twice", r.Method, r.Path)

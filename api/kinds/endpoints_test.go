@@ -46,3 +46,19 @@ func TestEndpoints(t *testing.T) {
 		}
 	}
 }
+
+func TestRouteThatNoRequestReachesIsRefused(t *testing.T) {
+	handle := func(context.Context, *plugins.RouteRequest) *plugins.RouteResponse { return nil }
+	for _, c := range []struct {
+		first, second string
+		refused       bool
+	}{
+		{"/a/:id", "/a/:name", true}, {"/a/:id", "/a/all", true}, {"/a/*rest", "/a/b/c", true}, {"/a/*rest", "/a/*more", true},
+		{"/a/all", "/a/:id", false}, {"/a/:id", "/a/*rest", false}, {"/a/*rest", "/a", false},
+	} {
+		_, err := NewEndpoints([]plugins.Route{{Method: "GET", Path: c.first, Handle: handle}, {Method: "PUT", Path: c.second, Handle: handle}})
+		if (err != nil) != c.refused {
+			t.Errorf("%s after %s: %v", c.second, c.first, err)
+		}
+	}
+}
