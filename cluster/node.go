@@ -347,6 +347,8 @@ func (n *Node) WaitReady(ctx context.Context) error {
 		case <-tick.C:
 		case <-n.health.Failed():
 			return n.health.Err()
+		case <-n.ctx.Done():
+			return fsm.ErrClosed
 		case <-ctx.Done():
 			return fmt.Errorf("%w: %w", ctx.Err(), err)
 		}

@@ -13,6 +13,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"time"
 
 	"quinto/fsm"
@@ -79,6 +80,11 @@ func adminCalls() []adminCall {
 		readyCall, clusterStatusCall, clusterHashCall, clusterMembersCall, clusterChangeCall, backupCall, backupStatusCall, hooksCall, profileCall, linkCall, reloadCall}
 }
 
+// IsCall reports whether the node has a call of its own with this name.
+func IsCall(name string) bool {
+	return slices.ContainsFunc(adminCalls(), func(c adminCall) bool { return c.name == name })
+}
+
 func (n *Node) findCall(name string) (adminCall, bool) {
 	for _, c := range adminCalls() {
 		if c.name == name {
@@ -107,6 +113,7 @@ func pluginCall(c plugins.Command) adminCall {
 		}
 		var output string
 		_, err := n.Write(ctx, func(v *fsm.View) (ops []fsm.Op, err error) {
+			defer n.survive(&err)
 			ops, output, err = c.Plan(args, v)
 			return ops, err
 		})

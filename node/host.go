@@ -2,7 +2,10 @@ package node
 
 import (
 	"context"
+	"fmt"
+	"runtime/debug"
 	"sync"
+	"time"
 
 	"quinto/api/auth/session"
 	"quinto/api/plan"
@@ -48,7 +51,7 @@ func (n *Node) runLeaderTask(p plugins.LeaderTask) {
 		over := n.cluster.LeadershipChanged()
 		if _, lost, leads := n.cluster.Leading(); leads {
 			over = lost
-			work.Go(func() { p.Lead(ctx) })
+			work.Go(func() { n.lead(ctx, p) })
 		}
 		select {
 		case <-over:
@@ -57,5 +60,34 @@ func (n *Node) runLeaderTask(p plugins.LeaderTask) {
 		}
 		cancel()
 		work.Wait()
+	}
+}
+
+// panicPause is how long a LeaderTask waits after a panic, before it begins again.
+const panicPause = 10 * time.Second
+
+// lead calls p.Lead, and again after a panic. That would otherwise end one leader after the other.
+func (n *Node) lead(ctx context.Context, p plugins.LeaderTask) {
+	attempt := func() (err error) {
+		defer n.survive(&err)
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		p.Lead(ctx)
+		return nil
+	}
+	for attempt() != nil {
+		select {
+		case <-time.After(panicPause):
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// survive, if deferred, logs the panic of a plugin and turns it into an error.
+func (n *Node) survive(err *error) {
+	if p := recover(); p != nil {
+		n.log.Error("a plugin panicked", "panic", p, "stack", string(debug.Stack()))
+		*err = fmt.Errorf("a plugin panicked: %v", p)
 	}
 }

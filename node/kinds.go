@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -17,6 +18,14 @@ func (n *Node) kinds() ([]*kinds.Kind, error) {
 	all := kinds.Core()
 	for _, k := range n.pluginKinds() {
 		all = append(all, kinds.FromPlugin(&k))
+	}
+	lists := map[string]string{} // by kind, with "/*" for an object
+	for _, k := range all {
+		list := lists[k.Parent] + "/" + k.Plural
+		if table := plugins.TableAt(list); table != "" {
+			return nil, fmt.Errorf("the table %s of a plugin would share rows with the kind %q", table, k.Name)
+		}
+		lists[k.Name] = list + "/*"
 	}
 	return all, kinds.Check(all)
 }

@@ -349,7 +349,8 @@ func (n *Node) URL() string {
 	return scheme + reachable(n.listener.Addr()) + "/v1/"
 }
 
-// WaitReady waits until the node serves linearizable reads. The error is that of ctx.
+// WaitReady waits until the node serves linearizable reads. The error is that of ctx, or says that
+// the node has failed or is closed.
 func (n *Node) WaitReady(ctx context.Context) error { return n.cluster.WaitReady(ctx) }
 
 // Close stops the node. It hands leadership over, waits for running requests within the

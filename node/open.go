@@ -3,7 +3,10 @@ package node
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
+	"path/filepath"
+	"slices"
 	"strings"
 
 	"quinto/api"
@@ -21,6 +24,7 @@ type Options struct {
 	SettingsFile string
 	// Settings override those of the file, by their names in docs/reference/settings.md.
 	// "server.host" and "server.port" are those of [server:main]; with port "0" a free one is chosen.
+	// An unknown name is an error.
 	Settings map[string]string
 	// Plugins are the plugins that the settings can name. Nil: those that the program imports.
 	Plugins *plugins.Registry
@@ -29,7 +33,7 @@ type Options struct {
 }
 
 // Open starts a node in this process. The caller closes it. It reads no settings from the
-// environment, handles no signals and does not tune the garbage collector.
+// environment but OTEL_*, handles no signals and does not tune the garbage collector.
 //
 // A node that is alone is ready when Open returns. One of several needs the others: see WaitReady.
 // After an error, nothing is left open. The error is about a setting, a port or a folder. ctx only
@@ -38,14 +42,7 @@ func Open(ctx context.Context, o Options) (*Node, error) {
 	if o.Plugins == nil {
 		o.Plugins = plugins.Registered()
 	}
-	given := map[string]string{}
-	for name, value := range o.Settings {
-		given[strings.TrimPrefix(name, "kinto.")] = value
-	}
-	if o.DataDir != "" {
-		given["quinto.data_dir"] = o.DataDir
-	}
-	c, _, err := LoadOrWriteSettings(config.Options{Path: o.SettingsFile, Flags: given, Modules: o.Plugins.Modules()})
+	c, err := o.load()
 	if err != nil {
 		return nil, err
 	}
@@ -62,6 +59,36 @@ func Open(ctx context.Context, o Options) (*Node, error) {
 		}
 	}
 	return n, nil
+}
+
+// load returns the settings of the node.
+func (o Options) load() (*config.Config, error) {
+	given := map[string]string{}
+	for name, value := range o.Settings {
+		given[strings.TrimPrefix(name, "kinto.")] = value
+	}
+	if o.DataDir != "" {
+		given["quinto.data_dir"] = o.DataDir
+	}
+	from := config.Options{Path: o.SettingsFile, Flags: given, Modules: o.Plugins.Modules()}
+	c, _, err := LoadOrWriteSettings(from)
+	if err != nil {
+		return nil, err
+	}
+	for name := range o.Settings { // a warning would not do, because there may be no log
+		ofServer := strings.HasPrefix(name, "server.") && name != config.HostKey && name != config.PortKey
+		if ofServer || slices.Contains(c.Unknown, strings.TrimPrefix(name, "kinto.")) {
+			return nil, fmt.Errorf("the options have the unknown setting %q", name)
+		}
+	}
+	// The program may change its working directory while the node runs.
+	if from.Path, err = filepath.Abs(c.Path); err != nil {
+		return nil, err
+	}
+	if given["quinto.data_dir"], err = filepath.Abs(c.Cluster.DataDir); err != nil {
+		return nil, err
+	}
+	return config.Load(from)
 }
 
 // View calls f with a state that has every write which any node has acknowledged. No permissions

@@ -17,7 +17,7 @@ type CommandProvider interface {
 // in its cluster. Whoever may run it owns the node, so there are no permissions to check. It gets a
 // line in the audit log, with the arguments "name" and "user".
 type Command struct {
-	Name  string // "create-user"; it must differ from those of all other commands
+	Name  string // "create-user"; the program panics if another command has it
 	Short string // one line, for the list of commands
 	Long  string // the help; empty: Short
 	// Flags are added to those that all commands have, such as --data, --ini, -q and -v.

@@ -12,6 +12,7 @@ type LeaderTask interface {
 	Attach(h Host)
 	// Lead is called each time this node becomes the leader. It must return soon after ctx ends,
 	// which is when the node no longer leads, or stops. The next leader may have begun by then.
+	// After a panic it is called again, a little later.
 	Lead(ctx context.Context)
 }
 

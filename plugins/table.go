@@ -78,15 +78,31 @@ func NewTable[T any](o TableOptions) *Table[T] {
 		panic(fmt.Sprintf("plugins: the table %s has both %s and *", o.Path, userSegment))
 	}
 	switch {
-	case o.Path.CheckList() != nil || o.Path.Depth() != 3 || strings.ContainsAny(t.pattern, `?[\{`):
+	case o.Path.CheckList() != nil || o.Path.Depth() != 3 || strings.ContainsAny(t.pattern, `?[\{`) || o.Path.List().List() == "/*":
 		panic(fmt.Sprintf("plugins: %q is not the path of a table, such as /shout/all/words", o.Path))
 	case o.Credentials && !t.perUser():
 		panic(fmt.Sprintf("plugins: the table %s has credentials, but no %s", o.Path, userSegment))
-	case slices.ContainsFunc(tables, func(other table) bool { return other.pattern == t.pattern }):
-		panic(fmt.Sprintf("plugins: the table %s is declared twice", o.Path))
+	case TableAt(t.pattern) != "":
+		panic(fmt.Sprintf("plugins: the table %s would share rows with the table %s", o.Path, TableAt(t.pattern)))
 	}
 	tables = append(tables, t)
 	return &Table[T]{t}
+}
+
+// TableAt returns the path of a table that has some of these lists, or "". A "*" in lists stands for
+// any id. The server calls it, so that no kind shows private rows.
+func TableAt(lists string) fsm.Path {
+	same := func(a, b string) bool {
+		one, _ := path.Match(a, b) // an invalid pattern matches nothing
+		other, _ := path.Match(b, a)
+		return one || other
+	}
+	for _, t := range tables {
+		if slices.EqualFunc(strings.Split(t.pattern, "/"), strings.Split(lists, "/"), same) {
+			return t.Path
+		}
+	}
+	return ""
 }
 
 // RegisterUserEraser adds a UserEraser to the program. Call it from init. Like a table, it counts

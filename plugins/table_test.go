@@ -59,7 +59,8 @@ func TestTableRefusesWhatIsNoRow(t *testing.T) {
 
 func TestWrongTablesPanic(t *testing.T) {
 	for _, o := range []plugins.TableOptions{{Path: "/a"}, {Path: "/a/b/c/d/e"}, {Path: "/a/[/c"}, {Path: "/a/{id}/c"},
-		{Path: "/a/b/{user}"}, {Path: "/a/b/c", Credentials: true}, {Path: "/bookmarks/*/saved"}} {
+		{Path: "/a/b/{user}"}, {Path: "/a/b/c", Credentials: true}, {Path: "/bookmarks/*/saved"},
+		{Path: "/bookmarks/all/saved"}, {Path: "/bookmarks/all/s*"}, {Path: "/anything/a/rows-a"}, {Path: "/*/b/c"}} {
 		t.Run(string(o.Path), func(t *testing.T) {
 			defer func() {
 				if recover() == nil {

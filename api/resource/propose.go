@@ -362,5 +362,5 @@ func (s *Service) proposalFailed(ctx context.Context, w *write, err error) *prot
 	if !isAny(err, harmless...) && !isAny(err, fsm.ErrNotLeader, fsm.ErrNoLeader, fsm.ErrUnknownOutcome, context.DeadlineExceeded, context.Canceled) {
 		s.log.Error("write", "error", err)
 	}
-	return s.failed(ctx, w, err, harmless...)
+	return s.failed(ctx, w, err, append(harmless, fsm.ErrBadPath)...) // of a plugin's operation: no retry mends it
 }

@@ -93,7 +93,7 @@ func rootCommand() *cobra.Command {
 	root.AddCommand(startCommand(), reloadCommand(), clusterCommand(), versionCommand(), initCommand(), migrateCommand(),
 		lockUserCommand(), unlockUserCommand(), lockedUsersCommand(), flushCacheCommand(),
 		purgeDeletedCommand(), importCommand(), exportCommand(), certsCommand(), backupCommand(), restoreCommand(), hooksCommand(), profileCommand(), adminCommand(), attachmentsCommand(), healthCommand())
-	root.AddCommand(pluginCommands()...)
+	addPluginCommands(root, plugins.Registered().Modules())
 	refuseUnknown(root)
 	return root
 }

@@ -10,16 +10,26 @@ import (
 	"quinto/plugins"
 )
 
-// pluginCommands returns the commands of all plugins that the program has.
-func pluginCommands() (all []*cobra.Command) {
-	for _, m := range plugins.Registered().Modules() {
-		if p, ok := m.New().(plugins.CommandProvider); ok {
-			for _, command := range p.Commands() {
-				all = append(all, pluginCommand(m.Name, command))
+// addPluginCommands adds the commands of these plugins. Like plugins.Register, it panics if a name is
+// taken: one command would run in place of the other.
+func addPluginCommands(root *cobra.Command, modules []plugins.Module) {
+	taken := map[string]bool{"help": true, "completion": true} // cobra adds them later
+	for _, c := range root.Commands() {
+		taken[c.Name()] = true
+	}
+	for _, m := range modules {
+		p, ok := m.New().(plugins.CommandProvider)
+		if !ok {
+			continue
+		}
+		for _, command := range p.Commands() {
+			if taken[command.Name] || node.IsCall(command.Name) {
+				panic(fmt.Sprintf("plugins: the name of the command %q of %s is taken", command.Name, m.Name))
 			}
+			taken[command.Name] = true
+			root.AddCommand(pluginCommand(m.Name, command))
 		}
 	}
-	return all
 }
 
 func pluginCommand(module string, command plugins.Command) *cobra.Command {
