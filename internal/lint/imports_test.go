@@ -2,12 +2,10 @@ package lint
 
 import (
 	"bytes"
-	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
-	"os/exec"
-	"path/filepath"
+	"go/parser"
+	"go/token"
+	"path"
 	"slices"
 	"strings"
 	"testing"
@@ -30,19 +28,21 @@ type rule struct {
 var (
 	everything = []string{"..."}
 	program    = []string{"cmd/...", "node/...", "api/...", "cluster/...", "plugins/...", "fsm/..."}
+	stable     = []string{"cmd/command", "node", "plugins", "plugins/standard", "plugins/kit/...", "fsm", "fsm/canon"}
 	forTests   = []string{"api/internal/apitest", "node/nodetest", "plugins/kit/mailer/mailtest"}
 )
 
 var rules = []rule{
 	{[]string{"fsm/store", "fsm/canon"}, everything, nil, "it only knows bytes"},
-	{[]string{"fsm"}, []string{"internal/..."}, nil, "settings and the like could make replicas differ"},
-	{[]string{"api/...", "plugins/..."}, []string{"fsm/store"}, nil, "read through a view"},
+	{[]string{"fsm/..."}, []string{"internal/..."}, nil, "settings and the like could make replicas differ"},
+	{[]string{"api/...", "plugins/..."}, []string{"fsm/store/..."}, nil, "read through a view"},
 	{[]string{"cluster/..."}, []string{"plugins/..."}, nil, "the cluster replicates transactions, whoever has made them"},
-	{[]string{"api/plan/...", "api/query/..."}, []string{"api/resource", "api/live", "api/attach", "api/attach/files"}, nil, "a plan has no effects"},
+	{[]string{"api/plan/...", "api/query/..."}, []string{"api/resource/...", "api/live/...", "api/attach", "api/attach/files"}, nil, "a plan has no effects"},
 	{[]string{"api/..."}, []string{"api"}, nil, "only the port knows HTTP"},
 	{[]string{"plugins/..."}, []string{"plugins/..."}, []string{"plugins", "plugins/kit/..."}, "a plugin uses no other plugin"},
 	{[]string{"cmd/...", "node/...", "api/..."}, []string{"plugins/..."}, []string{"plugins", "plugins/kit/...", "plugins/dispatch"}, "only plugins/standard imports a plugin, and only main imports that"},
 	{[]string{"plugins/*/..."}, []string{"internal/..."}, nil, "a plugin imports only what a stranger can: offer it through package plugins"},
+	{[]string{"examples/..."}, everything, stable, "an example uses only what is stable"},
 	{program, []string{"api/internal/apitest", "internal/servers", "internal/freeport", "internal/mutants", "node/nodetest", "plugins/kit/mailer/mailtest"}, nil, "that is for tests"},
 	{[]string{"scripts/internal/checker", "scripts/internal/clients", "internal/servers"}, program, nil, "a checker must not depend on the code that it checks"},
 }
@@ -57,12 +57,14 @@ type ban struct {
 }
 
 var bans = []ban{
-	{"time", []string{"fsm"}, false, "Apply must have the same result on every node and in every replay: take the time from the command (Txn.Now)"},
-	{"math/rand", []string{"fsm", "fsm/store"}, false, "random numbers make replicas differ: the leader must make them and put them into the command"},
-	{"crypto/rand", []string{"fsm", "fsm/store"}, false, "random numbers make replicas differ: the leader must make them and put them into the command"},
-	{"github.com/google/uuid", []string{"fsm", "fsm/store"}, false, "new ids are random: the leader must make them and put them into the command"},
-	{"net", []string{"fsm", "fsm/store"}, false, "the state machine must not use the network: what it needs is in the command"},
-	{"os/signal", []string{"cmd/...", "scripts/..."}, true, "signals belong to the program that embeds a node"},
+	{"time", []string{"fsm", "fsm/canon"}, false, "Apply must have the same result on every node and in every replay: take the time from the command (Txn.Now)"},
+	{"math/rand", []string{"fsm/..."}, false, "random numbers make replicas differ: the leader must make them and put them into the command"},
+	{"crypto/rand", []string{"fsm/..."}, false, "random numbers make replicas differ: the leader must make them and put them into the command"},
+	{"hash/maphash", []string{"fsm/..."}, false, "its seeds are random, so replicas would differ"},
+	{"os", []string{"fsm", "fsm/canon"}, false, "files and the environment differ between nodes: what Apply needs is in the command"},
+	{"github.com/google/uuid", []string{"fsm/..."}, false, "new ids are random: the leader must make them and put them into the command"},
+	{"net", []string{"fsm/..."}, false, "the state machine must not use the network: what it needs is in the command"},
+	{"os/signal", []string{"cmd/...", "scripts/...", "examples/..."}, true, "signals belong to the program that embeds a node"},
 	{"github.com/hashicorp/go-hclog", []string{"internal/logging"}, true, "log with log/slog"},
 	{"go.uber.org/zap", []string{"node/acme", "scripts/..."}, true, "log with log/slog: only certmagic and etcd's client want zap"},
 	{"go.opentelemetry.io", []string{"internal/trace"}, true, "use internal/trace, which costs nothing while traces are off"},
@@ -126,39 +128,23 @@ func checkImports(path string, imports []string) []string {
 	return found
 }
 
-type listedPackage struct {
-	ImportPath string
-	Imports    []string
-}
-
-// listPackages returns the packages of the module in a folder of the project.
-func listPackages(t *testing.T, folder string) []listedPackage {
-	t.Helper()
-	command := exec.Command("go", "list", "-e", "-json=ImportPath,Imports", "./...")
-	command.Dir = filepath.Join(root, folder)
-	var complaint bytes.Buffer
-	command.Stderr = &complaint
-	out, err := command.Output()
-	if err != nil {
-		t.Fatalf("go list: %v\n%s", err, complaint.String())
-	}
-	var all []listedPackage
-	for decoder := json.NewDecoder(bytes.NewReader(out)); ; {
-		var p listedPackage
-		if err := decoder.Decode(&p); errors.Is(err, io.EOF) {
-			return all
-		} else if err != nil {
+// Packages only import what the floors and the rules allow. The error says why. It reads the files
+// itself, because `go list` leaves out those of other systems, build tags and modules.
+func TestImports(t *testing.T) {
+	for name, text := range projectFiles(t) {
+		if !strings.HasSuffix(name, ".go") || strings.HasSuffix(name, "_test.go") {
+			continue
+		}
+		file, err := parser.ParseFile(token.NewFileSet(), name, text, parser.ImportsOnly)
+		if err != nil {
 			t.Fatal(err)
 		}
-		all = append(all, p)
-	}
-}
-
-// Packages only import what the floors and the rules allow. The error says why.
-func TestImports(t *testing.T) {
-	for _, p := range append(listPackages(t, "."), listPackages(t, "scripts")...) {
-		for _, problem := range checkImports(strings.TrimPrefix(p.ImportPath, module+"/"), p.Imports) {
-			t.Error(problem)
+		var imports []string
+		for _, spec := range file.Imports {
+			imports = append(imports, strings.Trim(spec.Path.Value, "\"`"))
+		}
+		for _, problem := range checkImports(path.Dir(name), imports) {
+			t.Errorf("%s: %s", name, problem)
 		}
 	}
 }
@@ -178,6 +164,11 @@ func TestImportRulesFindMistakes(t *testing.T) {
 	}{
 		{"fsm", "time", true},
 		{"fsm/store", "time", false},
+		{"fsm/canon", "time", true},
+		{"fsm/new", "math/rand", true},
+		{"fsm", "os", true},
+		{"examples/plugin", "quinto/api/config", true},
+		{"examples/plugin", "quinto/node", false},
 		{"fsm", "math/rand/v2", true},
 		{"fsm/store", "crypto/rand", true},
 		{"fsm", "net/http", true},

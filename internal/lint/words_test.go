@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// A refused word has the term of the field beside it. Plurals with an s are refused too.
+// A refused word has the term of the field beside it. Forms with -s and -ed are refused too.
 var (
 	// refusedWords are refused in all text: also in messages, comments and documents.
 	refusedWords = map[string]string{
@@ -73,9 +73,9 @@ var (
 // checkWords returns the refused words of a file, each once.
 func checkWords(name, text string) (found []string) {
 	find := func(refused map[string]string, parts ...string) {
-		for _, w := range word.FindAllString(strings.Join(parts, " "), -1) {
+		for _, w := range word.FindAllString(strings.ReplaceAll(strings.Join(parts, " "), "_", " "), -1) {
 			w = strings.ToLower(w)
-			if instead := max(refused[w], refused[strings.TrimSuffix(w, "s")]); instead != "" {
+			if instead := max(refused[w], refused[strings.TrimSuffix(w, "s")], refused[strings.TrimSuffix(w, "d")], refused[strings.TrimSuffix(w, "ed")]); instead != "" {
 				found = append(found, fmt.Sprintf("%s: %q is refused: say %s", name, w, instead))
 			}
 		}
@@ -110,6 +110,8 @@ func TestWords(t *testing.T) {
 func TestWordRulesFindMistakes(t *testing.T) {
 	for _, c := range []struct{ name, text, want string }{
 		{"a/a.go", "var failingLanes int", "say partition"},
+		{"a/a.js", "const LANE_COUNT = 1;", "say partition"},
+		{"a/a.go", "// The write is vetoed.", "say error"},
 		{"a/a.go", "// The plane is rewound.", ""},
 		{"a/a.go", "func (n *Node) judgeClocks() {}", "say checker"},
 		{"a/a.go", "// It does no harm.\nvar lifetime = `life`", ""},
