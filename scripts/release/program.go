@@ -15,8 +15,10 @@ import (
 	cdx "github.com/CycloneDX/cyclonedx-go"
 )
 
-// notices is the file with the licenses of all libraries.
-const notices = "THIRD-PARTY.txt"
+const (
+	notices      = "THIRD-PARTY.txt"                     // has the licenses of all libraries
+	adminNotices = "plugins/admin/web/dist/licenses.txt" // of those in the admin page, from its build
+)
 
 // program is quinto, built for one system.
 type program struct {
@@ -89,7 +91,9 @@ func (p *program) writeNotices(w io.Writer) error {
 			}
 		}
 	}
-	return nil
+	text, err1 := os.ReadFile(adminNotices)
+	_, err2 := fmt.Fprintf(w, "==== The libraries of the admin page\n\n%s", text)
+	return errors.Join(err1, err2)
 }
 
 // writeParts writes the SBOM in the format CycloneDX: the Go modules that are in the program.
