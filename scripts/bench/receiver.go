@@ -26,10 +26,7 @@ type arrival struct {
 }
 
 // repeat is a change that arrived again.
-type repeat struct {
-	path         string
-	first, again time.Time
-}
+type repeat struct{ first, again time.Time }
 
 // receiver accepts webhooks, and checks their signatures, their order and their ids.
 type receiver struct {
@@ -81,7 +78,7 @@ func (r *receiver) note(path, id string, revision uint64, err error) {
 	switch {
 	case err != nil:
 	case again && first.id == id:
-		r.repeats = append(r.repeats, repeat{path, first.at, now})
+		r.repeats = append(r.repeats, repeat{first.at, now})
 		return
 	case again || r.ids[id] != "":
 		err = fmt.Errorf("%s came as %s; before, it came as %s, and %[2]s was %s", path, id, first.id, r.ids[id])

@@ -162,10 +162,7 @@ func prepareMixed(ctx context.Context, c *contender, records int) (operation, er
 	if err != nil {
 		return nil, err
 	}
-	create, err := prepareCreate(ctx, c, records)
-	if err != nil {
-		return nil, err
-	}
+	create := createIn(loadPath)
 	return func(r *rand.Rand, req *fasthttp.Request) check {
 		if r.IntN(100) < writeShare {
 			return create(r, req)

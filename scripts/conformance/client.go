@@ -9,7 +9,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"net/url"
 	"strings"
 	"time"
 )
@@ -86,9 +85,6 @@ func (s Server) do(ctx context.Context, client *http.Client, sent Sent) Answer {
 	var body io.Reader
 	if sent.Body != nil {
 		body = bytes.NewReader(sent.Body)
-	}
-	if _, err := url.Parse(s.url(sent.Target)); err != nil {
-		return Answer{Err: err}
 	}
 	req, err := http.NewRequestWithContext(ctx, sent.Method, s.url(sent.Target), body)
 	if err != nil {

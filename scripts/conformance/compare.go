@@ -345,9 +345,7 @@ func (c *comparison) array(path string, a, b []any) {
 	// An ACL is a set, and so are a user's principals after the first one, which is the user id.
 	// Kinto itself returns them in random order.
 	switch {
-	case aclPath.MatchString(path):
-		a, b = sortedText(a), sortedText(b)
-	case permissionsPath.MatchString(path):
+	case aclPath.MatchString(path), permissionsPath.MatchString(path):
 		a, b = sortedText(a), sortedText(b)
 	case path == "body.user.principals" && len(a) > 0:
 		a, b = append(a[:1:1], sortedText(a[1:])...), append(b[:1:1], sortedText(b[1:])...)

@@ -86,7 +86,7 @@ func (m *maker) chance(n int) bool { return m.r.IntN(n) == 0 }
 func (m *maker) begin(indexed bool) {
 	bucket := step{method: "PUT", path: "/buckets/{b}", user: "alice"}
 	if m.chance(2) {
-		bucket.body = m.body("bucket", m.data("bucket"), m.permissions("bucket"))
+		bucket.body = m.body(m.data("bucket"), m.permissions("bucket"))
 	}
 	m.add(bucket)
 	coll := step{method: "PUT", path: "/buckets/{b}/collections/c", user: "alice"}
@@ -99,11 +99,11 @@ func (m *maker) begin(indexed bool) {
 		permissions = m.permissions("collection")
 	}
 	if indexed || shared {
-		coll.body = m.body("collection", data, permissions)
+		coll.body = m.body(data, permissions)
 	}
 	m.add(coll)
 	for _, id := range records[:m.r.IntN(4)] {
-		m.add(step{method: "PUT", path: "/buckets/{b}/collections/c/records/" + id, user: pick(m, users), body: m.body("record", m.data("record"), m.permissions("record"))})
+		m.add(step{method: "PUT", path: "/buckets/{b}/collections/c/records/" + id, user: pick(m, users), body: m.body(m.data("record"), m.permissions("record"))})
 	}
 }
 
@@ -318,7 +318,6 @@ func (m *maker) page() step {
 		s.path, s.query = from.path, append(slices.Clone(from.query), [2]string{"_token", fmt.Sprintf("{token:g%d}", from.id)})
 	default:
 		s.path = fmt.Sprintf("{next:g%d}", from.id)
-		s.query = nil
 	}
 	if s.method == "GET" {
 		m.pages = append(m.pages, len(m.steps)+1) // its answer may have a next page too

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/url"
 	"slices"
-	"sort"
 	"strconv"
 	"strings"
 )
@@ -114,7 +113,6 @@ func writeJSON(b *strings.Builder, value any) {
 	switch at := value.(type) {
 	case map[string]any:
 		keys := sortedKeys(at)
-		sort.Strings(keys)
 		for i, key := range keys {
 			b.WriteString([]string{"{", ", "}[min(i, 1)])
 			writeJSON(b, key)

@@ -31,7 +31,7 @@ var principals = []string{
 }
 
 // body combines data and permissions. If one is nil, it is left out.
-func (m *maker) body(_ string, data, permissions any) any {
+func (m *maker) body(data, permissions any) any {
 	body := map[string]any{}
 	if data != nil {
 		body["data"] = data
@@ -53,11 +53,11 @@ func (m *maker) write(kind string) any {
 		return pick(m, []any{map[string]any{"data": nil}, map[string]any{"data": []any{}}, []any{}, map[string]any{"foo": 1}, map[string]any{"permissions": nil},
 			map[string]any{"data": map[string]any{}, "permissions": []any{}}, map[string]any{"data": "x"}})
 	case n < 15:
-		return m.body(kind, m.data(kind), nil)
+		return m.body(m.data(kind), nil)
 	case n < 18:
-		return m.body(kind, nil, m.permissions(kind))
+		return m.body(nil, m.permissions(kind))
 	}
-	return m.body(kind, m.data(kind), m.permissions(kind))
+	return m.body(m.data(kind), m.permissions(kind))
 }
 
 // post returns a random body for a POST. The client chooses the id, unless the server may.
@@ -75,9 +75,9 @@ func (m *maker) post(kind string) any {
 		delete(data, "id")
 	}
 	if m.chance(3) {
-		return m.body(kind, data, m.permissions(kind))
+		return m.body(data, m.permissions(kind))
 	}
-	return m.body(kind, data, nil)
+	return m.body(data, nil)
 }
 
 // data returns random attributes of an object. The field l only has lists, and s only texts (see
@@ -331,9 +331,9 @@ func (m *maker) patch(s *step, kind string) {
 	switch m.r.IntN(5) {
 	case 0:
 		s.header = append(s.header, [2]string{"Content-Type", "application/merge-patch+json"})
-		s.body = m.body(kind, m.mergeData(kind), nil)
+		s.body = m.body(m.mergeData(kind), nil)
 		if m.chance(4) {
-			s.body = m.body(kind, m.mergeData(kind), m.permissions(kind))
+			s.body = m.body(m.mergeData(kind), m.permissions(kind))
 		}
 	case 1:
 		s.header = append(s.header, [2]string{"Content-Type", "application/json-patch+json"})

@@ -95,7 +95,6 @@ func LoadScript(dir string) (*Script, error) {
 	if len(files) == 0 {
 		return nil, fmt.Errorf("no scenario files in %s", dir)
 	}
-	sort.Strings(files)
 	s := &Script{setups: map[string]*Scenario{}}
 	for _, file := range files {
 		text, err := os.ReadFile(file)

@@ -132,7 +132,6 @@ type Hook struct {
 	Action    string `json:"action"`
 	Partition string `json:"partition"` // deliveries are in order within a partition
 	Value     Value  `json:"value"`
-	Refused   bool   `json:"refused,omitempty"` // the receiver answered with an error
 }
 
 // Fault is one injected fault, from Begin until Healed, when everything is as before.

@@ -1,7 +1,6 @@
 package checker
 
 import (
-	"fmt"
 	"math"
 	"slices"
 	"strings"
@@ -103,9 +102,6 @@ func (c *check) observedTimes() map[string]int64 {
 var model = porcupine.Model{
 	Init: func() any { return state{} },
 	Step: func(s, in, out any) (bool, any) { return step(s.(state), in.(input), out.(output)) },
-	DescribeOperation: func(in, out any) string {
-		return fmt.Sprintf("%+v → %+v", in.(input).Part, out.(output))
-	},
 }
 
 func step(s state, in input, out output) (bool, any) {

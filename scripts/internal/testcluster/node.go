@@ -35,10 +35,9 @@ type Node struct {
 	paused  atomic.Bool
 }
 
-// Status is what `quinto cluster status --json` prints.
+// Status is what tests need of the output of `quinto cluster status --json`.
 type Status struct {
 	Leader   string   `json:"leader"`
-	Term     uint64   `json:"term"`
 	Revision uint64   `json:"revision"`
 	Members  []Member `json:"members"`
 	// FeatureLevel is that of the cluster's state.
@@ -48,17 +47,12 @@ type Status struct {
 // Member is one row of Status.
 type Member struct {
 	Name     string `json:"name"`
-	Role     string `json:"role"`
 	Suffrage string `json:"suffrage"`
-	HTTP     string `json:"http"`
-	Cluster  string `json:"cluster"`
-	Revision uint64 `json:"revision"`
-	Lag      uint64 `json:"lag"`
 	Ready    bool   `json:"ready"`
 }
 
 // Start starts the process. It returns before the node serves.
-func (n *Node) Start(flags ...string) error {
+func (n *Node) Start() error {
 	if n.Running() {
 		return fmt.Errorf("testcluster: %s is running", n.Name)
 	}
@@ -69,7 +63,7 @@ func (n *Node) Start(flags ...string) error {
 			args = append(args, "--expect", strconv.Itoa(n.cluster.opt.Nodes))
 		}
 	}
-	args = append(append(args, n.cluster.opt.Flags...), flags...)
+	args = append(args, n.cluster.opt.Flags...)
 	if n.cluster.opt.NodeFlags != nil {
 		args = append(args, n.cluster.opt.NodeFlags(n)...)
 	}
