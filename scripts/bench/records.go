@@ -2,9 +2,10 @@ package main
 
 import (
 	"crypto/md5"
-	"encoding/hex"
 	"math/rand/v2"
 	"strconv"
+
+	"github.com/google/uuid"
 )
 
 // recordBytes is the approximate size of one record's JSON.
@@ -13,18 +14,8 @@ const recordBytes = 300
 // recordID returns the id of the i-th seeded record. The ids are spread like random UUIDs.
 func recordID(i int) string {
 	sum := md5.Sum(strconv.AppendInt(nil, int64(i), 10))
-	var id [36]byte
-	hex.Encode(id[:], sum[:4])
-	id[8] = '-'
-	hex.Encode(id[9:], sum[4:6])
-	id[13] = '-'
-	hex.Encode(id[14:], sum[6:8])
-	id[18] = '-'
-	hex.Encode(id[19:], sum[8:10])
-	id[23] = '-'
-	hex.Encode(id[24:], sum[10:])
-	id[14], id[19] = '4', '8' // version and variant of a UUID
-	return string(id[:])
+	sum[6], sum[8] = 0x40|sum[6]&0x0f, 0x80|sum[8]&0x0f // version and variant of a UUID
+	return uuid.UUID(sum).String()
 }
 
 // appendRecord appends the data of the i-th record: a JSON object of recordBytes, which is

@@ -1,10 +1,13 @@
 package main
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"math/big"
 	"net/http"
+	"reflect"
 	"regexp"
 	"slices"
 	"sort"
@@ -171,12 +174,8 @@ func (c *comparison) presence(field, textA string, inA bool, textB string, inB b
 	}
 }
 
-func etagOf(h map[string]string) string {
-	if etag := h["ETag"]; etag != "" { // the name inside a batch
-		return etag
-	}
-	return h["Etag"] // the canonical form of net/http
-}
+// etagOf knows the name inside a batch, and the canonical form of net/http.
+func etagOf(h map[string]string) string { return cmp.Or(h["ETag"], h["Etag"]) }
 
 func displayName(name string) string {
 	if name == "Etag" {
@@ -243,7 +242,7 @@ func (c *comparison) tree(path string, a, b any) {
 	if slices.Contains(c.req.Any, path) {
 		return
 	}
-	if kindA, kindB := kindOf(a), kindOf(b); kindA != kindB {
+	if reflect.TypeOf(a) != reflect.TypeOf(b) {
 		c.add(fieldName(path), c.show(0, a), c.show(1, b))
 		return
 	}
@@ -256,7 +255,7 @@ func (c *comparison) tree(path string, a, b any) {
 	case []any:
 		c.array(path, at, b.([]any))
 	default:
-		textA, textB := plain(a), plain(b)
+		textA, textB := fmt.Sprint(a), fmt.Sprint(b) // a number keeps its original format
 		if c.jsonb {
 			sent := textB
 			textA, textB = asJSONB(a, textA, textB)
@@ -367,34 +366,6 @@ func (c *comparison) show(side int, value any) string {
 	return normal
 }
 
-// plain returns a leaf as text: numbers in their original format, and strings without quotes.
-// Their types were compared before.
-func plain(value any) string {
-	switch at := value.(type) {
-	case string:
-		return at
-	case json.Number:
-		return at.String()
-	}
-	return fmt.Sprint(value)
-}
-
-func kindOf(value any) string {
-	switch value.(type) {
-	case map[string]any:
-		return "object"
-	case []any:
-		return "array"
-	case string:
-		return "string"
-	case json.Number:
-		return "number"
-	case bool:
-		return "boolean"
-	}
-	return "null"
-}
-
 // fieldName returns "errno" for the outermost errno, and otherwise the path.
 func fieldName(path string) string {
 	if path == "body.errno" {
@@ -415,34 +386,22 @@ func listOf(target string) string {
 
 func sortedText(items []any) []any {
 	sorted := slices.Clone(items)
-	sort.SliceStable(sorted, func(i, j int) bool { return plain(sorted[i]) < plain(sorted[j]) })
+	sort.SliceStable(sorted, func(i, j int) bool { return fmt.Sprint(sorted[i]) < fmt.Sprint(sorted[j]) })
 	return sorted
 }
 
 func stringValues(m map[string]any) map[string]string {
 	out := map[string]string{}
 	for key, value := range m {
-		out[key] = plain(value)
+		out[key] = fmt.Sprint(value)
 	}
 	return out
 }
 
-func sortedKeys[V any](m map[string]V) []string {
-	keys := make([]string, 0, len(m))
-	for key := range m {
-		keys = append(keys, key)
-	}
-	sort.Strings(keys)
-	return keys
-}
+func sortedKeys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
 
 func unionKeys[V any](a, b map[string]V) []string {
-	keys := sortedKeys(a)
-	for _, key := range sortedKeys(b) {
-		if _, in := a[key]; !in {
-			keys = append(keys, key)
-		}
-	}
-	sort.Strings(keys)
-	return keys
+	keys := append(sortedKeys(a), sortedKeys(b)...)
+	slices.Sort(keys)
+	return slices.Compact(keys)
 }

@@ -1,11 +1,11 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"net/http"
 	"os"
 	"os/exec"
@@ -235,13 +235,7 @@ func compareStep(ctx context.Context, client *http.Client, sides [2]*effectSide,
 			inOrder(quinto)
 		}
 		for i := range min(len(kinto), len(quinto)) {
-			names := slices.Sorted(maps.Keys(kinto[i]))
-			for name := range quinto[i] {
-				if _, ok := kinto[i][name]; !ok {
-					names = append(names, name)
-				}
-			}
-			for _, name := range names {
+			for _, name := range unionKeys(kinto[i], quinto[i]) {
 				differ(fmt.Sprintf("%s[%d].%s", kind.name, i, name), shown(kinto[i], name), shown(quinto[i], name))
 			}
 		}
@@ -371,10 +365,7 @@ func (s *effectSide) learn(label string, answer []byte) error {
 func (s *effectSide) named(fields map[string]string) map[string]string {
 	for name, value := range fields {
 		fields[name] = chosen.ReplaceAllStringFunc(value, func(found string) string {
-			if symbol := s.symbols[found]; symbol != "" {
-				return symbol
-			}
-			return "<unknown>"
+			return cmp.Or(s.symbols[found], "<unknown>")
 		})
 	}
 	return fields

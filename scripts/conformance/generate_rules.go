@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"encoding/json"
 	"net/http"
 	"path"
@@ -131,7 +132,7 @@ func exchangesOf(o *Outcome) []exchanged {
 	}
 	var all []exchanged
 	for i, part := range sent.Requests {
-		method := or(part.Method, or(sent.Defaults.Method, http.MethodGet))
+		method := cmp.Or(part.Method, sent.Defaults.Method, http.MethodGet)
 		all = append(all, exchanged{method, barePath(part.Path), got.Responses[i].Status})
 	}
 	return all

@@ -4,10 +4,12 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
-	"sync"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 )
 
 // Limits for shrinking a sequence with a difference.
@@ -31,22 +33,17 @@ func (s *Suite) runGenerated(ctx context.Context, sequences []sequence) ([][]Out
 	s.client = newHTTPClient()
 	defer s.client.CloseIdleConnections()
 	outcomes := make([][]Outcome, len(sequences))
-	queue := make(chan int)
-	var workers sync.WaitGroup
-	for range s.Workers {
-		workers.Go(func() {
-			for i := range queue {
-				outcomes[i] = s.runScenario(ctx, i, sequences[i].scenario())
-			}
-		})
-	}
-	for i := range sequences {
+	var workers errgroup.Group
+	workers.SetLimit(s.Workers)
+	for i, q := range sequences {
 		if ctx.Err() == nil {
-			queue <- i
+			workers.Go(func() error {
+				outcomes[i] = s.runScenario(ctx, i, q.scenario())
+				return nil
+			})
 		}
 	}
-	close(queue)
-	workers.Wait()
+	_ = workers.Wait() // errors are in the outcomes
 	var found []Finding
 	s.trials = len(sequences)
 	for i, q := range sequences {
@@ -187,18 +184,12 @@ func lessOf(value any) []any {
 	switch at := value.(type) {
 	case map[string]any:
 		for _, key := range sortedKeys(at) {
-			less := map[string]any{}
-			for k, v := range at {
-				if k != key {
-					less[k] = v
-				}
-			}
+			less := maps.Clone(at)
+			delete(less, key)
 			all = append(all, less)
 			for _, inner := range lessOf(at[key]) {
-				changed := map[string]any{key: inner}
-				for k, v := range less {
-					changed[k] = v
-				}
+				changed := maps.Clone(at)
+				changed[key] = inner
 				all = append(all, changed)
 			}
 		}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -167,10 +168,5 @@ func isWrite(method string) bool {
 }
 
 func hasHeader(sent Sent, name string) bool {
-	for _, h := range sent.Header {
-		if strings.EqualFold(h[0], name) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(sent.Header, func(h [2]string) bool { return strings.EqualFold(h[0], name) })
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -167,7 +168,7 @@ func (r *relations) relate(at place, a, b int64) (string, string, bool) {
 	earlier := r.pairs
 	r.pairs = append(r.pairs, timePair{a: a, b: b, at: at})
 	for _, p := range earlier {
-		signA, signB := sign(a-p.a), sign(b-p.b)
+		signA, signB := cmp.Compare(a, p.a), cmp.Compare(b, p.b)
 		// Two lists have two clocks, which may both be ahead. So two times from one batch have
 		// no order, and neither have the time of an entry in the history and that of its object.
 		twoClocks := p.at.list != at.list && (p.at.request == at.request || isHistory(p.at.list) || isHistory(at.list))
@@ -186,16 +187,6 @@ func (r *relations) learnTime(label string, a, b int64) {
 	}
 }
 
-func sign(n int64) int {
-	switch {
-	case n < 0:
-		return -1
-	case n > 0:
-		return 1
-	}
-	return 0
-}
-
 func relationText(sign int, by int64, at place) string {
 	word := [...]string{"before", "equal to", "after"}[sign+1]
 	return fmt.Sprintf("%s the time of request %s (%+d ms)", word, at, by)
@@ -208,11 +199,7 @@ func httpDate(date, etag string) string {
 	if err != nil {
 		return date
 	}
-	seconds := ms / 1000
-	if ms%1000 < 0 {
-		seconds--
-	}
-	if date == time.Unix(seconds, 0).UTC().Format(http.TimeFormat) {
+	if date == time.UnixMilli(ms).UTC().Format(http.TimeFormat) {
 		return "‹instant of ETag›"
 	}
 	return date

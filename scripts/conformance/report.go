@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"regexp"
@@ -66,7 +67,7 @@ func report(w io.Writer, outcomes [][]Outcome, stale []*Deviation, verbose bool)
 }
 
 func printOutcome(w io.Writer, o Outcome, verbose bool) {
-	fmt.Fprintf(w, "  request %s  %s %s user=%s  (%s:%d)\n", o.Request.Label, o.Request.Method, o.Request.Target, or(o.Request.User, "anonymous"), o.Request.File, o.Request.Line)
+	fmt.Fprintf(w, "  request %s  %s %s user=%s  (%s:%d)\n", o.Request.Label, o.Request.Method, o.Request.Target, cmp.Or(o.Request.User, "anonymous"), o.Request.File, o.Request.Line)
 	for _, d := range o.Diffs {
 		fmt.Fprintf(w, "    %s\n      kinto   %s\n      target  %s\n", d.Field, short(d.Kinto), short(d.Target))
 	}
@@ -181,13 +182,6 @@ func indent(text string) string {
 func short(text string) string {
 	if len(text) > maxShown {
 		return text[:maxShown] + "…"
-	}
-	return text
-}
-
-func or(text, other string) string {
-	if text == "" {
-		return other
 	}
 	return text
 }

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 )
 
 // settle is the pause between two requests of a scenario. Kinto's clocks count milliseconds.
@@ -56,22 +58,17 @@ func (s *Suite) Run(ctx context.Context, scenarios []*Scenario) [][]Outcome {
 	s.client = newHTTPClient()
 	defer s.client.CloseIdleConnections()
 	outcomes := make([][]Outcome, len(scenarios))
-	queue := make(chan int)
-	var workers sync.WaitGroup
-	for range s.Workers {
-		workers.Go(func() {
-			for i := range queue {
-				outcomes[i] = s.runScenario(ctx, i, scenarios[i])
-			}
-		})
-	}
+	var workers errgroup.Group
+	workers.SetLimit(s.Workers)
 	for i, sc := range scenarios {
 		if !sc.Alone {
-			queue <- i
+			workers.Go(func() error {
+				outcomes[i] = s.runScenario(ctx, i, sc)
+				return nil
+			})
 		}
 	}
-	close(queue)
-	workers.Wait()
+	_ = workers.Wait() // errors are in the outcomes
 	for i, sc := range scenarios {
 		if sc.Alone {
 			outcomes[i] = s.runScenario(ctx, i, sc)
@@ -306,15 +303,11 @@ func sample(scenarios []*Scenario, n int, seed uint64) []*Scenario {
 	if n <= 0 || n >= len(scenarios) {
 		return scenarios
 	}
-	picked := map[int]bool{}
-	for _, i := range rand.New(rand.NewPCG(seed, 0)).Perm(len(scenarios))[:n] {
-		picked[i] = true
-	}
+	picked := rand.New(rand.NewPCG(seed, 0)).Perm(len(scenarios))[:n]
+	slices.Sort(picked)
 	var out []*Scenario
-	for i, sc := range scenarios {
-		if picked[i] {
-			out = append(out, sc)
-		}
+	for _, i := range picked {
+		out = append(out, scenarios[i])
 	}
 	return out
 }

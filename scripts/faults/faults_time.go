@@ -66,15 +66,11 @@ func killWhen(ctx context.Context, n *testcluster.Node, prefix string) error {
 	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
 	defer cancel()
 	for {
-		f, err := os.Open(filepath.Join(n.Dir, "db"))
+		found, err := os.ReadDir(filepath.Join(n.Dir, "db"))
 		if err != nil {
 			return err
 		}
-		found, err := f.Readdirnames(-1)
-		if err = errors.Join(err, f.Close()); err != nil {
-			return err
-		}
-		if slices.ContainsFunc(found, func(name string) bool { return strings.HasPrefix(name, prefix) }) {
+		if slices.ContainsFunc(found, func(e os.DirEntry) bool { return strings.HasPrefix(e.Name(), prefix) }) {
 			return n.Kill()
 		}
 		if pause(ctx, 200*time.Microsecond) != nil {

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -39,13 +38,9 @@ func isolate() (code int, done bool) {
 			_ = cmd.Process.Signal(s)
 		}
 	}()
-	err := cmd.Wait()
-	var exit *exec.ExitError
-	switch {
-	case err == nil:
-		return 0, true
-	case errors.As(err, &exit) && exit.ExitCode() >= 0:
-		return exit.ExitCode(), true
+	_ = cmd.Wait() // the exit code says it all, and is -1 after a signal
+	if code := cmd.ProcessState.ExitCode(); code >= 0 {
+		return code, true
 	}
 	return 1, true
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"strings"
 	"sync"
@@ -130,13 +131,7 @@ type logFile struct {
 func (f *logFile) crash(r *rand.Rand) *logFile {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	left := &logFile{entries: map[uint64]raft.Log{}, first: f.first, last: f.last, keys: map[string][]byte{}, cut: make(chan struct{})}
-	for i, l := range f.entries {
-		left.entries[i] = l
-	}
-	for k, v := range f.keys {
-		left.keys[k] = v
-	}
+	left := &logFile{entries: maps.Clone(f.entries), first: f.first, last: f.last, keys: maps.Clone(f.keys), cut: make(chan struct{})}
 	if len(f.writing) > 0 {
 		left.add(f.writing[:r.IntN(len(f.writing)+1)])
 	}

@@ -13,6 +13,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 )
 
 // Each run has its own process, so that a panic, or anything that a node leaves behind, does not
@@ -60,28 +62,20 @@ func (o *options) child(ctx context.Context, seed uint64, dir string) *outcome {
 
 // each runs count seeds in parallel, and passes on the outcomes one at a time.
 func (o *options) each(ctx context.Context, count int, start func(i int) (seed uint64, dir string), took func(*outcome)) {
-	next := make(chan int)
-	var workers sync.WaitGroup
+	var workers errgroup.Group
+	workers.SetLimit(o.workers)
 	var mu sync.Mutex
-	for range min(o.workers, count) {
-		workers.Go(func() {
-			for i := range next {
-				seed, dir := start(i)
-				out := o.child(ctx, seed, dir)
-				mu.Lock()
-				took(out)
-				mu.Unlock()
-			}
+	for i := 0; i < count && ctx.Err() == nil; i++ {
+		workers.Go(func() error {
+			seed, dir := start(i)
+			out := o.child(ctx, seed, dir)
+			mu.Lock()
+			defer mu.Unlock()
+			took(out)
+			return nil
 		})
 	}
-	for i := range count {
-		select {
-		case next <- i:
-		case <-ctx.Done():
-		}
-	}
-	close(next)
-	workers.Wait()
+	_ = workers.Wait() // errors are in the outcomes
 }
 
 func (o *options) runSeeds(ctx context.Context) error {

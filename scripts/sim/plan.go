@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"time"
 )
@@ -76,7 +77,7 @@ func draw(r *rand.Rand, only []string) *kind {
 	var all []*kind
 	sum := 0
 	for i := range kinds {
-		if k := &kinds[i]; len(only) == 0 || contains(only, k.name) {
+		if k := &kinds[i]; len(only) == 0 || slices.Contains(only, k.name) {
 			all = append(all, k)
 			sum += k.weight
 		}
@@ -88,15 +89,6 @@ func draw(r *rand.Rand, only []string) *kind {
 		}
 	}
 	return all[0]
-}
-
-func contains(all []string, s string) bool {
-	for _, a := range all {
-		if a == s {
-			return true
-		}
-	}
-	return false
 }
 
 // disks reports whether the plan has a disk fault, after which a node may give up.

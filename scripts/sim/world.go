@@ -39,8 +39,8 @@ type world struct {
 	start   time.Time
 	load    *clients.Load
 	log     *tail
-	ended   chan struct{} // closed when the run is over, or has failed
-	once    sync.Once
+	ctx     context.Context // ends when the run is over, or has failed
+	end     context.CancelFunc
 
 	mu       sync.Mutex
 	machines []*machine
@@ -68,7 +68,8 @@ func (o *outcome) bad() bool { return o.Error != "" || o.Report == nil || !o.Rep
 
 // play runs a seed in this process. Only small files are written to dir.
 func play(p *plan, dir string) (*outcome, *world) {
-	w := &world{plan: p, dir: dir, start: time.Now(), log: &tail{}, ended: make(chan struct{}), net: newNetwork(p.Seed, p.Latency), web: newNetwork(p.Seed, 0)}
+	w := &world{plan: p, dir: dir, start: time.Now(), log: &tail{}, net: newNetwork(p.Seed, p.Latency), web: newNetwork(p.Seed, 0)}
+	w.ctx, w.end = context.WithCancel(context.Background())
 	w.browser = &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 16, DisableCompression: true,
 		DialContext: func(ctx context.Context, _, addr string) (net.Conn, error) {
 			return w.web.dial(ctx, "a client", addr, false)
@@ -127,7 +128,7 @@ func (w *world) form() error {
 			return err
 		}
 	}
-	ctx, cancel := w.within(formLimit)
+	ctx, cancel := context.WithTimeout(w.ctx, formLimit)
 	defer cancel()
 	if err := w.ready(ctx); err != nil {
 		return err
@@ -215,7 +216,7 @@ func (w *world) strike(e *event) {
 // rest waits until all nodes are at rest in the same state, and records it. A write that its
 // client has given up may still arrive later. Then the state is read again.
 func (w *world) rest(pollers []*clients.Poller) error {
-	ctx, cancel := w.within(restLimit)
+	ctx, cancel := context.WithTimeout(w.ctx, restLimit)
 	defer cancel()
 	if err := w.ready(ctx); err != nil {
 		return err
@@ -375,22 +376,6 @@ func (w *world) fail(err error) {
 	w.end()
 }
 
-// end ends everything that waits.
-func (w *world) end() { w.once.Do(func() { close(w.ended) }) }
-
-// within returns a context that ends after d, or with the run.
-func (w *world) within(d time.Duration) (context.Context, context.CancelFunc) {
-	ctx, cancel := context.WithTimeout(context.Background(), d)
-	go func() {
-		select {
-		case <-w.ended:
-			cancel()
-		case <-ctx.Done():
-		}
-	}()
-	return ctx, cancel
-}
-
 // fell disconnects a node everywhere, as if its process had ended.
 func (w *world) fell(m *machine) {
 	w.web.fell(m.name)
@@ -418,7 +403,7 @@ func (w *world) wait(d time.Duration) bool {
 	select {
 	case <-t.C:
 		return true
-	case <-w.ended:
+	case <-w.ctx.Done():
 		return false
 	}
 }

@@ -2,6 +2,7 @@ package checker
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"sort"
 )
@@ -37,10 +38,7 @@ func (c *check) webhooks() {
 		}
 		newest[h.Partition] = h.Revision
 	}
-	for rev := range log.byRev {
-		log.revs = append(log.revs, rev)
-	}
-	slices.Sort(log.revs)
+	log.revs = slices.Sorted(maps.Keys(log.byRev))
 	log.complete = len(log.revs) > 0
 	for i, rev := range log.revs {
 		if i > 0 && rev != log.revs[i-1]+1 {

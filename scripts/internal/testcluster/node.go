@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -80,14 +81,7 @@ func (n *Node) Start() error {
 }
 
 // original reports whether the node is one of those that start the cluster.
-func (n *Node) original() bool {
-	for i, o := range n.cluster.Nodes {
-		if o == n {
-			return i < n.cluster.opt.Nodes
-		}
-	}
-	return false
-}
+func (n *Node) original() bool { return slices.Index(n.cluster.Nodes, n) < n.cluster.opt.Nodes }
 
 func (n *Node) seeds() string {
 	var out []string
