@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"strings"
 	"time"
+
+	"quinto/internal/servers"
 )
 
 // kind is one way to harm other users. To add one, add a row to the table.
@@ -201,10 +203,7 @@ func (a *attacker) hold(n int, text string) {
 			break
 		}
 	}
-	select {
-	case <-a.ctx.Done():
-	case <-time.After(3 * time.Second):
-	}
+	_ = servers.Sleep(a.ctx, 3*time.Second)
 }
 
 // fill sends n requests in batches.

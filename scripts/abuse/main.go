@@ -20,6 +20,7 @@ import (
 	"syscall"
 	"time"
 
+	"quinto/internal/servers"
 	"quinto/scripts/internal/testcluster"
 )
 
@@ -104,7 +105,7 @@ func run(ctx context.Context, f *flags) error {
 	b.busy = map[int]*seen{}
 	var done []*outcome
 	failed := 0
-	load := loadAverage()
+	load := servers.LoadAverage()
 	for begun := time.Now(); len(done) < len(all) && !(f.small && time.Since(begun) > f.budget); {
 		o, err := all[len(done)].check(ctx, f, dir, b)
 		if err != nil {

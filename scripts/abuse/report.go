@@ -39,7 +39,7 @@ func (s *seen) rate(d *doing) float64 { return float64(len(d.took)) / s.length.S
 func ms(d time.Duration) string { return fmt.Sprintf("%.1f", float64(d.Microseconds())/1000) }
 
 // page returns the whole report.
-func page(f *flags, all []*outcome, load string) string {
+func page(f *flags, all []*outcome, load float64) string {
 	var b strings.Builder
 	held := 0
 	for _, o := range all {
@@ -49,7 +49,7 @@ func page(f *flags, all []*outcome, load string) string {
 	}
 	fmt.Fprintf(&b, `# Abuse
 
-What ill-behaved users cost all others. Made by %[1]smake abuse%[1]s with %d processors, load average at the start %s; nodes, others and attackers share them.
+What ill-behaved users cost all others. Made by %[1]smake abuse%[1]s with %d processors, load average at the start %.2f; nodes, others and attackers share them.
 %d of %d trials held.
 
 Each row is a new service. %d others write and read records of their own through all nodes, each at most one request in %s; a further one comes on a new

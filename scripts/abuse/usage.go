@@ -2,8 +2,6 @@ package main
 
 import (
 	"context"
-	"io/fs"
-	"os"
 	"path/filepath"
 	"strings"
 	"time"
@@ -34,21 +32,8 @@ func measureNode(n *testcluster.Node) (u usage) {
 	if n.Running() {
 		u.memory = anonymous(n)
 	}
-	_ = filepath.WalkDir(n.Dir, func(path string, e fs.DirEntry, err error) error {
-		if err != nil || e.IsDir() {
-			return nil //nolint:nilerr // files are deleted while they are counted
-		}
-		if info, err := e.Info(); err == nil {
-			u.disk += info.Size()
-			if e.Name() == raftlog.FileName {
-				u.log += info.Size()
-			}
-		}
-		return nil
-	})
-	if info, err := os.Stat(n.LogFile()); err == nil {
-		u.disk += info.Size()
-	}
+	u.log = servers.FileBytes(filepath.Join(n.Dir, raftlog.FileName))
+	u.disk = servers.FileBytes(n.Dir) + servers.FileBytes(n.LogFile())
 	return u
 }
 
@@ -93,16 +78,6 @@ func (before usages) most(after usages) (u usage) {
 		u.disk = max(u.disk, after[i].disk-before[i].disk)
 	}
 	return u
-}
-
-// loadAverage returns the machine's load in the last minute, as the kernel writes it.
-func loadAverage() string {
-	text, err := os.ReadFile("/proc/loadavg")
-	if err != nil {
-		return "unknown"
-	}
-	first, _, _ := strings.Cut(string(text), " ")
-	return first
 }
 
 func lastLine(text string) string {

@@ -18,38 +18,22 @@ func measureBaseline(ctx context.Context, o options, dir string) (_ *part, err e
 	if o.baseline == "" {
 		return nil, errors.New("--baseline has to name the earlier program")
 	}
-	records := rivalRecords(o)
 	var all []*contender
-	defer func() {
-		for _, c := range all {
-			err = errors.Join(err, c.stop())
-		}
-	}()
+	defer func() { err = errors.Join(err, stopAll(all)) }()
 	for i, opt := range []testcluster.Options{{Binary: o.baseline}, {Binary: o.quinto}, {Binary: o.quinto, Settings: firstQuotas}} {
 		opt.Dir, opt.Nodes = filepath.Join(dir, fmt.Sprint(i)), nodes
 		c, err := startQuinto(ctx, opt)
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, c)
-		if err := c.put(ctx, 0, records, batchSize, seedRecord); err != nil {
+		c.Name, all = fmt.Sprint("program ", i), append(all, c)
+		if err := c.put(ctx, 0, rivalRecords(o), batchSize, seedRecord); err != nil {
 			return nil, err
 		}
 	}
 	workloads := []string{"create", "read"}
-	var steps []step
-	var rows [][][]cell // by workload and connections, then by program
-	for _, name := range workloads {
-		for _, conns := range rivalConns {
-			row := make([][]cell, len(all))
-			rows = append(rows, row)
-			for i, c := range all {
-				steps = append(steps, step{fmt.Sprintf("program %d, %s at %d", i, name, conns),
-					func() (cell, error) { return c.measure(ctx, workloadNamed(name), conns, o.time, records) }, &row[i]})
-			}
-		}
-	}
-	if err := takeRounds(ctx, o.rounds, steps); err != nil {
+	rows, err := sideBySide(ctx, o, all, workloads)
+	if err != nil {
 		return nil, err
 	}
 	p := &part{title: "Beside an earlier program",

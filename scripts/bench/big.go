@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"os"
 	"path/filepath"
 	"time"
 
@@ -72,7 +71,7 @@ func measureBig(ctx context.Context, o options, dir string) (_ *part, err error)
 	if err = errors.Join(err, atRest); err != nil {
 		return nil, err
 	}
-	p.say("- load: %s records/s in batches of %d over %d connections; %d MB on disk at the end", rounded(pace), bigBatch, fillConns, folderBytes(c.Nodes[0].Dir)/1e6)
+	p.say("- load: %s records/s in batches of %d over %d connections; %d MB on disk at the end", rounded(pace), bigBatch, fillConns, servers.FileBytes(c.Nodes[0].Dir)/1e6)
 	fmt.Fprintf(&p.text, "- kill -9 right after the last acknowledged batch, %d times; from process start to the first linearizable read: %s s, all records there\n", o.rounds, starts)
 	fmt.Fprintf(&p.text, "- memory after the last start: %s\n- memory after the workloads below: %s\n", idle, c.memory())
 	p.table(fmt.Sprintf("%d connections", bigConns), fmt.Sprintf("/s with %d records", bigFirst), "p50 / p99 ms", "/s with all", "p50 / p99 ms", "ratio")
@@ -154,19 +153,4 @@ func (c *contender) restarts(ctx context.Context, times, written int) (spread, e
 		}
 	}
 	return spreadOf(took), nil
-}
-
-// folderBytes returns the size of the files in a folder. Files that a compaction removes
-// meanwhile are not counted.
-func folderBytes(dir string) (bytes int64) {
-	_ = filepath.WalkDir(dir, func(_ string, e os.DirEntry, err error) error {
-		if err != nil {
-			return nil //nolint:nilerr // see above
-		}
-		if info, err := e.Info(); err == nil && !e.IsDir() {
-			bytes += info.Size()
-		}
-		return nil
-	})
-	return bytes
 }

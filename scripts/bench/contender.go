@@ -97,6 +97,16 @@ func startQuinto(ctx context.Context, opt testcluster.Options) (*contender, erro
 	return c, nil
 }
 
+// stopAll stops the contenders that are not nil.
+func stopAll(all []*contender) (err error) {
+	for _, c := range all {
+		if c != nil {
+			err = errors.Join(err, c.stop())
+		}
+	}
+	return err
+}
+
 // make creates objects without data.
 func (c *contender) make(ctx context.Context, paths ...string) error {
 	for _, path := range paths {

@@ -88,11 +88,7 @@ func (plainCopy) close() {}
 // measureFiles measures attachments: one large file, many small ones, and what they cost others.
 func measureFiles(ctx context.Context, o options, dir string) (_ *part, err error) {
 	var all []*contender
-	defer func() {
-		for _, c := range all {
-			err = errors.Join(err, c.stop())
-		}
-	}()
+	defer func() { err = errors.Join(err, stopAll(all)) }()
 	program, err := servers.Tool(ctx, ".", "pocketbase")
 	if err != nil {
 		return nil, err

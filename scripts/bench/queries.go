@@ -36,13 +36,7 @@ func measureQueries(times, size int) func(context.Context, options, string) (*pa
 	return func(ctx context.Context, o options, dir string) (_ *part, err error) {
 		n := orders(times * o.records)
 		all, versions, err := n.start(ctx, o, dir)
-		defer func() {
-			for _, c := range all {
-				if c != nil {
-					err = errors.Join(err, c.stop())
-				}
-			}
-		}()
+		defer func() { err = errors.Join(err, stopAll(all[:])) }()
 		if err != nil {
 			return nil, err
 		}
@@ -50,7 +44,7 @@ func measureQueries(times, size int) func(context.Context, options, string) (*pa
 		p.questions(ctx, all, n, o.rounds, size)
 		progress("%s", p.text.String())
 		q := all[0]
-		p.say("quinto's memory after the load and these queries: %s. Its folder has %d MB.", q.memory(), folderBytes(q.Nodes[0].Dir)/1e6)
+		p.say("quinto's memory after the load and these queries: %s. Its folder has %d MB.", q.memory(), servers.FileBytes(q.Nodes[0].Dir)/1e6)
 		memory := servers.Memory(q.Nodes[0].PID(), "VmRSS") / 1e6
 		p.aim(memory <= queryMemoryAims[size], fmt.Sprintf("%d MB", memory), "memory ≤ %d MB", queryMemoryAims[size])
 		return p, errors.Join(p.builder(ctx, o, q, n), p.indexCost(ctx, o, q, n))
@@ -138,12 +132,7 @@ func (p *part) questions(ctx context.Context, all [3]*contender, n orders, round
 func (n orders) creates(c *contender, collection string, span time.Duration, rate float64) load {
 	return load{on: c, conns: writerConns, time: span, rate: rate, op: func(r *rand.Rand, req *fasthttp.Request) check {
 		post(req, "http://bench/v1"+collection+"/records", []byte(`{"data":`+n.at(r.Int()).json()+`}`))
-		return func(status int, body []byte) error {
-			if status != http.StatusCreated {
-				return wrong(status, body)
-			}
-			return nil
-		}
+		return checkCreated
 	}}
 }
 

@@ -48,11 +48,7 @@ func startFilled(ctx context.Context, o options, dir string, records int) (*cont
 func measureRivals(ctx context.Context, o options, dir string) (_ *part, err error) {
 	records, versions := rivalRecords(o), []any{}
 	var all []*contender
-	defer func() {
-		for _, c := range all {
-			err = errors.Join(err, c.stop())
-		}
-	}()
+	defer func() { err = errors.Join(err, stopAll(all)) }()
 	quinto, err := startFilled(ctx, o, dir, records)
 	if err != nil {
 		return nil, err
@@ -76,19 +72,8 @@ func measureRivals(ctx context.Context, o options, dir string) (_ *part, err err
 		}
 		versions = append(versions, moduleVersion(program, rival.module))
 	}
-	var steps []step
-	var rows [][][]cell // by workload and connections, then by server
-	for _, name := range rivalWorkloads {
-		for _, conns := range rivalConns {
-			row := make([][]cell, len(all))
-			rows = append(rows, row)
-			for i, c := range all {
-				steps = append(steps, step{fmt.Sprintf("%s, %s at %d", c.Name, name, conns),
-					func() (cell, error) { return c.measure(ctx, workloadNamed(name), conns, o.time, records) }, &row[i]})
-			}
-		}
-	}
-	if err := takeRounds(ctx, o.rounds, steps); err != nil {
+	rows, err := sideBySide(ctx, o, all, rivalWorkloads)
+	if err != nil {
 		return nil, err
 	}
 	p := &part{title: "Beside etcd and PocketBase", how: fmt.Sprintf("%d interleaved rounds, cells of %s after a warm-up, %d records; medians (least..most). ", o.rounds, o.time, records) +
@@ -108,6 +93,23 @@ func measureRivals(ctx context.Context, o options, dir string) (_ *part, err err
 		p.row(line...)
 	}
 	return p, p.ownWrites(ctx, quinto, o.rounds*ownWrites)
+}
+
+// sideBySide measures each workload on all contenders, with each of rivalConns. The rows are by
+// workload and connections, then by contender.
+func sideBySide(ctx context.Context, o options, all []*contender, workloads []string) (rows [][][]cell, err error) {
+	var steps []step
+	for _, name := range workloads {
+		for _, conns := range rivalConns {
+			row := make([][]cell, len(all))
+			rows = append(rows, row)
+			for i, c := range all {
+				steps = append(steps, step{fmt.Sprintf("%s, %s at %d", c.Name, name, conns),
+					func() (cell, error) { return c.measure(ctx, workloadNamed(name), conns, o.time, rivalRecords(o)) }, &row[i]})
+			}
+		}
+	}
+	return rows, takeRounds(ctx, o.rounds, steps)
 }
 
 // ownWrites measures how long each node takes for a read right after the reader's own write.

@@ -17,6 +17,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"quinto/cluster/certs"
+	"quinto/internal/servers"
 	"quinto/scripts/internal/testcluster"
 )
 
@@ -207,10 +208,7 @@ func (f flood) hold(ctx context.Context, addr string, open *atomic.Int64) {
 		if conn != nil {
 			_ = conn.Close() // it may already be closed
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(comeBack):
-		}
+		_ = servers.Sleep(ctx, comeBack)
 	}
 }
 

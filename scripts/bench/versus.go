@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"quinto/internal/servers"
-	"quinto/scripts/internal/testcluster"
 )
 
 const (
@@ -143,12 +142,12 @@ func measureVersus(ctx context.Context, o options, dir string) (_ *part, err err
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, k.stop()) }()
-	q, err := startQuinto(ctx, testcluster.Options{Binary: o.quinto, Dir: filepath.Join(dir, "quinto"), Nodes: nodes})
+	q, err := startFilled(ctx, o, dir, o.records)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, q.stop()) }()
-	if err := errors.Join(q.put(ctx, 0, o.records, batchSize, seedRecord), q.has(ctx, o.records), k.has(ctx, o.records)); err != nil {
+	if err := errors.Join(q.has(ctx, o.records), k.has(ctx, o.records)); err != nil {
 		return nil, err
 	}
 	var rows []*row

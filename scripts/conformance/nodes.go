@@ -76,12 +76,7 @@ func startQuinto(ctx context.Context, o options, dir, settings string) (*process
 // The first interval is short, because many settings only have a few scenarios, which end within
 // seconds.
 func (s *spread) killLeaders(ctx context.Context, c *testcluster.Cluster, every time.Duration) error {
-	for wait := every / 5; ; wait = every {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-time.After(wait):
-		}
+	for wait := every / 5; servers.Sleep(ctx, wait) == nil; wait = every {
 		look, cancel := context.WithTimeout(ctx, maxStatusRead)
 		leader, err := c.Leader(look)
 		cancel()
@@ -102,6 +97,7 @@ func (s *spread) killLeaders(ctx context.Context, c *testcluster.Cluster, every 
 			return err
 		}
 	}
+	return nil
 }
 
 // totals collects the figures of all clusters in a run.

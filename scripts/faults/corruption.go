@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"quinto/cluster/certs"
+	"quinto/internal/servers"
 	"quinto/scripts/internal/testcluster"
 )
 
@@ -225,7 +226,7 @@ func (d *damaged) write(ctx context.Context, i int) error {
 }
 
 func (d *damaged) writeOn(ctx context.Context) error {
-	for i := 2 * versioned; pause(ctx, writePause) == nil; i++ {
+	for i := 2 * versioned; servers.Sleep(ctx, writePause) == nil; i++ {
 		if err := d.write(ctx, i); err != nil && ctx.Err() == nil {
 			return err
 		}

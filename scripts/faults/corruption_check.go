@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"quinto/internal/servers"
 )
 
 // What a mutation led to.
@@ -49,7 +51,7 @@ func (d *damaged) check(ctx context.Context, m *mutation, log func() string) {
 		m.outcome = equal
 	}
 	if m.outcome != equal { // then it must end by itself
-		for d.victim.Running() && pause(ctx, 20*time.Millisecond) == nil {
+		for d.victim.Running() && servers.Sleep(ctx, 20*time.Millisecond) == nil {
 		}
 		if d.victim.Running() {
 			m.err = errors.Join(errors.New("neither serves nor ends"), ready, state)
@@ -87,7 +89,7 @@ func said(ctx context.Context, log func() string, texts ...string) bool {
 		if slices.ContainsFunc(texts, func(t string) bool { return strings.Contains(text, t) }) {
 			return true
 		}
-		if pause(ctx, 50*time.Millisecond) != nil {
+		if servers.Sleep(ctx, 50*time.Millisecond) != nil {
 			return false
 		}
 	}
@@ -138,7 +140,7 @@ func (d *damaged) compare(ctx context.Context) error {
 		if err == nil {
 			return d.same(ctx, d.victim)
 		}
-		if !d.victim.Running() || differs(err) || pause(ctx, 50*time.Millisecond) != nil {
+		if !d.victim.Running() || differs(err) || servers.Sleep(ctx, 50*time.Millisecond) != nil {
 			return err
 		}
 	}
@@ -147,7 +149,7 @@ func (d *damaged) compare(ctx context.Context) error {
 // probe reads the victim's list, however old, and returns an error if it has something that was
 // never written.
 func (d *damaged) probe(ctx context.Context) error {
-	for i := 0; i < 40 && d.victim.Running() && pause(ctx, 10*time.Millisecond) == nil; i++ {
+	for i := 0; i < 40 && d.victim.Running() && servers.Sleep(ctx, 10*time.Millisecond) == nil; i++ {
 		short, cancel := context.WithTimeout(ctx, 3*time.Second)
 		got, err := d.victim.RecordsAt(short, corrupted+"/records", "stale")
 		cancel()

@@ -206,7 +206,7 @@ func powerCut(who whom) injector {
 		return names(hit), func() error { return each(hit, start) }, errors.Join(
 			// What the kernel happened to write a moment ago must not help.
 			each(hit, func(n *testcluster.Node) error { return tool("sync", "-f", n.Dir) }),
-			pause(ctx, 2*time.Second),
+			servers.Sleep(ctx, 2*time.Second),
 			each(hit, (*testcluster.Node).Pause),
 			each(hit, func(n *testcluster.Node) error { return errors.Join(r.disk(n).cut(), n.Kill()) }),
 			each(hit, func(n *testcluster.Node) error { return r.disk(n).restore() }))

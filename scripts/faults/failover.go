@@ -80,7 +80,7 @@ func (o *options) runFailover(ctx context.Context) error {
 // writeSteadily writes one record after another, so that short gaps show, and records when
 // each was acknowledged. It turns to another node when one does not answer.
 func (r *run) writeSteadily(ctx context.Context, writer int) {
-	for i, at := 0, writer; pause(ctx, steadyPause) == nil; i++ {
+	for i, at := 0, writer; servers.Sleep(ctx, steadyPause) == nil; i++ {
 		req := &clients.Request{Method: http.MethodPut, Path: fmt.Sprintf("%s/w%d-%d", clients.RecordsPath, writer, i%100), User: clients.Owner,
 			Body: fmt.Appendf(nil, `{"data":{"v":"%d"}}`, i), Header: map[string]string{"Idempotency-Key": fmt.Sprintf("%d-%d", writer, i)}}
 		for {
@@ -89,7 +89,7 @@ func (r *run) writeSteadily(ctx context.Context, writer int) {
 				break
 			}
 			at++
-			if pause(ctx, steadyPause) != nil {
+			if servers.Sleep(ctx, steadyPause) != nil {
 				return
 			}
 		}
@@ -120,7 +120,7 @@ func (r *run) readStale(ctx context.Context) func() []staleRead {
 	var wg sync.WaitGroup
 	for i, n := range r.cluster.Nodes {
 		wg.Go(func() {
-			for pause(ctx, staleEvery) == nil {
+			for servers.Sleep(ctx, staleEvery) == nil {
 				s := staleRead{node: n.Name, call: r.load.Now()}
 				s.answer = send(context.Background(), n, req, time.Second)
 				s.until = r.load.Now()

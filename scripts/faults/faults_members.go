@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"time"
 
+	"quinto/internal/servers"
 	"quinto/scripts/internal/testcluster"
 )
 
@@ -39,7 +40,7 @@ func (r *run) change(ctx context.Context, at *testcluster.Node, retry bool, acti
 		if err == nil || !errors.As(err, &exit) || exit.ExitCode() != exitUnknown && !retry {
 			return err
 		}
-		if pause(ctx, 200*time.Millisecond) != nil {
+		if servers.Sleep(ctx, 200*time.Millisecond) != nil {
 			return err
 		}
 	}
@@ -61,7 +62,7 @@ func (r *run) remove(ctx context.Context, n, through *testcluster.Node) error {
 // ends waits for the end of a removed node's process.
 func ends(ctx context.Context, n *testcluster.Node, want int) error {
 	for n.Running() {
-		if pause(ctx, 50*time.Millisecond) != nil {
+		if servers.Sleep(ctx, 50*time.Millisecond) != nil {
 			return fmt.Errorf("%s was removed and still runs", n.Name)
 		}
 	}
@@ -134,7 +135,7 @@ func transferWhileJoining(ctx context.Context, r *run) (string, func() error, er
 		}
 		// Refused while another change is made, and if this node leads already.
 		to := r.others[i%2]
-		err = errors.Join(r.change(ctx, to, true, "transfer", to.Name), pause(ctx, 500*time.Millisecond))
+		err = errors.Join(r.change(ctx, to, true, "transfer", to.Name), servers.Sleep(ctx, 500*time.Millisecond))
 	}
 	return "late", func() error { return r.cluster.WaitVoter(ctx, n.Name) }, err
 }

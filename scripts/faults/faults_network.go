@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"quinto/internal/servers"
 	"quinto/scripts/internal/testcluster"
 )
 
@@ -79,9 +80,9 @@ func flapping(ctx context.Context, r *run) (string, func() error, error) {
 	cut := around(leader, bothPlanes, testcluster.Link{Down: true}, testcluster.Link{Down: true})
 	var wg sync.WaitGroup
 	wg.Go(func() {
-		for pause(ctx, 500*time.Millisecond) == nil {
+		for servers.Sleep(ctx, 500*time.Millisecond) == nil {
 			r.network.Heal()
-			if pause(ctx, 500*time.Millisecond) == nil {
+			if servers.Sleep(ctx, 500*time.Millisecond) == nil {
 				cut(r)
 			}
 		}

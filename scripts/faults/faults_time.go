@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"quinto/internal/servers"
 	"quinto/scripts/internal/testcluster"
 )
 
@@ -38,7 +39,7 @@ func clockFaults() []*fault {
 func clockThenKill(d time.Duration) injector {
 	return func(ctx context.Context, r *run) (string, func() error, error) {
 		n := r.leader
-		if err := errors.Join(r.skew(n, d), pause(ctx, 2*time.Second)); err != nil {
+		if err := errors.Join(r.skew(n, d), servers.Sleep(ctx, 2*time.Second)); err != nil {
 			return "", nil, err
 		}
 		hit, heal, err := kill(leader)(ctx, r)
@@ -54,7 +55,7 @@ func clockJumps(ctx context.Context, r *run) (string, func() error, error) {
 		if i%2 == 1 {
 			d = -d
 		}
-		if err := errors.Join(r.skew(n, d), pause(ctx, 400*time.Millisecond)); err != nil {
+		if err := errors.Join(r.skew(n, d), servers.Sleep(ctx, 400*time.Millisecond)); err != nil {
 			return "", nil, err
 		}
 	}
@@ -73,7 +74,7 @@ func killWhen(ctx context.Context, n *testcluster.Node, prefix string) error {
 		if slices.ContainsFunc(found, func(e os.DirEntry) bool { return strings.HasPrefix(e.Name(), prefix) }) {
 			return n.Kill()
 		}
-		if pause(ctx, 200*time.Microsecond) != nil {
+		if servers.Sleep(ctx, 200*time.Microsecond) != nil {
 			return fmt.Errorf("%s made no file %s… in time", n.Name, prefix)
 		}
 	}
@@ -89,7 +90,7 @@ func crashInSnapshot(ctx context.Context, r *run) (string, func() error, error) 
 // third time it may finish.
 func crashInRestore(ctx context.Context, r *run) (string, func() error, error) {
 	n := r.others[0]
-	err := errors.Join(n.Kill(), pause(ctx, 10*time.Second)) // until the leader has cut its log
+	err := errors.Join(n.Kill(), servers.Sleep(ctx, 10*time.Second)) // until the leader has cut its log
 	for range 2 {
 		if err == nil {
 			err = errors.Join(n.Start(), killWhen(ctx, n, "incoming-"))

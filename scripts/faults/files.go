@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"quinto/api/attach/files"
+	"quinto/internal/servers"
 	"quinto/scripts/internal/clients"
 	"quinto/scripts/internal/testcluster"
 )
@@ -94,7 +95,7 @@ func loseLeader(ctx context.Context, r *run) (string, func() error, error) {
 	n, behind := r.leader, r.others[0]
 	return n.Name, func() error {
 		return errors.Join(r.change(ctx, r.others[1], true, "remove", n.Name), r.replace(ctx))
-	}, errors.Join(behind.Kill(), pause(ctx, 2*time.Second), n.Kill(), os.RemoveAll(n.Dir), behind.Start())
+	}, errors.Join(behind.Kill(), servers.Sleep(ctx, 2*time.Second), n.Kill(), os.RemoveAll(n.Dir), behind.Start())
 }
 
 func (r *run) backups() string { return filepath.Join(r.dir, "backups") }
@@ -137,7 +138,7 @@ func (r *run) startFiles(ctx context.Context) error {
 	for client := range uploaders + resumers {
 		source := rand.NewChaCha8(sha256.Sum256(fmt.Append(nil, r.rand.Uint64())))
 		l.wg.Go(func() {
-			for i := 0; !l.ended.Load() && pause(ctx, uploadPause) == nil; i++ {
+			for i := 0; !l.ended.Load() && servers.Sleep(ctx, uploadPause) == nil; i++ {
 				if client >= uploaders {
 					l.resume(ctx, fmt.Sprint("r", client, "-", i), source)
 					continue

@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 
+	"quinto/internal/servers"
 	"quinto/scripts/internal/clients"
 )
 
@@ -55,7 +56,7 @@ func (l *fileLoad) resume(ctx context.Context, id string, source *rand.ChaCha8) 
 
 // sendPieces goes on through all faults. It returns false if a node forgets acknowledged bytes.
 func (c resumer) sendPieces(ctx context.Context, upload string, data []byte) bool {
-	for at := 0; at < len(data) && pause(ctx, uploadPause) == nil; {
+	for at := 0; at < len(data) && servers.Sleep(ctx, uploadPause) == nil; {
 		piece := data[at:min(len(data), at+1+c.chance.IntN(pieceBytes))]
 		a := c.try(ctx, http.MethodPatch, upload, piece, map[string]string{
 			"Upload-Offset": fmt.Sprint(at), "Content-Type": "application/offset+octet-stream",
@@ -79,7 +80,7 @@ func (c resumer) try(ctx context.Context, method, path string, body []byte, head
 
 // insist tries until a node decides, or ctx ends.
 func (c resumer) insist(ctx context.Context, method, upload string) (a clients.Answer) {
-	for !a.Decided() && pause(ctx, uploadPause) == nil {
+	for !a.Decided() && servers.Sleep(ctx, uploadPause) == nil {
 		a = c.try(ctx, method, upload, nil, map[string]string{})
 	}
 	return a

@@ -22,6 +22,7 @@ import (
 	standardwebhooks "github.com/standard-webhooks/standard-webhooks/libraries/go"
 
 	"quinto/internal/freeport"
+	"quinto/internal/servers"
 	"quinto/plugins/kit/outbound"
 	"quinto/scripts/internal/checker"
 	"quinto/scripts/internal/clients"
@@ -154,7 +155,7 @@ func (h *hook) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		panic(http.ErrAbortHandler) // the sender has died
 	}
 	m := h.take(body, r.Header)
-	_ = pause(r.Context(), m.wait)
+	_ = servers.Sleep(r.Context(), m.wait)
 	switch m.status {
 	case 0:
 		panic(http.ErrAbortHandler) // cuts the connection without an answer

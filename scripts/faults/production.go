@@ -16,6 +16,7 @@ import (
 	"sync"
 	"time"
 
+	"quinto/internal/servers"
 	"quinto/scripts/internal/clients"
 	"quinto/scripts/internal/testcluster"
 )
@@ -95,7 +96,7 @@ func (s *site) play(ctx context.Context) (p *page, err error) {
 			return nil, fmt.Errorf("%s: %w", d.name, err)
 		}
 		s.o.say("%v %v", row, s.today.notes)
-		rows, loads = append(rows, row), append(loads, loadAverage())
+		rows, loads = append(rows, row), append(loads, servers.LoadAverage())
 		stories = append(stories, strings.Join(append([]string{"- **" + d.name + ".**", d.story}, s.today.notes...), " "))
 	}
 	if len(rows) == 0 {
@@ -120,13 +121,6 @@ const productionMethod = `## How it is measured
   The operator is a script that acts at once. Where hands are needed, add your own time.
 - A day ends when three voters are ready and no alert is pending. Every node must then have every record of all days, and the same hash.
 - There are only some thousand small records. With more data, an empty node and a restore take longer.`
-
-// loadAverage is that of the last minute, or 0 if the system does not tell.
-func loadAverage() (load float64) {
-	text, _ := os.ReadFile("/proc/loadavg")
-	_, _ = fmt.Sscan(string(text), &load)
-	return load
-}
 
 // openShop creates the users, and the collection that they write to.
 func (s *site) openShop(ctx context.Context) error {
@@ -172,13 +166,13 @@ func (s *site) live(ctx context.Context, d badDay) ([]any, error) {
 	var wg sync.WaitGroup
 	for range workers {
 		wg.Go(func() {
-			for pause(writing, orderPause) == nil {
+			for servers.Sleep(writing, orderPause) == nil {
 				s.order(ctx)
 			}
 		})
 	}
-	if err = errors.Join(pause(ctx, time.Second), d.do(s, ctx, leader)); err == nil {
-		err = errors.Join(s.whole(ctx), pause(ctx, 2*time.Second), s.calm(ctx))
+	if err = errors.Join(servers.Sleep(ctx, time.Second), d.do(s, ctx, leader)); err == nil {
+		err = errors.Join(s.whole(ctx), servers.Sleep(ctx, 2*time.Second), s.calm(ctx))
 	}
 	if stop(); err != nil {
 		cancel()
@@ -206,7 +200,7 @@ func (s *site) live(ctx context.Context, d badDay) ([]any, error) {
 func (s *site) order(ctx context.Context) {
 	id, begun, repeated := rand.Text(), time.Now(), 0
 	for refusal(s.request(ctx, writer, http.MethodPut, shopRecords+"/"+id, `{"data":{"content":"`+id+`"}}`)) != nil {
-		if repeated = 1; pause(ctx, orderPause) != nil {
+		if repeated = 1; servers.Sleep(ctx, orderPause) != nil {
 			return
 		}
 	}
@@ -254,7 +248,7 @@ func (s *site) await(ctx context.Context, do func() error) error {
 			}
 		}
 		if err := do(); err != nil {
-			return errors.Join(err, pause(ctx, 250*time.Millisecond))
+			return errors.Join(err, servers.Sleep(ctx, 250*time.Millisecond))
 		}
 		return nil
 	})

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"quinto/cluster/certs"
+	"quinto/internal/servers"
 	"quinto/scripts/internal/testcluster"
 )
 
@@ -105,7 +106,7 @@ func (s *site) expireCertificates(ctx context.Context, _ *testcluster.Node) erro
 	return errors.Join(
 		each(s.cluster.Nodes, func(n *testcluster.Node) error { return s.shorten(s.path(n.Name+".pem"), end) }),
 		s.alerted(ctx, "QuintoCertificateExpiring"),
-		pause(ctx, time.Until(end)+10*time.Second),
+		servers.Sleep(ctx, time.Until(end)+10*time.Second),
 		each(s.cluster.Nodes, func(n *testcluster.Node) error { return s.issue(n.Name) }))
 }
 

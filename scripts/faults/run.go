@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"quinto/internal/servers"
 	"quinto/scripts/internal/checker"
 	"quinto/scripts/internal/clients"
 	"quinto/scripts/internal/testcluster"
@@ -185,14 +186,14 @@ func (o *options) play(ctx context.Context, h *fault, size int, seed uint64) *ou
 
 // inject causes the fault while the load runs, as often as it says.
 func (r *run) inject(ctx context.Context) error {
-	if err := pause(ctx, r.o.before); err != nil {
+	if err := servers.Sleep(ctx, r.o.before); err != nil {
 		return err
 	}
 	for range max(r.fault.times, 1) {
 		if err := r.once(ctx); err != nil {
 			return fmt.Errorf("%s: %w", r.fault.name, err)
 		}
-		if err := pause(ctx, r.o.after); err != nil {
+		if err := servers.Sleep(ctx, r.o.after); err != nil {
 			return err
 		}
 	}
@@ -213,7 +214,7 @@ func (r *run) once(ctx context.Context) error {
 	if f.Target, heal, err = r.fault.do(ctx, r); err != nil {
 		return err
 	}
-	if err := pause(ctx, cmp.Or(r.fault.hold, r.o.hold)); err != nil {
+	if err := servers.Sleep(ctx, cmp.Or(r.fault.hold, r.o.hold)); err != nil {
 		return err
 	}
 	if heal != nil {

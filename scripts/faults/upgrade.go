@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"quinto/fsm"
+	"quinto/internal/servers"
 	"quinto/scripts/internal/testcluster"
 )
 
@@ -186,7 +187,7 @@ func (u *upgrade) step(ctx context.Context, n *testcluster.Node, binary, what st
 		return err
 	}
 	n.Binary = binary
-	err = errors.Join(pause(ctx, replacePause), n.Stop(), n.Start(), n.WaitReady(ctx), pause(ctx, replacePause/3))
+	err = errors.Join(servers.Sleep(ctx, replacePause), n.Stop(), n.Start(), n.WaitReady(ctx), servers.Sleep(ctx, replacePause/3))
 	load.Stop()
 	var hash testcluster.Hash
 	if err == nil {

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"quinto/internal/servers"
 	"quinto/scripts/internal/clients"
 	"quinto/scripts/internal/testcluster"
 )
@@ -160,20 +161,9 @@ func until(ctx context.Context, do func() error) error {
 		if err == nil || time.Now().After(end) {
 			return err
 		}
-		if pause(ctx, 30*time.Millisecond) != nil {
+		if servers.Sleep(ctx, 30*time.Millisecond) != nil {
 			return errors.Join(ctx.Err(), err)
 		}
-	}
-}
-
-func pause(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
 	}
 }
 

@@ -2,14 +2,16 @@
 
 import os
 import pwd
-import random
 import shlex
 import signal
-import socket
 import subprocess
+import sys
 import time
 
 import requests
+
+sys.path.append(os.path.join(os.path.dirname(__file__), "..", "harness"))
+import nodes  # noqa: E402
 
 START_SECONDS = 90
 STOP_SECONDS = 20
@@ -17,14 +19,7 @@ STOP_SECONDS = 20
 
 def free_port():
     """Returns a loopback port below those of outgoing connections."""
-    while True:
-        port = random.randint(12000, 31000)
-        with socket.socket() as s:
-            try:
-                s.bind(("127.0.0.1", port))
-            except OSError:
-                continue
-            return port
+    return nodes.free_ports(1)[0]
 
 
 class Process:

@@ -111,8 +111,8 @@ func (o *options) hunt(ctx context.Context, root string, m *mutants.Mutant) (*hu
 	run.binary, run.keep, run.only = filepath.Join(dir, "sim"), dir, provocations[m.Name]
 	cmd := exec.CommandContext(ctx, "go", append(append([]string{"build", "-o", run.binary}, flags...), "./sim")...)
 	cmd.Dir = filepath.Join(root, "scripts")
-	if text, err := cmd.CombinedOutput(); err != nil {
-		return nil, fmt.Errorf("%w: %s", err, text)
+	if _, err := servers.Run(cmd); err != nil {
+		return nil, err
 	}
 	h := &hunted{mutant: m}
 	ctx, found := context.WithCancel(ctx)

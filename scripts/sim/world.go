@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"quinto/fsm"
+	"quinto/internal/servers"
 	"quinto/scripts/internal/checker"
 	"quinto/scripts/internal/clients"
 )
@@ -397,16 +398,7 @@ func (w *world) boot(m *machine) {
 }
 
 // wait waits for d. It returns false if the run is over.
-func (w *world) wait(d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-w.ctx.Done():
-		return false
-	}
-}
+func (w *world) wait(d time.Duration) bool { return servers.Sleep(w.ctx, d) == nil }
 
 // await waits until ok returns true, but no longer than d.
 func (w *world) await(d time.Duration, ok func() bool) {

@@ -9,7 +9,7 @@ import (
 )
 
 // maxAnswer bounds what is read of an answer.
-const maxAnswer = 16 << 20
+const maxAnswer = 64 << 20
 
 // SendHTTP makes one try at a URL: it is what Node.Send does when the node has an HTTP port.
 func SendHTTP(ctx context.Context, c *http.Client, url string, r *Request) Answer {

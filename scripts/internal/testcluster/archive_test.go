@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"quinto/internal/servers"
 )
 
 // moment is what a linearizable read returned, and its revision.
@@ -30,7 +32,7 @@ func look(t *testing.T, ctx context.Context, n *Node, path string) moment {
 		body, err = io.ReadAll(a.Body)
 		_ = a.Body.Close()
 		check(t, err)
-		if a.StatusCode != http.StatusServiceUnavailable || time.Now().After(end) || sleep(ctx, 100*time.Millisecond) != nil {
+		if a.StatusCode != http.StatusServiceUnavailable || time.Now().After(end) || servers.Sleep(ctx, 100*time.Millisecond) != nil {
 			break
 		}
 	}
@@ -67,7 +69,7 @@ func TestPointInTimeAcrossLeaders(t *testing.T) {
 			if s.Log.Mine && s.Log.Index > 0 && (s.Log.Entries == 0 || !l.stopped()) {
 				return
 			}
-			if sleep(ctx, 100*time.Millisecond) != nil {
+			if servers.Sleep(ctx, 100*time.Millisecond) != nil {
 				t.Fatalf("%s: not in time", what)
 			}
 		}
@@ -76,7 +78,7 @@ func TestPointInTimeAcrossLeaders(t *testing.T) {
 	var moments []moment
 	for round := range 3 {
 		for range 3 {
-			check(t, sleep(ctx, 300*time.Millisecond))
+			check(t, servers.Sleep(ctx, 300*time.Millisecond))
 			moments = append(moments, look(t, ctx, c.Nodes[round%3].live(c), l.path))
 		}
 		if round == 2 {

@@ -125,7 +125,7 @@ func (c *Cluster) Leader(ctx context.Context) (*Node, error) {
 				}
 			}
 		}
-		if err := sleep(ctx, 20*time.Millisecond); err != nil {
+		if err := servers.Sleep(ctx, 20*time.Millisecond); err != nil {
 			return nil, errors.New("testcluster: no leader in time")
 		}
 	}
@@ -143,7 +143,7 @@ func (c *Cluster) WaitVoter(ctx context.Context, name string) error {
 				return nil
 			}
 		}
-		if sleep(ctx, 100*time.Millisecond) != nil {
+		if servers.Sleep(ctx, 100*time.Millisecond) != nil {
 			return fmt.Errorf("testcluster: %s has no vote in time", name)
 		}
 	}
@@ -173,17 +173,6 @@ func (c *Cluster) Close() error {
 	}
 	wg.Wait()
 	return errors.Join(errs...)
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }
 
 // Build compiles quinto into dir, with further flags of go build, and returns the path of the

@@ -13,6 +13,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"quinto/internal/servers"
 )
 
 var binary string
@@ -172,7 +174,7 @@ func TestEmptyDirectoryUnderNewName(t *testing.T) {
 		if i >= 0 && s.Members[i].Suffrage == "voter" && s.Members[i].Ready {
 			break
 		}
-		check(t, sleep(ctx, 100*time.Millisecond))
+		check(t, servers.Sleep(ctx, 100*time.Millisecond))
 	}
 	finish(t, ctx, c, l)
 }
@@ -198,7 +200,7 @@ func TestWipedDiskUnderOldNameIsRefused(t *testing.T) {
 	before := len(victim.Log())
 	check(t, victim.Start())
 	for !strings.Contains(victim.Log()[before:], "name is taken") { // this may take long on a slow machine
-		check(t, sleep(ctx, 20*time.Millisecond))
+		check(t, servers.Sleep(ctx, 20*time.Millisecond))
 	}
 	wait, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
@@ -236,7 +238,7 @@ func TestAllKilledAtOnceLoseNothing(t *testing.T) {
 	for _, n := range c.Nodes {
 		check(t, n.Kill())
 	}
-	check(t, sleep(ctx, 200*time.Millisecond)) // no node runs, but the load must not give up any write
+	check(t, servers.Sleep(ctx, 200*time.Millisecond)) // no node runs, but the load must not give up any write
 	for _, n := range c.Nodes {
 		check(t, n.Start())
 	}

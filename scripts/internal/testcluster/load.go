@@ -10,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"quinto/internal/servers"
 )
 
 // Load writes records with several workers, sends each request to another node, and remembers
@@ -212,7 +214,7 @@ func (c *Cluster) SameHashes(ctx context.Context) ([]Hash, error) {
 		if same {
 			return hashes, nil
 		}
-		if sleep(ctx, 100*time.Millisecond) != nil {
+		if servers.Sleep(ctx, 100*time.Millisecond) != nil {
 			return hashes, fmt.Errorf("testcluster: not at the same entry in time: %+v", hashes)
 		}
 	}

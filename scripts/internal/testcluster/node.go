@@ -1,12 +1,10 @@
 package testcluster
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"net/http"
 	"os"
 	"os/exec"
@@ -19,6 +17,7 @@ import (
 	"time"
 
 	"quinto/internal/servers"
+	"quinto/scripts/internal/clients"
 )
 
 // Node is one quinto process.
@@ -160,26 +159,10 @@ func (n *Node) WaitFor(ctx context.Context, ready func(context.Context) error) e
 	return n.process.Load().Wait(ctx, ready)
 }
 
-// Do sends one request as the user "tester", and returns the status and the body.
+// Do sends one request as clients.Owner, and returns the status and the body.
 func (n *Node) Do(ctx context.Context, method, path string, body []byte, header map[string]string) (int, []byte, error) {
-	req, err := http.NewRequestWithContext(ctx, method, n.URL(path), bytes.NewReader(body))
-	if err != nil {
-		return 0, nil, err
-	}
-	req.SetBasicAuth("tester", "tester")
-	if len(body) > 0 {
-		req.Header.Set("Content-Type", "application/json")
-	}
-	for k, v := range header {
-		req.Header.Set(k, v)
-	}
-	resp, err := n.Client().Do(req)
-	if err != nil {
-		return 0, nil, err
-	}
-	defer resp.Body.Close()
-	b, err := io.ReadAll(io.LimitReader(resp.Body, 64<<20))
-	return resp.StatusCode, b, err
+	a := clients.SendHTTP(ctx, n.Client(), n.URL(path), &clients.Request{Method: method, Body: body, Header: header, User: clients.Owner})
+	return a.Status, a.Body, a.Err
 }
 
 // askLimit is how long Ask tries.
@@ -191,7 +174,7 @@ const askLimit = 30 * time.Second
 func (n *Node) Ask(ctx context.Context, method, path string, body []byte, header map[string]string) (int, []byte, error) {
 	for end := time.Now().Add(askLimit); ; {
 		code, answer, err := n.Do(ctx, method, path, body, header)
-		if err != nil || code != http.StatusServiceUnavailable || time.Now().After(end) || sleep(ctx, 100*time.Millisecond) != nil {
+		if err != nil || code != http.StatusServiceUnavailable || time.Now().After(end) || servers.Sleep(ctx, 100*time.Millisecond) != nil {
 			return code, answer, err
 		}
 	}

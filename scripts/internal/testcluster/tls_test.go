@@ -16,6 +16,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"quinto/internal/servers"
 )
 
 // quinto runs one command, and returns its output.
@@ -75,7 +77,7 @@ func (p *protected) wait(t *testing.T, ctx context.Context, line string, n int) 
 	t.Helper()
 	for _, node := range p.Nodes {
 		for strings.Count(node.Log(), line) < n {
-			if sleep(ctx, 50*time.Millisecond) != nil {
+			if servers.Sleep(ctx, 50*time.Millisecond) != nil {
 				t.Fatalf("%s does not say %q %d times", node.Name, line, n)
 			}
 		}
