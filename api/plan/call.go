@@ -30,6 +30,7 @@ type call struct {
 	foreign              []protocol.FieldError // an origin that is not allowed; reported before everything else
 
 	also     []fsm.Op          // what hooks write besides
+	gone     []string          // the users whose accounts hooks were asked to delete
 	files    links.Change      // what becomes of the files of records
 	uploads  map[fsm.Path]bool // see endResumable; nil: not read yet
 	pieces   int               // of the uploads that endResumable has ended
@@ -40,6 +41,9 @@ type call struct {
 // stageRest stages what follows from the request's own operations.
 func (c *call) stageRest() error {
 	if err := c.stageAll(append(c.also, c.files.Ops()...)); err != nil {
+		return err
+	}
+	if err := c.forgetAgain(); err != nil {
 		return err
 	}
 	return c.stageReservations()
@@ -225,6 +229,9 @@ func (c *call) askHooks(action fsm.Action, old *fsm.Object, op *fsm.Op) error {
 		Memo: c.memo, Also: func(op fsm.Op) { c.also = append(c.also, op) }}
 	if old.Exists() {
 		change.Old = old
+	}
+	if action == fsm.ActionDelete && c.Kind.User != nil {
+		c.gone = append(c.gone, c.Kind.User(op.Path.ID()))
 	}
 	if op.Type == fsm.OpPut {
 		change.New = &fsm.Object{Path: op.Path, LastModified: op.LastModified, Data: op.Data, ACL: op.ACL, Members: op.Members}

@@ -136,7 +136,7 @@ func (c *call) deleteUser() (*reply.Reply, error) {
 		c.also = append(c.also, reserved.NoteErased(user))
 		return nil, err
 	}
-	c.also = nil // it belongs to the deletion of the object
+	c.also, c.gone = nil, nil // they belong to the deletion of the object
 	return erased(user, false), nil
 }
 
@@ -273,6 +273,23 @@ func (p *Plan) forget(user string) error {
 		return err
 	}
 	return p.stageAll(append(rows, sessions...))
+}
+
+// forgetAgain deletes the rows that hooks have written about users while their accounts were deleted.
+func (c *call) forgetAgain() error {
+	if len(c.gone) == 0 || !slices.ContainsFunc(c.also, func(op fsm.Op) bool { return op.Type == fsm.OpPutSystemRow }) {
+		return nil
+	}
+	for _, user := range c.gone {
+		rows, err := plugins.EraseUser(c.state, user)
+		if err == nil {
+			err = c.stageAll(rows)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // objectsNaming returns the objects that name a principal in their permissions, and the groups that
