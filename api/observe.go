@@ -71,7 +71,7 @@ func (s *Server) begin(ctx *fasthttp.RequestCtx) (end func()) {
 			s.measure(x, string(ctx.Method()), parts)
 		}
 		if s.options.RequestLog != nil {
-			s.options.RequestLog.write(x, string(ctx.Method()), string(ctx.Path()), parts)
+			s.logRequest(x, string(ctx.Method()), string(ctx.Path()), parts)
 		}
 		if x.span != nil {
 			s.endSpan(x, ctx.Method())

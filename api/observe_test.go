@@ -177,7 +177,7 @@ func TestRequestLogHasNoCredentialsOfURLs(t *testing.T) {
 			path, query, _ := strings.Cut(target, "?")
 			log := NewRequestLog(&config.Config{Logging: config.Logging{Requests: true, Subrequests: true, JSON: asJSON}}, &out)
 			log.host = ""
-			log.write(&exchange{request: &protocol.Request{Query: query}, answer: &protocol.Response{}}, "GET", prefix+path, []plan.Part{{Path: path}})
+			log.write(&exchange{request: &protocol.Request{Query: query}, answer: &protocol.Response{}}, "GET", prefix+path, false, []plan.Part{{Path: path}})
 			if got := out.String(); strings.Contains(got, "secret") || strings.Count(got, "kept") != 2 {
 				t.Error(got)
 			}

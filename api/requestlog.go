@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"io"
 	"net/url"
 	"os"
@@ -56,13 +57,24 @@ type field struct {
 	kind   byte // 's': text, 'n': number, 'q': query string
 }
 
-// write logs a request and the parts of a batch.
-func (l *RequestLog) write(x *exchange, method, path string, parts []plan.Part) {
+// logRequest logs a request without the secrets that the route of a plugin has in its URL.
+func (s *Server) logRequest(x *exchange, method, path string, parts []plan.Part) {
+	below := strings.TrimPrefix(path, prefix)
+	masked := s.options.Service.Endpoint(below).Masked
+	path = strings.TrimSuffix(path, below) + cmp.Or(masked, below)
+	for i := range parts {
+		parts[i].Path = cmp.Or(s.options.Service.Endpoint(parts[i].Path).Masked, parts[i].Path)
+	}
+	s.options.RequestLog.write(x, method, path, masked != "", parts)
+}
+
+// write logs a request and the parts of a batch. ofPlugin says that path leads to a plugin's route.
+func (l *RequestLog) write(x *exchange, method, path string, ofPlugin bool, parts []plan.Part) {
 	now := x.begun.Add(x.took)
 	var header protocol.Header
 	var query string
 	if x.request != nil {
-		header, query = x.request.Header, loggedQuery(path, x.request.Query)
+		header, query = x.request.Header, loggedQuery(path, x.request.Query, ofPlugin)
 	}
 	shared := []field{{name: "agent", text: header["user-agent"]}, {name: "lang", text: header["accept-language"]}, {name: "rid", text: rid(header)},
 		{name: "querystring", text: query, kind: 'q'}, {name: "trace_id", text: x.span.TraceID()}}
@@ -108,13 +120,14 @@ func loggedPath(path string) string {
 
 // loggedQuery hides tickets, the signatures of links, and what completes a login by OpenID. If the
 // request was refused, they are still valid.
-func loggedQuery(path, query string) string {
+func loggedQuery(path, query string, ofPlugin bool) string {
 	login := strings.HasPrefix(strings.TrimPrefix(path, prefix), plugins.OpenIDPath)
 	pairs := strings.Split(query[:min(len(query), maxLoggedText+1)], "&")
 	for i, pair := range pairs {
 		raw, _, _ := strings.Cut(pair, "=")
 		name, _ := url.QueryUnescape(raw) // an invalid name is none of these
-		if name == ticket.Param || name == protocol.SignatureParam || login && (name == "code" || name == "state") {
+		if name == ticket.Param || name == protocol.SignatureParam || login && (name == "code" || name == "state") ||
+			ofPlugin && plan.IsSecretParam(name) {
 			pairs[i] = name + "=" + hiddenSecret
 		}
 	}

@@ -43,6 +43,13 @@ func init() {
 }
 
 func (journal) BeforeCommit(_ context.Context, c *plugins.Change) error {
+	if c.Kind == "account" && c.Action == fsm.ActionDelete { // these rows must not outlive the user
+		user := plugins.AccountPrefix + c.Path.ID()
+		latest, err := journalLatest.Put(latestOf(user), journalLine{"left"})
+		c.Also(journalLines.PutEmpty(journalLines.Of(user).Child("left")))
+		c.Also(latest)
+		return err
+	}
 	if c.Kind != "bucket" || c.Action != fsm.ActionCreate {
 		return nil
 	}
@@ -66,7 +73,23 @@ func (journal) Routes() []plugins.Route {
 		})
 		return &plugins.RouteResponse{Status: http.StatusOK, Body: body, Err: errors.Join(err, failed)}
 	}
-	return []plugins.Route{{Method: http.MethodPut, Path: "/journal/:id", Plan: write}, {Method: http.MethodGet, Path: "/journal/:id", Handle: read}}
+	return []plugins.Route{{Method: http.MethodPut, Path: "/journal/:id", Plan: write}, {Method: http.MethodGet, Path: "/journal/:id", Handle: read},
+		{Method: http.MethodGet, Path: "/journal/:id/:token", Query: []string{"code", "page"}, Handle: read}}
+}
+
+func TestRequestLogHidesTheSecretsOfAStranger(t *testing.T) {
+	t.Parallel()
+	const logging = "[loggers]\nkeys = all, parts\n[logger_all]\nqualname = request.summary\nlevel = INFO\nhandlers = console\n" +
+		"[logger_parts]\nqualname = subrequest.summary\nlevel = INFO\nhandlers = console\n[handler_console]\nargs = (sys.stderr,)\n"
+	log := new(lines)
+	c := nodetest.Start(t, nodetest.RequestLog(log), nodetest.INI(logging+strings.Replace(erasureINI, "quinto.people", "example.journal", 1)))
+	anybody := user{t, c.Nodes[0], ""}
+	anybody.must("GET /journal/kept/secret?code=secret&page=kept", "")
+	anybody.must("POST /batch", `{"requests":[{"method":"GET","path":"/journal/kept/secret"}]}`)
+	c.Stop(0)
+	if got := log.text.String(); strings.Contains(got, "secret") || strings.Count(got, "kept") != 3 {
+		t.Error(got)
+	}
 }
 
 func TestTablesOfAStranger(t *testing.T) {
@@ -74,7 +97,7 @@ func TestTablesOfAStranger(t *testing.T) {
 	dir := t.TempDir()
 	n := nodetest.Start(t, nodetest.Dir(dir), nodetest.INI(strings.Replace(erasureINI, "quinto.people", "example.journal", 1))).Nodes[0]
 	anybody, users := user{t, n, ""}, map[string]user{}
-	for _, name := range []string{"erased", "deleted", "listed", "staying"} {
+	for _, name := range []string{"erased", "deleted", "listed", "removed", "staying"} {
 		users[name] = signUp(t, n, name, "")
 		users[name].must("PUT /buckets/"+name, "{}")
 		users[name].must("PUT /journal/monday", "")
@@ -86,8 +109,10 @@ func TestTablesOfAStranger(t *testing.T) {
 
 	users["erased"].must("DELETE /accounts/erased?data=true", "")
 	users["deleted"].must("DELETE /accounts/deleted", "")
-	signUp(t, n, "root", "").must("DELETE /accounts?id=listed", "")
-	for name, want := range map[string]string{"erased": "", "deleted": "", "listed": "", "staying": "monday, staying made, monday written"} {
+	root := signUp(t, n, "root", "")
+	root.must("DELETE /accounts?id=listed", "")
+	root.must("DELETE /__user_data__/account:removed", "")
+	for name, want := range map[string]string{"erased": "", "deleted": "", "listed": "", "removed": "", "staying": "monday, staying made, monday written"} {
 		if got := anybody.must("GET /journal/account:"+name, ""); got != want {
 			t.Errorf("%s has %q, want %q", name, got, want)
 		}

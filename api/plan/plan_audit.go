@@ -294,11 +294,14 @@ func (p *Plan) claimed(authorization string) string {
 	return ""
 }
 
-// secretParams are the names of the parameters of routes that the audit log hides.
+// secretParams are the names of the parameters of routes that the logs hide.
 var secretParams = []string{"key", "token", "code", "secret"}
 
+// IsSecretParam reports whether the logs hide a parameter of a plugin's route.
+func IsSecretParam(name string) bool { return slices.Contains(secretParams, name) }
+
 // loggedPath returns a path without secrets. Of one that leads nowhere, nobody knows where they are.
-func (p *Plan) loggedPath(path string) string {
+func (p *Planner) loggedPath(path string) string {
 	if at := p.endpoints.At(path); at != nil {
 		return at.Masked(path, secretParams, audit.Hidden)
 	}

@@ -17,6 +17,8 @@ type Endpoint struct {
 	Name string
 	// IDs are the ids in the path, by "<kind>_id" or by the names in a plugin's route.
 	IDs map[string]string
+	// Masked is the path without its secrets, if it leads to a plugin's route. Otherwise it is empty.
+	Masked string
 }
 
 // Endpoint describes what answers a path below the version prefix.
@@ -28,7 +30,7 @@ func (p *Planner) Endpoint(path string) Endpoint {
 		return Endpoint{Name: "batch"}
 	}
 	if at := p.endpoints.At(path); at != nil {
-		return Endpoint{Name: at.Name(), IDs: at.Params(path)}
+		return Endpoint{Name: at.Name(), IDs: at.Params(path), Masked: p.loggedPath(path)}
 	}
 	rt, ok := p.table.Route(path)
 	if !ok {
