@@ -10,7 +10,7 @@ import (
 // What to do about a name that is in no group of kintoWithoutEffect.
 const (
 	noPlugin      = "no plugin of this program reads that; remove the setting"
-	noSuchPlugin  = "plugins in Python cannot be loaded; remove the name, and see docs/reference/plugins.md for the plugins that quinto has"
+	noSuchPlugin  = "this program is built without that plugin, and cannot load those in Python; remove the name, or see docs/reference/plugins.md"
 	noSuchPolicy  = "this program is built without that policy; remove it from multiauth.policies, or use a release of quinto"
 	noEffectWords = "without effect: "
 )

@@ -75,15 +75,20 @@ func put(_ context.Context, r *plugins.RouteRequest) (*plugins.RoutePlan, error)
 	if len(r.Body) > maxBodyBytes || json.Unmarshal(r.Body, &b) != nil || b.URL == "" {
 		return nil, &plugins.Error{Status: http.StatusBadRequest, Message: "A bookmark needs a short url."}
 	}
+	name := r.Params["name"]
+	at := table.Of(r.UserID).Child(name)
+	if at.CheckObject() != nil {
+		return nil, &plugins.Error{Status: http.StatusBadRequest, Message: "A bookmark cannot have this name."}
+	}
+	// A scan is no part of the decision, so requests at the same time can pass the limit together.
 	all, err := bookmarksOf(r.View, r.UserID)
 	if err != nil {
 		return nil, err
 	}
-	name := r.Params["name"]
 	if _, replaces := all[name]; !replaces && len(all) >= maxBookmarks {
 		return nil, &plugins.Error{Status: http.StatusForbidden, Message: "You have too many bookmarks."}
 	}
-	op, err := table.Put(table.Of(r.UserID).Child(name), b)
+	op, err := table.Put(at, b)
 	return &plugins.RoutePlan{Ops: []fsm.Op{op}, Response: plugins.RouteResponse{Status: http.StatusOK, Body: []byte("{}")}}, err
 }
 

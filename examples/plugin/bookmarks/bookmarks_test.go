@@ -37,6 +37,7 @@ func TestOnThreeNodes(t *testing.T) {
 	c := nodetest.Start(t, nodetest.Nodes(3))
 	expect(t, c.Nodes[0], ann, "PUT", "bookmarks/go", `{"url": "https://go.dev/"}`, "200 OK")
 	expect(t, c.Nodes[0], ann, "PUT", "bookmarks/empty", `{}`, "400 Bad Request")
+	expect(t, c.Nodes[0], ann, "PUT", "bookmarks/%00", `{"url": "https://go.dev/"}`, "400 Bad Request")
 	for _, n := range c.Nodes {
 		expect(t, n, ann, "GET", "bookmarks", "", `200 OK {"go":{"url":"https://go.dev/"}}`)
 		expect(t, n, bob, "GET", "bookmarks", "", "200 OK {}")
