@@ -16,20 +16,18 @@ package exec
 import (
 	"bytes"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"syscall"
 	"time"
 
-	"quinto/fsm"
 	"quinto/plugins"
+	"quinto/plugins/kit/listener"
 )
 
 // Name is the name of the module in the configuration.
@@ -53,46 +51,29 @@ func init() {
 
 // Exec is a notifier that runs a program.
 type Exec struct {
-	name      string
+	listener.Base
 	command   []string
 	permanent int
 	timeout   time.Duration
-	filter    plugins.Filter
-	grouped   bool
 }
 
 // Provision reads the settings.
 func (x *Exec) Provision(_ context.Context, s plugins.Settings) error {
-	x.name, x.command = s.Name, strings.Fields(s.Params["command"])
+	x.command = strings.Fields(s.Params["command"])
 	var err error
-	if x.filter, err = plugins.NewFilter(s); err != nil {
+	if x.Base, err = listener.New(s, false); err != nil {
 		return err
 	}
-	x.timeout, x.permanent = DefaultTimeout, DefaultPermanent
-	if text := s.Params["timeout_seconds"]; text != "" {
-		seconds, err := strconv.ParseFloat(text, 64)
-		x.timeout = time.Duration(seconds * float64(time.Second))
-		if err != nil || x.timeout <= 0 || x.timeout > MaxTimeout {
-			return fmt.Errorf("timeout_seconds = %q: a number above 0, up to %v", text, MaxTimeout.Seconds())
-		}
+	if x.timeout, err = listener.Seconds(&s, "timeout_seconds", DefaultTimeout, MaxTimeout); err != nil {
+		return err
 	}
+	x.permanent = DefaultPermanent
 	if text := s.Params["permanent_exit_code"]; text != "" {
 		if x.permanent, err = strconv.Atoi(text); err != nil || x.permanent < 1 || x.permanent > 255 {
 			return fmt.Errorf("permanent_exit_code = %q: 1 to 255", text)
 		}
 	}
-	switch text := s.Params["grouped"]; text {
-	case "", "false":
-	case "true":
-		x.grouped = true
-	default:
-		return fmt.Errorf("grouped = %q: true or false", text)
-	}
-	for name := range s.Params {
-		if !slices.Contains(append(plugins.FilterSettings[:], "command", "timeout_seconds", "permanent_exit_code", "grouped"), name) {
-			s.Log.Warn("unknown setting of an exec listener", "setting", name)
-		}
-	}
+	listener.WarnUnknown(s.Log, "an exec listener", s.Params, "command", "timeout_seconds", "permanent_exit_code", "grouped")
 	if len(x.command) == 0 || !filepath.IsAbs(x.command[0]) {
 		return errors.New("command must be a program with its full path, as in /usr/local/bin/index --fast")
 	}
@@ -102,29 +83,11 @@ func (x *Exec) Provision(_ context.Context, s plugins.Settings) error {
 	return nil
 }
 
-// Name returns the listener's name.
-func (x *Exec) Name() string { return x.name }
-
-// FilterHash implements plugins.Notifier.
-func (x *Exec) FilterHash() []byte {
-	sum := sha256.Sum256([]byte(x.filter.String()))
-	return sum[:16]
-}
-
-// Match implements plugins.Notifier.
-func (x *Exec) Match(e *fsm.Event) bool { return x.filter.Match(e) }
-
-// Partition implements plugins.Notifier: order is kept within a collection.
-func (x *Exec) Partition(e *fsm.Event) string { return plugins.CollectionPartition(e) }
-
-// Grouped implements plugins.GroupNotifier.
-func (x *Exec) Grouped() bool { return x.grouped }
-
 // Deliver runs the program. Exit code 0 means accepted. The code in permanent_exit_code means
 // that the change can never be accepted. After any other code, a signal or a timeout, the
 // delivery is tried again.
 func (x *Exec) Deliver(ctx context.Context, d plugins.Delivery) error {
-	if !x.filter.Choose(&d) {
+	if !x.Filter.Choose(&d) {
 		return nil
 	}
 	return x.run(ctx, d.ID, d.Attempt, plugins.Payload(&d))
@@ -149,7 +112,7 @@ func (x *Exec) run(ctx context.Context, id string, attempt int, event []byte) er
 	c.Stdout, c.Stderr = &stream{out: out}, &stream{out: out, keep: true}
 	c.Dir = "/"
 	// The program gets nothing from the server's environment, which may contain secrets.
-	c.Env = []string{"PATH=/usr/local/bin:/usr/bin:/bin", "LANG=C.UTF-8", "HOME=/", "QUINTO_LISTENER=" + x.name,
+	c.Env = []string{"PATH=/usr/local/bin:/usr/bin:/bin", "LANG=C.UTF-8", "HOME=/", "QUINTO_LISTENER=" + x.Name(),
 		"QUINTO_DELIVERY_ID=" + id, "QUINTO_ATTEMPT=" + strconv.Itoa(attempt)}
 	c.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	c.Cancel = func() error { return killGroup(c.Process) }

@@ -23,12 +23,12 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"strconv"
 	"time"
 
 	"quinto/fsm"
 	"quinto/fsm/canon"
 	"quinto/plugins"
+	"quinto/plugins/kit/listener"
 	"quinto/plugins/kit/outbound"
 )
 
@@ -76,7 +76,7 @@ type Gatekeeper struct {
 
 // Provision reads the settings. Errors name the setting, never a secret.
 func (g *Gatekeeper) Provision(_ context.Context, s plugins.Settings) error {
-	g.name, g.log, g.timeout = s.Name, s.Log.With("gatekeeper", s.Name), DefaultTimeout
+	g.name, g.log = s.Name, s.Log.With("gatekeeper", s.Name)
 	var err error
 	if g.filter, err = plugins.NewFilter(s); err != nil {
 		return err
@@ -86,12 +86,8 @@ func (g *Gatekeeper) Provision(_ context.Context, s plugins.Settings) error {
 			return fmt.Errorf("resources: %q is not bucket, group, collection or record", r)
 		}
 	}
-	if text := s.Params[settingTimeout]; text != "" {
-		seconds, err := strconv.ParseFloat(text, 64)
-		g.timeout = time.Duration(seconds * float64(time.Second))
-		if err != nil || g.timeout <= 0 || g.timeout > MaxTimeout {
-			return fmt.Errorf("%s = %q: a number above 0, up to %v", settingTimeout, text, MaxTimeout.Seconds())
-		}
+	if g.timeout, err = listener.Seconds(&s, settingTimeout, DefaultTimeout, MaxTimeout); err != nil {
+		return err
 	}
 	switch text := s.Params[settingFailure]; text {
 	case "", policyClosed:
@@ -100,11 +96,7 @@ func (g *Gatekeeper) Provision(_ context.Context, s plugins.Settings) error {
 	default:
 		return fmt.Errorf("%s = %q: %s or %s", settingFailure, text, policyOpen, policyClosed)
 	}
-	for name := range s.Params {
-		if !slices.Contains(append(plugins.FilterSettings[:], settingTimeout, settingFailure), name) {
-			g.log.Warn("unknown setting of a gatekeeper", "setting", name)
-		}
-	}
+	listener.WarnUnknown(g.log, "a gatekeeper", s.Params, settingTimeout, settingFailure)
 	if g.url, err = outbound.ParseURL(s.URL); err != nil {
 		return err
 	}

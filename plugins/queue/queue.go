@@ -13,7 +13,6 @@ package queue
 
 import (
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -24,8 +23,8 @@ import (
 	"sync"
 	"time"
 
-	"quinto/fsm"
 	"quinto/plugins"
+	"quinto/plugins/kit/listener"
 )
 
 // Limits of a queue.
@@ -74,10 +73,8 @@ func init() {
 
 // Queue is a notifier that puts each change into one queue.
 type Queue struct {
+	listener.Base
 	backend
-	name    string
-	filter  plugins.Filter
-	grouped bool
 	timeout time.Duration
 	secrets []string // must not appear in errors
 	connect func(ctx context.Context) (sender, error)
@@ -89,42 +86,16 @@ type Queue struct {
 
 // Provision reads the settings. Errors name the setting, and never contain a password.
 func (q *Queue) Provision(_ context.Context, s plugins.Settings) (err error) {
-	q.name, q.secrets = s.Name, passwords(s.URL)
-	if q.filter, err = plugins.NewFilter(s); err != nil {
+	q.secrets = passwords(s.URL)
+	if q.Base, err = listener.New(s, q.short); err != nil { // Kinto's list gets Kinto's events
 		return err
 	}
-	if q.timeout, err = seconds(&s, "timeout_seconds", DefaultTimeout); err != nil {
+	if q.timeout, err = listener.Seconds(&s, "timeout_seconds", DefaultTimeout, MaxTimeout); err != nil {
 		return err
 	}
-	switch text := s.Params["grouped"]; text {
-	case "":
-		q.grouped = q.short // as in Kinto
-	case "true", "false":
-		q.grouped = text == "true"
-	default:
-		return fmt.Errorf("grouped = %q: true or false", text)
-	}
-	for name := range s.Params {
-		if !slices.Contains(slices.Concat(plugins.FilterSettings[:], []string{"grouped", "timeout_seconds"}, q.params), name) {
-			s.Log.Warn("unknown setting of a queue", "setting", name)
-		}
-	}
+	listener.WarnUnknown(s.Log, "a queue", s.Params, append([]string{"grouped", "timeout_seconds"}, q.params...)...)
 	q.connect, err = q.check(&s)
 	return q.hide(err)
-}
-
-// seconds reads a setting with a number of seconds, up to MaxTimeout.
-func seconds(s *plugins.Settings, name string, otherwise time.Duration) (time.Duration, error) {
-	text := s.Params[name]
-	if text == "" {
-		return otherwise, nil
-	}
-	n, err := strconv.ParseFloat(text, 64)
-	d := time.Duration(n * float64(time.Second))
-	if err != nil || d <= 0 || d > MaxTimeout {
-		return 0, fmt.Errorf("%s = %q: a number above 0, up to %v", name, text, MaxTimeout.Seconds())
-	}
-	return d, nil
 }
 
 // number reads a setting with a whole number within limits.
@@ -193,28 +164,9 @@ func (q *Queue) hide(err error) error {
 	return errors.New(shown)
 }
 
-// Name returns the listener's name.
-func (q *Queue) Name() string { return q.name }
-
-// FilterHash covers the filter. The queue may change at any time.
-func (q *Queue) FilterHash() []byte {
-	sum := sha256.Sum256([]byte(q.filter.String()))
-	return sum[:16]
-}
-
-// Match implements plugins.Notifier.
-func (q *Queue) Match(e *fsm.Event) bool { return q.filter.Match(e) }
-
-// Partition implements plugins.Notifier: order is kept within a collection.
-func (q *Queue) Partition(e *fsm.Event) string { return plugins.CollectionPartition(e) }
-
-// Grouped implements plugins.GroupNotifier. Kinto's list gets Kinto's events, and other queues
-// do if the setting grouped says so.
-func (q *Queue) Grouped() bool { return q.grouped }
-
 // Deliver returns nil when the queue has acknowledged d.
 func (q *Queue) Deliver(ctx context.Context, d plugins.Delivery) error {
-	if !q.filter.Choose(&d) {
+	if !q.Filter.Choose(&d) {
 		return nil
 	}
 	if q.short {

@@ -10,6 +10,7 @@ import (
 	"github.com/redis/go-redis/v9/maintnotifications"
 
 	"quinto/plugins"
+	"quinto/plugins/kit/listener"
 )
 
 // Settings for Redis, with the names of kinto-redis.
@@ -70,7 +71,7 @@ func redisClient(s *plugins.Settings, push func(context.Context, *redis.Client, 
 	if err != nil {
 		return nil, err
 	}
-	if o.PoolTimeout, err = seconds(s, "pool_timeout", 20*time.Second); err != nil {
+	if o.PoolTimeout, err = listener.Seconds(s, "pool_timeout", 20*time.Second, MaxTimeout); err != nil {
 		return nil, err
 	}
 	o.PoolSize, o.MaxActiveConns = int(size), int(size)

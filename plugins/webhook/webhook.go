@@ -22,20 +22,17 @@ package webhook
 
 import (
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"net/http"
 	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
-	"quinto/fsm"
 	"quinto/plugins"
+	"quinto/plugins/kit/listener"
 	"quinto/plugins/kit/outbound"
 )
 
@@ -64,37 +61,21 @@ var testBody = []byte(`{"action":"test"}`)
 
 // Webhook is a notifier that posts each change to one URL.
 type Webhook struct {
-	settings plugins.Settings
-	log      *slog.Logger
-	url      *url.URL
-	signers  outbound.Signers
-	filter   plugins.Filter
-	grouped  bool
-	timeout  time.Duration
-	client   *http.Client
+	listener.Base
+	url     *url.URL
+	signers outbound.Signers
+	timeout time.Duration
+	client  *http.Client
 }
 
 // Provision reads the settings. Errors name the setting, and never contain a secret.
 func (w *Webhook) Provision(_ context.Context, s plugins.Settings) error {
-	w.settings, w.log = s, s.Log.With("webhook", s.Name)
 	var err error
-	if w.filter, err = plugins.NewFilter(s); err != nil {
+	if w.Base, err = listener.New(s, false); err != nil {
 		return err
 	}
-	switch text := s.Params["grouped"]; text {
-	case "", "false":
-	case "true":
-		w.grouped = true
-	default:
-		return fmt.Errorf("grouped = %q: true or false", text)
-	}
-	w.timeout = DefaultTimeout
-	if text := s.Params["timeout_seconds"]; text != "" {
-		seconds, err := strconv.ParseFloat(text, 64)
-		w.timeout = time.Duration(seconds * float64(time.Second))
-		if err != nil || w.timeout <= 0 || w.timeout > MaxTimeout {
-			return fmt.Errorf("timeout_seconds = %q: a number above 0, up to %v", text, MaxTimeout.Seconds())
-		}
+	if w.timeout, err = listener.Seconds(&s, "timeout_seconds", DefaultTimeout, MaxTimeout); err != nil {
+		return err
 	}
 	if w.url, err = outbound.ParseURL(s.URL); err != nil {
 		return err
@@ -104,48 +85,42 @@ func (w *Webhook) Provision(_ context.Context, s plugins.Settings) error {
 	}
 	// The operator chose the address, so it may be private or loopback, unless the settings say
 	// that only public ones are allowed.
-	guard, err := readGuard(s.Params)
+	guard, err := readGuard(&s)
 	if err != nil {
 		return err
 	}
 	w.client = outbound.NewClient(guard)
-	w.warnOfUnused()
+	warnOfUnused(&s)
 	return nil
 }
 
 // readGuard reads the settings public_only and allow_networks. It returns nil if any address is
 // allowed.
-func readGuard(params map[string]string) (*outbound.Guard, error) {
-	switch text := params["public_only"]; text {
-	case "", "false":
-		if params["allow_networks"] != "" {
-			return nil, errors.New("allow_networks only has an effect with public_only = true")
-		}
-		return nil, nil
-	case "true":
-		guard, err := outbound.NewGuard(strings.Fields(params["allow_networks"]))
-		if err != nil {
-			return nil, fmt.Errorf("allow_networks: %w", err)
-		}
-		return guard, nil
-	default:
-		return nil, fmt.Errorf("public_only = %q: true or false", text)
+func readGuard(s *plugins.Settings) (*outbound.Guard, error) {
+	public, err := listener.Flag(s, "public_only", false)
+	if err == nil && !public && s.Params["allow_networks"] != "" {
+		err = errors.New("allow_networks only has an effect with public_only = true")
 	}
+	if !public {
+		return nil, err
+	}
+	guard, err := outbound.NewGuard(strings.Fields(s.Params["allow_networks"]))
+	if err != nil {
+		return nil, fmt.Errorf("allow_networks: %w", err)
+	}
+	return guard, nil
 }
 
 // warnOfUnused warns about settings without effect.
-func (w *Webhook) warnOfUnused() {
-	for name := range w.settings.Params {
-		if !slices.Contains(append(plugins.FilterSettings[:], "timeout_seconds", "grouped", "public_only", "allow_networks"), name) {
-			w.log.Warn("unknown setting of a webhook", "setting", name)
-		}
+func warnOfUnused(s *plugins.Settings) {
+	log := s.Log.With("webhook", s.Name)
+	listener.WarnUnknown(log, "a webhook", s.Params, "timeout_seconds", "grouped", "public_only", "allow_networks")
+	if slices.Contains(s.Actions, "read") {
+		log.Warn("reads are not notified; the action is ignored", "action", "read")
 	}
-	if slices.Contains(w.settings.Actions, "read") {
-		w.log.Warn("reads are not notified; the action is ignored", "action", "read")
-	}
-	for _, r := range w.settings.Resources {
+	for _, r := range s.Resources {
 		if !slices.Contains([]string{"bucket", "group", "collection", "record"}, r) {
-			w.log.Warn("unknown resource", "resource", r)
+			log.Warn("unknown resource", "resource", r)
 		}
 	}
 }
@@ -158,30 +133,11 @@ func (w *Webhook) Close() error {
 	return nil
 }
 
-// Name returns the listener's name.
-func (w *Webhook) Name() string { return w.settings.Name }
-
-// FilterHash covers the filter. The URL and the secret may change at any time.
-func (w *Webhook) FilterHash() []byte {
-	sum := sha256.Sum256([]byte(w.filter.String()))
-	return sum[:16]
-}
-
-// Match implements plugins.Notifier.
-func (w *Webhook) Match(e *fsm.Event) bool { return w.filter.Match(e) }
-
-// Partition implements plugins.Notifier: order is kept within a collection.
-func (w *Webhook) Partition(e *fsm.Event) string { return plugins.CollectionPartition(e) }
-
-// Grouped implements plugins.GroupNotifier. With the setting grouped, the webhook gets Kinto's
-// events.
-func (w *Webhook) Grouped() bool { return w.grouped }
-
 // Deliver posts d. Any 2xx means accepted, and a redirect is a failure. After a 410, all
 // deliveries stop until the operator resumes them. After any other status, the delivery is tried
 // again when the dispatcher or the receiver's Retry-After says so.
 func (w *Webhook) Deliver(ctx context.Context, d plugins.Delivery) error {
-	if !w.filter.Choose(&d) {
+	if !w.Filter.Choose(&d) {
 		return nil
 	}
 	return w.post(ctx, d.ID, plugins.Payload(&d))
