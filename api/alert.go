@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"time"
 
 	"quinto/api/config"
@@ -21,10 +22,7 @@ func newAlerts(c *config.Config) alert {
 	if c.EOS.Date == "" {
 		return alert{}
 	}
-	url := c.EOS.URL
-	if url == "" {
-		url = c.Project.Docs
-	}
+	url := cmp.Or(c.EOS.URL, c.Project.Docs)
 	text := func(code string) string {
 		b := canon.AppendString([]byte(`{"code":`), code)
 		b = append(b, `,"message":`...)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"net/http"
 	"reflect"
 	"strings"
 	"time"
@@ -74,7 +75,7 @@ func (s *Server) receive(ctx *fasthttp.RequestCtx) ([]byte, *edgeError) {
 func readError(c *countedConn, err error) *edgeError {
 	var timeout net.Error
 	switch {
-	case errors.Is(err, errDecompressedSize):
+	case errors.As(err, new(*http.MaxBytesError)): // even the compressed data is larger than a body may be
 		return errBodyTooLarge
 	case c.cutOff.Load():
 		return busy(bodiesLimit)

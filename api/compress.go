@@ -3,9 +3,9 @@ package api
 import (
 	"bytes"
 	"context"
-	"errors"
 	"io"
 	"math/rand/v2"
+	"net/http"
 	"runtime"
 	"strings"
 	"sync"
@@ -116,28 +116,10 @@ func (s *Server) decompress(ctx *fasthttp.RequestCtx, packed io.Reader) (io.Read
 	if !counted(ctx.Conn()).takeMemory(s.bodies, s.sender(ctx), decompressBytes) {
 		return nil, busy(bodiesLimit)
 	}
-	r, err := gzip.NewReader(&limitedReader{packed, s.limits().BodyBytes})
+	// With io.EOF, as io.LimitReader returns it, gzip could take the limit for the end of the body.
+	r, err := gzip.NewReader(http.MaxBytesReader(nil, io.NopCloser(packed), int64(s.limits().BodyBytes)))
 	if err != nil {
 		return nil, readError(counted(ctx.Conn()), err)
 	}
 	return r, nil
-}
-
-// errDecompressedSize says that even the compressed data is larger than a body may be.
-var errDecompressedSize = errors.New("api: a compressed body beyond the limit")
-
-// limitedReader returns an error after left bytes. With io.EOF, as io.LimitReader returns it, gzip
-// could take the limit for the end of the body.
-type limitedReader struct {
-	r    io.Reader
-	left int
-}
-
-// Read implements io.Reader.
-func (b *limitedReader) Read(p []byte) (int, error) {
-	n, err := b.r.Read(p)
-	if b.left -= n; b.left < 0 {
-		return 0, errDecompressedSize
-	}
-	return n, err
 }

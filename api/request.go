@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/valyala/fasthttp"
+	"golang.org/x/net/http/httpguts"
 
 	"quinto/api/audit"
 	"quinto/api/protocol"
@@ -165,7 +166,7 @@ func (s *Server) checkHead(h *fasthttp.RequestHeader) *edgeError {
 			return errLines
 		}
 		name, value, ok := bytes.Cut(line, []byte{':'})
-		if !ok || !token(name) || bytes.IndexByte(value, '\r') >= 0 {
+		if !ok || !httpguts.ValidHeaderFieldName(string(name)) || bytes.IndexByte(value, '\r') >= 0 {
 			return malformed("A header line is not well formed.") // folded lines end here too
 		}
 		switch {
@@ -206,16 +207,6 @@ func framing(protocol string, lengths, encodings, hosts int) *edgeError {
 
 func equalFold(a []byte, lower string) bool {
 	return len(a) == len(lower) && strings.EqualFold(string(a), lower)
-}
-
-// token reports whether b is a token of RFC 9110.
-func token(b []byte) bool {
-	for _, c := range b {
-		if !('a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' || strings.IndexByte("!#$%&'*+-.^_`|~", c) >= 0) {
-			return false
-		}
-	}
-	return len(b) > 0
 }
 
 // validHost reports whether b can be the host and port of a URL. It is copied into Location and

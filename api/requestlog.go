@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"io"
+	"maps"
 	"net/url"
 	"os"
 	"slices"
@@ -189,13 +190,8 @@ func (l *RequestLog) appendJSON(b []byte, logger string, at time.Time, fields []
 // appendQuery appends a query string as an object. If a name is repeated, its last value counts.
 func appendQuery(b []byte, raw string) []byte {
 	values, _ := url.ParseQuery(raw) // invalid pairs are ignored
-	names := make([]string, 0, len(values))
-	for name := range values {
-		names = append(names, name)
-	}
-	slices.Sort(names)
 	b = append(b, '{')
-	for i, name := range names {
+	for i, name := range slices.Sorted(maps.Keys(values)) {
 		if i > 0 {
 			b = append(b, ", "...)
 		}

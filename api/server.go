@@ -20,6 +20,7 @@ import (
 	"net"
 	"runtime"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -332,12 +333,7 @@ func isLogin(ctx *fasthttp.RequestCtx) bool {
 }
 
 func knownToFiber(method []byte) bool {
-	for _, m := range fiber.DefaultMethods {
-		if m == string(method) {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(fiber.DefaultMethods, string(method))
 }
 
 // route answers a request after its body has arrived.

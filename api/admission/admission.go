@@ -52,8 +52,7 @@ func (c *Control) Charge(who fairqueue.Who, t *fsm.Txn) {
 
 // Refused counts err if it names a limit, and returns it.
 func (c *Control) Refused(err error) error {
-	var full *fsm.Overload
-	if errors.As(err, &full) {
+	if full, ok := errors.AsType[*fsm.Overload](err); ok {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		if c.refused == nil {

@@ -10,8 +10,7 @@ package audit
 
 import (
 	"bytes"
-	"context"
-	"log/slog"
+	"encoding/json"
 	"net/http"
 	"regexp"
 	"strings"
@@ -118,26 +117,9 @@ func clean(text string, most int) string {
 
 // line returns the line of an event, with its line end.
 func (e *Event) line() []byte {
-	r := slog.NewRecord(e.Time, slog.LevelInfo, "", 0)
-	r.AddAttrs(slog.String("node", e.Node), slog.String("user", e.User), slog.String("session", e.Session), slog.String("address", e.Address),
-		slog.String("action", e.Action), slog.String("object", e.Object), slog.String("result", e.Result))
-	if e.Detail != "" {
-		r.AddAttrs(slog.String("detail", e.Detail))
-	}
-	if e.Admin {
-		r.AddAttrs(slog.Bool("admin", true))
-	}
-	if e.Count > 0 {
-		r.AddAttrs(slog.Int("count", e.Count))
-	}
 	var b bytes.Buffer
-	_ = slog.NewJSONHandler(&b, lineOptions).Handle(context.Background(), r) // a buffer takes everything
+	lines := json.NewEncoder(&b)
+	lines.SetEscapeHTML(false) // Search looks for words in the lines as they are
+	_ = lines.Encode(e)        // a buffer takes everything
 	return b.Bytes()
 }
-
-var lineOptions = &slog.HandlerOptions{ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
-	if a.Key == slog.LevelKey || a.Key == slog.MessageKey {
-		return slog.Attr{}
-	}
-	return a
-}}

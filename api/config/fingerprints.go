@@ -4,6 +4,7 @@ import (
 	"crypto/hmac"
 	"crypto/sha256"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -60,14 +61,5 @@ func (l *loader) changesAnswers(name string) bool {
 	if s, ok := l.declared.find(name); ok {
 		return !s.PerNode
 	}
-	return !ofNode(name)
-}
-
-func ofNode(name string) bool {
-	for _, prefix := range ofOneNode {
-		if strings.HasPrefix(name, prefix) {
-			return true
-		}
-	}
-	return false
+	return !slices.ContainsFunc(ofOneNode, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
 }

@@ -49,9 +49,7 @@ const (
 
 // Settings returns all rows in the order of the documentation.
 func Settings() []Setting {
-	rows := append(serverSettings(), kintoSettings()...)
-	rows = append(rows, principalSettings()...)
-	return append(rows, quintoSettings()...)
+	return slices.Concat(serverSettings(), kintoSettings(), principalSettings(), quintoSettings())
 }
 
 // knowledge returns a function that reports whether quinto or Kinto has a setting with a name

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"slices"
 	"strings"
 	"time"
 )
@@ -20,7 +21,7 @@ func serverSettings() []Setting {
 // (kinto/__init__.py over kinto/core/__init__.py). The exception is storage_backend: without a
 // name, storage is durable.
 func kintoSettings() []Setting {
-	return append(append(append(append(requestSettings(), edgeSettings()...), backendSettings()...), projectSettings()...), observeSettings()...)
+	return slices.Concat(requestSettings(), edgeSettings(), backendSettings(), projectSettings(), observeSettings())
 }
 
 func requestSettings() []Setting {
@@ -146,11 +147,6 @@ func noSpace(text string) (string, bool) {
 
 func oneOf(values ...string) func(string) (string, bool) {
 	return func(text string) (string, bool) {
-		for _, value := range values {
-			if text == value {
-				return "", true
-			}
-		}
-		return strings.Join(values[1:], ", ") + ", or empty", false
+		return strings.Join(values[1:], ", ") + ", or empty", slices.Contains(values, text)
 	}
 }

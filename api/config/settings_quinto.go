@@ -20,16 +20,9 @@ var nodeName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
 
 // quintoSettings are the settings that Kinto does not have.
 func quintoSettings() []Setting {
-	rows := append(append(clusterSettings(), tlsSettings()...), limitSettings()...)
-	rows = append(rows, sessionSettings()...)
-	rows = append(rows, siteSettings()...)
-	rows = append(rows, healthSettings()...)
-	rows = append(rows, monitorSettings()...)
-	rows = append(rows, auditSettings()...)
-	rows = append(rows, timeoutSettings()...)
-	rows = append(rows, attachmentSettings()...)
-	rows = append(rows, needSettings()...)
-	return append(append(append(rows, raftSettings()...), storeSettings()...), backupSettings()...)
+	return slices.Concat(clusterSettings(), tlsSettings(), limitSettings(), sessionSettings(), siteSettings(),
+		healthSettings(), monitorSettings(), auditSettings(), timeoutSettings(), attachmentSettings(),
+		needSettings(), raftSettings(), storeSettings(), backupSettings())
 }
 
 func clusterSettings() []Setting {

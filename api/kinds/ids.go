@@ -47,21 +47,10 @@ func ValidName(id string) bool {
 	return true
 }
 
-// uuidForm is the form of Kinto's UUID4 (kinto.core.storage.generators).
-const uuidForm = "xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx"
-
-// ValidUUID reports whether id has the form of a UUID in lower case.
+// ValidUUID reports whether id has the form of a UUID in lower case, as Kinto's UUID4 asks.
 func ValidUUID(id string) bool {
-	if len(id) != len(uuidForm) {
-		return false
-	}
-	for i := range len(id) {
-		c := id[i]
-		if digit := c >= '0' && c <= '9' || c >= 'a' && c <= 'f'; digit != (uuidForm[i] == 'x') || !digit && c != '-' {
-			return false
-		}
-	}
-	return true
+	u, err := uuid.Parse(id)
+	return err == nil && u.String() == id
 }
 
 // generators are Kinto's, by the class that a setting names.

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"maps"
 	"net/http"
 	"slices"
@@ -45,14 +46,10 @@ func (p *Plan) hello(r *protocol.Request) (*reply.Reply, error) {
 	if err := p.CheckOrigin(r); err != nil {
 		return nil, err
 	}
-	version := p.cfg.Project.Version
-	if version == "" {
-		version = p.version
-	}
 	var b, settings, capabilities canon.ObjectBuilder
 	text := func(name, value string) { b.Add(name, canon.AppendString(nil, value)) }
 	text("project_name", p.cfg.Project.Name)
-	text("project_version", version)
+	text("project_version", cmp.Or(p.cfg.Project.Version, p.version))
 	text("http_api_version", APIVersion)
 	text("project_docs", p.cfg.Project.Docs)
 	text("url", r.URL("/"))

@@ -346,9 +346,6 @@ func InTime(ctx context.Context) error {
 
 // SlowWork returns the request for slow work in an error of Decide; nil: there is none.
 func SlowWork(err error) *plugins.Deferred {
-	var later *plugins.Deferred
-	if errors.As(err, &later) {
-		return later
-	}
-	return nil
+	later, _ := errors.AsType[*plugins.Deferred](err)
+	return later
 }

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"maps"
 	"math"
 	"net/http"
 	"slices"
@@ -249,9 +250,7 @@ func (w *write) newACL() (fsm.ACL, error) {
 	if len(w.sent.permissions) > 0 && w.r.Method != http.MethodPatch {
 		clear(acl)
 	}
-	for permission, principals := range w.sent.permissions {
-		acl[permission] = principals
-	}
+	maps.Copy(acl, w.sent.permissions)
 	inherits, err := w.inherits()
 	if err != nil || inherits || !w.cfg.ExplicitPermissions {
 		return fsm.NewACL(acl), err

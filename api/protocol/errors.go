@@ -2,6 +2,7 @@ package protocol
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"net/http"
 	"slices"
@@ -59,10 +60,7 @@ func (e *Error) Response() *Response {
 
 // Body returns the body, in the form of Kinto's errors.
 func (e *Error) Body() []byte {
-	title := e.Title
-	if title == "" {
-		title = http.StatusText(e.Status)
-	}
+	title := cmp.Or(e.Title, http.StatusText(e.Status))
 	b := make([]byte, 0, 96+len(e.Message)+len(e.Details))
 	b = strconv.AppendInt(append(b, `{"code":`...), int64(e.Status), 10)
 	b = strconv.AppendInt(append(b, `,"errno":`...), int64(e.Errno), 10)

@@ -42,11 +42,7 @@ func AppendStamp(fields []HeaderField, t fsm.Timestamp) []HeaderField {
 	etag = append(etag, '"')
 	etag = strconv.AppendInt(etag, int64(t), 10)
 	etag = append(etag, '"')
-	seconds := int64(t) / 1000
-	if int64(t)%1000 < 0 {
-		seconds-- // round down, also before 1970
-	}
-	date := time.Unix(seconds, 0).UTC().Format("Mon, 02 Jan 2006 15:04:05 GMT")
+	date := time.UnixMilli(int64(t)).UTC().Format(http.TimeFormat)
 	return append(fields, HeaderField{"ETag", string(etag)}, HeaderField{"Last-Modified", date})
 }
 

@@ -3,6 +3,7 @@ package protocol
 import (
 	"fmt"
 	"html"
+	"slices"
 	"strings"
 
 	"quinto/fsm/canon"
@@ -13,12 +14,7 @@ import (
 func RedirectPage(accept, location string) (contentType, body string) {
 	const text = "The resource has been moved to %s; you should be redirected automatically."
 	has := func(parts ...string) bool {
-		for _, p := range parts {
-			if strings.Contains(accept, p) {
-				return true
-			}
-		}
-		return false
+		return slices.ContainsFunc(parts, func(p string) bool { return strings.Contains(accept, p) })
 	}
 	switch {
 	case has("text/html", "text/*", "*/*"):

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"html"
 	"io/fs"
+	"maps"
 	"os"
 	"path"
 	"strconv"
@@ -161,9 +162,7 @@ func (p *page) serve(r *plugins.RouteRequest) *plugins.RouteResponse {
 	}
 	header := map[string]string{"ETag": f.etag, "Cache-Control": "public, max-age=31536000, immutable"}
 	if name == indexFile || name == firstFile {
-		for field, value := range pageHeaders {
-			header[field] = value
-		}
+		maps.Copy(header, pageHeaders)
 	}
 	if f.held(r.Header) {
 		return &plugins.RouteResponse{Status: 304, Header: header}

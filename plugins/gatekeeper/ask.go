@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
-	"sync"
 	"time"
 
 	"quinto/fsm"
@@ -76,12 +75,12 @@ func failed(format string, args ...any) *verdict {
 func (g *Gatekeeper) ask(ctx context.Context, q query) *verdict {
 	// If a request is sent again, the same question has the same id.
 	v := g.send(ctx, "ask_"+hex.EncodeToString(q.hash()[:16]), q.body, q.record)
-	if v.failed != "" && ctx.Err() == nil && g.quiet.over(time.Now()) {
+	if v.failed != "" && ctx.Err() == nil {
 		policy := policyClosed
 		if g.open {
 			policy = policyOpen
 		}
-		g.log.Warn("a gatekeeper has failed", "why", v.failed, "failure", policy)
+		g.quiet.Do(func() { g.log.Warn("a gatekeeper has failed", "why", v.failed, "failure", policy) })
 	}
 	return v
 }
@@ -164,20 +163,4 @@ func allowed(answer []byte, record bool) *verdict {
 		return failed("its data is not a JSON object")
 	}
 	return &verdict{data: canon.Delete(canon.Delete(data, "id"), "last_modified")}
-}
-
-// pause limits how often failures are logged.
-type pause struct {
-	mu   sync.Mutex
-	last time.Time
-}
-
-func (p *pause) over(now time.Time) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if now.Sub(p.last) < logPause {
-		return false
-	}
-	p.last = now
-	return true
 }

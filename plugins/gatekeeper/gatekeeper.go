@@ -25,6 +25,8 @@ import (
 	"slices"
 	"time"
 
+	"golang.org/x/time/rate"
+
 	"quinto/fsm"
 	"quinto/fsm/canon"
 	"quinto/plugins"
@@ -71,12 +73,13 @@ type Gatekeeper struct {
 	open    bool // writes are allowed if the receiver does not answer
 	timeout time.Duration
 	client  *http.Client
-	quiet   pause
+	quiet   rate.Sometimes // limits how often failures are logged
 }
 
 // Provision reads the settings. Errors name the setting, never a secret.
 func (g *Gatekeeper) Provision(_ context.Context, s plugins.Settings) error {
 	g.name, g.log = s.Name, s.Log.With("gatekeeper", s.Name)
+	g.quiet.Interval = logPause
 	var err error
 	if g.filter, err = plugins.NewFilter(s); err != nil {
 		return err

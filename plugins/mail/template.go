@@ -2,6 +2,7 @@ package mail
 
 import (
 	"fmt"
+	"maps"
 
 	"quinto/fsm/canon"
 	"quinto/plugins"
@@ -35,13 +36,8 @@ func quoted(s string) canon.Value { return canon.AppendString(nil, s) }
 // values returns the placeholders of a change: Kinto's payload, the objects, and the settings.
 func (m *Mail) values(d *plugins.Delivery) map[string]canon.Value {
 	values := map[string]canon.Value{"record_id": quoted("{record_id}"), "collection_id": quoted("{collection_id}")}
-	canon.Value(plugins.Payload(d)).Each(func(name string, v canon.Value) bool {
-		values[name] = v
-		return true
-	})
-	for name, v := range m.context {
-		values[name] = v
-	}
+	maps.Insert(values, canon.Value(plugins.Payload(d)).Each)
+	maps.Copy(values, m.context)
 	values["id"] = quoted(d.Event.Path.ID())
 	return values
 }

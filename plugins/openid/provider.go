@@ -15,6 +15,7 @@ import (
 
 	"github.com/coreos/go-oidc/v3/oidc"
 	"golang.org/x/sync/singleflight"
+	"golang.org/x/time/rate"
 
 	"quinto/fsm/canon"
 )
@@ -77,7 +78,8 @@ func newProvider(s *settings) *provider {
 	p.base, p.cancel = context.WithCancel(context.Background())
 	p.client, p.idle = newClient(p.base)
 	keys := *p.client
-	keys.Transport = &paused{next: p.client.Transport, clock: func() time.Time { return p.clock() }}
+	keys.Transport = &paused{next: p.client.Transport, clock: func() time.Time { return p.clock() },
+		calls: rate.NewLimiter(rate.Every(keysPause), keysBurst)}
 	p.keys = &keys
 	return p
 }

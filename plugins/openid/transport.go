@@ -7,8 +7,9 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"sync"
 	"time"
+
+	"golang.org/x/time/rate"
 
 	"quinto/plugins/kit/outbound"
 )
@@ -96,28 +97,13 @@ func (b *cappedBody) Close() error {
 type paused struct {
 	next  http.RoundTripper
 	clock func() time.Time
-	mu    sync.Mutex
-	saved time.Time // the calls that were possible since then are saved up
+	calls *rate.Limiter
 }
 
 // RoundTrip implements http.RoundTripper.
 func (t *paused) RoundTrip(r *http.Request) (*http.Response, error) {
-	if !t.take() {
+	if !t.calls.AllowN(t.clock(), 1) {
 		return nil, errPaused
 	}
 	return t.next.RoundTrip(r)
-}
-
-func (t *paused) take() bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	now := t.clock()
-	if most := now.Add(-keysBurst * keysPause); t.saved.Before(most) {
-		t.saved = most
-	}
-	if now.Sub(t.saved) < keysPause {
-		return false
-	}
-	t.saved = t.saved.Add(keysPause)
-	return true
 }

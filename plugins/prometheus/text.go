@@ -2,6 +2,7 @@ package prometheus
 
 import (
 	"bytes"
+	"cmp"
 	"regexp"
 	"slices"
 	"strings"
@@ -9,7 +10,6 @@ import (
 	dto "github.com/prometheus/client_model/go"
 	"github.com/prometheus/common/expfmt"
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"quinto/plugins"
 )
@@ -53,15 +53,8 @@ func (p *Prometheus) text() ([]byte, error) {
 func createdFamily(f *dto.MetricFamily) *dto.MetricFamily {
 	out := &dto.MetricFamily{Name: proto.String(strings.TrimSuffix(f.GetName(), "_total") + "_created"), Help: f.Help, Type: dto.MetricType_GAUGE.Enum()}
 	for _, m := range f.GetMetric() {
-		var since *timestamppb.Timestamp
-		switch {
-		case m.GetCounter() != nil:
-			since = m.GetCounter().GetCreatedTimestamp()
-		case m.GetHistogram() != nil:
-			since = m.GetHistogram().GetCreatedTimestamp()
-		case m.GetSummary() != nil:
-			since = m.GetSummary().GetCreatedTimestamp()
-		}
+		since := cmp.Or(m.GetCounter().GetCreatedTimestamp(), m.GetHistogram().GetCreatedTimestamp(),
+			m.GetSummary().GetCreatedTimestamp())
 		if since == nil {
 			return nil
 		}

@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/url"
 	"slices"
 	"sort"
@@ -119,11 +120,7 @@ func (t templates) wants(e *fsm.Event) bool { return slices.Contains(t.Actions, 
 
 // fill returns the message about a change of a record.
 func (t templates) fill(d *plugins.Delivery) message {
-	values := map[string]canon.Value{}
-	canon.Value(plugins.ShortPayload(d)).Each(func(name string, v canon.Value) bool {
-		values[name] = v
-		return true
-	})
+	values := maps.Collect(canon.Value(plugins.ShortPayload(d)).Each)
 	if record := cmp.Or(d.New, d.Old); record != nil {
 		if _, encrypted := canon.Value(record.Data).Get("jwe"); encrypted {
 			t.Title, t.Body = defaults.Title, defaults.Body

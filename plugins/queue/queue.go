@@ -12,6 +12,7 @@
 package queue
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -113,10 +114,7 @@ func number(s *plugins.Settings, name string, otherwise, least, most int64) (int
 
 // text reads a setting with the name of a list, a stream or a subject.
 func text(s *plugins.Settings, name, otherwise string) (string, error) {
-	value := s.Params[name]
-	if value == "" {
-		value = otherwise
-	}
+	value := cmp.Or(s.Params[name], otherwise)
 	if len(value) > MaxNameBytes {
 		return "", fmt.Errorf("%s: %d bytes, but at most %d are allowed", name, len(value), MaxNameBytes)
 	}
@@ -126,8 +124,8 @@ func text(s *plugins.Settings, name, otherwise string) (string, error) {
 // passwords returns the secrets in some URLs, both as written and decoded.
 func passwords(urls string) (all []string) {
 	for _, text := range strings.FieldsFunc(urls, func(r rune) bool { return r == ',' || r == ' ' || r == '\n' }) {
-		if user, host, ok := cutLast(text, "@"); ok && host != "" {
-			_, user, _ = strings.Cut(user, "://")
+		if at := strings.LastIndex(text, "@"); at >= 0 && text[at+1:] != "" {
+			_, user, _ := strings.Cut(text[:at], "://")
 			name, password, ok := strings.Cut(user, ":")
 			if !ok {
 				password = name // a token
@@ -137,13 +135,6 @@ func passwords(urls string) (all []string) {
 		}
 	}
 	return slices.DeleteFunc(all, func(s string) bool { return s == "" })
-}
-
-func cutLast(s, separator string) (before, after string, ok bool) {
-	if at := strings.LastIndex(s, separator); at >= 0 {
-		return s[:at], s[at+len(separator):], true
-	}
-	return s, "", false
 }
 
 // hide removes passwords from the errors of a library.

@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"strings"
@@ -59,10 +60,7 @@ func redisStream() backend {
 // redisClient reads url, pool_size and pool_timeout. As in kinto-redis, a URL without host or
 // port means localhost:6379. kinto-redis has no user names.
 func redisClient(s *plugins.Settings, push func(context.Context, *redis.Client, message) error) (func(context.Context) (sender, error), error) {
-	address := strings.TrimSpace(s.URL)
-	if address == "" {
-		address = "redis://localhost:6379"
-	}
+	address := cmp.Or(strings.TrimSpace(s.URL), "redis://localhost:6379")
 	o, err := redis.ParseURL(address)
 	if err != nil { // err contains the URL, so it is dropped
 		return nil, errors.New("url: redis://[USER:PASSWORD@]HOST[:PORT][/DATABASE] or rediss://… is needed")

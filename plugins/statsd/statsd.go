@@ -3,6 +3,7 @@
 package statsd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -55,11 +56,7 @@ func (s *StatsD) Provision(_ context.Context, c plugins.Settings) error {
 	if err != nil || u.Scheme != "udp" || u.Hostname() == "" {
 		return fmt.Errorf("statsd_url: %q cannot be used (allowed: udp://HOST:PORT)", target)
 	}
-	port := u.Port()
-	if port == "" {
-		port = DefaultPort
-	}
-	s.address = net.JoinHostPort(u.Hostname(), port)
+	s.address = net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), DefaultPort))
 	prefix := s.prefix
 	if prefix != "" {
 		prefix += "."

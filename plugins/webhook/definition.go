@@ -1,6 +1,7 @@
 package webhook
 
 import (
+	"cmp"
 	"crypto/rand"
 	"encoding/json"
 	"errors"
@@ -191,18 +192,12 @@ func (m *Metadata) readURL(v canon.Value, at string) (string, *fieldError) {
 
 func (m *Metadata) checkURL(text string) error {
 	u, err := outbound.ParseURL(text)
-	port := ""
-	if err == nil {
-		if port = u.Port(); port == "" {
-			port = "443"
-		}
-	}
 	switch {
 	case err != nil || u.Scheme != "https" || u.Hostname() == "":
 		return errors.New("https://HOST/PATH is needed")
 	case u.User != nil:
 		return errors.New("it must not contain a user or a password")
-	case !slices.Contains(m.ports, port):
+	case !slices.Contains(m.ports, cmp.Or(u.Port(), "443")):
 		return errors.New("the port must be one of " + strings.Join(m.ports, ", "))
 	}
 	// A host name is checked when it is called, by the address that it has then.

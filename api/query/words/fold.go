@@ -1,6 +1,7 @@
 package words
 
 import (
+	"maps"
 	"regexp"
 	"strings"
 	"sync"
@@ -102,9 +103,7 @@ func plainLetters() map[rune]string {
 	digits := 0 // Unicode has them in rows from 0 to 9
 	rangetable.Visit(unicode.Nd, func(r rune) { plain[r], digits = string(rune('0'+digits%10)), digits+1 })
 	rangetable.Visit(unicode.Dash, func(r rune) { plain[r] = "-" })
-	for r, text := range typed {
-		plain[r] = text
-	}
+	maps.Copy(plain, typed)
 	return plain
 }
 
