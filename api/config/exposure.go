@@ -155,7 +155,7 @@ func amount(bytes int64) string {
 
 // openDoors lists what needs no user at all.
 func (c *Config) openDoors() (lines []string) {
-	secure := c.HTTP.TLSCert != "" || len(c.HTTP.ACME.Domains) > 0 || c.HTTP.PublicScheme == "https" || strings.HasPrefix(c.HTTP.PublicURL, "https:")
+	secure := c.HTTP.TLS() || c.HTTP.PublicScheme == "https" || strings.HasPrefix(c.HTTP.PublicURL, "https:")
 	for _, door := range []struct {
 		open bool
 		what string

@@ -8,8 +8,8 @@ import (
 
 // Some kinds have hidden fields: they are stored, and no answer shows them.
 
-// visible returns an object without its hidden fields.
-func (p *Planner) visible(o fsm.Object) fsm.Object {
+// Visible returns an object without its hidden fields.
+func (p *Planner) Visible(o fsm.Object) fsm.Object {
 	if !p.hasHidden || o.Data == nil {
 		return o
 	}
@@ -30,13 +30,13 @@ type visibleSource struct {
 // Made implements reply.Source.
 func (s visibleSource) Made(op int) (fsm.Object, error) {
 	o, err := s.Source.Made(op)
-	return s.p.visible(o), err
+	return s.p.Visible(o), err
 }
 
 // Version implements reply.Source.
 func (s visibleSource) Version(p fsm.Path, r fsm.Revision) (fsm.Object, error) {
 	o, err := s.Source.Version(p, r)
-	return s.p.visible(o), err
+	return s.p.Visible(o), err
 }
 
 // restoreHidden puts back the hidden fields, which a JSON patch does not see.

@@ -70,7 +70,7 @@ func (w *write) storeBlind(op fsm.Op) (*reply.Reply, error) {
 		return nil, err
 	}
 	op.LastModified, op.HasTime = max(w.now, l.Timestamp+1), true
-	shown := w.visible(fsm.Object{Path: op.Path, LastModified: op.LastModified, Data: op.Data})
+	shown := w.Visible(fsm.Object{Path: op.Path, LastModified: op.LastModified, Data: op.Data})
 	out := &reply.Reply{Status: http.StatusCreated, Header: append(protocol.Stamp(op.LastModified), protocol.ContentTypeJSON)}
 	head := append(w.appendPermissions([]byte(`{"permissions":`), op.ACL), `,"data":`...)
 	out.Literal(append(reply.AppendObject(head, &shown), '}'))

@@ -108,6 +108,6 @@ func (c *call) existing() ([]byte, error) {
 	if ok, err := c.mayRead(); !ok || err != nil {
 		return nil, err
 	}
-	visible := c.visible(c.current)
+	visible := c.Visible(c.current)
 	return reply.AppendObject(nil, &visible), nil
 }

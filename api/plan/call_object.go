@@ -52,7 +52,7 @@ func (c *call) get(problems []protocol.FieldError) (*reply.Reply, error) {
 		c.showWithPermissions(out, o)
 		return out, nil
 	}
-	visible := c.visible(*o)
+	visible := c.Visible(*o)
 	data := fields.Project(query.Object{ID: o.Path.ID(), LastModified: int64(o.LastModified), Data: visible.Data})
 	out.Literal(append(canon.Splice([]byte(`{"data":`), o.Path.ID(), int64(o.LastModified), data), '}'))
 	return out, nil
@@ -63,7 +63,7 @@ func (c *call) showWithPermissions(out *reply.Reply, o *fsm.Object) {
 	head := make([]byte, 0, len(o.Data)+len(o.ACL)+128)
 	head = append(c.appendPermissions(append(head, `{"permissions":`...), o.ACL), `,"data":`...)
 	if !c.batch {
-		visible := c.visible(*o)
+		visible := c.Visible(*o)
 		out.Literal(append(reply.AppendObject(head, &visible), '}'))
 		return
 	}
@@ -78,7 +78,7 @@ func (p *Plan) reference(o *fsm.Object) reply.Part {
 	if i, ok := p.made[o.Path]; ok {
 		return reply.Part{Ops: reply.Op(i)}
 	}
-	stored := p.visible(*o)
+	stored := p.Visible(*o)
 	return reply.Part{Stored: &stored}
 }
 

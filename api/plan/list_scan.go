@@ -133,7 +133,7 @@ func (l *listing) scan(from *source, f func(o *fsm.Object) bool) error {
 		if len(l.Kind.Hidden) == 0 {
 			return f(o)
 		}
-		visible := l.visible(*o)
+		visible := l.Visible(*o)
 		return f(&visible)
 	})
 }

@@ -54,7 +54,7 @@ func (g *Get) Shared() *Sharing {
 }
 
 // Object returns the object, and its kind.
-func (g *Get) Object() (fsm.Object, *kinds.Kind) { return g.c.visible(g.c.current), g.c.Kind }
+func (g *Get) Object() (fsm.Object, *kinds.Kind) { return g.c.Visible(g.c.current), g.c.Kind }
 
 // Each calls f for the objects of the list that match a query, the oldest first, until f returns an
 // error. If after is not nil, it leaves out those up to there. The object is only valid during the
@@ -127,9 +127,6 @@ func (p *Planner) ReadersFingerprints(kinds []string) map[string]string {
 func (p *Planner) IsPrivileged(is func(principal string) bool) bool {
 	return slices.ContainsFunc(p.cfg.Privileged, is) || slices.ContainsFunc(p.cfg.Admins, is)
 }
-
-// Visible returns an object as clients see it.
-func (p *Planner) Visible(o fsm.Object) fsm.Object { return p.visible(o) }
 
 // StreamQuery reads the query string of a stream of a list. The error can be a refusal.
 func (p *Plan) StreamQuery(raw string, list fsm.Path) (*query.Query, error) {

@@ -151,7 +151,7 @@ func (w *write) applyJSONPatch(patch jsonpatch.Patch) (canon.Value, error) {
 		shown = w.current.ACL
 	}
 	before := permissionsDocument(shown)
-	visible := w.visible(w.current)
+	visible := w.Visible(w.current)
 	doc := reply.AppendObject([]byte(`{"data":`), &visible)
 	doc = append(append(append(doc, `,"permissions":`...), before...), '}')
 	after, err := w.applyWithin(patch, doc)
@@ -176,16 +176,10 @@ func (w *write) applyJSONPatch(patch jsonpatch.Patch) (canon.Value, error) {
 }
 
 // applyWithin applies a patch. No operation may make the document larger than the limit for an
-// object, or for a body.
+// object.
 func (w *write) applyWithin(patch jsonpatch.Patch, doc canon.Value) (canon.Value, error) {
-	limit := w.cfg.Current().Limits.RecordBytes
-	if limit <= 0 {
-		limit = w.cfg.Current().Limits.BodyBytes
-	}
-	if limit > 0 {
-		limit += len(doc)
-	}
-	after, err := patch.Apply(doc, max(limit, 0), w.view.Work().Spend)
+	limit := w.cfg.Current().Limits.RecordBytes + len(doc)
+	after, err := patch.Apply(doc, limit, w.view.Work().Spend)
 	var size *jsonpatch.SizeError
 	var failed jsonpatch.Error
 	switch {

@@ -77,14 +77,11 @@ func nativeText(name, text string) (canon.Value, error) {
 }
 
 func stringList(texts []string) canon.Value {
-	list := []byte{'['}
-	for i, text := range texts {
-		if i > 0 {
-			list = append(list, ',')
-		}
-		list = canon.AppendString(list, text)
+	var list canon.ArrayBuilder
+	for _, text := range texts {
+		list.Add(stringValue(text))
 	}
-	return append(list, ']')
+	return list.Value()
 }
 
 // elements returns the values of contains_ and contains_any_. Each value of the parameter is an
@@ -120,7 +117,7 @@ func (a *param) listValues() (canon.Value, error) {
 			return nil, refuse(a.name, `Write the values with commas between them, and without brackets. JSON arrays only work in "all"`)
 		}
 	}
-	list := []byte{'['}
+	var list canon.ArrayBuilder
 	items := a.items()
 	for i, item := range items {
 		if i == MaxInValues {
@@ -134,12 +131,9 @@ func (a *param) listValues() (canon.Value, error) {
 		if err != nil {
 			return nil, err
 		}
-		if i > 0 {
-			list = append(list, ',')
-		}
-		list = append(list, v...)
+		list.Add(v)
 	}
-	return append(list, ']'), nil
+	return list.Value(), nil
 }
 
 // schema reads all values, and checks the parameters that have a type in Kinto's schema. It returns

@@ -10,7 +10,6 @@ import (
 	_ "embed"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net/http"
 	"slices"
 	"strconv"
@@ -70,9 +69,6 @@ var (
 // Provision reads the settings.
 func (a *Accounts) Provision(_ context.Context, s plugins.Settings) (err error) {
 	a.settings, a.admins = s, append(s.List("account_write_principals"), s.Admins()...)
-	if a.settings.Log == nil {
-		a.settings.Log = slog.New(slog.DiscardHandler)
-	}
 	if a.mailPolicy, err = accountmail.Open(&s); err != nil {
 		return err
 	}

@@ -16,7 +16,6 @@ import (
 
 	"github.com/klauspost/compress/gzip"
 
-	"quinto/fsm"
 	"quinto/plugins"
 )
 
@@ -31,9 +30,8 @@ const (
 	// pageStart is the place in index.html for the settings, which are attributes of this element.
 	pageStart = `<html lang="en"`
 	// firstFile is index.html as long as there are no accounts: it says how to sign in without one.
-	firstFile  = "first.html"
-	firstMark  = ` data-first="true"`
-	accountsOf = fsm.Path("/accounts")
+	firstFile = "first.html"
+	firstMark = ` data-first="true"`
 )
 
 // pageHeaders are the headers of quinto's own page. It can only run its own scripts and call this
@@ -152,7 +150,7 @@ func (p *page) serve(r *plugins.RouteRequest) *plugins.RouteResponse {
 	name := r.Params["subpath"]
 	if name == "" {
 		name = indexFile
-		if accounts, err := r.View.List(accountsOf); err == nil && accounts.Count == 0 {
+		if accounts, err := r.View.List(plugins.Accounts); err == nil && accounts.Count == 0 {
 			name = firstFile
 		}
 	}

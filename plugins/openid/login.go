@@ -35,15 +35,12 @@ func arguments(r *plugins.RouteRequest, known ...string) (values url.Values, pro
 		if len(values[name]) < 2 {
 			continue
 		}
-		list := []byte{'['}
-		for i, value := range values[name] {
-			if i > 0 {
-				list = append(list, ',')
-			}
-			list = canon.AppendString(list, value)
+		var list canon.ArrayBuilder
+		for _, value := range values[name] {
+			list.Add(canon.AppendString(nil, value))
 		}
 		problems = append(problems, plugins.FieldError{Location: inQuerystring, Name: name,
-			Description: canon.Python(append(list, ']')) + " is not a string: {'" + name + "': ''}"})
+			Description: canon.Python(list.Value()) + " is not a string: {'" + name + "': ''}"})
 		delete(values, name)
 	}
 	return values, problems

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"slices"
 	"strings"
 	"sync"
@@ -48,7 +47,6 @@ func init() {
 // The declarations of each object, with their secrets, are stored in a replicated row that no
 // request can read. The object itself never contains the secrets (docs/adr/0014).
 type Metadata struct {
-	log    *slog.Logger
 	guard  *outbound.Guard
 	ports  []string
 	most   int64
@@ -62,7 +60,7 @@ type Metadata struct {
 
 // Provision reads the settings webhooks.*.
 func (m *Metadata) Provision(_ context.Context, s plugins.Settings) (err error) {
-	m.log, m.known = s.Log, map[string]*declared{}
+	m.known = map[string]*declared{}
 	if m.guard, err = outbound.NewGuard(s.List("webhooks.allow_networks")); err != nil {
 		return fmt.Errorf("webhooks.allow_networks: %w", err)
 	}
