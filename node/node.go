@@ -272,6 +272,9 @@ func (n *Node) addPolicies(ctx context.Context) error {
 			return err
 		}
 		n.plugins.Add(policy)
+		if _, ok := policy.(plugins.Authenticator); !ok {
+			return fmt.Errorf("multiauth.policies: %s lacks a method of plugins.Authenticator", p.Use)
+		}
 	}
 	return nil
 }

@@ -1,6 +1,7 @@
 package node_test
 
 import (
+	"context"
 	"crypto/x509"
 	"encoding/pem"
 	"errors"
@@ -143,6 +144,27 @@ func TestClientOfNobodyLeavesNoRows(t *testing.T) {
 		})
 	})
 	if err != nil {
+		t.Error(err)
+	}
+}
+
+// halfPolicy lacks two methods of an Authenticator.
+type halfPolicy struct{}
+
+func (halfPolicy) Name() string { return "half" }
+func (halfPolicy) Authenticate(context.Context, string, fsm.Reader) (string, bool, error) {
+	return "", false, nil
+}
+
+func TestPolicyThatIsNoAuthenticatorStopsTheStart(t *testing.T) {
+	known := plugins.NewRegistry()
+	known.Add(plugins.Module{Name: "example.half", Policy: true, New: func() any { return halfPolicy{} }})
+	n, err := node.Open(t.Context(), node.Options{DataDir: t.TempDir(), Plugins: known,
+		Settings: map[string]string{"server.port": "0", "multiauth.policies": "half", "multiauth.policy.half.use": "example.half"}})
+	if err == nil {
+		t.Fatal("it has started without its policy", n.Close())
+	}
+	if !strings.Contains(err.Error(), "Authenticator") {
 		t.Error(err)
 	}
 }
