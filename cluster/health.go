@@ -3,10 +3,10 @@ package cluster
 import (
 	"errors"
 	"fmt"
-	"time"
 
 	"quinto/cluster/health"
 	"quinto/fsm"
+	"quinto/internal/wait"
 )
 
 // Failed returns a channel that is closed when this node goes out of service for good. Err then
@@ -26,14 +26,7 @@ func (n *Node) LacksSpace() bool {
 }
 
 func (n *Node) exchangeLoop() {
-	tick := time.NewTicker(n.cfg.ExchangeInterval)
-	defer tick.Stop()
-	for {
-		select {
-		case <-tick.C:
-		case <-n.ctx.Done():
-			return
-		}
+	for range wait.Ticks(n.ctx, n.cfg.ExchangeInterval) {
 		n.mux.CutPeers(n.members.Removed) // they connect again, and learn that they were removed
 		n.monitor.Exchange()
 	}

@@ -12,6 +12,7 @@ import (
 	"quinto/cluster/transport"
 	"quinto/cluster/wire"
 	"quinto/fsm"
+	"quinto/internal/wait"
 )
 
 // ChangeMember makes the change c through the leader, whichever node that is, and returns a
@@ -59,7 +60,7 @@ func (n *Node) ChangeMember(ctx context.Context, c membership.Change, say func(s
 			told = true
 			say("waiting for a leader")
 		}
-		pause(ctx, retryMax)
+		wait.Sleep(ctx, retryMax)
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"quinto/cluster/transport"
 	"quinto/cluster/wire"
 	"quinto/fsm"
+	"quinto/internal/wait"
 )
 
 // confirmed is what a leader had applied when it confirmed its leadership: the index of a command
@@ -316,11 +317,11 @@ func (n *Node) askLeader(ctx context.Context, f func(context.Context, membership
 				return err
 			}
 		}
-		wait := min(pause/2+rand.N(pause), time.Until(end))
-		if wait <= 0 {
+		d := min(pause/2+rand.N(pause), time.Until(end))
+		if d <= 0 {
 			return fmt.Errorf("%w: %w", fsm.ErrNoLeader, err)
 		}
-		timer := time.NewTimer(wait)
+		timer := time.NewTimer(d)
 		select {
 		case <-timer.C:
 		case <-changed:
@@ -368,12 +369,8 @@ const oldLeaderGrace = time.Second
 
 func (n *Node) dropLater(name string) {
 	n.goRun(func() {
-		timer := time.NewTimer(oldLeaderGrace)
-		defer timer.Stop()
-		select {
-		case <-timer.C:
+		if wait.Sleep(n.ctx, oldLeaderGrace) {
 			n.client.Drop(name)
-		case <-n.ctx.Done():
 		}
 	})
 }
@@ -388,6 +385,6 @@ func (n *Node) catchUp() {
 			n.caughtUp.Store(true)
 			return
 		}
-		pause(n.ctx, retryMin)
+		wait.Sleep(n.ctx, retryMin)
 	}
 }

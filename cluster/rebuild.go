@@ -9,6 +9,7 @@ import (
 	"quinto/cluster/membership"
 	"quinto/cluster/raftlog"
 	"quinto/fsm/store"
+	"quinto/internal/wait"
 )
 
 const rebuildFolder = "rebuild" // in the data directory, for the new log
@@ -70,7 +71,7 @@ func (n *Node) endRebuild() {
 		if n.ctx.Err() != nil {
 			return
 		}
-		pause(n.ctx, retryMin)
+		wait.Sleep(n.ctx, retryMin)
 	}
 	if err := n.ident.Update(func(d *membership.IdentityData) { d.Rebuilding = false }); err != nil {
 		n.log.Error("cannot note that the rebuild is done", "error", err)

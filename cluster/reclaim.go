@@ -3,9 +3,9 @@ package cluster
 import (
 	"errors"
 	"math"
-	"time"
 
 	"quinto/fsm"
+	"quinto/internal/wait"
 )
 
 // reclaimLoop frees space while the disk is full. The file of the log never shrinks by itself, and
@@ -15,15 +15,9 @@ import (
 // The log only gives its space back after a deletion. New records would otherwise take it, and the
 // store would lack the room to compact when something is deleted later.
 func (n *Node) reclaimLoop() {
-	tick := time.NewTicker(fullPause)
-	defer tick.Stop()
 	seen := n.fsm.Position().Revision
-	for wasFull, deleted := false, false; ; {
-		select {
-		case <-tick.C:
-		case <-n.ctx.Done():
-			return
-		}
+	wasFull, deleted := false, false
+	for range wait.Ticks(n.ctx, fullPause) {
 		full, now := errors.Is(n.health.WriteError(), fsm.ErrNoSpace), n.fsm.Position().Revision
 		deleted = full && (deleted || n.deletedAfter(seen))
 		if full && wasFull { // by now there is a snapshot of the last writes

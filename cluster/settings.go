@@ -14,6 +14,7 @@ import (
 	"quinto/cluster/transport"
 	"quinto/cluster/wire"
 	"quinto/fsm"
+	"quinto/internal/wait"
 )
 
 // Nodes with different settings answer the same request differently: a user gets another id, or a
@@ -187,15 +188,15 @@ func (n *Node) compareSettings() {
 		}
 		n.differences.collects.Store(led)
 		leader, _ := n.members.CurrentLeader()
-		wait := compareInterval
+		interval := compareInterval
 		if !led {
 			if err := n.sendSettings(); err != nil {
 				n.log.Debug("settings not compared yet", "error", err)
-				wait = compareRetry
+				interval = compareRetry
 			}
 		}
-		for end := time.Now().Add(wait); n.ctx.Err() == nil && time.Now().Before(end); {
-			pause(n.ctx, compareRetry)
+		for end := time.Now().Add(interval); n.ctx.Err() == nil && time.Now().Before(end); {
+			wait.Sleep(n.ctx, compareRetry)
 			if now, _ := n.members.CurrentLeader(); now.Name != leader.Name || n.IsLeader() != led {
 				break
 			}

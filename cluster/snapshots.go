@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"quinto/fsm"
+	"quinto/internal/wait"
 )
 
 // fullPause is the time between two snapshots of a node whose disk is full.
@@ -23,17 +24,10 @@ const minTrailing = 64
 // counts entries, which can have 100 bytes or 7 MiB. A local snapshot copies nothing, so it can be
 // frequent.
 func (n *Node) snapshotLoop() {
-	tick := time.NewTicker(n.cfg.SnapshotInterval)
-	defer tick.Stop()
 	var bytes, entries int64 // at the last snapshot
 	var last time.Time
 	share := snapshotShare()
-	for {
-		select {
-		case <-tick.C:
-		case <-n.ctx.Done():
-			return
-		}
+	for range wait.Ticks(n.ctx, n.cfg.SnapshotInterval) {
 		nowEntries, nowBytes := n.logs.Appended()
 		newBytes, newEntries := nowBytes-bytes, nowEntries-entries
 		// On a full disk, the space of deleted data becomes free only with the next snapshot.

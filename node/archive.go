@@ -14,6 +14,7 @@ import (
 	"quinto/api/config"
 	"quinto/cluster"
 	"quinto/fsm"
+	"quinto/internal/wait"
 	"quinto/node/backup"
 	"quinto/plugins"
 )
@@ -150,17 +151,9 @@ func (a *archiver) status() *ArchiveState {
 }
 
 func (a *archiver) run(ctx context.Context) {
-	tick := time.NewTicker(archiveTick)
-	defer tick.Stop()
 	var not time.Time // no attempt before this time
 	pause := archiveRetry
-	for {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			a.rest()
-			return
-		}
+	for range wait.Ticks(ctx, archiveTick) {
 		mine := a.s.mine()
 		a.note(func(s *ArchiveState) { s.Mine = mine })
 		if !mine {
@@ -189,6 +182,7 @@ func (a *archiver) run(ctx context.Context) {
 		}
 		pause = archiveRetry
 	}
+	a.rest()
 }
 
 // rest archives the entries that are left when the node stops.

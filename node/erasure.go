@@ -9,6 +9,7 @@ import (
 
 	"quinto/api/attach/links"
 	"quinto/fsm"
+	"quinto/internal/wait"
 	"quinto/plugins"
 	"quinto/plugins/dispatch"
 )
@@ -49,18 +50,6 @@ type round struct {
 	late    bool   // it has waited for long enough
 }
 
-// startErasing starts the tasks. They end when the node stops.
-func (n *Node) startErasing() {
-	ctx, cancel := context.WithCancel(context.Background())
-	n.wg.Go(func() {
-		<-n.stopped
-		cancel()
-	})
-	for _, c := range n.erasures {
-		n.wg.Go(func() { n.runErasureTask(ctx, c) })
-	}
-}
-
 func (n *Node) newErasureTasks() []*erasureTask {
 	return []*erasureTask{
 		{place: "state", due: n.purgeDue, work: n.purge},
@@ -79,7 +68,7 @@ func (n *Node) runErasureTask(ctx context.Context, c *erasureTask) {
 	longest := n.config.Store.Erasure / erasureShare
 	var r round
 	var next, warned time.Time
-	for n.pause(erasureTick) {
+	for wait.Sleep(n.ctx, erasureTick) {
 		v, err := n.state.View()
 		if err != nil {
 			continue

@@ -55,7 +55,7 @@ func (n *Node) runLeaderTask(p plugins.LeaderTask) {
 		}
 		select {
 		case <-over:
-		case <-n.stopped:
+		case <-n.ctx.Done():
 			stopped = true
 		}
 		cancel()

@@ -13,6 +13,7 @@ import (
 	"quinto/api/kinds"
 	"quinto/fsm"
 	"quinto/fsm/canon"
+	"quinto/internal/wait"
 	"quinto/node/importexport"
 )
 
@@ -97,9 +98,7 @@ func untilElected(ctx context.Context, write func() error) error {
 		if !again || attempt == importAttempts {
 			return err
 		}
-		select {
-		case <-time.After(importPause):
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, importPause) {
 			return ctx.Err()
 		}
 	}

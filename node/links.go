@@ -10,6 +10,7 @@ import (
 	"quinto/api/attach/files"
 	"quinto/api/attach/links"
 	"quinto/fsm"
+	"quinto/internal/wait"
 )
 
 const (
@@ -49,7 +50,7 @@ func (n *Node) filesHealth() func(context.Context) error {
 func (n *Node) sweepLinks() {
 	rules := included[links.Rules](n.plugins)
 	var swept fsm.Revision
-	for rules != nil && n.pause(linksEvery) {
+	for rules != nil && wait.Sleep(n.ctx, linksEvery) {
 		v, _, err := n.cluster.LeaderView()
 		if err != nil {
 			continue
@@ -64,7 +65,7 @@ func (n *Node) sweepLinks() {
 			swept = at
 		case errors.Is(err, fsm.ErrCorrupt):
 			n.log.Error("rows of files cannot be swept", "error", err)
-			n.pause(time.Minute)
+			wait.Sleep(n.ctx, time.Minute)
 		default:
 			n.log.Debug("the sweep of the rows of files begins again", "error", err)
 		}
@@ -74,7 +75,7 @@ func (n *Node) sweepLinks() {
 // expireUploads ends resumable uploads that were given up or have lost their collection, while
 // this node leads.
 func (n *Node) expireUploads() {
-	for n.files != nil && n.pause(expiryEvery) {
+	for n.files != nil && wait.Sleep(n.ctx, expiryEvery) {
 		if err := n.pass(linksRest, (&links.Expiry{Now: n.cluster.Now()}).Step); errors.Is(err, fsm.ErrCorrupt) {
 			n.log.Error("rows of files cannot be swept", "error", err)
 		}
@@ -99,21 +100,11 @@ func (n *Node) pass(rest int, step func(*fsm.View) (fsm.Txn, bool, error)) error
 			_, err = n.cluster.Propose(ctx, t)
 			cancel()
 		}
-		if err == nil && !n.pause(time.Duration(rest)*took) {
+		if err == nil && !wait.Sleep(n.ctx, time.Duration(rest)*took) {
 			err = fsm.ErrClosed
 		}
 		if err != nil || !more {
 			return err
 		}
-	}
-}
-
-// pause waits, and returns false as soon as the node stops.
-func (n *Node) pause(d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-n.stopped:
-		return false
 	}
 }

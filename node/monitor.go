@@ -141,11 +141,4 @@ func (n *Node) serveHealth(w http.ResponseWriter, r *http.Request) {
 	_, _ = w.Write(answer.Body) // the client may be gone
 }
 
-func (n *Node) stopping() bool {
-	select {
-	case <-n.stopped:
-		return true
-	default:
-		return false
-	}
-}
+func (n *Node) stopping() bool { return n.ctx.Err() != nil }

@@ -11,6 +11,7 @@ import (
 	"quinto/api/attach/links"
 	"quinto/api/config"
 	"quinto/fsm"
+	"quinto/internal/wait"
 )
 
 // The state knows what it needs from the settings of a node, in replicated settings, so that this
@@ -92,15 +93,9 @@ func (n *Node) checkNeeds() error {
 // behind. Then it declares its own needs. Later changes stop no node, or the first member with new
 // settings would take the majority away. The needs are also obeyed where they matter.
 func (n *Node) settleNeeds() {
-	ctx, cancel := context.WithCancel(context.Background())
-	defer cancel()
-	go func() {
-		<-n.stopped
-		cancel()
-	}()
-	v, err := n.freshView(ctx)
-	for ; err != nil; v, err = n.freshView(ctx) {
-		if !n.pause(needsLook) {
+	v, err := n.freshView(n.ctx)
+	for ; err != nil; v, err = n.freshView(n.ctx) {
+		if !wait.Sleep(n.ctx, needsLook) {
 			return
 		}
 	}
@@ -109,8 +104,8 @@ func (n *Node) settleNeeds() {
 		n.fail(err)
 		return
 	}
-	for n.declareNeeds(ctx) != nil {
-		if !n.pause(needsRetry) {
+	for n.declareNeeds(n.ctx) != nil {
+		if !wait.Sleep(n.ctx, needsRetry) {
 			return
 		}
 	}

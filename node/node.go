@@ -92,8 +92,9 @@ type Node struct {
 
 	failed    chan struct{}
 	failOnce  sync.Once
-	err       error // set before failed is closed
-	stopped   chan struct{}
+	err       error           // set before failed is closed
+	ctx       context.Context // ends when the node begins to stop
+	stop      context.CancelFunc
 	done      chan struct{} // closed by finish
 	finish    func()
 	wg        sync.WaitGroup
@@ -117,7 +118,9 @@ func (o Setup) Open(ctx context.Context) (*Node, error) {
 	n.wg.Go(n.serveMonitor)
 	n.wg.Go(n.sweepLinks)
 	n.wg.Go(n.expireUploads)
-	n.startErasing()
+	for _, c := range n.erasures {
+		n.wg.Go(func() { n.runErasureTask(n.ctx, c) })
+	}
 	for _, p := range n.plugins.LeaderTasks {
 		n.wg.Go(func() { n.runLeaderTask(p) })
 	}
@@ -146,8 +149,9 @@ func newNode(o Setup) *Node {
 	}
 	log, recent := keepLog(o.Logger)
 	done := make(chan struct{})
+	ctx, stop := context.WithCancel(context.Background())
 	return &Node{config: o.Config, below: o.Simulation, version: o.Version, known: o.Plugins, stderr: o.Stderr,
-		log: log, logLevel: o.LogLevel, recent: recent, failed: make(chan struct{}), stopped: make(chan struct{}),
+		log: log, logLevel: o.LogLevel, recent: recent, failed: make(chan struct{}), ctx: ctx, stop: stop,
 		done: done, finish: sync.OnceFunc(func() { close(done) })}
 }
 
@@ -309,7 +313,7 @@ func (n *Node) watch() {
 		n.fail(n.cluster.Err())
 	case <-n.state.Halted():
 		n.fail(n.state.HaltError())
-	case <-n.stopped:
+	case <-n.ctx.Done():
 	}
 }
 
@@ -369,7 +373,7 @@ func (n *Node) Close() error {
 const failedGrace = 2 * time.Second
 
 func (n *Node) close() error {
-	close(n.stopped)
+	n.stop()
 	limit := n.config.Timeouts.Shutdown
 	select {
 	case <-n.cluster.Failed():

@@ -10,6 +10,8 @@ import (
 	"runtime/pprof"
 	"slices"
 	"time"
+
+	"quinto/internal/wait"
 )
 
 // Profiles are the profiles that `quinto profile` can record.
@@ -51,10 +53,6 @@ func writeProfile(ctx context.Context, o ProfileRequest, file io.Writer) error {
 		return errors.New("another profile is being recorded: try again when it is done")
 	}
 	defer pprof.StopCPUProfile()
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(min(o.Time, MaxProfileTime)):
-		return nil
-	}
+	wait.Sleep(ctx, min(o.Time, MaxProfileTime))
+	return ctx.Err()
 }

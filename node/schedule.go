@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"quinto/api/config"
+	"quinto/internal/wait"
 	"quinto/node/backup"
 	"quinto/plugins"
 )
@@ -132,9 +133,7 @@ func (s *scheduler) compare(ctx context.Context) {
 			}
 			s.heard.Store(newest)
 		}
-		select {
-		case <-time.After(compareEvery):
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, compareEvery) {
 			return
 		}
 	}
@@ -169,16 +168,9 @@ func endWithin(d time.Duration, wg *sync.WaitGroup, log *slog.Logger) {
 
 // run calls f while this node makes the archives, and waits longer after each failure.
 func (s *scheduler) run(ctx context.Context, f func(context.Context) error) {
-	tick := time.NewTicker(scheduleTick)
-	defer tick.Stop()
 	var not time.Time // no attempt before this time
 	pause := scheduleRetry
-	for {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return
-		}
+	for range wait.Ticks(ctx, scheduleTick) {
 		mine := s.mine()
 		s.note(func(b *BackupState) { b.Mine = mine })
 		if !mine {

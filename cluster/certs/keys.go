@@ -2,6 +2,7 @@ package certs
 
 import (
 	"bytes"
+	"context"
 	"crypto/rand"
 	"encoding/base64"
 	"errors"
@@ -13,6 +14,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"quinto/internal/wait"
 )
 
 const (
@@ -138,9 +141,8 @@ type KeyStore struct {
 	seen    fileState
 	changed func([][]byte)
 
-	closed chan struct{}
-	once   sync.Once
-	wg     sync.WaitGroup
+	stop context.CancelFunc
+	wg   sync.WaitGroup
 }
 
 // OpenKeys reads the file at path, and checks it for changes every poll (0: five seconds) until
@@ -150,7 +152,7 @@ func OpenKeys(path string, poll time.Duration, log Logger) (*KeyStore, error) {
 	if poll == 0 {
 		poll = pollInterval
 	}
-	s := &KeyStore{path: path, log: log, seen: fileStateOf(path), closed: make(chan struct{})}
+	s := &KeyStore{path: path, log: log, seen: fileStateOf(path)}
 	var err error
 	if s.keys, err = ReadKeys(path); err != nil {
 		return nil, fmt.Errorf("gossip keys: %w", err)
@@ -158,7 +160,13 @@ func OpenKeys(path string, poll time.Duration, log Logger) (*KeyStore, error) {
 	if public(s.seen.info) {
 		log.Warn("everybody on this machine may read the gossip keys", "file", path)
 	}
-	s.wg.Go(func() { s.poll(poll) })
+	ctx, stop := context.WithCancel(context.Background())
+	s.stop = stop
+	s.wg.Go(func() {
+		for range wait.Ticks(ctx, poll) {
+			s.look()
+		}
+	})
 	return s, nil
 }
 
@@ -179,22 +187,9 @@ func (s *KeyStore) Keys() [][]byte {
 
 // Close stops watching the file.
 func (s *KeyStore) Close() error {
-	s.once.Do(func() { close(s.closed) })
+	s.stop()
 	s.wg.Wait()
 	return nil
-}
-
-func (s *KeyStore) poll(every time.Duration) {
-	tick := time.NewTicker(every)
-	defer tick.Stop()
-	for {
-		select {
-		case <-tick.C:
-			s.look()
-		case <-s.closed:
-			return
-		}
-	}
 }
 
 func (s *KeyStore) look() {

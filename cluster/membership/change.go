@@ -10,6 +10,7 @@ import (
 	"quinto/cluster/transport"
 	"quinto/cluster/wire"
 	"quinto/fsm"
+	"quinto/internal/wait"
 )
 
 // Changes of membership that an operator asks for. The leader makes them, one at a time. Any node
@@ -114,7 +115,7 @@ func (m *Manager) countAnswers(ctx context.Context, members []raft.Server, need 
 		m.node.Go(func() {
 			_, err := m.monitor.Ask(ctx, string(s.ID), m.PeerAddr(string(s.ID), string(s.Address)))
 			for err != nil && ctx.Err() == nil {
-				pause(ctx, askAgain)
+				wait.Sleep(ctx, askAgain)
 				_, err = m.monitor.Ask(ctx, string(s.ID), m.PeerAddr(string(s.ID), string(s.Address)))
 			}
 			alive <- err == nil
@@ -313,7 +314,7 @@ func waitLeader(m *Manager, begin time.Time) {
 		if _, id := m.Raft().LeaderWithID(); id != "" && string(id) != m.name {
 			return
 		}
-		pause(m.ctx, leaderPoll)
+		wait.Sleep(m.ctx, leaderPoll)
 	}
 }
 

@@ -14,11 +14,11 @@ import (
 	"sync"
 
 	"github.com/cespare/xxhash/v2"
-	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/google/uuid"
 
 	"quinto/cluster/raftlog"
 	"quinto/cluster/wire"
+	"quinto/internal/disk"
 )
 
 // The stages of a node, as the identity file records them.
@@ -212,16 +212,7 @@ func (id *Identity) write(d IdentityData) error {
 	if err := os.Rename(tmp, id.path); err != nil {
 		return err
 	}
-	return syncDir(filepath.Dir(id.path))
-}
-
-// syncDir makes sure that the names of the files in a directory are on the disk.
-func syncDir(path string) error {
-	dir, err := vfs.Default.OpenDir(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
+	return disk.SyncDir(filepath.Dir(id.path))
 }
 
 // Names may not contain "@" or "/", because they are part of transport addresses and of setting

@@ -9,6 +9,7 @@ import (
 	"quinto/cluster/gossip"
 	"quinto/cluster/transport"
 	"quinto/fsm"
+	"quinto/internal/wait"
 )
 
 // join makes a new node a member, and afterwards keeps its address up to date.
@@ -32,9 +33,9 @@ func (m *Manager) join(stage string) {
 			m.log.Warn("with an empty folder, this node would found a second cluster: give it --join with the other members")
 		}
 		if m.checkOwnEntry() {
-			pause(m.ctx, rejoinInterval)
+			wait.Sleep(m.ctx, rejoinInterval)
 		} else {
-			pause(m.ctx, formTick)
+			wait.Sleep(m.ctx, formTick)
 		}
 	}
 }
@@ -89,14 +90,7 @@ func (m *Manager) NoteCluster(id string) {
 // identityLoop updates the identity: when the cluster id arrives through the log, and when an
 // admitted node has received a log that it must not lose.
 func (m *Manager) identityLoop() {
-	tick := time.NewTicker(identityTick)
-	defer tick.Stop()
-	for {
-		select {
-		case <-tick.C:
-		case <-m.ctx.Done():
-			return
-		}
+	for range wait.Ticks(m.ctx, identityTick) {
 		d := m.ident.Get()
 		id := m.fsm.ClusterID()
 		if id != "" && d.Cluster == "" {
@@ -113,28 +107,12 @@ func (m *Manager) identityLoop() {
 	}
 }
 
-func pause(ctx context.Context, d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
-	}
-}
-
 // leaderLoop does the regular work that only a leader may do: it records the ids of the nodes,
 // raises the feature level, corrects its own address, gives votes to new nodes and removes dead
 // ones.
 func (m *Manager) leaderLoop() {
-	tick := time.NewTicker(reconcileInterval)
-	defer tick.Stop()
 	kept := map[string]time.Time{} // non-voter → time since which it has kept up
-	for {
-		select {
-		case <-tick.C:
-		case <-m.ctx.Done():
-			return
-		}
+	for range wait.Ticks(m.ctx, reconcileInterval) {
 		m.checkRemoved()
 		if !m.node.IsLeader() {
 			clear(kept)

@@ -13,11 +13,12 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
 	bolterrors "go.etcd.io/bbolt/errors"
+
+	"quinto/internal/disk"
 )
 
 const (
@@ -163,11 +164,7 @@ func use[T any](f *file, call func() (T, error)) (result T, err error) {
 func (f *file) write(change func() error) error {
 	_, err := use(f, func() (any, error) {
 		if !f.named.Load() {
-			dir, err := vfs.Default.OpenDir(filepath.Dir(f.path))
-			if err != nil {
-				return nil, err
-			}
-			if err := errors.Join(dir.Sync(), dir.Close()); err != nil {
+			if err := disk.SyncDir(filepath.Dir(f.path)); err != nil {
 				return nil, err
 			}
 			f.named.Store(true)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"quinto/fsm"
+	"quinto/internal/wait"
 )
 
 const (
@@ -294,9 +295,9 @@ func (c *Client) closeIdle(conn *clientConn) {
 	defer func() { _ = conn.Close() }() // its reader fails the remaining calls
 	ctx, cancel := context.WithTimeout(c.ctx, retireLimit)
 	defer cancel()
-	pause(ctx, RetireGrace)
+	wait.Sleep(ctx, RetireGrace)
 	for ctx.Err() == nil && conn.pending() {
-		pause(ctx, retireTick)
+		wait.Sleep(ctx, retireTick)
 	}
 }
 

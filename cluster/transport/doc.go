@@ -8,7 +8,6 @@
 package transport
 
 import (
-	"context"
 	"errors"
 	"hash/crc32"
 	"time"
@@ -49,12 +48,3 @@ var (
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
-
-func pause(ctx context.Context, d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
-	}
-}

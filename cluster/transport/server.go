@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"quinto/internal/wait"
 )
 
 // Handler serves one call. Its context ends at the caller's deadline or when the node stops.
@@ -143,14 +145,8 @@ func (s *Server) work(f func()) {
 
 // Drain waits until no calls are being served, or until ctx ends.
 func (s *Server) Drain(ctx context.Context) {
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	for s.calls.Load() > 0 {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return
-		}
+	for s.calls.Load() > 0 && ctx.Err() == nil {
+		wait.Sleep(ctx, 5*time.Millisecond)
 	}
 }
 

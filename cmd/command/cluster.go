@@ -21,6 +21,7 @@ import (
 	"quinto/api"
 	"quinto/api/config"
 	"quinto/fsm"
+	"quinto/internal/wait"
 	"quinto/node"
 )
 
@@ -275,9 +276,7 @@ func (r *remote) hash(ctx context.Context, out io.Writer, settings *config.Confi
 		if report.Equal || attempt == hashAttempts-1 {
 			break
 		}
-		select {
-		case <-time.After(hashPause):
-		case <-ctx.Done():
+		if !wait.Sleep(ctx, hashPause) {
 			return ctx.Err()
 		}
 	}

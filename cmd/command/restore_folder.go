@@ -10,6 +10,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"quinto/internal/disk"
 	"quinto/node"
 )
 
@@ -52,10 +53,10 @@ func intoFolder(dir string, fill func() error) (err error) {
 			err = errors.Join(err, os.RemoveAll(dir))
 		}
 		if err == nil {
-			err = syncFolder(dir)
+			err = disk.SyncDir(dir)
 		}
 	}()
-	if err := errors.Join(emptyFolder(dir), syncFolder(dir)); err != nil {
+	if err := errors.Join(emptyFolder(dir), disk.SyncDir(dir)); err != nil {
 		return failure{err}
 	}
 	return fill()
@@ -83,12 +84,4 @@ func emptyFolder(dir string) error {
 		}
 	}
 	return err
-}
-
-func syncFolder(dir string) error {
-	d, err := vfs.Default.OpenDir(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
 }

@@ -13,6 +13,7 @@ import (
 
 	"quinto/api"
 	"quinto/fsm"
+	"quinto/internal/wait"
 	"quinto/node"
 )
 
@@ -73,10 +74,7 @@ func (r *remote) wait(ctx context.Context, out io.Writer, status func(context.Co
 				fmt.Fprintln(r.stderr, "quinto: waiting:", said)
 			}
 		}
-		select {
-		case <-time.After(waitPause):
-		case <-ctx.Done():
-		}
+		wait.Sleep(ctx, waitPause)
 	}
 }
 

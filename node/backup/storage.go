@@ -13,9 +13,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
-
 	"quinto/api/attach/files"
+	"quinto/internal/disk"
 )
 
 // Storage is where archives are stored, under the names that Name and SegmentName make, and
@@ -108,11 +107,7 @@ func WriteFile(path string, write func(io.Writer) error) error {
 	if err := os.Rename(temp.Name(), path); err != nil {
 		return err
 	}
-	d, err := vfs.Default.OpenDir(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
+	return disk.SyncDir(dir)
 }
 
 // Open implements Storage.

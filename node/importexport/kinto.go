@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"quinto/fsm"
+	"quinto/internal/wait"
 )
 
 // Limits for reading over HTTP.
@@ -160,21 +161,18 @@ func retry(ctx context.Context, address string, try func() error) error {
 		if err == nil {
 			return nil
 		}
-		wait := pause
+		d := pause
 		var s *statusError
 		if errors.As(err, &s) {
 			if !s.passing() {
 				return fmt.Errorf("%s %w", address, err)
 			}
-			wait = max(wait, min(s.after, longestPause))
+			d = max(d, min(s.after, longestPause))
 		}
 		if n == attempts || ctx.Err() != nil {
 			return fmt.Errorf("%s: %w (tried %d times)", address, err, n)
 		}
-		select {
-		case <-time.After(wait):
-		case <-ctx.Done():
-		}
+		wait.Sleep(ctx, d)
 		pause = min(2*pause, longestPause)
 	}
 }
