@@ -106,11 +106,7 @@ func (n *Node) findCall(name string) (adminCall, bool) {
 
 // pluginCall returns the call for the command of a plugin.
 func pluginCall(c plugins.Command) adminCall {
-	return adminCall{name: c.Name, run: func(ctx context.Context, n *Node, in io.Reader, out io.Writer) error {
-		var args map[string]string
-		if err := readAdmin(in, &args); err != nil {
-			return err
-		}
+	return callWith(c.Name, func(ctx context.Context, n *Node, args map[string]string, out io.Writer) error {
 		var output string
 		_, err := n.Write(ctx, func(v *fsm.View) (ops []fsm.Op, err error) {
 			defer n.survive(&err)
@@ -121,17 +117,20 @@ func pluginCall(c plugins.Command) adminCall {
 			return err
 		}
 		return json.NewEncoder(out).Encode(output)
-	}}
+	})
 }
 
-// readAdmin decodes the JSON input of a command into v.
-func readAdmin(in io.Reader, v any) error {
-	d := json.NewDecoder(io.LimitReader(in, maxAdminRequest))
-	d.DisallowUnknownFields()
-	if err := d.Decode(v); err != nil {
-		return fmt.Errorf("the command has another version than the node: %w", err)
-	}
-	return nil
+// callWith returns a call whose input is a Q in JSON.
+func callWith[Q any](name string, run func(ctx context.Context, n *Node, q Q, out io.Writer) error) adminCall {
+	return adminCall{name: name, run: func(ctx context.Context, n *Node, in io.Reader, out io.Writer) error {
+		var q Q
+		d := json.NewDecoder(io.LimitReader(in, maxAdminRequest))
+		d.DisallowUnknownFields()
+		if err := d.Decode(&q); err != nil {
+			return fmt.Errorf("the command has another version than the node: %w", err)
+		}
+		return run(ctx, n, q, out)
+	}}
 }
 
 // Write replicates the operations that plan returns for the current state, from any node. If

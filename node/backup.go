@@ -204,14 +204,10 @@ type BackupRequest struct {
 	Recipients []string `json:"recipients,omitempty"`
 }
 
-var backupCall = adminCall{name: CallBackup, run: func(ctx context.Context, n *Node, in io.Reader, out io.Writer) error {
-	var q BackupRequest
-	if err := readAdmin(in, &q); err != nil {
-		return err
-	}
+var backupCall = callWith(CallBackup, func(ctx context.Context, n *Node, q BackupRequest, out io.Writer) error {
 	b, err := n.openBackup(ctx, q, nil)
 	if err != nil {
 		return err
 	}
 	return errors.Join(b.encode(ctx, out), b.close())
-}}
+})

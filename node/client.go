@@ -34,16 +34,21 @@ type Conn interface {
 // Ask makes a call. It sends in as JSON, and decodes the answer into out. If out is nil, there
 // is no answer.
 func Ask(ctx context.Context, conn Conn, name string, in, out any) error {
-	body, err := json.Marshal(in)
-	if err != nil {
-		return err
-	}
-	return conn.Do(ctx, name, bytes.NewReader(body), func(answer io.Reader) error {
+	return Stream(ctx, conn, name, in, func(answer io.Reader) error {
 		if out == nil {
 			return nil
 		}
 		return json.NewDecoder(answer).Decode(out)
 	})
+}
+
+// Stream is like Ask, but read gets the answer as it arrives.
+func Stream(ctx context.Context, conn Conn, name string, in any, read func(io.Reader) error) error {
+	body, err := json.Marshal(in)
+	if err != nil {
+		return err
+	}
+	return conn.Do(ctx, name, bytes.NewReader(body), read)
 }
 
 // socketConn is a connection to a running node.

@@ -76,11 +76,7 @@ type FilesCheck struct {
 	Quick bool `json:"quick"` // compare only the sizes
 }
 
-var checkFilesCall = adminCall{name: CallCheckFiles, run: func(ctx context.Context, n *Node, in io.Reader, out io.Writer) error {
-	var q FilesCheck
-	if err := readAdmin(in, &q); err != nil {
-		return err
-	}
+var checkFilesCall = callWith(CallCheckFiles, func(ctx context.Context, n *Node, q FilesCheck, out io.Writer) error {
 	if n.files == nil {
 		return errors.New("this node keeps no attachments")
 	}
@@ -89,7 +85,7 @@ var checkFilesCall = adminCall{name: CallCheckFiles, run: func(ctx context.Conte
 		return err
 	}
 	return json.NewEncoder(out).Encode(report)
-}}
+})
 
 func (n *Node) filesMetrics() []plugins.Metric {
 	if n.files == nil {

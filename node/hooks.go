@@ -9,17 +9,13 @@ import (
 	"quinto/plugins/dispatch"
 )
 
-var hooksCall = adminCall{CallHooks, func(ctx context.Context, n *Node, in io.Reader, out io.Writer) error {
-	var o dispatch.Command
-	if err := readAdmin(in, &o); err != nil {
-		return err
-	}
+var hooksCall = callWith(CallHooks, func(ctx context.Context, n *Node, o dispatch.Command, out io.Writer) error {
 	answer, err := n.hooks(ctx, o)
 	if err != nil {
 		return err
 	}
 	return json.NewEncoder(out).Encode(answer)
-}}
+})
 
 // hooks carries out one command on this node.
 func (n *Node) hooks(ctx context.Context, o dispatch.Command) (a dispatch.Answer, err error) {

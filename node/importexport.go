@@ -34,11 +34,7 @@ var kindsCall = adminCall{name: CallKinds, run: func(_ context.Context, n *Node,
 	return json.NewEncoder(out).Encode(plurals)
 }}
 
-var importCall = adminCall{name: CallImport, run: func(ctx context.Context, n *Node, in io.Reader, out io.Writer) error {
-	var b importexport.Batch
-	if err := readAdmin(in, &b); err != nil {
-		return err
-	}
+var importCall = callWith(CallImport, func(ctx context.Context, n *Node, b importexport.Batch, out io.Writer) error {
 	kinds, err := n.kinds()
 	if err != nil {
 		return err
@@ -64,7 +60,7 @@ var importCall = adminCall{name: CallImport, run: func(ctx context.Context, n *N
 	}
 	done.Redacted = redacted
 	return json.NewEncoder(out).Encode(done)
-}}
+})
 
 // creator is importexport.Planner.Creator.
 func (n *Node) creator(v *fsm.View, bucket fsm.Path) (user string, admin bool, err error) {
@@ -111,24 +107,16 @@ type ExportRequest struct {
 	Lists []fsm.Path `json:"lists,omitempty"`
 }
 
-var exportCall = adminCall{name: CallExport, run: func(ctx context.Context, n *Node, in io.Reader, out io.Writer) error {
-	var q ExportRequest
-	if err := readAdmin(in, &q); err != nil {
-		return err
-	}
+var exportCall = callWith(CallExport, func(ctx context.Context, n *Node, q ExportRequest, out io.Writer) error {
 	return n.readKinds(ctx, func(v *fsm.View, all []*kinds.Kind) error {
 		if len(q.Lists) > 0 {
 			return importexport.ExportLists(ctx, v, all, q.Lists, out)
 		}
 		return importexport.Export(ctx, v, all, q.Buckets, out)
 	})
-}}
+})
 
-var surveyCall = adminCall{name: CallSurvey, run: func(ctx context.Context, n *Node, in io.Reader, out io.Writer) error {
-	var s importexport.Survey
-	if err := readAdmin(in, &s); err != nil {
-		return err
-	}
+var surveyCall = callWith(CallSurvey, func(ctx context.Context, n *Node, s importexport.Survey, out io.Writer) error {
 	return untilElected(ctx, func() error {
 		return n.readKinds(ctx, func(v *fsm.View, all []*kinds.Kind) error {
 			answer, err := s.Answer(ctx, v, all)
@@ -138,7 +126,7 @@ var surveyCall = adminCall{name: CallSurvey, run: func(ctx context.Context, n *N
 			return json.NewEncoder(out).Encode(answer)
 		})
 	})
-}}
+})
 
 // readKinds calls read with the newest state, and the kinds of its objects.
 func (n *Node) readKinds(ctx context.Context, read func(*fsm.View, []*kinds.Kind) error) error {

@@ -99,16 +99,12 @@ func (n *Node) confirmFiles(ctx context.Context, t *fsm.Txn) (release func(), er
 	return n.files.Confirm(ctx, named...)
 }
 
-var exportFileCall = adminCall{name: CallExportFile, run: func(ctx context.Context, n *Node, in io.Reader, out io.Writer) error {
-	var f files.File
-	if err := readAdmin(in, &f); err != nil {
-		return err
-	}
+var exportFileCall = callWith(CallExportFile, func(ctx context.Context, n *Node, f files.File, out io.Writer) error {
 	return n.fileSource().Read(ctx, f, func(r io.Reader) error {
 		_, err := io.Copy(out, r)
 		return err
 	})
-}}
+})
 
 // keepsOld returns importexport.Planner.KeepsOld.
 func (n *Node) keepsOld() func(fsm.Path) bool {

@@ -27,11 +27,7 @@ type LinkRequest struct {
 	Account string `json:"account,omitempty"` // whom it signs in; "": the local administrator
 }
 
-var linkCall = adminCall{name: CallLink, run: func(ctx context.Context, n *Node, in io.Reader, out io.Writer) error {
-	var q LinkRequest
-	if err := readAdmin(in, &q); err != nil {
-		return err
-	}
+var linkCall = callWith(CallLink, func(ctx context.Context, n *Node, q LinkRequest, out io.Writer) error {
 	user, screen := plugins.LocalAdministrator, ""
 	if q.Account != "" {
 		user, screen = plugins.AccountPrefix+q.Account, "/users/-/second-factor"
@@ -60,7 +56,7 @@ var linkCall = adminCall{name: CallLink, run: func(ctx context.Context, n *Node,
 	}
 	callEvent(ctx).Object = session.Path + "/" + session.ID("Bearer "+token) // the line of its use has it as the session
 	return json.NewEncoder(out).Encode(link)
-}}
+})
 
 // adminURL returns where the settings say that browsers reach the admin page.
 func (n *Node) adminURL() string {

@@ -26,11 +26,7 @@ func (n *Node) sessions() *session.Sessions {
 	return session.New(n.plugins.Authenticators, n.config, n.cluster.Now)
 }
 
-var lockUserCall = adminCall{name: CallLockUser, run: func(ctx context.Context, n *Node, in io.Reader, out io.Writer) error {
-	var q LockRequest
-	if err := readAdmin(in, &q); err != nil {
-		return err
-	}
+var lockUserCall = callWith(CallLockUser, func(ctx context.Context, n *Node, q LockRequest, out io.Writer) error {
 	if len(n.plugins.Authenticators) == 0 { // a node that the command has opened itself has none yet
 		if err := n.addPolicies(ctx); err != nil {
 			return err
@@ -57,16 +53,12 @@ var lockUserCall = adminCall{name: CallLockUser, run: func(ctx context.Context, 
 		return err
 	}
 	return json.NewEncoder(out).Encode(ended)
-}}
+})
 
-var unlockUserCall = adminCall{name: CallUnlockUser, run: func(ctx context.Context, n *Node, in io.Reader, _ io.Writer) error {
-	var q LockRequest
-	if err := readAdmin(in, &q); err != nil {
-		return err
-	}
+var unlockUserCall = callWith(CallUnlockUser, func(ctx context.Context, n *Node, q LockRequest, _ io.Writer) error {
 	_, err := n.Write(ctx, func(v *fsm.View) ([]fsm.Op, error) { return n.sessions().Unlock(q.User, v) })
 	return inWords(err)
-}}
+})
 
 var lockedUsersCall = adminCall{name: CallLockedUsers, run: func(ctx context.Context, n *Node, _ io.Reader, out io.Writer) error {
 	v, err := n.cluster.View(ctx, fsm.Freshness{Level: fsm.Linearizable})

@@ -56,11 +56,7 @@ type PurgeAnswer struct {
 	Unknown []string `json:"unknown"` // resources that the node does not have
 }
 
-var purgeDeletedCall = adminCall{name: CallPurgeDeleted, run: func(ctx context.Context, n *Node, in io.Reader, out io.Writer) error {
-	var q PurgeRequest
-	if err := readAdmin(in, &q); err != nil {
-		return err
-	}
+var purgeDeletedCall = callWith(CallPurgeDeleted, func(ctx context.Context, n *Node, q PurgeRequest, out io.Writer) error {
 	answer := PurgeAnswer{Unknown: []string{}}
 	plurals := map[string]bool{}
 	for _, name := range q.Resources {
@@ -90,7 +86,7 @@ var purgeDeletedCall = adminCall{name: CallPurgeDeleted, run: func(ctx context.C
 		answer.Deleted += dropped
 	}
 	return json.NewEncoder(out).Encode(answer)
-}}
+})
 
 // listsOf returns the lists that want accepts.
 func (n *Node) listsOf(ctx context.Context, want func(fsm.Path, fsm.ListInfo) bool) ([]fsm.Path, error) {

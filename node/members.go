@@ -84,11 +84,7 @@ var clusterMembersCall = adminCall{name: CallMembers, run: func(ctx context.Cont
 	return json.NewEncoder(out).Encode(MemberList{members, former})
 }}
 
-var clusterChangeCall = adminCall{name: CallChange, run: func(ctx context.Context, n *Node, in io.Reader, out io.Writer) error {
-	var change membership.Change
-	if err := readAdmin(in, &change); err != nil {
-		return err
-	}
+var clusterChangeCall = callWith(CallChange, func(ctx context.Context, n *Node, change membership.Change, out io.Writer) error {
 	var broken error
 	tell := func(s ChangeStep) {
 		if broken = errors.Join(broken, json.NewEncoder(out).Encode(s)); broken == nil {
@@ -106,7 +102,7 @@ var clusterChangeCall = adminCall{name: CallChange, run: func(ctx context.Contex
 		tell(ChangeStep{Done: done})
 	}
 	return broken
-}}
+})
 
 // HashReport is what `quinto cluster hash --json` prints.
 type HashReport struct {

@@ -30,17 +30,13 @@ type ProfileRequest struct {
 }
 
 // profileCall answers with the file of the profile, encoded as bytes in JSON.
-var profileCall = adminCall{name: CallProfile, run: func(ctx context.Context, _ *Node, in io.Reader, out io.Writer) error {
-	var o ProfileRequest
-	if err := readAdmin(in, &o); err != nil {
-		return err
-	}
+var profileCall = callWith(CallProfile, func(ctx context.Context, _ *Node, o ProfileRequest, out io.Writer) error {
 	var file bytes.Buffer
 	if err := writeProfile(ctx, o, &file); err != nil {
 		return err
 	}
 	return json.NewEncoder(out).Encode(file.Bytes())
-}}
+})
 
 func writeProfile(ctx context.Context, o ProfileRequest, file io.Writer) error {
 	if !slices.Contains(Profiles, o.Kind) {

@@ -47,11 +47,7 @@ type RecordsHead struct {
 }
 
 // readRecordsCall writes JSON lines: a RecordsHead, and then the records, the oldest first.
-var readRecordsCall = adminCall{name: CallReadRecords, run: func(ctx context.Context, n *Node, in io.Reader, out io.Writer) error {
-	var q RecordsRequest
-	if err := readAdmin(in, &q); err != nil {
-		return err
-	}
+var readRecordsCall = callWith(CallReadRecords, func(ctx context.Context, n *Node, q RecordsRequest, out io.Writer) error {
 	v, err := n.cluster.View(ctx, fsm.Freshness{Level: fsm.Linearizable})
 	if err != nil {
 		return err
@@ -80,7 +76,7 @@ var readRecordsCall = adminCall{name: CallReadRecords, run: func(ctx context.Con
 	}
 	err = v.Scan(q.Collection+"/records", fsm.ScanOptions{}, write)
 	return errors.Join(err, ctx.Err(), w.Flush())
-}}
+})
 
 func (n *Node) recordsHead(v *fsm.View, collection *fsm.Object) (RecordsHead, error) {
 	head := RecordsHead{Stored: map[string]bool{}}
@@ -133,11 +129,7 @@ type RecordsDone struct {
 
 // writeRecordsCall sends writes through the API as the local administrator, so that schemas, hooks,
 // quotas and the history count as they do on the admin page.
-var writeRecordsCall = adminCall{name: CallWriteRecords, run: func(ctx context.Context, n *Node, in io.Reader, out io.Writer) (err error) {
-	var q RecordWrites
-	if err := readAdmin(in, &q); err != nil {
-		return err
-	}
+var writeRecordsCall = callWith(CallWriteRecords, func(ctx context.Context, n *Node, q RecordWrites, out io.Writer) (err error) {
 	if n.resources == nil {
 		return ErrStopped
 	}
@@ -163,7 +155,7 @@ var writeRecordsCall = adminCall{name: CallWriteRecords, run: func(ctx context.C
 		r.Header["authorization"] = "Bearer " + token
 		return n.resources.Do(ctx, r)
 	}))
-}}
+})
 
 // batchAnswer is the answer to a batch, or the error that has refused it as a whole.
 type batchAnswer struct {

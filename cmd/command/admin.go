@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"quinto/api/config"
 	"quinto/node"
 )
 
@@ -18,11 +19,7 @@ func adminCommand() *cobra.Command {
 			"open the link on another machine, replace the host with one that this machine can be reached by.\n" +
 			"With quinto.app_dir the page has a host of its own: quinto.admin_host, or admin.localhost.",
 		Args: cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error {
-			settings, err := f.load(c)
-			if err != nil {
-				return err
-			}
+		RunE: f.withSettings(func(c *cobra.Command, _ []string, settings *config.Config) (err error) {
 			var link node.Link
 			if err := f.ask(c.Context(), settings, node.CallLink, q, &link); err != nil {
 				return err
@@ -35,7 +32,7 @@ func adminCommand() *cobra.Command {
 			}
 			_, err = fmt.Fprintln(c.OutOrStdout(), link.URL)
 			return err
-		},
+		}),
 	}
 	f.add(c)
 	c.Flags().StringVar(&q.Account, "account", "", "sign in as the account `NAME` instead, to add or replace its second factor")

@@ -76,6 +76,17 @@ func (f *adminFlags) load(c *cobra.Command) (*config.Config, error) {
 	return node.LoadSettings(o)
 }
 
+// withSettings returns a RunE that loads the settings, and then calls run.
+func (f *adminFlags) withSettings(run func(*cobra.Command, []string, *config.Config) error) func(*cobra.Command, []string) error {
+	return func(c *cobra.Command, args []string) error {
+		settings, err := f.load(c)
+		if err != nil {
+			return err
+		}
+		return run(c, args, settings)
+	}
+}
+
 // setup describes a node that this process opens itself.
 func (f *adminFlags) setup(c *config.Config) node.Setup {
 	log := logging.New(f.stderr, logging.Options{Name: "quinto", Level: logging.Level(logLevel(f.quiet, f.verbose))})
@@ -94,10 +105,7 @@ func (f *adminFlags) call(ctx context.Context, c *config.Config, name string, in
 
 func callAndClose(ctx context.Context, conn node.Conn, name string, in, out any) error {
 	err := node.Ask(ctx, conn, name, in, out)
-	if err = errors.Join(err, conn.Close()); err != nil {
-		return failure{err}
-	}
-	return nil
+	return asFailure(errors.Join(err, conn.Close()))
 }
 
 // connect connects to the node of c's data folder. If no process uses the folder, connect opens the

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"quinto/api/attach/files"
+	"quinto/api/config"
 	"quinto/node"
 )
 
@@ -22,11 +23,7 @@ func attachmentsCommand() *cobra.Command {
 		Use: "check", Short: "Verify the files of a node, and list those that are lost", Args: cobra.NoArgs,
 		Long: "Read every file of one node and compare its hash. Files that are absent or damaged are fetched\n" +
 			"from the other nodes. The command lists those that it could not get, and then exits with 1.",
-		RunE: func(c *cobra.Command, _ []string) error {
-			settings, err := f.load(c)
-			if err != nil {
-				return err
-			}
+		RunE: f.withSettings(func(c *cobra.Command, _ []string, settings *config.Config) error {
 			var r files.Report
 			if err := f.call(c.Context(), settings, node.CallCheckFiles, request, &r); err != nil {
 				return err
@@ -35,7 +32,7 @@ func attachmentsCommand() *cobra.Command {
 				return err
 			}
 			return failure{errors.New("this node lacks files")}
-		},
+		}),
 	}
 	check.Flags().BoolVar(&request.Quick, "quick", false, "compare only the sizes")
 	check.Flags().BoolVar(&asJSON, "json", false, "print JSON")

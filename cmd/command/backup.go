@@ -3,7 +3,6 @@ package command
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -40,11 +39,7 @@ func backupCommand() *cobra.Command {
 			"it. The files of attachments are inside the archive.\n\n" +
 			"The archive is encrypted to the public keys of quinto.backup_recipients and of --recipient. Make a\n" +
 			"key with age-keygen. Only its private key can then verify and restore the archive.",
-		RunE: func(c *cobra.Command, _ []string) error {
-			settings, err := f.load(c)
-			if err != nil {
-				return err
-			}
+		RunE: f.withSettings(func(c *cobra.Command, _ []string, settings *config.Config) error {
 			if !c.Flags().Changed("rate") {
 				f.rate = settings.Backup.BytesPerSecond
 			}
@@ -53,7 +48,7 @@ func backupCommand() *cobra.Command {
 				return fmt.Errorf("--recipient or %s: %w", config.RecipientsSetting, err)
 			}
 			return f.run(c.Context(), c, settings)
-		},
+		}),
 	}
 	c.Flags().StringVar(&f.to, "to", "", "write the archive to `PLACE`; - is standard output")
 	c.Flags().Int64Var(&f.rate, "rate", 0, "read at most this many `BYTES` per second; 0 for no limit (default quinto.backup_bytes_per_second)")
@@ -76,16 +71,10 @@ func (f *backupFlags) run(ctx context.Context, c *cobra.Command, settings *confi
 	if err != nil {
 		return err
 	}
-	body, err := json.Marshal(node.BackupRequest{Rate: f.rate, Recipients: f.recipients})
-	if err == nil {
-		err = conn.Do(ctx, node.CallBackup, strings.NewReader(string(body)), func(in io.Reader) error {
-			return f.write(ctx, c, settings, in)
-		})
-	}
-	if err = errors.Join(err, conn.Close()); err != nil {
-		return failure{err}
-	}
-	return nil
+	err = node.Stream(ctx, conn, node.CallBackup, node.BackupRequest{Rate: f.rate, Recipients: f.recipients}, func(in io.Reader) error {
+		return f.write(ctx, c, settings, in)
+	})
+	return asFailure(errors.Join(err, conn.Close()))
 }
 
 // write stores the archive that it reads from in.
@@ -220,11 +209,7 @@ func verifyCommand() *cobra.Command {
 			"and every segment of the log. If something is damaged, the message says where: the byte in the\n" +
 			"file, and the entry of the log or the file of the database. The files of attachments are\n" +
 			"checked against their hashes. What is encrypted needs --identity.",
-		RunE: func(c *cobra.Command, args []string) error {
-			settings, err := f.load(c)
-			if err != nil {
-				return err
-			}
+		RunE: f.withSettings(func(c *cobra.Command, args []string, settings *config.Config) error {
 			rc, name, err := openSource(c.Context(), args[0], settings, keys.Identities, c.InOrStdin())
 			if err != nil {
 				return failure{err}
@@ -242,7 +227,7 @@ func verifyCommand() *cobra.Command {
 				return failure{err}
 			}
 			return f.say(c, "%s\nundamaged: %s%s%s", name, sum, beside, log)
-		},
+		}),
 	}
 	keys.add(c)
 	f.add(c)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -47,23 +48,19 @@ func backupFindCommand() *cobra.Command {
 		Long: "Find out when and by whom a bucket was deleted, and which command brings back its last state. This\n" +
 			"opens archives, the newest first, and replays the log after them, in the folder for temporary\n" +
 			"files. It takes as long as a restore.",
-		RunE: func(c *cobra.Command, args []string) error {
-			settings, err := f.load(c)
-			if err != nil {
-				return err
-			}
+		RunE: f.withSettings(func(c *cobra.Command, args []string, settings *config.Config) error {
 			all, err := findBucket(c.Context(), args[0], args[1], settings, keys.Identities)
 			if err != nil {
 				return failure{err}
 			}
 			if asJSON {
-				return printJSON(c.OutOrStdout(), all)
+				return json.NewEncoder(c.OutOrStdout()).Encode(all)
 			}
 			if all.Restore == "" {
 				return failure{fmt.Errorf("no archive at %s has a bucket %q", args[0], args[1])}
 			}
 			return f.say(c, "%s", all)
-		},
+		}),
 	}
 	c.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	keys.add(c)

@@ -2,6 +2,7 @@ package command
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
@@ -29,20 +30,16 @@ func backupListCommand() *cobra.Command {
 		Long: "List the archives in a folder or in S3, the segments of the log after them, gaps, and the times\n" +
 			"that can be restored. This reads only names and headers, and needs no key. quinto backup verify\n" +
 			"checks every byte.",
-		RunE: func(c *cobra.Command, args []string) error {
-			settings, err := f.load(c)
-			if err != nil {
-				return err
-			}
+		RunE: f.withSettings(func(c *cobra.Command, args []string, settings *config.Config) error {
 			all, err := listStorage(c.Context(), args[0], settings)
 			if err != nil {
 				return failure{err}
 			}
 			if asJSON {
-				return printJSON(c.OutOrStdout(), all)
+				return json.NewEncoder(c.OutOrStdout()).Encode(all)
 			}
 			return f.say(c, "%s", all)
-		},
+		}),
 	}
 	c.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	f.add(c)

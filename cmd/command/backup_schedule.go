@@ -1,8 +1,11 @@
 package command
 
 import (
+	"encoding/json"
+
 	"github.com/spf13/cobra"
 
+	"quinto/api/config"
 	"quinto/node"
 )
 
@@ -11,17 +14,13 @@ func backupStatusCommand() *cobra.Command {
 	var asJSON bool
 	c := &cobra.Command{
 		Use: "status", Short: "Show the backup schedule and the newest archives", Args: cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error {
-			settings, err := f.load(c)
-			if err != nil {
-				return err
-			}
+		RunE: f.withSettings(func(c *cobra.Command, _ []string, settings *config.Config) error {
 			var s node.BackupState
 			if err := f.call(c.Context(), settings, node.CallBackupStatus, struct{}{}, &s); err != nil {
 				return err
 			}
 			if asJSON {
-				return printJSON(c.OutOrStdout(), s)
+				return json.NewEncoder(c.OutOrStdout()).Encode(s)
 			}
 			if s.To == "" {
 				return f.say(c, "there is no schedule: quinto.backup_to is empty")
@@ -35,7 +34,7 @@ func backupStatusCommand() *cobra.Command {
 				problem = "\nfailing: " + s.Error
 			}
 			return f.say(c, "archives go to %s; %s\nnewest known: %s\nmade %d, failed %d, removed %d%s%s", s.To, turn, s.Last, s.Made, s.Failed, s.Removed, problem, s.Log)
-		},
+		}),
 	}
 	c.Flags().BoolVar(&asJSON, "json", false, "print JSON")
 	f.add(c)

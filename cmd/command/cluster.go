@@ -125,10 +125,7 @@ func (r *remote) run(c *cobra.Command, f func(context.Context, io.Writer) error)
 		return err
 	}
 	defer r.client.CloseIdleConnections()
-	if err := f(c.Context(), c.OutOrStdout()); err != nil {
-		return failure{err}
-	}
-	return nil
+	return asFailure(f(c.Context(), c.OutOrStdout()))
 }
 
 // baseURL returns the URL of a node without its version. A missing scheme means http.
@@ -205,7 +202,7 @@ func (r *remote) status(ctx context.Context, out io.Writer, settings *config.Con
 
 func (r *remote) printStatus(out io.Writer, s api.ClusterStatus) error {
 	if r.asJSON {
-		return printJSON(out, s)
+		return json.NewEncoder(out).Encode(s)
 	}
 	leader := s.Leader
 	if leader == "" {
@@ -314,7 +311,7 @@ func (r *remote) hashes(ctx context.Context) (node.HashReport, error) {
 
 func (r *remote) printHashes(out io.Writer, report node.HashReport) error {
 	if r.asJSON {
-		return printJSON(out, report)
+		return json.NewEncoder(out).Encode(report)
 	}
 	t := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(t, "NAME\tREVISION\tSTATE\tFULL")
@@ -331,12 +328,4 @@ func (r *remote) printHashes(out io.Writer, report node.HashReport) error {
 		fmt.Fprintf(out, "\nall nodes that answered are equal at revision %d\n", report.Revision)
 	}
 	return nil
-}
-
-func printJSON(out io.Writer, v any) error {
-	b, err := json.Marshal(v)
-	if err == nil {
-		_, err = fmt.Fprintf(out, "%s\n", b)
-	}
-	return err
 }

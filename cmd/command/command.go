@@ -42,6 +42,14 @@ type failure struct{ error }
 // Unwrap returns the error that happened.
 func (f failure) Unwrap() error { return f.error }
 
+// asFailure returns err as a failure, or nil.
+func asFailure(err error) error {
+	if err == nil {
+		return nil
+	}
+	return failure{err}
+}
+
 // Main runs the command line args, without the program's name, and returns the exit code. An error
 // is printed as one line on stderr. SIGTERM, SIGINT or the end of ctx stops a server gracefully. A
 // second signal ends the process immediately.

@@ -1,9 +1,7 @@
 package command
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -56,17 +54,13 @@ func importCommand() *cobra.Command {
 			"you add --overwrite. At the end each list is compared. If something was refused or differs, the\n" +
 			"report names it, and the exit code is 1.",
 		Args: cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error {
-			settings, err := f.load(c)
-			if err != nil {
-				return err
-			}
+		RunE: f.withSettings(func(c *cobra.Command, _ []string, settings *config.Config) error {
 			if f.from.User == "" {
 				f.from.User = os.Getenv("QUINTO_IMPORT_AUTH")
 			}
 			f.from.Selected = f.buckets
 			return f.run(c.Context(), c, settings)
-		},
+		}),
 	}
 	flags := c.Flags()
 	flags.StringVar(&f.from.Address, "from", "", "read from `SOURCE`: a URL, a file or a database")
@@ -101,6 +95,11 @@ func (f *importFlags) run(ctx context.Context, c *cobra.Command, settings *confi
 	if err = errors.Join(err, conn.Close()); err != nil {
 		return failure{err}
 	}
+	return printReport(c, report)
+}
+
+// printReport prints the report of an import, and fails if that has left something out.
+func printReport(c *cobra.Command, report *importexport.Report) error {
 	if err := report.Print(c.OutOrStdout()); err != nil {
 		return err
 	}
@@ -158,11 +157,7 @@ func (t *importTarget) Survey(ctx context.Context, s importexport.Survey) (held 
 
 // Export is part of importexport.Target.
 func (t *importTarget) Export(ctx context.Context, lists []fsm.Path, read func(io.Reader) error) error {
-	body, err := json.Marshal(node.ExportRequest{Lists: lists})
-	if err != nil {
-		return err
-	}
-	return t.conn.Do(ctx, node.CallExport, bytes.NewReader(body), read)
+	return node.Stream(ctx, t.conn, node.CallExport, node.ExportRequest{Lists: lists}, read)
 }
 
 func exportCommand() *cobra.Command {
@@ -173,11 +168,7 @@ func exportCommand() *cobra.Command {
 		Use: "export [--to FILE]", Short: "Export all data as JSON lines", Args: cobra.NoArgs,
 		Long: "Write buckets, groups, collections, records, accounts (with their password hashes) and all\n" +
 			"permissions as JSON lines, as they are at one moment. quinto import can read them.",
-		RunE: func(c *cobra.Command, _ []string) error {
-			settings, err := f.load(c)
-			if err != nil {
-				return err
-			}
+		RunE: f.withSettings(func(c *cobra.Command, _ []string, settings *config.Config) error {
 			f.existing = true
 			conn, err := f.connect(c.Context(), settings)
 			if err != nil {
@@ -187,7 +178,7 @@ func exportCommand() *cobra.Command {
 				fmt.Fprintln(f.stderr, "quinto: warning: unlike an archive, an export is not encrypted")
 			}
 			var all []*importexport.Attachment
-			err = exportThrough(c.Context(), conn, buckets, func(in io.Reader) error {
+			err = node.Stream(c.Context(), conn, node.CallExport, node.ExportRequest{Buckets: buckets}, func(in io.Reader) error {
 				write := func(w io.Writer) (err error) {
 					all, err = importexport.FilesIn(io.TeeReader(in, w))
 					return err
@@ -202,11 +193,8 @@ func exportCommand() *cobra.Command {
 			} else if err == nil && len(all) > 0 {
 				fmt.Fprintf(f.stderr, "quinto: warning: the export names %d files of attachments, but lacks their bytes: add --attachments FOLDER\n", len(all))
 			}
-			if err = errors.Join(err, conn.Close()); err != nil {
-				return failure{err}
-			}
-			return nil
-		},
+			return asFailure(errors.Join(err, conn.Close()))
+		}),
 	}
 	c.Flags().StringVar(&path, "to", "", "write `FILE`, which only its owner can read (default standard output)")
 	c.Flags().StringVar(&folder, "attachments", "", "write the files of attachments to their locations below `FOLDER`")
@@ -222,12 +210,4 @@ func needsBucket(c *cobra.Command, _ []string) error {
 		return errors.New("--bucket needs an id")
 	}
 	return nil
-}
-
-func exportThrough(ctx context.Context, conn node.Conn, buckets []string, read func(io.Reader) error) error {
-	body, err := json.Marshal(node.ExportRequest{Buckets: buckets})
-	if err != nil {
-		return err
-	}
-	return conn.Do(ctx, node.CallExport, strings.NewReader(string(body)), read)
 }

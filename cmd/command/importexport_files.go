@@ -51,11 +51,10 @@ func exportFiles(ctx context.Context, conn node.Conn, all []*importexport.Attach
 }
 
 func exportFile(ctx context.Context, conn node.Conn, f files.File, path string) error {
-	body, err := json.Marshal(f)
-	if err = cmp.Or(err, os.MkdirAll(filepath.Dir(path), 0o700)); err != nil {
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return err
 	}
-	return conn.Do(ctx, node.CallExportFile, bytes.NewReader(body), func(in io.Reader) error {
+	return node.Stream(ctx, conn, node.CallExportFile, f, func(in io.Reader) error {
 		return backup.WriteFile(path, func(w io.Writer) error {
 			_, err := io.Copy(w, files.Verify(f, in))
 			return err

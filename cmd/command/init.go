@@ -83,11 +83,8 @@ func migrateCommand() *cobra.Command {
 			"change to a new format together as soon as all of them support it. This command exists for scripts\n" +
 			"that call Kinto's migrate. It also says if the settings still name a database of Kinto's whose\n" +
 			"data you may want to import.",
-		RunE: func(c *cobra.Command, _ []string) error {
-			settings, err := f.load(c)
-			if err != nil {
-				return err // explains what to do if the settings name a backend of Kinto's
-			}
+		// Loading the settings explains what to do if they name a backend of Kinto's.
+		RunE: f.withSettings(func(c *cobra.Command, _ []string, settings *config.Config) error {
 			if err := f.say(c, "nothing to migrate: quinto has no schema, and its nodes change their format by themselves"); err != nil {
 				return err
 			}
@@ -99,7 +96,7 @@ func migrateCommand() *cobra.Command {
 				}
 			}
 			return nil
-		},
+		}),
 	}
 	c.Flags().BoolVar(&dry, "dry-run", false, "accepted for Kinto's scripts; the command never changes anything")
 	f.add(c)

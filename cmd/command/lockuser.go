@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"quinto/api/config"
 	"quinto/node"
 	"quinto/plugins"
 )
@@ -30,17 +31,13 @@ func lockUserCommand() *cobra.Command {
 			"`quinto unlock-user`. Sessions, API keys, passkeys, streams, invitations and links in mails end for\n" +
 			"good. The user's data stays.\n\n" + userHelp,
 		Args: cobra.ExactArgs(1),
-		RunE: func(c *cobra.Command, args []string) error {
-			settings, err := f.load(c)
-			if err != nil {
-				return err
-			}
+		RunE: f.withSettings(func(c *cobra.Command, args []string, settings *config.Config) error {
 			var ended node.Ended
 			if err := f.call(c.Context(), settings, node.CallLockUser, node.LockRequest{User: userID(args[0])}, &ended); err != nil {
 				return err
 			}
 			return f.say(c, "%s is locked out. Ended: %d session(s), %d API key(s), %d passkey(s).", ended.User, ended.Sessions, ended.APIKeys, ended.Passkeys)
-		},
+		}),
 	}
 	f.add(c)
 	return c
@@ -53,17 +50,13 @@ func unlockUserCommand() *cobra.Command {
 		Long: "Let a user who is locked out sign in again. What the lock has ended stays ended. If the password\n" +
 			"was stolen, set a new one with `quinto create-user` first.\n\n" + userHelp,
 		Args: cobra.ExactArgs(1),
-		RunE: func(c *cobra.Command, args []string) error {
-			settings, err := f.load(c)
-			if err != nil {
-				return err
-			}
+		RunE: f.withSettings(func(c *cobra.Command, args []string, settings *config.Config) error {
 			user := userID(args[0])
 			if err := f.call(c.Context(), settings, node.CallUnlockUser, node.LockRequest{User: user}, nil); err != nil {
 				return err
 			}
 			return f.say(c, "%s can sign in again.", user)
-		},
+		}),
 	}
 	f.add(c)
 	return c
@@ -73,11 +66,7 @@ func lockedUsersCommand() *cobra.Command {
 	f := adminFlags{existing: true}
 	c := &cobra.Command{
 		Use: "locked-users", Short: "List the users who are locked out, and since when", Args: cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error {
-			settings, err := f.load(c)
-			if err != nil {
-				return err
-			}
+		RunE: f.withSettings(func(c *cobra.Command, _ []string, settings *config.Config) (err error) {
 			var all []node.Lockout
 			if err := f.call(c.Context(), settings, node.CallLockedUsers, struct{}{}, &all); err != nil {
 				return err
@@ -91,7 +80,7 @@ func lockedUsersCommand() *cobra.Command {
 			}
 			_, err = fmt.Fprint(c.OutOrStdout(), text.String())
 			return err
-		},
+		}),
 	}
 	f.add(c)
 	return c

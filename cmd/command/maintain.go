@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"quinto/api/config"
 	"quinto/node"
 )
 
@@ -17,16 +18,12 @@ func flushCacheCommand() *cobra.Command {
 		Long: "End the sessions of all users, the links of `quinto admin`, stream tickets and unfinished OpenID\n" +
 			"logins. Everybody has to sign in again. Passwords, API keys and passkeys go on working: to get a\n" +
 			"thief out, use `quinto lock-user`.",
-		RunE: func(c *cobra.Command, _ []string) error {
-			settings, err := f.load(c)
-			if err != nil {
-				return err
-			}
+		RunE: f.withSettings(func(c *cobra.Command, _ []string, settings *config.Config) error {
 			if err := f.call(c.Context(), settings, node.CallFlushCache, struct{}{}, nil); err != nil {
 				return err
 			}
 			return f.say(c, "Cache has been cleared.")
-		},
+		}),
 	}
 	f.add(c)
 	return c

@@ -108,7 +108,7 @@ func (f *memberFlags) members(c *cobra.Command) error {
 	}
 	out := c.OutOrStdout()
 	if f.asJSON {
-		return printJSON(out, list)
+		return json.NewEncoder(out).Encode(list)
 	}
 	t := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(t, "NAME\tSUFFRAGE\tCLUSTER\tID")
@@ -134,10 +134,8 @@ func (f *memberFlags) change(c *cobra.Command, change membership.Change) error {
 	if err != nil {
 		return err
 	}
-	body, w := io.Pipe()
-	go func() { w.CloseWithError(json.NewEncoder(w).Encode(change)) }()
 	var last node.ChangeStep
-	err = conn.Do(c.Context(), node.CallChange, body, func(answer io.Reader) error {
+	err = node.Stream(c.Context(), conn, node.CallChange, change, func(answer io.Reader) error {
 		d := json.NewDecoder(answer)
 		for last.Done == "" && last.Error == "" {
 			last = node.ChangeStep{}
@@ -157,7 +155,7 @@ func (f *memberFlags) change(c *cobra.Command, change membership.Change) error {
 		return exit{last.Code, errors.New(last.Error)}
 	}
 	if f.asJSON {
-		return printJSON(c.OutOrStdout(), node.ChangeStep{Done: last.Done})
+		return json.NewEncoder(c.OutOrStdout()).Encode(node.ChangeStep{Done: last.Done})
 	}
 	return f.say(c, "%s", last.Done)
 }

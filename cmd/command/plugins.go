@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"quinto/api/config"
 	"quinto/node"
 	"quinto/plugins"
 )
@@ -36,11 +37,7 @@ func pluginCommand(module string, command plugins.Command) *cobra.Command {
 	var f adminFlags
 	c := &cobra.Command{
 		Use: command.Name, Short: command.Short, Long: command.Long, Args: cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error {
-			settings, err := f.load(c)
-			if err != nil {
-				return err
-			}
+		RunE: f.withSettings(func(c *cobra.Command, _ []string, settings *config.Config) (err error) {
 			args := map[string]string{}
 			for _, flag := range command.Flags {
 				if given := c.Flags().Lookup(flag.Name); given.Changed {
@@ -62,7 +59,7 @@ func pluginCommand(module string, command plugins.Command) *cobra.Command {
 				_, err = fmt.Fprintln(c.OutOrStdout(), output)
 			}
 			return err
-		},
+		}),
 	}
 	f.add(c)
 	for _, flag := range command.Flags {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
@@ -24,27 +25,18 @@ func rebuildCommand() *cobra.Command {
 			"its vote, and gets everything from the leader at its next start. --http is any other node of the\n" +
 			"cluster. Nothing is deleted unless there is a leader, and a majority of the voters is ready\n" +
 			"without this node.",
-		RunE: func(c *cobra.Command, _ []string) error {
-			settings, err := f.load(c)
-			if err != nil {
-				return err
-			}
-			if r.base, err = baseURL(r.rootFlag); err != nil {
-				return err
-			}
-			if r.client, err = clientTrusting(r.ca); err != nil {
-				return err
-			}
-			defer r.client.CloseIdleConnections()
-			name, err := r.rebuild(c.Context(), settings)
-			if err == nil {
-				err = node.Audit(c.Context(), f.setup(settings), "rebuild", name)
-			}
-			if err != nil {
-				return failure{err}
-			}
-			return f.say(c, "%s is empty now: start node %s as usual, and the leader sends it everything.", settings.Cluster.DataDir, name)
-		},
+		RunE: f.withSettings(func(c *cobra.Command, _ []string, settings *config.Config) error {
+			return r.run(c, func(ctx context.Context, _ io.Writer) error {
+				name, err := r.rebuild(ctx, settings)
+				if err == nil {
+					err = node.Audit(ctx, f.setup(settings), "rebuild", name)
+				}
+				if err != nil {
+					return err
+				}
+				return f.say(c, "%s is empty now: start node %s as usual, and the leader sends it everything.", settings.Cluster.DataDir, name)
+			})
+		}),
 	}
 	c.Flags().StringVar(&r.rootFlag, "http", "", "`URL` of another node, such as http://127.0.0.1:8888")
 	c.Flags().StringVar(&r.user, "auth", "", authUsage)

@@ -2,7 +2,6 @@ package command
 
 import (
 	"bufio"
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -78,10 +77,7 @@ func (f *recordsFlags) with(c *cobra.Command, file string, own, others []string,
 		if err != nil {
 			return err
 		}
-		if err := errors.Join(run(c, conn, path), conn.Close()); err != nil {
-			return failure{err}
-		}
-		return nil
+		return asFailure(errors.Join(run(c, conn, path), conn.Close()))
 	}
 	return c
 }
@@ -121,11 +117,7 @@ func (f *recordsFlags) path() string {
 
 // read calls begin once the schema of the collection is in the options, and then each for its records.
 func (f *recordsFlags) read(ctx context.Context, conn node.Conn, begin func(), each func(canon.Value) error) error {
-	body, err := json.Marshal(node.RecordsRequest{Collection: fsm.Path(f.path())})
-	if err != nil {
-		return err
-	}
-	return conn.Do(ctx, node.CallReadRecords, bytes.NewReader(body), func(in io.Reader) error {
+	return node.Stream(ctx, conn, node.CallReadRecords, node.RecordsRequest{Collection: fsm.Path(f.path())}, func(in io.Reader) error {
 		lines := json.NewDecoder(in)
 		var head node.RecordsHead
 		if err := lines.Decode(&head); err != nil {

@@ -1,11 +1,13 @@
 package command
 
 import (
+	"encoding/json"
 	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"quinto/api/config"
 	"quinto/node"
 )
 
@@ -19,20 +21,16 @@ func recoverCommand() *cobra.Command {
 			"nodes, and choose the one with the highest term, and among these the one with the highest index.\n" +
 			"Writes that the lost nodes had acknowledged and this one never received are lost. All other nodes\n" +
 			"count as removed, so they cannot come back with their old folders.",
-		RunE: func(c *cobra.Command, _ []string) error {
-			settings, err := f.load(c)
-			if err != nil {
-				return err
-			}
+		RunE: f.withSettings(func(c *cobra.Command, _ []string, settings *config.Config) error {
 			r, err := node.Recover(c.Context(), f.setup(settings), yes)
 			if err != nil {
 				return failure{err}
 			}
 			if f.asJSON {
-				return printJSON(c.OutOrStdout(), r)
+				return json.NewEncoder(c.OutOrStdout()).Encode(r)
 			}
 			return f.sayRecovery(c, r)
-		},
+		}),
 	}
 	f.add(c)
 	c.Flags().BoolVar(&f.asJSON, "json", false, "print JSON")

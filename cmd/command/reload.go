@@ -21,11 +21,7 @@ func reloadCommand() *cobra.Command {
 		Long: "Make a running node read its settings and certificates again, as SIGHUP does. It prints which\n" +
 			"settings were applied, and which need a restart. If the file has a mistake, nothing changes.\n" +
 			"The node reads the file that it was started with; --ini only helps to find the node.",
-		RunE: func(c *cobra.Command, _ []string) error {
-			settings, err := f.load(c)
-			if err != nil {
-				return err
-			}
+		RunE: f.withSettings(func(c *cobra.Command, _ []string, settings *config.Config) error {
 			conn, err := node.Dial(c.Context(), settings.Cluster.DataDir)
 			if err != nil {
 				return failure{err}
@@ -35,7 +31,7 @@ func reloadCommand() *cobra.Command {
 				return err
 			}
 			return f.say(c, "%s", strings.Join(changeLines(changes), "\n"))
-		},
+		}),
 	}
 	f.add(c)
 	return c

@@ -55,11 +55,7 @@ func restoreCommand() *cobra.Command {
 			"With --bucket, one bucket is brought back into the running cluster of the data folder, with its\n" +
 			"ids and last_modified. Nothing else is changed. --to and --dry-run work here too.\n\n" +
 			"An encrypted archive needs --identity.",
-		RunE: func(c *cobra.Command, _ []string) error {
-			settings, err := f.load(c)
-			if err != nil {
-				return err
-			}
+		RunE: f.withSettings(func(c *cobra.Command, _ []string, settings *config.Config) (err error) {
 			if f.cluster != "" && f.to == "" {
 				return errors.New("--cluster works only with --to")
 			}
@@ -79,7 +75,7 @@ func restoreCommand() *cobra.Command {
 				return errors.New("--overwrite works only with --bucket: a whole archive can only be restored into an empty folder")
 			}
 			return f.run(c.Context(), c, settings)
-		},
+		}),
 	}
 	flags := c.Flags()
 	flags.StringVar(&f.from, "from", "", "read this `ARCHIVE`, folder or S3 prefix; - is standard input")

@@ -49,13 +49,7 @@ func (f *restoreFlags) bucket(ctx context.Context, c *cobra.Command, settings *c
 	if err = errors.Join(err, scratch.close()); err != nil {
 		return failure{err}
 	}
-	if err := report.Print(c.OutOrStdout()); err != nil {
-		return err
-	}
-	if !report.Whole() {
-		return failure{errNotWhole}
-	}
-	return nil
+	return printReport(c, report)
 }
 
 // aside opens, in dir, the state from which the buckets are taken: that of the archive, or with
@@ -116,40 +110,22 @@ func (s *scratch) exists(p fsm.Path) (bool, error) {
 	return o.Exists(), err
 }
 
-// has returns an error if a bucket is not in the archive, so that the command does not succeed
-// without bringing anything back.
-func (s *scratch) has(buckets []string) error {
-	v, err := s.state.View()
-	if err != nil {
-		return err
-	}
-	defer v.Close()
-	if err := importexport.Selection(buckets).Check(v); err != nil {
-		return fmt.Errorf("the archive: %w", err)
-	}
-	return nil
-}
-
-// mayGiveFiles returns an error if its files are private, and would be public with these settings.
-func (s *scratch) mayGiveFiles(settings *config.Config) error {
-	v, err := s.state.View()
-	if err != nil {
-		return err
-	}
-	defer v.Close()
-	return node.MayTakeFiles(settings, v)
-}
-
 // bringBack imports the selected buckets from s.
 func (f *restoreFlags) bringBack(ctx context.Context, settings *config.Config, s *scratch, name string) (*importexport.Report, error) {
-	if err := s.has(f.buckets); err != nil {
+	v, err := s.state.View()
+	if err != nil {
 		return nil, err
+	}
+	defer v.Close()
+	selected := importexport.Selection(f.buckets)
+	if err := selected.Check(v); err != nil { // or the command would succeed without bringing anything back
+		return nil, fmt.Errorf("the archive: %w", err)
 	}
 	if err := f.files.check(ctx, s); err != nil {
 		return nil, err
 	}
 	if len(f.files.found) > 0 {
-		if err := s.mayGiveFiles(settings); err != nil {
+		if err := node.MayTakeFiles(settings, v); err != nil {
 			return nil, err
 		}
 	}
@@ -157,13 +133,7 @@ func (f *restoreFlags) bringBack(ctx context.Context, settings *config.Config, s
 	if err != nil {
 		return nil, err
 	}
-	selected := importexport.Selection(f.buckets)
 	source := importexport.FromExport(name, func(w io.Writer) error {
-		v, err := s.state.View()
-		if err != nil {
-			return err
-		}
-		defer v.Close()
 		kinds, err := node.Kinds(ctx, settings)
 		if err != nil {
 			return err

@@ -11,12 +11,12 @@ import (
 	"os"
 	"os/signal"
 	"slices"
-	"strconv"
 	"strings"
 	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"quinto/api"
 	"quinto/api/config"
@@ -26,11 +26,26 @@ import (
 )
 
 type startFlags struct {
-	ini, data, http, cluster, gossip, name string
-	join                                   []string
-	port, expect                           int
-	quiet, verbose, reload                 bool
-	tls                                    tlsFlags
+	ini, http              string
+	join                   []string
+	quiet, verbose, reload bool
+}
+
+// flagSettings has the setting for each flag of `quinto start` whose text is simply its value.
+var flagSettings = map[string]string{
+	"data":                       "quinto.data_dir",
+	"port":                       config.PortKey,
+	"cluster":                    "quinto.cluster",
+	"gossip":                     "quinto.gossip",
+	"name":                       "quinto.name",
+	"expect":                     "quinto.expect",
+	"cluster-tls-ca":             "quinto.cluster_tls_ca",
+	"cluster-tls-cert":           "quinto.cluster_tls_cert",
+	"cluster-tls-key":            "quinto.cluster_tls_key",
+	"gossip-key-file":            "quinto.gossip_key_file",
+	"http-tls-cert":              "quinto.http_tls_cert",
+	"http-tls-key":               "quinto.http_tls_key",
+	"insecure-plaintext-cluster": "quinto.insecure_plaintext_cluster",
 }
 
 func startCommand() *cobra.Command {
@@ -46,43 +61,47 @@ func startCommand() *cobra.Command {
 			"Flags override the environment, and the environment overrides the file.",
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			return f.run(c.Context(), c.Flags().Changed, os.Environ(), c.OutOrStdout(), c.ErrOrStderr())
+			return f.run(c.Context(), c.Flags(), os.Environ(), c.OutOrStdout(), c.ErrOrStderr())
 		},
 	}
 	flags := c.Flags()
 	flags.StringVar(&f.ini, "ini", "", "read settings from `FILE` (Kinto's INI format)")
-	flags.StringVar(&f.data, "data", "", "keep everything in the folder `DIR` (default \"data\")")
-	flags.IntVar(&f.port, "port", 0, "serve HTTP on port `N` (default 8888)")
+	flags.String("data", "", "keep everything in the folder `DIR` (default \"data\")")
+	flags.Int("port", 0, "serve HTTP on port `N` (default 8888)")
 	flags.StringVar(&f.http, "http", "", "serve HTTP on `HOST:PORT`")
-	flags.StringVar(&f.cluster, "cluster", "", "accept connections from other nodes on `HOST:PORT`")
-	flags.StringVar(&f.gossip, "gossip", "", "find other nodes by gossip on `HOST:PORT` (UDP and TCP)")
-	flags.StringVar(&f.name, "name", "", "permanent `NAME` of the node in its cluster")
+	flags.String("cluster", "", "accept connections from other nodes on `HOST:PORT`")
+	flags.String("gossip", "", "find other nodes by gossip on `HOST:PORT` (UDP and TCP)")
+	flags.String("name", "", "permanent `NAME` of the node in its cluster")
 	flags.StringSliceVar(&f.join, "join", nil, "join the cluster of the nodes with these gossip addresses, `HOST:PORT[,…]`")
-	flags.IntVar(&f.expect, "expect", 0, "start a new cluster as soon as `N` empty nodes have found each other")
+	flags.Int("expect", 0, "start a new cluster as soon as `N` empty nodes have found each other")
 	flags.BoolVar(&f.reload, "reload", false, "accepted for Kinto's scripts, without effect: see quinto reload")
-	f.tls.add(flags)
+	flags.String("cluster-tls-ca", "", "accept nodes with certificates from the authorities in `FILE`")
+	flags.String("cluster-tls-cert", "", "certificate `FILE` that this node shows to other nodes")
+	flags.String("cluster-tls-key", "", "private key `FILE` of that certificate")
+	flags.String("gossip-key-file", "", "encrypt gossip with the keys in `FILE`")
+	flags.String("http-tls-cert", "", "serve HTTPS with the certificate in `FILE`")
+	flags.String("http-tls-key", "", "private key `FILE` of that certificate")
+	flags.Bool("insecure-plaintext-cluster", false, "allow plaintext between machines: everyone who can reach the ports can then read and change all data")
 	addVerbosity(c, &f.quiet, &f.verbose)
 	c.MarkFlagsMutuallyExclusive("port", "http")
 	return c
 }
 
 // settings returns the settings that were given as flags.
-func (f *startFlags) settings(given func(string) bool) (map[string]string, error) {
+func (f *startFlags) settings(flags *pflag.FlagSet) (map[string]string, error) {
 	s := map[string]string{}
-	for flag, setting := range map[string]struct{ name, value string }{
-		"data": {"quinto.data_dir", f.data}, "cluster": {"quinto.cluster", f.cluster}, "gossip": {"quinto.gossip", f.gossip},
-		"name": {"quinto.name", f.name}, "join": {"quinto.join", strings.Join(f.join, ",")},
-		"expect": {"quinto.expect", strconv.Itoa(f.expect)}, "port": {config.PortKey, strconv.Itoa(f.port)},
-	} {
-		if given(flag) {
-			s[setting.name] = setting.value
+	for flag, setting := range flagSettings {
+		if flags.Changed(flag) {
+			s[setting] = flags.Lookup(flag).Value.String()
 		}
 	}
-	f.tls.settings(given, s)
+	if flags.Changed("join") {
+		s["quinto.join"] = strings.Join(f.join, ",")
+	}
 	if f.quiet || f.verbose {
 		s[config.LogLevelKey] = logLevel(f.quiet, f.verbose)
 	}
-	if given("http") {
+	if flags.Changed("http") {
 		host, port, err := net.SplitHostPort(f.http)
 		if err != nil {
 			return nil, fmt.Errorf("--http %q: not HOST:PORT", f.http)
@@ -96,11 +115,11 @@ func (f *startFlags) settings(given func(string) bool) (map[string]string, error
 }
 
 // run loads the settings and serves until ctx ends.
-func (f *startFlags) run(ctx context.Context, given func(string) bool, environ []string, stdout, stderr io.Writer) error {
+func (f *startFlags) run(ctx context.Context, flags *pflag.FlagSet, environ []string, stdout, stderr io.Writer) error {
 	hangups := make(chan os.Signal, 1) // from now on, or an early SIGHUP would end the process
 	signal.Notify(hangups, syscall.SIGHUP)
 	defer signal.Stop(hangups)
-	settings, err := f.settings(given)
+	settings, err := f.settings(flags)
 	if err != nil {
 		return err
 	}
@@ -197,10 +216,7 @@ func serve(ctx context.Context, n *node.Node, ready func()) error {
 	closed := make(chan error, 1)
 	go func() { closed <- n.Close() }()
 	if failed == nil {
-		if err := <-closed; err != nil {
-			return failure{err}
-		}
-		return nil
+		return asFailure(<-closed)
 	}
 	select {
 	case err := <-closed:

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"quinto/api"
+	"quinto/api/config"
 	"quinto/fsm"
 	"quinto/internal/wait"
 	"quinto/node"
@@ -107,18 +108,14 @@ func healthCommand() *cobra.Command {
 		Use: "health", Short: "Check that the node of a data folder is ready", Args: cobra.NoArgs,
 		Long: "Exit with 0 if the node of the data folder runs and is ready for requests, and otherwise with 1.\n" +
 			"This is the health check of the container image, which has no curl.",
-		RunE: func(c *cobra.Command, _ []string) error {
-			settings, err := f.load(c)
-			if err != nil {
-				return err
-			}
+		RunE: f.withSettings(func(c *cobra.Command, _ []string, settings *config.Config) error {
 			ctx, cancel := context.WithTimeout(c.Context(), statusTimeout)
 			defer cancel()
 			if err := f.ask(ctx, settings, node.CallReady, struct{}{}, nil); err != nil {
 				return err
 			}
 			return f.say(c, "ready")
-		},
+		}),
 	}
 	f.add(c)
 	return c
