@@ -173,55 +173,36 @@ type Config struct {
 	noPort bool // there is no cluster port
 }
 
-func orDuration(v *time.Duration, d time.Duration) {
-	if *v == 0 {
-		*v = d
-	}
-}
-
 func (c Config) withDefaults() Config {
-	orDuration(&c.HeartbeatTimeout, 750*time.Millisecond)
-	orDuration(&c.ElectionTimeout, c.HeartbeatTimeout)
-	orDuration(&c.LeaderLease, c.HeartbeatTimeout/2)
-	orDuration(&c.CommitTimeout, 10*time.Millisecond)
-	orDuration(&c.RaftTimeout, 5*time.Second)
-	orDuration(&c.ForwardTimeout, 10*time.Second)
-	orDuration(&c.ApplyTimeout, 8*time.Second)
-	orDuration(&c.PromoteAfter, 5*time.Second)
-	orDuration(&c.StallTimeout, 4*time.Second) // the others notice one tick and one election later
-	orDuration(&c.StallExit, time.Minute)
-	orDuration(&c.ExchangeInterval, time.Second)
-	orDuration(&c.StuckAfter, 10*time.Second)
-	orDuration(&c.ClockWarn, 5*time.Second)
-	orDuration(&c.ClockMax, time.Minute)
-	orDuration(&c.DeadAfter, 24*time.Hour)
+	c.HeartbeatTimeout = cmp.Or(c.HeartbeatTimeout, 750*time.Millisecond)
+	c.ElectionTimeout = cmp.Or(c.ElectionTimeout, c.HeartbeatTimeout)
+	c.LeaderLease = cmp.Or(c.LeaderLease, c.HeartbeatTimeout/2)
+	c.CommitTimeout = cmp.Or(c.CommitTimeout, 10*time.Millisecond)
+	c.RaftTimeout = cmp.Or(c.RaftTimeout, 5*time.Second)
+	c.ForwardTimeout = cmp.Or(c.ForwardTimeout, 10*time.Second)
+	c.ApplyTimeout = cmp.Or(c.ApplyTimeout, 8*time.Second)
+	c.PromoteAfter = cmp.Or(c.PromoteAfter, 5*time.Second)
+	c.StallTimeout = cmp.Or(c.StallTimeout, 4*time.Second) // the others notice one tick and one election later
+	c.StallExit = cmp.Or(c.StallExit, time.Minute)
+	c.ExchangeInterval = cmp.Or(c.ExchangeInterval, time.Second)
+	c.StuckAfter = cmp.Or(c.StuckAfter, 10*time.Second)
+	c.ClockWarn = cmp.Or(c.ClockWarn, 5*time.Second)
+	c.ClockMax = cmp.Or(c.ClockMax, time.Minute)
+	c.DeadAfter = cmp.Or(c.DeadAfter, 24*time.Hour)
 	c.MinVoters = max(c.MinVoters, leastVoters)
-	orDuration(&c.CompareInterval, DefaultCompareInterval)
-	orDuration(&c.SnapshotInterval, time.Second)
-	c.SnapshotBytes = max(c.SnapshotBytes, 0)
-	if c.SnapshotBytes == 0 {
-		c.SnapshotBytes = 16 << 20
-	}
-	if c.TrailingBytes == 0 {
-		c.TrailingBytes = 96 << 20
-	}
-	if c.SnapshotEntries == 0 {
-		c.SnapshotEntries = 32768
-	}
-	if c.TrailingEntries == 0 {
-		c.TrailingEntries = 16384
-	}
-	if c.MinFreeBytes == 0 {
-		c.MinFreeBytes = 64 << 20
-	}
+	c.CompareInterval = cmp.Or(c.CompareInterval, DefaultCompareInterval)
+	c.SnapshotInterval = cmp.Or(c.SnapshotInterval, time.Second)
+	c.SnapshotBytes = cmp.Or(max(c.SnapshotBytes, 0), 16<<20)
+	c.TrailingBytes = cmp.Or(c.TrailingBytes, 96<<20)
+	c.SnapshotEntries = cmp.Or(c.SnapshotEntries, 32768)
+	c.TrailingEntries = cmp.Or(c.TrailingEntries, 16384)
+	c.MinFreeBytes = cmp.Or(c.MinFreeBytes, 64<<20)
 	if c.FeatureLevel == 0 || c.FeatureLevel > fsm.FeatureCurrent {
 		c.FeatureLevel = fsm.FeatureCurrent
 	}
 	c.Program = cmp.Or(c.Program, "unknown")
 	c.InFlight = max(c.InFlight, 1)
-	if c.PendingWrites == 0 {
-		c.PendingWrites = MaxQueued
-	}
+	c.PendingWrites = cmp.Or(c.PendingWrites, MaxQueued)
 	return c.withFunctions()
 }
 

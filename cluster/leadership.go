@@ -209,31 +209,39 @@ func (n *Node) leaderClusterID() (string, error) {
 // loggedClusterID returns the cluster id of the newest command in the log, committed or not, or ""
 // when there is none. Even a command that is not applied yet decides which cluster this is.
 func (n *Node) loggedClusterID() (string, error) {
+	l, err := n.newestEntry(raft.LogCommand)
+	if l == nil {
+		return "", err
+	}
+	g, err := fsm.DecodeGroup(l.Data)
+	if err != nil {
+		return "", fmt.Errorf("log entry %d: %w", l.Index, err)
+	}
+	return g.ClusterID, nil
+}
+
+// newestEntry returns the newest entry of a type in the log, committed or not, or nil.
+func (n *Node) newestEntry(kind raft.LogType) (*raft.Log, error) {
 	first, err := n.logs.FirstIndex()
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	last, err := n.logs.LastIndex()
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	var l raft.Log
 	for i := last; i >= first && i > 0; i-- {
 		if err := n.logs.GetLog(i, &l); errors.Is(err, raft.ErrLogNotFound) {
 			break
 		} else if err != nil {
-			return "", err
+			return nil, err
 		}
-		if l.Type != raft.LogCommand {
-			continue
+		if l.Type == kind {
+			return &l, nil
 		}
-		g, err := fsm.DecodeGroup(l.Data)
-		if err != nil {
-			return "", fmt.Errorf("log entry %d: %w", i, err)
-		}
-		return g.ClusterID, nil
 	}
-	return "", nil
+	return nil, nil
 }
 
 // stepDown hands leadership over because this node cannot use it.

@@ -120,25 +120,12 @@ func (n *Node) StoredMembers() ([]string, error) {
 	if meta, ok := n.store.SnapshotMeta(); ok {
 		c = meta.Configuration
 	}
-	first, err := n.logs.FirstIndex()
+	l, err := n.newestEntry(raft.LogConfiguration)
 	if err != nil {
 		return nil, err
 	}
-	last, err := n.logs.LastIndex()
-	if err != nil {
-		return nil, err
-	}
-	var l raft.Log
-	for i := last; i >= first && i > 0; i-- {
-		if err := n.logs.GetLog(i, &l); errors.Is(err, raft.ErrLogNotFound) {
-			break
-		} else if err != nil {
-			return nil, err
-		}
-		if l.Type == raft.LogConfiguration {
-			c = raft.DecodeConfiguration(l.Data)
-			break
-		}
+	if l != nil {
+		c = raft.DecodeConfiguration(l.Data)
 	}
 	var names []string
 	for _, s := range c.Servers {

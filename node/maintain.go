@@ -11,10 +11,6 @@ import (
 	"quinto/plugins"
 )
 
-// cachePrefix begins the names of replicated settings that are a cache in Kinto's sense, so they
-// can be deleted at any time.
-const cachePrefix = plugins.CachePrefix
-
 // deletionsPerWrite limits the operations in one transaction of flush-cache.
 const deletionsPerWrite = 1000
 
@@ -32,7 +28,7 @@ var flushCacheCall = adminCall{name: CallFlushCache, run: func(ctx context.Conte
 		var ops []fsm.Op
 		_, err := n.Write(ctx, func(v *fsm.View) ([]fsm.Op, error) {
 			ops = ops[:0]
-			err := v.Settings(cachePrefix, func(name string, _ []byte) bool {
+			err := v.Settings(plugins.CachePrefix, func(name string, _ []byte) bool {
 				ops = append(ops, fsm.Op{Type: fsm.OpSetSetting, Name: name})
 				return len(ops) < deletionsPerWrite
 			})

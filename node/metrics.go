@@ -111,7 +111,7 @@ func (n *Node) limiterMetrics() (all []plugins.Metric) {
 
 // turnsMetrics returns the metrics about requests that wait for others.
 func (n *Node) turnsMetrics() (all []plugins.Metric) {
-	waiting, refused := n.turns()
+	waiting, refused := n.resources.Turns()
 	for _, what := range slices.Sorted(maps.Keys(waiting)) {
 		all = append(all, gauge("turns.waiting", "Requests that wait for their turn, by what for.", float64(waiting[what]), plugins.Label{Name: "for", Value: what}))
 	}

@@ -81,7 +81,6 @@ type Node struct {
 	hub        *live.Hub
 	dispatcher *dispatch.Dispatcher
 	server     *api.Server
-	turns      func() (waiting, refused map[string]int)
 	admin      *adminServer // nil with the memory backend
 	tls        tlsKeys
 	backups    *scheduler // nil without a schedule
@@ -216,7 +215,7 @@ func (n *Node) open(ctx context.Context, o Setup) error {
 	n.cluster.Handle(service.Serve)
 	n.cluster.HandleRPC(n.answer)
 	n.cluster.GuardProposals(n.confirmFiles)
-	n.resources, n.turns = service, service.Turns
+	n.resources = service
 	if err := n.cluster.Start(); err != nil {
 		n.cluster = nil // it closes itself if it does not start
 		n.hub.Close(ctx)

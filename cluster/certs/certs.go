@@ -17,7 +17,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"math/big"
 	"net"
 	"net/url"
 	"os"
@@ -48,8 +47,7 @@ const (
 	// MaxFileBytes bounds the size of a file with certificates or keys.
 	MaxFileBytes = 1 << 20
 
-	backdated   = time.Hour // the clocks of other machines may be behind
-	serialBytes = 16
+	backdated = time.Hour // the clocks of other machines may be behind
 )
 
 // ErrExists: a file exists, and the caller did not allow replacing it.
@@ -112,18 +110,7 @@ func InitCA(dir string, days int) (*x509.Certificate, error) {
 	c.Subject = pkix.Name{CommonName: "quinto CA " + hex.EncodeToString(suffix)}
 	c.IsCA, c.BasicConstraintsValid, c.MaxPathLenZero = true, true, true
 	c.KeyUsage = x509.KeyUsageCertSign | x509.KeyUsageCRLSign
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		return nil, err
-	}
-	der, err := x509.CreateCertificate(rand.Reader, c, c, key.Public(), key)
-	if err != nil {
-		return nil, err
-	}
-	if err := writePair(filepath.Join(dir, CAFile), filepath.Join(dir, CAKeyFile), der, key); err != nil {
-		return nil, err
-	}
-	return x509.ParseCertificate(der)
+	return sign(c, c, nil, filepath.Join(dir, CAFile), filepath.Join(dir, CAKeyFile))
 }
 
 // NodeRequest describes the certificate of a node.
@@ -173,9 +160,17 @@ func IssueNode(dir string, r NodeRequest) (*x509.Certificate, error) {
 	if c.NotAfter.After(ca.NotAfter) {
 		c.NotAfter = ca.NotAfter
 	}
+	return sign(c, ca, caKey, certFile, keyFile)
+}
+
+// sign makes a key and the certificate c for it, and writes both. Without caKey, c signs itself.
+func sign(c, ca *x509.Certificate, caKey crypto.Signer, certFile, keyFile string) (*x509.Certificate, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return nil, err
+	}
+	if caKey == nil {
+		caKey = key
 	}
 	der, err := x509.CreateCertificate(rand.Reader, c, ca, key.Public(), caKey)
 	if err != nil {
@@ -194,15 +189,10 @@ func checkDays(days int) error {
 	return nil
 }
 
+// template has no serial number, so x509.CreateCertificate draws one.
 func template(days int) *x509.Certificate {
-	serial := make([]byte, serialBytes)
-	rand.Read(serial)
-	serial[0] &= 0x7f // positive (RFC 5280 §4.1.2.2)
 	now := time.Now().UTC().Truncate(time.Second)
-	return &x509.Certificate{
-		SerialNumber: new(big.Int).SetBytes(serial),
-		NotBefore:    now.Add(-backdated), NotAfter: now.Add(time.Duration(days) * Day),
-	}
+	return &x509.Certificate{NotBefore: now.Add(-backdated), NotAfter: now.Add(time.Duration(days) * Day)}
 }
 
 func loadAuthority(dir string) (*x509.Certificate, crypto.Signer, error) {

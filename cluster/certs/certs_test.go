@@ -2,9 +2,11 @@ package certs
 
 import (
 	"bytes"
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
+	"log/slog"
 	"net"
 	"net/url"
 	"os"
@@ -19,19 +21,20 @@ import (
 
 // journal is a log for tests.
 type journal struct {
+	slog.Handler // nil: loggers with attributes or groups are not needed
+
 	mu sync.Mutex
 	b  strings.Builder
 }
 
-func (j *journal) add(level, msg string) {
+func (*journal) Enabled(context.Context, slog.Level) bool { return true }
+
+func (j *journal) Handle(_ context.Context, r slog.Record) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.b.WriteString(level + ": " + msg + "\n")
+	j.b.WriteString(strings.ToLower(r.Level.String()) + ": " + r.Message + "\n")
+	return nil
 }
-
-func (j *journal) Info(msg string, _ ...any)  { j.add("info", msg) }
-func (j *journal) Warn(msg string, _ ...any)  { j.add("warn", msg) }
-func (j *journal) Error(msg string, _ ...any) { j.add("error", msg) }
 
 func (j *journal) count(text string) int {
 	j.mu.Lock()
@@ -157,7 +160,7 @@ func TestOpenRefusesFilesThatDoNotMatch(t *testing.T) {
 		"expired":         {good, Options{Name: "n1", Now: func() time.Time { return time.Now().Add(2 * Day) }}, ErrInvalid},
 		"not yet valid":   {good, Options{Name: "n1", Now: func() time.Time { return time.Now().Add(-2 * Day) }}, ErrInvalid},
 	} {
-		tc.o.Log, tc.o.What = &journal{}, "test"
+		tc.o.Log, tc.o.What = slog.New(&journal{}), "test"
 		s, err := Open(tc.files, tc.o)
 		if !errors.Is(err, tc.want) || tc.want == nil && err != nil {
 			t.Errorf("%s: %v, want %v", name, err, tc.want)
@@ -172,7 +175,7 @@ func TestReloadIgnoresBadFiles(t *testing.T) {
 	dir, log := authority(t), &journal{}
 	first := issue(t, dir, "n1", 1)
 	f := files(dir, "n1")
-	s := must[*Store](t)(Open(f, Options{Name: "n1", What: "test", Log: log, Poll: 200 * time.Millisecond}))
+	s := must[*Store](t)(Open(f, Options{Name: "n1", What: "test", Log: slog.New(log), Poll: 200 * time.Millisecond}))
 	defer func() { _ = s.Close() }()
 	var told atomic.Int32
 	s.OnChange(func() { told.Add(1) })
@@ -219,7 +222,7 @@ func TestFilesReplacedOneAfterAnother(t *testing.T) {
 	dir, log := authority(t), &journal{}
 	issue(t, dir, "n1", 1)
 	f := files(dir, "n1")
-	s := must[*Store](t)(Open(f, Options{Name: "n1", What: "test", Log: log, Poll: time.Hour}))
+	s := must[*Store](t)(Open(f, Options{Name: "n1", What: "test", Log: slog.New(log), Poll: time.Hour}))
 	if err := s.Close(); err != nil { // no polling: the test calls look
 		t.Fatal(err)
 	}
@@ -250,7 +253,7 @@ func TestExpiryIsLoggedOnceADay(t *testing.T) {
 	dir, log := authority(t), &journal{}
 	issue(t, dir, "n1", 90)
 	now := time.Now()
-	s := must[*Store](t)(Open(files(dir, "n1"), Options{What: "test", Log: log, Poll: time.Hour, Now: func() time.Time { return now }}))
+	s := must[*Store](t)(Open(files(dir, "n1"), Options{What: "test", Log: slog.New(log), Poll: time.Hour, Now: func() time.Time { return now }}))
 	if err := s.Close(); err != nil { // no polling: the test calls look
 		t.Fatal(err)
 	}
@@ -271,7 +274,7 @@ func TestServerConfigServes(t *testing.T) {
 	}
 	f := files(dir, "n1")
 	f.CA = ""
-	s := must[*Store](t)(Open(f, Options{What: "test", Log: &journal{}}))
+	s := must[*Store](t)(Open(f, Options{What: "test", Log: slog.New(&journal{})}))
 	defer func() { _ = s.Close() }()
 	ln := must[net.Listener](t)(tls.Listen("tcp", "127.0.0.1:0", s.ServerConfig()))
 	defer func() { _ = ln.Close() }()
@@ -306,7 +309,7 @@ func TestGossipKeys(t *testing.T) {
 	if err := InitKeys(path); !errors.Is(err, ErrExists) {
 		t.Errorf("keys were replaced: %v", err)
 	}
-	s := must[*KeyStore](t)(OpenKeys(path, 10*time.Millisecond, log))
+	s := must[*KeyStore](t)(OpenKeys(path, 10*time.Millisecond, slog.New(log)))
 	defer func() { _ = s.Close() }()
 	changes := make(chan [][]byte, 10)
 	s.Follow(func(keys [][]byte) { changes <- keys })

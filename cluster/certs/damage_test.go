@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"math/rand/v2"
 	"os"
 	"testing"
@@ -39,7 +40,7 @@ func TestDamagedCertificateFiles(t *testing.T) {
 	other := issue(t, dir, "n2", 1)
 	f := files(dir, "n1")
 	log := &journal{}
-	running := must[*Store](t)(Open(f, Options{Name: "n1", What: "test", Log: log, Poll: time.Hour}))
+	running := must[*Store](t)(Open(f, Options{Name: "n1", What: "test", Log: slog.New(log), Poll: time.Hour}))
 	defer func() { _ = running.Close() }()
 	same := func(m *Material) bool {
 		return m.Leaf.Equal(leaf) && Verify([]*x509.Certificate{other}, m.Authorities, x509.ExtKeyUsageServerAuth, time.Now()) == nil
@@ -53,7 +54,7 @@ func TestDamagedCertificateFiles(t *testing.T) {
 			if err := WriteFile(path, bad, mode); err != nil {
 				t.Fatal(err)
 			}
-			s, err := Open(f, Options{Name: "n1", What: "test", Log: &journal{}, Poll: time.Hour})
+			s, err := Open(f, Options{Name: "n1", What: "test", Log: slog.New(&journal{}), Poll: time.Hour})
 			if err == nil {
 				if !same(s.Current()) {
 					t.Errorf("%s, %s: other credentials", path, how)
@@ -88,7 +89,7 @@ func TestDamagedGossipKeys(t *testing.T) {
 		t.Fatal(err)
 	}
 	whole, want := must[[]byte](t)(os.ReadFile(path)), must[[][]byte](t)(ReadKeys(path))
-	running := must[*KeyStore](t)(OpenKeys(path, time.Hour, log))
+	running := must[*KeyStore](t)(OpenKeys(path, time.Hour, slog.New(log)))
 	defer func() { _ = running.Close() }()
 	equal := func(keys [][]byte) bool { return bytes.Equal(bytes.Join(keys, nil), bytes.Join(want, nil)) }
 	r := rand.New(rand.NewPCG(12, 12))

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io/fs"
+	"log/slog"
 	"os"
 	"slices"
 	"strings"
@@ -134,7 +135,7 @@ func writeKeys(path string, keys [][]byte) error {
 // KeyStore has the keys of a file, and reads them again when the file changes.
 type KeyStore struct {
 	path string
-	log  Logger
+	log  *slog.Logger
 
 	mu      sync.Mutex
 	keys    [][]byte
@@ -148,7 +149,7 @@ type KeyStore struct {
 // OpenKeys reads the file at path, and checks it for changes every poll (0: five seconds) until
 // Close. If a changed file cannot be used, the keys stay as they are, and the log gets a
 // warning. Errors are those of ReadKeys.
-func OpenKeys(path string, poll time.Duration, log Logger) (*KeyStore, error) {
+func OpenKeys(path string, poll time.Duration, log *slog.Logger) (*KeyStore, error) {
 	if poll == 0 {
 		poll = pollInterval
 	}

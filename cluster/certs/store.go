@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"runtime"
 	"slices"
@@ -34,17 +35,6 @@ type Files struct {
 	Key string
 }
 
-// Logger gets the messages of a Store. *slog.Logger implements it. args are names and values in
-// turn.
-type Logger interface {
-	// Info is for normal events.
-	Info(msg string, args ...any)
-	// Warn is for problems that the operator should look at.
-	Warn(msg string, args ...any)
-	// Error is for things that do not work.
-	Error(msg string, args ...any)
-}
-
 // Options configure a Store.
 type Options struct {
 	// Name is the node that the certificate must belong to; empty: any node.
@@ -52,7 +42,7 @@ type Options struct {
 	// What is the name of the credentials in the log.
 	What string
 	// Log gets changes, refused files, and warnings about expiry.
-	Log Logger
+	Log *slog.Logger
 	// Poll is the time between two checks of the files; 0: five seconds.
 	Poll time.Duration
 	// Now is the clock; nil: time.Now.

@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -133,11 +135,7 @@ func (g *Gossip) config(c *Config) (_ *memberlist.Config, err error) {
 func (g *Gossip) Peers() []Meta {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	out := make([]Meta, 0, len(g.alive))
-	for _, p := range g.alive {
-		out = append(out, p)
-	}
-	return out
+	return slices.Collect(maps.Values(g.alive))
 }
 
 // Peer returns what gossip knows about name.
@@ -207,11 +205,8 @@ func (g *Gossip) Join(seeds []string) {
 	if g.list == nil {
 		return
 	}
-	addrs := append([]string(nil), seeds...)
 	g.mu.Lock()
-	for _, a := range g.seen {
-		addrs = append(addrs, a)
-	}
+	addrs := slices.AppendSeq(slices.Clone(seeds), maps.Values(g.seen))
 	g.mu.Unlock()
 	_, err := g.list.Join(addrs)
 	g.mu.Lock()

@@ -48,12 +48,7 @@ func (c *Cluster) Servers() []raft.Server { return c.Raft().GetConfiguration().C
 
 // IsMember reports whether Servers has name.
 func (c *Cluster) IsMember(name string) bool {
-	for _, s := range c.Servers() {
-		if string(s.ID) == name {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(c.Servers(), func(s raft.Server) bool { return string(s.ID) == name })
 }
 
 // Voters counts the members that have a vote.

@@ -98,12 +98,10 @@ func (m *Manager) RemoveOthers(ctx context.Context) ([]string, error) {
 		ops = append(ops, setting(removedSetting+id, name), setting(nodeSetting+name, id), setting(lostSetting+name, id))
 	}
 	slices.Sort(gone)
-	for len(ops) > 0 {
-		count := min(len(ops), recoverOps)
-		if err := m.setSettings(ctx, ops[:count]...); err != nil {
+	for some := range slices.Chunk(ops, recoverOps) {
+		if err := m.setSettings(ctx, some...); err != nil {
 			return nil, err
 		}
-		ops = ops[count:]
 	}
 	return gone, nil
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"maps"
 	"net"
 	"slices"
 	"strings"
@@ -384,10 +385,7 @@ func (m *Mux) Severed() bool {
 // CloseConns closes all connections. New ones can be made at once.
 func (m *Mux) CloseConns() {
 	m.mu.Lock()
-	conns := make([]*muxConn, 0, len(m.conns))
-	for c := range m.conns {
-		conns = append(conns, c)
-	}
+	conns := slices.Collect(maps.Keys(m.conns))
 	m.mu.Unlock()
 	for _, c := range conns {
 		_ = c.Close()

@@ -52,7 +52,8 @@ func encodeHeadOf(magic string, h any) ([]byte, error) {
 	return binary.BigEndian.AppendUint64(b, xxhash.Sum64(b)), nil
 }
 
-// blockSum also covers the number of the block, so that exchanged blocks are found.
+// blockSum also covers the number of a block, or the index of an entry, so that exchanged ones are
+// found.
 func blockSum(number uint64, data []byte) uint64 {
 	var d xxhash.Digest
 	d.Reset()

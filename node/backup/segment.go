@@ -83,11 +83,6 @@ type SegmentBuilder struct {
 	files               []files.File
 }
 
-// entrySum also covers the index of the entry, so that exchanged entries are found.
-func entrySum(index uint64, body []byte) uint64 {
-	return blockSum(index, body)
-}
-
 // Add appends an entry, which must follow the one before, and copies its data. It returns an
 // error if the entry does not follow or is too large.
 func (b *SegmentBuilder) Add(e Entry) error {
@@ -115,7 +110,7 @@ func (b *SegmentBuilder) Add(e Entry) error {
 	b.frames = append(b.frames, make([]byte, blockHead)...)
 	b.frames = append(binary.BigEndian.AppendUint64(b.frames, e.Term), kind)
 	b.frames = append(b.frames, data...)
-	sum := entrySum(e.Index, b.frames[at+blockHead:])
+	sum := blockSum(e.Index, b.frames[at+blockHead:])
 	binary.BigEndian.PutUint32(b.frames[at:], uint32(size))
 	binary.BigEndian.PutUint64(b.frames[at+4:], sum)
 	_, _ = b.sums.Write(binary.BigEndian.AppendUint64(nil, sum)) // a digest never fails
@@ -251,7 +246,7 @@ func (s *SegmentReader) Next() (Entry, error) {
 		return Entry{}, err
 	}
 	e := Entry{Index: s.Head.First + s.entries, Term: binary.BigEndian.Uint64(body)}
-	s.sum = entrySum(e.Index, body)
+	s.sum = blockSum(e.Index, body)
 	if s.sum != binary.BigEndian.Uint64(fixed[4:]) {
 		return Entry{}, s.fault(part, ErrDamaged, "its checksum differs")
 	}

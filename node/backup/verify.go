@@ -55,8 +55,7 @@ func Copy(w io.Writer, r io.Reader) (*Summary, error) {
 // Verify reads an archive and checks every byte of it: the head, each block, the end, and the
 // stream inside. The error says where the fault is.
 func Verify(r io.Reader) (*Summary, error) {
-	count := &counter{r: r}
-	a, err := NewReader(count)
+	a, err := NewReader(r)
 	if err != nil {
 		return nil, err
 	}
@@ -66,7 +65,7 @@ func Verify(r io.Reader) (*Summary, error) {
 	if err := a.Finish(nil); err != nil {
 		return nil, err
 	}
-	sum := &Summary{Head: a.Head, Bytes: count.n}
+	sum := &Summary{Head: a.Head, Bytes: a.at}
 	if !a.Head.Files.Inside {
 		sum.Beside = a.list
 	}
@@ -94,18 +93,6 @@ func nothingLeft(r io.Reader) error {
 		err = fmt.Errorf("%w: %d bytes of content are left over", ErrDamaged, n)
 	}
 	return err
-}
-
-type counter struct {
-	r io.Reader
-	n int64
-}
-
-// Read implements io.Reader.
-func (c *counter) Read(p []byte) (int, error) {
-	n, err := c.r.Read(p)
-	c.n += int64(n)
-	return n, err
 }
 
 // Peek reads the head of an archive, also of an encrypted one. It returns the head, the length of the

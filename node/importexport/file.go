@@ -252,19 +252,15 @@ func (f *fileSource) Close(context.Context) error { return nil }
 
 // madeSource is an export that is written while it is read.
 type madeSource struct {
-	name string
-	make func(io.Writer) error
+	fileSource // its path is only a name
+	make       func(io.Writer) error
 }
 
 // FromExport returns a source that reads what write writes, which must be in the format of
 // Export.
-func FromExport(name string, write func(io.Writer) error) Source { return &madeSource{name, write} }
-
-// Name implements Source.
-func (m *madeSource) Name() string { return m.name }
-
-// Total implements Source. It is unknown.
-func (m *madeSource) Total(context.Context) (int64, error) { return -1, nil }
+func FromExport(name string, write func(io.Writer) error) Source {
+	return &madeSource{fileSource{path: name}, write}
+}
 
 // Items implements Source.
 func (m *madeSource) Items(ctx context.Context, _ *inventory, yield func(*Item) error) error {
@@ -278,16 +274,10 @@ func (m *madeSource) Items(ctx context.Context, _ *inventory, yield func(*Item) 
 	_ = r.CloseWithError(io.ErrClosedPipe) // stops a writer whose output is no longer read
 	<-done
 	if err != nil {
-		return fmt.Errorf("%s: %w", m.name, err)
+		return fmt.Errorf("%s: %w", m.path, err)
 	}
 	return nil
 }
-
-// LeftOut implements Source.
-func (m *madeSource) LeftOut() []string { return nil }
-
-// Close implements Source.
-func (m *madeSource) Close(context.Context) error { return nil }
 
 // digests returns a Digest for each list of an export, of the items that are wanted.
 func digests(r io.Reader, wanted func(*Item) bool, lim canon.Limits) (map[fsm.Path]*Digest, error) {

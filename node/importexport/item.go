@@ -15,6 +15,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"quinto/fsm"
@@ -148,12 +149,7 @@ func (s Selection) Wants(path fsm.Path) bool {
 		return false
 	}
 	bucket, _, _ := strings.Cut(rest, "/")
-	for _, b := range s {
-		if b == bucket {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(s, bucket)
 }
 
 // refusal is an error that concerns one object only.
