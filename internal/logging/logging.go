@@ -9,6 +9,7 @@ import (
 	"context"
 	"io"
 	"log/slog"
+	"math"
 
 	"github.com/hashicorp/go-hclog"
 )
@@ -65,7 +66,7 @@ func (h handler) Enabled(_ context.Context, level slog.Level) bool { return leve
 func (h handler) Handle(_ context.Context, r slog.Record) error {
 	var args []any
 	for a := range r.Attrs {
-		args = append(args, h.group+a.Key, a.Value.Resolve().Any())
+		args = appendAttr(args, h.group, a)
 	}
 	switch {
 	case r.Level >= slog.LevelError:
@@ -80,13 +81,33 @@ func (h handler) Handle(_ context.Context, r slog.Record) error {
 	return nil
 }
 
+// appendAttr appends the key and the value of an attribute, or those of all members of a group.
+func appendAttr(args []any, prefix string, a slog.Attr) []any {
+	switch v := a.Value.Resolve(); {
+	case v.Kind() == slog.KindGroup:
+		if a.Key != "" {
+			prefix += a.Key + "."
+		}
+		for _, member := range v.Group() {
+			args = appendAttr(args, prefix, member)
+		}
+		return args
+	case a.Key == "" && v.Any() == nil:
+		return args
+	case v.Kind() == slog.KindFloat64 && (math.IsNaN(v.Float64()) || math.IsInf(v.Float64(), 0)):
+		return append(args, prefix+a.Key, v.String()) // hclog would drop the line, as JSON has no such number
+	default:
+		return append(args, prefix+a.Key, v.Any())
+	}
+}
+
 // WithAttrs implements slog.Handler.
 func (h handler) WithAttrs(attrs []slog.Attr) slog.Handler {
 	for _, a := range attrs {
-		if key := h.group + a.Key; key == moduleKey {
+		if h.group+a.Key == moduleKey {
 			h.printer = h.printer.Named(a.Value.String())
 		} else {
-			h.printer = h.printer.With(key, a.Value.Resolve().Any())
+			h.printer = h.printer.With(appendAttr(nil, h.group, a)...)
 		}
 	}
 	return h

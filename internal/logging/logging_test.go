@@ -3,6 +3,7 @@ package logging
 import (
 	"errors"
 	"log/slog"
+	"math"
 	"strings"
 	"testing"
 	"time"
@@ -19,6 +20,25 @@ func TestLines(t *testing.T) {
 		log := Named(New(&out, Options{Name: "quinto", JSON: json, NoTime: true}), "api").With("node", "n1")
 		log.Debug("hidden")
 		log.Warn("slow", "took", time.Second, "error", errors.New("no room"))
+		if out.String() != want+"\n" {
+			t.Errorf("got  %swant %s", &out, want)
+		}
+	}
+}
+
+type secret string
+
+func (secret) LogValue() slog.Value { return slog.StringValue("hidden") }
+
+// Plugins can use all of log/slog.
+func TestGroupsAndWhatJSONLacks(t *testing.T) {
+	for json, want := range map[bool]string{
+		false: `[INFO]  m: user.key=hidden id=1 a.b.key=hidden share=NaN`,
+		true:  `{"@level":"info","@message":"m","a.b.key":"hidden","id":1,"share":"NaN","user.key":"hidden"}`,
+	} {
+		var out strings.Builder
+		log := New(&out, Options{JSON: json, NoTime: true}).With(slog.Group("user", "key", secret("1234")))
+		log.Info("m", slog.Attr{}, slog.Group("", "id", 1), slog.Group("a", slog.Group("b", "key", secret("1234"))), "share", math.NaN())
 		if out.String() != want+"\n" {
 			t.Errorf("got  %swant %s", &out, want)
 		}
