@@ -53,6 +53,16 @@ func (n *Node) Client(user string) *http.Client {
 	return &http.Client{Transport: c.byUser[user]}
 }
 
+// closeIdle closes the connections that no request uses. Requests at the same time leave some that
+// were never used, and the port would wait five seconds for their first request.
+func (c *clients) closeIdle() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.port != nil {
+		c.port.CloseIdleConnections()
+	}
+}
+
 // portTransport connects to the node's own port only, so that no token can reach another server.
 func (n *Node) portTransport() *http.Transport {
 	dial := func(ctx context.Context, network, _ string) (net.Conn, error) {

@@ -390,6 +390,7 @@ func (n *Node) close() error {
 			n.log.Debug("no other node takes over leadership", "error", err)
 		}
 	}
+	n.clients.closeIdle()
 	err := n.server.Shutdown(ctx) // running writes go to the new leader
 	if err != nil {
 		n.log.Warn("some requests were cut off", "error", err)
