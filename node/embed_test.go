@@ -47,8 +47,8 @@ func TestProgramMayChangeItsWorkingDirectory(t *testing.T) {
 }
 
 func TestOpenRefusesUnknownSettings(t *testing.T) {
-	for _, name := range []string{"read_only", "kinto.read_only", "server.prot", "userid_hmac_secret_file"} {
-		n, err := node.Open(t.Context(), node.Options{DataDir: t.TempDir(), Settings: map[string]string{"server.port": "0", name: "1"}})
+	for _, name := range []string{"read_only", "kinto.read_only", "server.prot", "userid_hmac_secret_file", "includes"} {
+		n, err := node.Open(t.Context(), node.Options{DataDir: t.TempDir(), Settings: map[string]string{"server.port": "0", name: name}})
 		if err == nil {
 			t.Errorf("%s is ignored: %v", name, n.Close())
 		} else if !strings.Contains(err.Error(), name) {
@@ -108,6 +108,8 @@ func (f faulty) Commands() []plugins.Command {
 func (faulty) Routes() []plugins.Route {
 	return []plugins.Route{{Method: "DELETE", Path: "/lines/:id", Plan: func(_ context.Context, r *plugins.RouteRequest) (*plugins.RoutePlan, error) {
 		return &plugins.RoutePlan{Ops: []fsm.Op{journalLatest.DeleteIn(journalLatest.List(), r.Params["id"]+"/")}}, nil
+	}}, {Method: "DELETE", Path: "/nothing", Plan: func(context.Context, *plugins.RouteRequest) (*plugins.RoutePlan, error) {
+		return &plugins.RoutePlan{Ops: []fsm.Op{{}}}, nil
 	}}}
 }
 
@@ -117,8 +119,10 @@ func TestNodeSurvivesTheBugsOfAPlugin(t *testing.T) {
 	o.Settings["bucket_create_principals"], o.Settings["multiauth.policies"] = "system.Authenticated", "basicauth"
 	n := mustOpen(t, o)
 	admin := n.Client(plugins.LocalAdministrator)
-	if got := fetch(admin, "DELETE", n.URL()+"lines/a", ""); !strings.HasPrefix(got, "500") {
-		t.Errorf("an operation with a wrong path: %s", got)
+	for _, path := range []string{"lines/a", "nothing"} {
+		if got := fetch(admin, "DELETE", n.URL()+path, ""); !strings.HasPrefix(got, "500") {
+			t.Errorf("a wrong operation at %s: %s", path, got)
+		}
 	}
 
 	conn, err := node.Dial(t.Context(), o.DataDir)

@@ -81,6 +81,11 @@ func (o Options) load() (*config.Config, error) {
 			return nil, fmt.Errorf("the options have the unknown setting %q", name)
 		}
 	}
+	for _, name := range strings.Fields(given["includes"]) {
+		if !slices.Contains(o.Plugins.Plugins(), name) {
+			return nil, fmt.Errorf("the options include the plugin %q, which the program does not import", name)
+		}
+	}
 	// The program may change its working directory while the node runs.
 	if from.Path, err = filepath.Abs(c.Path); err != nil {
 		return nil, err

@@ -2,6 +2,7 @@ package resource
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"slices"
 	"time"
@@ -362,5 +363,8 @@ func (s *Service) proposalFailed(ctx context.Context, w *write, err error) *prot
 	if !isAny(err, harmless...) && !isAny(err, fsm.ErrNotLeader, fsm.ErrNoLeader, fsm.ErrUnknownOutcome, context.DeadlineExceeded, context.Canceled) {
 		s.log.Error("write", "error", err)
 	}
-	return s.failed(ctx, w, err, append(harmless, fsm.ErrBadPath)...) // of a plugin's operation: no retry mends it
+	if !errors.Is(err, fsm.ErrUnknownOutcome) { // no retry mends a wrong operation of a plugin
+		harmless = append(harmless, fsm.ErrBadPath, fsm.ErrUnknownType, fsm.ErrCorrupt, fsm.ErrFeatureLevel)
+	}
+	return s.failed(ctx, w, err, harmless...)
 }
