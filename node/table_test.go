@@ -58,6 +58,11 @@ func (journal) BeforeCommit(_ context.Context, c *plugins.Change) error {
 	return err
 }
 
+func (journal) Kinds() []plugins.Kind {
+	return []plugins.Kind{{Name: "writer", Plural: "writers", Permissions: []string{"read", "write"},
+		User: func(id string) string { return "writer:" + id }}}
+}
+
 func (journal) Routes() []plugins.Route {
 	write := func(_ context.Context, r *plugins.RouteRequest) (*plugins.RoutePlan, error) {
 		line, err := journalLines.Put(journalLines.Of(r.UserID).Child(r.Params["id"]), journalLine{"written"})
@@ -111,6 +116,15 @@ func TestTablesOfAStranger(t *testing.T) {
 	users["deleted"].must("DELETE /accounts/deleted", "")
 	root := signUp(t, n, "root", "")
 	root.must("DELETE /accounts?id=listed", "")
+	root.must("PUT /writers/ann", "{}") // the accounts of another plugin
+	line := journalLines.PutEmpty(journalLines.Of("writer:ann").Child("monday"))
+	if _, err := n.Write(t.Context(), func(*fsm.View) ([]fsm.Op, error) { return []fsm.Op{line}, nil }); err != nil {
+		t.Fatal(err)
+	}
+	root.must("DELETE /writers", "")
+	if got := anybody.must("GET /journal/writer:ann", ""); got != "" {
+		t.Errorf("writer:ann has %q", got)
+	}
 	root.must("DELETE /__user_data__/account:removed", "")
 	for name, want := range map[string]string{"erased": "", "deleted": "", "listed": "", "removed": "", "staying": "monday, staying made, monday written"} {
 		if got := anybody.must("GET /journal/account:"+name, ""); got != want {

@@ -30,7 +30,7 @@ type call struct {
 	foreign              []protocol.FieldError // an origin that is not allowed; reported before everything else
 
 	also     []fsm.Op          // what hooks write besides
-	gone     []string          // the users whose accounts hooks were asked to delete
+	gone     []string          // the users whose accounts it deletes
 	files    links.Change      // what becomes of the files of records
 	uploads  map[fsm.Path]bool // see endResumable; nil: not read yet
 	pieces   int               // of the uploads that endResumable has ended
@@ -43,7 +43,7 @@ func (c *call) stageRest() error {
 	if err := c.stageAll(append(c.also, c.files.Ops()...)); err != nil {
 		return err
 	}
-	if err := c.forgetAgain(); err != nil {
+	if err := c.forgetGone(); err != nil {
 		return err
 	}
 	return c.stageReservations()
@@ -220,6 +220,9 @@ func (c *call) missing() error { return protocol.NoObject(c.Kind.Name, c.last().
 
 // askHooks asks the hooks of plugins about a write, and takes over what they change.
 func (c *call) askHooks(action fsm.Action, old *fsm.Object, op *fsm.Op) error {
+	if action == fsm.ActionDelete && c.Kind.User != nil {
+		c.gone = append(c.gone, c.Kind.User(op.Path.ID()))
+	}
 	if len(c.hooks) == 0 || c.dry {
 		return nil
 	}
@@ -229,9 +232,6 @@ func (c *call) askHooks(action fsm.Action, old *fsm.Object, op *fsm.Op) error {
 		Memo: c.memo, Also: func(op fsm.Op) { c.also = append(c.also, op) }}
 	if old.Exists() {
 		change.Old = old
-	}
-	if action == fsm.ActionDelete && c.Kind.User != nil {
-		c.gone = append(c.gone, c.Kind.User(op.Path.ID()))
 	}
 	if op.Type == fsm.OpPut {
 		change.New = &fsm.Object{Path: op.Path, LastModified: op.LastModified, Data: op.Data, ACL: op.ACL, Members: op.Members}

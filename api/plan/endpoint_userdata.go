@@ -275,11 +275,9 @@ func (p *Plan) forget(user string) error {
 	return p.stageAll(append(rows, sessions...))
 }
 
-// forgetAgain deletes the rows that hooks have written about users while their accounts were deleted.
-func (c *call) forgetAgain() error {
-	if len(c.gone) == 0 || !slices.ContainsFunc(c.also, func(op fsm.Op) bool { return op.Type == fsm.OpPutSystemRow }) {
-		return nil
-	}
+// forgetGone deletes the rows of the users whose accounts are deleted, one or a whole list. It comes
+// after the operations of hooks, which can write such rows.
+func (c *call) forgetGone() error {
 	for _, user := range c.gone {
 		rows, err := plugins.EraseUser(c.state, user)
 		if err == nil {

@@ -183,7 +183,7 @@ func (l *listing) deleteAll(objects []query.Object) (made reply.Ops, err error) 
 	made.From = len(l.ops)
 	for i := range objects {
 		op := l.removal(l.List.Child(objects[i].ID))
-		if len(l.hooks) > 0 {
+		if len(l.hooks) > 0 || l.Kind.User != nil {
 			old, err := l.state.Get(op.Path)
 			if err != nil {
 				return made, err

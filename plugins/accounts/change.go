@@ -54,7 +54,7 @@ func (a *Accounts) BeforeCommit(ctx context.Context, asked *plugins.Change) (err
 	case c.Old != nil && c.BySession && !c.admin && c.needsPassword():
 		return errNeedsPassword
 	case c.New == nil:
-		return c.add(plugins.EraseUser(c.View, userOf(c.name))) // also if a whole list is deleted
+		return nil
 	case c.Old == nil:
 		return c.create(ctx)
 	}
