@@ -18,10 +18,10 @@ func TestEndpointNames(t *testing.T) {
 	s := apitest.NewServiceOf(t, apitest.NewNode(t), resource.Options{Endpoints: []plugins.Route{{Method: "POST", Path: "/__flush__", Name: "flush", Handle: handle},
 		{Method: "GET", Path: "/files/:file", Handle: handle}}})
 	for path, want := range map[string]string{
-		"/": "{hello map[]}", "/batch": "{batch map[]}", "/buckets": "{bucket-plural map[]}", "/buckets/b": "{bucket-object map[bucket_id:b]}",
-		"/buckets/b/collections/c/records/r": "{record-object map[bucket_id:b collection_id:c record_id:r]}",
-		"/buckets/b/groups":                  "{group-plural map[bucket_id:b]}", "/nope": "{ map[]}", "/__flush__": "{flush map[]}",
-		"/files/x": "{files/:file map[file:x]}",
+		"/": "{hello map[] }", "/batch": "{batch map[] }", "/buckets": "{bucket-plural map[] }", "/buckets/b": "{bucket-object map[bucket_id:b] }",
+		"/buckets/b/collections/c/records/r": "{record-object map[bucket_id:b collection_id:c record_id:r] }",
+		"/buckets/b/groups":                  "{group-plural map[bucket_id:b] }", "/nope": "{ map[] }", "/__flush__": "{flush map[] /__flush__}",
+		"/files/x": "{files/:file map[file:x] /files/x}",
 	} {
 		if got := fmt.Sprint(s.Endpoint(path)); got != want {
 			t.Errorf("%s: %s, want %s", path, got, want)
