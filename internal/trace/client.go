@@ -23,6 +23,8 @@ import (
 const (
 	defaultTimeout = "10000"  // milliseconds, as OpenTelemetry specifies
 	answerBytes    = 64 << 10 // that are read, to keep the connection
+
+	maxBatchSetting = 10_000_000 // spans or ms
 )
 
 // client is an otlptrace.Client for OTLP/HTTP. It replaces otlptracehttp, which imports gRPC.
@@ -49,7 +51,7 @@ func endpoint() string {
 	return cmp.Or(os.Getenv("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT"), base)
 }
 
-// checkSupport refuses variables that ask for what a client cannot do.
+// checkSupport refuses variables that ask for what a client, or the SDK, cannot do.
 func checkSupport() error {
 	if v := os.Getenv("OTEL_TRACES_EXPORTER"); v != "" && v != "otlp" {
 		return errors.New("OTEL_TRACES_EXPORTER must be otlp or none")
@@ -63,6 +65,12 @@ func checkSupport() error {
 	for _, name := range []string{"CERTIFICATE", "CLIENT_CERTIFICATE", "CLIENT_KEY"} {
 		if variable(name) != "" {
 			return fmt.Errorf("OTEL_EXPORTER_OTLP_%s is not supported: send through a local collector", name)
+		}
+	}
+	// Without a delay the SDK spins, and with a huge size it panics.
+	for _, name := range []string{"OTEL_BSP_SCHEDULE_DELAY", "OTEL_BSP_MAX_QUEUE_SIZE", "OTEL_BSP_MAX_EXPORT_BATCH_SIZE"} {
+		if n, err := strconv.Atoi(cmp.Or(os.Getenv(name), "1")); err != nil || n < 1 || n > maxBatchSetting {
+			return fmt.Errorf("%s must be a number from 1 to %d", name, maxBatchSetting)
 		}
 	}
 	return nil

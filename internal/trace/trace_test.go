@@ -103,6 +103,8 @@ func TestVariablesThatSwitchTracesOff(t *testing.T) {
 		{"OTEL_EXPORTER_OTLP_CLIENT_KEY", "secret.pem", true},
 		{"OTEL_EXPORTER_OTLP_ENDPOINT", "secret:4317", true},
 		{"OTEL_EXPORTER_OTLP_TIMEOUT", "5s", true},
+		{"OTEL_BSP_SCHEDULE_DELAY", "0", true},
+		{"OTEL_BSP_MAX_QUEUE_SIZE", "9000000000000000000", true},
 		{"OTEL_EXPORTER_OTLP_HEADERS", "secret", true},
 		{"OTEL_EXPORTER_OTLP_HEADERS", "Authorization: Basic secret=", true},
 		{"OTEL_EXPORTER_OTLP_HEADERS", "a=b,Bearer secret==", true},
