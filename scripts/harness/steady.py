@@ -6,6 +6,8 @@ import subprocess
 import uuid
 
 import kinto_http.session
+import requests.adapters
+import urllib3
 
 DEVICE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "device.cjs")
 RETRY_SECONDS = 0.1
@@ -17,11 +19,22 @@ class Session(kinto_http.session.Session):
     """For kinto_http.Client(session=…). The client itself repeats a request that fails. Here each request
     has an Idempotency-Key, so the server does it once."""
 
-    def __init__(self, url, auth):
-        super().__init__(server_url=url, auth=auth, retry=RETRIES, retry_after=RETRY_SECONDS)
+    def __init__(self, url, auth, pause=RETRY_SECONDS):
+        super().__init__(server_url=url, auth=auth, retry=RETRIES, retry_after=pause)
+        # The client never repeats a download.
+        self._downloads = requests.adapters.HTTPAdapter(max_retries=urllib3.Retry(
+            RETRIES, status_forcelist=(502, 503), backoff_factor=pause, backoff_max=pause, respect_retry_after_header=False))
+
+    @property
+    def _session(self):
+        session = super()._session
+        session.mount(f"{self.server_url}/attachments/", self._downloads)
+        return session
 
     def request(self, method, endpoint, *args, headers=None, **kwargs):
         headers = {**(headers or {}), "Idempotency-Key": str(uuid.uuid4())}
+        if "files" in kwargs:  # the client would repeat the request with a file that it has read to its end
+            kwargs["files"] = [(field, (name, file.read(), kind)) for field, (name, file, kind) in kwargs["files"]]
         return super().request(method, endpoint, *args, headers=headers, **kwargs)
 
 

@@ -121,7 +121,7 @@ def anywhere(url, node_path, folder):
 
 def three_nodes(args, folder, ending):
     """Runs all steps on three nodes behind a round robin, and returns their lines. ending closes what is open."""
-    port, provider_port, receiver_port, first_port, *proxy_ports = nodes.free_ports(7)
+    port, provider_port, receiver_port, first_port, lossy_port, *proxy_ports = nodes.free_ports(8)
     host = f"127.0.0.1:{port}"
     provider = openid.Provider(provider_port, args.node_path, [f"http://{host}/v1/openid/{policy}/token" for policy in openid.POLICIES])
     ending.callback(provider.stop)
@@ -148,7 +148,11 @@ def three_nodes(args, folder, ending):
         lambda: openid.run(host, [node.url for node in cluster.nodes], provider),
         *map(behind, ("nginx", "haproxy", "caddy"), proxy_ports),
         lambda: readme.run(args.quinto, first_port, folder, lambda url: javascript("readme.cjs", url, args.node_path, "readme")),
-    ], STEPS_AT_ONCE) + prove([lambda: killed.run(cluster, proxy.url, AUTH, args.node_path, receiver), end], 1)
+    ], STEPS_AT_ONCE) + prove([
+        lambda: killed.every_request(lossy_port, list(proxy.served)),
+        lambda: killed.run(cluster, proxy.url, AUTH, args.node_path, receiver),
+        end,
+    ], 1)
 
 
 def main():

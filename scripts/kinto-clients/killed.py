@@ -2,12 +2,14 @@
 
 import asyncio
 import concurrent.futures
+import itertools
 import threading
 import time
 
 import kinto_http
 import requests
 
+from proxy import RoundRobin
 import python
 from python import must
 from steady import Device, Session
@@ -28,6 +30,32 @@ def scenarios(url, stopping):
         asyncio.run(python.scenario(client, user, f"killed-{rounds}"))
         rounds += 1
     return rounds
+
+
+class Lossy(RoundRobin):
+    """Of three requests in a row, it loses the first, and the answer to the second."""
+
+    def __init__(self, port, addresses):
+        self._losses = itertools.cycle(("request", "answer", None))
+        super().__init__(port, addresses)
+
+    def ask(self, request, body):
+        lost = next(self._losses)
+        answer = None if lost == "request" else super().ask(request, body)
+        if lost:
+            raise ConnectionResetError
+        return answer
+
+
+def every_request(port, addresses):
+    """A kill only meets the request that is on its way. This does to each request what a kill can do."""
+    proxy = Lossy(port, addresses)
+    try:
+        client = python.Awaitable(kinto_http.Client(session=Session(proxy.url, python.AUTH, pause=0.01), bucket="none"))
+        asyncio.run(python.scenario(client, client.client.server_info()["user"]["id"], "lossy"))
+    finally:
+        proxy.stop()
+    yield "kinto-http.py: its whole interface while each request is lost once, and then its answer"
 
 
 def run(cluster, url, auth, node_path, receiver):
