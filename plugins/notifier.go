@@ -26,7 +26,8 @@ type Notifier interface {
 	// FilterHash must change when Match accepts other events than before.
 	FilterHash() []byte
 	// Match reports whether e must be delivered. It may only look at e, because the bodies are
-	// read later, on delivery.
+	// read later, on delivery. It is asked again before each attempt. If it panics, or Partition
+	// does, the attempt fails.
 	Match(e *fsm.Event) bool
 	// Partition returns the name of the sequence that e belongs to, usually CollectionPartition(e).
 	Partition(e *fsm.Event) string

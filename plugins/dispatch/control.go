@@ -293,8 +293,7 @@ func (r *runner) controlReplay(ctx context.Context, v *fsm.View) error {
 		if e.Revision > r.frontier || len(partitions) > r.d.o.Partitions {
 			return false
 		}
-		if r.matches(e) {
-			key := r.n.Partition(e)
+		if key, wanted, _ := route(r.n, e); wanted {
 			partitions[key], back[key] = true, true
 		}
 		return true
@@ -373,6 +372,8 @@ func (r *runner) controlDeadLetters(ctx context.Context, v *fsm.View) error {
 	return nil
 }
 
+var errUnwanted = errors.New("the filter of the listener no longer accepts this change")
+
 // redeliver tries a dead letter once. After an error the command remains.
 func (r *runner) redeliver(ctx context.Context, command string) error {
 	number, err := strconv.ParseUint(command[strings.LastIndex(command, "/")+1:], 10, 64)
@@ -387,7 +388,10 @@ func (r *runner) redeliver(ctx context.Context, command string) error {
 	if letter != nil {
 		failed := errGone
 		if e != nil {
-			failed = r.deliver(ctx, job{event: e, attempt: letter.Attempts + 1, free: true})
+			failed = errUnwanted
+			if _, wanted, _ := route(r.n, e); wanted {
+				failed = r.deliver(ctx, job{event: e, attempt: letter.Attempts + 1, free: true})
+			}
 		}
 		if errors.Is(failed, errFenced) {
 			return failed

@@ -95,9 +95,9 @@ func (d *Dispatcher) declares(name string) bool {
 }
 
 // declared returns the declared notifiers of v by name, and operations that clean up.
-func (d *Dispatcher) declared(v *fsm.View) (map[string]plugins.ScopedNotifier, []fsm.Op, error) {
-	all := map[string]plugins.ScopedNotifier{}
-	var tidy []fsm.Op
+func (d *Dispatcher) declared(v *fsm.View) (all map[string]plugins.ScopedNotifier, tidy []fsm.Op, err error) {
+	defer guard(&err)
+	all = map[string]plugins.ScopedNotifier{}
 	for _, p := range d.o.Declarers {
 		list, stale, err := p.Declared(v)
 		if err != nil {
@@ -170,7 +170,7 @@ func (s *scanner) sort(v *fsm.View) error {
 			return false
 		}
 		s.spot(e, found)
-		s.stale = e.Revision > s.synced && slices.ContainsFunc(s.d.o.Declarers, func(p plugins.Declarer) bool { return p.Changes(e) })
+		s.stale = e.Revision > s.synced && slices.ContainsFunc(s.d.o.Declarers, func(p plugins.Declarer) bool { return redeclares(p, e) })
 		return true
 	})
 	if err != nil {
@@ -190,7 +190,7 @@ func (s *scanner) spot(e *fsm.Event, found map[*runner]bool) {
 	plugins.Segments(e.Path, func(plural, id string) bool {
 		at = at.Child(plural).Child(id)
 		for _, r := range s.scopes[at] {
-			if r.matches(e) {
+			if _, wanted, _ := route(r.n, e); wanted {
 				r.hint.note(e.Revision)
 				found[r] = true
 			}

@@ -70,11 +70,15 @@ func (r *runner) deliver(ctx context.Context, j job) (err error) {
 	if ctx.Err() != nil {
 		return errFenced
 	}
+	own, wanted, err := route(r.n, j.event)
+	if err != nil || !wanted {
+		return err
+	}
 	d := plugins.Delivery{Notifier: r.name, Cluster: r.cluster, Event: j.event, Attempt: j.attempt,
 		ID: plugins.DeliveryID(r.cluster, r.name, j.event.Revision)}
 	if g, ok := r.n.(plugins.GroupNotifier); ok && g.Grouped() {
 		var dependencies []dependency
-		d.Impacted, dependencies, err = r.group(j.event)
+		d.Impacted, dependencies, err = r.group(j.event, own)
 		if err == nil && len(dependencies) > 0 && !j.free {
 			err = &blockedError{dependencies}
 		}
@@ -93,11 +97,7 @@ func (r *runner) deliver(ctx context.Context, j job) (err error) {
 	}
 	inner, cancel := context.WithTimeout(ctx, r.d.o.DeliverTimeout)
 	defer cancel()
-	defer func() {
-		if p := recover(); p != nil {
-			err = fmt.Errorf("notifier panicked: %v", p)
-		}
-	}()
+	defer guard(&err)
 	defer r.d.o.Meter.Since(r.d.o.Meter.Now(), r.metric)
 	if err = r.n.Deliver(inner, d); err != nil && ctx.Err() != nil {
 		return errFenced // this node cut it off
@@ -139,11 +139,7 @@ func (r *runner) look(d *plugins.Delivery) (err error) {
 		return fmt.Errorf("%w: %w", errFenced, err)
 	}
 	defer v.Close()
-	defer func() {
-		if p := recover(); p != nil {
-			err = fmt.Errorf("notifier panicked: %v", p)
-		}
-	}()
+	defer guard(&err)
 	d.Extra, err = n.Enrich(v, d)
 	return err
 }

@@ -12,9 +12,9 @@ import (
 // group returns what a GroupNotifier gets for e: all objects of its group, beginning with e's.
 // It returns nil if e belongs to the group of an earlier event. Only the log decides this, and
 // it always has whole transactions. So every leader forms the same groups, wherever it
-// continues. dependencies is what e's partition must wait for if the groups of the request have
-// several partitions. Errors: those of bodies.
-func (r *runner) group(e *fsm.Event) (all []plugins.Impacted, dependencies []dependency, err error) {
+// continues. dependencies is what own, the partition of e, must wait for if the groups of the
+// request have several partitions. Errors: those of bodies and route.
+func (r *runner) group(e *fsm.Event, own string) (all []plugins.Impacted, dependencies []dependency, err error) {
 	v, err := r.d.view(r.term)
 	if err != nil {
 		return nil, nil, fmt.Errorf("%w: %w", errFenced, err)
@@ -22,7 +22,6 @@ func (r *runner) group(e *fsm.Event) (all []plugins.Impacted, dependencies []dep
 	defer v.Close()
 	// Each operation of a transaction has at most one revision.
 	from := e.Revision - min(e.Revision, fsm.Revision(min(e.Position, plugins.MaxImpacted))+1)
-	own := r.n.Partition(e)
 	var firsts []*fsm.Event // the first event of each group of the request
 	wait := func(one dependency) {
 		if one.key != own && !slices.Contains(dependencies, one) {
@@ -34,10 +33,14 @@ func (r *runner) group(e *fsm.Event) (all []plugins.Impacted, dependencies []dep
 		switch {
 		case other.Revision > e.Revision && (len(e.RequestID) == 0 || string(other.RequestID) != string(e.RequestID)):
 			return false
-		case other.Revision != e.Revision && string(other.RequestID) != string(e.RequestID), !r.n.Match(other):
+		case other.Revision != e.Revision && string(other.RequestID) != string(e.RequestID):
 			return true
 		}
-		partition, first := r.n.Partition(other), other
+		partition, wanted, err := route(r.n, other)
+		if failed = err; failed != nil || !wanted {
+			return failed == nil
+		}
+		first := other
 		if i := slices.IndexFunc(firsts, func(f *fsm.Event) bool { return plugins.SameGroup(f, other) }); i >= 0 {
 			first = firsts[i]
 		} else {
@@ -48,7 +51,8 @@ func (r *runner) group(e *fsm.Event) (all []plugins.Impacted, dependencies []dep
 			return true
 		case first.Revision < e.Revision:
 			if other.Revision == e.Revision || partition == own { // a group of another partition that has an object in this one
-				wait(dependency{r.n.Partition(first), first.Revision})
+				theirs, _, _ := route(r.n, first) // which has passed above
+				wait(dependency{theirs, first.Revision})
 			}
 			return other.Revision != e.Revision
 		case first.Revision != e.Revision:

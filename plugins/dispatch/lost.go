@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"time"
 
 	"quinto/fsm"
@@ -49,11 +48,7 @@ func (r *runner) controlLoss(ctx context.Context, v *fsm.View) error {
 
 // tellLoss sends the message once, and records that, unless more was lost meanwhile.
 func (r *runner) tellLoss(ctx context.Context, n plugins.LossNotifier, mark Lagged, was []byte) (err error) {
-	defer func() {
-		if p := recover(); p != nil {
-			err = fmt.Errorf("notifier panicked: %v", p)
-		}
-	}()
+	defer guard(&err)
 	inner, cancel := context.WithTimeout(ctx, r.d.o.DeliverTimeout)
 	defer cancel()
 	// No notifier has a name with a slash, so this id is different from the id of every change.

@@ -40,13 +40,14 @@ func (d *Dispatcher) Preview(ctx context.Context, v *fsm.View, name string, from
 			p.More = true
 			return false
 		}
-		if e.Quiet || !n.Match(e) {
+		partition, wanted, _ := route(n, e)
+		if !wanted {
 			return true
 		}
 		if p.Changes++; p.Changes == 1 {
 			p.Time = e.Time
 		}
-		partitions[n.Partition(e)] = true
+		partitions[partition] = true
 		return true
 	})
 	p.Partitions = len(partitions)

@@ -93,8 +93,8 @@ func (r *runner) forward(v *fsm.View) error {
 			end = e.Revision - 1
 			return false
 		}
-		if r.matches(e) {
-			r.place(e)
+		if key, wanted, _ := route(r.n, e); wanted {
+			r.place(key, e)
 		}
 		return true
 	})
@@ -105,12 +105,8 @@ func (r *runner) forward(v *fsm.View) error {
 	return err
 }
 
-// matches reports whether the notifier gets e.
-func (r *runner) matches(e *fsm.Event) bool { return !e.Quiet && r.n.Match(e) }
-
 // place puts an event from beyond the frontier into its partition.
-func (r *runner) place(e *fsm.Event) {
-	key := r.n.Partition(e)
+func (r *runner) place(key string, e *fsm.Event) {
 	l := r.partitions[key]
 	switch {
 	case l == nil:
@@ -164,7 +160,7 @@ func (r *runner) refill(v *fsm.View) error {
 			end = e.Revision - 1
 			return false
 		}
-		if r.matches(e) && !r.again(e) {
+		if key, wanted, _ := route(r.n, e); wanted && !r.again(key, e) {
 			open--
 		}
 		return true
@@ -191,8 +187,8 @@ func (r *runner) passStart() fsm.Revision {
 
 // again puts an event that is read once more into its partition, if the partition belongs to the
 // pass and does not have it. It returns false if the partition has no more room.
-func (r *runner) again(e *fsm.Event) bool {
-	l := r.partitions[r.n.Partition(e)]
+func (r *runner) again(key string, e *fsm.Event) bool {
+	l := r.partitions[key]
 	if l == nil || l.pass != r.passes || e.Revision <= l.tail {
 		return true
 	}
