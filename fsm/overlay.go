@@ -54,8 +54,8 @@ func (o *Overlay) Pins() []Path {
 	return out
 }
 
-// Pin adds a list to Pins, for a plan that depends on all its objects.
-func (o *Overlay) Pin(list Path) { o.pins[list] = struct{}{} }
+// RequireList implements Reader.
+func (o *Overlay) RequireList(list Path) error { return o.base.RequireList(list) }
 
 // Names returns Txn.Names for what was staged.
 func (o *Overlay) Names() int { return o.names }

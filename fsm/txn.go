@@ -7,8 +7,8 @@ const (
 	MaxGroupBytes     = 512 << 10
 	MaxGroupTxns      = 256
 	MaxRequestIDBytes = 64
-	MaxOps            = 24_000 // a list DELETE of storage_max_fetch_size with its history
-	MaxCompares       = 50_000
+	MaxOps            = 24_000  // a list DELETE of storage_max_fetch_size with its history
+	MaxCompares       = 100_000 // a list DELETE of accounts, with the private tables of each
 )
 
 // CompareKind says what a Compare looks at. Numbers are permanent.

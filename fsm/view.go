@@ -23,6 +23,9 @@ type Reader interface {
 	Get(p Path) (Object, error)
 	// List returns what is known about a list. It is zero if the list was never touched.
 	List(list Path) (ListInfo, error)
+	// RequireList makes the decision depend on all that is in a list: it is made again if the list
+	// changes before it is applied. Unlike Get, List and Scan do not have this effect.
+	RequireList(list Path) error
 	// Lists calls f for each list that was ever touched, in no particular order, until f
 	// returns false. It reads one small row for each.
 	Lists(f func(list Path, l ListInfo) bool) error
@@ -224,8 +227,7 @@ func (v *View) note(kind CompareKind, key string, r Revision) {
 	}
 }
 
-// RequireList records that the plan depends on the timestamp or the content of a list. Any
-// other write to the list is then a conflict.
+// RequireList implements Reader. It only has an effect after Record.
 func (v *View) RequireList(list Path) error {
 	l, err := v.List(list)
 	if err == nil {

@@ -39,8 +39,8 @@ type TableOptions struct {
 	// have them.
 	Export bool
 	// Credentials means that the rows of a "{user}" give access in his name. They are also deleted
-	// when he gets a new password, and when an operator signs him out or locks him out. A row that is
-	// written at that moment can stay, so it must also note his stamp: see package kit/stamp.
+	// when he gets a new password, and when an operator signs him out or locks him out. That includes a
+	// row that one of his requests writes at that moment.
 	Credentials bool
 }
 
@@ -51,7 +51,7 @@ type TableOptions struct {
 //
 // No method writes. Put the operations into RoutePlan.Ops, or give them to Change.Also or Host.Write.
 // If a row that Get has read changes before they are applied, the request is decided again. That does
-// not hold for what a scan has read.
+// not hold for what a scan has read, unless you call fsm.Reader.RequireList.
 type Table[T any] struct{ table }
 
 // table is what the server knows of a Table.
@@ -150,6 +150,10 @@ func clearUser(r fsm.Reader, user string, onlyCredentials bool) (ops []fsm.Op, e
 }
 
 func clearList(r fsm.Reader, list fsm.Path) ([]fsm.Op, error) {
+	// A row that is written at the same time must not outlive the others.
+	if err := r.RequireList(list); err != nil {
+		return nil, err
+	}
 	// A scan is slow in a transaction that deletes thousands of accounts.
 	if l, err := r.List(list); err != nil || l.Count == 0 {
 		return nil, err
@@ -256,5 +260,6 @@ func (*Table[T]) DeleteIn(list fsm.Path, ids ...string) fsm.Op {
 	return fsm.Op{Type: fsm.OpDropSystemRows, Path: list, Members: ids}
 }
 
-// Clear returns the operations that delete all rows of a list. Errors come from r.
+// Clear returns the operations that delete all rows of a list, also those that are written
+// meanwhile. Errors come from r.
 func (*Table[T]) Clear(r fsm.Reader, list fsm.Path) ([]fsm.Op, error) { return clearList(r, list) }

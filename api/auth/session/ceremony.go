@@ -169,7 +169,9 @@ func (p *Passkeys) register(r *plugins.RouteRequest, c *ceremony, sent *proof) (
 	case slices.ContainsFunc(ring.keys, func(other *passkey) bool { return other.at() == k.at() }):
 		return nil, &plugins.Error{Status: http.StatusConflict, Message: "You have this passkey already."}
 	}
-	pin(r.View, k.at().List())
+	if err := r.View.RequireList(k.at().List()); err != nil { // two writes must not both take the last slot
+		return nil, err
+	}
 	op, err := passkeys.Put(k.at(), k)
 	ops := []fsm.Op{passkeys.DeleteIn(k.at().List(), ring.ended...), op}
 	if to := p.sessions.Announcer; to != nil {

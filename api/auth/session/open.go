@@ -275,19 +275,12 @@ func dropSurplus(r *plugins.RouteRequest, one *row) ([]fsm.Op, error) {
 		}
 	}
 	if one.Grants != nil {
-		if pin(r.View, one.at.List()); len(alike) >= PerUser {
+		if len(alike) >= PerUser {
 			return nil, forbidden(fmt.Sprintf("You have %d API keys. Delete one first.", PerUser))
 		}
+		err = errors.Join(err, r.View.RequireList(one.at.List())) // two writes must not both take the last slot
 	}
 	return remove(append(ended, alike[:max(0, len(alike)-PerUser+1)]...)...), err
-}
-
-// pin makes a write depend on all rows of a list, so that two writes cannot both take its last
-// slot.
-func pin(r fsm.Reader, list fsm.Path) {
-	if o, ok := r.(*fsm.Overlay); ok {
-		o.Pin(list)
-	}
 }
 
 // dropOld removes the rows of the oldest sessions that have ended by time.

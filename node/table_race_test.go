@@ -1,0 +1,107 @@
+package node_test
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"quinto/fsm"
+	"quinto/node/nodetest"
+	"quinto/plugins"
+)
+
+// racer is a plugin that lets a test act after a request has read the state, and before it is applied.
+type racer struct{}
+
+var meanwhile atomic.Pointer[func()]
+
+func init() {
+	plugins.Register(plugins.Module{Name: "example.racer", New: func() any { return racer{} }})
+}
+
+func (racer) race() {
+	if act := meanwhile.Swap(nil); act != nil {
+		(*act)()
+	}
+}
+
+func (p racer) BeforeCommit(context.Context, *plugins.Change) error {
+	p.race()
+	return nil
+}
+
+func (p racer) Routes() []plugins.Route {
+	return []plugins.Route{{Method: http.MethodPut, Path: "/key", Plan: func(_ context.Context, r *plugins.RouteRequest) (*plugins.RoutePlan, error) {
+		if r.UserID == "" {
+			return nil, plugins.ErrDenied
+		}
+		p.race()
+		return &plugins.RoutePlan{Ops: []fsm.Op{journalKeys.PutEmpty(keyOf(r.UserID))}, Response: plugins.RouteResponse{Status: http.StatusOK}}, nil
+	}}}
+}
+
+func keyOf(user string) fsm.Path { return journalKeys.Of(user).Child("key") }
+
+// A thief who makes keys all the time used to keep one.
+func TestCredentialsThatAreWrittenMeanwhileEndToo(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	n := nodetest.Start(t, nodetest.Dir(dir), nodetest.INI(strings.Replace(erasureINI, "quinto.people", "example.racer", 1))).Nodes[0]
+	check := func(name string) {
+		err := n.View(t.Context(), func(r fsm.Reader) error {
+			_, found, err := journalKeys.Get(r, keyOf(plugins.AccountPrefix+name))
+			if found || meanwhile.Load() != nil {
+				t.Errorf("%s: the key is there: %t; there was a race: %t", name, found, meanwhile.Load() == nil)
+			}
+			return err
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	for name, request := range map[string][2]string{
+		"changed": {"PATCH /accounts/changed", `{"data":{"password":"another one"}}`},
+		"deleted": {"DELETE /accounts/deleted"},
+		"listed":  {"DELETE /accounts?id=listed"},
+		"erased":  {"DELETE /accounts/erased?data=true"},
+	} {
+		owner := signUp(t, n, name, "")
+		meanwhile.Store(new(func() {
+			key := journalKeys.PutEmpty(keyOf(plugins.AccountPrefix + name))
+			if _, err := n.Write(t.Context(), func(*fsm.View) ([]fsm.Op, error) { return []fsm.Op{key}, nil }); err != nil {
+				t.Error(err)
+			}
+		}))
+		owner.must(request[0], request[1])
+		check(name)
+	}
+
+	thief := signUp(t, n, "late", "")
+	meanwhile.Store(new(func() { call(t, filepath.Join(dir, "data0"), "create-user", `{"name":"late","hash":"a hash"}`) }))
+	if status, text := thief.try("PUT /key", ""); status != http.StatusUnauthorized {
+		t.Errorf("a key that is applied after the new password: %d %s", status, text)
+	}
+	check("late")
+}
+
+// Each table of each user is a compare of the transaction.
+func TestAWholePageOfAccountsCanBeDeleted(t *testing.T) {
+	t.Parallel()
+	const page = 10_000 // storage_max_fetch_size
+	n := nodetest.Start(t, nodetest.INI(erasureINI)).Nodes[0]
+	accounts := make([]fsm.Op, page)
+	for i := range accounts {
+		accounts[i] = fsm.Op{Type: fsm.OpPut, Path: plugins.Accounts.Child(fmt.Sprint("user", i)), Data: []byte(`{"password":"a hash"}`)}
+	}
+	if _, err := n.Write(t.Context(), func(*fsm.View) ([]fsm.Op, error) { return accounts, nil }); err != nil {
+		t.Fatal(err)
+	}
+	got := fetch(n.Client(plugins.LocalAdministrator), http.MethodDelete, n.URL()+"accounts", "")
+	if strings.Count(got, `"deleted":true`) != page {
+		t.Errorf("%.300s", got)
+	}
+}
