@@ -8,6 +8,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"quinto/plugins"
 )
 
 // secretBytes is the length of a new secret, the same as in `kinto init`.
@@ -23,35 +25,34 @@ func WriteDefault(path string, trial bool) error {
 }
 
 // WriteFirst writes the file for the first start of a node with the flags of c. It is WriteDefault,
-// unless the program was built without accounts, on which those settings rely.
+// unless the program is Bare.
 func (c *Config) WriteFirst(path string) error {
-	local := c.Reachable() == ""
-	if c.from.opts.plugin("kinto.plugins.accounts") != nil {
-		return WriteDefault(path, local)
-	}
-	creators := ""
-	if local {
-		creators = authenticated
-	}
-	return writeNew(path, fmt.Sprintf(bareINI, newSecret(), creators))
+	return writeINI(path, "%(here)s", c.Reachable() == "", InitOptions{Host: "127.0.0.1", Bare: Bare(c.from.opts.Modules)})
+}
+
+// Bare reports whether a program with these modules lacks accounts, on which the usual first settings
+// rely.
+func Bare(modules []plugins.Module) bool {
+	return (&Options{Modules: modules}).plugin("kinto.plugins.accounts") == nil
 }
 
 const bareINI = `# Settings of a quinto server without accounts. docs/reference/settings.md lists all of them.
 # Keep a copy of this file: the ids of users depend on its secret.
 
 [server:main]
-host = 127.0.0.1
-port = %%(http_port)s
+host = {host}
+port = %(http_port)s
 
 [app:main]
-quinto.data_dir = %%(here)s
+quinto.data_dir = {data}
+{storage}
 # Plugins, separated by spaces.
 kinto.includes =
 # Every name and password is a user.
 multiauth.policies = basicauth
-kinto.userid_hmac_secret = %s
+kinto.userid_hmac_secret = {userid_secret}
 # Who can create buckets.
-kinto.bucket_create_principals = %s
+kinto.bucket_create_principals = {creators}
 `
 
 // writeNew writes text to a file that must not exist yet, completely or not at all.

@@ -13,6 +13,8 @@ type InitOptions struct {
 	Data string
 	// Memory keeps all data in memory.
 	Memory bool
+	// Bare writes settings that need no plugin: see Bare.
+	Bare bool
 }
 
 // WriteInit writes a commented INI file for a server to path, in the same way as WriteDefault. The
@@ -34,17 +36,23 @@ func WriteInit(path string, o InitOptions) error {
 
 // writeINI writes the file for a node with this data folder.
 func writeINI(path, data string, trial bool, o InitOptions) error {
-	storage, signUp := "# kinto.storage_backend = "+memoryStorage, "account:admin"
-	if o.Memory {
-		storage, signUp = "kinto.storage_backend = "+memoryStorage+"\n"+
-			"# quinto create-user cannot reach data in memory, so the first client can create account:admin.\nquinto.accounts_as_kinto = true", everyone
+	text, storage, signUp := initINI, "kinto.storage_backend = "+memoryStorage, "account:admin"
+	switch {
+	case !o.Memory:
+		storage = "# " + storage
+	case !o.Bare:
+		storage += "\n# quinto create-user cannot reach data in memory, so the first client can create account:admin.\nquinto.accounts_as_kinto = true"
+		signUp = everyone
 	}
 	firstUse, creators := "# "+FirstUseSetting, "account:admin"
+	if o.Bare {
+		text, creators = bareINI, ""
+	}
 	if trial {
 		firstUse, creators = FirstUseSetting, authenticated
 	}
 	return writeNew(path, strings.NewReplacer("{host}", o.Host, "{data}", data, "{storage}", storage, "{sign_up}", signUp, "{creators}", creators,
-		"{first_use}", firstUse, "{userid_secret}", newSecret(), "{bucket_secret}", newSecret()).Replace(initINI))
+		"{first_use}", firstUse, "{userid_secret}", newSecret(), "{bucket_secret}", newSecret()).Replace(text))
 }
 
 const initINI = `# Settings of a quinto server, with the format and the names of Kinto.

@@ -12,6 +12,7 @@ import (
 
 	"quinto/api/config"
 	"quinto/node"
+	"quinto/plugins"
 )
 
 // initFlags are the flags of Kinto's init, with the backends that quinto has.
@@ -40,7 +41,7 @@ func initCommand() *cobra.Command {
 }
 
 func (f *initFlags) run(c *cobra.Command) error {
-	o := config.InitOptions{Host: f.host, Data: f.data}
+	o := config.InitOptions{Host: f.host, Data: f.data, Bare: config.Bare(plugins.Registered().Modules())}
 	switch f.backend {
 	case "durable", "":
 	case "memory":
@@ -70,7 +71,11 @@ func (f *initFlags) run(c *cobra.Command) error {
 	case f.quiet:
 		return nil
 	}
-	_, err := fmt.Fprintf(c.OutOrStdout(), "wrote %s\nNext:\n  quinto create-user --ini %s -u admin\n  quinto start --ini %s\n", path, path, path)
+	first := "quinto create-user --ini " + path + " -u admin"
+	if o.Bare {
+		first = "set kinto.bucket_create_principals in that file"
+	}
+	_, err := fmt.Fprintf(c.OutOrStdout(), "wrote %s\nNext:\n  %s\n  quinto start --ini %s\n", path, first, path)
 	return err
 }
 

@@ -6,6 +6,7 @@ import (
 	"context"
 	"io"
 	"net/http"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -19,9 +20,29 @@ func TestFirstStartWithoutPlugins(t *testing.T) {
 	if code := command.Main(t.Context(), []string{"--help"}, &help, &help); code != command.ExitOK || strings.Contains(help.String(), "create-user") {
 		t.Fatalf("exit code %d: %s", code, &help)
 	}
+	serve(t, "--data", t.TempDir())
+}
+
+// It used to write settings for accounts, with which the program did not start.
+func TestInitWithoutPlugins(t *testing.T) {
+	t.Setenv("KINTO_BUCKET_CREATE_PRINCIPALS", "system.Authenticated")
+	for _, backend := range []string{"durable", "memory"} {
+		var said strings.Builder
+		ini := filepath.Join(t.TempDir(), "kinto.ini")
+		code := command.Main(t.Context(), []string{"init", "--ini", ini, "--backend", backend}, &said, &said)
+		if code != command.ExitOK || strings.Contains(said.String(), "create-user") {
+			t.Fatalf("exit code %d: %s", code, &said)
+		}
+		serve(t, "--ini", ini)
+	}
+}
+
+// serve starts a node, creates a bucket, and stops the node.
+func serve(t *testing.T, flags ...string) {
+	t.Helper()
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
-	args, code := []string{"start", "--data", t.TempDir(), "--port", "0"}, command.ExitFailure
+	args, code := append([]string{"start", "--port", "0"}, flags...), command.ExitFailure
 	output, stderr := io.Pipe()
 	go func() {
 		defer stderr.Close()
