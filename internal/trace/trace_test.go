@@ -62,7 +62,12 @@ func TestVariablesOfOpenTelemetry(t *testing.T) {
 		requests <- got
 	})
 	tracer.Request(nil).End(false)
-	got := <-requests
+	var got map[string]string
+	select {
+	case got = <-requests:
+	case <-time.After(time.Minute):
+		t.Fatal("no trace was sent")
+	}
 	for name, want := range map[string]string{"path": "/v1/traces", "key": "the key+=",
 		"service.name": "the-service", "region": "the-region", "service.instance.id": "node-one"} {
 		if got[name] != want {
