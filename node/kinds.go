@@ -54,7 +54,8 @@ func (n *Node) kind(name string) (*kinds.Kind, bool) {
 
 // withGrants returns the configuration with the permissions that the settings
 // <kind>_{create,read,write}_principals give on kinds of plugins. Kinto's RouteFactory does that
-// for every resource. Without it, nobody could write to a root list.
+// for every resource. Without it, nobody could write to a root list. A setting that no plugin declares
+// gives nothing, because the operator is told that it has no effect.
 func (n *Node) withGrants(kinds []*kinds.Kind) *config.Config {
 	c := *n.config
 	c.Principals = map[string][]string{}
@@ -65,7 +66,7 @@ func (n *Node) withGrants(kinds []*kinds.Kind) *config.Config {
 			if _, known := c.Principals[key]; known {
 				continue
 			}
-			if text, given := c.Lookup(key + "_principals"); given {
+			if text, given := c.Lookup(key + "_principals"); given && c.Declared(key+"_principals") {
 				c.Principals[key] = setting.List(text)
 			}
 		}

@@ -169,3 +169,17 @@ func TestCredentialsOfAStrangerEndWithTheSessions(t *testing.T) {
 		}
 	}
 }
+
+// The operator is told that such a setting has no effect. It used to give rights all the same.
+func TestSettingThatNoPluginDeclaresGivesNoRights(t *testing.T) {
+	t.Parallel()
+	n, err := node.Open(t.Context(), node.Options{DataDir: t.TempDir(), Settings: map[string]string{
+		"server.port": "0", "includes": "example.journal", "multiauth.policies": "basicauth", "writer_create_principals": "system.Everyone"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer n.Close()
+	if status, text := (user{t, n, "ann"}).try("PUT /writers/ann", "{}"); status != http.StatusForbidden {
+		t.Errorf("%d %s", status, text)
+	}
+}

@@ -11,7 +11,9 @@ import (
 // which is named by its kind.
 type Grant struct{ Kind, Permission string }
 
-// Kind describes an additional kind of objects: one row in the table of resources.
+// Kind describes an additional kind of objects: one row in the table of resources. The settings
+// NAME_create_principals, NAME_read_principals and NAME_write_principals give rights on all of its
+// objects, if Module.Settings declares them.
 type Kind struct {
 	Name        string   // "account"
 	Plural      string   // "accounts": the segment of the URI

@@ -48,6 +48,15 @@ func (d declarations) find(name string) (plugins.Setting, bool) {
 	return plugins.Setting{}, false
 }
 
+// Declared reports whether a plugin of the program declares a setting.
+func (c *Config) Declared(name string) bool {
+	if c.from == nil {
+		return false
+	}
+	_, found := c.from.declared.find(name)
+	return found
+}
+
 func (d declarations) patterns() (all []string) {
 	for _, s := range d {
 		all = append(all, strings.Fields(s.Name)...)

@@ -123,7 +123,7 @@ func kintoWithoutEffect() []nameGroup {
 		{"*_pool_size *_max_overflow *_pool_recycle *_pool_timeout *_max_backlog *_poolclass *_max_size_bytes sqlalchemy.*",
 			"quinto connects to no database; remove the setting"},
 		{"account_password_*", "set `quinto.password_min_length` instead"},
-		{"*_principals", "settings give permissions only on accounts, buckets, collections, groups and records; check the name, or use `quinto.admin_principals`"},
+		{"*_principals", "settings give permissions only on accounts, buckets, collections, groups, records and the kinds of plugins; check the name, or use `quinto.admin_principals`"},
 		{"multiauth.authorization_policy multiauth.groupfinder", "quinto always has Kinto's rules; use groups, and a gatekeeper for rules of your own"},
 		{"id_generator *_id_generator", "set the generator of a bucket, collection, group or record instead, such as `record_id_generator`"},
 		{"cornice.*", "set `cors_origins` and `cors_max_age_seconds` instead"},
