@@ -9,8 +9,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -18,6 +16,8 @@ import (
 
 	"github.com/gobwas/ws"
 	"github.com/gobwas/ws/wsutil"
+
+	"quinto/node/nodetest"
 )
 
 // event is an event in a stream.
@@ -198,31 +198,28 @@ func do(t *testing.T, status int, user, method, url, body string) []byte {
 	return b.Bytes()
 }
 
-// liveSettings writes the settings of a node in memory, and returns their file.
-func liveSettings(t *testing.T, more string) string {
+// inMemory starts a node with these lines in its settings.
+func inMemory(t *testing.T, more string) *nodetest.Cluster {
 	t.Helper()
-	ini := filepath.Join(t.TempDir(), "live.ini")
-	text := "[server:main]\nport = 0\n[app:main]\nkinto.storage_backend = kinto.core.storage.memory\nkinto.userid_hmac_secret = a\n" + more
+	text := "[app:main]\nkinto.storage_backend = kinto.core.storage.memory\nkinto.userid_hmac_secret = a\n" + more
 	if !strings.Contains(more, "multiauth.policies") {
 		text += "multiauth.policies = basicauth\n"
 	}
-	if err := os.WriteFile(ini, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return ini
+	return nodetest.Start(t, nodetest.INI(text))
 }
 
 // liveNode starts a node in memory, with a collection that belongs to alice.
-func liveNode(t *testing.T, more string) (url, records string, p *program) {
+func liveNode(t *testing.T, more string) (url, records string, c *nodetest.Cluster) {
 	t.Helper()
-	p = startProgram(t, "--ini", liveSettings(t, more))
-	do(t, 201, "alice", "PUT", p.url+"buckets/b", "")
-	do(t, 201, "alice", "PUT", p.url+"buckets/b/collections/c", "")
-	return p.url, p.url + "buckets/b/collections/c/records", p
+	c = inMemory(t, more)
+	url = c.Nodes[0].URL()
+	do(t, 201, "alice", "PUT", url+"buckets/b", "")
+	do(t, 201, "alice", "PUT", url+"buckets/b/collections/c", "")
+	return url, url + "buckets/b/collections/c/records", c
 }
 
 func TestStreamOfAList(t *testing.T) {
-	_, records, p := liveNode(t, "")
+	_, records, nodes := liveNode(t, "")
 	do(t, 201, "alice", "PUT", records+"/a", `{"data":{"n":1}}`)
 	s := listen(t, records+"?_snapshot=true", "alice", "")
 	if _, c := s.next("start"); c.Resumed {
@@ -277,7 +274,7 @@ func TestStreamOfAList(t *testing.T) {
 	if bad := listen(t, records, "alice", "x"); bad.status != 400 {
 		t.Errorf("a bad id: %d %s", bad.status, bad.body)
 	}
-	p.end(t)
+	nodes.Stop(0)
 	if _, c := again.next("end"); c.Reason != "shutdown" {
 		t.Errorf("%+v", c)
 	}
@@ -502,12 +499,7 @@ func TestStreamsOfABucketAndOfTheServer(t *testing.T) {
 // A read-only server refuses all writes, but still issues and accepts tickets. Otherwise browsers
 // could not follow its changes.
 func TestTicketOfAReadOnlyServer(t *testing.T) {
-	ini := filepath.Join(t.TempDir(), "readonly.ini")
-	text := "[server:main]\nport = 0\n[app:main]\nkinto.storage_backend = kinto.core.storage.memory\nkinto.userid_hmac_secret = a\nkinto.readonly = true\nmultiauth.policies = basicauth\n"
-	if err := os.WriteFile(ini, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	url := startProgram(t, "--ini", ini).url
+	url := inMemory(t, "kinto.readonly = true\n").Nodes[0].URL()
 	do(t, 405, "alice", "PUT", url+"buckets/b", "")
 	do(t, 405, "alice", "DELETE", url+"stream-tickets/0000", "x")
 	do(t, 405, "alice", "PUT", url+"stream-tickets", "")

@@ -79,7 +79,7 @@ func TestManyListsWithoutAWebSocket(t *testing.T) {
 }
 
 func TestReadOnlyServerAnswersPolls(t *testing.T) {
-	url := startProgram(t, "--ini", liveSettings(t, "kinto.readonly = true\n")).url
+	url := inMemory(t, "kinto.readonly = true\n").Nodes[0].URL()
 	if text := do(t, 200, "alice", "POST", url+"live", `{"streams":[{"n":1,"get":"/buckets"}]}`); !strings.Contains(string(text), `"start"`) {
 		t.Errorf("%s", text)
 	}

@@ -8,15 +8,14 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
+	"quinto/node/nodetest"
 	_ "quinto/plugins/history"
 )
 
@@ -415,23 +414,8 @@ func TestPrivacyThroughThreeNodes(t *testing.T) {
 	if os.Getenv("QUINTO_STORIES") == "" {
 		t.Skip("a part of `make soak ONLY=privacy`")
 	}
-	dir := t.TempDir()
-	ini := filepath.Join(dir, "k.ini")
-	text := "[server:main]\n[app:main]\nkinto.userid_hmac_secret = a\nmultiauth.policies = basicauth\n" + privacySettings
-	if err := os.WriteFile(ini, []byte(text), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	gossip, urls := []string{freePort(t), freePort(t), freePort(t)}, make([]string, 3)
-	var wg sync.WaitGroup
-	for i := range urls {
-		peer := freePort(t)
-		wg.Go(func() {
-			urls[i] = startProgram(t, "--ini", ini, "--data", filepath.Join(dir, fmt.Sprint(i)), "--port", "0", "--name", fmt.Sprintf("n%d", i),
-				"--cluster", peer, "--gossip", gossip[i], "--join", strings.Join(gossip, ","), "--expect", "3").url
-		})
-	}
-	wg.Wait()
-	tellStories(t, 24, urls...)
+	n := nodetest.Start(t, nodetest.Nodes(3), nodetest.INI("[app:main]\nkinto.userid_hmac_secret = a\nmultiauth.policies = basicauth\n"+privacySettings)).Nodes
+	tellStories(t, 24, n[0].URL(), n[1].URL(), n[2].URL())
 }
 
 func tellStories(t *testing.T, count uint64, urls ...string) {

@@ -11,14 +11,13 @@ import (
 	"github.com/gobwas/ws"
 
 	"quinto/fsm"
-	"quinto/node/nodetest"
 )
 
 // trimmedNode starts a node with a collection that everyone can read, and whose first events are no
 // longer kept. The writes are not made by requests, because requests keep their events for a while.
 func trimmedNode(t *testing.T) (url string) {
 	t.Helper()
-	n := nodetest.Start(t, nodetest.INI("[server:main]\nhost = 127.0.0.1\n[app:main]\nkinto.storage_backend = kinto.core.storage.memory\nkinto.userid_hmac_secret = a\nmultiauth.policies = basicauth\n")).Nodes[0]
+	n := inMemory(t, "").Nodes[0]
 	write := func(ops ...fsm.Op) {
 		t.Helper()
 		if _, err := n.Write(t.Context(), func(*fsm.View) ([]fsm.Op, error) { return ops, nil }); err != nil {
