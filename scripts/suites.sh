@@ -58,7 +58,7 @@ suite_vuln() { scripts/run vuln "$QUINTO_BIN"; }
 suite_race() {
   local core others
   tool redis nats age mailpit >/dev/null
-  core="$(go list ./cluster ./fsm ./node ./cmd/command ./api/resource)"
+  core="$(go list ./cluster ./fsm ./node ./cmd/command ./api/resource ./api/live/integration)"
   others="$(go list ./... | grep -v /internal/lint | grep -vxF "$core")"
   scripts/harness/sample.sh "$SEED" "$(sized 4 1)" "$core" "$(xargs <<<"$others")" -count=1 -race -short -timeout 30m
   cd scripts

@@ -1,4 +1,4 @@
-package command
+package integration_test
 
 import (
 	"bufio"
