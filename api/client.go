@@ -39,17 +39,17 @@ func peer(c net.Conn) netip.Addr {
 
 // sender returns who sends a request, for sharing resources. The Authorization header stands for
 // the user, although nobody has checked it yet.
-func (s *Server) sender(ctx *fasthttp.RequestCtx) fairqueue.Who {
+func (s *Server) sender(ctx *fasthttp.RequestCtx) fairqueue.Client {
 	forwarded := string(bytes.Join(ctx.Request.Header.PeekAll(fasthttp.HeaderXForwardedFor), []byte(",")))
 	return fairqueue.By(s.client(peer(ctx.Conn()), forwarded), string(ctx.Request.Header.Peek(fasthttp.HeaderAuthorization)))
 }
 
 // connectionOwner returns who has opened a connection. The connections of a trusted proxy belong to
 // nobody in particular, because they carry the requests of many clients.
-func (s *Server) connectionOwner(c net.Conn) fairqueue.Who {
+func (s *Server) connectionOwner(c net.Conn) fairqueue.Client {
 	from := peer(c).Unmap().WithZone("")
 	if s.trusts(from) {
-		return fairqueue.Who{}
+		return fairqueue.Client{}
 	}
 	return fairqueue.By(from.String(), "")
 }

@@ -198,7 +198,7 @@ func (m memoryUse) End() bool {
 
 // takeMemory takes n more bytes of memory for a body or an answer. It reports whether there was
 // enough.
-func (c *countedConn) takeMemory(bodies *fairqueue.Limiter, who fairqueue.Who, n int) bool {
+func (c *countedConn) takeMemory(bodies *fairqueue.Limiter, who fairqueue.Client, n int) bool {
 	if slot := c.memory.Load(); slot != nil {
 		return slot.More(n)
 	}

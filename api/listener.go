@@ -21,14 +21,14 @@ const connectionsLimit = "quinto.limit_connections"
 type countedListener struct {
 	net.Listener
 	limiter *fairqueue.Limiter
-	who     func(net.Conn) fairqueue.Who // returns who has opened a connection
+	who     func(net.Conn) fairqueue.Client // returns who has opened a connection
 	refusal []byte
 	closed  atomic.Bool
 }
 
 // limitConnections returns a listener that sends refusal to every connection for which there is no
 // slot.
-func limitConnections(ln net.Listener, limiter *fairqueue.Limiter, who func(net.Conn) fairqueue.Who, refusal []byte) net.Listener {
+func limitConnections(ln net.Listener, limiter *fairqueue.Limiter, who func(net.Conn) fairqueue.Client, refusal []byte) net.Listener {
 	return &countedListener{Listener: ln, limiter: limiter, who: who, refusal: refusal}
 }
 

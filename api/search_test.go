@@ -121,7 +121,7 @@ func TestSearchesEndWithTheirClients(t *testing.T) {
 	if taken, _ := s.searches.Counts(); taken != 1 {
 		t.Errorf("%d searches", taken)
 	}
-	other := s.searches.Take(fairqueue.Who{}, MaxSearches-1, &searchUse{})
+	other := s.searches.Take(fairqueue.Client{}, MaxSearches-1, &searchUse{})
 	if other == nil {
 		t.Fatal("no room")
 	}

@@ -57,7 +57,7 @@ func (s *Server) fileEndpoint(h *fasthttp.RequestHeader) string {
 type transfer struct {
 	server  *Server
 	conn    *countedConn
-	sender  fairqueue.Who
+	sender  fairqueue.Client
 	request *protocol.Request
 	rest    attach.Transfer
 	cancel  context.CancelFunc
@@ -171,7 +171,7 @@ func (t *transfer) Read(p []byte) (int, error) {
 func (t *transfer) Length() int64 { return t.length }
 
 // Hold implements attach.Client.
-func (t *transfer) Hold(limiter *fairqueue.Limiter, who fairqueue.Who) error {
+func (t *transfer) Hold(limiter *fairqueue.Limiter, who fairqueue.Client) error {
 	t.limit = limiter.Limit()
 	if t.slot = limiter.Take(who, 1, memoryUse{t.conn}); t.slot == nil {
 		return t.busy(t.limit)

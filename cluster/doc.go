@@ -11,7 +11,7 @@
 //
 // A Node does the replication itself, and has these parts below it:
 //
-//	membership  who belongs to the cluster: founding, joining, votes, removals
+//	membership  who belongs to the cluster: bootstrap, joining, votes, removals
 //	health      whether this node and the others can serve: disks, clocks, stuck followers
 //	transport   the cluster port: connections, TLS, calls
 //	gossip      finds other nodes

@@ -11,7 +11,7 @@ import (
 	"quinto/fsm"
 )
 
-func TestLateFounderJoinsTheOthers(t *testing.T) {
+func TestLateInitialMemberJoinsTheOthers(t *testing.T) {
 	var nodes []*testNode
 	var seeds []string
 	for i := range 3 {
@@ -21,9 +21,9 @@ func TestLateFounderJoinsTheOthers(t *testing.T) {
 		c.Join, c.Expect = []string{seeds[0]}, 4 // never reached, so no node starts a cluster by itself
 		nodes = append(nodes, startNode(t, c))
 	}
-	var set []membership.Founder
+	var set []membership.InitialMember
 	for _, n := range nodes {
-		set = append(set, n.members.Founder())
+		set = append(set, n.members.InitialMember())
 	}
 	if err := nodes[0].members.Bootstrap(set); err != nil {
 		t.Fatal(err)

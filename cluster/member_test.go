@@ -340,7 +340,7 @@ func TestLostQuorumIsRecoveredOnOneSurvivor(t *testing.T) {
 	c := survivor.cfg
 	c.Join, c.Expect, c.GossipAddr, c.Recover = nil, 0, "", true
 	n := openOnly(t, c)
-	about, err := n.Survivor()
+	about, err := n.RecoveryStatus()
 	if err != nil || about.Index == 0 || about.Term == 0 || strings.Join(about.Members, " ") != "n0 n1 n2" {
 		t.Fatalf("%+v %v", about, err)
 	}

@@ -24,8 +24,8 @@ import (
 // The directories of all other nodes are recorded as removed: if one comes back, it is refused and
 // stops.
 
-// Survivor describes a data directory, so that the remaining ones can be compared.
-type Survivor struct {
+// RecoveryStatus describes a data directory, so that the remaining ones can be compared.
+type RecoveryStatus struct {
 	Name     string       `json:"name"`
 	Cluster  string       `json:"cluster_id"`
 	Term     uint64       `json:"term"`       // of the last entry of its log
@@ -35,14 +35,14 @@ type Survivor struct {
 	Members  []string     `json:"members"`
 }
 
-// Survivor describes this data directory. Call it between Open and Start.
-func (n *Node) Survivor() (Survivor, error) {
+// RecoveryStatus describes this data directory. Call it between Open and Start.
+func (n *Node) RecoveryStatus() (RecoveryStatus, error) {
 	members, err := n.StoredMembers()
 	if err != nil {
-		return Survivor{}, err
+		return RecoveryStatus{}, err
 	}
 	slices.Sort(members)
-	s := Survivor{Name: n.cfg.Name, Cluster: n.members.ClusterID(), Applied: n.fsm.Applied(), Revision: n.fsm.Revision(), Members: members}
+	s := RecoveryStatus{Name: n.cfg.Name, Cluster: n.members.ClusterID(), Applied: n.fsm.Applied(), Revision: n.fsm.Revision(), Members: members}
 	s.Index, s.Term, err = n.logEnd()
 	return s, err
 }

@@ -27,7 +27,7 @@ func RestoredMeta(name, addr string) raft.SnapshotMeta {
 }
 
 // FoundRestored completes a data directory whose store was restored with RestoredMeta. It adds an
-// empty log, and an identity as the founder of cluster. The identity comes last, because the
+// empty log, and an identity as the initial member of cluster. The identity comes last, because the
 // directory does not start without it. FoundRestored uses Name and DataDir of cfg.
 //
 // origin is the cluster from which the state comes. If that cluster is still running at the first

@@ -35,7 +35,7 @@ func TestFormatsDoNotChange(t *testing.T) {
 		{"hash", wire.Encode(&hashAnswer{Name: "n1", ClusterID: "c1", Revision: 300, Applied: 301, State: "0a", Full: "0b"})},
 		{"metadata", wire.Encode(&gossip.Meta{ID: "u1", Addr: "a:1", HTTP: "h:1", Cluster: "c1", Expect: 3, Empty: true, Proposal: 9})},
 		{"join", wire.Encode(&membership.JoinRequest{Name: "n1", ID: "u1", Addr: "a:1", Cluster: "c1", Level: 1, Empty: true})},
-		{"join answer", wire.Encode(&membership.JoinAnswer{Cluster: "c1", Leader: "n1", LeaderAddr: "a:1", Founders: []membership.Founder{{Name: "n1", ID: "u1", Addr: "a:1"}}, Term: 2})},
+		{"join answer", wire.Encode(&membership.JoinAnswer{Cluster: "c1", Leader: "n1", LeaderAddr: "a:1", InitialMembers: []membership.InitialMember{{Name: "n1", ID: "u1", Addr: "a:1"}}, Term: 2})},
 		{"status", wire.Encode(&health.Status{Name: "n1", ID: "u1", HTTP: "h:1", Addr: "a:1", Term: 2, Revision: 3, Applied: 4, Ready: true,
 			Clock: 5, LastIndex: 6, Received: 7, Unpacking: true, Writable: true, Gossip: "g:1", Alarms: []health.Alarm{{Node: "n2", Text: "stuck"}}})},
 		{"status archives", wire.Encode(&health.Status{Name: "n1", Archived: 300, Archives: true})},
@@ -72,7 +72,7 @@ func TestFormatsDoNotChange(t *testing.T) {
 func TestMessagesSurviveTheWire(t *testing.T) {
 	for _, m := range []wire.Message{
 		&membership.JoinRequest{Name: "n", ID: "i", Addr: "a", Cluster: "c", Level: 7, Empty: true},
-		&membership.JoinAnswer{Cluster: "c", Leader: "l", LeaderAddr: "x", Founders: []membership.Founder{{Name: "n", ID: "i", Addr: "a"}}},
+		&membership.JoinAnswer{Cluster: "c", Leader: "l", LeaderAddr: "x", InitialMembers: []membership.InitialMember{{Name: "n", ID: "i", Addr: "a"}}},
 		&health.Status{Name: "n", Ready: true, Clock: 5, Gossip: "g", Alarms: []health.Alarm{{Node: "a", Text: "b"}}, Archived: 9, Level: 3,
 			URL: "https://n", Program: "1", Disk: health.Disk{Free: 2, Size: 3, Data: 4}, Expires: 5, Elected: 6, Started: 7},
 		&membership.Change{Action: membership.ActionDemote, Name: "n", Force: true},
@@ -106,7 +106,7 @@ func TestStrangersOnTheClusterPortAreRefused(t *testing.T) {
 	n := startNode(t, testConfig(t, "solo"))
 	ready(t, n)
 	own := n.members.ClusterID()
-	self := transport.Hello{Cluster: own, Founders: 0, From: "x", ID: "x", To: "solo"}
+	self := transport.Hello{Cluster: own, InitialMembers: 0, From: "x", ID: "x", To: "solo"}
 	foreign, misrouted := self, self
 	foreign.Cluster, misrouted.To = "other", "else"
 	noise := make([]byte, 64<<10)
@@ -218,7 +218,7 @@ func TestSecondNodeWithTheSameNameIsRefused(t *testing.T) {
 }
 
 func FuzzMessages(f *testing.F) {
-	f.Add(wire.Encode(&membership.JoinAnswer{Cluster: "c", Founders: []membership.Founder{{Name: "a", ID: "b", Addr: "c"}}}))
+	f.Add(wire.Encode(&membership.JoinAnswer{Cluster: "c", InitialMembers: []membership.InitialMember{{Name: "a", ID: "b", Addr: "c"}}}))
 	f.Add([]byte{0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x01})
 	f.Fuzz(func(_ *testing.T, b []byte) {
 		for _, m := range []wire.Message{new(membership.JoinRequest), new(membership.JoinAnswer), new(health.Status), new(membership.Change), new(gossip.Meta)} {

@@ -9,9 +9,9 @@ import (
 // them, and now and then Spend checks whether the request's time is over. Several goroutines
 // must not use it at once.
 type Work struct {
-	// Turn, if set, is called now and then during long work, with the context of the request.
+	// Yielder, if set, is called now and then during long work, with the context of the request.
 	// Yield may wait, to let others go first. Its error ends the work.
-	Turn interface{ Yield(context.Context) error }
+	Yielder interface{ Yield(context.Context) error }
 
 	ctx   context.Context
 	spent int   // since the context was checked
@@ -31,7 +31,7 @@ const (
 func NewWork(ctx context.Context) *Work { return &Work{ctx: ctx} }
 
 // Spend counts n bytes that were read, or are about to be. It returns ErrTimeOver once the
-// request has ended or Turn has failed, and from then on. A nil Work has no limit.
+// request has ended or Yielder has failed, and from then on. A nil Work has no limit.
 func (w *Work) Spend(n int) error {
 	if w == nil {
 		return nil
@@ -41,8 +41,8 @@ func (w *Work) Spend(n int) error {
 	}
 	w.spent = 0
 	err := w.ctx.Err()
-	if err == nil && w.Turn != nil {
-		err = w.Turn.Yield(w.ctx)
+	if err == nil && w.Yielder != nil {
+		err = w.Yielder.Yield(w.ctx)
 	}
 	if err != nil {
 		w.err = fmt.Errorf("%w: %w", ErrTimeOver, err)

@@ -47,7 +47,7 @@ func (f yielder) Yield(context.Context) error { return f() }
 // Long work lets others go first, and ends if that returns an error.
 func TestWorkYields(t *testing.T) {
 	w, yields := NewWork(context.Background()), 0
-	w.Turn = yielder(func() error {
+	w.Yielder = yielder(func() error {
 		if yields++; yields == 3 {
 			return ErrOverloaded
 		}

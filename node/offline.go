@@ -112,7 +112,7 @@ func OpenDisk(o Setup) (Conn, error) {
 
 // Recovery is what `quinto cluster recover --json` prints. Its format is stable.
 type Recovery struct {
-	cluster.Survivor
+	cluster.RecoveryStatus
 	Recovered bool     `json:"recovered"`
 	Removed   []string `json:"removed"` // names of the nodes that must not come back
 	// Next is the first revision after the recovery. 0: nothing was recovered.
@@ -139,7 +139,7 @@ func Recover(ctx context.Context, o Setup, yes bool) (r Recovery, err error) {
 	if err = n.openStored(true); err != nil {
 		return r, err
 	}
-	if r.Survivor, err = n.cluster.Survivor(); err != nil || !yes {
+	if r.RecoveryStatus, err = n.cluster.RecoveryStatus(); err != nil || !yes {
 		return r, err
 	}
 	defer func() { n.auditCommand(ctx, "recover", strings.Join(r.Removed, " "), err) }()

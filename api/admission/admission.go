@@ -46,7 +46,7 @@ func New(meter *plugins.Meter) *Control {
 }
 
 // Charge counts a write as processor time that who has had.
-func (c *Control) Charge(who fairqueue.Who, t *fsm.Txn) {
+func (c *Control) Charge(who fairqueue.Client, t *fsm.Txn) {
 	c.Processors.Charge(who, time.Duration(t.Weight())*rowCost)
 }
 

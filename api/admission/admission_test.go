@@ -16,12 +16,12 @@ import (
 func TestLocksOfObjectsEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var l Locks
-		slow, err := l.Hold(t.Context(), fairqueue.Who{}, []string{"\x00id\x001", "/a", "/b"})
+		slow, err := l.Hold(t.Context(), fairqueue.Client{}, []string{"\x00id\x001", "/a", "/b"})
 		if err != nil {
 			t.Fatal(err)
 		}
 		begun := time.Now()
-		next, err := l.Hold(t.Context(), fairqueue.Who{}, []string{"/a"})
+		next, err := l.Hold(t.Context(), fairqueue.Client{}, []string{"/a"})
 		if took := time.Since(begun); err != nil || took != LockTime {
 			t.Errorf("waited %v for a slow one: %v", took, err)
 		}
@@ -31,7 +31,7 @@ func TestLocksOfObjectsEnd(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
 		for _, key := range []string{"/a", "\x00id\x001"} { // the write of the first request is still in the log
-			if none, err := l.Hold(ctx, fairqueue.Who{}, []string{key}); err == nil {
+			if none, err := l.Hold(ctx, fairqueue.Client{}, []string{key}); err == nil {
 				t.Errorf("two have %q", key)
 				none.Free()
 			}
@@ -80,7 +80,7 @@ func TestSmallWritesOfOthers(t *testing.T) {
 	var s smallWrites
 	now := time.Now()
 	a, b := fairqueue.By("", "a"), fairqueue.By("", "b")
-	alone := func(who fairqueue.Who, want bool, at time.Duration) {
+	alone := func(who fairqueue.Client, want bool, at time.Duration) {
 		t.Helper()
 		if s.ofOthers(who, now.Add(at)) == want {
 			t.Errorf("alone: %t", !want)

@@ -19,11 +19,11 @@ type turnKey struct{}
 // turn is the right of one request to compute, and the context of what it computes.
 type turn struct {
 	context.Context
-	fairqueue.Turn
+	fairqueue.Permit
 	control *Control
-	who     fairqueue.Who
-	large   *fairqueue.Turn // the slot of a large answer; nil: it has none
-	again   bool            // the answer became a large one, and no slot was free
+	who     fairqueue.Client
+	large   *fairqueue.Permit // the slot of a large answer; nil: it has none
+	again   bool              // the answer became a large one, and no slot was free
 }
 
 // Value implements context.Context.
@@ -43,7 +43,7 @@ func turnOf(ctx context.Context) *turn {
 // Compute calls f when it is the turn of who, and once more if f makes a large answer. f must wait
 // for nothing: it has Rest for that. If Compute returns an error, f had no effect. Inside a turn, f
 // is called at once.
-func (c *Control) Compute(ctx context.Context, who fairqueue.Who, f func(ctx context.Context)) error {
+func (c *Control) Compute(ctx context.Context, who fairqueue.Client, f func(ctx context.Context)) error {
 	if turnOf(ctx) != nil { // a part of a batch that sends a request itself
 		f(ctx)
 		return nil
@@ -108,7 +108,7 @@ func Rest(ctx context.Context, f func()) error {
 func Work(ctx context.Context) *fsm.Work {
 	w := fsm.NewWork(ctx)
 	if t := turnOf(ctx); t != nil {
-		w.Turn = t
+		w.Yielder = t
 	}
 	return w
 }

@@ -35,7 +35,7 @@ type heldLock struct {
 // Hold takes the locks of keys. All requests have to take them in the same order: sort the keys. A
 // key that begins with a slash is the path of an object: its lock ends after LockTime, unless Keep
 // is called. The error is the context's. The locks have to be freed even then.
-func (l *Locks) Hold(ctx context.Context, who fairqueue.Who, keys []string) (held Held, err error) {
+func (l *Locks) Hold(ctx context.Context, who fairqueue.Client, keys []string) (held Held, err error) {
 	for _, key := range keys {
 		free, err := l.lock(ctx, who, key)
 		if err != nil {
@@ -73,7 +73,7 @@ func (h Held) Free() {
 }
 
 // lock waits for the lock of a key, and returns what frees it. The error is the context's.
-func (l *Locks) lock(ctx context.Context, who fairqueue.Who, key string) (free func(), err error) {
+func (l *Locks) lock(ctx context.Context, who fairqueue.Client, key string) (free func(), err error) {
 	l.mu.Lock()
 	if l.m == nil {
 		l.m = map[string]*lock{}

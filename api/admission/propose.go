@@ -53,7 +53,7 @@ func SizeOf(t *fsm.Txn) Size {
 
 // EnterLog calls f, which proposes a write of who, when a write of this size may enter the log. The
 // error is that of f, or f was not called.
-func (c *Control) EnterLog(ctx context.Context, who fairqueue.Who, size Size, f func() error) error {
+func (c *Control) EnterLog(ctx context.Context, who fairqueue.Client, size Size, f func() error) error {
 	queue := c.LargeWrites
 	switch size {
 	case Small:
@@ -88,11 +88,11 @@ type smallWrites struct {
 }
 
 type smallWrite struct {
-	who fairqueue.Who
+	who fairqueue.Client
 	at  time.Time
 }
 
-func (s *smallWrites) add(who fairqueue.Who, at time.Time) {
+func (s *smallWrites) add(who fairqueue.Client, at time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.last.who != who {
@@ -102,7 +102,7 @@ func (s *smallWrites) add(who fairqueue.Who, at time.Time) {
 }
 
 // ofOthers reports whether anybody but who sent a small write recently.
-func (s *smallWrites) ofOthers(who fairqueue.Who, now time.Time) bool {
+func (s *smallWrites) ofOthers(who fairqueue.Client, now time.Time) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	other := s.last

@@ -15,7 +15,7 @@ import (
 
 func TestAUsersFurtherUploadsWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		all := userLimiter{most: 1, users: map[fairqueue.Who]*queue{}}
+		all := userLimiter{most: 1, users: map[fairqueue.Client]*queue{}}
 		for _, step := range []struct {
 			user          string
 			keeps, waited time.Duration

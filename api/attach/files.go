@@ -90,7 +90,7 @@ func New(service Service, store Store, c *config.Config, revision func() fsm.Rev
 	return &Files{service: service, store: store, config: c, cors: cors.New(c),
 		uploads: fairqueue.NewLimiter(uploadsLimit, c.Attachments.Uploads, 0), downloads: fairqueue.NewLimiter(downloadsLimit, MaxDownloads, 0),
 		throttle: newThrottle(revision, c.Attachments.BusyBytes, runtime.GOMAXPROCS(0)),
-		perUser:  userLimiter{most: c.Attachments.UserUploads, users: map[fairqueue.Who]*queue{}}}
+		perUser:  userLimiter{most: c.Attachments.UserUploads, users: map[fairqueue.Client]*queue{}}}
 }
 
 // Limiters implements api.Files.

@@ -13,7 +13,7 @@ import (
 type userLimiter struct {
 	most  int
 	mu    sync.Mutex
-	users map[fairqueue.Who]*queue
+	users map[fairqueue.Client]*queue
 }
 
 type queue struct {
@@ -25,7 +25,7 @@ type queue struct {
 const maxWaiting = 256
 
 // enter waits for a turn until ctx ends. The error is an *fsm.Overload.
-func (t *userLimiter) enter(ctx context.Context, who fairqueue.Who) (leave func(), err error) {
+func (t *userLimiter) enter(ctx context.Context, who fairqueue.Client) (leave func(), err error) {
 	if q, calls := t.count(who, 1); calls <= t.most+maxWaiting {
 		select {
 		case q.running <- struct{}{}:
@@ -38,7 +38,7 @@ func (t *userLimiter) enter(ctx context.Context, who fairqueue.Who) (leave func(
 }
 
 // count adds to the calls of a user, and returns how many there are.
-func (t *userLimiter) count(who fairqueue.Who, more int) (q *queue, calls int) {
+func (t *userLimiter) count(who fairqueue.Client, more int) (q *queue, calls int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if q = t.users[who]; q == nil {

@@ -30,7 +30,7 @@ type Client interface {
 	Length() int64
 	// Hold takes a slot of limiter, at most once, or returns a *protocol.Error. If the slot goes to
 	// another client, the body or the answer breaks off.
-	Hold(limiter *fairqueue.Limiter, who fairqueue.Who) error
+	Hold(limiter *fairqueue.Limiter, who fairqueue.Client) error
 	// Memory takes n more bytes of the memory for bodies, or returns a *protocol.Error.
 	Memory(n int) error
 }

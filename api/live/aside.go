@@ -16,7 +16,7 @@ const (
 )
 
 // debts has the clients of one pass whose decisions were slow.
-type debts map[fairqueue.Who]time.Duration
+type debts map[fairqueue.Client]time.Duration
 
 // each decides for a set of streams.
 func (d *delivery) each(set map[*Stream]struct{}, decide func(*Stream)) {

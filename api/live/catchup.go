@@ -346,7 +346,7 @@ type catchUpWriter struct {
 	st    *Stream
 	b     []byte
 	until time.Time
-	turn  *fairqueue.Turn // the right to read the log; nil: the hub is closing, or the work is over
+	turn  *fairqueue.Permit // the right to read the log; nil: the hub is closing, or the work is over
 
 	id     EventID // up to which the changes are written
 	count  int     // of the objects that a snapshot has sent
@@ -372,7 +372,7 @@ func newCatchUpWriter(st *Stream) *catchUpWriter {
 func (w *catchUpWriter) inTurn(v *fsm.View) *fsm.View {
 	work := fsm.NewWork(w.st.hub.base)
 	if w.turn != nil {
-		work.Turn = w.turn
+		work.Yielder = w.turn
 	}
 	return v.For(work)
 }

@@ -27,7 +27,7 @@ func newStreamLimits(most, perUser int) *streamLimits {
 
 // take reserves a slot for a stream and returns a function that frees it. If there is no slot, it
 // returns the name of the limit. user is "" for clients without credentials.
-func (p *streamLimits) take(user string, who fairqueue.Who, use fairqueue.Use) (free func(), limit string) {
+func (p *streamLimits) take(user string, who fairqueue.Client, use fairqueue.Use) (free func(), limit string) {
 	if !p.addStream(user) {
 		return nil, userStreamsLimit
 	}

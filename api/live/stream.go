@@ -30,7 +30,7 @@ type Stream struct {
 	seen     []EventID // Request.Seen, until the stream has started
 	aside    bool      // the next catch-up goes on after skip: see putAside
 	conn     net.Conn
-	who      fairqueue.Who
+	who      fairqueue.Client
 	opened   int64         // in nanoseconds since 1970
 	release  func()        // frees the slot of the stream
 	wake     chan struct{} // of a feed that waits; nil: a stream

@@ -59,7 +59,7 @@ func TestOvertakenRequestsLockTheirObjects(t *testing.T) {
 	overtaken(t, c, n, 1, func(int) {
 		brief, cancel := context.WithTimeout(context.Background(), time.Millisecond)
 		defer cancel()
-		held, err := c.Service.Locks().Hold(brief, fairqueue.Who{}, []string{records + "/r1"})
+		held, err := c.Service.Locks().Hold(brief, fairqueue.Client{}, []string{records + "/r1"})
 		held.Free()
 		had = append(had, err != nil)
 	})

@@ -157,7 +157,7 @@ func namesWrite(body []byte) bool {
 }
 
 // sender is who a request is charged to.
-func sender(r *protocol.Request) fairqueue.Who {
+func sender(r *protocol.Request) fairqueue.Client {
 	return fairqueue.By(r.Client, r.Header["authorization"])
 }
 

@@ -66,7 +66,7 @@ func waits(c *apitest.Client, s *fairqueue.Queue, line, body string) (done chan 
 func full(t *testing.T) (s *fairqueue.Queue, free func()) {
 	t.Helper()
 	s = fairqueue.New(1)
-	turn, err := s.Enter(context.Background(), fairqueue.Who{})
+	turn, err := s.Enter(context.Background(), fairqueue.Client{})
 	if err != nil {
 		t.Fatal(err)
 	}

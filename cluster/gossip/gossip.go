@@ -31,7 +31,7 @@ type Meta struct {
 	Cluster  string // empty until known
 	Expect   uint64
 	Empty    bool   // has no Raft state
-	Proposal uint64 // hash of the founders with which this node would start a cluster
+	Proposal uint64 // hash of the initial members with which this node would start a cluster
 }
 
 // Fields is part of wire.Message.

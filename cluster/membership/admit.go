@@ -5,13 +5,13 @@ import "quinto/cluster/transport"
 // Hello returns what this node says about itself when it connects to the node called to.
 func (m *Manager) Hello(to string) *transport.Hello {
 	d := m.ident.Get()
-	return &transport.Hello{Cluster: m.ClusterID(), Founders: foundersHash(d.Bootstrap), From: d.Name, ID: d.ID, To: to}
+	return &transport.Hello{Cluster: m.ClusterID(), InitialMembers: membersHash(d.Bootstrap), From: d.Name, ID: d.ID, To: to}
 }
 
 // Admit decides on a connection by its hello. On the raft channel both sides must belong to the
-// same cluster or, while the receiver does not know its cluster id yet, to the same founders. A
-// node that belongs to no cluster accepts no Raft messages at all: if it had lost its disk, it
-// could vote a second time.
+// same cluster or, while the receiver does not know its cluster id yet, to the same initial
+// members. A node that belongs to no cluster accepts no Raft messages at all: if it had lost its
+// disk, it could vote a second time.
 func (m *Manager) Admit(ch transport.Channel, h *transport.Hello) byte {
 	d := m.ident.Get()
 	own := m.ClusterID()
@@ -36,7 +36,7 @@ func (m *Manager) Admit(ch transport.Channel, h *transport.Hello) byte {
 		return transport.Welcome
 	case own != "": // the other side has no cluster id
 		return transport.RefuseCluster
-	case h.Founders != 0 && h.Founders != foundersHash(d.Bootstrap):
+	case h.InitialMembers != 0 && h.InitialMembers != membersHash(d.Bootstrap):
 		return transport.RefuseCluster
 	default:
 		return transport.Welcome
@@ -44,7 +44,7 @@ func (m *Manager) Admit(ch transport.Channel, h *transport.Hello) byte {
 }
 
 // Allows reports whether a peer on the rpc channel belongs to this cluster. While there is no
-// cluster id, having the same founders is enough. With TLS, the peer must also be a member,
+// cluster id, having the same initial members is enough. With TLS, the peer must also be a member,
 // except for the calls that tell no data and that a new leader needs.
 func (m *Manager) Allows(h *transport.Hello, call transport.Call) bool {
 	known := m.knows
@@ -56,7 +56,7 @@ func (m *Manager) Allows(h *transport.Hello, call transport.Call) bool {
 		return false
 	}
 	own := m.ClusterID()
-	return own == "" || h.Cluster == own || (h.Founders != 0 && h.Founders == foundersHash(m.ident.Get().Bootstrap))
+	return own == "" || h.Cluster == own || (h.InitialMembers != 0 && h.InitialMembers == membersHash(m.ident.Get().Bootstrap))
 }
 
 // MayLead is like knows, for what a leader has to send. A node that hears no leader may have missed

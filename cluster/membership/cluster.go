@@ -134,8 +134,8 @@ func (c *Cluster) PeerAddr(name, fallback string) string {
 func (c *Cluster) knows(name string) bool {
 	servers := c.Servers()
 	if len(servers) == 0 {
-		founders := c.ident.Get().Bootstrap
-		return len(founders) == 0 || slices.ContainsFunc(founders, func(f Founder) bool { return f.Name == name })
+		members := c.ident.Get().Bootstrap
+		return len(members) == 0 || slices.ContainsFunc(members, func(f InitialMember) bool { return f.Name == name })
 	}
 	return slices.ContainsFunc(servers, func(s raft.Server) bool { return string(s.ID) == name })
 }

@@ -22,11 +22,12 @@ import (
 // Without Join and Expect, it starts a cluster of its own.
 //
 // With Expect N, it starts a cluster together with N−1 others. For that, it must have seen all N
-// nodes empty, and all of them must announce by gossip that they would start with the same founders
-// (names, node ids and addresses). Two different sets cannot both look complete to a node and to
-// all of its founders. If old gossip should still mislead one node, it stays alone: until the
-// cluster has an id, founders accept Raft messages only from the same set. A node that missed the
-// moment takes over the founders from a peer whose founders include its node id.
+// nodes empty, and all of them must announce by gossip that they would start with the same initial
+// members (names, node ids and addresses). Two different sets cannot both look complete to a node
+// and to all of its initial members. If old gossip should still mislead one node, it stays alone:
+// until the cluster has an id, initial members accept Raft messages only from the same set. A node
+// that missed the moment takes over the initial members from a peer whose initial members include
+// its node id.
 //
 // If any peer is not empty, there is already a cluster, and the node asks to join it.
 
@@ -34,7 +35,7 @@ import (
 // the node must not take part.
 func (m *Manager) form() error {
 	if m.cfg.Alone {
-		return m.Bootstrap([]Founder{m.Founder()})
+		return m.Bootstrap([]InitialMember{m.InitialMember()})
 	}
 	tick := time.NewTicker(formTick)
 	defer tick.Stop()
@@ -54,10 +55,10 @@ func (m *Manager) form() error {
 	}
 }
 
-// Founder describes this node as one that starts a cluster.
-func (m *Manager) Founder() Founder {
+// InitialMember describes this node as one that starts a cluster.
+func (m *Manager) InitialMember() InitialMember {
 	d := m.ident.Get()
-	return Founder{Name: d.Name, ID: d.ID, Addr: m.addr}
+	return InitialMember{Name: d.Name, ID: d.ID, Addr: m.addr}
 }
 
 // tryForm makes one attempt. If done is true, there is nothing more to try.
@@ -83,53 +84,53 @@ func (m *Manager) tryForm() (done bool, err error) {
 	if m.cfg.Expect <= 1 {
 		return false, nil
 	}
-	founders, agreed, err := m.founders(peers)
-	if err != nil || founders == nil {
+	members, agreed, err := m.initialMembers(peers)
+	if err != nil || members == nil {
 		return false, err
 	}
-	m.gossip.Announce(func(meta *gossip.Meta) { meta.Proposal = foundersHash(founders) })
+	m.gossip.Announce(func(meta *gossip.Meta) { meta.Proposal = membersHash(members) })
 	if !agreed {
 		return false, nil
 	}
-	return true, m.Bootstrap(founders)
+	return true, m.Bootstrap(members)
 }
 
-// founders returns the set of nodes that this node sees, once it is complete, and whether all
+// initialMembers returns the set of nodes that this node sees, once it is complete, and whether all
 // others propose the same set.
-func (m *Manager) founders(peers []gossip.Meta) (set []Founder, agreed bool, err error) {
+func (m *Manager) initialMembers(peers []gossip.Meta) (set []InitialMember, agreed bool, err error) {
 	if got := len(peers) + 1; got != m.cfg.Expect {
 		return nil, false, fmt.Errorf("%d of %d expected nodes seen", got, m.cfg.Expect)
 	}
-	set = append(set, m.Founder())
+	set = append(set, m.InitialMember())
 	for _, p := range peers {
 		if p.Expect != uint64(m.cfg.Expect) {
 			return nil, false, fmt.Errorf("node %q expects %d nodes, this one %d", p.Name, p.Expect, m.cfg.Expect)
 		}
-		set = append(set, Founder{Name: p.Name, ID: p.ID, Addr: p.Addr})
+		set = append(set, InitialMember{Name: p.Name, ID: p.ID, Addr: p.Addr})
 	}
-	slices.SortFunc(set, func(a, b Founder) int { return cmp.Compare(a.Name, b.Name) })
+	slices.SortFunc(set, func(a, b InitialMember) int { return cmp.Compare(a.Name, b.Name) })
 	agreed = true
 	for _, p := range peers {
-		agreed = agreed && p.Proposal == foundersHash(set)
+		agreed = agreed && p.Proposal == membersHash(set)
 	}
 	return set, agreed, nil
 }
 
-// Bootstrap writes the founders to the identity, then to the log. After a crash between the two,
-// the second step is repeated with the same founders.
-func (m *Manager) Bootstrap(founders []Founder) error {
-	err := m.ident.Update(func(d *IdentityData) { d.Stage, d.Bootstrap = StageBootstrap, founders })
+// Bootstrap writes the initial members to the identity, then to the log. After a crash between the
+// two, the second step is repeated with the same initial members.
+func (m *Manager) Bootstrap(members []InitialMember) error {
+	err := m.ident.Update(func(d *IdentityData) { d.Stage, d.Bootstrap = StageBootstrap, members })
 	if err != nil {
 		return err
 	}
 	var c raft.Configuration
-	for _, f := range founders {
+	for _, f := range members {
 		c.Servers = append(c.Servers, raft.Server{Suffrage: raft.Voter, ID: raft.ServerID(f.Name), Address: raft.ServerAddress(f.Addr)})
 	}
 	if err := m.Raft().BootstrapCluster(c).Error(); err != nil && !errors.Is(err, raft.ErrCantBootstrap) {
 		return fmt.Errorf("cluster: bootstrap: %w", err)
 	}
-	m.log.Info("cluster founded", "nodes", len(founders))
+	m.log.Info("cluster bootstrapped", "nodes", len(members))
 	return m.becomeMember()
 }
 
@@ -151,8 +152,8 @@ func (m *Manager) joinThrough(p gossip.Meta) error {
 			return err
 		}
 		switch {
-		case slices.Contains(a.Founders, m.Founder()):
-			return m.Bootstrap(a.Founders)
+		case slices.Contains(a.InitialMembers, m.InitialMember()):
+			return m.Bootstrap(a.InitialMembers)
 		case a.Cluster != "":
 			return m.admitted(a)
 		case a.Leader == "" || a.Leader == name:

@@ -15,7 +15,7 @@ import (
 	"quinto/internal/logging"
 )
 
-func TestFoundersMustAllProposeTheSame(t *testing.T) {
+func TestInitialMembersMustAllProposeTheSame(t *testing.T) {
 	ident, err := OpenIdentity("", "a")
 	if err != nil {
 		t.Fatal(err)
@@ -24,11 +24,11 @@ func TestFoundersMustAllProposeTheSame(t *testing.T) {
 	b := gossip.Meta{Name: "b", ID: "ib", Addr: "b:1", Expect: 3, Empty: true}
 	c := gossip.Meta{Name: "c", ID: "ic", Addr: "c:1", Expect: 3, Empty: true}
 	x := gossip.Meta{Name: "x", ID: "ix", Addr: "x:1", Expect: 3, Empty: true}
-	set, agreed, err := n.founders([]gossip.Meta{c, b})
-	if err != nil || agreed || len(set) != 3 || !slices.IsSortedFunc(set, func(p, q Founder) int { return cmp.Compare(p.Name, q.Name) }) {
+	set, agreed, err := n.initialMembers([]gossip.Meta{c, b})
+	if err != nil || agreed || len(set) != 3 || !slices.IsSortedFunc(set, func(p, q InitialMember) int { return cmp.Compare(p.Name, q.Name) }) {
 		t.Fatalf("before any proposal: %v %v %v", set, agreed, err)
 	}
-	hash := foundersHash(set)
+	hash := membersHash(set)
 	with := func(p gossip.Meta, proposal uint64) gossip.Meta { p.Proposal = proposal; return p }
 	other := b
 	other.Expect = 5
@@ -46,7 +46,7 @@ func TestFoundersMustAllProposeTheSame(t *testing.T) {
 		{"too many", []gossip.Meta{with(b, hash), with(c, hash), x}, false, "4 of 3"},
 		{"another size", []gossip.Meta{with(other, hash), with(c, hash)}, false, "expects 5"},
 	} {
-		_, agreed, err := n.founders(tc.peers)
+		_, agreed, err := n.initialMembers(tc.peers)
 		if agreed != tc.agree || (tc.err == "") != (err == nil) || (err != nil && !strings.Contains(err.Error(), tc.err)) {
 			t.Errorf("%s: %v %v", tc.name, agreed, err)
 		}

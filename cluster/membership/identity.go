@@ -36,32 +36,32 @@ const (
 	identityFormat = 2
 )
 
-// Founder is one node of a bootstrap configuration.
-type Founder struct {
+// InitialMember is one node of a bootstrap configuration.
+type InitialMember struct {
 	Name string `json:"name"`
 	ID   string `json:"id"`
 	Addr string `json:"addr"`
 }
 
-func (f *Founder) fields() wire.Fields { return wire.Fields{1: &f.Name, 2: &f.ID, 3: &f.Addr} }
+func (f *InitialMember) fields() wire.Fields { return wire.Fields{1: &f.Name, 2: &f.ID, 3: &f.Addr} }
 
-// foundersHash identifies a bootstrap configuration. The founders must be sorted by name.
-func foundersHash(founders []Founder) uint64 {
-	if len(founders) == 0 {
+// membersHash identifies a bootstrap configuration. The initial members must be sorted by name.
+func membersHash(members []InitialMember) uint64 {
+	if len(members) == 0 {
 		return 0
 	}
-	return xxhash.Sum64(wire.Encode(&JoinAnswer{Founders: founders})) | 1 // never 0, which means "none"
+	return xxhash.Sum64(wire.Encode(&JoinAnswer{InitialMembers: members})) | 1 // never 0, which means "none"
 }
 
 // IdentityData is the content of the identity file.
 type IdentityData struct {
-	Format    int       `json:"format"`
-	Name      string    `json:"name"`
-	ID        string    `json:"id"` // of this data directory: created once, at random
-	Cluster   string    `json:"cluster,omitempty"`
-	Stage     string    `json:"stage"`
-	Bootstrap []Founder `json:"bootstrap,omitempty"`
-	Scrubbed  uint64    `json:"scrubbed,omitempty"` // see cluster.Node.ScrubLog
+	Format    int             `json:"format"`
+	Name      string          `json:"name"`
+	ID        string          `json:"id"` // of this data directory: created once, at random
+	Cluster   string          `json:"cluster,omitempty"`
+	Stage     string          `json:"stage"`
+	Bootstrap []InitialMember `json:"bootstrap,omitempty"`
+	Scrubbed  uint64          `json:"scrubbed,omitempty"` // see cluster.Node.ScrubLog
 	// Recovering means that this node became the only voter, but that its former peers are not yet
 	// recorded as removed.
 	Recovering bool `json:"recovering,omitempty"`

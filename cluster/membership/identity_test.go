@@ -13,7 +13,7 @@ func TestIdentityDoesNotChange(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	got, err := encodeIdentity(IdentityData{Format: identityFormat, Name: "n1", ID: "u1", Cluster: "c1", Stage: StageMember, Bootstrap: []Founder{{"n1", "u1", "a1"}}})
+	got, err := encodeIdentity(IdentityData{Format: identityFormat, Name: "n1", ID: "u1", Cluster: "c1", Stage: StageMember, Bootstrap: []InitialMember{{"n1", "u1", "a1"}}})
 	if err != nil || !bytes.Equal(got, want) {
 		t.Errorf("got %s, want %s: %v", got, want, err)
 	}

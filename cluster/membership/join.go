@@ -31,12 +31,12 @@ func (r *JoinRequest) Fields() wire.Fields {
 	return wire.Fields{1: &r.Name, 2: &r.ID, 3: &r.Addr, 4: &r.Cluster, 5: &r.Level, 6: &r.Empty}
 }
 
-// JoinAnswer has one of three forms: it admits the node (Cluster), shows the founders to one of
-// them, or names the leader to ask.
+// JoinAnswer has one of three forms: it admits the node (Cluster), shows the initial members to one
+// of them, or names the leader to ask.
 type JoinAnswer struct {
 	Cluster            string
 	Leader, LeaderAddr string
-	Founders           []Founder
+	InitialMembers     []InitialMember
 	// Term is the term of the leader that admits the node. The new node does not vote in this term
 	// or an earlier one.
 	Term uint64
@@ -44,7 +44,7 @@ type JoinAnswer struct {
 
 // Fields is part of wire.Message.
 func (a *JoinAnswer) Fields() wire.Fields {
-	return wire.Fields{1: &a.Cluster, 2: &a.Leader, 3: &a.LeaderAddr, 4: wire.List(&a.Founders, wire.MaxMembers, (*Founder).fields), 5: &a.Term}
+	return wire.Fields{1: &a.Cluster, 2: &a.Leader, 3: &a.LeaderAddr, 4: wire.List(&a.InitialMembers, wire.MaxMembers, (*InitialMember).fields), 5: &a.Term}
 }
 
 // ServeJoin answers a JoinRequest. Only the leader admits nodes.
@@ -58,8 +58,8 @@ func (m *Manager) ServeJoin(ctx context.Context, payload []byte) (transport.Stat
 		return joinStatus(err)
 	}
 	d := m.ident.Get()
-	if r.Empty && slices.ContainsFunc(d.Bootstrap, func(f Founder) bool { return f.Name == r.Name && f.ID == r.ID }) {
-		return transport.StatusOK, wire.Encode(&JoinAnswer{Founders: d.Bootstrap})
+	if r.Empty && slices.ContainsFunc(d.Bootstrap, func(f InitialMember) bool { return f.Name == r.Name && f.ID == r.ID }) {
+		return transport.StatusOK, wire.Encode(&JoinAnswer{InitialMembers: d.Bootstrap})
 	}
 	if !m.node.IsLeader() {
 		l, _ := m.CurrentLeader()

@@ -144,7 +144,7 @@ func (m *Manager) reconcile() error {
 	}
 	var ops []fsm.Op
 	d := m.ident.Get()
-	for _, f := range append([]Founder{{Name: d.Name, ID: d.ID}}, d.Bootstrap...) {
+	for _, f := range append([]InitialMember{{Name: d.Name, ID: d.ID}}, d.Bootstrap...) {
 		have, err := v.Setting(nodeSetting + f.Name)
 		if err != nil {
 			return err

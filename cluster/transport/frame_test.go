@@ -25,7 +25,7 @@ func TestFormatsDoNotChange(t *testing.T) {
 		name string
 		b    []byte
 	}{
-		{"preamble", EncodePreamble(ChannelRPC, &Hello{Cluster: "c1", Founders: 9, From: "n1", ID: "u1", To: "n2"})},
+		{"preamble", EncodePreamble(ChannelRPC, &Hello{Cluster: "c1", InitialMembers: 9, From: "n1", ID: "u1", To: "n2"})},
 		{"preamble with a nonce", EncodePreamble(ChannelRPC, &Hello{Cluster: "c1", From: "n1", ID: "u1", To: "n2", Nonce: "0123456789abcdef"})},
 		{"frame", EncodeFrame(&Frame{Kind: CallForward, Status: StatusNotLeader, ID: 5, Deadline: 1000, Payload: []byte("hello")})},
 		{"block request", encodeBlockRequest([]byte("x"), 300)},

@@ -36,7 +36,7 @@ const (
 const (
 	Welcome          byte = 0
 	RefuseVersion    byte = 1
-	RefuseCluster    byte = 2 // another cluster, or other founders
+	RefuseCluster    byte = 2 // another cluster, or other initial members
 	RefuseMisrouted  byte = 3 // the address now belongs to another node
 	RefuseNotMember  byte = 4 // the receiver does not belong to a cluster yet
 	RefuseOutService byte = 5
@@ -59,17 +59,17 @@ var refusals = map[byte]error{
 
 // Hello says who opens a connection, and whom it wants to reach.
 type Hello struct {
-	Cluster  string // empty until known
-	Founders uint64 // hash of the bootstrap configuration; 0: none
-	From, ID string // name and node id of the node that connects
-	To       string // name of the node that it wants to reach
-	Nonce    string // set if the node can prove the cluster's secret
-	Proven   bool   // a certificate proves that the node is From; not part of the encoding
+	Cluster        string // empty until known
+	InitialMembers uint64 // hash of the bootstrap configuration; 0: none
+	From, ID       string // name and node id of the node that connects
+	To             string // name of the node that it wants to reach
+	Nonce          string // set if the node can prove the cluster's secret
+	Proven         bool   // a certificate proves that the node is From; not part of the encoding
 }
 
 // Fields is part of wire.Message.
 func (h *Hello) Fields() wire.Fields {
-	return wire.Fields{1: &h.Cluster, 2: &h.Founders, 3: &h.From, 4: &h.ID, 5: &h.To, 6: &h.Nonce}
+	return wire.Fields{1: &h.Cluster, 2: &h.InitialMembers, 3: &h.From, 4: &h.ID, 5: &h.To, 6: &h.Nonce}
 }
 
 // errSpeaksTLS means that a TLS handshake came instead of a preamble.

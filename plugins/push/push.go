@@ -128,7 +128,7 @@ func (p *Push) compute(ctx context.Context, who string, f func(*fsm.View) error)
 	}
 	defer turn.Leave()
 	work := fsm.NewWork(ctx)
-	work.Turn = turn
+	work.Yielder = turn
 	return p.host.Read(func(v *fsm.View) error { return f(v.For(work)) })
 }
 

@@ -28,7 +28,7 @@ type badDay struct {
 	silent      bool // no alert may fire
 }
 
-// The upgrade is first, because the cluster is founded with the old program.
+// The upgrade is first, because the cluster is started with the old program.
 var badDays = []badDay{
 	{name: "upgrade", do: (*site).upgradeAll, silent: true,
 		story: "To a program with a higher feature level, one node after another, with `cluster wait` in between."},

@@ -6,7 +6,7 @@
 {{- fail "fewer replicas can lose the majority: run `quinto cluster remove` for the last pods, then set membersRemoved" }}
 {{- end }}
 {{- /* A single node has a fixed address. A pod that `kubectl scale` adds then fails to start,
-       instead of founding a second cluster behind the same Service. */}}
+       instead of starting a second cluster behind the same Service. */}}
 {{- $node := ternary (print $name "-0") "$(POD_NAME)" (eq $replicas 1) }}
 {{- $pause := 5 -}}
 apiVersion: apps/v1

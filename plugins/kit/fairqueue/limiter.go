@@ -19,7 +19,7 @@ type Limiter struct {
 	mu      sync.Mutex
 	most    int
 	taken   int
-	sites   map[Who]*site
+	sites   map[Client]*site
 	refused uint64
 }
 
@@ -51,13 +51,13 @@ type Reservation struct {
 
 // site is everything that one address holds. A user without an address is a site too.
 type site struct {
-	key    Who
+	key    Client
 	held   int
-	owners map[Who]*owner
+	owners map[Client]*owner
 }
 
 type owner struct {
-	who  Who
+	who  Client
 	held int
 	uses map[*Reservation]struct{} // that were not freed, including those that were taken away
 }
@@ -66,21 +66,21 @@ type owner struct {
 // the name of the setting, if there is one. If renew is not 0, a user who already holds too
 // much loses an own use that has been idle for that long, instead of being refused.
 func NewLimiter(limit string, most int, renew time.Duration) *Limiter {
-	return &Limiter{limit: limit, most: most, renew: renew, sites: map[Who]*site{}}
+	return &Limiter{limit: limit, most: most, renew: renew, sites: map[Client]*site{}}
 }
 
-// Take takes n slots for a use, n > 0, or returns nil if there is no room. For the zero Who,
+// Take takes n slots for a use, n > 0, or returns nil if there is no room. For the zero Client,
 // only what is free counts, not a share. The caller must Free the Reservation.
-func (p *Limiter) Take(who Who, n int, use Use) *Reservation {
+func (p *Limiter) Take(who Client, n int, use Use) *Reservation {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	key := Who{address: who.address}
+	key := Client{address: who.address}
 	if who.address == 0 {
 		key = who
 	}
 	s := p.sites[key]
 	if s == nil {
-		s = &site{key: key, owners: map[Who]*owner{}}
+		s = &site{key: key, owners: map[Client]*owner{}}
 		p.sites[key] = s
 	}
 	o := s.owners[who]
@@ -174,7 +174,7 @@ func (p *Limiter) add(pl *Reservation, n int) bool {
 // then holds no more than what was free, or because others hold more.
 func (p *Limiter) fits(pl *Reservation, n int) bool {
 	free := p.most - p.taken
-	return n <= free && (pl.owner.who == Who{} || pl.owner.held+2*n-1 <= free || p.richer(pl, n) != nil)
+	return n <= free && (pl.owner.who == Client{} || pl.owner.held+2*n-1 <= free || p.richer(pl, n) != nil)
 }
 
 // richer returns the owner who holds most at the site that holds most, if that site would still

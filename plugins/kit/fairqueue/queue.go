@@ -43,7 +43,7 @@ type Queue struct {
 	all       list.List // of *waiter, the oldest first
 	root      flow      // parent of the addresses
 	addresses map[uint64]*flow
-	users     map[Who]*flow
+	users     map[Client]*flow
 	given     uint // slots given to somebody who was waiting
 	order     uint64
 	// unit is what a second of use counts. It doubles in each halfLife, so earlier use counts
@@ -125,7 +125,7 @@ func (s *Queue) Waiting() int {
 }
 
 // Charge adds a cost to what who has used, such as the work that a change makes for all nodes.
-func (s *Queue) Charge(who Who, cost time.Duration) {
+func (s *Queue) Charge(who Client, cost time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.charge(s.user(who), cost)
@@ -162,17 +162,17 @@ func (s *Queue) age() {
 }
 
 // user returns the flow for who. It makes one if there is none.
-func (s *Queue) user(who Who) *flow {
+func (s *Queue) user(who Client) *flow {
 	u := s.users[who]
 	if u == nil && len(s.users) >= MaxNames && !s.forget() {
-		who = Who{}
+		who = Client{}
 		u = s.users[who]
 	}
 	if u != nil {
 		return u
 	}
 	if s.users == nil {
-		s.users, s.addresses = map[Who]*flow{}, map[uint64]*flow{}
+		s.users, s.addresses = map[Client]*flow{}, map[uint64]*flow{}
 	}
 	a := s.addresses[who.site()]
 	if a == nil {
@@ -188,7 +188,7 @@ func (s *Queue) user(who Who) *flow {
 // forget makes room for a new name. Of a few users that are not waiting, it removes the one who
 // has used least, who loses nothing by that. It returns false if there is none.
 func (s *Queue) forget() bool {
-	var least Who
+	var least Client
 	var found *flow
 	seen := 0
 	for who, u := range s.users {
@@ -210,7 +210,7 @@ func (s *Queue) forget() bool {
 }
 
 // wait puts a turn of who at the end of the queue.
-func (s *Queue) wait(who Who) *waiter {
+func (s *Queue) wait(who Client) *waiter {
 	u := s.user(who)
 	w := &waiter{user: u, ready: make(chan struct{})}
 	w.own, w.all = u.turns.PushBack(w), s.all.PushBack(w)

@@ -256,7 +256,7 @@ func TestBy(t *testing.T) {
 		t.Error("a site is 64 bits")
 	}
 	for _, here := range []string{"127.0.0.1", "127.8.0.1", "::1", "::ffff:127.0.0.1", "", "nonsense"} {
-		if By(here, "") != (Who{}) {
+		if By(here, "") != (Client{}) {
 			t.Errorf("%q is an address", here)
 		}
 	}

@@ -12,22 +12,22 @@ const sitePrefix = 64
 // seed is random, so that nobody can find names with the same hash.
 var seed = maphash.MakeSeed()
 
-// Who identifies a client by two hashes, so that no credentials stay in memory. The zero value
+// Client identifies a client by two hashes, so that no credentials stay in memory. The zero value
 // stands for nobody in particular.
-type Who struct{ address, user uint64 }
+type Client struct{ address, user uint64 }
 
 // site returns what counts first: the address, or the user if there is no address.
-func (w Who) site() uint64 {
-	if w.address == 0 {
-		return w.user
+func (c Client) site() uint64 {
+	if c.address == 0 {
+		return c.user
 	}
-	return w.address
+	return c.address
 }
 
-// By returns the Who for a user at an address. For an IPv6 address, the first 64 bits count.
+// By returns the Client for a user at an address. For an IPv6 address, the first 64 bits count.
 // This machine does not count as an address, and neither does text that is not one: clients
 // without an address are only distinguished by user.
-func By(address, user string) (w Who) {
+func By(address, user string) (c Client) {
 	if ip, err := netip.ParseAddr(address); err == nil && !ip.Unmap().IsLoopback() {
 		ip = ip.Unmap().WithZone("")
 		if ip.Is6() {
@@ -36,10 +36,10 @@ func By(address, user string) (w Who) {
 			}
 		}
 		bytes := ip.As16()
-		w.address = maphash.Bytes(seed, bytes[:])
+		c.address = maphash.Bytes(seed, bytes[:])
 	}
 	if user != "" {
-		w.user = maphash.String(seed, user)
+		c.user = maphash.String(seed, user)
 	}
-	return w
+	return c
 }
