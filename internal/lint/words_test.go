@@ -21,6 +21,7 @@ var (
 		"expert":    "RPC handler",
 		"favoured":  "privileged",
 		"flaw":      "field error",
+		"founder":   "initial member",
 		"lane":      "partition",
 		"looker":    "enricher",
 		"postman":   "sender",
@@ -53,6 +54,8 @@ var (
 		"places":   "Limiter",
 		"question": "RPC",
 		"shares":   "Queue",
+		"survivor": "RecoveryStatus",
+		"who":      "Client, or Identity",
 	}
 )
 
@@ -65,6 +68,10 @@ var (
 	word = regexp.MustCompile(`[A-Z]?[a-z]+|[A-Z]{2,}\b`)
 	// prose finds the comments and strings of Go and JavaScript.
 	prose = regexp.MustCompile(`//.*|(?s:/\*.*?\*/)|"(\\.|[^"\\\n])*"|'(\\.|[^'\\\n])*'|` + "`[^`]*`")
+	// pythonProse finds those of Python.
+	pythonProse = regexp.MustCompile(`#.*|(?s:""".*?""")|"(\\.|[^"\\\n])*"|'(\\.|[^'\\\n])*'`)
+	// jsonTag finds the names that fields of Go have in JSON.
+	jsonTag = regexp.MustCompile(`json:"\w+`)
 	// nameInTable finds the settings and metrics in their references.
 	nameInTable = regexp.MustCompile("(?m)^\\| `[^|]+")
 	typeName    = regexp.MustCompile(`\b(?:type|class) ([A-Z][a-z]+)\b`)
@@ -85,6 +92,11 @@ func checkWords(name, text string) (found []string) {
 	switch path.Ext(name) {
 	case ".go", ".js", ".jsx", ".mjs", ".ts":
 		code := foreignName.ReplaceAllString(prose.ReplaceAllString(text, " "), " ")
+		find(refusedNames, code)
+		find(refusedNames, jsonTag.FindAllString(text, -1)...)
+		find(refusedTypes, typeName.FindAllString(code, -1)...)
+	case ".py":
+		code := pythonProse.ReplaceAllString(text, " ")
 		find(refusedNames, code)
 		find(refusedTypes, typeName.FindAllString(code, -1)...)
 	}
@@ -119,6 +131,9 @@ func TestWordRulesFindMistakes(t *testing.T) {
 		{"a/a.go", "type DeadLetter struct{}", ""},
 		{"a/wires_test.go", "", "say TLS"},
 		{"a/a.ts", "const OFFICE = 1;", "say policy"},
+		{"a/a.go", "type A struct{ B int `json:\"first_life\"` }", "say epoch"},
+		{"a/a.py", "def judge(x): pass", "say checker"},
+		{"a/a.py", `x = "harm"  # no harm`, ""},
 		{"a/a.yml", "expr: kinto_dispatch_lanes > 0", "say partition"},
 		{"docs/a.md", "A hook can veto a write.", "say error"},
 		{"docs/a.md", "These figures are from another machine.", ""},

@@ -30,7 +30,7 @@ PAGE = pathlib.Path(__file__).parent / "page.mjs"
 RESULTS = """# CSV
 
 `make soak ONLY=csv` writes this page. Each file is imported by `quinto import` and by the code of the
-admin page. Both must have all the cells that Python's `csv` reads, and nothing else. {office} wrote
+admin page. Both must have all the cells that Python's `csv` reads, and nothing else. {version} wrote
 the first files, and opened and saved their exports. The others are data sets from packages.
 
 | file | result |
@@ -109,7 +109,7 @@ def compare(node, file, separator=",", mark=".", encoding="utf-8"):
     return stored
 
 
-def office(work, locale, file, separator, encoding, *flags):
+def libreoffice(work, locale, file, separator, encoding, *flags):
     """Opens a file in LibreOffice, and returns the CSV file that it saves."""
     profile = work / locale / "user"
     profile.mkdir(parents=True, exist_ok=True)
@@ -150,19 +150,19 @@ def main():
             head = ["id", word, "Price, incl. VAT", "No.", "zip", "phone"]
             rows = [["a", word, Decimal("1234.5"), 7, "01234", "+15550100"],
                     ["b", 'a "b"; c,\nd', Decimal("-0.125"), -8, "10001", "=1+1"]]
-            file = office(work, locale, spreadsheet(work / f"{locale}.fods", [head, *rows]), separator, number)
+            file = libreoffice(work, locale, spreadsheet(work / f"{locale}.fods", [head, *rows]), separator, number)
             assert f"1234{mark}5" in file.read_text(encoding), f"LibreOffice did not use {locale}"
             stored = compare(node, file, separator, mark, encoding)
             assert stored == [dict(zip(head, row)) for row in rows], stored
             export, sign = work / f"export-{locale}.csv", ";" if mark == "," else ","
             node.ask("export", "--collection", node.last, "--separator", sign, "--to", export)
-            saved = office(work, locale, export, sign, UTF8, f"--infilter={FILTER}:{ord(sign)},34,{UTF8}")
+            saved = libreoffice(work, locale, export, sign, UTF8, f"--infilter={FILTER}:{ord(sign)},34,{UTF8}")
             assert node.take(saved) == stored, saved.read_text("utf-8")
             ok(export, "opened and saved, with the same records")
         for file in sets:
             compare(node, file)
     if args.out:
-        args.out.write_text(RESULTS.format(office=" ".join(run("soffice", "--version").split()[:2])) + "".join(passed))
+        args.out.write_text(RESULTS.format(version=" ".join(run("soffice", "--version").split()[:2])) + "".join(passed))
 
 
 if __name__ == "__main__":
