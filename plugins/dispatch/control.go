@@ -154,11 +154,11 @@ func Dead(v *fsm.View, name string) (all []DeadLetter, err error) {
 // dead letters. Errors: ErrConfigured if this node is configured with it, ErrDeclared if an
 // object declares it.
 func (d *Dispatcher) Forget(v *fsm.View, name string) ([]fsm.Op, error) {
-	declared, _, err := d.declared(v)
+	declared, err := d.declared(v)
 	if err != nil {
 		return nil, err
 	}
-	if n := declared[name]; n != nil {
+	if declared.mayHave(name) {
 		return nil, fmt.Errorf("%q: %w", name, ErrDeclared)
 	}
 	if slices.ContainsFunc(d.notifiers(), func(n plugins.Notifier) bool { return n.Name() == name }) {
@@ -372,8 +372,6 @@ func (r *runner) controlDeadLetters(ctx context.Context, v *fsm.View) error {
 	return nil
 }
 
-var errUnwanted = errors.New("the filter of the listener no longer accepts this change")
-
 // redeliver tries a dead letter once. After an error the command remains.
 func (r *runner) redeliver(ctx context.Context, command string) error {
 	number, err := strconv.ParseUint(command[strings.LastIndex(command, "/")+1:], 10, 64)
@@ -388,10 +386,7 @@ func (r *runner) redeliver(ctx context.Context, command string) error {
 	if letter != nil {
 		failed := errGone
 		if e != nil {
-			failed = errUnwanted
-			if _, wanted, _ := route(r.n, e); wanted {
-				failed = r.deliver(ctx, job{event: e, attempt: letter.Attempts + 1, free: true})
-			}
+			failed = r.deliver(ctx, job{event: e, attempt: letter.Attempts + 1, free: true})
 		}
 		if errors.Is(failed, errFenced) {
 			return failed

@@ -24,14 +24,15 @@ type scanner struct {
 	term    uint64
 	cluster string
 
-	at      fsm.Revision  // events up to it are sorted
-	sorted  atomic.Uint64 // the same, for the runners
-	stale   bool          // the declarations may have changed
-	again   bool          // something is not finished, and needs another look
-	synced  fsm.Revision  // the declarations at this revision are known
-	running map[string]*declaredRunner
-	scopes  map[fsm.Path][]*runner
-	wg      sync.WaitGroup
+	at         fsm.Revision  // events up to it are sorted
+	sorted     atomic.Uint64 // the same, for the runners
+	stale      bool          // the declarations may have changed
+	again      bool          // something is not finished, and needs another look
+	incomplete bool          // a Declarer has failed, and is asked again after a pause
+	synced     fsm.Revision  // the declarations at this revision are known
+	running    map[string]*declaredRunner
+	scopes     map[fsm.Path][]*runner
+	wg         sync.WaitGroup
 }
 
 type declaredRunner struct {
@@ -94,21 +95,33 @@ func (d *Dispatcher) declares(name string) bool {
 	return slices.ContainsFunc(d.o.Declarers, func(p plugins.Declarer) bool { return strings.HasPrefix(name, p.Prefix()) })
 }
 
-// declared returns the declared notifiers of v by name, and operations that clean up.
-func (d *Dispatcher) declared(v *fsm.View) (all map[string]plugins.ScopedNotifier, tidy []fsm.Op, err error) {
-	defer guard(&err)
-	all = map[string]plugins.ScopedNotifier{}
+// declarations is what the Declarers have found in one state.
+type declarations struct {
+	notifiers map[string]plugins.ScopedNotifier
+	tidy      []fsm.Op // operations that clean up
+	failed    []string // prefixes of the Declarers that gave no answer
+}
+
+// mayHave reports whether a name is declared, or may be.
+func (d declarations) mayHave(name string) bool {
+	return d.notifiers[name] != nil || slices.ContainsFunc(d.failed, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
+}
+
+// declared returns the declarations of v. After an error, it still has those of the other Declarers.
+func (d *Dispatcher) declared(v *fsm.View) (all declarations, err error) {
+	all.notifiers = map[string]plugins.ScopedNotifier{}
 	for _, p := range d.o.Declarers {
-		list, stale, err := p.Declared(v)
-		if err != nil {
-			return nil, nil, err
+		list, stale, failed := declaredBy(p, v)
+		if failed != nil {
+			all.failed, err = append(all.failed, p.Prefix()), errors.Join(err, failed)
+			continue
 		}
-		tidy = append(tidy, stale...)
+		all.tidy = append(all.tidy, stale...)
 		for _, n := range list {
-			all[n.Name()] = n
+			all.notifiers[n.Name()] = n
 		}
 	}
-	return all, tidy, nil
+	return all, err
 }
 
 // follow runs a scanner until ctx ends or the dispatcher closes.
@@ -131,6 +144,7 @@ func (d *Dispatcher) follow(ctx context.Context, term uint64, cluster string) {
 		select {
 		case <-changed:
 		case <-retry.C:
+			s.again = s.again || s.incomplete
 		case <-d.ending:
 			return
 		case <-ctx.Done():
@@ -202,11 +216,11 @@ func (s *scanner) spot(e *fsm.Event, found map[*runner]bool) {
 // sync starts and ends runners, so that there is one for each notifier that v declares.
 func (s *scanner) sync(ctx context.Context, v *fsm.View) error {
 	v.Record() // the operations that clean up depend on what is read here
-	wanted, tidy, err := s.d.declared(v)
-	if err != nil {
-		return err
+	found, err := s.d.declared(v)
+	if s.incomplete = err != nil; s.incomplete {
+		s.log.Warn("the listeners of a plugin wait, because it cannot say which are declared", "error", err)
 	}
-	reads := v.Reads()
+	wanted, reads := found.notifiers, v.Reads()
 	registered, err := v.Notifiers()
 	if err != nil {
 		return err
@@ -219,7 +233,7 @@ func (s *scanner) sync(ctx context.Context, v *fsm.View) error {
 	forget := fsm.Txn{}
 	for _, n := range registered {
 		known[n.Name] = n
-		if _, ok := wanted[n.Name]; ok || !s.d.declares(n.Name) {
+		if found.mayHave(n.Name) || !s.d.declares(n.Name) {
 			continue
 		}
 		if !s.ended(n.Name) {
@@ -247,7 +261,7 @@ func (s *scanner) sync(ctx context.Context, v *fsm.View) error {
 		}
 	}
 	s.index()
-	for _, t := range []fsm.Txn{forget, register, {Ops: tidy, Compares: reads}} {
+	for _, t := range []fsm.Txn{forget, register, {Ops: found.tidy, Compares: reads}} {
 		if len(t.Ops) == 0 {
 			continue
 		}

@@ -1,6 +1,7 @@
 package dispatch
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -65,6 +66,8 @@ func (r *runner) startWorkers(ctx context.Context) <-chan struct{} {
 	return ended
 }
 
+var errUnwanted = errors.New("the filter of the listener no longer accepts this change")
+
 // deliver sends one event. The check of the leadership and the bodies use the same view.
 func (r *runner) deliver(ctx context.Context, j job) (err error) {
 	if ctx.Err() != nil {
@@ -72,7 +75,7 @@ func (r *runner) deliver(ctx context.Context, j job) (err error) {
 	}
 	own, wanted, err := route(r.n, j.event)
 	if err != nil || !wanted {
-		return err
+		return cmp.Or(err, errUnwanted)
 	}
 	d := plugins.Delivery{Notifier: r.name, Cluster: r.cluster, Event: j.event, Attempt: j.attempt,
 		ID: plugins.DeliveryID(r.cluster, r.name, j.event.Revision)}

@@ -86,7 +86,7 @@ func (d *Dispatcher) report(v *fsm.View, chosen func(*Report) bool) ([]Report, e
 	if err != nil {
 		return nil, err
 	}
-	declared, _, err := d.declared(v)
+	declared, err := d.declared(v)
 	if err != nil {
 		return nil, err
 	}
@@ -105,7 +105,7 @@ func (d *Dispatcher) report(v *fsm.View, chosen func(*Report) bool) ([]Report, e
 			}
 			all, i = append(all, Report{Status: Status{Name: n.Name, State: state}}), len(all)
 		}
-		if x := declared[n.Name]; x != nil {
+		if x := declared.notifiers[n.Name]; x != nil {
 			about := x.Describe()
 			all[i].Declared = &about
 		}
@@ -227,9 +227,10 @@ func (d *Dispatcher) find(name string) (plugins.Notifier, error) {
 			return nil, err
 		}
 		defer v.Close()
-		declared, _, err := d.declared(v)
-		if n := declared[name]; err != nil || n != nil {
-			return n, err
+		if declared, err := d.declared(v); declared.notifiers[name] != nil {
+			return declared.notifiers[name], nil
+		} else if err != nil {
+			return nil, err
 		}
 	}
 	return nil, fmt.Errorf("%w on this node: %q", ErrNoNotifier, name)

@@ -37,7 +37,10 @@ func (r *runner) group(e *fsm.Event, own string) (all []plugins.Impacted, depend
 			return true
 		}
 		partition, wanted, err := route(r.n, other)
-		if failed = err; failed != nil || !wanted {
+		if err != nil && plugins.SameGroup(e, other) {
+			failed = err
+		}
+		if err != nil || !wanted {
 			return failed == nil
 		}
 		first := other

@@ -64,8 +64,54 @@ func TestPanicAboutOneChangeHoldsUpOnlyItsCollection(t *testing.T) {
 			if want := map[string]int{"Match": 2, "Partition": 3}[b.method]; len(got) != want || got[want-1].Event.Path != record(0, 1) {
 				t.Errorf("%d deliveries, want %d that end with the last change", len(got), want)
 			}
+			until(t, "the count", func() bool { return d.Status()[0].Delivered == uint64(len(got)) })
 		})
 	}
+}
+
+// byBucket has partitions of its own.
+type byBucket struct{ *buggy }
+
+func (b byBucket) Partition(e *fsm.Event) string {
+	b.call("Partition", e)
+	return "the bucket"
+}
+
+func TestMendedPluginGetsWhatItPanickedAbout(t *testing.T) {
+	for _, method := range []string{"Match", "Partition"} {
+		t.Run(method, func(t *testing.T) {
+			c, r := newCluster(t), &receiver{name: "hook"}
+			old, upgraded := &node{c}, &node{c}
+			start(t, quick(old, byBucket{&buggy{receiver: r, method: method}}))
+			start(t, quick(upgraded, byBucket{&buggy{receiver: r}}))
+			c.lead(old)
+			until(t, "registration", func() bool { return c.notifier("hook").Name != "" })
+			c.request("a", put(record(0, 0), `{}`))
+			c.request("b", put(record(1, 0), `{}`))
+			c.request("c", put(record(0, 1), `{}`))
+			until(t, "the cursor", func() bool { n := c.notifier("hook"); return n.Cursor == 3 && len(n.Partitions) == 1 })
+			c.lead(upgraded)
+			until(t, "the rest", func() bool { return len(c.notifier("hook").Partitions) == 0 })
+			got := map[fsm.Path]bool{}
+			for _, d := range r.taken() {
+				got[d.Event.Path] = true
+			}
+			if len(got) != 3 {
+				t.Error(got)
+			}
+		})
+	}
+}
+
+func TestPanicHoldsUpNoOtherGroupOfItsRequest(t *testing.T) {
+	c, b := newCluster(t), &buggy{receiver: &receiver{name: "hook"}, method: "Match", grouped: true}
+	n := &node{c}
+	c.lead(n)
+	start(t, quick(n, b))
+	until(t, "registration", func() bool { return c.notifier("hook").Name != "" })
+	c.request("a", put(record(1, 0), `{}`), put(record(0, 0), `{}`), put(record(2, 0), `{}`))
+	c.request("b", put(record(1, 1), `{}`))
+	until(t, "the other collections", func() bool { return len(b.taken()) == 3 })
 }
 
 func TestDeadLetterThatTheFilterRefusesStays(t *testing.T) {
@@ -89,31 +135,44 @@ func TestDeadLetterThatTheFilterRefusesStays(t *testing.T) {
 	})
 }
 
-// buggyDeclaring panics in each call of Changes, and in the first of Declared.
+// buggyDeclaring panics in each call of Changes, and in Declared until it is mended.
 type buggyDeclaring struct {
 	*declaring
-	called atomic.Bool
+	mended atomic.Bool
 }
 
 func (*buggyDeclaring) Changes(*fsm.Event) bool { panic(errors.ErrUnsupported) }
 
 func (p *buggyDeclaring) Declared(v *fsm.View) ([]plugins.ScopedNotifier, []fsm.Op, error) {
-	if !p.called.Swap(true) {
+	if !p.mended.Load() {
 		panic(errors.ErrUnsupported)
 	}
 	return p.declaring.Declared(v)
 }
 
-func TestPanickingDeclarer(t *testing.T) {
+// alwaysDeclaring declares one notifier of its own.
+type alwaysDeclaring struct{ hook *scoped }
+
+func (alwaysDeclaring) Prefix() string          { return "y-" }
+func (alwaysDeclaring) Changes(*fsm.Event) bool { return false }
+
+func (p alwaysDeclaring) Declared(*fsm.View) ([]plugins.ScopedNotifier, []fsm.Op, error) {
+	return []plugins.ScopedNotifier{p.hook}, nil, nil
+}
+
+func TestPanickingDeclarerLosesNothingAndHoldsUpNoOther(t *testing.T) {
 	c := newCluster(t)
 	n, p := &node{c}, &buggyDeclaring{declaring: newDeclaring()}
+	other := &scoped{receiver: &receiver{name: "y-hook"}, scope: collection(1)}
 	c.lead(n)
+	c.request("a", declaration("x-hook", collection(0))...)
 	o := quick(n)
-	o.Declarers = []plugins.Declarer{p}
+	o.Declarers = []plugins.Declarer{p, alwaysDeclaring{other}}
 	start(t, o)
-	for i, name := range []string{"x-first", "x-second"} {
-		c.request(name, declaration(name, collection(i))...)
-		c.write(put(record(i, 0), `{}`))
-		until(t, name, func() bool { return p.get(name) != nil && len(p.get(name).taken()) == 1 })
-	}
+	until(t, "registration", func() bool { return c.notifier("y-hook").Name != "" })
+	c.write(put(record(0, 0), `{}`))
+	c.write(put(record(1, 0), `{}`))
+	until(t, "the other plugin", func() bool { return len(other.taken()) == 1 })
+	p.mended.Store(true)
+	until(t, "the mended one", func() bool { return p.get("x-hook") != nil && len(p.get("x-hook").taken()) == 1 })
 }

@@ -160,7 +160,12 @@ func (r *runner) refill(v *fsm.View) error {
 			end = e.Revision - 1
 			return false
 		}
-		if key, wanted, _ := route(r.n, e); wanted && !r.again(key, e) {
+		key, wanted, _ := route(r.n, e)
+		if wanted && !r.again(key, e) {
+			open--
+		}
+		// e may have been left there by an earlier version of the plugin, which panicked.
+		if wanted && !r.again(unpartitioned(e), e) {
 			open--
 		}
 		return true

@@ -310,6 +310,8 @@ func (r *runner) settle(res result) {
 		r.counts.lost++
 		r.log.Error("an event was trimmed before it was delivered", "revision", res.event.Revision, "path", res.event.Path)
 		r.advance(l)
+	case errors.Is(res.err, errUnwanted):
+		r.advance(l)
 	case res.bury && res.err != nil:
 		r.log.Warn("a dead letter could not be recorded yet", "revision", res.event.Revision, "error", res.err)
 		r.delay(l, errorPause)
