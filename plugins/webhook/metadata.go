@@ -52,8 +52,9 @@ type Metadata struct {
 	most   int64
 	sender poster
 
-	mu    sync.Mutex
-	known map[string]*declared // by the notifier's name
+	mu      sync.Mutex
+	known   map[string]*declared // by the notifier's name
+	applied uint64               // the index of the state that known is from
 
 	reservations reservations
 }
@@ -207,6 +208,11 @@ func (m *Metadata) Changes(e *fsm.Event) bool {
 func (m *Metadata) Declared(v *fsm.View) (all []plugins.ScopedNotifier, stale []fsm.Op, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	// A request for the status can come with an older state than the deliveries already go by.
+	known := m.known
+	if v.Applied() < m.applied {
+		known = nil
+	}
 	seen := map[string]*declared{}
 	var failed error
 	err = v.Settings(rowPrefix+"/", func(name string, value []byte) bool {
@@ -227,7 +233,7 @@ func (m *Metadata) Declared(v *fsm.View) (all []plugins.ScopedNotifier, stale []
 		for i := range r.Hooks {
 			if d := &r.Hooks[i]; declares(o.Data, d.Name) {
 				var hook *declared
-				if hook, failed = m.bring(p, d); failed != nil {
+				if hook, failed = m.bring(known[d.ID], p, d); failed != nil {
 					return false
 				}
 				seen[d.ID] = hook
@@ -236,15 +242,14 @@ func (m *Metadata) Declared(v *fsm.View) (all []plugins.ScopedNotifier, stale []
 		}
 		return true
 	})
-	if err = errors.Join(err, failed); err == nil {
-		m.known = seen
+	if err = errors.Join(err, failed); err == nil && known != nil {
+		m.known, m.applied = seen, v.Applied()
 	}
 	return all, stale, err
 }
 
-// bring creates or updates the notifier of a definition.
-func (m *Metadata) bring(p fsm.Path, d *definition) (*declared, error) {
-	hook := m.known[d.ID]
+// bring updates the notifier of a definition, or creates it if hook is nil.
+func (m *Metadata) bring(hook *declared, p fsm.Path, d *definition) (*declared, error) {
 	if hook == nil {
 		hook = &declared{sender: &m.sender, id: d.ID, scope: p, name: d.Name}
 	}

@@ -21,12 +21,14 @@ import (
 
 	standardwebhooks "github.com/standard-webhooks/standard-webhooks/libraries/go"
 
+	"quinto/fsm"
 	"quinto/internal/logging"
 	"quinto/node"
 	"quinto/node/nodetest"
+	"quinto/plugins"
 	_ "quinto/plugins/flush"
 	_ "quinto/plugins/history"
-	_ "quinto/plugins/webhook"
+	"quinto/plugins/webhook"
 )
 
 func secretOf(n byte) string {
@@ -446,5 +448,33 @@ func TestMetadataWebhookGuard(t *testing.T) {
 	})
 	if r.asked.Load() > 0 {
 		t.Error("it was called")
+	}
+}
+
+// A request for the status, with the state from a moment ago, used to bring the old address back.
+func TestOlderStateDoesNotChangeAWebhook(t *testing.T) {
+	h, m := open(t, ""), new(webhook.Metadata)
+	if err := m.Provision(t.Context(), plugins.Settings{Lookup: func(string) (string, bool) { return "", false }}); err != nil {
+		t.Fatal(err)
+	}
+	at := func(host string) string {
+		return hookBody("n", `"url":"https://`+host+`.invalid/","secret":"`+secretOf(1)+`","actions":["delete"]`)
+	}
+	h.ask(201, "PUT", "/buckets/b", at("old"))
+	err := h.node.View(t.Context(), func(old fsm.Reader) error {
+		h.ask(200, "PUT", "/buckets/b", at("new"))
+		return h.node.View(t.Context(), func(now fsm.Reader) error {
+			running, _, err := m.Declared(now.(*fsm.View))
+			if err == nil {
+				_, _, err = m.Declared(old.(*fsm.View))
+			}
+			if err == nil && !strings.Contains(running[0].Describe().URL, "new") {
+				t.Error(running[0].Describe().URL)
+			}
+			return err
+		})
+	})
+	if err != nil {
+		t.Fatal(err)
 	}
 }
