@@ -15,7 +15,10 @@ import (
 // tokens is a policy with a single token, "Bearer good", which can be revoked.
 type tokens struct{ name string }
 
-var revoked atomic.Bool
+var (
+	revoked   atomic.Bool
+	buggyUser atomic.Pointer[string] // of "Bearer buggy"; nil makes the policy panic
+)
 
 func init() {
 	plugins.Register(plugins.Module{Name: "test.tokens", Policy: true, New: func() any { return new(tokens) }})
@@ -32,6 +35,9 @@ func (*tokens) Challenge() string { return "" }
 func (*tokens) Security() string  { return "" }
 
 func (*tokens) Authenticate(_ context.Context, authorization string, _ fsm.Reader) (string, bool, error) {
+	if authorization == "Bearer buggy" {
+		return *buggyUser.Load(), true, nil
+	}
 	return "tina", authorization == "Bearer good" && !revoked.Load(), nil
 }
 
@@ -57,4 +63,19 @@ func TestStreamEndsWithTheCredentials(t *testing.T) {
 	}
 	do(t, 201, "alice", "PUT", records+"/a", `{"data":{"n":1}}`)
 	other.next("change")
+}
+
+// It used to end the node.
+func TestPanicOfAPolicyEndsTheStream(t *testing.T) {
+	t.Parallel()
+	buggyUser.Store(new("tina"))
+	url, records, _ := liveNode(t, "multiauth.policies = basicauth tokens\nmultiauth.policy.tokens.use = test.tokens\n")
+	do(t, 200, "alice", "PATCH", url+"buckets/b", `{"permissions":{"read":["tokens:tina"]}}`)
+	s := listenWith(t, records, "Bearer buggy", "")
+	s.next("start")
+	buggyUser.Store(nil)
+	if _, c := s.next("end"); c.Reason != "credentials" {
+		t.Errorf("%+v", c)
+	}
+	do(t, 200, "alice", "GET", records, "")
 }

@@ -262,7 +262,8 @@ func (w *Watch) HasSession() bool { return w.o.Session != "" }
 
 // Revoked reports whether user has another stamp than when the watch began, or the session has
 // ended, or the password is no longer enough. It may run at the same time as another method.
-func (w *Watch) Revoked(v *fsm.View, user string) bool {
+func (w *Watch) Revoked(v *fsm.View, user string) (revoked bool) {
+	defer onPanic(func() { revoked = true })
 	if user == "" || v.Revision() <= w.o.Proof.revision {
 		return false
 	}
@@ -275,10 +276,19 @@ func (w *Watch) Revoked(v *fsm.View, user string) bool {
 	return err == nil && now != w.o.Proof.stamp || errors.As(w.o.Planner.CheckFactor(user, v), &alone)
 }
 
+// onPanic, if deferred, calls then after a panic. Policies are plugins, and are asked here outside any
+// request. The stream ends instead of the node, and the request that opens it again logs the panic.
+func onPanic(then func()) {
+	if recover() != nil {
+		then()
+	}
+}
+
 // Reauthenticate reports whether the credentials still belong to user: some expire without a change
 // of any object. It may run at the same time as another method. A ticket does not know when
 // credentials expire, so its watch ends after ticket.StreamTime.
-func (w *Watch) Reauthenticate(ctx context.Context, v *fsm.View, user string) (bool, error) {
+func (w *Watch) Reauthenticate(ctx context.Context, v *fsm.View, user string) (same bool, err error) {
+	defer onPanic(func() { same, err = false, nil })
 	if w.o.Session != "" {
 		return w.o.Planner.SessionLasts(w.o.Session, v)
 	}
