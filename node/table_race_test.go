@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"quinto/fsm"
+	"quinto/node"
 	"quinto/node/nodetest"
 	"quinto/plugins"
 )
@@ -44,7 +45,27 @@ func (p racer) Routes() []plugins.Route {
 	}}}
 }
 
+func (p racer) Commands() []plugins.Command {
+	return []plugins.Command{{Name: "clear-keys", Plan: func(args map[string]string, r fsm.Reader) ([]fsm.Op, string, error) {
+		p.race()
+		ops, err := plugins.DeleteCredentials(r, args["user"])
+		return ops, "", err
+	}}}
+}
+
 func keyOf(user string) fsm.Path { return journalKeys.Of(user).Child("key") }
+
+func putKey(t *testing.T, n *node.Node, name string) {
+	key := journalKeys.PutEmpty(keyOf(plugins.AccountPrefix + name))
+	if _, err := n.Write(t.Context(), func(*fsm.View) ([]fsm.Op, error) { return []fsm.Op{key}, nil }); err != nil {
+		t.Error(err)
+	}
+}
+
+func hasSessions(r fsm.Reader, name string) bool {
+	l, err := r.List(fsm.Path("/sessions/" + plugins.Digest(plugins.AccountPrefix+name) + "/tokens"))
+	return err != nil || l.Count > 0
+}
 
 // A thief who makes keys all the time used to keep one.
 func TestCredentialsThatAreWrittenMeanwhileEndToo(t *testing.T) {
@@ -54,6 +75,9 @@ func TestCredentialsThatAreWrittenMeanwhileEndToo(t *testing.T) {
 	check := func(name string) {
 		err := n.View(t.Context(), func(r fsm.Reader) error {
 			_, found, err := journalKeys.Get(r, keyOf(plugins.AccountPrefix+name))
+			if name != "changed" && name != "late" && hasSessions(r, name) { // those two only lose their stamp
+				t.Errorf("%s: a session is left", name)
+			}
 			if found || meanwhile.Load() != nil {
 				t.Errorf("%s: the key is there: %t; there was a race: %t", name, found, meanwhile.Load() == nil)
 			}
@@ -70,15 +94,29 @@ func TestCredentialsThatAreWrittenMeanwhileEndToo(t *testing.T) {
 		"erased":  {"DELETE /accounts/erased?data=true"},
 	} {
 		owner := signUp(t, n, name, "")
-		meanwhile.Store(new(func() {
-			key := journalKeys.PutEmpty(keyOf(plugins.AccountPrefix + name))
-			if _, err := n.Write(t.Context(), func(*fsm.View) ([]fsm.Op, error) { return []fsm.Op{key}, nil }); err != nil {
-				t.Error(err)
-			}
-		}))
+		meanwhile.Store(new(func() { putKey(t, n, name) }))
 		owner.must(request[0], request[1])
 		check(name)
 	}
+	owner := signUp(t, n, "phone", "")
+	meanwhile.Store(new(func() { owner.must("POST /sessions", "{}") }))
+	fetch(n.Client(plugins.LocalAdministrator), http.MethodDelete, n.URL()+"accounts?id=phone", "")
+	check("phone")
+
+	// He wins each race that there is.
+	const races = 10 // as often as a command is planned
+	var busy func()
+	won := 0
+	busy = func() {
+		putKey(t, n, "busy")
+		if won++; won < races {
+			meanwhile.Store(&busy)
+		}
+	}
+	putKey(t, n, "busy")
+	meanwhile.Store(&busy)
+	call(t, filepath.Join(dir, "data0"), "clear-keys", `{"user":"account:busy"}`)
+	check("busy")
 
 	thief := signUp(t, n, "late", "")
 	meanwhile.Store(new(func() { call(t, filepath.Join(dir, "data0"), "create-user", `{"name":"late","hash":"a hash"}`) }))

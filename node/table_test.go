@@ -146,13 +146,20 @@ func TestCredentialsOfAStrangerEndWithTheSessions(t *testing.T) {
 		}
 	}
 	createUser := func() { call(t, filepath.Join(dir, "data0"), "create-user", `{"name":"ann","hash":"a hash"}`) }
+	imported := func(rest string) func() {
+		return func() {
+			call(t, filepath.Join(dir, "data0"), node.CallImport, `{"mode":{"overwrite":true},"items":[{"path":"/accounts/ann","last_modified":5,`+rest+`}]}`)
+		}
+	}
 	key := journalKeys.Of(ann).Child("key")
 	for name, end := range map[string]func(){
-		"a new password":    request("PATCH", "accounts/ann", `{"data":{"password":"another one"}}`),
-		"create-user":       createUser,
-		"a sign-out":        request("DELETE", "sessions?user="+ann, ""),
-		"a deletion":        request("DELETE", "accounts/ann", ""),
-		"a list's deletion": request("DELETE", "accounts?id=ann", ""),
+		"a new password":       request("PATCH", "accounts/ann", `{"data":{"password":"another one"}}`),
+		"create-user":          createUser,
+		"an imported password": imported(`"data":{"password":"another hash"}`),
+		"an imported deletion": imported(`"deleted":true`),
+		"a sign-out":           request("DELETE", "sessions?user="+ann, ""),
+		"a deletion":           request("DELETE", "accounts/ann", ""),
+		"a list's deletion":    request("DELETE", "accounts?id=ann", ""),
 	} {
 		createUser()
 		if _, err := n.Write(t.Context(), func(*fsm.View) ([]fsm.Op, error) { return []fsm.Op{journalKeys.PutEmpty(key)}, nil }); err != nil {

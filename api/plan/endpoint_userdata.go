@@ -279,11 +279,7 @@ func (p *Plan) forget(user string) error {
 // after the operations of hooks, which can write such rows.
 func (c *call) forgetGone() error {
 	for _, user := range c.gone {
-		rows, err := plugins.EraseUser(c.state, user)
-		if err == nil {
-			err = c.stageAll(rows)
-		}
-		if err != nil {
+		if err := c.forget(user); err != nil {
 			return err
 		}
 	}

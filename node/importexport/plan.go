@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"quinto/api/auth/session"
 	"quinto/api/kinds"
 	"quinto/fsm"
 	"quinto/fsm/canon"
@@ -125,7 +126,26 @@ func (p *Planner) item(r fsm.Reader, i *Item, exists map[fsm.Path]bool, anyParen
 	if err == nil {
 		ops, err = p.replace(r, kind, &old, i)
 	}
-	return old, ops, err
+	if err != nil || len(ops) == 0 || kind.User == nil || !old.Exists() {
+		return old, ops, err
+	}
+	ended, err := endedWith(r, kind.User(i.Path.ID()), &old, ops[len(ops)-1])
+	return old, append(ended, ops...), err
+}
+
+// endedWith returns the operations that delete the rows of a user which end when op replaces or deletes
+// his account, as they do after a request.
+func endedWith(r fsm.Reader, user string, account *fsm.Object, op fsm.Op) ([]fsm.Op, error) {
+	if op.Type != fsm.OpPut {
+		rows, err := plugins.EraseUser(r, user)
+		sessions, failed := session.Forget(user, r)
+		return append(rows, sessions...), errors.Join(err, failed)
+	}
+	before, _ := canon.Value(account.Data).Get("password")
+	if after, _ := canon.Value(op.Data).Get("password"); bytes.Equal(before, after) {
+		return nil, nil
+	}
+	return plugins.DeleteCredentials(r, user)
 }
 
 // replace returns the operations that put an item in the place of old.

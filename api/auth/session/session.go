@@ -203,7 +203,13 @@ func (s *Sessions) ProgramLink(user string, r fsm.Reader) (token string, ops []f
 // Forget returns the operations that delete a user's sessions and API keys, and his other credentials
 // that tables declare, such as passkeys.
 func Forget(user string, r fsm.Reader) ([]fsm.Op, error) {
+	list := tokens.List(plugins.Digest(user))
+	others, err := plugins.DeleteCredentials(r, user)
+	l, failed := r.List(list)
+	// A scan is slow in a transaction that deletes thousands of accounts.
+	if err = errors.Join(err, failed, r.RequireList(list)); err != nil || l.Count == 0 {
+		return others, err
+	}
 	all, err := of(user, r)
-	others, failed := plugins.DeleteCredentials(r, user)
-	return append(remove(all...), others...), errors.Join(err, failed)
+	return append(remove(all...), others...), err
 }
