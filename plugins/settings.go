@@ -24,7 +24,7 @@ const (
 // warns of names that nobody declares.
 type Setting struct {
 	// Name is written without "kinto.". For a group, it has names separated by spaces, in which *
-	// stands for any text, as in "history.*".
+	// stands for any text, as in "statsd_*".
 	Name string
 	// Doc describes it for the reference of settings, in Markdown. Empty: it is not listed there.
 	Doc string

@@ -126,7 +126,9 @@ func (c *Config) principalNames() []string {
 	}
 	slices.Sort(names)
 	return slices.DeleteFunc(slices.Compact(names), func(name string) bool {
-		return !strings.HasSuffix(name, "_principals") || name == "account_create_principals" || name == "permissions_read_principals"
+		_, builtIn := c.Principals[strings.TrimSuffix(name, "_principals")]
+		return !strings.HasSuffix(name, "_principals") || name == "account_create_principals" || name == "permissions_read_principals" ||
+			!builtIn && !strings.HasPrefix(name, "quinto.") && !c.Declared(name)
 	})
 }
 

@@ -39,3 +39,14 @@ func TestAnyPluginDeclaresItsSettings(t *testing.T) {
 		t.Errorf("a wrong rate: %v", err)
 	}
 }
+
+func TestRightsThatNoPluginDeclaresExposeNothing(t *testing.T) {
+	path := write(t, "[app:main]\nhttp_host = a.example\nhttp_scheme = https\nbucket_create_principals =\nnote_write_principals = system.Everyone\n")
+	if got := mustLoad(t, Options{Path: path}).Exposure(); len(got) > 0 {
+		t.Errorf("undeclared: %q", got)
+	}
+	notes := plugins.Module{Name: "notes", Settings: []plugins.Setting{{Name: "note_*_principals"}}}
+	if got := mustLoad(t, Options{Path: path, Modules: []plugins.Module{notes}}).Exposure(); len(got) == 0 {
+		t.Errorf("declared: %q", got)
+	}
+}

@@ -22,7 +22,6 @@ func init() {
 			{Name: "admin_assets_path", Doc: "`kinto.plugins.admin`: folder with a built kinto-admin, which is then served instead of [quinto's own page](../how-to/use-the-admin-page.md)"},
 			{Name: "quinto.admin_title quinto.admin_color", PerNode: true, Doc: "the same: a name and a colour (`#c00`) at the top of the page, so that you can tell your servers apart"},
 			{Name: "quinto.admin_dev", PerNode: true, Doc: "the same: serve the page from this folder, while you [change it](../../CONTRIBUTING.md)"},
-			{Name: "quinto.admin_*", PerNode: true},
 		}})
 }
 

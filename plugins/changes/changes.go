@@ -47,7 +47,8 @@ const (
 func init() {
 	for _, name := range []string{Name, RemoteSettingsName} {
 		plugins.Register(plugins.Module{Name: name, New: func() any { return new(Changes) },
-			Settings: []plugins.Setting{{Name: "changes.* *_cache_maximum_expires_seconds *_cache_minimum_expires_seconds"}}})
+			Settings: []plugins.Setting{{Name: "changes.resources changes.excluded_collections changes.http_host changes.since_max_age_days " +
+				"changes.since_max_age_redirect_ttl_seconds *_cache_maximum_expires_seconds *_cache_minimum_expires_seconds"}}})
 	}
 }
 

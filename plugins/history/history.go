@@ -24,7 +24,6 @@ func init() {
 			{Name: "history.exclude_resources history.exclude_user_ids", Doc: "`kinto.plugins.history`: URIs and users for which no history is kept"},
 			{Name: "history.auto_trim_max_count history.auto_trim_threshold history.auto_trim_user_ids", Doc: "`kinto.plugins.history`: how much history is kept"},
 			{Name: "history_read_principals history_write_principals", Doc: "`kinto.plugins.history`: who can read all histories, and who can also delete them"},
-			{Name: "history.*"},
 		}})
 }
 

@@ -32,7 +32,7 @@ const (
 
 func init() {
 	plugins.Register(plugins.Module{Name: MetadataName, New: func() any { return new(Metadata) },
-		Settings: []plugins.Setting{{Name: "webhooks.*"}}})
+		Settings: []plugins.Setting{{Name: "webhooks.allow_networks webhooks.ports webhooks.max_hooks webhooks.timeout_seconds webhooks.ca_file"}}})
 }
 
 // Metadata is the plugin of webhooks that the metadata of a bucket or a collection declares:
