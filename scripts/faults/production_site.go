@@ -129,7 +129,8 @@ func (s *site) installNode(n *testcluster.Node) error {
 	s.disks = append(s.disks, d)
 	s.register(n)
 	return errors.Join(s.issue(n.Name), s.copyFromPage("quinto.ini", s.path(n.Name+".ini"), "/node.", "/"+n.Name+".",
-		"$(openssl rand -hex 32)", servers.Secret, "/var/backups/quinto", s.path("backups"), "quinto.backup_node = n3", ""))
+		"$(openssl rand -hex 32)", servers.Secret, "/var/backups/quinto", s.path("backups"), "quinto.backup_node = n3", "",
+		"quinto.password_min_length = 12", "")) // the password of each client is its name
 }
 
 // issue makes or renews the certificate NAME.pem.
