@@ -184,7 +184,7 @@ func (s *scanner) sort(v *fsm.View) error {
 			return false
 		}
 		s.spot(e, found)
-		s.stale = e.Revision > s.synced && slices.ContainsFunc(s.d.o.Declarers, func(p plugins.Declarer) bool { return redeclares(p, e) })
+		s.stale = e.Revision > s.synced && slices.ContainsFunc(s.d.o.Declarers, func(p plugins.Declarer) bool { return !unaffected(p, e) })
 		return true
 	})
 	if err != nil {

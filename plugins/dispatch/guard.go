@@ -23,7 +23,8 @@ func route(n plugins.Notifier, e *fsm.Event) (partition string, wanted bool, err
 	if e.Quiet {
 		return "", false, nil
 	}
-	if wanted, err = match(n, e); !wanted {
+	refused, err := refuses(n, e)
+	if refused {
 		return "", false, nil
 	}
 	partition, failed := partitionOf(n, e)
@@ -33,10 +34,9 @@ func route(n plugins.Notifier, e *fsm.Event) (partition string, wanted bool, err
 	return partition, true, cmp.Or(err, failed)
 }
 
-func match(n plugins.Notifier, e *fsm.Event) (wanted bool, err error) {
-	wanted = true
+func refuses(n plugins.Notifier, e *fsm.Event) (_ bool, err error) {
 	defer guard(&err)
-	return n.Match(e), nil
+	return !n.Match(e), nil
 }
 
 func partitionOf(n plugins.Notifier, e *fsm.Event) (_ string, err error) {
@@ -53,9 +53,8 @@ func declaredBy(p plugins.Declarer, v *fsm.View) (_ []plugins.ScopedNotifier, _ 
 	return p.Declared(v)
 }
 
-// redeclares reports whether e may change what p declares. If p panics, it may.
-func redeclares(p plugins.Declarer, e *fsm.Event) (may bool) {
-	may = true
+// unaffected reports whether e cannot change what p declares. It is false if p panics.
+func unaffected(p plugins.Declarer, e *fsm.Event) bool {
 	defer guard(new(error))
-	return p.Changes(e)
+	return !p.Changes(e)
 }
