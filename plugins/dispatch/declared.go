@@ -37,7 +37,8 @@ type scanner struct {
 
 type declaredRunner struct {
 	*runner
-	end context.CancelFunc
+	end    context.CancelFunc
+	ending bool // end was called
 }
 
 // hint is what the scanner told one runner.
@@ -278,7 +279,11 @@ func (s *scanner) sync(ctx context.Context, v *fsm.View) error {
 
 // start begins to deliver to n, unless a runner already does.
 func (s *scanner) start(ctx context.Context, n plugins.ScopedNotifier, from fsm.Notifier) {
-	if s.running[n.Name()] != nil {
+	if r := s.running[n.Name()]; r != nil {
+		if r.ending { // its Declarer had failed; the next look has the cursor that it leaves
+			s.ended(n.Name())
+			s.again = true
+		}
 		return
 	}
 	if s.sorted.Load() == 0 { // start at the notifier that is furthest behind
@@ -291,7 +296,7 @@ func (s *scanner) start(ctx context.Context, n plugins.ScopedNotifier, from fsm.
 	r.readTo = fsm.Revision(s.sorted.Load())       // it reads earlier events itself
 	r.hint.ring()
 	inner, end := context.WithCancel(ctx)
-	s.running[n.Name()] = &declaredRunner{r, end}
+	s.running[n.Name()] = &declaredRunner{runner: r, end: end}
 	s.d.addRunner(r)
 	s.wg.Go(func() {
 		defer end()
@@ -307,6 +312,7 @@ func (s *scanner) ended(name string) bool {
 		return true
 	}
 	r.end()
+	r.ending = true
 	select {
 	case <-r.done:
 		delete(s.running, name)

@@ -138,13 +138,13 @@ func TestDeadLetterThatTheFilterRefusesStays(t *testing.T) {
 // buggyDeclaring panics in each call of Changes, and in Declared until it is mended.
 type buggyDeclaring struct {
 	*declaring
-	mended atomic.Bool
+	mended, once atomic.Bool // once: one more call panics
 }
 
 func (*buggyDeclaring) Changes(*fsm.Event) bool { panic(errors.ErrUnsupported) }
 
 func (p *buggyDeclaring) Declared(v *fsm.View) ([]plugins.ScopedNotifier, []fsm.Op, error) {
-	if !p.mended.Load() {
+	if !p.mended.Load() || p.once.Swap(false) {
 		panic(errors.ErrUnsupported)
 	}
 	return p.declaring.Declared(v)
@@ -175,4 +175,10 @@ func TestPanickingDeclarerLosesNothingAndHoldsUpNoOther(t *testing.T) {
 	until(t, "the other plugin", func() bool { return len(other.taken()) == 1 })
 	p.mended.Store(true)
 	until(t, "the mended one", func() bool { return p.get("x-hook") != nil && len(p.get("x-hook").taken()) == 1 })
+	p.once.Store(true)
+	c.write(put(record(0, 1), `{}`))
+	until(t, "a listener that was stopped for a moment", func() bool {
+		got := p.get("x-hook").taken()
+		return got[len(got)-1].Event.Path == record(0, 1)
+	})
 }
