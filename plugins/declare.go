@@ -30,15 +30,16 @@ type Declarer interface {
 }
 
 // ScopedNotifier is a Notifier of a Declarer plugin. It gets the changes of one bucket or
-// collection and of what is in it. There may be hundreds of them.
+// collection and of what is in it. There may be hundreds of them. A panic in Name, FilterHash, Scope
+// or Describe counts as an error of Declared: the plugin's notifiers wait, and lose nothing.
 type ScopedNotifier interface {
 	Notifier
 	// Scope is the path of the bucket or collection. Match accepts nothing outside it.
 	Scope() fsm.Path
 	// Describe returns a description for the operator.
 	Describe() Description
-	// Receiver is a text that changes when the notifier gets another receiver. A pause that the
-	// old receiver requested with Gone then ends.
+	// Receiver is a text, not empty, that changes when the notifier gets another receiver. A pause
+	// that the old receiver requested with Gone then ends.
 	Receiver() string
 }
 

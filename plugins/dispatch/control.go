@@ -247,19 +247,15 @@ func (r *runner) controlRetry(ctx context.Context, v *fsm.View) error {
 // elsewhere reports whether the notifier has another receiver now than the one that asked for
 // the pause.
 func (r *runner) elsewhere(value []byte) bool {
-	n, ok := r.n.(plugins.ScopedNotifier)
 	var paused Paused
-	return ok && json.Unmarshal(value, &paused) == nil && paused.Gone != "" && paused.Gone != n.Receiver()
+	now := receiverOf(r.n)
+	return now != "" && json.Unmarshal(value, &paused) == nil && paused.Gone != "" && paused.Gone != now
 }
 
 // holdGone stops all deliveries, because the receiver has said that it wants no more.
 func (r *runner) holdGone(ctx context.Context) error {
 	now := r.d.o.Leader.Now()
-	paused := Paused{Time: now, Reason: r.gone}
-	if n, ok := r.n.(plugins.ScopedNotifier); ok {
-		paused.Gone = n.Receiver()
-	}
-	value, err := json.Marshal(paused)
+	value, err := json.Marshal(Paused{Time: now, Reason: r.gone, Gone: receiverOf(r.n)})
 	if err != nil {
 		return err
 	}

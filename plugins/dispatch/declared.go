@@ -37,6 +37,7 @@ type scanner struct {
 
 type declaredRunner struct {
 	*runner
+	scope  fsm.Path
 	end    context.CancelFunc
 	ending bool // end was called
 }
@@ -98,7 +99,7 @@ func (d *Dispatcher) declares(name string) bool {
 
 // declarations is what the Declarers have found in one state.
 type declarations struct {
-	notifiers map[string]plugins.ScopedNotifier
+	notifiers map[string]*declaredNotifier
 	tidy      []fsm.Op // operations that clean up
 	failed    []string // prefixes of the Declarers that gave no answer
 }
@@ -110,7 +111,7 @@ func (d declarations) mayHave(name string) bool {
 
 // declared returns the declarations of v. After an error, it still has those of the other Declarers.
 func (d *Dispatcher) declared(v *fsm.View) (all declarations, err error) {
-	all.notifiers = map[string]plugins.ScopedNotifier{}
+	all.notifiers = map[string]*declaredNotifier{}
 	for _, p := range d.o.Declarers {
 		list, stale, failed := declaredBy(p, v)
 		if failed != nil {
@@ -119,7 +120,7 @@ func (d *Dispatcher) declared(v *fsm.View) (all declarations, err error) {
 		}
 		all.tidy = append(all.tidy, stale...)
 		for _, n := range list {
-			all.notifiers[n.Name()] = n
+			all.notifiers[n.name] = n
 		}
 	}
 	return all, err
@@ -250,7 +251,7 @@ func (s *scanner) sync(ctx context.Context, v *fsm.View) error {
 	for name, n := range wanted {
 		from, ok := known[name]
 		if !ok { // it was forgotten
-			register.Ops = append(register.Ops, fsm.Op{Type: fsm.OpRegisterNotifier, Name: name, Value: n.FilterHash()})
+			register.Ops = append(register.Ops, fsm.Op{Type: fsm.OpRegisterNotifier, Name: name, Value: n.hash})
 			s.again = true
 			continue
 		}
@@ -278,10 +279,11 @@ func (s *scanner) sync(ctx context.Context, v *fsm.View) error {
 }
 
 // start begins to deliver to n, unless a runner already does.
-func (s *scanner) start(ctx context.Context, n plugins.ScopedNotifier, from fsm.Notifier) {
-	if r := s.running[n.Name()]; r != nil {
+func (s *scanner) start(ctx context.Context, n *declaredNotifier, from fsm.Notifier) {
+	if r := s.running[n.name]; r != nil {
+		r.scope = n.scope
 		if r.ending { // its Declarer had failed; the next look has the cursor that it leaves
-			s.ended(n.Name())
+			s.ended(n.name)
 			s.again = true
 		}
 		return
@@ -289,14 +291,14 @@ func (s *scanner) start(ctx context.Context, n plugins.ScopedNotifier, from fsm.
 	if s.sorted.Load() == 0 { // start at the notifier that is furthest behind
 		s.at = min(s.at, from.Cursor)
 	}
-	r := newBoundedRunner(s.d, n, s.term, s.cluster, from, bounds{min(declaredWorkers, s.d.o.Workers), min(declaredEvents, s.d.o.QueueEvents), declaredPartitions})
+	r := newBoundedRunner(s.d, n.plugin, n.name, s.term, s.cluster, from, bounds{min(declaredWorkers, s.d.o.Workers), min(declaredEvents, s.d.o.QueueEvents), declaredPartitions})
 	r.metric = "listeners.declared.seconds" // one metric for all, because names come and go
 	r.hint = &hint{scanner: s, wake: make(chan struct{}, 1)}
 	r.idle = time.Now().Add(-rand.N(declaredSave)) // so that they do not all save at the same time
 	r.readTo = fsm.Revision(s.sorted.Load())       // it reads earlier events itself
 	r.hint.ring()
 	inner, end := context.WithCancel(ctx)
-	s.running[n.Name()] = &declaredRunner{runner: r, end: end}
+	s.running[n.name] = &declaredRunner{runner: r, scope: n.scope, end: end}
 	s.d.addRunner(r)
 	s.wg.Go(func() {
 		defer end()
@@ -326,9 +328,7 @@ func (s *scanner) ended(name string) bool {
 func (s *scanner) index() {
 	clear(s.scopes)
 	for _, r := range s.running {
-		if n, ok := r.n.(plugins.ScopedNotifier); ok {
-			s.scopes[n.Scope()] = append(s.scopes[n.Scope()], r.runner)
-		}
+		s.scopes[r.scope] = append(s.scopes[r.scope], r.runner)
 	}
 }
 

@@ -79,7 +79,11 @@ func (r *runner) deliver(ctx context.Context, j job) (err error) {
 	}
 	d := plugins.Delivery{Notifier: r.name, Cluster: r.cluster, Event: j.event, Attempt: j.attempt,
 		ID: plugins.DeliveryID(r.cluster, r.name, j.event.Revision)}
-	if g, ok := r.n.(plugins.GroupNotifier); ok && g.Grouped() {
+	inGroups, err := grouped(r.n)
+	if err != nil {
+		return err
+	}
+	if inGroups {
 		var dependencies []dependency
 		d.Impacted, dependencies, err = r.group(j.event, own)
 		if err == nil && len(dependencies) > 0 && !j.free {

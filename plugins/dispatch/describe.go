@@ -106,8 +106,7 @@ func (d *Dispatcher) report(v *fsm.View, chosen func(*Report) bool) ([]Report, e
 			all, i = append(all, Report{Status: Status{Name: n.Name, State: state}}), len(all)
 		}
 		if x := declared.notifiers[n.Name]; x != nil {
-			about := x.Describe()
-			all[i].Declared = &about
+			all[i].Declared = &x.about
 		}
 		if all[i].State != StateDelivering && all[i].State != StatePaused {
 			all[i].Cursor, all[i].Frontier, all[i].Partitions = n.Cursor, n.Cursor, len(n.Partitions)
@@ -197,7 +196,7 @@ var ErrNoTest = errors.New("this kind of listener has no test")
 
 // Test makes this node send a test message to a configured listener, once. Errors:
 // ErrNoNotifier, ErrNoTest, or the receiver's refusal.
-func (d *Dispatcher) Test(ctx context.Context, name string) error {
+func (d *Dispatcher) Test(ctx context.Context, name string) (err error) {
 	t, ok := d.o.Testers[name]
 	if !ok {
 		n, err := d.find(name)
@@ -210,6 +209,7 @@ func (d *Dispatcher) Test(ctx context.Context, name string) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, d.o.DeliverTimeout)
 	defer cancel()
+	defer guard(&err)
 	return t.Test(ctx, testID())
 }
 
@@ -228,7 +228,7 @@ func (d *Dispatcher) find(name string) (plugins.Notifier, error) {
 		}
 		defer v.Close()
 		if declared, err := d.declared(v); declared.notifiers[name] != nil {
-			return declared.notifiers[name], nil
+			return declared.notifiers[name].plugin, nil
 		} else if err != nil {
 			return nil, err
 		}

@@ -2,6 +2,7 @@ package dispatch
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -151,7 +152,7 @@ func (p *buggyDeclaring) Declared(v *fsm.View) ([]plugins.ScopedNotifier, []fsm.
 }
 
 // alwaysDeclaring declares one notifier of its own.
-type alwaysDeclaring struct{ hook *scoped }
+type alwaysDeclaring struct{ hook plugins.ScopedNotifier }
 
 func (alwaysDeclaring) Prefix() string          { return "y-" }
 func (alwaysDeclaring) Changes(*fsm.Event) bool { return false }
@@ -181,4 +182,71 @@ func TestPanickingDeclarerLosesNothingAndHoldsUpNoOther(t *testing.T) {
 		got := p.get("x-hook").taken()
 		return got[len(got)-1].Event.Path == record(0, 1)
 	})
+}
+
+// moody is a declared notifier that panics in one of its methods, until it is mended.
+type moody struct {
+	*scoped
+	method string
+	panics atomic.Int32
+	mended atomic.Bool
+}
+
+func (m *moody) call(method string) {
+	if method == m.method && !m.mended.Load() {
+		m.panics.Add(1)
+		panic(errors.ErrUnsupported)
+	}
+}
+
+func (m *moody) Name() string                  { m.call("Name"); return m.scoped.Name() }
+func (m *moody) FilterHash() []byte            { m.call("FilterHash"); return m.scoped.FilterHash() }
+func (m *moody) Scope() fsm.Path               { m.call("Scope"); return m.scoped.Scope() }
+func (m *moody) Describe() plugins.Description { m.call("Describe"); return m.scoped.Describe() }
+func (m *moody) Receiver() string              { m.call("Receiver"); return m.scoped.Receiver() }
+func (m *moody) Grouped() bool                 { m.call("Grouped"); return false }
+
+// A panic in Scope used to end the leader.
+func TestPanicOfADeclaredNotifierAboutItselfLosesNothing(t *testing.T) {
+	for _, method := range []string{"Name", "FilterHash", "Scope", "Describe", "Receiver", "Grouped"} {
+		t.Run(method, func(t *testing.T) {
+			t.Parallel()
+			c := newCluster(t)
+			n := &node{c}
+			hook := &moody{method: method, scoped: &scoped{receiver: &receiver{name: "y-hook"}, scope: collection(0), to: "here"}}
+			hook.failWith(func(plugins.Delivery) error {
+				if !hook.mended.Load() {
+					return plugins.Gone(errDown) // so that Receiver is called
+				}
+				return nil
+			})
+			c.lead(n)
+			c.request("a", declaration("y-hook", collection(0))...)
+			o := quick(n)
+			o.Declarers = []plugins.Declarer{alwaysDeclaring{hook}}
+			start(t, o)
+			c.write(put(record(0, 0), `{}`))
+			until(t, "a panic", func() bool { return hook.panics.Load() > 0 })
+			if method == "Receiver" {
+				until(t, "the pause", func() bool {
+					v := c.view()
+					defer v.Close()
+					value, _ := v.Setting(pausedPrefix + "y-hook")
+					return value != nil
+				})
+			}
+			hook.mended.Store(true)
+			c.write(fsm.Op{Type: fsm.OpSetSetting, Name: pausedPrefix + "y-hook"})
+			until(t, "the change", func() bool {
+				return slices.ContainsFunc(hook.taken(), func(d plugins.Delivery) bool { return d.Event.Path == record(0, 0) })
+			})
+		})
+	}
+}
+
+func TestErrorSaysWhereThePluginPanicked(t *testing.T) {
+	var none *scoped
+	if _, err := ask(none.Receiver); err == nil || !strings.Contains(err.Error(), "(*scoped).Receiver:") {
+		t.Error(err)
+	}
 }

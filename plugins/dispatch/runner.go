@@ -87,12 +87,12 @@ type counts struct{ delivered, failed, dead, lost uint64 }
 type bounds struct{ workers, events, partitions int }
 
 func newRunner(d *Dispatcher, n plugins.Notifier, term uint64, cluster string, from fsm.Notifier) *runner {
-	return newBoundedRunner(d, n, term, cluster, from, bounds{d.o.Workers, d.o.QueueEvents, MaxActivePartitions})
+	return newBoundedRunner(d, n, n.Name(), term, cluster, from, bounds{d.o.Workers, d.o.QueueEvents, MaxActivePartitions})
 }
 
-func newBoundedRunner(d *Dispatcher, n plugins.Notifier, term uint64, cluster string, from fsm.Notifier, most bounds) *runner {
+func newBoundedRunner(d *Dispatcher, n plugins.Notifier, name string, term uint64, cluster string, from fsm.Notifier, most bounds) *runner {
 	r := &runner{
-		d: d, n: n, name: n.Name(), bounds: most, metric: "listeners." + n.Name() + ".seconds", log: d.log.With("notifier", n.Name()), term: term, cluster: cluster,
+		d: d, n: n, name: name, bounds: most, metric: "listeners." + name + ".seconds", log: d.log.With("notifier", name), term: term, cluster: cluster,
 		frontier: from.Cursor, partitions: map[string]*partition{},
 		jobs: make(chan job, most.workers), results: make(chan result, most.workers),
 		flushes: make(chan chan error), done: make(chan struct{}), saved: make(chan error, 1),
