@@ -91,37 +91,8 @@ func (n *Node) findCall(name string) (adminCall, bool) {
 			return c, true
 		}
 	}
-	if n.plugins == nil { // only the store is open
-		return adminCall{}, false
-	}
-	for _, p := range n.plugins.Commands {
-		for _, c := range p.Commands() {
-			if c.Name == name {
-				return pluginCall(c), true
-			}
-		}
-	}
-	return adminCall{}, false
-}
-
-// pluginCall returns the call for the command of a plugin.
-func pluginCall(c plugins.Command) adminCall {
-	return callWith(c.Name, func(ctx context.Context, n *Node, args map[string]string, out io.Writer) error {
-		var output string
-		plan := func(v *fsm.View) (ops []fsm.Op, err error) {
-			defer n.survive(&err)
-			ops, output, err = c.Plan(args, v)
-			return ops, err
-		}
-		_, err := n.Write(ctx, plan)
-		if errors.Is(err, errContended) {
-			err = n.writeExclusive(ctx, plan)
-		}
-		if err != nil {
-			return err
-		}
-		return json.NewEncoder(out).Encode(output)
-	})
+	c, ok := n.pluginCommand(name)
+	return pluginCall(c), ok
 }
 
 // callWith returns a call whose input is a Q in JSON.
@@ -161,19 +132,6 @@ func (n *Node) adminPropose(ctx context.Context, quiet bool, plan func(v *fsm.Vi
 }
 
 var errContended = fmt.Errorf("%w: other clients keep writing the same objects", fsm.ErrOverloaded)
-
-// writeExclusive plans while no other write is on its way, so that a user who keeps writing cannot
-// hold off an operator. Only the leader can do that. plan must be quick, and write no files.
-func (n *Node) writeExclusive(ctx context.Context, plan func(v *fsm.View) ([]fsm.Op, error)) error {
-	_, err := n.cluster.ProposeExclusive(ctx, func(v *fsm.View) (fsm.Txn, error) {
-		ops, err := plan(v)
-		return fsm.Txn{UserID: adminUser, Now: n.cluster.Now(), Ops: ops}, err
-	})
-	if errors.Is(err, fsm.ErrNotLeader) {
-		return fmt.Errorf("%w: run the command on the leader, or stop them with quinto lock-user", errContended)
-	}
-	return err
-}
 
 func (n *Node) adminPlan(ctx context.Context, plan func(v *fsm.View) ([]fsm.Op, error)) (fsm.Txn, fsm.Revision, error) {
 	v, err := n.cluster.View(ctx, fsm.Freshness{Level: fsm.Linearizable})

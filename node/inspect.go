@@ -67,6 +67,7 @@ const (
 	askLog      = "log"
 	askAudit    = "audit"
 	askNewest   = "newest backup"
+	askCommand  = "command" // a commandRPC
 )
 
 // answer answers the RPCs of other members. Secrets are removed here, before they travel.
@@ -78,6 +79,8 @@ func (n *Node) answer(ctx context.Context, request []byte) ([]byte, error) {
 	switch q.Do {
 	case askSettings:
 		return json.Marshal(Inspected{File: n.config.Path, Settings: n.config.Shown(), Exposure: n.Exposure(ctx)})
+	case askCommand:
+		return n.answerCommand(ctx, request)
 	case askNewest:
 		return json.Marshal(Inspected{NewestBackup: n.backups.newest()})
 	case askAudit:

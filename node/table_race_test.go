@@ -49,7 +49,7 @@ func (p racer) Commands() []plugins.Command {
 	return []plugins.Command{{Name: "clear-keys", Plan: func(args map[string]string, r fsm.Reader) ([]fsm.Op, string, error) {
 		p.race()
 		ops, err := plugins.DeleteCredentials(r, args["user"])
-		return ops, "", err
+		return ops, "cleared", err
 	}}}
 }
 
@@ -103,27 +103,43 @@ func TestCredentialsThatAreWrittenMeanwhileEndToo(t *testing.T) {
 	fetch(n.Client(plugins.LocalAdministrator), http.MethodDelete, n.URL()+"accounts?id=phone", "")
 	check("phone")
 
-	// He wins each race that there is.
-	const races = 10 // as often as a command is planned
-	var busy func()
-	won := 0
-	busy = func() {
-		putKey(t, n, "busy")
-		if won++; won < races {
-			meanwhile.Store(&busy)
-		}
-	}
-	putKey(t, n, "busy")
-	meanwhile.Store(&busy)
-	call(t, filepath.Join(dir, "data0"), "clear-keys", `{"user":"account:busy"}`)
-	check("busy")
-
 	thief := signUp(t, n, "late", "")
 	meanwhile.Store(new(func() { call(t, filepath.Join(dir, "data0"), "create-user", `{"name":"late","hash":"a hash"}`) }))
 	if status, text := thief.try("PUT /key", ""); status != http.StatusUnauthorized {
 		t.Errorf("a key that is applied after the new password: %d %s", status, text)
 	}
 	check("late")
+}
+
+// The thief wins each race that there is. On a follower, the command used to fail. The test is not
+// parallel, because it shares meanwhile with the one above.
+func TestUserWhoKeepsWritingHoldsOffNoCommand(t *testing.T) {
+	const races = 10 // as often as a command is planned
+	dir := t.TempDir()
+	c := nodetest.Start(t, nodetest.Nodes(3), nodetest.Dir(dir), nodetest.INI(strings.Replace(erasureINI, "quinto.people", "example.racer", 1)))
+	for i, n := range c.Nodes {
+		var busy func()
+		won := 0
+		busy = func() {
+			putKey(t, n, "busy")
+			if won++; won < races {
+				meanwhile.Store(&busy)
+			}
+		}
+		putKey(t, n, "busy")
+		meanwhile.Store(&busy)
+		output := call(t, filepath.Join(dir, fmt.Sprint("data", i)), "clear-keys", `{"user":"account:busy"}`)
+		err := n.View(t.Context(), func(r fsm.Reader) error {
+			_, found, err := journalKeys.Get(r, keyOf("account:busy"))
+			if found || won != races || !strings.Contains(string(output), "cleared") {
+				t.Errorf("node %d: the key is there: %t, after %d races: %s", i, found, won, output)
+			}
+			return err
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
 }
 
 // Each table of each user is a compare of the transaction.

@@ -26,7 +26,8 @@ type Command struct {
 	// questions, and keep secrets from the node. Nil: the arguments are Invocation.Flags.
 	Prepare func(in *Invocation) (args map[string]string, err error)
 	// Plan runs in the node. It returns what to write, and a line to print, if any. No hook is asked.
-	// If what it has read changes before the write, it runs again, so it must have no effects.
+	// If what it has read changes before the write, it runs again, so it must have no effects. The
+	// last try runs on the leader while all other writes wait, so it must be quick.
 	Plan func(args map[string]string, r fsm.Reader) (ops []fsm.Op, output string, err error)
 }
 
