@@ -24,7 +24,8 @@ const (
 // warns of names that nobody declares.
 type Setting struct {
 	// Name is written without "kinto.". For a group, it has names separated by spaces, in which *
-	// stands for any text, as in "statsd_*".
+	// stands for any text, as in "quotas.*". The server cannot warn of a misspelled name that
+	// matches, so the plugin must then refuse it: see Settings.Names.
 	Name string
 	// Doc describes it for the reference of settings, in Markdown. Empty: it is not listed there.
 	Doc string

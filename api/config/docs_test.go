@@ -2,7 +2,10 @@ package config_test
 
 import (
 	"flag"
+	"fmt"
 	"os"
+	"path/filepath"
+	"slices"
 	"testing"
 
 	_ "quinto/api/attach/links" // declares attachment.*
@@ -24,5 +27,28 @@ func TestDocs(t *testing.T) {
 	}
 	if got, err := os.ReadFile(path); err != nil || string(got) != want {
 		t.Errorf("docs/reference/settings.md is not up to date (%v): run make docs", err)
+	}
+}
+
+// These plugins used to declare prefixes, so that any name with one of them passed.
+func TestMisspelledSettingsOfPluginsGetAWarning(t *testing.T) {
+	for wrong, right := range map[string]string{
+		"mail.hots":                      "mail.host",
+		"statsd_uri":                     "statsd_url",
+		"prometheus_prefx":               "prometheus_prefix",
+		"account_validation.email_regex": "account_validation.email_regexp",
+		"history.exclude_resource":       "history.exclude_resources",
+	} {
+		path := filepath.Join(t.TempDir(), "quinto.ini")
+		if err := os.WriteFile(path, fmt.Appendf(nil, "[app:main]\n%s = x\n%s = x\n", wrong, right), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		c, err := config.Load(config.Options{Path: path, Modules: plugins.Registered().Modules()})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if !slices.Contains(c.Warnings(), "unknown settings ignored: "+wrong) {
+			t.Errorf("%s: %q", wrong, c.Warnings())
+		}
 	}
 }

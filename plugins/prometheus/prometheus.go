@@ -23,7 +23,9 @@ import (
 
 func init() {
 	plugins.Register(plugins.Module{Name: Name, New: func() any { return new(Prometheus) },
-		Settings: []plugins.Setting{{Name: "prometheus_*", PerNode: true, Doc: "`kinto.plugins.prometheus`: names and labels of [metrics](metrics.md)"}},
+		Settings: []plugins.Setting{{PerNode: true,
+			Name: "prometheus_prefix prometheus_disabled_metrics prometheus_histogram_buckets prometheus_created_metrics_enabled",
+			Doc:  "`kinto.plugins.prometheus`: names and labels of [metrics](metrics.md)"}},
 		Exposure: func(s *plugins.Settings) plugins.Exposure {
 			if s.Text("quinto.metrics_address", "") != "" {
 				return plugins.Exposure{} // the public port has no metrics then

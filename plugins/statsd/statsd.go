@@ -19,7 +19,8 @@ import (
 
 func init() {
 	plugins.Register(plugins.Module{Name: "kinto.plugins.statsd", New: func() any { return new(StatsD) },
-		Settings: []plugins.Setting{{Name: "statsd_*", PerNode: true, Doc: "`kinto.plugins.statsd`: names, labels and destination of [metrics](metrics.md)"}}})
+		Settings: []plugins.Setting{{Name: "statsd_url statsd_prefix statsd_backend", PerNode: true,
+			Doc: "`kinto.plugins.statsd`: names, labels and destination of [metrics](metrics.md)"}}})
 }
 
 const (

@@ -42,7 +42,10 @@ var Settings = []plugins.Setting{
 	{Name: urlsSetting, Doc: "the addresses of your application; `*` stands for any text. Links in [mails to users](people.md#mails) lead to the first"},
 	{Name: templatesSetting, PerNode: true, Doc: "folder with your own [texts for these mails](people.md#templates)"},
 	{Name: RequiredSetting, Doc: "`kinto.plugins.accounts`: with `true`, nobody can sign in before the address is confirmed"},
-	{Name: kinto + "*", Doc: "sender, texts and times of mails to users, with Kinto's names; see [People](people.md#settings)"},
+	{Name: kinto + strings.Join([]string{"email_sender", "email_regexp", "validation_key_cache_ttl_seconds", "reset_password_cache_ttl_seconds",
+		"email_subject_template", "email_body_template", "email_confirmation_subject_template", "email_confirmation_body_template",
+		"email_reset_password_subject_template", "email_reset_password_body_template"}, " "+kinto),
+		Doc: "sender, texts and times of mails to users, with Kinto's names; see [People](people.md#settings)"},
 	mailer.ServerSettings,
 	mailer.MailboxRate,
 }

@@ -17,7 +17,9 @@ import (
 
 var (
 	// ServerSettings declares what NewServer reads, for a plugins.Module.
-	ServerSettings = plugins.Setting{Name: "mail.*",
+	ServerSettings = plugins.Setting{
+		Name: "mail.host mail.port mail.username mail.password mail.tls mail.ssl mail.cafile mail.certfile mail.keyfile " +
+			"mail.default_sender mail.local_hostname mail.lost_to",
 		Doc: "`kinto_emailer` and mails to users: the SMTP server, with pyramid_mailer's names; see [Mail](plugins.md#mail)"}
 	// MailboxRate declares the rate limit that all who send mails obey.
 	MailboxRate = plugins.Setting{Name: "quinto.rate_mail", DefaultRate: "3/3600", Doc: "Mails of one kind to one mailbox"}
