@@ -20,6 +20,8 @@ type raftTransport struct {
 	*raft.NetworkTransport
 	n   *Node
 	rpc chan raft.RPC // messages for Raft
+	// snapshotted has the names of the members that were sent a snapshot; see Node.setTrailing.
+	snapshotted sync.Map
 
 	mu     sync.RWMutex // each heartbeat holds it for reading
 	closed bool
@@ -142,6 +144,18 @@ func (t *raftTransport) waitForRaft() {
 	case <-done:
 	case <-t.n.ctx.Done():
 	}
+}
+
+// InstallSnapshot is part of raft.Transport.
+func (t *raftTransport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest,
+	resp *raft.InstallSnapshotResponse, data io.Reader,
+) error {
+	t.snapshotted.Store(string(id), nil)
+	err := t.NetworkTransport.InstallSnapshot(id, target, args, resp, data)
+	if err != nil {
+		t.snapshotted.Delete(string(id))
+	}
+	return err
 }
 
 // RequestVote is part of raft.Transport.
