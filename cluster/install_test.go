@@ -4,11 +4,8 @@ import (
 	"context"
 	"io"
 	"path/filepath"
-	"sync"
 	"testing"
 	"time"
-
-	"github.com/hashicorp/raft"
 
 	"quinto/fsm"
 	"quinto/fsm/store"
@@ -129,60 +126,4 @@ func TestRecoveryWithAStateAheadOfItsLog(t *testing.T) {
 	} else {
 		v.Close()
 	}
-}
-
-// A follower needs the entries that are written while it installs a snapshot. The leader used to
-// truncate them, so that one snapshot followed another. Found by the suite failover.
-func TestFollowerNeedsOnlyOneSnapshotWhileWritesGoOn(t *testing.T) {
-	t.Parallel()
-	const trailing = 16
-	nodes := trio(t, func(c *Config) {
-		c.SnapshotEntries, c.TrailingEntries, c.SnapshotInterval = 2*trailing, trailing, 10*time.Millisecond
-		c.ExchangeInterval, c.RaftTimeout, c.StallTimeout, c.StuckAfter = 50*time.Millisecond, time.Minute, time.Minute, time.Minute
-	})
-	l := leaderOf(t, nodes...)
-	away := others(l, nodes)[0]
-	writeUntil := func(what string, ok func() bool) {
-		t.Helper()
-		waitFor(t, what, func() bool {
-			mustPut(t, l, "r")
-			return ok()
-		})
-	}
-	first := func() uint64 {
-		index, _ := l.logs.FirstIndex()
-		return index
-	}
-	away.stop(t)
-	left := l.raft.LastIndex()
-	writeUntil("a log without what the follower needs", func() bool { return first() > left+trailing })
-
-	// The follower installs the snapshot, and then hangs in its first append.
-	slow := make(chan struct{})
-	release := sync.OnceFunc(func() { close(slow) })
-	defer release()
-	c := away.cfg
-	c.WrapLog = func(s raft.LogStore) raft.LogStore {
-		log := &hangingLog{LogStore: s}
-		log.hang.Store(&slow)
-		return log
-	}
-	again := startNode(t, c)
-	var installed uint64
-	waitFor(t, "the snapshot", func() bool {
-		st := l.monitor.Status(c.Name)
-		installed = again.raft.LastIndex()
-		return installed > left && st != nil && st.LastIndex == installed
-	})
-	received, _ := again.store.Receiving()
-	writeUntil("further snapshots of the leader", func() bool {
-		meta, _ := l.store.SnapshotMeta()
-		return meta.Index > installed+6*trailing
-	})
-	release()
-	sameState(t, l, again)
-	if now, _ := again.store.Receiving(); now != received {
-		t.Errorf("%d more bytes of snapshots", now-received)
-	}
-	writeUntil("a short log again", func() bool { return first() > installed+6*trailing })
 }

@@ -65,6 +65,7 @@ type Node struct {
 	differences differences
 	renewed     chan struct{} // signals that new certificates are in use
 	caughtUp    atomic.Bool
+	hold        logHold
 	archived    atomic.Uint64          // see Archived
 	archives    atomic.Bool            // this node archives the log
 	lastSource  atomic.Pointer[string] // the member that last had entries for the archive

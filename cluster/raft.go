@@ -20,8 +20,6 @@ type raftTransport struct {
 	*raft.NetworkTransport
 	n   *Node
 	rpc chan raft.RPC // messages for Raft
-	// snapshotted has the names of the members that were sent a snapshot; see Node.setTrailing.
-	snapshotted sync.Map
 
 	mu     sync.RWMutex // each heartbeat holds it for reading
 	closed bool
@@ -150,10 +148,10 @@ func (t *raftTransport) waitForRaft() {
 func (t *raftTransport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest,
 	resp *raft.InstallSnapshotResponse, data io.Reader,
 ) error {
-	t.snapshotted.Store(string(id), nil)
+	t.n.hold.followers.Store(string(id), nil)
 	err := t.NetworkTransport.InstallSnapshot(id, target, args, resp, data)
 	if err != nil {
-		t.snapshotted.Delete(string(id))
+		t.n.hold.followers.Delete(string(id))
 	}
 	return err
 }

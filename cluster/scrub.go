@@ -20,14 +20,15 @@ func (n *Node) ScrubbedLog() uint64 { return n.ident.Get().Scrubbed }
 // force it does not spare a member that lacks these entries: that one gets a snapshot instead.
 // Errors: ErrLogNeeded, and those of Raft and of the disk.
 func (n *Node) ScrubLog(index, mark uint64, force bool) error {
-	if !force && n.appliedByOthers(0) < index {
+	least := max(index, n.heldBefore()) // a log that is held for a follower is too long to copy
+	if !force && n.appliedByOthers(0) < least {
 		return ErrLogNeeded
 	}
 	if err := n.raft.Snapshot().Error(); err != nil && !errors.Is(err, raft.ErrNothingNewToSnapshot) {
 		return fmt.Errorf("cluster: snapshot: %w", err)
 	}
 	// Cut as much as the members allow, because appends wait while the rest is copied.
-	if err := n.truncateLog(n.appliedByOthers(index)); err != nil {
+	if err := n.truncateLog(n.appliedByOthers(least)); err != nil {
 		return err
 	}
 	first, err := n.logs.FirstIndex()

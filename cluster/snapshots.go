@@ -20,13 +20,6 @@ const fullPause = 5 * time.Second
 // minTrailing is how many entries are kept behind a snapshot, however large they are.
 const minTrailing = 64
 
-// maxCatchUpBytes limits how much more of the log is kept for a follower that has needed a snapshot.
-// It is also never more than one in catchUpShare of the free bytes of the disk.
-const (
-	maxCatchUpBytes = 1 << 30
-	catchUpShare    = 4
-)
-
 // snapshotLoop takes a snapshot when the log has grown by enough bytes or entries. Raft itself only
 // counts entries, which can have 100 bytes or 7 MiB. A local snapshot copies nothing, so it can be
 // frequent.
@@ -43,13 +36,20 @@ func (n *Node) snapshotLoop() {
 			continue
 		}
 		last = time.Now()
-		n.setTrailing(max(newBytes/newEntries, 1), full)
+		keep, released := n.holdLog(n.trailing(newBytes/newEntries), newEntries, newBytes, full)
+		n.setTrailing(keep)
 		err := n.raft.Snapshot().Error()
 		if err != nil && !errors.Is(err, raft.ErrNothingNewToSnapshot) {
 			n.log.Warn("snapshot failed, so the log is not truncated", "error", err)
 			continue
 		}
 		bytes, entries, share = nowBytes, nowEntries, snapshotShare()
+		if released <= n.cfg.TrailingBytes {
+			continue
+		}
+		if err := n.logs.Shrink(n.room()); err != nil {
+			n.log.Warn("cannot free the space of the log that a follower needed", "error", err)
+		}
 	}
 }
 
@@ -58,44 +58,19 @@ func (n *Node) snapshotLoop() {
 // at the same moment, and the whole cluster would be slow.
 func snapshotShare() float64 { return 0.5 + rand.Float64()/2 }
 
-// setTrailing limits the bytes that are kept behind a snapshot. mean is the mean size of the latest
-// entries.
-//
-// A follower that installs a snapshot then needs all entries that were written meanwhile. If they
-// were gone it would need the next snapshot, and would never catch up while writes go on. So more is
-// kept until it has them, unless the disk is full.
-func (n *Node) setTrailing(mean int64, full bool) {
+// trailing returns how many entries are usually kept behind a snapshot. mean is the mean size of the
+// latest entries.
+func (n *Node) trailing(mean int64) uint64 {
+	return min(max(uint64(n.cfg.TrailingBytes/max(mean, 1)), minTrailing), n.cfg.TrailingEntries)
+}
+
+// setTrailing tells Raft how many entries to keep behind its next snapshots.
+func (n *Node) setTrailing(entries uint64) {
 	rc := n.raft.ReloadableConfig()
-	rc.TrailingLogs = min(max(uint64(n.cfg.TrailingBytes/mean), minTrailing), n.cfg.TrailingEntries)
-	if !full && n.followerCatchesUp(rc.TrailingLogs/2) {
-		limit := n.cfg.TrailingBytes + min(maxCatchUpBytes, n.room()/catchUpShare)
-		rc.TrailingLogs = max(rc.TrailingLogs, uint64(limit/mean))
-	}
+	rc.TrailingLogs = entries
 	if err := n.raft.ReloadConfig(rc); err != nil {
 		n.log.Warn("cannot change how many entries are kept behind a snapshot", "error", err)
 	}
-}
-
-// followerCatchesUp reports whether a member that was sent a snapshot answers, and is still more than
-// lag entries behind this node. It forgets the others.
-func (n *Node) followerCatchesUp(lag uint64) (found bool) {
-	for _, s := range n.members.Servers() {
-		name := string(s.ID)
-		if _, sent := n.trans.snapshotted.Load(name); !sent {
-			continue
-		}
-		// The last exchange may be from before its start, or more than lag entries ago.
-		st, err := n.monitor.Ask(n.ctx, name, n.members.PeerAddr(name, string(s.Address)))
-		if err != nil {
-			st = n.monitor.Status(name)
-		}
-		if st != nil && st.LastIndex+lag < n.raft.LastIndex() {
-			found = true
-		} else {
-			n.trans.snapshotted.Delete(name)
-		}
-	}
-	return found
 }
 
 // isBenign finds errors and warnings of Raft that are none: after a start, and after a snapshot was

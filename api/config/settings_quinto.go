@@ -123,7 +123,7 @@ func raftSettings() []Setting {
 		{Name: "quinto.snapshot_log_bytes", Default: "16777216", Min: kib, Max: 16 * gib, Doc: "A node makes a snapshot when the log has grown by this much, or by half of it. Each node chooses its own moment.", field: func(c *Config) any { return &c.Raft.SnapshotLogBytes }},
 		{Name: "quinto.snapshot_entries", Default: "100000", Min: 16, Max: 100_000_000, Doc: "The same, by number of new entries.", field: func(c *Config) any { return &c.Raft.SnapshotEntries }},
 		{Name: "quinto.trailing_entries", Default: "10240", Min: 16, Max: 100_000_000, Doc: "Entries of the log that are kept after a snapshot, for followers that are behind.", field: func(c *Config) any { return &c.Raft.TrailingEntries }},
-		{Name: "quinto.trailing_log_bytes", Default: "100663296", Min: kib, Max: 16 * gib, Doc: "Maximum size of these entries. While a follower catches up after a snapshot, the leader keeps up to 1 GiB more, or a quarter of its free disk.", field: func(c *Config) any { return &c.Raft.TrailingLogBytes }},
+		{Name: "quinto.trailing_log_bytes", Default: "100663296", Min: kib, Max: 16 * gib, Doc: "Maximum size of these entries. While a follower catches up after a snapshot, the leader keeps [more](limits.md).", field: func(c *Config) any { return &c.Raft.TrailingLogBytes }},
 	}
 }
 

@@ -74,13 +74,13 @@ func (m *Monitor) HeardMajority() bool {
 }
 
 // Status returns the newest answer of name, or nil if it has not answered recently.
-func (m *Monitor) Status(name string) *Status { return m.status(name, m.freshAge()) }
+func (m *Monitor) Status(name string) *Status { return m.StatusWithin(name, m.freshAge()) }
 
 // LastStatus returns the newest answer of name, however old, or nil.
-func (m *Monitor) LastStatus(name string) *Status { return m.status(name, math.MaxInt64) }
+func (m *Monitor) LastStatus(name string) *Status { return m.StatusWithin(name, math.MaxInt64) }
 
-// status returns the newest answer of name, or nil if there is none that is younger than age.
-func (m *Monitor) status(name string, age time.Duration) *Status {
+// StatusWithin returns the newest answer of name, or nil if there is none that is younger than age.
+func (m *Monitor) StatusWithin(name string, age time.Duration) *Status {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if s := m.by[name]; s != nil && s.status != nil && time.Since(s.heard) <= age {

@@ -232,6 +232,11 @@ func (s *Log) Truncate(to uint64) error {
 		to = min(to, s.needed()-1)
 	}
 	for ; first <= to; first += truncateStep {
+		select {
+		case <-s.closing: // a long truncation must not delay the stop; the next one does the rest
+			return nil
+		default:
+		}
 		if err := s.remove(first, min(to, first+truncateStep-1)); err != nil {
 			return err
 		}
