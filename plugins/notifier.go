@@ -121,7 +121,12 @@ type RetryAfter struct {
 }
 
 // Error implements error.
-func (r *RetryAfter) Error() string { return r.Err.Error() }
+func (r *RetryAfter) Error() string {
+	if r.Err == nil {
+		return "the receiver asks for a pause of " + r.After.String()
+	}
+	return r.Err.Error()
+}
 
 // Unwrap returns Err.
 func (r *RetryAfter) Unwrap() error { return r.Err }

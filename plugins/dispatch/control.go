@@ -154,11 +154,7 @@ func Dead(v *fsm.View, name string) (all []DeadLetter, err error) {
 // dead letters. Errors: ErrConfigured if this node is configured with it, ErrDeclared if an
 // object declares it.
 func (d *Dispatcher) Forget(v *fsm.View, name string) ([]fsm.Op, error) {
-	declared, err := d.declared(v)
-	if err != nil {
-		return nil, err
-	}
-	if declared.mayHave(name) {
+	if declared, _ := d.declared(v); declared.mayHave(name) { // which allows for a Declarer that fails
 		return nil, fmt.Errorf("%q: %w", name, ErrDeclared)
 	}
 	if slices.ContainsFunc(d.notifiers(), func(n plugins.Notifier) bool { return n.Name() == name }) {

@@ -86,10 +86,7 @@ func (d *Dispatcher) report(v *fsm.View, chosen func(*Report) bool) ([]Report, e
 	if err != nil {
 		return nil, err
 	}
-	declared, err := d.declared(v)
-	if err != nil {
-		return nil, err
-	}
+	declared, _ := d.declared(v) // the leader logs a Declarer that fails; its notifiers show as standby
 	var all []Report
 	at := map[string]int{}
 	for _, s := range d.Status() {

@@ -2,6 +2,7 @@ package dispatch
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"runtime"
 	"strings"
@@ -15,6 +16,11 @@ import (
 func guard(err *error) {
 	if p := recover(); p != nil {
 		*err = fmt.Errorf("the plugin panicked: %v, in %s", p, innermostFrames())
+	} else if returned := *err; returned != nil {
+		// The methods of an error are the plugin's too, and those of a nil pointer panic.
+		if _, broken := ask(func() bool { return errors.Is(returned, errors.New(returned.Error())) }); broken != nil {
+			*err = broken
+		}
 	}
 }
 

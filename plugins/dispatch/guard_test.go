@@ -2,10 +2,12 @@ package dispatch
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"quinto/fsm"
 	"quinto/plugins"
@@ -248,5 +250,35 @@ func TestErrorSaysWhereThePluginPanicked(t *testing.T) {
 	var none *scoped
 	if _, err := ask(none.Receiver); err == nil || !strings.Contains(err.Error(), "(*scoped).Receiver:") {
 		t.Error(err)
+	}
+}
+
+func TestErrorsThatPanicAreFailedAttempts(t *testing.T) {
+	c := newCluster(t)
+	n, r := &node{c}, &receiver{name: "hook"}
+	errs := []error{&plugins.RetryAfter{After: time.Millisecond}, (*plugins.RetryAfter)(nil), fmt.Errorf("wrapped: %w", (*plugins.RetryAfter)(nil)), nil}
+	r.failWith(func(d plugins.Delivery) error { return errs[min(d.Attempt, len(errs))-1] })
+	c.lead(n)
+	d := start(t, quick(n, r))
+	until(t, "registration", func() bool { return c.notifier("hook").Name != "" })
+	c.write(put(record(0, 0), `{}`))
+	until(t, "the change, or its dead letter", func() bool { return len(r.taken()) == 1 || report(t, c, d).DeadLetters == 1 })
+}
+
+func TestPanickingDeclarerHidesNoOtherListener(t *testing.T) {
+	c := newCluster(t)
+	n := &node{c}
+	c.lead(n)
+	o := quick(n, &receiver{name: "hook"})
+	o.Declarers = []plugins.Declarer{&buggyDeclaring{declaring: newDeclaring()}}
+	d := start(t, o)
+	until(t, "registration", func() bool { return c.notifier("hook").Name != "" })
+	v := c.view()
+	defer v.Close()
+	if all, err := d.Report(v); err != nil || len(all) != 1 {
+		t.Errorf("%d listeners, %v", len(all), err)
+	}
+	if _, err := d.Forget(v, "x-hook"); !errors.Is(err, ErrDeclared) {
+		t.Errorf("one that it may declare: %v", err)
 	}
 }
