@@ -208,11 +208,9 @@ func (m *Metadata) Changes(e *fsm.Event) bool {
 func (m *Metadata) Declared(v *fsm.View) (all []plugins.ScopedNotifier, stale []fsm.Op, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	// A request for the status can come with an older state than the deliveries already go by.
-	known := m.known
-	if v.Applied() < m.applied {
-		known = nil
-	}
+	// Requests for the status and the dispatcher take their views independently. Whoever has the older
+	// one gets the notifiers that are in use, but does not change them.
+	older := v.Applied() < m.applied
 	seen := map[string]*declared{}
 	var failed error
 	err = v.Settings(rowPrefix+"/", func(name string, value []byte) bool {
@@ -232,9 +230,11 @@ func (m *Metadata) Declared(v *fsm.View) (all []plugins.ScopedNotifier, stale []
 		}
 		for i := range r.Hooks {
 			if d := &r.Hooks[i]; declares(o.Data, d.Name) {
-				var hook *declared
-				if hook, failed = m.bring(known[d.ID], p, d); failed != nil {
-					return false
+				hook := m.known[d.ID]
+				if hook == nil || !older {
+					if hook, failed = m.bring(hook, p, d); failed != nil {
+						return false
+					}
 				}
 				seen[d.ID] = hook
 				all = append(all, hook)
@@ -242,7 +242,7 @@ func (m *Metadata) Declared(v *fsm.View) (all []plugins.ScopedNotifier, stale []
 		}
 		return true
 	})
-	if err = errors.Join(err, failed); err == nil && known != nil {
+	if err = errors.Join(err, failed); err == nil && !older {
 		m.known, m.applied = seen, v.Applied()
 	}
 	return all, stale, err

@@ -478,3 +478,34 @@ func TestOlderStateDoesNotChangeAWebhook(t *testing.T) {
 		t.Fatal(err)
 	}
 }
+
+// The dispatcher takes its view, and a request for the status takes a newer one but asks first.
+func TestWebhookFromAnOlderStateFollowsLaterChanges(t *testing.T) {
+	h, m := open(t, ""), new(webhook.Metadata)
+	if err := m.Provision(t.Context(), plugins.Settings{Lookup: func(string) (string, bool) { return "", false }}); err != nil {
+		t.Fatal(err)
+	}
+	at := func(host string) string {
+		return hookBody("n", `"url":"https://`+host+`.invalid/","secret":"`+secretOf(1)+`","actions":["delete"]`)
+	}
+	declared := func(meanwhile func()) (all []plugins.ScopedNotifier) {
+		if err := h.node.View(t.Context(), func(v fsm.Reader) (err error) {
+			meanwhile()
+			all, _, err = m.Declared(v.(*fsm.View))
+			return err
+		}); err != nil {
+			t.Fatal(err)
+		}
+		return all
+	}
+	h.ask(201, "PUT", "/buckets/b", at("old"))
+	running := declared(func() {
+		h.ask(201, "PUT", "/buckets/unrelated", "{}")
+		declared(func() {})
+	})
+	h.ask(200, "PUT", "/buckets/b", at("new"))
+	declared(func() {})
+	if url := running[0].Describe().URL; !strings.Contains(url, "new") {
+		t.Errorf("it sends to %s", url)
+	}
+}
