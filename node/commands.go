@@ -74,7 +74,7 @@ type commandRPC struct {
 	Args    map[string]string `json:"args"`
 }
 
-// onLeader lets the leader call exclusively, and waits until this node has the result.
+// onLeader lets the leader call exclusively.
 func (r *commandRun) onLeader(ctx context.Context) error {
 	leader, ok := r.node.cluster.Leader()
 	if !ok {
@@ -85,11 +85,8 @@ func (r *commandRun) onLeader(ctx context.Context) error {
 		return err
 	}
 	output, err := r.node.cluster.Call(ctx, leader.Name, request)
-	if err != nil {
-		return err
-	}
 	r.output = string(output)
-	return r.node.View(ctx, func(fsm.Reader) error { return nil })
+	return err
 }
 
 // answerCommand answers a commandRPC.
@@ -103,6 +100,8 @@ func (n *Node) answerCommand(ctx context.Context, request []byte) ([]byte, error
 		return nil, fmt.Errorf("it was started without the plugin of %s", q.Command)
 	}
 	r := &commandRun{node: n, command: c, args: q.Args}
-	err := r.exclusively(ctx)
-	return []byte(r.output), err
+	if err := r.exclusively(ctx); err != nil { // after a timeout, the plan may still be running
+		return nil, err
+	}
+	return []byte(r.output), nil
 }
