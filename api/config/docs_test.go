@@ -52,3 +52,18 @@ func TestMisspelledSettingsOfPluginsGetAWarning(t *testing.T) {
 		}
 	}
 }
+
+func TestSettingsOfTheEnvironmentAreCheckedLikeThoseOfTheFile(t *testing.T) {
+	c, err := config.Load(config.Options{Modules: plugins.Registered().Modules(), Environ: []string{
+		"KINTO_MAIL_HOTS=x", "KINTO_QUINTO_ADMIN_SECOND_FACTR=true", "KINTO_MAIL_HOST=x", "KINTO_QUINTO_NAME=n1", "KINTO_QUOTAS_BUCKET_MAX_ITEMS=1",
+		"KINTO_INI=x", "KINTO_PORT=tcp://x", "KINTO_DB_PORT_5432_TCP_ADDR=x", "KINTO_SERVICE_HOST=x", "MAIL_HOTS=x"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !slices.Equal(c.Unknown, []string{"KINTO_MAIL_HOTS", "KINTO_QUINTO_ADMIN_SECOND_FACTR"}) {
+		t.Errorf("unknown: %q", c.Unknown)
+	}
+	if c.Fingerprints(nil)["mail.host"] == nil {
+		t.Error("nodes do not compare mail.host")
+	}
+}

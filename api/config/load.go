@@ -75,7 +75,7 @@ func Load(opts Options) (*Config, error) {
 			l.fromEnv(row.Name)
 		}
 	}
-	for _, name := range slices.Collect(maps.Keys(l.values)) {
+	for _, name := range slices.AppendSeq(l.declared.patterns(), maps.Keys(l.values)) {
 		if !strings.HasPrefix(name, serverPrefix) {
 			l.fromEnv(name)
 		}

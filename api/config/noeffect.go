@@ -68,10 +68,14 @@ func matchesVariable(patterns []string, name string) bool {
 	})
 }
 
-// sortOutEnvironment notes settings without effect that are only in the environment, as is usual in
-// containers. Variables without kintoVariable can be meant for other programs.
+// noSettings are variables with kintoVariable that are no settings: the name of the file, and what
+// Docker and Kubernetes set for a service whose name begins with kinto.
+var noSettings = []string{"INI", "*PORT", "*PORT_*_TCP*", "*SERVICE_HOST", "*SERVICE_PORT_*"}
+
+// sortOutEnvironment notes settings that are unknown or without effect and only in the environment, as
+// is usual in containers. Variables without kintoVariable can be meant for other programs.
 func (l *loader) sortOutEnvironment(c *Config) {
-	read := append([]string{policyPrefix + "*", listenerPrefix + "*", "quinto.*"}, l.declared.patterns()...)
+	read := append([]string{policyPrefix + "*", listenerPrefix + "*"}, l.declared.patterns()...)
 	read = slices.AppendSeq(read, maps.Keys(l.values))
 	for variable, from := range l.env {
 		name, ours := strings.CutPrefix(variable, kintoVariable)
@@ -80,6 +84,8 @@ func (l *loader) sortOutEnvironment(c *Config) {
 		}
 		if advice := adviceFor(name); advice != "" {
 			c.noteNoEffect(variable, advice)
+		} else if !matchesVariable(noSettings, name) {
+			c.Unknown = append(c.Unknown, variable)
 		}
 	}
 }

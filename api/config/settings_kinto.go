@@ -128,7 +128,6 @@ func kintoWithoutEffect() []nameGroup {
 		{"id_generator *_id_generator", "set the generator of a bucket, collection, group or record instead, such as `record_id_generator`"},
 		{"cornice.*", "set `cors_origins` and `cors_max_age_seconds` instead"},
 		{"signer.*", "quinto has no signer; keep Kinto for collections that are signed"},
-		{"mail.debug* mail.queue_path mail.sendmail_*", "mail always goes to `mail.host`; remove the setting"},
 		{"kinto-emailer.*", "use the settings `mail.*` instead"},
 		{"openid.*", "use the settings `multiauth.policy.NAME.*` instead"},
 		{"changes.*", noPlugin},

@@ -19,11 +19,14 @@ var (
 	// ServerSettings declares what NewServer reads, for a plugins.Module.
 	ServerSettings = plugins.Setting{
 		Name: "mail.host mail.port mail.username mail.password mail.tls mail.ssl mail.cafile mail.certfile mail.keyfile " +
-			"mail.default_sender mail.local_hostname mail.lost_to",
-		Doc: "`kinto_emailer` and mails to users: the SMTP server, with pyramid_mailer's names; see [Mail](plugins.md#mail)"}
+			"mail.default_sender mail.local_hostname mail.lost_to " + strings.Join(unsupported, " "),
+		Doc: "`kinto_emailer` and mails to users: the SMTP server, with pyramid_mailer's names, of which the last four are refused; see [Mail](plugins.md#mail)"}
 	// MailboxRate declares the rate limit that all who send mails obey.
 	MailboxRate = plugins.Setting{Name: "quinto.rate_mail", DefaultRate: "3/3600", Doc: "Mails of one kind to one mailbox"}
 )
+
+// unsupported are the settings of pyramid_mailer that stop the start.
+var unsupported = []string{"mail.debug_mailer", "mail.queue_path", "mail.sendmail_app", "mail.sendmail_template"}
 
 // Server is the mail server, from the settings of pyramid_mailer.
 type Server struct {
@@ -41,7 +44,7 @@ var helloName = regexp.MustCompile(`^(?:[a-zA-Z0-9-]+(?:\.[a-zA-Z0-9-]+)+|\[(?:[
 
 // NewServer reads the settings. Errors never contain the password.
 func NewServer(s *plugins.Settings) (out Server, err error) {
-	for _, name := range []string{"mail.debug_mailer", "mail.queue_path", "mail.sendmail_app", "mail.sendmail_template"} {
+	for _, name := range unsupported {
 		if value := s.Text(name, ""); value != "" && !(name == "mail.debug_mailer" && strings.EqualFold(value, "false")) {
 			return out, fmt.Errorf("%s is not supported: mail is sent to mail.host, and unsent mail is kept in the log of the cluster", name)
 		}
