@@ -15,8 +15,31 @@ const (
 	maxLoan      = maxDebt / 10 // for one decision, which may only have waited for a processor
 )
 
-// debts has the clients of one pass whose decisions were slow.
-type debts map[fairqueue.Client]time.Duration
+// maxPass is how long a pass of the reader decides for those who follow the whole server. Each of them
+// costs a decision for each change of anybody, so together they could leave it ever further behind.
+const maxPass = 20 * time.Millisecond
+
+// pass is the reader's work on the new events of one view.
+type pass struct {
+	begun time.Time
+	debts map[fairqueue.Client]time.Duration // of the clients whose decisions were slow
+}
+
+func newPass() *pass { return &pass{begun: time.Now(), debts: map[fairqueue.Client]time.Duration{}} }
+
+// sendToAll sends the change to the streams of the whole server, or puts them aside.
+func (d *delivery) sendToAll() {
+	all := d.hub.byScope[""]
+	if len(all) == 0 || time.Since(d.begun) <= maxPass {
+		d.sendTo(all)
+		return
+	}
+	for st := range all {
+		if d.Event.Revision > st.skip {
+			st.putAside(d)
+		}
+	}
+}
 
 // each decides for a set of streams.
 func (d *delivery) each(set map[*Stream]struct{}, decide func(*Stream)) {

@@ -130,9 +130,9 @@ func (e ending) frame(socket bool) *frame {
 // delivery is one change on its way to the streams. It makes the bytes once for each format.
 type delivery struct {
 	*watch.Change
-	hub    *Hub
-	view   *fsm.View
-	debts  debts
+	hub  *Hub
+	view *fsm.View
+	*pass
 	bodies map[frameKey][]byte
 	frames map[frameKey]*frame
 }

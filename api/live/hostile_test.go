@@ -136,3 +136,38 @@ func TestGroupsOfAStrangerCostOtherStreamsNothing(t *testing.T) {
 	n.write(shared(list+"/secret", "read "+own)) // he has left it all the same
 	next("b")
 }
+
+// A thousand feeds of the whole server used to hold up the reader, and each new stream, for seconds.
+// Found by the suite abuse.
+func TestStreamsOfTheWholeServerLeaveAReaderThatIsBehind(t *testing.T) {
+	n := sharedNode(t)
+	h := n.serve(t)
+	all, one := asBob(t, h, "/changes", ""), asBob(t, h, list, "")
+	caughtUp(t, all)
+	caughtUp(t, one)
+	joined(t, h, 2)
+	h.mu.Lock()
+	n.write(shared(list+"/a", "read "+bob), put(list+"/secret", "{}"), shared(list+"/b", "read "+bob))
+	v, err := h.View()
+	late := newPass()
+	late.begun = late.begun.Add(-2 * maxPass)
+	for more := err == nil; more; {
+		more, err = h.deliverSome(v, h.handled.Revision, late)
+	}
+	if err != nil || len(h.byScope[""]) != 0 || len(h.byScope[list]) != 1 {
+		t.Errorf("%d streams of the server and %d of the list have stayed: %v", len(h.byScope[""]), len(h.byScope[list]), err)
+	}
+	h.mu.Unlock()
+	v.Close()
+	n.write(shared(list+"/c", "read "+bob))
+	for _, conn := range []net.Conn{all, one} {
+		var seen []string
+		scan(t, conn, func(e *got) bool {
+			seen = append(seen, e.data.Data.ID)
+			return e.data.Data.ID != "c"
+		})
+		if got := strings.Join(seen, " "); got != "a b c" {
+			t.Error(got)
+		}
+	}
+}

@@ -30,17 +30,17 @@ const (
 	HeartbeatEvery      = 15 * time.Second
 	SilenceTimeout      = 3 * HeartbeatEvery // until a WebSocket is closed whose client answers no ping
 	ReauthenticateEvery = 5 * time.Second
-	MaxLag              = 10 * time.Second // for which a node may fail to catch up with a leader; an election takes less
-	MaxClientBytes      = 10 << 10         // of a message from the client of a WebSocket; the longest URL fits
-	MaxWaits            = 1000             // feeds that wait for a change
-	MaxSeen             = 4                // ids in Request.Seen
-	maxCatchUps         = 32               // streams that read the log or a snapshot at the same time
-	catchUpTimeout      = 5 * time.Minute  // for one stream
-	catchUpBytes        = 32 << 10         // that are written at once meanwhile
-	deliverEvents       = 256              // that the reader handles before it releases the lock
-	rowsPerDecision     = 20               // that can be read in the time of one decision for a stream
-	joinEvents          = 256              // that a stream reads with the reader's lock when it joins
-	retryAfter          = 2 * time.Second  // that an EventSource is told to wait
+	MaxLag              = 10 * time.Second     // for which a node may fail to catch up with a leader; an election takes less
+	MaxClientBytes      = 10 << 10             // of a message from the client of a WebSocket; the longest URL fits
+	MaxWaits            = 1000                 // feeds that wait for a change
+	MaxSeen             = 4                    // ids in Request.Seen
+	maxCatchUps         = 32                   // streams that read the log or a snapshot at the same time
+	catchUpTimeout      = 5 * time.Minute      // for one stream
+	catchUpBytes        = 32 << 10             // that are written at once meanwhile
+	deliverTime         = 5 * time.Millisecond // after which the reader releases the lock, between two events
+	rowsPerDecision     = 20                   // that can be read in the time of one decision for a stream
+	joinEvents          = 256                  // that a stream reads with the reader's lock when it joins
+	retryAfter          = 2 * time.Second      // that an EventSource is told to wait
 	errorPause          = 100 * time.Millisecond
 	beatEvery           = 10 * time.Millisecond // some of the streams get a heartbeat: only a few at a time, because a write may come meanwhile
 	beatCount           = int(HeartbeatEvery / beatEvery)
@@ -229,9 +229,9 @@ func (h *Hub) deliverNew(reached fsm.Revision) error {
 		return err
 	}
 	defer v.Close()
-	for slow := (debts{}); h.base.Err() == nil; {
+	for p := newPass(); h.base.Err() == nil; {
 		h.mu.Lock()
-		more, err := h.deliverSome(v, reached, slow)
+		more, err := h.deliverSome(v, reached, p)
 		h.mu.Unlock()
 		if err != nil || !more {
 			return err
@@ -240,8 +240,8 @@ func (h *Hub) deliverNew(reached fsm.Revision) error {
 	return nil
 }
 
-// deliverSome handles a limited number of events. The caller holds the lock.
-func (h *Hub) deliverSome(v *fsm.View, reached fsm.Revision, slow debts) (more bool, err error) {
+// deliverSome handles events for a limited time. The caller holds the lock.
+func (h *Hub) deliverSome(v *fsm.View, reached fsm.Revision, p *pass) (more bool, err error) {
 	if h.count == 0 {
 		return false, nil
 	}
@@ -260,13 +260,13 @@ func (h *Hub) deliverSome(v *fsm.View, reached fsm.Revision, slow debts) (more b
 			}
 		})
 	}
-	n, to := 0, v.Revision()
+	n, to, begun := 0, v.Revision(), time.Now()
 	err = v.Events(h.handled.Revision, func(e *fsm.Event) bool {
-		if n++; n > deliverEvents {
+		if n++; n > 1 && time.Since(begun) > deliverTime {
 			more, to = true, e.Revision-1
 			return false
 		}
-		h.deliverEvent(v, e, slow)
+		h.deliverEvent(v, e, p)
 		return true
 	})
 	if errors.Is(err, fsm.ErrTrimmed) {
@@ -306,7 +306,7 @@ func (h *Hub) resetAll(v *fsm.View, reason string) {
 }
 
 // deliverEvent sends an event to the streams that it concerns.
-func (h *Hub) deliverEvent(v *fsm.View, e *fsm.Event, slow debts) {
+func (h *Hub) deliverEvent(v *fsm.View, e *fsm.Event, p *pass) {
 	h.handled = h.handled.Of(e)
 	if e.Action == fsm.ActionFlush {
 		h.each(func(st *Stream) {
@@ -316,17 +316,17 @@ func (h *Hub) deliverEvent(v *fsm.View, e *fsm.Event, slow debts) {
 		})
 		return
 	}
-	o := &delivery{Change: h.options.Service.Change(v, e), hub: h, view: v, debts: slow}
+	o := &delivery{Change: h.options.Service.Change(v, e), hub: h, view: v, pass: p}
 	o.Hurried = true
 	parent, cascade := e.Path.Depth() < watch.RecordDepth, e.Action == fsm.ActionDeleteTree
 	if parent && !cascade {
 		h.reviewMembers(o) // before somebody sees the group that he was removed from
 	}
 	o.sendTo(h.byScope[e.Path.List()])
-	for p := e.Path; p != ""; p = p.Parent() {
-		o.sendTo(h.byScope[p])
+	for scope := e.Path; scope != ""; scope = scope.Parent() {
+		o.sendTo(h.byScope[scope])
 	}
-	o.sendTo(h.byScope[""])
+	o.sendToAll()
 	if parent {
 		h.reviewBelow(o)
 	}

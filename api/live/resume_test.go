@@ -272,7 +272,7 @@ func TestOlderViewOfTheReaderIsNoRestore(t *testing.T) {
 	st, _ := dial(t, h, false)
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if _, err := h.deliverSome(old, old.Revision(), debts{}); err != nil || h.handled.Revision != n.Revision() || st.skip != n.Revision() {
+	if _, err := h.deliverSome(old, old.Revision(), newPass()); err != nil || h.handled.Revision != n.Revision() || st.skip != n.Revision() {
 		t.Errorf("the reader is back at %s: %v", h.handled, err)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"strconv"
 
+	"quinto/api/auth"
 	"quinto/api/plan"
 	"quinto/api/protocol/reply"
 	"quinto/api/query"
@@ -30,6 +31,9 @@ type Change struct {
 	unchanged         bool     // see sameParents
 	checked           bool     // unchanged is known
 	principals        []string // see regranted
+	// hidden has the users who see the object neither before nor after the change. That is so for
+	// almost all changes that a watch of the whole server gets, and a user can have hundreds of those.
+	hidden map[string]*auth.Identity
 }
 
 // once is an object that is read once; nil: there is none.
@@ -164,8 +168,15 @@ func (w *Watch) Evaluate(ctx context.Context, c *Change) (Verdict, error) {
 	before, after := c.Event.OldRevision != 0, c.stores()
 	var err error
 	if w.Narrow() {
+		if who := c.hidden[w.who.User]; w.shared == nil && who != nil && who.Same(w.who) {
+			return Ignore, nil
+		}
 		if before, after, err = w.visible(ctx, c, before, after); err != nil {
 			return Ignore, err
+		}
+		if w.shared == nil && !before && !after {
+			c.hide(w.who)
+			return Ignore, nil
 		}
 	}
 	if after { // the deletion follows, or a version that is not erased
@@ -194,6 +205,16 @@ func (w *Watch) Evaluate(ctx context.Context, c *Change) (Verdict, error) {
 		return Reset, err
 	}
 	return verdict, nil
+}
+
+func (c *Change) hide(who *auth.Identity) {
+	if !c.Hurried { // only one watch gets it
+		return
+	}
+	if c.hidden == nil {
+		c.hidden = map[string]*auth.Identity{}
+	}
+	c.hidden[who.User] = who
 }
 
 // visible reports whether the user sees the object before and after the change.
