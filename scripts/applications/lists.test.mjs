@@ -9,7 +9,7 @@ import { script } from "./stage.mjs";
 import { dist } from "./world.mjs";
 
 async function readme(world) {
-  const { url } = await world.cluster();
+  const { url } = await world.cluster({}, 1); // its own: the example signs up under a fixed name
   const tab = await world.tab(await world.device(), url);
   const code = readFileSync(joinPath(dist, "../README.md"), "utf8").match(/```js\n(.*?)```/s)[1];
   const content = code
