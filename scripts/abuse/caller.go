@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+	"unsafe"
 )
 
 const (
@@ -36,7 +37,7 @@ func (c *caller) as(user string) *caller {
 
 // do sends one request, and reads the answer. It opens a new connection if there is none.
 func (c *caller) do(method, path, body string, header ...string) (status int, answer []byte, err error) {
-	if err := c.send(c.request(method, path, body, header...)); err != nil {
+	if err := c.send(c.head(method, path, len(body), header...), body); err != nil {
 		return 0, nil, err
 	}
 	conn := c.conn
@@ -90,7 +91,8 @@ func (c *caller) whoami() (string, error) {
 	return hello.User.ID, err
 }
 
-func (c *caller) request(method, path, body string, header ...string) string {
+// head returns a request without its body, which has size bytes.
+func (c *caller) head(method, path string, size int, header ...string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s /v1%s HTTP/1.1\r\nHost: quinto\r\n", method, path)
 	if c.user != "" {
@@ -99,14 +101,15 @@ func (c *caller) request(method, path, body string, header ...string) string {
 	for _, h := range header {
 		b.WriteString(h + "\r\n")
 	}
-	if body != "" || method != http.MethodGet {
-		fmt.Fprintf(&b, "Content-Type: application/json\r\nContent-Length: %d\r\n", len(body))
+	if size > 0 || method != http.MethodGet {
+		fmt.Fprintf(&b, "Content-Type: application/json\r\nContent-Length: %d\r\n", size)
 	}
-	return b.String() + "\r\n" + body
+	return b.String() + "\r\n"
 }
 
-// send writes these bytes and reads nothing.
-func (c *caller) send(text string) error {
+// send writes these bytes and reads nothing. It does not copy them: with bodies of megabytes, the
+// collector of this process would delay the users whose times it measures.
+func (c *caller) send(texts ...string) error {
 	if c.conn == nil {
 		conn, err := (&net.Dialer{Timeout: patience}).DialContext(c.ctx, "tcp", c.addr)
 		if err != nil {
@@ -115,9 +118,13 @@ func (c *caller) send(text string) error {
 		c.conn, c.in = conn, bufio.NewReader(conn)
 	}
 	_ = c.conn.SetDeadline(time.Now().Add(patience))
-	n, err := io.WriteString(c.conn, text)
+	var all net.Buffers
+	for _, text := range texts {
+		all = append(all, unsafe.Slice(unsafe.StringData(text), len(text)))
+	}
+	n, err := all.WriteTo(c.conn)
 	if c.sent != nil {
-		c.sent.Add(int64(n))
+		c.sent.Add(n)
 	}
 	if err != nil {
 		c.drop()
@@ -135,7 +142,7 @@ func (c *caller) drop() {
 
 // stream asks for a live stream, and returns as soon as it has started or was refused.
 func (c *caller) stream(path string) (status int, err error) {
-	if err := c.send(c.request(http.MethodGet, path, "", "Accept: text/event-stream")); err != nil {
+	if err := c.send(c.head(http.MethodGet, path, 0, "Accept: text/event-stream")); err != nil {
 		return 0, err
 	}
 	conn := c.conn

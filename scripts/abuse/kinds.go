@@ -45,6 +45,7 @@ var (
 	fields   = each(50, ",", func(i int) string { return fmt.Sprintf(`"k%d":"%s"`, i, strings.Repeat("ab", 50)) })
 	costly   = records + "?_limit=1&_sort=k1&" + each(49, "&", func(i int) string { return fmt.Sprintf("like_k%d=*a*b*a*b*", i) })
 	large    = `{"data":{"text":"` + strings.Repeat("x", 900<<10) + `"}}`
+	spaces   = strings.Repeat(" ", 4_000_000)
 	numbers  = `{"data":{"a":[` + each(90_000, ",", func(int) string { return "0" }) + `]}}`
 	patterns = `{"data":{"schema":{"type":"object","additionalProperties":{"anyOf":[` +
 		each(200, ",", func(i int) string { return fmt.Sprintf(`{"pattern":"^(a|b|ab)*c{%d}$"}`, i%9+1) }) + `]}}}}`
@@ -57,7 +58,7 @@ var kinds = []kind{
 		a.batch(10, func(int) string { return part("GET", costly, "") })
 	}},
 	{name: "pages of large records", prepare: largeRecords, act: func(a *attacker, _ int) { a.get(records + "?_sort=-text") }},
-	{name: "answers that nobody reads", prepare: largeRecords, act: func(a *attacker, _ int) { a.hold(5, a.request("GET", records, "")) }},
+	{name: "answers that nobody reads", prepare: largeRecords, act: func(a *attacker, _ int) { a.hold(5, a.head("GET", records, 0)) }},
 	{name: "large records written", act: func(a *attacker, _ int) { a.put(fmt.Sprintf("%s/r%d", records, a.number), large) }},
 	{name: "bodies of 90,000 values", act: func(a *attacker, _ int) { a.put(fmt.Sprintf("%s/r%d", records, a.number), numbers) }},
 	{name: "schemas with costly patterns", prepare: func(a *attacker) error { return a.must("PUT", list, patterns) },
@@ -135,22 +136,22 @@ var kinds = []kind{
 	{name: "searches that find nothing", prepare: manyFields, act: func(a *attacker, _ int) { a.get("/__search__?q=abab+baba+ababababb") }},
 	{name: "live streams of a busy record", act: func(a *attacker, i int) {
 		if a.number > 0 {
-			a.hold(100, a.request("GET", records, "", "Accept: text/event-stream"))
+			a.hold(100, a.head("GET", records, 0, "Accept: text/event-stream"))
 			return
 		}
 		a.put(records+"/r", fmt.Sprintf(`{"data":{"i":%d}}`, i))
 	}},
-	{name: "feeds that wait", act: func(a *attacker, _ int) { a.hold(100, a.request("GET", "/changes?_wait=25", "")) }},
+	{name: "feeds that wait", act: func(a *attacker, _ int) { a.hold(100, a.head("GET", "/changes?_wait=25", 0)) }},
 	{name: "a flood of small writes", act: func(a *attacker, i int) { a.put(fmt.Sprintf("%s/r%d", records, i%100), `{"data":{"a":1}}`) }, pause: time.Millisecond},
 	{name: "wrong passwords", nobody: true, account: true, act: func(a *attacker, i int) {
-		a.hold(5, a.as(fmt.Sprintf("late0:wrong-%d-%d", a.number, i)).request("GET", "/", ""))
+		a.hold(5, a.as(fmt.Sprintf("late0:wrong-%d-%d", a.number, i)).head("GET", "/", 0))
 	}},
 	{name: "bodies that are promised and do not come", nobody: true, act: func(a *attacker, _ int) {
 		a.hold(50, "PUT /v1/buckets/q HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n")
 	}},
-	{name: "bodies of 4 MB from nobody", nobody: true, act: func(a *attacker, _ int) { a.put(owned, strings.Repeat(" ", 4_000_000)) }, pause: 20 * time.Millisecond},
+	{name: "bodies of 4 MB from nobody", nobody: true, act: func(a *attacker, _ int) { a.put(owned, spaces) }, pause: 20 * time.Millisecond},
 	{name: "silent connections", nobody: true, act: func(a *attacker, _ int) { a.hold(100, "") }},
-	{name: "requests in a row, answers unread", nobody: true, act: func(a *attacker, _ int) { a.hold(1, strings.Repeat(a.request("GET", "/", ""), 500)) }},
+	{name: "requests in a row, answers unread", nobody: true, act: func(a *attacker, _ int) { a.hold(1, strings.Repeat(a.head("GET", "/", 0), 500)) }},
 }
 
 // each joins n texts.
