@@ -139,7 +139,7 @@ func (c *Config) openLog() (*raftlog.Log, *raftlog.Stable, error) {
 // openLogs opens the Raft log and checks it together with the rest of the directory.
 func (n *Node) openLogs() (err error) {
 	o := n.cfg.logOptions()
-	o.Snapshot = n.store.SnapshotMeta
+	o.Snapshot, o.Early = n.store.SnapshotMeta, earlyWrites{n}
 	o.Failed = func(err error) { n.health.Halt(err) }
 	o.NoVote = func() uint64 { return n.ident.Get().NoVote }
 	if n.cfg.ArchiveHoldBytes > 0 {

@@ -65,10 +65,13 @@ func (t *raftTransport) answer(rpc *raft.RPC) bool {
 			return true
 		}
 	case *raft.AppendEntriesRequest:
+		if t.refuseUnsynced(rpc) {
+			return true
+		}
 		t.skipCovered(r)
 	case *raft.InstallSnapshotRequest:
 		rpc.Reader = &watchedReader{rpc.Reader, t.n.cfg.StallTimeout, t.n.mux.CloseConns}
-		return t.answerSnapshot(rpc, r)
+		return t.refuseUnsynced(rpc) || t.answerSnapshot(rpc, r)
 	}
 	return false
 }

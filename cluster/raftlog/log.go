@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -35,10 +36,14 @@ type Log struct {
 	sizes    sizes
 	needed   func() uint64
 	snapshot func() (raft.SnapshotMeta, bool)
-	// headless means that the end of the log was deleted and that nothing was appended since. Only
-	// Raft's main loop does either.
+	// headless means that the end of the log was deleted and that nothing was appended since. The
+	// two never happen at the same time.
 	headless bool
 	closing  chan struct{} // closed by Stop
+
+	early    Early                    // nil: each append waits for the disk
+	unsynced atomic.Pointer[unsynced] // nil: all entries are on the disk
+	writers  sync.WaitGroup
 
 	bytes   atomic.Int64 // stored since the log was opened
 	entries atomic.Int64
@@ -49,7 +54,7 @@ func newLog(inner raft.LogStore, o *Options) *Log {
 	if o.Wrap != nil {
 		inner = o.Wrap(inner)
 	}
-	return &Log{inner: inner, needed: o.Needed, snapshot: o.Snapshot, sizes: sizes{limit: o.HeldBytes}, closing: make(chan struct{})}
+	return &Log{inner: inner, early: o.Early, needed: o.Needed, snapshot: o.Snapshot, sizes: sizes{limit: o.HeldBytes}, closing: make(chan struct{})}
 }
 
 // Appended returns how many entries and how many bytes of data were stored since the log was
@@ -73,13 +78,21 @@ func (s *Log) HeldFrom() uint64 { return s.sizes.first() }
 func (s *Log) Stop() { close(s.closing) }
 
 // Close closes the log and the stable store.
-func (s *Log) Close() error { return s.end() }
+func (s *Log) Close() error {
+	s.writers.Wait()
+	return s.end()
+}
 
 // FirstIndex is part of raft.LogStore.
 func (s *Log) FirstIndex() (uint64, error) { return s.inner.FirstIndex() }
 
 // LastIndex is part of raft.LogStore.
-func (s *Log) LastIndex() (uint64, error) { return s.inner.LastIndex() }
+func (s *Log) LastIndex() (uint64, error) {
+	if u := s.unsynced.Load(); u != nil {
+		return u.last(), nil
+	}
+	return s.inner.LastIndex()
+}
 
 // IsMonotonic is part of raft.MonotonicLogStore. It returns true, so that Raft deletes the whole
 // log when it installs a snapshot. Entries before a gap may never have been acknowledged by a
@@ -89,6 +102,10 @@ func (s *Log) IsMonotonic() bool { return true }
 // GetLog is part of raft.LogStore. It returns fsm.ErrCorrupt when the checksum of the entry is
 // wrong.
 func (s *Log) GetLog(index uint64, l *raft.Log) error {
+	if u := s.unsynced.Load(); u != nil && u.first() <= index && index <= u.last() {
+		*l = *u.logs[index-u.first()]
+		return nil
+	}
 	if s.cache.get(index, l) {
 		return nil
 	}
@@ -133,8 +150,21 @@ func Checksum(l *raft.Log) uint64 {
 // StoreLog is part of raft.LogStore.
 func (s *Log) StoreLog(l *raft.Log) error { return s.StoreLogs([]*raft.Log{l}) }
 
-// StoreLogs is part of raft.LogStore. When it returns, the entries are on the disk.
+// StoreLogs is part of raft.LogStore. When it returns, the entries are on the disk, unless
+// Options.Early allows them to follow.
 func (s *Log) StoreLogs(logs []*raft.Log) error {
+	if err := s.Sync(All); err != nil {
+		return err
+	}
+	if s.storesEarly(logs) {
+		s.storeEarly(logs)
+		return nil
+	}
+	return s.store(logs)
+}
+
+// store returns once logs are on the disk.
+func (s *Log) store(logs []*raft.Log) error {
 	stored := make([]*raft.Log, len(logs))
 	var size int64
 	for i, l := range logs {
@@ -196,12 +226,15 @@ func (s *Log) DeleteRange(from, to uint64) error {
 	if err != nil {
 		return err
 	}
-	last, err := s.inner.LastIndex()
+	last, err := s.LastIndex()
 	if err != nil {
 		return err
 	}
 	if from <= first && to < last {
 		return s.Truncate(to)
+	}
+	if err := s.Sync(All); err != nil {
+		return err
 	}
 	if s.snapshot != nil {
 		if snap, ok := s.snapshot(); ok && from <= snap.Index {

@@ -36,6 +36,8 @@ type Options struct {
 	HeldBytes int64
 	// NoVote returns the last term in which the node must not vote. nil: it can always vote.
 	NoVote func() uint64
+	// Early lets appends return before their entries are on the disk. nil: none does.
+	Early Early
 	// Failed is told when the open log can no longer be used, so that the node stops. nil: nobody.
 	Failed func(error)
 }

@@ -39,6 +39,7 @@ func init() {
 		{"crash-all", 3, 500 * time.Millisecond, crashSome(all)},
 		{"crash-at-point", 6, time.Second, crashAtPoint},
 		{"crash-behind", 5, time.Second, crashBehind},
+		{"crash-in-sync", 4, time.Second, crashInSync},
 		{"restart", 3, 400 * time.Millisecond, restart},
 		{"pause", 5, time.Second, pause},
 		{"isolate", 6, time.Second, isolate(true, true)},
@@ -196,6 +197,33 @@ func crashBehind(s *strike) (string, func()) {
 		m.arm("")
 		s.w.boot(m)
 	}
+}
+
+// crashInSync cuts the leader's power while its disk is slow, and only a minority gets its entries.
+// Then that minority is cut off instead, so that the next leader is one without them.
+func crashInSync(s *strike) (string, func()) {
+	s.e.Leader = true
+	free := s.free()
+	count := len(s.w.members())/2 + 1
+	if len(free) < count {
+		return "", nil
+	}
+	m, near := s.hold(free[:count])[0], free[1:count]
+	apart := func(some []*machine) (lift func()) {
+		among := func(name string) bool {
+			return slices.ContainsFunc(some, func(m *machine) bool { return m.name == name })
+		}
+		return s.w.net.impose(func(r route) effect { return effect{cut: among(r.from) != among(r.to)} })
+	}
+	lift, release := apart(free[:count]), m.disk.hangs()
+	s.w.wait(time.Duration(10+s.rand.IntN(60)) * time.Millisecond)
+	m.crash()
+	release()
+	s.w.net.breakAll(func(r route) bool { return r.from == m.name || r.to == m.name }) // with what was on its way
+	heal := apart(near)
+	lift()
+	s.w.boot(m)
+	return fmt.Sprintf("%s, then %s are cut off", m.name, names(near)), heal
 }
 
 // last returns the index of the last entry in the log.

@@ -27,11 +27,12 @@ var provocations = map[string]string{
 	"acknowledged-before-commit": "isolate,split,crash",
 	"stale-read-on-leader":       "isolate,transfer",
 	"412-of-a-deposed-leader":    "isolate,transfer",
+	"answer-before-own-sync":     "crash-in-sync",
 }
 
 // simulated returns the planted bugs. The one about syncing the log is different,
 // because the simulation has its own log. There, the log forgets the last entries that it
-// confirmed.
+// confirmed. One more bug needs a power cut within a sync, which only a simulation can aim at.
 func simulated() []*mutants.Mutant {
 	all := planted.All()
 	for _, m := range all {
@@ -39,7 +40,9 @@ func simulated() []*mutants.Mutant {
 			m.Edits = []mutants.Edit{{File: "scripts/sim/disk.go", Old: "\tf.dead = true\n", New: "\tfor range 4 {\n\t\tif left.last > left.first {\n\t\t\tdelete(left.entries, left.last)\n\t\t\tleft.last--\n\t\t}\n\t}\n\tf.dead = true\n"}}
 		}
 	}
-	return all
+	return append(all, &mutants.Mutant{Name: "answer-before-own-sync", What: "a follower's answer counts before the leader's own sync is done", Edits: []mutants.Edit{
+		{File: "cluster/early.go", Old: "return t.n.logs.Sync(args.Entries[len(args.Entries)-1].Index)", New: "return nil"},
+	}})
 }
 
 // hunted is the result for one mutant.
