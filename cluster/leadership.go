@@ -23,6 +23,8 @@ type term struct {
 	since   fsm.Timestamp
 	lost    chan struct{} // closed when the term ends
 	handed  atomic.Bool   // leadership was already handed over once because a follower is stuck
+	// nearest is a voter that has answered quickly, and is a majority with this node. nil: none is known.
+	nearest atomic.Pointer[raft.Server]
 }
 
 // leadership has the current state, not the last signal: a signal from Raft's channels is only a

@@ -696,7 +696,7 @@ func TestNodeStopsWhenItsDiskHangsForGood(t *testing.T) {
 
 func TestQueuesAreLimited(t *testing.T) {
 	t.Parallel()
-	r := rounds[int]{run: func() (int, error) { return 0, nil }, waiting: MaxWaitingReads}
+	r := rounds[int]{run: func(context.Context) (int, error) { return 0, nil }, waiting: MaxWaitingReads}
 	if _, err := r.do(t.Context()); !errors.Is(err, fsm.ErrOverloaded) {
 		t.Errorf("one more read: %v", err)
 	}

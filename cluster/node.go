@@ -95,6 +95,7 @@ func Open(cfg Config, f *fsm.FSM, st *store.Store) (*Node, error) {
 	n.gate = semaphore.NewWeighted(wholeGate)
 	n.prop = newProposer(n)
 	n.reads.run, n.confirms.run = n.readRound, n.confirmRound
+	n.reads.ctx, n.confirms.ctx = n.ctx, n.ctx
 	var err error
 	if n.ident, err = n.cfg.openIdentity(); err != nil {
 		return nil, err

@@ -42,7 +42,7 @@ func (n *Node) makeParts() {
 		transport.CallJoin: n.members.ServeJoin, transport.CallMember: n.serveChange, transport.CallStatus: n.serveStatus,
 		transport.CallSettings: n.serveSettings, transport.CallCheckpoints: n.serveCheckpoints, transport.CallHash: n.serveHash,
 		transport.CallEntries: n.serveEntries, transport.CallRPC: n.serveRPC, transport.CallFiles: n.serveFiles, transport.CallBarrier: n.serveBarrier,
-	})
+	}, map[transport.Call]transport.Shortcut{transport.CallTerm: n.termAtOnce, transport.CallReadIndex: n.readIndexAtOnce})
 }
 
 // forParts is a Node as a health.Node and a membership.Node, which describe these methods. The

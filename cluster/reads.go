@@ -90,39 +90,65 @@ func (n *Node) Staleness() time.Duration {
 // leadership, wait until that index is applied. The term must be the same before and after. An
 // empty command of the term is already applied, so the index never belongs to an entry that Apply
 // does not see.
-func (n *Node) confirmRound() (confirmed, error) { return n.confirm(n.proveTerm) }
+func (n *Node) confirmRound(ctx context.Context) (confirmed, error) {
+	return n.confirm(ctx, func(t *term) error { return n.proveTerm(ctx, t) })
+}
 
-func (n *Node) confirm(prove func(*term) error) (confirmed, error) {
+func (n *Node) confirm(ctx context.Context, prove func(*term) error) (confirmed, error) {
+	t, commit, err := n.provenCommit(prove)
+	if err != nil {
+		return confirmed{}, err
+	}
+	if n.fsm.Applied() < commit {
+		ctx, cancel := context.WithTimeout(ctx, transport.CallTimeout)
+		defer cancel()
+		if err := n.fsm.WaitApplied(ctx, commit); err != nil {
+			return confirmed{}, err
+		}
+	}
+	return confirmed{index: n.fsm.Applied(), term: t.number}, nil
+}
+
+// provenCommit returns the commit index from before the proof, and the term that was proved.
+func (n *Node) provenCommit(prove func(*term) error) (*term, uint64, error) {
 	t := n.lead.now.Load()
 	if t == nil {
-		return confirmed{}, fsm.ErrNotLeader
+		return nil, 0, fsm.ErrNotLeader
 	}
 	commit := n.raft.CommitIndex()
 	if n.raft.CurrentTerm() != t.number {
-		return confirmed{}, fsm.ErrNotLeader
+		return nil, 0, fsm.ErrNotLeader
 	}
 	if err := prove(t); err != nil {
 		n.lead.poke()
-		return confirmed{}, fmt.Errorf("%w: %w", fsm.ErrNotLeader, err)
+		return nil, 0, fmt.Errorf("%w: %w", fsm.ErrNotLeader, err)
 	}
 	if n.raft.CurrentTerm() != t.number || n.lead.now.Load() != t {
-		return confirmed{}, fsm.ErrNotLeader
+		return nil, 0, fsm.ErrNotLeader
 	}
-	ctx, cancel := context.WithTimeout(n.ctx, transport.CallTimeout)
-	defer cancel()
-	if err := n.fsm.WaitApplied(ctx, commit); err != nil {
-		return confirmed{}, err
-	}
-	return confirmed{index: n.fsm.Applied(), term: t.number}, nil
+	return t, commit, nil
 }
 
 // proveTerm asks the voters for their term. It returns nil once a majority, including this node,
 // has a term that is not above t: then nobody was elected in a later term before those answers.
 // raft.VerifyLeader does not prove that, because it also counts answers to heartbeats that were
 // sent before it was called. A leader that was paused finds such answers waiting in its socket.
-func (n *Node) proveTerm(t *term) error {
-	servers := n.members.Servers()
-	ctx, cancel := context.WithTimeout(n.ctx, proofTimeout)
+func (n *Node) proveTerm(ctx context.Context, t *term) error {
+	if s := t.nearest.Load(); s != nil && n.makesMajority(string(s.ID)) {
+		ctx, cancel := context.WithTimeout(ctx, nearestTimeout)
+		defer cancel()
+		if n.askTerm(ctx, *s) <= t.number {
+			return nil
+		}
+	}
+	t.nearest.Store(nil)
+	return n.askAllVoters(ctx, t)
+}
+
+// askAllVoters is proveTerm without a voter that is known to be near.
+func (n *Node) askAllVoters(ctx context.Context, t *term) error {
+	servers, begun := n.members.Servers(), time.Now()
+	ctx, cancel := context.WithTimeout(ctx, proofTimeout)
 	defer cancel() // also cancels the calls that are no longer needed
 	answers := make(chan bool, len(servers))
 	voters, asked, yes := 0, 0, 0
@@ -134,7 +160,13 @@ func (n *Node) proveTerm(t *term) error {
 			yes++
 		default:
 			asked++
-			n.goRun(func() { answers <- n.askTerm(ctx, s) <= t.number })
+			n.goRun(func() {
+				ok := n.askTerm(ctx, s) <= t.number
+				if ok && time.Since(begun) < nearestTimeout/4 {
+					t.nearest.CompareAndSwap(nil, &s)
+				}
+				answers <- ok
+			})
 		}
 		voters++
 	}
@@ -169,7 +201,10 @@ func (n *Node) makesMajority(name string) bool {
 	return asks && voters <= 3
 }
 
-const proofTimeout = 2 * time.Second
+const (
+	proofTimeout   = 2 * time.Second
+	nearestTimeout = 20 * time.Millisecond // then all voters are asked
+)
 
 var errNoMajority = errors.New("no majority confirms the term")
 
@@ -189,6 +224,12 @@ func (n *Node) askTerm(ctx context.Context, s raft.Server) uint64 {
 
 func (n *Node) serveTerm(context.Context, []byte) (transport.Status, []byte) {
 	return transport.StatusOK, encodeNumber(n.raft.CurrentTerm())
+}
+
+// termAtOnce is serveTerm as a transport.Shortcut.
+func (n *Node) termAtOnce(ctx context.Context, payload []byte) ([]byte, bool) {
+	_, answer := n.serveTerm(ctx, payload)
+	return answer, true
 }
 
 // number is a message with one number: a term, an index or a revision.
@@ -212,8 +253,8 @@ func (r *readIndexRequest) Fields() wire.Fields { return wire.Fields{1: &r.appli
 
 // readRound returns the index that this node must have applied for a linearizable read. On a
 // follower, one call to the leader serves all reads that wait.
-func (n *Node) readRound() (uint64, error) {
-	ctx, cancel := context.WithTimeout(n.ctx, transport.CallTimeout)
+func (n *Node) readRound(ctx context.Context) (uint64, error) {
+	ctx, cancel := context.WithTimeout(ctx, transport.CallTimeout)
 	defer cancel()
 	var index uint64
 	err := n.askLeader(ctx, func(ctx context.Context, l membership.Leader) error {
@@ -247,12 +288,28 @@ func (n *Node) confirmFor(ctx context.Context, asker uint64) (confirmed, error) 
 	if asker == 0 || !n.makesMajority(transport.Caller(ctx).From) {
 		return n.confirms.do(ctx)
 	}
-	return n.confirm(func(t *term) error {
+	return n.confirm(ctx, provedBy(asker))
+}
+
+// provedBy is the proof by the term of a voter that is a majority with this node.
+func provedBy(asker uint64) func(*term) error {
+	return func(t *term) error {
 		if asker > t.number {
 			return errNoMajority
 		}
 		return nil
-	})
+	}
+}
+
+// readIndexAtOnce is the transport.Shortcut for a voter that is a majority with this node, and has
+// applied all that is committed. Its own state is then new enough.
+func (n *Node) readIndexAtOnce(ctx context.Context, payload []byte) ([]byte, bool) {
+	var r readIndexRequest
+	if wire.Decode(payload, &r) != nil || r.term == 0 || !n.makesMajority(transport.Caller(ctx).From) {
+		return nil, false
+	}
+	_, commit, err := n.provenCommit(provedBy(r.term))
+	return encodeNumber(commit), err == nil && r.applied >= commit
 }
 
 func (n *Node) serveReadIndex(ctx context.Context, payload []byte) (transport.Status, []byte) {
@@ -328,6 +385,9 @@ func (n *Node) askLeader(ctx context.Context, f func(context.Context, membership
 		case <-ctx.Done():
 			timer.Stop()
 			return fmt.Errorf("%w: %w", fsm.ErrNoLeader, ctx.Err())
+		case <-n.ctx.Done():
+			timer.Stop()
+			return fmt.Errorf("%w: %w", fsm.ErrNoLeader, n.ctx.Err())
 		}
 		timer.Stop()
 		pause = min(2*pause, retryMax)

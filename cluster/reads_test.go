@@ -1,11 +1,13 @@
 package cluster
 
 import (
+	"context"
 	"errors"
 	"testing"
 	"time"
 
 	"quinto/cluster/transport"
+	"quinto/cluster/wire"
 	"quinto/fsm"
 )
 
@@ -53,5 +55,83 @@ func TestAskingVoterIsPartOfTheProof(t *testing.T) {
 	}
 	if _, err := l.confirmFor(ctx, term+1); !errors.Is(err, fsm.ErrNotLeader) {
 		t.Errorf("a voter in a later term confirmed the leader: %v", err)
+	}
+}
+
+func TestOnlyAVoterThatHasEverythingIsAnsweredAtOnce(t *testing.T) {
+	t.Parallel()
+	l, _, rest := faultyLeader(t)
+	term, commit, voter := l.Term(), l.raft.CommitIndex(), rest[0].cfg.Name
+	const ahead = 1 << 20 // of whatever the leader writes by itself meanwhile
+	for name, c := range map[string]struct {
+		from    string
+		request readIndexRequest
+		want    bool
+	}{
+		"has everything":  {voter, readIndexRequest{commit + ahead, term}, true},
+		"lags":            {voter, readIndexRequest{commit - 1, term}, false},
+		"in a later term": {voter, readIndexRequest{commit + ahead, term + 1}, false},
+		"without a term":  {voter, readIndexRequest{commit + ahead, 0}, false},
+		"no voter":        {"stranger", readIndexRequest{commit + ahead, term}, false},
+	} {
+		ctx := transport.WithCaller(t.Context(), &transport.Hello{From: c.from})
+		if _, ok := l.readIndexAtOnce(ctx, wire.Encode(&c.request)); ok != c.want {
+			t.Errorf("%s: %v", name, ok)
+		}
+	}
+}
+
+func TestLeaderAsksAllWhenTheNearestVoterIsSilent(t *testing.T) {
+	t.Parallel()
+	l, _, rest := faultyLeader(t)
+	prove := func(nearest *testNode) error {
+		s, err := l.members.Find(nearest.cfg.Name)
+		term := l.lead.now.Load()
+		if err != nil || term == nil {
+			return errors.Join(err, fsm.ErrNotLeader)
+		}
+		term.nearest.Store(&s)
+		return l.proveTerm(t.Context(), term)
+	}
+	isolate(l, rest[:1], true)
+	if err := prove(rest[0]); err != nil {
+		t.Errorf("with the other voter: %v", err)
+	}
+	isolate(l, rest, true)
+	if prove(rest[1]) == nil {
+		t.Error("a leader that is cut off has proved that it leads")
+	}
+}
+
+// The first caller runs a round by itself. Those who come meanwhile get neither its result, which is
+// too old for them, nor its end.
+func TestCallerWhoGivesUpEndsOnlyItsOwnRound(t *testing.T) {
+	t.Parallel()
+	begun, count := make(chan struct{}), 0
+	r := rounds[int]{ctx: t.Context(), run: func(ctx context.Context) (int, error) {
+		if count++; count == 1 {
+			close(begun)
+			<-ctx.Done()
+			return 0, errNoMajority
+		}
+		return count, ctx.Err()
+	}}
+	defer r.close()
+	ctx, giveUp := context.WithCancel(t.Context())
+	first := make(chan error, 1)
+	go func() {
+		_, err := r.do(ctx)
+		first <- err
+	}()
+	<-begun
+	next, err := r.join()
+	if giveUp(); err != nil || next == nil {
+		t.Fatalf("%v %v", next, err)
+	}
+	if err := <-first; !errors.Is(err, context.Canceled) {
+		t.Errorf("the first caller: %v", err)
+	}
+	if <-next.done; next.value != 2 || next.err != nil {
+		t.Errorf("the second caller: %d, %v", next.value, next.err)
 	}
 }

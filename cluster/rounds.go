@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"sync"
 
@@ -10,11 +11,12 @@ import (
 // rounds runs one function for many waiting callers. A caller joins the next round to start, never
 // the one in progress, whose answer could be older than the caller's request.
 type rounds[T any] struct {
-	run func() (T, error) // never called in parallel; must not block forever
+	run func(context.Context) (T, error) // never called in parallel; must not block forever
+	ctx context.Context                  // of the rounds that several callers share
 
 	mu      sync.Mutex
 	next    *round[T]
-	waiting int // in all rounds
+	waiting int // for a round that another goroutine runs
 	running bool
 	closed  bool
 	wg      sync.WaitGroup
@@ -26,28 +28,23 @@ type round[T any] struct {
 	err   error
 }
 
-// do waits for a round that began after the call, and returns its result.
+// do waits for a round that began after the call, and returns its result. If none is running, the
+// caller runs one by itself, which saves waking two goroutines. Nobody else waits for that round, so
+// it can end with ctx.
 func (b *rounds[T]) do(ctx context.Context) (T, error) {
 	var none T
-	b.mu.Lock()
-	if b.closed {
-		b.mu.Unlock()
-		return none, fsm.ErrClosed
+	r, err := b.join()
+	if err != nil {
+		return none, err
 	}
-	if b.waiting >= MaxWaitingReads {
-		b.mu.Unlock()
-		return none, &fsm.Overload{Limit: "reads that wait for the leader"}
+	if r == nil {
+		defer b.handOver()
+		value, err := b.run(ctx)
+		if err != nil {
+			return none, cmp.Or(ctx.Err(), err)
+		}
+		return value, nil
 	}
-	b.waiting++
-	if b.next == nil {
-		b.next = &round[T]{done: make(chan struct{})}
-	}
-	r := b.next
-	if !b.running {
-		b.running = true
-		b.wg.Go(b.loop)
-	}
-	b.mu.Unlock()
 	defer b.left()
 	select {
 	case <-r.done:
@@ -55,6 +52,36 @@ func (b *rounds[T]) do(ctx context.Context) (T, error) {
 	case <-ctx.Done():
 		return none, ctx.Err()
 	}
+}
+
+// join returns the next round, or nil if the caller has to run one and then call handOver.
+func (b *rounds[T]) join() (*round[T], error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	switch {
+	case b.closed:
+		return nil, fsm.ErrClosed
+	case b.waiting >= MaxWaitingReads:
+		return nil, &fsm.Overload{Limit: "reads that wait for the leader"}
+	case !b.running:
+		b.running = true
+		b.wg.Add(1)
+		return nil, nil
+	case b.next == nil:
+		b.next = &round[T]{done: make(chan struct{})}
+	}
+	b.waiting++
+	return b.next, nil
+}
+
+// handOver leaves those who have come during a caller's own round to a goroutine.
+func (b *rounds[T]) handOver() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.running = b.next != nil; b.running {
+		b.wg.Go(b.loop)
+	}
+	b.wg.Done()
 }
 
 func (b *rounds[T]) left() {
@@ -82,7 +109,7 @@ func (b *rounds[T]) loop() {
 			return
 		}
 		b.mu.Unlock()
-		r.value, r.err = b.run()
+		r.value, r.err = b.run(b.ctx)
 		close(r.done)
 	}
 }

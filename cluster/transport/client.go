@@ -16,10 +16,8 @@ import (
 	"quinto/internal/wait"
 )
 
-const (
-	clientQueue = 1024            // frames that wait for the writer of a connection
-	silentLimit = 3 * time.Second // without any answer, after which a call that times out closes the connection
-)
+// silentLimit is the time without any answer, after which a call that times out closes the connection.
+const silentLimit = 3 * time.Second
 
 // redialPause prevents a new connection attempt for every call to a peer that is down.
 const redialPause = 50 * time.Millisecond
@@ -65,9 +63,11 @@ type attempt struct {
 type clientConn struct {
 	net.Conn
 	addr     string
-	out      chan []byte
+	out      *writer
 	done     chan struct{} // closed when the connection is dead
 	lastRead atomic.Int64  // unix nanoseconds
+	// unanswered counts the calls that the peer may not have read, also those that were given up.
+	unanswered atomic.Int64
 
 	mu    sync.Mutex
 	calls map[uint64]chan *Frame // nil once dead
@@ -89,13 +89,8 @@ func (c *Client) Call(ctx context.Context, name, addr string, kind Call, payload
 		return nil, fmt.Errorf("%w: %w", ErrUnsent, conn.refusal())
 	}
 	defer conn.forget(id)
-	f := EncodeFrame(&Frame{Kind: kind, ID: id, Deadline: remaining(ctx), Payload: payload})
-	select {
-	case conn.out <- f:
-	case <-conn.done:
-		return nil, fmt.Errorf("%w: %w", ErrUnsent, errBroken)
-	case <-ctx.Done():
-		return nil, fmt.Errorf("%w: %w", ErrUnsent, ctx.Err())
+	if err := conn.send(ctx, EncodeFrame(&Frame{Kind: kind, ID: id, Deadline: remaining(ctx), Payload: payload})); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrUnsent, err)
 	}
 	select {
 	case a := <-answer:
@@ -105,6 +100,23 @@ func (c *Client) Call(ctx context.Context, name, addr string, kind Call, payload
 	case <-ctx.Done():
 		conn.checkSilence()
 		return nil, ctx.Err()
+	}
+}
+
+// send writes a frame or queues it. After an error it has done neither. If the peer has answered all
+// calls, the socket is empty, and a direct write does not keep the caller beyond ctx.
+func (c *clientConn) send(ctx context.Context, frame []byte) error {
+	if c.unanswered.Add(1) == 1 && ctx.Err() == nil && c.out.writeDirect(frame) {
+		return nil
+	}
+	select {
+	case c.out.queue <- frame:
+		return nil
+	case <-c.done:
+		return errBroken
+	case <-ctx.Done():
+		c.unanswered.Add(-1)
+		return ctx.Err()
 	}
 }
 
@@ -182,7 +194,7 @@ func (c *Client) connect(p *peer, a *attempt, name string) {
 	raw, err := c.dial(c.ctx, name, a.addr)
 	if err == nil {
 		conn := &clientConn{
-			Conn: raw, addr: a.addr, out: make(chan []byte, clientQueue),
+			Conn: raw, addr: a.addr, out: newWriter(raw),
 			done: make(chan struct{}), calls: map[uint64]chan *Frame{},
 		}
 		conn.lastRead.Store(time.Now().UnixNano())
@@ -218,7 +230,7 @@ func (c *Client) start(conn *clientConn) bool {
 		return false
 	}
 	c.wg.Go(conn.read)
-	c.wg.Go(func() { writeFrames(conn, conn.out, conn.done) })
+	c.wg.Go(func() { conn.out.run(conn.done) })
 	return true
 }
 
@@ -360,6 +372,7 @@ func (c *clientConn) read() {
 			break
 		}
 		c.lastRead.Store(time.Now().UnixNano())
+		c.unanswered.Add(-1)
 		c.mu.Lock()
 		answer := c.calls[f.ID]
 		delete(c.calls, f.ID)

@@ -111,35 +111,3 @@ func readFrame(r *bufio.Reader, conn net.Conn) (*Frame, error) {
 	}
 	return f, conn.SetReadDeadline(time.Time{})
 }
-
-// writeFrames writes the frames from out until done is closed or a write fails. It flushes only
-// when no more frames wait, so that one system call sends many.
-func writeFrames(conn net.Conn, out <-chan []byte, done <-chan struct{}) {
-	w := bufio.NewWriterSize(conn, 64<<10)
-	for {
-		var b []byte
-		select {
-		case b = <-out:
-		case <-done:
-			return
-		}
-		err := conn.SetWriteDeadline(time.Now().Add(frameTimeout))
-		for more := true; more && err == nil; {
-			if _, err = w.Write(b); err != nil {
-				break
-			}
-			select {
-			case b = <-out:
-			default:
-				more = false
-			}
-		}
-		if err == nil {
-			err = w.Flush()
-		}
-		if err != nil {
-			_ = conn.Close() // the reader notices and fails the pending calls
-			return
-		}
-	}
-}

@@ -68,15 +68,16 @@ func TestOverloadIsAnAnswer(t *testing.T) {
 	block := make(chan struct{})
 	s := &Server{ctx: t.Context()}
 	h := func(context.Context, []byte) (Status, []byte) { <-block; return StatusOK, nil }
-	out := make(chan []byte, 3*MaxCalls)
+	out := &writer{queue: make(chan []byte, 3*MaxCalls)}
+	out.mu.Lock() // as while it writes, so that all answers are queued
 	done := make(chan struct{})
 	for i := range MaxCalls + 10 {
 		s.accept(s.ctx, h, &Frame{Kind: CallForward, ID: uint64(i), Deadline: 1000}, out, done)
 	}
 	s.accept(s.ctx, nil, &Frame{Kind: 77}, out, done)
 	refused := 0
-	for len(out) > 0 {
-		switch b := <-out; Status(b[5]) {
+	for len(out.queue) > 0 {
+		switch b := <-out.queue; Status(b[5]) {
 		case StatusOverloaded:
 			refused++
 		case StatusUnknown:

@@ -35,7 +35,7 @@ func listen(t *testing.T, c Config, log io.Writer) *Mux {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m.Serve(openHost{}, NewServer(t.Context(), openHost{}, nil), nil)
+	m.Serve(openHost{}, NewServer(t.Context(), openHost{}, nil, nil), nil)
 	m.Start()
 	t.Cleanup(func() { _ = m.Close() })
 	return m

@@ -14,6 +14,10 @@ import (
 // Handler serves one call. Its context ends at the caller's deadline or when the node stops.
 type Handler func(ctx context.Context, payload []byte) (Status, []byte)
 
+// Shortcut answers a call with StatusOK in the goroutine that reads the connection, so it must not
+// wait for anything. If it returns false, the call goes to its Handler.
+type Shortcut func(ctx context.Context, payload []byte) (answer []byte, ok bool)
+
 // maxCallTime limits every call except CallHash, whatever deadline the caller gives.
 const maxCallTime = time.Minute
 
@@ -25,9 +29,10 @@ const maxWaiting = 128
 
 // Server answers calls on the rpc channel. It serves a limited number at the same time.
 type Server struct {
-	ctx      context.Context
-	handlers map[Call]Handler
-	host     Host
+	ctx       context.Context
+	handlers  map[Call]Handler
+	shortcuts map[Call]Shortcut
+	host      Host
 
 	calls atomic.Int64
 	bytes atomic.Int64
@@ -40,9 +45,10 @@ type Server struct {
 	waiting atomic.Int64
 }
 
-// NewServer returns a Server that answers with handlers, as far as host allows, until ctx ends.
-func NewServer(ctx context.Context, host Host, handlers map[Call]Handler) *Server {
-	return &Server{ctx: ctx, host: host, handlers: handlers, next: make(chan func())}
+// NewServer returns a Server that answers with handlers, as far as host allows, until ctx ends. A
+// call that has a handler can also have a shortcut.
+func NewServer(ctx context.Context, host Host, handlers map[Call]Handler, shortcuts map[Call]Shortcut) *Server {
+	return &Server{ctx: ctx, host: host, handlers: handlers, shortcuts: shortcuts, next: make(chan func())}
 }
 
 // Calls returns how many calls are being served.
@@ -54,10 +60,9 @@ func (s *Server) Wait() { s.wg.Wait() }
 // serve reads calls from conn until the connection ends.
 func (s *Server) serve(conn net.Conn, h *Hello) {
 	ctx := WithCaller(s.ctx, h)
-	out := make(chan []byte, clientQueue)
-	done := make(chan struct{})
-	var writer sync.WaitGroup
-	writer.Go(func() { writeFrames(conn, out, done) })
+	out, done := newWriter(conn), make(chan struct{})
+	var writing sync.WaitGroup
+	writing.Go(func() { out.run(done) })
 	r := bufio.NewReaderSize(conn, 64<<10)
 	for {
 		f, err := readFrame(r, conn)
@@ -72,16 +77,19 @@ func (s *Server) serve(conn net.Conn, h *Hello) {
 	}
 	_ = conn.Close() // also ends the writer
 	close(done)
-	writer.Wait()
+	writing.Wait()
 }
 
 // accept starts the handler h for a call, or refuses the call at once. If h is nil, this node does
 // not know the call, or does not allow it for this peer.
-func (s *Server) accept(ctx context.Context, h Handler, f *Frame, out chan<- []byte, done <-chan struct{}) {
+func (s *Server) accept(ctx context.Context, h Handler, f *Frame, out *writer, done <-chan struct{}) {
 	answer := func(status Status, payload []byte) {
 		b := EncodeFrame(&Frame{Kind: f.Kind, Status: status, ID: f.ID, Payload: payload})
+		if s.calls.Load() <= 1 && out.writeDirect(b) { // with more, the writer may send several at once
+			return
+		}
 		select {
-		case out <- b:
+		case out.queue <- b:
 		case <-done: // the caller has gone
 		}
 	}
@@ -89,6 +97,12 @@ func (s *Server) accept(ctx context.Context, h Handler, f *Frame, out chan<- []b
 	if h == nil {
 		answer(StatusUnknown, nil)
 		return
+	}
+	if shortcut := s.shortcuts[f.Kind]; shortcut != nil {
+		if payload, ok := shortcut(ctx, f.Payload); ok {
+			answer(StatusOK, payload)
+			return
+		}
 	}
 	calls, bytes := s.calls.Add(1), s.bytes.Add(size)
 	if calls > MaxCalls || bytes > MaxCallsBytes {
