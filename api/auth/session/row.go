@@ -8,7 +8,10 @@ import (
 	"encoding/base64"
 	"encoding/hex"
 	"encoding/json"
+	"slices"
 	"strings"
+
+	lru "github.com/hashicorp/golang-lru/v2"
 
 	"quinto/api/auth"
 	"quinto/fsm"
@@ -138,7 +141,31 @@ func load(at fsm.Path, r fsm.Reader) (*row, error) {
 	if err != nil || !o.Exists() {
 		return nil, err
 	}
-	return decode(&o), nil
+	known, ok := decoded.Get(at)
+	if ok && bytes.Equal(known.data, o.Data) {
+		return &known.row, nil
+	}
+	s := decode(&o)
+	if s != nil && len(o.Data) <= decodedBytes {
+		s.Grants = slices.Clip(s.Grants)
+		decoded.Add(at, decodedRow{bytes.Clone(o.Data), *s})
+	}
+	return s, nil
+}
+
+// Limits of decoded.
+const (
+	decodedRows  = 4096
+	decodedBytes = 2 << 10 // of one row
+)
+
+// decoded has the sessions that were used lately, because decoding one costs a fifth of a read. Each
+// request still reads the row, and an entry counts only for the same bytes, so none is out of date.
+var decoded, _ = lru.New[fsm.Path, decodedRow](decodedRows) // fails only without a size
+
+type decodedRow struct {
+	data []byte
+	row  row // is copied for each caller; its Grants are shared
 }
 
 // decode returns the session of an object, or nil if it has members that this release does not know:
