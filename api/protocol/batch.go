@@ -1,6 +1,7 @@
 package protocol
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"net/http"
@@ -54,72 +55,126 @@ func (p *batchParser) batch(v canon.Value) (*Batch, error) {
 		p.add("", NotMapping(v))
 		return b, nil
 	}
-	if unknown := UnknownKeys(v, "defaults", "requests", "transaction"); unknown != "" {
-		p.add("", unknown)
+	m, known := membersOf(v, batchKeys)
+	if !known {
+		p.add("", UnknownKeys(v, batchKeys...))
 		return b, nil
 	}
-	if t, ok := v.Get("transaction"); ok {
-		if b.Transaction, ok = t.Bool(); !ok {
-			p.add("transaction", `"`+canon.PythonStr(t)+`" is not a boolean`)
+	defaults, requests, transaction := m[0], m[1], m[2]
+	if transaction != nil {
+		var ok bool
+		if b.Transaction, ok = transaction.Bool(); !ok {
+			p.add("transaction", `"`+canon.PythonStr(transaction)+`" is not a boolean`)
 		}
 	}
-	defaults, hasDefaults := v.Get("defaults")
-	if hasDefaults {
+	if defaults != nil {
 		p.part("defaults", defaults, false)
 	}
-	requests, ok := v.Get("requests")
+	var all []canon.Value
+	requests.Elements(func(e canon.Value) bool {
+		all = append(all, e)
+		return p.maxRequests <= 0 || len(all) <= p.maxRequests
+	})
 	switch {
-	case !ok:
+	case requests == nil:
 		p.add("requests", Required)
 	case requests.Kind() != canon.Array:
 		p.add("requests", NotIterable(requests))
-	case p.maxRequests > 0 && requests.Len() > p.maxRequests:
+	case p.maxRequests > 0 && len(all) > p.maxRequests:
 		p.add("requests", fmt.Sprintf("Number of requests is limited to %d", p.maxRequests))
 	default:
-		return b, p.parts(b, requests, defaults)
+		return b, p.parts(b, all, defaults)
 	}
 	return b, nil
 }
 
-func (p *batchParser) parts(b *Batch, requests, defaults canon.Value) (err error) {
-	b.Parts = []BatchPart{}
-	size := 0
-	requests.Elements(func(e canon.Value) bool {
-		if e.Kind() == canon.Object && defaults.Kind() == canon.Object {
-			e = withDefaults(e, defaults)
+// The members that a batch and its requests can have.
+var (
+	batchKeys = []string{"defaults", "requests", "transaction"}
+	partKeys  = []string{"method", "path", "headers", "body"}
+)
+
+// members are the values of an object, in the order of a list of keys; nil: it has no such member.
+type members [4]canon.Value
+
+// membersOf reads an object in one pass. known is false for another kind, or if it has other keys.
+func membersOf(v canon.Value, keys []string) (m members, known bool) {
+	known = v.Kind() == canon.Object
+	v.Each(func(key string, val canon.Value) bool {
+		i := slices.Index(keys, key)
+		if known = i >= 0; known {
+			m[i] = val
 		}
-		if size += len(e); p.maxBytes > 0 && size > p.maxBytes {
-			err = TooLarge(fmt.Sprintf("Requests of a batch are limited to %d bytes together, by quinto.limit_body_bytes", p.maxBytes))
-			return false
-		}
-		b.Parts = append(b.Parts, p.part("requests."+strconv.Itoa(len(b.Parts)), e, true))
-		return true
+		return known
 	})
-	return err
+	return m, known
 }
 
-// part reads one request, or the defaults, which need no path.
-func (p *batchParser) part(name string, v canon.Value, needsPath bool) (r BatchPart) {
-	if v.Kind() != canon.Object {
-		p.add(name, NotMapping(v))
-		return r
-	}
-	if unknown := UnknownKeys(v, "method", "path", "headers", "body"); unknown != "" {
-		p.add(name, unknown)
-		return r
-	}
-	r.Method = http.MethodGet
-	if method := p.text(name, "method", v, false); method != "" {
-		r.Method = method
-		if !slices.Contains(partMethods, method) {
-			p.add(name+".method", `"`+method+`" is not one of `+strings.Join(partMethods, ", "))
+// addDefaults is withDefaults for the members of a request, without copying its body. It returns the
+// size that the request then has as JSON, in bytes.
+func (m *members) addDefaults(defaults *members) (size int) {
+	for i, d := range defaults {
+		if m[i] == nil {
+			m[i] = d
+		} else if m[i].Kind() == canon.Object && d.Kind() == canon.Object {
+			m[i] = withDefaults(m[i], d)
+		}
+		if m[i] != nil {
+			size += len(`"":,`) + len(partKeys[i]) + len(m[i])
 		}
 	}
-	r.Path = p.text(name, "path", v, needsPath)
+	return max(size+len(`{}`)-len(`,`), len(`{}`))
+}
+
+func (p *batchParser) parts(b *Batch, requests []canon.Value, defaults canon.Value) error {
+	b.Parts = make([]BatchPart, len(requests))
+	d, defaultsKnown := membersOf(defaults, partKeys)
+	size := 0
+	for i, e := range requests {
+		m, known := membersOf(e, partKeys)
+		if known = known && (defaultsKnown || defaults.Kind() != canon.Object); known {
+			size += m.addDefaults(&d)
+		} else { // the batch is refused, and Kinto's message shows the request with its defaults
+			if e.Kind() == canon.Object && defaults.Kind() == canon.Object {
+				e = withDefaults(e, defaults)
+			}
+			size += len(e)
+		}
+		if p.maxBytes > 0 && size > p.maxBytes {
+			return TooLarge(fmt.Sprintf("Requests of a batch are limited to %d bytes together, by quinto.limit_body_bytes", p.maxBytes))
+		}
+		if name := "requests." + strconv.Itoa(i); known {
+			b.Parts[i] = p.request(name, &m, true)
+		} else {
+			p.part(name, e, true)
+		}
+	}
+	return nil
+}
+
+// part checks one request, or the defaults, which need no path.
+func (p *batchParser) part(name string, v canon.Value, needsPath bool) {
+	switch m, known := membersOf(v, partKeys); {
+	case known:
+		p.request(name, &m, needsPath)
+	case v.Kind() != canon.Object:
+		p.add(name, NotMapping(v))
+	default:
+		p.add(name, UnknownKeys(v, partKeys...))
+	}
+}
+
+func (p *batchParser) request(name string, m *members, needsPath bool) (r BatchPart) {
+	method, path, headers, body := m[0], m[1], m[2], m[3]
+	r.Method = cmp.Or(p.text(name, "method", method, false), http.MethodGet)
+	if !slices.Contains(partMethods, r.Method) {
+		p.add(name+".method", `"`+r.Method+`" is not one of `+strings.Join(partMethods, ", "))
+	}
+	r.Path = p.text(name, "path", path, needsPath)
 	if r.Path != "" && r.Path[0] != '/' {
 		p.add(name+".path", NoMatch)
 	}
-	r.headers = p.mapping(name, "headers", v)
+	r.headers = p.mapping(name, "headers", headers)
 	r.headers.Each(func(_ string, value canon.Value) bool {
 		if value.Kind() != canon.String {
 			p.add(name+".headers", canon.Python(r.headers)+" contains non string value")
@@ -127,25 +182,26 @@ func (p *batchParser) part(name string, v canon.Value, needsPath bool) (r BatchP
 		}
 		return true
 	})
-	if body, _ := v.Get("body"); body.Kind() == canon.Array && r.patchType() == JSONPatch {
+	if body.Kind() == canon.Array && r.patchType() == JSONPatch {
 		r.body = body
 	} else {
-		r.body = p.mapping(name, "body", v)
+		r.body = p.mapping(name, "body", body)
 	}
 	return r
 }
 
 var partMethods = []string{"GET", "HEAD", "DELETE", "TRACE", "POST", "PUT", "PATCH"}
 
-func (p *batchParser) text(name, key string, v canon.Value, required bool) string {
-	text, problem := TextMember(v, key, required)
-	p.add(name+"."+key, problem)
+func (p *batchParser) text(name, key string, value canon.Value, required bool) string {
+	text, problem := textOf(value, key, required)
+	if problem != "" {
+		p.add(name+"."+key, problem)
+	}
 	return text
 }
 
-func (p *batchParser) mapping(name, key string, v canon.Value) canon.Value {
-	value, ok := v.Get(key)
-	if ok && value.Kind() != canon.Object {
+func (p *batchParser) mapping(name, key string, value canon.Value) canon.Value {
+	if value != nil && value.Kind() != canon.Object {
 		p.add(name+"."+key, NotMapping(value))
 		return nil
 	}

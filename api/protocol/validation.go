@@ -47,14 +47,20 @@ func UnknownKeys(v canon.Value, known ...string) string {
 // TextMember returns the member key of v as a text. problem describes what is wrong with it;
 // "": nothing.
 func TextMember(v canon.Value, key string, required bool) (text, problem string) {
-	value, ok := v.Get(key)
-	if !ok || canon.Falsy(value) {
+	value, _ := v.Get(key)
+	return textOf(value, key, required)
+}
+
+// textOf is TextMember for the value of the member; nil: it is missing.
+func textOf(value canon.Value, key string, required bool) (text, problem string) {
+	if value == nil || canon.Falsy(value) {
 		if required {
 			problem = Required
 		}
 		return "", problem
 	}
-	if text, ok = value.String(); !ok {
+	text, ok := value.String()
+	if !ok {
 		problem = notString(value, key)
 	}
 	return text, problem
