@@ -5,24 +5,18 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-
-	"quinto/scripts/internal/testcluster"
 )
 
-// firstQuotas are the quotas of the first settings.
-var firstQuotas = []string{"quinto.quota_user_buckets = 100", "quinto.quota_user_bytes = 1000000000", "quinto.quota_bucket_bytes = 10000000000"}
-
-// measureBaseline shows what a change costs: it runs creates and reads on an earlier program and on
-// this one, in turns.
+// measureBaseline shows what a change costs: it runs the rivals' workloads on an earlier program and
+// on this one, in turns, with the first settings.
 func measureBaseline(ctx context.Context, o options, dir string) (_ *part, err error) {
 	if o.baseline == "" {
 		return nil, errors.New("--baseline has to name the earlier program")
 	}
 	var all []*contender
 	defer func() { err = errors.Join(err, stopAll(all)) }()
-	for i, opt := range []testcluster.Options{{Binary: o.baseline}, {Binary: o.quinto}, {Binary: o.quinto, Settings: firstQuotas}} {
-		opt.Dir, opt.Nodes = filepath.Join(dir, fmt.Sprint(i)), nodes
-		c, err := startQuinto(ctx, opt)
+	for i, binary := range []string{o.baseline, o.quinto} {
+		c, err := startFirst(ctx, binary, filepath.Join(dir, fmt.Sprint(i)))
 		if err != nil {
 			return nil, err
 		}
@@ -31,16 +25,14 @@ func measureBaseline(ctx context.Context, o options, dir string) (_ *part, err e
 			return nil, err
 		}
 	}
-	workloads := []string{"create", "read"}
-	rows, err := sideBySide(ctx, o, all, workloads)
+	rows, err := sideBySide(ctx, o, all, rivalWorkloads)
 	if err != nil {
 		return nil, err
 	}
-	p := &part{title: "Beside an earlier program",
-		how: fmt.Sprintf("%d interleaved rounds, cells of %s after a warm-up, three nodes each; medians (least..most).", o.rounds, o.time)}
-	p.table("workload", "connections", "earlier /s", "ratio of this program", "with the quotas of the first settings")
-	for i, row := range rows {
-		p.row(workloadNamed(workloads[i/len(rivalConns)]).what, rivalConns[i%len(rivalConns)], over(row[0], rate), ratio(row[1], row[0], rate), ratio(row[2], row[0], rate))
+	p := &part{title: "Beside an earlier program", how: roundsOf(o) + "Three nodes each, with the first settings."}
+	p.table("workload", "connections", "earlier /s", "ratio of this program", "its processor time, as a ratio")
+	for _, r := range rows {
+		p.row(r.what, r.conns, over(r.cells[0], rate), ratio(r.cells[1], r.cells[0], rate), ratio(r.cells[1], r.cells[0], processor))
 	}
 	return p, nil
 }

@@ -180,6 +180,16 @@ func TestConnectionsReachAllNodes(t *testing.T) {
 	}
 }
 
+func TestSingleConnectionGoesToTheLeader(t *testing.T) {
+	follower := serve(t, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusTeapot) })
+	c := serve(t, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusCreated) })
+	c.Addrs = append(follower.Addrs, c.Addrs...)
+	c.leader = func(context.Context) (string, error) { return c.Addrs[1], nil }
+	if got := take(t, c, "create", 1); got.Errors > 0 || got.Done == 0 {
+		t.Errorf("%+v", got)
+	}
+}
+
 // An interrupted run ends at once, even during a request that hangs.
 func TestInterruptEndsARequest(t *testing.T) {
 	hang := make(chan struct{})

@@ -50,9 +50,14 @@ const (
 )
 
 var (
-	authorization  = "Basic " + base64.StdEncoding.EncodeToString([]byte("bench:bench"))
+	authorization  = basic("bench", "bench")
 	anyCertificate = &tls.Config{InsecureSkipVerify: true} // certificates are not part of the measurement
 )
+
+// basic returns an Authorization header.
+func basic(user, password string) string {
+	return "Basic " + base64.StdEncoding.EncodeToString([]byte(user+":"+password))
+}
 
 // contender is a server that is measured: one service with one or more addresses.
 type contender struct {
@@ -63,6 +68,8 @@ type contender struct {
 	auth      string // Authorization header of its requests
 	secure    bool   // HTTPS
 	stop      func() error
+	// leader returns the address of the node that leads. nil: there is only one.
+	leader func(ctx context.Context) (string, error)
 
 	*testcluster.Cluster        // the nodes of quinto
 	binary               string // the program of the nodes
@@ -70,13 +77,11 @@ type contender struct {
 	// For servers without Kinto's API: fill writes the records for reading, and open opens the
 	// connections for a workload.
 	fill func(ctx context.Context, records int) error
-	open func(ctx context.Context, workload string, records int) func(number int) (session, error)
+	open func(ctx context.Context, addrs []string, workload string, records int) func(number int) (session, error)
 }
 
-// startQuinto starts a cluster in a new folder, and creates the bucket and the collections.
-func startQuinto(ctx context.Context, opt testcluster.Options) (*contender, error) {
-	ctx, cancel := context.WithTimeout(ctx, startLimit)
-	defer cancel()
+// newQuinto prepares a cluster in a new folder, but does not start it.
+func newQuinto(opt testcluster.Options) (*contender, error) {
 	if err := os.MkdirAll(opt.Dir, 0o700); err != nil {
 		return nil, err
 	}
@@ -88,11 +93,33 @@ func startQuinto(ctx context.Context, opt testcluster.Options) (*contender, erro
 	for _, n := range cluster.Nodes {
 		c.Addrs, c.processes = append(c.Addrs, n.HTTP), append(c.processes, n)
 	}
-	if err = cluster.Start(ctx); err == nil {
+	if len(cluster.Nodes) > 1 {
+		c.leader = c.quintoLeader
+	}
+	return c, nil
+}
+
+func (c *contender) quintoLeader(ctx context.Context) (string, error) {
+	n, err := c.Leader(ctx)
+	if err != nil {
+		return "", err
+	}
+	return n.HTTP, nil
+}
+
+// startQuinto starts a cluster in a new folder, and creates the bucket and the collections.
+func startQuinto(ctx context.Context, opt testcluster.Options) (*contender, error) {
+	ctx, cancel := context.WithTimeout(ctx, startLimit)
+	defer cancel()
+	c, err := newQuinto(opt)
+	if err != nil {
+		return nil, err
+	}
+	if err = c.Start(ctx); err == nil {
 		err = c.make(ctx, bucketPath, seedPath, loadPath)
 	}
 	if err != nil {
-		return nil, errors.Join(err, cluster.Close())
+		return nil, errors.Join(err, c.stop())
 	}
 	return c, nil
 }
@@ -241,12 +268,29 @@ func batchOf(from, to int, pathOf func(i int) string) []byte {
 
 func seedRecord(i int) string { return seedPath + "/records/" + recordID(i) }
 
-// measure measures a workload with this number of connections.
+// through returns c with only one of its addresses.
+func (c *contender) through(addr string) *contender {
+	one := *c
+	one.Addrs = []string{addr}
+	return &one
+}
+
+// measure measures a workload with this number of connections. A single one goes to the leader,
+// because the pace of every cluster depends on which node is asked.
 func (c *contender) measure(ctx context.Context, w workload, conns int, span time.Duration, records int) (cell, error) {
+	if conns == 1 && c.leader != nil {
+		asking, cancel := context.WithTimeout(ctx, callTimeout)
+		defer cancel()
+		addr, err := c.leader(asking)
+		if err != nil {
+			return cell{}, err
+		}
+		c = c.through(addr)
+	}
 	ld := load{on: c, conns: conns, time: span}
 	var err error
 	if c.open != nil {
-		ld.open = c.open(ctx, w.name, records)
+		ld.open = c.open(ctx, c.Addrs, w.name, records)
 	} else if ld.op, err = w.prepare(ctx, c, records); err != nil {
 		return cell{}, err
 	}

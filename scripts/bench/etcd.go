@@ -21,8 +21,7 @@ import (
 // keys with JSON as their value, without users, permissions or schemas.
 func startEtcd(ctx context.Context, program, dir string) (_ *contender, err error) {
 	c := &contender{Name: "etcd"}
-	c.open = c.openEtcd
-	c.fill = c.fillEtcd
+	c.open, c.fill, c.leader = openEtcd, c.fillEtcd, c.etcdLeader
 	var all []*servers.Process
 	c.stop = func() (err error) {
 		for _, p := range all {
@@ -63,7 +62,7 @@ func startEtcd(ctx context.Context, program, dir string) (_ *contender, err erro
 }
 
 func (c *contender) fillEtcd(ctx context.Context, records int) error {
-	s, err := c.openEtcd(ctx, "", 0)(0)
+	s, err := openEtcd(ctx, c.Addrs, "", 0)(0)
 	if err != nil {
 		return err
 	}
@@ -80,6 +79,24 @@ func (c *contender) fillEtcd(ctx context.Context, records int) error {
 	return nil
 }
 
+func (c *contender) etcdLeader(ctx context.Context) (string, error) {
+	s, err := openEtcd(ctx, c.Addrs, "", 0)(0)
+	if err != nil {
+		return "", err
+	}
+	defer s.close()
+	for _, addr := range c.Addrs {
+		status, err := s.(*etcdSession).client.Status(ctx, addr)
+		if err != nil {
+			return "", err
+		}
+		if status.Leader == status.Header.MemberId {
+			return addr, nil
+		}
+	}
+	return "", errors.New("etcd has no leader")
+}
+
 // etcdTxn is the default limit of operations in one transaction.
 const etcdTxn = 128
 
@@ -92,14 +109,14 @@ type etcdSession struct {
 	bodies   []string
 }
 
-func (c *contender) openEtcd(ctx context.Context, workload string, records int) func(int) (session, error) {
+func openEtcd(ctx context.Context, addrs []string, workload string, records int) func(int) (session, error) {
 	bodies := make([]string, payloads)
 	for i := range bodies {
 		bodies[i] = string(appendRecord(nil, payloadBase+i))
 	}
 	return func(number int) (session, error) {
 		client, err := clientv3.New(clientv3.Config{
-			Endpoints: c.Addrs[number%len(c.Addrs):][:1], DialTimeout: callTimeout, Context: ctx, Logger: zap.NewNop(),
+			Endpoints: addrs[number%len(addrs):][:1], DialTimeout: callTimeout, Context: ctx, Logger: zap.NewNop(),
 		})
 		return &etcdSession{ctx, client, workload, records, bodies}, err
 	}

@@ -39,6 +39,7 @@ var parts = []struct {
 }{
 	{"versus", "bench.md", measureVersus},
 	{"rivals", "bench.md", measureRivals},
+	{"cloud-disk", "bench.md", measureCloudDisk},
 	{"baseline", "bench.md", measureBaseline},
 	{"profile", "bench.md", measureProfile},
 	{"steady", "bench.md", measureSteady},
@@ -83,7 +84,7 @@ func main() {
 }
 
 func parseFlags(args []string) (options, error) {
-	o := options{only: regexp.MustCompile("^(versus|rivals|profile|steady|hooks|queries-1)$"), workloads: regexp.MustCompile("")}
+	o := options{only: regexp.MustCompile("^(versus|rivals|cloud-disk|profile|steady|hooks|queries-1)$"), workloads: regexp.MustCompile("")}
 	f := flag.NewFlagSet("bench", flag.ContinueOnError)
 	f.IntVar(&o.rounds, "rounds", 3, "how often each cell is measured, alternating with the others")
 	f.DurationVar(&o.time, "time", 5*time.Second, "duration of one cell, after its warm-up")

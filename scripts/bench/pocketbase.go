@@ -101,7 +101,7 @@ func pocketBatch(from, to int, collection string, named bool) []byte {
 	return append(b, `]}`...)
 }
 
-func (c *contender) openPocketBase(_ context.Context, workload string, records int) func(int) (session, error) {
+func (c *contender) openPocketBase(_ context.Context, _ []string, workload string, records int) func(int) (session, error) {
 	bodies, batches := createBodies(), make([][]byte, payloads/batchSize)
 	for i := range batches {
 		batches[i] = pocketBatch(payloadBase+i*batchSize, payloadBase+(i+1)*batchSize, "load", false)

@@ -190,8 +190,10 @@ One client program, on the same machine as the servers, keeps connections open a
 over each of them, one after another. It checks every answer. An answer that is not what the
 workload asks for counts as an error, and not as an operation.
 
-- quinto: three nodes. The connections are spread over all of them; a single connection uses them in
-  turn. Reads are linearizable, which is the default.
+- quinto: three nodes. The connections are spread over all of them; a single connection goes to the
+  leader, as it does for etcd. Reads are linearizable, which is the default.
+- "The first settings" are those that ` + "`quinto init`" + ` writes: accounts, the history, quotas and
+  schemas. The client uses a session. Where they are not named, quinto runs without plugins.
 - Kinto: at the number of connections at which it did most in a short round before. It answers 409 to
   some concurrent writes to one collection; these are its errors.
 - Both are on one disk, sync every commit, and check passwords and permissions. Records have about
