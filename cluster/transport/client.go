@@ -106,7 +106,7 @@ func (c *Client) Call(ctx context.Context, name, addr string, kind Call, payload
 // send writes a frame or queues it. After an error it has done neither. If the peer has answered all
 // calls, the socket is empty, and a direct write does not keep the caller beyond ctx.
 func (c *clientConn) send(ctx context.Context, frame []byte) error {
-	if c.unanswered.Add(1) == 1 && ctx.Err() == nil && c.out.writeDirect(frame) {
+	if c.unanswered.Add(1) == 1 && ctx.Err() == nil && c.out.writeDirect(frame, &c.unanswered) {
 		return nil
 	}
 	select {

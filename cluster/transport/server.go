@@ -85,7 +85,7 @@ func (s *Server) serve(conn net.Conn, h *Hello) {
 func (s *Server) accept(ctx context.Context, h Handler, f *Frame, out *writer, done <-chan struct{}) {
 	answer := func(status Status, payload []byte) {
 		b := EncodeFrame(&Frame{Kind: f.Kind, Status: status, ID: f.ID, Payload: payload})
-		if s.calls.Load() <= 1 && out.writeDirect(b) { // with more, the writer may send several at once
+		if out.writeDirect(b, &s.calls) {
 			return
 		}
 		select {

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -61,13 +62,16 @@ func (w *writer) writeQueued(buffer *bufio.Writer, b []byte) error {
 }
 
 // writeDirect writes a small frame in the caller's goroutine, which saves waking run. It returns
-// false if the frame has to go through the queue. If the peer does not read, it can block for
-// frameTimeout.
-func (w *writer) writeDirect(b []byte) bool {
+// false if the frame has to go through the queue, as it does while more than one call is open. If
+// the peer does not read, it can block for frameTimeout.
+func (w *writer) writeDirect(b []byte, open *atomic.Int64) bool {
 	if len(b) > directBytes || !w.mu.TryLock() {
 		return false
 	}
 	defer w.mu.Unlock()
+	if open.Load() > 1 { // under the lock, so that no later call fills the socket first
+		return false
+	}
 	err := w.conn.SetWriteDeadline(time.Now().Add(frameTimeout))
 	if err == nil {
 		_, err = w.conn.Write(b)
