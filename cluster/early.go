@@ -6,24 +6,19 @@ import (
 	"github.com/hashicorp/raft"
 
 	"quinto/cluster/raftlog"
-	"quinto/fsm"
 )
 
-// earlyWrites is a Node as a raftlog.Early, which describes these methods. The rest of this file is
-// the node's side of that contract.
-type earlyWrites struct{ *Node }
-
-func (e earlyWrites) NeedsFollower() bool {
-	return e.IsLeader() && e.raft.State() == raft.Leader && e.members.Voters() > 1
+// writesEarly is raftlog.Options.Early, and this file is the node's side of that contract. A leader
+// without space must be able to fail an entry that does not fit, so that deletions still pass.
+func (n *Node) writesEarly() bool {
+	return n.IsLeader() && n.raft.State() == raft.Leader && n.members.Voters() > 1 && n.health.WriteError() == nil
 }
 
-// WriteFailed gives Raft an empty command. Raft gives up leadership when an append fails, and this
-// one does, unless the disk works again.
-func (e earlyWrites) WriteFailed(err error) {
-	e.log.Error("cannot write entries that were sent to the followers", "error", err)
-	if t := e.lead.now.Load(); t != nil {
-		e.raft.Apply(fsm.EncodeGroup(t.cluster, nil), enqueueTimeout)
-	}
+// AppendEntriesPipeline is part of raft.Transport. There is none: its answers would not wait for
+// this node's disk. With one, a follower can also get stuck, so that it hears heartbeats but never
+// receives an entry again.
+func (t *raftTransport) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (raft.AppendPipeline, error) {
+	return nil, raft.ErrPipelineReplicationNotSupported
 }
 
 // AppendEntries is part of raft.Transport. Raft hears that a follower has entries only once they
@@ -36,7 +31,7 @@ func (t *raftTransport) AppendEntries(id raft.ServerID, target raft.ServerAddres
 }
 
 // refuseUnsynced waits until the disk has what this node has sent as a leader, because Raft would
-// acknowledge those entries. If they cannot be written, it refuses the message and returns true.
+// acknowledge those entries. If the node stops first, it refuses the message and returns true.
 func (t *raftTransport) refuseUnsynced(rpc *raft.RPC) bool {
 	err := t.n.logs.Sync(raftlog.All)
 	if err == nil {

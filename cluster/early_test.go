@@ -1,15 +1,13 @@
 package cluster
 
 import (
-	"errors"
+	"slices"
 	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/hashicorp/raft"
-
-	"quinto/fsm"
 )
 
 // faultyLog is a log whose appends can hang or fail.
@@ -25,9 +23,9 @@ func (f *faultyLog) StoreLogs(logs []*raft.Log) error {
 	return f.hangingLog.StoreLogs(logs)
 }
 
-// faultyLeader starts three nodes, and returns the leader, its log and the followers. No watchdog
-// ends a leadership, and a busy machine does not either.
-func faultyLeader(t *testing.T) (*testNode, *faultyLog, []*testNode) {
+// faultyLeader starts three nodes, and returns the leader, its log and the followers. Unless change
+// says so, no watchdog ends a leadership, and a busy machine does not either.
+func faultyLeader(t *testing.T, change ...func(*Config)) (*testNode, *faultyLog, []*testNode) {
 	t.Helper()
 	logs := map[string]*faultyLog{}
 	nodes := trio(t, func(c *Config) {
@@ -36,6 +34,9 @@ func faultyLeader(t *testing.T) (*testNode, *faultyLog, []*testNode) {
 		c.WrapLog = func(s raft.LogStore) raft.LogStore {
 			logs[c.Name] = &faultyLog{hangingLog: hangingLog{LogStore: s}}
 			return logs[c.Name]
+		}
+		for _, f := range change {
+			f(c)
 		}
 	})
 	l := leaderOf(t, nodes...)
@@ -65,31 +66,80 @@ func TestFollowersWriteWhileTheLeaderDoes(t *testing.T) {
 	}
 }
 
+// heartbeatOf returns an empty message of n in a term.
+func heartbeatOf(n *testNode, term uint64) *raft.AppendEntriesRequest {
+	header := raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(n.cfg.Name), Addr: []byte(n.addr)}
+	return &raft.AppendEntriesRequest{RPCHeader: header, Term: term}
+}
+
+// failWrite makes the leader's disk fail, and returns once Raft has an entry that is not written.
+func failWrite(t *testing.T, l *testNode, log *faultyLog) (unwritten raft.Log) {
+	t.Helper()
+	log.full.Store(true)
+	go func() { _, _ = l.Propose(t.Context(), put("a")) }()
+	waitFor(t, "an entry that is not written", func() bool {
+		written, _ := log.LastIndex()
+		return l.logs.GetLog(written+1, &unwritten) == nil
+	})
+	return unwritten
+}
+
 // The old leader has the entry in memory, and so does not lack it in Raft's eyes. It must not count
-// towards the new leader's majority, and it must not need a restart either.
-func TestLeaderWhoseWriteFailsStepsDownAndAcknowledgesNothing(t *testing.T) {
+// towards a new leader's majority, and it must not need a restart either.
+func TestLeaderWhoseWriteFailsAcknowledgesNothing(t *testing.T) {
 	t.Parallel()
 	l, log, rest := faultyLeader(t)
-	last := l.raft.LastIndex()
-	log.full.Store(true)
-	if _, err := l.Propose(t.Context(), put("a")); !errors.Is(err, fsm.ErrUnknownOutcome) {
-		t.Fatalf("a write on a full disk: %v", err)
-	}
-	next := leaderOf(t, rest...)
-	mustPut(t, next, "b")
-	var unwritten raft.Log
-	if err := l.logs.GetLog(last+1, &unwritten); err != nil {
-		t.Fatal(err)
-	}
-	request := raft.AppendEntriesRequest{
-		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(next.cfg.Name), Addr: []byte(next.addr)},
-		Term:      next.raft.CurrentTerm(), PrevLogEntry: unwritten.Index, PrevLogTerm: unwritten.Term,
-	}
-	var answer raft.AppendEntriesResponse
-	if err := next.trans.AppendEntries(raft.ServerID(l.cfg.Name), "", &request, &answer); err == nil && answer.Success {
-		t.Error("the node says that it has an entry which is not on its disk")
+	unwritten := failWrite(t, l, log)
+	request := heartbeatOf(rest[0], l.Term()+1)
+	request.PrevLogEntry, request.PrevLogTerm = unwritten.Index, unwritten.Term
+	answered := make(chan error, 1)
+	go func() {
+		answered <- rest[0].trans.AppendEntries(raft.ServerID(l.cfg.Name), "", request, &raft.AppendEntriesResponse{})
+	}()
+	select {
+	case err := <-answered:
+		t.Errorf("the node has answered about an entry which is not on its disk: %v", err)
+	case <-time.After(300 * time.Millisecond):
 	}
 	log.full.Store(false)
-	waitFor(t, "the old leader to catch up", func() bool { return l.fsm.Applied() >= next.fsm.Applied() })
-	sameState(t, append(rest, l)...)
+	waitFor(t, "the old term to end", func() bool { return l.Term() > unwritten.Term })
+	nodes := append(rest, l)
+	mustPut(t, leaderOf(t, nodes...), "b")
+	sameState(t, nodes...)
+}
+
+// Raft cannot be made to forget the entry, so the node would hold up elections with it for ever.
+func TestLeaderWhoseWriteKeepsFailingEnds(t *testing.T) {
+	t.Parallel()
+	l, log, rest := faultyLeader(t, func(c *Config) { c.StallTimeout, c.StallExit = 3*time.Second, 5*time.Second })
+	failWrite(t, l, log)
+	waitFor(t, "the node to end", func() bool {
+		select {
+		case <-l.health.Failed():
+			return true
+		default:
+			return false
+		}
+	})
+	mustPut(t, leaderOf(t, rest...), "b")
+}
+
+func TestLeaderWithoutSpaceWaitsForItsDisk(t *testing.T) {
+	t.Parallel()
+	var free atomic.Uint64
+	free.Store(1 << 40)
+	l, _, rest := faultyLeader(t, func(c *Config) {
+		c.MinFreeBytes, c.FreeBytes = 1<<20, func() (uint64, error) { return free.Load(), nil }
+	})
+	if !l.writesEarly() {
+		t.Error("a leader with space does not write in the background")
+	}
+	free.Store(1 << 10)
+	nodes := append(rest, l)
+	waitFor(t, "all to lack space", func() bool {
+		return !slices.ContainsFunc(nodes, func(n *testNode) bool { return n.health.WriteError() == nil })
+	})
+	if leaderOf(t, nodes...).writesEarly() {
+		t.Error("an entry that does not fit would be tried for ever")
+	}
 }

@@ -140,7 +140,7 @@ func (c *Config) openLog() (*raftlog.Log, *raftlog.Stable, error) {
 // openLogs opens the Raft log and checks it together with the rest of the directory.
 func (n *Node) openLogs() (err error) {
 	o := n.cfg.logOptions()
-	o.Snapshot, o.Early = n.store.SnapshotMeta, earlyWrites{n}
+	o.Snapshot, o.Early = n.store.SnapshotMeta, n.writesEarly
 	o.Failed = func(err error) { n.health.Halt(err) }
 	o.NoVote = func() uint64 { return n.ident.Get().NoVote }
 	if n.cfg.ArchiveHoldBytes > 0 {
@@ -284,11 +284,8 @@ func (n *Node) startRaft(notify chan<- bool) error {
 		Stream:                n.mux.RaftLayer(),
 		ServerAddressProvider: n.members,
 		MaxPool:               raftPoolConns,
-		// 1 turns pipelining off. With it, a follower can get stuck: it hears heartbeats but never
-		// receives an entry again.
-		MaxRPCsInFlight: 1,
-		Timeout:         n.cfg.RaftTimeout,
-		Logger:          logger,
+		Timeout:               n.cfg.RaftTimeout,
+		Logger:                logger,
 	})}
 	c := raft.DefaultConfig()
 	c.LocalID = raft.ServerID(n.cfg.Name)

@@ -14,19 +14,15 @@ type earlyRig struct {
 	raft.LogStore
 	log     *Log
 	results chan error // of the next appends
-	failed  chan error
 	alone   atomic.Bool
 }
 
 func newEarlyRig(t *testing.T) *earlyRig {
-	r := &earlyRig{LogStore: raft.NewInmemStore(), results: make(chan error, 8), failed: make(chan error, 8)}
-	r.log = newLog(r, &Options{Early: r})
-	t.Cleanup(r.log.writers.Wait)
+	r := &earlyRig{LogStore: raft.NewInmemStore(), results: make(chan error, 8)}
+	r.log = newLog(r, &Options{Early: func() bool { return !r.alone.Load() }})
+	t.Cleanup(func() { _ = r.log.Sync(All) })
 	return r
 }
-
-func (r *earlyRig) NeedsFollower() bool   { return !r.alone.Load() }
-func (r *earlyRig) WriteFailed(err error) { r.failed <- err }
 
 func (r *earlyRig) StoreLogs(logs []*raft.Log) error {
 	if err := <-r.results; err != nil {
@@ -74,29 +70,29 @@ func TestWhatNeedsNoFollowerIsWrittenAtOnce(t *testing.T) {
 	}
 }
 
-func TestNothingChangesUntilAFailedEntryIsWritten(t *testing.T) {
+// An error would make Raft go by a list of members that is in no log.
+func TestNextAppendWaitsUntilAFailedEntryIsWritten(t *testing.T) {
+	r := newEarlyRig(t)
+	for _, err := range []error{syscall.ENOSPC, syscall.ENOSPC, syscall.EIO, nil, nil} {
+		r.results <- err
+	}
+	members := &raft.Log{Index: 2, Term: 1, Type: raft.LogConfiguration}
+	if err := errors.Join(r.log.StoreLog(command(1)), r.log.StoreLog(members), r.log.Verify(0)); err != nil || r.onDisk() != 2 {
+		t.Errorf("the disk ends at %d: %v", r.onDisk(), err)
+	}
+}
+
+func TestStopEndsTheWaitForAnEntryThatFails(t *testing.T) {
 	r := newEarlyRig(t)
 	r.results <- syscall.ENOSPC
+	r.log.Stop()
 	if err := r.log.StoreLog(command(1)); err != nil {
 		t.Fatal(err)
 	}
-	if err := <-r.failed; !errors.Is(err, syscall.ENOSPC) {
-		t.Errorf("the node was told %v", err)
-	}
-	for name, call := range map[string]func() error{
-		"Sync":        func() error { return r.log.Sync(All) },
-		"StoreLog":    func() error { return r.log.StoreLog(command(2)) },
-		"DeleteRange": func() error { return r.log.DeleteRange(1, 1) },
-	} {
-		r.results <- syscall.ENOSPC
-		if err := call(); !errors.Is(err, syscall.ENOSPC) {
+	for name, err := range map[string]error{"Sync": r.log.Sync(All), "StoreLog": r.log.StoreLog(command(2)), "DeleteRange": r.log.DeleteRange(1, 1)} {
+		if !errors.Is(err, syscall.ENOSPC) {
 			t.Errorf("%s: %v", name, err)
 		}
-	}
-	r.results <- nil
-	r.results <- nil
-	if err := errors.Join(r.log.StoreLog(command(2)), r.log.Sync(All), r.log.Verify(0)); err != nil || r.onDisk() != 2 {
-		t.Errorf("the disk ends at %d: %v", r.onDisk(), err)
 	}
 }
 

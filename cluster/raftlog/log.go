@@ -7,7 +7,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -41,9 +40,8 @@ type Log struct {
 	headless bool
 	closing  chan struct{} // closed by Stop
 
-	early    Early                    // nil: each append waits for the disk
+	early    func() bool              // see Options
 	unsynced atomic.Pointer[unsynced] // nil: all entries are on the disk
-	writers  sync.WaitGroup
 
 	bytes   atomic.Int64 // stored since the log was opened
 	entries atomic.Int64
@@ -79,7 +77,7 @@ func (s *Log) Stop() { close(s.closing) }
 
 // Close closes the log and the stable store.
 func (s *Log) Close() error {
-	s.writers.Wait()
+	_ = s.Sync(All) // an entry that is not written is lost as in a crash
 	return s.end()
 }
 
@@ -160,11 +158,11 @@ func (s *Log) StoreLogs(logs []*raft.Log) error {
 		s.storeEarly(logs)
 		return nil
 	}
-	return s.store(logs)
+	return s.store(logs, false)
 }
 
-// store returns once logs are on the disk.
-func (s *Log) store(logs []*raft.Log) error {
+// store returns once logs are on the disk. early means that Raft takes them for stored already.
+func (s *Log) store(logs []*raft.Log, early bool) error {
 	stored := make([]*raft.Log, len(logs))
 	var size int64
 	for i, l := range logs {
@@ -175,7 +173,7 @@ func (s *Log) store(logs []*raft.Log) error {
 	}
 	s.storing.Store(time.Now().UnixNano())
 	defer s.storing.Store(0)
-	if err := s.append(stored); err != nil {
+	if err := s.append(stored, early); err != nil {
 		return fmt.Errorf("append to the Raft log: %w", err)
 	}
 	s.headless = false
@@ -193,16 +191,17 @@ const retryPause = 20 * time.Millisecond
 
 // append stores entries. If an error would leave Raft with a wrong picture of the log, the append
 // is repeated until it succeeds or the node closes, and the watchdog sees a disk that hangs. There
-// are three such cases:
+// are four such cases:
 //
+//   - Raft was told that the entries are stored, and cannot be made to forget them.
 //   - The end was deleted just before. Raft would accept no more entries, and would tell a leader
 //     with the same old end that it has entries which are gone.
 //   - bolt's last sync failed, and the entries are in the file all the same. They would stay behind
 //     those of a later term.
 //   - The entry is a list of members, which a leader appends alone. Raft goes by that list even
 //     after an error, and takes it for committed once another entry is committed at its index.
-func (s *Log) append(logs []*raft.Log) error {
-	mustSucceed := s.headless || len(logs) == 1 && logs[0].Type == raft.LogConfiguration
+func (s *Log) append(logs []*raft.Log, early bool) error {
+	mustSucceed := early || s.headless || len(logs) == 1 && logs[0].Type == raft.LogConfiguration
 	for {
 		err := s.inner.StoreLogs(logs)
 		if err == nil {

@@ -36,8 +36,11 @@ type Options struct {
 	HeldBytes int64
 	// NoVote returns the last term in which the node must not vote. nil: it can always vote.
 	NoVote func() uint64
-	// Early lets appends return before their entries are on the disk. nil: none does.
-	Early Early
+	// Early reports whether an append may return before its entries are on the disk. That needs a
+	// leader who can commit nothing without the answer of a follower. Raft counts the copy at once, so
+	// the node must call Sync before Raft hears of another copy, and before it acknowledges one of
+	// its own. Only Raft's main loop calls Early. nil: each append waits for the disk.
+	Early func() bool
 	// Failed is told when the open log can no longer be used, so that the node stops. nil: nobody.
 	Failed func(error)
 }
