@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"quinto/fsm"
 )
 
 // faultyLog is a log whose appends can hang or fail.
@@ -141,5 +143,23 @@ func TestLeaderWithoutSpaceWaitsForItsDisk(t *testing.T) {
 	})
 	if leaderOf(t, nodes...).writesEarly() {
 		t.Error("an entry that does not fit would be tried for ever")
+	}
+}
+
+// Raft would handle the heartbeat beside its main loop, which then stores one more command as the
+// leader, with the other leader's term. That leader's entry at the same index would seem the same.
+func TestDeposedLeaderStoresNothingInTheNewTerm(t *testing.T) {
+	t.Parallel()
+	l, _, rest := faultyLeader(t)
+	old, last := l.lead.now.Load(), l.raft.LastIndex()
+	if err := rest[0].trans.AppendEntries(raft.ServerID(l.cfg.Name), "", heartbeatOf(rest[0], old.number+1), &raft.AppendEntriesResponse{}); err != nil {
+		t.Fatal(err)
+	}
+	err := l.raft.Apply(fsm.EncodeGroup(old.cluster, nil), time.Second).Error()
+	for index := last + 1; index <= l.raft.LastIndex(); index++ {
+		var e raft.Log
+		if l.logs.GetLog(index, &e) == nil && e.Term == old.number+1 {
+			t.Errorf("the leader of term %d has stored entry %d with term %d: %v", old.number, e.Index, e.Term, err)
+		}
 	}
 }

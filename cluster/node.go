@@ -306,6 +306,7 @@ func (n *Node) startRaft(notify chan<- bool) error {
 		return errors.Join(fmt.Errorf("cluster: raft: %w", err), n.trans.Close())
 	}
 	n.raft = r
+	n.trans.raft.Store(r)
 	n.members.SetRaft(r)
 	return nil
 }

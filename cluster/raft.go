@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -18,8 +19,9 @@ import (
 // these goroutines.
 type raftTransport struct {
 	*raft.NetworkTransport
-	n   *Node
-	rpc chan raft.RPC // messages for Raft
+	n    *Node
+	rpc  chan raft.RPC             // messages for Raft
+	raft atomic.Pointer[raft.Raft] // nil while it starts
 
 	mu     sync.RWMutex // each heartbeat holds it for reading
 	closed bool
@@ -43,17 +45,20 @@ func (t *raftTransport) listen() {
 	for {
 		select {
 		case rpc := <-t.NetworkTransport.Consumer():
-			if t.answer(&rpc) {
-				continue
-			}
-			select {
-			case t.rpc <- rpc:
-			case <-t.n.ctx.Done():
-				rpc.Respond(nil, raft.ErrRaftShutdown)
+			if !t.answer(&rpc) {
+				t.toMainLoop(rpc)
 			}
 		case <-t.n.ctx.Done():
 			return
 		}
+	}
+}
+
+func (t *raftTransport) toMainLoop(rpc raft.RPC) {
+	select {
+	case t.rpc <- rpc:
+	case <-t.n.ctx.Done():
+		rpc.Respond(nil, raft.ErrRaftShutdown)
 	}
 }
 
@@ -186,8 +191,20 @@ func (t *raftTransport) SetHeartbeatHandler(handle func(raft.RPC)) {
 	t.NetworkTransport.SetHeartbeatHandler(t.heartbeat)
 }
 
+// changesRole reports whether a heartbeat would change this node's term or role. Raft does that beside
+// its main loop. A leader's loop would then store one more command, with the new leader's term, and
+// take it for that leader's entry at the same index.
+func (t *raftTransport) changesRole(beat *raft.AppendEntriesRequest) bool {
+	r := t.raft.Load()
+	return r == nil || beat.Term > r.CurrentTerm() || r.State() != raft.Follower
+}
+
 // heartbeat passes a heartbeat to Raft, unless the node is stopping.
 func (t *raftTransport) heartbeat(rpc raft.RPC) {
+	if beat, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && t.changesRole(beat) {
+		t.toMainLoop(rpc)
+		return
+	}
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	if t.closed {
