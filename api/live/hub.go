@@ -428,6 +428,7 @@ func (h *Hub) sendBeat(n int, now time.Time) bool {
 				silent = append(silent, st)
 				continue
 			}
+			st.lastBeat = now.UnixNano()
 			st.send(beats.of(st))
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/gobwas/ws"
 
+	"quinto/api/live/watch"
 	"quinto/api/protocol"
 	"quinto/fsm"
 )
@@ -152,6 +153,25 @@ func TestSilentWebSocketsAreClosed(t *testing.T) {
 	if !silent.closed || quick.closed || mute.closed {
 		t.Errorf("closed: silent %v, quick %v, Server-Sent Events %v", silent.closed, quick.closed, mute.closed)
 	}
+}
+
+// On a busy node a stream can be put aside every second. With a new turn each time it was never
+// pinged, and then closed for its silence.
+func TestStreamThatIsPutAsideMissesNoHeartbeat(t *testing.T) {
+	_, h := begin(t)
+	st, client := dial(t, h, true)
+	h.mu.Lock()
+	turn, missed := st.beat, time.Now().Add(-2*HeartbeatEvery).UnixNano()
+	st.lastBeat = missed
+	st.putAside(&delivery{Change: &watch.Change{Event: &fsm.Event{Revision: h.handled.Revision + 1}}})
+	h.mu.Unlock()
+	joined(t, h, 1)
+	h.mu.Lock()
+	if st.beat != turn || st.lastBeat == missed {
+		t.Errorf("its turn went from %d to %d; heartbeat sent: %v", turn, st.beat, st.lastBeat != missed)
+	}
+	h.mu.Unlock()
+	answers(t, client, ws.OpPing, "")
 }
 
 // A stream that was closed does not join.

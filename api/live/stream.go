@@ -41,13 +41,14 @@ type Stream struct {
 	evicted atomic.Bool // a feed has lost its slot to another client
 
 	// These are guarded by the hub's lock.
-	joined  bool
-	closed  bool // the stream is closed
-	reading bool
-	polled  uint64 // its number in the poller; 0: a goroutine waits for the client
-	beat    int
-	checked fsm.Revision // of the state on which the reader has last decided the GET
-	skip    fsm.Revision // the client knows all events up to here
+	joined   bool
+	closed   bool // the stream is closed
+	reading  bool
+	polled   uint64 // its number in the poller; 0: a goroutine waits for the client
+	beat     int
+	lastBeat int64        // when its last heartbeat was sent, in nanoseconds since 1970; 0: it has no turn yet
+	checked  fsm.Revision // of the state on which the reader has last decided the GET
+	skip     fsm.Revision // the client knows all events up to here
 
 	// These belong to the goroutine that reads from the client.
 	received  int          // bytes from a client of Server-Sent Events
@@ -243,11 +244,18 @@ func (st *Stream) register() {
 	st.wakeBeats()
 }
 
-// addBeat gives the stream its turn for heartbeats. The caller holds the hub's lock.
+// addBeat gives the stream its turn for heartbeats. One that joins again keeps its turn, and gets
+// the heartbeat that it has missed. The caller holds the hub's lock.
 func (st *Stream) addBeat() {
 	h := st.hub
-	h.nextBeat = (h.nextBeat + beatCount - 1) % beatCount // backwards, so that a first stream is not due at once
-	st.beat = h.nextBeat
+	switch now := time.Now().UnixNano(); {
+	case st.lastBeat == 0:
+		h.nextBeat = (h.nextBeat + beatCount - 1) % beatCount // backwards, so that a first stream is not due at once
+		st.beat, st.lastBeat = h.nextBeat, now
+	case time.Duration(now-st.lastBeat) > HeartbeatEvery:
+		st.lastBeat = now
+		st.send(heartbeats{}.of(st))
+	}
 	if h.byBeat[st.beat] == nil {
 		h.byBeat[st.beat] = map[*Stream]struct{}{}
 	}
