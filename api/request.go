@@ -13,6 +13,7 @@ import (
 	"quinto/api/audit"
 	"quinto/api/protocol"
 	"quinto/api/query"
+	"quinto/fsm"
 )
 
 const (
@@ -21,7 +22,7 @@ const (
 	// prefix is the first segment of every path of this API version.
 	prefix = "/v1"
 	// requestIDBytes is the length of the id that the node gives to each request.
-	requestIDBytes = 16
+	requestIDBytes = fsm.RandomIDBytes
 )
 
 // dropped are headers that only matter to this connection (RFC 9110 §7.6.1), or that a Request has

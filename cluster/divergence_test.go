@@ -71,13 +71,11 @@ func dropRow(t *testing.T, c Config, path string) {
 	h := s.Acquire()
 	list, id := filepath.Split(path)
 	key := append(append([]byte{0x02}, strings.TrimSuffix(list, "/")...), 0)
-	key = append(key, id...)
-	if _, closer, err := h.DB().Get(key); err != nil {
+	it, err := h.DB().NewIter(nil)
+	if err != nil || !it.SeekGE(key) || !strings.HasSuffix(string(it.Key()), id) { // behind the number of the list
 		t.Fatalf("%s: %v", path, err)
-	} else if err := closer.Close(); err != nil {
-		t.Fatal(err)
 	}
-	err = h.DB().Delete(key, pebble.NoSync)
+	err = errors.Join(h.DB().Delete(it.Key(), pebble.NoSync), it.Close())
 	h.Release()
 	if err = errors.Join(err, s.Flush(), s.Close()); err != nil {
 		t.Fatal(err)

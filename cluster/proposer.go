@@ -114,7 +114,7 @@ func freesSpace(t *fsm.Txn) bool {
 		case fsm.OpTrimEvents, fsm.OpPurgeTombstones, fsm.OpDelete, fsm.OpDeleteTree, fsm.OpDropSystemRows, fsm.OpFlush, fsm.OpSweep,
 			fsm.OpAdvanceCursor, fsm.OpForgetNotifier, fsm.OpErase, fsm.OpPurgeErased:
 			deletes = true
-		case fsm.OpPutSystemRow, fsm.OpSetSetting, fsm.OpCountUsage, fsm.OpTrimHistory:
+		case fsm.OpPutSystemRow, fsm.OpAppendHistory, fsm.OpSetSetting, fsm.OpCountUsage, fsm.OpTrimHistory:
 		default:
 			return false
 		}
@@ -126,8 +126,8 @@ func freesSpace(t *fsm.Txn) bool {
 // can apply it. Otherwise it would halt all nodes, or those that only know an older level.
 func encodeTxn(t *fsm.Txn, level uint32) ([]byte, error) {
 	data := fsm.EncodeTxn(t)
-	if len(data) > fsm.MaxTxnBytes {
-		return nil, fmt.Errorf("%w: %d bytes", fsm.ErrTooLarge, len(data))
+	if size := max(len(data), t.Bytes()); size > fsm.MaxTxnBytes { // Apply also writes what the log leaves out
+		return nil, fmt.Errorf("%w: %d bytes", fsm.ErrTooLarge, size)
 	}
 	if len(t.Ops) > fsm.MaxOps || len(t.Compares) > fsm.MaxCompares {
 		return nil, fmt.Errorf("%w: %d operations, %d compares", fsm.ErrTooLarge, len(t.Ops), len(t.Compares))

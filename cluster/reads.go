@@ -74,6 +74,9 @@ func (n *Node) Confirm(ctx context.Context, term uint64) error {
 	return err
 }
 
+// Revision returns that of this node's own state.
+func (n *Node) Revision() fsm.Revision { return n.fsm.Revision() }
+
 // Staleness returns how long ago this node last heard from the leader. On the leader it is 0.
 func (n *Node) Staleness() time.Duration {
 	if n.IsLeader() {

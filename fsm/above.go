@@ -1,11 +1,8 @@
 package fsm
 
-import "errors"
-
-// A system row of a history names everybody who could read what it records. Many of them could read
-// it because of the bucket or the collection, which may name thousands. So a system row can
-// refer to versions of these parents. It holds them as it holds its target, and Views find the
-// readers there.
+// An entry of a history names everybody who could read what it records. Many of them could read
+// it because of the bucket or the collection, which may name thousands. So an entry can
+// refer to versions of these parents. It holds them, and Views find the readers there.
 
 // Readers returns an ACL that grants read to every principal with read or write in one of acls.
 func Readers(acls ...ACL) ACL {
@@ -21,51 +18,43 @@ func Readers(acls ...ACL) ACL {
 	return NewACL(map[string][]string{"read": who})
 }
 
-// refAbove returns references to the live objects that contain p, as they are now, the nearest
-// first.
-func (a *applier) refAbove(p Path) (above []Ref, err error) {
-	for p = p.Parent(); p != ""; p = p.Parent() {
-		at, found, err := a.index(p)
-		if err != nil {
-			return nil, err
-		}
-		if found && !at.Deleted {
+// holdAbove holds the live objects that contain p, as they are now, and returns references to them,
+// the nearest first.
+func (a *applier) holdAbove(p Path) (above []Ref, err error) {
+	for p = p.Parent(); p != "" && err == nil; p = p.Parent() {
+		var at indexRow
+		if at, err = a.index(p); err == nil && at.Revision != 0 && !at.Deleted {
 			above = append(above, *at.ref(p))
+			err = a.countAbove(version{p, at.Revision}, 1)
 		}
 	}
-	return above, nil
+	return above, err
 }
 
-// refs returns all versions that a system row holds.
-func (o *Object) refs() []*Ref {
-	all := []*Ref{o.Of}
-	for i := range o.above {
-		all = append(all, &o.above[i])
+// releaseAbove undoes holdAbove for an entry.
+func (a *applier) releaseAbove(o *Object) error {
+	for _, r := range o.above {
+		if err := a.countAbove(version{r.Path, r.Revision}, -1); err != nil {
+			return err
+		}
 	}
-	return all
+	return nil
 }
 
-// holdAll holds what a system row refers to, and adds the system row to the index of its target.
-func (a *applier) holdAll(o *Object) (err error) {
-	for _, of := range o.refs() {
-		err = errors.Join(err, a.hold(of))
+func (a *applier) countAbove(of version, more int64) error {
+	h, err := a.readHold(of)
+	if err != nil {
+		return err
 	}
-	return errors.Join(err, a.set(historyIndexKey(o), nil))
+	h.above = uint64(max(0, int64(h.above)+more))
+	return a.writeHold(of, h)
 }
 
-// releaseAll undoes holdAll.
-func (a *applier) releaseAll(o *Object) (err error) {
-	for _, of := range o.refs() {
-		err = errors.Join(err, a.release(of))
-	}
-	return errors.Join(err, a.writes.delete(historyIndexKey(o)))
-}
-
-// maxReaders bounds the versions whose readers a View caches. Most system rows of a history refer
+// maxReaders bounds the versions whose readers a View caches. Most entries of a history refer
 // to the same few.
 const maxReaders = 16
 
-// addReaders adds the readers of o.above to the ACL of a system row.
+// addReaders adds the readers of o.above to the ACL of an entry.
 func (v *View) addReaders(o *Object) error {
 	if len(o.above) == 0 {
 		return nil
@@ -90,10 +79,10 @@ func (v *View) addReaders(o *Object) error {
 	return v.work.Spend(len(all))
 }
 
-// readersAbove returns the ACL of a system row that has Op.Above.
+// readersAbove returns the ACL of an entry that has Op.Above.
 func (o *Overlay) readersAbove(op *Op) (ACL, error) {
 	all := op.ACL[:len(op.ACL):len(op.ACL)]
-	for p := op.Target.Parent(); p != ""; p = p.Parent() {
+	for p := op.Path.Parent(); p != ""; p = p.Parent() {
 		at, err := o.get(p)
 		if err != nil {
 			return nil, err

@@ -10,7 +10,7 @@ import (
 // permissions change and the events that had them are trimmed. The versions go with the entries.
 func TestEntriesKeepTheReadersAbove(t *testing.T) {
 	const bucket, collection Path = "/buckets/b", "/buckets/b/collections/c"
-	n, list := newNode(t), bucket.Child("history")
+	n, list, ids := newNode(t), bucket.Child("history"), []string{}
 	grant := func(p Path, permission, who string) Op {
 		return Op{Type: OpPut, Path: p, Data: []byte(`{}`), ACL: NewACL(map[string][]string{permission: {who}})}
 	}
@@ -32,26 +32,26 @@ func TestEntriesKeepTheReadersAbove(t *testing.T) {
 		}
 	}
 	for i := range 4 {
-		id, ann, bob := fmt.Sprint("h", i), fmt.Sprint("ann", i), fmt.Sprint("bob", i)
+		ann, bob := fmt.Sprint("ann", i), fmt.Sprint("bob", i)
 		n.apply(Txn{Now: 9, Ops: []Op{grant(bucket, "write", ann), grant(collection, "read", bob)}})
 		check("after a change of permissions")
-		write := recorded(9, Op{Type: OpPut, Path: collection.Child("records").Child("r"), Data: []byte(`{}`)}, id)
+		write := recorded(9, Op{Type: OpPut, Path: collection.Child("records").Child("r"), Data: []byte(`{}`)})
 		write.Ops[1].Above = true
-		n.apply(write)
-		want[id] = []string{ann, bob}
+		ids = append(ids, n.apply(write)[0].Objects[1].Path.ID())
+		want[ids[i]] = []string{ann, bob}
 		trim()
 		check("after a trim")
 	}
 	n.apply(Txn{Now: 9, Ops: []Op{{Type: OpDeleteTree, Path: collection}}})
 	trim()
-	for i := range 4 {
+	for i, id := range ids {
+		if i == 2 {
+			n.sweep()
+		}
 		check("without the collection")
-		id := fmt.Sprint("h", i)
 		n.apply(Txn{Now: 9, Ops: []Op{{Type: OpDropSystemRows, Path: list, Members: []string{id}}}})
 		delete(want, id)
 	}
 	trim()
-	if versions, holds, held := n.rows(spaceVersion), n.rows(spaceHold), n.rows(spaceHeld); versions != 0 || holds != 0 || held != 0 {
-		t.Fatalf("%d versions, %d holds and %d held bodies are left", versions, holds, held)
-	}
+	checkNoPast(t, n)
 }

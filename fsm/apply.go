@@ -1,36 +1,13 @@
 package fsm
 
 import (
-	"bytes"
-	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
 	"sort"
 
 	"github.com/cespare/xxhash/v2"
-	"github.com/cockroachdb/pebble/v2"
-)
-
-// The window of remembered requests. A request is remembered for at least RequestWindow, by the
-// clock of the entries, and for at least RequestCount writes, but never beyond RequestBytes.
-// What Apply does depends on these numbers, so they are part of feature level 1 and cannot be
-// settings of a node.
-const (
-	RequestWindow Timestamp = 10 * 60 * 1000 // ms
-	RequestCount            = 100_000
-	RequestBytes            = 256 << 20
-	evictPerTxn             = 4
-)
-
-// A request can evict one more for each evictBytes of its own row, which is less than any row of a
-// client. Otherwise large requests that follow small ones add more than they evict, and pass
-// RequestBytes by gigabytes. maxEvictMore bounds the work of Apply.
-const (
-	evictBytes   = 128
-	maxEvictMore = 8192
 )
 
 // Bump is Kinto's rule for the last_modified of a write into a list with the timestamp list
@@ -56,29 +33,36 @@ func Bump(list, now, requested Timestamp, hasRequested, exact bool) (object, new
 // sees the effects of those before it, and all effects reach the store at once, together with
 // the index of the last entry.
 type applier struct {
-	writes    *writes
-	deriver   Deriver // nil: none
-	meta      meta
-	lists     map[Path]*ListInfo    // read or changed in this batch; finish writes them
-	known     map[Path]indexRow     // index rows as the batch leaves them; the transactions of an entry often compare the same ones
-	usage     map[string]*openUsage // like lists
-	hot       *hot                  // cached rows of the state before the batch
-	seen      *seen
-	untouched *untouched
+	writes   *writes
+	deriver  Deriver // nil: none
+	meta     meta
+	lists    map[Path]*ListInfo    // read or changed in this batch; finish writes them
+	known    map[Path]indexRow     // index rows as the batch leaves them; the transactions of an entry often compare the same ones
+	usage    map[string]*openUsage // like lists
+	hot      *hot                  // cached rows of the state before the batch
+	requests map[uint64]struct{}   // hashes of the ids that this batch has remembered
 
-	before         Revision               // of the state before the current transaction
 	touched        map[string]struct{}    // principals whose memberships changed
 	rangesDeleted  bool                   // ranges of rows were deleted, so cached ones may be wrong
 	grantLists     map[grantList]struct{} // grant list rows that this batch wrote
 	grantListsGone bool                   // grant list rows were deleted
 	checkpoints    []Checkpoint           // passed in this batch
-	trimmed        int                    // system rows that the current transaction has trimmed
 	missed         int                    // lookups of objects that do not exist
+
+	// Of the current transaction.
+	before  Revision          // of the state before it
+	absent  map[Path]struct{} // its compares have shown that there is nothing at these paths
+	trimmed int               // system rows that it has trimmed
+	events  []Event
+	frees   []byte     // see journalRow
+	needed  Revision   // the last event that can refer to one of frees
+	row     journalRow // its memory is used again
 }
 
-func newApplier(w *writes, m meta, h *hot, s *seen, u *untouched) *applier {
-	return &applier{writes: w, meta: m, hot: h, seen: s, untouched: u, lists: map[Path]*ListInfo{}, usage: map[string]*openUsage{},
-		known: map[Path]indexRow{}, touched: map[string]struct{}{}, grantLists: map[grantList]struct{}{}}
+func newApplier(w *writes, m meta, h *hot) *applier {
+	return &applier{writes: w, meta: m, hot: h, lists: map[Path]*ListInfo{}, usage: map[string]*openUsage{},
+		known: map[Path]indexRow{}, requests: map[uint64]struct{}{}, touched: map[string]struct{}{},
+		grantLists: map[grantList]struct{}{}, absent: map[Path]struct{}{}}
 }
 
 // group applies one entry. After an error the node must halt.
@@ -126,14 +110,12 @@ func digest(b []byte, r *Result) []byte {
 
 func (a *applier) txn(t *Txn) (Result, error) {
 	a.meta.Clock = max(a.meta.Clock, t.Now)
-	if len(t.RequestID) > 0 && !a.seen.fresh(&a.meta, t.RequestID) {
-		stored, err := readRequest(a.writes, t.RequestID)
-		if stored != nil || err != nil {
-			return Result{Revision: a.meta.Revision, Replayed: stored}, err
-		}
+	if stored, err := a.repeated(t); stored != nil || err != nil {
+		return Result{Revision: a.meta.Revision, Replayed: stored}, err
 	}
+	clear(a.absent)
 	for i := range t.Compares {
-		holds, err := a.holds(&t.Compares[i])
+		holds, err := a.holds(&t.Compares[i], t.ReadAt)
 		if err != nil {
 			return Result{}, err
 		}
@@ -141,7 +123,7 @@ func (a *applier) txn(t *Txn) (Result, error) {
 			return Result{Revision: a.meta.Revision, Conflict: &t.Compares[i]}, nil
 		}
 	}
-	a.before, a.trimmed = a.meta.Revision, 0
+	a.before, a.trimmed, a.events, a.frees, a.needed = a.meta.Revision, 0, a.events[:0], a.frees[:0], 0
 	a.beginDerived()
 	r := Result{Objects: make([]Object, len(t.Ops))}
 	for i := range t.Ops {
@@ -151,14 +133,18 @@ func (a *applier) txn(t *Txn) (Result, error) {
 		}
 		r.Objects[i] = o
 	}
+	err := errors.Join(a.testRule(t), a.writeJournal(t, &r))
 	r.Revision = a.meta.Revision
-	return r, errors.Join(a.testRule(t), a.remember(t, &r))
+	return r, err
 }
 
-func (a *applier) holds(c *Compare) (bool, error) {
+func (a *applier) holds(c *Compare, readAt Revision) (bool, error) {
 	switch c.Kind {
 	case CompareObject:
-		e, _, err := a.index(Path(c.Key))
+		if c.Revision == 0 {
+			return a.stillAbsent(Path(c.Key), readAt)
+		}
+		e, err := a.index(Path(c.Key))
 		return e.Revision == c.Revision, err
 	case CompareList:
 		l, err := a.list(Path(c.Key))
@@ -166,6 +152,21 @@ func (a *applier) holds(c *Compare) (bool, error) {
 	default:
 		return a.holdsUsage(c)
 	}
+}
+
+// stillAbsent reports whether there is nothing at p that was written after readAt. The leader has
+// looked at what was before, so followers and a replay need not look for a new id in the store. The
+// answer is the same whether the memory or the store gives it.
+func (a *applier) stillAbsent(p Path, readAt Revision) (bool, error) {
+	if _, known := a.known[p]; known || inHistory(p) || a.hot.written(hashPath(p), readAt) != nil {
+		if e, err := a.index(p); err != nil || e.Revision > readAt {
+			return false, err
+		}
+	}
+	if !isParent(p) {
+		a.absent[p] = struct{}{}
+	}
+	return true, nil
 }
 
 func (a *applier) op(t *Txn, i int) (Object, error) {
@@ -178,7 +179,9 @@ func (a *applier) op(t *Txn, i int) (Object, error) {
 	case OpFlush:
 		return Object{}, a.flush(t, i)
 	case OpPutSystemRow:
-		return a.putSystemRow(t, i)
+		return a.putSystemRow(t, o)
+	case OpAppendHistory:
+		return a.appendHistory(t, o)
 	case OpDropSystemRows:
 		return Object{}, a.dropSystemRows(o)
 	case OpSetListTimestamp:
@@ -218,56 +221,6 @@ func (a *applier) op(t *Txn, i int) (Object, error) {
 	}
 }
 
-// remember stores what a retry of t needs, and forgets requests that have left the window.
-func (a *applier) remember(t *Txn, r *Result) error {
-	if len(t.RequestID) == 0 || len(t.Ops) == 0 {
-		return nil
-	}
-	stored := StoredRequest{Hash: t.RequestHash, Revision: r.Revision, Now: t.Now, Reply: t.Reply, Refs: make([]Ref, len(t.Ops))}
-	stored.User = cmp.Or(t.UserID, t.UserOf(0))
-	for i, o := range r.Objects {
-		stored.Refs[i] = Ref{Path: t.Ops[i].Path, Revision: o.Revision, LastModified: o.LastModified, Deleted: o.Deleted}
-	}
-	v := encodeRemembered(a.meta.Clock, t.RequestID, &stored)
-	if err := errors.Join(a.set(key(spaceRequest, string(t.RequestID)), binary.BigEndian.AppendUint64(nil, a.meta.RequestNext)),
-		a.set(keyNumber(spaceRequests, a.meta.RequestNext), v)); err != nil {
-		return err
-	}
-	a.seen.add(&a.meta, t.RequestID)
-	a.meta.RequestNext++
-	a.meta.RequestBytes += uint64(len(v))
-	for range evictPerTxn + min(len(v)/evictBytes, maxEvictMore) {
-		if done, err := a.evict(); done || err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// evict forgets the oldest request if the window allows it, or if the bound on bytes demands
-// it. done says that there was nothing to forget.
-func (a *applier) evict() (done bool, err error) {
-	m := &a.meta
-	full := m.RequestBytes > RequestBytes
-	if !full && m.RequestNext-m.RequestFirst <= RequestCount {
-		return true, nil
-	}
-	if len(a.seen.oldest) == 0 {
-		if a.seen.oldest, err = readOldest(a.writes, m.RequestFirst); err != nil || len(a.seen.oldest) == 0 {
-			return true, err
-		}
-	}
-	r := a.seen.oldest[0]
-	if !full && r.clock+RequestWindow > m.Clock {
-		return true, nil
-	}
-	err = errors.Join(a.writes.delete(r.idKey), a.writes.delete(keyNumber(spaceRequests, m.RequestFirst)))
-	a.seen.oldest = a.seen.oldest[1:]
-	m.RequestFirst++
-	m.RequestBytes -= min(m.RequestBytes, r.bytes)
-	return false, err
-}
-
 // finish writes what the batch kept in memory, and the position in the log.
 func (a *applier) finish(appliedKey []byte) error {
 	paths := make([]string, 0, len(a.lists))
@@ -296,54 +249,31 @@ func (a *applier) set(k, v []byte) error { return a.writes.set(k, v) }
 
 func (a *applier) get(k []byte) ([]byte, bool, error) { return readCopy(a.writes, k) }
 
-// getter reads a row from the store, from a snapshot, or from writes that are not committed
-// yet.
-type getter interface {
-	Get(k []byte) ([]byte, io.Closer, error)
-}
-
-// readCopy reads k and copies the value out of the store's memory.
-func readCopy(r getter, k []byte) ([]byte, bool, error) {
-	v, closer, err := r.Get(k)
-	if errors.Is(err, pebble.ErrNotFound) {
-		return nil, false, nil
+// index returns the index row of p, which is zero if there is none.
+func (a *applier) index(p Path) (indexRow, error) {
+	cached := !inHistory(p) // a new entry does not tell the caches
+	if cached {
+		if e, ok := a.known[p]; ok {
+			return e, nil
+		}
+		if e, ok := a.hot.row(p, a.hot.revision); ok && !a.rangesDeleted {
+			a.known[p] = e
+			return e, nil
+		}
+		if a.hot.absent(p, a.hot.entry) && !a.rangesDeleted {
+			return indexRow{}, nil
+		}
 	}
+	l, err := a.list(p.List())
 	if err != nil {
-		return nil, false, err
+		return indexRow{}, err
 	}
-	v = bytes.Clone(v)
-	return v, true, closer.Close()
-}
-
-func (a *applier) index(p Path) (indexRow, bool, error) {
-	if e, ok := a.known[p]; ok {
-		return e, e.Revision != 0, nil
-	}
-	if e, ok := a.hot.row(p, a.hot.revision); ok && !a.rangesDeleted {
+	e, err := readIndex(a.writes, p, l.begun)
+	if cached {
 		a.known[p] = e
-		return e, e.Revision != 0, nil
+		a.missed += int(count(e.Revision == 0))
 	}
-	if a.hot.absent(p, a.hot.entry) && !a.rangesDeleted {
-		return indexRow{}, false, nil
-	}
-	e, found, err := readIndex(a.writes, p)
-	a.known[p] = e
-	if !found {
-		a.missed++
-	}
-	return e, found, err
-}
-
-func readIndex(r getter, p Path) (indexRow, bool, error) {
-	v, closer, err := r.Get(indexKey(p))
-	if errors.Is(err, pebble.ErrNotFound) {
-		return indexRow{}, false, nil
-	}
-	if err != nil {
-		return indexRow{}, false, err
-	}
-	e, err := decodeIndex(v)
-	return e, true, errors.Join(err, closer.Close())
+	return e, err
 }
 
 func (a *applier) list(p Path) (*ListInfo, error) {
@@ -359,13 +289,5 @@ func (a *applier) list(p Path) (*ListInfo, error) {
 	var err error
 	*l, err = readList(a.writes, p)
 	a.lists[p] = l
-	return l, err
-}
-
-func readList(r getter, p Path) (l ListInfo, err error) {
-	v, found, err := readCopy(r, key(spaceList, string(p)))
-	if err == nil && found {
-		err = decodeList(v, &l)
-	}
 	return l, err
 }

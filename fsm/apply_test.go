@@ -150,60 +150,6 @@ func TestRepeatedRequestHasOneEffect(t *testing.T) {
 	}
 }
 
-// Requests are remembered for at least the time and the number of writes in the window, and are
-// then forgotten by the clock of the entries.
-func TestRequestWindow(t *testing.T) {
-	if testing.Short() {
-		t.Skip("100,000 requests take minutes with the race detector; the plain run has them")
-	}
-	n := newNode(t)
-	write := func(from, to int, now Timestamp) {
-		for i := from; i < to; i += 1000 {
-			txns := make([]Txn, 1000)
-			for j := range txns {
-				txns[j] = Txn{RequestID: []byte(fmt.Sprint(i + j)), Now: now, Ops: []Op{{Type: OpSetSetting, Name: "x", Value: []byte("v")}}}
-			}
-			n.apply(txns...)
-		}
-	}
-	known := func(id int) bool { r, _ := n.view().Request([]byte(fmt.Sprint(id))); return r != nil }
-	write(0, RequestCount+2000, 1000)
-	if !known(0) {
-		t.Fatal("evicted within the window")
-	}
-	write(RequestCount+2000, RequestCount+3000, 1000+RequestWindow+1)
-	if known(0) || !known(RequestCount) {
-		t.Fatalf("after the window: first known %v, recent known %v", known(0), known(RequestCount))
-	}
-	for id := range 3100 { // more than readOldest takes at a time
-		if known(id) != (id >= 3000) {
-			t.Fatalf("request %d: known %v, but exactly the first 3000 are beyond the window", id, known(id))
-		}
-	}
-}
-
-// An import behind ordinary writes kept 2.7 GB of answers, and all its events with them.
-func TestLargeRequestsAfterSmallOnesKeepToRequestBytes(t *testing.T) {
-	const small, large = 1000, 5
-	n := newNode(t)
-	write := func(id, bytes int) {
-		n.apply(Txn{RequestID: []byte(fmt.Sprint(id)), Reply: make([]byte, bytes), Ops: []Op{{Type: OpSetSetting, Name: "x"}}})
-	}
-	for id := range small {
-		write(id, 200)
-	}
-	n.meta.RequestBytes = RequestBytes // as if there were a million of them
-	for id := range large {
-		write(small+id, 20_000)
-	}
-	if n.meta.RequestBytes > RequestBytes {
-		t.Errorf("%d bytes", n.meta.RequestBytes)
-	}
-	if kept := n.meta.RequestNext - n.meta.RequestFirst; kept < small/2 {
-		t.Errorf("%d requests are left", kept)
-	}
-}
-
 // After any trim, the old and the new body of each event that is kept can still be read.
 func TestTrimKeepsWhatEventsReferTo(t *testing.T) {
 	r := rand.New(rand.NewSource(7))
@@ -225,8 +171,12 @@ func TestTrimKeepsWhatEventsReferTo(t *testing.T) {
 		if r.Intn(9) == 0 {
 			n.apply(Txn{Now: i, Ops: []Op{{Type: OpTrimEvents, Revision: n.Revision() - Revision(min(int(n.Revision()), r.Intn(30)))}}})
 		}
+		if r.Intn(15) == 0 {
+			n.sweep()
+		}
 		checkBodies(t, n)
 	}
+	n.sweep()
 	n.apply(Txn{Now: 500, Ops: []Op{{Type: OpTrimEvents, Revision: n.Revision()}}})
 	v, left := n.view(), 0
 	_ = v.each([]byte{spaceVersion}, []byte{spaceVersion + 1}, func(_, _ []byte) (bool, error) { left++; return true, nil })
@@ -323,21 +273,26 @@ func overlayPredictsApply(t *testing.T, seed int64) {
 		o := NewOverlay(v, now)
 		tx := Txn{Now: now}
 		for k := 1 + r.Intn(6); k > 0; k-- {
-			op := randomOp(r, now)
+			ops := randomOps(r, now)
 			if r.Intn(12) == 0 {
-				op = Op{Type: OpFlush}
+				ops = []Op{{Type: OpFlush}}
 			}
-			if op.Type > OpDeleteTree && op.Type != OpFlush && op.Type != OpPutSystemRow && op.Type != OpDropSystemRows {
+			if op := ops[0]; op.Type > OpDeleteTree && op.Type != OpFlush && op.Type != OpPutSystemRow && op.Type != OpDropSystemRows {
 				continue
 			}
-			tx.Ops = append(tx.Ops, op)
-			if _, err := o.Stage(op); err != nil {
-				t.Fatal(err)
+			for _, op := range ops {
+				tx.Ops = append(tx.Ops, op)
+				if _, err := o.Stage(op); err != nil {
+					t.Fatal(err)
+				}
 			}
 		}
-		n.apply(tx)
+		made := n.apply(tx)[0].Objects
 		after := n.view()
-		for _, op := range tx.Ops {
+		for i, op := range tx.Ops {
+			if op.Type == OpAppendHistory && made[i].Revision != 0 {
+				op.Path = made[i].Path
+			}
 			if op.Type == OpDropSystemRows {
 				op.Path = op.Path.Child(op.Members[0])
 			}
@@ -351,13 +306,18 @@ func overlayPredictsApply(t *testing.T, seed int64) {
 	}
 }
 
+// shown returns l without its revisions, and without what only Apply keeps.
+func (l ListInfo) shown() ListInfo {
+	return ListInfo{Timestamp: l.Timestamp, Count: l.Count, Tombstones: l.Tombstones, Floor: l.Floor}
+}
+
 // listsOf returns the lists of a Reader without their revisions, which an overlay does not
 // predict. It leaves out lists without content.
 func listsOf(t *testing.T, r Reader) map[Path]ListInfo {
 	t.Helper()
 	all := map[Path]ListInfo{}
 	err := r.Lists(func(p Path, l ListInfo) bool {
-		if l.Revision, l.begun = 0, 0; l != (ListInfo{}) {
+		if l = l.shown(); l != (ListInfo{}) {
 			all[p] = l
 		}
 		return true
@@ -372,7 +332,7 @@ func compareReaders(t *testing.T, o, after Reader, p Path) {
 	t.Helper()
 	got, _ := o.Get(p)
 	want, _ := after.Get(p)
-	got.Revision, want.Revision, want.grantsAt = 0, 0, 0
+	got.Revision, want.Revision, want.grantsAt, got.grantsAt, want.usual, got.usual = 0, 0, 0, 0, false, false
 	got.Path, want.Path = p, p
 	compareTargets(t, o, after, got.Of, want.Of)
 	got.Of, want.Of = nil, nil
@@ -382,8 +342,7 @@ func compareReaders(t *testing.T, o, after Reader, p Path) {
 	}
 	lg, _ := o.List(p.List())
 	lw, _ := after.List(p.List())
-	lg.Revision, lw.Revision, lg.begun, lw.begun = 0, 0, 0, 0
-	if lg != lw {
+	if lg.shown() != lw.shown() {
 		t.Fatalf("list %s: overlay %+v, applied %+v", p.List(), lg, lw)
 	}
 	scan := func(r Reader) (s string) {
@@ -409,13 +368,13 @@ func compareReaders(t *testing.T, o, after Reader, p Path) {
 func compareTargets(t *testing.T, o, after Reader, got, want *Ref) {
 	t.Helper()
 	show := func(r Reader, of *Ref) string {
-		if of == nil || !of.holds() {
+		if of == nil || of.Revision == 0 || of.Deleted {
 			return fmt.Sprintf("%v", of)
 		}
 		v, err := r.Version(of.Path, of.Revision)
 		return fmt.Sprint(v.Path, v.LastModified, string(v.Data), v.ACL.Map(), err)
 	}
-	if got != nil && want != nil && !got.holds() && !want.holds() {
+	if got != nil && want != nil && got.Deleted && want.Deleted {
 		got.Revision, want.Revision = 0, 0
 	}
 	if g, w := show(o, got), show(after, want); g != w {
@@ -450,27 +409,4 @@ func TestCursorNeverGoesBack(t *testing.T) {
 	if err != nil || len(got) != 1 || got[0].Cursor != 7 || got[0].Partitions[0].Key != "new" {
 		t.Fatalf("%+v %v", got, err)
 	}
-}
-
-// The body of a trimmed event is kept only if an event that stays refers to it.
-func TestTrimSavesNeededBodies(t *testing.T) {
-	n := newNode(t)
-	trim := func(floor Revision, versions int) {
-		t.Helper()
-		n.apply(Txn{Now: 9, Ops: []Op{{Type: OpTrimEvents, Revision: floor}}})
-		checkBodies(t, n)
-		if got := n.rows(spaceVersion); got != versions || n.view().EventFloor() != floor {
-			t.Fatalf("%d versions with the floor %d, want %d with %d", got, n.view().EventFloor(), versions, floor)
-		}
-	}
-	n.apply(put("/buckets/b", 1, `{"n":1}`), put("/buckets/b", 2, `{"n":2}`), put("/buckets/b/groups/g", 3, `{"n":3}`), put("/buckets/b", 4, `{"n":4}`))
-	trim(1, 1) // replaced by 2
-	trim(3, 1) // 1 is not needed any more; 2 is replaced by 4, and 3 is live
-	n.apply(put("/buckets/b/groups/h", 5, `{"n":5}`), Txn{Now: 6, Ops: []Op{{Type: OpDeleteTree, Path: "/buckets/b"}}}, put("/buckets/c", 7, `{}`))
-	if o, err := n.view().Version("/buckets/b", 4); err != nil || string(o.Data) != `{"n":4}` {
-		t.Fatal(o, err)
-	}
-	trim(4, 1) // the cascade replaced 4
-	trim(6, 0) // 5 was deleted with its bucket, and now the cascade's event is trimmed too
-	trim(7, 0)
 }

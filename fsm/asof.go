@@ -3,8 +3,6 @@ package fsm
 import (
 	"errors"
 	"slices"
-
-	"github.com/cockroachdb/pebble/v2"
 )
 
 // pastVersions has the revisions of one object, as far back as they were looked up.
@@ -24,7 +22,7 @@ func (v *View) AsOf(p Path, r Revision) (Object, error) {
 	if !p.IsObject() {
 		return Object{}, nil
 	}
-	now, _, err := v.index(p)
+	now, err := v.index(p)
 	if err != nil || now.Revision <= r {
 		if err != nil || now.Deleted || now.Revision == 0 {
 			return Object{}, err
@@ -70,22 +68,15 @@ func (v *View) AsOf(p Path, r Revision) (Object, error) {
 }
 
 // replaced returns the revision of p that the event r replaced, or 0 if there was none.
-func (v *View) replaced(p Path, r Revision) (Revision, error) {
-	row, closer, err := v.snap.Get(keyNumber(spaceEvent, uint64(r)))
-	if errors.Is(err, pebble.ErrNotFound) {
+func (v *View) replaced(p Path, r Revision) (old Revision, err error) {
+	if r <= v.meta.EventFloor {
 		return 0, nil
 	}
-	if err != nil {
-		return 0, err
-	}
-	var e Event
-	err = v.work.Spend(rowWork)
-	event, _, err2 := splitEvent(row) // the body, which may be large, is not copied
-	if err = errors.Join(err, err2); err == nil {
-		err = decodeEvent(event, &e)
-	}
-	if e.Path != p {
-		e.OldRevision = 0
-	}
-	return e.OldRevision, errors.Join(err, closer.Close())
+	err = v.Events(r-1, func(e *Event) bool {
+		if e.Revision == r && e.Path == p {
+			old = e.OldRevision
+		}
+		return false
+	})
+	return old, err
 }

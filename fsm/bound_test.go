@@ -14,13 +14,11 @@ import (
 // boundNode applies transactions to a store that counts comparisons of keys. Their number shows
 // how many rows are read, and does not depend on the clock or on other load.
 type boundNode struct {
-	t         *testing.T
-	db        *pebble.DB
-	compared  atomic.Int64
-	meta      meta
-	hot       *hot
-	seen      *seen
-	untouched untouched
+	t        *testing.T
+	db       *pebble.DB
+	compared atomic.Int64
+	meta     meta
+	hot      *hot
 }
 
 func newBoundNode(t *testing.T) *boundNode {
@@ -32,7 +30,7 @@ func newBoundNode(t *testing.T) *boundNode {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = db.Close() })
-	n.db, n.hot, n.seen = db, newHot(&meta{}), newSeen(&meta{})
+	n.db, n.hot = db, newHot(&meta{})
 	return n
 }
 
@@ -41,7 +39,7 @@ func newBoundNode(t *testing.T) *boundNode {
 func (n *boundNode) apply(ops ...Op) (wrote, compared int64) {
 	n.t.Helper()
 	n.meta.Index++
-	a := newApplier(newWrites().begin(n.db), n.meta, n.hot, n.seen, &n.untouched)
+	a := newApplier(newWrites().begin(n.db), n.meta, n.hot)
 	defer a.writes.close()
 	before := n.compared.Load()
 	if _, err := a.txn(&Txn{Now: 1000, Ops: ops}); err != nil {
@@ -51,6 +49,12 @@ func (n *boundNode) apply(ops ...Op) (wrote, compared int64) {
 	if wrote = int64(len(a.writes.rows)); a.writes.batch != nil {
 		wrote = int64(a.writes.batch.Count())
 	}
+	n.commit(a)
+	return wrote, compared
+}
+
+func (n *boundNode) commit(a *applier) {
+	n.t.Helper()
 	if err := a.finish([]byte("\x00applied")); err != nil {
 		n.t.Fatal(err)
 	}
@@ -59,7 +63,6 @@ func (n *boundNode) apply(ops ...Op) (wrote, compared int64) {
 	}
 	n.hot.commit(a)
 	n.meta = a.meta
-	return wrote, compared
 }
 
 // Limits for one operation, however much is stored: rows written for each thing that it names
@@ -109,7 +112,7 @@ func (n *boundNode) garbage() Op {
 	v := n.view()
 	defer func() { _ = v.snap.Close() }()
 	for from := []byte(nil); ; {
-		at, next, err := v.Sweep(from)
+		at, next, err := v.Sweep(from, false)
 		if err != nil {
 			n.t.Fatal(err)
 		}
@@ -154,6 +157,14 @@ func (n *boundNode) trimAll() {
 	}
 }
 
+// sweepTrees removes the rows of all deleted trees.
+func (n *boundNode) sweepTrees() {
+	n.t.Helper()
+	for n.meta.Trees > 0 {
+		n.check("a sweep of a tree", n.garbage())
+	}
+}
+
 // Whatever is stored, no operation that users can cause costs more than what it names.
 func TestWorkOfAnOperationIsBounded(t *testing.T) {
 	n := newBoundNode(t)
@@ -189,8 +200,8 @@ func (n *boundNode) fill(r *rand.Rand, b Path) {
 		}
 		n.apply(append(ops, Op{Type: OpPut, Path: ops[0].Path.Parent(), Data: []byte(`{}`)})...)
 		if c == 0 { // it has a history
-			for i, op := range ops {
-				ops[i] = Op{Type: OpPutSystemRow, Path: b.Child("history").Child(fmt.Sprint("h", i)), Target: op.Path, Data: []byte(`{}`)}
+			for _, op := range ops {
+				ops = append(ops, Op{Type: OpAppendHistory, Path: op.Path, Data: []byte(`{}`)})
 			}
 			n.apply(ops...)
 		}
@@ -204,14 +215,16 @@ func checkHistory(n *boundNode) {
 	n.apply(Op{Type: OpPut, Path: b, Data: []byte(`{}`)}, Op{Type: OpPut, Path: c, Data: []byte(`{}`)})
 	for i := range 8000 {
 		for _, p := range []Path{b, c.Child("records").Child(fmt.Sprint(i / 2))} {
-			n.apply(Op{Type: OpPut, Path: p, Data: []byte(`{}`)}, Op{Type: OpPutSystemRow, Path: b.Child("history").Child(fmt.Sprint(n.meta.Revision)), Target: p, Data: []byte(`{}`)})
+			n.apply(Op{Type: OpPut, Path: p, Data: []byte(`{}`)}, Op{Type: OpAppendHistory, Path: p, Data: []byte(`{}`)})
 		}
 	}
 	n.trimAll()
 	n.check("a collection with a history", Op{Type: OpDeleteTree, Path: c})
+	n.sweepTrees()
 	n.trimAll()
 	n.check("a bucket with many states", Op{Type: OpDeleteTree, Path: b})
 	n.compact() // it is as much as this store has ever held
+	n.sweepTrees()
 	n.trimAll()
 }
 
@@ -227,7 +240,7 @@ func TestTrimEndsAtItsLastEvent(t *testing.T) {
 		}
 	}
 	n.trimAll()
-	n.apply(Op{Type: OpPutSystemRow, Path: b.Child("history").Child("h"), Target: b, Data: []byte(`{}`)})
+	n.apply(Op{Type: OpPutSystemRow, Path: b.Child("history").Child("h"), Data: []byte(`{}`)})
 	n.check("a trim without an event", Op{Type: OpTrimEvents, Revision: n.meta.Revision})
 }
 
@@ -267,7 +280,7 @@ func (n *boundNode) random(r *rand.Rand) (what string, ops []Op) {
 		first := r.Intn(1000)
 		for i := range many {
 			op := Op{Type: OpPut, Path: record(first + i), Data: []byte(`{}`), ACL: NewACL(map[string][]string{"write": {fmt.Sprint("p", r.Intn(9))}, "read": some("p", 20)})}
-			ops = append(ops, op, Op{Type: OpPutSystemRow, Path: b.Child("history").Child(fmt.Sprint("h", first+i)), Target: op.Path, Data: []byte(`{}`), Above: r.Intn(2) == 0})
+			ops = append(ops, op, Op{Type: OpAppendHistory, Path: op.Path, Data: []byte(`{}`), Above: r.Intn(2) == 0})
 		}
 		return "puts with a history", ops
 	case k < 10:
@@ -282,7 +295,7 @@ func (n *boundNode) random(r *rand.Rand) (what string, ops []Op) {
 	case k < 16:
 		op, first := Op{Type: OpDropSystemRows, Path: b.Child("history")}, r.Intn(1000)
 		for i := range many {
-			op.Members = append(op.Members, fmt.Sprint("h", first+i))
+			op.Members = append(op.Members, EntryID(op.Path, Timestamp(1000+first+i)))
 		}
 		return "dropped entries", []Op{op}
 	case k < 18:

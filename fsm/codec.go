@@ -28,6 +28,7 @@ const (
 	txnFieldOp          protowire.Number = 6
 	txnFieldReply       protowire.Number = 7
 	txnFieldQuiet       protowire.Number = 8
+	txnFieldReadAt      protowire.Number = 9
 
 	cmpFieldKind     protowire.Number = 1
 	cmpFieldKey      protowire.Number = 2
@@ -46,12 +47,15 @@ const (
 	opFieldRevision  protowire.Number = 12
 	opFieldLevel     protowire.Number = 13
 	opFieldPartition protowire.Number = 14
-	opFieldTarget    protowire.Number = 15
 	opFieldFresh     protowire.Number = 16
 	opFieldAbove     protowire.Number = 17
 	opFieldUserID    protowire.Number = 18 // HasUser is set if it is there
 	opFieldSource    protowire.Number = 19
 	opFieldVersion   protowire.Number = 20
+	opFieldShared    protowire.Number = 21 // before opFieldPath: bytes of the path that are as in the last one
+	opFieldSameData  protowire.Number = 22 // see earlierOps
+	opFieldSameACL   protowire.Number = 23
+	opFieldExpects   protowire.Number = 24 // the Revision of a CompareObject of its path
 
 	partitionFieldKey      protowire.Number = 1
 	partitionFieldRevision protowire.Number = 2
@@ -125,37 +129,38 @@ func EncodeTxn(t *Txn) []byte {
 		b = appendString(b, txnFieldUserID, t.UserID)
 	}
 	b = appendUint(b, txnFieldNow, protowire.EncodeZigZag(int64(t.Now)))
-	for _, c := range t.Compares {
+	rest, expects := t.splitCompares()
+	for _, c := range rest {
 		e = appendUint(e[:0], cmpFieldKind, uint64(c.Kind))
 		e = appendString(e, cmpFieldKey, c.Key)
 		e = appendUint(e, cmpFieldRevision, uint64(c.Revision))
 		b = appendBytes(b, txnFieldCompare, e)
 	}
+	earlier := earlierOps{user: t.UserID}
 	for i := range t.Ops {
-		b = AppendNested(b, txnFieldOp, t.Ops[i].append)
+		b = AppendNested(b, txnFieldOp, func(b []byte) []byte {
+			if b = t.Ops[i].append(b, &earlier); expects[i] != nil {
+				b = appendUint(b, opFieldExpects, uint64(expects[i].Revision))
+			}
+			return b
+		})
 	}
 	if len(t.Reply) > 0 {
 		b = appendBytes(b, txnFieldReply, t.Reply)
+	}
+	if t.ReadAt != 0 {
+		b = appendUint(b, txnFieldReadAt, uint64(t.ReadAt))
 	}
 	return appendFlag(b, txnFieldQuiet, t.Quiet)
 }
 
 // room is roughly the size of o's encoding, in bytes.
 func (o *Op) room() int {
-	return 64 + len(o.Data) + len(o.ACL) + len(o.Path) + len(o.Value) + len(o.Target) + len(o.UserID)
+	return 64 + len(o.Data) + len(o.ACL) + len(o.Path) + len(o.Value) + len(o.UserID)
 }
 
-func (o *Op) append(b []byte) []byte {
-	b = appendUint(b, opFieldType, uint64(o.Type))
-	if o.Path != "" {
-		b = appendString(b, opFieldPath, string(o.Path))
-	}
-	if o.Data != nil {
-		b = appendBytes(b, opFieldData, o.Data)
-	}
-	if len(o.ACL) > 0 {
-		b = appendBytes(b, opFieldACL, o.ACL)
-	}
+func (o *Op) append(b []byte, earlier *earlierOps) []byte {
+	b = earlier.append(appendUint(b, opFieldType, uint64(o.Type)), o)
 	for _, m := range o.Members {
 		b = appendString(b, opFieldMember, m)
 	}
@@ -178,9 +183,6 @@ func (o *Op) append(b []byte) []byte {
 	}
 	for _, l := range o.Partitions {
 		b = appendBytes(b, opFieldPartition, encodePartition(l))
-	}
-	if o.Target != "" {
-		b = appendString(b, opFieldTarget, string(o.Target))
 	}
 	if o.HasUser {
 		b = appendString(b, opFieldUserID, o.UserID)
@@ -222,7 +224,7 @@ func appendFlag(b []byte, num protowire.Number, set bool) []byte {
 func DecodeTxn(b []byte) (Txn, error) {
 	var t Txn
 	t.Ops = slices.Grow(t.Ops, min(countFields(b, txnFieldOp), MaxOps))
-	t.Compares = slices.Grow(t.Compares, min(countFields(b, txnFieldCompare), MaxCompares))
+	var earlier earlierOps
 	err := EachField(b, func(num protowire.Number, v []byte, n uint64) error {
 		switch num {
 		case txnFieldRequestID:
@@ -231,20 +233,21 @@ func DecodeTxn(b []byte) (Txn, error) {
 			t.RequestHash = v
 		case txnFieldUserID:
 			t.UserID = string(v)
+			earlier.user = t.UserID
 		case txnFieldNow:
 			t.Now = Timestamp(protowire.DecodeZigZag(n))
 		case txnFieldCompare:
 			c, err := decodeCompare(v)
-			t.Compares = append(t.Compares, c)
+			t.addCompare(c)
 			return err
 		case txnFieldOp:
-			o, err := decodeOp(v)
-			t.Ops = append(t.Ops, o)
-			return err
+			return t.decodeOp(v, &earlier)
 		case txnFieldReply:
 			t.Reply = v
 		case txnFieldQuiet:
 			t.Quiet = n != 0
+		case txnFieldReadAt:
+			t.ReadAt = Revision(n)
 		default:
 			return unknownField("txn", num)
 		}
@@ -294,8 +297,18 @@ func checkCompare(c Compare) error {
 	}
 }
 
-func decodeOp(b []byte) (Op, error) {
-	var o Op
+// addCompare adds a compare while t is decoded. Most operations have one.
+func (t *Txn) addCompare(c Compare) {
+	if t.Compares == nil {
+		t.Compares = make([]Compare, 0, cap(t.Ops)+4)
+	}
+	t.Compares = append(t.Compares, c)
+}
+
+// decodeOp adds an operation to t, and the compare that it carries.
+func (t *Txn) decodeOp(b []byte, earlier *earlierOps) error {
+	t.Ops = append(t.Ops, Op{})
+	o := &t.Ops[len(t.Ops)-1]
 	err := EachField(b, func(num protowire.Number, v []byte, n uint64) error {
 		switch num {
 		case opFieldType:
@@ -304,7 +317,12 @@ func decodeOp(b []byte) (Op, error) {
 				return fmt.Errorf("%w: op %d", ErrUnknownType, n)
 			}
 		case opFieldPath:
-			o.Path = Path(v)
+			o.Path = Path(string(o.Path) + string(v))
+		case opFieldShared, opFieldSameData, opFieldSameACL:
+			return earlier.decode(o, num, n)
+		case opFieldExpects:
+			t.addCompare(Compare{CompareObject, string(o.Path), Revision(n)})
+			return o.Path.CheckObject()
 		case opFieldData:
 			o.Data = v
 		case opFieldACL:
@@ -318,14 +336,14 @@ func decodeOp(b []byte) (Op, error) {
 		case opFieldIfAbsent:
 			o.IfAbsent = n != 0
 		default:
-			return decodeOpRest(&o, num, v, n)
+			return decodeOpRest(o, num, v, n)
 		}
 		return nil
 	})
-	if err == nil {
-		err = checkOp(&o)
+	if earlier.note(o); err == nil {
+		err = checkOp(o)
 	}
-	return o, err
+	return err
 }
 
 func decodeOpRest(o *Op, num protowire.Number, v []byte, n uint64) error {
@@ -345,8 +363,6 @@ func decodeOpRest(o *Op, num protowire.Number, v []byte, n uint64) error {
 		l, err := decodePartition(v)
 		o.Partitions = append(o.Partitions, l)
 		return err
-	case opFieldTarget:
-		o.Target = Path(v)
 	case opFieldFresh:
 		o.Fresh = n != 0
 	case opFieldAbove:
@@ -384,6 +400,8 @@ func checkOp(o *Op) error {
 		return o.Path.CheckList()
 	case OpPutSystemRow:
 		return checkSystemRow(o)
+	case OpAppendHistory:
+		return checkAppendHistory(o)
 	case OpDropSystemRows:
 		for _, id := range o.Members {
 			if err := o.Path.Child(id).CheckObject(); err != nil || strings.Contains(id, "/") {

@@ -27,7 +27,9 @@ var sampleTxn = Txn{
 
 // historyTxn has the operations of histories.
 var historyTxn = Txn{Now: 1795308102077, Ops: []Op{
-	{Type: OpPutSystemRow, Path: "/buckets/b/history/h", Target: "/buckets/b/groups/g", Data: []byte(`{"action":"update"}`), ACL: NewACL(map[string][]string{"read": {"a"}})},
+	{Type: OpPutSystemRow, Path: "/buckets/b/history/h", Data: []byte(`{}`)},
+	{Type: OpPut, Path: "/buckets/b/groups/g", Data: []byte(`{}`)},
+	{Type: OpAppendHistory, Path: "/buckets/b/groups/g", Data: []byte(`{"action":"update"}`), ACL: NewACL(map[string][]string{"read": {"a"}})},
 	{Type: OpDropSystemRows, Path: "/buckets/b/history", Members: []string{"h", "i"}},
 }}
 
@@ -36,10 +38,10 @@ var flushTxn = Txn{UserID: "account:a", Now: 1795308102078, Ops: []Op{{Type: OpF
 // epochTxn is what a recovery logs.
 var epochTxn = Txn{Now: 1795308102080, Ops: []Op{{Type: OpBeginEpoch}}}
 
-var freshTxn = Txn{Now: 1795308102079, Ops: []Op{{Type: OpPut, Path: "/buckets/b", Data: []byte(`{}`), Fresh: true}}}
+var freshTxn = Txn{Now: 1795308102079, ReadAt: 7, Ops: []Op{{Type: OpPut, Path: "/buckets/b", Data: []byte(`{}`), Fresh: true}}}
 
 // aboveTxn has an entry that refers to its parents.
-var aboveTxn = Txn{Now: 1795308102082, Ops: []Op{{Type: OpPutSystemRow, Path: "/buckets/b/history/h", Target: "/buckets/b/groups/g", Data: []byte(`{}`), Above: true}}}
+var aboveTxn = Txn{Now: 1795308102082, Ops: []Op{{Type: OpPut, Path: "/buckets/b/groups/g"}, {Type: OpAppendHistory, Path: "/buckets/b/groups/g", Data: []byte(`{}`), Above: true}}}
 
 // partsTxn is a batch whose parts have credentials of their own.
 var partsTxn = Txn{UserID: "account:a", Now: 1795308102083, Ops: []Op{
@@ -47,6 +49,24 @@ var partsTxn = Txn{UserID: "account:a", Now: 1795308102083, Ops: []Op{
 	{Type: OpPut, Path: "/buckets/b", Data: []byte(`{}`), UserID: "account:b", HasUser: true},
 	{Type: OpDeleteTree, Path: "/buckets/a", HasUser: true},
 }}
+
+// batchTxn has operations that repeat each other.
+var batchTxn = func() Txn {
+	t := Txn{UserID: "account:a", Now: 1, Compares: []Compare{{CompareObject, "/buckets/b", 1}}}
+	for i, acl := range []ACL{OwnACL("account:a"), OwnACL("account:b"), OwnACL("account:b"), nil} {
+		p := Path("/buckets/b/collections/c/records").Child(string(rune('a' + i)))
+		t.Compares = append(t.Compares, Compare{CompareObject, string(p), Revision(i)})
+		t.Ops = append(t.Ops, Op{Type: OpPut, Path: p, Data: []byte{'1' + byte(i/2)}, ACL: acl}, Op{Type: OpAppendHistory, Path: p, Data: []byte(`{}`), ACL: Readers(acl)})
+	}
+	return t
+}()
+
+func TestOperationsLeaveOutWhatTheyRepeat(t *testing.T) {
+	b := EncodeTxn(&batchTxn)
+	if goldenFile(t, "entry_batch.hex", b); bytes.Count(b, []byte("records")) != 1 || bytes.Count(b, []byte("write")) != 1 {
+		t.Errorf("%q", b)
+	}
+}
 
 func TestEventsNameTheUserOfTheirOperation(t *testing.T) {
 	goldenFile(t, "entry-parts.hex", EncodeGroup(testCluster, [][]byte{EncodeTxn(&partsTxn)}))
@@ -60,7 +80,7 @@ func TestEventsNameTheUserOfTheirOperation(t *testing.T) {
 }
 
 func TestTxnRoundTrip(t *testing.T) {
-	for _, want := range []Txn{sampleTxn, flushTxn, historyTxn, freshTxn, epochTxn, aboveTxn, partsTxn} {
+	for _, want := range []Txn{sampleTxn, flushTxn, historyTxn, freshTxn, epochTxn, aboveTxn, partsTxn, batchTxn} {
 		got, err := DecodeTxn(EncodeTxn(&want))
 		if err != nil || !reflect.DeepEqual(got, want) {
 			t.Fatalf("%v\n got %+v\nwant %+v", err, got, want)
@@ -104,33 +124,27 @@ func TestReleasedEncodings(t *testing.T) {
 	o := Object{Path: "/buckets/b", Revision: 9, LastModified: 1795308102077, Data: []byte(`{"a":1}`), ACL: sampleTxn.Ops[0].ACL, Members: []string{"x", "y"}}
 	goldenFile(t, "entry.hex", EncodeGroup(testCluster, [][]byte{EncodeTxn(&sampleTxn)}))
 	goldenFile(t, "entry-flush.hex", EncodeGroup(testCluster, [][]byte{EncodeTxn(&flushTxn)}))
-	goldenFile(t, "event-flush.hex", encodeEvent(&Event{Action: ActionFlush, UserID: "u", Time: 1, LastModified: 2}))
 	goldenFile(t, "object.hex", encodeObject(&o))
-	goldenFile(t, "version.hex", encodeVersion(&o))
+	goldenFile(t, "version.hex", encodeVersion(o.Path, o.LastModified, encodeObject(&o)))
 	goldenFile(t, "tombstone.hex", encodeObject(&Object{Revision: 3, Deleted: true}))
-	goldenFile(t, "index.hex", encodeIndex(indexRow{1795308102077, 9, true}))
-	goldenFile(t, "list.hex", encodeList(&ListInfo{Timestamp: -1, Revision: 2, Count: 3, Tombstones: 4, Floor: 5, begun: 2}))
-	goldenFile(t, "event.hex", encodeEvent(&Event{Action: ActionUpdate, Path: "/buckets/b", Position: 2, RequestID: []byte("id"), UserID: "u", Time: 1, LastModified: 2, OldRevision: 3, OldLastModified: 4, OldACL: o.ACL, NewACL: o.ACL}))
-	goldenFile(t, "request.hex", appendRequest(nil, &StoredRequest{Hash: []byte("h"), Revision: 5, Now: 6, Reply: []byte("r"), Refs: []Ref{{"/buckets/b", 5, 7, true}}}))
-	goldenFile(t, "event_body.hex", encodeEventBody(&Event{Action: ActionCreate, Path: o.Path, Time: 1, LastModified: o.LastModified, NewACL: o.ACL}, &o))
-	goldenFile(t, "remembered.hex", encodeRemembered(7, []byte("id"), &StoredRequest{Hash: []byte("h"), Revision: 5}))
+	goldenFile(t, "index.hex", slices.Concat(encodeIndex(indexRow{LastModified: 1795308102077, Revision: 9, Deleted: true}), encodeIndex(indexRow{Revision: 9, entry: entryRef{true, 5}})))
+	goldenFile(t, "list.hex", encodeList(&ListInfo{Timestamp: -1, Revision: 2, Count: 3, Tombstones: 4, Floor: 5, begun: 2, entries: 1, usual: usualGrants{"acl", 1, 2, 3}}))
 	goldenFile(t, "notifier.hex", encodeNotifier(&Notifier{Hash: []byte("h"), Start: 1, Cursor: 2, Partitions: []Partition{{"l", 1}}}))
-	goldenFile(t, "meta.hex", encodeMeta(&meta{ClusterID: "c", Revision: 1, FeatureLevel: 1, EventFloor: 2, EventCount: 3, Clock: 4, RequestFirst: 5, RequestNext: 6, RequestBytes: 7, MemberFloor: 8}))
+	goldenFile(t, "meta.hex", encodeMeta(&meta{ClusterID: "c", Revision: 1, FeatureLevel: 1, EventFloor: 2, EventCount: 3, Clock: 4, RequestFloor: 5, RequestCount: 6, RequestBytes: 7, MemberFloor: 8, JournalFloor: 9, Trees: 10}))
 	goldenFile(t, "entry_history.hex", EncodeGroup(testCluster, [][]byte{EncodeTxn(&historyTxn)}))
 	goldenFile(t, "entry_epoch.hex", EncodeGroup(testCluster, [][]byte{EncodeTxn(&epochTxn)}))
 	goldenFile(t, "entry_fresh.hex", EncodeGroup(testCluster, [][]byte{EncodeTxn(&freshTxn)}))
 	goldenFile(t, "object_of.hex", encodeObject(&Object{Revision: 9, Data: []byte(`{}`), Of: &Ref{"/buckets/b", 9, 0, false}}))
-	goldenFile(t, "object_granted.hex", encodeObject(&Object{Revision: 9, ACL: o.ACL, grantsAt: 3}))
-	goldenFile(t, "hold.hex", encodeHold(hold{count: 2}))
+	goldenFile(t, "object_granted.hex", encodeObject(&Object{Revision: 9, ACL: o.ACL, grantsAt: 3, usual: true}))
+	goldenFile(t, "hold.hex", encodeHold(hold{entryRef{true, 1}, 2, 3}))
 	goldenFile(t, "members.hex", encodeMembers([]membership{{"a", 3}, {"b", 7}}))
-	keys := [][]byte{objectKey("/buckets", -1, "b"), indexKey("/buckets/b"), key(spaceList, "/buckets"), keyNumber(spaceEvent, 7), versionKey("/buckets/b", 7),
-		key(spaceRequest, "id"), keyNumber(spaceRequests, 1), key(spaceNotifier, "n"), key(spaceSetting, "s"), metaKey(), memberKey("m", "/buckets/b", 7), key(spaceMembers, "/p"), key(spaceMemberAt, "m"), entryKey(), encodeEntry(3, 4)}
+	keys := [][]byte{objectKey("/buckets", 2, -1, "b"), indexKey("/buckets/b", 2), key(spaceList, "/buckets"), keyRevision(spaceJournal, 7), keyRevision(spaceVersion, 7),
+		key(spaceRequest, "id"), keyAt(spaceTree, "/buckets/b", 7), keyAt(spaceHold, "/buckets/b", 7), key(spaceNotifier, "n"), key(spaceSetting, "s"), metaKey(), memberKey("m", "/buckets/b", 7), key(spaceMembers, "/p"), key(spaceMemberAt, "m"), entryKey(), encodeEntry(3, 4)}
 	var all []byte
 	for _, k := range keys {
 		all = append(append(all, k...), 0xff, 0xff)
 	}
 	goldenFile(t, "keys.hex", all)
-	goldenFile(t, "keys_hold.hex", holdKey("/buckets/b", 7))
 	goldenFile(t, "keys_grant.hex", grantKey("/buckets/b", "p", 7))
 	goldenFile(t, "grantees.hex", []byte(NewACL(map[string][]string{"write": {"a", "b"}, "read": {"a"}}).grantees()[0].permissions))
 }
@@ -151,8 +165,8 @@ func TestDecodeRefuses(t *testing.T) {
 		"unknown compare":          {Compares: []Compare{{Kind: 9, Key: "/buckets/b"}}},
 		"long request id":          {RequestID: make([]byte, MaxRequestIDBytes+1)},
 		"entry too deep":           {Ops: []Op{{Type: OpPutSystemRow, Path: "/buckets/b/collections/c/history/h"}}},
-		"entry of another bucket":  {Ops: []Op{{Type: OpPutSystemRow, Path: "/buckets/b/history/h", Target: "/buckets/c"}}},
-		"entry of a list":          {Ops: []Op{{Type: OpPutSystemRow, Path: "/buckets/b/history/h", Target: "/buckets/b/groups"}}},
+		"entry of an entry":        {Ops: []Op{{Type: OpAppendHistory, Path: "/buckets/b/history/h"}}},
+		"entry of a list":          {Ops: []Op{{Type: OpAppendHistory, Path: "/buckets/b/groups"}}},
 		"drop with a slash":        {Ops: []Op{{Type: OpDropSystemRows, Path: "/buckets", Members: []string{"a/b/c"}}}},
 	} {
 		if _, err := DecodeTxn(EncodeTxn(&tx)); err == nil {
@@ -163,6 +177,7 @@ func TestDecodeRefuses(t *testing.T) {
 
 func FuzzDecodeEntry(f *testing.F) {
 	f.Add(EncodeTxn(&sampleTxn))
+	f.Add(EncodeTxn(&batchTxn))
 	for _, op := range slices.Concat(flushTxn.Ops, historyTxn.Ops, sampleTxn.Ops, epochTxn.Ops, aboveTxn.Ops) {
 		f.Add(EncodeTxn(&Txn{Now: 1, Ops: []Op{op}}))
 	}
@@ -183,19 +198,20 @@ func FuzzDecodeEntry(f *testing.F) {
 
 func FuzzDecodeRows(f *testing.F) {
 	f.Add(encodeObject(&Object{Revision: 1, Data: []byte("{}")}))
+	f.Add(sampleJournal().encode())
 	f.Add(encodeMeta(&meta{ClusterID: "c"}))
 	f.Fuzz(func(_ *testing.T, b []byte) {
 		_ = decodeObject(b, &Object{})
 		_ = decodeVersion(b, &Object{})
 		_ = decodeList(b, &ListInfo{})
-		_ = decodeEvent(b, &Event{})
-		_, _, _ = decodeEventBody(b, 1)
-		_, _, _, _ = splitRemembered(b)
-		_ = decodeRequest(b, &StoredRequest{})
+		if j, err := decodeJournal(keyRevision(spaceJournal, 1), b); err == nil {
+			_, _ = j.stored()
+			_ = j.eachEvent(func(*Event) bool { return true })
+		}
 		_ = decodeNotifier(b, &Notifier{})
 		_ = decodeMeta(b, &meta{})
-		_ = decodeHold(b, &hold{})
-		_, _ = decodeIndex(b)
+		_, _ = decodeHold(b)
+		_, _ = decodeIndex(b, 1)
 		_, _ = decodeMembers(b)
 		ACL(b).Map()
 	})

@@ -141,9 +141,9 @@ func (v *View) DiskBytes(start, end []byte) (uint64, error) {
 	return v.handle.DB().EstimateDiskUsage(start, end)
 }
 
-// ObjectPrefix returns how the keys of a list's objects begin, for a reader that jumps through
-// them with Rows. A Position follows it.
-func ObjectPrefix(list Path) []byte { return listPrefix(spaceObject, list) }
+// ObjectPrefix returns how the keys of the objects begin, if l is about list. It is for a reader that
+// jumps through them with Rows. A Position follows it.
+func (l *ListInfo) ObjectPrefix(list Path) []byte { return keyAt(spaceObject, list, l.begun) }
 
 // AppendKey appends p so that bytes sort in the order of a list: 8 for the time, then the id.
 func (p Position) AppendKey(b []byte) []byte { return append(appendTime(b, p.LastModified), p.ID...) }
@@ -151,7 +151,7 @@ func (p Position) AppendKey(b []byte) []byte { return append(appendTime(b, p.Las
 // ObjectAt decodes the object of list at which it stands. Its bytes are valid until it moves.
 // Errors are those of Scan.
 func (v *View) ObjectAt(list Path, it *pebble.Iterator, o *Object) error {
-	if err := scanned(o, list, it, len(list)+2, true); err != nil {
+	if err := scanned(o, list, it, true); err != nil {
 		return err
 	}
 	return errors.Join(v.addReaders(o), v.work.Spend(rowWork+len(o.Data)+len(o.ACL)))

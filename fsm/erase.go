@@ -154,11 +154,6 @@ func (s *erasures) request(q *StoredRequest) bool {
 	})
 }
 
-// erased returns what is left of a request: that it was done.
-func (q *StoredRequest) erased() *StoredRequest {
-	return &StoredRequest{Hash: q.Hash, Revision: q.Revision, Now: q.Now}
-}
-
 func (v *View) erasures() *erasures {
 	if v.marks == nil {
 		v.marks = &erasures{rows: v.snap, meta: &v.meta}

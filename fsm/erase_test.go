@@ -60,8 +60,8 @@ func TestWhichVersionsAreErased(t *testing.T) {
 	}
 	for _, trimmed := range []bool{false, true} {
 		n := newNode(t)
-		for i, c := range versions {
-			n.apply(recorded(1, Op{Type: OpPut, Path: c.path, ACL: c.acl, Data: []byte(`"<` + c.word + `>"`)}, fmt.Sprint(i)))
+		for _, c := range versions {
+			n.apply(recorded(1, Op{Type: OpPut, Path: c.path, ACL: c.acl, Data: []byte(`"<` + c.word + `>"`)}))
 		}
 		if n.apply(Txn{Ops: []Op{{Type: OpDelete, Path: forum + "earlier"}}}); trimmed {
 			n.apply(Txn{Ops: []Op{{Type: OpTrimEvents, Revision: n.Revision()}}})
@@ -87,8 +87,8 @@ func TestWhichVersionsAreErased(t *testing.T) {
 			}
 		}
 		n.apply(Txn{Ops: []Op{{Type: OpSweep}}})
-		if v := n.view(); v.Erasing() || n.rows(spaceErasure) != 0 || n.has(string(own)+"/") || v.EventCount() != uint64(n.rows(spaceEvent)) {
-			t.Errorf("after the purge: %d marks, ids of her bucket: %v, %d of %d events", n.rows(spaceErasure), n.has(string(own)+"/"), n.rows(spaceEvent), v.EventCount())
+		if v := n.view(); v.Erasing() || n.rows(spaceErasure) != 0 || n.has(string(own)+"/") || v.EventCount() != uint64(len(n.events())) {
+			t.Errorf("after the purge: %d marks, ids of her bucket: %v, %d of %d events", n.rows(spaceErasure), n.has(string(own)+"/"), len(n.events()), v.EventCount())
 		}
 	}
 }
@@ -113,24 +113,19 @@ func TestErasedRequestsAreOnlyKnownToBeDone(t *testing.T) {
 			}
 		}
 	}
-	var size uint64
-	_ = n.view().each([]byte{spaceRequests}, []byte{spaceRequests + 1}, func(_, row []byte) (bool, error) { size += uint64(len(row)); return true, nil })
-	if size != n.meta.RequestBytes {
-		t.Errorf("requests have %d bytes, and %d are counted", size, n.meta.RequestBytes)
-	}
 }
 
-// Trims move bodies to other rows while a purge is on its way, and others are erased meanwhile.
+// Trims delete rows while a purge is on its way, and others are erased meanwhile.
 func TestNothingEscapesAPurge(t *testing.T) {
 	r := rand.New(rand.NewSource(randomSeed(t)))
 	n := newNode(t)
 	const list = Path("/buckets/b/collections/c/records")
-	for i := range 30 {
+	for range 30 {
 		var txns []Txn
 		for j := range 100 {
 			user := []string{"ann", "bob", "eve"}[j%3]
 			op := Op{Type: OpPut, Path: list.Child(fmt.Sprint(user, r.Intn(50))), ACL: writtenBy(user), Data: []byte(`"by ` + user + `"`)}
-			txns = append(txns, recorded(1, op, fmt.Sprint(i, "-", j)))
+			txns = append(txns, recorded(1, op))
 		}
 		n.apply(txns...)
 	}
@@ -162,10 +157,9 @@ func TestNothingEscapesAPurge(t *testing.T) {
 
 func TestEncodingsOfErasures(t *testing.T) {
 	goldenFile(t, "erasure_txn.hex", EncodeTxn(&Txn{Now: 1, Ops: []Op{{Type: OpErase, Name: "u", Members: []string{"/buckets/b"}},
-		{Type: OpPurgeErased, Revision: 7, Value: []byte{spaceEvent}}}}))
+		{Type: OpPurgeErased, Revision: 7, Value: []byte{spaceJournal}}}}))
 	goldenFile(t, "erasure_mark.hex", append(erasureKey(markPath, "/buckets/b"), encodeErasure(erasureMark{7, "u"})...))
 	goldenFile(t, "erasure_meta.hex", encodeMeta(&meta{Erased: 7, Purged: 5}))
 	goldenFile(t, "erasure_purged_event.hex", encodeMeta(&meta{Erased: 7, PurgedEvent: 4}))
-	goldenFile(t, "erasure_version.hex", encodeVersion(&Object{Revision: 3, ACL: writtenBy("u"), erased: true}))
-	goldenFile(t, "erasure_request.hex", appendRequest(nil, &StoredRequest{Revision: 5, User: "u"}))
+	goldenFile(t, "erasure_version.hex", encodeVersion("/buckets/b", 2, encodeObject(&Object{Revision: 3, ACL: writtenBy("u"), erased: true})))
 }

@@ -24,7 +24,7 @@ func (o *Op) level() uint32 {
 	switch o.Type {
 	case OpPut, OpPutTombstone, OpDelete, OpDeleteTree, OpSetListTimestamp, OpPurgeTombstones, OpTrimEvents,
 		OpRegisterNotifier, OpForgetNotifier, OpAdvanceCursor, OpSetSetting, OpFlush, OpPutSystemRow, OpDropSystemRows,
-		OpBeginEpoch, OpSweep, OpCountUsage, OpTrimHistory, OpErase, OpPurgeErased, OpDropTombstone:
+		OpBeginEpoch, OpSweep, OpCountUsage, OpTrimHistory, OpErase, OpPurgeErased, OpDropTombstone, OpAppendHistory:
 		return FeatureLevel1
 	case OpTest:
 		return FeatureLevelTest

@@ -94,5 +94,4 @@ func TestQuiet(t *testing.T) {
 		t.Errorf("%v, %v", got, err)
 	}
 	goldenFile(t, "entry_quiet.hex", EncodeGroup(testCluster, [][]byte{EncodeTxn(&quiet)}))
-	goldenFile(t, "event_quiet.hex", encodeEvent(&Event{Action: ActionCreate, Path: "/buckets/b", UserID: "u", Time: 1, LastModified: 2, Quiet: true}))
 }

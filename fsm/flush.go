@@ -19,9 +19,8 @@ func (a *applier) flush(t *Txn, i int) error {
 	r := a.meta.Revision
 	a.rangesDeleted = true
 	a.forgetGrantLists()
-	*a.untouched = untouched{}
-	err = errors.Join(a.clearDerived(""), a.leaveGroups("", r))
-	for _, space := range []byte{spaceObject, spaceIndex, spaceList, spaceMember, spaceMembers, spaceHold, spaceHeld, spaceGrant, spaceGrantList, spaceHistoryIndex, spaceUsage} {
+	err = errors.Join(a.clearDerived(""), a.leaveGroups("", r), a.leaveTree("", r))
+	for _, space := range []byte{spaceList, spaceMember, spaceMembers, spaceGrant, spaceGrantList, spaceUsage} {
 		err = errors.Join(err, a.writes.deleteRange([]byte{space}, []byte{space + 1}))
 	}
 	for _, prefix := range t.Ops[i].Members {
@@ -33,11 +32,12 @@ func (a *applier) flush(t *Txn, i int) error {
 	clear(a.usage)
 	for p, l := range roots {
 		if l = l.flushed(p, t.Now); l != (ListInfo{}) {
-			l.Revision = r
+			a.changed(&l, r)
 			a.lists[p] = &l
 		}
 	}
-	return errors.Join(err, a.event(t, i, &Object{Revision: r, LastModified: t.Now}, &Object{}, Event{Action: ActionFlush}))
+	a.event(t, i, &Object{Revision: r, LastModified: t.Now}, &Object{}, Event{Action: ActionFlush})
+	return err
 }
 
 // bucketList is the root list that every server has.

@@ -101,9 +101,10 @@ func (v *View) grantedIn(it *pebble.Iterator, n grantList, f func(p Path, permis
 		if err := v.work.Spend(rowWork); err != nil {
 			return false, err
 		}
-		id := it.Key()[min(len(prefix)+8, len(it.Key())):]
-		if !f(n.list.Child(string(id)), strings.Split(string(it.Value()), "\x00")) {
-			return false, nil
+		permissions := strings.Split(string(it.Value()), "\x00")
+		more, err := v.eachGranted(n.list, it.Key()[len(prefix):], func(id string, _ Revision) bool { return f(n.list.Child(id), permissions) })
+		if err != nil || !more {
+			return false, err
 		}
 	}
 	return true, nil

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"slices"
@@ -63,28 +64,45 @@ func (o *Object) granted() ACL {
 	return o.ACL
 }
 
-// grants updates the grant rows of an object from old to now. It must be called before place,
-// because it notes in now under which revision the rows are.
-func (a *applier) grants(p Path, old, now *Object) error {
+// grantsSince returns the revision that set the permissions of o.
+func (o *Object) grantsSince() Revision { return cmp.Or(o.grantsAt, o.Revision) }
+
+// grants updates the grant rows of an object from old to now, in its list l. It must be called before
+// place, because it notes in now where the rows are.
+func (a *applier) grants(old, now *Object, l *ListInfo) (err error) {
 	was, is := old.granted(), now.granted()
-	at := old.Revision
-	if old.grantsAt != 0 {
-		at = old.grantsAt
+	same := bytes.Equal(was, is)
+	if same && len(is) > 0 {
+		now.grantsAt = old.grantsSince()
 	}
-	if bytes.Equal(was, is) {
-		if len(is) > 0 {
-			now.grantsAt = at
+	switch {
+	case old.usual:
+		if l.usual.count--; !same {
+			err = a.endUsual(now.Path.List(), l)
 		}
+	case same:
 		return nil
+	default:
+		err = a.deleteGrants(now.Path, was, old.grantsSince())
 	}
-	var errs []error
-	for _, g := range was.grantees() {
-		errs = append(errs, a.writes.delete(grantKey(p, g.principal, at)))
+	if l.mayBeUsual(now) {
+		return errors.Join(err, a.joinUsual(now, l))
 	}
-	for _, g := range is.grantees() {
-		errs = append(errs, a.set(grantKey(p, g.principal, now.Revision), []byte(g.permissions)), a.addGrantList(g.principal, p.List()))
+	return errors.Join(err, a.endUsual(now.Path.List(), l), a.setGrants(now.Path, is, now.grantsSince()))
+}
+
+func (a *applier) setGrants(p Path, acl ACL, since Revision) (err error) {
+	for _, g := range acl.grantees() {
+		err = errors.Join(err, a.set(grantKey(p, g.principal, since), []byte(g.permissions)), a.addGrantList(g.principal, p.List()))
 	}
-	return errors.Join(errs...)
+	return err
+}
+
+func (a *applier) deleteGrants(p Path, acl ACL, since Revision) (err error) {
+	for _, g := range acl.grantees() {
+		err = errors.Join(err, a.writes.delete(grantKey(p, g.principal, since)))
+	}
+	return err
 }
 
 // Granted implements Reader.

@@ -27,6 +27,6 @@ func (v *View) NamingGroups(list, root Path, f func(object Path) bool) error {
 	prefix := append(all, groupsAt(root)...)
 	return v.each(prefix, prefixEnd(prefix), func(k, _ []byte) (bool, error) {
 		_, rest, _ := bytes.Cut(k[len(all):], []byte{0})
-		return f(list.Child(string(rest[min(8, len(rest)):]))), nil
+		return v.eachGranted(list, rest, func(id string, _ Revision) bool { return f(list.Child(id)) })
 	})
 }

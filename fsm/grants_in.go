@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -28,9 +27,9 @@ func (v *View) PossibleGroups(members []string, most int) (groups []string, ok b
 }
 
 // NamedIn calls f with the id of each object in a list whose own permissions name one of
-// principals, once for each of them, until f returns false. id is only valid during the call. It
+// principals, once for each of them, until f returns false. It
 // costs a seek for each principal. Entries of a history are not found.
-func (v *View) NamedIn(list Path, principals []string, f func(id []byte) bool) error {
+func (v *View) NamedIn(list Path, principals []string, f func(id string) bool) error {
 	all := listPrefix(spaceGrant, list)
 	it, err := v.snap.NewIter(&pebble.IterOptions{LowerBound: all, UpperBound: prefixEnd(all)})
 	if err != nil {
@@ -42,7 +41,8 @@ func (v *View) NamedIn(list Path, principals []string, f func(id []byte) bool) e
 		}
 		prefix := grantPrefix(list, principal)
 		for ok := it.SeekGE(prefix); ok && bytes.HasPrefix(it.Key(), prefix); ok = it.Next() {
-			if err := v.work.Spend(rowWork); err != nil || !f(it.Key()[min(len(prefix)+8, len(it.Key())):]) {
+			more, err := v.eachGranted(list, it.Key()[len(prefix):], func(id string, _ Revision) bool { return f(id) })
+			if err = errors.Join(err, v.work.Spend(rowWork)); err != nil || !more {
 				return errors.Join(err, it.Close())
 			}
 		}
@@ -56,35 +56,30 @@ func (v *View) NamedIn(list Path, principals []string, f func(id []byte) bool) e
 // ScanIDs is Scan for the objects with these ids, each of which is given once. It finds the places
 // of all of them, and reads only as many objects as f asks for.
 func (v *View) ScanIDs(list Path, ids []string, opt ScanOptions, f func(*Object) bool) error {
-	places := make([]Position, 0, len(ids))
+	type place struct {
+		path Path
+		at   indexRow
+	}
+	places := make([]place, 0, len(ids))
 	for _, id := range ids {
-		at, found, err := v.index(list.Child(id))
+		p := list.Child(id)
+		at, err := v.index(p)
 		if err != nil {
 			return err
 		}
-		if found {
-			places = append(places, Position{at.LastModified, id})
+		if at.Revision != 0 && opt.contains(&Object{Path: p, LastModified: at.LastModified, Deleted: at.Deleted}) {
+			places = append(places, place{p, at})
 		}
 	}
-	slices.SortFunc(places, func(a, b Position) int {
-		return cmp.Or(cmp.Compare(a.LastModified, b.LastModified), cmp.Compare(a.ID, b.ID))
+	slices.SortFunc(places, func(a, b place) int {
+		return cmp.Or(cmp.Compare(a.at.LastModified, b.at.LastModified), cmp.Compare(a.path, b.path))
 	})
 	if opt.Reverse {
 		slices.Reverse(places)
 	}
-	var o Object
-	for _, at := range places {
-		if o = (Object{Path: list.Child(at.ID), LastModified: at.LastModified}); !opt.contains(&o) {
-			continue
-		}
-		row, found, err := v.read(objectKey(list, at.LastModified, at.ID))
-		if err == nil && !found {
-			err = fmt.Errorf("%w: %s has an index row and no object", ErrCorrupt, o.Path)
-		}
-		if err == nil {
-			err = decodeObject(row, &o)
-		}
-		if err != nil || (opt.Tombstones || !o.Deleted) && !f(&o) {
+	for i := range places {
+		o, err := v.object(places[i].path, &places[i].at)
+		if err != nil || !f(&o) {
 			return err
 		}
 	}
@@ -98,8 +93,10 @@ func (v *View) GrantedSince(principal string) (since map[Path]Revision, failed e
 	err := v.ListsNaming([]string{principal}, func(list Path) bool {
 		prefix := grantPrefix(list, principal)
 		failed = v.each(prefix, prefixEnd(prefix), func(k, _ []byte) (bool, error) {
-			since[list.Child(string(k[len(prefix)+8:]))] = lastRevision(k[:len(prefix)+8])
-			return true, nil
+			return v.eachGranted(list, k[len(prefix):], func(id string, at Revision) bool {
+				since[list.Child(id)] = at
+				return true
+			})
 		})
 		return failed == nil
 	})

@@ -16,7 +16,7 @@ func (n *node) sweep() (steps int) {
 		if err != nil {
 			n.t.Fatal(err)
 		}
-		at, next, err := v.Sweep(from)
+		at, next, err := v.Sweep(from, false)
 		v.Close()
 		if err != nil {
 			n.t.Fatal(err)
@@ -148,7 +148,7 @@ func TestCascadeVisitsNoMembership(t *testing.T) {
 	for i := range 5 {
 		n.apply(group(Path(fmt.Sprintf("/buckets/b/groups/g%d", i)), members...))
 	}
-	a := newApplier(newWrites().begin(n.db), n.meta, n.hot, n.seen, n.untouched)
+	a := newApplier(newWrites().begin(n.db), n.meta, n.hot)
 	defer a.writes.close()
 	if _, err := a.txn(&dropBucket); err != nil {
 		t.Fatal(err)
@@ -169,17 +169,14 @@ func TestEncodingsOfCascades(t *testing.T) {
 	}
 	goldenFile(t, "entry_sweep.hex", EncodeGroup(testCluster, [][]byte{EncodeTxn(&sweep)}))
 	goldenFile(t, "keys_named.hex", grantList{"p", "/buckets"}.key())
-	goldenFile(t, "event_named.hex", encodeEvent(&Event{Action: ActionDeleteTree, Path: "/buckets/b", UserID: "u", Time: 1, LastModified: 2, Inherited: []string{"p"}, Named: true}))
 }
 
 func TestEncodingsOfHeldBodies(t *testing.T) {
 	goldenFile(t, "entry_above.hex", EncodeGroup(testCluster, [][]byte{EncodeTxn(&aboveTxn)}))
 	goldenFile(t, "object_above.hex", encodeObject(&Object{Revision: 9, Data: []byte(`{}`), Of: &Ref{"/buckets/b/groups/g", 9, 0, false}, above: []Ref{{"/buckets/b", 7, 0, false}}}))
-	goldenFile(t, "keys_held.hex", heldKey("/buckets/b", 7))
 }
 
-func TestEncodingsOfExactTrimsAndTheEntryIndex(t *testing.T) {
+func TestEncodingsOfExactTrims(t *testing.T) {
 	trim := Txn{Now: 1, Ops: []Op{{Type: OpTrimEvents, Revision: 3, Exact: true}}}
 	goldenFile(t, "entry_exact.hex", EncodeGroup(testCluster, [][]byte{EncodeTxn(&trim)}))
-	goldenFile(t, "keys_about.hex", historyIndexKey(&Object{Path: "/buckets/b/history/h", LastModified: 7, Of: &Ref{Path: "/buckets/b/groups/g"}}))
 }

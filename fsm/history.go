@@ -21,18 +21,18 @@ const (
 
 // noteHeld notes in a new entry how large the versions are that it holds.
 func (a *applier) noteHeld(o *Object) error {
-	if a.meta.UsageTo == "" || !inHistory(o.Path) {
+	if a.meta.UsageTo == "" {
 		return nil
 	}
-	for _, of := range o.refs() {
-		if !of.holds() {
+	for _, of := range append([]Ref{*o.Of}, o.above...) {
+		if of.Deleted {
 			continue
 		}
-		at, _, err := a.index(of.Path)
+		at, err := a.index(of.Path)
 		if err != nil {
 			return err
 		}
-		row, closer, err := a.writes.Get(objectKey(of.Path.List(), at.LastModified, of.Path.ID()))
+		row, closer, err := a.writes.Get(at.objectKey(of.Path))
 		if err != nil {
 			return err
 		}
@@ -101,7 +101,11 @@ func (a *applier) trimHistory(bucket Path, excess int64) error {
 		return err
 	}
 	list := bucket.Child(HistoryName)
-	prefix := listPrefix(spaceObject, list)
+	l, err := a.list(list)
+	if err != nil {
+		return err
+	}
+	prefix := keyAt(spaceObject, list, l.begun)
 	start := prefix
 	if u.trimmedTo != 0 { // the store is slow to pass over deleted rows
 		start = appendTime(bytes.Clone(prefix), u.trimmedTo)
@@ -115,7 +119,7 @@ func (a *applier) trimHistory(bucket Path, excess int64) error {
 	ok := it.First()
 	for ; ok && err == nil && excess > 0 && a.trimmed < maxTrimmedRows; ok = it.Next() {
 		var o Object
-		if err = scanned(&o, list, it, len(prefix), true); o.Deleted {
+		if err = scanned(&o, list, it, true); o.Deleted {
 			tombstones = append(tombstones, o.Path)
 		} else {
 			drop.Members = append(drop.Members, o.Path.ID())
@@ -130,8 +134,7 @@ func (a *applier) trimHistory(bucket Path, excess int64) error {
 	for _, p := range tombstones {
 		err = errors.Join(err, a.dropTombstone(p))
 	}
-	if l, failed := a.list(list); tombstones != nil {
-		err = errors.Join(err, failed)
+	if tombstones != nil {
 		a.next(l)
 	}
 	return errors.Join(err, a.dropSystemRows(&drop))

@@ -7,13 +7,11 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
-	"github.com/google/uuid"
 )
 
 // TestHistoryDoesNotDoubleTheStore writes 10,000 records of 1 KB, edits each twice, and
 // compares the size of the store with and without a history, before and after the events are
-// trimmed. After the trim, the history has all three states of each record, and the list has
-// the last one again. That is as much as Kinto stores.
+// trimmed. After the trim, each of the three states of a record is stored once.
 func TestHistoryDoesNotDoubleTheStore(t *testing.T) {
 	if testing.Short() {
 		t.Skip("writes 160 MB")
@@ -35,7 +33,7 @@ func TestHistoryDoesNotDoubleTheStore(t *testing.T) {
 		size[history][0] = compacted(t, n)
 		n.apply(Txn{Now: 1 << 41, Ops: []Op{{Type: OpTrimEvents, Revision: n.Revision()}}})
 		size[history][1] = compacted(t, n)
-		if got, want := n.rows(spaceHeld), history*records*edits; got != want || n.rows(spaceVersion) != 0 {
+		if got, want := n.rows(spaceVersion), history*records*(edits-1); got != want {
 			t.Errorf("history %d: %d held bodies after trimming, want %d", history, got, want)
 		}
 		_ = n.st.Close()
@@ -46,7 +44,7 @@ func TestHistoryDoesNotDoubleTheStore(t *testing.T) {
 	if size[1][0] > 1.2*size[0][0] {
 		t.Errorf("with events, a history makes %.1f MB of %.1f", size[1][0], size[0][0])
 	}
-	if size[1][1] > 1.2*(edits+1)*size[0][1] {
+	if size[1][1] > 1.2*edits*size[0][1] {
 		t.Errorf("after trimming, %.1f MB for %d states of the records, one of which takes %.1f", size[1][1], edits, size[0][1])
 	}
 }
@@ -66,7 +64,7 @@ func sizedWrite(r *rand.Rand, edit, i, body int, history bool) Txn {
 		Data: fmt.Appendf(nil, `{"text":"%s"}`, data), ACL: NewACL(acl)}
 	t := Txn{Now: Timestamp(1_795_000_000_000 + edit*100_000 + i), UserID: user, Ops: []Op{op}}
 	if history {
-		t.Ops = append(t.Ops, Op{Type: OpPutSystemRow, Path: b.Child("history").Child(uuid.NewString()), Target: op.Path,
+		t.Ops = append(t.Ops, Op{Type: OpAppendHistory, Path: op.Path,
 			Data: fmt.Appendf(nil, `{"action":"update","date":%d,"user_id":"%s"}`, t.Now, user), ACL: NewACL(map[string][]string{"read": {user}})})
 	}
 	return t

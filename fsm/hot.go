@@ -3,6 +3,7 @@ package fsm
 import (
 	"maps"
 	"sync"
+	"sync/atomic"
 )
 
 // Limits of the cache for rows that every request reads.
@@ -34,6 +35,8 @@ type hot struct {
 	usage      map[string]hotUsage
 	grantLists map[grantList]struct{} // rows that exist; see addGrantList
 	paths      pathFilter
+	recent     recent
+	missed     atomic.Int64 // lookups of new objects in the store since the last commit, by Views that decide
 }
 
 // hotList is a ListInfo that is valid from an entry of the log on. It has no revision for that,
@@ -74,6 +77,15 @@ func (h *hot) list(p Path, entry uint64) (ListInfo, bool) {
 	defer h.mu.RUnlock()
 	l, ok := h.lists[p]
 	return l.ListInfo, ok && l.since <= entry
+}
+
+// number returns the number of a list as a View at revision v sees it. Unlike the rest of a list, it
+// stays when the list is written.
+func (h *hot) number(p Path, v Revision) (Revision, bool) {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	n := h.lists[p].begun
+	return n, n != 0 && n <= v
 }
 
 func (h *hot) usageRow(scope string, entry uint64) (usageRow, bool) {
@@ -190,6 +202,8 @@ func since(made, seen Revision) Revision {
 func (h *hot) commit(a *applier) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	before := h.revision
+	h.recent.begin(before)
 	h.revision, h.entry = a.meta.Revision, a.meta.Index
 	if a.rangesDeleted {
 		clear(h.index)
@@ -211,11 +225,16 @@ func (h *hot) commit(a *applier) {
 		if _, read := h.records[p]; read || isParent(p) {
 			h.setRow(p, e)
 		}
-		if e.Revision != 0 {
-			h.paths.add(hashPath(p))
+		if e.Revision > before {
+			hash := hashPath(p)
+			h.paths.add(hash)
+			h.recent.add(hash)
 		}
 	}
-	h.paths.missed += a.missed
+	for hash := range a.requests {
+		h.recent.add(hash)
+	}
+	h.paths.missed += a.missed + int(h.missed.Swap(0))
 	for p, l := range a.lists {
 		h.setList(p, l)
 	}

@@ -23,10 +23,8 @@ type FSM struct {
 	deriver Deriver // nil: none
 	// writing is the lock of Apply, Restore and Derive, for the fields below. It is a channel,
 	// because that serves in order: a builder that calls Derive in a loop never overtakes Apply.
-	writing   chan struct{}
-	seen      *seen
-	untouched *untouched
-	writes    *writes
+	writing chan struct{}
+	writes  *writes
 
 	// stateMu keeps a commit from running while a View is taken, so that the database, meta and
 	// hot of a View belong together.
@@ -67,7 +65,7 @@ func Open(s *store.Store) (*FSM, error) {
 		return nil, err
 	}
 	f.meta = m.atLeast(s.Applied())
-	f.db, f.hot, f.seen, f.untouched = h.DB(), newHot(&f.meta), newSeen(&f.meta), &untouched{}
+	f.db, f.hot = h.DB(), newHot(&f.meta)
 	return f, nil
 }
 
@@ -136,7 +134,7 @@ func (f *FSM) ApplyBatch(logs []*raft.Log) []any {
 	if halt != nil {
 		return fill(out, halt)
 	}
-	a := newApplier(f.writes.begin(h.DB()), m, f.hot, f.seen, f.untouched)
+	a := newApplier(f.writes.begin(h.DB()), m, f.hot)
 	defer a.writes.close()
 	a.deriver = f.deriver
 	for i, l := range logs {
@@ -372,7 +370,7 @@ func (f *FSM) Restore(rc io.ReadCloser) error {
 		}
 		f.stateMu.Lock()
 		defer f.stateMu.Unlock()
-		f.db, f.hot, f.seen, f.untouched = h.DB(), newHot(&m), newSeen(&m), &untouched{}
+		f.db, f.hot = h.DB(), newHot(&m)
 		f.cache.clear()
 		f.mu.Lock()
 		f.checkpoints = nil // they belong to the old state, which may have been wrong

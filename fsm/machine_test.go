@@ -160,7 +160,16 @@ func randomTxn(r *rand.Rand, now Timestamp) Txn {
 		t.Compares = []Compare{{Kind: CompareKind(kind), Key: []string{"", "/buckets/b0", "/buckets"}[kind], Revision: Revision(r.Intn(20))}}
 	}
 	for n := 1 + r.Intn(3); n > 0; n-- {
-		t.Ops = append(t.Ops, randomOp(r, now))
+		t.Ops = append(t.Ops, randomOps(r, now)...)
+	}
+	if r.Intn(4) == 0 { // true or not: every node has to make the same of it
+		t.ReadAt = Revision(r.Intn(int(now%1e6)*2 + 1))
+		if p := t.Ops[0].Path; p.IsObject() {
+			t.Compares = append(t.Compares, Compare{CompareObject, string(p), 0})
+		}
+	}
+	if len(t.RequestID) > 0 && r.Intn(2) == 0 {
+		t.RequestID = NewRequestID([RandomIDBytes]byte{byte(r.Intn(50))}, Revision(r.Intn(4)*100))
 	}
 	return t
 }
@@ -180,6 +189,15 @@ func randomLog(r *rand.Rand, entries uint64) []*raft.Log {
 	return log
 }
 
+// randomOps returns a random operation, and often its entry in the history.
+func randomOps(r *rand.Rand, now Timestamp) []Op {
+	op := randomOp(r, now)
+	if op.Type > OpDeleteTree || inHistory(op.Path) || r.Intn(2) == 0 {
+		return []Op{op}
+	}
+	return []Op{op, {Type: OpAppendHistory, Path: op.Path, Data: []byte(`{}`), ACL: op.ACL, Above: r.Intn(2) == 0}}
+}
+
 func randomOp(r *rand.Rand, now Timestamp) Op {
 	b := Path(fmt.Sprintf("/buckets/b%d", r.Intn(3)))
 	rec := b.Child("collections").Child(fmt.Sprint("c", r.Intn(3))).Child("records").Child(fmt.Sprint("r", r.Intn(20)))
@@ -193,11 +211,11 @@ func randomOp(r *rand.Rand, now Timestamp) Op {
 	case 1:
 		return Op{Type: OpSetFeatureLevel, Level: FeatureCurrent}
 	case 2, 3, 4:
-		return Op{Type: OpSweep}
+		return Op{Type: OpSweep, Exact: r.Intn(4) == 0}
 	case 5, 6:
 		return Op{Type: OpErase, Name: []string{"u", "basicauth:a"}[r.Intn(2)], Members: []string{string([]Path{b, rec, rec.Parent()}[r.Intn(3)])}}
 	case 7, 8, 9:
-		return Op{Type: OpPurgeErased, Revision: Revision(r.Intn(3000)), Value: [][]byte{nil, {spaceEvent}, {spaceVersion}}[r.Intn(3)]}
+		return Op{Type: OpPurgeErased, Revision: Revision(r.Intn(3000)), Value: [][]byte{nil, {spaceJournal}, {spaceVersion}}[r.Intn(3)]}
 	}
 	switch k := r.Intn(48); {
 	case k < 17:
@@ -229,21 +247,22 @@ func randomOp(r *rand.Rand, now Timestamp) Op {
 	case k < 40:
 		op = Op{Type: OpForgetNotifier, Name: "n1"}
 	default:
-		op = randomSystemRowOp(r, b, op)
+		op = randomSystemRowOp(r, b, op, now)
 	}
 	return op
 }
 
-// randomSystemRowOp writes, deletes or drops an entry in the history of b. The entry refers to the
-// object at op's path, or to the bucket.
-func randomSystemRowOp(r *rand.Rand, b Path, op Op) Op {
+// randomSystemRowOp writes, deletes or drops a row in the history of b. It may be an entry that was
+// appended a moment ago.
+func randomSystemRowOp(r *rand.Rand, b Path, op Op, now Timestamp) Op {
 	list := b.Child("history")
-	id := func() string { return fmt.Sprint("h", r.Intn(30)) }
+	id := func() string {
+		return []string{fmt.Sprint("h", r.Intn(30)), EntryID(list, now-Timestamp(1+r.Intn(25)))}[r.Intn(2)]
+	}
 	op.Path = list.Child(id())
 	switch k := r.Intn(8); {
-	case k < 5:
-		targets := []Path{"", b, b.Child("collections").Child("c1").Child("records").Child(fmt.Sprint("r", r.Intn(20)))}
-		op.Type, op.Target, op.Above = OpPutSystemRow, targets[r.Intn(len(targets))], r.Intn(2) == 0
+	case k < 3:
+		op.Type = OpPutSystemRow
 	case k < 6:
 		op.Type = OpDelete
 	case k < 7:
@@ -348,7 +367,7 @@ func TestUnknownEntryHalts(t *testing.T) {
 func TestHaltStoresNoPartOfAnEntry(t *testing.T) {
 	n := newNode(t)
 	n.apply(put("/buckets/a", 1, `{}`))
-	damaged := indexKey("/buckets/damaged")
+	damaged := indexKey("/buckets/damaged", 1)
 	if err := n.db.Set(damaged, []byte{0xff}, pebble.NoSync); err != nil {
 		t.Fatal(err)
 	}

@@ -14,12 +14,14 @@ type meta struct {
 	ClusterID    string
 	Revision     Revision
 	FeatureLevel uint32
-	EventFloor   Revision  // events up to this one are trimmed
-	EventCount   uint64    // events that are kept
-	Clock        Timestamp // highest Now of any Txn: the clock for windows and deadlines
-	RequestFirst uint64    // oldest sequence number in the request table
-	RequestNext  uint64    // next sequence number
-	RequestBytes uint64
+	EventFloor   Revision          // events up to this one are trimmed
+	EventCount   uint64            // events that are kept
+	Clock        Timestamp         // highest Now of any Txn: the clock for windows and deadlines
+	JournalFloor Revision          // the rows of the journal up to this one are deleted
+	RequestFloor Revision          // of the last request among them
+	RequestCount uint64            // requests that were ever remembered
+	RequestBytes uint64            // of their rows
+	Trees        uint64            // rows in spaceTree
 	MemberFloor  Revision          // of the last cascade that deleted groups, or of the last trimmed change of one
 	UsageTo      string            // objects below this key are counted in spaceUsage; "": nothing is counted
 	Erased       Revision          // of the latest erasure
@@ -32,7 +34,7 @@ type meta struct {
 }
 
 const (
-	metaFormat byte = 2
+	metaFormat byte = 3
 
 	metaFieldCluster      protowire.Number = 1
 	metaFieldRevision     protowire.Number = 2
@@ -40,8 +42,8 @@ const (
 	metaFieldEventFloor   protowire.Number = 4
 	metaFieldEventCount   protowire.Number = 5
 	metaFieldClock        protowire.Number = 6
-	metaFieldRequestFirst protowire.Number = 7
-	metaFieldRequestNext  protowire.Number = 8
+	metaFieldRequestFloor protowire.Number = 7
+	metaFieldRequestCount protowire.Number = 8
 	metaFieldRequestBytes protowire.Number = 9
 	metaFieldStateHash    protowire.Number = 10
 	metaFieldMemberFloor  protowire.Number = 11
@@ -50,6 +52,8 @@ const (
 	metaFieldPurged       protowire.Number = 15
 	metaFieldEpochBegan   protowire.Number = 16
 	metaFieldPurgedEvent  protowire.Number = 17
+	metaFieldJournalFloor protowire.Number = 18
+	metaFieldTrees        protowire.Number = 19
 )
 
 func encodeMeta(m *meta) []byte {
@@ -60,10 +64,11 @@ func encodeMeta(m *meta) []byte {
 	b = appendUint(b, metaFieldEventFloor, uint64(m.EventFloor))
 	b = appendUint(b, metaFieldEventCount, m.EventCount)
 	b = appendUint(b, metaFieldClock, protowire.EncodeZigZag(int64(m.Clock)))
-	b = appendUint(b, metaFieldRequestFirst, m.RequestFirst)
-	b = appendUint(b, metaFieldRequestNext, m.RequestNext)
+	b = appendUint(b, metaFieldRequestFloor, uint64(m.RequestFloor))
+	b = appendUint(b, metaFieldRequestCount, m.RequestCount)
 	b = appendUint(b, metaFieldRequestBytes, m.RequestBytes)
 	b = appendBytes(b, metaFieldStateHash, m.StateHash[:])
+	b = appendUint(appendUint(b, metaFieldJournalFloor, uint64(m.JournalFloor)), metaFieldTrees, m.Trees)
 	if m.MemberFloor != 0 {
 		b = appendUint(b, metaFieldMemberFloor, uint64(m.MemberFloor))
 	}
@@ -100,10 +105,14 @@ func decodeMeta(v []byte, m *meta) error {
 			m.EventCount = n
 		case metaFieldClock:
 			m.Clock = Timestamp(protowire.DecodeZigZag(n))
-		case metaFieldRequestFirst:
-			m.RequestFirst = n
-		case metaFieldRequestNext:
-			m.RequestNext = n
+		case metaFieldJournalFloor:
+			m.JournalFloor = Revision(n)
+		case metaFieldRequestFloor:
+			m.RequestFloor = Revision(n)
+		case metaFieldRequestCount:
+			m.RequestCount = n
+		case metaFieldTrees:
+			m.Trees = n
 		case metaFieldRequestBytes:
 			m.RequestBytes = n
 		case metaFieldStateHash:

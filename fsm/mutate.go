@@ -8,14 +8,15 @@ import (
 // put creates or replaces an object.
 func (a *applier) put(t *Txn, i int) (Object, error) {
 	op := &t.Ops[i]
-	var old Object
-	var l *ListInfo
+	old := found{Object: Object{Path: op.Path}}
 	var err error
-	if op.Fresh { // 122 random bits do not collide, and looking for the object in every level of the store was a sixth of a create
-		l, err = a.list(op.Path.List())
-	} else {
-		old, l, err = a.vacate(op.Path)
+	// Looking for a new object in every level of the store was a sixth of a create.
+	if _, absent := a.absent[op.Path]; !op.Fresh && (!absent || a.known[op.Path].Revision > a.before) {
+		if old, err = a.find(op.Path); err != nil {
+			return Object{}, err
+		}
 	}
+	l, err := a.vacate(&old)
 	if err == nil && op.Name != "" {
 		err = a.setCreator(op.Path, op.Name)
 	}
@@ -30,12 +31,12 @@ func (a *applier) put(t *Txn, i int) (Object, error) {
 		e.Action = ActionCreate
 		l.Count++
 	}
+	a.event(t, i, &o, &old.Object, e)
 	err = errors.Join(
-		a.grants(o.Path, &old, &o),
-		a.place(&o),
-		a.derive(o.Path, &old, &o),
-		a.members(o.Path, old.Members, o.Members, o.Revision),
-		a.event(t, i, &o, &old, e))
+		a.grants(&old.Object, &o, l),
+		a.place(&o, l),
+		a.derive(o.Path, &old.Object, &o),
+		a.members(o.Path, old.Members, o.Members, o.Revision))
 	return o, err
 }
 
@@ -43,15 +44,12 @@ func (a *applier) put(t *Txn, i int) (Object, error) {
 // it, in the same revision.
 func (a *applier) remove(t *Txn, i int) (Object, error) {
 	op := &t.Ops[i]
-	at, found, err := a.index(op.Path)
-	if err != nil {
+	old, err := a.find(op.Path)
+	imported := op.Type == OpPutTombstone
+	if err != nil || !old.Exists() && !imported {
 		return Object{}, err
 	}
-	imported := op.Type == OpPutTombstone
-	if (!found || at.Deleted) && !imported {
-		return Object{}, nil
-	}
-	old, l, err := a.vacate(op.Path)
+	l, err := a.vacate(&old)
 	if err != nil {
 		return Object{}, err
 	}
@@ -59,7 +57,7 @@ func (a *applier) remove(t *Txn, i int) (Object, error) {
 	o.LastModified, l.Timestamp = Bump(l.Timestamp, t.Now, op.LastModified, op.HasTime, imported || op.Exact)
 	o.Revision = a.next(l)
 	l.Tombstones++
-	if err := errors.Join(a.place(&o), a.derive(o.Path, &old, &o), a.members(o.Path, old.Members, nil, o.Revision), a.grants(o.Path, &old, &o)); err != nil {
+	if err := errors.Join(a.place(&o, l), a.derive(o.Path, &old.Object, &o), a.members(o.Path, old.Members, nil, o.Revision), a.grants(&old.Object, &o, l)); err != nil {
 		return o, err
 	}
 	if !old.Exists() {
@@ -77,7 +75,8 @@ func (a *applier) remove(t *Txn, i int) (Object, error) {
 			return o, err
 		}
 	}
-	return o, a.event(t, i, &o, &old, e)
+	a.event(t, i, &o, &old.Object, e)
+	return o, nil
 }
 
 // next takes the next revision, and notes that it changed the list.
@@ -95,104 +94,81 @@ func (a *applier) changed(l *ListInfo, r Revision) {
 	l.Revision = r
 }
 
-// vacate reads the object at p and deletes its row, so that place can write the next one. If
-// the object is live and its own event is trimmed, its body is saved as a version first,
-// because the event that replaces it refers to it. A system row gives up what it holds.
-func (a *applier) vacate(p Path) (old Object, l *ListInfo, err error) {
-	if l, err = a.list(p.List()); err != nil {
-		return old, l, err
+// found is what is at a path.
+type found struct {
+	Object          // only the path, unless it is live
+	at     indexRow // zero: there is nothing
+	row    []byte   // of a live object
+}
+
+// find reads what is at p.
+func (a *applier) find(p Path) (f found, err error) {
+	f.Path = p
+	if f.at, err = a.index(p); err == nil && f.at.Revision != 0 && !f.at.Deleted {
+		f.Object, f.row, err = readObject(a.writes, p, &f.at)
 	}
-	at, found, err := a.index(p)
-	if err != nil || !found {
-		return old, l, err
+	return f, err
+}
+
+// vacate deletes the row of what was found, so that place can write the next one, and returns its
+// list. The body becomes a version, for the event of the next revision. An entry gives up what it
+// holds.
+func (a *applier) vacate(old *found) (l *ListInfo, err error) {
+	p := old.Path
+	if l, err = a.list(p.List()); err != nil || old.at.Revision == 0 {
+		return l, err
 	}
-	k := objectKey(p.List(), at.LastModified, p.ID())
-	if at.Deleted {
-		l.Tombstones--
-		return old, l, errors.Join(a.countRow(&Object{Path: p, LastModified: at.LastModified, Deleted: true}, -1), a.writes.delete(k))
-	}
-	old.Path, old.LastModified = p, at.LastModified
-	v, found, err := a.get(k)
-	if err == nil && !found {
-		err = errors.Join(ErrCorrupt, errors.New("an index row without its object"))
-	}
-	if err == nil {
-		err = decodeObject(v, &old)
-	}
-	if err == nil {
-		err = a.countRow(&old, -1)
-	}
+	counted, row := &old.Object, old.row
 	switch {
-	case err != nil:
+	case old.at.Deleted:
+		l.Tombstones--
+		counted = &Object{Path: p, LastModified: old.at.LastModified, Deleted: true}
+	case old.isEntry():
+		row, err = nil, a.release(counted, l)
 	case old.Of != nil:
-		err = a.releaseAll(&old)
-	case old.Revision <= a.meta.EventFloor:
-		err = a.set(versionKey(p, old.Revision), encodeVersion(&old))
+		row = nil
 	}
-	return old, l, errors.Join(err, a.writes.delete(k))
+	return l, errors.Join(err, a.countRow(counted, l, -1), a.retire(p, &old.at, row, a.meta.Revision+1), a.writes.delete(old.at.objectKey(p)))
 }
 
-func (a *applier) place(o *Object) error {
-	e := indexRow{LastModified: o.LastModified, Revision: o.Revision, Deleted: o.Deleted}
-	a.known[o.Path] = e
+// place writes the rows of o, whose revision has changed its list l.
+func (a *applier) place(o *Object, l *ListInfo) error {
 	return errors.Join(
-		a.countRow(o, 1),
-		a.set(objectKey(o.Path.List(), o.LastModified, o.Path.ID()), encodeObject(o)),
-		a.set(indexKey(o.Path), encodeIndex(e)))
+		a.setObject(o, l),
+		a.setIndex(o.Path, indexRow{LastModified: o.LastModified, Revision: o.Revision, Deleted: o.Deleted, list: l.begun}))
 }
 
-func (a *applier) event(t *Txn, i int, o, old *Object, e Event) error {
-	e.Path, e.Position, e.RequestID, e.UserID, e.Time = o.Path, i, t.RequestID, t.UserOf(i), t.Now
-	e.LastModified, e.Quiet = o.LastModified, t.Quiet
-	if old.Exists() && old.Of == nil { // a system row has no version to refer to
-		e.OldRevision, e.OldLastModified, e.OldACL = old.Revision, old.LastModified, old.ACL
-		a.untouched.remove(old.Revision)
-	} else if e.Action == ActionCreate {
-		a.untouched.add(o.Revision)
-	}
-	a.meta.EventCount++
-	k := keyNumber(spaceEvent, uint64(o.Revision))
-	if e.hasBody() {
-		return a.set(k, encodeEventBody(&e, o))
-	}
-	return a.set(k, encodeEvent(&e))
+func (a *applier) setObject(o *Object, l *ListInfo) error {
+	return errors.Join(a.countRow(o, l, 1), a.set(objectKey(o.Path.List(), l.begun, o.LastModified, o.Path.ID()), encodeObject(o)))
 }
 
-// clearTree deletes everything below root, of any size, as ranges of keys.
+func (a *applier) setIndex(p Path, e indexRow) error {
+	a.known[p] = e
+	return a.set(indexKey(p, e.list), encodeIndex(e))
+}
+
+// deleteIndex is called after vacate if nothing takes the place.
+func (a *applier) deleteIndex(old *found) error {
+	if old.at.implied {
+		return nil
+	}
+	a.known[old.Path] = indexRow{}
+	return a.writes.delete(indexKey(old.Path, old.at.list))
+}
+
+// clearTree deletes everything below root, of any size, as ranges of keys. Sweeps remove the rows of
+// its objects later.
 func (a *applier) clearTree(root Path, r Revision) error {
 	a.rangesDeleted = true
 	err := errors.Join(a.clearDerived(root), a.leaveGroups(root, r))
-	err = errors.Join(err, a.clearHolds(root), a.clearUsage(root), a.touchTree(root))
-	for _, space := range []byte{spaceObject, spaceIndex, spaceList, spaceMembers, spaceGrant} {
+	err = errors.Join(err, a.clearUsage(root), a.leaveTree(root, r))
+	for _, space := range []byte{spaceList, spaceMembers, spaceGrant} {
 		start, end := treeSpan(space, root)
 		err = errors.Join(err, a.writes.deleteRange(start, end))
 	}
 	maps.DeleteFunc(a.lists, func(p Path, _ *ListInfo) bool { return p.Under(root) })
 	maps.DeleteFunc(a.known, func(p Path, _ indexRow) bool { return p.Under(root) })
 	return err
-}
-
-// each reads all rows of [start, end) before it calls f, because f changes the batch that is
-// being read.
-func (a *applier) each(start, end []byte, f func(k, v []byte) error) error {
-	it, err := a.writes.newIter(start, end)
-	if err != nil {
-		return err
-	}
-	type row struct{ k, v []byte }
-	var rows []row
-	for ok := it.First(); ok; ok = it.Next() {
-		rows = append(rows, row{append([]byte(nil), it.Key()...), append([]byte(nil), it.Value()...)})
-	}
-	if err := it.Close(); err != nil {
-		return err
-	}
-	for _, r := range rows {
-		if err := f(r.k, r.v); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // setListTimestamp creates or raises a list's timestamp. It never lowers it.
@@ -226,19 +202,23 @@ func (a *applier) purge(op *Op) error {
 		return err
 	}
 	a.rangesDeleted = true
-	prefix := listPrefix(spaceObject, op.Path)
+	prefix := keyAt(spaceObject, op.Path, l.begun)
 	end := prefixEnd(prefix)
 	if op.LastModified < 1<<62 {
-		end = objectKey(op.Path, op.LastModified+1, "")
+		end = objectKey(op.Path, l.begun, op.LastModified+1, "")
 	}
-	err = a.each(prefix, end, func(k, v []byte) error {
+	var tombstones []Path // the batch is not changed while it is read
+	err = eachRow(a.writes, prefix, end, func(k, v []byte) (bool, error) {
 		var o Object
-		if err := decodeObject(v, &o); err != nil || !o.Deleted {
-			return err
+		err := decodeObject(v, &o)
+		if _, id, _ := splitObjectKey(k, op.Path); o.Deleted {
+			tombstones = append(tombstones, op.Path.Child(string(id)))
 		}
-		_, id, _ := splitObjectKey(k, len(prefix))
-		return a.dropTombstone(op.Path.Child(string(id)))
+		return true, err
 	})
+	for _, p := range tombstones {
+		err = errors.Join(err, a.dropTombstone(p))
+	}
 	l.Floor = op.LastModified
 	a.next(l)
 	return err
@@ -247,7 +227,7 @@ func (a *applier) purge(op *Op) error {
 // purgeOne deletes the tombstone at p, if there is one. The floor of its list stays, because the
 // other tombstones are still there.
 func (a *applier) purgeOne(p Path) error {
-	at, _, err := a.index(p)
+	at, err := a.index(p)
 	if err != nil || !at.Deleted {
 		return err
 	}
@@ -261,9 +241,12 @@ func (a *applier) purgeOne(p Path) error {
 
 // dropTombstone deletes the tombstone at p. The caller takes a revision for its list.
 func (a *applier) dropTombstone(p Path) error {
-	_, _, err := a.vacate(p)
-	a.known[p] = indexRow{}
-	return errors.Join(err, a.writes.delete(indexKey(p)))
+	old, err := a.find(p)
+	if err != nil || !old.at.Deleted {
+		return err
+	}
+	_, err = a.vacate(&old)
+	return errors.Join(err, a.deleteIndex(&old))
 }
 
 func (a *applier) notifier(op *Op) error {

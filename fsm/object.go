@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"encoding/binary"
 	"slices"
 	"sort"
 
@@ -32,9 +31,10 @@ type Object struct {
 	Members      []string  // of a group: principals that get Path as one of their principals
 	Origin       Origin    // of an import that wrote this version; zero: a client did
 	grantsAt     Revision  // revision under which its grant rows are; 0: its own. See grantKey
-	Of           *Ref      // not nil: this is a system row, and refers to Of, or to nothing if Of is a zero Ref. See OpPutSystemRow
-	above        []Ref     // of a system row: objects whose readers may read it too. See Op.Above
-	held         int64     // of a system row: the bytes of the versions that it holds, if usage was counted then
+	usual        bool      // it has no grant rows of its own. See usualGrants
+	Of           *Ref      // not nil: this is a system row. Only that of OpAppendHistory refers to something; other Refs are zero
+	above        []Ref     // of an entry: objects whose readers may read it too. See Op.Above
+	held         int64     // of an entry: the bytes of the versions that it holds, if usage was counted then
 	erased       bool      // of a version: a purge has taken its data
 }
 
@@ -85,6 +85,13 @@ func NewACL(permissions map[string][]string) ACL {
 		acl = appendBytes(acl, aclFieldPermission, entry)
 	}
 	return acl
+}
+
+// OwnACL returns the permissions that Kinto gives to what a user creates: he can write it.
+func OwnACL(user string) ACL {
+	return AppendNested(make([]byte, 0, len(user)+16), aclFieldPermission, func(b []byte) []byte {
+		return appendString(appendString(b, aclFieldName, "write"), aclFieldPrincipal, user)
+	})
 }
 
 // Each calls f for every (permission, principal) until f returns false.
@@ -156,6 +163,7 @@ const (
 	objFieldErased   protowire.Number = 10
 	objFieldSource   protowire.Number = 11
 	objFieldVersion  protowire.Number = 12
+	objFieldUsual    protowire.Number = 13
 )
 
 func encodeObject(o *Object) []byte {
@@ -189,7 +197,7 @@ func appendObject(b []byte, o *Object) []byte {
 	if o.held != 0 {
 		b = appendUint(b, objFieldHeld, uint64(o.held))
 	}
-	return o.Origin.append(appendFlag(b, objFieldErased, o.erased), objFieldSource, objFieldVersion)
+	return o.Origin.append(appendFlag(appendFlag(b, objFieldUsual, o.usual), objFieldErased, o.erased), objFieldSource, objFieldVersion)
 }
 
 // decodeObject fills o from v. Data and ACL point into v, so the caller must not reuse v.
@@ -219,6 +227,8 @@ func decodeObject(v []byte, o *Object) error {
 			o.held = int64(n)
 		case objFieldErased:
 			o.erased = n != 0
+		case objFieldUsual:
+			o.usual = n != 0
 		case objFieldSource:
 			o.Origin.Source = n
 		case objFieldVersion:
@@ -266,7 +276,9 @@ type ListInfo struct {
 	Count      int64     // live objects
 	Tombstones int64     // that are kept
 	Floor      Timestamp // tombstones up to this time were purged; 0: none
-	begun      Revision  // revision that created the list
+	begun      Revision  // revision that created the list, and so its number in keys
+	entries    int64     // of the live objects, those that OpAppendHistory has written
+	usual      usualGrants
 }
 
 const (
@@ -278,10 +290,15 @@ const (
 	listFieldTombstones protowire.Number = 4
 	listFieldFloor      protowire.Number = 5
 	listFieldBegun      protowire.Number = 6
+	listFieldEntries    protowire.Number = 7
+	listFieldUsualACL   protowire.Number = 8
+	listFieldUsualCount protowire.Number = 9
+	listFieldUsualFrom  protowire.Number = 10
+	listFieldUsualTo    protowire.Number = 11
 )
 
 func encodeList(l *ListInfo) []byte {
-	b := append(make([]byte, 0, 40), listFormat)
+	b := append(make([]byte, 0, 72+len(l.usual.acl)), listFormat)
 	b = appendUint(b, listFieldTimestamp, protowire.EncodeZigZag(int64(l.Timestamp)))
 	b = appendUint(b, listFieldRevision, uint64(l.Revision))
 	b = appendUint(b, listFieldCount, uint64(l.Count))
@@ -290,6 +307,13 @@ func encodeList(l *ListInfo) []byte {
 	if l.begun != 0 {
 		b = appendUint(b, listFieldBegun, uint64(l.begun))
 	}
+	if l.entries != 0 {
+		b = appendUint(b, listFieldEntries, uint64(l.entries))
+	}
+	if u := &l.usual; u.acl != "" {
+		b = appendUint(appendString(b, listFieldUsualACL, u.acl), listFieldUsualCount, uint64(u.count))
+		b = appendSigned(appendSigned(b, listFieldUsualFrom, u.from), listFieldUsualTo, u.to)
+	}
 	return b
 }
 
@@ -297,7 +321,7 @@ func decodeList(v []byte, l *ListInfo) error {
 	if len(v) == 0 || v[0] != listFormat {
 		return formatError("list", v)
 	}
-	return EachField(v[1:], func(num protowire.Number, _ []byte, n uint64) error {
+	return EachField(v[1:], func(num protowire.Number, b []byte, n uint64) error {
 		switch num {
 		case listFieldTimestamp:
 			l.Timestamp = Timestamp(protowire.DecodeZigZag(n))
@@ -311,42 +335,19 @@ func decodeList(v []byte, l *ListInfo) error {
 			l.Floor = Timestamp(protowire.DecodeZigZag(n))
 		case listFieldBegun:
 			l.begun = Revision(n)
+		case listFieldEntries:
+			l.entries = int64(n)
+		case listFieldUsualACL:
+			l.usual.acl = string(b)
+		case listFieldUsualCount:
+			l.usual.count = int64(n)
+		case listFieldUsualFrom:
+			l.usual.from = signed(n)
+		case listFieldUsualTo:
+			l.usual.to = signed(n)
 		default:
 			return unknownField("list", num)
 		}
 		return nil
 	})
-}
-
-// indexRow is the row that says where the row of an object is.
-type indexRow struct {
-	LastModified Timestamp
-	Revision     Revision
-	Deleted      bool
-}
-
-const (
-	indexFormat byte = 1
-	indexBytes       = 1 + 8 + 8 + 1
-)
-
-func encodeIndex(e indexRow) []byte {
-	b := append(make([]byte, 0, indexBytes), indexFormat)
-	b = binary.BigEndian.AppendUint64(b, uint64(e.LastModified))
-	b = binary.BigEndian.AppendUint64(b, uint64(e.Revision))
-	if e.Deleted {
-		return append(b, 1)
-	}
-	return append(b, 0)
-}
-
-func decodeIndex(v []byte) (indexRow, error) {
-	if len(v) != indexBytes || v[0] != indexFormat {
-		return indexRow{}, formatError("index", v)
-	}
-	return indexRow{
-		LastModified: Timestamp(binary.BigEndian.Uint64(v[1:])),
-		Revision:     Revision(binary.BigEndian.Uint64(v[9:])),
-		Deleted:      v[17] != 0,
-	}, nil
 }

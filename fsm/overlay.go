@@ -23,6 +23,8 @@ type Overlay struct {
 	made    []*Object // staged objects, in order: the i-th has revision StagedRevision+i
 	names   int       // see Names
 
+	recorded map[Revision]bool // staged objects that have an entry in a history
+
 	settings map[string][]byte // replicated settings; nil: deleted
 	emptied  []string          // prefixes of settings of base that a flush deleted
 }
@@ -67,6 +69,8 @@ func (o *Overlay) Stage(op Op) (Object, error) {
 	switch op.Type {
 	case OpPut, OpPutSystemRow, OpPutTombstone, OpDelete, OpDeleteTree:
 		return o.stageObject(op)
+	case OpAppendHistory:
+		return o.stageEntry(&op)
 	case OpFlush:
 		o.flushSettings(op.Members)
 		return Object{}, o.stageFlush()
@@ -117,15 +121,7 @@ func (o *Overlay) stageObject(op Op) (Object, error) {
 		n.Data, n.ACL, n.Members = op.Data, op.ACL, op.Members
 	}
 	if op.Type == OpPutSystemRow {
-		if n.Of, err = o.refer(op.Target); err != nil {
-			return Object{}, err
-		}
-		n.Members = nil
-		if op.Above {
-			if n.ACL, err = o.readersAbove(&op); err != nil {
-				return Object{}, err
-			}
-		}
+		n.Of, n.Members = &Ref{}, nil
 	}
 	n.LastModified, l.Timestamp = Bump(l.Timestamp, o.now, op.LastModified, op.HasTime, op.Exact || op.Type == OpPutTombstone)
 	l.Revision = n.Revision // not 0, because the list was touched; see flushed
@@ -140,13 +136,30 @@ func (o *Overlay) stageObject(op Op) (Object, error) {
 	return n, nil
 }
 
-// refer returns the reference that a system row stores to p as it is now.
-func (o *Overlay) refer(p Path) (*Ref, error) {
-	if p == "" {
-		return &Ref{}, nil
+// stageEntry adds an entry to a history.
+func (o *Overlay) stageEntry(op *Op) (Object, error) {
+	of, list := o.objects[op.Path], HistoryList(op.Path)
+	if of == nil || of.Revision == 0 || o.recorded[of.Revision] {
+		return Object{}, nil
 	}
-	at, err := o.get(p)
-	return indexRow{at.LastModified, at.Revision, at.Deleted}.ref(p), err
+	l, err := o.list(list)
+	n := Object{Revision: StagedRevision + Revision(len(o.made)), Data: op.Data, ACL: op.ACL,
+		Of: indexRow{LastModified: of.LastModified, Revision: of.Revision, Deleted: of.Deleted}.ref(op.Path)}
+	if op.Above && err == nil {
+		n.ACL, err = o.readersAbove(op)
+	}
+	if err != nil {
+		return Object{}, err
+	}
+	n.LastModified, l.Timestamp = Bump(l.Timestamp, o.now, 0, false, false)
+	n.Path, l.Revision = list.Child(EntryID(list, n.LastModified)), n.Revision
+	l.Count++
+	if o.recorded == nil {
+		o.recorded = map[Revision]bool{}
+	}
+	o.lists[list], o.objects[n.Path], o.recorded[of.Revision] = l, &n, true
+	o.made = append(o.made, &n)
+	return n, nil
 }
 
 // stageDrop deletes system rows without tombstones.

@@ -109,10 +109,8 @@ func (f *FSM) fillSome(h *hot, start []byte) []byte {
 			next = bytes.Clone(it.Key())
 			break
 		}
-		p = append(p[:0], it.Key()[1:]...) // list NUL id
-		if i := bytes.IndexByte(p, 0); i >= 0 {
-			p[i] = '/'
-		}
+		list, _, id, _ := splitKeyAt(it.Key()) // the next request that reads a wrong key reports it
+		p = append(append(append(p[:0], list...), '/'), id...)
 		found = append(found, xxhash.Sum64(p))
 	}
 	if it.Close() != nil {

@@ -2,7 +2,7 @@ package fsm
 
 import (
 	"bytes"
-	"encoding/binary"
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -16,30 +16,30 @@ const purgeBytes = 2 << 20
 // rewrite is a row that a purge replaces, or deletes if value is nil.
 type rewrite struct {
 	key, value []byte
-	was        int  // bytes of the old value
-	shared     bool // it is an event that may have concerned others than the erased user
+	events     uint64   // how many events it loses that were not trimmed
+	shared     Revision // the last of them that may have concerned others than the erased user
 }
 
 // purgeStep looks at up to SweepRows rows, beginning at the key from. It returns how they have to
-// change, and where the next step begins: nil at the end. Trims copy bodies from events to later
-// spaces, so none can escape behind the steps. The marks up to the revision upTo come last.
+// change, and where the next step begins: nil at the end. The marks up to the revision upTo come last.
 func (s *erasures) purgeStep(it *pebble.Iterator, from []byte, upTo Revision) (changes []rewrite, next []byte, err error) {
 	ok := it.SeekGE(from)
 	for n, size := 0, 0; ok && err == nil && n < SweepRows && size < purgeBytes; n++ {
 		k, v := it.Key(), it.Value()
-		var now []byte
-		var changed, shared bool
+		var now rewrite
+		var changed bool
 		switch k[0] {
-		case spaceEvent:
-			if !s.reach(lastRevision(k)) {
-				ok = it.SeekGE([]byte{spaceEvent + 1})
+		case spaceJournal:
+			if now, changed, err = s.purgeJournal(k, v); !changed && !s.reach(lastRevision(k)) {
+				ok = it.SeekGE([]byte{spaceJournal + 1})
 				continue
 			}
-			now, changed, shared, err = s.purgeEvent(lastRevision(k), v)
-		case spaceVersion, spaceHeld:
-			now, changed, err = s.purgeVersion(Path(k[1:len(k)-1-8]), v)
-		case spaceRequests:
-			now, changed, err = s.purgeRequest(v)
+		case spaceVersion:
+			if !s.reach(lastRevision(k)) {
+				ok = it.SeekGE([]byte{spaceVersion + 1})
+				continue
+			}
+			now.value, changed, err = s.purgeVersion(v)
 		case spaceErasure:
 			var m erasureMark
 			m, err = decodeErasure(v)
@@ -49,7 +49,8 @@ func (s *erasures) purgeStep(it *pebble.Iterator, from []byte, upTo Revision) (c
 			continue
 		}
 		if changed {
-			changes = append(changes, rewrite{bytes.Clone(k), now, len(v), shared})
+			now.key = bytes.Clone(k)
+			changes = append(changes, now)
 		}
 		size += len(v)
 		ok = it.Next()
@@ -60,18 +61,41 @@ func (s *erasures) purgeStep(it *pebble.Iterator, from []byte, upTo Revision) (c
 	return changes, next, errors.Join(err, s.err, it.Close())
 }
 
-// lastRevision returns the revision that ends a key.
-func lastRevision(k []byte) Revision { return Revision(binary.BigEndian.Uint64(k[len(k)-8:])) }
-
-// purgeEvent keeps an event without its data, because readers learn from its permissions who lost
+// purgeJournal removes the events below erased root objects from a row, and leaves of an erased
+// request that it was done. Other events stay, because readers learn from their permissions who lost
 // the object.
-func (s *erasures) purgeEvent(r Revision, row []byte) (now []byte, changed, shared bool, err error) {
-	e, o, err := decodeEventBody(row, r)
-	if gone := s.inRoot(e.Path, r); err != nil || gone || !e.hasBody() || o.erased || !s.version(e.Path, r, o.ACL) {
-		return nil, gone, gone && s.concernsOthers(&e), err
+func (s *erasures) purgeJournal(k, row []byte) (now rewrite, changed bool, err error) {
+	j, err := decodeJournal(k, row)
+	if err != nil {
+		return now, false, err
 	}
-	o.Data, o.erased = nil, true
-	return encodeEventBody(&e, &o), true, false, nil
+	var events []Event
+	err = j.eachEvent(func(e *Event) bool {
+		gone := s.inRoot(e.Path, e.Revision)
+		if changed = changed || gone; !gone {
+			events = append(events, *e)
+		} else if e.Revision > s.meta.EventFloor {
+			if now.events++; s.concernsOthers(e) {
+				now.shared = e.Revision
+			}
+		}
+		return true
+	})
+	if err == nil && j.request != nil {
+		var q *StoredRequest
+		if q, err = j.stored(); q.Refs != nil && (changed || s.request(q)) { // no answer can be made without its events
+			was, _ := decodeRequest(j.request) // stored has reported its error
+			j.request, changed = (&rememberedRequest{number: was.number, bytes: was.bytes, clock: was.clock, hash: was.hash}).encode(), true
+		}
+	}
+	if err != nil || !changed {
+		return now, false, err
+	}
+	j.user, j.events = "", nil // each event that stays names its user
+	if j.setEvents(events); len(events) > 0 || j.request != nil || j.frees != nil {
+		now.value = j.encode()
+	}
+	return now, true, nil
 }
 
 // concernsOthers reports whether an event below an erased root object may have taken something from
@@ -87,26 +111,14 @@ func (s *erasures) concernsOthers(e *Event) bool {
 	return others
 }
 
-func (s *erasures) purgeVersion(p Path, row []byte) (now []byte, changed bool, err error) {
+func (s *erasures) purgeVersion(row []byte) (now []byte, changed bool, err error) {
 	var o Object
 	err = decodeVersion(row, &o)
-	if gone := s.inRoot(p, o.Revision); err != nil || gone || o.erased || !s.version(p, o.Revision, o.ACL) {
+	if gone := s.inRoot(o.Path, o.Revision); err != nil || gone || o.erased || !s.version(o.Path, o.Revision, o.ACL) {
 		return nil, gone, err
 	}
 	o.Data, o.erased = nil, true
-	return encodeVersion(&o), true, nil
-}
-
-func (s *erasures) purgeRequest(row []byte) (now []byte, changed bool, err error) {
-	var q StoredRequest
-	clock, id, stored, err := splitRemembered(row)
-	if err == nil {
-		err = decodeRequest(stored, &q)
-	}
-	if err != nil || !s.request(&q) {
-		return nil, false, err
-	}
-	return encodeRemembered(clock, id, q.erased()), true, nil
+	return encodeVersion(o.Path, o.LastModified, encodeObject(&o)), true, nil
 }
 
 // purgeErased applies OpPurgeErased.
@@ -115,23 +127,14 @@ func (a *applier) purgeErased(op *Op) error {
 		a.meta.Purged = max(a.meta.Purged, min(op.Revision, a.meta.Erased))
 		return nil
 	}
-	it, err := a.writes.newIter([]byte{spaceEvent}, []byte{spaceEnd})
+	it, err := a.writes.newIter([]byte{spaceJournal}, []byte{spaceEnd})
 	if err != nil {
 		return err
 	}
 	changes, _, err := (&erasures{rows: a.writes, meta: &a.meta}).purgeStep(it, op.Value, op.Revision)
 	for _, c := range changes {
-		switch {
-		case c.key[0] == spaceRequests:
-			a.meta.RequestBytes -= min(a.meta.RequestBytes, uint64(c.was-len(c.value)))
-			a.seen.oldest = nil // it has the old sizes
-		case c.key[0] == spaceEvent && c.value == nil:
-			a.meta.EventCount--
-			a.untouched.remove(lastRevision(c.key))
-		}
-		if c.shared {
-			a.meta.PurgedEvent = max(a.meta.PurgedEvent, lastRevision(c.key))
-		}
+		a.meta.EventCount -= c.events
+		a.meta.PurgedEvent = max(a.meta.PurgedEvent, c.shared)
 		if c.value == nil {
 			err = errors.Join(err, a.writes.delete(c.key))
 		} else {
@@ -146,14 +149,29 @@ func (a *applier) purgeErased(op *Op) error {
 // the marks.
 type Purge struct {
 	// UpTo is the latest erasure at the time at which all purging began.
-	UpTo Revision
-	from []byte
+	UpTo  Revision
+	begun Revision // of the state at the first step
+	trees []byte   // the key of the next tree to look at
+	from  []byte
 }
 
 // Step returns the next transaction, without its time. It may have no operations. It has to be
 // applied in the View of the next step. Errors are those of the store.
 func (p *Purge) Step(v *View) (t Txn, more bool, err error) {
-	it, err := v.snap.NewIter(&pebble.IterOptions{LowerBound: []byte{spaceEvent}, UpperBound: []byte{spaceEnd}})
+	// The bodies of deleted trees come first, or they could become versions behind the steps.
+	p.begun = cmp.Or(p.begun, v.Revision())
+	switch tree, err := firstTree(v.source(), &v.meta, p.trees); {
+	case err != nil:
+		return t, false, fmt.Errorf("purge: %w", err)
+	case tree != nil && tree.at > p.begun:
+		p.trees = prefixEnd(tree.key())
+		return t, true, nil
+	case tree != nil:
+		p.trees = tree.key()
+		return Txn{Ops: []Op{{Type: OpSweep, Value: p.trees}}}, true, nil
+	}
+	p.trees = []byte{spaceTree + 1}
+	it, err := v.snap.NewIter(&pebble.IterOptions{LowerBound: []byte{spaceJournal}, UpperBound: []byte{spaceEnd}})
 	if err != nil {
 		return t, false, fmt.Errorf("purge: %w", err)
 	}

@@ -108,7 +108,7 @@ func (f *FSM) within(txns []Txn, most Revision) (int, error) {
 	if halt != nil {
 		return 0, halt
 	}
-	a := newApplier(newWrites().begin(h.DB()), now, f.hot, newSeen(&now), &untouched{})
+	a := newApplier(newWrites().begin(h.DB()), now, f.hot)
 	defer a.writes.close()
 	for i := range txns {
 		if _, err := a.txn(&txns[i]); err != nil {

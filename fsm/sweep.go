@@ -13,19 +13,19 @@ const SweepRows = 1000
 // sweeper finds rows that nothing refers to any more. Cascades leave them, because there may be
 // any number of them. Apply and Views both use it.
 type sweeper struct {
-	meta *meta
-	iter func(start, end []byte) (*pebble.Iterator, error)
-	list func(Path) (ListInfo, error)
+	meta   *meta
+	source source
+	list   func(Path) (ListInfo, error)
 }
 
 // step looks at up to SweepRows rows, beginning at the key from. It returns the keys of the
 // rows that can be deleted, and where the next step begins: nil at the end.
 func (s *sweeper) step(from []byte) (gone [][]byte, next []byte, err error) {
-	it, err := s.iter([]byte{spaceMember}, []byte{spaceEnd})
+	it, err := s.source.newIter([]byte{spaceMember}, []byte{spaceEnd})
 	if err != nil {
 		return nil, nil, err
 	}
-	grants, err := s.iter([]byte{spaceGrant}, []byte{spaceGrant + 1})
+	grants, err := s.source.newIter([]byte{spaceGrant}, []byte{spaceGrant + 1})
 	if err != nil {
 		return nil, nil, errors.Join(err, it.Close())
 	}
@@ -74,7 +74,13 @@ func (a *applier) sweep(op *Op) error {
 	if a.meta.uncounted() {
 		return a.countOldRows()
 	}
-	s := sweeper{meta: &a.meta, iter: a.writes.newIter, list: func(p Path) (ListInfo, error) {
+	switch t, err := firstTree(a.writes, &a.meta, op.Value); {
+	case err != nil:
+		return err
+	case t != nil:
+		return a.sweepTrees(t, op.Exact)
+	}
+	s := sweeper{meta: &a.meta, source: a.writes, list: func(p Path) (ListInfo, error) {
 		if l, ok := a.lists[p]; ok {
 			return *l, nil
 		}
@@ -97,14 +103,25 @@ func (a *applier) sweep(op *Op) error {
 // Sweep looks at up to SweepRows rows, beginning at the key from, nil at first. It returns the
 // Value of an OpSweep that deletes some of them, nil if there is nothing to delete, and where
 // to go on, nil at the end. The OpSweep begins at the first row that it deletes. So Apply,
-// which everybody waits for, does not pass over what was deleted before it.
-func (v *View) Sweep(from []byte) (at, next []byte, err error) {
-	if first := []byte{spaceMember}; v.meta.uncounted() {
+// which everybody waits for, does not pass over what was deleted before it. With exact, which the
+// OpSweep must then have too, it stops at bodies that only events need, until a trim frees them.
+func (v *View) Sweep(from []byte, exact bool) (at, next []byte, err error) {
+	if first := []byte{spaceTree}; v.meta.uncounted() {
 		return first, first, nil
 	}
-	s := sweeper{meta: &v.meta, list: v.List, iter: func(start, end []byte) (*pebble.Iterator, error) {
-		return v.snap.NewIter(&pebble.IterOptions{LowerBound: start, UpperBound: end})
-	}}
+	t, err := firstTree(v.source(), &v.meta, from)
+	if err != nil {
+		return nil, nil, err
+	}
+	if t != nil {
+		if exact {
+			if waits, err := v.needsRoom(*t); waits || err != nil {
+				return nil, prefixEnd(t.key()), err
+			}
+		}
+		return t.key(), t.key(), nil
+	}
+	s := sweeper{meta: &v.meta, list: v.List, source: v.source()}
 	gone, next, err := s.step(from)
 	if len(gone) > 0 {
 		at = gone[0]

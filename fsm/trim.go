@@ -1,224 +1,135 @@
 package fsm
 
 import (
-	"bytes"
 	"encoding/binary"
 	"errors"
+	"fmt"
 )
 
-// trim deletes events up to floor, and the versions that no other event or system row needs. Unless
-// exact, floor never passes the oldest remembered request, because its answer is rendered from
-// versions.
-//
-// The body of revision r is in the event r as long as that event is kept. The event that
-// replaced the body, and system rows, may refer to it for longer. For them trim saves the body as a
-// version, unless the object is live: then its list has the body. A version is deleted with the
-// event that replaced it. A body that was deleted by a cascade has no such event, and its
-// version is deleted with the event of the cascade. What a system row holds stays until the system
-// row is deleted; see hold.
+// trim raises the floor of the events, and deletes the versions that only the events below it
+// needed. It reads no body. Unless exact, the floor stays below the requests of the window, because
+// their answers are made from versions.
 func (a *applier) trim(floor Revision, exact bool) error {
-	limit, err := trimLimit(a.writes, &a.meta, exact)
-	if err != nil {
+	from := a.meta.EventFloor
+	floor = min(floor, a.before) // the current transaction has no rows yet
+	var err error
+	if !exact && floor > from {
+		floor, _, err = beforeWindow(a.writes, &a.meta, floor)
+	}
+	if err != nil || floor <= from {
 		return err
 	}
-	floor = min(floor, limit, a.meta.Revision)
-	if floor <= a.meta.EventFloor {
-		return nil
-	}
-	trimmed, err := a.readTrimmed(floor)
-	for i := range trimmed.events {
-		err = errors.Join(err, a.trimVersions(&trimmed.events[i], trimmed))
-	}
-	err = errors.Join(err, a.writes.deleteRange(keyNumber(spaceEvent, uint64(a.meta.EventFloor)+1), keyNumber(spaceEvent, uint64(floor)+1)))
-	a.meta.EventCount -= uint64(len(trimmed.events)) + trimmed.untouched
-	a.meta.EventFloor = floor
-	a.untouched.trimmed(floor)
-	return err
-}
-
-// version identifies a body.
-type version struct {
-	path Path
-	at   Revision
-}
-
-// trimmedEvents are the events that one trim deletes, and what they say about bodies.
-type trimmedEvents struct {
-	events    []Event              // all except the untouched
-	untouched uint64               // number of untouched ones
-	replaced  map[version]struct{} // bodies whose replacing event is deleted too
-	trees     map[Path]Revision    // the last cascade of a root; of "": the last flush
-	holds     bool                 // there are system rows that hold versions
-}
-
-// readTrimmed reads the events up to floor, without the bodies.
-func (a *applier) readTrimmed(floor Revision) (*trimmedEvents, error) {
-	p := &trimmedEvents{replaced: map[version]struct{}{}, trees: map[Path]Revision{}}
-	it, err := a.writes.newIter([]byte{spaceEvent}, []byte{spaceHold + 1})
-	if err != nil {
-		return p, err
-	}
-	p.holds = it.SeekGE([]byte{spaceHold})
-	// Behind the last event, a seek would pass over everything that was deleted in the next
-	// spaces.
-	it.SetBounds([]byte{spaceEvent}, keyNumber(spaceEvent, uint64(floor)+1))
-	for at := a.meta.EventFloor + 1; at <= floor; at++ {
-		if a.untouched.has(at) {
-			p.untouched++
-			continue
+	var frees []byte
+	rows := 0
+	err = eachJournal(a.writes, from, func(j *journalRow, _ int) (bool, error) {
+		if rows++; j.revision <= floor {
+			frees = append(frees, j.frees...)
 		}
-		if !it.SeekGE(keyNumber(spaceEvent, uint64(at))) {
-			break
-		}
-		e := Event{Revision: Revision(binary.BigEndian.Uint64(it.Key()[1:]))}
-		if e.Revision > at { // not every revision has an event
-			at = e.Revision - 1
-			continue
-		}
-		row, _, err := splitEvent(it.Value())
-		if err == nil {
-			err = decodeEvent(bytes.Clone(row), &e)
-		}
-		if err != nil {
-			return p, errors.Join(err, it.Close())
-		}
-		p.add(&e)
-	}
-	return p, it.Close()
-}
-
-func (p *trimmedEvents) add(e *Event) {
-	p.events = append(p.events, *e)
-	if e.OldRevision != 0 {
-		p.replaced[version{e.Path, e.OldRevision}] = struct{}{}
-	}
-	if e.Action == ActionDeleteTree || e.Action == ActionFlush {
-		p.trees[e.Path] = e.Revision
-	}
-}
-
-// unneeded reports that no event that stays can refer to the body of e.
-func (p *trimmedEvents) unneeded(e *Event) bool {
-	if _, ok := p.replaced[version{e.Path, e.Revision}]; ok || p.trees[""] > e.Revision {
-		return true
-	}
-	for root := e.Path.Parent(); root != ""; root = root.Parent() {
-		if p.trees[root] > e.Revision {
+		return j.revision < floor, j.eachEvent(func(e *Event) bool {
+			if e.Revision > from && e.Revision <= floor {
+				a.trimEvent(e)
+			}
 			return true
+		})
+	})
+	for len(frees) > 0 && err == nil {
+		r, n := binary.Uvarint(frees)
+		if n <= 0 {
+			return fmt.Errorf("%w: the versions of a row of the journal", ErrCorrupt)
 		}
+		frees, err = frees[n:], a.writes.delete(keyRevision(spaceVersion, Revision(r)))
 	}
-	return false
+	a.meta.EventFloor = floor
+	return errors.Join(err, a.forget(rows+forgetMore))
 }
 
-func (a *applier) trimVersions(e *Event, trimmed *trimmedEvents) error {
-	if err := a.saveTrimmed(e, trimmed); err != nil {
-		return err
-	}
+// beforeWindow returns the highest revision up to to that is before all requests of the window, and
+// whether there is such a request.
+func beforeWindow(s source, m *meta, to Revision) (limit Revision, waits bool, err error) {
+	limit, last := to, m.EventFloor
+	err = eachJournal(s, last, func(j *journalRow, _ int) (_ bool, err error) {
+		if waits, err = j.inWindow(m); waits {
+			limit = min(to, last)
+		}
+		ends := len(j.requestID) == 0 || j.request != nil // only the last row of a transaction tells
+		if ends {
+			last = j.revision
+		}
+		return !waits && last < to, err
+	})
+	return limit, waits, err
+}
+
+func (a *applier) trimEvent(e *Event) {
+	a.meta.EventCount--
 	// Nobody can ask any more what the groups were before e. So sweeps may forget who has left one:
 	// otherwise each name that was ever a member would keep a row.
 	if e.OldRevision != 0 && isGroup(e.Path) {
 		a.meta.MemberFloor = max(a.meta.MemberFloor, e.Revision)
 	}
-	// Only a body whose event an earlier trim has deleted can have a version.
-	if e.OldRevision != 0 && e.OldRevision <= a.meta.EventFloor {
-		if err := a.writes.delete(versionKey(e.Path, e.OldRevision)); err != nil {
-			return err
-		}
-	}
-	if e.Action == ActionDeleteTree || e.Action == ActionFlush {
-		return a.trimOlder(e)
-	}
-	return nil
 }
 
-// saveTrimmed saves the body of the event e, which is deleted, for the events and system rows that
-// need it.
-func (a *applier) saveTrimmed(e *Event, trimmed *trimmedEvents) error {
-	if !e.hasBody() {
-		return nil
-	}
-	version, held := !trimmed.unneeded(e), false
-	if trimmed.holds {
-		var err error
-		if _, held, err = a.readHold(&Ref{Path: e.Path, Revision: e.Revision}); err != nil {
-			return err
-		}
-	}
-	if version { // not if it is live: then its list has the body
-		live, err := a.isLive(e)
-		if err != nil {
-			return err
-		}
-		version = !live
-	}
-	if !version && !held {
-		return nil
-	}
-	row, _, err := a.get(keyNumber(spaceEvent, uint64(e.Revision)))
-	if err != nil {
-		return err
-	}
-	_, o, err := decodeEventBody(row, e.Revision)
-	if err != nil {
-		return err
-	}
-	body := encodeVersion(&o)
-	if version {
-		err = a.set(versionKey(e.Path, e.Revision), body)
-	}
-	if held {
-		err = errors.Join(err, a.set(heldKey(e.Path, e.Revision), body))
-	}
-	return err
-}
+// forgetMore is how many rows a trim forgets besides its own, to catch up with exact trims. These
+// leave the requests of the window in the journal, so that they are still not done twice.
+const forgetMore = 1024
 
-// isLive reports whether the list still has the body that e wrote. It reads the row of the object,
-// not that of its id: objects are stored by time, like events, so a trim needs few blocks.
-func (a *applier) isLive(e *Event) (bool, error) {
-	row, found, err := a.get(objectKey(e.Path.List(), e.LastModified, e.Path.ID()))
-	if err != nil || !found {
-		return false, err
-	}
-	var o Object
-	err = decodeObject(row, &o)
-	return o.Revision == e.Revision, err
-}
-
-// trimOlder deletes the versions below the root of a cascade, or all versions after a flush,
-// that are older than its event.
-func (a *applier) trimOlder(e *Event) error {
-	start, end := treeSpan(spaceVersion, e.Path)
-	if e.Action == ActionFlush {
-		start, end = []byte{spaceVersion}, []byte{spaceVersion + 1}
-	}
-	return a.writes.deleteRange(start, end) // versions of later events do not exist yet
-}
-
-// TrimStep returns how far a trim can go, up to the revision to, if it deletes at most this
-// many bytes of events. The first event may be larger.
-func (v *View) TrimStep(to Revision, bytes int) (Revision, error) {
-	last, full := v.meta.EventFloor, false
-	err := v.each(keyNumber(spaceEvent, uint64(last)+1), keyNumber(spaceEvent, uint64(to)+1), func(k, row []byte) (bool, error) {
-		bytes -= len(row)
-		if full = bytes < 0 && last > v.meta.EventFloor; !full {
-			last = Revision(binary.BigEndian.Uint64(k[1:]))
+// forget deletes up to so many rows of the journal whose events are trimmed, with their requests.
+func (a *applier) forget(rows int) error {
+	var keys [][]byte
+	from := a.meta.JournalFloor
+	err := eachJournal(a.writes, from, func(j *journalRow, _ int) (bool, error) {
+		if kept, err := j.inWindow(&a.meta); err != nil || kept || j.revision > a.meta.EventFloor {
+			return false, err
 		}
-		return !full, nil
+		if a.meta.JournalFloor = j.revision; j.request != nil {
+			if a.meta.RequestFloor = j.revision; len(j.requestID) != stampedIDBytes {
+				keys = append(keys, key(spaceRequest, string(j.requestID)))
+			}
+		}
+		rows--
+		return rows > 0 && j.revision < a.meta.EventFloor, nil
 	})
-	if !full {
-		last = to
+	if err != nil || a.meta.JournalFloor == from {
+		return err
 	}
-	return last, err
+	for _, k := range keys {
+		err = errors.Join(err, a.writes.delete(k))
+	}
+	return errors.Join(err, a.writes.deleteRange(keyRevision(spaceJournal, from+1), keyRevision(spaceJournal, a.meta.JournalFloor+1)))
 }
 
-// EventsWithin returns the lowest revision above which the events take at most so many bytes of the
-// disk. It is an estimate, without the events that are only in memory, and differs between nodes.
+// TrimStep returns how far an OpTrimEvents, with exact one that has Exact, can go up to the revision
+// to, if it reads at most so many bytes of the journal. The first row may be larger. waits says that
+// it cannot go further until requests have left the window. Errors are those of the store.
+func (v *View) TrimStep(to Revision, bytes int, exact bool) (next Revision, waits bool, err error) {
+	next, last := to, v.meta.EventFloor
+	err = eachJournal(v.source(), last, func(j *journalRow, size int) (bool, error) {
+		if bytes -= size; bytes < 0 && last > v.meta.EventFloor {
+			next = last
+			return false, nil
+		}
+		last = j.revision
+		return last < to, nil
+	})
+	if err != nil || exact {
+		return next, false, err
+	}
+	return beforeWindow(v.source(), &v.meta, next)
+}
+
+// EventsWithin returns the lowest revision above which the journal and the versions take at most so
+// many bytes of the disk. It is an estimate, without the rows that are only in memory, and differs
+// between nodes.
 func (v *View) EventsWithin(bytes uint64) (Revision, error) {
 	low, high := v.meta.EventFloor, v.meta.Revision
 	for at := low; low < high; at = low + (high-low)/2 {
-		size, err := v.DiskBytes(keyNumber(spaceEvent, uint64(at)+1), keyNumber(spaceEvent, uint64(v.meta.Revision)+1))
-		if err != nil {
-			return 0, err
+		var size uint64
+		for _, space := range []byte{spaceJournal, spaceVersion} {
+			n, err := v.DiskBytes(keyRevision(space, at+1), keyRevision(space, v.meta.Revision+1))
+			if err != nil {
+				return 0, err
+			}
+			size += n
 		}
 		if size <= bytes {
 			high = at
@@ -227,23 +138,4 @@ func (v *View) EventsWithin(bytes uint64) (Revision, error) {
 		}
 	}
 	return low, nil
-}
-
-// trimLimit returns the highest revision that trim may reach. Unless exact, remembered requests
-// need everything above it.
-func trimLimit(r getter, m *meta, exact bool) (Revision, error) {
-	if exact || m.RequestFirst == m.RequestNext {
-		return m.Revision, nil
-	}
-	stored, err := readRemembered(r, m.RequestFirst)
-	if stored == nil || err != nil {
-		return 0, err
-	}
-	oldest := stored.Revision
-	for _, ref := range stored.Refs {
-		if ref.Revision != 0 {
-			oldest = min(oldest, ref.Revision)
-		}
-	}
-	return oldest - min(oldest, 1), nil
 }

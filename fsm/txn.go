@@ -57,23 +57,24 @@ const (
 	OpSetFeatureLevel  OpType = 11 // Level; never lowered
 	OpSetSetting       OpType = 12 // Name, Value (nil deletes)
 	OpFlush            OpType = 13 // delete every object and list; one revision. Members: prefixes of settings to delete too
-	OpPutSystemRow     OpType = 14 // create or replace a system row: an object without events and versions, which refers to Target as it is now
+	OpPutSystemRow     OpType = 14 // create or replace a system row: an object without events and versions
 	OpDropSystemRows   OpType = 15 // delete the entries of the list Path with the ids in Members, without tombstones
 	OpBeginEpoch       OpType = 16 // revisions go on at the next multiple of EpochStep; those between belong to an epoch that was lost
-	OpSweep            OpType = 17 // delete rows that cascades left, among SweepRows rows from the key Value on
+	OpSweep            OpType = 17 // delete rows that cascades left, among SweepRows rows from the key Value on. With Exact it moves no body that only events need
 	OpCountUsage       OpType = 18 // count what scopes contain from now on: see Usage
 	OpErase            OpType = 19 // hide the past of the user Name, and of the deleted objects in Members. With Revision: only theirs, before it
 	OpTrimHistory      OpType = 20 // delete the oldest entries while the user Name, or else the bucket Path, takes more than Revision bytes
 	OpPurgeErased      OpType = 21 // remove what is hidden, among SweepRows rows from the key Value on. Without Value: the erasures up to Revision are purged
 	OpDropTombstone    OpType = 22 // import: delete the tombstone at Path; nothing if there is none
+	OpAppendHistory    OpType = 23 // add an entry about what the transaction has written at Path to its HistoryList; nothing if that has one, or there is nothing
 )
 
 // Op is one operation of a transaction. Its Type decides which fields count.
 type Op struct {
 	Type         OpType
 	Path         Path
-	Data         []byte    // OpPut, OpPutSystemRow: canonical JSON object without id and last_modified
-	ACL          ACL       // OpPut, OpPutSystemRow
+	Data         []byte    // OpPut, OpPutSystemRow, OpAppendHistory: canonical JSON object without id and last_modified
+	ACL          ACL       // likewise
 	Members      []string  // OpPut: sorted, unique; OpFlush, OpDropSystemRows and OpErase: see there
 	LastModified Timestamp // with HasTime: the time a client asked for
 	HasTime      bool
@@ -85,12 +86,8 @@ type Op struct {
 	Revision     Revision
 	Level        uint32
 	Partitions   []Partition
-	// Target of OpPutSystemRow is the object whose state the system row records, after the operations
-	// before it. It is the root object that contains the system row, or an object below that. Empty:
-	// the system row refers to nothing (import).
-	Target Path
-	// Above, of OpPutSystemRow: whoever may read the objects that contain Target, as they are then,
-	// may also read the system row.
+	// Above, of OpAppendHistory: whoever may read the objects that contain Path, as they are then, may
+	// also read the entry.
 	Above bool
 	// UserID, with HasUser, replaces that of the transaction in the event: a part of a batch can have
 	// credentials of its own. Empty: anonymous.
@@ -122,11 +119,14 @@ type Txn struct {
 	RequestHash []byte    // of method, path and body: the API refuses another request with the same id
 	UserID      string    // principal that wrote it, for events
 	Now         Timestamp // the leader's clock, ms
-	Compares    []Compare
-	Ops         []Op
-	Reply       []byte // opaque to the state machine: how to render the answer again
-	Quiet       bool   // notifiers do not get its events (import)
-	Names       int    // members and principals that it changes, as Overlay counts them; only for the leader, and not logged
+	// ReadAt is the revision of a state that had no request with RequestID, and nothing at the paths
+	// that Compares expect to be absent. Apply only looks at what was written after it. 0 is always true.
+	ReadAt   Revision
+	Compares []Compare
+	Ops      []Op
+	Reply    []byte // opaque to the state machine: how to render the answer again
+	Quiet    bool   // notifiers do not get its events (import)
+	Names    int    // members and principals that it changes, as Overlay counts them; only for the leader, and not logged
 }
 
 // Changes reports whether t has any operations.
@@ -160,7 +160,7 @@ type StoredRequest struct {
 	Revision Revision
 	Now      Timestamp
 	Reply    []byte // empty, like Refs, once it is erased
-	Refs     []Ref  // one per Op
+	Refs     []Ref  // one per Op; zero for OpAppendHistory
 	User     string // who sent it, for erasures
 }
 
@@ -222,6 +222,9 @@ type Event struct {
 	// set, anybody may have lost something.
 	Named bool
 }
+
+// hasBody reports whether e wrote a body.
+func (e *Event) hasBody() bool { return e.Action == ActionCreate || e.Action == ActionUpdate }
 
 // Notifier is a registered consumer of events, and how far it is.
 type Notifier struct {

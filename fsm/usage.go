@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"bytes"
 	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
@@ -213,13 +212,13 @@ func (a *applier) addUsage(scope string, more Usage, times int64) error {
 }
 
 // countRow is called with 1 for each row of an object or a tombstone that is written, and with -1
-// for each that is deleted.
-func (a *applier) countRow(o *Object, times int64) (err error) {
+// for each that is deleted. l is its list.
+func (a *applier) countRow(o *Object, l *ListInfo, times int64) (err error) {
 	if a.meta.UsageTo == "" {
 		return nil
 	}
 	bucket, collection := Scopes(o.Path)
-	if bucket == "" || a.meta.uncounted() && string(objectKey(o.Path.List(), o.LastModified, o.Path.ID())) >= a.meta.UsageTo {
+	if bucket == "" || a.meta.uncounted() && string(objectKey(o.Path.List(), l.begun, o.LastModified, o.Path.ID())) >= a.meta.UsageTo {
 		return nil
 	}
 	var in *usageRow
@@ -293,14 +292,20 @@ func (a *applier) countOldRows() error {
 	var rows []Object // the batch is not changed while it is read
 	ok, size := it.First(), 0
 	for n := 0; ok && err == nil && n < SweepRows && size < countedBytes; n++ {
-		list, _, _ := bytes.Cut(it.Key()[1:], []byte{0})
-		if bucket, _ := Scopes(Path(list).Child("id")); bucket == "" {
-			ok = it.SeekGE(prefixEnd(listPrefix(spaceObject, Path(list))))
+		var name []byte
+		var number Revision
+		var l *ListInfo
+		if name, number, _, err = splitKeyAt(it.Key()); err == nil {
+			l, err = a.list(Path(name))
+		}
+		list := Path(name)
+		if bucket, _ := Scopes(list.Child("id")); err != nil || bucket == "" || number != l.begun {
+			ok = it.SeekGE(keyAt(spaceObject, list, number+1))
 			continue
 		}
 		size += len(it.Value())
 		rows = append(rows, Object{})
-		err = scanned(&rows[len(rows)-1], Path(list), it, len(list)+2, false)
+		err = scanned(&rows[len(rows)-1], list, it, false)
 		ok = it.Next()
 	}
 	if a.meta.UsageTo = objectsEnd; ok {
@@ -308,7 +313,7 @@ func (a *applier) countOldRows() error {
 	}
 	err = errors.Join(err, it.Close())
 	for i := 0; i < len(rows) && err == nil; i++ {
-		err = a.countRow(&rows[i], 1)
+		err = a.countRow(&rows[i], a.lists[rows[i].Path.List()], 1)
 	}
 	return err
 }

@@ -18,11 +18,12 @@ func checkUsage(t *testing.T, n *node) {
 		}
 	}
 	for list := range listsOf(t, v) {
+		number, _ := v.number(list)
 		v.Scan(list, ScanOptions{Tombstones: true}, func(o *Object) bool {
 			bucket, collection := Scopes(o.Path)
 			row, _ := readUsage(v.snap, string(bucket))
 			stored := Object{Path: o.Path} // without the readers that a View adds
-			raw, _, _ := v.read(objectKey(list, o.LastModified, o.Path.ID()))
+			raw, _, _ := v.read(objectKey(list, number, o.LastModified, o.Path.ID()))
 			decodeObject(raw, &stored)
 			u := usageOf(&stored)
 			if c, _ := v.Get(collection); c.Exists() {

@@ -43,8 +43,8 @@ type Reader interface {
 	Groups(principal string) ([]Path, error)
 	// Granted calls f for each object whose own permissions name one of principals, with what
 	// they give to that principal, in no particular order, until f returns false. For each
-	// object it calls f once per principal. It costs a few seeks for each list with
-	// permissions, and reads no other objects. What it finds does not become part of a
+	// object it calls f once per principal, and f must not change permissions. It costs a few seeks
+	// for each list with permissions, and reads few other objects. What it finds does not become part of a
 	// decision.
 	Granted(principals []string, f func(p Path, permissions []string) bool) error
 	// Version returns the object at p as it was at revision r. ErrTrimmed: it is no longer
@@ -191,10 +191,6 @@ func (v *View) FeatureLevel() uint32 { return v.meta.FeatureLevel }
 // EventFloor returns the highest revision whose event is trimmed.
 func (v *View) EventFloor() Revision { return v.meta.EventFloor }
 
-// TrimLimit returns the highest revision that an OpTrimEvents could reach now, with exact one
-// that has Exact. Remembered requests need what is above it.
-func (v *View) TrimLimit(exact bool) (Revision, error) { return trimLimit(v.snap, &v.meta, exact) }
-
 // Applied returns the Raft index of the last entry in the state. Entries that change no object
 // (cursors, settings) raise it, but not the revision. So two nodes must have equal hashes if
 // they have the same Applied.
@@ -241,53 +237,67 @@ func (v *View) Get(p Path) (Object, error) {
 	if !p.IsObject() {
 		return Object{}, nil // cannot exist
 	}
-	at, found, err := v.index(p)
+	at, err := v.index(p)
 	if err != nil {
 		return Object{}, err
 	}
 	v.note(CompareObject, string(p), at.Revision)
-	if !found {
+	if at.Revision == 0 {
 		return Object{}, nil
 	}
-	if o, ok := v.cache.of(p).get(p, at.Revision); ok {
-		return o, v.addReaders(&o)
-	}
-	o := Object{Path: p, LastModified: at.LastModified}
-	row, found, err := v.read(objectKey(p.List(), at.LastModified, p.ID()))
-	if err == nil && !found {
-		err = fmt.Errorf("%w: %s has an index row and no object", ErrCorrupt, p)
-	}
-	if err == nil {
-		err = decodeObject(row, &o)
-	}
-	if err == nil {
+	o, cached := v.cache.of(p).get(p, at.Revision)
+	if !cached {
+		if o, err = v.object(p, &at); err != nil {
+			return o, err
+		}
 		v.cache.of(p).put(p, &o)
-		err = v.addReaders(&o)
+	}
+	return o, v.addReaders(&o)
+}
+
+// object reads the object that an index row leads to.
+func (v *View) object(p Path, at *indexRow) (Object, error) {
+	o, row, err := readObject(v.snap, p, at)
+	if err == nil {
+		err = v.work.Spend(rowWork + len(row))
 	}
 	return o, err
 }
 
-func (v *View) index(p Path) (indexRow, bool, error) {
+// index returns the index row of p, which is zero if there is none.
+func (v *View) index(p Path) (indexRow, error) {
 	if e, ok := v.seen[p]; ok {
-		return e, e.Revision != 0, nil
+		return e, nil
 	}
-	if e, ok := v.hot.row(p, v.meta.Revision); ok {
-		return e, e.Revision != 0, nil
+	cached := !inHistory(p) // a new entry does not tell the caches
+	if e, ok := v.hot.row(p, v.meta.Revision); ok && cached {
+		return e, nil
 	}
-	if v.hot.absent(p, v.meta.Index) {
-		return indexRow{}, false, nil
+	if cached && v.hot.absent(p, v.meta.Index) {
+		return indexRow{}, nil
 	}
-	if err := v.work.Spend(seekWork); err != nil {
-		return indexRow{}, false, err
+	number, err := v.number(p.List())
+	if err = errors.Join(err, v.work.Spend(seekWork)); err != nil {
+		return indexRow{}, err
 	}
-	e, found, err := readIndex(v.snap, p)
-	if err == nil {
-		v.hot.learn(p, e, v.meta.Revision)
-		if v.record && !isParent(p) {
-			v.seen[p] = e
-		}
+	e, err := readIndex(v.snap, p, number)
+	if err != nil || !cached {
+		return e, err
 	}
-	return e, found, err
+	if v.hot.learn(p, e, v.meta.Revision); v.record && !isParent(p) {
+		v.seen[p] = e
+		v.hot.missed.Add(count(e.Revision == 0))
+	}
+	return e, nil
+}
+
+// number returns the number in the keys of a list, or 0 if it was never touched.
+func (v *View) number(list Path) (Revision, error) {
+	if n, ok := v.hot.number(list, v.meta.Revision); ok {
+		return n, nil
+	}
+	l, err := v.List(list)
+	return l.begun, err
 }
 
 // List implements Reader.
@@ -328,13 +338,17 @@ func (v *View) ListsFrom(first Path, f func(list Path, l ListInfo) bool) error {
 
 // Scan implements Reader.
 func (v *View) Scan(list Path, o ScanOptions, f func(*Object) bool) error {
-	prefix := listPrefix(spaceObject, list)
+	number, err := v.number(list)
+	if err != nil {
+		return err
+	}
+	prefix := keyAt(spaceObject, list, number)
 	bounds := pebble.IterOptions{LowerBound: prefix, UpperBound: prefixEnd(prefix)}
 	if o.Start != nil {
-		bounds.LowerBound = objectKey(list, o.Start.LastModified, o.Start.ID)
+		bounds.LowerBound = objectKey(list, number, o.Start.LastModified, o.Start.ID)
 	}
 	if o.End != nil {
-		bounds.UpperBound = objectKey(list, o.End.LastModified, o.End.ID)
+		bounds.UpperBound = objectKey(list, number, o.End.LastModified, o.End.ID)
 	}
 	if bytes.Compare(bounds.LowerBound, bounds.UpperBound) >= 0 {
 		return nil
@@ -355,7 +369,7 @@ func (v *View) Scan(list Path, o ScanOptions, f func(*Object) bool) error {
 		if o.Keep != nil && !o.Keep(it.Value()) {
 			continue
 		}
-		err := scanned(&obj, list, it, len(prefix), o.Borrow)
+		err := scanned(&obj, list, it, o.Borrow)
 		if err == nil {
 			err = v.addReaders(&obj)
 		}
@@ -369,8 +383,8 @@ func (v *View) Scan(list Path, o ScanOptions, f func(*Object) bool) error {
 	return it.Close()
 }
 
-func scanned(o *Object, list Path, it *pebble.Iterator, prefix int, borrow bool) error {
-	t, id, ok := splitObjectKey(it.Key(), prefix)
+func scanned(o *Object, list Path, it *pebble.Iterator, borrow bool) error {
+	t, id, ok := splitObjectKey(it.Key(), list)
 	if !ok {
 		return fmt.Errorf("%w: key in list %s", ErrCorrupt, list)
 	}
@@ -380,104 +394,6 @@ func scanned(o *Object, list Path, it *pebble.Iterator, prefix int, borrow bool)
 		row = bytes.Clone(row)
 	}
 	return decodeObject(row, o)
-}
-
-// version is Version without regard to erasures, which leave permissions and members.
-func (v *View) version(p Path, r Revision) (Object, error) {
-	o := Object{Path: p}
-	if o, found, err := v.keptVersion(p, r); found || err != nil {
-		return o, err
-	}
-	at, found, err := readIndex(v.snap, p)
-	if err != nil {
-		return o, err
-	}
-	if !found || at.Revision != r {
-		return o, fmt.Errorf("%w: %s at revision %d", ErrTrimmed, p, r)
-	}
-	o.LastModified = at.LastModified
-	row, _, err := v.read(objectKey(p.List(), at.LastModified, p.ID()))
-	if err == nil {
-		err = decodeObject(row, &o)
-	}
-	return o, err
-}
-
-// keptVersion reads a body from the event that wrote it, or, once that event is trimmed, from a
-// version or from what system rows hold.
-func (v *View) keptVersion(p Path, r Revision) (o Object, found bool, err error) {
-	if r <= v.meta.EventFloor {
-		row, found, err := v.read(versionKey(p, r))
-		if err == nil && !found {
-			row, found, err = v.read(heldKey(p, r))
-		}
-		if err == nil && found {
-			o.Path = p
-			err = decodeVersion(row, &o)
-		}
-		return o, found, err
-	}
-	row, found, err := v.read(keyNumber(spaceEvent, uint64(r)))
-	if err != nil || !found {
-		return o, false, err
-	}
-	_, o, err = decodeEventBody(row, r)
-	return o, o.Revision != 0 && o.Path == p, err
-}
-
-// Events calls f for each event above from, in order, until f returns false. ErrTrimmed: some
-// of these events are trimmed, and the reader has to start again from the state.
-func (v *View) Events(from Revision, f func(*Event) bool) error {
-	if from < v.meta.EventFloor {
-		return fmt.Errorf("%w: events up to %d are gone, asked for those after %d", ErrTrimmed, v.meta.EventFloor, from)
-	}
-	return v.each(keyNumber(spaceEvent, uint64(from)+1), []byte{spaceEvent + 1}, func(k, row []byte) (bool, error) {
-		e := &Event{Revision: Revision(binary.BigEndian.Uint64(k[1:]))}
-		row, _, err := splitEvent(row)
-		if err == nil {
-			err = decodeEvent(bytes.Clone(row), e)
-		}
-		if err != nil {
-			return false, err
-		}
-		return f(e), nil
-	})
-}
-
-// LastEvent returns the revision and the time of the newest event up to the revision r, or zeros if
-// none is kept. Some revisions have no event, such as those of system rows. Errors are those of the
-// store.
-func (v *View) LastEvent(r Revision) (Revision, Timestamp, error) {
-	if r <= v.meta.EventFloor {
-		return 0, 0, nil
-	}
-	it, err := v.snap.NewIter(&pebble.IterOptions{LowerBound: keyNumber(spaceEvent, uint64(v.meta.EventFloor)+1),
-		UpperBound: keyNumber(spaceEvent, uint64(min(r, v.meta.Revision))+1)})
-	if err != nil {
-		return 0, 0, err
-	}
-	var e Event
-	if it.Last() {
-		var row []byte
-		if row, _, err = splitEvent(it.Value()); err == nil {
-			err = decodeEvent(row, &e)
-		}
-		e.Revision = lastRevision(it.Key())
-	}
-	return e.Revision, e.Time, errors.Join(err, it.Close())
-}
-
-// Request returns what is remembered of a request id, or nil.
-func (v *View) Request(id []byte) (*StoredRequest, error) {
-	q, err := readRequest(v.snap, id)
-	if q == nil || err != nil {
-		return nil, err
-	}
-	s := v.erasures()
-	if s.request(q) {
-		q = q.erased()
-	}
-	return q, s.err
 }
 
 // Notifiers returns the registered notifiers, sorted by name.
@@ -537,18 +453,12 @@ func (v *View) read(k []byte) ([]byte, bool, error) {
 // each calls f for the rows of [start, end), until f returns false. k and row are only valid
 // during the call.
 func (v *View) each(start, end []byte, f func(k, row []byte) (bool, error)) error {
-	it, err := v.snap.NewIter(&pebble.IterOptions{LowerBound: start, UpperBound: end})
-	if err != nil {
-		return err
-	}
-	for ok := it.First(); ok; ok = it.Next() {
-		err, more := v.work.Spend(rowWork+len(it.Value())), false
-		if err == nil {
-			more, err = f(it.Key(), it.Value())
+	return eachRow(v.source(), start, end, func(k, row []byte) (bool, error) {
+		if err := v.work.Spend(rowWork + len(row)); err != nil {
+			return false, err
 		}
-		if err != nil || !more {
-			return errors.Join(err, it.Close())
-		}
-	}
-	return it.Close()
+		return f(k, row)
+	})
 }
+
+func (v *View) source() source { return snapshotSource{v.snap} }

@@ -33,11 +33,11 @@ func (t *Txn) Weight() int {
 	return w
 }
 
-// Bytes is roughly the size of t in the log, in bytes.
+// Bytes is roughly the size of t, in bytes, with all that the log leaves out because it repeats.
 func (t *Txn) Bytes() int {
 	n := len(t.Reply)
 	for i := range t.Ops {
-		n += len(t.Ops[i].Data) + len(t.Ops[i].ACL) + len(t.Ops[i].Value)
+		n += len(t.Ops[i].Path) + len(t.Ops[i].Data) + len(t.Ops[i].ACL) + len(t.Ops[i].Value)
 	}
 	return n
 }
@@ -50,7 +50,7 @@ func (o *Op) names(old *Object) (int, error) {
 	switch o.Type {
 	case OpPut:
 		members, acl = o.Members, o.ACL
-	case OpPutSystemRow:
+	case OpPutSystemRow, OpAppendHistory:
 		return 0, nil // its permissions have no rows
 	}
 	n := changed(old.Members, members)

@@ -30,6 +30,32 @@ func appendString(b []byte, num protowire.Number, v string) []byte {
 	return protowire.AppendString(protowire.AppendTag(b, num, protowire.BytesType), v)
 }
 
+// appendSome appends a field unless it is empty.
+func appendSome[T ~string | ~[]byte](b []byte, num protowire.Number, v T) []byte {
+	if len(v) == 0 {
+		return b
+	}
+	return append(protowire.AppendVarint(protowire.AppendTag(b, num, protowire.BytesType), uint64(len(v))), v...)
+}
+
+func appendSigned(b []byte, num protowire.Number, t Timestamp) []byte {
+	return appendUint(b, num, protowire.EncodeZigZag(int64(t)))
+}
+
+// signed returns the time that appendSigned has written.
+func signed(n uint64) Timestamp { return Timestamp(protowire.DecodeZigZag(n)) }
+
+// sharedBytes returns the length of what two paths begin with.
+func sharedBytes(a, b Path) (n int) {
+	if list := len(a.List()); len(b) >= list && a[:list] == b[:list] { // the usual case, many bytes at a time
+		n = list
+	}
+	for n < len(a) && n < len(b) && a[n] == b[n] {
+		n++
+	}
+	return n
+}
+
 // AppendNested appends a field with the bytes that content appends, also if there are none. It
 // saves the buffer and the copy that encoding them first would need.
 func AppendNested(b []byte, num protowire.Number, content func([]byte) []byte) []byte {

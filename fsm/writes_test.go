@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -107,42 +106,10 @@ func read(t *testing.T, r interface {
 	return fmt.Sprint(found, string(v))
 }
 
-// Ids are added and forgotten as in the window. An id that is remembered is never reported as
-// fresh, and few fresh ones are reported as seen.
-func TestSeenForgetsNothing(t *testing.T) {
-	const first = 1000
-	m := meta{RequestFirst: first - 10, RequestNext: first}
-	s := newSeen(&m)
-	id := func(n uint64) []byte { return binary.BigEndian.AppendUint64(make([]byte, 8, 16), n*0x9e3779b97f4a7c15) }
-	if s.fresh(&m, id(1)) {
-		t.Fatal("an id is reported as fresh while older ones than known are remembered")
-	}
-	m.RequestFirst = first
-	wrong := 0
-	for n := uint64(first); n < first+3*seenIDs; n++ {
-		if !s.fresh(&m, id(n)) {
-			wrong++
-		}
-		s.add(&m, id(n))
-		if m.RequestNext++; m.RequestNext-m.RequestFirst > seenIDs/2 {
-			m.RequestFirst++
-		}
-		if old := m.RequestFirst + n%(m.RequestNext-m.RequestFirst); s.fresh(&m, id(old)) {
-			t.Fatalf("id %d is reported as fresh, %d to %d are remembered", old, m.RequestFirst, m.RequestNext)
-		}
-	}
-	if wrong > 3*seenIDs/100 {
-		t.Errorf("%d of %d fresh ids are reported as seen", wrong, 3*seenIDs)
-	}
-	if len(s.gens) > 2 {
-		t.Errorf("%d generations are kept", len(s.gens))
-	}
-}
-
 // Deleted ranges must not pile up in the memtable: each write and read would get slower.
 func TestDeletedRangesDoNotPileUp(t *testing.T) {
 	n := newNode(t)
-	for i := range maxRanges/5 + 1 { // a cascade has five
+	for i := range maxRanges/3 + 1 { // a cascade has three
 		c := Path(fmt.Sprint("/buckets/b/collections/c", i))
 		if n.writes.flushed != nil {
 			t.Fatalf("a flush after %d cascades", i)

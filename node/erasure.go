@@ -191,7 +191,7 @@ type leftovers struct{ from []byte }
 
 func (p *leftovers) step(v *fsm.View) (t fsm.Txn, more bool, err error) {
 	var at []byte
-	if at, p.from, err = v.Sweep(p.from); at != nil {
+	if at, p.from, err = v.Sweep(p.from, false); at != nil {
 		t.Ops = []fsm.Op{{Type: fsm.OpSweep, Value: at}}
 	}
 	return t, p.from != nil, err

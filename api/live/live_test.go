@@ -398,3 +398,5 @@ func TestParseEventID(t *testing.T) {
 		}
 	}
 }
+
+func (n *node) Revision() fsm.Revision { return n.FSM.Revision() }

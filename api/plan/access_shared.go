@@ -104,9 +104,9 @@ func (c *call) findGrantees(list *fsm.ListInfo) error {
 // anyGranted is anyShared by the grant rows.
 func (c *call) anyGranted() (found bool, err error) {
 	var failed error
-	err = c.view.NamedIn(c.List, c.grantees, func(id []byte) bool {
+	err = c.view.NamedIn(c.List, c.grantees, func(id string) bool {
 		var o fsm.Object
-		o, failed = c.view.Get(c.List.Child(string(id)))
+		o, failed = c.view.Get(c.List.Child(id))
 		found = failed == nil && o.Exists() && c.shared.Includes(&o)
 		return failed == nil && !found
 	})
@@ -120,8 +120,8 @@ func (l *listing) shares(bounds fsm.ScanOptions, most int) (*source, error) {
 		return nil, nil
 	}
 	var ids []string
-	err := l.view.NamedIn(l.List, l.grantees, func(id []byte) bool {
-		ids = append(ids, string(id))
+	err := l.view.NamedIn(l.List, l.grantees, func(id string) bool {
+		ids = append(ids, id)
 		return len(ids) <= most
 	})
 	if err != nil || len(ids) > most {

@@ -54,12 +54,11 @@ func (c *call) checkRetry() error {
 	if err != nil || !history.Continues(c.sync.Fingerprint, c.sync.Revision) {
 		return err
 	}
-	forgotten, err := c.view.RequestFloor()
 	// No condition keeps a deleted record from being created again, so that does not rely on the
 	// key, which a proxy can have changed.
 	revives := o.Deleted && c.ifNoneMatch.Any && c.sync.Fingerprint == history.Fingerprint
-	if err != nil || forgotten <= c.sync.Revision && !revives {
-		return err
+	if c.view.RequestFloor() <= c.sync.Revision && !revives {
+		return nil
 	}
 	existing, err := c.existing()
 	if err != nil {

@@ -15,7 +15,7 @@ const kintoUnavailable = `{"code":503,"errno":201,"error":"Service Unavailable",
 func TestUnavailable(t *testing.T) {
 	c, n := apitest.New(t, nil)
 	c.WithRecords(0)
-	n.Answer = func(error) error { return fsm.ErrNoLeader }
+	n.Leads, n.OnForward = func() bool { return false }, func([]byte) ([]byte, error) { return nil, fsm.ErrNoLeader }
 	r := c.Want(503, `"errno":201`, "alice", "POST "+records, "{}")
 	if string(r.Body) != kintoUnavailable || r.Get("Retry-After") != "3" {
 		t.Errorf("%s, Retry-After %q", r.Body, r.Get("Retry-After"))

@@ -170,17 +170,13 @@ func (s *Service) decideOn(ctx context.Context, v *fsm.View, w *write) (d decisi
 		return failed(err)
 	}
 	id, hash := requestID(w.Request, who), s.requestHash(w.Request)
-	// A request that is sent for the first time was not done before. If it arrives after its own
-	// retry, Apply finds its id, and nobody waits for the answer.
-	if w.Retry || w.Header["idempotency-key"] != "" {
-		stored, err := v.Request(id)
-		if err != nil {
-			return failed(err)
-		}
-		if stored != nil {
-			d.resp, d.work = s.repeat(ctx, v, w, stored, hash)
-			return d
-		}
+	stored, err := v.Request(id) // also a first attempt, which may arrive after its own retry
+	if err != nil {
+		return failed(err)
+	}
+	if stored != nil {
+		d.resp, d.work = s.repeat(ctx, v, w, stored, hash)
+		return d
 	}
 	out, err := p.Decide(w.Request, w.batch)
 	if err != nil {
@@ -193,7 +189,7 @@ func (s *Service) decideOn(ctx context.Context, v *fsm.View, w *write) (d decisi
 	if len(txn.Ops) == 0 {
 		return decision{resp: s.answer(out, nil, v.Revision())}
 	}
-	txn.RequestID, txn.RequestHash, txn.UserID = id, hash, who.User
+	txn.RequestID, txn.RequestHash, txn.UserID, txn.ReadAt = id, hash, who.User, v.Revision()
 	if w.batch != nil {
 		txn.Reply = out.EncodeShort(func(part int) bool { return w.batch.Parts[part].Reads() })
 	} else {

@@ -54,6 +54,8 @@ type Node interface {
 	Forward(ctx context.Context, request []byte) ([]byte, error)
 	// IsLeader reports whether this node leads, as far as it knows.
 	IsLeader() bool
+	// Revision returns that of this node's own state.
+	Revision() fsm.Revision
 	// Now returns the time in ms.
 	Now() fsm.Timestamp
 }

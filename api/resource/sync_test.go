@@ -156,6 +156,7 @@ func forgetRequests(n *apitest.Node, t *testing.T) {
 		txns[i] = fsm.Txn{Now: n.Now() + 2*fsm.RequestWindow, RequestID: fmt.Append(nil, "filler", i), Ops: []fsm.Op{{Type: fsm.OpSetFeatureLevel}}}
 	}
 	n.ApplyAll(t, txns)
+	n.ApplyAll(t, []fsm.Txn{{Ops: []fsm.Op{{Type: fsm.OpTrimEvents, Revision: n.Revision()}}}})
 }
 
 func TestRetryOfAForgottenKey(t *testing.T) {

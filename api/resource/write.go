@@ -56,6 +56,9 @@ func (s *Service) submit(ctx context.Context, r *protocol.Request) *protocol.Res
 		return s.refuse(ctx, f)
 	}
 	attempt := *r
+	if len(r.ID) == fsm.RandomIDBytes {
+		attempt.ID = fsm.NewRequestID([fsm.RandomIDBytes]byte(r.ID), s.node.Revision())
+	}
 	w := &write{Request: &attempt}
 	noLeader, noLeaderBy := fsm.ErrNoLeader, time.Now().Add(s.cfg.Timeouts.LeaderWait)
 	for {

@@ -40,7 +40,7 @@ const (
 	// whenever it has logged more changes than there are tables.
 	manifestBytes = 1
 
-	// Half of what is written is soon deleted: requests and events. Later compactions find more
+	// Some of what is written is soon deleted: the journal. Later compactions find more
 	// of it gone. That saves a fifth of the cost of a batch, and a sixth of a create.
 	// Compactions run one at a time, unless they fall behind, because writers notice a second
 	// one on few cores.

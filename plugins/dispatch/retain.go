@@ -98,9 +98,8 @@ func (d *Dispatcher) rest(ctx context.Context, pause time.Duration) bool {
 	return false
 }
 
-// trimBytes limits the events that one step trims, because bodies that are still needed are
-// written again. A single event may be larger. Beyond Retention.Bytes, steps are up to
-// oversizedBytes, to keep up with a client that writes large objects.
+// trimBytes limits the rows of the journal that one step reads. A single row may be larger. Beyond
+// Retention.Bytes, steps are up to oversizedBytes, to keep up with a client that writes large ones.
 const trimBytes, oversizedBytes = 4 << 20, 32 << 20
 
 // oversize returns the revision up to which events have to go because they take more than
@@ -144,21 +143,18 @@ func (d *Dispatcher) trim(ctx context.Context, term, step uint64) (more bool, er
 	if err != nil {
 		return false, err
 	}
-	bytes, exact := trimBytes, tight || over > target
-	if over > target {
-		target = over
+	bytes, exact := trimBytes, tight || over != 0
+	if over != 0 {
+		target, least, bytes = over, 1, oversizedBytes
 		if lagging, err = v.Notifiers(); err != nil {
 			return false, err
 		}
 	}
-	if over != 0 {
-		least, bytes = 1, oversizedBytes
-	}
 	if target < epochs.Forward(floor, least) {
 		return false, nil
 	}
-	next, err := v.TrimStep(min(target, epochs.Forward(floor, step)), bytes)
-	if err != nil {
+	next, waits, err := v.TrimStep(min(target, epochs.Forward(floor, step)), bytes, exact)
+	if err != nil || waits && next < epochs.Forward(floor, least) { // remembered requests need the rest
 		return false, err
 	}
 	t := fsm.Txn{Now: d.o.Leader.Now(), Ops: []fsm.Op{{Type: fsm.OpTrimEvents, Revision: next, Exact: exact}}}
@@ -173,7 +169,7 @@ func (d *Dispatcher) trim(ctx context.Context, term, step uint64) (more bool, er
 		}
 	}
 	_, err = d.propose(ctx, term, t)
-	return err == nil && next < target, err
+	return err == nil && (next < target && !waits || over != 0), err
 }
 
 // loss returns the mark of a notifier that loses the events after at, up to next. It includes an
@@ -203,10 +199,6 @@ func (d *Dispatcher) target(v *fsm.View, tight bool) (fsm.Revision, []fsm.Notifi
 	if err != nil {
 		return 0, nil, err
 	}
-	limit, err := v.TrimLimit(tight)
-	if err != nil {
-		return 0, nil, err
-	}
 	epochs, err := v.Epochs()
 	if err != nil {
 		return 0, nil, err
@@ -231,9 +223,7 @@ func (d *Dispatcher) target(v *fsm.View, tight bool) (fsm.Revision, []fsm.Notifi
 		}
 		target = min(target, max(at, hard))
 	}
-	// The event that the remembered requests still need cannot be removed yet. Asking for more
-	// would log an entry without effect.
-	return min(target, limit), lagging, nil
+	return target, lagging, nil
 }
 
 // slowest returns the revision up to which everything is delivered to n.

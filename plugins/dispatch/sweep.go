@@ -43,14 +43,15 @@ func (d *Dispatcher) pass(ctx context.Context, term uint64, swept fsm.Revision) 
 		if from == nil {
 			at = v.Revision()
 		}
-		if at == swept {
+		if from == nil && at == swept && !v.HasTrees() { // a full disk may have kept them
 			v.Close()
 			return swept, nil
 		}
-		garbage, next, err := v.Sweep(from)
+		tight := d.o.Leader.LacksSpace()
+		garbage, next, err := v.Sweep(from, tight)
 		v.Close()
 		if err == nil && garbage != nil {
-			_, err = d.propose(ctx, term, fsm.Txn{Now: d.o.Leader.Now(), Ops: []fsm.Op{{Type: fsm.OpSweep, Value: garbage}}})
+			_, err = d.propose(ctx, term, fsm.Txn{Now: d.o.Leader.Now(), Ops: []fsm.Op{{Type: fsm.OpSweep, Value: garbage, Exact: tight}}})
 		}
 		if err != nil || next == nil {
 			return at, err

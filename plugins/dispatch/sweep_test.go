@@ -29,7 +29,7 @@ func TestLeaderSweeps(t *testing.T) {
 		v := c.view()
 		defer v.Close()
 		for from := []byte(nil); ; {
-			at, next, err := v.Sweep(from)
+			at, next, err := v.Sweep(from, false)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -196,6 +196,7 @@ func (h *History) BeforeCommit(_ context.Context, c *plugins.Change) error {
 	}
 	bucket := bucketOf(c.Path)
 	if bucket == c.Path && c.Action == fsm.ActionDelete {
+		delete(c.Memo, lastEntry+string(bucket.Child(plural)))
 		return nil // its history is deleted with it
 	}
 	list := bucket.Child(plural)
@@ -205,14 +206,14 @@ func (h *History) BeforeCommit(_ context.Context, c *plugins.Change) error {
 		}
 		return nil
 	}
-	e := fsm.Op{Type: fsm.OpPutSystemRow, Path: list.Child(uuid.NewString()), Target: c.Path, Data: newMeta(c)}
+	e := fsm.Op{Type: fsm.OpAppendHistory, Path: c.Path, Data: newMeta(c)}
 	if h.explicit {
 		if err := readers(c, &e); err != nil {
 			return err
 		}
 	}
 	c.Also(e)
-	return h.trim(c, e.Path)
+	return h.trim(c, list)
 }
 
 // excludes reports whether the settings keep a change out of the history.

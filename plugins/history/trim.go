@@ -25,18 +25,27 @@ type counted struct {
 	user string // empty: anonymous
 }
 
-// trim deletes the entries that are too many after the change adds the one at path.
-func (h *History) trim(c *plugins.Change, path fsm.Path) error {
-	byUser := len(h.trimUsers) > 0
-	if h.trimMax == 0 || byUser && (c.UserID == "" || !slices.Contains(h.trimUsers, c.UserID)) {
+// lastEntry and the path of a list name the time of the last entry that a request adds, in its memo.
+const lastEntry = "history time "
+
+// trim deletes the entries that are too many after the change adds one to list.
+func (h *History) trim(c *plugins.Change, list fsm.Path) error {
+	if h.trimMax == 0 {
 		return nil
 	}
-	list, memo := path.List(), "history "+strconv.FormatBool(byUser)+" "+c.Kind+" "+c.UserID+" "+string(path.List())
+	info, err := c.View.List(list)
+	last, _ := c.Memo[lastEntry+string(list)].(fsm.Timestamp) // the view may not have it yet
+	at, _ := fsm.Bump(max(info.Timestamp, last), c.Now, 0, false, false)
+	c.Memo[lastEntry+string(list)] = at
+	byUser := len(h.trimUsers) > 0
+	if err != nil || byUser && (c.UserID == "" || !slices.Contains(h.trimUsers, c.UserID)) {
+		return err
+	}
+	memo := "history " + strconv.FormatBool(byUser) + " " + c.Kind + " " + c.UserID + " " + string(list)
 	ids, known := c.Memo[memo].([]string) // the entries that count, oldest first
 	if !known {
-		info, err := c.View.List(list)
-		if err != nil || info.Count < h.trimMax+h.trimThreshold { // no kind can have too many
-			return err
+		if info.Count < h.trimMax+h.trimThreshold { // no kind can have too many
+			return nil
 		}
 		all, read := c.Memo["history "+string(list)].([]counted)
 		if !read {
@@ -51,15 +60,20 @@ func (h *History) trim(c *plugins.Change, path fsm.Path) error {
 			}
 		}
 	}
-	ids = append(ids, path.ID())
+	ids = append(ids, fsm.EntryID(list, at))
+	added, _ := c.Memo[memo+" added"].(int64)
+	c.Memo[memo+" added"] = added + 1
 	dropped, _ := c.Memo["history dropped"].(int64)
 	if excess := int64(len(ids)) - h.trimMax; excess > h.trimThreshold && dropped < maxDrop {
 		n := min(excess, maxDrop-dropped)
+		if added >= h.trimMax { // it drops entries of its own, whose ids follow from the time of the list
+			err = c.View.RequireList(list)
+		}
 		c.Also(fsm.Op{Type: fsm.OpDropSystemRows, Path: list, Members: slices.Clone(ids[:n])})
 		ids, c.Memo["history dropped"] = ids[n:], dropped+n
 	}
 	c.Memo[memo] = ids
-	return nil
+	return err
 }
 
 // Limits of what is remembered about histories. Above them, histories are read again.

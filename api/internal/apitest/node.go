@@ -171,3 +171,6 @@ func (n *Node) Advance(by time.Duration) {
 	before := n.Clock
 	n.Clock = func() fsm.Timestamp { return before() + fsm.Timestamp(by.Milliseconds()) }
 }
+
+// Revision implements resource.Node.
+func (n *Node) Revision() fsm.Revision { return n.Machine.Revision() }

@@ -1,9 +1,11 @@
 package reply
 
 import (
+	"bytes"
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/encoding/protowire"
 
@@ -44,6 +46,8 @@ const (
 	entryFieldOut     protowire.Number = 3
 	entryFieldExposed protowire.Number = 4
 	entryFieldOrigin  protowire.Number = 5
+	entryFieldShared  protowire.Number = 6 // before entryFieldPath: bytes of the path that are as in the entry before
+	entryFieldShift   protowire.Number = 7 // in place of entryFieldOut: that of the entry before, so many operations later
 )
 
 // Long answers to batches are shortened before they are stored, so that nobody can fill the log, or
@@ -55,12 +59,13 @@ const (
 	maxStoredError = 512
 )
 
-// usualBytes is enough for the stored answer to most writes.
-const usualBytes = 256
+// usualBytes is enough for the stored answer to most writes, and entryBytes for each further one of a
+// batch.
+const usualBytes, entryBytes = 256, 64
 
 // Encode returns the form in which an answer is stored (fsm.Txn.Reply).
 func (o *Reply) Encode() []byte {
-	return o.append(append(make([]byte, 0, usualBytes*max(1, len(o.Batch))), protocol.EncodingFormat))
+	return o.append(append(make([]byte, 0, usualBytes+entryBytes*len(o.Batch)), protocol.EncodingFormat))
 }
 
 // EncodeShort is like Encode, but shortens a long answer to a batch: it leaves out the answers to
@@ -119,18 +124,58 @@ func (o *Reply) append(b []byte) []byte {
 	for i := range o.Parts {
 		b = protocol.AppendNested(b, replyFieldPart, o.Parts[i].append)
 	}
+	last := &Entry{Out: &Reply{}}
 	for i := range o.Batch {
-		b = protocol.AppendNested(b, replyFieldEntry, o.Batch[i].append)
+		b = protocol.AppendNested(b, replyFieldEntry, func(b []byte) []byte { return o.Batch[i].append(b, last) })
+		last = &o.Batch[i]
 	}
 	return b
 }
 
-func (e *Entry) append(b []byte) []byte {
-	b = protocol.AppendString(b, entryFieldPath, e.Path)
+// shift returns n if o is the same as last, except that it is about the operations n later. Otherwise
+// it returns 0. Most answers of a batch are like that.
+func (o *Reply) shift(last *Reply) int {
+	n := o.Stamp.From - last.Stamp.From
+	if n <= 0 || o.Stamp != last.Stamp.later(n) || o.Status != last.Status || o.Raised != last.Raised || o.Replaces || last.Replaces ||
+		!slices.Equal(o.Header, last.Header) || !slices.EqualFunc(o.Parts, last.Parts, func(p, q Part) bool {
+		return p.Stored == nil && q.Stored == nil && p.Time == q.Time && p.Ops == q.Ops.later(n) && bytes.Equal(p.Literal, q.Literal)
+	}) {
+		return 0
+	}
+	return n
+}
+
+// later undoes shift.
+func (o *Reply) later(n int) *Reply {
+	next := &Reply{Status: o.Status, Header: o.Header, Parts: slices.Clone(o.Parts), Stamp: o.Stamp.later(n), Raised: o.Raised}
+	for i := range next.Parts {
+		next.Parts[i].Ops = next.Parts[i].Ops.later(n)
+	}
+	return next
+}
+
+// later returns the operations that are n behind r, or none if r has none.
+func (r Ops) later(n int) Ops {
+	if r.From >= r.To {
+		return r
+	}
+	return Ops{r.From + n, r.To + n}
+}
+
+func (e *Entry) append(b []byte, last *Entry) []byte {
+	shared := strings.LastIndexByte(last.Path, '/') + 1
+	if !strings.HasPrefix(e.Path, last.Path[:shared]) {
+		shared = 0
+	}
+	b = protocol.AppendString(protocol.AppendUint(b, entryFieldShared, uint64(shared)), entryFieldPath, e.Path[shared:])
 	if e.Head {
 		b = protocol.AppendUint(b, entryFieldHead, 1)
 	}
-	b = protocol.AppendNested(b, entryFieldOut, e.Out.append)
+	if n := e.Out.shift(last.Out); n > 0 {
+		b = protocol.AppendUint(b, entryFieldShift, uint64(n))
+	} else {
+		b = protocol.AppendNested(b, entryFieldOut, e.Out.append)
+	}
 	b = protocol.AppendUint(b, entryFieldExposed, uint64(e.Exposed))
 	return protocol.AppendString(b, entryFieldOrigin, e.Origin)
 }
@@ -167,7 +212,7 @@ func decodeReply(b []byte, depth int) (*Reply, error) {
 	if depth > maxDepth {
 		return nil, fmt.Errorf("%w: answers inside answers", fsm.ErrCorrupt)
 	}
-	o := &Reply{}
+	o, last := &Reply{}, Entry{Out: &Reply{}}
 	return o, fsm.EachField(b, func(num protowire.Number, data []byte, n uint64) (err error) {
 		switch num {
 		case replyFieldStatus:
@@ -187,9 +232,8 @@ func decodeReply(b []byte, depth int) (*Reply, error) {
 			p, err = decodePart(data)
 			o.Parts = append(o.Parts, p)
 		case replyFieldEntry:
-			var e Entry
-			e, err = decodeEntry(data, depth)
-			o.Batch = append(o.Batch, e)
+			last, err = decodeEntry(data, last, depth)
+			o.Batch = append(o.Batch, last)
 		default:
 			err = protocol.UnknownField("outline", num)
 		}
@@ -197,12 +241,16 @@ func decodeReply(b []byte, depth int) (*Reply, error) {
 	})
 }
 
-func decodeEntry(b []byte, depth int) (e Entry, err error) {
+func decodeEntry(b []byte, last Entry, depth int) (e Entry, err error) {
 	e.Out = &Reply{}
 	err = fsm.EachField(b, func(num protowire.Number, data []byte, n uint64) (err error) {
 		switch num {
+		case entryFieldShared:
+			e.Path = last.Path[:min(n, uint64(len(last.Path)))]
 		case entryFieldPath:
-			e.Path = string(data)
+			e.Path += string(data)
+		case entryFieldShift:
+			e.Out = last.Out.later(int(min(n, fsm.MaxOps)))
 		case entryFieldHead:
 			e.Head = n != 0
 		case entryFieldOut:

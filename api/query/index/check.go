@@ -155,6 +155,7 @@ func (x *index) checkCount(v *fsm.View, tuple []byte) error {
 // checkWords searches each object by one of its words.
 func (x *index) checkWords(v *fsm.View, objects []fsm.Object) error {
 	r := &Reader{view: v, list: x.list}
+	r.info, r.err = v.List(x.list)
 	fields := words.NewFields(x.Text)
 	for i := 0; i < len(objects) && r.err == nil; i++ {
 		var all []words.Term

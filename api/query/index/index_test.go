@@ -136,8 +136,9 @@ func TestStatusIsForReadersOfAllRecords(t *testing.T) {
 
 func TestHistoryGetsAnIndexWhenItIsAsked(t *testing.T) {
 	n := newShop(t, "null", 1)
-	for i := range 1000 {
-		n.append(fsm.Op{Type: fsm.OpPutSystemRow, Path: fsm.Path(fmt.Sprint(entries, "/e", i)), Target: records + "/r0", Data: []byte(`{"action":"update","date":1,"user_id":"u"}`)})
+	for range 1000 {
+		n.append(fsm.Op{Type: fsm.OpPut, Path: records + "/r0", Data: []byte(`{}`)},
+			fsm.Op{Type: fsm.OpAppendHistory, Path: records + "/r0", Data: []byte(`{"action":"update","date":1,"user_id":"u"}`)})
 	}
 	if n.settle(); len(n.rows()) > 0 {
 		t.Error("a store without indexes has derived rows")

@@ -224,3 +224,5 @@ func (n *node) ProposeExclusive(ctx context.Context, plan func(*fsm.View) (fsm.T
 	}
 	return n.Propose(ctx, t)
 }
+
+func (n *node) Revision() fsm.Revision { return n.state.Revision() }

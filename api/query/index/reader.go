@@ -194,7 +194,7 @@ func (r *Reader) Used(shape string, now fsm.Timestamp) (names string, rows int) 
 // byTime proposes the objects at the times of a stream, and the staged ones between them.
 func (r *Reader) byTime(s stream) {
 	staged := r.stagedInOrder()
-	objects := r.walk(fsm.ObjectPrefix(r.list), 0)
+	objects := r.walk(r.info.ObjectPrefix(r.list), 0)
 	both := &allOf{streams: []stream{s, objects}}
 	var o fsm.Object
 	for at, ok := both.next(r.first); ok && r.err == nil; at, ok = both.next(objects.at) {
@@ -240,7 +240,7 @@ func (r *Reader) proposeStaged() {
 
 // proposeAt proposes the object at a place, or all objects at a time.
 func (r *Reader) proposeAt(place []byte) {
-	prefix := fsm.ObjectPrefix(r.list)
+	prefix := r.info.ObjectPrefix(r.list)
 	if r.objects == nil {
 		r.objects = r.iterate(prefix, after(prefix))
 	}

@@ -46,7 +46,7 @@ func (r *Reader) search(x *index, terms []words.Term) *search {
 		slices.Reverse(s.segments)
 	}
 	s.it = r.iterate(x.key(partWords), x.key(partWords+1))
-	s.unknown = anyOf{r.walk(fsm.ObjectPrefix(x.list), tail), r.walk(x.key(partLate), 0)}
+	s.unknown = anyOf{r.walk(r.info.ObjectPrefix(x.list), tail), r.walk(x.key(partLate), 0)}
 	return s
 }
 

@@ -115,7 +115,7 @@ func (s *sorter) fill(page *query.Page) bool {
 	if r.plan.indexes().find(func(x *index) bool { return x != s.index }) != nil || r.plan != nil && (r.bounded() || r.plan.anys != nil) {
 		s.rival = r.stream(r.plan)
 	} else if r.bounded() {
-		s.rival = r.walk(fsm.ObjectPrefix(r.list), 0)
+		s.rival = r.walk(r.info.ObjectPrefix(r.list), 0)
 	}
 	s.race(min(r.q.Limit, r.sizes.glance))
 	r.proposeStaged()

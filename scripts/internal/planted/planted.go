@@ -30,8 +30,8 @@ func All() []*mutants.Mutant {
 			{File: "fsm/mutate.go", Old: "import (\n", New: "import (\n\t\"time\"\n"},
 		}},
 		{Name: "request-table-dropped", What: "a request that was done is not remembered", Edits: []mutants.Edit{
-			{File: "fsm/apply.go", Old: "if len(t.RequestID) > 0 && !a.seen.fresh(&a.meta, t.RequestID) {", New: "if false {"},
-			{File: "fsm/requests.go", Old: "v, found, err := readCopy(r, key(spaceRequest, string(id)))", New: "v, found, err := []byte(nil), false, error(nil)"},
+			{File: "fsm/apply.go", Old: "if stored, err := a.repeated(t); stored != nil || err != nil {", New: "if stored, err := a.repeated(t); err != nil {"},
+			{File: "fsm/requests.go", Old: "q, err := readRequest(v.source(), id, within, v.work)", New: "q, err := readRequest(v.source(), id, within[:0], v.work)"},
 		}},
 	}
 }

@@ -6,15 +6,26 @@ import (
 	"math/rand"
 	"slices"
 	"testing"
+
+	"github.com/google/uuid"
 )
 
 // recorded returns a write, followed by its entry.
-func recorded(now Timestamp, op Op, entry string) Txn {
-	b := op.Path
-	for b.Depth() > 2 {
-		b = b.Parent()
+func recorded(now Timestamp, op Op) Txn {
+	return Txn{Now: now, Ops: []Op{op, {Type: OpAppendHistory, Path: op.Path, Data: []byte(`{}`)}}}
+}
+
+// checkNoPast checks that nothing is kept but what is in the lists.
+func checkNoPast(t *testing.T, n *node) {
+	t.Helper()
+	var want int64
+	for _, l := range listsOf(t, n.view()) {
+		want += l.Count + l.Tombstones
 	}
-	return Txn{Now: now, Ops: []Op{op, {Type: OpPutSystemRow, Path: b.Child("history").Child(entry), Target: op.Path, Data: []byte(`{}`)}}}
+	versions, holds, trees, objects := n.rows(spaceVersion), n.rows(spaceHold), n.rows(spaceTree), int64(n.rows(spaceObject))
+	if ids := int64(n.rows(spaceIndex)); versions != 0 || holds != 0 || trees != 0 || objects != want || ids > want {
+		t.Fatalf("%d versions, %d holds and %d trees are left; %d rows and %d ids for %d objects", versions, holds, trees, objects, ids, want)
+	}
 }
 
 // rows counts the rows of a key space.
@@ -31,7 +42,7 @@ func (n *node) rows(space byte) (count int) {
 // Whatever is written, deleted and trimmed, an entry finds the body that it was made for. When
 // no entries and events are left, no versions are left either.
 func TestEntriesHoldVersions(t *testing.T) {
-	for seed := int64(1); seed <= 8; seed++ {
+	for seed := int64(1); seed <= 24; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			entriesHoldVersions(t, rand.New(rand.NewSource(seed)))
 		})
@@ -40,14 +51,14 @@ func TestEntriesHoldVersions(t *testing.T) {
 
 func entriesHoldVersions(t *testing.T, r *rand.Rand) {
 	n := newNode(t)
-	bodies := map[string]string{} // by the ids of the entries
+	bodies := map[Revision]string{} // by the revisions of the entries
+	recently := func(list Path, now Timestamp) string { return EntryID(list, now-Timestamp(r.Intn(min(int(now), 60)))) }
 	for i := 1; i < 600; i++ {
 		now := Timestamp(i)
 		b := Path(fmt.Sprint("/buckets/b", r.Intn(2)))
 		c := b.Child("collections").Child(fmt.Sprint("c", r.Intn(2)))
 		op := Op{Type: OpPut, Path: c.Child("records").Child(fmt.Sprint("r", r.Intn(5))), Data: []byte(fmt.Sprintf(`{"n":%d}`, i))}
-		id := fmt.Sprint("h", i)
-		switch k := r.Intn(40); {
+		switch k := r.Intn(42); {
 		case k < 4:
 			op.Type, op.Data = OpDelete, nil
 		case k < 5:
@@ -62,19 +73,21 @@ func entriesHoldVersions(t *testing.T, r *rand.Rand) {
 			continue
 		case k < 14:
 			list := b.Child("history")
-			gone := fmt.Sprint("h", i-r.Intn(min(i, 60)))
-			n.apply(Txn{Now: now, Ops: []Op{{Type: OpDelete, Path: list.Child(gone)}, {Type: OpDropSystemRows, Path: list, Members: []string{fmt.Sprint("h", i-r.Intn(min(i, 60)))}}}})
+			n.apply(Txn{Now: now, Ops: []Op{{Type: OpDelete, Path: list.Child(recently(list, now))}, {Type: OpDropSystemRows, Path: list, Members: []string{recently(list, now)}}}})
 			continue
 		case k < 20:
 			n.apply(Txn{Now: now, Ops: []Op{{Type: OpTrimEvents, Revision: n.Revision() - Revision(min(int(n.Revision()), r.Intn(30)))}}})
+			checkBodies(t, n)
 			checkEntries(t, n, bodies)
 			continue
 		case k < 22:
 			n.apply(Txn{Now: now, Ops: []Op{op}}) // a write that is not recorded
 			continue
+		case k < 24: // any tree, not only the first
+			n.apply(Txn{Now: now, Ops: []Op{{Type: OpSweep, Value: key(spaceTree, string([]Path{"", b, c}[r.Intn(3)])), Exact: r.Intn(3) == 0}}})
+			continue
 		}
-		bodies[id] = string(op.Data)
-		n.apply(recorded(now, op, id))
+		bodies[n.apply(recorded(now, op))[0].Objects[1].Revision] = string(op.Data)
 	}
 	checkBodies(t, n)
 	checkEntries(t, n, bodies)
@@ -85,13 +98,9 @@ func entriesHoldVersions(t *testing.T, r *rand.Rand) {
 		drop = append(drop, Op{Type: OpDropSystemRows, Path: b.Child("history"), Members: ids})
 	}
 	n.apply(Txn{Now: 1000, Ops: append(drop, Op{Type: OpTrimEvents, Revision: n.Revision() + 9})})
+	n.sweep()
 	n.apply(Txn{Now: 1001, Ops: []Op{{Type: OpTrimEvents, Revision: n.Revision()}}})
-	if versions, holds, held := n.rows(spaceVersion), n.rows(spaceHold), n.rows(spaceHeld); versions != 0 || holds != 0 || held != 0 {
-		t.Fatalf("%d versions, %d holds and %d held bodies are left", versions, holds, held)
-	}
-	if rows := n.rows(spaceHistoryIndex); rows != 0 {
-		t.Fatalf("%d rows are left in the index of entries", rows)
-	}
+	checkNoPast(t, n)
 }
 
 // checkEntriesOf compares the entries of each object with what a scan of the whole list finds.
@@ -103,10 +112,13 @@ func checkEntriesOf(t *testing.T, v *View, list Path) {
 		for _, o := range []ScanOptions{{}, {Reverse: true}} {
 			var got []string
 			known, err := v.HistoryOf(list, target, o, func(o *Object) bool { got = append(got, o.Path.ID()); return true })
-			if slices.Sort(got); err != nil || known && !slices.Equal(got, slices.Sorted(slices.Values(want))) {
+			if o.Reverse {
+				slices.Reverse(got)
+			}
+			if err != nil || known && !slices.Equal(got, want) {
 				t.Fatalf("entries of %s: %v %v, want %v", target, got, err, want)
 			}
-			if known != (len(all[""]) == 0) {
+			if unswept, _ := v.inTree(target); known != (len(all[""]) == 0 && !unswept) {
 				t.Fatalf("the entries of %s: known %t", target, known)
 			}
 		}
@@ -114,7 +126,7 @@ func checkEntriesOf(t *testing.T, v *View, list Path) {
 }
 
 // checkEntries checks that every entry leads to the body that it was made for.
-func checkEntries(t *testing.T, n *node, bodies map[string]string) {
+func checkEntries(t *testing.T, n *node, bodies map[Revision]string) {
 	t.Helper()
 	v, err := n.View()
 	if err != nil {
@@ -131,8 +143,8 @@ func checkEntries(t *testing.T, n *node, bodies map[string]string) {
 				return true
 			}
 			live++
-			want := bodies[o.Path.ID()]
-			if !o.Of.holds() {
+			want := bodies[o.Revision]
+			if o.Of.Deleted {
 				if want != "" {
 					t.Fatalf("%s refers to %+v, want %s", o.Path, o.Of, want)
 				}
@@ -153,29 +165,58 @@ func checkEntries(t *testing.T, n *node, bodies map[string]string) {
 // Entries make no events, and do not change the revisions of other objects.
 func TestEntriesMakeNoEvents(t *testing.T) {
 	n := newNode(t)
-	n.apply(recorded(1, Op{Type: OpPut, Path: "/buckets/b", Data: []byte(`{"n":1}`)}, "one"))
-	n.apply(recorded(2, Op{Type: OpPut, Path: "/buckets/b", Data: []byte(`{"n":2}`)}, "two"))
-	n.apply(Txn{Now: 3, Ops: []Op{{Type: OpDelete, Path: "/buckets/b/history/one"}}})
+	one := n.apply(recorded(1, Op{Type: OpPut, Path: "/buckets/b", Data: []byte(`{"n":1}`)}))[0].Objects[1].Path
+	two := n.apply(recorded(2, Op{Type: OpPut, Path: "/buckets/b", Data: []byte(`{"n":2}`)}))[0].Objects[1].Path
+	n.apply(Txn{Now: 3, Ops: []Op{{Type: OpDelete, Path: one}}})
 	v := n.view()
-	if v.Revision() != 3 || v.EventCount() != 2 || n.rows(spaceVersion) != 0 || n.rows(spaceHold) != 1 { // the events have the bodies
+	if v.Revision() != 3 || v.EventCount() != 2 || n.rows(spaceVersion) != 1 || n.rows(spaceHold) != 0 { // the second event needs the first body
 		t.Fatalf("revision %d, %d events, %d versions, %d holds", v.Revision(), v.EventCount(), n.rows(spaceVersion), n.rows(spaceHold))
 	}
-	// An ordinary object is not replaced by an entry. If one is put over an entry, it is
+	// An ordinary object is not replaced by a system row. If one is put over an entry, it is
 	// ordinary from then on.
 	n.apply(put("/buckets/b/history/x", 4, `{"own":1}`))
-	n.apply(recorded(5, Op{Type: OpPut, Path: "/buckets/b", Data: []byte(`{"n":3}`)}, "x"))
-	n.apply(put("/buckets/b/history/two", 6, `{"own":2}`))
-	n.apply(Txn{Now: 7, Ops: []Op{{Type: OpDropSystemRows, Path: "/buckets/b/history", Members: []string{"x", "two", "none"}}}})
-	for id, want := range map[string]string{"x": `{"own":1}`, "two": `{"own":2}`} {
+	n.apply(Txn{Now: 5, Ops: []Op{{Type: OpPutSystemRow, Path: "/buckets/b/history/x", Data: []byte(`{}`)}}})
+	n.apply(put(two, 6, `{"own":2}`))
+	n.apply(Txn{Now: 7, Ops: []Op{{Type: OpDropSystemRows, Path: "/buckets/b/history", Members: []string{"x", two.ID(), "none"}}}})
+	for id, want := range map[string]string{"x": `{"own":1}`, two.ID(): `{"own":2}`} {
 		o, err := n.view().Get(Path("/buckets/b/history").Child(id))
 		if err != nil || o.Of != nil || string(o.Data) != want {
 			t.Fatalf("%+v %v", o, err)
 		}
 	}
+	n.apply(put("/buckets/b", 8, `{"n":3}`))
 	checkBodies(t, n)
 	if n.rows(spaceHold) != 0 {
 		t.Fatal("a hold without an entry")
 	}
+}
+
+// A version has one entry at most, which the transaction that wrote it adds.
+func TestOnlyANewVersionGetsAnEntry(t *testing.T) {
+	n, write := newNode(t), recorded(1, Op{Type: OpPut, Path: "/buckets/b", Data: []byte(`{}`)})
+	entry := write.Ops[1]
+	write.Ops = append(write.Ops, entry)
+	n.apply(write, put("/buckets/b/groups/g", 1, `{}`), Txn{Ops: []Op{entry, {Type: OpAppendHistory, Path: "/buckets/b/groups/g"}}})
+	if l, err := n.view().List("/buckets/b/history"); err != nil || l.Count != 1 {
+		t.Fatalf("%+v %v", l, err)
+	}
+}
+
+func TestEntryIDs(t *testing.T) {
+	const list, at = "/buckets/b/history", 1795308102077
+	id := uuid.MustParse(EntryID(list, at))
+	if id.Version() != 4 || id.Variant() != uuid.RFC4122 || id.String() != EntryID(list, at) {
+		t.Errorf("%s is of version %d, variant %v", id, id.Version(), id.Variant())
+	}
+	goldenFile(t, "entry_id.hex", id[:])
+	n := newNode(t)
+	for _, now := range []Timestamp{at, at + maxEntryTime} { // the second one has no room in an id
+		e := n.apply(recorded(now, Op{Type: OpPut, Path: "/buckets/b"}))[0].Objects[1]
+		if got, err := n.view().Get(e.Path); err != nil || got.LastModified != now {
+			t.Errorf("the entry of %d: %+v %v", now, got, err)
+		}
+	}
+	checkEntriesOf(t, n.view(), list)
 }
 
 // An entry without a target keeps its body and its time.
