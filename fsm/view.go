@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
-	"fmt"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -72,7 +71,13 @@ type ScanOptions struct {
 	Borrow     bool      // the bytes of an object, too, are only valid during the call
 	// Keep, if set, may be asked with bytes that contain the data of an object. If it returns false,
 	// the object is skipped without being decoded. It only saves time: a Reader need not ask.
+	// Several goroutines may call it at once.
 	Keep func(row []byte) bool
+	// Parallel, if set, lets a long scan use the spare processors of the View's Work. It returns a test
+	// like Keep for one goroutine, which spends w.
+	Parallel func(w *Work) (keep func(*Object) bool)
+	// Skipped, if set, gets added how many objects these tests have refused.
+	Skipped *int
 }
 
 // View is the state at one revision, from one snapshot of the store. So an object and the
@@ -334,66 +339,6 @@ func (v *View) ListsFrom(first Path, f func(list Path, l ListInfo) bool) error {
 		}
 		return f(Path(k[1:]), l), nil
 	})
-}
-
-// Scan implements Reader.
-func (v *View) Scan(list Path, o ScanOptions, f func(*Object) bool) error {
-	number, err := v.number(list)
-	if err != nil {
-		return err
-	}
-	prefix := keyAt(spaceObject, list, number)
-	bounds := pebble.IterOptions{LowerBound: prefix, UpperBound: prefixEnd(prefix)}
-	if o.Start != nil {
-		bounds.LowerBound = objectKey(list, number, o.Start.LastModified, o.Start.ID)
-	}
-	if o.End != nil {
-		bounds.UpperBound = objectKey(list, number, o.End.LastModified, o.End.ID)
-	}
-	if bytes.Compare(bounds.LowerBound, bounds.UpperBound) >= 0 {
-		return nil
-	}
-	it, err := v.snap.NewIter(&bounds)
-	if err != nil {
-		return err
-	}
-	first, next := it.First, it.Next
-	if o.Reverse {
-		first, next = it.Last, it.Prev
-	}
-	var obj Object
-	for ok := first(); ok; ok = next() {
-		if err := v.work.Spend(rowWork + len(it.Value())); err != nil {
-			return errors.Join(err, it.Close())
-		}
-		if o.Keep != nil && !o.Keep(it.Value()) {
-			continue
-		}
-		err := scanned(&obj, list, it, o.Borrow)
-		if err == nil {
-			err = v.addReaders(&obj)
-		}
-		if err != nil {
-			return errors.Join(err, it.Close())
-		}
-		if (o.Tombstones || !obj.Deleted) && !f(&obj) {
-			break
-		}
-	}
-	return it.Close()
-}
-
-func scanned(o *Object, list Path, it *pebble.Iterator, borrow bool) error {
-	t, id, ok := splitObjectKey(it.Key(), list)
-	if !ok {
-		return fmt.Errorf("%w: key in list %s", ErrCorrupt, list)
-	}
-	*o = Object{Path: Path(string(list) + "/" + string(id)), LastModified: t}
-	row := it.Value()
-	if !borrow {
-		row = bytes.Clone(row)
-	}
-	return decodeObject(row, o)
 }
 
 // Notifiers returns the registered notifiers, sorted by name.

@@ -11,6 +11,7 @@ import (
 type Work struct {
 	// Yielder, if set, is called now and then during long work, with the context of the request.
 	// Yield may wait, to let others go first. Its error ends the work.
+	// If it has a method Spare() int, that says how many more processors the request may use now.
 	Yielder interface{ Yield(context.Context) error }
 
 	ctx   context.Context
@@ -48,4 +49,15 @@ func (w *Work) Spend(n int) error {
 		w.err = fmt.Errorf("%w: %w", ErrTimeOver, err)
 	}
 	return w.err
+}
+
+// spare returns how many processors the work may use besides its own.
+func (w *Work) spare() int {
+	if w == nil {
+		return 0
+	}
+	if y, ok := w.Yielder.(interface{ Spare() int }); ok {
+		return y.Spare()
+	}
+	return 0
 }

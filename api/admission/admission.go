@@ -11,6 +11,7 @@ import (
 	"maps"
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"quinto/fsm"
@@ -37,6 +38,8 @@ type Control struct {
 
 	mu      sync.Mutex
 	refused map[string]int // by the name of the limit
+
+	begun, ended atomic.Int64 // calls of Compute
 }
 
 // New returns a Control. It measures with meter how long requests wait.

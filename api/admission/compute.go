@@ -3,6 +3,7 @@ package admission
 import (
 	"context"
 	"fmt"
+	"runtime"
 
 	"quinto/fsm"
 	"quinto/plugins/kit/fairqueue"
@@ -23,6 +24,7 @@ type turn struct {
 	control *Control
 	who     fairqueue.Client
 	large   *fairqueue.Permit // the slot of a large answer; nil: it has none
+	seen    int64             // Control.begun at the last look
 	again   bool              // the answer became a large one, and no slot was free
 }
 
@@ -32,6 +34,16 @@ func (t *turn) Value(key any) any {
 		return t
 	}
 	return t.Context.Value(key)
+}
+
+// Spare returns how many more processors the request may use: all others if it has been the only one
+// on this node since it last asked, and else none. So it never takes what somebody else would miss.
+func (t *turn) Spare() int {
+	last := t.seen
+	if t.seen = t.control.begun.Load(); t.seen != last || t.seen-t.control.ended.Load() > 1 {
+		return 0
+	}
+	return runtime.GOMAXPROCS(0) - 1
 }
 
 // turnOf returns the turn that ctx belongs to; nil: none.
@@ -48,8 +60,9 @@ func (c *Control) Compute(ctx context.Context, who fairqueue.Client, f func(ctx 
 		f(ctx)
 		return nil
 	}
-	t := &turn{Context: ctx, control: c, who: who}
+	t := &turn{Context: ctx, control: c, who: who, seen: c.begun.Add(1)}
 	defer func() {
+		c.ended.Add(1)
 		t.Leave()
 		if t.large != nil {
 			t.large.Leave()

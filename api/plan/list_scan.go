@@ -46,13 +46,10 @@ func (l *listing) unindexed(bounds fsm.ScanOptions, paged bool) (*source, error)
 		return l.ofPart(bounds, paged)
 	}
 	if needle := l.q.Needle(); needle != nil && l.Kind.Show == nil {
-		bounds.Keep = func(row []byte) bool {
-			if bytes.Contains(row, needle) {
-				return true
-			}
-			l.rows++
-			return false
-		}
+		bounds.Keep = func(row []byte) bool { return bytes.Contains(row, needle) }
+	}
+	if bounds.Skipped = &l.rows; len(l.q.Filters()) > 0 && l.Kind.Show == nil && len(l.Kind.Hidden) == 0 {
+		bounds.Parallel = l.matcher
 	}
 	return &source{name: byScan, ordered: l.q.ScanRange().Ordered, each: func(f func(*fsm.Object) bool) error {
 		if done, err := l.scanAbout(bounds, f); done || err != nil {
@@ -61,6 +58,18 @@ func (l *listing) unindexed(bounds fsm.ScanOptions, paged bool) (*source, error)
 		}
 		return l.state.Scan(l.List, bounds, f)
 	}}, nil
+}
+
+// matcher returns the filters as a test for one goroutine of a scan.
+func (l *listing) matcher(w *fsm.Work) func(*fsm.Object) bool {
+	q := l.q.Spending(func(bytes int) bool { return w.Spend(bytes) == nil })
+	var text words.Text
+	return func(o *fsm.Object) bool {
+		v := QueryObject(o)
+		text.Reset()
+		v.Words = &text
+		return q.Match(v)
+	}
 }
 
 // ofPart is unindexed for a sender who may only read a part of the list: his shares, or a plain scan.
