@@ -136,7 +136,7 @@ type Config struct {
 	// TrailingEntries entries, or about TrailingBytes, are kept for followers.
 	SnapshotBytes, TrailingBytes     int64
 	SnapshotEntries, TrailingEntries uint64
-	SnapshotInterval                 time.Duration // time between checks of that
+	SnapshotInterval                 time.Duration // between tries after a failure, and looks at a full disk
 
 	// ArchiveHoldBytes is about how much of the log is kept for an archive that lags. 0: the log is
 	// not archived.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"log/slog"
+	"math"
 	"math/rand/v2"
 	"net"
 	"time"
@@ -11,7 +12,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"quinto/fsm"
-	"quinto/internal/wait"
 )
 
 // fullPause is the time between two snapshots of a node whose disk is full.
@@ -26,13 +26,22 @@ const minTrailing = 64
 func (n *Node) snapshotLoop() {
 	var bytes, entries int64 // at the last snapshot
 	var last time.Time
-	share := snapshotShare()
-	for range wait.Ticks(n.ctx, n.cfg.SnapshotInterval) {
+	grown := n.logGrown(0, 0)
+	tick := time.NewTicker(n.cfg.SnapshotInterval)
+	defer tick.Stop()
+	for due := false; ; {
+		select {
+		case <-grown: // a bulk load writes several times SnapshotBytes in one tick
+			grown, due = nil, true
+		case <-tick.C:
+		case <-n.ctx.Done():
+			return
+		}
 		nowEntries, nowBytes := n.logs.Appended()
 		newBytes, newEntries := nowBytes-bytes, nowEntries-entries
 		// On a full disk, the space of deleted data becomes free only with the next snapshot.
 		full := errors.Is(n.health.WriteError(), fsm.ErrNoSpace) && time.Since(last) > fullPause
-		if newEntries == 0 || !full && float64(newBytes) < share*float64(n.cfg.SnapshotBytes) && float64(newEntries) < share*float64(n.cfg.SnapshotEntries) {
+		if newEntries == 0 || !full && !due {
 			continue
 		}
 		last = time.Now()
@@ -43,7 +52,7 @@ func (n *Node) snapshotLoop() {
 			n.log.Warn("snapshot failed, so the log is not truncated", "error", err)
 			continue
 		}
-		bytes, entries, share = nowBytes, nowEntries, snapshotShare()
+		bytes, entries, due, grown = nowBytes, nowEntries, false, n.logGrown(nowEntries, nowBytes)
 		if released <= n.cfg.TrailingBytes {
 			continue
 		}
@@ -53,10 +62,14 @@ func (n *Node) snapshotLoop() {
 	}
 }
 
-// snapshotShare returns which share of SnapshotBytes and SnapshotEntries leads to the next
-// snapshot. All nodes receive the same log. Without a random share they would all flush and compact
-// at the same moment, and the whole cluster would be slow.
-func snapshotShare() float64 { return 0.5 + rand.Float64()/2 }
+// logGrown returns a channel that is closed when it is time for the snapshot after the one at so many
+// entries and bytes. All nodes receive the same log. Without a random share they would all flush and
+// compact at the same moment, and the whole cluster would be slow.
+func (n *Node) logGrown(entries, bytes int64) <-chan struct{} {
+	share := 0.5 + rand.Float64()/2
+	more := func(most float64) int64 { return int64(min(math.Ceil(share*most), 1<<60)) }
+	return n.logs.Reaches(entries+more(float64(n.cfg.SnapshotEntries)), bytes+more(float64(n.cfg.SnapshotBytes)))
+}
 
 // trailing returns how many entries are usually kept behind a snapshot. mean is the mean size of the
 // latest entries.

@@ -45,7 +45,8 @@ type Log struct {
 
 	bytes   atomic.Int64 // stored since the log was opened
 	entries atomic.Int64
-	storing atomic.Int64 // unix nanoseconds when the current append began; 0: none
+	mark    atomic.Pointer[mark] // see Reaches
+	storing atomic.Int64         // unix nanoseconds when the current append began; 0: none
 }
 
 func newLog(inner raft.LogStore, o *Options) *Log {
@@ -58,6 +59,27 @@ func newLog(inner raft.LogStore, o *Options) *Log {
 // Appended returns how many entries and how many bytes of data were stored since the log was
 // opened.
 func (s *Log) Appended() (entries, bytes int64) { return s.entries.Load(), s.bytes.Load() }
+
+// mark is a size of the log that somebody waits for.
+type mark struct {
+	entries, bytes int64
+	reached        chan struct{}
+}
+
+// Reaches returns a channel that is closed once Appended has reached one of the two numbers. Only the
+// channel of the last call is.
+func (s *Log) Reaches(entries, bytes int64) <-chan struct{} {
+	m := &mark{entries, bytes, make(chan struct{})}
+	s.mark.Store(m)
+	s.checkMark()
+	return m.reached
+}
+
+func (s *Log) checkMark() {
+	if m := s.mark.Load(); m != nil && (s.entries.Load() >= m.entries || s.bytes.Load() >= m.bytes) && s.mark.CompareAndSwap(m, nil) {
+		close(m.reached)
+	}
+}
 
 // Hanging returns how long the current append has been waiting for the disk, or 0 if there is none.
 func (s *Log) Hanging() time.Duration {
@@ -179,6 +201,7 @@ func (s *Log) store(logs []*raft.Log, early bool) error {
 	s.headless = false
 	s.bytes.Add(size)
 	s.entries.Add(int64(len(logs)))
+	s.checkMark()
 	for _, l := range logs {
 		s.sizes.add(l)
 	}
