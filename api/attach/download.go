@@ -2,6 +2,7 @@ package attach
 
 import (
 	"bufio"
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -88,7 +89,7 @@ func (c *call) download() (*protocol.Response, error) {
 	}
 	var begin []byte
 	if c.r.Method != http.MethodHead && length > 0 {
-		if begin, err = c.open(file, offset, length); err != nil {
+		if begin, err = c.open(row, offset, length); err != nil {
 			return nil, err
 		}
 	}
@@ -122,11 +123,16 @@ const peekedBytes = 4096
 
 // open makes a part of a file the body of the answer. It returns the first bytes, which are valid until
 // that is read.
-func (c *call) open(file files.File, offset, length int64) ([]byte, error) {
+func (c *call) open(row *links.Row, offset, length int64) ([]byte, error) {
 	if err := c.client.Hold(c.downloads, fairqueue.By(c.r.Client, c.r.Header["authorization"])); err != nil {
 		return nil, err
 	}
-	content, err := c.store.Open(c.ctx, file, offset, length)
+	if row.Small {
+		part := []byte(row.Content[offset : offset+length])
+		c.content = io.NopCloser(bytes.NewReader(part))
+		return part[:min(length, peekedBytes)], nil
+	}
+	content, err := c.store.Open(c.ctx, files.File{Name: row.File, Size: row.Size}, offset, length)
 	if err != nil {
 		return nil, err
 	}

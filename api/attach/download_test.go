@@ -67,7 +67,7 @@ func TestALinkCanLastAsLongAsAFilm(t *testing.T) {
 
 func TestADamagedFileIsNotDelivered(t *testing.T) {
 	for _, size := range []int{10, 1 << 20} {
-		s := open(t, 1)
+		s := open(t, 1, "quinto.attachments_log_bytes = 0")
 		at := s.post(file("a.txt", strings.Repeat("a", size))).file()
 		s.must(os.WriteFile(s.stored()[0], []byte("b"+strings.Repeat("a", size-1)), 0o600))
 		got, err := http.Get(s.next(at))

@@ -1,7 +1,9 @@
 package attach
 
 import (
+	"bufio"
 	"cmp"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -181,7 +183,7 @@ func (f *form) readFile(part *multipart.Part, filename string) (err error) {
 	content := &counter{from: part}
 	if bad := f.allowed.CheckFilename(filename); bad != nil {
 		f.badFile = bad
-	} else if f.file, err = f.store.Put(f.ctx, f.throttle.on(f.ctx, content), f.allowed.Bytes); errors.Is(err, files.ErrTooLarge) {
+	} else if err = f.keep(content); errors.Is(err, files.ErrTooLarge) {
 		f.badFile = f.allowed.Check(max(content.bytes, f.client.Length())) // as near to its size as is known
 	} else {
 		return err
@@ -190,6 +192,32 @@ func (f *form) readFile(part *multipart.Part, filename string) (err error) {
 	if bad := f.allowed.Check(content.bytes); bad != nil {
 		f.badFile = bad
 	}
+	return err
+}
+
+// keep reads a file. A small one stays in memory, to travel with the request. Errors are those of Put.
+func (f *form) keep(content io.Reader) (err error) {
+	most := min(int64(f.config.Attachments.LogBytes), f.allowed.Bytes)
+	if length := f.client.Length(); length > 0 {
+		most = min(most, length)
+	}
+	if most > 0 && f.config.Attachments.Store == "" {
+		if err := f.client.Memory(int(most)); err != nil {
+			return err
+		}
+		ahead := bufio.NewReaderSize(content, int(most)+1)
+		begin, err := ahead.Peek(int(most) + 1)
+		if err == io.EOF { //nolint:errorlint // a wrapped one is a broken connection
+			sum := sha256.Sum256(begin)
+			small := files.File{Name: files.NewName(sum[:]), Size: int64(len(begin))}
+			f.upload.File, f.upload.Hash, f.upload.Size, f.upload.Content = small.Name, small.Hash(), small.Size, begin
+			return nil
+		}
+		if content = ahead; err != nil {
+			return err
+		}
+	}
+	f.file, err = f.store.Put(f.ctx, f.throttle.on(f.ctx, content), f.allowed.Bytes)
 	return err
 }
 
@@ -231,7 +259,8 @@ func (f *form) discard() {
 	if f.file.Name != "" {
 		f.store.Discard(f.file)
 	}
-	f.file, f.upload.Resumable = files.File{}, ""
+	u := &f.upload
+	f.file, u.Resumable, u.File, u.Hash, u.Size, u.Content = files.File{}, "", "", "", 0, nil
 }
 
 // formBody is what package multipart reads. That package would keep 10 MB of headers in memory, and

@@ -15,6 +15,8 @@ type Attachments struct {
 	Access string
 	// MaxBytes bounds one file.
 	MaxBytes int64
+	// LogBytes is the size up to which the file of a form is kept in the state. 0: none is.
+	LogBytes int
 	// UserBytes and BucketBytes bound all files of a user and of a bucket. 0: no limit.
 	UserBytes, BucketBytes int64
 	// Uploads and UserUploads bound the uploads that a node receives at a time: all, and one user's.
@@ -50,6 +52,8 @@ func attachmentSettings() []Setting {
 			field: func(c *Config) any { return &c.Attachments.Access }},
 		{Name: "quinto.attachments_max_bytes", Default: "1073741824", Min: 1, Max: tib, Doc: "Maximum size of a file; above that, 413.",
 			field: func(c *Config) any { return &c.Attachments.MaxBytes }},
+		{Name: "quinto.attachments_log_bytes", Default: "16384", Max: 64 << 10, Doc: "A file of up to this size that comes with a form travels in the log and is kept in the database, which is several times as fast. 0: none does. With `quinto.attachments_store`, all files go there.",
+			field: func(c *Config) any { return &c.Attachments.LogBytes }},
 		{Name: "quinto.attachments_user_bytes", Default: "0", Max: 1024 * tib, Doc: "Maximum size of all files that one user has uploaded; above that, 413. Anonymous users count as one. 0: no limit.",
 			field: func(c *Config) any { return &c.Attachments.UserBytes }},
 		{Name: "quinto.attachments_bucket_bytes", Default: "0", Max: 1024 * tib, Doc: "Maximum size of all files in one bucket; above that, 413. 0: no limit.",

@@ -109,7 +109,7 @@ func (c *call) attach(u *protocol.Upload) (*reply.Reply, error) {
 	media, _, _ := strings.Cut(u.Type, ";")
 	charset := u.Type[len(media):] // only downloads show it
 	row := &links.Row{File: u.File, Size: u.Size, Type: cmp.Or(c.rules.MediaType(u.Filename), media) + charset, Filename: u.Filename,
-		Record: c.last().Path, User: c.who.User}
+		Record: c.last().Path, User: c.who.User, Small: u.Content != nil, Content: string(u.Content)}
 	freed, err := c.unlink(row.Record)
 	if err != nil {
 		return nil, err

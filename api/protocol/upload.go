@@ -13,6 +13,7 @@ type Upload struct {
 	Size     int64  // bytes
 	Filename string // as the client calls it, without folders
 	Type     string // media type of its part, with the charset of a text; "": it had none
+	Content  []byte // of a small file, which is in no store; nil: it is another one
 	// Data and Permissions are the texts of these parts, not yet checked. nil: there was no such part.
 	Data, Permissions []byte
 
@@ -46,6 +47,7 @@ const (
 	uploadFieldStep        protowire.Number = 9
 	uploadFieldOffset      protowire.Number = 10
 	uploadFieldMetadata    protowire.Number = 11
+	uploadFieldContent     protowire.Number = 12
 )
 
 // Encode returns the form in which u travels between nodes.
@@ -59,7 +61,7 @@ func (u *Upload) Encode() []byte {
 	b = AppendString(b, uploadFieldResumable, u.Resumable)
 	b = AppendUint(b, uploadFieldStep, uint64(u.Step))
 	b = AppendUint(b, uploadFieldOffset, uint64(u.Offset))
-	return AppendString(b, uploadFieldMetadata, u.Metadata)
+	return appendGiven(AppendString(b, uploadFieldMetadata, u.Metadata), uploadFieldContent, u.Content)
 }
 
 // appendGiven appends a field unless it is nil, also if it is empty.
@@ -87,6 +89,8 @@ func (u *Upload) decode(b []byte) error {
 			u.Data = append([]byte{}, data...)
 		case uploadFieldPermissions:
 			u.Permissions = append([]byte{}, data...)
+		case uploadFieldContent:
+			u.Content = append([]byte{}, data...)
 		case uploadFieldResumable:
 			u.Resumable = string(data)
 		case uploadFieldStep:

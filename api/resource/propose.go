@@ -28,7 +28,7 @@ const (
 // decided again, from then on with the lock on the object that it lost to. It returns no answer if
 // slow work has to be done first.
 func (s *Service) decideLocked(ctx context.Context, w *write) (*protocol.Response, *plugins.Deferred) {
-	if w.Upload != nil && w.Upload.File != "" {
+	if w.Upload != nil && w.Upload.File != "" && w.Upload.Content == nil {
 		release, resp := s.holdFile(ctx, w)
 		if resp != nil {
 			return resp, nil

@@ -31,6 +31,9 @@ func newSite(t *testing.T, settings ...string) *site {
 	return s
 }
 
+// inFolder keeps small files out of the database, for tests that look for them on the disk.
+const inFolder = "quinto.attachments_log_bytes = 0"
+
 // threeINI has the settings of a site for nodetest.
 const threeINI = "[app:main]\nkinto.includes = kinto_attachment\nmultiauth.policies = basicauth\nkinto.userid_hmac_secret = tests\n"
 
@@ -99,16 +102,33 @@ func storedFiles(dir string) []string {
 	return all
 }
 
+// Small files are a part of the state, so an archive has them without a list.
+func TestArchiveHasSmallFilesInItsState(t *testing.T) {
+	t.Parallel()
+	old := newSite(t, "kinto.attachment.keep_old_files = true").start()
+	all := []string{old.attach("a", "kept"), "kept", old.attach("a", "now"), "now", old.attach("b", ""), ""}
+	archive := filepath.Join(t.TempDir(), "a.backup")
+	if err := os.WriteFile(archive, []byte(good(t, "backup", "--to", "-", "--data", old.data)), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	fresh := newSite(t).do("", "restore", "--from", archive).start().serves(all...)
+	if stored := append(storedFiles(old.data), storedFiles(fresh.data)...); len(stored) > 0 {
+		t.Error(stored)
+	}
+	send(t, "DELETE", old.url+"buckets/b", "")
+	old.do("0 differ", "restore", "--from", archive, "--bucket", "b").serves(all...)
+}
+
 func TestArchiveHasFilesInside(t *testing.T) {
 	t.Parallel()
-	old, long := newSite(t, "kinto.attachment.keep_old_files = true", "quinto.attachments_access = record").start(), strings.Repeat("long", 100_000)
+	old, long := newSite(t, inFolder, "kinto.attachment.keep_old_files = true", "quinto.attachments_access = record").start(), strings.Repeat("long", 100_000)
 	all := []string{old.attach("a", "kept"), "kept", old.attach("a", long), long, old.attach("b", ""), ""}
 	archive := filepath.Join(t.TempDir(), "a.backup")
 	if err := os.WriteFile(archive, []byte(good(t, "backup", "--to", "-", "--data", old.data)), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	old.do("3 files of 400004 bytes in the archive", "backup", "verify", archive)
-	fresh := newSite(t, privateFiles).do("all 3 files", "restore", "--from", archive).start().serves(all...)
+	fresh := newSite(t, inFolder, privateFiles).do("all 3 files", "restore", "--from", archive).start().serves(all...)
 
 	bucket := []string{"restore", "--from", archive, "--bucket", "b"}
 	for _, s := range []*site{old, fresh} {
@@ -181,7 +201,7 @@ func filesOfAMoment(t *testing.T, place string, settings ...string) *site {
 func TestFilesBesideArchives(t *testing.T) {
 	t.Parallel()
 	place := t.TempDir()
-	s := filesOfAMoment(t, place)
+	s := filesOfAMoment(t, place, inFolder)
 	for _, path := range storedFiles(place) {
 		_ = os.WriteFile(path, []byte("wrong"), 0o600)
 	}
@@ -204,7 +224,7 @@ func TestFilesBesideArchives(t *testing.T) {
 func TestSweepWaitsForTheArchive(t *testing.T) {
 	t.Parallel()
 	place := t.TempDir()
-	settings := []string{"quinto.backup_to = " + place, "quinto.archive_log = true", "quinto.attachments_sweep_seconds = 1", "quinto.attachments_gone_hours = 0"}
+	settings := []string{inFolder, "quinto.backup_to = " + place, "quinto.archive_log = true", "quinto.attachments_sweep_seconds = 1", "quinto.attachments_gone_hours = 0"}
 	s := newSite(t, append(settings, "quinto.archive_segment_seconds = 3600")...).start()
 	until(t, "the first archive", func() bool { return strings.Contains(good(t, "backup", "list", place), "1 archives") })
 	aside := func(want int) {

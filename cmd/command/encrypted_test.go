@@ -29,7 +29,7 @@ func TestEncryptedBackup(t *testing.T) {
 	public, key := newKey(t)
 	second, secondKey := newKey(t)
 	_, wrong := newKey(t)
-	s := newSite(t, "quinto.backup_recipients = "+public).start()
+	s := newSite(t, inFolder, "quinto.backup_recipients = "+public).start()
 	file := s.attach("a", "a marked word")
 	s.set() // the node encrypts, whatever settings the command sees
 	dir := t.TempDir()
@@ -71,7 +71,7 @@ func TestEncryptedScheduleAndLog(t *testing.T) {
 	public, key := newKey(t)
 	place := t.TempDir()
 	settings := []string{"quinto.backup_to = " + place, "quinto.archive_log = true", "quinto.archive_segment_seconds = 1"}
-	s := newSite(t, append(settings, "quinto.backup_recipients = "+public)...).start()
+	s := newSite(t, append(settings, inFolder, "quinto.backup_recipients = "+public)...).start()
 	archived(t, s.data)
 	brief := s.attach("marked", "marked brief")
 	_, _, _, revision := listRecords(t, s.url)

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"quinto/api/attach/files"
+	"quinto/api/attach/links"
 	"quinto/api/config"
 	"quinto/cluster"
 	"quinto/fsm"
@@ -124,7 +125,14 @@ func (f *restoreFlags) bringBack(ctx context.Context, settings *config.Config, s
 	if err := f.files.check(ctx, s); err != nil {
 		return nil, err
 	}
-	if len(f.files.found) > 0 {
+	hasFiles := len(f.files.found) > 0
+	if err := links.Each(v, func(row *links.Row) bool {
+		hasFiles = hasFiles || row.Small && selected.Wants(row.Record)
+		return !hasFiles
+	}); err != nil {
+		return nil, err
+	}
+	if hasFiles {
 		if err := node.MayTakeFiles(settings, v); err != nil {
 			return nil, err
 		}
@@ -142,6 +150,14 @@ func (f *restoreFlags) bringBack(ctx context.Context, settings *config.Config, s
 	})
 	target := &importTarget{conn: conn}
 	open := func(ctx context.Context, a *importexport.Attachment) (io.ReadCloser, error) {
+		state, err := s.state.View() // v is in use by the export
+		if err != nil {
+			return nil, err
+		}
+		defer state.Close()
+		if small, err := links.OpenSmall(state, a.Name); small != nil || err != nil {
+			return small, err
+		}
 		return f.files.open(ctx, a.Stored())
 	}
 	report, err := importexport.Run(ctx, importexport.Options{

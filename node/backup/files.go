@@ -136,12 +136,12 @@ func EachFile(ctx context.Context, list []files.File, do func(context.Context, f
 	return done, failed, nil
 }
 
-// FilesOf returns the files that the state in db names for the wanted records. Errors are those of
-// fsm.ReadState.
+// FilesOf returns the files that the state in db names for the wanted records, without the small ones
+// that it contains. Errors are those of fsm.ReadState.
 func FilesOf(db *pebble.DB, wanted func(record fsm.Path) bool) (list []files.File, err error) {
 	err = fsm.ReadState(db, func(r fsm.Reader) error {
 		return links.Each(r, func(row *links.Row) bool {
-			if wanted(row.Record) {
+			if wanted(row.Record) && !row.Small {
 				list = append(list, files.File{Name: row.File, Size: row.Size})
 			}
 			return true

@@ -27,6 +27,9 @@ const minKeptBytes = 4 << 10
 func (c *Change) Link(row *Row) {
 	c.putRow(locationPath(row.Location), row)
 	c.putRow(recordPath(row.Record), row)
+	if row.Small {
+		c.puts = append(c.puts, fsm.Op{Type: fsm.OpPutSystemRow, Path: smallFiles.Child(row.File), Data: []byte(row.Content)})
+	}
 	c.count(row, row.Size)
 }
 
@@ -46,7 +49,9 @@ func (c *Change) Unlink(row *Row, keep bool) {
 
 // Forget removes a file that is Kept.
 func (c *Change) Forget(row *Row) {
-	c.drop(locationPath(row.Location))
+	if c.drop(locationPath(row.Location)); row.Small {
+		c.drop(smallFiles.Child(row.File))
+	}
 	c.count(row, -max(row.Size, minKeptBytes))
 }
 
@@ -72,7 +77,7 @@ func (c *Change) count(row *Row, bytes int64) {
 // Adds returns the bytes that the change adds to an account. They may be negative.
 func (c *Change) Adds(a Account) int64 { return c.bytes[a] }
 
-// Ops returns the operations: two for each Link, and one for each list and account that is
+// Ops returns the operations: two or three for each Link, and one for each list and account that is
 // concerned. They have to come after those that create the records.
 func (c *Change) Ops() (ops []fsm.Op) {
 	if c.drops == nil && c.puts == nil { // every request asks
@@ -100,5 +105,8 @@ func (row *Row) encode() []byte {
 	text("filename", row.Filename)
 	text("record", string(row.Record))
 	text("user", row.User)
+	if row.Small {
+		b.Add("small", canon.Value("true"))
+	}
 	return b.Value()
 }

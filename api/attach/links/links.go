@@ -4,6 +4,7 @@
 //
 //	/files/locations/entries/H(location)      the file at a location
 //	/files/H(collection)/attachments/H(id)    the file of a record: the same row again
+//	/files/small/bytes/NAME                   the bytes of a small file
 //	/files/usage/H(account)/…                 bytes that a user or a bucket has: see Account
 //	/files/uploads/H(user)/H(record)          an unfinished upload: see Resumable and Piece
 //
@@ -43,8 +44,11 @@ type Row struct {
 	Type     string   `json:"type"`     // media type, with the charset of a text; "": the upload had none
 	Filename string   `json:"filename"` // as the client called it
 	Record   fsm.Path `json:"record"`
-	User     string   `json:"user"` // whose quota it counts for; "": anonymous users together
+	User     string   `json:"user"`  // whose quota it counts for; "": anonymous users together
+	Small    bool     `json:"small"` // its bytes are in the state, and in no store
 
+	// Content has the bytes of a Small file for Link, and after ReadContent.
+	Content string `json:"-"`
 	// Private is set for a download: it needs the right to read the record.
 	Private bool `json:"-"`
 
@@ -152,25 +156,25 @@ func scan(r fsm.Reader, list fsm.Path, after fsm.Timestamp, f func(*Row) bool) (
 // Lists are the lists whose rows name files. A row gets its time from its list.
 var Lists = []fsm.Path{Locations}
 
-// Live returns the files that have to exist because of a row of one of Lists. The error is
+// Live returns the files that have to be in the store because of a row of one of Lists. The error is
 // fsm.ErrCorrupt.
 func Live(o *fsm.Object) ([]*Row, error) {
 	row, err := decode(o)
-	if err != nil {
+	if err != nil || row.Small {
 		return nil, err
 	}
 	return []*Row{row}, nil
 }
 
-// Named returns the files that a transaction links, if it is applied. The error is fsm.ErrCorrupt.
+// Named returns the files of the store that a transaction links, if it is applied. The error is fsm.ErrCorrupt.
 func Named(t *fsm.Txn) (rows []*Row, err error) {
 	for i := range t.Ops {
 		if op := &t.Ops[i]; op.Type == fsm.OpPutSystemRow && op.Path.List() == Locations {
-			row, err := decode(&fsm.Object{Path: op.Path, Data: op.Data})
+			live, err := Live(&fsm.Object{Path: op.Path, Data: op.Data})
 			if err != nil {
 				return nil, err
 			}
-			rows = append(rows, row)
+			rows = append(rows, live...)
 		}
 	}
 	return rows, nil
