@@ -93,6 +93,7 @@ func (n *Node) storeMetrics() []plugins.Metric {
 		counter("store.cache_misses", "Blocks read from the disk.", float64(s.CacheMisses)),
 		counter("store.flushes", "Flushes of the database.", float64(s.Flushes)),
 		counter("store.flushed_bytes", "Bytes that flushes wrote.", float64(s.FlushedBytes)),
+		counter("store.compacted_bytes", "Bytes that compactions wrote.", float64(s.CompactedBytes)),
 		counter("store.compactions", "Compactions of the database.", float64(s.Compactions)),
 		counter("store.compaction_seconds", "Time spent in compactions.", s.CompactionTime.Seconds()),
 	}

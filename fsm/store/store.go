@@ -325,6 +325,7 @@ type Stats struct {
 	CacheHits, CacheMisses int64 // of blocks
 	Flushes, Compactions   int64
 	FlushedBytes           uint64        // written by flushes
+	CompactedBytes         uint64        // written by compactions
 	CompactionDebt         uint64        // bytes that compactions still have to process
 	CompactionTime         time.Duration // spent in compactions
 }
@@ -346,6 +347,7 @@ func (s *Store) Stats() Stats {
 		CacheHits:     m.BlockCache.Hits, CacheMisses: m.BlockCache.Misses,
 		Flushes: m.Flush.Count, Compactions: m.Compact.Count,
 		FlushedBytes:   m.Levels[0].TableBytesFlushed,
+		CompactedBytes: m.Total().TableBytesCompacted,
 		CompactionDebt: m.Compact.EstimatedDebt, CompactionTime: m.Compact.Duration,
 	}
 	s.mu.RLock()

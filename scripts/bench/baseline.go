@@ -34,5 +34,6 @@ func measureBaseline(ctx context.Context, o options, dir string) (_ *part, err e
 	for _, r := range rows {
 		p.row(r.what, r.conns, over(r.cells[0], rate), ratio(r.cells[1], r.cells[0], rate), ratio(r.cells[1], r.cells[0], processor))
 	}
+	p.chart("times the earlier program", 2, 3, 4)
 	return p, nil
 }

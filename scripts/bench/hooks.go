@@ -148,6 +148,7 @@ func measureHooks(ctx context.Context, o options, dir string) (_ *part, err erro
 	for _, k := range kinds {
 		p.row(k.what, over(k.cells, rate), latencies(k.cells...), rounded(over(k.cells, processor).median), failures(k.cells), fmt.Sprintf("**%s**", ratio(k.cells, kinds[0].cells, rate)))
 	}
+	p.chart("creates a second", 1, 1)
 	return p, nil
 }
 

@@ -147,10 +147,10 @@ func run(ctx context.Context, o options) (err error) {
 		if err = errors.Join(err, os.RemoveAll(own)); err != nil {
 			return fmt.Errorf("%s: %w", p.name, err)
 		}
-		found[p.name], missed = result.markdown(where), missed || result.missed && p.name == "slow" && !o.small
+		found[p.name], missed = result.markdown(p.name, where), missed || result.missed && p.name == "slow" && !o.small
 		fmt.Println(found[p.name])
 		if o.results != "" {
-			if err := writePage(filepath.Join(o.results, p.page), found); err != nil {
+			if err := errors.Join(writePage(filepath.Join(o.results, p.page), found), result.drawCharts(o.results, p.name)); err != nil {
 				return err
 			}
 		}

@@ -157,6 +157,14 @@ func (p *part) profiles(all []profiled) {
 	for i, d := range duties {
 		row(p.row, d.name, func(c profiled) string { return micros(c.spent[i]) + " (" + micros(c.kernel[i]) + ")" })
 	}
+	parts, columns := p.cells, make([]int, len(all))
+	for i := range columns {
+		columns[i] = i + 1
+	}
+	defer func() { // of the parts, without the sums
+		p.cells = parts
+		p.chart("µs for one operation", 1, columns...)
+	}()
 	row(p.row, "**all**", func(c profiled) string {
 		var all, kernel time.Duration
 		for i := range duties {

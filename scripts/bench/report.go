@@ -119,7 +119,9 @@ type part struct {
 	title, how string
 	text       strings.Builder // Markdown: paragraphs and tables, each with an empty line before it
 	targets    [][]any
-	missed     bool // a target was missed
+	missed     bool       // a target was missed
+	cells      [][]string // of the last table, with its head
+	charts     []chart
 }
 
 // say adds a paragraph.
@@ -128,16 +130,18 @@ func (p *part) say(format string, args ...any) { fmt.Fprintf(&p.text, "\n"+forma
 // table starts a table. Its rows follow.
 func (p *part) table(head ...any) {
 	p.text.WriteString("\n")
+	p.cells = nil
 	p.row(head...)
 	p.text.WriteString("|" + strings.Repeat(" --- |", len(head)) + "\n")
 }
 
 func (p *part) row(cells ...any) {
-	p.text.WriteString("|")
+	var texts []string
 	for _, c := range cells {
-		fmt.Fprintf(&p.text, " %v |", c)
+		texts = append(texts, fmt.Sprint(c))
 	}
-	p.text.WriteString("\n")
+	p.cells = append(p.cells, texts)
+	p.text.WriteString("| " + strings.Join(texts, " | ") + " |\n")
 }
 
 // aim adds a target and its result.
@@ -149,8 +153,8 @@ func (p *part) aim(reached bool, found any, format string, args ...any) {
 	p.targets = append(p.targets, []any{fmt.Sprintf(format, args...), found, answer})
 }
 
-// markdown returns the whole part. where describes the conditions.
-func (p *part) markdown(where string) string {
+// markdown returns the whole part, which has this name. where describes the conditions.
+func (p *part) markdown(name, where string) string {
 	if len(p.targets) > 0 {
 		p.table("target", "found", "reached")
 		for _, t := range p.targets {
@@ -158,7 +162,7 @@ func (p *part) markdown(where string) string {
 		}
 		p.targets = nil
 	}
-	return fmt.Sprintf("## %s\n\n%s\n\n%s\n%s", p.title, where, p.how, p.text.String())
+	return fmt.Sprintf("## %s\n\n%s\n\n%s\n%s", p.title, where, p.how, strings.ReplaceAll(p.text.String(), partMark, name))
 }
 
 // conditions describes what all metrics depend on: the day, the binary and the machine, without

@@ -116,6 +116,7 @@ func measureRivals(ctx context.Context, o options, dir string) (_ *part, err err
 		times = ratio(first, r.cells[etcdAt], rate)
 		p.aim(times.median >= firstShare*rivalAims[i], times, "the same with the first settings: ≥ %.2f times", firstShare*rivalAims[i])
 	}
+	p.chart("times PocketBase", 2, 4, 5)
 	return p, p.ownWrites(ctx, all[plainAt], o.rounds*ownWrites)
 }
 
@@ -125,7 +126,7 @@ func roundsOf(o options) string {
 
 // besideEtcd adds the table for the contenders of startBesideEtcd.
 func (p *part) besideEtcd(rows []sideRow) {
-	p.table("workload", "connections", "etcd /s", "p99 ms", "quinto with the first settings /s", "p99 ms", "ratio", "without plugins /s", "p99 ms", "ratio")
+	p.table("workload", "connections", "etcd /s", "p99 ms", "quinto with the first settings /s", "p99 ms", "ratio with the first settings", "without plugins /s", "p99 ms", "ratio without plugins")
 	for _, r := range rows {
 		line := []any{r.what, r.conns}
 		for _, at := range []int{etcdAt, firstAt, plainAt} {
@@ -135,6 +136,7 @@ func (p *part) besideEtcd(rows []sideRow) {
 		}
 		p.row(line...)
 	}
+	p.chart("times etcd", 2, 6, 9)
 }
 
 // sideRow is one workload at one number of connections.
@@ -188,6 +190,7 @@ func (p *part) ownWrites(ctx context.Context, c *contender, times int) error {
 	p.table("a read behind one's own write", "p50 / p99 ms")
 	p.row("on the leader", latencies(leads))
 	p.row("on a follower", latencies(follows))
+	p.chart("p50, ms", 1, 1)
 	more := p50(follows) - p50(leads)
 	p.aim(more <= ownWriteAim, rounded(more)+" ms", "a read behind one's own write: a follower takes ≤ %v ms more than the leader", ownWriteAim)
 	return nil

@@ -4,10 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"strings"
 
 	"golang.org/x/sync/errgroup"
+
+	"quinto/internal/servers"
 )
 
 const (
@@ -19,30 +22,34 @@ const (
 	steadyAim = 2.0
 )
 
-// measureSteady puts a long load on three nodes, and looks at each second. It includes flushes,
-// compactions, snapshots, and trimming, which starts when requests are ten minutes old.
+// measureSteady puts a long load on three nodes with the first settings, and looks at each second. It
+// includes flushes, compactions, snapshots, and trimming, which starts when requests are ten minutes
+// old. Then it compares the same nodes with etcd.
 func measureSteady(ctx context.Context, o options, dir string) (_ *part, err error) {
-	c, err := startFilled(ctx, o, dir, o.records)
+	c, err := startFirst(ctx, o.quinto, filepath.Join(dir, "first"))
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, c.stop()) }()
+	if err := c.put(ctx, 0, o.records, batchSize, seedRecord); err != nil {
+		return nil, err
+	}
 	span := steadyCells * o.time
 	if o.small {
 		span = 5 * o.time
 	}
-	p := &part{title: "A long load", how: fmt.Sprintf("%s of creates and reads on three nodes, %d connections each, at the same time. The middle second is the median of all seconds' operations, the worst one has fewest.", span, steadyConns)}
+	p := &part{title: "A long load", how: fmt.Sprintf("%s of creates and reads on three nodes with the first settings, %d connections each, at the same time. The middle second is the median of all seconds' operations, the worst one has fewest.", span, steadyConns)}
 	p.table("", "/s", "p50 / p99 ms", "middle second", "worst second", "errors", "a second, by tenths of the time", "the slowest seconds (operations)")
-	group, ctx := errgroup.WithContext(ctx)
+	group, loading := errgroup.WithContext(ctx)
 	cells := make([]cell, 2)
 	names := []string{"create", "read"}
 	for i, name := range names {
 		group.Go(func() (err error) {
-			cells[i], err = c.measure(ctx, workloadNamed(name), steadyConns, span, o.records)
+			cells[i], err = c.measure(loading, workloadNamed(name), steadyConns, span, o.records)
 			return err
 		})
 	}
-	machine := c.watch(ctx, span)
+	machine := c.watch(loading, span)
 	if err := group.Wait(); err != nil {
 		return nil, err
 	}
@@ -53,8 +60,39 @@ func measureSteady(ctx context.Context, o options, dir string) (_ *part, err err
 		times := float64(middle) / float64(max(worst, 1))
 		p.aim(times <= steadyAim, rounded(times)+" times", "%s: the worst second of %.0f takes ≤ %.0f times as long for each as the middle one", what, span.Seconds(), steadyAim)
 	}
+	p.chart("operations in a second", 1, 3, 4)
 	p.explain(cells[0].Seconds, cells[1].Seconds, machine)
-	return p, nil
+	return p, p.afterLoad(ctx, o, c, dir)
+}
+
+// afterLoad compares c, which has the records of the long load and trims their events, with a new etcd.
+func (p *part) afterLoad(ctx context.Context, o options, c *contender, dir string) (err error) {
+	program, err := servers.Tool(ctx, ".", "etcd")
+	if err != nil {
+		return err
+	}
+	etcd, err := startEtcd(ctx, program, dir)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, etcd.stop()) }()
+	if err := etcd.fill(ctx, rivalRecords(o)); err != nil {
+		return err
+	}
+	rows, err := sideBySide(ctx, o, []*contender{c, etcd}, rivalWorkloads)
+	if err != nil {
+		return err
+	}
+	p.say("Right after that load, beside a new etcd that has only the records for reading. %s"+
+		"quinto trims all the time, also while etcd is measured.", roundsOf(o))
+	p.table("workload", "connections", "etcd /s", "quinto /s", "ratio")
+	for i, r := range rows {
+		times := ratio(r.cells[0], r.cells[1], rate)
+		p.row(r.what, r.conns, over(r.cells[1], rate), over(r.cells[0], rate), fmt.Sprintf("**%s**", times))
+		p.aim(times.median >= firstShare*rivalAims[i], times, "after the load: %s, at %d: ≥ %.2f times etcd", r.what, r.conns, firstShare*rivalAims[i])
+	}
+	p.chart("times etcd", 2, 4)
+	return nil
 }
 
 // explain shows what the machine did in the slowest seconds, and in the middle one.
@@ -76,6 +114,7 @@ func (p *part) explain(creates, reads []int, machine []usage) {
 	for _, i := range order[:min(len(order), slowSeconds)] {
 		row(i, i)
 	}
+	p.chart("operations in that second", 1, 1, 2)
 }
 
 // tenths returns the mean rate in each tenth of the time, which shows whether a server gets

@@ -203,6 +203,7 @@ func (p *part) versus(rows []*row, syncs spread) {
 		}
 		p.checkTarget(r, syncs)
 	}
+	p.chart("times Kinto at its best", 2, 10)
 	p.say("Kinto's best number of connections, from a short round before (operations per second):\n")
 	for _, r := range rows {
 		fmt.Fprintf(&p.text, "- %s: **%d** (", r.what, r.best)
