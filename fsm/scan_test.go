@@ -45,7 +45,7 @@ func TestParallelScan(t *testing.T) {
 					o.Skipped, o.Borrow = &read, true
 					must(t, v.Scan(list, o, func(o *Object) bool {
 						if read++; keep(o) {
-							found = append(found, fmt.Sprint(o.Path.ID(), o.Data))
+							found = append(found, o.Path.ID()+string(o.Data))
 						}
 						return len(found) < most
 					}))
