@@ -359,29 +359,32 @@ func (o *Overlay) Scan(list Path, opt ScanOptions, f func(*Object) bool) error {
 		return o.base.Scan(list, opt, f)
 	}
 	o.pins[list] = struct{}{}
-	if !o.dropped(list) {
-		opt.Borrow = false // rows keeps them after the call
-		err := o.base.Scan(list, opt, func(b *Object) bool {
-			if _, over := o.objects[b.Path]; !over {
-				rows = append(rows, *b)
+	first := func(a, b *Object) bool {
+		if opt.Reverse {
+			a, b = b, a
+		}
+		return before(a, b.LastModified, b.Path.ID())
+	}
+	sort.Slice(rows, func(i, j int) bool { return first(&rows[i], &rows[j]) })
+	more := true
+	passRows := func(until *Object) bool { // nil: all
+		for ; more && len(rows) > 0 && (until == nil || first(&rows[0], until)); rows = rows[1:] {
+			more = f(&rows[0])
+		}
+		return more
+	}
+	if !o.dropped(list) { // the stored objects may not fit into memory
+		err := o.base.Scan(list, opt, func(stored *Object) bool {
+			if _, over := o.objects[stored.Path]; passRows(stored) && !over {
+				more = f(stored)
 			}
-			return true
+			return more
 		})
 		if err != nil {
 			return err
 		}
 	}
-	sort.Slice(rows, func(i, j int) bool {
-		if opt.Reverse {
-			i, j = j, i
-		}
-		return before(&rows[i], rows[j].LastModified, rows[j].Path.ID())
-	})
-	for i := range rows {
-		if !f(&rows[i]) {
-			return nil
-		}
-	}
+	passRows(nil)
 	return nil
 }
 

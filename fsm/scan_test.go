@@ -70,3 +70,33 @@ func TestParallelScan(t *testing.T) {
 		}
 	}
 }
+
+// A batch that wrote into a list and then asked for one object read all of the list into memory.
+func TestScanOfAnOverlayReadsNoMoreThanIsTaken(t *testing.T) {
+	const list = Path("/buckets/b/collections/c/records")
+	put := func(id int, at Timestamp) Op {
+		return Op{Type: OpPut, Path: list.Child(fmt.Sprint(id)), Data: []byte("{}"), LastModified: at, HasTime: true, Exact: true}
+	}
+	n := newNode(t)
+	var w Txn
+	for i := range 100 {
+		w.Ops = append(w.Ops, put(i, Timestamp(10*i+10)))
+	}
+	n.apply(w)
+	o := NewOverlay(n.view(), 5000)
+	for _, op := range []Op{put(1, 2000), put(100, 15), put(101, 995)} {
+		_, err := o.Stage(op)
+		must(t, err)
+	}
+	for reverse, want := range map[bool][]string{false: {"0", "100", "2", "3"}, true: {"1", "99", "101", "98"}} {
+		var got []string
+		read := 0
+		must(t, o.Scan(list, ScanOptions{Reverse: reverse, Keep: func([]byte) bool { read++; return true }}, func(o *Object) bool {
+			got = append(got, o.Path.ID())
+			return len(got) < len(want)
+		}))
+		if !slices.Equal(got, want) || read > len(want) {
+			t.Errorf("reverse %t: %v after %d rows", reverse, got, read)
+		}
+	}
+}
