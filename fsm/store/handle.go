@@ -79,7 +79,7 @@ func (h *Handle) discard() {
 
 // openDB opens the n-th database of the directory, with one reference.
 func (s *Store) openDB(n uint64, mustExist bool) (*Handle, error) {
-	options, paced := s.pebbleOptions(mustExist), &pacedFS{FS: s.fs, used: &s.used}
+	options, paced := s.pebbleOptions(mustExist), &pacedFS{FS: readaheadFS{s.fs}, used: &s.used}
 	options.FS = paced
 	db, err := pebble.Open(s.path(dbName(n)), options)
 	if err != nil {
