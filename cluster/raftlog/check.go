@@ -53,7 +53,8 @@ type boltChecker struct {
 	file  io.ReaderAt
 	meta  boltMeta
 	seen  map[uint64]bool
-	found int // number of buckets
+	found int                      // number of buckets
+	pages [boltMaxDepth + 1][]byte // the last one read at each depth
 }
 
 // checkBolt returns ErrDamaged if the bolt file at path is damaged. A missing file is fine, because
@@ -185,7 +186,8 @@ func (c *boltChecker) page(id uint64, low, high []byte, bucket *boltBucket, dept
 	return c.elements(id, b, low, high, bucket, depth)
 }
 
-// read returns the bytes of a page, including the overflow pages that follow it.
+// read returns the bytes of a page, including the overflow pages that follow it. They are valid
+// until the next call for this depth.
 func (c *boltChecker) read(id uint64, depth int) ([]byte, error) {
 	if id < 2 || id >= c.meta.high || depth > boltMaxDepth {
 		return nil, fmt.Errorf("bad reference to page %d", id)
@@ -204,7 +206,9 @@ func (c *boltChecker) read(id uint64, depth int) ([]byte, error) {
 		}
 		c.seen[p] = true
 	}
-	b := make([]byte, int64(more+1)*c.meta.pageSize)
+	size := int(int64(more+1) * c.meta.pageSize)
+	b := slices.Grow(c.pages[depth][:0], size)[:size]
+	c.pages[depth] = b
 	if _, err := c.file.ReadAt(b, int64(id)*c.meta.pageSize); err != nil {
 		return nil, fmt.Errorf("page %d: %w", id, err)
 	}
