@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -132,6 +133,12 @@ func TestInvalidTransactionsDoNotReachTheLog(t *testing.T) {
 	big.Ops[0].Data = make([]byte, fsm.MaxTxnBytes)
 	if _, err := n.Propose(ctx, big); !errors.Is(err, fsm.ErrTooLarge) {
 		t.Errorf("too large: %v", err)
+	}
+	repeats, same := put("repeats"), fsm.Op{Type: fsm.OpPut, Path: "/buckets/same", Data: make([]byte, 500)}
+	repeats.Ops[0].Data = make([]byte, fsm.MaxTxnBytes-100_000)
+	repeats.Ops = append(repeats.Ops, slices.Repeat([]fsm.Op{same}, 1000)...)
+	if _, err := n.Propose(ctx, repeats); !errors.Is(err, fsm.ErrTooLarge) || len(fsm.EncodeTxn(&repeats)) > fsm.MaxTxnBytes {
+		t.Errorf("too large only with what the log leaves out: %v", err)
 	}
 	heavy := put("heavy")
 	heavy.Names = fsm.MaxNames + 1
