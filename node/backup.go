@@ -152,9 +152,6 @@ func (n *Node) fileSource() backup.Source {
 		return files.New(files.Options{Folder: folder, Bucket: bucket}), nil // not started, so not to be closed
 	})
 	return func(ctx context.Context, f files.File) (io.ReadCloser, error) {
-		if small, err := n.openSmall(f); small != nil || err != nil {
-			return small, err
-		}
 		s, err := open()
 		if err != nil {
 			return nil, err

@@ -105,12 +105,19 @@ type ExportRequest struct {
 	Buckets []string `json:"buckets"`
 	// Lists, if there are any, are exported instead.
 	Lists []fsm.Path `json:"lists,omitempty"`
+	// SmallFiles puts the output of importexport.ExportSmallFiles before an export of buckets.
+	SmallFiles bool `json:"small_files,omitempty"`
 }
 
 var exportCall = callWith(CallExport, func(ctx context.Context, n *Node, q ExportRequest, out io.Writer) error {
 	return n.readKinds(ctx, func(v *fsm.View, all []*kinds.Kind) error {
 		if len(q.Lists) > 0 {
 			return importexport.ExportLists(ctx, v, all, q.Lists, out)
+		}
+		if q.SmallFiles {
+			if err := importexport.ExportSmallFiles(v, q.Buckets, out); err != nil {
+				return err
+			}
 		}
 		return importexport.Export(ctx, v, all, q.Buckets, out)
 	})

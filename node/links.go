@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"errors"
-	"io"
 	"time"
 
 	"quinto/api"
@@ -108,14 +107,4 @@ func (n *Node) pass(rest int, step func(*fsm.View) (fsm.Txn, bool, error)) error
 			return err
 		}
 	}
-}
-
-// openSmall returns the bytes of f if they are in this node's state, and else nil.
-func (n *Node) openSmall(f files.File) (io.ReadCloser, error) {
-	v, err := n.state.View()
-	if err != nil {
-		return nil, err
-	}
-	defer v.Close()
-	return links.OpenSmall(v, f.Name)
 }

@@ -178,7 +178,13 @@ func exportCommand() *cobra.Command {
 				fmt.Fprintln(f.stderr, "quinto: warning: unlike an archive, an export is not encrypted")
 			}
 			var all []*importexport.Attachment
-			err = node.Stream(c.Context(), conn, node.CallExport, node.ExportRequest{Buckets: buckets}, func(in io.Reader) error {
+			attached, request := exportFolder{dir: folder}, node.ExportRequest{Buckets: buckets, SmallFiles: folder != ""}
+			err = node.Stream(c.Context(), conn, node.CallExport, request, func(in io.Reader) error {
+				if request.SmallFiles {
+					if err := attached.takeSmall(in); err != nil {
+						return err
+					}
+				}
 				write := func(w io.Writer) (err error) {
 					all, err = importexport.FilesIn(io.TeeReader(in, w))
 					return err
@@ -189,7 +195,7 @@ func exportCommand() *cobra.Command {
 				return backup.WriteFile(path, write)
 			})
 			if err == nil && folder != "" {
-				err = exportFiles(c.Context(), conn, all, folder)
+				err = attached.fetchRest(c.Context(), conn, all)
 			} else if err == nil && len(all) > 0 {
 				fmt.Fprintf(f.stderr, "quinto: warning: the export names %d files of attachments, but lacks their bytes: add --attachments FOLDER\n", len(all))
 			}

@@ -115,3 +115,31 @@ func TestImportOfOneBucketTakesNoFileOfAnother(t *testing.T) {
 	to.do("0 differ", "import", "--from", export, "--attachments-from", folder, "--bucket", "thief").serves(location, noFile)
 	to.do("0 differ", "import", "--from", export, "--attachments-from", folder, "--bucket", "b").serves(location, "text")
 }
+
+// onWrite is an output that calls a function.
+type onWrite func()
+
+func (f onWrite) Write(p []byte) (int, error) {
+	f()
+	return len(p), nil
+}
+
+// The bytes of a small file go with its record, so the export asked for them too late.
+func TestExportHasSmallFilesThatAreReplacedMeanwhile(t *testing.T) {
+	t.Parallel()
+	s, folder, long := newSite(t).start(), t.TempDir(), strings.Repeat("long", 10_000)
+	want := map[string]string{s.attach("a", "replaced"): "replaced", s.attach("b", ""): "", s.attach("c", long): long}
+	change := onWrite(func() {
+		s.attach("a", "newer")
+		send(t, "DELETE", s.url+records+"/b", "")
+	})
+	var errs output
+	if code := Main(t.Context(), []string{"export", "--attachments", folder, "--data", s.data}, change, &errs); code != ExitOK {
+		t.Fatal(errs.String())
+	}
+	for location, text := range want {
+		if got, err := os.ReadFile(filepath.Join(folder, location)); err != nil || string(got) != text {
+			t.Errorf("%s: %.20q, %v", location, got, err)
+		}
+	}
+}

@@ -1,8 +1,10 @@
 package importexport
 
 import (
+	"archive/tar"
 	"bytes"
 	"errors"
+	"io"
 	"io/fs"
 	"strings"
 	"unicode"
@@ -87,6 +89,31 @@ func exportFile(r fsm.Reader, row *links.Row, write func(*Item) error) error {
 	return write(i)
 }
 
+// ExportSmallFiles writes those files of an Export whose bytes are in r, as a tar archive with their
+// locations as names. They must come from the same state, because a later one lacks those that were
+// replaced. Errors are those of Selection.Check, r and w.
+func ExportSmallFiles(r *fsm.View, selected Selection, w io.Writer) error {
+	if err := selected.Check(r); err != nil {
+		return err
+	}
+	archive := tar.NewWriter(w)
+	err := exportFiles(r, selected, func(i *Item) error {
+		content, err := links.OpenSmall(r, i.File.Name)
+		if content == nil {
+			return err
+		}
+		if err := archive.WriteHeader(&tar.Header{Name: i.File.Location, Size: i.File.Size}); err != nil {
+			return err
+		}
+		_, err = io.Copy(archive, content)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return archive.Close()
+}
+
 func storedOf(row *links.Row) files.File { return files.File{Name: row.File, Size: row.Size} }
 
 // FileDone says what happened to a file. If both are empty, it was written, or would be.
@@ -157,7 +184,7 @@ func clearLocation(r fsm.Reader, c *links.Change, i *Item, lost func(files.File)
 		same = equal && state == links.Kept && (current || i.Path.Parent().ID() == deletedCollection)
 	}
 	switch {
-	case same && !lost(storedOf(at)):
+	case same && (at.Small || !lost(storedOf(at))):
 		return true, nil
 	case !ours && state != links.Abandoned:
 		return false, refusef("a file of %s is at its location", at.Record)
