@@ -139,6 +139,7 @@ func (p *Plan) decidePart(sent *protocol.BatchPart, r *protocol.Request, decodes
 		}
 	}
 	before := len(p.ops)
+	p.part = sent
 	out, err := p.decide(r)
 	if err == nil {
 		return out, nil

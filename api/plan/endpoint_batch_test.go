@@ -44,3 +44,13 @@ func TestPartNeverBecomesARequestForAList(t *testing.T) {
 		c.Want(200, `"status":200`, "alice", "POST /batch", apitest.BatchOf("DELETE "+records+"?path=%2F/"))
 	}
 }
+
+// A body is read with its batch. It must be stored as if it had come alone.
+func TestBodyOfAPartIsCanonical(t *testing.T) {
+	c, _ := apitest.New(t, nil)
+	c.WithRecords(0)
+	for _, defaults := range []string{`{}`, `{"body":{"data":{"a":0}}}`} {
+		c.Want(200, `"a":2,"b":"\u00E9"`, "alice", "POST /batch",
+			`{"defaults":`+defaults+`,"requests":[{"method":"POST","path":"`+records+`","body":{"data": {"a":1, "b":"é", "a":2}}}]}`)
+	}
+}

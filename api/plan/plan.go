@@ -40,6 +40,8 @@ type Plan struct {
 	listed int              // bytes of the lists in the answer
 	trail  trail            // for the audit log
 
+	part *protocol.BatchPart // that is being decided; nil: the request is no batch
+
 	imagined     bool     // see imagine
 	reservations []fsm.Op // see noteDeletion
 	erasing      bool     // what is staged belongs to an erasure, which neither hooks nor quotas can refuse
@@ -48,7 +50,7 @@ type Plan struct {
 	sender struct {
 		*auth.Identity
 		authorization string // the header that he was identified by
-		ops           int    // how many ops there were then
+		ops           int    // how many ops are known not to have changed him
 		assumed       bool   // he is that of a DryRun, and has no credentials to be identified by again
 	}
 }
@@ -139,7 +141,7 @@ func (p *Plan) User() string {
 func (p *Plan) Identify(r *protocol.Request) (*auth.Identity, error) {
 	header := r.Header["authorization"]
 	if p.sender.Identity != nil && header == p.sender.authorization && !p.identityChanged() {
-		p.trail.who = p.sender.Identity
+		p.trail.who, p.sender.ops = p.sender.Identity, len(p.ops)
 		return p.sender.Identity, p.checkKey(p.sender.Identity, r.Method, r.Path)
 	}
 	who, err := p.IdentifyOn(p.ctx, r, p.state)
@@ -297,6 +299,9 @@ func (p *Plan) dispatch(r *protocol.Request) (*reply.Reply, error) {
 		return p.deleteUserData(r, rt)
 	}
 	c := &call{access: newAccess(p, rt, nil), r: r}
+	if p.part != nil && p.part.Parsed(r.Body) {
+		c.body = body{done: true, value: slices.Clone(r.Body)} // a hook must not reach what the next plan reads
+	}
 	if bad := p.cors.Refuse(r); bad != nil {
 		c.foreign = append(c.foreign, *bad)
 	}

@@ -1,6 +1,7 @@
 package protocol
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"maps"
@@ -237,6 +238,12 @@ func withDefaults(v, defaults canon.Value) canon.Value {
 
 // Reads reports whether the method only reads.
 func (s *BatchPart) Reads() bool { return s.Method == http.MethodGet || s.Method == http.MethodHead }
+
+// Parsed reports whether body was read with the batch, so that it is canonical and within the limits
+// of JSON. Even with its defaults it has no more members than the batch.
+func (s *BatchPart) Parsed(body []byte) bool {
+	return len(body) > 0 && bytes.Equal(body, s.body)
+}
 
 // patchType returns the media type of a PATCH that names one of the types of patches; "" otherwise.
 func (s *BatchPart) patchType() (media string) {
