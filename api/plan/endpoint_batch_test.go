@@ -2,6 +2,7 @@ package plan_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"quinto/api/internal/apitest"
@@ -53,4 +54,17 @@ func TestBodyOfAPartIsCanonical(t *testing.T) {
 		c.Want(200, `"a":2,"b":"\u00E9"`, "alice", "POST /batch",
 			`{"defaults":`+defaults+`,"requests":[{"method":"POST","path":"`+records+`","body":{"data": {"a":1, "b":"é", "a":2}}}]}`)
 	}
+}
+
+// Defaults that each request overrides deep inside count for no size, but took minutes to merge.
+func TestNestedDefaultsAreBounded(t *testing.T) {
+	c, _ := apitest.New(t, nil)
+	nested := func(leaf string) string { return strings.Repeat(`{"a":`, 400) + leaf + strings.Repeat("}", 400) }
+	long := nested(`"` + strings.Repeat("x", 100_000) + `"`)
+	for _, member := range []string{"body", "headers", "unknown"} {
+		for _, pair := range [][2]string{{long, nested("1")}, {nested("1"), long}} {
+			c.Want(413, "", "alice", "POST /batch", fmt.Sprintf(`{"defaults":{"path":"/",%q:%s},"requests":[{%[1]q:%[3]s}]}`, member, pair[0], pair[1]))
+		}
+	}
+	c.Want(200, "", "alice", "POST /batch", `{"defaults":{"path":"/","body":`+nested("1")+`},"requests":[{"body":`+nested("2")+`}]}`)
 }

@@ -41,7 +41,16 @@ func ParseBatch(v canon.Value, maxRequests, maxBytes int) (*Batch, []plugins.Fie
 type batchParser struct {
 	maxRequests int
 	maxBytes    int
+	merged      int // bytes that withDefaults has read
 	fieldErrors []plugins.FieldError
+}
+
+// mergePasses times the size of a batch is what may be read to add its defaults. Each level of objects
+// that a request shares with them takes a pass over both.
+const mergePasses = 4
+
+func (p *batchParser) mergedTooMuch() bool {
+	return p.maxBytes > 0 && p.merged/mergePasses > p.maxBytes
 }
 
 func (p *batchParser) add(name, description string) {
@@ -113,12 +122,12 @@ func membersOf(v canon.Value, keys []string) (m members, known bool) {
 
 // addDefaults is withDefaults for the members of a request, without copying its body. It returns the
 // size that the request then has as JSON, in bytes.
-func (m *members) addDefaults(defaults *members) (size int) {
+func (p *batchParser) addDefaults(m, defaults *members) (size int) {
 	for i, d := range defaults {
 		if m[i] == nil {
 			m[i] = d
 		} else if m[i].Kind() == canon.Object && d.Kind() == canon.Object {
-			m[i] = withDefaults(m[i], d)
+			m[i] = p.withDefaults(m[i], d)
 		}
 		if m[i] != nil {
 			size += len(`"":,`) + len(partKeys[i]) + len(m[i])
@@ -134,14 +143,14 @@ func (p *batchParser) parts(b *Batch, requests []canon.Value, defaults canon.Val
 	for i, e := range requests {
 		m, known := membersOf(e, partKeys)
 		if known = known && (defaultsKnown || defaults.Kind() != canon.Object); known {
-			size += m.addDefaults(&d)
+			size += p.addDefaults(&m, &d)
 		} else { // the batch is refused, and Kinto's message shows the request with its defaults
 			if e.Kind() == canon.Object && defaults.Kind() == canon.Object {
-				e = withDefaults(e, defaults)
+				e = p.withDefaults(e, defaults)
 			}
 			size += len(e)
 		}
-		if p.maxBytes > 0 && size > p.maxBytes {
+		if p.maxBytes > 0 && size > p.maxBytes || p.mergedTooMuch() {
 			return TooLarge(fmt.Sprintf("Requests of a batch are limited to %d bytes together, by quinto.limit_body_bytes", p.maxBytes))
 		}
 		if name := "requests." + strconv.Itoa(i); known {
@@ -210,8 +219,11 @@ func (p *batchParser) mapping(name, key string, value canon.Value) canon.Value {
 }
 
 // withDefaults adds to v the members of defaults that it lacks, also in nested objects (Kinto's
-// merge_dicts). The time is linear in both.
-func withDefaults(v, defaults canon.Value) canon.Value {
+// merge_dicts). After mergedTooMuch the result is of no use.
+func (p *batchParser) withDefaults(v, defaults canon.Value) canon.Value {
+	if p.merged += len(v) + len(defaults); p.mergedTooMuch() {
+		return v
+	}
 	missing := map[string]canon.Value{}
 	var order []string
 	defaults.Each(func(key string, val canon.Value) bool {
@@ -222,7 +234,7 @@ func withDefaults(v, defaults canon.Value) canon.Value {
 	var out canon.ObjectBuilder
 	v.Each(func(key string, val canon.Value) bool {
 		if d := missing[key]; d.Kind() == canon.Object && val.Kind() == canon.Object {
-			val = withDefaults(val, d)
+			val = p.withDefaults(val, d)
 		}
 		delete(missing, key)
 		out.Add(key, val)
