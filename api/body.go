@@ -10,6 +10,9 @@ import (
 	"time"
 
 	"github.com/valyala/fasthttp"
+
+	"quinto/api/admission"
+	"quinto/plugins/kit/fairqueue"
 )
 
 const (
@@ -49,8 +52,14 @@ func (s *Server) receive(ctx *fasthttp.RequestCtx) ([]byte, *edgeError) {
 		promised, ahead = most+1, 2
 	}
 	body := make([]byte, 0, min(promised, freeBody))
-	for {
-		n, err := source.Read(body[len(body):cap(body)])
+	for piece := admission.BodyPiece; ; { // where the current one ends
+		if len(body) == piece {
+			if !s.pace(ctx) {
+				return nil, busy(bodiesLimit)
+			}
+			piece += admission.BodyPiece
+		}
+		n, err := source.Read(body[len(body):min(cap(body), piece)])
 		body = body[:len(body)+n]
 		switch {
 		case len(body) > most || len(body)+restOfChunk(source) > most:
@@ -69,6 +78,17 @@ func (s *Server) receive(ctx *fasthttp.RequestCtx) ([]byte, *edgeError) {
 			body = append(make([]byte, 0, cap(body)+more), body...)
 		}
 	}
+}
+
+// pace waits between two pieces of a body. Meanwhile its memory counts as idle, so that those who hold
+// less can still take it. It returns false if they have.
+func (s *Server) pace(ctx *fasthttp.RequestCtx) bool {
+	c := counted(ctx.Conn())
+	c.writingSince.Store(fairqueue.Nanos())
+	s.options.Service.PaceBody(s.base, s.sender(ctx))
+	c.writingSince.Store(0)
+	c.in.resume()
+	return !c.cutOff.Load()
 }
 
 // readError returns the answer for a body that cannot be read to its end.

@@ -35,7 +35,7 @@ type countedConn struct {
 	// readingSince is when the current Read began to wait for the client, in nanoseconds since
 	// 1970. 0: there is no Read; evicted: another client got the slot of the connection.
 	readingSince atomic.Int64
-	// writingSince is the same for a Write, but never evicted.
+	// writingSince is the same for a Write or a pause in a body, but never evicted.
 	writingSince atomic.Int64
 	// detached is set when the connection no longer belongs to the server. The limits here then do
 	// not apply.

@@ -26,6 +26,7 @@ import (
 	"quinto/api/search"
 	"quinto/fsm"
 	"quinto/fsm/store"
+	"quinto/plugins/kit/fairqueue"
 )
 
 func TestMain(m *testing.M) {
@@ -64,6 +65,8 @@ func (f *fakeService) Compute(ctx context.Context, _ *protocol.Request, compute 
 	compute(ctx)
 	return nil
 }
+
+func (f *fakeService) PaceBody(context.Context, fairqueue.Client) {}
 
 func (f *fakeService) Serves(path string) bool { return path == "/static/" }
 

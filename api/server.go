@@ -53,6 +53,8 @@ type Service interface {
 	Do(ctx context.Context, r *protocol.Request) *protocol.Response
 	// Compute waits for the turn of the sender of r, and calls f. See resource.Service.
 	Compute(ctx context.Context, r *protocol.Request, f func(ctx context.Context)) error
+	// PaceBody is called after each admission.BodyPiece of a body of who. It may wait for a moment.
+	PaceBody(ctx context.Context, who fairqueue.Client)
 	// Serves reports whether a plugin has an endpoint at a path under /v1.
 	Serves(path string) bool
 	// Endpoint describes a path under /v1, for the metrics.

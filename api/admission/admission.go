@@ -33,8 +33,9 @@ type Control struct {
 	// them.
 	Processors, LargeAnswers, LargeWrites, Batches *fairqueue.Queue
 
-	meter *plugins.Meter
-	small smallWrites
+	meter           *plugins.Meter
+	largeBodies     *fairqueue.Queue
+	small, requests lastSenders // of small writes, and of any requests without a large body
 
 	mu      sync.Mutex
 	refused map[string]int // by the name of the limit
@@ -45,7 +46,7 @@ type Control struct {
 // New returns a Control. It measures with meter how long requests wait.
 func New(meter *plugins.Meter) *Control {
 	return &Control{Processors: fairqueue.ForProcessors(), LargeAnswers: fairqueue.New(max(2, runtime.GOMAXPROCS(0))),
-		LargeWrites: fairqueue.New(1), Batches: fairqueue.New(batchSlots), meter: meter}
+		LargeWrites: fairqueue.New(1), Batches: fairqueue.New(batchSlots), largeBodies: fairqueue.New(1), meter: meter}
 }
 
 // Charge counts a write as processor time that who has had.

@@ -77,7 +77,7 @@ func TestBatchesLetSmallWritesGoFirst(t *testing.T) {
 }
 
 func TestSmallWritesOfOthers(t *testing.T) {
-	var s smallWrites
+	var s lastSenders
 	now := time.Now()
 	a, b := fairqueue.By("", "a"), fairqueue.By("", "b")
 	alone := func(who fairqueue.Client, want bool, at time.Duration) {
@@ -96,4 +96,32 @@ func TestSmallWritesOfOthers(t *testing.T) {
 	alone(b, true, recently)
 	s.add(a, now.Add(recently))
 	alone(b, false, recently)
+}
+
+// Bodies of 4 MB from nobody left other users a third of their speed.
+func TestLargeBodiesLeaveRoomForOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := New(nil)
+		alice, bob := fairqueue.By("", "alice"), fairqueue.By("", "bob")
+		waits := func(what string, want time.Duration) {
+			t.Helper()
+			begun := time.Now()
+			c.PaceBody(t.Context(), alice)
+			c.PaceBody(t.Context(), alice)
+			if took := time.Since(begun); took != want {
+				t.Errorf("%s: waited %v", what, took)
+			}
+		}
+		c.Received(alice, 0)
+		c.Received(bob, BodyPiece+1)
+		waits("beside other large bodies", 0)
+		c.Received(bob, 0)
+		waits("beside small requests", pieceTime())
+		if _, err := c.largeBodies.Enter(t.Context(), bob); err != nil {
+			t.Fatal(err)
+		}
+		waits("without a turn", 2*maxPieceWait)
+		time.Sleep(recently)
+		waits("after the others have left", 0)
+	})
 }

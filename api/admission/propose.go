@@ -26,7 +26,7 @@ const (
 	// this one took, and at most recently. It applies while others send small writes, and leaves
 	// them two thirds of the log.
 	largePause = 2
-	// recently is how long a small write counts.
+	// recently is how long a sender counts.
 	recently = time.Second
 )
 
@@ -80,29 +80,29 @@ func (c *Control) EnterLog(ctx context.Context, who fairqueue.Client, size Size,
 	return f()
 }
 
-// smallWrites has the last small writes of two senders. That is enough to tell each sender whether
-// there are others.
-type smallWrites struct {
+// lastSenders has the last two senders of some kind of request. That is enough to tell each
+// sender whether there are others.
+type lastSenders struct {
 	mu           sync.Mutex
-	last, before smallWrite
+	last, before lastSender
 }
 
-type smallWrite struct {
+type lastSender struct {
 	who fairqueue.Client
 	at  time.Time
 }
 
-func (s *smallWrites) add(who fairqueue.Client, at time.Time) {
+func (s *lastSenders) add(who fairqueue.Client, at time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.last.who != who {
 		s.before = s.last
 	}
-	s.last = smallWrite{who, at}
+	s.last = lastSender{who, at}
 }
 
-// ofOthers reports whether anybody but who sent a small write recently.
-func (s *smallWrites) ofOthers(who fairqueue.Client, now time.Time) bool {
+// ofOthers reports whether anybody but who has sent one recently.
+func (s *lastSenders) ofOthers(who fairqueue.Client, now time.Time) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	other := s.last

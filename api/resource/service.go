@@ -111,6 +111,7 @@ func (s *Service) UseTracer(t *trace.Tracer) { s.tracer = t }
 // Do answers any request for a resource, for an endpoint of a plugin, for /batch and for /. Errors
 // are answers too.
 func (s *Service) Do(ctx context.Context, r *protocol.Request) *protocol.Response {
+	s.admission.Received(sender(r), len(r.Body))
 	resp := s.do(ctx, r)
 	s.AppendCORS(r, resp)
 	return resp
@@ -134,7 +135,7 @@ func (s *Service) do(ctx context.Context, r *protocol.Request) *protocol.Respons
 	var b *protocol.Batch
 	if plan.IsBatch(r) && !namesWrite(r.Body) {
 		var err error
-		if b, err = s.ReadBatch(r); err != nil {
+		if b, err = s.readBatch(ctx, r); err != nil {
 			return s.refuse(ctx, err)
 		}
 	}
@@ -149,6 +150,14 @@ func (s *Service) do(ctx context.Context, r *protocol.Request) *protocol.Respons
 		}
 	}
 	return s.submit(ctx, r)
+}
+
+// readBatch parses a batch when it is the sender's turn: that can take longer than deciding it.
+func (s *Service) readBatch(ctx context.Context, r *protocol.Request) (b *protocol.Batch, err error) {
+	if late := s.Compute(ctx, r, func(context.Context) { b, err = s.ReadBatch(r) }); late != nil {
+		return nil, late
+	}
+	return b, err
 }
 
 // namesWrite reports whether a batch contains the name of a method that writes. The leader then
@@ -207,6 +216,9 @@ func (s *Service) localRevision(ctx context.Context) fsm.Revision {
 func (s *Service) Compute(ctx context.Context, r *protocol.Request, f func(ctx context.Context)) error {
 	return s.admission.Compute(ctx, sender(r), f)
 }
+
+// PaceBody waits until more of a large body of who may be read. See admission.Control.PaceBody.
+func (s *Service) PaceBody(ctx context.Context, who fairqueue.Client) { s.admission.PaceBody(ctx, who) }
 
 // Turns returns how many requests wait, by what they wait for, and how many each limit has refused
 // since the start.

@@ -163,7 +163,9 @@ func (s *Service) survive(answer func(*protocol.Response)) {
 func (s *Service) onLeader(ctx context.Context, w *write) *protocol.Response {
 	if plan.IsBatch(w.Request) && w.batch == nil {
 		var err error
-		if w.batch, err = s.ReadBatch(w.Request); err != nil {
+		if w.batch, err = s.readBatch(ctx, w.Request); errors.Is(err, fsm.ErrOverloaded) {
+			return s.notDone(ctx, w, err)
+		} else if err != nil {
 			return s.refuse(ctx, err)
 		}
 	}
