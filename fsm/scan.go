@@ -169,8 +169,8 @@ func (s *scan) inParts(number Revision, f func(*Object) bool, skipped *int) erro
 	return nil
 }
 
-// A part hands over what it has after resultSteps of work, which is 1 MiB. It waits once resultsAhead
-// are not taken. So it holds little memory, and rests soon after its request has to.
+// A part hands over what it has after resultSteps of work, or as many bytes of objects: 1 MiB. It waits
+// once resultsAhead are not taken. So it holds little memory, and rests soon after its request has to.
 const resultSteps, resultsAhead = 16, 8
 
 // scanPart is what one goroutine reads of a parallel scan.
@@ -183,8 +183,8 @@ type scanPart struct {
 }
 
 type scanResult struct {
-	objects []Object
-	skipped int
+	objects        []Object
+	bytes, skipped int
 }
 
 func (p *scanPart) run(ctx context.Context) {
@@ -204,7 +204,7 @@ func (p *scanPart) run(ctx context.Context) {
 			return true
 		}
 		o.Data, o.ACL = bytes.Clone(o.Data), bytes.Clone(o.ACL)
-		p.next.objects = append(p.next.objects, *o)
+		p.next.objects, p.next.bytes = append(p.next.objects, *o), p.next.bytes+len(o.Data)+len(o.ACL)
 		return true
 	}, func() bool { return false })
 	p.next.skipped += skipped
@@ -215,7 +215,7 @@ func (p *scanPart) run(ctx context.Context) {
 
 // Yield implements Work.Yielder.
 func (p *scanPart) Yield(ctx context.Context) error {
-	if p.steps++; p.steps%resultSteps != 0 {
+	if p.steps++; p.steps%resultSteps != 0 && p.next.bytes < resultSteps*workStep {
 		return nil
 	}
 	return p.send(ctx)

@@ -100,3 +100,16 @@ func TestScanOfAnOverlayReadsNoMoreThanIsTaken(t *testing.T) {
 		}
 	}
 }
+
+// A row of any size was one step of work, so a part held 16 large objects in each result.
+func TestPartOfAScanHandsOverLargeObjectsAtOnce(t *testing.T) {
+	const c, rows = Path("/buckets/b/collections/c"), 3
+	n := newNode(t)
+	n.fillTree(c, rows, string(make([]byte, resultSteps*workStep)), false)
+	all := &ScanOptions{Parallel: func(*Work) func(*Object) bool { return func(*Object) bool { return true } }}
+	start := listPrefix(spaceObject, c.Child("records"))
+	p := scanPart{scan: scan{n.view(), c.Child("records"), all, start, prefixEnd(start)}, out: make(chan scanResult, resultsAhead)}
+	if p.run(t.Context()); p.err != nil || len(p.out) != rows {
+		t.Errorf("%d results: %v", len(p.out), p.err)
+	}
+}
