@@ -53,6 +53,7 @@ type applier struct {
 	before  Revision          // of the state before it
 	absent  map[Path]struct{} // its compares have shown that there is nothing at these paths
 	trimmed int               // system rows that it has trimmed
+	bodies  int               // bytes that its events add to meta.BodyBytes
 	events  []Event
 	frees   []byte     // see journalRow
 	needed  Revision   // the last event that can refer to one of frees
@@ -123,7 +124,7 @@ func (a *applier) txn(t *Txn) (Result, error) {
 			return Result{Revision: a.meta.Revision, Conflict: &t.Compares[i]}, nil
 		}
 	}
-	a.before, a.trimmed, a.events, a.frees, a.needed = a.meta.Revision, 0, a.events[:0], a.frees[:0], 0
+	a.before, a.trimmed, a.bodies, a.events, a.frees, a.needed = a.meta.Revision, 0, 0, a.events[:0], a.frees[:0], 0
 	a.beginDerived()
 	r := Result{Objects: make([]Object, len(t.Ops))}
 	for i := range t.Ops {

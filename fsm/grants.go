@@ -69,7 +69,7 @@ func (o *Object) grantsSince() Revision { return cmp.Or(o.grantsAt, o.Revision) 
 
 // grants updates the grant rows of an object from old to now, in its list l. It must be called before
 // place, because it notes in now where the rows are.
-func (a *applier) grants(old, now *Object, l *ListInfo) (err error) {
+func (a *applier) grants(old, now *Object, l *ListInfo, user string) (err error) {
 	was, is := old.granted(), now.granted()
 	same := bytes.Equal(was, is)
 	if same && len(is) > 0 {
@@ -85,7 +85,7 @@ func (a *applier) grants(old, now *Object, l *ListInfo) (err error) {
 	default:
 		err = a.deleteGrants(now.Path, was, old.grantsSince())
 	}
-	if l.mayBeUsual(now) {
+	if l.mayBeUsual(now, user) {
 		return errors.Join(err, a.joinUsual(now, l))
 	}
 	return errors.Join(err, a.endUsual(now.Path.List(), l), a.setGrants(now.Path, is, now.grantsSince()))

@@ -1,11 +1,16 @@
 package fsm
 
-import "strings"
+import (
+	"bytes"
+	"strings"
+)
 
 // In most lists all records have the same permissions: those of the one who fills it. Such records
 // share one grant row for each principal, which has no id. A reader finds them by a scan of the times
 // between the first and the last of them. So that he reads little else there, a record only joins
-// them while it is small, and all others of the list are among them.
+// them while it is small, and all others of the list are among them. Others can still be
+// written into that span later, so the permissions must be those of their own writer: nobody can make
+// a stranger scan.
 
 // usualGrants is the part of a ListInfo about these records.
 type usualGrants struct {
@@ -22,11 +27,13 @@ const (
 	usualTombstones = 64
 )
 
-// mayBeUsual reports whether o, which l has already counted, needs no grant rows of its own.
-func (l *ListInfo) mayBeUsual(o *Object) bool {
+// mayBeUsual reports whether o, which l has already counted and user writes, needs no grant rows of
+// its own.
+func (l *ListInfo) mayBeUsual(o *Object, user string) bool {
 	u := &l.usual
 	return len(o.ACL) > 0 && len(o.ACL) <= maxUsualACL && len(o.Data) <= maxUsualData && !isParent(o.Path) &&
-		u.count == l.Count-1 && (u.acl == "" || u.acl == string(o.ACL)) && l.Tombstones <= l.Count+usualTombstones
+		u.count == l.Count-1 && l.Tombstones <= l.Count+usualTombstones &&
+		(u.acl == string(o.ACL) || u.acl == "" && bytes.Equal(o.ACL, OwnACL(user)))
 }
 
 // joinUsual adds o to the usual records of its list l.

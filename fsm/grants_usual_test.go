@@ -24,7 +24,7 @@ func TestUsualRecordsAreFound(t *testing.T) {
 		case k < 22:
 			op.HasTime, op.LastModified = true, Timestamp(r.Intn(i+1)-5)
 		}
-		n.apply(Txn{Now: Timestamp(i), Ops: []Op{op}})
+		n.apply(Txn{Now: Timestamp(i), UserID: []string{"ann", "ann", "bob"}[i%3], Ops: []Op{op}})
 		v, rows := n.view(), 0
 		for _, who := range []string{"ann", "bob"} {
 			want, named := map[Path]Revision{}, 0
@@ -64,6 +64,18 @@ func TestRowsOfACreate(t *testing.T) {
 			}
 			n.commit(a)
 			a.writes.close()
+		}
+	}
+}
+
+// Two records for everybody, with an early and a late time, made all users scan what lay between.
+func TestSharedRecordsMakeNoStrangerScan(t *testing.T) {
+	const list = Path("/buckets/b/collections/c/records")
+	for _, acl := range []ACL{writtenBy("system.Everyone"), writtenBy("ann", "bob"), writtenBy("bob")} {
+		n := newNode(t)
+		n.apply(Txn{UserID: "ann", Ops: []Op{{Type: OpPut, Path: list.Child("r"), ACL: acl}}})
+		if l, err := n.view().List(list); err != nil || l.usual.count > 0 {
+			t.Errorf("%v is usual: %v", acl.Map(), err)
 		}
 	}
 }

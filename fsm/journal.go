@@ -27,6 +27,7 @@ type journalRow struct {
 	time      Timestamp
 	user      string
 	quiet     bool
+	offset    uint64 // meta.eventBytes before its transaction
 	events    []byte // see setEvents
 	frees     []byte // as varints, the revisions of versions that are deleted when the row is trimmed
 	request   []byte // see rememberedRequest; only in the last row of a transaction with a RequestID
@@ -40,15 +41,16 @@ const (
 	journalFieldEvents    protowire.Number = 5
 	journalFieldFrees     protowire.Number = 6
 	journalFieldRequest   protowire.Number = 7
+	journalFieldOffset    protowire.Number = 8
 )
 
 func (j *journalRow) encode() []byte {
-	b := make([]byte, 0, 40+len(j.requestID)+len(j.user)+len(j.events)+len(j.frees)+len(j.request))
+	b := make([]byte, 0, 52+len(j.requestID)+len(j.user)+len(j.events)+len(j.frees)+len(j.request))
 	b = appendSome(append(b, rowFormat), journalFieldRequestID, j.requestID)
 	b = appendSigned(b, journalFieldTime, j.time)
 	b = appendFlag(appendSome(b, journalFieldUser, j.user), journalFieldQuiet, j.quiet)
 	b = appendSome(appendSome(b, journalFieldEvents, j.events), journalFieldFrees, j.frees)
-	return appendSome(b, journalFieldRequest, j.request)
+	return appendUint(appendSome(b, journalFieldRequest, j.request), journalFieldOffset, j.offset)
 }
 
 // decodeJournal reads the row with the key k. The result points into v.
@@ -73,6 +75,8 @@ func decodeJournal(k, v []byte) (j journalRow, err error) {
 			j.frees = b
 		case journalFieldRequest:
 			j.request = b
+		case journalFieldOffset:
+			j.offset = n
 		default:
 			return unknownField("row of the journal", num)
 		}
@@ -222,6 +226,7 @@ func (a *applier) event(t *Txn, i int, o, old *Object, e Event) {
 		e.OldRevision, e.OldLastModified, e.OldACL = old.Revision, old.LastModified, old.ACL
 	}
 	a.meta.EventCount++
+	a.bodies += max(len(old.Data)+len(old.ACL), len(o.Data)+len(o.ACL))
 	a.events = append(a.events, e)
 }
 
@@ -238,11 +243,12 @@ func (a *applier) writeJournal(t *Txn, r *Result) error {
 		a.meta.Revision++
 	}
 	j := &a.row
-	*j = journalRow{requestID: t.RequestID, time: t.Now, user: t.UserID, quiet: t.Quiet, events: j.events}
+	*j = journalRow{requestID: t.RequestID, time: t.Now, user: t.UserID, quiet: t.Quiet, offset: a.meta.eventBytes(), events: j.events}
+	a.meta.BodyBytes += uint64(a.bodies)
 	events := a.events
 	for n := rowFull(events); n < len(events); n = rowFull(events) {
 		j.setEvents(events[:n])
-		if err := a.set(keyRevision(spaceJournal, events[n-1].Revision), j.encode()); err != nil {
+		if err := a.appendJournal(events[n-1].Revision); err != nil {
 			return err
 		}
 		events = events[n:]
@@ -252,7 +258,15 @@ func (a *applier) writeJournal(t *Txn, r *Result) error {
 	if remembers {
 		return a.remember(t, r, events)
 	}
-	return a.set(keyRevision(spaceJournal, j.revision), j.encode())
+	return a.appendJournal(j.revision)
+}
+
+// appendJournal writes a.row under a revision. Every row counts for the window of requests, because
+// none is deleted before the requests that precede it.
+func (a *applier) appendJournal(at Revision) error {
+	row := a.row.encode()
+	a.meta.RequestBytes += uint64(len(row))
+	return a.set(keyRevision(spaceJournal, at), row)
 }
 
 // rowFull returns how many of the first events fill a row.
@@ -333,6 +347,6 @@ func (a *applier) freeEarlier() error {
 	if err != nil || k == nil {
 		return err
 	}
-	a.frees = a.frees[:0]
+	a.frees, a.needed = a.frees[:0], 0
 	return a.set(k, row)
 }

@@ -20,7 +20,8 @@ type meta struct {
 	JournalFloor Revision          // the rows of the journal up to this one are deleted
 	RequestFloor Revision          // of the last request among them
 	RequestCount uint64            // requests that were ever remembered
-	RequestBytes uint64            // of their rows
+	RequestBytes uint64            // of all rows that the journal has ever had
+	BodyBytes    uint64            // of all events so far: the old or the new body of each, whichever is larger
 	Trees        uint64            // rows in spaceTree
 	MemberFloor  Revision          // of the last cascade that deleted groups, or of the last trimmed change of one
 	UsageTo      string            // objects below this key are counted in spaceUsage; "": nothing is counted
@@ -32,6 +33,9 @@ type meta struct {
 	Index        uint64            // of the last applied entry: differs between nodes, and is not in the hash
 	Term         uint64            // of that entry
 }
+
+// eventBytes is a running total of what events keep on the disk, or would once their objects are gone.
+func (m *meta) eventBytes() uint64 { return m.RequestBytes + m.BodyBytes }
 
 const (
 	metaFormat byte = 3
@@ -54,6 +58,7 @@ const (
 	metaFieldPurgedEvent  protowire.Number = 17
 	metaFieldJournalFloor protowire.Number = 18
 	metaFieldTrees        protowire.Number = 19
+	metaFieldBodyBytes    protowire.Number = 20
 )
 
 func encodeMeta(m *meta) []byte {
@@ -69,6 +74,7 @@ func encodeMeta(m *meta) []byte {
 	b = appendUint(b, metaFieldRequestBytes, m.RequestBytes)
 	b = appendBytes(b, metaFieldStateHash, m.StateHash[:])
 	b = appendUint(appendUint(b, metaFieldJournalFloor, uint64(m.JournalFloor)), metaFieldTrees, m.Trees)
+	b = appendUint(b, metaFieldBodyBytes, m.BodyBytes)
 	if m.MemberFloor != 0 {
 		b = appendUint(b, metaFieldMemberFloor, uint64(m.MemberFloor))
 	}
@@ -115,6 +121,8 @@ func decodeMeta(v []byte, m *meta) error {
 			m.Trees = n
 		case metaFieldRequestBytes:
 			m.RequestBytes = n
+		case metaFieldBodyBytes:
+			m.BodyBytes = n
 		case metaFieldStateHash:
 			if copy(m.StateHash[:], b) != len(m.StateHash) {
 				return fmt.Errorf("%w: state hash", ErrCorrupt)

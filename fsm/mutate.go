@@ -33,7 +33,7 @@ func (a *applier) put(t *Txn, i int) (Object, error) {
 	}
 	a.event(t, i, &o, &old.Object, e)
 	err = errors.Join(
-		a.grants(&old.Object, &o, l),
+		a.grants(&old.Object, &o, l, t.UserOf(i)),
 		a.place(&o, l),
 		a.derive(o.Path, &old.Object, &o),
 		a.members(o.Path, old.Members, o.Members, o.Revision))
@@ -57,7 +57,7 @@ func (a *applier) remove(t *Txn, i int) (Object, error) {
 	o.LastModified, l.Timestamp = Bump(l.Timestamp, t.Now, op.LastModified, op.HasTime, imported || op.Exact)
 	o.Revision = a.next(l)
 	l.Tombstones++
-	if err := errors.Join(a.place(&o, l), a.derive(o.Path, &old.Object, &o), a.members(o.Path, old.Members, nil, o.Revision), a.grants(&old.Object, &o, l)); err != nil {
+	if err := errors.Join(a.place(&o, l), a.derive(o.Path, &old.Object, &o), a.members(o.Path, old.Members, nil, o.Revision), a.grants(&old.Object, &o, l, t.UserOf(i))); err != nil {
 		return o, err
 	}
 	if !old.Exists() {

@@ -38,7 +38,7 @@ func NewRequestID(random [RandomIDBytes]byte, at Revision) []byte {
 // rememberedRequest is the part of a journalRow that a retry needs.
 type rememberedRequest struct {
 	number uint64    // of the requests before it
-	bytes  uint64    // of their rows
+	bytes  uint64    // of the rows before it
 	clock  Timestamp // see meta.Clock
 	hash   []byte
 	reply  []byte
@@ -112,11 +112,9 @@ func (a *applier) remember(t *Txn, r *Result, events []Event) error {
 		}
 	}
 	a.row.request = q.encode()
-	row := a.row.encode()
 	a.meta.RequestCount++
-	a.meta.RequestBytes += uint64(len(row))
 	a.requests[xxhash.Sum64(t.RequestID)] = struct{}{}
-	err := a.set(keyRevision(spaceJournal, a.row.revision), row)
+	err := a.appendJournal(a.row.revision)
 	if len(t.RequestID) != stampedIDBytes {
 		err = errors.Join(err, a.set(key(spaceRequest, string(t.RequestID)), binary.BigEndian.AppendUint64(nil, uint64(a.row.revision))))
 	}

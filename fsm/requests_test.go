@@ -150,3 +150,21 @@ func TestWindowCoversAllRowsOfARequest(t *testing.T) {
 		}
 	}
 }
+
+// Only the last row of a request counted, so large permissions in the others could fill the disk.
+func TestAllRowsCountForTheWindow(t *testing.T) {
+	for _, id := range [][]byte{nil, []byte("later")} {
+		n, first, later := newNode(t), put("/buckets/a", 1, `{}`), Txn{RequestID: id}
+		first.RequestID = []byte("first")
+		n.apply(first)
+		for i := range 10*rowEvents + 1 {
+			later.Ops = append(later.Ops, Op{Type: OpPut, Path: Path(fmt.Sprint("/buckets/b", i))})
+		}
+		before, size := n.meta.RequestBytes, uint64(0)
+		n.apply(later)
+		must(t, eachJournal(n.view().source(), 1, func(_ *journalRow, bytes int) (bool, error) { size += uint64(bytes); return true, nil }))
+		if counted := n.meta.RequestBytes - before; counted != size {
+			t.Errorf("id %q: %d of %d bytes count", id, counted, size)
+		}
+	}
+}

@@ -23,7 +23,8 @@ const (
 // tree is a deleted tree with rows that are not swept yet.
 type tree struct {
 	root   Path     // "": everything, by a flush
-	at     Revision // of the cascade: the lists and holds before it belong to the tree
+	at     Revision // of the cascade
+	last   Revision // of the last cascade that it has absorbed: the lists and holds before it belong to the tree
 	cursor []byte   // the key at which the sweeps go on; nil: they are done
 }
 
@@ -31,7 +32,8 @@ type tree struct {
 func (a *applier) leaveTree(root Path, r Revision) error {
 	a.meta.Trees++
 	start, _ := treeSpan(spaceIndex, root)
-	return a.set(keyAt(spaceTree, root, r), append([]byte{rowFormat}, start...))
+	t := tree{root, r, r, start}
+	return a.set(t.key(), t.encode())
 }
 
 // firstTree returns the first tree whose key is from or later, or nil.
@@ -39,18 +41,46 @@ func firstTree(s source, m *meta, from []byte) (t *tree, err error) {
 	if m.Trees == 0 || bytes.Compare(from, []byte{spaceTree + 1}) >= 0 {
 		return nil, nil
 	}
-	err = eachRow(s, []byte(max(string(from), string(spaceTree))), []byte{spaceTree + 1}, func(k, v []byte) (bool, error) {
-		if len(v) < 2 || v[0] != rowFormat {
-			return false, formatError("tree", v)
-		}
-		root, at, _, err := splitKeyAt(k)
-		t = &tree{Path(root), at, bytes.Clone(v[1:])}
+	err = eachRow(s, []byte(max(string(from), string(spaceTree))), []byte{spaceTree + 1}, func(k, v []byte) (_ bool, err error) {
+		t, err = decodeTree(k, v)
 		return false, err
 	})
 	return t, err
 }
 
+func decodeTree(k, v []byte) (*tree, error) {
+	if len(v) <= 1+8 || v[0] != rowFormat {
+		return nil, formatError("tree", v)
+	}
+	root, at, _, err := splitKeyAt(k)
+	return &tree{Path(root), at, lastRevision(v[:1+8]), bytes.Clone(v[1+8:])}, err
+}
+
 func (t *tree) key() []byte { return keyAt(spaceTree, t.root, t.at) }
+
+func (t *tree) encode() []byte { return append(keyRevision(rowFormat, t.last), t.cursor...) }
+
+// absorb lets a tree whose sweeps have not begun stand for up to so many later ones with its root, and
+// returns their number. Each would otherwise pass over the rows of all others. The oldest key stays,
+// because a Purge waits for that one.
+func (a *applier) absorb(t *tree, most int) (int, error) {
+	if start, _ := treeSpan(spaceIndex, t.root); !bytes.Equal(t.cursor, start) {
+		return 0, nil
+	}
+	var keys [][]byte
+	err := eachRow(a.writes, keyAt(spaceTree, t.root, t.last+1), prefixEnd(listPrefix(spaceTree, t.root)), func(k, v []byte) (bool, error) {
+		later, err := decodeTree(k, v)
+		if err == nil {
+			keys, t.last = append(keys, later.key()), later.last
+		}
+		return len(keys) < most, err
+	})
+	for _, k := range keys {
+		a.meta.Trees--
+		err = errors.Join(err, a.writes.delete(k))
+	}
+	return len(keys), err
+}
 
 // hasHistory reports whether the history of the tree's objects has outlasted them.
 func (t *tree) hasHistory() bool { return t.root.Depth() > 2 }
@@ -163,7 +193,7 @@ func (s *treeStep) planLists(it *pebble.Iterator, end []byte) error {
 		if err != nil {
 			return err
 		}
-		if number >= s.at {
+		if number >= s.last {
 			finish(k)
 			it.SeekGE(prefixEnd(listPrefix(k[0], Path(list))))
 			continue
@@ -220,7 +250,7 @@ func (s *treeStep) planHolds(it *pebble.Iterator) error {
 		if err != nil {
 			return err
 		}
-		if at >= s.at {
+		if at >= s.last {
 			it.SeekGE(prefixEnd(listPrefix(spaceHold, Path(p))))
 			continue
 		}
@@ -237,7 +267,11 @@ func (s *treeStep) planHolds(it *pebble.Iterator) error {
 // sweepTrees goes on with t and with the trees behind it, for SweepRows rows.
 func (a *applier) sweepTrees(t *tree, frugal bool) (err error) {
 	for left := SweepRows; t != nil && left > 0 && err == nil; {
-		s := treeStep{tree: t, source: a.writes, floor: a.meta.EventFloor, frugal: frugal, left: left}
+		var absorbed int
+		if absorbed, err = a.absorb(t, left/2); err != nil {
+			return err
+		}
+		s := treeStep{tree: t, source: a.writes, floor: a.meta.EventFloor, frugal: frugal, left: left - absorbed}
 		if err := s.plan(); err != nil {
 			return err
 		}
@@ -259,11 +293,12 @@ func (a *applier) applyStep(s *treeStep) (err error) {
 	for _, h := range s.holds {
 		err = errors.Join(err, a.writeHold(h.of, hold{until: h.until}))
 	}
+	err = errors.Join(err, a.freeEarlier()) // the next tree may have later events
 	for _, r := range s.ranges {
 		err = errors.Join(err, a.writes.deleteRange(r[0], r[1]))
 	}
 	if s.cursor != nil {
-		return errors.Join(err, a.set(s.key(), append([]byte{rowFormat}, s.cursor...)))
+		return errors.Join(err, a.set(s.key(), s.encode()))
 	}
 	a.meta.Trees--
 	return errors.Join(err, a.writes.delete(s.key()))

@@ -76,3 +76,43 @@ func TestExactSweepMovesOnlyWhatHistoriesNeed(t *testing.T) {
 		}
 	}
 }
+
+// Each of many trees with one root passed over all holds of the bucket that has the name now.
+func TestTreesOfOneRootAreSweptTogether(t *testing.T) {
+	const c = Path("/buckets/b/collections/c")
+	n := newNode(t)
+	for range 50 {
+		n.fillTree(c, 1, "old", true)
+		n.apply(Txn{Ops: []Op{{Type: OpDeleteTree, Path: c.Parent()}}})
+	}
+	n.fillTree(c, SweepRows, "held", true)
+	n.fillTree(c, SweepRows, "live", true)
+	for range 4 {
+		n.apply(Txn{Ops: []Op{{Type: OpSweep}}})
+	}
+	checkBodies(t, n)
+	if n.trimAll(false); n.view().HasTrees() || n.rows(spaceTree) != 0 || n.rows(spaceVersion) != SweepRows {
+		t.Errorf("%d trees and %d versions are left", n.rows(spaceTree), n.rows(spaceVersion))
+	}
+}
+
+// An erasure finds the bodies of a tree by the event of its cascade, so they must not outlast it
+// because a later tree was in the same sweep.
+func TestSweptBodiesGoWithTheirOwnCascade(t *testing.T) {
+	n := newNode(t)
+	var cascades []Revision
+	for _, c := range []Path{"/buckets/a/collections/c", "/buckets/b/collections/c"} {
+		n.fillTree(c, 1, "body", false)
+		cascades = append(cascades, n.apply(Txn{Ops: []Op{{Type: OpDeleteTree, Path: c.Parent()}}})[0].Revision)
+	}
+	n.sweep()
+	both := n.rows(spaceVersion)
+	if n.apply(Txn{Ops: []Op{{Type: OpTrimEvents, Revision: cascades[0]}}}); n.rows(spaceVersion) != both/2 {
+		t.Errorf("%d of %d versions are left", n.rows(spaceVersion), both)
+	}
+}
+
+func TestEncodingOfATree(t *testing.T) {
+	tr := tree{"/buckets/b", 3, 7, []byte("cursor")}
+	goldenFile(t, "tree.hex", append(tr.key(), tr.encode()...))
+}

@@ -117,19 +117,19 @@ func (v *View) TrimStep(to Revision, bytes int, exact bool) (next Revision, wait
 	return beforeWindow(v.source(), &v.meta, next)
 }
 
-// EventsWithin returns the lowest revision above which the journal and the versions take at most so
-// many bytes of the disk. It is an estimate, without the rows that are only in memory, and differs
-// between nodes.
+// EventsWithin returns the lowest revision above which the events take at most so many bytes, each with
+// the larger of its bodies. A live body counts too, because a cascade would leave it to its event.
+// Errors are those of the store.
 func (v *View) EventsWithin(bytes uint64) (Revision, error) {
 	low, high := v.meta.EventFloor, v.meta.Revision
 	for at := low; low < high; at = low + (high-low)/2 {
 		var size uint64
-		for _, space := range []byte{spaceJournal, spaceVersion} {
-			n, err := v.DiskBytes(keyRevision(space, at+1), keyRevision(space, v.meta.Revision+1))
-			if err != nil {
-				return 0, err
-			}
-			size += n
+		err := eachJournal(v.source(), at, func(j *journalRow, _ int) (bool, error) {
+			size = v.meta.eventBytes() - j.offset
+			return false, nil
+		})
+		if err != nil {
+			return 0, err
 		}
 		if size <= bytes {
 			high = at

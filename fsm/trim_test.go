@@ -46,3 +46,28 @@ func TestVersionsGoWithTheirEvents(t *testing.T) {
 	trim(7, 0)
 	checkNoPast(t, n)
 }
+
+// A body counts for the event that keeps it: the one that replaced it, or the one that wrote it into a
+// tree that is deleted.
+func TestEventsWithinCountsWhatEventsKeep(t *testing.T) {
+	const c, size = Path("/buckets/b/collections/c"), 100_000
+	record := c.Child("records").Child("0")
+	for _, end := range []Op{{Type: OpPut, Path: record}, {Type: OpDelete, Path: record}, {Type: OpDeleteTree, Path: c}} {
+		n := newNode(t)
+		if n.fillTree(c, 1, string(make([]byte, size)), false); end.Type != OpDeleteTree {
+			n.trimAll(true)
+		}
+		n.apply(Txn{Ops: []Op{end}}, put("/buckets/later", 1, `{}`))
+		v := n.view()
+		if floor, err := v.EventsWithin(2 * size); err != nil || floor != v.EventFloor() {
+			t.Errorf("after %+v: events up to %d go without need: %v", end, floor, err)
+		}
+		floor, err := v.EventsWithin(size / 2)
+		must(t, err)
+		n.apply(Txn{Ops: []Op{{Type: OpTrimEvents, Revision: floor, Exact: true}}})
+		n.sweep()
+		if _, err := n.view().Version(record, 3); err == nil || len(n.events()) == 0 {
+			t.Errorf("after %+v and a trim to %d: the body is kept, or no event", end, floor)
+		}
+	}
+}

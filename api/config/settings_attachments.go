@@ -52,7 +52,7 @@ func attachmentSettings() []Setting {
 			field: func(c *Config) any { return &c.Attachments.Access }},
 		{Name: "quinto.attachments_max_bytes", Default: "1073741824", Min: 1, Max: tib, Doc: "Maximum size of a file; above that, 413.",
 			field: func(c *Config) any { return &c.Attachments.MaxBytes }},
-		{Name: "quinto.attachments_log_bytes", Default: "16384", Max: 64 << 10, Doc: "A file of up to this size that comes with a form travels in the log and is kept in the database, which is several times as fast. 0: none does. With `quinto.attachments_store`, all files go there.",
+		{Name: "quinto.attachments_log_bytes", Default: "16384", Max: 64 << 10, Doc: "A file of up to this size that comes with a form travels in the log and is kept in the database, which is several times as fast. 0: none does. With `quinto.attachments_store`, all new files go there.",
 			field: func(c *Config) any { return &c.Attachments.LogBytes }},
 		{Name: "quinto.attachments_user_bytes", Default: "0", Max: 1024 * tib, Doc: "Maximum size of all files that one user has uploaded; above that, 413. Anonymous users count as one. 0: no limit.",
 			field: func(c *Config) any { return &c.Attachments.UserBytes }},

@@ -32,8 +32,8 @@ const (
 const (
 	// IdentityFile is the name of the file in the data directory.
 	IdentityFile = "node"
-	// identityFormat is the format of the whole data directory. Format 1 was never released.
-	identityFormat = 2
+	// identityFormat is the format of the whole data directory. Earlier ones were never released.
+	identityFormat = 3
 )
 
 // InitialMember is one node of a bootstrap configuration.

@@ -17,7 +17,7 @@ import (
 // read.
 const (
 	preambleMagic   = "QNTO"
-	preambleVersion = 3
+	preambleVersion = 4
 	preambleHead    = 4 + 1 + 1 + 2
 	maxHelloBytes   = 1024
 )

@@ -326,7 +326,7 @@ func TestBadArchives(t *testing.T) {
 	}{
 		"flipped": {flipped, "damaged archive: block "},
 		"cut":     {data[:len(data)-20], "the archive ends at byte " + fmt.Sprint(len(data)-20)},
-		"newer":   {newer, "its format is 3, this program knows 2"},
+		"newer":   {newer, "its format is 4, this program knows 3"},
 		"foreign": {[]byte("SQLite format 3\x00 and more of it"), "not a backup archive of quinto"},
 		"empty":   {nil, "not a backup archive of quinto"},
 		"tail":    {append(bytes.Clone(data), 'x'), "bytes follow the end"},

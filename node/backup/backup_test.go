@@ -126,7 +126,7 @@ func TestFaultSaysWhereItIs(t *testing.T) {
 func TestForeignAndNewerArchives(t *testing.T) {
 	data, head := archive(t)
 	newer := bytes.Clone(data)
-	newer[9] = 3
+	newer[9] = 4
 	kind, level := *head, *head
 	kind.Kind, level.Level = "future", 99
 	for name, c := range map[string]struct {
@@ -136,7 +136,7 @@ func TestForeignAndNewerArchives(t *testing.T) {
 	}{
 		"empty":   {nil, ErrForeign, "byte 0"},
 		"text":    {[]byte("[app:main]\nsomething = else\n"), ErrForeign, "byte 0"},
-		"version": {newer, ErrNewer, "its format is 3"},
+		"version": {newer, ErrNewer, "its format is 4"},
 		"kind":    {encoded(t, &kind), ErrNewer, "future"},
 		"level":   {encoded(t, &level), ErrNewer, "feature level 99"},
 	} {
@@ -165,7 +165,7 @@ func TestGolden(t *testing.T) {
 	check(t, err)
 	second := int(a.headLen) + blockHead + BlockBytes
 	got := hex.EncodeToString(b[:a.headLen]) + "\n" + hex.EncodeToString(b[second:]) + "\n"
-	file := filepath.Join("testdata", "archive-2.hex")
+	file := filepath.Join("testdata", "archive-3.hex")
 	if os.Getenv("UPDATE_GOLDEN") != "" {
 		check(t, os.MkdirAll("testdata", 0o755))
 		check(t, os.WriteFile(file, []byte(got), 0o644))

@@ -102,7 +102,7 @@ func TestGoldenFiles(t *testing.T) {
 		_, data := all.archive(t, list, inside)
 		got += hex.EncodeToString(data) + "\n"
 	}
-	file := filepath.Join("testdata", "archive-files-2.hex")
+	file := filepath.Join("testdata", "archive-files-3.hex")
 	if os.Getenv("UPDATE_GOLDEN") != "" {
 		check(t, os.WriteFile(file, []byte(got), 0o644))
 	}

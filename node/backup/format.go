@@ -13,7 +13,7 @@ import (
 	"quinto/fsm"
 )
 
-// The archive, version 2; all numbers are big-endian:
+// The archive, version 3; all numbers are big-endian:
 //
 //	head   magic[8] version[2] zero[2] length[4] JSON xxhash64 of all before[8]
 //	block  length[4] xxhash64 of (number[8] length[4] bytes)[8] bytes   (number counts from 0)
@@ -22,7 +22,7 @@ import (
 // The blocks contain the state. files.go says what KindStateAndFiles adds.
 const (
 	magic         = "QUINTOBK"
-	formatVersion = 2
+	formatVersion = 3
 	endMagic      = "QEND"
 
 	fixedHead   = 16

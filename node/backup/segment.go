@@ -15,7 +15,7 @@ import (
 	"quinto/fsm"
 )
 
-// A segment of the log, version 2; all numbers are big-endian:
+// A segment of the log, version 3; all numbers are big-endian:
 //
 //	head   magic[8] version[2] zero[2] length[4] JSON xxhash64 of all before[8]
 //	entry  length[4] xxhash64 of (index[8] length[4] bytes)[8] bytes: term[8] type[1] data

@@ -125,7 +125,7 @@ func TestFaultOfASegmentSaysWhereItIs(t *testing.T) {
 func TestGoldenSegment(t *testing.T) {
 	h, data := segment(t, SegmentHead{Cluster: segmentCluster, Epoch: fsm.EpochStep, Level: 1, Revision: fsm.EpochStep + 4, StateHash: "ab"}, 9, 12)
 	got := SegmentName(h) + "\n" + hex.EncodeToString(data) + "\n"
-	file := filepath.Join("testdata", "segment-2.hex")
+	file := filepath.Join("testdata", "segment-3.hex")
 	if os.Getenv("UPDATE_GOLDEN") != "" {
 		check(t, os.WriteFile(file, []byte(got), 0o644))
 	}
@@ -138,7 +138,7 @@ func TestGoldenSegment(t *testing.T) {
 func TestForeignAndNewerSegments(t *testing.T) {
 	_, data := segment(t, plainSegment, 1, 3)
 	newer := bytes.Clone(data)
-	newer[9] = 3
+	newer[9] = 4
 	_, level := segment(t, SegmentHead{Cluster: "c", Level: 99}, 1, 1)
 	archive, _ := archive(t)
 	for name, c := range map[string]struct {

@@ -24,10 +24,25 @@ func (d *Dispatcher) sweep(ctx context.Context, term uint64) {
 		case ctx.Err() == nil && !errors.Is(err, fsm.ErrNotLeader):
 			d.log.Warn("rows of deleted objects could not be removed", "error", err)
 		}
-		if !d.rest(ctx, max(d.o.Retention.Every, sweepRest*time.Since(begun))) {
-			return
+		// Deleted trees count for no quota, so they must not pile up during a long pause.
+		for until := time.Now().Add(sweepRest * time.Since(begun)); ; {
+			if !d.rest(ctx, d.o.Retention.Every) {
+				return
+			}
+			if !time.Now().Before(until) || d.hasTrees() {
+				break
+			}
 		}
 	}
+}
+
+func (d *Dispatcher) hasTrees() bool {
+	v, err := d.o.State.View()
+	if err != nil {
+		return false
+	}
+	defer v.Close()
+	return v.HasTrees()
 }
 
 // pass checks everything that a sweep may remove, in small steps. It does nothing if nothing has
