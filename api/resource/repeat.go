@@ -77,6 +77,7 @@ func (s *Service) repeat(ctx context.Context, v *fsm.View, w *write, stored *fsm
 		err = fsm.ErrErased
 	}
 	if err == nil {
+		leaveOutLostReads(out, w.batch, &reply.Stored{View: v, Refs: stored.Refs})
 		err = s.Reader(ctx, v, s.node.Now()).DecideLeftOut(out, w.Request, w.batch)
 	}
 	if work := plan.SlowWork(err); work != nil {
@@ -93,4 +94,17 @@ func (s *Service) repeat(ctx context.Context, v *fsm.View, w *write, stored *fsm
 		err = &protocol.Error{Status: 409, Errno: protocol.ErrnoConstraint, Message: "The request was done before, and what it wrote is no longer kept."}
 	}
 	return s.answer(nil, err, v.Revision()), nil
+}
+
+// leaveOutLostReads has those parts of a batch read again that show what is no longer kept. Only
+// what was written has events that keep it through a cascade.
+func leaveOutLostReads(out *reply.Reply, b *protocol.Batch, from reply.Source) {
+	for i := range out.Batch {
+		if b == nil || i >= len(b.Parts) || !b.Parts[i].Reads() {
+			continue
+		}
+		if _, err := out.Batch[i].Out.Render(from); errors.Is(err, fsm.ErrTrimmed) {
+			out.Batch[i].Out = &reply.Reply{}
+		}
+	}
 }
