@@ -276,3 +276,12 @@ func TestFilesInS3(t *testing.T) {
 		}
 	}
 }
+
+// Entries were replaced by copies with their bodies, which only a scan can find.
+func TestRestoreOfABucketLeavesItsHistoryAlone(t *testing.T) {
+	t.Parallel()
+	s, archive := newSite(t), filepath.Join(t.TempDir(), "a.backup")
+	replaced(t, filepath.Join(s.data, node.SettingsFile), "kinto_attachment", "kinto_attachment kinto.plugins.history")
+	s.start().attach("a", "text")
+	s.do("", "backup", "--to", archive).do("\n0 written", "restore", "--from", archive, "--bucket", "b", "--last-state")
+}

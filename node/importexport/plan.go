@@ -203,6 +203,9 @@ func (p *Planner) origin(i *Item) fsm.Origin { return fsm.Origin{Source: p.Sourc
 // same reports whether op would change nothing. An object from Kinto must also have its origin, because
 // the next import compares only that.
 func (p *Planner) same(old *fsm.Object, op *fsm.Op) bool {
+	if old.Of != nil && old.Of.Path != "" { // an entry of a history never changes, and is exported in another form
+		return old.LastModified == op.LastModified
+	}
 	return old.LastModified == op.LastModified && bytes.Equal(old.Data, op.Data) && bytes.Equal(old.ACL, op.ACL) &&
 		(op.Origin.Version == 0 || old.Origin == op.Origin)
 }
