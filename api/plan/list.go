@@ -236,6 +236,7 @@ func (p *Plan) bytesLeft() int {
 func (l *listing) page(from *source) (objects []query.Object, more bool, err error) {
 	page, deletes := l.q.NewPage(l.bytesLeft()), l.r.Method == http.MethodDelete
 	l.filling = page
+	defer func() { l.filling = nil }()
 	var noPlace error
 	err = l.scanShown(from, func(o *fsm.Object, v query.Object) bool {
 		if v.Revision = uint64(o.Revision); deletes {

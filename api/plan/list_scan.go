@@ -48,10 +48,12 @@ func (l *listing) unindexed(bounds fsm.ScanOptions, paged bool) (*source, error)
 	if needle := l.q.Needle(); needle != nil && l.Kind.Show == nil {
 		bounds.Keep = func(row []byte) bool { return bytes.Contains(row, needle) }
 	}
-	if bounds.Skipped = &l.rows; len(l.q.Filters()) > 0 && l.Kind.Show == nil && len(l.Kind.Hidden) == 0 {
+	ordered := l.q.ScanRange().Ordered
+	long := len(l.q.Filters()) > 0 || !ordered || l.q.Group != nil // it may read far more than it shows
+	if bounds.Skipped = &l.rows; long && l.Kind.Show == nil && len(l.Kind.Hidden) == 0 {
 		bounds.Parallel = l.matcher
 	}
-	return &source{name: byScan, ordered: l.q.ScanRange().Ordered, each: func(f func(*fsm.Object) bool) error {
+	return &source{name: byScan, ordered: ordered, each: func(f func(*fsm.Object) bool) error {
 		if done, err := l.scanAbout(bounds, f); done || err != nil {
 			l.how = "index=uri"
 			return err
@@ -60,7 +62,7 @@ func (l *listing) unindexed(bounds fsm.ScanOptions, paged bool) (*source, error)
 	}}, nil
 }
 
-// matcher returns the filters as a test for one goroutine of a scan.
+// matcher returns a test for one goroutine of a scan: the filters, and the end of the page so far.
 func (l *listing) matcher(w *fsm.Work) func(*fsm.Object) bool {
 	q := l.q.Spending(func(bytes int) bool { return w.Spend(bytes) == nil })
 	var text words.Text
@@ -68,7 +70,7 @@ func (l *listing) matcher(w *fsm.Work) func(*fsm.Object) bool {
 		v := QueryObject(o)
 		text.Reset()
 		v.Words = &text
-		return q.Match(v)
+		return q.Match(v) && (l.filling == nil || !q.Beyond(l.filling, v))
 	}
 }
 

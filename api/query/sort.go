@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"quinto/api/query/fieldpath"
 	"quinto/fsm/canon"
@@ -176,6 +177,7 @@ type Page struct {
 	more bool // there was an object that belongs after the page
 
 	refused int
+	last    atomic.Pointer[row] // of the page so far, once more is set; for Beyond
 }
 
 // NewPage returns an empty page. The object with which its size reaches this many bytes is the last
@@ -192,8 +194,9 @@ func (p *Page) Add(obj Object) {
 		return
 	}
 	if p.ends(len(p.heap.rows), p.size) && p.q.compare(&r, &p.heap.rows[0]) > 0 {
-		p.more = true
-		p.refused++
+		if p.refused++; !p.more {
+			p.overflow()
+		}
 		return
 	}
 	obj.Data, obj.Words, obj.score = slices.Clone(obj.Data), nil, r.score
@@ -202,8 +205,26 @@ func (p *Page) Add(obj Object) {
 	for p.ends(len(p.heap.rows)-1, p.size-p.heap.rows[0].Size()) { // is the page complete without its last object?
 		p.size, p.held = p.size-p.heap.rows[0].Size(), p.held-len(p.heap.rows[0].Data)
 		heap.Pop(&p.heap)
-		p.more = true
+		p.overflow()
 	}
+}
+
+// overflow notes that a match belongs after the page.
+func (p *Page) overflow() {
+	last := p.heap.rows[0]
+	p.more = true
+	p.last.Store(&last)
+}
+
+// Beyond reports whether adding a match to p would change nothing, now or later. q is the query of p,
+// or a result of its Spending. Other goroutines may call it while one adds to p.
+func (q *Query) Beyond(p *Page, obj Object) bool {
+	last := p.last.Load()
+	if last == nil {
+		return false
+	}
+	r := q.row(obj)
+	return q.compare(&r, last) > 0
 }
 
 // ends reports whether a page with so many objects and bytes is complete.
@@ -220,7 +241,7 @@ func (p *Page) Full() bool { return p.more }
 func (p *Page) Refused() int { return p.refused }
 
 // Reset empties the page.
-func (p *Page) Reset() { *p = *p.q.NewPage(p.most) }
+func (p *Page) Reset() { *p = Page{q: p.q, heap: rows{q: p.q}, most: p.most} }
 
 // Objects returns the objects of the page in order. more says whether another page follows. Call it
 // once, at the end.
