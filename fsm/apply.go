@@ -50,14 +50,15 @@ type applier struct {
 	missed         int                    // lookups of objects that do not exist
 
 	// Of the current transaction.
-	before  Revision          // of the state before it
-	absent  map[Path]struct{} // its compares have shown that there is nothing at these paths
-	trimmed int               // system rows that it has trimmed
-	bodies  int               // bytes that its events add to meta.BodyBytes
-	events  []Event
-	frees   []byte     // see journalRow
-	needed  Revision   // the last event that can refer to one of frees
-	row     journalRow // its memory is used again
+	before    Revision          // of the state before it
+	absent    map[Path]struct{} // its compares have shown that there is nothing at these paths
+	trimmed   int               // system rows that it has trimmed
+	bodies    int               // bytes that its events add to meta.BodyBytes
+	events    []Event
+	frees     []byte     // see journalRow
+	needed    Revision   // the last event that can refer to one of frees
+	rewritten int        // bytes of earlier rows that got its frees
+	row       journalRow // its memory is used again
 }
 
 func newApplier(w *writes, m meta, h *hot) *applier {
@@ -125,6 +126,7 @@ func (a *applier) txn(t *Txn) (Result, error) {
 		}
 	}
 	a.before, a.trimmed, a.bodies, a.events, a.frees, a.needed = a.meta.Revision, 0, 0, a.events[:0], a.frees[:0], 0
+	a.rewritten = 0
 	a.beginDerived()
 	r := Result{Objects: make([]Object, len(t.Ops))}
 	for i := range t.Ops {

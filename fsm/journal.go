@@ -347,6 +347,6 @@ func (a *applier) freeEarlier() error {
 	if err != nil || k == nil {
 		return err
 	}
-	a.frees, a.needed = a.frees[:0], 0
+	a.frees, a.needed, a.rewritten = a.frees[:0], 0, a.rewritten+len(row)
 	return a.set(k, row)
 }

@@ -128,3 +128,7 @@ func (v *View) Sweep(from []byte, exact bool) (at, next []byte, err error) {
 	}
 	return at, next, err
 }
+
+// AmongTrees reports whether a Sweep that goes on at next has not passed the deleted trees, which come
+// first.
+func AmongTrees(next []byte) bool { return len(next) > 0 && next[0] == spaceTree }

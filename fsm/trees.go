@@ -20,6 +20,10 @@ const (
 	moveBytes = 2 << 10
 )
 
+// maxRewritten bounds the bytes of the journal that a sweep rewrites to keep apart the bodies of trees
+// with one root. The rest stays until the events of the last of them are trimmed.
+const maxRewritten = 8 << 20
+
 // tree is a deleted tree with rows that are not swept yet.
 type tree struct {
 	root   Path     // "": everything, by a flush
@@ -286,12 +290,18 @@ func (a *applier) sweepTrees(t *tree, frugal bool) (err error) {
 }
 
 func (a *applier) applyStep(s *treeStep) (err error) {
+	apart := func() error { // the next body may belong to a later cascade
+		if s.last == s.at || a.rewritten > maxRewritten {
+			return nil
+		}
+		return a.freeEarlier()
+	}
 	for i := range s.kept {
 		k := &s.kept[i] // its old row goes at once, or a large tree would need its room twice
-		err = errors.Join(err, a.retire(k.path, &k.at, k.row, k.at.Revision), a.writes.delete(k.at.objectKey(k.path)))
+		err = errors.Join(err, a.retire(k.path, &k.at, k.row, k.at.Revision), a.writes.delete(k.at.objectKey(k.path)), apart())
 	}
 	for _, h := range s.holds {
-		err = errors.Join(err, a.writeHold(h.of, hold{until: h.until}))
+		err = errors.Join(err, a.writeHold(h.of, hold{until: h.until}), apart())
 	}
 	err = errors.Join(err, a.freeEarlier()) // the next tree may have later events
 	for _, r := range s.ranges {

@@ -99,16 +99,18 @@ func TestTreesOfOneRootAreSweptTogether(t *testing.T) {
 // An erasure finds the bodies of a tree by the event of its cascade, so they must not outlast it
 // because a later tree was in the same sweep.
 func TestSweptBodiesGoWithTheirOwnCascade(t *testing.T) {
-	n := newNode(t)
-	var cascades []Revision
-	for _, c := range []Path{"/buckets/a/collections/c", "/buckets/b/collections/c"} {
-		n.fillTree(c, 1, "body", false)
-		cascades = append(cascades, n.apply(Txn{Ops: []Op{{Type: OpDeleteTree, Path: c.Parent()}}})[0].Revision)
-	}
-	n.sweep()
-	both := n.rows(spaceVersion)
-	if n.apply(Txn{Ops: []Op{{Type: OpTrimEvents, Revision: cascades[0]}}}); n.rows(spaceVersion) != both/2 {
-		t.Errorf("%d of %d versions are left", n.rows(spaceVersion), both)
+	for _, first := range []Path{"/buckets/a/collections/c", "/buckets/b/collections/c"} {
+		n := newNode(t)
+		var cascades []Revision
+		for _, c := range []Path{first, "/buckets/b/collections/c"} {
+			n.fillTree(c, 1, "body", false)
+			cascades = append(cascades, n.apply(Txn{Ops: []Op{{Type: OpDeleteTree, Path: c.Parent()}}})[0].Revision)
+		}
+		n.sweep()
+		both := n.rows(spaceVersion)
+		if n.apply(Txn{Ops: []Op{{Type: OpTrimEvents, Revision: cascades[0]}}}); n.rows(spaceVersion) != both/2 {
+			t.Errorf("%d of %d versions are left", n.rows(spaceVersion), both)
+		}
 	}
 }
 

@@ -110,6 +110,8 @@ func (d *Dispatcher) oversize(v *fsm.View) (upTo fsm.Revision, err error) {
 	}
 	if upTo <= v.EventFloor() {
 		upTo = 0
+	} else { // a little more, or each write would need a trim
+		upTo, err = v.EventsWithin(d.o.Retention.Bytes - d.o.Retention.Bytes/16)
 	}
 	d.oversized.Store(upTo != 0)
 	return upTo, err

@@ -15,39 +15,27 @@ const sweepRest = 4
 // sweep removes what deletions of trees left behind in the state, until the term ends.
 func (d *Dispatcher) sweep(ctx context.Context, term uint64) {
 	var swept fsm.Revision
+	var rested time.Time
 	for {
+		// Deleted trees count for no quota, so they must not pile up during a long pause.
 		begun := time.Now()
-		at, err := d.pass(ctx, term, swept)
+		onlyTrees := begun.Before(rested)
+		at, err := d.pass(ctx, term, swept, onlyTrees)
 		switch {
-		case err == nil:
-			swept = at
-		case ctx.Err() == nil && !errors.Is(err, fsm.ErrNotLeader):
+		case err == nil && !onlyTrees:
+			swept, rested = at, time.Now().Add(sweepRest*time.Since(begun))
+		case err != nil && ctx.Err() == nil && !errors.Is(err, fsm.ErrNotLeader):
 			d.log.Warn("rows of deleted objects could not be removed", "error", err)
 		}
-		// Deleted trees count for no quota, so they must not pile up during a long pause.
-		for until := time.Now().Add(sweepRest * time.Since(begun)); ; {
-			if !d.rest(ctx, d.o.Retention.Every) {
-				return
-			}
-			if !time.Now().Before(until) || d.hasTrees() {
-				break
-			}
+		if !d.rest(ctx, d.o.Retention.Every) {
+			return
 		}
 	}
-}
-
-func (d *Dispatcher) hasTrees() bool {
-	v, err := d.o.State.View()
-	if err != nil {
-		return false
-	}
-	defer v.Close()
-	return v.HasTrees()
 }
 
 // pass checks everything that a sweep may remove, in small steps. It does nothing if nothing has
 // changed since the revision swept. It returns the revision at which it started.
-func (d *Dispatcher) pass(ctx context.Context, term uint64, swept fsm.Revision) (fsm.Revision, error) {
+func (d *Dispatcher) pass(ctx context.Context, term uint64, swept fsm.Revision, onlyTrees bool) (fsm.Revision, error) {
 	var at fsm.Revision
 	for from := []byte(nil); ; {
 		begun := time.Now()
@@ -58,7 +46,7 @@ func (d *Dispatcher) pass(ctx context.Context, term uint64, swept fsm.Revision) 
 		if from == nil {
 			at = v.Revision()
 		}
-		if from == nil && at == swept && !v.HasTrees() { // a full disk may have kept them
+		if from == nil && (at == swept || onlyTrees) && !v.HasTrees() { // a full disk may have kept them
 			v.Close()
 			return swept, nil
 		}
@@ -68,7 +56,7 @@ func (d *Dispatcher) pass(ctx context.Context, term uint64, swept fsm.Revision) 
 		if err == nil && garbage != nil {
 			_, err = d.propose(ctx, term, fsm.Txn{Now: d.o.Leader.Now(), Ops: []fsm.Op{{Type: fsm.OpSweep, Value: garbage, Exact: tight}}})
 		}
-		if err != nil || next == nil {
+		if err != nil || next == nil || onlyTrees && !fsm.AmongTrees(next) {
 			return at, err
 		}
 		from = next
