@@ -150,6 +150,9 @@ type Config struct {
 	// MinFreeBytes is the disk space that must stay free. With less, writes are refused. Negative:
 	// no check.
 	MinFreeBytes int64
+	// FileReserveBytes is the free space below which files are refused. Small ones are in the log and
+	// the store, so these give space back from there on. 0 or less: there is no such limit.
+	FileReserveBytes int64
 	// FreeBytes measures free space. nil: the space on the file system of DataDir.
 	FreeBytes func() (uint64, error)
 	// Events passes the store's events to the node's watchdog. nil: none.

@@ -76,3 +76,38 @@ func TestReclaimKeepsWhatAMemberLacks(t *testing.T) {
 	ready(t, startNode(t, away.cfg))
 	waitFor(t, "the entries to go", func() bool { return firstAfterReclaim() > lacks })
 }
+
+// Files are refused long before other writes. Small ones are in the log, which kept their space.
+func TestLogDoesNotKeepFilesOut(t *testing.T) {
+	t.Parallel()
+	c := testConfig(t, "solo")
+	c.MinFreeBytes, c.FileReserveBytes = 1<<20, 84<<20
+	c.FreeBytes = func() (uint64, error) {
+		info, err := os.Stat(c.logPath())
+		if err != nil {
+			return 0, err
+		}
+		return uint64(90<<20 - info.Size()), nil
+	}
+	n := startNode(t, c)
+	ready(t, n)
+	large := put("large")
+	large.Ops[0].Data = make([]byte, 100<<10)
+	for range 80 {
+		if _, err := n.Propose(t.Context(), large); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if !n.shortOfSpace() {
+		t.Fatal("the log has not taken the room for files")
+	}
+	mustPut(t, n, "large") // as a record loses its file
+	waitFor(t, "room for files", func() bool { return !n.shortOfSpace() })
+}
+
+func TestEachNodeKnowsThatPeersLackRoomForFiles(t *testing.T) {
+	t.Parallel()
+	for _, n := range trio(t, func(c *Config) { c.FileReserveBytes = 1 << 60 }) {
+		waitFor(t, "the status of the others", func() bool { return !n.PeersHaveRoom() })
+	}
+}

@@ -10,8 +10,6 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-
-	"quinto/fsm"
 )
 
 // fullPause is the time between two snapshots of a node whose disk is full.
@@ -24,9 +22,10 @@ const minTrailing = 64
 // counts entries, which can have 100 bytes or 7 MiB. A local snapshot copies nothing, so it can be
 // frequent.
 func (n *Node) snapshotLoop() {
-	var bytes, entries int64 // at the last snapshot
+	entries, bytes := n.logs.Found()
+	entries, bytes = -entries, -bytes // Appended at the last snapshot, which was before the start
 	var last time.Time
-	grown := n.logGrown(0, 0)
+	grown := n.logGrown(entries, bytes)
 	tick := time.NewTicker(n.cfg.SnapshotInterval)
 	defer tick.Stop()
 	for due := false; ; {
@@ -40,15 +39,18 @@ func (n *Node) snapshotLoop() {
 		nowEntries, nowBytes := n.logs.Appended()
 		newBytes, newEntries := nowBytes-bytes, nowEntries-entries
 		// On a full disk, the space of deleted data becomes free only with the next snapshot.
-		full := errors.Is(n.health.WriteError(), fsm.ErrNoSpace) && time.Since(last) > fullPause
-		if newEntries == 0 || !full && !due {
+		short := time.Since(last) > fullPause && n.shortOfSpace()
+		if newEntries == 0 || !short && !due {
 			continue
 		}
 		last = time.Now()
-		keep, released := n.holdLog(n.trailing(newBytes/newEntries), newEntries, newBytes, full)
+		keep, released := n.holdLog(n.trailing(newBytes/newEntries), newEntries, newBytes, short && n.full())
 		n.setTrailing(keep)
 		err := n.raft.Snapshot().Error()
-		if err != nil && !errors.Is(err, raft.ErrNothingNewToSnapshot) {
+		if errors.Is(err, raft.ErrNothingNewToSnapshot) { // after a start the entries are not applied yet
+			continue
+		}
+		if err != nil {
 			n.log.Warn("snapshot failed, so the log is not truncated", "error", err)
 			continue
 		}

@@ -23,6 +23,14 @@ import (
 // before other writes are.
 const fileReserve = 4
 
+// fileReserveBytes returns cluster.Config.FileReserveBytes.
+func fileReserveBytes(c *config.Config) int64 {
+	if !c.HasAttachments() {
+		return 0
+	}
+	return fileReserve * c.Health.MinFreeBytes
+}
+
 // openFiles opens the store of attachments, if the settings include their plugin.
 func (n *Node) openFiles() error {
 	if !n.config.HasAttachments() {

@@ -29,7 +29,7 @@ func (n *Node) transfers(service attach.Service) api.Files {
 	if n.files == nil {
 		return nil
 	}
-	return attach.New(service, n.files, n.config, n.state.Revision)
+	return attach.New(service, n.files, n.config, n.cluster)
 }
 
 // confirmFile implements resource.ConfirmFile.

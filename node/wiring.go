@@ -35,7 +35,7 @@ func (n *Node) clusterConfig(events *health.StoreEvents) cluster.Config {
 		TLS: n.tls.cluster, GossipKeys: n.tls.gossip, GossipLabel: c.Cluster.Transport.Label,
 		InsecurePlaintext: c.Cluster.Transport.InsecurePlaintext, SettingFingerprints: c.Fingerprints, Tracer: n.tracer,
 		StallTimeout: c.Health.StallTimeout, StallExit: c.Health.StallExit, StuckAfter: c.Health.StuckAfter,
-		ClockWarn: c.Health.ClockWarn, ClockMax: c.Health.ClockMax, MinFreeBytes: c.Health.MinFreeBytes,
+		ClockWarn: c.Health.ClockWarn, ClockMax: c.Health.ClockMax, MinFreeBytes: c.Health.MinFreeBytes, FileReserveBytes: fileReserveBytes(c),
 		RemoveDead: c.Health.RemoveDead, DeadAfter: c.Health.DeadAfter, MinVoters: c.Health.MinVoters, LostAfter: c.Health.LostAfter,
 		ArchiveHoldBytes: holdBytes(c), FeatureLevel: uint32(c.Cluster.FeatureLevel),
 		Secret: clusterSecret(c.Auth.UserIDSecret), Program: n.version.Version, Expires: n.tls.expires,

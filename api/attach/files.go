@@ -54,6 +54,14 @@ type Store interface {
 	Open(ctx context.Context, f files.File, offset, length int64) (io.ReadCloser, error)
 }
 
+// Node is what uploads need to know of the cluster. *cluster.Node implements it.
+type Node interface {
+	// Revision returns that of this node's state.
+	Revision() fsm.Revision
+	// PeersHaveRoom reports whether, as far as is known, all other nodes have room for files.
+	PeersHaveRoom() bool
+}
+
 const (
 	// MaxDownloads is how many files a node sends at a time.
 	MaxDownloads = 1024
@@ -77,6 +85,7 @@ const (
 type Files struct {
 	service            Service
 	store              Store
+	node               Node
 	config             *config.Config
 	cors               *cors.Policy
 	uploads, downloads *fairqueue.Limiter
@@ -85,11 +94,11 @@ type Files struct {
 	throttle           *throttle
 }
 
-// New returns a Files. It does not change c. revision returns that of this node's state.
-func New(service Service, store Store, c *config.Config, revision func() fsm.Revision) *Files {
-	return &Files{service: service, store: store, config: c, cors: cors.New(c),
+// New returns a Files. It does not change c.
+func New(service Service, store Store, c *config.Config, node Node) *Files {
+	return &Files{service: service, store: store, node: node, config: c, cors: cors.New(c),
 		uploads: fairqueue.NewLimiter(uploadsLimit, c.Attachments.Uploads, 0), downloads: fairqueue.NewLimiter(downloadsLimit, MaxDownloads, 0),
-		throttle: newThrottle(revision, c.Attachments.BusyBytes, runtime.GOMAXPROCS(0)),
+		throttle: newThrottle(node.Revision, c.Attachments.BusyBytes, runtime.GOMAXPROCS(0)),
 		perUser:  userLimiter{most: c.Attachments.UserUploads, users: map[fairqueue.Client]*queue{}}}
 }
 

@@ -201,7 +201,7 @@ func (f *form) keep(content io.Reader) (err error) {
 	if length := f.client.Length(); length > 0 {
 		most = min(most, length)
 	}
-	if most > 0 && f.config.Attachments.Store == "" {
+	if most > 0 && f.config.Attachments.Store == "" && f.node.PeersHaveRoom() { // a node cannot refuse the log
 		if err := f.client.Memory(int(most)); err != nil {
 			return err
 		}

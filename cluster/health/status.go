@@ -38,6 +38,8 @@ type Status struct {
 	Elected uint64 // when this node began to lead, in ms since 1970; 0: it does not
 	Started uint64 // when the process started, in ms since 1970
 	URL     string // for clients
+
+	FileReserve uint64 // free bytes below which it refuses files
 }
 
 // Alarm says what is wrong with a node. It comes from that node or from the leader.
@@ -54,7 +56,7 @@ func (s *Status) Fields() wire.Fields {
 		15: wire.List(&s.Alarms, MaxAlarms, func(a *Alarm) wire.Fields { return wire.Fields{1: &a.Node, 2: &a.Text} }),
 		16: &s.Archived, 17: &s.Archives, 18: &s.Level, 19: &s.Program,
 		20: wire.Fields{1: &s.Disk.Free, 2: &s.Disk.Size, 3: &s.Disk.Data},
-		21: &s.Expires, 22: &s.Elected, 23: &s.Started, 24: &s.URL,
+		21: &s.Expires, 22: &s.Elected, 23: &s.Started, 24: &s.URL, 25: &s.FileReserve,
 	}
 }
 

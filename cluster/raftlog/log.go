@@ -43,6 +43,8 @@ type Log struct {
 	early    func() bool              // see Options
 	unsynced atomic.Pointer[unsynced] // nil: all entries are on the disk
 
+	foundEntries, foundBytes int64 // see Found
+
 	bytes   atomic.Int64 // stored since the log was opened
 	entries atomic.Int64
 	mark    atomic.Pointer[mark] // see Reaches
@@ -59,6 +61,9 @@ func newLog(inner raft.LogStore, o *Options) *Log {
 // Appended returns how many entries and how many bytes of data were stored since the log was
 // opened.
 func (s *Log) Appended() (entries, bytes int64) { return s.entries.Load(), s.bytes.Load() }
+
+// Found returns how many entries and how many bytes of data Verify has found after the snapshot.
+func (s *Log) Found() (entries, bytes int64) { return s.foundEntries, s.foundBytes }
 
 // mark is a size of the log that somebody waits for.
 type mark struct {
@@ -347,7 +352,9 @@ func (s *Log) Verify(floor uint64) error {
 		if err != nil {
 			return fmt.Errorf("%w: log entry %d: %w", ErrDamaged, i, err)
 		}
-		s.sizes.add(&l)
+		if s.sizes.add(&l); i > floor {
+			s.foundEntries, s.foundBytes = s.foundEntries+1, s.foundBytes+int64(len(l.Data))
+		}
 	}
 	return nil
 }
