@@ -25,7 +25,7 @@ func measureBaseline(ctx context.Context, o options, dir string) (_ *part, err e
 			return nil, err
 		}
 	}
-	rows, err := sideBySide(ctx, o, all, rivalWorkloads)
+	rows, err := sideBySide(ctx, o, all, o.chosen(rivalWorkloads))
 	if err != nil {
 		return nil, err
 	}

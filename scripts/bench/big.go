@@ -75,7 +75,7 @@ func measureBig(ctx context.Context, o options, dir string) (_ *part, err error)
 		all, from = append(all, size), records
 	}
 	p := &part{title: fmt.Sprintf("One node with up to %d records", most), how: fmt.Sprintf("Records of 300 B with random ids, put in batches of %d "+
-		"over %d connections, without a history. At each size the node is killed right after a batch, %d times, and has all records at its "+
+		"over %d connections, with metrics and without a history. At each size the node is killed right after a batch, %d times, and has all records at its "+
 		"first linearizable read. The rest is measured once the node has used less than a tenth of a processor for %d seconds in a row. "+
 		"The paces are those of %d connections under the profiler. The scan looks for a number that no record has.", bigBatch, fillConns, o.rounds, bigQuiet, bigConns)}
 	p.sizes(all)

@@ -28,7 +28,7 @@ func withSlowSyncs(program, dir string) (string, error) {
 	return path, os.WriteFile(path, []byte(script), 0o700)
 }
 
-// measureCloudDisk is measureRivals for the workloads that write, on a disk that is slower for all.
+// measureCloudDisk is the comparison with etcd, on a disk that is slower for all.
 func measureCloudDisk(ctx context.Context, o options, dir string) (_ *part, err error) {
 	etcd, err := servers.Tool(ctx, ".", "etcd")
 	if err != nil {
@@ -45,7 +45,7 @@ func measureCloudDisk(ctx context.Context, o options, dir string) (_ *part, err 
 	if err != nil {
 		return nil, err
 	}
-	rows, err := sideBySide(ctx, o, all, []string{"create", "mixed", "batch"})
+	rows, err := sideBySide(ctx, o, all, rivalWorkloads)
 	if err != nil {
 		return nil, err
 	}

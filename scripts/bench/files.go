@@ -34,8 +34,7 @@ const (
 	formHead = "--end-of-the-file\r\nContent-Disposition: form-data; name=\"attachment\"; filename=\"a.jpg\"\r\n\r\n"
 	formTail = "\r\n--end-of-the-file--\r\n"
 
-	smallFilesAim = 1000 // a second
-	fileMemoryAim = 100  // MB
+	fileMemoryAim = 100 // MB
 	besideAim     = 0.9
 )
 
@@ -108,7 +107,7 @@ func measureFiles(ctx context.Context, o options, dir string) (_ *part, err erro
 	}
 	all = append(all, pocket)
 	p := &part{title: "Uploads and downloads", how: fmt.Sprintf("%d interleaved rounds, cells of %s; medians (least..most). All nodes and the client share the processors and one disk. "+
-		"quinto and the plain copy sync each file and its folder.", o.rounds, o.time)}
+		"quinto and the plain copy sync what they acknowledge.", o.rounds, o.time)}
 	if err := p.largeFile(ctx, o, all[0], dir); err != nil {
 		return nil, err
 	}
@@ -139,9 +138,9 @@ func (p *part) smallFiles(ctx context.Context, o options, three, one, pocket *co
 	for i, c := range cells {
 		p.row(names[i], over(c, rate), latencies(c...), rounded(over(c, processor).median), failures(c), ratio(c, cells[2], rate), ratio(c, cells[3], rate))
 	}
-	for i, c := range cells[:2] {
-		p.aim(over(c, rate).median >= smallFilesAim, over(c, rate), "%s: ≥ %d small files a second", names[i], smallFilesAim)
-	}
+	p.chart("files a second", 1, 1)
+	times := ratio(cells[0], cells[2], rate)
+	p.aim(times.median >= 1, times, "small files on three nodes: ≥ the pace of PocketBase on one")
 	return nil
 }
 
@@ -173,6 +172,7 @@ func (p *part) besideUploads(ctx context.Context, o options, c *contender) error
 	p.row("alone", over(alone, rate), latencies(alone...), failures(alone))
 	p.row(fmt.Sprintf("while another user uploads files of %d MiB to all nodes as fast as they take them", besideBytes>>20), over(beside, rate), latencies(beside...), failures(beside))
 	p.row("these uploads", over(uploaded, rate), latencies(uploaded...), failures(uploaded))
+	p.chart("operations a second", 1, 1)
 	kept := ratio(beside, alone, rate)
 	p.aim(kept.median >= besideAim, kept, "others keep ≥ %.1f of their writes", besideAim)
 	return nil
@@ -211,6 +211,7 @@ func (p *part) largeFile(ctx context.Context, o options, c *contender, dir strin
 			return fmt.Errorf("node %d sent another file, with the hash %s", i+1, hex.EncodeToString(got.Sum(nil)))
 		}
 	}
+	p.chart("MB/s", 1, 1)
 	var most int64
 	for _, n := range c.Nodes {
 		most = max(most, servers.Memory(n.PID(), "VmHWM")/1e6)

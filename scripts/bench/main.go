@@ -24,6 +24,7 @@ import (
 	"os/signal"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -62,8 +63,13 @@ type options struct {
 	records              int
 	only, workloads      *regexp.Regexp
 	quinto, dir, results string
-	baseline             string
+	baseline, profiles   string
 	small                bool
+}
+
+// chosen returns those of the workloads that the flags ask for.
+func (o options) chosen(workloads []string) []string {
+	return slices.DeleteFunc(slices.Clone(workloads), func(name string) bool { return !o.workloads.MatchString(name) })
 }
 
 func main() {
@@ -91,11 +97,12 @@ func parseFlags(args []string) (options, error) {
 	f.IntVar(&o.records, "records", 100_000, "number of records in the comparison with Kinto; the numbers of records, streams, events and connections in other parts depend on it")
 	f.BoolVar(&o.small, "small", false, "the same as --rounds 1 --time 1s --records 2000, and a short long load")
 	f.TextVar(o.only, "only", o.only, "only the parts whose names match this `expression`")
-	f.TextVar(o.workloads, "workloads", o.workloads, "in the comparison with Kinto, only the workloads whose names match this `expression`")
+	f.TextVar(o.workloads, "workloads", o.workloads, "in the parts versus, baseline and profile, only the workloads whose names match this `expression`")
 	f.StringVar(&o.quinto, "quinto", "", "the quinto binary (default: built from this checkout)")
 	f.StringVar(&o.baseline, "baseline", "", "the absolute path of an earlier quinto binary, for the part baseline")
 	f.StringVar(&o.dir, "dir", "/var/tmp", "folder on the disk to measure; a temporary folder in it is created and removed")
 	f.StringVar(&o.results, "out", "", "write the pages to this `folder`")
+	f.StringVar(&o.profiles, "profiles", "", "keep the processor profiles in this empty `folder`, for go tool pprof")
 	if err := f.Parse(args); err != nil {
 		return o, err
 	}

@@ -1,11 +1,13 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -53,14 +55,17 @@ type profiled struct {
 
 // measureProfile records the processor time of all nodes while each workload runs.
 func measureProfile(ctx context.Context, o options, dir string) (_ *part, err error) {
-	c, err := startFilled(ctx, o, dir, rivalRecords(o))
+	c, err := startFirst(ctx, o.quinto, filepath.Join(dir, "first"))
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, c.stop()) }()
+	if err := c.put(ctx, 0, rivalRecords(o), batchSize, seedRecord); err != nil {
+		return nil, err
+	}
 	var all []profiled
 	for _, conns := range rivalConns {
-		for _, name := range rivalWorkloads {
+		for _, name := range o.chosen(rivalWorkloads) {
 			p, err := c.profile(ctx, o, workloadNamed(name), conns, rivalRecords(o))
 			if err != nil {
 				return nil, err
@@ -70,7 +75,7 @@ func measureProfile(ctx context.Context, o options, dir string) (_ *part, err er
 			progress("%s: %s/s", p.what, rounded(p.cell.Rate))
 		}
 	}
-	p := &part{title: "Where the processor time goes", how: "Microseconds of processor time for one operation, of all three nodes together, from profiles of each (`quinto profile`); in brackets what the kernel took of it. " +
+	p := &part{title: "Where the processor time goes", how: "Microseconds of processor time for one operation, of all three nodes together, with the first settings, from profiles of each (`quinto profile`); in brackets what the kernel took of it. " +
 		"A profile misses some of the kernel's time: see \"as the system counts it\"."}
 	p.profiles(all)
 	return p, nil
@@ -88,7 +93,7 @@ func (c *contender) profile(ctx context.Context, o options, w workload, conns, r
 	})
 	files := make([]string, len(c.Nodes))
 	for i, n := range c.Nodes {
-		files[i] = fmt.Sprintf("%s-%s-%d-%d.pprof", n.Dir, w.name, conns, records)
+		files[i] = filepath.Join(cmp.Or(o.profiles, filepath.Dir(n.Dir)), fmt.Sprintf("%s-%d-%d-%s.pprof", w.name, conns, records, n.Name))
 		group.Go(func() error {
 			time.Sleep(profileWarmUp)
 			_, err := servers.Run(exec.CommandContext(ctx, c.binary, "profile", "cpu", "--data", n.Dir, "--ini", c.INI, "--time", o.time.String(), "--out", files[i]))

@@ -107,7 +107,7 @@ func takeRounds(ctx context.Context, rounds int, steps []step) error {
 			}
 			*s.into = append(*s.into, c)
 			progress("round %d, %s: %s/s, %s ms, %d errors %s", round+1, s.what, rounded(c.Rate), latencies(c), c.Errors, c.FirstErr)
-			time.Sleep(settle)
+			awaitIdle()
 		}
 		slices.Reverse(steps)
 	}

@@ -17,15 +17,35 @@ type usage struct {
 	written, read       float64 // bytes, by the nodes
 }
 
-// usage returns the sums so far. See proc_stat(5).
-func (c *contender) usage() usage {
+// machineTime returns the ms of all processors so far. See proc_stat(5).
+func machineTime() (busy, idle, stolen float64) {
 	const tick = 10 // ms
-	var user, nice, system, idle, waiting, hard, soft, stolen float64
+	var user, nice, system, waiting, hard, soft float64
 	stat, _ := os.ReadFile("/proc/stat")
 	_, _ = fmt.Sscan(string(stat), new(string), &user, &nice, &system, &idle, &waiting, &hard, &soft, &stolen)
+	return tick * (user + nice + system + hard + soft), tick * (idle + waiting), tick * stolen
+}
+
+// maxSettles bounds the pauses after one cell.
+const maxSettles = 10
+
+// awaitIdle pauses until less than half a processor is busy. Otherwise the compactions that one server
+// has left over would slow down the next one.
+func awaitIdle() {
+	for range maxSettles {
+		before, _, _ := machineTime()
+		time.Sleep(settle)
+		if after, _, _ := machineTime(); after-before < milliseconds(settle)/2 {
+			return
+		}
+	}
+}
+
+// usage returns the sums so far.
+func (c *contender) usage() usage {
+	busy, idle, stolen := machineTime()
 	nodes := milliseconds(c.cpuTime())
-	others := tick*(user+nice+system+hard+soft) - nodes - milliseconds(ownTime())
-	return usage{nodes, tick * (idle + waiting), tick * stolen, others, c.diskBytes("write_bytes"), c.diskBytes("read_bytes")}
+	return usage{nodes, idle, stolen, busy - nodes - milliseconds(ownTime()), c.diskBytes("write_bytes"), c.diskBytes("read_bytes")}
 }
 
 // diskBytes adds up a field of proc_pid_io(5) for all nodes.
