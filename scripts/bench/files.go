@@ -141,7 +141,12 @@ func (p *part) smallFiles(ctx context.Context, o options, three, one, pocket *co
 	p.chart("files a second", 1, 1)
 	times := ratio(cells[0], cells[2], rate)
 	p.aim(times.median >= 1, times, "small files on three nodes: ≥ the pace of PocketBase on one")
-	return nil
+	prepare := func(context.Context, *contender, int) (operation, error) { return attach, nil }
+	spent, err := three.profile(ctx, o, workload{name: "upload", what: "a small file, three nodes", prepare: prepare}, fileConns, 0)
+	if err == nil {
+		p.profiles([]profiled{spent})
+	}
+	return err
 }
 
 // besideUploads measures the creates of one user, alone and while another one uploads.
