@@ -45,10 +45,14 @@ const (
 	// Compactions run one at a time, unless they fall behind, because writers notice a second
 	// one on few cores.
 	l0CompactionThreshold = 8
-	baseLevelBytes        = 512 << 20
 	maxCompactions        = 2
 	secondAtL0            = 20 // levels of L0
 	secondAtDebt          = 4 << 30
+
+	// Many tables move down the levels as they were flushed, so their size decides how many there are.
+	flushedTableBytes = 4 << 20
+	// ownTables is how many key spaces, from 00 on, share no table with another: the large ones.
+	ownTables = 5
 )
 
 // Options configure Open. Every field except Dir may be zero.
@@ -142,7 +146,7 @@ func (s *Store) pebbleOptions(mustExist bool) *pebble.Options {
 		Logger:                      quietLogger{s.opts.OnEvent},
 		EventListener:               eventListener(s.opts.OnEvent),
 	}
-	o.LBaseMaxBytes = baseLevelBytes
+	o.TargetFileSizes[0], o.Experimental.SpanPolicyFunc = flushedTableBytes, endOfSpace
 	o.Experimental.L0CompactionConcurrency, o.Experimental.CompactionDebtConcurrency = secondAtL0, secondAtDebt
 	for i := range o.Levels {
 		l := &o.Levels[i]
@@ -150,14 +154,20 @@ func (s *Store) pebbleOptions(mustExist bool) *pebble.Options {
 		l.IndexBlockSize = indexBlockBytes
 		l.FilterPolicy = bloom.FilterPolicy(bloomBitsPerKey)
 		l.Compression = func() *sstable.CompressionProfile { return sstable.SnappyCompression }
-		if i == 0 { // they are soon rewritten, and compressing them twice was 4 % of a write
-			l.Compression = func() *sstable.CompressionProfile { return sstable.NoCompression }
-		}
 		if i == len(o.Levels)-1 { // Pebble uses no filter there
 			l.FilterPolicy = pebble.NoFilterPolicy
 		}
 	}
 	return o
+}
+
+// endOfSpace ends a table where the first byte of the keys changes. Bodies and the journal are written
+// in the order of their keys, and ids at random. In one table, all would be rewritten as often as the ids.
+func endOfSpace(start []byte) (_ pebble.SpanPolicy, end []byte, _ error) {
+	if len(start) > 0 && start[0] < ownTables {
+		end = []byte{start[0] + 1}
+	}
+	return pebble.SpanPolicy{}, end, nil
 }
 
 func eventListener(emit func(Event)) *pebble.EventListener {
