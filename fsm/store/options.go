@@ -1,6 +1,7 @@
 package store
 
 import (
+	"errors"
 	"fmt"
 	"time"
 
@@ -11,7 +12,8 @@ import (
 )
 
 // FormatMajorVersion pins Pebble's format on disk, so that an upgrade of the library does not
-// change the files. Raise it only when every node of a cluster can read the new format.
+// change the files. Raise it only when every node of a cluster can read the new format. A
+// format whose migration compacts would never open: see errPutOff.
 const FormatMajorVersion = pebble.FormatTableFormatV6
 
 // Defaults and fixed settings, from measurements with a million records of 300 bytes.
@@ -172,8 +174,12 @@ func endOfSpace(start []byte) (_ pebble.SpanPolicy, end []byte, _ error) {
 
 func eventListener(emit func(Event)) *pebble.EventListener {
 	return &pebble.EventListener{
-		BackgroundError: func(err error) { emit(Event{EventBackgroundError, err}) },
-		DataCorruption:  func(i pebble.DataCorruptionInfo) { emit(Event{EventCorruption, i.Details}) },
+		BackgroundError: func(err error) {
+			if !errors.Is(err, errPutOff) {
+				emit(Event{EventBackgroundError, err})
+			}
+		},
+		DataCorruption: func(i pebble.DataCorruptionInfo) { emit(Event{EventCorruption, i.Details}) },
 		WriteStallBegin: func(i pebble.WriteStallBeginInfo) {
 			emit(Event{EventWriteStallBegin, fmt.Errorf("writes wait: %s", i.Reason)})
 		},

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"errors"
 	"runtime"
 	"sync/atomic"
 	"syscall"
@@ -28,6 +29,10 @@ const (
 	compactionFiles vfs.DiskWriteCategory = "pebble-compaction"
 )
 
+// errPutOff ends a compaction that would keep the database from opening or closing, for seconds.
+// Pebble has no switch for that, but it tries again after an error.
+var errPutOff = errors.New("store: the compaction is put off")
+
 // pauseFactor returns how many times as long as it has worked a compaction pauses. l0 is the
 // number of levels in L0, and debt the bytes that compactions still have to process.
 func pauseFactor(cores, l0 int, debt uint64) float64 {
@@ -53,13 +58,17 @@ func (fs *pacedFS) Unwrap() vfs.FS { return fs.FS }
 
 // Create implements vfs.FS.
 func (fs *pacedFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
-	file, err := fs.FS.Create(name, category)
 	db := fs.db.Load()
-	if err != nil || category != compactionFiles || db == nil {
+	if category == compactionFiles && db == nil {
+		return nil, errPutOff
+	}
+	file, err := fs.FS.Create(name, category)
+	if err != nil || category != compactionFiles {
 		return file, err
 	}
 	m := db.Metrics() // a compaction holds no lock while it writes, and Close waits for it
-	factor := pauseFactor(runtime.GOMAXPROCS(0), int(m.Levels[0].Sublevels), m.Compact.EstimatedDebt)
+	cores := min(runtime.GOMAXPROCS(0), runtime.NumCPU())
+	factor := pauseFactor(cores, int(m.Levels[0].Sublevels), m.Compact.EstimatedDebt)
 	return &pacedFile{File: file, fs: fs, dir: fs.PathDir(name), factor: factor, since: time.Now()}, nil
 }
 

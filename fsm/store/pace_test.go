@@ -75,3 +75,35 @@ func TestPebbleNamesTheFilesOfCompactions(t *testing.T) {
 		t.Fatalf("no file of %q: %v", compactionFiles, err)
 	}
 }
+
+// slowCompactions is a disk on which the file of a compaction takes a minute.
+type slowCompactions struct{ vfs.FS }
+
+func (fs slowCompactions) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	if category == compactionFiles {
+		time.Sleep(time.Minute)
+	}
+	return fs.FS.Create(name, category)
+}
+
+// After a crash in a bulk load, a start took 9 s instead of 1.
+func TestOpenWaitsForNoCompaction(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fs := vfs.NewCrashableMem()
+		db := mustOpen(t, Options{FS: slowCompactions{fs}, Dir: "db"}).live.db
+		for range 2 * l0CompactionThreshold {
+			check(t, db.Set([]byte("k"), nil, pebble.NoSync))
+			check(t, db.Flush())
+		}
+		begun := time.Now()
+		db = mustOpen(t, Options{FS: slowCompactions{fs.CrashClone(vfs.CrashCloneCfg{})}, Dir: "db",
+			OnEvent: func(e Event) { t.Errorf("reported: %v", e.Err) }}).live.db
+		if took := time.Since(begun); took >= time.Minute {
+			t.Errorf("waited for %v", took)
+		}
+		time.Sleep(5 * time.Minute)
+		if left := db.Metrics().Levels[0].Sublevels; left >= l0CompactionThreshold {
+			t.Errorf("%d levels of L0 are still not compacted", left)
+		}
+	})
+}
