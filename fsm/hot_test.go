@@ -108,7 +108,7 @@ func TestPathsAreBounded(t *testing.T) {
 	}
 	for _, ready := range []bool{false, true} {
 		s := pathFilter{begun: true, ready: ready}
-		for range 9 {
+		for range 10 {
 			s.gens = append(s.gens, newBloom(4))
 		}
 		if pathsFirst<<len(s.gens) != pathsMax || room > pathsMax {

@@ -25,7 +25,7 @@ type pathFilter struct {
 const (
 	pathsMinMissed = 1000
 	pathsFirst     = 64 << 10 // paths in the first filter; each next one has room for twice as many
-	pathsMax       = 32 << 20 // in all filters together: 64 MiB
+	pathsMax       = 64 << 20 // in all filters together: 128 MiB
 	pathsChunk     = 1000     // rows that are read at once, and added under one lock
 )
 
