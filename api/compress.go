@@ -6,13 +6,14 @@ import (
 	"io"
 	"math/rand/v2"
 	"net/http"
-	"runtime"
 	"strings"
 	"sync"
 
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
 	"github.com/valyala/fasthttp"
+
+	"quinto/plugins/kit/fairqueue"
 )
 
 const (
@@ -40,7 +41,7 @@ var writers = sync.Pool{New: func() any {
 
 // encoder compresses all answers with zstd.
 var encoder = sync.OnceValue(func() *zstd.Encoder {
-	e, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(runtime.GOMAXPROCS(0)), zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithWindowSize(zstdWindow))
+	e, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(fairqueue.Processors()), zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithWindowSize(zstdWindow))
 	if err != nil {
 		panic(err) // the options are constants
 	}

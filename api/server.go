@@ -18,7 +18,6 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
-	"runtime"
 	"runtime/debug"
 	"slices"
 	"strings"
@@ -165,7 +164,7 @@ func New(o Options) *Server {
 	s := &Server{options: o, logger: o.Logger,
 		bodies: fairqueue.NewLimiter(bodiesLimit, bodiesInFlight*o.Config.Limits.BodyBytes, idleLimit), answers: fairqueue.NewLimiter(answersLimit, answerBytes, idleAnswerLimit),
 		searches:    fairqueue.NewLimiter(searchesLimit, MaxSearches, 0),
-		compressing: fairqueue.New(max(1, runtime.GOMAXPROCS(0)/2)),
+		compressing: fairqueue.New(max(1, fairqueue.Processors()/2)),
 		connections: fairqueue.NewLimiter(connectionsLimit, o.Config.Limits.Connections, idleLimit),
 		cors:        cors.New(o.Config), trial: o.Config.Trial(), alerts: newAlerts(o.Config)}
 	if s.logger == nil {

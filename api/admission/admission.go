@@ -9,7 +9,6 @@ package admission
 import (
 	"errors"
 	"maps"
-	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -45,7 +44,7 @@ type Control struct {
 
 // New returns a Control. It measures with meter how long requests wait.
 func New(meter *plugins.Meter) *Control {
-	return &Control{Processors: fairqueue.ForProcessors(), LargeAnswers: fairqueue.New(max(2, runtime.GOMAXPROCS(0))),
+	return &Control{Processors: fairqueue.ForProcessors(), LargeAnswers: fairqueue.New(max(2, fairqueue.Processors())),
 		LargeWrites: fairqueue.New(1), Batches: fairqueue.New(batchSlots), largeBodies: fairqueue.New(1), meter: meter}
 }
 

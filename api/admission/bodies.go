@@ -2,7 +2,6 @@ package admission
 
 import (
 	"context"
-	"runtime"
 	"time"
 
 	"quinto/plugins/kit/fairqueue"
@@ -41,5 +40,5 @@ func (c *Control) PaceBody(ctx context.Context, who fairqueue.Client) {
 }
 
 func pieceTime() time.Duration {
-	return BodyPiece * time.Second / bodyRate / time.Duration(runtime.GOMAXPROCS(0))
+	return BodyPiece * time.Second / bodyRate / time.Duration(fairqueue.Processors())
 }

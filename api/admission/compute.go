@@ -3,7 +3,6 @@ package admission
 import (
 	"context"
 	"fmt"
-	"runtime"
 
 	"quinto/fsm"
 	"quinto/plugins/kit/fairqueue"
@@ -43,7 +42,7 @@ func (t *turn) Spare() int {
 	if t.seen = t.control.begun.Load(); t.seen != last || t.seen-t.control.ended.Load() > 1 {
 		return 0
 	}
-	return runtime.GOMAXPROCS(0) - 1
+	return fairqueue.Processors() - 1
 }
 
 // turnOf returns the turn that ctx belongs to; nil: none.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"io"
 	"net/http"
-	"runtime"
 	"slices"
 	"strings"
 
@@ -98,7 +97,7 @@ type Files struct {
 func New(service Service, store Store, c *config.Config, node Node) *Files {
 	return &Files{service: service, store: store, node: node, config: c, cors: cors.New(c),
 		uploads: fairqueue.NewLimiter(uploadsLimit, c.Attachments.Uploads, 0), downloads: fairqueue.NewLimiter(downloadsLimit, MaxDownloads, 0),
-		throttle: newThrottle(node.Revision, c.Attachments.BusyBytes, runtime.GOMAXPROCS(0)),
+		throttle: newThrottle(node.Revision, c.Attachments.BusyBytes, fairqueue.Processors()),
 		perUser:  userLimiter{most: c.Attachments.UserUploads, users: map[fairqueue.Client]*queue{}}}
 }
 

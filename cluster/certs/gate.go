@@ -27,7 +27,7 @@ type Gate struct {
 
 // NewGate returns a Gate that lets half of the processors compute handshakes, at least one.
 func NewGate() *Gate {
-	return &Gate{slots: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)), wait: GateWait}
+	return &Gate{slots: make(chan struct{}, max(1, min(runtime.GOMAXPROCS(0), runtime.NumCPU())/2)), wait: GateWait}
 }
 
 // Config returns c for the server side of connections from Conn or Listener. c must not have a

@@ -141,6 +141,7 @@ func (f *startFlags) run(ctx context.Context, flags *pflag.FlagSet, environ []st
 	level := new(slog.LevelVar)
 	level.Set(logging.Level(c.LogLevel))
 	tuneCollector()
+	tuneScheduler()
 	n, err := node.Setup{Config: c, Version: api.BuildVersion(Release), Stdout: stdout, Stderr: stderr,
 		Logger: notes.logger(level), LogLevel: level}.Open(ctx)
 	if err != nil {

@@ -3,7 +3,6 @@ package accounts
 import (
 	"context"
 	"regexp"
-	"runtime"
 	"strings"
 
 	"golang.org/x/crypto/bcrypt"
@@ -39,7 +38,7 @@ var hashForm = regexp.MustCompile(`^\$2[a-z]?\$\d\d\$[./A-Za-z0-9]{53}$`)
 
 // processors limits hashing to half of the processors, at least one. The user who has had the
 // least time goes first, so a client that guesses passwords waits behind the others.
-var processors = fairqueue.New(max(1, runtime.GOMAXPROCS(0)/2))
+var processors = fairqueue.New(max(1, fairqueue.Processors()/2))
 
 // welcome is one more slot, for users who logged in recently with the same password. Guesses
 // count against the guessed name, because all clients may have the same address, such as a

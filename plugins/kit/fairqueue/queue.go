@@ -55,12 +55,19 @@ type Queue struct {
 // New returns a Queue with this many slots.
 func New(slots int) *Queue { return &Queue{free: slots, now: time.Now, unit: 1} }
 
+// SlotsPerProcessor is how many short turns share a processor, because some wait for the disk.
+const SlotsPerProcessor = 2
+
+// Processors returns how many processors the program can use at once. Size work by this number:
+// GOMAXPROCS can be higher in a node (docs/adr/0052).
+func Processors() int { return min(runtime.GOMAXPROCS(0), runtime.NumCPU()) }
+
 // ForProcessors returns a Queue for work that computes. There are two slots for each processor.
 // Work that takes longer than a Slice gets half as many slots as there are processors, at
 // least one, so that the others stay free for short work.
 func ForProcessors() *Queue {
-	s := New(2 * runtime.GOMAXPROCS(0))
-	s.long = New(max(1, runtime.GOMAXPROCS(0)/2))
+	s := New(SlotsPerProcessor * Processors())
+	s.long = New(max(1, Processors()/2))
 	return s
 }
 
