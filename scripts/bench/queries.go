@@ -126,6 +126,7 @@ func (p *part) questions(ctx context.Context, all [3]*contender, n orders, round
 			p.aim(own.failure == "" && own.median() <= goal, own, "%s: ≤ %v ms", q.what, goal)
 		}
 	}
+	p.chart("ms", 1, 1, 2, 3)
 }
 
 // creates returns writers of new orders. rate is that of load.
@@ -168,6 +169,7 @@ func (p *part) builder(ctx context.Context, o options, c *contender, n orders) e
 	p.table("writers", "cells", "p50 ms", "p99 ms", "errors")
 	p.row("before and after", len(without), over(without, p50), over(without, p99), failures(without))
 	p.row("while an index is built", len(with), over(with, p50), over(with, p99), failures(with))
+	p.chart("ms", 1, 2, 3)
 	times := over(with, p99).median / over(without, p99).median
 	p.aim(times <= builderAim && failures(with) == "0", rounded(times), "p99 of writers while an index is built: ≤ %v times that without", builderAim)
 	return nil
@@ -186,6 +188,7 @@ func (p *part) indexCost(ctx context.Context, o options, c *contender, n orders)
 	micros := func(c cell) float64 { return 1000 * processor(c) }
 	p.row("without indexes", over(without, rate), over(without, micros), failures(without))
 	p.row(fmt.Sprintf("with %d", valueIndexCount), over(with, rate), over(with, micros), failures(with))
+	p.chart("creates a second", 1, 1)
 	each := 100 * (ratio(with, without, processor).median - 1) / valueIndexCount
 	p.aim(each <= indexCostAim, rounded(each)+" %", "processor time of a create, for each index: ≤ %d %% more", indexCostAim)
 	return err
