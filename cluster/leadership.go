@@ -258,19 +258,27 @@ func (n *Node) stepDown(why string, err error) {
 }
 
 // handOver hands leadership to the healthy voter with the longest log. If none is known to be
-// healthy, Raft chooses the one that has most of its log.
+// healthy, or that one fails, any voter will do.
 func (n *Node) handOver() error {
 	if s, ok := n.monitor.Successor(); ok {
 		if err := n.transferTo(s); err == nil || n.raft.State() != raft.Leader {
 			return err
 		}
 	}
-	return n.raft.LeadershipTransfer().Error()
+	return n.transferToAny()
+}
+
+func (n *Node) transferToAny() error {
+	s, ok := n.transfers.best(n.members.Servers(), raft.ServerID(n.cfg.Name))
+	if !ok {
+		return errors.New("no other voter takes over")
+	}
+	return n.transferTo(s)
 }
 
 func (n *Node) transferTo(s raft.Server) error {
 	n.log.Info("handing leadership over", "to", s.ID)
-	err := n.raft.LeadershipTransferToServer(s.ID, s.Address).Error()
+	err := n.transfers.run(s.ID, func() error { return n.raft.LeadershipTransferToServer(s.ID, s.Address).Error() })
 	n.lead.poke()
 	return err
 }
@@ -288,7 +296,7 @@ func (n *Node) TransferLeadership(reason string) error {
 	n.log.Info("handing leadership over", "reason", reason)
 	err := n.handOver()
 	if err != nil && n.raft.State() == raft.Leader {
-		err = n.raft.LeadershipTransfer().Error()
+		err = n.transferToAny()
 	}
 	n.lead.poke()
 	if err != nil {

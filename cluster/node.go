@@ -54,6 +54,7 @@ type Node struct {
 	watchdog *health.Watchdog
 
 	lead        *leadership
+	transfers   transfers
 	prop        *proposer
 	reads       rounds[uint64]
 	confirms    rounds[confirmed]

@@ -357,7 +357,7 @@ func (n *Node) tellCommit(ctx context.Context, has uint64) uint64 {
 	}
 	n.goRun(func() {
 		var answer raft.AppendEntriesResponse
-		if err := n.trans.AppendEntries(raft.ServerID(peer), "", &request, &answer); err != nil {
+		if err := n.trans.NetworkTransport.AppendEntries(raft.ServerID(peer), "", &request, &answer); err != nil {
 			n.log.Debug("cannot tell a follower about a commit", "node", peer, "error", err)
 		}
 	})

@@ -1,0 +1,30 @@
+package cluster
+
+import (
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// A second transfer to a follower that did not answer left Raft "in transfer": the leader refused
+// all writes, and after a change of leader in each of its later terms too.
+func TestFailedTransfersDoNotStopWrites(t *testing.T) {
+	t.Parallel()
+	l, _, rest := faultyLeader(t, func(c *Config) { c.RaftTimeout = time.Hour })
+	away := raft.Server{ID: raft.ServerID(rest[0].cfg.Name), Address: raft.ServerAddress(rest[0].addr)}
+	l.net.block(rest[0].ClusterAddr(), true)
+	defer l.net.block(rest[0].ClusterAddr(), false)
+	mustPut(t, l, "missed")
+	for range 2 {
+		if l.transferTo(away) == nil {
+			t.Fatal("a follower that hears nothing took over")
+		}
+		waitFor(t, "the end of the transfer", func() bool {
+			_, err := l.Propose(t.Context(), put("after"))
+			return err == nil
+		})
+	}
+	l.net.block(rest[0].ClusterAddr(), false)
+	waitFor(t, "a transfer once it answers again", func() bool { return l.transferTo(away) == nil })
+}
