@@ -1,8 +1,8 @@
 package store
 
 import (
-	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -13,7 +13,7 @@ import (
 
 // FormatMajorVersion pins Pebble's format on disk, so that an upgrade of the library does not
 // change the files. Raise it only when every node of a cluster can read the new format. A
-// format whose migration compacts would never open: see errPutOff.
+// format whose migration compacts would never open: see pacedFS.Create.
 const FormatMajorVersion = pebble.FormatTableFormatV6
 
 // Defaults and fixed settings, from measurements with a million records of 300 bytes.
@@ -53,6 +53,8 @@ const (
 
 	// Many tables move down the levels as they were flushed, so their size decides how many there are.
 	flushedTableBytes = 4 << 20
+	// Tables that overlap nothing stay in L0 until there are so many, with all that is deleted in them.
+	l0Tables = 64
 	// ownTables is how many key spaces, from 00 on, share no table with another: the large ones.
 	ownTables = 5
 )
@@ -142,13 +144,15 @@ func (s *Store) pebbleOptions(mustExist bool) *pebble.Options {
 		MemTableSize:                s.opts.MemTableBytes,
 		MemTableStopWritesThreshold: memTableStopThreshold,
 		L0CompactionThreshold:       l0CompactionThreshold,
+		L0CompactionFileThreshold:   l0Tables,
 		L0StopWritesThreshold:       l0StopWritesThreshold,
 		CompactionConcurrencyRange:  func() (int, int) { return 1, maxCompactions },
 		MaxManifestFileSize:         manifestBytes,
 		Logger:                      quietLogger{s.opts.OnEvent},
 		EventListener:               eventListener(s.opts.OnEvent),
 	}
-	o.TargetFileSizes[0], o.Experimental.SpanPolicyFunc = flushedTableBytes, endOfSpace
+	o.TargetFileSizes[0] = flushedTableBytes
+	separateSpaces(o)
 	o.Experimental.L0CompactionConcurrency, o.Experimental.CompactionDebtConcurrency = secondAtL0, secondAtDebt
 	for i := range o.Levels {
 		l := &o.Levels[i]
@@ -163,23 +167,25 @@ func (s *Store) pebbleOptions(mustExist bool) *pebble.Options {
 	return o
 }
 
-// endOfSpace ends a table where the first byte of the keys changes. Bodies and the journal are written
-// in the order of their keys, and ids at random. In one table, all would be rewritten as often as the ids.
-func endOfSpace(start []byte) (_ pebble.SpanPolicy, end []byte, _ error) {
-	if len(start) > 0 && start[0] < ownTables {
-		end = []byte{start[0] + 1}
+// separateSpaces ends tables where the first byte of the keys changes. Bodies and the journal are
+// written in the order of their keys, and ids at random. In one table, all would be rewritten as often
+// as the ids. It does so only after a large flush, because Pebble never merges tables that do not
+// overlap, however small they are.
+func separateSpaces(o *pebble.Options) {
+	var large atomic.Bool
+	o.EventListener.FlushBegin = func(i pebble.FlushInfo) { large.Store(i.InputBytes >= flushedTableBytes) }
+	o.Experimental.SpanPolicyFunc = func(start []byte) (_ pebble.SpanPolicy, end []byte, _ error) {
+		if large.Load() && len(start) > 0 && start[0] < ownTables {
+			end = []byte{start[0] + 1}
+		}
+		return pebble.SpanPolicy{}, end, nil
 	}
-	return pebble.SpanPolicy{}, end, nil
 }
 
 func eventListener(emit func(Event)) *pebble.EventListener {
 	return &pebble.EventListener{
-		BackgroundError: func(err error) {
-			if !errors.Is(err, errPutOff) {
-				emit(Event{EventBackgroundError, err})
-			}
-		},
-		DataCorruption: func(i pebble.DataCorruptionInfo) { emit(Event{EventCorruption, i.Details}) },
+		BackgroundError: func(err error) { emit(Event{EventBackgroundError, err}) },
+		DataCorruption:  func(i pebble.DataCorruptionInfo) { emit(Event{EventCorruption, i.Details}) },
 		WriteStallBegin: func(i pebble.WriteStallBeginInfo) {
 			emit(Event{EventWriteStallBegin, fmt.Errorf("writes wait: %s", i.Reason)})
 		},

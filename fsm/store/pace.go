@@ -1,7 +1,6 @@
 package store
 
 import (
-	"errors"
 	"runtime"
 	"sync/atomic"
 	"syscall"
@@ -29,10 +28,6 @@ const (
 	compactionFiles vfs.DiskWriteCategory = "pebble-compaction"
 )
 
-// errPutOff ends a compaction that would keep the database from opening or closing, for seconds.
-// Pebble has no switch for that, but it tries again after an error.
-var errPutOff = errors.New("store: the compaction is put off")
-
 // pauseFactor returns how many times as long as it has worked a compaction pauses. l0 is the
 // number of levels in L0, and debt the bytes that compactions still have to process.
 func pauseFactor(cores, l0 int, debt uint64) float64 {
@@ -56,11 +51,12 @@ type pacedFS struct {
 // Unwrap implements vfs.FS.
 func (fs *pacedFS) Unwrap() vfs.FS { return fs.FS }
 
-// Create implements vfs.FS.
+// Create implements vfs.FS. It cancels a compaction that would keep the database from opening or
+// closing, for seconds. Pebble has no switch for that, but it tries again.
 func (fs *pacedFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
 	db := fs.db.Load()
 	if category == compactionFiles && db == nil {
-		return nil, errPutOff
+		return nil, pebble.ErrCancelledCompaction
 	}
 	file, err := fs.FS.Create(name, category)
 	if err != nil || category != compactionFiles {

@@ -101,6 +101,9 @@ func TestOpenWaitsForNoCompaction(t *testing.T) {
 		if took := time.Since(begun); took >= time.Minute {
 			t.Errorf("waited for %v", took)
 		}
+		if n := db.Metrics().Compact.FailedCount; n > 0 { // Pebble avoids their keys for 30 s
+			t.Errorf("%d compactions count as failed", n)
+		}
 		time.Sleep(5 * time.Minute)
 		if left := db.Metrics().Levels[0].Sublevels; left >= l0CompactionThreshold {
 			t.Errorf("%d levels of L0 are still not compacted", left)

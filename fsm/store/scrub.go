@@ -22,6 +22,8 @@ const (
 	scrubPoll = 50 * time.Millisecond
 	// noKey ends no key of the store's user: names are UTF-8, and numbers are shorter.
 	noKey = "\x00\xff\xfe is the end of no key"
+	// afterAll is above all keys.
+	afterAll = "\xff\xff\xff\xff\xff\xff\xff\xff"
 )
 
 // Scrubbed returns the mark of the last Scrub of these files, on this node or on the one that they
@@ -106,9 +108,9 @@ func (s *Store) outlastReaders(ctx context.Context, h *Handle) error {
 	return err
 }
 
-// touchTables deletes a key that does not exist in the range of each table. Pebble only rewrites a
-// table that something above it overlaps. The key is made from a live one, because the bounds of
-// the table may be what has to go.
+// touchTables puts something above each table, because Pebble only rewrites a table that is
+// overlapped. It deletes range keys, which the store does not have, so no row changes. The span is
+// made of live keys, because the bounds of the table may be what has to go.
 func touchTables(db *pebble.DB) error {
 	tables, err := tablesOf(db)
 	if err != nil {
@@ -119,9 +121,14 @@ func touchTables(db *pebble.DB) error {
 		return err
 	}
 	for i := 0; i < len(tables) && err == nil; i++ {
-		if it.SeekGE(tables[i].Smallest.UserKey) {
-			err = db.Delete(slices.Concat(it.Key(), []byte(noKey)), pebble.NoSync)
+		start, end := []byte{0}, []byte(afterAll)
+		if it.SeekLT(tables[i].Smallest.UserKey) {
+			start = bytes.Clone(it.Key())
 		}
+		if it.SeekGE(tables[i].Smallest.UserKey) {
+			end = slices.Concat(it.Key(), []byte(noKey))
+		}
+		err = db.RangeKeyDelete(start, end, pebble.NoSync)
 	}
 	return errors.Join(err, it.Close())
 }
@@ -137,7 +144,7 @@ func (s *Store) compactAll(ctx context.Context, db *pebble.DB) error {
 	var start []byte
 	var size uint64
 	for i := range tables {
-		end := bytes.Repeat([]byte{0xff}, 8)
+		end := []byte(afterAll)
 		if size += tables[i].Size; i+1 < len(tables) {
 			if end = tables[i+1].Smallest.UserKey; size < scrubBytes || bytes.Equal(start, end) {
 				continue

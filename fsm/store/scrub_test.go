@@ -63,3 +63,29 @@ func TestScrubLeavesNothingThatWasDeleted(t *testing.T) {
 		t.Fatalf("mark %d, %v, or rows have changed", mark, err)
 	}
 }
+
+// A reader has kept an old value in a table of the last level, in which no other key has room.
+func TestScrubRewritesATableWithOneKey(t *testing.T) {
+	s := mustOpen(t, Options{Dir: t.TempDir()})
+	db := s.live.db
+	check(t, db.Set([]byte("\x03list"), []byte("erased"), pebble.NoSync))
+	reader := db.NewSnapshot()
+	check(t, db.Set([]byte("\x03list"), []byte("new"), pebble.NoSync))
+	fill(t, db, "\x01", 20_000, 4<<10) // enough for a level between L0 and the last
+	check(t, db.Compact(t.Context(), nil, []byte{0xff}, false))
+	check(t, reader.Close())
+	before, err := tablesOf(db)
+	if err != nil || string(before[len(before)-1].Smallest.UserKey) != "\x03list" {
+		t.Fatal("the key has no table of its own:", err)
+	}
+	check(t, s.Scrub(t.Context(), 1, func() error { return nil }))
+	after, err := tablesOf(db)
+	check(t, err)
+	for i := range after {
+		for k := range before {
+			if after[i].BackingSSTNum == before[k].BackingSSTNum {
+				t.Errorf("the table from %q was not rewritten", after[i].Smallest.UserKey)
+			}
+		}
+	}
+}

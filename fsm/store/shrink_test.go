@@ -3,6 +3,7 @@ package store
 import (
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"syscall"
 	"testing"
 
@@ -56,5 +57,48 @@ func TestCompactionLeavesSpareBytes(t *testing.T) {
 	}
 	if err := h.db.Compact(t.Context(), nil, []byte{0xff}, false); !errors.Is(err, syscall.ENOSPC) || entries(t, s) != want(1, 20, "kept") {
 		t.Errorf("%v, with %s", err, entries(t, s))
+	}
+}
+
+// fill flushes so many rows of 4 KiB, of which only the first noise bytes do not compress.
+func fill(t *testing.T, db *pebble.DB, prefix string, rows, noise int) {
+	t.Helper()
+	value := make([]byte, 4<<10)
+	for i := range rows {
+		rand.Read(value[:noise])
+		check(t, db.Set(fmt.Appendf(nil, "%s%06d", prefix, i), value, pebble.NoSync))
+	}
+	check(t, db.Flush())
+}
+
+// Appended bodies overlap nothing, so Pebble sees no reason to take them out of L0.
+func TestShrinkFreesDeadTablesOfL0BesideMuchLiveData(t *testing.T) {
+	s := mustOpen(t, Options{FS: vfs.NewMem(), Dir: "store"})
+	db := s.live.db
+	fill(t, db, "\x01a", 1000, 4<<10)
+	before := db.Metrics().Total().TablesSize
+	fill(t, db, "\x01m", 1000, 4<<10)
+	check(t, db.DeleteRange([]byte("\x01m"), []byte("\x01n"), pebble.NoSync))
+	check(t, db.Flush())
+	check(t, s.Shrink(t.Context(), 2*spareBytes+2<<20))
+	if left := db.Metrics().Total().TablesSize - before; left > 64<<10 {
+		t.Errorf("%d deleted bytes are left", left)
+	}
+}
+
+func TestShrinkFreesCompressedRowsOnce(t *testing.T) {
+	s := mustOpen(t, Options{FS: vfs.NewMem(), Dir: "store"})
+	db := s.live.db
+	fill(t, db, "\x01", 2000, 1<<10)
+	before := db.Metrics().Total().TablesSize
+	check(t, db.DeleteRange([]byte("\x01"), []byte("\x01001000"), pebble.NoSync))
+	check(t, s.Shrink(t.Context(), 64<<20))
+	if after := db.Metrics().Total().TablesSize; after > before*2/3 {
+		t.Errorf("half was deleted: %d bytes, then %d", before, after)
+	}
+	fill(t, db, "\x01", 1, 0)
+	done := s.Stats().Compactions
+	if check(t, s.Shrink(t.Context(), 64<<20)); s.Stats().Compactions != done {
+		t.Error("compacted for nothing")
 	}
 }
