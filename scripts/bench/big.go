@@ -59,7 +59,8 @@ type bigSize struct {
 // it recovers, and how fast it is.
 func measureBig(ctx context.Context, o options, dir string) (_ *part, err error) {
 	c, err := startQuinto(ctx, testcluster.Options{Binary: o.quinto, Dir: filepath.Join(dir, "quinto"), Settings: []string{
-		fmt.Sprintf("kinto.batch_max_requests = %d", bigBatch), "kinto.includes = kinto.plugins.prometheus", "quinto.request_timeout_seconds = 120"}})
+		fmt.Sprintf("kinto.batch_max_requests = %d", bigBatch), "kinto.includes = kinto.plugins.prometheus",
+		fmt.Sprintf("quinto.request_timeout_seconds = %.0f", callTimeout.Seconds())}})
 	if err != nil {
 		return nil, err
 	}
@@ -72,6 +73,7 @@ func measureBig(ctx context.Context, o options, dir string) (_ *part, err error)
 		if err != nil {
 			return nil, err
 		}
+		progress("%d records: %.2f KB of writes for each, a scan of %.1f s, %d MB of memory", records, size.writes, size.scan.Seconds(), size.memory)
 		all, from = append(all, size), records
 	}
 	p := &part{title: fmt.Sprintf("One node with up to %d records", most), how: fmt.Sprintf("Records of 300 B with random ids, put in batches of %d "+

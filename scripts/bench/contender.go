@@ -39,7 +39,7 @@ const (
 const (
 	nodes       = 3
 	startLimit  = time.Minute
-	callTimeout = 60 * time.Second
+	callTimeout = 5 * time.Minute // a scan of 50 million records takes more than one
 	// fillConns is the number of connections that fill quinto with records.
 	fillConns = 8
 	// fillTries limits how often one batch is sent. Each part is a PUT, so repeating it does no
