@@ -20,6 +20,8 @@ const (
 	scrubBytes = 128 << 20
 	// scrubPoll is the time between two looks at the snapshots that Scrub waits for.
 	scrubPoll = 50 * time.Millisecond
+	// spanRounds bounds how often dropSpans looks for what is left.
+	spanRounds = 8
 	// noKey ends no key of the store's user: names are UTF-8, and numbers are shorter.
 	noKey = "\x00\xff\xfe is the end of no key"
 	// afterAll is above all keys.
@@ -53,6 +55,7 @@ func (s *Store) Scrub(ctx context.Context, mark uint64, prepare func() error) er
 		func() error { return touchTables(h.db) },
 		func() error { return s.outlastReaders(ctx, h) },
 		func() error { return s.compactAll(ctx, h.db) },
+		func() error { return s.dropSpans(ctx, h) },
 		func() error { return s.renewManifest(ctx, h) },
 		func() error { return errors.Join(setIndex(h.db, scrubbedKey, mark), s.flushBeside(ctx, h)) },
 	} {
@@ -159,6 +162,28 @@ func (s *Store) compactAll(ctx context.Context, db *pebble.DB) error {
 		start, size = end, 0
 	}
 	return nil
+}
+
+// dropSpans rewrites the tables that still have a piece of a span of touchTables. Pebble cuts spans at
+// the bounds of other tables, which can be erased keys, and may move a piece down as it is.
+func (s *Store) dropSpans(ctx context.Context, h *Handle) error {
+	for range spanRounds {
+		levels, err := h.db.SSTables(pebble.WithProperties())
+		left := slices.DeleteFunc(slices.Concat(levels...), func(t pebble.SSTableInfo) bool { return t.Properties.NumRangeKeyDels == 0 })
+		if err != nil || len(left) == 0 {
+			return err
+		}
+		for i := range left {
+			start, end := left[i].Smallest.UserKey, left[i].Largest.UserKey
+			if err := errors.Join(h.db.RangeKeyDelete(start, end, pebble.NoSync), s.outlastReaders(ctx, h)); err != nil {
+				return err
+			}
+			if err := h.db.Compact(ctx, start, end, false); err != nil {
+				return err
+			}
+		}
+	}
+	return errors.New("some tables were not rewritten")
 }
 
 // renewManifest gets rid of the manifests that have the first and the last key of deleted tables.

@@ -89,3 +89,22 @@ func TestScrubRewritesATableWithOneKey(t *testing.T) {
 		}
 	}
 }
+
+// An erased key was left as the bound of a span, in a table without rows.
+func TestPiecesOfSpansAreDropped(t *testing.T) {
+	s := mustOpen(t, Options{FS: vfs.NewMem(), Dir: "store"})
+	db := s.live.db
+	check(t, db.RangeKeyDelete([]byte("erased"), []byte(afterAll), pebble.NoSync))
+	check(t, db.Compact(t.Context(), []byte("e"), []byte("f"), false))
+	if db.Metrics().Total().TablesCount == 0 {
+		t.Fatal("the span was not moved down")
+	}
+	check(t, s.dropSpans(t.Context(), s.live))
+	tables, err := tablesOf(db)
+	check(t, err)
+	for i := range tables {
+		if string(tables[i].Largest.UserKey) == afterAll {
+			t.Errorf("left: %s", tables[i].Smallest)
+		}
+	}
+}
