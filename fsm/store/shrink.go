@@ -1,7 +1,6 @@
 package store
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -19,37 +18,19 @@ const (
 	keySuffixBytes = 8
 )
 
-// Shrink is for a full disk, which has room bytes left. Below L0, Pebble drops a table that has only
-// deleted keys by itself. For all others it waits for more writes, and those are refused. So Shrink
-// drops such tables of L0, and compacts the whole database if what is still live fits into the room.
-// Errors: ErrClosed, those of ctx and of the disk.
+// Shrink compacts the whole database if what is still live fits into room bytes. It is for a full
+// disk. Below L0, Pebble drops a table that has only deleted keys by itself. For all others it waits
+// for more writes, and those are refused. Errors: ErrClosed, those of ctx and of the disk.
 func (s *Store) Shrink(ctx context.Context, room int64) error {
 	h := s.Acquire()
 	if h == nil {
 		return ErrClosed
 	}
 	defer h.Release()
-	if err := errors.Join(dropDeadTables(ctx, h.db), compactIfSmall(ctx, h.db, room)); err != nil {
+	if err := compactIfSmall(ctx, h.db, room); err != nil {
 		return fmt.Errorf("store: shrink: %w", err)
 	}
 	return nil
-}
-
-// dropDeadTables compacts the tables of L0 in whose range nothing is live.
-func dropDeadTables(ctx context.Context, db *pebble.DB) error {
-	levels, err := db.SSTables()
-	for i := 0; err == nil && i < len(levels[0]); i++ {
-		table := &levels[0][i]
-		if table.Size < minGainBytes {
-			continue
-		}
-		start, end := table.Smallest.UserKey, append(bytes.Clone(table.Largest.UserKey), 0)
-		var live int64
-		if live, err = liveBytes(ctx, db, start, end, 0); err == nil && live == 0 {
-			err = db.Compact(ctx, start, end, false)
-		}
-	}
-	return err
 }
 
 // compactIfSmall compacts everything if that fits into room, and gains something. It counts bytes
@@ -59,7 +40,7 @@ func compactIfSmall(ctx context.Context, db *pebble.DB, room int64) error {
 	if limit < minGainBytes {
 		return nil
 	}
-	live, err := liveBytes(ctx, db, nil, nil, limit)
+	live, err := liveBytes(ctx, db, limit)
 	if err != nil || live > limit {
 		return err
 	}
@@ -75,9 +56,9 @@ func compactIfSmall(ctx context.Context, db *pebble.DB, room int64) error {
 	return db.Compact(ctx, nil, []byte(afterAll), false)
 }
 
-// liveBytes returns the size of the rows from start to before end. It stops counting beyond limit.
-func liveBytes(ctx context.Context, db *pebble.DB, start, end []byte, limit int64) (live int64, _ error) {
-	it, err := db.NewIterWithContext(ctx, &pebble.IterOptions{LowerBound: start, UpperBound: end})
+// liveBytes returns the size of all rows. It stops counting beyond limit.
+func liveBytes(ctx context.Context, db *pebble.DB, limit int64) (live int64, _ error) {
+	it, err := db.NewIterWithContext(ctx, nil)
 	if err != nil {
 		return 0, err
 	}

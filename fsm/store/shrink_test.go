@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"syscall"
 	"testing"
+	"testing/synctest"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -71,19 +72,23 @@ func fill(t *testing.T, db *pebble.DB, prefix string, rows, noise int) {
 	check(t, db.Flush())
 }
 
-// Appended bodies overlap nothing, so Pebble sees no reason to take them out of L0.
-func TestShrinkFreesDeadTablesOfL0BesideMuchLiveData(t *testing.T) {
-	s := mustOpen(t, Options{FS: vfs.NewMem(), Dir: "store"})
-	db := s.live.db
-	fill(t, db, "\x01a", 1000, 4<<10)
-	before := db.Metrics().Total().TablesSize
-	fill(t, db, "\x01m", 1000, 4<<10)
-	check(t, db.DeleteRange([]byte("\x01m"), []byte("\x01n"), pebble.NoSync))
-	check(t, db.Flush())
-	check(t, s.Shrink(t.Context(), 2*spareBytes+2<<20))
-	if left := db.Metrics().Total().TablesSize - before; left > 64<<10 {
-		t.Errorf("%d deleted bytes are left", left)
-	}
+// Appended bodies overlap nothing. The small flushes of a full disk have to take them out of L0.
+func TestDeadTablesLeaveL0(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		db := mustOpen(t, Options{FS: vfs.NewMem(), Dir: "store"}).live.db
+		fill(t, db, "\x01a", 2000, 4<<10)
+		before := db.Metrics().Total().TablesSize
+		fill(t, db, "\x01m", 2000, 4<<10)
+		check(t, db.DeleteRange([]byte("\x01m"), []byte("\x01n"), pebble.NoSync))
+		for range l0CompactionThreshold {
+			check(t, db.Set([]byte("\x00k"), nil, pebble.NoSync))
+			fill(t, db, "\x0a", 1, 0)
+			synctest.Wait()
+		}
+		if left := db.Metrics().Total().TablesSize - before; left > 64<<10 {
+			t.Errorf("%d deleted bytes are left", left)
+		}
+	})
 }
 
 func TestShrinkFreesCompressedRowsOnce(t *testing.T) {
