@@ -296,7 +296,10 @@ func (n *Node) TransferLeadership(reason string) error {
 	n.log.Info("handing leadership over", "reason", reason)
 	err := n.handOver()
 	if err != nil && n.raft.State() == raft.Leader {
-		err = n.transferToAny()
+		// Raft has not quite ended the first attempt, and its follower has to settle.
+		if time.Sleep(n.cfg.ElectionTimeout / 2); n.raft.State() == raft.Leader {
+			err = n.transferToAny()
+		}
 	}
 	n.lead.poke()
 	if err != nil {

@@ -70,8 +70,9 @@ func (t *transfers) run(id raft.ServerID, transfer func() error) error {
 		return errUnsettled
 	}
 	err := transfer()
+	begun := !errors.Is(err, raft.ErrLeadershipTransferInProgress) && !errors.Is(err, raft.ErrNotLeader) && !errors.Is(err, raft.ErrEnqueueTimeout)
 	t.with(id, func(s *successor) {
-		if s.running = false; err != nil && !errors.Is(err, raft.ErrLeadershipTransferInProgress) {
+		if s.running = false; err != nil && begun {
 			s.rounds = settleRounds
 		}
 	})

@@ -26,5 +26,5 @@ func TestFailedTransfersDoNotStopWrites(t *testing.T) {
 		})
 	}
 	l.net.block(rest[0].ClusterAddr(), false)
-	waitFor(t, "a transfer once it answers again", func() bool { return l.transferTo(away) == nil })
+	waitFor(t, "a transfer once it answers again", func() bool { return rest[0].IsLeader() || l.transferTo(away) == nil })
 }
