@@ -230,8 +230,8 @@ func (c *contender) putBatches(ctx context.Context, from, to, size int, batch fu
 			for {
 				end = int(next.Add(int64(size)))
 				begin, end = end-size, min(end, to)
-				if begin >= to {
-					return nil
+				if begin >= to || ctx.Err() != nil {
+					return ctx.Err()
 				}
 				err := s.do(nil)
 				for range fillTries {
