@@ -62,9 +62,13 @@ func clockJumps(ctx context.Context, r *run) (string, func() error, error) {
 	return n.Name, func() error { return r.skew(n, 0) }, nil
 }
 
+// aimLimit is how long killWhen tries. The file exists for one sync, so a busy machine can miss it, and
+// there the next snapshot is ten seconds away.
+const aimLimit = time.Minute
+
 // killWhen kills a node at the moment when its store has a file whose name begins with prefix.
 func killWhen(ctx context.Context, n *testcluster.Node, prefix string) error {
-	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
+	ctx, cancel := context.WithTimeout(ctx, aimLimit)
 	defer cancel()
 	for {
 		found, err := os.ReadDir(filepath.Join(n.Dir, "db"))
