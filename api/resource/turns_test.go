@@ -33,6 +33,24 @@ func TestNoTurnInTime(t *testing.T) {
 	}
 }
 
+// Thousands of streams or feeds that open at once must not get ahead of other users' requests.
+func TestStreamsOpenInTurn(t *testing.T) {
+	c, _ := apitest.New(t, nil)
+	c.WithRecords(1)
+	c.Service.Admission().Processors = fairqueue.New(0)
+	for _, path := range []string{records, "/changes"} {
+		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Millisecond)
+		_, v, r := c.Service.Watch(ctx, apitest.Request("alice", "GET "+path, ""), "", 0)
+		cancel()
+		if r == nil {
+			v.Close()
+			t.Errorf("%s was opened without a turn", path)
+		} else if r.Status != 503 || !strings.Contains(string(r.Body), "The limit is turns.") {
+			t.Errorf("%s: %d %s", path, r.Status, r.Body)
+		}
+	}
+}
+
 // A batch of 25 requests takes one turn, even if its parts call the service themselves.
 func TestPartsTakeNoTurnOfTheirOwn(t *testing.T) {
 	var c *apitest.Client

@@ -77,14 +77,25 @@ func (s *Service) watch(ctx context.Context, r *protocol.Request, owner string, 
 		err = s.CheckSession(session, path, v)
 	}
 	if err == nil {
-		w, err = watch.New(ctx, v, r, path, who, watch.Options{Planner: s.Planner, Now: s.node.Now, User: user, Session: session, Proof: proof,
-			Identify: s.userOf, Behind: behind, MayLag: fresh.Level != fsm.Linearizable})
+		err = s.inTurn(ctx, r, func(ctx context.Context) (err error) {
+			w, err = watch.New(ctx, v, r, path, who, watch.Options{Planner: s.Planner, Now: s.node.Now, User: user, Session: session, Proof: proof,
+				Identify: s.userOf, Behind: behind, MayLag: fresh.Level != fsm.Linearizable})
+			return err
+		})
 	}
 	if s.recordUnplanned(ctx, r, who, err); err != nil {
 		v.Close()
 		return nil, nil, err
 	}
 	return w, v, nil
+}
+
+// inTurn is Compute for a function that can fail.
+func (s *Service) inTurn(ctx context.Context, r *protocol.Request, f func(context.Context) error) (err error) {
+	if late := s.Compute(ctx, r, func(ctx context.Context) { err = f(ctx) }); late != nil {
+		return late
+	}
+	return err
 }
 
 // Confirm returns nil once this node has all writes that were acknowledged before the call.
@@ -126,13 +137,14 @@ func (s *Service) resolve(ctx context.Context, r *protocol.Request, user string)
 // identify returns the sender of r, or the owner of a ticket, with the groups that he has now: the
 // result is used for longer than v.
 func (s *Service) identify(ctx context.Context, r *protocol.Request, v *fsm.View, user string) (who *auth.Identity, proof watch.Proof, err error) {
-	keep := func(user string, v *fsm.View) {
+	keep := func(user string, v *fsm.View) (err error) {
 		if who, err = auth.WithGroups(user, v); err == nil {
 			proof, err = watch.NewProof(s.Planner, user, v)
 		}
+		return err
 	}
 	if user != "" {
-		keep(user, v)
+		err = s.inTurn(ctx, r, func(context.Context) error { return keep(user, v) })
 		return who, proof, err
 	}
 	again := false
@@ -145,17 +157,16 @@ func (s *Service) identify(ctx context.Context, r *protocol.Request, v *fsm.View
 			defer v.Close()
 		}
 		again = true
-		who, err = s.IdentifyOn(ctx, r, v)
-		if work := plan.SlowWork(err); work != nil {
-			return nil, work
-		}
-		if err == nil {
-			err = s.CountRequest(ctx, r, who.User)
-		}
-		if err == nil && who.User != "" {
-			keep(who.User, v)
-		}
-		return nil, nil
+		err = s.inTurn(ctx, r, func(ctx context.Context) (err error) {
+			if who, err = s.IdentifyOn(ctx, r, v); err != nil {
+				return err
+			}
+			if err := s.CountRequest(ctx, r, who.User); err != nil || who.User == "" {
+				return err
+			}
+			return keep(who.User, v)
+		})
+		return nil, plan.SlowWork(err)
 	})
 	if late != nil {
 		err = late
