@@ -98,6 +98,7 @@ type Hub struct {
 	catchUps    *fairqueue.Queue   // limits how many streams read the log
 	feeds       *fairqueue.Limiter // limits how many feeds wait
 	queued      atomic.Int64       // bytes of frames that are not written yet
+	drains      runQueue           // of the streams that have frames to write
 
 	mu       sync.Mutex
 	closed   bool

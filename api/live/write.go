@@ -72,7 +72,7 @@ func (st *Stream) push(f queued) {
 	st.bytes += len(f.b)
 	if !st.draining {
 		st.draining = true
-		go st.drain() // ends after WriteTimeout at the latest
+		st.hub.drains.start(st.drain) // ends after WriteTimeout at the latest
 	}
 }
 
