@@ -102,7 +102,7 @@ func (w *write) showChanges(out *reply.Reply, diff bool) {
 	var shown canon.ObjectBuilder
 	w.sent.data.Each(func(key string, sent canon.Value) bool {
 		now, ok := after[key]
-		if ok && !slices.Contains(w.Kind.Hidden, key) && !canon.Equal(before[key], now) && (!diff || !canon.Equal(sent, now)) {
+		if ok && !slices.Contains(w.Kind.Hidden, key) && differs(before[key], now) && (!diff || differs(sent, now)) {
 			shown.Add(key, now)
 		}
 		return true
@@ -121,6 +121,33 @@ func (w *write) showChanges(out *reply.Reply, diff bool) {
 	out.Literal(append(b, `"last_modified":`...))
 	out.Parts = append(out.Parts, reply.Part{Ops: out.Stamp, Time: true})
 	out.Literal([]byte("}}"))
+}
+
+// differs compares as Kinto does for Response-Behavior: a field that was missing equals null, and in
+// Python, true equals 1 and false equals 0.
+func differs(was, is canon.Value) bool {
+	if was == nil {
+		return is.Kind() != canon.Null
+	}
+	return !canon.Equal(withoutBooleans(was), withoutBooleans(is))
+}
+
+// withoutBooleans returns a copy of v with 1 for each true and 0 for each false, at any depth.
+func withoutBooleans(v canon.Value) (out canon.Value) {
+	quoted := false
+	for i := 0; i < len(v); i++ {
+		switch c := v[i]; {
+		case c == '\\':
+			out, i = append(out, c, v[i+1]), i+1
+		case c == 't' && !quoted:
+			out, i = append(out, '1'), i+len("true")-1
+		case c == 'f' && !quoted:
+			out, i = append(out, '0'), i+len("false")-1
+		default:
+			out, quoted = append(out, c), quoted != (c == '"')
+		}
+	}
+	return out
 }
 
 // readJSONPatch checks the body of a JSON patch together with the headers, whose problems it gets.
