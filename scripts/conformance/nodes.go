@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"crypto/rand"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -77,12 +78,11 @@ func startQuinto(ctx context.Context, o options, dir, settings string) (*process
 // seconds.
 func (s *spread) killLeaders(ctx context.Context, c *testcluster.Cluster, every time.Duration) error {
 	for wait := every / 5; servers.Sleep(ctx, wait) == nil; wait = every {
-		look, cancel := context.WithTimeout(ctx, maxStatusRead)
-		leader, err := c.Leader(look)
-		cancel()
-		if err != nil { // the settings under test may not allow this request
+		i := slices.IndexFunc(c.Nodes, func(n *testcluster.Node) bool { return leads(ctx, n) })
+		if i < 0 { // during an election, or with settings that end the service
 			continue
 		}
+		leader := c.Nodes[i]
 		if err := leader.Kill(); err != nil {
 			return err
 		}
@@ -91,13 +91,22 @@ func (s *spread) killLeaders(ctx context.Context, c *testcluster.Cluster, every 
 			return err
 		}
 		ready, cancel := context.WithTimeout(ctx, nodesTimeout)
-		err = leader.WaitReady(ready)
+		err := leader.WaitFor(ready, servers.Healthy(leader.HTTP))
 		cancel()
 		if err != nil && ctx.Err() == nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// leads asks for the heartbeat, because the settings under test let nobody read /__cluster__.
+func leads(ctx context.Context, n *testcluster.Node) bool {
+	ctx, cancel := context.WithTimeout(ctx, maxStatusRead)
+	defer cancel()
+	_, body, err := n.Do(ctx, http.MethodGet, "/__heartbeat__", nil, nil)
+	var heartbeat struct{ Role string }
+	return err == nil && json.Unmarshal(body, &heartbeat) == nil && heartbeat.Role == "leader"
 }
 
 // totals collects the figures of all clusters in a run.

@@ -4,8 +4,10 @@ import (
 	"context"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"sync"
 	"testing"
+	"time"
 )
 
 // threeNodes returns three servers: the first answers 503, the second cuts the connection, and
@@ -69,5 +71,26 @@ func TestMeasurementsAreOfOneNode(t *testing.T) {
 		if chosen, err := choose(all, options{nodes: nodes}); err != nil || len(chosen) != want {
 			t.Errorf("on %d: %d scenarios, %v", nodes, len(chosen), err)
 		}
+	}
+}
+
+// The settings of a scenario name no operator. The leader must be found all the same.
+func TestLeadersAreKilled(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts three nodes")
+	}
+	self, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	p, err := startQuinto(t.Context(), options{quinto: self, nodes: 3, killEvery: time.Second, spread: &totals{}}, t.TempDir(), "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for end := time.Now().Add(nodesTimeout); p.spread.kills.Load() == 0 && time.Now().Before(end); {
+		time.Sleep(resendPause)
+	}
+	if err := p.stop(); err != nil || p.spread.kills.Load() == 0 {
+		t.Errorf("%d leaders were killed, error: %v", p.spread.kills.Load(), err)
 	}
 }
