@@ -29,6 +29,7 @@ const (
 	txnFieldReply       protowire.Number = 7
 	txnFieldQuiet       protowire.Number = 8
 	txnFieldReadAt      protowire.Number = 9
+	txnFieldAlias       protowire.Number = 10
 
 	cmpFieldKind     protowire.Number = 1
 	cmpFieldKey      protowire.Number = 2
@@ -119,12 +120,9 @@ func EncodeTxn(t *Txn) []byte {
 		size += 24 + len(t.Compares[i].Key)
 	}
 	b, e := make([]byte, 0, size), make([]byte, 0, 128)
-	if len(t.RequestID) > 0 {
-		b = appendBytes(b, txnFieldRequestID, t.RequestID)
-	}
-	if len(t.RequestHash) > 0 {
-		b = appendBytes(b, txnFieldRequestHash, t.RequestHash)
-	}
+	b = appendSome(b, txnFieldRequestID, t.RequestID)
+	b = appendSome(b, txnFieldRequestHash, t.RequestHash)
+	b = appendSome(b, txnFieldAlias, t.RequestAlias)
 	if t.UserID != "" {
 		b = appendString(b, txnFieldUserID, t.UserID)
 	}
@@ -231,6 +229,8 @@ func DecodeTxn(b []byte) (Txn, error) {
 			t.RequestID = v
 		case txnFieldRequestHash:
 			t.RequestHash = v
+		case txnFieldAlias:
+			t.RequestAlias = v
 		case txnFieldUserID:
 			t.UserID = string(v)
 			earlier.user = t.UserID
@@ -253,7 +253,7 @@ func DecodeTxn(b []byte) (Txn, error) {
 		}
 		return nil
 	})
-	if err == nil && (len(t.RequestID) > MaxRequestIDBytes || len(t.RequestHash) > MaxRequestIDBytes ||
+	if err == nil && (max(len(t.RequestID), len(t.RequestHash), len(t.RequestAlias)) > MaxRequestIDBytes ||
 		len(t.Ops) > MaxOps || len(t.Compares) > MaxCompares) {
 		err = fmt.Errorf("%w: a txn beyond its limits", ErrCorrupt)
 	}

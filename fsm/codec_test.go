@@ -11,7 +11,7 @@ import (
 )
 
 var sampleTxn = Txn{
-	RequestID: []byte("request-id"), RequestHash: []byte("hash"), UserID: "basicauth:abc", Now: 1795308102077, Reply: []byte{1, 2},
+	RequestID: []byte("request-id"), RequestHash: []byte("hash"), RequestAlias: []byte("alias"), UserID: "basicauth:abc", Now: 1795308102077, Reply: []byte{1, 2},
 	Compares: []Compare{{CompareObject, "/buckets/b", 7}, {CompareList, "/buckets", 8}},
 	Ops: []Op{
 		{Type: OpPut, Path: "/buckets/b/groups/g", Data: []byte(`{"members":["x"]}`), ACL: NewACL(map[string][]string{"write": {"b", "a", "a"}, "read": {"c"}, "none": {}}), Members: []string{"x"}, LastModified: -3, HasTime: true, Exact: true},

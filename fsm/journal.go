@@ -31,6 +31,7 @@ type journalRow struct {
 	events    []byte // see setEvents
 	frees     []byte // as varints, the revisions of versions that are deleted when the row is trimmed
 	request   []byte // see rememberedRequest; only in the last row of a transaction with a RequestID
+	alias     []byte // Txn.RequestAlias; likewise
 }
 
 const (
@@ -42,6 +43,7 @@ const (
 	journalFieldFrees     protowire.Number = 6
 	journalFieldRequest   protowire.Number = 7
 	journalFieldOffset    protowire.Number = 8
+	journalFieldAlias     protowire.Number = 9
 )
 
 func (j *journalRow) encode() []byte {
@@ -50,7 +52,8 @@ func (j *journalRow) encode() []byte {
 	b = appendSigned(b, journalFieldTime, j.time)
 	b = appendFlag(appendSome(b, journalFieldUser, j.user), journalFieldQuiet, j.quiet)
 	b = appendSome(appendSome(b, journalFieldEvents, j.events), journalFieldFrees, j.frees)
-	return appendUint(appendSome(b, journalFieldRequest, j.request), journalFieldOffset, j.offset)
+	b = appendUint(appendSome(b, journalFieldRequest, j.request), journalFieldOffset, j.offset)
+	return appendSome(b, journalFieldAlias, j.alias)
 }
 
 // decodeJournal reads the row with the key k. The result points into v.
@@ -77,6 +80,8 @@ func decodeJournal(k, v []byte) (j journalRow, err error) {
 			j.request = b
 		case journalFieldOffset:
 			j.offset = n
+		case journalFieldAlias:
+			j.alias = b
 		default:
 			return unknownField("row of the journal", num)
 		}

@@ -33,7 +33,7 @@ var sampleEvents = func() []Event {
 func sampleJournal() *journalRow {
 	q := rememberedRequest{number: 1, bytes: 2, clock: 3, hash: []byte("h"), reply: []byte("r"), user: "v", ops: 5,
 		refs: AppendNested(appendUint(nil, refsFieldPosition, 1), refsFieldRef, (&Ref{"/buckets/b", 8, 7, true}).append)}
-	j := &journalRow{revision: 11, requestID: []byte("id"), time: 100, user: "u", quiet: true, offset: 300, frees: []byte{3, 1}, request: q.encode()}
+	j := &journalRow{revision: 11, requestID: []byte("id"), time: 100, user: "u", quiet: true, offset: 300, frees: []byte{3, 1}, request: q.encode(), alias: []byte("a")}
 	j.setEvents(sampleEvents)
 	return j
 }

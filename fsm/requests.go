@@ -111,14 +111,24 @@ func (a *applier) remember(t *Txn, r *Result, events []Event) error {
 			q.refs = AppendNested(appendUint(q.refs, refsFieldPosition, uint64(i)), refsFieldRef, ref.append)
 		}
 	}
-	a.row.request = q.encode()
+	a.row.request, a.row.alias = q.encode(), t.RequestAlias
 	a.meta.RequestCount++
 	a.requests[xxhash.Sum64(t.RequestID)] = struct{}{}
 	err := a.appendJournal(a.row.revision)
-	if len(t.RequestID) != stampedIDBytes {
-		err = errors.Join(err, a.set(key(spaceRequest, string(t.RequestID)), binary.BigEndian.AppendUint64(nil, uint64(a.row.revision))))
+	for _, k := range a.row.requestKeys() {
+		err = errors.Join(err, a.set(k, binary.BigEndian.AppendUint64(nil, uint64(a.row.revision))))
 	}
 	return err
+}
+
+// requestKeys returns the keys of the rows that lead to j, which has a request.
+func (j *journalRow) requestKeys() (keys [][]byte) {
+	for _, id := range [][]byte{j.requestID, j.alias} {
+		if len(id) > 0 && len(id) != stampedIDBytes {
+			keys = append(keys, key(spaceRequest, string(id)))
+		}
+	}
+	return keys
 }
 
 // stored returns the request of j, which has one. The result does not point into j.
@@ -182,7 +192,7 @@ func readRequest(s source, id []byte, within []span, work *Work) (stored *Stored
 	}
 	for i := 0; i < len(within) && stored == nil && err == nil; i++ {
 		err = eachJournal(s, within[i].after, func(j *journalRow, size int) (_ bool, err error) {
-			if j.revision <= within[i].last && j.request != nil && bytes.Equal(j.requestID, id) {
+			if j.revision <= within[i].last && j.request != nil && (bytes.Equal(j.requestID, id) || bytes.Equal(j.alias, id)) {
 				stored, err = j.stored()
 			}
 			return stored == nil && j.revision < within[i].last, cmp.Or(err, work.Spend(rowWork+size))
@@ -207,8 +217,8 @@ func (a *applier) repeated(t *Txn) (*StoredRequest, error) {
 	return readRequest(a.writes, t.RequestID, within, nil)
 }
 
-// Request returns what is remembered of a request id, or nil. For a new id of NewRequestID it seldom
-// reads the store.
+// Request returns what is remembered of a request id or alias, or nil. For a new id of NewRequestID
+// it seldom reads the store.
 func (v *View) Request(id []byte) (*StoredRequest, error) {
 	within := []span{{0, v.meta.Revision}}
 	if len(id) == stampedIDBytes {

@@ -81,9 +81,9 @@ func TestLargeRequestsAfterSmallOnesKeepToRequestBytes(t *testing.T) {
 func TestExactTrimKeepsRequests(t *testing.T) {
 	for name, id := range requestIDs {
 		n, w := newNode(t), put("/buckets/b", 1, `{}`)
-		w.RequestID = id(0)
+		w.RequestID, w.RequestAlias = id(0), []byte("alias")
 		n.apply(w, put("/buckets/b", 2, `{}`))
-		if n.trimAll(true); n.apply(w)[0].Replayed == nil || n.rows(spaceVersion) != 0 || len(n.events()) != 0 {
+		if n.trimAll(true); n.apply(w)[0].Replayed == nil || !n.knows(w.RequestAlias) || n.rows(spaceVersion) != 0 || len(n.events()) != 0 {
 			t.Errorf("%s: done twice, or %d versions are left", name, n.rows(spaceVersion))
 		}
 		n.meta.RequestBytes += RequestBytes

@@ -82,9 +82,7 @@ func (a *applier) forget(rows int) error {
 			return false, err
 		}
 		if a.meta.JournalFloor = j.revision; j.request != nil {
-			if a.meta.RequestFloor = j.revision; len(j.requestID) != stampedIDBytes {
-				keys = append(keys, key(spaceRequest, string(j.requestID)))
-			}
+			a.meta.RequestFloor, keys = j.revision, append(keys, j.requestKeys()...)
 		}
 		rows--
 		return rows > 0 && j.revision < a.meta.EventFloor, nil

@@ -169,13 +169,13 @@ func (s *Service) decideOn(ctx context.Context, v *fsm.View, w *write) (d decisi
 	if err != nil {
 		return failed(err)
 	}
-	id, hash := requestID(w.Request, who), s.requestHash(w.Request)
-	stored, err := v.Request(id) // also a first attempt, which may arrive after its own retry
+	ids := s.idsOf(w.Request, who, v)
+	stored, err := ids.find(v, s.node.Now()) // also a first attempt, which may arrive after its own retry
 	if err != nil {
 		return failed(err)
 	}
 	if stored != nil {
-		d.resp, d.work = s.repeat(ctx, v, w, stored, hash)
+		d.resp, d.work = s.repeat(ctx, v, w, stored, ids.hash)
 		return d
 	}
 	out, err := p.Decide(w.Request, w.batch)
@@ -189,7 +189,8 @@ func (s *Service) decideOn(ctx context.Context, v *fsm.View, w *write) (d decisi
 	if len(txn.Ops) == 0 {
 		return decision{resp: s.answer(out, nil, v.Revision())}
 	}
-	txn.RequestID, txn.RequestHash, txn.UserID, txn.ReadAt = id, hash, who.User, v.Revision()
+	ids.addTo(&txn)
+	txn.UserID, txn.ReadAt = who.User, v.Revision()
 	if w.batch != nil {
 		txn.Reply = out.EncodeShort(func(part int) bool { return w.batch.Parts[part].Reads() })
 	} else {

@@ -8,6 +8,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"hash"
+	"slices"
 
 	"quinto/api/auth"
 	"quinto/api/plan"
@@ -16,6 +17,61 @@ import (
 	"quinto/fsm"
 	"quinto/plugins"
 )
+
+// requestIDs is how a retry finds its first attempt.
+type requestIDs struct {
+	id, hash []byte // see requestID and requestHash
+	// An Idempotency-Key belongs to a user. But after a request that changes its own credentials, such
+	// as a new password, the retry comes from nobody, or from somebody else. So such a request gets an
+	// alias, which only the same request with the same credentials has.
+	alias       []byte
+	credentials []fsm.Compare // what was read to identify the sender
+}
+
+// idsOf returns the ids of a request whose sender has just been identified on v.
+func (s *Service) idsOf(r *protocol.Request, who *auth.Identity, v *fsm.View) requestIDs {
+	ids := requestIDs{id: requestID(r, who), hash: s.requestHash(r)}
+	if authorization := r.Header["authorization"]; ids.hash != nil && authorization != "" {
+		ids.alias, ids.credentials = sumOf(s.mac("alias"), []string{authorization}, ids.hash), v.Reads()
+	}
+	return ids
+}
+
+// find returns what is remembered of the request, or nil. A quiet service remembers for years, but
+// credentials that have ended only get their answer for as long as a retry is promised.
+func (ids *requestIDs) find(v *fsm.View, now fsm.Timestamp) (*fsm.StoredRequest, error) {
+	stored, err := v.Request(ids.id)
+	if stored != nil || err != nil || ids.alias == nil {
+		return stored, err
+	}
+	if stored, err = v.Request(ids.alias); stored != nil && now > stored.Now+fsm.RequestWindow {
+		return nil, err
+	}
+	return stored, err
+}
+
+// addTo has the request remembered with its transaction.
+func (ids *requestIDs) addTo(txn *fsm.Txn) {
+	txn.RequestID, txn.RequestHash = ids.id, ids.hash
+	for _, read := range ids.credentials {
+		if slices.ContainsFunc(txn.Ops, func(op fsm.Op) bool { return writes(&op, fsm.Path(read.Key)) }) {
+			txn.RequestAlias = ids.alias
+		}
+	}
+}
+
+// writes reports whether op puts or deletes the object at a path.
+func writes(op *fsm.Op, at fsm.Path) bool {
+	if op.Type == fsm.OpDropSystemRows {
+		return at.Under(op.Path) && slices.Contains(op.Members, at.ID())
+	}
+	return op.Path == at
+}
+
+// mac returns an HMAC for one purpose, under the secret of all nodes, which no backup has.
+func (s *Service) mac(purpose string) hash.Hash {
+	return hmac.New(sha256.New, []byte(purpose+"\x00"+s.cfg.Auth.UserIDSecret))
+}
 
 // requestID returns the id by which a request is remembered: the id that the first node gave it, or
 // the client's key together with the user and the grants of his API key. So a stored answer is never
@@ -47,7 +103,7 @@ func sumOf(h hash.Hash, parts []string, rest []byte) []byte {
 
 // requestHash returns a hash that tells requests with the same Idempotency-Key apart. The id of any
 // other request is random, and needs none. The hash is stored, and the body may have a password. So
-// it is an HMAC under the secret of all nodes, which no backup has.
+// it is an HMAC.
 func (s *Service) requestHash(r *protocol.Request) []byte {
 	key := r.Header["idempotency-key"]
 	if key == "" {
@@ -61,8 +117,7 @@ func (s *Service) requestHash(r *protocol.Request) []byte {
 		}
 		body = (&protocol.Upload{Data: u.Data, Permissions: u.Permissions}).Encode()
 	}
-	mac := hmac.New(sha256.New, []byte("request\x00"+s.cfg.Auth.UserIDSecret))
-	return sumOf(mac, []string{key, r.Method, r.Path, r.Query, media}, body)
+	return sumOf(s.mac("request"), []string{key, r.Method, r.Path, r.Query, media}, body)
 }
 
 // repeat returns the answer to a request that was done before. It returns no answer if slow work

@@ -3,6 +3,7 @@ package resource_test
 import (
 	"bytes"
 	"testing"
+	"time"
 
 	"quinto/api/internal/apitest"
 	"quinto/fsm"
@@ -23,4 +24,29 @@ func TestRetryOutlastsWhatItsBatchOnlyRead(t *testing.T) {
 			t.Errorf("%s: %s, then %d", read, again[0].Body, again[1].Status)
 		}
 	}
+}
+
+func TestEndedSessionOnlyGetsTheAnswerToItsEnd(t *testing.T) {
+	c, n := apitest.New(t, nil)
+	_, session := c.SignIn("alice")
+	with := func(key string) []string { return append([]string{"idempotency-key", key}, session...) }
+	c.Want(201, "", "", "PUT /buckets/b", "", with("1")...)
+	first := c.Want(200, "", "", "DELETE /sessions/current", "", with("2")...)
+	c.Want(200, string(first.Body), "", "DELETE /sessions/current", "", with("2")...)
+	c.Want(401, "", "", "PUT /buckets/b", "", with("1")...)
+	c.Want(401, "", "", "PUT /buckets/b", "", with("2")...)
+	c.Want(401, "", "", "DELETE /sessions/current", "", "idempotency-key", "2")
+	n.Advance(11 * time.Minute)
+	c.Want(401, "", "", "DELETE /sessions/current", "", with("2")...)
+}
+
+// A 4xx promises that nothing was done.
+func TestSessionThatEndsBetweenTwoAttemptsGetsNo401(t *testing.T) {
+	c, n := apitest.New(t, nil)
+	_, session := c.SignIn("alice")
+	n.Answer = func(error) error {
+		n.Advance(1000 * 24 * time.Hour)
+		return fsm.ErrUnknownOutcome
+	}
+	c.Want(503, "outcome of the request is unknown", "", "PUT /buckets/b", "", append(session, "idempotency-key", "1")...)
 }

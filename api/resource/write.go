@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"net/http"
 	"runtime/debug"
 	"slices"
 	"sync/atomic"
@@ -65,6 +66,10 @@ func (s *Service) submit(ctx context.Context, r *protocol.Request) *protocol.Res
 		resp := s.writeOnce(ctx, w)
 		switch resp.Outcome {
 		case protocol.Done:
+			// A sender who is turned away does not find his earlier attempt, which may have been done.
+			if attempt.Retry && (resp.Status == http.StatusUnauthorized || resp.Status == http.StatusTooManyRequests) {
+				return s.refuse(ctx, fsm.ErrUnknownOutcome)
+			}
 			return resp
 		case protocol.Unknown:
 			attempt.Retry, noLeader = true, fsm.ErrUnknownOutcome

@@ -39,7 +39,7 @@ func start(t *testing.T, n int, more string) (urls []string) {
 }
 
 // ask sends a request as user ("name:password", or empty) and checks the status.
-func ask(t *testing.T, want int, method, url, user, body string) string {
+func ask(t *testing.T, want int, method, url, user, body string, headers ...string) string {
 	t.Helper()
 	r, err := http.NewRequest(method, url, strings.NewReader(body))
 	if err != nil {
@@ -49,6 +49,9 @@ func ask(t *testing.T, want int, method, url, user, body string) string {
 		r.SetBasicAuth(name, password)
 	}
 	r.Header.Set("Content-Type", "application/json")
+	for i := 0; i < len(headers); i += 2 {
+		r.Header.Set(headers[i], headers[i+1])
+	}
 	if strings.HasPrefix(body, "[") {
 		r.Header.Set("Content-Type", "application/json-patch+json")
 	}

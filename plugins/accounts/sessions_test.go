@@ -99,3 +99,24 @@ func TestGuessesAreLimited(t *testing.T) {
 	}
 	try(200, "bob:pw", "192.0.2.2")
 }
+
+// The retry got a 401, which says that nothing was done, or it was done again for another user.
+func TestRetryAfterOwnCredentialsHaveChanged(t *testing.T) {
+	accounts.SkipRaced(t)
+	url := start(t, 1, "")[0] + "accounts/bob"
+	repeat := func(status int, method, body string, users ...string) {
+		t.Helper()
+		first := ask(t, status, method, url, users[0], body, "Idempotency-Key", method)
+		for _, user := range users {
+			if again := ask(t, status, method, url, user, body, "Idempotency-Key", method); again != first {
+				t.Errorf("%s as %s: first %s, then %s", method, user, first, again)
+			}
+		}
+	}
+	const change = `{"data":{"password":"new"}}`
+	repeat(201, "PUT", `{"data":{"password":"old"}}`, "bob:old")
+	repeat(200, "PATCH", change, "bob:old", "bob:new")
+	ask(t, 401, "PATCH", url, "bob:guess", change, "Idempotency-Key", "PATCH")
+	ask(t, 401, "PATCH", url, "bob:old", `{"data":{"password":"mine"}}`, "Idempotency-Key", "PATCH")
+	repeat(200, "DELETE", "", "bob:new")
+}
