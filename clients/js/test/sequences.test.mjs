@@ -165,3 +165,20 @@ test("a batch is done once if a second tab unlocks and sends it too", async (t) 
   await settled(list);
   assert.deepEqual([await tasks.stored(), refusals(list)], [{ b: { n: 2 } }, []]);
 });
+
+test("a removal that is refused before a restore is known leaves the offer", async () => {
+  const tasks = await collection(alice);
+  const phone = await device(bob);
+  const backup = await node.backup();
+  const share = () => tasks.api("PATCH", "", { permissions: { read: [bob.id] } });
+  await share();
+  await tasks.fill({ a: { n: 1 } });
+  const list = await follow(phone.q, tasks.path);
+  await node.restore(backup);
+  await list.remove("a");
+  await becomes(() => refusals(list), [["a", 403, null]]);
+  let offered;
+  list.onRestored((lost) => (offered = lost.map(({ id }) => id)));
+  await share();
+  await becomes(() => offered, ["a"]);
+});

@@ -107,5 +107,11 @@ export function plan(world, { device, tab, realTab }, drawn) {
 /** Adds an edit to the model's queue. */
 export function enqueue(device, edit) {
   device.edits = [...device.edits, edit];
-  if (edit.kind === "remove" || edit.restores) delete device.offers[keyOf(edit)];
+  const key = keyOf(edit);
+  const offer = device.offers[key];
+  if (!offer || (edit.kind !== "remove" && !edit.restores)) return;
+  // A device learns of a restore list by list. A removal cannot decline a future offer.
+  const wasLive = Object.keys(device.sure).some((name) => name.startsWith(`${edit.list} `));
+  if (wasLive || edit.restores) delete device.offers[key];
+  else device.offers[key] = { choices: [null, ...offer.latest], latest: offer.latest };
 }

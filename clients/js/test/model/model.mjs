@@ -18,7 +18,10 @@ const newDevice = (user, index) => ({
   /** Each has `unlocked`, and the names of its `views`: `LIST FILTER`. */
   tabs: [],
   edits: [],
-  /** By record: the `choices` of what may be offered after a restore. null is no offer. */
+  /**
+   * By record: the `choices` of what may be offered after a restore. null is no offer. `latest` has
+   * those of the last loss alone.
+   */
   offers: {},
   /** When it was last online, and when its local copy began. */
   heard: 0,
@@ -165,7 +168,8 @@ export class Model {
           const patch = detached ? { attachment: null, ...data } : data;
           return earlier.map((fields) => (fields ? merge(fields, patch) : data));
         });
-        device.offers = { ...device.offers, [key]: { choices: distinct(choices) } };
+        const latest = held.filter(lossOf).map(({ data }) => data);
+        device.offers = { ...device.offers, [key]: { choices: distinct(choices), latest } };
       }
     }
     device.sure = {};
