@@ -46,6 +46,8 @@ type maker struct {
 	grouped bool             // a group may exist in the first bucket
 	inBatch bool
 	made    map[string]bool // buckets and collections that exist, as far as one can know
+	deleted []string        // the kinds that may have tombstones
+	emptied []string        // the fields that were given an empty list
 }
 
 var (
@@ -256,6 +258,7 @@ func (m *maker) object(kind string) step {
 
 // mayDelete returns false for deletions that lead to known differences (see avoided).
 func (m *maker) mayDelete(kind, path string) bool {
+	m.deleted = append(m.deleted, kind)
 	switch kind {
 	case "bucket":
 		return !m.grouped && !m.inBatch && m.chance(3)
@@ -271,6 +274,13 @@ func mayAsk(query [][2]string, name string) bool {
 	return !slices.ContainsFunc(query, func(q [2]string) bool { return q[0] == name })
 }
 
+// comparesEmptyList reports whether a filter may show where PostgreSQL sorts an empty
+// list (see avoided).
+func (m *maker) comparesEmptyList(name string) bool {
+	op, field, _ := strings.Cut(name, "_")
+	return m.backend == "postgresql" && slices.Contains([]string{"lt", "gt", "min", "max"}, op) && slices.Contains(m.emptied, field)
+}
+
 // list returns a random request to a list.
 func (m *maker) list(kind string) step {
 	s := step{user: pick(m, users), path: m.parent(kind), method: pick(m, []string{"GET", "GET", "GET", "GET", "GET", "HEAD"})}
@@ -279,12 +289,12 @@ func (m *maker) list(kind string) step {
 		s.query = append(s.query, [2]string{"like_id", "bkt*{s}"}) // other sequences have buckets in this list
 	}
 	for range m.r.IntN(3) {
-		if f := m.filter(kind); mayAsk(s.query, f[0]) {
+		if f := m.filter(kind); mayAsk(s.query, f[0]) && !m.comparesEmptyList(f[0]) {
 			s.query = append(s.query, f)
 		}
 	}
 	if remove {
-		s.method = "DELETE"
+		s.method, m.deleted = "DELETE", append(m.deleted, kind)
 	} else {
 		if m.chance(3) {
 			s.query = append(s.query, [2]string{"_sort", m.sort()})

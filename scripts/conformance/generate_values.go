@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -106,7 +107,14 @@ func (m *maker) data(kind string) map[string]any {
 		data["cache_expires"] = pick(m, []any{10, "12", "x", nil, 1.5, -3, true})
 	}
 	if kind != "bucket" && m.chance(10) { // the list of buckets is shared, so its clock must not get ahead
-		data["last_modified"] = m.stampValue()
+		if stamp := m.stampValue(); m.backend != "postgresql" || !slices.Contains(m.deleted, kind) {
+			data["last_modified"] = stamp
+		}
+	}
+	for field, value := range data {
+		if list, ok := value.([]any); ok && len(list) == 0 {
+			m.emptied = append(m.emptied, field)
+		}
 	}
 	if m.backend == "postgresql" && m.chance(30) {
 		data["deleted"] = true
@@ -320,7 +328,9 @@ func (m *maker) sort() string {
 		order = pick(m, []string{"id", "-id", "n,id", "s,-id"})
 	}
 	if m.backend == "postgresql" && m.chance(6) {
-		order = pick(m, []string{"v", "-v", "l", "o,-n"})
+		if mixed := pick(m, []string{"v", "-v", "l", "o,-n"}); !slices.Contains(m.emptied, strings.TrimPrefix(mixed, "-")) {
+			order = mixed
+		}
 	}
 	return order
 }
