@@ -278,11 +278,11 @@ func (c *call) denied(ok bool, err error) error {
 	if err != nil || ok {
 		return err
 	}
-	return c.deny(c.who)
+	return c.Deny(c.who)
 }
 
-// deny returns the answer for somebody without permission.
-func (p *Planner) deny(who *auth.Identity) error {
+// Deny returns the answer for somebody without permission: 401 or 403.
+func (p *Planner) Deny(who *auth.Identity) error {
 	return protocol.Denied(who.User == "", p.challenges)
 }
 

@@ -57,7 +57,7 @@ func (p *Planner) CheckSession(name, path string, state fsm.Reader) error {
 		return err
 	}
 	if who.User == "" {
-		return p.deny(who)
+		return p.Deny(who)
 	}
 	return p.checkKey(who, http.MethodGet, path)
 }

@@ -40,7 +40,7 @@ func (p *Plan) File(r *protocol.Request, location string, open bool) (*links.Row
 		return nil, err
 	}
 	if !may {
-		return nil, p.deny(who)
+		return nil, p.Deny(who)
 	}
 	return row, nil
 }

@@ -37,7 +37,7 @@ func (p *Plan) resolve(r *protocol.Request, a plugins.Alias) (*auth.Identity, *p
 		return nil, nil, err
 	}
 	if who.User == "" {
-		return nil, nil, p.deny(who)
+		return nil, nil, p.Deny(who)
 	}
 	target, err := a.Resolve(&plugins.AliasRequest{Method: r.Method, Path: r.Path, UserID: who.User})
 	return who, target, err

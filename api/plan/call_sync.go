@@ -19,7 +19,7 @@ func (p *Plan) readSync(r *protocol.Request) (err error) {
 	}
 	who, err := p.Identify(r)
 	if err == nil && who.User == "" {
-		err = p.deny(who)
+		err = p.Deny(who)
 	}
 	return err
 }

@@ -114,7 +114,7 @@ func (p *Plan) pageOf(text string, all []fsm.Object, at fsm.Timestamp, fields []
 // routeError returns the error of a plugin's route as an answer, if it is ErrDenied.
 func (p *Planner) routeError(err error, who *auth.Identity) error {
 	if errors.Is(err, plugins.ErrDenied) {
-		return p.deny(who)
+		return p.Deny(who)
 	}
 	return err
 }

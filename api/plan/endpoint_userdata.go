@@ -49,7 +49,7 @@ func (p *Plan) deleteUserData(r *protocol.Request, rt kinds.Route) (*reply.Reply
 		return nil, err
 	}
 	if !c.bySettings("delete") {
-		return nil, p.deny(c.who)
+		return nil, p.Deny(c.who)
 	}
 	if err := cmp.Or(checkParams(r.Query), c.checkNoPayload(c.readConditions())); err != nil {
 		return nil, err
@@ -115,7 +115,7 @@ func (c *call) wantsErasure() (bool, error) {
 		return false, protocol.Invalid(protocol.FieldError{Location: "querystring", Name: erasureParam, Description: "true or false is needed"})
 	}
 	if c.Kind.User(c.last().ID) != c.who.User && !newAccess(c.Plan, kinds.Route{Kind: userDataKind()}, c.who).bySettings("delete") {
-		return false, c.deny(c.who)
+		return false, c.Deny(c.who)
 	}
 	return true, nil
 }

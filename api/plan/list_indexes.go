@@ -143,7 +143,7 @@ func (p *Plan) showIndexes(r *protocol.Request, who *auth.Identity) (*reply.Repl
 		return nil, err
 	}
 	if shared != nil {
-		return nil, p.deny(who)
+		return nil, p.Deny(who)
 	}
 	collection, err := p.state.Get(at)
 	if err != nil {
