@@ -1,6 +1,7 @@
 package resource
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -8,6 +9,8 @@ import (
 	"time"
 
 	"quinto/api/admission"
+	"quinto/api/auth"
+	"quinto/api/auth/session"
 	"quinto/api/plan"
 	"quinto/api/protocol"
 	"quinto/api/protocol/reply"
@@ -165,18 +168,21 @@ func (s *Service) decideOn(ctx context.Context, v *fsm.View, w *write) (d decisi
 			d.resp.Header = append(d.resp.Header, history...)
 		}
 	}()
-	who, err := p.Identify(w.Request)
-	if err != nil {
-		return failed(err)
+	who, refusal := p.Identify(w.Request)
+	if refusal != nil {
+		if !errors.As(refusal, new(*session.PasswordAlone)) {
+			return failed(refusal)
+		}
+		who = auth.Anonymous() // this very request may have added the second factor
 	}
-	ids := s.idsOf(w.Request, who, v)
-	stored, err := ids.find(v, s.node.Now()) // also a first attempt, which may arrive after its own retry
-	if err != nil {
-		return failed(err)
-	}
-	if stored != nil {
+	ids := s.idsOf(w, who, v)
+	stored, err := s.firstAttempt(&ids, v, who) // also a first attempt, which may arrive after its own retry
+	if stored != nil && err == nil {
 		d.resp, d.work = s.repeat(ctx, v, w, stored, ids.hash)
 		return d
+	}
+	if err = cmp.Or(refusal, err); err != nil {
+		return failed(err)
 	}
 	out, err := p.Decide(w.Request, w.batch)
 	if err != nil {

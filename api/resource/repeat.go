@@ -16,48 +16,76 @@ import (
 	"quinto/api/protocol/reply"
 	"quinto/fsm"
 	"quinto/plugins"
+	"quinto/plugins/kit/stamp"
 )
 
-// requestIDs is how a retry finds its first attempt.
+// requestIDs is how a retry finds its first attempt. An Idempotency-Key belongs to a user. But once
+// the credentials have ended, the retry comes from nobody, or from somebody else, and would be done
+// again. So a request also gets an alias, which only the same request with the same credentials has.
 type requestIDs struct {
-	id, hash []byte // see requestID and requestHash
-	// An Idempotency-Key belongs to a user. But after a request that changes its own credentials, such
-	// as a new password, the retry comes from nobody, or from somebody else. So such a request gets an
-	// alias, which only the same request with the same credentials has.
-	alias       []byte
+	id, hash    []byte        // see requestID and requestHash
+	alias       []byte        // nil without a key or credentials; one of the bytes below follows it
 	credentials []fsm.Compare // what was read to identify the sender
 }
 
+// The last byte of an alias says what a retry gets that has only found the alias.
+const (
+	aliasRefuses byte = iota
+	aliasAnswers      // the request itself has changed its credentials
+)
+
 // idsOf returns the ids of a request whose sender has just been identified on v.
-func (s *Service) idsOf(r *protocol.Request, who *auth.Identity, v *fsm.View) requestIDs {
-	ids := requestIDs{id: requestID(r, who), hash: s.requestHash(r)}
-	if authorization := r.Header["authorization"]; ids.hash != nil && authorization != "" {
-		ids.alias, ids.credentials = sumOf(s.mac("alias"), []string{authorization}, ids.hash), v.Reads()
+func (s *Service) idsOf(w *write, who *auth.Identity, v *fsm.View) requestIDs {
+	ids := requestIDs{id: requestID(w.Request, who), hash: s.requestHash(w.Request)}
+	if authorization := w.Header["authorization"]; ids.hash != nil && authorization != "" {
+		ids.alias = slices.Clip(sumOf(s.mac("alias"), []string{authorization}, ids.hash))
+		if w.batch == nil { // the answer to a batch can show anything
+			ids.credentials = v.Reads()
+		}
 	}
 	return ids
 }
 
-// find returns what is remembered of the request, or nil. A quiet service remembers for years, but
-// credentials that have ended only get their answer for as long as a retry is promised.
-func (ids *requestIDs) find(v *fsm.View, now fsm.Timestamp) (*fsm.StoredRequest, error) {
-	stored, err := v.Request(ids.id)
-	if stored != nil || err != nil || ids.alias == nil {
-		return stored, err
+// firstAttempt returns what is remembered of a request, or nil. It refuses one that was done for
+// another user than who. Ended credentials get an answer only for as long as a retry is promised.
+func (s *Service) firstAttempt(ids *requestIDs, v *fsm.View, who *auth.Identity) (*fsm.StoredRequest, error) {
+	own, err := v.Request(ids.id)
+	if err != nil || ids.alias == nil || own != nil && bytes.Equal(own.Hash, ids.hash) {
+		return own, err
 	}
-	if stored, err = v.Request(ids.alias); stored != nil && now > stored.Now+fsm.RequestWindow {
-		return nil, err
+	for _, kind := range []byte{aliasAnswers, aliasRefuses} {
+		stored, err := v.Request(append(ids.alias, kind))
+		var locked bool
+		if stored != nil && err == nil {
+			locked, err = stamp.Locked(stored.User, v)
+		}
+		switch {
+		case err != nil:
+			return nil, err
+		case stored == nil:
+		case kind == aliasAnswers && !locked && s.node.Now() <= stored.Now+fsm.RequestWindow:
+			return stored, nil
+		case who.User == "":
+			return nil, s.Deny(who)
+		default:
+			return nil, &protocol.Error{Status: 409, Errno: protocol.ErrnoConstraint, Message: "The request was done before, when its credentials were those of another user."}
+		}
 	}
-	return stored, err
+	return own, nil
 }
 
 // addTo has the request remembered with its transaction.
 func (ids *requestIDs) addTo(txn *fsm.Txn) {
-	txn.RequestID, txn.RequestHash = ids.id, ids.hash
+	if txn.RequestID, txn.RequestHash = ids.id, ids.hash; ids.alias == nil {
+		return
+	}
+	kind := aliasRefuses
 	for _, read := range ids.credentials {
 		if slices.ContainsFunc(txn.Ops, func(op fsm.Op) bool { return writes(&op, fsm.Path(read.Key)) }) {
-			txn.RequestAlias = ids.alias
+			kind = aliasAnswers
 		}
 	}
+	txn.RequestAlias = slices.Concat(ids.alias, []byte{kind})
 }
 
 // writes reports whether op puts or deletes the object at a path.
@@ -65,7 +93,7 @@ func writes(op *fsm.Op, at fsm.Path) bool {
 	if op.Type == fsm.OpDropSystemRows {
 		return at.Under(op.Path) && slices.Contains(op.Members, at.ID())
 	}
-	return op.Path == at
+	return op.Path == at || op.Type == fsm.OpFlush
 }
 
 // mac returns an HMAC for one purpose, under the secret of all nodes, which no backup has.

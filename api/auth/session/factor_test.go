@@ -240,3 +240,13 @@ func TestAdministratorsNeedASecondFactor(t *testing.T) {
 	a.Want(200, "", "", "POST /totp/confirm", a.confirmation(), by...)
 	a.Want(200, "", "", "GET "+records+"/r1", "", a.Token("bob", "POST /sessions", withCode(a.code()))...)
 }
+
+func TestEnrolmentWithThePasswordCanBeRepeated(t *testing.T) {
+	a := newApp(t, nil)
+	a.read(a.Want(201, "", "alice", "POST /totp", ""))
+	body := a.confirmation()
+	for range 2 {
+		a.Want(200, `"enabled":true`, "alice", "POST /totp/confirm", body, "idempotency-key", "1")
+	}
+	a.Want(401, "", "alice", "PUT /buckets/b", "", "idempotency-key", "2")
+}
