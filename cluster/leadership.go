@@ -319,7 +319,7 @@ func (n *Node) electAtOnce() {
 	request := raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{
 		ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(n.cfg.Name), Addr: []byte(n.addr),
 	}}
-	if err := n.trans.TimeoutNow(s[0].ID, raft.ServerAddress(n.addr), &request, &answer); err != nil {
+	if err := n.trans.NetworkTransport.TimeoutNow(s[0].ID, raft.ServerAddress(n.addr), &request, &answer); err != nil {
 		n.log.Debug("waiting for the election timeout", "error", err)
 	}
 }

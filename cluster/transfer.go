@@ -2,7 +2,9 @@ package cluster
 
 import (
 	"errors"
+	"os"
 	"sync"
+	"time"
 
 	"github.com/hashicorp/raft"
 )
@@ -91,4 +93,19 @@ func (t *transfers) best(servers []raft.Server, leader raft.ServerID) (best raft
 		})
 	}
 	return best, ok
+}
+
+// TimeoutNow is part of raft.Transport. Raft gives a transfer up after ElectionTimeout, but refuses
+// all writes until this call returns. So it waits no longer than that either.
+func (t *raftTransport) TimeoutNow(id raft.ServerID, target raft.ServerAddress, args *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse) error {
+	var answer raft.TimeoutNowResponse
+	done := make(chan error, 1)
+	go func() { done <- t.NetworkTransport.TimeoutNow(id, target, args, &answer) }() // for up to RaftTimeout
+	select {
+	case err := <-done:
+		*resp = answer
+		return err
+	case <-time.After(t.n.cfg.ElectionTimeout):
+		return os.ErrDeadlineExceeded
+	}
 }

@@ -28,3 +28,15 @@ func TestFailedTransfersDoNotStopWrites(t *testing.T) {
 	l.net.block(rest[0].ClusterAddr(), false)
 	waitFor(t, "a transfer once it answers again", func() bool { return rest[0].IsLeader() || l.transferTo(away) == nil })
 }
+
+// A follower that had the whole log and then froze stopped all writes until its connection timed out.
+func TestTransferToAFrozenFollowerEnds(t *testing.T) {
+	t.Parallel()
+	l, _, rest := faultyLeader(t, func(c *Config) { c.RaftTimeout = time.Hour })
+	l.net.block(rest[0].ClusterAddr(), true)
+	defer l.net.block(rest[0].ClusterAddr(), false)
+	err := l.trans.TimeoutNow(raft.ServerID(rest[0].cfg.Name), "", &raft.TimeoutNowRequest{}, &raft.TimeoutNowResponse{})
+	if err == nil {
+		t.Error("a follower that hears nothing has answered")
+	}
+}
