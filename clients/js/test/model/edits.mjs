@@ -112,6 +112,6 @@ export function enqueue(device, edit) {
   if (!offer || (edit.kind !== "remove" && !edit.restores)) return;
   // A device learns of a restore list by list. A removal cannot decline a future offer.
   const wasLive = Object.keys(device.sure).some((name) => name.startsWith(`${edit.list} `));
-  if (wasLive || edit.restores) delete device.offers[key];
+  if (wasLive || offer.shown || edit.restores) delete device.offers[key];
   else device.offers[key] = { choices: [null, ...offer.latest], latest: offer.latest };
 }
