@@ -46,7 +46,7 @@ type maker struct {
 	grouped bool             // a group may exist in the first bucket
 	inBatch bool
 	made    map[string]bool // buckets and collections that exist, as far as one can know
-	deleted []string        // the kinds that may have tombstones
+	deleted []string        // the paths of objects and lists that got a DELETE
 	emptied []string        // the fields that were given an empty list
 }
 
@@ -252,13 +252,32 @@ func (m *maker) object(kind string) step {
 	if kind == "group" && isWrite(s.method) {
 		m.grouped = true
 	}
+	m.mindTombstones(&s, list)
 	m.condition(&s)
 	return s
 }
 
+// mindTombstones notes a deletion. Beside PostgreSQL, it takes the client's time out of a request
+// that may replace a tombstone (see avoided).
+func (m *maker) mindTombstones(s *step, list string) {
+	body, _ := s.body.(map[string]any)
+	data, _ := body["data"].(map[string]any)
+	path := s.path
+	switch s.method {
+	case "DELETE":
+		m.deleted = append(m.deleted, path)
+	case "PATCH":
+		return
+	case "POST":
+		path += fmt.Sprintf("/%v", data["id"])
+	}
+	if m.backend == "postgresql" && (slices.Contains(m.deleted, path) || slices.Contains(m.deleted, list)) {
+		delete(data, "last_modified")
+	}
+}
+
 // mayDelete returns false for deletions that lead to known differences (see avoided).
 func (m *maker) mayDelete(kind, path string) bool {
-	m.deleted = append(m.deleted, kind)
 	switch kind {
 	case "bucket":
 		return !m.grouped && !m.inBatch && m.chance(3)
@@ -294,7 +313,7 @@ func (m *maker) list(kind string) step {
 		}
 	}
 	if remove {
-		s.method, m.deleted = "DELETE", append(m.deleted, kind)
+		s.method, m.deleted = "DELETE", append(m.deleted, s.path)
 	} else {
 		if m.chance(3) {
 			s.query = append(s.query, [2]string{"_sort", m.sort()})

@@ -107,9 +107,7 @@ func (m *maker) data(kind string) map[string]any {
 		data["cache_expires"] = pick(m, []any{10, "12", "x", nil, 1.5, -3, true})
 	}
 	if kind != "bucket" && m.chance(10) { // the list of buckets is shared, so its clock must not get ahead
-		if stamp := m.stampValue(); m.backend != "postgresql" || !slices.Contains(m.deleted, kind) {
-			data["last_modified"] = stamp
-		}
+		data["last_modified"] = m.stampValue()
 	}
 	for field, value := range data {
 		if list, ok := value.([]any); ok && len(list) == 0 {
