@@ -46,8 +46,6 @@ type maker struct {
 	grouped bool             // a group may exist in the first bucket
 	inBatch bool
 	made    map[string]bool // buckets and collections that exist, as far as one can know
-	deleted []string        // the paths of objects and lists that got a DELETE
-	emptied []string        // the fields that were given an empty list
 }
 
 var (
@@ -252,28 +250,8 @@ func (m *maker) object(kind string) step {
 	if kind == "group" && isWrite(s.method) {
 		m.grouped = true
 	}
-	m.mindTombstones(&s, list)
 	m.condition(&s)
 	return s
-}
-
-// mindTombstones notes a deletion. Beside PostgreSQL, it takes the client's time out of a request
-// that may replace a tombstone (see avoided).
-func (m *maker) mindTombstones(s *step, list string) {
-	body, _ := s.body.(map[string]any)
-	data, _ := body["data"].(map[string]any)
-	path := s.path
-	switch s.method {
-	case "DELETE":
-		m.deleted = append(m.deleted, path)
-	case "PATCH":
-		return
-	case "POST":
-		path += fmt.Sprintf("/%v", data["id"])
-	}
-	if m.backend == "postgresql" && (slices.Contains(m.deleted, path) || slices.Contains(m.deleted, list)) {
-		delete(data, "last_modified")
-	}
 }
 
 // mayDelete returns false for deletions that lead to known differences (see avoided).
@@ -293,13 +271,6 @@ func mayAsk(query [][2]string, name string) bool {
 	return !slices.ContainsFunc(query, func(q [2]string) bool { return q[0] == name })
 }
 
-// comparesEmptyList reports whether a filter may show where PostgreSQL sorts an empty
-// list (see avoided).
-func (m *maker) comparesEmptyList(name string) bool {
-	op, field, _ := strings.Cut(name, "_")
-	return m.backend == "postgresql" && slices.Contains([]string{"lt", "gt", "min", "max"}, op) && slices.Contains(m.emptied, field)
-}
-
 // list returns a random request to a list.
 func (m *maker) list(kind string) step {
 	s := step{user: pick(m, users), path: m.parent(kind), method: pick(m, []string{"GET", "GET", "GET", "GET", "GET", "HEAD"})}
@@ -308,12 +279,12 @@ func (m *maker) list(kind string) step {
 		s.query = append(s.query, [2]string{"like_id", "bkt*{s}"}) // other sequences have buckets in this list
 	}
 	for range m.r.IntN(3) {
-		if f := m.filter(kind); mayAsk(s.query, f[0]) && !m.comparesEmptyList(f[0]) {
+		if f := m.filter(kind); mayAsk(s.query, f[0]) {
 			s.query = append(s.query, f)
 		}
 	}
 	if remove {
-		s.method, m.deleted = "DELETE", append(m.deleted, s.path)
+		s.method = "DELETE"
 	} else {
 		if m.chance(3) {
 			s.query = append(s.query, [2]string{"_sort", m.sort()})

@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 )
@@ -108,11 +107,6 @@ func (m *maker) data(kind string) map[string]any {
 	}
 	if kind != "bucket" && m.chance(10) { // the list of buckets is shared, so its clock must not get ahead
 		data["last_modified"] = m.stampValue()
-	}
-	for field, value := range data {
-		if list, ok := value.([]any); ok && len(list) == 0 {
-			m.emptied = append(m.emptied, field)
-		}
 	}
 	if m.backend == "postgresql" && m.chance(30) {
 		data["deleted"] = true
@@ -326,9 +320,7 @@ func (m *maker) sort() string {
 		order = pick(m, []string{"id", "-id", "n,id", "s,-id"})
 	}
 	if m.backend == "postgresql" && m.chance(6) {
-		if mixed := pick(m, []string{"v", "-v", "l", "o,-n"}); !slices.Contains(m.emptied, strings.TrimPrefix(mixed, "-")) {
-			order = mixed
-		}
+		order = pick(m, []string{"v", "-v", "l", "o,-n"})
 	}
 	return order
 }
