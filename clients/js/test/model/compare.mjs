@@ -177,15 +177,10 @@ function choicesFor(device, offered, list, filter, id) {
 }
 
 /** Keeps only those choices of an offer that fit what a whole list offers. */
-export function narrowOffer({ server, past, restores }, device, offered, list, id) {
+export function narrowOffer({ server }, device, offered, list, id) {
   const key = `${list}/${id}`;
   const offer = device.offers[key];
-  // Beneath an edit, the device may still have an older version, which hides the offer.
-  const since = device.sure[`${list} all ${id}`] ?? restores.at(-1).time;
-  const states = [server, ...(editsOf(device, key).length ? past.slice(since) : [])];
-  const isBack = offer.choices.some((fields) => {
-    return fields && states.some(({ records }) => equal(fields, records[key]?.data));
-  });
+  const isBack = offer.choices.some((fields) => fields && equal(fields, server.records[key]?.data));
   const choices = isBack ? offer.choices : choicesFor(device, offered, list, "all", id);
   const shown = offered.find((row) => row.id === id);
   device.offers = { ...device.offers, [key]: { ...offer, choices, shown } };
