@@ -1,6 +1,8 @@
 package cluster
 
 import (
+	"errors"
+	"os"
 	"testing"
 	"time"
 
@@ -36,7 +38,7 @@ func TestTransferToAFrozenFollowerEnds(t *testing.T) {
 	l.net.block(rest[0].ClusterAddr(), true)
 	defer l.net.block(rest[0].ClusterAddr(), false)
 	err := l.trans.TimeoutNow(raft.ServerID(rest[0].cfg.Name), "", &raft.TimeoutNowRequest{}, &raft.TimeoutNowResponse{})
-	if err == nil {
-		t.Error("a follower that hears nothing has answered")
+	if !errors.Is(err, os.ErrDeadlineExceeded) {
+		t.Errorf("the call did not end by its deadline: %v", err)
 	}
 }
