@@ -115,6 +115,19 @@ func TestErasedRequestsAreOnlyKnownToBeDone(t *testing.T) {
 	}
 }
 
+// A mark on a bucket that was not deleted made its history unreadable: the purge took the versions
+// in which its entries find their readers.
+func TestPurgeLeavesThePermissionsOfAHeldVersion(t *testing.T) {
+	const c, record = Path("/buckets/b/collections/c"), Path("/buckets/b/collections/c/records/r")
+	n := newNode(t)
+	n.apply(put(c, 1, `"secret"`), Txn{Ops: []Op{{Type: OpPut, Path: record}, {Type: OpAppendHistory, Path: record, Above: true}}})
+	n.apply(put(c, 2, `{}`), Txn{Ops: []Op{{Type: OpErase, Name: "ann", Members: []string{"/buckets/b"}}}})
+	n.purgeAll(func() {})
+	if err := n.view().Scan(HistoryList(c), ScanOptions{}, func(*Object) bool { return true }); err != nil || n.has("secret") {
+		t.Errorf("the history: %v, the data is left: %v", err, n.has("secret"))
+	}
+}
+
 // Trims delete rows while a purge is on its way, and others are erased meanwhile.
 func TestNothingEscapesAPurge(t *testing.T) {
 	r := rand.New(rand.NewSource(randomSeed(t)))

@@ -111,11 +111,18 @@ func (s *erasures) concernsOthers(e *Event) bool {
 	return others
 }
 
+// purgeVersion takes the data out of an erased version. Below an erased root object the whole row goes,
+// unless a history holds it.
 func (s *erasures) purgeVersion(row []byte) (now []byte, changed bool, err error) {
 	var o Object
 	err = decodeVersion(row, &o)
-	if gone := s.inRoot(o.Path, o.Revision); err != nil || gone || o.erased || !s.version(o.Path, o.Revision, o.ACL) {
-		return nil, gone, err
+	if err == nil && s.inRoot(o.Path, o.Revision) {
+		if _, held, err := readCopy(s.rows, keyAt(spaceHold, o.Path, o.Revision)); err != nil || !held {
+			return nil, true, err
+		}
+	}
+	if err != nil || o.erased || !s.version(o.Path, o.Revision, o.ACL) {
+		return nil, false, err
 	}
 	o.Data, o.erased = nil, true
 	return encodeVersion(o.Path, o.LastModified, encodeObject(&o)), true, nil

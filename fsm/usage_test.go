@@ -19,7 +19,7 @@ func checkUsage(t *testing.T, n *node) {
 	}
 	for list := range listsOf(t, v) {
 		number, _ := v.number(list)
-		v.Scan(list, ScanOptions{Tombstones: true}, func(o *Object) bool {
+		err := v.Scan(list, ScanOptions{Tombstones: true}, func(o *Object) bool {
 			bucket, collection := Scopes(o.Path)
 			row, _ := readUsage(v.snap, string(bucket))
 			stored := Object{Path: o.Path} // without the readers that a View adds
@@ -40,6 +40,9 @@ func checkUsage(t *testing.T, n *node) {
 			}
 			return true
 		})
+		if err != nil {
+			t.Fatal(err)
+		}
 	}
 	delete(want, "")
 	err := v.each([]byte{spaceUsage}, []byte{spaceUsage + 1}, func(k, _ []byte) (bool, error) {
