@@ -3,6 +3,7 @@ package fsm
 import (
 	"bytes"
 	"errors"
+	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
 )
@@ -20,8 +21,7 @@ const (
 	moveBytes = 2 << 10
 )
 
-// maxRewritten bounds the bytes of the journal that a sweep rewrites to keep apart the bodies of trees
-// with one root. The rest stays until the events of the last of them are trimmed.
+// maxRewritten ends a sweep that has rewritten so many bytes of the journal; see freeEarlier.
 const maxRewritten = 8 << 20
 
 // tree is a deleted tree with rows that are not swept yet.
@@ -279,7 +279,7 @@ func (a *applier) sweepTrees(t *tree, frugal bool) (err error) {
 		if err := s.plan(); err != nil {
 			return err
 		}
-		if err, left = a.applyStep(&s), s.left; s.blocked {
+		if err, left = a.applyStep(&s), s.left; s.blocked || a.rewritten > maxRewritten {
 			break
 		}
 		if t.cursor == nil && err == nil {
@@ -289,18 +289,36 @@ func (a *applier) sweepTrees(t *tree, frugal bool) (err error) {
 	return err
 }
 
+// endAt leaves the row k and those behind it to the next step.
+func (s *treeStep) endAt(k []byte) {
+	s.cursor = k
+	s.ranges = slices.DeleteFunc(s.ranges, func(r [2][]byte) bool { return bytes.Compare(r[0], k) >= 0 })
+	if n := len(s.ranges); n > 0 && bytes.Compare(s.ranges[n-1][1], k) > 0 {
+		s.ranges[n-1][1] = k
+	}
+}
+
 func (a *applier) applyStep(s *treeStep) (err error) {
 	apart := func() error { // the next body may belong to a later cascade
-		if s.last == s.at || a.rewritten > maxRewritten {
+		if s.last == s.at {
 			return nil
 		}
 		return a.freeEarlier()
 	}
 	for i := range s.kept {
-		k := &s.kept[i] // its old row goes at once, or a large tree would need its room twice
+		k := &s.kept[i]
+		if a.rewritten > maxRewritten {
+			s.endAt(indexKey(k.path, k.at.list))
+			break
+		}
+		// Its old row goes at once, or a large tree would need its room twice.
 		err = errors.Join(err, a.retire(k.path, &k.at, k.row, k.at.Revision), a.writes.delete(k.at.objectKey(k.path)), apart())
 	}
 	for _, h := range s.holds {
+		if a.rewritten > maxRewritten {
+			s.endAt(keyAt(spaceHold, h.of.path, h.of.at))
+			break
+		}
 		err = errors.Join(err, a.writeHold(h.of, hold{until: h.until}), apart())
 	}
 	err = errors.Join(err, a.freeEarlier()) // the next tree may have later events

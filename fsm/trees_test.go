@@ -114,6 +114,30 @@ func TestSweptBodiesGoWithTheirOwnCascade(t *testing.T) {
 	}
 }
 
+// A sweep that had rewritten much of the journal gave its other bodies to the last cascade.
+func TestSweepEndsWhenItHasRewrittenEnough(t *testing.T) {
+	const c, rounds, records = Path("/buckets/b/collections/c"), 4, 20
+	for _, writes := range []int{1, 2} { // the second leaves holds
+		n := newNode(t)
+		var cascades []Revision
+		for round := range rounds {
+			txn := Txn{RequestID: []byte{byte(round)}, Reply: make([]byte, maxRewritten/records), Ops: []Op{{Type: OpPut, Path: c.Parent()}}}
+			for i := range writes * records {
+				op := Op{Type: OpPut, Path: c.Child("records").Child(fmt.Sprint(i % records)), Data: fmt.Append(nil, "round ", round)}
+				txn.Ops = append(txn.Ops, recorded(1, op).Ops...)
+			}
+			cascades = append(cascades, n.apply(txn, Txn{Ops: []Op{{Type: OpDeleteTree, Path: c.Parent()}}})[1].Revision)
+		}
+		n.sweep()
+		for round, cascade := range cascades {
+			checkBodies(t, n)
+			if n.apply(Txn{Ops: []Op{{Type: OpTrimEvents, Revision: cascade, Exact: true}}}); n.has(fmt.Sprint("round ", round)) {
+				t.Errorf("%d writes: a body has outlasted cascade %d", writes, round)
+			}
+		}
+	}
+}
+
 func TestEncodingOfATree(t *testing.T) {
 	tr := tree{"/buckets/b", 3, 7, []byte("cursor")}
 	goldenFile(t, "tree.hex", append(tr.key(), tr.encode()...))
