@@ -130,13 +130,15 @@ function compareRecords(model, device, what, records, list, filter) {
   for (const id of IDS) {
     const row = records.find((row) => row.id === id);
     const fields = row ? fieldsOf(row) : null;
-    const edited = editsOf(device, `${list}/${id}`).length > 0;
+    const edits = editsOf(device, `${list}/${id}`);
+    // Beneath an edit, only last_modified may tell whether the newest version has arrived.
+    const isNew = edits.some(({ kind }) => kind === "create");
     const rows = model.rowsOf(device, list, filter, id);
     const fits = (expected) =>
       equal(fields, expected.fields) &&
-      (!row || edited || (expected.stamp ?? row.last_modified) === row.last_modified);
+      (!row || isNew || (expected.stamp ?? row.last_modified) === row.last_modified);
     if (!rows.some(fits)) throw new Difference(`${what}: record ${id}`, row, rows);
-    if (row) expect(`${what}: pending of record ${id}`, !!row.pending, edited);
+    if (row) expect(`${what}: pending of record ${id}`, !!row.pending, edits.length > 0);
   }
 }
 

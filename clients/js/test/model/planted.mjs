@@ -88,6 +88,13 @@ export const PLANTED = [
     "ownerOf(known.head) === ownerOf(head)",
     "(!head.user || ownerOf(known.head) === ownerOf(head))",
   ),
+  client(
+    "a removal does not decline an offer",
+    "queue.ts",
+    'lost && (made.kind === "create" || made.kind === "remove")',
+    'lost && made.kind === "create"',
+    ["restore"],
+  ),
   server(
     "a resumed stream ignores rights that have changed",
     'case reason != "":\n\t\treturn nil, &resetError{reason}',
