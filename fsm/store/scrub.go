@@ -153,15 +153,20 @@ func (s *Store) compactAll(ctx context.Context, db *pebble.DB) error {
 				continue
 			}
 		}
-		if use, err := s.DiskUsage(); err == nil && use.AvailBytes < 2*(size+spareBytes) {
-			return syscall.ENOSPC
-		}
-		if err := db.Compact(ctx, start, end, false); err != nil {
+		if err := s.compactWithRoom(ctx, db, start, end, size); err != nil {
 			return err
 		}
 		start, size = end, 0
 	}
 	return nil
+}
+
+// compactWithRoom compacts a range whose tables have size bytes, unless that could fill the disk.
+func (s *Store) compactWithRoom(ctx context.Context, db *pebble.DB, start, end []byte, size uint64) error {
+	if use, err := s.DiskUsage(); err == nil && use.AvailBytes < 2*(size+spareBytes) {
+		return syscall.ENOSPC
+	}
+	return db.Compact(ctx, start, end, false)
 }
 
 // dropSpans rewrites the tables that still have a piece of a span of touchTables. Pebble cuts spans at
@@ -178,7 +183,7 @@ func (s *Store) dropSpans(ctx context.Context, h *Handle) error {
 			if err := errors.Join(h.db.RangeKeyDelete(start, end, pebble.NoSync), s.outlastReaders(ctx, h)); err != nil {
 				return err
 			}
-			if err := h.db.Compact(ctx, start, end, false); err != nil {
+			if err := s.compactWithRoom(ctx, h.db, start, end, left[i].Size); err != nil {
 				return err
 			}
 		}
