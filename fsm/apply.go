@@ -42,7 +42,7 @@ type applier struct {
 	hot      *hot                  // cached rows of the state before the batch
 	requests map[uint64]struct{}   // hashes of the ids that this batch has remembered
 
-	touched        map[string]struct{}    // principals whose memberships changed
+	touched        []string               // principals whose memberships changed
 	rangesDeleted  bool                   // ranges of rows were deleted, so cached ones may be wrong
 	grantLists     map[grantList]struct{} // grant list rows that this batch wrote
 	grantListsGone bool                   // grant list rows were deleted
@@ -63,7 +63,7 @@ type applier struct {
 
 func newApplier(w *writes, m meta, h *hot) *applier {
 	return &applier{writes: w, meta: m, hot: h, lists: map[Path]*ListInfo{}, usage: map[string]*openUsage{},
-		known: map[Path]indexRow{}, requests: map[uint64]struct{}{}, touched: map[string]struct{}{},
+		known: map[Path]indexRow{}, requests: map[uint64]struct{}{},
 		grantLists: map[grantList]struct{}{}, absent: map[Path]struct{}{}}
 }
 

@@ -27,8 +27,8 @@ type membership struct {
 	since  Revision
 }
 
-// members updates the membership rows of a group from old to now. For everybody who joins or
-// leaves, it notes the revision at which their groups changed.
+// members updates the membership rows of a group from old to now. For everybody who leaves, it
+// notes the revision. That of a join is in the key of the membership.
 func (a *applier) members(p Path, old, now []string, r Revision) error {
 	if len(old) == 0 && len(now) == 0 {
 		return nil
@@ -42,7 +42,8 @@ func (a *applier) members(p Path, old, now []string, r Revision) error {
 		since, stays := was[m]
 		if !stays {
 			since = r
-			err = errors.Join(err, a.set(memberKey(m, p, since), nil), a.touchMember(m, r))
+			err = errors.Join(err, a.set(memberKey(m, p, since), nil))
+			a.touched = append(a.touched, m)
 		}
 		rows[i] = membership{m, since}
 	}
@@ -50,7 +51,7 @@ func (a *applier) members(p Path, old, now []string, r Revision) error {
 		delete(was, m)
 	}
 	for _, m := range slices.Sorted(maps.Keys(was)) {
-		err = errors.Join(err, a.writes.delete(memberKey(m, p, was[m])), a.touchMember(m, r))
+		err = errors.Join(err, a.writes.delete(memberKey(m, p, was[m])), a.noteLeft(m, r))
 	}
 	if len(now) == 0 {
 		return errors.Join(err, a.writes.delete(key(spaceMembers, string(p))))
@@ -75,18 +76,30 @@ func (a *applier) memberships(p Path, has bool) (map[string]Revision, error) {
 	return was, err
 }
 
-func (a *applier) touchMember(m string, r Revision) error {
-	a.touched[m] = struct{}{}
+func (a *applier) noteLeft(m string, r Revision) error {
+	a.touched = append(a.touched, m)
 	return a.set(key(spaceMemberAt, m), binary.BigEndian.AppendUint64(nil, uint64(r)))
 }
 
-func readMemberAt(r getter, principal string) (Revision, error) {
-	v, found, err := readCopy(r, key(spaceMemberAt, principal))
-	if err != nil || !found {
+// memberAt is MemberSince without the cache.
+func (v *View) memberAt(principal string) (Revision, error) {
+	var left uint64
+	row, found, err := readCopy(v.snap, key(spaceMemberAt, principal))
+	if err == nil && found {
+		left, err = decodeNumber(row)
+	}
+	if err != nil {
 		return 0, err
 	}
-	n, err := decodeNumber(v)
-	return Revision(n), err
+	at := max(Revision(left), v.meta.MemberFloor) // no later membership was deleted, so the seek is short
+	it, err := v.source().newIter(memberKey(principal, "", at+1), append(key(spaceMember, principal), 1))
+	if err != nil {
+		return 0, err
+	}
+	if it.Last() {
+		_, _, at = splitMember(it.Key())
+	}
+	return at, it.Close()
 }
 
 // leaveGroups is called when all groups under root are deleted, at revision r.
@@ -107,8 +120,7 @@ func (v *View) MemberSince(principal string) (Revision, error) {
 	if m, ok := v.hot.member(principal, v.meta.Revision); ok {
 		return max(m.at, v.meta.MemberFloor), nil
 	}
-	at, err := readMemberAt(v.snap, principal)
-	return max(at, v.meta.MemberFloor), err
+	return v.memberAt(principal)
 }
 
 // Groups implements Reader.
@@ -119,11 +131,10 @@ func (v *View) Groups(principal string) ([]Path, error) {
 	if m, ok := v.hot.member(principal, v.meta.Revision); ok {
 		return m.groups, nil
 	}
-	at, err := readMemberAt(v.snap, principal)
+	at, err := v.memberAt(principal)
 	if err != nil {
 		return nil, err
 	}
-	at = max(at, v.meta.MemberFloor)
 	var groups []Path
 	if at != 0 {
 		groups, err = v.groups(principal)

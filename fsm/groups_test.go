@@ -180,3 +180,19 @@ func TestEncodingsOfExactTrims(t *testing.T) {
 	trim := Txn{Now: 1, Ops: []Op{{Type: OpTrimEvents, Revision: 3, Exact: true}}}
 	goldenFile(t, "entry_exact.hex", EncodeGroup(testCluster, [][]byte{EncodeTxn(&trim)}))
 }
+
+// A join has no row in spaceMemberAt: its revision is read from the membership.
+func TestMemberSinceFollowsJoinsAndLeaves(t *testing.T) {
+	n := newNode(t)
+	for i, members := range [][]string{{"a"}, {"a"}, nil, nil, {"a"}} {
+		op := Op{Type: OpPut, Path: Path(fmt.Sprint("/buckets/b/groups/g", i%2)), Members: members}
+		other := Op{Type: OpPut, Path: Path(fmt.Sprint("/buckets/b/groups/other", i)), Members: []string{"a!", "A"}}
+		want := n.apply(Txn{Ops: []Op{op, other}})[0].Objects[0].Revision
+		for range 2 { // the second time from the cache
+			if got, err := n.view().MemberSince("a"); got != want || err != nil {
+				t.Errorf("step %d: %d, want %d: %v", i, got, want, err)
+			}
+			_, _ = n.view().Groups("a")
+		}
+	}
+}

@@ -238,7 +238,7 @@ func (h *hot) commit(a *applier) {
 	for p, l := range a.lists {
 		h.setList(p, l)
 	}
-	for principal := range a.touched {
+	for _, principal := range a.touched {
 		h.forgetMember(principal)
 	}
 }

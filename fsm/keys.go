@@ -21,7 +21,7 @@ const (
 	spaceMeta      byte = 0x0a // one key: revision, cluster id, floors, counts, state hash
 	spaceMember    byte = 0x0b // member NUL revision path → nothing
 	spaceMembers   byte = 0x0c // path → members, and the revisions at which they joined
-	spaceMemberAt  byte = 0x0d // member → revision at which its memberships last changed
+	spaceMemberAt  byte = 0x0d // member → revision at which it last left a group
 	spaceHold      byte = 0x0e // path NUL revision → hold: the entries of a history that need a version
 	spaceGrant     byte = 0x0f // list NUL principal NUL revision id → the principal's permissions on the object
 	spaceGrantList byte = 0x10 // principal NUL list → nothing: objects in the list may name the principal

@@ -91,7 +91,7 @@ func (a *applier) sweep(op *Op) error {
 		switch k[0] {
 		case spaceMember: // other groups of the member may now be within the limit
 			member, _, _ := splitMember(k)
-			a.touched[member] = struct{}{}
+			a.touched = append(a.touched, member)
 		case spaceGrantList:
 			a.forgetGrantLists()
 		}

@@ -33,7 +33,7 @@ const (
 	// IdentityFile is the name of the file in the data directory.
 	IdentityFile = "node"
 	// identityFormat is the format of the whole data directory. Earlier ones were never released.
-	identityFormat = 3
+	identityFormat = 4
 )
 
 // InitialMember is one node of a bootstrap configuration.
