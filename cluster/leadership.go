@@ -302,7 +302,8 @@ func (n *Node) TransferLeadership(reason string) error {
 		}
 	}
 	n.lead.poke()
-	if err != nil {
+	// A slow follower can take over after Raft has given up on it.
+	if _, id := n.raft.LeaderWithID(); err != nil && (id == "" || string(id) == n.cfg.Name) {
 		return fmt.Errorf("cluster: leadership transfer: %w", err)
 	}
 	return nil

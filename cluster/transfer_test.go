@@ -42,3 +42,16 @@ func TestTransferToAFrozenFollowerEnds(t *testing.T) {
 		t.Errorf("the call did not end by its deadline: %v", err)
 	}
 }
+
+// The operator was told that the transfer had failed, although another node was leading by then.
+func TestTransferThatEndsLateSucceeds(t *testing.T) {
+	t.Parallel()
+	l, _, rest := faultyLeader(t, func(c *Config) { c.ElectionTimeout = 6 * time.Second })
+	for _, n := range rest { // so the first attempt fails
+		l.transfers.with(raft.ServerID(n.cfg.Name), func(s *successor) { s.running = true })
+	}
+	defer time.AfterFunc(time.Second/2, func() { l.raft.LeadershipTransfer() }).Stop()
+	if err := l.TransferLeadership("a test"); err != nil {
+		t.Error(err)
+	}
+}
