@@ -26,8 +26,8 @@ type FSM struct {
 	writing chan struct{}
 	writes  *writes
 
-	// stateMu keeps a commit from running while a View is taken, so that the database, meta and
-	// hot of a View belong together.
+	// stateMu keeps a commit from being published while a View is taken, so that the database, meta
+	// and hot of a View belong together.
 	stateMu sync.RWMutex
 	db      *pebble.DB
 	hot     *hot
@@ -186,11 +186,17 @@ func (f *FSM) commit(a *applier) error {
 	if err := errors.Join(a.finish(f.store.AppliedKey()), a.finishDerived()); err != nil {
 		return err
 	}
-	f.stateMu.Lock()
-	defer f.stateMu.Unlock()
+	// While this View is open, new ones share its snapshot, so readers need not wait for the store.
+	before, err := f.View()
+	if err != nil {
+		return err
+	}
+	defer before.Close()
 	if err := a.writes.commit(); err != nil {
 		return err
 	}
+	f.stateMu.Lock()
+	defer f.stateMu.Unlock()
 	f.hot.commit(a)
 	f.store.NoteApplied(a.meta.Index)
 	f.mu.Lock()

@@ -443,3 +443,30 @@ func TestFlushBeforeClose(t *testing.T) {
 		t.Fatalf("revision %d, applied %d", again.Revision(), again.Applied())
 	}
 }
+
+// Views are taken while the store takes a commit. Each has all of an entry, or nothing.
+func TestViewsBesideCommitsAreWhole(t *testing.T) {
+	const list = Path("/buckets/b/collections/c/records")
+	n, done := newNode(t), make(chan struct{})
+	go func() {
+		defer close(done)
+		for range 2000 {
+			n.apply(put(list.Child("r"), 1, "{}"))
+		}
+	}()
+	for running := true; running; {
+		select {
+		case <-done:
+			running = false
+		default:
+		}
+		v, err := n.View()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if l, err := readList(v.snap, list); (err != nil || l.Revision != v.Revision()) && !t.Failed() {
+			t.Errorf("a View at %d has the rows of %d: %v", v.Revision(), l.Revision, err)
+		}
+		v.Close()
+	}
+}
