@@ -80,17 +80,18 @@ func (n *boundNode) weight(ops []Op) int64 {
 	n.t.Helper()
 	v := n.view()
 	defer func() { _ = v.snap.Close() }()
-	o, trimmed := NewOverlay(v, 1000), 0
+	o, trimmed, cascades := NewOverlay(v, 1000), 0, 0
 	for _, op := range ops {
 		if _, err := o.Stage(op); err != nil {
 			n.t.Fatal(err)
 		}
+		cascades += int(count(op.Type == OpDeleteTree)) // their weight is for no rows
 		if op.Type == OpTrimEvents && op.Revision > n.meta.EventFloor {
 			trimmed += int(op.Revision - n.meta.EventFloor)
 		}
 	}
 	t := Txn{Ops: ops, Names: o.Names()}
-	return int64(t.Weight() + trimmed)
+	return int64(t.Weight() + trimmed - cascades*cascadeWeight)
 }
 
 func (n *boundNode) view() *View {

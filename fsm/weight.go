@@ -21,13 +21,19 @@ var ErrTooManyNames = fmt.Errorf("%w: more than %d members and principals", ErrT
 // at once.
 const goneNames = 4
 
+// cascadeWeight is for the ranges that a cascade deletes, and for the caches that it empties.
+const cascadeWeight = 30
+
 // Weight is roughly how many objects and names Apply writes for t. Each takes about 10 µs, and
 // everybody waits for it.
 func (t *Txn) Weight() int {
 	w := len(t.Ops) + t.Names
 	for i := range t.Ops {
-		if t.Ops[i].Type == OpDropSystemRows {
+		switch t.Ops[i].Type {
+		case OpDropSystemRows:
 			w += len(t.Ops[i].Members)
+		case OpDeleteTree:
+			w += cascadeWeight
 		}
 	}
 	return w
