@@ -10,8 +10,9 @@ import (
 )
 
 func BenchmarkApplyCreates(b *testing.B) {
-	for _, group := range []int{1, 64} {
-		b.Run(fmt.Sprintf("group=%d", group), func(b *testing.B) {
+	for _, c := range []struct{ group, alias int }{{1, 0}, {64, 0}, {64, 33}} {
+		group := c.group
+		b.Run(fmt.Sprintf("group=%d,alias=%d", group, c.alias), func(b *testing.B) {
 			n := openNodeWith(b, vfs.NewMem(), 0)
 			defer n.st.Close()
 			user := "basicauth:" + strings.Repeat("a", 64)
@@ -26,6 +27,9 @@ func BenchmarkApplyCreates(b *testing.B) {
 					txns[j] = Txn{RequestID: []byte(fmt.Sprintf("%016d", i+j)), RequestHash: make([]byte, 32), UserID: user, Now: Timestamp(1000 + i), Reply: make([]byte, 16),
 						Compares: []Compare{{CompareObject, "/buckets/b", 1}, {CompareObject, "/buckets/b/collections/c", 2}, {CompareObject, string(p), 0}},
 						Ops:      []Op{{Type: OpPut, Path: p, Data: data, ACL: acl}}}
+					if c.alias > 0 { // as with an Idempotency-Key
+						txns[j].RequestAlias = fmt.Appendf(nil, "%0*x", c.alias, hashPath(p))
+					}
 				}
 				n.ApplyBatch([]*raft.Log{entry(n.Applied()+1, txns...)})
 			}
