@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"errors"
 	"net/http"
-	"slices"
 	"strconv"
 	"sync"
 
@@ -189,7 +188,9 @@ func (l *listing) stream(out *reply.Reply, info *fsm.ListInfo, from *source) err
 		}
 		if len(b) > admission.LargeAnswer && !large { // growing step by step would leave several times as much garbage
 			large = true
-			b = slices.Grow(b, min(most, len(b)/n*min(l.q.Limit, int(info.Count)))+admission.LargeAnswer)
+			// slices.Grow clears megabytes in one step. A collection, and so every request, waits for that.
+			room := min(most, len(b)/n*min(l.q.Limit, int(info.Count))) + admission.LargeAnswer
+			b = append(make([]byte, 0, len(b)+room), b...)
 		}
 		if n++; n > 1 {
 			b = append(b, ',')
