@@ -231,3 +231,16 @@ func TestTheAuditLogOfACluster(t *testing.T) {
 		}
 	}
 }
+
+// The log said that the sign-in was refused, although the sender got the user's answer.
+func TestAnsweredRetryWithEndedCredentialsLeavesALine(t *testing.T) {
+	a := openAudited(t, 1, "")
+	for range 2 {
+		ask(t, a.nodes[0], 200, "PUT", "/accounts/ann", `{"data": {"password": "another"}}`, nil,
+			"Authorization", basicAuth("ann", "secret"), "Idempotency-Key", "k")
+	}
+	a.one("action=request.retry", "account:ann", "Result:ok")
+	if refused := a.search("result=refused").Data; len(refused) > 0 {
+		t.Errorf("%+v", refused)
+	}
+}

@@ -78,6 +78,12 @@ func (p *Plan) note(a plugins.Audit) {
 	}
 }
 
+// NoteRetry notes that a request gets the stored answer of a user, for credentials that are no longer
+// his.
+func (p *Plan) NoteRetry(user string) {
+	p.note(plugins.Audit{Action: "request.retry", User: user, Routine: true})
+}
+
 // noteRight notes whether only a setting that names the sender allows an action.
 func (a *access) noteRight(ways []pathGrant, required string) {
 	if a.auditing.log == nil || a.trail.byRight || a.who.User == "" {
