@@ -91,8 +91,12 @@ func (v *View) memberAt(principal string) (Revision, error) {
 	if err != nil {
 		return 0, err
 	}
-	at := max(Revision(left), v.meta.MemberFloor) // no later membership was deleted, so the seek is short
-	it, err := v.source().newIter(memberKey(principal, "", at+1), append(key(spaceMember, principal), 1))
+	// Within these bounds no row is deleted or newer than the View, so the seek is short.
+	at := max(Revision(left), v.meta.MemberFloor)
+	if at >= v.meta.Revision {
+		return at, nil
+	}
+	it, err := v.source().newIter(memberKey(principal, "", at+1), memberKey(principal, "", v.meta.Revision+1))
 	if err != nil {
 		return 0, err
 	}

@@ -144,7 +144,7 @@ func (f *FSM) ApplyBatch(logs []*raft.Log) []any {
 		}
 	}
 	if halt == nil {
-		if err := f.commit(a); err != nil {
+		if err := f.commit(a, h); err != nil {
 			halt = fmt.Errorf("%w: %w", ErrHalted, err)
 		}
 	}
@@ -182,16 +182,15 @@ func (f *FSM) entry(a *applier, l *raft.Log, out *any) error {
 	return nil
 }
 
-func (f *FSM) commit(a *applier) error {
+func (f *FSM) commit(a *applier, h *store.Handle) error {
 	if err := errors.Join(a.finish(f.store.AppliedKey()), a.finishDerived()); err != nil {
 		return err
 	}
 	// While this View is open, new ones share its snapshot, so readers need not wait for the store.
-	before, err := f.View()
-	if err != nil {
-		return err
+	if before := f.viewOf(h); before != nil {
+		h.Retain()
+		defer before.Close()
 	}
-	defer before.Close()
 	if err := a.writes.commit(); err != nil {
 		return err
 	}

@@ -122,11 +122,17 @@ func TestSweepEndsWhenItHasRewrittenEnough(t *testing.T) {
 		var cascades []Revision
 		for round := range rounds {
 			txn := Txn{RequestID: []byte{byte(round)}, Reply: make([]byte, maxRewritten/records), Ops: []Op{{Type: OpPut, Path: c.Parent()}}}
+			txn.Ops = append(txn.Ops, Op{Type: OpPut, Path: c.Parent() + "/groups/g"})
 			for i := range writes * records {
 				op := Op{Type: OpPut, Path: c.Child("records").Child(fmt.Sprint(i % records)), Data: fmt.Append(nil, "round ", round)}
 				txn.Ops = append(txn.Ops, recorded(1, op).Ops...)
 			}
 			cascades = append(cascades, n.apply(txn, Txn{Ops: []Op{{Type: OpDeleteTree, Path: c.Parent()}}})[1].Revision)
+		}
+		n.fillTree(c, 1, "live", false) // it lies between the old records and the old groups
+		before, sweep := n.rows(spaceVersion), Txn{Ops: []Op{{Type: OpSweep}}}
+		if n.apply(sweep, sweep); n.rows(spaceVersion)-before != 2*records {
+			t.Errorf("two sweeps have moved %d bodies", n.rows(spaceVersion)-before)
 		}
 		n.sweep()
 		for round, cascade := range cascades {
