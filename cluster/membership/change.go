@@ -296,19 +296,18 @@ func (m *Manager) transferTo(name string) (string, error) {
 			return "", fmt.Errorf("%w: the disk of %q is full, so it would refuse all writes", transport.ErrRefused, name)
 		}
 		if err := m.node.TransferTo(s); err != nil {
-			return "", fmt.Errorf("%w: %q does not take over: %w", transport.ErrRefused, name, err)
+			return "", fmt.Errorf("%w: %q has not taken over, but may still if it was only slow: %w", transport.ErrRefused, name, err)
 		}
 	}
 	waitLeader(m, begin)
 	_, id := m.Raft().LeaderWithID()
 	if id == "" {
-		return "handed over", nil
+		return "", fmt.Errorf("%w: %q no longer leads, and knows of no successor yet", transport.ErrRefused, m.name)
 	}
 	return fmt.Sprintf("%s leads, after %d ms", id, time.Since(begin).Milliseconds()), nil
 }
 
-// waitLeader waits until the new leader has contacted this node, so that the answer can name it. It
-// is not an error if that takes too long.
+// waitLeader waits until the new leader has contacted this node, so that the answer can name it.
 func waitLeader(m *Manager, begin time.Time) {
 	for time.Since(begin) < LeaderWait && m.ctx.Err() == nil {
 		if _, id := m.Raft().LeaderWithID(); id != "" && string(id) != m.name {
