@@ -244,3 +244,18 @@ func TestAnsweredRetryWithEndedCredentialsLeavesALine(t *testing.T) {
 		t.Errorf("%+v", refused)
 	}
 }
+
+// With a wrong password, the retry of an anonymous batch got its answer and left no line.
+func TestRetryOfABatchHidesNoGuessAndEndsWithALockOut(t *testing.T) {
+	a := openAudited(t, 1, "")
+	body := fmt.Sprintf(`{"requests": [{"method": "PUT", "path": "/buckets/b", "headers": {"Authorization": %q}}]}`, basicAuth("ann", "secret"))
+	send := func(status int, authorization string) {
+		t.Helper()
+		ask(t, a.nodes[0], status, "POST", "/batch", body, nil, "Authorization", authorization, "Idempotency-Key", "k")
+	}
+	send(200, "")
+	send(200, basicAuth("op", "a guess"))
+	a.one("result=refused&user=account:op", "sign-in")
+	a.as(0, basicAuth("op", "secret"), 200, "PUT", "/__locks__/account:ann", "", nil)
+	send(401, "")
+}

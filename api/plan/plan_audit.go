@@ -78,10 +78,15 @@ func (p *Plan) note(a plugins.Audit) {
 	}
 }
 
-// NoteRetry notes that a request gets the stored answer of a user, for credentials that are no longer
-// his.
-func (p *Plan) NoteRetry(user string) {
-	p.note(plugins.Audit{Action: "request.retry", User: user, Routine: true})
+// NoteRetry notes that r got the stored answer of a user. The caller has proof that its credentials
+// were his at the time, so they do not count as wrong ones.
+func (p *Plan) NoteRetry(r *protocol.Request, user string, status int) {
+	if p.auditing.log == nil || user == "" {
+		return
+	}
+	who := auth.NewIdentity(user, p.state)
+	p.trail.wrong = r.Header["authorization"]
+	p.emit(p.event(r, who, status), who, audit.Event{Action: "request.retry", Class: audit.Access}, false)
 }
 
 // noteRight notes whether only a setting that names the sender allows an action.

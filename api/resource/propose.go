@@ -178,10 +178,10 @@ func (s *Service) decideOn(ctx context.Context, v *fsm.View, w *write) (d decisi
 	ids := s.idsOf(w, who, v)
 	stored, err := s.firstAttempt(&ids, v, who) // also a first attempt, which may arrive after its own retry
 	if stored != nil && err == nil {
-		if stored.User != who.User {
-			p.NoteRetry(stored.User)
-		}
 		d.resp, d.work = s.repeat(ctx, v, w, stored, ids.hash)
+		if ids.byAlias && d.resp != nil {
+			p.NoteRetry(w.Request, stored.User, d.resp.Status)
+		}
 		return d
 	}
 	if err = cmp.Or(refusal, err); err != nil {

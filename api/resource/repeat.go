@@ -26,6 +26,7 @@ type requestIDs struct {
 	id, hash    []byte        // see requestID and requestHash
 	alias       []byte        // nil without a key or credentials; one of the bytes below follows it
 	credentials []fsm.Compare // what was read to identify the sender
+	byAlias     bool          // firstAttempt has found only the alias
 }
 
 // The last byte of an alias says what a retry gets that has only found the alias.
@@ -50,6 +51,13 @@ func (s *Service) idsOf(w *write, who *auth.Identity, v *fsm.View) requestIDs {
 // another user than who. Ended credentials get an answer only for as long as a retry is promised.
 func (s *Service) firstAttempt(ids *requestIDs, v *fsm.View, who *auth.Identity) (*fsm.StoredRequest, error) {
 	own, err := v.Request(ids.id)
+	if err == nil && own != nil && ids.hash != nil && own.User != who.User { // a part had the credentials
+		if locked, err := stamp.Locked(own.User, v); err != nil {
+			return nil, err
+		} else if locked {
+			return nil, s.Deny(who)
+		}
+	}
 	if err != nil || ids.alias == nil || own != nil && bytes.Equal(own.Hash, ids.hash) {
 		return own, err
 	}
@@ -64,6 +72,7 @@ func (s *Service) firstAttempt(ids *requestIDs, v *fsm.View, who *auth.Identity)
 			return nil, err
 		case stored == nil:
 		case kind == aliasAnswers && !locked && s.node.Now() <= stored.Now+fsm.RequestWindow:
+			ids.byAlias = true
 			return stored, nil
 		case who.User == "":
 			return nil, s.Deny(who)
