@@ -7,6 +7,9 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"quinto/cluster/membership"
+	"quinto/fsm"
 )
 
 // A second transfer to a follower that did not answer left Raft "in transfer": the leader refused
@@ -53,5 +56,17 @@ func TestTransferThatEndsLateSucceeds(t *testing.T) {
 	defer time.AfterFunc(time.Second/2, func() { l.raft.LeadershipTransfer() }).Stop()
 	if err := l.TransferLeadership("a test"); err != nil {
 		t.Error(err)
+	}
+}
+
+// A follower that does not answer may still take over, so that is neither done nor refused.
+func TestTransferToASilentFollowerHasAnUnknownOutcome(t *testing.T) {
+	t.Parallel()
+	l, _, rest := faultyLeader(t)
+	isolate(l, rest, true)
+	defer isolate(l, rest, false)
+	done, err := l.members.Change(t.Context(), &membership.Change{Action: membership.ActionTransfer, Name: rest[0].cfg.Name})
+	if !errors.Is(err, fsm.ErrUnknownOutcome) {
+		t.Errorf("%q, %v", done, err)
 	}
 }

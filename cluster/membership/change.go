@@ -296,13 +296,13 @@ func (m *Manager) transferTo(name string) (string, error) {
 			return "", fmt.Errorf("%w: the disk of %q is full, so it would refuse all writes", transport.ErrRefused, name)
 		}
 		if err := m.node.TransferTo(s); err != nil {
-			return "", fmt.Errorf("%w: %q has not taken over, but may still if it was only slow: %w", transport.ErrRefused, name, err)
+			return "", fmt.Errorf("%w: %q has not taken over, but may still if it was only slow: %w", fsm.ErrUnknownOutcome, name, err)
 		}
 	}
 	waitLeader(m, begin)
 	_, id := m.Raft().LeaderWithID()
 	if id == "" {
-		return "", fmt.Errorf("%w: %q no longer leads, and knows of no successor yet", transport.ErrRefused, m.name)
+		return "", fmt.Errorf("%w: %q no longer leads, and knows of no successor yet", fsm.ErrUnknownOutcome, m.name)
 	}
 	return fmt.Sprintf("%s leads, after %d ms", id, time.Since(begin).Milliseconds()), nil
 }
