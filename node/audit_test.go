@@ -258,4 +258,6 @@ func TestRetryOfABatchHidesNoGuessAndEndsWithALockOut(t *testing.T) {
 	a.one("result=refused&user=account:op", "sign-in")
 	a.as(0, basicAuth("op", "secret"), 200, "PUT", "/__locks__/account:ann", "", nil)
 	send(401, "")
+	body += " " // who knows only the key learns nothing of the lock-out
+	send(400, "")
 }

@@ -51,14 +51,15 @@ func (s *Service) idsOf(w *write, who *auth.Identity, v *fsm.View) requestIDs {
 // another user than who. Ended credentials get an answer only for as long as a retry is promised.
 func (s *Service) firstAttempt(ids *requestIDs, v *fsm.View, who *auth.Identity) (*fsm.StoredRequest, error) {
 	own, err := v.Request(ids.id)
-	if err == nil && own != nil && ids.hash != nil && own.User != who.User { // a part had the credentials
+	same := err == nil && own != nil && bytes.Equal(own.Hash, ids.hash)
+	if same && ids.hash != nil && own.User != who.User { // a part had the credentials
 		if locked, err := stamp.Locked(own.User, v); err != nil {
 			return nil, err
 		} else if locked {
 			return nil, s.Deny(who)
 		}
 	}
-	if err != nil || ids.alias == nil || own != nil && bytes.Equal(own.Hash, ids.hash) {
+	if err != nil || ids.alias == nil || same {
 		return own, err
 	}
 	for _, kind := range []byte{aliasAnswers, aliasRefuses} {
