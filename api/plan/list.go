@@ -188,7 +188,7 @@ func (l *listing) stream(out *reply.Reply, info *fsm.ListInfo, from *source) err
 		}
 		if len(b) > admission.LargeAnswer && !large { // growing step by step would leave several times as much garbage
 			large = true
-			// slices.Grow clears megabytes in one step. A collection, and so every request, waits for that.
+			// slices.Grow clears megabytes in one step. The garbage collector would wait for that.
 			room := min(most, len(b)/n*min(l.q.Limit, int(info.Count))) + admission.LargeAnswer
 			b = append(make([]byte, 0, len(b)+room), b...)
 		}

@@ -93,7 +93,6 @@ export const PLANTED = [
     "queue.ts",
     'lost && (made.kind === "create" || made.kind === "remove")',
     'lost && made.kind === "create"',
-    ["restore"],
   ),
   server(
     "a resumed stream ignores rights that have changed",
