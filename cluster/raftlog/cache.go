@@ -15,8 +15,10 @@ const (
 // cache has the newest entries. It is limited in bytes, because raft.LogCache only counts entries,
 // and batches can have several MiB.
 type cache struct {
-	mu    sync.Mutex
-	logs  []*raft.Log // consecutive
+	mu sync.Mutex
+	// logs are consecutive. They are copies: a pointer from Raft would keep the whole future alive
+	// that the entry is part of, with the results of all its transactions.
+	logs  []raft.Log
 	bytes int
 }
 
@@ -27,13 +29,13 @@ func (c *cache) add(logs []*raft.Log) {
 		if n := len(c.logs); n > 0 && c.logs[n-1].Index+1 != l.Index {
 			c.logs, c.bytes = nil, 0
 		}
-		c.logs = append(c.logs, l)
+		c.logs = append(c.logs, *l)
 		c.bytes += len(l.Data)
 	}
 	drop := 0
 	for c.bytes > cacheBytes || len(c.logs)-drop > cacheEntries {
 		c.bytes -= len(c.logs[drop].Data)
-		c.logs[drop] = nil
+		c.logs[drop] = raft.Log{}
 		drop++
 	}
 	c.logs = c.logs[drop:]
@@ -45,7 +47,7 @@ func (c *cache) get(index uint64, l *raft.Log) bool {
 	if len(c.logs) == 0 || index < c.logs[0].Index || index > c.logs[len(c.logs)-1].Index {
 		return false
 	}
-	*l = *c.logs[index-c.logs[0].Index]
+	*l = c.logs[index-c.logs[0].Index]
 	return true
 }
 
