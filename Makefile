@@ -8,7 +8,7 @@ SHELL := /bin/bash
 # commit where there is one.
 export GOFLAGS ?= -buildvcs=false
 # The compiler takes a third less time if it may use more memory.
-check test build: export GOFLAGS += '-toolexec=env GOGC=400 GOMEMLIMIT=1GiB'
+check test build lint e2e soak: export GOFLAGS += '-toolexec=env GOGC=400 GOMEMLIMIT=1GiB'
 VCS = $(shell git rev-parse --verify --quiet HEAD >/dev/null 2>&1 && echo true || echo false)
 
 BIN   := bin/quinto

@@ -57,6 +57,8 @@ REDIS_PACKAGES=(redis-tools libjemalloc2 liblzf1 liblua5.1-0 lua-bitop lua-cjson
 PROXY_PACKAGES=(nginx haproxy caddy liblua5.3-0 libopentracing-c-wrapper0 libopentracing1)
 VARNISH_PACKAGES=(varnish libvarnishapi3 libjemalloc2 libedit2)
 POSTFIX_PACKAGES=(postfix libicu72 libnsl2 libtirpc3 libdb5.3 libsasl2-2)
+# Without debug information, and with more memory, a tool compiles much faster.
+TOOLS_GOFLAGS="-buildvcs=false -gcflags=all=-dwarf=false -ldflags=-w '-toolexec=env GOGC=400 GOMEMLIMIT=1GiB'"
 # How long a caller waits while another one installs the same tool.
 TOOLS_LOCK_SECONDS=1200
 
@@ -184,13 +186,13 @@ tools_add_package() {
 
 tools_install_golangci() {
   mkdir -p "$TOOLS_CACHE/bin" &&
-    GOBIN="$TOOLS_CACHE/bin" GOFLAGS=-buildvcs=false \
+    GOBIN="$TOOLS_CACHE/bin" GOFLAGS="$TOOLS_GOFLAGS" \
       go install "github.com/golangci/golangci-lint/v2/cmd/golangci-lint@$GOLANGCI_VERSION"
 }
 
 tools_install_govulncheck() {
   mkdir -p "$TOOLS_CACHE/bin" &&
-    GOBIN="$TOOLS_CACHE/bin" GOFLAGS=-buildvcs=false go install "golang.org/x/vuln/cmd/govulncheck@$GOVULNCHECK_VERSION"
+    GOBIN="$TOOLS_CACHE/bin" GOFLAGS="$TOOLS_GOFLAGS" go install "golang.org/x/vuln/cmd/govulncheck@$GOVULNCHECK_VERSION"
 }
 
 # tools_unpack FOLDER PACKAGE...: unpacks Debian packages into a folder of the cache. This does not
@@ -240,12 +242,12 @@ tools_install_postfix() {
 
 tools_install_vale() {
   mkdir -p "$TOOLS_CACHE/bin" &&
-    GOBIN="$TOOLS_CACHE/bin" GOFLAGS=-buildvcs=false go install "github.com/vale-cli/vale/v3/cmd/vale@$VALE_VERSION"
+    GOBIN="$TOOLS_CACHE/bin" GOFLAGS="$TOOLS_GOFLAGS" go install "github.com/vale-cli/vale/v3/cmd/vale@$VALE_VERSION"
 }
 
 tools_install_nats() {
   mkdir -p "$TOOLS_CACHE/bin" &&
-    GOBIN="$TOOLS_CACHE/bin" GOFLAGS=-buildvcs=false go install "github.com/nats-io/nats-server/v2@$NATS_VERSION"
+    GOBIN="$TOOLS_CACHE/bin" GOFLAGS="$TOOLS_GOFLAGS" go install "github.com/nats-io/nats-server/v2@$NATS_VERSION"
 }
 
 # A build takes minutes, so a built program comes first.
@@ -254,13 +256,13 @@ tools_install_mailpit() {
   if command -v micromamba >/dev/null && micromamba create -q -y -p "$TOOLS_CACHE/mailpit" -c conda-forge "mailpit=$MAILPIT_IN_CONDA"; then
     ln -s ../mailpit/bin/mailpit "$TOOLS_CACHE/bin/mailpit"
   else
-    GOBIN="$TOOLS_CACHE/bin" GOFLAGS=-buildvcs=false go install "github.com/axllent/mailpit@$MAILPIT_VERSION"
+    GOBIN="$TOOLS_CACHE/bin" GOFLAGS="$TOOLS_GOFLAGS" go install "github.com/axllent/mailpit@$MAILPIT_VERSION"
   fi
 }
 
 tools_install_helm() {
   mkdir -p "$TOOLS_CACHE/bin" &&
-    GOBIN="$TOOLS_CACHE/bin" GOFLAGS=-buildvcs=false go install "helm.sh/helm/v4/cmd/helm@$HELM_VERSION"
+    GOBIN="$TOOLS_CACHE/bin" GOFLAGS="$TOOLS_GOFLAGS" go install "helm.sh/helm/v4/cmd/helm@$HELM_VERSION"
 }
 
 # `go install` refuses etcd, because its module refers to other modules by their folders.
@@ -275,7 +277,7 @@ tools_install_etcd() {
 
 tools_install_pocketbase() {
   mkdir -p "$TOOLS_CACHE/bin" &&
-    GOBIN="$TOOLS_CACHE/bin" GOFLAGS=-buildvcs=false go install "github.com/pocketbase/pocketbase/examples/base@$POCKETBASE_VERSION" &&
+    GOBIN="$TOOLS_CACHE/bin" GOFLAGS="$TOOLS_GOFLAGS" go install "github.com/pocketbase/pocketbase/examples/base@$POCKETBASE_VERSION" &&
     mv "$TOOLS_CACHE/bin/base" "$TOOLS_CACHE/bin/pocketbase"
 }
 
