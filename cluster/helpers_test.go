@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -288,6 +289,7 @@ type faultNet struct {
 	mu      sync.Mutex
 	blocked map[string]bool // addresses that cannot be reached
 	conns   map[*faultConn]struct{}
+	frozen  atomic.Bool // a blocked address still takes new connections, as the kernel does for a frozen process
 }
 
 func newFaultNet() *faultNet {
@@ -322,7 +324,7 @@ func (c *faultConn) Close() error {
 }
 
 func (f *faultNet) dial(ctx context.Context, addr string) (net.Conn, error) {
-	if f.isBlocked(addr) {
+	if f.isBlocked(addr) && !f.frozen.Load() {
 		select {
 		case <-ctx.Done():
 			return nil, ctx.Err()

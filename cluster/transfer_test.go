@@ -38,6 +38,7 @@ func TestFailedTransfersDoNotStopWrites(t *testing.T) {
 func TestTransferToAFrozenFollowerEnds(t *testing.T) {
 	t.Parallel()
 	l, _, rest := faultyLeader(t, func(c *Config) { c.RaftTimeout = time.Hour })
+	l.net.frozen.Store(true)
 	l.net.block(rest[0].ClusterAddr(), true)
 	defer l.net.block(rest[0].ClusterAddr(), false)
 	err := l.trans.TimeoutNow(raft.ServerID(rest[0].cfg.Name), "", &raft.TimeoutNowRequest{}, &raft.TimeoutNowResponse{})
