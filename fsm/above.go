@@ -1,15 +1,24 @@
 package fsm
 
+import "slices"
+
 // An entry of a history names everybody who could read what it records. Many of them could read
 // it because of the bucket or the collection, which may name thousands. So an entry can
 // refer to versions of these parents. It holds them, and Views find the readers there.
 
-// Readers returns an ACL that grants read to every principal with read or write in one of acls.
+// RecordWrite is the permission on a collection to read, create, change and delete its records. Unlike
+// "write", it gives no right to change the collection, or any permissions.
+const RecordWrite = "record:write"
+
+// Reading has the permissions that let a principal read an object and all that is in it. Read only.
+var Reading = []string{"read", "write", RecordWrite}
+
+// Readers returns an ACL that grants read to every principal with one of Reading in one of acls.
 func Readers(acls ...ACL) ACL {
 	var who []string
 	for _, acl := range acls {
 		acl.Each(func(permission, principal []byte) bool {
-			if p := string(permission); p == "read" || p == "write" {
+			if slices.Contains(Reading, string(permission)) {
 				who = append(who, string(principal))
 			}
 			return true

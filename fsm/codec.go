@@ -384,6 +384,9 @@ const MaxNameBytes = 4096
 
 // checkOp accepts only what Apply can apply to every state.
 func checkOp(o *Op) error {
+	if err := checkByID(o); err != nil {
+		return err
+	}
 	switch o.Type {
 	case OpPut, OpPutTombstone, OpDelete, OpDeleteTree:
 		if err := o.Path.CheckObject(); err != nil {

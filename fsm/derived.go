@@ -143,7 +143,7 @@ func (v *View) DiskBytes(start, end []byte) (uint64, error) {
 
 // ObjectPrefix returns how the keys of the objects begin, if l is about list. It is for a reader that
 // jumps through them with Rows. A Position follows it.
-func (l *ListInfo) ObjectPrefix(list Path) []byte { return keyAt(spaceObject, list, l.begun) }
+func (l *ListInfo) ObjectPrefix(list Path) []byte { return keyAt(spaceOf(list), list, l.begun) }
 
 // AppendKey appends p so that bytes sort in the order of a list: 8 for the time, then the id.
 func (p Position) AppendKey(b []byte) []byte { return append(appendTime(b, p.LastModified), p.ID...) }

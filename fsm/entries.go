@@ -53,15 +53,7 @@ func findEntry(r getter, p Path, list Revision) (indexRow, error) {
 	if _, err := hex.Decode(t[2:], []byte(id[:8]+id[9:13])); err != nil {
 		return indexRow{}, nil //nolint:nilerr // it is the id of no entry
 	}
-	at := indexRow{LastModified: Timestamp(binary.BigEndian.Uint64(t[:])), list: list, implied: true}
-	row, found, err := readCopy(r, at.objectKey(p))
-	if err != nil || !found {
-		return indexRow{}, err
-	}
-	var o Object
-	err = decodeObject(row, &o)
-	at.Revision, at.Deleted = o.Revision, o.Deleted
-	return at, err
+	return impliedIndex(r, p, list, Timestamp(binary.BigEndian.Uint64(t[:])))
 }
 
 // checkAppendHistory refuses an object that can have no entry.

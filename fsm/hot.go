@@ -16,8 +16,8 @@ const (
 	hotRecordPath = 200 // bytes; longer paths are not cached
 )
 
-// isParent tells buckets, groups, collections and system rows from records.
-func isParent(p Path) bool { return p.Depth() <= systemRowDepth }
+// isParent tells buckets, groups, collections and most system rows from records, and from rows that are as many.
+func isParent(p Path) bool { return p.Depth() <= systemRowDepth && !isByID(p) }
 
 // hot caches index rows of parents, memberships of principals, ListInfos and usage, as they
 // were after the last commit. A View may be older than that, so it uses a cached row only if the row
@@ -222,7 +222,8 @@ func (h *hot) commit(a *applier) {
 	}
 	maps.Copy(h.grantLists, a.grantLists)
 	for p, e := range a.known {
-		if _, read := h.records[p]; read || isParent(p) {
+		compared := e.Revision != 0 && e.Revision <= before && len(p) <= hotRecordPath // such as the target of a reference
+		if _, read := h.records[p]; read || compared || isParent(p) {
 			h.setRow(p, e)
 		}
 		if e.Revision > before {

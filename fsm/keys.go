@@ -10,7 +10,7 @@ import (
 // does not replicate. The numbers are permanent.
 const (
 	spaceObject    byte = 0x01 // list NUL number time id → object: one sequential read serves lists, pages and _since
-	spaceIndex     byte = 0x02 // list NUL number id → indexRow
+	spaceIndex     byte = 0x02 // list NUL number id → indexRow; also the objects of lists ByID
 	spaceList      byte = 0x03 // list → ListInfo, with the number of the list
 	spaceJournal   byte = 0x04 // revision → the events of a transaction, and its answer
 	spaceVersion   byte = 0x05 // revision → an object that has left its list
@@ -69,7 +69,7 @@ func appendTime(b []byte, t Timestamp) []byte {
 }
 
 func objectKey(list Path, number Revision, t Timestamp, id string) []byte {
-	return append(appendTime(keyAt(spaceObject, list, number), t), id...)
+	return append(appendTime(keyAt(spaceOf(list), list, number), t), id...)
 }
 
 func indexKey(p Path, number Revision) []byte {

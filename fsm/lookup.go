@@ -67,7 +67,7 @@ type indexRow struct {
 
 	// These are not in the value of the row.
 	list    Revision // the number of the list
-	implied bool     // there is no such row: the id of an entry says where it is
+	implied bool     // there is no such row: the id says where the object is
 }
 
 const (
@@ -112,6 +112,9 @@ func readIndex(r getter, p Path, list Revision) (indexRow, error) {
 	if list == 0 {
 		return indexRow{}, nil
 	}
+	if isByID(p) {
+		return impliedIndex(r, p, list, ByIDTime)
+	}
 	v, closer, err := r.Get(indexKey(p, list))
 	if errors.Is(err, pebble.ErrNotFound) {
 		return findEntry(r, p, list)
@@ -121,6 +124,19 @@ func readIndex(r getter, p Path, list Revision) (indexRow, error) {
 	}
 	e, err := decodeIndex(v, list)
 	return e, errors.Join(err, closer.Close())
+}
+
+// impliedIndex is readIndex for an object that has no index row, because its time is known.
+func impliedIndex(r getter, p Path, list Revision, t Timestamp) (indexRow, error) {
+	at := indexRow{LastModified: t, list: list, implied: true}
+	row, found, err := readCopy(r, at.objectKey(p))
+	if err != nil || !found {
+		return indexRow{}, err
+	}
+	var o Object
+	err = decodeObject(row, &o)
+	at.Revision, at.Deleted = o.Revision, o.Deleted
+	return at, err
 }
 
 // readObject reads the object that an index row leads to, and returns its row too.

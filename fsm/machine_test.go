@@ -253,8 +253,11 @@ func randomOp(r *rand.Rand, now Timestamp) Op {
 }
 
 // randomSystemRowOp writes, deletes or drops a row in the history of b. It may be an entry that was
-// appended a moment ago.
+// appended a moment ago. Some rows are in its list ByID.
 func randomSystemRowOp(r *rand.Rand, b Path, op Op, now Timestamp) Op {
+	if list, id := b.Child(ByID), fmt.Sprint("k", r.Intn(6)); r.Intn(3) == 0 {
+		return []Op{putByID(list.Child(id)), {Type: OpDropSystemRows, Path: list, Members: []string{id}}}[r.Intn(3)/2]
+	}
 	list := b.Child("history")
 	id := func() string {
 		return []string{fmt.Sprint("h", r.Intn(30)), EntryID(list, now-Timestamp(1+r.Intn(25)))}[r.Intn(2)]

@@ -8,13 +8,9 @@ import (
 // put creates or replaces an object.
 func (a *applier) put(t *Txn, i int) (Object, error) {
 	op := &t.Ops[i]
-	old := found{Object: Object{Path: op.Path}}
-	var err error
-	// Looking for a new object in every level of the store was a sixth of a create.
-	if _, absent := a.absent[op.Path]; !op.Fresh && (!absent || a.known[op.Path].Revision > a.before) {
-		if old, err = a.find(op.Path); err != nil {
-			return Object{}, err
-		}
+	old, err := a.replaced(op)
+	if err != nil {
+		return Object{}, err
 	}
 	l, err := a.vacate(&old)
 	if err == nil && op.Name != "" {
@@ -110,6 +106,15 @@ func (a *applier) find(p Path) (f found, err error) {
 	return f, err
 }
 
+// replaced is find for what a put replaces. Looking for a new object in every level of the store was a
+// sixth of a create.
+func (a *applier) replaced(op *Op) (found, error) {
+	if _, absent := a.absent[op.Path]; op.Fresh || absent && a.known[op.Path].Revision <= a.before {
+		return found{Object: Object{Path: op.Path}}, nil
+	}
+	return a.find(op.Path)
+}
+
 // vacate deletes the row of what was found, so that place can write the next one, and returns its
 // list. The body becomes a version, for the event of the next revision. An entry gives up what it
 // holds.
@@ -135,7 +140,7 @@ func (a *applier) vacate(old *found) (l *ListInfo, err error) {
 func (a *applier) place(o *Object, l *ListInfo) error {
 	return errors.Join(
 		a.setObject(o, l),
-		a.setIndex(o.Path, indexRow{LastModified: o.LastModified, Revision: o.Revision, Deleted: o.Deleted, list: l.begun}))
+		a.setIndex(o.Path, indexRow{LastModified: o.LastModified, Revision: o.Revision, Deleted: o.Deleted, list: l.begun, implied: isByID(o.Path)}))
 }
 
 func (a *applier) setObject(o *Object, l *ListInfo) error {
@@ -143,16 +148,20 @@ func (a *applier) setObject(o *Object, l *ListInfo) error {
 }
 
 func (a *applier) setIndex(p Path, e indexRow) error {
-	a.known[p] = e
+	if a.known[p] = e; e.implied {
+		return nil
+	}
 	return a.set(indexKey(p, e.list), encodeIndex(e))
 }
 
 // deleteIndex is called after vacate if nothing takes the place.
 func (a *applier) deleteIndex(old *found) error {
+	if !inHistory(old.Path) { // entries are never looked for there
+		a.known[old.Path] = indexRow{}
+	}
 	if old.at.implied {
 		return nil
 	}
-	a.known[old.Path] = indexRow{}
 	return a.writes.delete(indexKey(old.Path, old.at.list))
 }
 
@@ -202,7 +211,7 @@ func (a *applier) purge(op *Op) error {
 		return err
 	}
 	a.rangesDeleted = true
-	prefix := keyAt(spaceObject, op.Path, l.begun)
+	prefix := keyAt(spaceOf(op.Path), op.Path, l.begun)
 	end := prefixEnd(prefix)
 	if op.LastModified < 1<<62 {
 		end = objectKey(op.Path, l.begun, op.LastModified+1, "")

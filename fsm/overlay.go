@@ -40,6 +40,18 @@ func NewOverlay(base Reader, now Timestamp) *Overlay {
 	return &Overlay{base: base, now: now, objects: map[Path]*Object{}, lists: map[Path]ListInfo{}, pins: map[Path]struct{}{}, settings: map[string][]byte{}}
 }
 
+// Nested returns an overlay on o, for operations that may be given up. Its Get and List pin nothing in
+// o, so no decision may depend on the times that they predict.
+func (o *Overlay) Nested() *Overlay { return NewOverlay(unpinned{o}, o.now) }
+
+type unpinned struct{ *Overlay }
+
+// Get implements Reader.
+func (u unpinned) Get(p Path) (Object, error) { return u.get(p) }
+
+// List implements Reader.
+func (u unpinned) List(p Path) (ListInfo, error) { return u.list(p) }
+
 // Revision returns the revision of the state below.
 func (o *Overlay) Revision() Revision { return o.base.Revision() }
 

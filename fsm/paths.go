@@ -110,6 +110,9 @@ func (f *FSM) fillSome(h *hot, start []byte) []byte {
 			break
 		}
 		list, _, id, _ := splitKeyAt(it.Key()) // the next request that reads a wrong key reports it
+		if spaceOf(Path(list)) == spaceIndex {
+			_, id, _ = splitObjectKey(it.Key(), Path(list))
+		}
 		p = append(append(append(p[:0], list...), '/'), id...)
 		found = append(found, xxhash.Sum64(p))
 	}

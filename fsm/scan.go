@@ -16,7 +16,7 @@ func (v *View) Scan(list Path, o ScanOptions, f func(*Object) bool) error {
 	if err != nil {
 		return err
 	}
-	s := scan{view: v, list: list, options: &o, start: keyAt(spaceObject, list, number)}
+	s := scan{view: v, list: list, options: &o, start: keyAt(spaceOf(list), list, number)}
 	s.end = prefixEnd(s.start)
 	if o.Start != nil {
 		s.start = objectKey(list, number, o.Start.LastModified, o.Start.ID)

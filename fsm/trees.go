@@ -205,8 +205,8 @@ func (s *treeStep) planLists(it *pebble.Iterator, end []byte) error {
 		if from == nil {
 			from = bytes.Clone(k)
 		}
-		if k[0] == spaceObject {
-			it.SeekGE(keyAt(spaceObject, Path(list), number+1))
+		if k[0] == spaceOf(Path(list)) {
+			it.SeekGE(keyAt(k[0], Path(list), number+1))
 			continue
 		}
 		if err := s.keep(list, number, id, it.Value()); err != nil {

@@ -78,7 +78,7 @@ type Op struct {
 	Members      []string  // OpPut: sorted, unique; OpFlush, OpDropSystemRows and OpErase: see there
 	LastModified Timestamp // with HasTime: the time a client asked for
 	HasTime      bool
-	Fresh        bool   // OpPut: the id is a random UUID made for this object, so there is nothing to replace
+	Fresh        bool   // OpPut and OpPutSystemRow: there is nothing to replace, as with a new random UUID
 	Exact        bool   // OpPut: keep LastModified even if it equals the list's (import); OpTrimEvents: also delete what remembered requests refer to
 	IfAbsent     bool   // OpSetListTimestamp: only if the list has none
 	Name         string // OpPut of a new bucket: the user who creates it

@@ -124,7 +124,7 @@ func (v *View) Usage(scope string) (used Usage, creator string, err error) {
 func (v *View) CountsUsage() bool { return v.meta.UsageTo != "" }
 
 // objectsEnd is meta.UsageTo once all objects are counted.
-const objectsEnd = string(spaceObject + 1)
+const objectsEnd = string(spaceIndex + 1)
 
 // countedBytes is how much one step counts, in bytes; the last object may exceed it.
 const countedBytes = 1 << 20
@@ -284,7 +284,8 @@ func (a *applier) beginUsage() error {
 
 // countOldRows counts up to SweepRows objects, and stops after countedBytes of them.
 func (a *applier) countOldRows() error {
-	start, end := treeSpan(spaceObject, "/buckets")
+	start, gap := treeSpan(spaceObject, "/buckets")
+	ids, end := treeSpan(spaceIndex, "/buckets") // for the lists ByID
 	it, err := a.writes.newIter([]byte(max(a.meta.UsageTo, string(start[:len(start)-1]))), end)
 	if err != nil {
 		return err
@@ -292,6 +293,10 @@ func (a *applier) countOldRows() error {
 	var rows []Object // the batch is not changed while it is read
 	ok, size := it.First(), 0
 	for n := 0; ok && err == nil && n < SweepRows && size < countedBytes; n++ {
+		if it.Key()[0] == spaceObject && string(it.Key()) >= string(gap) {
+			ok = it.SeekGE(ids)
+			continue
+		}
 		var name []byte
 		var number Revision
 		var l *ListInfo
@@ -299,8 +304,8 @@ func (a *applier) countOldRows() error {
 			l, err = a.list(Path(name))
 		}
 		list := Path(name)
-		if bucket, _ := Scopes(list.Child("id")); err != nil || bucket == "" || number != l.begun {
-			ok = it.SeekGE(keyAt(spaceObject, list, number+1))
+		if bucket, _ := Scopes(list.Child("id")); err != nil || bucket == "" || number != l.begun || it.Key()[0] != spaceOf(list) {
+			ok = it.SeekGE(keyAt(it.Key()[0], list, number+1))
 			continue
 		}
 		size += len(it.Value())
