@@ -51,6 +51,7 @@ const (
 	CallExportFile   = "export-file"     // files.File, its bytes
 	CallReadRecords  = "read-records"    // RecordsRequest, lines of JSON
 	CallWriteRecords = "write-records"   // RecordWrites, RecordsDone
+	CallRequest      = "request"         // model.Request, model.Response
 	CallReady        = "ready"           // no input, no output; it fails unless the node is ready
 	CallStatus       = "cluster-status"  // no input, api.ClusterStatus
 	CallHash         = "cluster-hash"    // no input, HashReport
@@ -76,7 +77,7 @@ type adminCall struct {
 func adminCalls() []adminCall {
 	return []adminCall{flushCacheCall, purgeDeletedCall, lockUserCall, unlockUserCall, lockedUsersCall,
 		checkFilesCall, kindsCall, importCall, surveyCall, exportCall, importFileCall, exportFileCall,
-		readRecordsCall, writeRecordsCall,
+		readRecordsCall, writeRecordsCall, requestCall,
 		readyCall, clusterStatusCall, clusterHashCall, clusterMembersCall, clusterChangeCall, backupCall, backupStatusCall, hooksCall, profileCall, linkCall, reloadCall}
 }
 

@@ -222,7 +222,7 @@ func (n *Node) runCall(ctx context.Context, call adminCall, by caller, in io.Rea
 	switch call.name {
 	case CallReady, CallStatus, CallBackupStatus: // monitors ask every few seconds
 		e.Once = audit.Key(call.name, e.Detail, strconv.Itoa(by.uid))
-	case CallImport, CallSurvey, CallImportFile, CallExportFile, CallWriteRecords: // one command makes thousands of them
+	case CallImport, CallSurvey, CallImportFile, CallExportFile, CallWriteRecords, CallRequest: // one command makes thousands of them
 		e.Once, e.Object = audit.Key(call.name, e.Address, strconv.FormatBool(err == nil)), ""
 	}
 	n.audit.Record(withResult(e, err))

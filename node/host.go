@@ -43,6 +43,49 @@ func (h host) Write(ctx context.Context, f func(*fsm.View) ([]fsm.Op, error)) er
 	return err
 }
 
+// sharedAttempts is how often the transaction of a task can lose to others before they have to wait.
+const sharedAttempts = 2
+
+// How long a task can take to decide: while others write, and while they wait.
+const sharedTime, exclusiveTime = time.Second, 50 * time.Millisecond
+
+// Transact implements plugins.Host.
+func (h host) Transact(ctx context.Context, f func(plugins.Tx) error) error {
+	var running sync.Mutex // an exclusive plan can outlast its caller
+	ended, limit := false, sharedTime
+	defer func() {
+		running.Lock()
+		defer running.Unlock()
+		ended = true
+	}()
+	decide := func(v *fsm.View) (t fsm.Txn, err error) {
+		running.Lock()
+		defer running.Unlock()
+		defer h.node.survive(&err)
+		if ended {
+			return t, fsm.ErrTimeOver
+		}
+		ctx, cancel := context.WithTimeout(ctx, limit)
+		defer cancel()
+		return h.Task(ctx, v, h.Now(), f)
+	}
+	for range sharedAttempts {
+		var t fsm.Txn
+		if err := h.Read(func(v *fsm.View) (err error) { t, err = decide(v); return err }); err != nil || !t.Changes() {
+			return err
+		}
+		if res, err := h.node.cluster.Propose(ctx, t); err != nil || res.Conflict == nil {
+			return err
+		}
+	}
+	limit = exclusiveTime
+	res, err := h.node.cluster.ProposeExclusive(ctx, decide)
+	if err == nil && res.Conflict != nil {
+		return fsm.ErrNotLeader
+	}
+	return err
+}
+
 // runLeaderTask lets a plugin work whenever this node leads, until the node stops.
 func (n *Node) runLeaderTask(p plugins.LeaderTask) {
 	for stopped := false; !stopped; {

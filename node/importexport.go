@@ -11,6 +11,7 @@ import (
 	"quinto/api/auth"
 	"quinto/api/config"
 	"quinto/api/kinds"
+	"quinto/api/plan"
 	"quinto/fsm"
 	"quinto/fsm/canon"
 	"quinto/internal/wait"
@@ -48,10 +49,10 @@ var importCall = callWith(CallImport, func(ctx context.Context, n *Node, b impor
 		_, err := n.adminPropose(ctx, !b.Notify, func(v *fsm.View) (ops []fsm.Op, err error) {
 			p.Creator = func(bucket fsm.Path) (string, bool, error) { return n.creator(v, bucket) }
 			ops, done, err = p.Plan(v, b.Items, b.Dry)
-			if b.Dry {
-				ops = nil
+			if b.Dry || err != nil {
+				return nil, err
 			}
-			return ops, err
+			return plan.WithTriggers(ctx, n.plugins.Declarations, v, ops)
 		})
 		return err
 	})

@@ -12,6 +12,8 @@ const DeclaredPrefix = "declared/"
 type DeclarationReader interface {
 	// DeclarationKeys returns the keys that the plugin reads in a "bucket" or a "collection".
 	DeclarationKeys(kind string) []string
+	// Enforcers returns what holds records to these declarations, or nil. It is always the same.
+	Enforcers() []Enforcer
 }
 
 // Declarer is a plugin whose notifiers are declared in the replicated state, and come and go

@@ -9,7 +9,8 @@
 //
 //   - [BeforeCommit] refuses or edits a write, while the leader decides it.
 //   - [RedactorProvider] removes secrets, also from what an operator imports.
-//   - [DeclarationReader] reads keys of data.quinto in buckets and collections.
+//   - [DeclarationReader] reads keys of data.quinto in buckets and collections. Its [Enforcer] holds
+//     records to them, and can write more through a [Tx].
 //   - [Eraser] removes copies of erased data from rows of its own.
 //
 // # Private rows

@@ -75,6 +75,56 @@ type Change struct {
 	// Erasure says that the change is part of the erasure of a user. Hooks are told, and can add
 	// operations, but their edits and errors have no effect.
 	Erasure bool
+	// Cause says why the object changes.
+	Cause Cause
+	// Shares says that the sender asks for other permissions than the object would have anyway.
+	Shares bool
+	// Trial says that a writer of the bucket only tries the change. He gets the answer, not the sender.
+	Trial bool
+	// DryRun says that a file of records is checked, and that View lacks those of its earlier batches.
+	DryRun bool
+	// Revives says that a new object takes the place of a tombstone.
+	Revives bool
+	// HasTime says that the object gets New.LastModified, and not the next time of its list.
+	HasTime bool
+	// IsAdmin reports whether the sender is one of quinto.admin_principals. It is nil with ByImport.
+	IsAdmin func() bool
+	// May is like RouteRequest.May. An API key also needs a grant. It is nil with ByImport.
+	May func(permission string, at fsm.Path) (bool, error)
+	// Batch is the batch that the request is part of, or nil.
+	Batch *Batch
+	// Work takes the cost of what a hook computes, so that other requests get their turns.
+	Work *fsm.Work
+}
+
+// Cause is the reason for a Change.
+type Cause int
+
+// The causes. With all but the first, the user is ServerUser.
+const (
+	ByRequest Cause = iota // a client asks for it
+	ByTrigger              // a trigger makes it, in the transaction of a request
+	ByTask                 // it is part of Host.Transact, where a hook cannot return *Deferred
+	ByImport               // an import or the restore of a bucket; only a trigger is told of it
+)
+
+// ServerUser makes the changes that follow from declarations. Their readers do not learn whose request
+// has caused them.
+const ServerUser = "quinto:server"
+
+// Batch is a batch that is being decided.
+type Batch struct {
+	Transaction bool
+	// Statuses are those of the parts that are decided. The next part is the current one.
+	Statuses []int
+	// Parts returns all parts. It can also be called in the Work of a Deferred.
+	Parts func() []BatchPart
+}
+
+// BatchPart is one request of a Batch, as the client sent it. It can have passwords.
+type BatchPart struct {
+	Method, Path, Query string
+	Body                []byte
 }
 
 // BeforeCommit is called on the leader for each write, while it is decided. It may refuse the
@@ -117,6 +167,8 @@ type Error struct {
 	// Header has additional headers for the answer. They are not used in a 400 about parts of
 	// the request.
 	Header map[string]string
+	// Details is JSON for the member "details" of the answer. It is not used there either.
+	Details []byte
 }
 
 // FieldError is one mistake in a request, as the details of Kinto's 400 list them.

@@ -26,6 +26,10 @@ type Host interface {
 	// Write logs the operations that f returns for the current state. No hook is asked about them.
 	// If an object that f has got changes first, f is called again.
 	Write(ctx context.Context, f func(v *fsm.View) ([]fsm.Op, error)) error
+	// Transact is Write for changes of records, of which hooks are told. Quotas do not refuse them. If f
+	// keeps losing to other writes, its last call is made while they wait, so it must be quick by then.
+	// It has a second, and then 50 ms, before reads fail with fsm.ErrTimeOver.
+	Transact(ctx context.Context, f func(tx Tx) error) error
 	// Session returns a name for the session whose token is in an Authorization header; "": the
 	// header has other credentials.
 	Session(authorization string, r fsm.Reader) (string, error)

@@ -223,6 +223,13 @@ type RouteRequest struct {
 	BySession bool
 	// As returns an Actor for a user. It is nil in Handle.
 	As func(userID string) Actor
+	// SignIn returns the plan of POST /sessions for a user who has proved to the route who he is. code is
+	// his one-time code, if he has sent one. The plan can be a 401 that counts a wrong code. With sudo, the
+	// session stands for his own credentials. It is nil in Handle, and an error in a batch.
+	//
+	// via is the user whose credentials he has shown. If that is another one, the session lasts no longer
+	// than those of via, and cannot create API keys or passkeys.
+	SignIn func(userID, via, code string, sudo bool) (*RoutePlan, error)
 }
 
 // Page is the part of a list that a query asks for.

@@ -97,7 +97,7 @@ func parseOperation(at string, v canon.Value, add func(name, description string)
 		return o
 	}
 	o.path, o.pathFail = parsePointer(path)
-	if o.pathFail == nil && (strings.HasPrefix(path, "/permissions/read/") || strings.HasPrefix(path, "/permissions/write/")) {
+	if o.pathFail == nil && len(o.path) > 2 && o.path[0] == "permissions" && slices.Contains([]string{"read", "write", "record:write"}, o.path[1]) {
 		o.value = canon.AppendString(nil, o.path[len(o.path)-1]) // a principal is its own value
 	}
 	return o

@@ -9,6 +9,7 @@ import (
 	_ "embed"
 	"slices"
 
+	"quinto/fsm"
 	"quinto/fsm/canon"
 	"quinto/plugins"
 )
@@ -20,6 +21,13 @@ type Kind struct {
 	// Members returns the principals to whom an object gives its path as a further principal, as a
 	// group does; nil: the kind gives nobody any.
 	Members func(data canon.Value) []string
+	// Extensions are permissions that Kinto does not have. Answers that are Kinto's do not list them.
+	Extensions []string
+}
+
+// HasPermission reports whether a permission can be set on objects of the kind.
+func (k *Kind) HasPermission(name string) bool {
+	return slices.Contains(k.Permissions, name) || slices.Contains(k.Extensions, name)
 }
 
 // FromPlugin returns the row for a plugin's kind.
@@ -71,16 +79,16 @@ func Core() []*Kind {
 		Name: "collection", Plural: "collections", Parent: "bucket", Permissions: []string{"read", "write", "record:create"},
 		Grants: map[string][]plugins.Grant{
 			"write":           slices.Concat(write, grants("collection", "write")),
-			"read":            slices.Concat(read, grants("collection", "write", "read")),
-			"read:attributes": slices.Concat(read, grants("collection", "write", "read", "record:create")),
-			"record:create":   slices.Concat(write, grants("collection", "write", "record:create")),
+			"read":            slices.Concat(read, grants("collection", "write", "read", fsm.RecordWrite)),
+			"read:attributes": slices.Concat(read, grants("collection", "write", "read", "record:create", fsm.RecordWrite)),
+			"record:create":   slices.Concat(write, grants("collection", "write", "record:create", fsm.RecordWrite)),
 		},
 		Children: []string{"records"}, NewID: NewName, ValidID: ValidName, Check: checkCollection, OpenAPI: openAPI,
-	}}, {Kind: plugins.Kind{
+	}, Extensions: []string{fsm.RecordWrite}}, {Kind: plugins.Kind{
 		Name: "record", Plural: "records", Parent: "collection", NeedsParent: true, Permissions: []string{"read", "write"},
 		Grants: map[string][]plugins.Grant{
 			"write": slices.Concat(write, grants("collection", "write"), grants("record", "write")),
-			"read":  slices.Concat(read, grants("collection", "write", "read"), grants("record", "write", "read")),
+			"read":  slices.Concat(read, grants("collection", "write", "read", fsm.RecordWrite), grants("record", "write", "read")),
 		},
 		NewID: NewUUID, ValidID: ValidName,
 	}}}

@@ -54,6 +54,8 @@ func callReads(c *client) {
 	}
 	c.send(200, "get_access", "?uri=/buckets/b&principal=account:carl", "")
 	c.send(200, "get_indexes", "b c", "")
+	c.send(200, "get_constraints", "b c", "")
+	c.send(200, "try_write", "", `{"as":"account:carl","method":"PUT","path":"/buckets/b/collections/c/records/tried"}`)
 	c.send(200, "search_records", "?q=fox", "")
 	c.send(200, "get_history", "b", "")
 	c.send(200, "get_history_snapshot", "b c 4000000000000", "")

@@ -104,7 +104,7 @@ func (a *access) grantSources(ways []pathGrant, required string, f func(g grantS
 	}
 	for i, w := range ways {
 		asked := slices.ContainsFunc(ways[:i], func(o pathGrant) bool { return o.permission == w.permission })
-		if !asked && !f(a.setting(w.permission)) {
+		if !asked && w.permission != fsm.RecordWrite && !f(a.setting(w.permission)) {
 			return nil
 		}
 	}
@@ -125,7 +125,7 @@ func (a *access) grantSources(ways []pathGrant, required string, f func(g grantS
 func (a *access) allowed(ways []pathGrant, required string) (ok bool, err error) {
 	err = a.grantSources(ways, required, func(g grantSource) bool {
 		if g.object == nil {
-			if ok = a.who.ForSettings().IsAny(g.principals); ok && !slices.ContainsFunc(g.principals, isCommon) {
+			if ok = !a.noSettings && a.who.ForSettings().IsAny(g.principals); ok && !slices.ContainsFunc(g.principals, isCommon) {
 				a.noteRight(ways, required)
 			}
 		} else {
@@ -153,8 +153,8 @@ func (a *access) bySettings(permission string) bool {
 }
 
 // isAdmin reports whether somebody may do everything.
-func (p *Planner) isAdmin(who *auth.Identity) bool {
-	return who.ForSettings().IsAny(p.cfg.Admins)
+func (p *Plan) isAdmin(who *auth.Identity) bool {
+	return !p.noSettings && who.ForSettings().IsAny(p.cfg.Admins)
 }
 
 // onList returns the ways to be allowed an action on the list: "read", "write" or "<kind>:create".
@@ -266,7 +266,8 @@ func (c *call) authorize() error {
 		// A PATCH or DELETE by somebody who may read the list gets a 404 later.
 		ok, err = c.allowed(c.onList("read"), "write")
 	default:
-		ok, err = c.allowed(c.toWrite())
+		ways, required := c.toWrite()
+		ok, err = c.allowed(append(ways, c.asEditor()...), required)
 	}
 	return c.denied(ok, err)
 }
@@ -292,6 +293,9 @@ func (c *call) authorizeList() error {
 		required, grants = "write", c.Kind.Grants["write"]
 	}
 	ways := c.onList(required)
+	if required == "write" {
+		ways = append(ways, c.asEditor()...)
+	}
 	if c.Kind.Guarded {
 		ways = pathGrants(c.Parents(), grants)
 	}

@@ -147,6 +147,12 @@ func (e *explainer) permissions(rt kinds.Route, at fsm.Path) []explained {
 			all = append(all, e.permission(list.Kind.Name+":create", below, ways, required))
 		}
 	}
+	if _, collection := fsm.Scopes(at); collection != "" {
+		editors := e.permission(fsm.RecordWrite, a, []pathGrant{{collectionAt, fsm.RecordWrite}}, fsm.RecordWrite)
+		if slices.ContainsFunc(editors.Because, func(r reason) bool { return r.Permission == fsm.RecordWrite }) {
+			all = append(all, editors)
+		}
+	}
 	return all
 }
 

@@ -11,7 +11,6 @@ import (
 	"quinto/api/protocol"
 	"quinto/api/protocol/reply"
 	"quinto/fsm"
-	"quinto/fsm/canon"
 	"quinto/plugins"
 )
 
@@ -36,6 +35,8 @@ type call struct {
 	pieces   int               // of the uploads that endResumable has ended
 	attaches bool              // it stands for a request to the record's attachment
 	discard  bool              // see plugins.Change.Discard
+	shares   bool              // see plugins.Change.Shares
+	enforced *enforcers        // nil: not looked up yet
 }
 
 // stageRest stages what follows from the request's own operations.
@@ -217,38 +218,6 @@ func (c *call) checkID() error {
 
 // missing is the 404 for the object of the request.
 func (c *call) missing() error { return protocol.NoObject(c.Kind.Name, c.last().ID) }
-
-// askHooks asks the hooks of plugins about a write, and takes over what they change.
-func (c *call) askHooks(action fsm.Action, old *fsm.Object, op *fsm.Op) error {
-	if action == fsm.ActionDelete && c.Kind.User != nil {
-		c.gone = append(c.gone, c.Kind.User(op.Path.ID()))
-	}
-	if len(c.hooks) == 0 || c.dry {
-		return nil
-	}
-	change := &plugins.Change{Kind: c.Kind.Name, Action: action, Path: op.Path, UserID: c.who.User,
-		Is: c.who.Is, Principals: c.who.All, View: c.state, Now: c.now, Header: c.r.Header,
-		BySession: c.bySession(c.r), Scope: c.scope, Erasure: c.erasing, Meter: c.meter,
-		Memo: c.memo, Also: func(op fsm.Op) { c.also = append(c.also, op) }}
-	if old.Exists() {
-		change.Old = old
-	}
-	if op.Type == fsm.OpPut {
-		change.New = &fsm.Object{Path: op.Path, LastModified: op.LastModified, Data: op.Data, ACL: op.ACL, Members: op.Members}
-	}
-	if err := plugins.RunBefore(c.ctx, c.hooks, change); err != nil {
-		return err
-	}
-	if c.discard = change.Discard; change.New == nil || c.erasing {
-		return nil
-	}
-	data, err := canon.Canonical(change.New.Data, c.jsonLimits())
-	if err != nil {
-		return err
-	}
-	op.Data, op.ACL = canon.Delete(canon.Delete(data, "id"), "last_modified"), change.New.ACL
-	return nil
-}
 
 // removal is the operation that deletes an object of this kind.
 func (c *call) removal(p fsm.Path) fsm.Op {

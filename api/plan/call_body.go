@@ -54,6 +54,7 @@ type payload struct {
 	id          canon.Value         // data.id; Missing if absent
 	modified    canon.Value         // data.last_modified; Missing if absent
 	permissions map[string][]string // without those that are null
+	add         canon.Value         // what a PATCH of a record adds to its fields; Missing if absent
 	nulls       []string            // permissions that are null: a merge patch removes them
 }
 
@@ -85,13 +86,18 @@ func (b *body) validate(k *kinds.Kind, patch bool) (pl payload, problems []proto
 		add("", protocol.NotMapping(b.value))
 		return pl, problems
 	}
-	if unknown := protocol.UnknownKeys(b.value, "data", "permissions"); unknown != "" {
+	known := []string{"data", "permissions"}
+	if patch && k.Name == "record" {
+		known = append(known, "add")
+		pl.add, _ = b.value.Get("add")
+	}
+	if unknown := protocol.UnknownKeys(b.value, known...); unknown != "" {
 		add("", unknown)
 		return pl, problems
 	}
 	data, hasData := b.value.Get("data")
 	given, hasPermissions := b.value.Get("permissions")
-	pl.empty, pl.hasData = !hasData && !hasPermissions, hasData
+	pl.empty, pl.hasData = !hasData && !hasPermissions && pl.add == nil, hasData
 	if !hasData && k.NeedsData && !patch {
 		add("data", protocol.Required)
 	}
@@ -109,7 +115,7 @@ func (b *body) validate(k *kinds.Kind, patch bool) (pl payload, problems []proto
 		var found []protocol.FieldError
 		pl.permissions, found = readPermissions(k, given)
 		problems = append(problems, found...)
-		for _, name := range k.Permissions {
+		for _, name := range slices.Concat(k.Permissions, k.Extensions) {
 			if v, ok := given.Get(name); ok && v.Kind() == canon.Null {
 				pl.nulls = append(pl.nulls, name)
 			}
@@ -145,7 +151,7 @@ func readPermissions(k *kinds.Kind, v canon.Value) (map[string][]string, []proto
 		if principals.Kind() == canon.Null {
 			return true
 		}
-		if !slices.Contains(k.Permissions, name) {
+		if !k.HasPermission(name) {
 			problems = wrong(fmt.Sprintf(`"%s" is not one of %s`, name, strings.Join(k.Permissions, ", ")))
 			return false
 		}

@@ -173,7 +173,7 @@ func (c *call) delete(problems []protocol.FieldError) (*reply.Reply, error) {
 	if c.erasing, err = c.wantsErasure(); err != nil {
 		return nil, err
 	}
-	if err := c.askHooks(fsm.ActionDelete, &c.current, &op); err != nil {
+	if err := c.askHooks(&c.current, &op); err != nil {
 		return nil, err
 	}
 	if more, err := c.deleteUser(); more != nil || err != nil {

@@ -22,6 +22,7 @@
 //	  _audit        what gets a line in the audit log
 //	access      who may do what, by permissions and by settings
 //	  _credentials  API keys, sessions and second factors
+//	  _editor       the permission record:write
 //	  _explain      why somebody has a permission
 //	  _hidden       fields that no answer shows
 //	  _reserved     names that carry rights
@@ -31,9 +32,11 @@
 //	  _alias        paths to which a plugin gives another meaning
 //	  _body         the form of the body
 //	  _conditions   If-Match and If-None-Match
+//	  _hooks        what plugins are asked before a write
 //	  _object       GET and DELETE of an object
 //	  _params       the parameters of what is not a list
 //	  _sync         the header Quinto-Sync
+//	  _triggers     what plugins write because of a write
 //	list        GET of a list; package query parses its filters
 //	  _cost         how a list was read, and slow scans
 //	  _groups       counts and sums
@@ -56,6 +59,7 @@
 //	  _batch        /batch
 //	  _hello        /
 //	  _permissions  /permissions
+//	  _try          /__try__
 //	  _userdata     /__user_data__
 //	errors      how errors become Kinto's answers
 //

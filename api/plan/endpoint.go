@@ -40,8 +40,11 @@ func (p *Plan) endpoint(r *protocol.Request, at *kinds.Endpoint) (*reply.Reply, 
 	if err := checkParams(r.Query, route.Query...); err != nil {
 		return nil, err
 	}
-	if at == p.indexes {
+	switch at {
+	case p.indexes:
 		return p.showIndexes(r, who)
+	case p.trials:
+		return p.try(r, who)
 	}
 	asked := &plugins.RouteRequest{Method: r.Method, Path: r.Path, Query: r.Query, Base: r.URL(""), Params: at.Params(r.Path), Header: r.Header,
 		Body: r.Body, UserID: who.User, Is: p.noting(who.Is), Principals: who.All, View: p.state, Now: p.now, Client: r.Client,
@@ -56,9 +59,15 @@ func (p *Plan) endpoint(r *protocol.Request, at *kinds.Endpoint) (*reply.Reply, 
 	if route.Plan == nil {
 		answer := route.Handle(p.ctx, asked)
 		p.noteRoute(r, at, plugins.Audit{})
-		return replyOf(answer, r), p.routeError(answer.Err, who)
+		return p.replyOf(answer, r), p.routeError(answer.Err, who)
 	}
 	asked.As = func(user string) plugins.Actor { return &actor{p, r, auth.NewIdentity(user, p.state)} }
+	asked.SignIn = func(user, via, code string, sudo bool) (*plugins.RoutePlan, error) {
+		if p.parts || p.sessions == nil { // a batch could undo the count of a wrong code
+			return nil, forbidden("A batch cannot sign in.")
+		}
+		return p.sessions.SignIn(*asked, user, via, code, sudo)
+	}
 	planned, err := route.Plan(p.ctx, asked)
 	if err == nil {
 		err = planned.Response.Err
@@ -70,9 +79,9 @@ func (p *Plan) endpoint(r *protocol.Request, at *kinds.Endpoint) (*reply.Reply, 
 		return nil, err
 	}
 	p.noteRoute(r, at, planned.Audit)
-	out := replyOf(&planned.Response, r)
+	out := p.replyOf(&planned.Response, r)
 	if planned.Unstored != nil {
-		out.Unstored = replyOf(planned.Unstored, r)
+		out.Unstored = p.replyOf(planned.Unstored, r)
 	}
 	return out, nil
 }
@@ -120,13 +129,15 @@ func (p *Planner) routeError(err error, who *auth.Identity) error {
 }
 
 // replyOf returns the answer of a plugin's route.
-func replyOf(answer *plugins.RouteResponse, r *protocol.Request) *reply.Reply {
+func (p *Plan) replyOf(answer *plugins.RouteResponse, r *protocol.Request) *reply.Reply {
 	out := &reply.Reply{Status: answer.Status}
 	text := answer.Body
 	switch {
 	case answer.Redirect != "":
 		contentType, page := protocol.RedirectPage(r.Header["accept"], answer.Redirect)
-		out.Status, text = http.StatusTemporaryRedirect, []byte(page)
+		if out.Status, text = http.StatusTemporaryRedirect, []byte(page); p.parts {
+			text = canon.AppendString(nil, page) // the answer to a batch is JSON
+		}
 		out.Header = []protocol.HeaderField{protocol.Field("Content-Type", contentType), protocol.Field("Location", answer.Redirect)}
 	case answer.Status == http.StatusNotModified:
 		out.Raised = true

@@ -1,6 +1,8 @@
 package plan
 
 import (
+	"bytes"
+
 	"quinto/api/auth"
 	"quinto/api/kinds"
 	"quinto/api/protocol"
@@ -26,7 +28,9 @@ func (a *actor) Update(old *fsm.Object, data []byte, acl fsm.ACL) error {
 	if !ok || !rt.Object {
 		return protocol.NoRoute()
 	}
-	return a.call(rt, old).stageChange(fsm.ActionUpdate, fsm.Op{Type: fsm.OpPut, Path: old.Path, Data: data, ACL: acl})
+	c := a.call(rt, old)
+	c.shares = !bytes.Equal(acl, old.ACL)
+	return c.stageChange(fsm.Op{Type: fsm.OpPut, Path: old.Path, Data: data, ACL: acl})
 }
 
 // Erase implements plugins.Actor.
@@ -38,8 +42,8 @@ func (a *actor) call(rt kinds.Route, o *fsm.Object) *call {
 
 // stageChange asks the hooks about a change of the current object, and stages it with all that
 // follows from it.
-func (c *call) stageChange(action fsm.Action, op fsm.Op) error {
-	if err := c.askHooks(action, &c.current, &op); err != nil {
+func (c *call) stageChange(op fsm.Op) error {
+	if err := c.askHooks(&c.current, &op); err != nil {
 		return err
 	}
 	if op.Type == fsm.OpPut && c.Kind.Members != nil {

@@ -14,6 +14,7 @@ import (
 	"quinto/api/protocol/reply"
 	"quinto/fsm"
 	"quinto/fsm/canon"
+	"quinto/plugins"
 )
 
 const batchPath = "/batch"
@@ -71,6 +72,7 @@ func (p *Plan) decideBatch(outer *protocol.Request, b *protocol.Batch) (*reply.R
 	if p.trail.sender = p.User(); p.trail.who != nil { // no part may use these credentials
 		p.conclude(outer, http.StatusOK)
 	}
+	p.whole = &plugins.Batch{Transaction: b.Transaction, Parts: func() []plugins.BatchPart { return partsOf(outer, b) }}
 	for i := range b.Parts {
 		r, echo, ok := b.Parts[i].Request(outer)
 		p.trail.part, p.trail.who = r, nil
@@ -79,6 +81,7 @@ func (p *Plan) decideBatch(outer *protocol.Request, b *protocol.Batch) (*reply.R
 			return nil, err
 		}
 		p.endPart(outer, r, part.Status)
+		p.whole.Statuses = append(p.whole.Statuses, part.Status)
 		if p.cfg.Current().Backoff > 0 && !part.Raised && rand.IntN(100) < p.cfg.Current().BackoffPercentage {
 			part.Header = append(slices.Clip(part.Header), protocol.Field("Backoff", strconv.Itoa(p.cfg.Current().Backoff)))
 		}
@@ -91,6 +94,14 @@ func (p *Plan) decideBatch(outer *protocol.Request, b *protocol.Batch) (*reply.R
 		}
 	}
 	return out, nil
+}
+
+func partsOf(outer *protocol.Request, b *protocol.Batch) (parts []plugins.BatchPart) {
+	for i := range b.Parts {
+		r, _, _ := b.Parts[i].Request(outer)
+		parts = append(parts, plugins.BatchPart{Method: r.Method, Path: r.Path, Query: r.Query, Body: r.Body})
+	}
+	return parts
 }
 
 // DryRun is what stands in for the credentials and the effects of batches that are only decided.

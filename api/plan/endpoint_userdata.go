@@ -172,7 +172,7 @@ func (a *actor) eraseWithAccount(principal string) (done bool, err error) {
 	}
 	if rt, ok := p.table.Route(string(account.Path)); ok && account.Exists() {
 		c := a.call(rt, &account)
-		err = c.stageChange(fsm.ActionDelete, c.removal(account.Path))
+		err = c.stageChange(c.removal(account.Path))
 	}
 	if err == nil {
 		_, err = p.stage(reserved.NoteErased(principal))
@@ -202,7 +202,8 @@ func (a *actor) removeEverywhere(principal string, keep fsm.Path) (deleted []str
 		bytes += 2*len(o.Path) + len(o.Data) + len(o.ACL)
 		names := a.plan.overlay.Names() + len(o.Members)
 		o.ACL.Each(func(_, _ []byte) bool { names += 2; return true }) // as an old and as a new name
-		if ops := len(a.plan.ops) - before; ops >= most || ops > 0 && (bytes > maxUserDataBytes || names > fsm.MaxNames) {
+		ops, triggered := len(a.plan.ops)-before, *a.plan.triggered()  // also by earlier parts of a batch
+		if ops >= most || ops+triggered > 0 && (bytes+triggered > maxUserDataBytes || names > fsm.MaxNames) {
 			return deleted, false, nil
 		}
 		gone, err := a.removePrincipal(rt, &o, principal, groups[o.Path])
@@ -312,16 +313,38 @@ func (p *Plan) objectsNaming(principal string) (paths []fsm.Path, groups map[fsm
 }
 
 // removePrincipal removes a principal from one object, or deletes the object if only he can write
-// it.
+// it. A user who erases himself cannot delete more than he could before.
 func (a *actor) removePrincipal(rt kinds.Route, o *fsm.Object, principal string, member bool) (deleted bool, err error) {
 	c := a.call(rt, o)
-	if !writesAlone(principal, o.ACL) {
-		return false, c.stageChange(fsm.ActionUpdate, withoutPrincipal(o, o.ACL.Map(), principal, member))
+	stays := !writesAlone(principal, o.ACL)
+	if !stays && principal == a.who.User && c.Kind.Name == "record" {
+		if stays, err = c.refusesDeletion(); err != nil {
+			return false, err
+		}
+	}
+	if stays {
+		return false, c.stageChange(withoutPrincipal(o, o.ACL.Map(), principal, member))
 	}
 	if err := c.dropFile(o.Path); err != nil {
 		return false, err
 	}
-	return true, c.stageChange(fsm.ActionDelete, c.removal(o.Path))
+	return true, c.stageChange(c.removal(o.Path))
+}
+
+// validatedBytes is what a record counts in an erasure if validators are asked, which can be slow.
+const validatedBytes = 16 << 10
+
+// refusesDeletion reports whether a validator forbids the sender to delete the current record.
+func (c *call) refusesDeletion() (bool, error) {
+	if err := c.findEnforcers(); err != nil || len(c.enforced.validators) == 0 {
+		return false, err
+	}
+	*c.triggered() += validatedBytes
+	err := c.validate(c.change(&c.current, &fsm.Op{Type: fsm.OpDelete, Path: c.current.Path}))
+	if errors.As(err, new(*plugins.Error)) {
+		return true, nil
+	}
+	return false, err
 }
 
 // withoutPrincipal returns the operation that stores the object without a principal. Its time only

@@ -77,7 +77,7 @@ func pluginError(v *plugins.Error) *protocol.Error {
 	if v.Location != "" {
 		return protocol.Invalid(protocol.FieldError{Location: v.Location, Name: v.Name, NoName: v.Name == "", Description: v.Message})
 	}
-	f := &protocol.Error{Status: v.HTTPStatus(), Errno: v.Errno, Title: v.Title, Message: v.Message, Header: headerFields(v.Header), FromView: true}
+	f := &protocol.Error{Status: v.HTTPStatus(), Errno: v.Errno, Title: v.Title, Message: v.Message, Details: v.Details, Header: headerFields(v.Header), FromView: true}
 	if f.Errno == 0 {
 		f.Errno = map[int]int{400: protocol.ErrnoInvalidParameters, 401: protocol.ErrnoMissingAuth, 403: protocol.ErrnoForbidden, 404: protocol.ErrnoInvalidID,
 			409: protocol.ErrnoConstraint, 412: protocol.ErrnoModifiedMeanwhile, 413: protocol.ErrnoTooLarge}[f.Status]

@@ -157,5 +157,5 @@ func (p *Plan) showIndexes(r *protocol.Request, who *auth.Identity) (*reply.Repl
 		return nil, err
 	}
 	body, err := json.Marshal(map[string]any{"data": all})
-	return replyOf(&plugins.RouteResponse{Status: http.StatusOK, Header: map[string]string{"Cache-Control": "no-cache, no-store"}, Body: body}, r), err
+	return p.replyOf(&plugins.RouteResponse{Status: http.StatusOK, Header: map[string]string{"Cache-Control": "no-cache, no-store"}, Body: body}, r), err
 }

@@ -8,6 +8,7 @@ import (
 	"hash/fnv"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 
 	"quinto/api/kinds"
@@ -86,6 +87,12 @@ func (l *listing) delete(info *fsm.ListInfo) (*reply.Reply, error) {
 	}
 	if hasFiles {
 		l.q.Limit = min(l.q.Limit, MaxDeletedFiles)
+	}
+	if err := l.findEnforcers(); err != nil {
+		return nil, err
+	}
+	if l.Kind.Name == "record" && len(l.enforced.triggers) > 0 {
+		l.q.Limit = min(l.q.Limit, MaxTriggered)
 	}
 	objects, more, err := l.pageToDelete()
 	if err != nil {
@@ -178,27 +185,42 @@ func (l *listing) deletable(page []query.Object) (objects []query.Object, err er
 	return objects, nil
 }
 
-// deleteAll deletes the objects of a page.
+// deleteAll deletes the objects of a page. Plugins are asked about all records or collections before
+// the first one goes, so that a refusal leaves nothing behind.
 func (l *listing) deleteAll(objects []query.Object) (made reply.Ops, err error) {
 	made.From = len(l.ops)
-	for i := range objects {
-		op := l.removal(l.List.Child(objects[i].ID))
-		if len(l.hooks) > 0 || l.Kind.User != nil {
-			old, err := l.state.Get(op.Path)
-			if err != nil {
-				return made, err
-			}
-			if err := l.askHooks(fsm.ActionDelete, &old, &op); err != nil {
-				return made, err
-			}
-		}
-		if err := cmp.Or(l.dropFile(op.Path), l.endResumable(op.Path)); err != nil {
-			return made, err
-		}
-		if _, err := l.stage(op); err != nil {
+	together := 1 // the hooks of other kinds see each deletion before the next
+	if l.Kind.Name == "record" || l.Kind.Name == "collection" {
+		together += len(objects)
+	}
+	for some := range slices.Chunk(objects, together) {
+		if err := l.deleteTogether(some); err != nil {
 			return made, err
 		}
 	}
 	made.To = len(l.ops)
 	return made, nil
+}
+
+func (l *listing) deleteTogether(objects []query.Object) error {
+	olds, ops := make([]*fsm.Object, len(objects)), make([]fsm.Op, len(objects))
+	for i := range objects {
+		ops[i] = l.removal(l.List.Child(objects[i].ID))
+		old, err := l.state.Get(ops[i].Path)
+		if err == nil {
+			err = l.askBefore(&old, &ops[i])
+		}
+		if err != nil {
+			return err
+		}
+		// All bodies together may not fit into memory.
+		olds[i] = &fsm.Object{Path: old.Path, Revision: old.Revision, LastModified: old.LastModified}
+		if err := cmp.Or(l.dropFile(old.Path), l.endResumable(old.Path)); err != nil {
+			return err
+		}
+	}
+	if err := l.fire(olds, ops); err != nil {
+		return err
+	}
+	return l.stageAll(ops)
 }

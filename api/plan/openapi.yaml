@@ -113,6 +113,32 @@ paths:
         "403": {description: Only users with write permission can ask this.}
         "404": {description: The object does not exist.}
 
+  /__try__:
+    post:
+      operationId: try_write
+      tags: [Access]
+      parameters:
+        - in: body
+          name: body
+          required: true
+          schema:
+            type: object
+            required: [method, path]
+            properties:
+              as: {type: string}
+              method: {type: string, enum: [PUT, PATCH, DELETE]}
+              path: {type: string}
+              body: {type: object}
+              quinto: {type: object}
+      responses:
+        "200":
+          description: The status that the write would get, with the record or the error.
+          schema: {type: object, properties: {data: {type: object}}}
+        "400": {description: The request is invalid.}
+        "401": {description: Only writers of the bucket can ask this.}
+        "403": {description: Only writers of the bucket can ask this.}
+        "415": {description: The body is not JSON.}
+
   /buckets/{bucket_id}/collections/{collection_id}/indexes:
     get:
       operationId: get_indexes

@@ -41,8 +41,16 @@ type Plan struct {
 	trail  trail            // for the audit log
 
 	part *protocol.BatchPart // that is being decided; nil: the request is no batch
+	// whole is the batch, for hooks.
+	whole *plugins.Batch
+
+	cause plugins.Cause // of its changes
+	depth int           // of nested plans; above 0, an outer plan stages ops again, or drops them
+	spent *int          // bytes that triggers have written, in all nested plans
 
 	imagined     bool     // see imagine
+	trial        bool     // see try
+	noSettings   bool     // settings give no rights in that trial
 	reservations []fsm.Op // see noteDeletion
 	erasing      bool     // what is staged belongs to an erasure, which neither hooks nor quotas can refuse
 
@@ -212,6 +220,13 @@ func (p *Plan) spend(bytes int) bool { return p.view.Work().Spend(bytes) == nil 
 
 // stage adds an operation and returns its index.
 func (p *Plan) stage(op fsm.Op) (int, error) {
+	if p.depth > 0 {
+		if p.ops = append(p.ops, op); len(p.ops) > fsm.MaxOps {
+			return 0, fsm.ErrTooLarge
+		}
+		_, err := p.overlay.Stage(op)
+		return len(p.ops) - 1, err
+	}
 	if !p.erasing {
 		if err := p.checkQuotas(&op); err != nil {
 			return 0, err

@@ -346,7 +346,9 @@ func (p *Plan) endPart(outer, r *protocol.Request, status int) {
 		t.sender = user // only a batch that writes is identified by itself
 	}
 	for i := t.ops; i < len(p.ops) && user != t.sender; i++ {
-		p.ops[i].UserID, p.ops[i].HasUser = user, true
+		if !p.ops[i].HasUser {
+			p.ops[i].UserID, p.ops[i].HasUser = user, true
+		}
 	}
 	t.users = append(t.users, user)
 	p.conclude(r, status)

@@ -60,6 +60,7 @@ type Planner struct {
 	table      *kinds.Table
 	endpoints  kinds.Endpoints
 	indexes    *kinds.Endpoint // one of them
+	trials     *kinds.Endpoint // another
 	aliases    []plugins.Alias
 	other      func(context.Context, *protocol.Request) *protocol.Response
 	cors       *cors.Policy
@@ -81,6 +82,7 @@ type Planner struct {
 	configInfo   []byte
 
 	declarations []plugins.DeclarationReader
+	enforcers    // all that they have
 
 	hasHidden  bool // some kind has hidden fields
 	maxGranted int  // see MaxGranted
@@ -93,6 +95,7 @@ func New(o Options) (*Planner, error) {
 		capabilities: o.Capabilities, providers: o.Providers, version: o.Version, configInfo: o.ConfigInfo,
 		declarations: o.Declarations, quotas: o.Quotas, maxGranted: cmp.Or(o.MaxGranted, MaxGranted)}
 	p.requests = rate.Follow(config.RateUser, func() plugins.Rate { return o.Config.Current().UserRate })
+	p.enforcers = enforcersOf(o.Declarations)
 	p.auditing = newAuditing(o.Audit, o.Config)
 	if p.configInfo == nil {
 		p.configInfo = []byte("null")
@@ -117,6 +120,7 @@ func New(o Options) (*Planner, error) {
 		return nil, err
 	}
 	p.indexes = p.endpoints.Add([]plugins.Route{indexesRoute()})
+	p.trials = p.endpoints.Add([]plugins.Route{tryRoute()})
 	if o.Attachments != nil {
 		p.rules, p.attachments = o.Attachments, p.endpoints.Add(attachmentRoutes())
 	}

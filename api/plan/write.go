@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"maps"
 	"math"
 	"net/http"
@@ -141,6 +142,7 @@ func (w *write) store(data canon.Value) (*reply.Reply, error) {
 	if op.LastModified, op.HasTime, err = w.sentTime(); err != nil {
 		return nil, err
 	}
+	w.shares = w.changesPermissions()
 	if op.Data, err = w.checkData(op.Data); err != nil {
 		return nil, err
 	}
@@ -153,7 +155,7 @@ func (w *write) store(data canon.Value) (*reply.Reply, error) {
 	if op.ACL, err = w.newACL(); err != nil {
 		return nil, err
 	}
-	if err := w.askHooks(action, &w.current, &op); err != nil {
+	if err := w.askHooks(&w.current, &op); err != nil {
 		return nil, err
 	}
 	if err := w.checkSize(&op); err != nil {
@@ -188,6 +190,9 @@ func (w *write) checkData(data canon.Value) (_ canon.Value, err error) {
 		return nil, err
 	}
 	if err := w.checkEncryption(data); err != nil {
+		return nil, err
+	}
+	if data, err = w.mutate(data); err != nil {
 		return nil, err
 	}
 	if w.cfg.SchemaValidation {
@@ -239,20 +244,39 @@ func (w *write) sentTime() (t fsm.Timestamp, ok bool, err error) {
 	return t, true, w.checkFuture("body", "data.last_modified", t)
 }
 
-// newACL returns the permissions after the write. PUT replaces the old ones if it has any, PATCH
-// changes those that it names. The sender gets the write permission (conformance rows 4.3, 4.4,
-// 5.2), if he needs it.
-func (w *write) newACL() (fsm.ACL, error) {
+// askedPermissions returns the permissions that the sender asks for. PUT replaces the old ones if it
+// has any, PATCH changes those that it names.
+func (w *write) askedPermissions() map[string][]string {
 	acl := map[string][]string{}
-	if w.current.Exists() {
+	if w.current.Exists() && (len(w.sent.permissions) == 0 || w.r.Method == http.MethodPatch) {
 		acl = w.current.ACL.Map()
 	}
-	if len(w.sent.permissions) > 0 && w.r.Method != http.MethodPatch {
-		clear(acl)
-	}
 	maps.Copy(acl, w.sent.permissions)
+	return acl
+}
+
+// changesPermissions reports whether these are not what the object has. It does not count whether the
+// sender names himself as a writer where he would be one anyway.
+func (w *write) changesPermissions() bool {
+	if len(w.sent.permissions) == 0 {
+		return false
+	}
+	unasked := write{call: w.call}
+	with, err := w.newACL()
+	without, failed := unasked.newACL()
+	return err != nil || failed != nil || !slices.Equal(with, without) // store returns the error
+}
+
+// newACL returns the permissions after the write. The sender gets the write permission (conformance
+// rows 4.3, 4.4, 5.2), if he needs it.
+func (w *write) newACL() (fsm.ACL, error) {
+	acl := w.askedPermissions()
 	inherits, err := w.inherits()
-	if err != nil || inherits || !w.cfg.ExplicitPermissions {
+	edits, failed := w.onlyEdits()
+	if err = cmp.Or(err, failed); err == nil && edits {
+		err = w.checkEditor()
+	}
+	if err != nil || inherits || edits || !w.cfg.ExplicitPermissions {
 		return fsm.NewACL(acl), err
 	}
 	writer := w.scope.Principal

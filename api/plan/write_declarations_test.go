@@ -5,6 +5,7 @@ import (
 
 	"quinto/api/internal/apitest"
 	"quinto/api/resource"
+	"quinto/plugins"
 )
 
 // declaresRules is a plugin that reads data.quinto.rules of collections.
@@ -13,6 +14,8 @@ type declaresRules struct{}
 func (declaresRules) DeclarationKeys(kind string) []string {
 	return map[string][]string{"collection": {"rules"}}[kind]
 }
+
+func (declaresRules) Enforcers() []plugins.Enforcer { return nil }
 
 func TestUnknownDeclarationsAreRefused(t *testing.T) {
 	const collection = "/buckets/b/collections/c"

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"maps"
@@ -13,6 +14,7 @@ import (
 	"quinto/fsm"
 	"quinto/fsm/canon"
 	"quinto/plugins"
+	"quinto/plugins/kit/defaults"
 )
 
 // patch answers PATCH of an object (conformance row 4.4).
@@ -47,7 +49,7 @@ func (w *write) patch(problems []protocol.FieldError) (*reply.Reply, error) {
 	if w.isJSONPatch() {
 		data, err = w.applyJSONPatch(operations)
 	} else {
-		data = w.merged()
+		data, err = w.added(w.merged())
 	}
 	if err != nil {
 		return nil, err
@@ -93,6 +95,38 @@ func (w *write) merged() canon.Value {
 	return stored
 }
 
+// MaxAdded bounds the fields in the "add" of a PATCH.
+const MaxAdded = 32
+
+// added returns data with the amounts in the body's "add" added to its fields.
+func (w *write) added(data canon.Value) (canon.Value, error) {
+	invalid := func(name, why string) error {
+		return protocol.Invalid(protocol.FieldError{Location: "body", Name: name, Description: why})
+	}
+	if add := w.sent.add; add == nil {
+		return data, nil
+	} else if add.Kind() != canon.Object || add.Len() > MaxAdded {
+		return nil, invalid("add", fmt.Sprintf("An object with up to %d fields is needed", MaxAdded))
+	}
+	data, err := defaults.Of(w.state, w.current.Path, data)
+	if err != nil {
+		return nil, err
+	}
+	for field, value := range w.sent.add.Each {
+		amount, ok := value.Float()
+		switch {
+		case !ok:
+			return nil, invalid("add."+field, "A number is needed")
+		case plugins.CheckDeclaredField("", field) != nil:
+			return nil, invalid("add."+field, "A field at the top of the record is needed, and none that the server itself sets")
+		}
+		if data, ok = canon.Add(data, field, amount); !ok {
+			return nil, invalid("add."+field, "The field is not a number, or it would be beyond 2^53")
+		}
+	}
+	return data, w.view.Work().Spend(w.sent.add.Len() * len(data))
+}
+
 // showChanges makes the answer what Response-Behavior asks for (conformance row 4.5). It shows the
 // fields in the body that have changed; after a JSON patch, all fields that have. diff leaves out
 // those that have the value in the body.
@@ -100,9 +134,14 @@ func (w *write) showChanges(out *reply.Reply, diff bool) {
 	op := &w.ops[out.Stamp.From]
 	before, after := canon.Value(w.current.Data).Members(), canon.Value(op.Data).Members()
 	var shown canon.ObjectBuilder
+	for key := range w.sent.add.Each { // the sender cannot know a sum
+		if now, ok := after[key]; ok {
+			shown.Add(key, now)
+		}
+	}
 	w.sent.data.Each(func(key string, sent canon.Value) bool {
 		now, ok := after[key]
-		if ok && !slices.Contains(w.Kind.Hidden, key) && differs(before[key], now) && (!diff || differs(sent, now)) {
+		if _, added := w.sent.add.Get(key); ok && !added && !slices.Contains(w.Kind.Hidden, key) && differs(before[key], now) && (!diff || differs(sent, now)) {
 			shown.Add(key, now)
 		}
 		return true
@@ -178,6 +217,11 @@ func (w *write) applyJSONPatch(patch jsonpatch.Patch) (canon.Value, error) {
 		shown = w.current.ACL
 	}
 	before := permissionsDocument(shown)
+	for _, name := range w.Kind.Extensions { // only if the patch needs it, because Kinto's errors quote the document
+		if _, has := before.Get(name); !has && bytes.Contains(w.body.value, []byte(name)) {
+			before = canon.Set(before, name, canon.Value("{}"))
+		}
+	}
 	visible := w.Visible(w.current)
 	doc := reply.AppendObject([]byte(`{"data":`), &visible)
 	doc = append(append(append(doc, `,"permissions":`...), before...), '}')

@@ -98,3 +98,41 @@ func (w *write) checkBy(holder *fsm.Object, field string, data canon.Value) erro
 	}
 	return protocol.Invalid(problem)
 }
+
+// checkTriggered is checkData for a change that a trigger makes. If the record did not fit its schemas
+// before, only the fields that change are checked: whoever has caused the change could not mend the others.
+func (w *write) checkTriggered(data canon.Value) (canon.Value, error) {
+	checked, err := w.checkData(data)
+	if err == nil {
+		return checked, nil
+	}
+	if _, earlier := w.checkData(w.current.Data); earlier == nil {
+		return nil, err
+	}
+	var changed canon.ObjectBuilder
+	old := canon.Value(w.current.Data).Members()
+	for name, value := range data.Each {
+		if !bytes.Equal(value, old[name]) {
+			changed.Add(name, value)
+		}
+	}
+	fields := changed.Value()
+	for i, field := range []string{"record:schema", kinds.SchemaField} {
+		holder, err := w.load(i)
+		if err != nil {
+			return nil, err
+		}
+		var lenient canon.ObjectBuilder
+		schema, _ := canon.Value(holder.Data).Get(field)
+		for keyword, value := range schema.Each {
+			if keyword != "required" {
+				lenient.Add(keyword, value)
+			}
+		}
+		const place = "fields" // in the cache of schemas
+		if err := w.checkBy(&fsm.Object{Path: holder.Path, Data: canon.Set(canon.Value("{}"), place, lenient.Value())}, place, fields); err != nil {
+			return nil, err
+		}
+	}
+	return data, nil
+}

@@ -100,7 +100,8 @@ func rootCommand() *cobra.Command {
 	root.Flags().Bool("version", false, "print the version of this program") // cobra's own would take -v
 	root.AddCommand(startCommand(), reloadCommand(), clusterCommand(), versionCommand(), initCommand(), migrateCommand(),
 		lockUserCommand(), unlockUserCommand(), lockedUsersCommand(), flushCacheCommand(),
-		purgeDeletedCommand(), importCommand(), exportCommand(), certsCommand(), backupCommand(), restoreCommand(), hooksCommand(), profileCommand(), adminCommand(), attachmentsCommand(), healthCommand())
+		purgeDeletedCommand(), importCommand(), exportCommand(), certsCommand(), backupCommand(), restoreCommand(), hooksCommand(), profileCommand(), adminCommand(), attachmentsCommand(), healthCommand(),
+		pullCommand(), applyCommand(), typesCommand())
 	addPluginCommands(root, plugins.Registered().Modules())
 	refuseUnknown(root)
 	return root

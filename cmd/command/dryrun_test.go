@@ -25,6 +25,10 @@ func TestDryRunsChangeNothing(t *testing.T) {
 	if err := os.WriteFile(file, []byte(other), 0o600); err != nil {
 		t.Fatal(err)
 	}
+	model := filepath.Join(dir, "model.json")
+	if err := os.WriteFile(model, []byte(good(t, "pull", "--data", data, "--bucket", "b")), 0o600); err != nil {
+		t.Fatal(err)
+	}
 	send(t, "PUT", p.url+records+"/r1", `{"data":{"n":"damaged"}}`)
 	good(t, "backup", "--data", data, "--to", place) // the newest archive has the damaged record
 	send(t, "DELETE", p.url+"buckets/b", "")
@@ -36,6 +40,7 @@ func TestDryRunsChangeNothing(t *testing.T) {
 	tried := map[string][][]string{
 		"restore": {restore, {"restore", "--data", data, "--from", place, "--bucket", "b", "--overwrite"}, {"restore", "--data", filepath.Join(dir, "new"), "--from", place, "--to", moment}},
 		"import":  {{"import", "--data", data, "--from", file}},
+		"apply":   {{"apply", model, "--data", data, "--bucket", "new"}},
 		"migrate": {{"migrate", "--data", data}},
 	}
 	for _, c := range allCommands(rootCommand()) {

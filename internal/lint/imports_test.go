@@ -191,7 +191,7 @@ func TestImportRulesFindMistakes(t *testing.T) {
 		{"plugins/webhook", "quinto/plugins", false},
 		{"plugins/webhook", "quinto/plugins/history", true},
 		{"plugins/mail", "quinto/plugins/accounts/accountmail", true},
-		{"plugins/accounts/people", "quinto/plugins/accounts/profiles", false},
+		{"plugins/accounts/people", "quinto/plugins/kit/profiles", false},
 		{"plugins/webhook", "quinto/cluster", true},
 		{"plugins/webhook", "quinto/plugins/standard", true},
 		{"plugins/standard", "quinto/plugins/webhook", false},

@@ -219,7 +219,7 @@ func (p *Planner) object(kind *kinds.Kind, old *fsm.Object, i *Item) ([]fsm.Op, 
 		return nil, refusef("%d bytes of JSON, the limit is %d (quinto.limit_record_bytes)", len(data), p.RecordBytes)
 	}
 	for name := range i.Permissions {
-		if !slices.Contains(kind.Permissions, name) && name != "read" && name != "write" {
+		if !kind.HasPermission(name) && name != "read" && name != "write" {
 			return nil, refusef("a %s has no permission %q", kind.Name, name)
 		}
 	}

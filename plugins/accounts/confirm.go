@@ -10,7 +10,7 @@ import (
 	"quinto/fsm/canon"
 	"quinto/plugins"
 	"quinto/plugins/accounts/accountmail"
-	"quinto/plugins/accounts/profiles"
+	"quinto/plugins/kit/profiles"
 )
 
 // A key proves the mailbox, and credentials prove the user. Anybody can enter somebody else's address,

@@ -11,8 +11,8 @@ import (
 	"quinto/fsm/canon"
 	"quinto/plugins"
 	"quinto/plugins/accounts/accountmail"
-	"quinto/plugins/accounts/profiles"
 	"quinto/plugins/kit/mailer"
+	"quinto/plugins/kit/profiles"
 	"quinto/plugins/kit/rate"
 	"quinto/plugins/kit/stamp"
 )

@@ -5,7 +5,7 @@ import (
 	"quinto/fsm/canon"
 	"quinto/plugins"
 	"quinto/plugins/accounts/accountmail"
-	"quinto/plugins/accounts/profiles"
+	"quinto/plugins/kit/profiles"
 )
 
 // passwordChange says how an account gets a new password.

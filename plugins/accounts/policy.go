@@ -10,7 +10,7 @@ import (
 	"quinto/fsm/canon"
 	"quinto/plugins"
 	"quinto/plugins/accounts/accountmail"
-	"quinto/plugins/accounts/profiles"
+	"quinto/plugins/kit/profiles"
 	"quinto/plugins/kit/rate"
 )
 

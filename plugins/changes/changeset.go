@@ -102,7 +102,7 @@ func (c *Changes) mayRead(r *plugins.RouteRequest, p fsm.Path) error {
 		if err != nil {
 			return err
 		}
-		if o.Exists() && r.Is.Granted(o.ACL, "read", "write") {
+		if o.Exists() && r.Is.Granted(o.ACL, fsm.Reading...) {
 			return nil
 		}
 	}

@@ -8,6 +8,8 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -20,7 +22,8 @@ import (
 // query is a question about a change.
 type query struct {
 	body   []byte
-	record bool // the receiver may edit it
+	record bool           // the receiver may edit it
+	batch  *plugins.Batch // nil: the request is none
 }
 
 // question returns the question: the fields of Kinto's events, with the object as it is and as
@@ -49,14 +52,64 @@ func question(c *plugins.Change) query {
 		if o.object != nil {
 			b = append(canon.AppendString(append(b, ','), o.name), ':')
 			b = append(b, canon.Set(o.object.Data, "id", canon.AppendString(nil, c.Path.ID()))...)
+			b = o.object.ACL.AppendJSON(append(b, `,"`+o.name+`_permissions":`...))
 		}
 	}
-	return query{body: append(b, '}'), record: c.Kind == recordKind && c.New != nil}
+	var principals canon.ArrayBuilder
+	for _, p := range slices.Sorted(slices.Values(c.Principals())) {
+		// Anybody can put the sender into groups of his own, again and again, to change the question.
+		if bucket, _ := fsm.Scopes(c.Path); !strings.HasPrefix(p, "/") || fsm.Path(p).Under(bucket) && c.Is(p) {
+			principals.Add(canon.AppendString(nil, p))
+		}
+	}
+	b = append(append(b, `,"principals":`...), principals.Value()...)
+	return query{body: append(b, '}'), record: c.Kind == recordKind && c.New != nil, batch: c.Batch}
 }
 
+// withBatch returns the question with the requests of its batch. Only the bodies of records and groups
+// are shown, because others can have secrets. Those in other buckets may be another gatekeeper's business.
+func (q query) withBatch() query {
+	if q.batch == nil {
+		return q
+	}
+	var requests canon.ArrayBuilder
+	parts, left := q.batch.Parts(), MaxBatchBytes
+	bucket := inBucket.FindString(parts[len(q.batch.Statuses)].Path)
+	for i, part := range parts {
+		var r canon.ObjectBuilder
+		r.Add("method", canon.AppendString(nil, part.Method))
+		shown := bucket != "" && inBucket.FindString(part.Path) == bucket
+		if shown {
+			left -= len(part.Path) + len(part.Query) + len(part.Body)
+		}
+		if shown && left >= 0 {
+			r.Add("path", canon.AppendString(nil, part.Path))
+			r.Add("query", canon.AppendString(nil, part.Query))
+			if body, err := canon.Canonical(part.Body, canon.Limits{}); err == nil && withoutSecrets.MatchString(part.Path) {
+				r.Add("body", body)
+			}
+		}
+		if i < len(q.batch.Statuses) {
+			r.Add("status", fmt.Append(nil, q.batch.Statuses[i]))
+		}
+		requests.Add(r.Value())
+	}
+	q.body = canon.Set(q.body, "batch", fmt.Appendf(nil, `{"transaction":%t,"index":%d,"truncated":%t,"requests":%s}`,
+		q.batch.Transaction, len(q.batch.Statuses), left < 0, []byte(requests.Value())))
+	return q
+}
+
+var inBucket = regexp.MustCompile(`^/buckets/[^/]+`)
+
+var withoutSecrets = regexp.MustCompile(`^/buckets/[^/]+/(groups|collections/[^/]+/records)(/[^/]+)?$`)
+
 func (q query) hash() []byte {
-	sum := sha256.Sum256(q.body)
-	return sum[:]
+	sum := sha256.New()
+	sum.Write(q.body)
+	if q.batch != nil {
+		fmt.Fprint(sum, q.batch.Statuses)
+	}
+	return sum.Sum(nil)
 }
 
 // verdict is the result of a question. The request also remembers a failure, so a receiver that

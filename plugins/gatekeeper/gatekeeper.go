@@ -23,6 +23,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -41,15 +42,17 @@ const Name = "quinto.gatekeeper"
 const (
 	DefaultTimeout   = 3 * time.Second
 	MaxTimeout       = 10 * time.Second
-	MaxAnswerBytes   = 2 << 20 // room for an edited record
-	MaxMessageBytes  = 500     // of the message that a refusal gives the client
-	MaxAsks          = 5       // questions about one object in one request, if other clients keep changing it
+	MaxAnswerBytes   = 2 << 20   // room for an edited record
+	MaxBatchBytes    = 256 << 10 // of the requests of a batch in one question
+	MaxMessageBytes  = 500       // of the message that a refusal gives the client
+	MaxAsks          = 5         // questions about one object in one request, if other clients keep changing it
 	MaxObjects       = plugins.MaxWorks - MaxAsks
 	userAgent        = "quinto-gatekeeper"
 	policyOpen       = "open"
 	policyClosed     = "closed"
 	recordKind       = "record"
 	settingFailure   = "failure"
+	settingExempt    = "exempt_principals"
 	settingTimeout   = "timeout_seconds"
 	logPause         = time.Second // between two log lines about failures
 	firstRefusal     = 400
@@ -70,7 +73,8 @@ type Gatekeeper struct {
 	url     *url.URL
 	signers outbound.Signers
 	filter  plugins.Filter
-	open    bool // writes are allowed if the receiver does not answer
+	open    bool     // writes are allowed if the receiver does not answer
+	exempt  []string // principals whose writes need no question
 	timeout time.Duration
 	client  *http.Client
 	quiet   rate.Sometimes // limits how often failures are logged
@@ -99,7 +103,8 @@ func (g *Gatekeeper) Provision(_ context.Context, s plugins.Settings) error {
 	default:
 		return fmt.Errorf("%s = %q: %s or %s", settingFailure, text, policyOpen, policyClosed)
 	}
-	listener.WarnUnknown(g.log, "a gatekeeper", s.Params, settingTimeout, settingFailure)
+	g.exempt = strings.Fields(s.Params[settingExempt])
+	listener.WarnUnknown(g.log, "a gatekeeper", s.Params, settingTimeout, settingFailure, settingExempt)
 	if g.url, err = outbound.ParseURL(s.URL); err != nil {
 		return err
 	}
@@ -143,9 +148,12 @@ type asked struct {
 
 // BeforeCommit implements plugins.BeforeCommit. For a new question it returns a *plugins.Deferred
 // that asks it. When the request is decided again, it applies the answer. Nobody is asked
-// about an erasure, because no answer would count.
+// about an erasure, because no answer would count, nor about what follows from a declaration.
 func (g *Gatekeeper) BeforeCommit(ctx context.Context, c *plugins.Change) error {
 	if c.Erasure || !slices.Contains(kinds[:], c.Kind) || !g.filter.Accepts(c.Action, c.Path) || !g.filter.Concerns(c.Old, c.New) {
+		return nil
+	}
+	if c.Cause != plugins.ByRequest || slices.ContainsFunc(g.exempt, c.Is) {
 		return nil
 	}
 	q := question(c)
@@ -161,13 +169,13 @@ func (g *Gatekeeper) BeforeCommit(ctx context.Context, c *plugins.Change) error 
 	case counts.byPath[c.Path] >= MaxAsks:
 		return g.unavailable("other clients keep changing the same object")
 	case counts.all >= MaxObjects:
-		return &plugins.Error{Status: http.StatusRequestEntityTooLarge, Message: fmt.Sprintf("gatekeeper %q is asked about each object: at most %d in one request", g.name, MaxObjects)}
+		return &plugins.Error{Status: http.StatusRequestEntityTooLarge, Message: fmt.Sprintf("gatekeeper %q is asked about each object: at most %d in one request; delete a list in pages, with _limit=%[2]d", g.name, MaxObjects)}
 	}
 	counts.all++
 	counts.byPath[c.Path]++
 	plugins.Remember(ctx, countKey{g.name}, counts)
 	return &plugins.Deferred{Work: func(ctx context.Context) error {
-		v := g.ask(ctx, q)
+		v := g.ask(ctx, q.withBatch())
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}

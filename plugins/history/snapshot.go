@@ -127,7 +127,7 @@ func (h *History) mayRead(r *plugins.RouteRequest, objects ...fsm.Path) (bool, e
 		if err != nil {
 			return false, err
 		}
-		if r.Is.Granted(o.ACL, "read", "write") {
+		if r.Is.Granted(o.ACL, fsm.Reading...) {
 			return true, nil
 		}
 	}

@@ -2,6 +2,9 @@
 // provider (conformance row 6.4). The policy identifies the user of an access token. The plugin
 // has the endpoints through which a browser gets a token, and lists the providers.
 //
+// With the policy quinto.signin, the tokens of a provider stay on the server, and the page gets a
+// session. That also works with plain OAuth 2.
+//
 // The API of this package is not stable.
 package openid
 
@@ -59,7 +62,7 @@ var (
 func (o *OpenID) Provision(_ context.Context, s plugins.Settings) error {
 	o.settings, o.callbacks = s, defaultCallbacks(&s)
 	o.claimed = newRecent[fsm.Path, struct{}](maxStates, maxStates)
-	for _, name := range policies(&s) {
+	for _, name := range policies(&s, policyClass) {
 		c, err := readSettings(&s, name)
 		if err != nil {
 			return err

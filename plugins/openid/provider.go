@@ -158,6 +158,9 @@ func (p *provider) fetchMetadata() (any, error) {
 }
 
 func (p *provider) askMetadata() (*metadata, error) {
+	if p.endpoints != nil {
+		return new(*p.endpoints), nil
+	}
 	body, err := p.get(p.base, strings.TrimRight(p.issuer, "/")+"/.well-known/openid-configuration", "")
 	if err != nil {
 		return nil, err

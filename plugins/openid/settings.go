@@ -46,7 +46,9 @@ type settings struct {
 	anyEmail      bool // trust_unverified_email
 	// clients are the applications whose tokens count: trusted_client_ids, and client_id.
 	clients []string
-	asKinto bool // no PKCE; a login may end under another host; email_verified may be missing
+	// endpoints are those of a provider with plain OAuth 2; nil: they are discovered.
+	endpoints *metadata
+	asKinto   bool // no PKCE; a login may end under another host; email_verified may be missing
 }
 
 // readSettings reads the parameters of the policy called name. The error names the setting.
@@ -113,10 +115,9 @@ func checkName(s *plugins.Settings, name string) error {
 	return nil
 }
 
-// policies returns the names of the policies of this plugin, in the order of
-// multiauth.policies.
-func policies(s *plugins.Settings) []string {
+// policies returns the names of the policies of a class, in the order of multiauth.policies.
+func policies(s *plugins.Settings, class string) []string {
 	return slices.DeleteFunc(s.List("multiauth.policies"), func(name string) bool {
-		return s.Text("multiauth.policy."+name+".use", "") != policyClass
+		return s.Text("multiauth.policy."+name+".use", "") != class
 	})
 }

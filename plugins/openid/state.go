@@ -35,6 +35,13 @@ type pending struct {
 	RedirectURI string        `json:"redirect_uri"` // where the login has to end
 	Verifier    string        `json:"verifier"`     // of PKCE (RFC 7636); empty: none
 	Until       fsm.Timestamp `json:"until"`
+	// Challenge is that of the page, in a sign-in that ends with a session.
+	Challenge string `json:"challenge,omitempty"`
+	// User and Name are what the provider has said then, and Proved is when. The id of such a row is the
+	// digest of the code for the page.
+	User   string        `json:"user,omitempty"`
+	Name   string        `json:"name,omitempty"`
+	Proved fsm.Timestamp `json:"proved,omitempty"`
 }
 
 // challenge returns the parameters of PKCE for the provider, which tie its code to this login.
@@ -88,7 +95,7 @@ func resume(r fsm.Reader, now fsm.Timestamp, provider, state string) (fsm.Path, 
 	if err != nil {
 		return "", pending{}, err
 	}
-	if !found || kept.Until <= now {
+	if !found || kept.Until <= now || kept.User != "" {
 		return "", pending{}, invalidState()
 	}
 	return path, kept, nil

@@ -12,6 +12,7 @@ import (
 	_ "quinto/plugins/accounts/people"
 	_ "quinto/plugins/admin"
 	_ "quinto/plugins/changes"
+	_ "quinto/plugins/constraints"
 	_ "quinto/plugins/counters"
 	_ "quinto/plugins/defaultbucket"
 	_ "quinto/plugins/exec"
@@ -23,6 +24,7 @@ import (
 	_ "quinto/plugins/prometheus"
 	_ "quinto/plugins/push"
 	_ "quinto/plugins/queue"
+	_ "quinto/plugins/rules"
 	_ "quinto/plugins/statsd"
 	_ "quinto/plugins/webhook"
 )

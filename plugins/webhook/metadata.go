@@ -102,6 +102,9 @@ func (m *Metadata) Capabilities() []plugins.Capability {
 // DeclarationKeys implements plugins.DeclarationReader.
 func (m *Metadata) DeclarationKeys(string) []string { return []string{metadataHooks} }
 
+// Enforcers implements plugins.DeclarationReader.
+func (m *Metadata) Enforcers() []plugins.Enforcer { return nil }
+
 // BeforeCommit checks the webhooks of a bucket or a collection, removes their secrets from its
 // data, and stores them in the row of the object.
 func (m *Metadata) BeforeCommit(_ context.Context, c *plugins.Change) error {

@@ -15,12 +15,14 @@ import (
 
 	_ "quinto/plugins/accounts"
 	_ "quinto/plugins/admin"
+	_ "quinto/plugins/constraints"
 	_ "quinto/plugins/counters"
 	_ "quinto/plugins/defaultbucket"
 	_ "quinto/plugins/flush"
 	_ "quinto/plugins/history"
 	_ "quinto/plugins/openid"
 	_ "quinto/plugins/prometheus"
+	_ "quinto/plugins/rules"
 )
 
 const recordCommand = `make build && scripts/run conformance --record --quinto bin/quinto --kinto-venv "$(scripts/tools/tools.sh venv)"`

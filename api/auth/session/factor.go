@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"net/http"
 	"strings"
 
@@ -8,6 +9,7 @@ import (
 	"quinto/api/protocol"
 	"quinto/fsm"
 	"quinto/plugins"
+	"quinto/plugins/kit/stamp"
 )
 
 // PasswordAlone is the error for a user whose password is right, but not enough. Only a request that
@@ -67,6 +69,17 @@ func (s *Sessions) mustBeStrong(user string, r fsm.Reader) (bool, error) {
 
 // IsSignIn reports whether a request opens a session.
 func IsSignIn(method, path string) bool { return method == http.MethodPost && path == Path }
+
+// SignIn implements plugins.RouteRequest.SignIn.
+func (s *Sessions) SignIn(r plugins.RouteRequest, user, via, code string, sudo bool) (*plugins.RoutePlan, error) {
+	if current, err := s.Stamp(stamp.Session, user, r.View); current == "" {
+		return nil, cmp.Or(err, forbidden("This user is locked out, or no longer exists."))
+	}
+	if r.UserID = user; via == user {
+		via = ""
+	}
+	return s.signIn(&r, &openRequest{Code: code, Sudo: sudo, via: via})
+}
 
 // signIn opens a session for a sender with the user's own credentials, and perhaps a code.
 func (s *Sessions) signIn(r *plugins.RouteRequest, w *openRequest) (*plugins.RoutePlan, error) {

@@ -47,6 +47,7 @@ type openRequest struct {
 	Sudo   bool           `json:"sudo"`
 	short  bool
 	strong bool
+	via    string
 }
 
 func invalid(name, why string) error {
@@ -151,16 +152,16 @@ var errNotFresh = forbidden("Sign in again first, or send the user's own credent
 // fresh reports whether the sender may create credentials that outlast his session; nil: he has none.
 // Otherwise a stolen token could be turned into something that signing out does not end.
 func fresh(by *row, now fsm.Timestamp) bool {
-	return by == nil || by.sudo(now) || by.End != 0 && now < by.Created+ms(FreshTime)
+	return by == nil || by.sudo(now) || by.End != 0 && by.Via == "" && now < by.Created+ms(FreshTime)
 }
 
 // begin returns the plan for a new session of a user who has proved who he is, after ops.
 func (s *Sessions) begin(r *plugins.RouteRequest, user string, w *openRequest, ops ...fsm.Op) (_ *plugins.RoutePlan, err error) {
 	agent := r.Header["user-agent"]
-	one := &row{User: user, Name: w.Name, Grants: w.Grants, Strong: w.strong, Sudo: w.Sudo, Created: r.Now,
+	one := &row{User: user, Name: w.Name, Grants: w.Grants, Strong: w.strong, Sudo: w.Sudo, Via: w.via, Created: r.Now,
 		Agent: strings.ToValidUTF8(agent[:min(len(agent), maxAgent)], "")}
 	if !w.short {
-		if one.End = r.Now + ms(s.lifetime(user)); w.Until != nil {
+		if one.End = r.Now + ms(min(s.lifetime(user), s.lifetime(w.via))); w.Until != nil {
 			one.End = *w.Until
 		} else if w.Sudo {
 			one.End = min(one.End, r.Now+ms(FreshTime))

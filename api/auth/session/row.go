@@ -47,6 +47,8 @@ type row struct {
 	End    fsm.Timestamp `json:"end,omitempty"`    // of a long session, however often it is renewed; 0: it is short
 	Grants []auth.Grant  `json:"grants,omitempty"` // of an API key
 
+	Via string `json:"via,omitempty"` // the user of a provider who has signed in to this account
+
 	Strong bool `json:"strong,omitempty"` // it goes back to a code or to the operator's link, also by a passkey
 	Sudo   bool `json:"sudo,omitempty"`   // for FreshTime, it stands for the user's own credentials
 }

@@ -122,6 +122,11 @@ func (s *Sessions) lasts(one *row, r fsm.Reader) (bool, error) {
 	if one.Until <= s.now() {
 		return false, nil
 	}
+	if one.Via != "" {
+		if ended, err := stamp.NotBefore(stamp.Token, one.Via, r); err != nil || ended >= one.Created || s.policy(one.Via) == nil {
+			return false, err
+		}
+	}
 	if !one.Strong {
 		if must, err := s.mustBeStrong(one.User, r); must || err != nil {
 			return false, err

@@ -206,7 +206,7 @@ func (w *Watch) NeedsNoSettings(v *fsm.View, at fsm.Revision) (bool, error) {
 		p = p.List()
 	}
 	for ; p != ""; p = p.Parent() {
-		if o, err := then.Get(p); err != nil || who.May(o.ACL, "read", "write") {
+		if o, err := then.Get(p); err != nil || who.May(o.ACL, fsm.Reading...) {
 			return err == nil, err
 		}
 	}

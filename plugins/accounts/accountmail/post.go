@@ -11,8 +11,8 @@ import (
 
 	"quinto/fsm"
 	"quinto/plugins"
-	"quinto/plugins/accounts/profiles"
 	"quinto/plugins/kit/mailer"
+	"quinto/plugins/kit/profiles"
 )
 
 // A message is an object /accountmail/<slot> that is created and deleted in one transaction. Its

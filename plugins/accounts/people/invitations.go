@@ -115,6 +115,9 @@ func (p *plugin) list(_ context.Context, r *plugins.RouteRequest) (*plugins.Rout
 	return answer(http.StatusOK, all), err
 }
 
+// ownRights are those that only one kind of object has, by that kind.
+var ownRights = map[string]string{"group": member, "collection": fsm.RecordWrite}
+
 // readOffer returns what the sender wants to give, if the sender may.
 func readOffer(r *plugins.RouteRequest, data map[string]canon.Value) (o offer, err error) {
 	uri, _ := data["uri"].String()
@@ -123,8 +126,8 @@ func readOffer(r *plugins.RouteRequest, data map[string]canon.Value) (o offer, e
 	switch {
 	case !o.URI.IsObject() || !o.URI.Under("/buckets"):
 		return o, accountmail.Invalid("data.uri", "The URI of a bucket, group, collection or record is needed")
-	case o.Right != "read" && o.Right != "write" && (o.Right != member || plugins.KindName(o.URI) != "group"):
-		return o, accountmail.Invalid("data.right", "read or write is needed, or member for a group")
+	case o.Right != "read" && o.Right != "write" && (o.Right == "" || o.Right != ownRights[plugins.KindName(o.URI)]):
+		return o, accountmail.Invalid("data.right", "read or write is needed, or member for a group, or record:write for a collection")
 	}
 	may, err := r.May("write", o.URI)
 	target, failed := r.View.Get(o.URI)

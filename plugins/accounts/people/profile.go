@@ -16,8 +16,8 @@ import (
 	"quinto/fsm/canon"
 	"quinto/plugins"
 	"quinto/plugins/accounts/accountmail"
-	"quinto/plugins/accounts/profiles"
 	"quinto/plugins/kit/mailer"
+	"quinto/plugins/kit/profiles"
 )
 
 const (

@@ -176,7 +176,7 @@ var table = []row{
 
 // harmless has the other operations that write outside of buckets. None of them leaves anything that
 // gives access in the sender's name.
-const harmless = `batch create_account renew_session accept_invitation lock_user`
+const harmless = `batch create_account renew_session accept_invitation lock_user try_write`
 
 func TestWhatEndsAccess(t *testing.T) {
 	w := start(t, mailtest.Open(t), "")
