@@ -20,12 +20,23 @@ const budgets = {
   files: 1536,
   account: 1024,
   passkeys: 1024,
+  providers: 1536,
   totp: 1024,
   crypto: 15360,
   push: 1024,
 };
 /** Sources that are not entries, but have public types. */
 const publicTypes = ["types", "refused", "where", "platform", "browser", "memory"];
+
+/**
+ * Members of the core's own classes that get short names. None may be stored, sent to another tab,
+ * used by another entry or as a string, or be the name of a member in the platform.
+ */
+const internal = `abandon addDraft announce beginSnapshot committed copy cursor dropDrafts editor
+  enter entry erase evict failure failures fallback flush follows hasDrafts heard http inherit insist
+  isEncrypted isRewritten items keysOf learn outbox readers renew resume save sender silence sources
+  speak special store subscribers sweep syncState table tables tick touch unlogged unreadable view
+  written wrote`.split(/\s+/);
 
 const modules = resolve(process.argv[2], "node_modules");
 const [esbuild, terser] = ["esbuild", "terser"].map(createRequire(`${modules}/`));
@@ -68,8 +79,9 @@ for (const [entry, budget] of Object.entries(budgets)) {
     minify: true,
     format: "esm",
     target: ["es2022", "safari16"],
-    external: ["react"],
+    external: ["react", "./providers.js"],
     plugins: entry === "index" ? [] : [oneCore],
+    mangleProps: entry === "index" ? RegExp(`^(${internal.join("|")})$`) : undefined,
     metafile: true,
   });
   // A second pass saves another 5 %.

@@ -99,7 +99,23 @@ async function automatic(world) {
   await has({ a: { x: 20, y: 20 } });
 }
 
+async function moderated(world) {
+  const { api, join, stored } = await family(world);
+  const tab = await withKinto(await join("bob"));
+  await api("PUT", "", { permissions: { "record:create": ["account:bob"] } });
+  const [first, second] = await tab.evaluate(async () => {
+    window.c = guard(collection());
+    const ids = [(await c.create({})).data.id, (await c.create({})).data.id];
+    await c.sync();
+    return ids;
+  });
+  await api("DELETE", `/records/${first}`);
+  assert.ok(await tab.evaluate(async (id) => (await c.delete(id), await c.sync()).ok, second));
+  assert.deepEqual(await stored(), {});
+}
+
 export default [
+  { name: "a record stays deleted for a user who sees no tombstones", small: true, run: moderated },
   { name: "an edit that is typed during a sync is kept", small: true, run: typedDuringSync },
   { name: "edits of two fields of a record are both kept", small: true, run: twoFields },
   { name: "two tabs sync by themselves, also after a kill and a flush", run: automatic },

@@ -24,10 +24,10 @@ function provider() {
         redirect_uris: redirectURIs,
       },
     ],
-    claims: { openid: ["sub"], email: ["email", "email_verified"] },
+    claims: { openid: ["sub"], profile: ["name"], email: ["email", "email_verified"] },
     conformIdTokenClaims: false, // the ID token tells the e-mail address too
-    findAccount: (_, id) => ({ accountId: id, claims: () => ({ sub: id, email: `${id}@example.org`, email_verified: true }) }),
-    pkce: { required: () => false },
+    findAccount: (_, id) => ({ accountId: id, claims: () => ({ sub: id, name: `Dr ${id}`, email: `${id}@example.org`, email_verified: true }) }),
+    pkce: { required: (context) => context.oidc.params.redirect_uri.includes("/signin/") },
     cookies: { keys: ["a key of this run"] },
     jwks: { keys: [{ ...privateKey.export({ format: "jwk" }), kid: `key-${++keys}`, alg: "RS256", use: "sig" }] },
   }).callback();

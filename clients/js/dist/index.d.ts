@@ -7,6 +7,7 @@ export type * from "./types.js";
 export type { Operators, Where } from "./where.js";
 /**
  * Connects to a service. One address is enough: the other nodes are found and remembered. Call it
- * once for each page. It sends nothing until somebody signs in or a list is followed.
+ * once for each page. It sends nothing until somebody signs in or a list is followed. With the
+ * `Model` of `quinto types`, the path of a list chooses the type of its records.
  */
-export declare function connect(node: string | string[], options?: Options): Quinto;
+export declare function connect<Model = {}>(node: string | string[], options?: Options): Quinto<Model>;

@@ -10,7 +10,7 @@ export interface KintoCollection {
  * - An edit that is made during a sync is kept.
  * - Edits of different fields are merged. The strategy decides only about the same field.
  * - Only one tab syncs at a time.
- * - After the server was flushed, all local records are sent again.
+ * - After the server was flushed, all local records are sent again, unless the collection has rules.
  *
  * With `quinto`, it calls `sync(options)` after each change here or on the server.
  */

@@ -35,7 +35,7 @@ interface Prepared {
   job: Job;
   edit: Omit<Edit, "key">;
   bytes?: Uint8Array<ArrayBuffer>;
-  /** For an update: the record and the names of the fields. */
+  /** For an update or an addition: the record and the names of the fields. */
   shape?: string;
 }
 
@@ -90,7 +90,8 @@ export class Editor {
     edit.data = data && (await seal(edit, data, keys));
     if (keys) tab.useKeys(keys, uri);
     if (!file) {
-      const shape = kind === "update" ? `${recordOf(edit)} ${!keys} ${shapeOf(data!)}` : undefined;
+      const patches = kind === "update" || kind === "add";
+      const shape = patches ? `${recordOf(edit)} ${kind} ${!keys} ${shapeOf(data!)}` : undefined;
       return { job, edit, shape };
     }
     const { location, key } = data!.attachment;

@@ -3,8 +3,8 @@ import { type Fields, isObject, member, type same } from "./values.js";
 
 /** What the application has asked for. */
 export interface Intent {
-  kind: "create" | "update" | "remove" | "attach" | "detach";
-  /** A whole record, a merge patch, or for `attach` the field `attachment`. */
+  kind: "create" | "update" | "add" | "remove" | "attach" | "detach";
+  /** A whole record, a merge patch, amounts, or for `attach` the field `attachment`. */
   data?: Fields;
   /** A `last_modified`, since which nobody else may have written. 0: since its creation. */
   expects?: number;
@@ -50,6 +50,10 @@ export function mergeAll(target: unknown, patches: Fields[]): Fields {
 export function apply(record: Fields | undefined, { kind, data }: Intent): Fields | undefined {
   if (kind === "create" || kind === "remove") return data;
   if (kind === "update") return record && merge(record, data);
+  if (kind === "add") {
+    const sums = Object.entries(data!).map(([name, n]) => [name, (member(record, name) ?? 0) + n]);
+    return record && { ...record, ...Object.fromEntries(sums) };
+  }
   return record && { ...record, attachment: data?.attachment ?? null };
 }
 
@@ -124,8 +128,12 @@ export function join(refused: Edit[], edit: Edit, row?: Fields): Sum | undefined
     return { replaces: [whole], edit: { ...edit, ...fields } };
   }
   if (isFileEdit(edit)) return sum(refused.filter(isFileEdit), edit);
-  if (edit.kind === "create") return;
-  const earlier = refused.filter(({ kind, data }) => kind === "update" && overlap(data, edit.data));
+  if (edit.kind !== "update") return;
+  const earlier = refused.filter(({ kind, data }) =>
+    kind === "add"
+      ? Object.keys(data!).every((name) => member(edit.data, name) !== undefined)
+      : kind === "update" && overlap(data, edit.data),
+  );
   const data = [...earlier, edit].reduce((all, { data }) => compose(all, data, row), {});
   return sum(earlier, { ...edit, data });
 }

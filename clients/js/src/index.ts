@@ -22,11 +22,12 @@ export type { Operators, Where } from "./where.js";
 
 /**
  * Connects to a service. One address is enough: the other nodes are found and remembered. Call it
- * once for each page. It sends nothing until somebody signs in or a list is followed.
+ * once for each page. It sends nothing until somebody signs in or a list is followed. With the
+ * `Model` of `quinto types`, the path of a list chooses the type of its records.
  */
-export function connect(node: string | string[], options: Options = {}): Quinto {
+export function connect<Model = {}>(node: string | string[], options: Options = {}): Quinto<Model> {
   const tab = new Tab([node].flat(), options);
-  return {
+  const q: Quinto = {
     get user() {
       return tab.user;
     },
@@ -44,10 +45,11 @@ export function connect(node: string | string[], options: Options = {}): Quinto 
     request: requester(tab),
     close: tab.close,
     internal: internal(tab),
-    ...accounts(tab),
+    ...accounts(tab, () => q),
     ...sharing(tab),
     ...queries(tab),
   };
+  return q as Quinto<Model>;
 }
 
 /**

@@ -85,10 +85,22 @@ function keepLaterEdits(c: any) {
     sent.clear();
     return result.add("published", published);
   };
-  // kinto.js skips the records that it has just sent, and with them what others did right after.
+}
+
+/** Pulls all changes, and only says "Server has been flushed" if the records should be sent again. */
+function pullAll(c: any) {
   const pull = c.pullChanges.bind(c);
-  c.pullChanges = (client: unknown, result: unknown, options: object) =>
-    pull(client, result, { ...options, exclude: undefined });
+  // kinto.js skips the records that it has just sent, and with them what others did right after.
+  c.pullChanges = (client: any, result: Local, { exclude, ...options }: Local = {}) =>
+    pull(client, result, options).catch(async (error: Local) => {
+      if (!error.serverTimestamp) throw error;
+      // It also says so if only records have changed that the user cannot read, or no longer can.
+      // Under rules, a record that is sent again could undo the work of a moderator.
+      const { last_modified, quinto } = await client.getData(options);
+      if (!exclude && !quinto?.rules && last_modified > error.clientTimestamp) throw error;
+      result.lastModified = error.serverTimestamp;
+      return result;
+    });
 }
 
 /** Returns a local record that will replace `remote` at the next sync. */
@@ -131,7 +143,9 @@ async function syncAndMerge(c: any, sync: (options: object) => Promise<any>, opt
   for (let round = 1; ; round++) {
     const result = await sync(manual).catch(async (error) => {
       if (!error.serverTimestamp) throw error;
-      await c.resetSyncStatus(); // "Server has been flushed"
+      const deleted: Local[] = await c.db.list({ filters: { _status: "deleted" } });
+      await c.resetSyncStatus();
+      await c.db.execute((tx: any) => deleted.map((record) => tx.update(record)));
       return sync(manual);
     });
     for (const kind of ["created", "updated", "deleted", "published"]) {
@@ -155,7 +169,7 @@ async function syncAndMerge(c: any, sync: (options: object) => Promise<any>, opt
  * - An edit that is made during a sync is kept.
  * - Edits of different fields are merged. The strategy decides only about the same field.
  * - Only one tab syncs at a time.
- * - After the server was flushed, all local records are sent again.
+ * - After the server was flushed, all local records are sent again, unless the collection has rules.
  *
  * With `quinto`, it calls `sync(options)` after each change here or on the server.
  */
@@ -183,6 +197,7 @@ export function guard<C extends KintoCollection>(
   });
   rememberBases(c, quinto ? syncSoon : ignore);
   keepLaterEdits(c);
+  pullAll(c);
   const list = quinto?.list(path);
   list?.subscribe(() => list.state === "live" && syncSoon());
   return collection;

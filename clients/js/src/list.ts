@@ -95,6 +95,13 @@ export class LiveList implements List<Fields> {
     return this.#edit(id, { kind: "update", data: fieldsOf(fields, false), expects });
   };
 
+  add = async (id: string, amounts: Fields) => {
+    const data = fieldsOf(amounts, false);
+    if (this.#keys) throw invalid("The list is encrypted");
+    if (!Object.values(data).every(Number.isFinite)) throw invalid("The value is not a number");
+    return this.#edit(id, { kind: "add", data });
+  };
+
   remove = async (id: string) => this.#edit(id, { kind: "remove" });
 
   attach = async (id: string, file: File) => {

@@ -268,8 +268,9 @@ export class Outbox {
     if (again && since) fields["Quinto-Sync"] = `retry=${since}`;
     if (!isFileEdit(first)) {
       const requests = parts.map(({ request }, i) => {
-        const { data } = edits[i];
-        return { ...request, body: request.body ?? (data && { data }) };
+        const { kind, data } = edits[i];
+        const body = request.body ?? (kind === "add" ? { add: data } : data && { data });
+        return { ...request, body };
       });
       return this.#ask(head, "POST", "/batch", { requests, transaction }, fields);
     }

@@ -65,7 +65,8 @@ async function joining({ edit, entry, refused }: Due, keys?: Cipher): Promise<St
 
 /** Whether an edit can be sent without the answer to an earlier one of its record. */
 const isBlind = ({ kind, sealed, expects }: Edit, before?: Fields) =>
-  expects === undefined && (kind === "remove" || (kind === "update" && (!sealed || before)));
+  expects === undefined &&
+  (kind === "remove" || ((kind === "update" || kind === "add") && (!sealed || before)));
 
 /**
  * Whether a gatekeeper may want to read what other edits write, which it cannot within a batch:

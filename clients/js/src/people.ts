@@ -12,6 +12,12 @@ import { segment } from "./values.js";
 
 const account = (name: string) => `/accounts/${segment(name)}`;
 
+const EDIT = "record:write";
+const permission = (right: string | null) => (right === "edit" ? EDIT : right);
+
+/** Few applications need it, and only with a network, so it is loaded on first use. */
+const providers = () => import("./providers.js");
+
 /** Returns `Quinto.request`. */
 export const requester =
   (tab: Tab) =>
@@ -37,8 +43,9 @@ async function adopt(tab: Tab, token: string) {
   });
   const root = await get("/");
   const { id, bucket } = root.user;
-  const email = isSession && root.capabilities.people && (await get("/people/me")).data.email;
-  const user: User = { id, bucket, name: id.replace(/.*?:/, ""), email };
+  const me = isSession && root.capabilities.people && (await get("/people/me")).data;
+  const name = (!/^account:/.test(id) && me?.name) || id.replace(/.*?:/, "");
+  const user: User = { id, bucket, name, email: me?.email };
   await tab.editor.flush();
   await tab.store.write((tx) => {
     const before = { ...tx.head };
@@ -73,7 +80,7 @@ async function forget(tab: Tab, discard?: boolean) {
   });
 }
 
-export function accounts(tab: Tab) {
+export function accounts(tab: Tab, q: () => Quinto) {
   const { http } = tab;
   const request = requester(tab);
   const signIn = async (name: string, password: string, code?: string) =>
@@ -89,6 +96,7 @@ export function accounts(tab: Tab) {
       const credentials = { Authorization: `${scheme} ${token}` };
       return adopt(tab, token.startsWith("qs_") ? token : await newToken(tab, credentials));
     },
+    signInWith: async (provider, options) => (await providers()).begin(q(), provider, options),
     async signOut({ everywhere, discard } = {}) {
       if (everywhere) await request("DELETE", "/sessions");
       const token = await forget(tab, discard);
@@ -98,6 +106,7 @@ export function accounts(tab: Tab) {
     resetPassword: async (name) =>
       void (await http.request("POST", `${account(name)}/reset-password`)),
     async finish(hash, password = "") {
+      if (hash.includes("#quinto=signin:")) return (await providers()).finish(q(), hash, password);
       // Anybody can write a link, so no part of it may lead to another path.
       const [, purpose, name, key] = /#quinto=(\w+):(\w[\w+@.'-]*):([\w-]+)$/.exec(hash) ?? [];
       const reset = () =>
@@ -148,9 +157,10 @@ export function sharing(tab: Tab) {
     async share(path, who, right) {
       const id = /:|^\/|^system\.[A-Z]/.test(who) ? who : (await find(who))?.id;
       if (!id) throw new Refused(404, { message: `Nobody is called ${who}` });
+      const isList = /\/collections\/[^/]*$/.test(uriOf(path, tab.head));
       // A JSON Patch leaves the others alone. Only what is there can be removed, so it is added.
-      const patch = ["read", "write"].flatMap((name) =>
-        (name === right ? ["add"] : ["add", "remove"]).map((op) => ({
+      const patch = ["read", "write", ...(isList || right === "edit" ? [EDIT] : [])].flatMap((name) =>
+        (name === permission(right) ? ["add"] : ["add", "remove"]).map((op) => ({
           op,
           path: `/permissions/${name}/${id.replaceAll("~", "~0").replaceAll("/", "~1")}`,
         })),
@@ -160,8 +170,8 @@ export function sharing(tab: Tab) {
     },
     async invite(path, right, email) {
       await request("GET", uriOf(path, tab.head)); // creates a list of one's own
-      const body = { data: { uri: uriOf(path, tab.head), right, email: email || undefined } };
-      const { url } = (await request("POST", "/invitations", body)).data;
+      const data = { uri: uriOf(path, tab.head), right: permission(right), email: email || undefined };
+      const { url } = (await request("POST", "/invitations", { data })).data;
       return email ? null : new URL(new URL(url).hash, globalThis.location?.href ?? url).href;
     },
     async shared() {
@@ -170,7 +180,7 @@ export function sharing(tab: Tab) {
         .filter(({ bucket_id }) => bucket_id !== tab.head.user?.bucket)
         .map(({ id, bucket_id, permissions }) => ({
           path: `${bucket_id}/${id}`,
-          right: permissions.includes("write") ? "write" : "read",
+          right: permissions.includes("write") ? "write" : permissions.includes(EDIT) ? "edit" : "read",
         }));
     },
   } satisfies Partial<Quinto>;

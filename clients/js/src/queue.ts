@@ -1,6 +1,6 @@
 // The queue of a user's edits: one for all lists, in the order in which they were made. An edit
 // leaves it when the server has done it, or when the user discards it.
-import { type Edit, HELD, oldest } from "./edits.js";
+import { apply, type Edit, HELD, oldest } from "./edits.js";
 import { type Entry, Replica, rowsOf, type Version } from "./replica.js";
 import type { Batch } from "./requests.js";
 import { type Head, type Snapshot, sortable, tableOf, type Transaction } from "./store.js";
@@ -32,7 +32,8 @@ export function append(tx: Transaction, made: Omit<Edit, "key">, outdone?: Edit)
   const last = edits.get(sortable(tx.head.edits));
   const waits = last && last === outdone && !batch?.parts.some(({ key }) => key === last.key);
   if (waits && (last.expects !== undefined || edit.expects === undefined)) {
-    edit = { ...last, data: edit.data, expects: oldest([last.expects, edit.expects]) };
+    const data = edit.kind === "add" ? apply(last.data, edit) : edit.data;
+    edit = { ...last, data, expects: oldest([last.expects, edit.expects]) };
   } else {
     tx.head.edits++;
   }
@@ -144,7 +145,7 @@ export function settle(tx: Transaction, outcomes: Outcome[]) {
       const [from, , created] = own?.[1] === before ? own : [before || after, 0, !before];
       replica.change(id, { own: [from, after, created] });
     }
-    if (done && kind === "update" && replica.entry(id).lost) {
+    if (done && (kind === "update" || kind === "add") && replica.entry(id).lost) {
       replica.change(id, { lost: { ...lost!, later: [...lost!.later, { kind, data }] } });
     }
     // The removal may have been made before the device knew of the restore.

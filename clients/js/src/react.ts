@@ -52,15 +52,15 @@ export function useCollection<T extends object = Record<string, any>>(
   path: string | null,
   options?: ListOptions<T>,
 ): List<T> {
-  const list = useQuinto().list(path, options);
+  const list = useQuinto().list<any>(path, options as {}) as List<T>;
   const records = useMember(list, "records");
   const state = useMember(list, "state");
   const error = useMember(list, "error");
   const pending = useMember(list, "pending");
   const unsent = useMember(list, "unsent");
   return useMemo(() => {
-    const { subscribe, create, update, remove, attach, detach, onRestored } = list;
-    const functions = { subscribe, create, update, remove, attach, detach, onRestored };
+    const { subscribe, create, update, add, remove, attach, detach, onRestored } = list;
+    const functions = { subscribe, create, update, add, remove, attach, detach, onRestored };
     return { records, state, error, pending, unsent, ...functions };
   }, [list, records, state, error, pending, unsent]);
 }
@@ -82,8 +82,8 @@ export function useRecord<T extends object = Record<string, any>>(
 } {
   const q = useQuinto();
   const one = { ...options, where: { ...options?.where, id } } as ListOptions<T>;
-  const list =
-    path === null || id === null || id === undefined ? q.list<T>(null) : q.list(path, one);
+  const none = path === null || id === null || id === undefined;
+  const list = (none ? q.list<any>(null) : q.list<any>(path, one as {})) as List<T>;
   const record = useMember(list, "records")[0];
   const state = useMember(list, "state");
   const edits = useMemo(

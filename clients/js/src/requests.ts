@@ -68,7 +68,8 @@ export async function partOf(due: Due, head: Head, keys?: Cipher, before?: Field
   const { edit, entry } = due;
   const { kind, key } = edit;
   let { data } = edit;
-  let method = { create: "PUT", update: "PATCH", attach: "POST" }[kind as string] ?? "DELETE";
+  let method =
+    { create: "PUT", update: "PATCH", add: "PATCH", attach: "POST" }[kind as string] ?? "DELETE";
   let condition = conditionOf(due);
   let from: number | undefined;
   if (before) {

@@ -33,8 +33,11 @@ export type Transport = "websocket" | "events" | "polling";
 export type State =
   "loading" | "cached" | "live" | "offline" | "refused" | "signed-out" | "storage-full";
 
-/** What somebody may do. Who may write may also read and share. */
-export type Right = "read" | "write";
+/**
+ * What somebody may do. "edit" is for a list: read, create, change and remove its records. "write"
+ * also allows sharing it, changing its rules and deleting it.
+ */
+export type Right = "read" | "edit" | "write";
 
 /** A record. It is `pending` while it has edits that the server has not accepted. */
 export type Row<T> = T & { id: string; last_modified?: number; pending?: true };
@@ -72,6 +75,8 @@ export interface Session {
 export interface Unsent<T> {
   /** Is different for each. A record can have several, for different fields. */
   key: string;
+  /** The function of the list that has made it. */
+  kind: "create" | "update" | "add" | "remove" | "attach" | "detach";
   /** The URI of the list. */
   path: string;
   /** The id of the record. */
@@ -153,6 +158,11 @@ export interface List<T> {
    * written the record since, the edit becomes `unsent` with 412.
    */
   update(id: string, fields: Patch<T>, options?: { ifUnmodified?: number }): Promise<void>;
+  /**
+   * Adds to numbers. The server computes the sums, so the additions of all devices count, each
+   * once. It cannot do that in an encrypted list (400).
+   */
+  add(id: string, amounts: { [Field in keyof T]?: T[Field] & number }): Promise<void>;
   remove(id: string): Promise<void>;
   /** Gives a record a file, in place of an earlier one. The server needs `kinto_attachment`. */
   attach(id: string, file: File): Promise<void>;
@@ -198,12 +208,21 @@ export type Write =
   | { op: "update"; path: string; id: string; data: Patch<object>; ifUnmodified?: number }
   | { op: "remove"; path: string; id: string; ifUnmodified?: number };
 
+/** The type of the records at a path: `T` if it is given, or else that in the model. */
+export type RecordAt<Model, Path, T = never> = NoInfer<
+  [T] extends [never] ? OrAny<InModel<Model, Path>> : T
+>;
+type InModel<Model, Path> = {
+  [Id in keyof Model & string]: Path extends Id | `${string}/${Id}` ? Model[Id] : never;
+}[keyof Model & string];
+type OrAny<T> = [T] extends [never] ? Record<string, any> : T;
+
 /**
  * A connection to a service. All tabs of a site share its user and its data. Promises reject with
  * `Refused`. A path is "tasks" for a list of one's own, "family/tasks" for one in any bucket, or a
  * URI such as "/buckets/family".
  */
-export interface Quinto {
+export interface Quinto<Model = {}> {
   /** `null` before `ready`, after signing out, and when the session has ended. */
   readonly user: User | null;
   /** The token of the session, for other libraries: `Authorization: Bearer ${token}`. */
@@ -223,6 +242,12 @@ export interface Quinto {
   signIn(name: string, password: string, code?: string): Promise<User>;
   /** Signs in with the token of an OpenID provider or of a session, or with an API key. */
   signInWithToken(token: string, scheme?: string): Promise<User>;
+  /**
+   * Sends the browser to a provider of the server, such as "google". It comes back to this page with
+   * a hash for `finish`. With `link`, the provider will sign in to the user's account from then on.
+   * With `sudo`, the session lasts ten minutes, and its token is a proof for `quinto/account`.
+   */
+  signInWith(provider: string, options?: { link?: boolean; sudo?: boolean }): Promise<void>;
   /** Ends the session and deletes the local copy. 409 while edits wait, unless `discard`. */
   signOut(options?: { everywhere?: boolean; discard?: boolean }): Promise<void>;
   /** Asks for a mail with a link for `finish`. */
@@ -231,15 +256,26 @@ export interface Quinto {
    * Uses the `location.hash` of a link; `null` if it is not one of quinto's. Call it from a button,
    * because mail scanners open links. A reset needs the new password, and signs in. To confirm an
    * address, the user must be signed in, or give the password, which then signs in.
+   *
+   * After `signInWith` it needs no button. A link needs the password. If a 401 has `details.needs`
+   * "code", call it again with the one-time code in place of the password.
    */
-  finish(hash: string, password?: string): Promise<"validated" | "reset" | "invited" | null>;
+  finish(
+    hash: string,
+    password?: string,
+  ): Promise<"validated" | "reset" | "invited" | "signed-in" | "linked" | null>;
   sessions(): Promise<Session[]>;
   endSession(id: string): Promise<void>;
   /**
    * Returns a token for a program, which is good only for `grants`. Later than ten minutes after
    * signing in, it needs the password (403).
    */
-  apiKey(name: string, grants: Share[], until?: Date, password?: Password): Promise<string>;
+  apiKey(
+    name: string,
+    grants: { path: string; right: "read" | "write" }[],
+    until?: Date,
+    password?: Password,
+  ): Promise<string>;
   /** Finds somebody by the exact name, or by an address that its owner has made findable. */
   find(nameOrAddress: string): Promise<{ id: string; name: string } | null>;
   /** Gives a right to a name, an address or a principal; `null` takes it away. 404: not found. */
@@ -252,14 +288,17 @@ export interface Quinto {
    * Returns a list: the same object for the same path, `where` and `keys`. With `null` it is empty,
    * stays `loading` and follows nothing. It throws if the path or `where` is not valid (400).
    */
-  list<T extends object = Record<string, any>>(
-    path: string | null,
-    options?: ListOptions<T>,
-  ): List<T>;
+  list<T extends object = never, Path extends string = string>(
+    path: Path | null,
+    options?: ListOptions<RecordAt<Model, Path, T>>,
+  ): List<RecordAt<Model, Path, T>>;
   /** Returns the refused edits of all lists, also of those that are closed or were taken away. */
   unsent(): Promise<Unsent<Record<string, any>>[]>;
   /** Asks the server for a page of records. It needs the network, and shows no waiting edits. */
-  query<T extends object = Record<string, any>>(path: string, query?: Query<T>): Promise<Page<T>>;
+  query<T extends object = never, Path extends string = string>(
+    path: Path,
+    query?: Query<RecordAt<Model, Path, T>>,
+  ): Promise<Page<RecordAt<Model, Path, T>>>;
   /**
    * Does all writes or none, and returns the records. It needs the network. It is sent when the
    * earlier edits of this device are answered, and lists show its writes when it resolves. If a

@@ -49,6 +49,7 @@ export async function unsentOf(tab: Tab, head: Head, edit: Edit, keys?: Cipher) 
 
   const unsent: Unsent<Fields> = {
     key,
+    kind,
     path: uri,
     id,
     data: kind === "remove" ? null : kind === "detach" ? { attachment: null } : (data ?? {}),

@@ -49,3 +49,16 @@ await useRecord<Task>("tasks", page.data.at(0)?.id).update({ day: null }, { ifUn
 await q.transaction([{ op: "update", path: "tasks", id: "a", data: { day: 1 } }]);
 // @ts-expect-error
 await q.transaction([{ op: "remove", path: "tasks" }]);
+
+// With a model, the path chooses the type.
+const modelled = connect<{ tasks: Task }>("");
+export const titles: string[] = modelled.list("home/tasks").records.map(({ title }) => title);
+export const inBucket = (id: string) => modelled.list(`${id}/tasks`).add("a", { day: 1 });
+export const other = modelled.list("notes").create({ anything: 1 });
+export const general: ReturnType<typeof connect<{}>> = modelled;
+// @ts-expect-error
+modelled.list("tasks").create({ titel: "a" });
+// @ts-expect-error
+modelled.list("tasks").add("a", { title: 1 });
+// @ts-expect-error
+modelled.query("home/tasks", { where: { status: "late" } });
