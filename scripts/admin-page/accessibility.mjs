@@ -22,6 +22,7 @@ const screens = {
   "#/data/shown/orders/o1?tab=api": "curl",
   "#/data/shown/orders/-/new": "If you leave this empty",
   "#/data/shown/orders/-/schema": "Make it from the data",
+  "#/data/shown/orders/-/rules": "Try as this person",
   "#/data/shown/orders/-/indexes": "Text search",
   "#/data/shown/orders/-/settings": "Delete this collection",
   "#/data/shown/empty": "No records yet",

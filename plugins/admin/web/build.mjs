@@ -8,6 +8,7 @@ import { basename, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { gzipSync } from 'node:zlib';
 import esbuild from 'esbuild';
+import { minify_sync as minify } from 'terser';
 
 const web = fileURLToPath(new URL('.', import.meta.url));
 const dist = join(web, 'dist');
@@ -91,10 +92,14 @@ function licenses({ inputs }) {
   return texts.join('');
 }
 
+/** A second pass, as for the client, saves what the page needs to stay within its budget. */
+const smaller = ({ path, contents, text }) =>
+  path.endsWith('.js') ? Buffer.from(minify(text, { module: true, ecma: 2022 }).code) : contents;
+
 /** @returns {Map<string, Uint8Array>} the files of the page, by name */
 function page({ outputFiles, metafile }) {
   return new Map([
-    ...outputFiles.map(({ path, contents }) => [basename(path), contents]),
+    ...outputFiles.map((file) => [basename(file.path), smaller(file)]),
     ['index.html', Buffer.from(index(metafile))],
     ['licenses.txt', Buffer.from(licenses(metafile))],
   ]);

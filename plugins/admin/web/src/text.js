@@ -33,6 +33,7 @@ export const common = {
     collections: 'Collections',
     groups: 'Groups',
     schema: 'Schema',
+    rules: 'Rules',
     indexes: 'Indexes',
     access: 'Access',
     history: 'History',
@@ -297,6 +298,45 @@ export const records = {
   orCurl: 'Or add one from a shell:',
   noMatch: 'No record matches this filter',
   lessFilter: 'Remove the last condition',
+};
+
+export const rules = {
+  title: 'Rules',
+  about: 'Rules narrow what permissions allow. They bind everybody except administrators.',
+  help: 'Expressions see user, old, new, id, now, changed, shares, member(group) and get(collection, id).',
+  template: 'Begin with:',
+  templates: { own: 'Own records', moderated: 'Author and moderators', append: 'Append only' },
+  save: 'Save the rules',
+  saved: 'The rules are saved.',
+  broken: 'This is not a JSON object.',
+  unknown: (keys) => `Only these belong here: ${keys.join(', ')}.`,
+  outdated: 'Somebody else has changed the rules meanwhile. Copy yours, and reload the page.',
+  writers: 'Who can write the collection can remove its rules. Give members “edit records” under Access.',
+  building: 'is being built',
+  ready: 'holds for each new value',
+  clash: 'has the same as',
+  dangling: 'refers to a record that does not exist',
+  more: 'Not all records are listed.',
+  noUndo: 'Undo may not bring all of it back',
+  followers: (ids) => `Records in ${ids.join(', ')} that refer to it are deleted or changed too, and stay so.`,
+  recreated: 'Unless you are an administrator, the rules treat a restored record as a new one of yours.',
+  tryTitle: 'Try as this person',
+  tryHelp: 'It uses the rules above, saved or not. Nothing is written, and no gatekeeper is asked.',
+  person: 'Person',
+  personHelp: 'Leave it empty for somebody who is not signed in.',
+  action: 'Action',
+  actions: { PUT: 'Create or replace', PATCH: 'Change fields', DELETE: 'Delete' },
+  record: 'Id of the record',
+  fields: 'Fields, as JSON',
+  tryIt: 'Try',
+  allowed: 'Allowed.',
+  refusedBy: (rule) => `Refused by ${rule}:`,
+  refused: (status) => `Refused with ${status}:`,
+};
+
+export const reference = {
+  open: (id) => `Open ${id}`,
+  help: (collection) => `A record of ${collection}. Type to search.`,
 };
 
 export const indexes = {
@@ -660,6 +700,7 @@ export const access = {
     read: 'read',
     write: 'write',
     'record:create': 'create records',
+    'record:write': 'edit records',
     'collection:create': 'create collections',
     'group:create': 'create groups',
   },

@@ -2,7 +2,8 @@
 import { signal } from '@preact/signals';
 import { get } from '../api/client.js';
 import { path } from '../api/paths.js';
-import { common, conflict } from '../text.js';
+import { common, conflict, rules } from '../text.js';
+import { ask } from '../ui/dialog.jsx';
 import { say } from '../ui/toast.jsx';
 import { editable, revert, save } from './edit/save.js';
 
@@ -53,3 +54,14 @@ export const share = (ids, edit, said) =>
   change(ids, edit, said).catch((error) =>
     say(error.status === 403 ? common.forbidden : error.message || conflict.title, { bad: true }),
   );
+
+/** Asks before records are deleted that an undo cannot bring back as they were. Returns whether to go on. */
+export async function mayDelete(bucket, collection) {
+  const { json } = await get(`${path(bucket)}/collections?has_quinto=true&_fields=quinto`).catch(() => ({}));
+  const all = json?.data ?? [];
+  const follows = (ref) => ref?.to === collection && ['cascade', 'null'].includes(ref.delete);
+  const others = all.filter(({ quinto }) => Object.values(quinto?.refs ?? {}).some(follows)).map(({ id }) => id);
+  const ruled = all.some(({ id, quinto }) => id === collection && quinto?.rules);
+  const text = [others.length && rules.followers(others), ruled && rules.recreated].filter(Boolean).join(' ');
+  return !text || ask({ title: rules.noUndo, text, action: common.remove, danger: true });
+}

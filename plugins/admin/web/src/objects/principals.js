@@ -24,7 +24,7 @@ export const principalOf = (typed) =>
 export const permissionsOf = {
   bucket: ['read', 'write', 'collection:create', 'group:create'],
   group: ['read', 'write'],
-  collection: ['read', 'write', 'record:create'],
+  collection: ['read', 'write', 'record:create', 'record:write'],
   record: ['read', 'write'],
 };
 

@@ -15,12 +15,13 @@ const Access = lazy(() => import('../../more.js'), 'Access');
 const Indexes = lazy(() => import('../../more.js'), 'Indexes');
 const Log = lazy(() => import('../../more.js'), 'Log');
 const Past = lazy(() => import('../../more.js'), 'Past');
+const Rules = lazy(() => import('../../more.js'), 'Rules');
 const Schema = lazy(() => import('../../more.js'), 'Schema');
 const Settings = lazy(() => import('../../more.js'), 'Settings');
 
 const Webhooks = lazy(() => import('../../more.js'), 'Webhooks');
 
-const views = ['records', 'schema', 'indexes', 'access', 'history', 'webhooks', 'settings'];
+const views = ['records', 'schema', 'rules', 'indexes', 'access', 'history', 'webhooks', 'settings'];
 
 export function Collection({ bucket, id }) {
   const ids = [bucket, id];
@@ -54,6 +55,7 @@ export function Collection({ bucket, id }) {
       </Head>
       {view === 'records' && <Shown ids={ids} name={name} />}
       {view === 'schema' && <Schema ids={ids} />}
+      {view === 'rules' && <Rules ids={ids} />}
       {view === 'indexes' && <Indexes ids={ids} />}
       {view === 'access' && (
         <div class="page">

@@ -14,6 +14,7 @@ import { Form } from '../../objects/edit/form.jsx';
 import { differences } from '../../objects/edit/merge.js';
 import { editable } from '../../objects/edit/save.js';
 import { useSaving } from '../../objects/edit/saving.js';
+import { refsOf } from '../../objects/list/columns.js';
 import { common, record as text } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
 import { Tabs } from '../../ui/head.jsx';
@@ -79,7 +80,7 @@ export function Record({ ids, meta, like, onSaved, onDeleted, onStep, onClose })
     onDeleted(ids[2]);
   });
   const schema = isObject(meta.schema) ? meta.schema : null;
-  const saving = useSaving(draft, { schema, needsFile: needsFile(meta), onSaved });
+  const saving = useSaving(draft, { schema, declared: meta.quinto, needsFile: needsFile(meta), onSaved });
   const isNew = draft.isNew;
   const close = () => {
     if (draft.changed.value)
@@ -161,7 +162,7 @@ function Body({ draft, tab, schema, meta, ids, onSaved }) {
   };
   return (
     <div class={tab === 'json' ? 'body editor' : 'body'} ref={box}>
-      {tab === 'form' && <Fields draft={draft} schema={schema} meta={meta} onSaved={onSaved} />}
+      {tab === 'form' && <Fields bucket={ids[0]} draft={draft} schema={schema} meta={meta} onSaved={onSaved} />}
       {tab === 'json' && (
         <Code
           label={text.json}
@@ -179,12 +180,12 @@ function Body({ draft, tab, schema, meta, ids, onSaved }) {
   );
 }
 
-function Fields({ draft, schema, meta, onSaved }) {
+function Fields({ bucket, draft, schema, meta, onSaved }) {
   const attached = hasAttachment(meta, draft.value.value);
   const ui = attached ? { ...meta.uiSchema, attachment: { 'ui:widget': 'hidden' } } : meta.uiSchema;
   return (
     <>
-      <Form draft={draft} schema={schema} ui={ui} />
+      <Form draft={draft} schema={schema} ui={ui} refs={refsOf(meta, bucket)} />
       {attached && <Attachment draft={draft} required={needsFile(meta)} onSaved={onSaved} />}
     </>
   );

@@ -4,6 +4,7 @@ import { list } from '../../api/paths.js';
 import { readonly } from '../../api/service.js';
 import { isFile, withFileOf } from '../../objects/attachment/file.js';
 import { mayLose } from '../../objects/attachment/requests.js';
+import { mayDelete } from '../../objects/collection.js';
 import { newDraft, release } from '../../objects/edit/draft.js';
 import { editable, remove } from '../../objects/edit/save.js';
 import { record as text } from '../../text.js';
@@ -18,6 +19,7 @@ export function RecordMenu({ ids, draft, onDeleted }) {
   const erase = async () => {
     const data = draft.base.value;
     if (isFile(data.attachment) && !(await mayLose(1))) return;
+    if (!(await mayDelete(bucket, collection))) return;
     try {
       const undo = await remove(draft.path, { data, permissions: draft.permissions.value });
       release(draft, true);

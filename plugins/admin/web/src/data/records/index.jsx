@@ -138,6 +138,7 @@ function Rows({ ids, meta, like, fields, list, filter, sort, open, onOpen, onClo
   const failure = list.failure.value;
   if (failure && !list.count) return <Failure error={failure} retry={() => list.reset()} />;
   const columns = tableColumns({
+    bucket: ids[0],
     meta,
     fields,
     widths: { ...fitting, ...chosen.value.widths },

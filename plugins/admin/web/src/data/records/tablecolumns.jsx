@@ -1,9 +1,9 @@
 // Makes the columns for ui/table.jsx.
-import { plain, titleOf, typeOf } from '../../objects/list/columns.js';
+import { plain, refsOf, titleOf, typeOf } from '../../objects/list/columns.js';
 import { quoted, unquoted } from '../../objects/list/filters.js';
 import { at, Value } from '../../objects/list/value.jsx';
 import { records as text } from '../../text.js';
-import { go, withQuery } from '../../ui/router.js';
+import { go, href, withQuery } from '../../ui/router.js';
 import { Ago } from '../../ui/time.jsx';
 
 const longList = 500_000; // records: sorting more takes a second or longer
@@ -22,8 +22,19 @@ function sorting(field, sort, total) {
   };
 }
 
+/** Shows a value. With the collection that it refers to, it is a link. */
+function shown(value, to) {
+  if (!to || typeof value !== 'string') return <Value value={value} />;
+  return (
+    <a href={href(['data', ...to, value])} tabindex="-1" onClick={(event) => event.stopPropagation()}>
+      <Value value={value} />
+    </a>
+  );
+}
+
 /**
  * @param {object} options
+ * @param {string} options.bucket
  * @param {any} options.meta of the collection
  * @param {string[]} options.fields
  * @param {Record<string, number>} options.widths px
@@ -32,14 +43,16 @@ function sorting(field, sort, total) {
  * @param {number | null} options.total
  * @returns {import('../../ui/table.jsx').Column[]}
  */
-export function tableColumns({ meta, fields, widths, rows, sort, total }) {
+export function tableColumns({ bucket, meta, fields, widths, rows, sort, total }) {
+  const refs = refsOf(meta, bucket);
+  refs.delete(fields[0]); // that column is the link to the record itself
   const columns = fields.map((field) => ({
     key: field,
     title: titleOf(meta, field),
     width: widths[field],
     editable: !plain.includes(field),
     align: ['number', 'integer'].includes(typeOf(meta, field, rows)) ? 'end' : undefined,
-    cell: (record) => (field === 'id' ? <code>{record.id}</code> : <Value value={at(record, field)} />),
+    cell: (record) => (field === 'id' ? <code>{record.id}</code> : shown(at(record, field), refs.get(field))),
     ...sorting(field, sort, total),
   }));
   const changed = {

@@ -1,4 +1,5 @@
 // Deletes the selected records.
+import { mayDelete } from '../../objects/collection.js';
 import { bulk as text, common, selected } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
 import { permissionsBefore, readSelected } from './read.js';
@@ -7,7 +8,8 @@ import { start } from './running.jsx';
 import { remove } from './writes.js';
 
 /** Deletes records that were read, unless others have changed them since. */
-function removeAll(records, onEnd) {
+async function removeAll(ids, records, onEnd) {
+  if (!(await mayDelete(...ids))) return;
   const permissions = new Map();
   const writes = records.map((record) => remove(record, (id) => permissions.get(id)));
   return start(writes, 'remove', { onEnd, whole: true, prepare: permissionsBefore(permissions) });
@@ -17,7 +19,7 @@ function removeAll(records, onEnd) {
 export async function removeNow({ ids, selection, filter }, onEnd) {
   const records = [];
   for await (const some of readSelected(ids, selection, filter, new AbortController().signal)) records.push(...some);
-  return removeAll(records, onEnd);
+  return removeAll(ids, records, onEnd);
 }
 
 /** The content of a dialog that asks before many records are deleted. */
@@ -25,7 +27,7 @@ export function Remove({ source, close, onEnd }) {
   const { read, writes, done, failure } = useReading(source, (record) => record);
   const run = () => {
     close();
-    removeAll(writes, onEnd);
+    removeAll(source.ids, writes, onEnd);
   };
   return (
     <>

@@ -36,12 +36,13 @@ export function useFormContext(draft, root) {
  * @param {import('./draft.js').Draft} props.draft
  * @param {any} [props.schema]
  * @param {any} [props.ui] uiSchema
+ * @param {Map<string, string[]>} [props.refs] from refsOf
  */
-export function Form({ draft, schema, ui }) {
+export function Form({ draft, schema, ui, refs }) {
   const root = schema ?? {};
   const context = useFormContext(draft, root);
   return (
-    <FormContext.Provider key={draft.rounds.value} value={context}>
+    <FormContext.Provider key={draft.rounds.value} value={refs?.size ? { ...context, refs } : context}>
       {draft.isNew && <Id draft={draft} />}
       <Members schema={resolve(root, root)} ui={ui} value={draft.value.value} onChange={(value) => draft.edit(value)} />
     </FormContext.Provider>

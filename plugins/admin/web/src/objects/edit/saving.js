@@ -22,10 +22,11 @@ function serverErrors(problem, known) {
  * @param {import('./draft.js').Draft} draft
  * @param {object} options
  * @param {any} [options.schema] that the data should fit
+ * @param {any} [options.declared] data.quinto of the record's collection
  * @param {boolean} [options.needsFile] a new record must have an attachment
  * @param {(answer: any) => void} [options.onSaved]
  */
-export function useSaving(draft, { schema, needsFile, onSaved = () => {} } = {}) {
+export function useSaving(draft, { schema, declared, needsFile, onSaved = () => {} } = {}) {
   const [busy, setBusy] = useState(false);
   const [conflict, setConflict] = useState(null);
   const [note, setNote] = useState('');
@@ -43,6 +44,10 @@ export function useSaving(draft, { schema, needsFile, onSaved = () => {} } = {})
     if (!schema || warned.current === known) return {};
     const errors = (await loaded.current)?.check(schema, value) ?? {};
     if (draft.file.value) delete errors.attachment; // the server adds it
+    for (const name of Object.keys(errors)) {
+      const byDefault = declared?.defaults && schema.properties?.[name]?.default !== undefined;
+      if (value[name] === undefined && (byDefault || declared?.rules?.set?.[name])) delete errors[name];
+    }
     if (Object.keys(errors).length) warned.current = known;
     return errors;
   };
@@ -81,7 +86,8 @@ export function useSaving(draft, { schema, needsFile, onSaved = () => {} } = {})
       else if (problem instanceof Gone) await again(value);
       else {
         draft.errors.value = serverErrors(problem, draft.errors.value);
-        setNote(problem.status === 412 ? text.idTaken : problem.status === 403 ? common.forbidden : problem.message);
+        const denied = problem.status === 403 && !problem.details?.rule;
+        setNote(problem.status === 412 ? text.idTaken : denied ? common.forbidden : problem.message);
       }
     }
     setBusy(false);

@@ -9,6 +9,7 @@ import { Add, Remove } from './add.jsx';
 import { FormContext } from './context.js';
 import { Choice, Flag, Json, NumberInput, Text } from './controls.jsx';
 import { Choices, Texts } from './list.jsx';
+import { Reference } from './reference.jsx';
 import { choices, fits, initial, mainType, resolve, schemaFor, typeOf, variants } from './schema.js';
 
 const controls = { string: Text, number: NumberInput, integer: NumberInput, boolean: Flag, array: List, object: Group };
@@ -40,7 +41,7 @@ function controlFor(schema, value, root) {
  * @param {any} [props.note] shown next to the label
  */
 export function Member({ name, path, schema: given, ui = {}, value, onChange, required, note }) {
-  const { root, errors } = useContext(FormContext);
+  const { root, errors, refs } = useContext(FormContext);
   let schema = resolve(given, root);
   if (
     !mainType(schema) &&
@@ -51,7 +52,7 @@ export function Member({ name, path, schema: given, ui = {}, value, onChange, re
   ) {
     schema = { ...schemaFor(value), ...schema }; // the schema has no type, so use that of the value
   }
-  const Control = controlFor(schema, value, root);
+  const Control = refs?.has(path) && typeof (value ?? '') === 'string' ? Reference : controlFor(schema, value, root);
   const field = {
     label: ui['ui:title'] ?? schema.title ?? name,
     help: ui['ui:help'] ?? ui['ui:description'] ?? schema.description,
@@ -143,10 +144,11 @@ function ordered(names, order) {
  * @param {(value: any) => void} props.onChange
  */
 export function Members({ schema, ui = {}, value, path = '', onChange }) {
-  const { root, readonly } = useContext(FormContext);
+  const { root, readonly, refs } = useContext(FormContext);
   const properties = isObject(schema.properties) ? schema.properties : {};
   const names = ordered(Object.keys(properties), ui['ui:order']);
-  const others = Object.keys(value).filter((name) => !Object.hasOwn(properties, name));
+  const present = new Set([...((!path && refs?.keys()) || []), ...Object.keys(value)]);
+  const others = [...present].filter((name) => !Object.hasOwn(properties, name));
   const own = (name) => (Object.hasOwn(value, name) ? value[name] : undefined);
   const at = (name) => (path ? `${path}.${name}` : name);
   const set = (name) => (next) => onChange(put(value, name, next));

@@ -86,3 +86,7 @@ export function widthsOf(meta, fields, rows) {
   };
   return Object.fromEntries(fields.map((field) => [field, width(field)]));
 }
+
+/** Returns the bucket and the collection that each reference of a collection leads to, by its field. */
+export const refsOf = (meta, bucket) =>
+  new Map(Object.entries(meta?.quinto?.refs ?? {}).map(([field, ref]) => [field, [bucket, String(ref?.to)]]));
