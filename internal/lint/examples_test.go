@@ -26,12 +26,12 @@ func TestExamplesHaveNoLinks(t *testing.T) {
 	}
 }
 
-// The board starts from the React example, as a reader's project would. A mend belongs in both.
-func TestBoardHasTheFrameOfTheReactExample(t *testing.T) {
+// The tracker starts from the React example, as a reader's project would. A mend belongs in both.
+func TestTrackerHasTheFrameOfTheReactExample(t *testing.T) {
 	for _, name := range []string{"Form.jsx", "Frame.jsx", "SignIn.jsx", "Status.jsx", "main.jsx", "quinto.js"} {
 		original, _ := os.ReadFile(filepath.Join(root, "examples/react/src", name))
-		if copied, err := os.ReadFile(filepath.Join(root, "examples/board/src", name)); err != nil || !bytes.Equal(original, copied) {
-			t.Errorf("examples/board/src/%s differs from the file in examples/react/src (%v)", name, err)
+		if copied, err := os.ReadFile(filepath.Join(root, "examples/tracker/src", name)); err != nil || !bytes.Equal(original, copied) {
+			t.Errorf("examples/tracker/src/%s differs from the file in examples/react/src (%v)", name, err)
 		}
 	}
 }

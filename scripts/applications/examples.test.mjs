@@ -1,4 +1,4 @@
-// The examples plain, react and board, as their users see them.
+// The examples plain, react and tracker, as their users see them.
 import assert from "node:assert/strict";
 import { freePort } from "../harness/cluster.mjs";
 import { mailbox } from "./mailbox.mjs";
@@ -126,14 +126,14 @@ async function react(world) {
   await alice.sees("Written in a tunnel");
 }
 
-async function board(world) {
-  const cluster = await example(world, "board");
+async function tracker(world) {
+  const cluster = await example(world, "tracker");
   const ann = await Person.at(world, cluster.url);
   await signUp(ann, "ann");
-  await ann.enter("Title of the board", "Summer trip");
+  await ann.enter("Name of the team", "trip");
   const links = {};
-  for (const name of ["ben", "cleo"]) links[name] = await ann.invite("Invite an editor");
-  for (const name of ["dan", "eva"]) links[name] = await ann.invite("Invite a guest");
+  for (const name of ["ben", "cleo"]) links[name] = await ann.invite("Invite a manager");
+  for (const name of ["dan", "eva"]) links[name] = await ann.invite("Invite a member");
   const [ben, cleo, dan, eva] = await Promise.all(Object.entries(links).map(async ([name, link]) => {
     const person = await Person.at(world, link);
     await signUp(person, name);
@@ -147,7 +147,7 @@ async function board(world) {
 
   const titles = ["Hut by the lake", "Rent bicycles", "Pick a date"];
   const [hut, bicycles, date] = titles;
-  await Promise.all([ann, ben, cleo].map((person, i) => person.enter("New card", titles[i])));
+  await Promise.all([ann, ben, cleo].map((person, i) => person.enter("New issue", titles[i])));
   await all((person) => person.lists("h3", titles));
   await all((person) => unfold(person, hut));
   const file = { name: "lake.png", mimeType: "image/png", buffer: await ben.picture() };
@@ -170,41 +170,55 @@ async function board(world) {
   await eva.sees("1 to send");
   await eva.device.setOffline(false);
   await all((person) => person.lists("article li span", comments));
-  for (const [person, title, column] of [[ben, bicycles, "Doing"], [cleo, date, "Done"]]) {
+  for (const [person, title, column] of [[ben, bicycles, "doing"], [cleo, date, "done"]]) {
     await unfold(person, title);
     await person.press(`Move to ${column}`, card(person, title));
     await dan.lists(`[aria-label=${column}] h3`, [title]);
   }
 
   // The server enforces the roles, not only the page.
-  const lists = `/buckets/${new URL(ann.page.url()).searchParams.get("board")}/collections`;
-  assert.equal(await dan.field("New card").count(), 0);
-  await assert.rejects(cluster.api("POST", `${lists}/cards/records`, {}, "dan"), { status: 403 });
-  const { data } = await cluster.api("GET", `${lists}/comments/records?author=eva`, undefined, "dan");
+  const lists = `/buckets/${new URL(ann.page.url()).searchParams.get("team")}/collections`;
+  assert.equal(await dan.button("Move to done").count(), 0);
+  const closed = { data: { title: "Closed", status: "done" } };
+  await assert.rejects(cluster.api("POST", `${lists}/issues/records`, closed, "dan"), { status: 403 });
+  const { data } = await cluster.api("GET", `${lists}/comments/records?author=account:eva`, undefined, "dan");
   const others = `${lists}/comments/records/${data[0].id}`;
   await assert.rejects(cluster.api("DELETE", others, undefined, "dan"), { status: 403 });
+
+  // Eva votes and orders without a network, while others buy the last mugs.
+  await eva.device.setOffline(true);
+  await all((person) => person.press("Vote", card(person, hut)));
+  await Promise.all([ben, cleo, dan, eva].map((person) => person.press("Buy Mug")));
+  await ann.sees("0 left");
+  await eva.device.setOffline(false);
+  await eva.sees("was not saved: Sold out.");
+  await all((person) => person.sees("votes: 5"));
+  await ann.press("Add five");
+  await eva.sees("5 left");
+  await eva.press("Try again");
+  await ann.sees("4 left");
 
   await ann.page.evaluate(() => dispatchEvent(new Event("focus")));
   await ann.press("Remove ben");
   await ann.button("Remove ben").waitFor({ state: "detached" });
-  await cleo.enter("New card", "A present for Ben");
+  await cleo.enter("New issue", "A present for Ben");
   await dan.sees("A present for Ben");
-  await ben.sees("You are not a member of this board.");
-  await assert.rejects(cluster.api("GET", `${lists}/cards/records`, undefined, "ben"), { status: 403 });
-  await ann.inspect("board-owner");
+  await ben.sees("You are not a member of this team.");
+  await assert.rejects(cluster.api("GET", `${lists}/issues/records`, undefined, "ben"), { status: 403 });
+  await ann.inspect("tracker-manager");
   await unfold(cleo, hut);
-  if (!world.small) await cleo.inspect("board");
+  if (!world.small) await cleo.inspect("tracker");
 }
 
 async function oneCommand(world) {
-  for (const name of ["plain", "react", "notes", "board"]) {
+  for (const name of ["plain", "react", "notes", "tracker"]) {
     const env = { PORT: await freePort(), DATA: scratch(world), QUINTO_BIN: world.quinto };
     const stop = terminal(world, `examples/run ${name}`, root, env);
     const url = `http://127.0.0.1:${env.PORT}`;
     await until(`${name} runs`, async () => (await fetch(`${url}/v1/__heartbeat__`)).ok);
     const alice = await Person.at(world, url);
-    await (["react", "board"].includes(name) ? signUp(alice, "alice") : alice.join("alice"));
-    if (name === "board") await alice.enter("Title of the board", "Plans");
+    await (["react", "tracker"].includes(name) ? signUp(alice, "alice") : alice.join("alice"));
+    if (name === "tracker") await alice.enter("Name of the team", "plans");
     if (name === "notes") {
       await alice.enter("Passphrase or recovery code", "seven herons cross the lake");
       await alice.press("I have written it down");
@@ -226,6 +240,6 @@ async function oneCommand(world) {
 export default [
   { name: "plain, with an invitation, killed nodes and no network", small: sampled(0, 5), run: plain },
   { name: "react, the same with mails and a notification", small: sampled(1, 5), run: react, notFirefox: NO_PUSH },
-  { name: "board, with five people, of whom one is removed", small: sampled(2, 5), run: board },
+  { name: "tracker, with five people, of whom one is removed", small: sampled(2, 5), run: tracker },
   { name: "each starts with one command", run: oneCommand },
 ];
