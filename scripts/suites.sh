@@ -222,7 +222,12 @@ suite_faults_notify() {
 }
 
 suite_upgrade() { faults upgrade --quinto "$QUINTO_BIN" $(sized --small '') $(page upgrade); }
-suite_sim() { scripts/run sim --seeds "$(sized 100 500)" --from "$SEED" $(page sim); }
+
+suite_sim() {
+  scripts/run sim --seeds "$(sized 100 500)" --from "$SEED" $(page sim)
+  scripts/run sim --shop --seeds "$(sized 10 100)" --from "$SEED"
+}
+
 suite_abuse() { scripts/run abuse $(sized "--small --length 2s --seed $SEED" '') $(page abuse); }
 suite_faults_files() { faults files $(page faults-files); }
 suite_failover() { faults failover --count "${KILLS:-100}" $(page failover); }

@@ -63,6 +63,14 @@ var kinds = []kind{
 	{name: "bodies of 90,000 values", act: func(a *attacker, _ int) { a.put(fmt.Sprintf("%s/r%d", records, a.number), numbers) }},
 	{name: "schemas with costly patterns", prepare: func(a *attacker) error { return a.must("PUT", list, patterns) },
 		act: func(a *attacker, _ int) { a.put(records+"/r", `{"data":{`+fields+`}}`) }},
+	{name: "the most costly rules", prepare: func(a *attacker) error { return a.must("PUT", list, costlyRules("")) },
+		act: func(a *attacker, i int) {
+			if a.number%4 == 0 { // each is compiled anew
+				a.put(fmt.Sprintf("%s/collections/r%d", owned, a.number), costlyRules(fmt.Sprint(a.number, "-", i)))
+				return
+			}
+			a.batch(25, func(k int) string { return part("PUT", fmt.Sprintf("%s/r%d-%d", records, a.number, k), ruled) })
+		}},
 	{name: "groups of 1,000 made, and deleted with their bucket", act: func(a *attacker, i int) {
 		bucket := fmt.Sprintf("/buckets/tree%d", a.number)
 		a.put(bucket, "")
@@ -152,6 +160,17 @@ var kinds = []kind{
 	{name: "bodies of 4 MB from nobody", nobody: true, act: func(a *attacker, _ int) { a.put(owned, spaces) }, pause: 20 * time.Millisecond},
 	{name: "silent connections", nobody: true, act: func(a *attacker, _ int) { a.hold(100, "") }},
 	{name: "requests in a row, answers unread", nobody: true, act: func(a *attacker, _ int) { a.hold(1, strings.Repeat(a.head("GET", "/", 0), 500)) }},
+}
+
+// ruled is a record for which costlyRules use up all steps and all bytes.
+var ruled = `{"data":{"text":"` + strings.Repeat("a", 3000) + `","a":[` + each(25, ",", func(int) string { return "0" }) + `]}}`
+
+// costlyRules returns a collection with as many rules of as many operators as are accepted.
+func costlyRules(mark string) string {
+	const slow = `!new.text.matches('[ab]{990}c') && new.a.all(x, new.a.all(y, x == y))`
+	return `{"data":{"quinto":{"rules":{"set":{"x":"` + slow + `"},"check":[{"if":"` + slow + `"},` + each(31, ",", func(i int) string {
+		return fmt.Sprintf(`{"if":"id != '%s %d' && %s"}`, mark, i, each(70, "&&", func(int) string { return "new == new" }))
+	}) + `]}}}}`
 }
 
 // each joins n texts.

@@ -45,6 +45,7 @@ var parts = []struct {
 	{"profile", "bench.md", measureProfile},
 	{"steady", "bench.md", measureSteady},
 	{"hooks", "bench.md", measureHooks},
+	{"rules", "bench.md", measureRules},
 	{"big", "bench.md", measureBig},
 	{"queries-1", "queries.md", measureQueries(10, 0)},
 	{"queries-10", "queries.md", measureQueries(100, 1)},
@@ -90,7 +91,7 @@ func main() {
 }
 
 func parseFlags(args []string) (options, error) {
-	o := options{only: regexp.MustCompile("^(versus|rivals|cloud-disk|profile|steady|hooks|queries-1)$"), workloads: regexp.MustCompile("")}
+	o := options{only: regexp.MustCompile("^(versus|rivals|cloud-disk|profile|steady|hooks|rules|queries-1)$"), workloads: regexp.MustCompile("")}
 	f := flag.NewFlagSet("bench", flag.ContinueOnError)
 	f.IntVar(&o.rounds, "rounds", 3, "how often each cell is measured, alternating with the others")
 	f.DurationVar(&o.time, "time", 5*time.Second, "duration of one cell, after its warm-up")

@@ -96,12 +96,16 @@ func (m *machine) boot() error {
 
 // open starts the complete node that quinto ships. Two things are not simulated: its timers, and
 // the small files in its data folder, which are its identity and its admin socket. Its settings
-// have no archives, and no plugin except the hook.
+// have no archives, and no plugin except the hook and those of the shop.
 func (p *process) open() error {
 	m := p.m
 	known := plugins.NewRegistry()
 	known.Add(plugins.Module{Name: "simulation.history", New: func() any { return &hook{p} }})
-	c, err := config.Load(config.Options{Flags: m.settings(), Modules: known.Modules()})
+	settings := m.settings()
+	if m.w.plan.Shop {
+		addConstraints(known, settings)
+	}
+	c, err := config.Load(config.Options{Flags: settings, Modules: known.Modules()})
 	if err != nil {
 		return err
 	}

@@ -28,6 +28,7 @@ import (
 
 // options are the flags.
 type options struct {
+	shop                  bool
 	seeds, times, workers int
 	from                  uint64
 	again, one, plan      string
@@ -58,6 +59,7 @@ func run(ctx context.Context, args []string) error {
 	f.IntVar(&o.times, "times", 20, "for --again")
 	f.IntVar(&o.workers, "workers", 5*runtime.NumCPU(), "number of parallel runs, which mostly wait")
 	f.StringVar(&o.plan, "plan", "", "print what this seed does")
+	f.BoolVar(&o.shop, "shop", false, "let the clients race for unique values, stock, counters and references")
 	f.BoolVar(&o.mutants, "mutants", false, "prove that planted faults are found")
 	f.StringVar(&o.mutant, "mutant", "", "for --mutants: only this one")
 	f.StringVar(&o.only, "only", "", "kinds of faults to choose from, separated by commas")
@@ -116,7 +118,9 @@ func (o *options) runOne() error {
 		return err
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
-	out, w := play(newPlan(seed, o.kinds()), dir)
+	p := newPlan(seed, o.kinds())
+	p.Shop = o.shop
+	out, w := play(p, dir)
 	if out.bad() {
 		err = w.keep(out, o.keep)
 		out.Log = w.log.lines(shownLines)

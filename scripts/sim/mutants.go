@@ -34,7 +34,7 @@ var provocations = map[string]string{
 // because the simulation has its own log. There, the log forgets the last entries that it
 // confirmed. One more bug needs a power cut within a sync, which only a simulation can aim at.
 func simulated() []*mutants.Mutant {
-	all := planted.All()
+	all := append(planted.All(), shopMutants()...)
 	for _, m := range all {
 		if m.Name == "fsync-skipped" {
 			m.Edits = []mutants.Edit{{File: "scripts/sim/disk.go", Old: "\tf.dead = true\n", New: "\tfor range 4 {\n\t\tif left.last > left.first {\n\t\t\tdelete(left.entries, left.last)\n\t\t\tleft.last--\n\t\t}\n\t}\n\tf.dead = true\n"}}
@@ -111,6 +111,7 @@ func (o *options) hunt(ctx context.Context, root string, m *mutants.Mutant) (*hu
 		return nil, err
 	}
 	run := *o
+	run.shop = strings.HasPrefix(m.Name, "shop-")
 	run.binary, run.keep, run.only = filepath.Join(dir, "sim"), dir, provocations[m.Name]
 	cmd := exec.CommandContext(ctx, "go", append(append([]string{"build", "-o", run.binary}, flags...), "./sim")...)
 	cmd.Dir = filepath.Join(root, "scripts")

@@ -20,6 +20,7 @@ type plan struct {
 	Drift   []float64
 	Replace bool // a node with an empty disk replaces the lost one; otherwise it is refused
 	Events  []event
+	Shop    bool // the clients are those of runShop
 }
 
 // event is one fault.

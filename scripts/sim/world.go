@@ -50,8 +50,9 @@ type world struct {
 	history  checker.History
 	events   []string
 	errs     []error
-	revision uint64 // highest revision that was delivered
-	acked    int64  // time of the last acknowledged write
+	revision uint64          // highest revision that was delivered
+	shop     *checker.Report // of runShop
+	acked    int64           // time of the last acknowledged write
 }
 
 // outcome is the result of a run.
@@ -83,14 +84,14 @@ func play(p *plan, dir string) (*outcome, *world) {
 	if err = errors.Join(append(w.errs, err)...); err != nil {
 		o.Error = err.Error()
 	}
-	if len(w.errs) == 0 { // otherwise it was aborted
+	if o.Report = w.shop; len(w.errs) == 0 && !p.Shop { // otherwise it was aborted
 		o.Report = checker.Check(&w.history)
 	}
 	o.Seconds = time.Since(w.start).Seconds()
 	return o, w
 }
 
-func (w *world) run() error {
+func (w *world) run() (err error) {
 	w.add(&checker.Line{Run: &checker.Run{Name: "simulated", Seed: w.plan.Seed, Nodes: w.plan.Nodes, RecoverWithin: int64(recoverLimit), Start: w.start.UnixMilli()}})
 	w.load = clients.New(clients.Options{Seed: w.plan.Seed, Start: w.start, Add: w.add, Writers: 6, Pollers: 3, Hot: 8, Cold: 60, PageEntries: 12,
 		Pause: 10 * time.Millisecond, RetryPause: 20 * time.Millisecond, PollPause: 80 * time.Millisecond, KeyedLimit: 8 * time.Second,
@@ -98,7 +99,10 @@ func (w *world) run() error {
 	if err := w.form(); err != nil {
 		return err
 	}
-	w.use()
+	if w.use(); w.plan.Shop {
+		w.shop, err = w.runShop()
+		return err
+	}
 	w.load.Run()
 	pollers := w.load.NewPollers()
 	w.load.Follow(pollers)
@@ -423,12 +427,13 @@ func (w *world) members() []*machine {
 }
 
 // use gives the clients the current members.
-func (w *world) use() {
-	var all []clients.Node
+func (w *world) use() { w.load.Use(w.nodes()) }
+
+func (w *world) nodes() (all []clients.Node) {
 	for _, m := range w.members() {
 		all = append(all, m)
 	}
-	w.load.Use(all)
+	return all
 }
 
 // seeds returns the gossip addresses of the first nodes.
