@@ -17,7 +17,14 @@ import (
 	"quinto/internal/logging"
 	"quinto/node"
 	"quinto/node/nodetest"
+	"quinto/plugins/accounts"
 )
+
+// Under the race detector on a busy machine, a real hash can outlast its request.
+func TestMain(m *testing.M) {
+	accounts.HashQuickly()
+	m.Run()
+}
 
 // lines keeps what is logged.
 type lines struct {

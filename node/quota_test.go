@@ -13,7 +13,6 @@ import (
 	"testing"
 
 	"quinto/node/nodetest"
-	_ "quinto/plugins/accounts"
 	_ "quinto/plugins/defaultbucket"
 	_ "quinto/plugins/history"
 )
