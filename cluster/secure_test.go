@@ -297,6 +297,15 @@ func load(t *testing.T, nodes []*testNode) (stop func() int64) {
 	return func() int64 { cancel(); wg.Wait(); return done.Load() }
 }
 
+// awaitHandshakes lets the handshakes end that have begun with the files of the last step. An operator's
+// steps are far enough apart for that. A certificate from two steps ago is rightly refused.
+func awaitHandshakes(t *testing.T, nodes []*testNode) {
+	time.Sleep(transport.RetireGrace / 2) // for connections that are not accepted yet
+	for _, n := range nodes {
+		waitFor(t, "handshakes", func() bool { _, greeting := n.mux.Accepted(); return greeting == 0 })
+	}
+}
+
 // All certificates, the certificate authority (through a bundle of two) and the gossip key are
 // replaced while clients write through all nodes. No write may fail.
 func TestRotationUnderLoad(t *testing.T) {
@@ -321,6 +330,7 @@ func TestRotationUnderLoad(t *testing.T) {
 		waitFor(t, what, func() bool {
 			return !slices.ContainsFunc(serials(), func(n string) bool { return slices.Contains(before, n) })
 		})
+		awaitHandshakes(t, nodes)
 	}
 	renew := func() {
 		for _, n := range nodes {
@@ -349,6 +359,7 @@ func TestRotationUnderLoad(t *testing.T) {
 			}
 			return true
 		})
+		awaitHandshakes(t, nodes)
 	}
 	setCA(append(newCA, oldCA...))
 	write(t, s.path(certs.CAKeyFile), read(t, next.path(certs.CAKeyFile)))
