@@ -114,6 +114,8 @@ export class Network {
   /** Returns the body of an answer as the device gets it. */
   async #pass(url, request, answer, connection) {
     let bytes = await bytesOf(answer);
+    // Node still hands over an answer that was complete when the network was cut.
+    connection.signal.throwIfAborted();
     if (url.endsWith("/live") && answer.statusCode === 200) {
       bytes = await this.#poll(bytes, connection);
     } else if (url.endsWith("/batch")) {
