@@ -245,6 +245,16 @@ func TestTrimEndsAtItsLastEvent(t *testing.T) {
 	n.check("a trim without an event", Op{Type: OpTrimEvents, Revision: n.meta.Revision})
 }
 
+func TestFewPrincipalsThatGoHaveAWeight(t *testing.T) {
+	n := newBoundNode(t)
+	for _, p := range []Path{"/buckets/b", "/buckets/b/collections/c", "/buckets/b/collections/c/records/r"} {
+		for count := range 2 * goneNames {
+			n.apply(Op{Type: OpPut, Path: p, Data: []byte(`{}`), ACL: NewACL(map[string][]string{"read": names("p", count)})})
+			n.check(fmt.Sprint(p, " without ", count), Op{Type: OpPut, Path: p, Data: []byte(`{}`)})
+		}
+	}
+}
+
 // The same with random operations on random states of up to 100,000 rows.
 func TestNoOperationExceedsItsWeight(t *testing.T) {
 	seed := randomSeed(t)

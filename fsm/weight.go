@@ -65,7 +65,7 @@ func (o *Op) names(old *Object) (int, error) {
 		if principals > MaxNames && principals > was.count() {
 			return 0, ErrTooManyNames
 		}
-		n += principals + was.count()/goneNames
+		n += principals + (was.count()+1)/goneNames // the weight of the object itself covers two
 	}
 	if len(members) > MaxNames && len(members) > len(old.Members) {
 		return 0, ErrTooManyNames

@@ -31,8 +31,8 @@ func TestNames(t *testing.T) {
 		{"nothing changes", Op{Type: OpPut, Path: g, Members: names("m", 9000), ACL: acl(3)}, 0},
 		{"one member more", Op{Type: OpPut, Path: g, Members: names("m", 9001), ACL: acl(3)}, 1},
 		{"others", Op{Type: OpPut, Path: g, Members: names("x", 10), ACL: acl(3)}, 9010},
-		{"another permission", Op{Type: OpPut, Path: g, Members: names("m", 9000), ACL: acl(4)}, 4},
-		{"gone", Op{Type: OpDelete, Path: g}, 9000},
+		{"another permission", Op{Type: OpPut, Path: g, Members: names("m", 9000), ACL: acl(4)}, 5}, // the three old ones count as one
+		{"gone", Op{Type: OpDelete, Path: g}, 9001},
 		{"an entry", Op{Type: OpPutSystemRow, Path: "/buckets/b/history/h", ACL: acl(4)}, 0},
 		{"too many members", Op{Type: OpPut, Path: g, Members: names("m", MaxNames+1)}, -1},
 		{"too many principals", Op{Type: OpPut, Path: g, ACL: acl(MaxNames + 1)}, -1},
