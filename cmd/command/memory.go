@@ -17,9 +17,15 @@ const (
 	// many large answers could be half of the memory that a node needs.
 	garbage      = 48 << 20
 	leastPercent = 50
-	// livingBytes is the metric for the live data at the last collection.
-	livingBytes = "/gc/heap/live:bytes"
 )
+
+// livingBytes returns the live data at the last collection, and the stacks. Go's limit counts those too, so
+// without them thousands of goroutines would keep the collector running.
+func livingBytes() int64 {
+	s := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/memory/classes/heap/stacks:bytes"}}
+	metrics.Read(s)
+	return int64(s[0].Value.Uint64() + s[1].Value.Uint64())
+}
 
 // spare is how much memory Go may keep in addition to what the heap needs. Up to the size calm, Go
 // may keep everything, because it returns memory slowly by itself.
@@ -44,9 +50,7 @@ func tuneCollector() {
 // for what comes next, the next collection only comes early, and raises it.
 func followCollector(percent int, limit int64) {
 	runtime.SetFinalizer(new([16]byte), func(*[16]byte) {
-		s := []metrics.Sample{{Name: livingBytes}}
-		metrics.Read(s)
-		nextPercent, nextLimit := heapFor(int64(s[0].Value.Uint64()))
+		nextPercent, nextLimit := heapFor(livingBytes())
 		if nextPercent != percent {
 			debug.SetGCPercent(nextPercent)
 		}
