@@ -115,6 +115,9 @@ func (a *applier) txn(t *Txn) (Result, error) {
 	if stored, err := a.repeated(t); stored != nil || err != nil {
 		return Result{Revision: a.meta.Revision, Replayed: stored}, err
 	}
+	if conflict, err := a.frozen(t); conflict != nil || err != nil {
+		return Result{Revision: a.meta.Revision, Conflict: conflict}, err
+	}
 	clear(a.absent)
 	for i := range t.Compares {
 		holds, err := a.holds(&t.Compares[i], t.ReadAt)

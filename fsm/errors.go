@@ -51,3 +51,9 @@ func (o *Overload) Error() string { return ErrOverloaded.Error() + ": " + o.Limi
 
 // Is reports whether target is ErrOverloaded.
 func (o *Overload) Is(target error) bool { return target == ErrOverloaded }
+
+// Frozen is the error for a request to a bucket that an operator has frozen. Nothing was done.
+type Frozen struct{ Bucket string }
+
+// Error implements error.
+func (f *Frozen) Error() string { return "the bucket " + f.Bucket + " is frozen" }

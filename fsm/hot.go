@@ -14,6 +14,8 @@ const (
 	// Records are only cached after somebody has read them.
 	hotRecords    = 64 << 10
 	hotRecordPath = 200 // bytes; longer paths are not cached
+
+	listStripes = 32 << 10 // see hot.changed
 )
 
 // isParent tells buckets, groups, collections and most system rows from records, and from rows that are as many.
@@ -36,7 +38,9 @@ type hot struct {
 	grantLists map[grantList]struct{} // rows that exist; see addGrantList
 	paths      pathFilter
 	recent     recent
-	missed     atomic.Int64 // lookups of new objects in the store since the last commit, by Views that decide
+	changed    [listStripes]Revision // when a list with this hash was last written
+	cleared    Revision              // when all may have been
+	missed     atomic.Int64          // lookups of new objects in the store since the last commit, by Views that decide
 }
 
 // hotList is a ListInfo that is valid from an entry of the log on. It has no revision for that,
@@ -67,7 +71,7 @@ type hotMember struct {
 }
 
 func newHot(m *meta) *hot {
-	return &hot{revision: m.Revision, entry: m.Index, index: map[Path]hotIndex{}, records: map[Path]hotIndex{}, members: map[string]hotMember{}, lists: map[Path]hotList{},
+	return &hot{revision: m.Revision, cleared: m.Revision, entry: m.Index, index: map[Path]hotIndex{}, records: map[Path]hotIndex{}, members: map[string]hotMember{}, lists: map[Path]hotList{},
 		usage: map[string]hotUsage{}, grantLists: map[grantList]struct{}{}}
 }
 
@@ -77,6 +81,15 @@ func (h *hot) list(p Path, entry uint64) (ListInfo, bool) {
 	defer h.mu.RUnlock()
 	l, ok := h.lists[p]
 	return l.ListInfo, ok && l.since <= entry
+}
+
+// MayHaveChanged is false only if a list is as it was at a revision of this history. It reads no row, so it
+// suits thousands of lists that seldom change.
+func (v *View) MayHaveChanged(list Path, since Revision) bool {
+	h := v.hot
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	return max(h.cleared, h.changed[hashPath(list)%listStripes]) > since
 }
 
 // number returns the number of a list as a View at revision v sees it. Unlike the rest of a list, it
@@ -206,6 +219,7 @@ func (h *hot) commit(a *applier) {
 	h.recent.begin(before)
 	h.revision, h.entry = a.meta.Revision, a.meta.Index
 	if a.rangesDeleted {
+		h.cleared = h.revision
 		clear(h.index)
 		clear(h.records)
 		clear(h.lists)
@@ -238,6 +252,7 @@ func (h *hot) commit(a *applier) {
 	h.paths.missed += a.missed + int(h.missed.Swap(0))
 	for p, l := range a.lists {
 		h.setList(p, l)
+		h.changed[hashPath(p)%listStripes] = h.revision
 	}
 	for _, principal := range a.touched {
 		h.forgetMember(principal)

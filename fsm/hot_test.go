@@ -120,3 +120,14 @@ func TestPathsAreBounded(t *testing.T) {
 		}
 	}
 }
+
+func TestListThatLosesARowMayHaveChanged(t *testing.T) {
+	n := newNode(t)
+	const list Path = "/sessions/a/tokens"
+	since := n.apply(Txn{Now: 10, Ops: []Op{{Type: OpPutSystemRow, Path: list.Child("t"), Data: []byte(`{}`)}}})[0].Revision
+	before := n.view().MayHaveChanged(list, since)
+	n.apply(Txn{Now: 20, Ops: []Op{{Type: OpDropSystemRows, Path: list, Members: []string{"t"}}}})
+	if after := n.view().MayHaveChanged(list, since); before || !after {
+		t.Errorf("before %v, after %v", before, after)
+	}
+}
