@@ -27,7 +27,7 @@ const (
 	MaxQueued        = 8192 // transactions that wait for the proposer, unless configured
 	MaxQueuedBytes   = 64 << 20
 	MaxWaitingReads  = 16384 // reads of this node that wait for the leader's answer
-	MaxAppendEntries = 32    // × the largest group (512 KiB) = 16 MiB per Raft message
+	MaxAppendEntries = 32    // that Raft reads for a message, before MaxMessageBytes decides
 )
 
 // Timeouts and intervals that are not settings.
@@ -64,6 +64,14 @@ type Config struct {
 	// Expect is how many empty nodes start a new cluster together. Without Expect and Join, the
 	// node starts a cluster of its own.
 	Expect int
+	// Replica makes an empty node join without ever getting a vote, unless an operator promotes it.
+	Replica bool
+	// Zone names the place of this node. Nodes of one zone are near each other, and may fail together.
+	Zone string
+	// LeaderZones are the zones in which the leader should be, the best first. A leader hands over once
+	// a voter in a better one has been ready for PreferAfter.
+	LeaderZones []string
+	PreferAfter time.Duration
 
 	// TLS is the certificate with which this node proves its identity on the cluster port. The
 	// certificate must be for Name, and all other nodes must then use TLS too. nil: plaintext.
@@ -90,7 +98,7 @@ type Config struct {
 	// Raft's timeouts; see raft.Config. When nothing else is written, a follower learns of a commit
 	// after at most two CommitTimeouts.
 	HeartbeatTimeout, ElectionTimeout, LeaderLease, CommitTimeout time.Duration
-	// RaftTimeout limits one Raft message, except snapshots.
+	// RaftTimeout is how long a Raft message can go without progress.
 	RaftTimeout time.Duration
 	// ForwardTimeout limits a forwarded request, ApplyTimeout a proposal.
 	ForwardTimeout, ApplyTimeout time.Duration
@@ -186,6 +194,7 @@ func (c Config) withDefaults() Config {
 	c.ApplyTimeout = cmp.Or(c.ApplyTimeout, 8*time.Second)
 	c.PromoteAfter = cmp.Or(c.PromoteAfter, 5*time.Second)
 	c.StallTimeout = cmp.Or(c.StallTimeout, 4*time.Second) // the others notice one tick and one election later
+	c.PreferAfter = cmp.Or(c.PreferAfter, 30*time.Second)
 	c.StallExit = cmp.Or(c.StallExit, time.Minute)
 	c.ExchangeInterval = cmp.Or(c.ExchangeInterval, time.Second)
 	c.StuckAfter = cmp.Or(c.StuckAfter, 10*time.Second)

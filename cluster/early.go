@@ -24,10 +24,11 @@ func (t *raftTransport) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress)
 // AppendEntries is part of raft.Transport. Raft hears that a follower has entries only once they
 // are on this node's disk too.
 func (t *raftTransport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	last := fill(args, t.n.logs)
 	if err := t.NetworkTransport.AppendEntries(id, target, args, resp); err != nil || !resp.Success {
 		return err
 	}
-	if t.n.transfers.accepted(id, args); len(args.Entries) == 0 {
+	if t.n.transfers.accepted(id, args, last); len(args.Entries) == 0 {
 		return nil
 	}
 	return t.n.logs.Sync(args.Entries[len(args.Entries)-1].Index)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"math"
 	"slices"
 	"strings"
@@ -160,6 +161,15 @@ func (n *Node) ReadBlock(ctx context.Context, member string, request, into []byt
 		return false, err
 	}
 	return n.mux.ReadBlock(ctx, member, n.members.PeerAddr(member, string(s.Address)), request, into)
+}
+
+// StreamBlocks is ReadBlock for many blocks in a row: see transport.Mux.StreamBlocks.
+func (n *Node) StreamBlocks(ctx context.Context, member string, size int64, request func(offset int64) []byte) (io.ReadCloser, error) {
+	s, err := n.members.Find(member)
+	if err != nil {
+		return nil, err
+	}
+	return n.mux.StreamBlocks(ctx, member, n.members.PeerAddr(member, string(s.Address)), size, request)
 }
 
 func (n *Node) serveFiles(ctx context.Context, request []byte) (transport.Status, []byte) {

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"io"
+	"io/fs"
 	"slices"
 	"strings"
 	"sync"
@@ -63,7 +65,7 @@ func TestFilesBetweenNodes(t *testing.T) {
 	a := keeping(t, "a", new(testFileStore), nil)
 	b := keeping(t, "b", nil, a)
 	ready(t, a, b)
-	const blockConns = 4 // connections to one peer
+	const blockConns = 8 // connections to one peer
 	ctx, block := t.Context(), make([]byte, transport.MaxBlockBytes)
 	for i := range byte(3 * blockConns) {
 		if i == 2*blockConns {
@@ -87,6 +89,31 @@ func TestFilesBetweenNodes(t *testing.T) {
 		answer, _ := b.CallFiles(ctx, "a", []byte("x"))
 		return string(answer) == "x" && b.Barrier(ctx) == nil
 	})
+}
+
+func TestBlocksAreAskedForAhead(t *testing.T) {
+	t.Parallel()
+	a := keeping(t, "a", new(testFileStore), nil)
+	b := keeping(t, "b", nil, a)
+	ready(t, a, b)
+	const size = 1<<20 + 5
+	for i := range 20 { // more than there can be at a time
+		var asked atomic.Int64
+		var r io.ReadCloser
+		waitFor(t, "a stream", func() bool {
+			r, _ = b.StreamBlocks(t.Context(), "a", size, func(offset int64) []byte {
+				asked.Store(offset)
+				return []byte{byte(offset >> 16)}[:i%2]
+			})
+			return r != nil
+		})
+		waitFor(t, "the last request, before the first read", func() bool { return asked.Load() == 1<<20 })
+		got, err := io.ReadAll(r)
+		if i%2 == 0 && !errors.Is(err, fs.ErrNotExist) || i%2 == 1 && (len(got) != size || !slices.IsSorted(got) || got[size-1] != 16) {
+			t.Fatalf("stream %d: %d bytes, %v", i, len(got), err)
+		}
+		_ = r.Close()
+	}
 }
 
 func TestVotersChangeOnlyWithTheirFiles(t *testing.T) {

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/hashicorp/raft"
+
 	"quinto/cluster/health"
 	"quinto/fsm"
 	"quinto/internal/wait"
@@ -50,6 +52,9 @@ func (n *Node) alarms() []health.Alarm {
 	}
 	if why := n.members.ForeignNodes(); why != "" {
 		add(n.cfg.Name, "%s", why)
+	}
+	if self, err := n.members.Find(n.cfg.Name); err == nil && n.cfg.Replica && self.Suffrage == raft.Voter {
+		add(n.cfg.Name, "has a vote although quinto.replica is set: run `quinto cluster demote %s`, or remove the setting", n.cfg.Name)
 	}
 	if n.files != nil {
 		for _, text := range n.files.Alarms() {

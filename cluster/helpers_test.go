@@ -290,6 +290,7 @@ type faultNet struct {
 	blocked map[string]bool // addresses that cannot be reached
 	conns   map[*faultConn]struct{}
 	frozen  atomic.Bool // a blocked address still takes new connections, as the kernel does for a frozen process
+	lines   sync.Map    // how long a KiB takes to some addresses
 }
 
 func newFaultNet() *faultNet {
@@ -313,7 +314,17 @@ func (c *faultConn) Write(b []byte) (int, error) {
 	if c.f.isBlocked(c.addr) {
 		return len(b), nil
 	}
-	return c.Conn.Write(b)
+	slow, ok := c.f.lines.Load(c.addr)
+	if !ok {
+		return c.Conn.Write(b)
+	}
+	for part := range slices.Chunk(b, 16<<10) {
+		time.Sleep(slow.(time.Duration) * time.Duration(len(part)>>10))
+		if _, err := c.Conn.Write(part); err != nil {
+			return 0, err
+		}
+	}
+	return len(b), nil
 }
 
 func (c *faultConn) Close() error {

@@ -22,6 +22,10 @@ type Metrics struct {
 	LogBytes    int64  // written to the log since the node started
 	LogEntries  int64
 	Voters      int
+	Replica     bool
+	Staleness   time.Duration // 0: the node has not caught up since its start
+	// SnapshotBytes is the size of the snapshot that the node is getting. SnapshotReceived have come.
+	SnapshotBytes, SnapshotReceived uint64
 
 	// From the exchange with the other members.
 	ClockSkew      time.Duration // largest difference to another member's clock
@@ -45,6 +49,8 @@ func (n *Node) Metrics() Metrics {
 	n.exchangeMetrics(&f)
 	self, err := n.members.Find(n.cfg.Name)
 	f.MayLead = err == nil && self.Suffrage == raft.Voter && errors.Join(n.Err(), n.WriteError(), n.monitor.ClockError()) == nil
+	f.Replica, f.Staleness = n.IsReplica(), time.Duration(n.knownStaleness())*time.Millisecond
+	f.SnapshotReceived, f.SnapshotBytes = n.snapshotProgress()
 	_, f.LeaderKnown = n.members.CurrentLeader()
 	f.FirstIndex, _ = n.logs.FirstIndex() // 0 if the log cannot be read
 	return f

@@ -26,7 +26,7 @@ import (
 const (
 	shutdownWait  = 10 * time.Second // for Shutdown without a deadline
 	closeWait     = 10 * time.Second // for Raft and its log to close after that: a disk may hang
-	raftPoolConns = 3                // idle connections per peer on the raft channel
+	raftPoolConns = 6                // idle connections per peer on the raft channel: a new one takes three round trips
 )
 
 // Node is this process's part of the cluster. After Start, its methods can be called from any
@@ -66,6 +66,8 @@ type Node struct {
 	differences differences
 	renewed     chan struct{} // signals that new certificates are in use
 	caughtUp    atomic.Bool
+	fresh       freshness
+	incoming    atomic.Pointer[watchedReader] // the last snapshot from a leader
 	hold        logHold
 	archived    atomic.Uint64          // see Archived
 	archives    atomic.Bool            // this node archives the log
@@ -264,7 +266,7 @@ func (n *Node) Start() error {
 	n.watchLeadership(notify)
 	for _, loop := range []func(){
 		n.prop.run, n.observeLeader, n.snapshotLoop, n.reclaimLoop, n.watchdog.Run, n.catchUp, n.compareSettings,
-		n.exchangeLoop, n.monitor.WatchHeartbeats, n.compareLoop, n.watchdog.MeasureDisk,
+		n.exchangeLoop, n.monitor.WatchHeartbeats, n.compareLoop, n.watchdog.MeasureDisk, n.probeLoop, n.preferLoop,
 	} {
 		n.goRun(loop)
 	}

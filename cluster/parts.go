@@ -33,7 +33,7 @@ func (n *Node) makeParts() {
 	}, n.health, forParts{n}, known, n.client)
 	n.watchdog = health.NewWatchdog(n.monitor, n.fsm, n.mux)
 	n.members = membership.NewManager(n.ctx, membership.Config{
-		Join: c.Join, Expect: c.Expect, Alone: c.alone(), GossipKeys: c.GossipKeys != nil, HeartbeatTimeout: c.HeartbeatTimeout,
+		Join: c.Join, Expect: c.Expect, Replica: c.Replica, Alone: c.alone(), GossipKeys: c.GossipKeys != nil, HeartbeatTimeout: c.HeartbeatTimeout,
 		PromoteAfter: c.PromoteAfter, RemoveDead: c.RemoveDead, DeadAfter: c.DeadAfter, LostAfter: c.LostAfter, MinVoters: c.MinVoters,
 		FeatureLevel: c.FeatureLevel, CheckAddr: c.checkAddr, OnChange: c.OnChange, Logger: n.log,
 	}, known, forParts{n}, n.client, n.health, n.monitor)
@@ -55,6 +55,9 @@ func (p forParts) ElectAtOnce()                   { p.electAtOnce() }
 func (p forParts) TransferTo(s raft.Server) error { return p.transferTo(s) }
 func (p forParts) ServesFiles() bool              { return p.servesFiles() }
 func (p forParts) Go(f func())                    { p.goRun(f) }
+func (p forParts) Silence() time.Duration         { return p.silence() }
+
+func (p forParts) OnProgress(s raft.Server, st *health.Status) { p.noteProgress(s, st) }
 
 func (forParts) Await(ctx context.Context, f raft.Future) error { return await(ctx, f) }
 

@@ -75,7 +75,9 @@ func (t *raftTransport) answer(rpc *raft.RPC) bool {
 		}
 		t.skipCovered(r)
 	case *raft.InstallSnapshotRequest:
-		rpc.Reader = &watchedReader{rpc.Reader, t.n.cfg.StallTimeout, t.n.mux.CloseConns}
+		watched := &watchedReader{Reader: rpc.Reader, limit: t.n.cfg.StallTimeout, cut: t.n.mux.CloseConns, size: uint64(r.Size)}
+		rpc.Reader = watched
+		t.n.incoming.Store(watched)
 		return t.refuseUnsynced(rpc) || t.answerSnapshot(rpc, r)
 	}
 	return false
@@ -107,12 +109,28 @@ type watchedReader struct {
 	io.Reader
 	limit time.Duration
 	cut   func()
+	size  uint64 // bytes
+	read  atomic.Uint64
+	ended atomic.Bool
 }
 
 // Read is part of io.Reader.
 func (w *watchedReader) Read(p []byte) (int, error) {
 	defer time.AfterFunc(w.limit, w.cut).Stop()
-	return w.Reader.Read(p)
+	n, err := w.Reader.Read(p)
+	w.read.Add(uint64(n))
+	w.ended.Store(err != nil)
+	return n, err
+}
+
+// snapshotProgress returns the bytes that have come of the snapshot that this node is getting or
+// unpacking, and its size. Both are 0 if there is none.
+func (n *Node) snapshotProgress() (read, size uint64) {
+	w := n.incoming.Load()
+	if _, unpacking := n.store.Receiving(); w == nil || w.ended.Load() && !unpacking {
+		return 0, 0
+	}
+	return w.read.Load(), w.size
 }
 
 // answerSnapshot reports a snapshot as installed, without installing it, if this node already has

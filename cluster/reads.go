@@ -41,13 +41,28 @@ func (n *Node) View(ctx context.Context, f fsm.Freshness) (*fsm.View, error) {
 	default:
 		var index uint64
 		if index, err = n.reads.do(ctx); err == nil {
-			err = n.fsm.WaitApplied(ctx, index)
+			err = n.awaitIndex(ctx, index)
 		}
 	}
 	if err != nil {
 		return nil, err
 	}
 	return n.fsm.View()
+}
+
+// awaitIndex waits until a read index is applied. A replica that is far behind gives up as soon as one
+// that is cut off, so that its clients go elsewhere.
+func (n *Node) awaitIndex(ctx context.Context, index uint64) error {
+	if n.fsm.Applied() >= index || !n.tooStale() || !n.IsReplica() && !n.cfg.Replica {
+		return n.fsm.WaitApplied(ctx, index)
+	}
+	short, cancel := context.WithTimeout(ctx, membership.LeaderWait)
+	defer cancel()
+	err := n.fsm.WaitApplied(short, index)
+	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
+		return fmt.Errorf("%w: this replica is far behind", fsm.ErrNoLeader)
+	}
+	return err
 }
 
 // LeaderView returns the state for a decision, and the term in which the decision is made. It
@@ -76,18 +91,6 @@ func (n *Node) Confirm(ctx context.Context, term uint64) error {
 
 // Revision returns that of this node's own state.
 func (n *Node) Revision() fsm.Revision { return n.fsm.Revision() }
-
-// Staleness returns how long ago this node last heard from the leader. On the leader it is 0.
-func (n *Node) Staleness() time.Duration {
-	if n.IsLeader() {
-		return 0
-	}
-	last := n.raft.LastContact()
-	if last.IsZero() {
-		last = n.started
-	}
-	return time.Since(last)
-}
 
 // confirmRound does one read index on the leader, in this order: take the commit index, prove the
 // leadership, wait until that index is applied. The term must be the same before and after. An
@@ -257,16 +260,22 @@ func (r *readIndexRequest) Fields() wire.Fields { return wire.Fields{1: &r.appli
 // readRound returns the index that this node must have applied for a linearizable read. On a
 // follower, one call to the leader serves all reads that wait.
 func (n *Node) readRound(ctx context.Context) (uint64, error) {
+	return n.readIndex(ctx, n.fsm.Applied(), n.confirms.do)
+}
+
+// readIndex asks the leader for a read index, or confirm if this node leads. The leader tells this node
+// at once what is committed beyond applied.
+func (n *Node) readIndex(ctx context.Context, applied uint64, confirm func(context.Context) (confirmed, error)) (uint64, error) {
 	ctx, cancel := context.WithTimeout(ctx, transport.CallTimeout)
 	defer cancel()
 	var index uint64
 	err := n.askLeader(ctx, func(ctx context.Context, l membership.Leader) error {
 		if l.Self {
-			c, err := n.confirms.do(ctx)
+			c, err := confirm(ctx)
 			index = c.index
 			return err
 		}
-		request := wire.Encode(&readIndexRequest{n.fsm.Applied(), n.raft.CurrentTerm()})
+		request := wire.Encode(&readIndexRequest{applied, n.raft.CurrentTerm()})
 		f, err := n.client.Call(ctx, l.Name, l.Addr, transport.CallReadIndex, request)
 		if err != nil {
 			return fmt.Errorf("%w: %w", fsm.ErrNotLeader, err) // a read can be repeated
@@ -442,9 +451,11 @@ func (n *Node) dropLater(name string) {
 // start. Before that the node is not ready.
 func (n *Node) catchUp() {
 	for n.ctx.Err() == nil {
+		asked := time.Now()
 		v, err := n.View(n.ctx, fsm.Freshness{Level: fsm.Linearizable})
 		if err == nil {
 			v.Close()
+			n.fresh.advance(asked)
 			n.caughtUp.Store(true)
 			return
 		}

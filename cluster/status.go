@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -25,7 +26,9 @@ func (n *Node) status() *health.Status {
 		Writable: n.WriteError() == nil, Gossip: n.gossip.Addr(), Alarms: n.alarms(), FileReserve: uint64(max(0, n.cfg.FileReserveBytes)),
 		Archived: n.archived.Load(), Archives: n.archives.Load(), Level: n.cfg.FeatureLevel,
 		Program: n.cfg.Program, Disk: n.watchdog.Disk(), URL: n.cfg.PublicURL, Started: uint64(max(n.started.UnixMilli(), 0)),
+		Arriving: n.mux.Arriving(), Zone: n.cfg.Zone, Priority: n.cfg.priority(), Staleness: n.knownStaleness(),
 	}
+	s.SnapshotRead, s.Snapshot = n.snapshotProgress()
 	if ends := n.cfg.Expires(); !ends.IsZero() {
 		s.Expires = uint64(max(ends.UnixMilli(), 1))
 	}
@@ -40,18 +43,20 @@ func (n *Node) serveStatus(context.Context, []byte) (transport.Status, []byte) {
 }
 
 // OutOfRotation returns why a load balancer should send no requests to this node, or nil. There are
-// two reasons: this node cannot serve and another one can, or this node has heard no other node for
-// longer than an election takes. Two nodes that hear each other but have no majority both stay in
+// two reasons: this node cannot serve and another one can, or this node has heard no other voter for
+// longer than an election takes. Two voters that hear each other but have no majority both stay in
 // use. A node that waits to join a cluster has heard nobody.
 func (n *Node) OutOfRotation() error {
 	why := n.Ready()
-	election := n.cfg.HeartbeatTimeout + n.cfg.ElectionTimeout
-	if why == nil || n.caughtUp.Load() && n.Staleness() < 2*election {
+	if why == nil || n.caughtUp.Load() && n.silence() < n.twoElections() && !n.tooStale() {
 		return nil
 	}
 	servers := n.members.Servers()
 	if len(servers) == 1 && string(servers[0].ID) == n.cfg.Name {
 		return nil
+	}
+	if n.IsReplica() && !n.monitor.HeardMajority() { // which may well serve without it
+		return why
 	}
 	heard := false
 	for _, s := range servers {
@@ -59,7 +64,7 @@ func (n *Node) OutOfRotation() error {
 		if string(s.ID) == n.cfg.Name || st == nil {
 			continue
 		}
-		if heard = true; st.Ready {
+		if heard = heard || s.Suffrage == raft.Voter; st.Ready {
 			return why
 		}
 	}
@@ -93,10 +98,24 @@ func (n *Node) Ready() error {
 	if behind := n.behind(); behind > readyLag {
 		return fmt.Errorf("cluster: catching up, %d entries of the log behind the leader", behind)
 	}
-	if s := n.Staleness(); s > membership.StaleLimit*n.cfg.HeartbeatTimeout {
+	if s := n.silence(); s > membership.StaleLimit*n.cfg.HeartbeatTimeout {
 		return fmt.Errorf("%w: no contact for %s", fsm.ErrNoLeader, s)
 	}
+	if n.tooStale() {
+		return fmt.Errorf("cluster: catching up, its data is %s old", n.Staleness().Round(time.Second))
+	}
 	return nil
+}
+
+func (n *Node) twoElections() time.Duration {
+	return 2 * (n.cfg.HeartbeatTimeout + n.cfg.ElectionTimeout)
+}
+
+func (n *Node) tooStale() bool { return n.Staleness() > max(readyStaleness, n.twoElections()) }
+
+// isReplica reports whether a member has no vote, and is not going to get one.
+func (n *Node) isReplica(s raft.Server) bool {
+	return s.Suffrage != raft.Voter && n.members.Demoted(string(s.ID))
 }
 
 // awaitsVote reports whether this node is a member without a vote that will be promoted.
@@ -171,12 +190,17 @@ func (n *Node) member(ctx context.Context, s raft.Server, leaderID raft.ServerID
 	if p, ok := n.gossip.Peer(name); ok {
 		m.HTTP = p.HTTP
 	}
+	if last := n.monitor.LastStatus(name); last != nil {
+		m.Zone = last.Zone
+	}
+	m.Replica = n.isReplica(s)
 	st, err := n.monitor.Ask(ctx, name, m.Cluster)
 	if err != nil {
 		n.log.Debug("no status", "node", name, "error", err)
 		return nil
 	}
 	m.HTTP, m.Revision, m.Ready = st.HTTP, st.Revision, st.Ready
+	m.Zone, m.Staleness, m.SnapshotBytes, m.SnapshotReceived = st.Zone, st.Staleness, st.Snapshot, st.SnapshotRead
 	m.FeatureLevel, m.Version = st.Level, st.Program
 	m.FreeBytes, m.DiskBytes, m.DataBytes = st.Disk.Free, st.Disk.Size, st.Disk.Data
 	m.Gossip, m.Started = st.Gossip, fsm.Timestamp(st.Started)

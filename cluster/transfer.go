@@ -47,14 +47,15 @@ func (t *transfers) with(id raft.ServerID, f func(*successor)) {
 	f(t.to[id])
 }
 
-// accepted notes a message of Raft's replication that a follower has taken.
-func (t *transfers) accepted(id raft.ServerID, r *raft.AppendEntriesRequest) {
+// accepted notes a message of Raft's replication that a follower has taken. last says that it ends a
+// round.
+func (t *transfers) accepted(id raft.ServerID, r *raft.AppendEntriesRequest, last bool) {
 	match := r.PrevLogEntry + uint64(len(r.Entries))
 	if match == 0 { // a heartbeat, which another goroutine sends
 		return
 	}
 	t.with(id, func(s *successor) {
-		if s.match = match; len(r.Entries) < MaxAppendEntries { // the last message of a round
+		if s.match = match; last {
 			s.rounds = max(s.rounds-1, 0)
 		}
 	})

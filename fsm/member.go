@@ -12,6 +12,14 @@ type Member struct {
 	Revision Revision `json:"revision"` // applied there; 0 if the node did not answer
 	Lag      uint64   `json:"lag"`      // revisions behind the leader
 	Ready    bool     `json:"ready"`    // serves linearizable reads now
+	// Replica says that the node has no vote, and is not going to get one.
+	Replica bool   `json:"replica,omitempty"`
+	Zone    string `json:"zone,omitempty"`
+	// Staleness is how old the node's data can be, in ms. 0: that is not known.
+	Staleness uint64 `json:"staleness_ms,omitempty"`
+	// SnapshotBytes is the size of a snapshot that the node is getting. SnapshotReceived have come.
+	SnapshotBytes    uint64 `json:"snapshot_bytes,omitempty"`
+	SnapshotReceived uint64 `json:"snapshot_received_bytes,omitempty"`
 	// FeatureLevel is the highest level that the node supports; 0 if it did not answer.
 	FeatureLevel uint32 `json:"feature_level,omitempty"`
 	Version      string `json:"version,omitempty"` // of the program

@@ -33,13 +33,16 @@ type Node interface {
 	Status() *Status
 	// OnStatus is told each status of a member. It must not call the Monitor.
 	OnStatus(*Status)
+	// OnProgress is told of a member that has received more of the log, or of a snapshot. It must not
+	// call the Monitor.
+	OnProgress(raft.Server, *Status)
 	// Hanging returns for how long an append to the log and a commit have made no progress.
 	Hanging() (appending, committing time.Duration)
 	// DataBytes returns the size of its database and its log.
 	DataBytes() uint64
 	// StepDown begins to hand leadership over.
 	StepDown(why string, err error)
-	// OnStuck is for a follower that gets no entries: it makes Raft's connections anew, and begins
+	// OnStuck is for a voter that gets no entries: it makes Raft's connections anew, and begins
 	// to hand leadership over, once per term.
 	OnStuck(reconnect, handOver bool)
 }

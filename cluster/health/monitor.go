@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -150,8 +151,9 @@ func (m *Monitor) askPeer(s raft.Server) {
 	if err != nil || known != "" && st.ID != known { // another folder may have taken its place
 		return
 	}
-	if old := p.status; old == nil || st.LastIndex != old.LastIndex || st.Received != old.Received || st.Unpacking {
+	if old := p.status; old == nil || st.LastIndex != old.LastIndex || st.Received != old.Received || st.Unpacking || st.Arriving > old.Arriving {
 		p.moved = time.Now()
+		m.node.OnProgress(s, st)
 	}
 	p.status, p.heard, p.rtt = st, time.Now(), rtt
 	m.node.OnStatus(st)
@@ -213,6 +215,7 @@ func (m *Monitor) ClockError() error {
 // checkReplication looks, on the leader, for followers that answer the exchange but receive no
 // entries that they lack. Raft does not notice this, because its heartbeats still arrive. First all
 // of Raft's connections are made anew. If that does not help, the leader hands over, once per term.
+// A member without a vote only gets the alarm, because both would disturb the others.
 func (m *Monitor) checkReplication(servers []raft.Server) {
 	leads := m.node.IsLeader()
 	commit := m.members.Raft().CommitIndex()
@@ -234,11 +237,12 @@ func (m *Monitor) checkReplication(servers []raft.Server) {
 			continue
 		}
 		m.stuck++
+		votes := s.Suffrage == raft.Voter
 		if !p.alarmed {
-			p.alarmed, reset = true, true
+			p.alarmed, reset = true, reset || votes
 			m.log.Error("replication is stuck", "node", s.ID, "for", still.Round(time.Second), "at", p.status.LastIndex, "committed", commit)
 		}
-		handOver = handOver || still > stuckHandOver*m.cfg.StuckAfter
+		handOver = handOver || votes && still > stuckHandOver*m.cfg.StuckAfter
 	}
 	m.mu.Unlock()
 	m.node.OnStuck(reset, handOver)
@@ -278,11 +282,11 @@ func (m *Monitor) PeerSpaceError() error {
 	return fmt.Errorf("%w: on %d of %d voters", fsm.ErrNoSpace, full, voters)
 }
 
-// Successor returns the voter that should lead next: the one with the longest log among those that
-// are healthy.
+// Successor returns the voter that should lead next: of the healthy ones in the best zone, that with the
+// longest log.
 func (m *Monitor) Successor() (raft.Server, bool) {
 	var best raft.Server
-	var longest uint64
+	top := new(Status)
 	for _, s := range m.members.Servers() {
 		st := m.Status(string(s.ID))
 		if s.Suffrage != raft.Voter || string(s.ID) == m.cfg.Name || st == nil || !st.Ready || !st.Writable {
@@ -291,8 +295,8 @@ func (m *Monitor) Successor() (raft.Server, bool) {
 		if m.wrongClock(string(s.ID), m.cfg.ClockMax, m.ClockError() != nil) {
 			continue
 		}
-		if st.LastIndex >= longest {
-			best, longest = s, st.LastIndex
+		if cmp.Or(cmp.Compare(st.Priority, top.Priority), cmp.Compare(st.LastIndex, top.LastIndex)) >= 0 {
+			best, top = s, st
 		}
 	}
 	return best, best.ID != ""

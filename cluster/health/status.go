@@ -40,6 +40,13 @@ type Status struct {
 	URL     string // for clients
 
 	FileReserve uint64 // free bytes below which it refuses files
+
+	Arriving  uint64 // bytes that have come of Raft messages which are not answered yet
+	Zone      string
+	Priority  uint64 // of its zone for leading, by its own settings; 0: none
+	Staleness uint64 // ms, rounded up; 0: unknown
+	// Snapshot is the size of the snapshot that it is getting, in bytes; 0: none. SnapshotRead have come.
+	Snapshot, SnapshotRead uint64
 }
 
 // Alarm says what is wrong with a node. It comes from that node or from the leader.
@@ -57,6 +64,7 @@ func (s *Status) Fields() wire.Fields {
 		16: &s.Archived, 17: &s.Archives, 18: &s.Level, 19: &s.Program,
 		20: wire.Fields{1: &s.Disk.Free, 2: &s.Disk.Size, 3: &s.Disk.Data},
 		21: &s.Expires, 22: &s.Elected, 23: &s.Started, 24: &s.URL, 25: &s.FileReserve,
+		26: &s.Arriving, 27: &s.Zone, 28: &s.Priority, 29: &s.Staleness, 30: &s.Snapshot, 31: &s.SnapshotRead,
 	}
 }
 

@@ -67,5 +67,5 @@ func (m *Manager) MayLead(name string) bool {
 		return known
 	}
 	l, ok := m.CurrentLeader()
-	return !m.node.IsLeader() && (!ok || l.Self || m.node.Staleness() > StaleLimit*m.cfg.HeartbeatTimeout) && !m.barred(name)
+	return !m.node.IsLeader() && (!ok || l.Self || m.node.Silence() > StaleLimit*m.cfg.HeartbeatTimeout) && !m.barred(name)
 }

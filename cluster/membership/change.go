@@ -326,6 +326,9 @@ func (m *Manager) forgetName(ctx context.Context, name string) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	if err := m.setSettings(ctx, setting(noVoteSetting+name, "")); err != nil { // which `cluster replace` leaves
+		return "", err
+	}
 	if id == "" {
 		return fmt.Sprintf("%s is not known", name), nil
 	}

@@ -98,6 +98,8 @@ func (m *Manager) tryForm() (done bool, err error) {
 // initialMembers returns the set of nodes that this node sees, once it is complete, and whether all
 // others propose the same set.
 func (m *Manager) initialMembers(peers []gossip.Meta) (set []InitialMember, agreed bool, err error) {
+	// Replicas, and others that only want to join, wait until there is a cluster.
+	peers = slices.DeleteFunc(peers, func(p gossip.Meta) bool { return p.Expect == 0 })
 	if got := len(peers) + 1; got != m.cfg.Expect {
 		return nil, false, fmt.Errorf("%d of %d expected nodes seen", got, m.cfg.Expect)
 	}
@@ -180,7 +182,7 @@ func (m *Manager) callJoin(name, addr string) (*JoinAnswer, error) {
 	defer cancel()
 	r := JoinRequest{
 		Name: d.Name, ID: d.ID, Addr: m.addr, Cluster: m.ClusterID(), Level: uint64(fsm.FeatureCurrent),
-		Empty: d.Stage == StageNew,
+		Empty: d.Stage == StageNew, Replica: m.cfg.Replica,
 	}
 	f, err := m.client.Call(ctx, name, addr, transport.CallJoin, wire.Encode(&r))
 	if err != nil {

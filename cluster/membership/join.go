@@ -24,11 +24,12 @@ type JoinRequest struct {
 	Cluster        string // the cluster that the node belongs to; empty when it is new
 	Level          uint64 // the highest feature level that it knows
 	Empty          bool   // has no Raft state
+	Replica        bool   // an empty node wants no vote
 }
 
 // Fields is part of wire.Message.
 func (r *JoinRequest) Fields() wire.Fields {
-	return wire.Fields{1: &r.Name, 2: &r.ID, 3: &r.Addr, 4: &r.Cluster, 5: &r.Level, 6: &r.Empty}
+	return wire.Fields{1: &r.Name, 2: &r.ID, 3: &r.Addr, 4: &r.Cluster, 5: &r.Level, 6: &r.Empty, 7: &r.Replica}
 }
 
 // JoinAnswer has one of three forms: it admits the node (Cluster), shows the initial members to one
@@ -171,7 +172,11 @@ func (m *Manager) admitNode(ctx context.Context, r *JoinRequest) error {
 		return fmt.Errorf("%w: the cluster has %d members", transport.ErrRefused, wire.MaxMembers)
 	}
 	if known == nil {
-		if err := m.setSettings(ctx, setting(nodeSetting+r.Name, r.ID), setting(lostSetting+r.Name, "")); err != nil {
+		ops := []fsm.Op{setting(nodeSetting+r.Name, r.ID), setting(lostSetting+r.Name, "")}
+		if r.Replica { // before it is a member, so that no leader can promote it
+			ops = append(ops, setting(noVoteSetting+r.Name, "1"))
+		}
+		if err := m.setSettings(ctx, ops...); err != nil {
 			return err
 		}
 	}

@@ -35,6 +35,7 @@ const StaleLimit = 2
 type Config struct {
 	Join                           []string
 	Expect                         int
+	Replica                        bool
 	Alone                          bool // the node starts a cluster without asking others
 	GossipKeys                     bool // the operator has given keys for gossip
 	HeartbeatTimeout, PromoteAfter time.Duration
@@ -51,8 +52,8 @@ type Config struct {
 type Node interface {
 	// IsLeader reports whether it leads and can decide.
 	IsLeader() bool
-	// Staleness returns how long ago it last heard from the leader.
-	Staleness() time.Duration
+	// Silence returns how long ago it last heard from the leader.
+	Silence() time.Duration
 	// Now returns the time that it puts into log entries.
 	Now() fsm.Timestamp
 	// Propose replicates t, on the leader.

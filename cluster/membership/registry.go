@@ -58,7 +58,8 @@ func (c *Cluster) KnownID(name string) (string, error) {
 	return string(id), err
 }
 
-// Demoted reports whether an operator has taken away the vote of name.
+// Demoted reports whether name is a read replica: it has joined as one, or an operator has taken away its
+// vote.
 func (c *Cluster) Demoted(name string) bool {
 	v, err := c.fsm.View()
 	if err != nil {

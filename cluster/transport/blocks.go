@@ -13,8 +13,8 @@ import (
 	"quinto/fsm"
 )
 
-// The files channel carries blocks of files, one request at a time on each connection. So gigabytes
-// do not stand before calls, make no garbage, and a slow reader holds nothing on another node.
+// The files channel carries blocks of files, which are answered in the order of their requests. So
+// gigabytes do not stand before calls, and make no garbage.
 //
 // A request has these parts, with their sizes in bytes: length of the block (4), length of the
 // BlockSource's request (1), that request. The answer: 1 if the block follows, else 0 (1), its
@@ -24,8 +24,9 @@ const blockHead = 5
 const (
 	// MaxBlockBytes limits a block of ReadBlock.
 	MaxBlockBytes = 256 << 10
-	// blockConns limits the connections for blocks to one peer. Further readers wait in turn.
-	blockConns = 4
+	// blockConns limits the connections for blocks to one peer. Further readers wait in turn. There
+	// can be as many for streams.
+	blockConns = 8
 	// blockIdle is how long the serving side keeps a connection that is not used.
 	blockIdle = time.Minute
 )
@@ -103,6 +104,10 @@ func readBlock(ctx context.Context, conn net.Conn, request, into []byte) (bool, 
 	if _, err := conn.Write(encodeBlockRequest(request, len(into))); err != nil {
 		return false, err
 	}
+	return readAnswer(conn, into)
+}
+
+func readAnswer(conn io.Reader, into []byte) (found bool, err error) {
 	var head [blockHead]byte
 	if _, err := io.ReadFull(conn, head[:]); err != nil || head == [blockHead]byte{} {
 		return false, err

@@ -56,13 +56,14 @@ type Host interface {
 // Mux owns the cluster port. It makes, accepts and checks connections, and can close them all at
 // once.
 type Mux struct {
-	cfg    Config
-	host   Host
-	server *Server     // serves the rpc channel
-	blocks BlockSource // serves the files channel
-	pool   connPool
-	ln     net.Listener
-	raft   chan net.Conn // accepted on the raft channel
+	cfg     Config
+	host    Host
+	server  *Server     // serves the rpc channel
+	blocks  BlockSource // serves the files channel
+	pool    connPool
+	streams connPool // its slots stay empty: see StreamBlocks
+	ln      net.Listener
+	raft    chan net.Conn // accepted on the raft channel
 
 	wg     sync.WaitGroup
 	closed chan struct{}
@@ -89,6 +90,7 @@ type muxConn struct {
 	counted bool                       // in m.inbound
 	peer    atomic.Pointer[provenPeer] // set after the greeting, with TLS
 	peerID  string                     // id of the node that connected, set after the greeting; guarded by m.mu
+	raft    atomic.Pointer[raftConn]   // nil on other channels
 	once    sync.Once
 }
 
@@ -115,7 +117,8 @@ func Listen(cfg Config) (*Mux, error) {
 		return nil, fmt.Errorf("cluster: listen on %q: %w", cfg.Addr, err)
 	}
 	return &Mux{
-		cfg: cfg, ln: ln, gate: certs.NewGate(), maxGreeting: MaxGreeting, pool: connPool{to: map[string]chan net.Conn{}},
+		cfg: cfg, ln: ln, gate: certs.NewGate(), maxGreeting: MaxGreeting,
+		pool: connPool{to: map[string]chan net.Conn{}}, streams: connPool{to: map[string]chan net.Conn{}},
 		raft: make(chan net.Conn), closed: make(chan struct{}), conns: map[*muxConn]struct{}{},
 	}, nil
 }

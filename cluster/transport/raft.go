@@ -4,6 +4,8 @@ import (
 	"context"
 	"net"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -23,7 +25,7 @@ func RaftAddress(name, addr string) raft.ServerAddress { return raft.ServerAddre
 func (l *raftLayer) Accept() (net.Conn, error) {
 	select {
 	case c := <-l.m.raft:
-		return c, nil
+		return newRaftConn(c, ""), nil
 	case <-l.m.closed:
 		return nil, net.ErrClosed
 	}
@@ -43,7 +45,86 @@ func (l *raftLayer) Dial(address raft.ServerAddress, timeout time.Duration) (net
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	return l.m.Dial(ctx, ChannelRaft, name, addr)
+	c, err := l.m.Dial(ctx, ChannelRaft, name, addr)
+	if err != nil {
+		return nil, err
+	}
+	return newRaftConn(c, name), nil
+}
+
+// shortMessage is more than the bytes of a heartbeat, a vote or an answer.
+const shortMessage = 1024
+
+// raftConn is a connection of the raft channel, on which messages and answers take turns. Only the
+// receiver knows how far a message is: the sender's system takes megabytes at once.
+type raftConn struct {
+	net.Conn
+	to            string       // the node that was dialled; "": the connection was accepted
+	read, written atomic.Int64 // bytes in this turn
+
+	mu       sync.Mutex
+	deadline time.Time
+}
+
+func newRaftConn(c net.Conn, to string) *raftConn {
+	r := &raftConn{Conn: c, to: to}
+	c.(*muxConn).raft.Store(r)
+	return r
+}
+
+// Read is part of net.Conn.
+func (c *raftConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	c.written.Store(0)
+	c.read.Add(int64(n))
+	return n, err
+}
+
+// Write is part of net.Conn.
+func (c *raftConn) Write(p []byte) (int, error) {
+	c.read.Store(0)
+	c.written.Add(int64(len(p)))
+	return c.Conn.Write(p)
+}
+
+// SetDeadline is part of net.Conn. The deadline only moves forward.
+func (c *raftConn) SetDeadline(t time.Time) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if t.Before(c.deadline) {
+		return nil
+	}
+	c.deadline = t
+	return c.Conn.SetDeadline(t)
+}
+
+func (m *Mux) eachRaftConn(f func(*raftConn)) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for c := range m.conns {
+		if r := c.raft.Load(); r != nil {
+			f(r)
+		}
+	}
+}
+
+// Arriving returns the bytes that have come of long Raft messages which are not answered yet.
+func (m *Mux) Arriving() (bytes uint64) {
+	m.eachRaftConn(func(c *raftConn) {
+		if n := c.read.Load(); n > shortMessage {
+			bytes += uint64(n)
+		}
+	})
+	return bytes
+}
+
+// Extend gives the long Raft messages that are on their way to a node at least so much more time.
+func (m *Mux) Extend(to string, by time.Duration) {
+	m.eachRaftConn(func(c *raftConn) {
+		if c.to == to && c.written.Load() > shortMessage {
+			_ = c.SetDeadline(time.Now().Add(by)) // it fails only if the connection is closed
+		}
+	})
 }
 
 // RaftLayer returns the raft channel, for Raft's network transport.
