@@ -72,6 +72,7 @@ type member struct {
 	all    map[string]*member
 	down   atomic.Bool
 	blocks atomic.Int64 // that it still sends; negative: all
+	zone   []string
 }
 
 // transport is the Cluster of a member.
@@ -111,6 +112,20 @@ func (w transport) ReadBlock(_ context.Context, name string, request, into []byt
 	}
 	to.blocks.Add(-1)
 	return to.Block(request, into)
+}
+
+func (w transport) Neighbours() []string { return w.m.zone }
+
+func (w transport) StreamBlocks(ctx context.Context, name string, size int64, request func(int64) []byte) (io.ReadCloser, error) {
+	var all bytes.Buffer
+	for at := int64(0); at < size; at += blockBytes {
+		block := make([]byte, min(size-at, blockBytes))
+		if found, _ := w.ReadBlock(ctx, name, request(at), block); !found {
+			break
+		}
+		all.Write(block)
+	}
+	return io.NopCloser(&all), nil
 }
 
 // trio returns three members that do nothing in the background. Their sweeps spare nothing for its age.

@@ -61,9 +61,9 @@ func (s *Store) stream(ctx context.Context, f File, offset, length int64) (io.Re
 	}
 	buffered := bufio.NewReaderSize(r, int(min(length, blockBytes)))
 	if _, err := buffered.Peek(int(min(length, 1))); err != nil {
-		return nil, err
+		return nil, errors.Join(err, r.Close())
 	}
-	return io.NopCloser(verified(buffered, r.complain)), nil
+	return readCloser{verified(buffered, r.complain), r}, nil
 }
 
 // readSmall returns the verified bytes of this node's copy of f.

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"os"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -17,6 +18,9 @@ const (
 	// maxCopies limits the files that this node gets from others at a time. Each needs one block of
 	// memory. Files above smallBytes leave a quarter of the slots free.
 	maxCopies = 128
+	// linkBytes limits the files that a replica gets at a time, and a larger one comes alone. Each has its
+	// own connection, so many would leave little of a slow link to the log.
+	linkBytes = 1 << 20
 	// shunFor is how long a member that did not answer is the last one to be asked for bytes.
 	shunFor = time.Minute
 )
@@ -40,8 +44,10 @@ func (s *Store) peer(member string) *peer {
 func (s *Store) sources(first string) []string {
 	voters, others := s.holders()
 	rand.Shuffle(len(voters), func(i, j int) { voters[i], voters[j] = voters[j], voters[i] })
+	near := s.neighbours()
+	far := slices.DeleteFunc(append(voters, others...), func(member string) bool { return slices.Contains(near, member) })
 	var sources, shunned []string
-	for _, member := range slices.Concat(voters, others) {
+	for _, member := range slices.Concat(near, far) {
 		switch failed := s.peer(member).failed.Load(); {
 		case member == s.name:
 		case member == first:
@@ -55,18 +61,81 @@ func (s *Store) sources(first string) []string {
 	return append(sources, shunned...)
 }
 
+func (s *Store) neighbours() []string {
+	if s.o.Cluster == nil {
+		return nil
+	}
+	return s.o.Cluster.Neighbours()
+}
+
+// throughNeighbour lets the first member of this zone fetch a file from another zone, so that it crosses
+// the long link once. It returns the member to ask first: that one, or else m.from.
+func (s *Store) throughNeighbour(m message, c *copying) string {
+	near := s.neighbours()
+	if len(near) == 0 || near[0] == s.name || slices.Contains(near, m.from) {
+		return m.from
+	}
+	m.messageType = askHold
+	// A voter has less patience than the sender of m has with this node.
+	for moved := time.Now(); time.Since(moved) < patience/2 || s.o.Cluster.IsReplica(); {
+		switch a := s.call(s.ctx, near[0], m); {
+		case a.messageType == sayYes:
+			return near[0]
+		case a.messageType != sayNotYet || !pause(s.ctx, askPause):
+			return m.from
+		case a.at > c.arrived.Load():
+			c.arrived.Store(a.at)
+			moved = time.Now()
+		}
+	}
+	return m.from
+}
+
 // remote reads a part of a file from other members. If one fails, the next goes on.
 type remote struct {
 	store   *Store
 	ctx     context.Context
 	file    File
 	at, end int64
-	sources []string // that are left; the first is in use
-	used    []string // that have sent something
-	silence error    // of a member that may have the file
+	sources []string      // that are left; the first is in use
+	used    []string      // that have sent something
+	silence error         // of a member that may have the file
+	ahead   io.ReadCloser // the rest, from the source in use; nil: there is no such stream
 }
 
-// Read implements io.Reader. Each call is a round trip.
+// streamBytes is the size from which a stream saves more round trips than its connection takes.
+const streamBytes = 4 * blockBytes
+
+// readAhead reads from a stream of the rest. If that fails, it returns 0 and leaves it to ReadBlock to
+// find out why. The only error is a timeout.
+func (r *remote) readAhead(p []byte) (int, error) {
+	if from := r.at; r.ahead == nil && r.end-from >= streamBytes {
+		r.ahead, _ = r.store.o.Cluster.StreamBlocks(r.ctx, r.sources[0], r.end-from, func(offset int64) []byte {
+			return message{messageType: askBlock, file: r.file, at: from + offset}.encode()
+		})
+	}
+	if r.ahead == nil {
+		return 0, nil
+	}
+	n, err := r.ahead.Read(p)
+	if err != nil {
+		_ = r.Close()
+	}
+	if errors.Is(err, os.ErrDeadlineExceeded) { // do not wait for it a second time
+		return n, err
+	}
+	return n, nil
+}
+
+// Close implements io.Closer. It ends the stream, and a later Read begins another.
+func (r *remote) Close() (err error) {
+	if r.ahead != nil {
+		err, r.ahead = r.ahead.Close(), nil
+	}
+	return err
+}
+
+// Read implements io.Reader.
 func (r *remote) Read(p []byte) (int, error) {
 	if r.at == r.end {
 		return 0, io.EOF
@@ -75,7 +144,12 @@ func (r *remote) Read(p []byte) (int, error) {
 	request := message{messageType: askBlock, file: r.file, at: r.at}.encode()
 	for ; len(r.sources) > 0; r.sources = r.sources[1:] {
 		member := r.sources[0]
-		found, err := r.store.o.Cluster.ReadBlock(r.ctx, member, request, p)
+		n, err := r.readAhead(p)
+		found := n > 0
+		if !found && err == nil {
+			n = len(p)
+			found, err = r.store.o.Cluster.ReadBlock(r.ctx, member, request, p)
+		}
 		if err != nil {
 			// Only the text: an io.EOF of the connection is not the end of the file.
 			if r.silence = fmt.Errorf("%w: %s: %s", ErrUnavailable, member, err.Error()); r.ctx.Err() != nil {
@@ -84,8 +158,8 @@ func (r *remote) Read(p []byte) (int, error) {
 			r.store.peer(member).failed.Store(new(time.Now()))
 		} else if found {
 			r.used = slices.Compact(append(r.used, member))
-			r.at += int64(len(p))
-			return len(p), nil
+			r.at += int64(n)
+			return n, nil
 		}
 	}
 	return 0, cmp.Or(r.silence, fmt.Errorf("%w: %s", ErrLost, r.file.Name))
@@ -139,17 +213,23 @@ func (s *Store) copy(m message) *copying {
 }
 
 // pull stores the file of m, from m itself or from the first member that has the right bytes.
-func (s *Store) pull(m message, progress io.Writer) error {
+func (s *Store) pull(m message, progress *copying) error {
 	if int64(len(m.data)) == m.file.Size {
 		return s.folder.PutAs(s.ctx, m.file, bytes.NewReader(m.data))
 	}
 	if err := s.folder.Room(m.file.Size); err != nil {
 		return err
 	}
-	r := &remote{store: s, ctx: s.ctx, file: m.file, end: m.file.Size, sources: s.sources(m.from)}
+	r := &remote{store: s, ctx: s.ctx, file: m.file, end: m.file.Size, sources: s.sources(s.throughNeighbour(m, progress))}
+	if share := min(m.file.Size, linkBytes); s.o.Cluster != nil && s.o.Cluster.IsReplica() {
+		if err := s.link.Acquire(s.ctx, share); err != nil {
+			return err
+		}
+		defer s.link.Release(share)
+	}
 	for {
 		err := s.folder.PutAs(s.ctx, m.file, io.TeeReader(r, progress))
-		if !errors.Is(err, ErrDamaged) || len(r.sources) == 0 {
+		if _ = r.Close(); !errors.Is(err, ErrDamaged) || len(r.sources) == 0 {
 			return err
 		}
 		r.complain()

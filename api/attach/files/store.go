@@ -12,6 +12,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"quinto/fsm"
 )
 
@@ -33,6 +35,14 @@ type Cluster interface {
 	CallFiles(ctx context.Context, member string, request []byte) ([]byte, error)
 	// ReadBlock calls Block of another member's Store for up to 256 KiB, and returns within seconds.
 	ReadBlock(ctx context.Context, member string, request, into []byte) (found bool, err error)
+	// StreamBlocks reads size bytes like ReadBlock, but without a round trip for each block. request
+	// returns the request for the block at an offset. It can fail although ReadBlock would not.
+	StreamBlocks(ctx context.Context, member string, size int64, request func(offset int64) []byte) (io.ReadCloser, error)
+	// Neighbours returns the members in this node's zone that answer, including this one, in an order
+	// that is the same on all of them. It is empty if the node has no zone.
+	Neighbours() []string
+	// IsReplica reports whether this node is a read replica, for whose copies no upload waits.
+	IsReplica() bool
 }
 
 // Options are the options of New.
@@ -79,6 +89,7 @@ type Store struct {
 	owner ownership
 
 	sweeping sync.Mutex
+	link     *semaphore.Weighted // see linkBytes
 
 	probing sync.Mutex
 	probed  time.Time
@@ -99,6 +110,7 @@ func New(o Options) *Store {
 	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
 	s := &Store{o: o, folder: o.Folder, doubts: make(chan File, maxDoubts), copies: map[string]*copying{}, peers: map[string]*peer{}}
 	s.repair.asked, s.repair.lacks = make(chan chan error), map[Use]*missingFile{}
+	s.link = semaphore.NewWeighted(linkBytes)
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	if o.Cluster != nil {
 		s.name = o.Cluster.Name()

@@ -250,3 +250,25 @@ func TestLacksAreBounded(t *testing.T) {
 	}
 	expect(t, r.shortfall() != nil && r.restart(), "those that were only counted are forgotten")
 }
+
+func TestFileEntersAZoneOnce(t *testing.T) {
+	a, b, c := trio(t)
+	b.zone, c.zone = []string{"b", "c"}, []string{"b", "c"}
+	a.blocks.Store(100)
+	f, _ := a.put(10 * blockBytes)
+	must(t, a.Spread(t.Context(), f))
+	waitFor(t, "both copies", func() bool { return b.good(f) && c.good(f) })
+	expect(t, a.blocks.Load() == 90, "%d blocks have crossed", 100-a.blocks.Load())
+	b.disk.fill()
+	f, _ = a.put(10 * blockBytes)
+	must(t, a.Spread(t.Context(), f))
+}
+
+func TestStreamThatBreaksGoesOnElsewhere(t *testing.T) {
+	a, b, c := trio(t)
+	f, data := a.put(10*blockBytes+1, b)
+	c.zone = []string{"a", "c"}
+	a.blocks.Store(3)
+	got, err := c.read(f)
+	expect(t, err == nil && bytes.Equal(got, data), "%d bytes, %v", len(got), err)
+}
