@@ -42,6 +42,9 @@ type TableOptions struct {
 	// when he gets a new password, and when an operator signs him out or locks him out. That includes a
 	// row that one of his requests writes at that moment.
 	Credentials bool
+	// Busy is for a table of jobs, whose list is Path. It reports whether one has yet to change the bucket
+	// with an id. That cannot be frozen then, because jobs do not move to another cell. It can be nil.
+	Busy func(r fsm.Reader, list fsm.Path, bucket string) (bool, error)
 }
 
 // Table has the private rows of a plugin. A row is the JSON of a T, which must be an object without
@@ -117,6 +120,24 @@ func RegisterUserEraser(erase UserEraser) { userErasers = append(userErasers, er
 func NewOutbox(list fsm.Path) fsm.Path {
 	outboxes = append(outboxes, list)
 	return list
+}
+
+// CheckAtRest returns an error if a table is Busy with a bucket. The server calls it. Other errors come
+// from r.
+func CheckAtRest(r fsm.Reader, bucket string) error {
+	for _, t := range tables {
+		if t.Busy == nil {
+			continue
+		}
+		busy, err := t.Busy(r, t.Path, bucket)
+		if busy {
+			err = fmt.Errorf("the bucket %q still has work in the background, such as a cascade: try again in a moment", bucket)
+		}
+		if err = errors.Join(err, r.RequireList(t.Path)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // IsExported reports whether a list belongs to a table with Export.

@@ -42,6 +42,17 @@ func (j *job) path() fsm.Path {
 	return jobs.List().Child(digest(j.Collection.Parent().ID()) + digest(j.Kind+"/"+j.Collection.ID()+"/"+j.Prefix+j.Key))
 }
 
+// releases reports whether a bucket has such a job. An import begins the other kinds again.
+func releases(r fsm.Reader, list fsm.Path, bucket string) (found bool, err error) {
+	within := fsm.ScanOptions{Start: &fsm.Position{LastModified: rowTime, ID: digest(bucket)}, End: &fsm.Position{LastModified: rowTime, ID: digest(bucket) + lastChar}}
+	err = r.Scan(list, within, func(o *fsm.Object) bool {
+		kind, _ := canon.Value(o.Data).Get("kind")
+		found = string(kind) == `"`+releasing+`"`
+		return !found
+	})
+	return found, err
+}
+
 func (j *job) store(tx plugins.Tx) error { return put(tx, jobs, j.path(), *j) }
 
 // release returns the job for the references with a key, or for all of them.

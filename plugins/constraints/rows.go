@@ -17,7 +17,7 @@ import (
 var (
 	catalogs = plugins.NewTable[catalog](plugins.TableOptions{Path: "/buckets/*/constraints"})
 	entries  = plugins.NewTable[entry](plugins.TableOptions{Path: "/buckets/*/" + fsm.ByID})
-	jobs     = plugins.NewTable[job](plugins.TableOptions{Path: "/constraints/all/jobs"})
+	jobs     = plugins.NewTable[job](plugins.TableOptions{Path: "/constraints/all/jobs", Busy: releases})
 )
 
 // catalog has the constraints of one collection. Its id is that of the collection.

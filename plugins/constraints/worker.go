@@ -98,7 +98,9 @@ func (w *worker) step(ctx context.Context, bucket string) (last string, worked b
 	}
 	if err != nil && ctx.Err() == nil && !errors.Is(err, fsm.ErrNotLeader) {
 		w.failed[current.id] = time.Now()
-		w.log.Warn("a job of constraints has failed, and is tried again", "job", current.row.Kind, "collection", current.row.Collection, "error", err)
+		if !errors.As(err, new(*fsm.Frozen)) {
+			w.log.Warn("a job of constraints has failed, and is tried again", "job", current.row.Kind, "collection", current.row.Collection, "error", err)
+		}
 	}
 	if more {
 		last = current.id

@@ -18,6 +18,7 @@ type Limiter struct {
 
 	mu      sync.Mutex
 	most    int
+	ceiling int // see Cap
 	taken   int
 	sites   map[Client]*site
 	refused uint64
@@ -66,7 +67,7 @@ type owner struct {
 // the name of the setting, if there is one. If renew is not 0, a user who already holds too
 // much loses an own use that has been idle for that long, instead of being refused.
 func NewLimiter(limit string, most int, renew time.Duration) *Limiter {
-	return &Limiter{limit: limit, most: most, renew: renew, sites: map[Client]*site{}}
+	return &Limiter{limit: limit, most: most, ceiling: math.MaxInt, renew: renew, sites: map[Client]*site{}}
 }
 
 // Take takes n slots for a use, n > 0, or returns nil if there is no room. For the zero Client,
@@ -74,6 +75,16 @@ func NewLimiter(limit string, most int, renew time.Duration) *Limiter {
 func (p *Limiter) Take(who Client, n int, use Use) *Reservation {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	pl := &Reservation{of: p, use: use}
+	if p.assign(pl, who); !p.add(pl, n) {
+		p.forget(pl)
+		return nil
+	}
+	return pl
+}
+
+// assign gives a Reservation without slots to its owner. The caller holds the lock.
+func (p *Limiter) assign(pl *Reservation, who Client) {
 	key := Client{address: who.address}
 	if who.address == 0 {
 		key = who
@@ -88,13 +99,20 @@ func (p *Limiter) Take(who Client, n int, use Use) *Reservation {
 		o = &owner{who: who, uses: map[*Reservation]struct{}{}}
 		s.owners[who] = o
 	}
-	pl := &Reservation{of: p, site: s, owner: o, use: use}
-	o.uses[pl] = struct{}{}
-	if !p.add(pl, n) {
+	pl.site, pl.owner, o.uses[pl] = s, o, struct{}{}
+}
+
+// Move lets the slots count for who from now on, because the client has said who he is.
+func (pl *Reservation) Move(who Client) {
+	p := pl.of
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if n := pl.n; n > 0 {
+		p.leave(pl)
 		p.forget(pl)
-		return nil
+		p.assign(pl, who)
+		p.count(pl, n)
 	}
-	return pl
 }
 
 // More takes n more slots for the same use, and reports whether there was room.
@@ -111,10 +129,7 @@ func (pl *Reservation) Less(n int) {
 	if n >= pl.n { // others already have them
 		return
 	}
-	pl.of.taken -= n
-	pl.n -= n
-	pl.site.held -= n
-	pl.owner.held -= n
+	pl.of.count(pl, -n)
 }
 
 // Free gives back all slots of the use. A second Free does nothing.
@@ -132,11 +147,18 @@ func (p *Limiter) Resize(most int) {
 	p.most = most
 }
 
-// Size returns the number of slots.
+// Cap says how many of the slots the system has room for. Unlike with Resize, shares do not shrink.
+func (p *Limiter) Cap(room int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.ceiling = room
+}
+
+// Size returns the number of slots that can be taken.
 func (p *Limiter) Size() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.most
+	return min(p.most, p.ceiling)
 }
 
 // Limit returns the name of the limit.
@@ -163,18 +185,23 @@ func (p *Limiter) add(pl *Reservation, n int) bool {
 			p.leave(idlest)
 		}
 	}
+	p.count(pl, n)
+	return true
+}
+
+// count gives pl n more slots. The caller holds the lock.
+func (p *Limiter) count(pl *Reservation, n int) {
 	p.taken += n
 	pl.n += n
 	pl.site.held += n
 	pl.owner.held += n
-	return true
 }
 
 // fits reports whether n slots are free and the owner of pl may have them: because the owner
 // then holds no more than what was free, or because others hold more.
 func (p *Limiter) fits(pl *Reservation, n int) bool {
 	free := p.most - p.taken
-	return n <= free && (pl.owner.who == Client{} || pl.owner.held+2*n-1 <= free || p.richer(pl, n) != nil)
+	return n <= min(free, p.ceiling-p.taken) && (pl.owner.who == Client{} || pl.owner.held+2*n-1 <= free || p.richer(pl, n) != nil)
 }
 
 // richer returns the owner who holds most at the site that holds most, if that site would still
@@ -222,12 +249,7 @@ func (p *Limiter) idlest(pl *Reservation, n int) *Reservation {
 }
 
 // leave frees the slots of pl. The caller holds the lock.
-func (p *Limiter) leave(pl *Reservation) {
-	p.taken -= pl.n
-	pl.site.held -= pl.n
-	pl.owner.held -= pl.n
-	pl.n = 0
-}
+func (p *Limiter) leave(pl *Reservation) { p.count(pl, -pl.n) }
 
 // forget removes pl, and then its owner and its site if they have no other uses.
 func (p *Limiter) forget(pl *Reservation) {
