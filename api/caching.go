@@ -36,7 +36,7 @@ func caching(ctx *fasthttp.RequestCtx, r *protocol.Response, control, vary strin
 	switch personal := r.UserID != "" || len(ctx.Request.Header.Peek(fasthttp.HeaderAuthorization)) > 0; {
 	case control == "" && (personal || r.Status != fasthttp.StatusNotModified): // a public 304 leaves what is kept as it is
 		return protocol.NoStore.Value, vary
-	case personal:
+	case personal, ctx.Request.Header.Peek(protocol.MaxStalenessHeader) != nil: // Vary has no room for it
 		control = private(control)
 	}
 	if vary != "" { // of a plugin; in one line, because nginx reads only the last

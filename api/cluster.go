@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/url"
 	"slices"
 	"strconv"
@@ -52,6 +53,25 @@ type ClusterStatus struct {
 	// SettingsDiffer has, for each node, the names of the settings that change answers and differ
 	// from the leader's. It is absent if all are equal, or if there is no TLS between the nodes.
 	SettingsDiffer map[string][]string `json:"settings_differ,omitempty"`
+	// Warnings say in words what is unwise about the cluster as a whole.
+	Warnings []string `json:"warnings,omitempty"`
+}
+
+// zoneWarnings names the zones without which the voters are no majority.
+func zoneWarnings(members []fsm.Member) (warnings []string) {
+	votes, voters := map[string]int{}, 0
+	for _, m := range members {
+		if m.Suffrage == "voter" {
+			votes[m.Zone]++
+			voters++
+		}
+	}
+	for _, zone := range slices.Sorted(maps.Keys(votes)) {
+		if zone != "" && voters > 1 && voters-votes[zone] <= voters/2 {
+			warnings = append(warnings, fmt.Sprintf("zone %s has %d of %d votes: if it fails, nobody can write", zone, votes[zone], voters))
+		}
+	}
+	return warnings
 }
 
 // clusterStatus answers ClusterPath.
@@ -77,7 +97,7 @@ func StatusOf(ctx context.Context, n Node, state State, differ func() map[string
 	if err != nil {
 		return ClusterStatus{}, err
 	}
-	status := ClusterStatus{Term: n.Term(), Members: members, FeatureLevel: state.FeatureLevel()}
+	status := ClusterStatus{Term: n.Term(), Members: members, FeatureLevel: state.FeatureLevel(), Warnings: zoneWarnings(members)}
 	if leader, ok := n.Leader(); ok {
 		status.Leader = leader.Name
 	}

@@ -155,6 +155,7 @@ func (s *Server) feedPage(ctx context.Context, w *watch.Watch, v *fsm.View, f fe
 	p.at.Revision, p.at.Time = f.since.Revision, f.since.Time
 	seen := 0
 	var failed error
+	// Not by the index of streams: the end of a page would tell how busy a bucket is.
 	err := v.Events(f.since.Revision, func(e *fsm.Event) bool {
 		if p.more = p.count >= f.limit || p.count > 0 && len(p.body) > maxFeedBytes || seen >= maxFeedEvents; p.more {
 			return false

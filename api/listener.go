@@ -3,6 +3,7 @@ package api
 import (
 	"errors"
 	"net"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -21,6 +22,7 @@ const connectionsLimit = "quinto.limit_connections"
 type countedListener struct {
 	net.Listener
 	limiter *fairqueue.Limiter
+	room    func() int                      // returns for how many connections there are files
 	who     func(net.Conn) fairqueue.Client // returns who has opened a connection
 	refusal []byte
 	closed  atomic.Bool
@@ -28,8 +30,8 @@ type countedListener struct {
 
 // limitConnections returns a listener that sends refusal to every connection for which there is no
 // slot.
-func limitConnections(ln net.Listener, limiter *fairqueue.Limiter, who func(net.Conn) fairqueue.Client, refusal []byte) net.Listener {
-	return &countedListener{Listener: ln, limiter: limiter, who: who, refusal: refusal}
+func limitConnections(ln net.Listener, limiter *fairqueue.Limiter, room func() int, who func(net.Conn) fairqueue.Client, refusal []byte) net.Listener {
+	return &countedListener{Listener: ln, limiter: limiter, room: room, who: who, refusal: refusal}
 }
 
 // Accept implements net.Listener. It returns the next connection for which there is a slot.
@@ -45,6 +47,7 @@ func (l *countedListener) Accept() (net.Conn, error) {
 		}
 		c := &countedConn{Conn: accepted, listener: l}
 		c.readingSince.Store(fairqueue.Nanos())
+		l.limiter.Cap(l.room())
 		if c.slot = l.limiter.Take(l.who(accepted), 1, c); c.slot != nil {
 			return c, nil
 		}
@@ -62,6 +65,35 @@ func (l *countedListener) Close() error {
 		return err
 	}
 	return nil
+}
+
+// spareFiles are kept for the store, the log and other nodes, but at most a quarter of all.
+const spareFiles = 2048
+
+// clientFiles returns how many files of this process its clients can take.
+var clientFiles = sync.OnceValue(func() int {
+	all := maxOpenFiles()
+	return all - min(spareFiles, all/4)
+})
+
+// capStreams keeps live clients from taking the files that requests and the store need.
+func (s *Server) capStreams() {
+	if s.options.Live == nil {
+		return
+	}
+	limits := &s.options.Config.Current().Limits
+	room := clientFiles() - min(limits.Connections, clientFiles()/8)
+	if s.options.Live.Cap(room); room < limits.Streams {
+		s.logger.Info("the limit on open files (ulimit -Hn) is too low for quinto.limit_streams", "live_clients", room)
+	}
+}
+
+// connectionRoom returns for how many connections the live clients leave files.
+func (s *Server) connectionRoom() int {
+	if s.options.Live == nil {
+		return clientFiles()
+	}
+	return clientFiles() - s.options.Live.Clients()
 }
 
 func isTemporary(err error) bool {

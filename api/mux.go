@@ -157,5 +157,6 @@ func (s *Server) openList(ctx context.Context, r *protocol.Request) (*live.Strea
 	if refusal != nil {
 		return nil, refusal
 	}
+	asked.InMux = true
 	return s.options.Live.Open(ctx, asked)
 }

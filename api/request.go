@@ -34,7 +34,7 @@ var dropped = map[string]bool{
 
 // ours are the headers with our prefix that clients may send. Others are dropped, so that no client
 // can pretend to be a node.
-var ours = map[string]bool{"quinto-consistency": true, "quinto-permissions": true, "quinto-revision": true, "quinto-sync": true}
+var ours = map[string]bool{"quinto-consistency": true, "quinto-max-staleness": true, "quinto-permissions": true, "quinto-revision": true, "quinto-sync": true}
 
 const ourHeaders = "quinto-"
 

@@ -92,6 +92,9 @@ func (s *Server) render(ctx *fasthttp.RequestCtx, r *protocol.Response) {
 		h.Set(protocol.RevisionHeader, strconv.FormatUint(uint64(s.options.State.Revision()), 10))
 	}
 	if len(ctx.Request.Header.Peek(fasthttp.HeaderOrigin)) > 0 { // Kinto's clients see no change
+		if len(ctx.Request.Header.Peek(protocol.MaxStalenessHeader)) > 0 {
+			h.Add(fasthttp.HeaderAccessControlExposeHeaders, protocol.StalenessHeader)
+		}
 		switch sent := &ctx.Request.Header; {
 		case len(sent.Peek(protocol.SyncHeader)) > 0:
 			h.Add(fasthttp.HeaderAccessControlExposeHeaders, exposedForSync)

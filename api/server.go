@@ -77,6 +77,8 @@ type Node interface {
 	Members(ctx context.Context) ([]fsm.Member, error)
 	// PublicURLs returns where clients reach the nodes that say so, without asking them.
 	PublicURLs() []string
+	// HasReplicas reports whether some node is a read replica, without asking them.
+	HasReplicas() bool
 	// Term returns the current Raft term.
 	Term() uint64
 	// Ready returns why this node cannot serve linearizable reads now, or nil.
@@ -210,7 +212,8 @@ func (s *Server) Serve(ln net.Listener) error {
 	if s.options.TLS != nil {
 		excuse = nil // a client that expects TLS cannot read it
 	}
-	if ln = limitConnections(ln, s.connections, s.connectionOwner, excuse); s.options.TLS != nil {
+	s.capStreams()
+	if ln = limitConnections(ln, s.connections, s.connectionRoom, s.connectionOwner, excuse); s.options.TLS != nil {
 		ln = tls.NewListener(ln, s.options.TLS) // the handshake is part of reading the first request, and of its deadline
 	}
 	s.mu.Lock()
@@ -237,6 +240,7 @@ func (s *Server) Resize() {
 	if s.options.Live != nil {
 		s.options.Live.Resize(limits.Streams, limits.UserStreams)
 	}
+	s.capStreams()
 }
 
 // Limiters returns the limits of this port, for the metrics.

@@ -148,7 +148,10 @@ func (s *Server) version() []byte {
 const NodesPath = "/__nodes__"
 
 func (s *Server) nodes(context.Context, *protocol.Request) *protocol.Response {
-	answer := jsonResponse(fasthttp.StatusOK, encode(map[string][]string{"data": s.nodeURLs()}))
+	answer := jsonResponse(fasthttp.StatusOK, encode(struct {
+		Data     []string `json:"data"`
+		Replicas bool     `json:"replicas,omitempty"` // so it is worth looking for the nearest
+	}{s.nodeURLs(), s.options.Node.HasReplicas()}))
 	answer.Header = append(answer.Header, protocol.Field("Cache-Control", "no-cache"))
 	return answer
 }

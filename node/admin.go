@@ -42,6 +42,9 @@ const (
 	CallLockUser     = "lock-user"       // LockRequest, Ended
 	CallUnlockUser   = "unlock-user"     // LockRequest, no answer
 	CallLockedUsers  = "locked-users"    // no input, a list of Lockout
+	CallFreeze       = "freeze"          // cells.Freeze, no answer
+	CallUnfreeze     = "unfreeze"        // cells.Freeze, no answer
+	CallFrozen       = "frozen"          // no input, a list of cells.Freeze
 	CallCheckFiles   = "check-files"     // FilesCheck, files.Report
 	CallKinds        = "kinds"           // no input, the plurals of all kinds
 	CallImport       = "import"          // importexport.Batch, importexport.Done
@@ -77,7 +80,7 @@ type adminCall struct {
 func adminCalls() []adminCall {
 	return []adminCall{flushCacheCall, purgeDeletedCall, lockUserCall, unlockUserCall, lockedUsersCall,
 		checkFilesCall, kindsCall, importCall, surveyCall, exportCall, importFileCall, exportFileCall,
-		readRecordsCall, writeRecordsCall, requestCall,
+		readRecordsCall, writeRecordsCall, requestCall, freezeCall, unfreezeCall, frozenCall,
 		readyCall, clusterStatusCall, clusterHashCall, clusterMembersCall, clusterChangeCall, backupCall, backupStatusCall, hooksCall, profileCall, linkCall, reloadCall}
 }
 
@@ -142,6 +145,9 @@ func (n *Node) adminPlan(ctx context.Context, plan func(v *fsm.View) ([]fsm.Op, 
 	defer v.Close()
 	v.Record()
 	ops, err := plan(v)
+	if err == nil {
+		err = v.CheckFrozen(ops)
+	}
 	return fsm.Txn{UserID: adminUser, Now: n.cluster.Now(), Compares: v.Reads(), Ops: ops}, v.Revision(), err
 }
 

@@ -62,6 +62,9 @@ func pluginCall(c plugins.Command) adminCall {
 func (r *commandRun) exclusively(ctx context.Context) error {
 	_, err := r.node.cluster.ProposeExclusive(ctx, func(v *fsm.View) (fsm.Txn, error) {
 		ops, err := r.plan(v)
+		if err == nil {
+			err = v.CheckFrozen(ops)
+		}
 		return fsm.Txn{UserID: adminUser, Now: r.node.cluster.Now(), Ops: ops}, err
 	})
 	return err

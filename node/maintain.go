@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"quinto/api/auth/session"
+	"quinto/api/cells"
 	"quinto/fsm"
 	"quinto/plugins"
 )
@@ -107,6 +108,9 @@ func (n *Node) purgeList(ctx context.Context, list fsm.Path, keep int) (int64, e
 	var dropped int64
 	_, err := n.Write(ctx, func(v *fsm.View) ([]fsm.Op, error) {
 		dropped = 0
+		if _, frozen, err := cells.Of(v, cells.BucketOf(list)); frozen || err != nil {
+			return nil, err
+		}
 		var cutoff fsm.Timestamp
 		seen := 0
 		err := v.Scan(list, fsm.ScanOptions{Reverse: true, Tombstones: true}, func(o *fsm.Object) bool {

@@ -26,7 +26,7 @@ func (n *Node) clusterConfig(events *health.StoreEvents) cluster.Config {
 	settings := cluster.Config{
 		Name: n.name, DataDir: c.Cluster.DataDir, Memory: c.Memory,
 		ClusterAddr: c.Cluster.Address, GossipAddr: c.Cluster.Gossip, HTTPAddr: n.httpAddr(), PublicURL: c.HTTP.PublicURL,
-		Join: c.Cluster.Join, Expect: c.Cluster.Expect,
+		Join: c.Cluster.Join, Expect: c.Cluster.Expect, Replica: c.Cluster.Replica, Zone: c.Cluster.Zone, LeaderZones: c.Cluster.LeaderZones,
 		HeartbeatTimeout: c.Raft.HeartbeatTimeout, ElectionTimeout: c.Raft.ElectionTimeout,
 		LeaderLease: c.Raft.LeaseTimeout, CommitTimeout: c.Raft.CommitTimeout,
 		SnapshotBytes: c.Raft.SnapshotLogBytes, TrailingBytes: c.Raft.TrailingLogBytes,

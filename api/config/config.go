@@ -371,6 +371,13 @@ type Cluster struct {
 	Join []string
 	// Expect is how many empty nodes start a cluster together. 0: do not wait for others.
 	Expect int
+	// Replica makes an empty node join without a vote.
+	Replica bool
+	// Zone is the place of the node. LeaderZones are those for the leader, the best first.
+	Zone        string
+	LeaderZones []string
+	// AnonymousStaleness is how old the answer to an anonymous read of data can be.
+	AnonymousStaleness time.Duration
 	// FeatureLevel is the highest feature level that this node accepts. 0: all that it knows.
 	FeatureLevel int
 	// Transport says how the traffic between nodes is protected.

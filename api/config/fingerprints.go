@@ -52,7 +52,7 @@ func (l *loader) answering() map[string]string {
 // ofAllNodes are those of quinto's own settings that say who may do what, and how much. A node that
 // differs in one is a way around the others.
 var ofAllNodes = regexp.MustCompile(`^quinto\.(.*_principals$|limit_|quota_|rate_|session_|passkey_|accounts_as_kinto|` +
-	`erasure_|admin_second_factor|backup_recipients|attachments_(access|store|user_bytes|bucket_bytes))`)
+	`leader_zones|erasure_|admin_second_factor|backup_recipients|attachments_(access|store|user_bytes|bucket_bytes))`)
 
 func (l *loader) changesAnswers(name string) bool {
 	if ofAllNodes.MatchString(name) {

@@ -273,6 +273,12 @@ func (l *loader) crossChecks(c *Config) error {
 		many, name = true, "quinto.expect"
 	}
 	switch {
+	case c.Cluster.Replica && c.Cluster.Expect > 0:
+		return l.value("quinto.replica").fail("is given together with quinto.expect, but a replica does not start a cluster", "one of the two")
+	case c.Cluster.Replica && !many && !l.opts.Beside:
+		return l.value("quinto.replica").fail("quinto.join is missing", "the gossip addresses of the voters there")
+	case len(c.Cluster.LeaderZones) > 0 && c.Cluster.Zone == "" && !l.opts.Beside:
+		return l.value("quinto.leader_zones").fail("quinto.zone is missing", "a zone for each node")
 	case many && c.Memory:
 		return l.values[name].fail("a node whose storage backend is memory cannot be one of several", "a single node, or the durable storage backend")
 	case many && !l.opts.Beside && (c.Cluster.Address == "" || c.Cluster.Gossip == ""):

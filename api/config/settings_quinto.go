@@ -20,7 +20,7 @@ var nodeName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
 
 // quintoSettings are the settings that Kinto does not have.
 func quintoSettings() []Setting {
-	return slices.Concat(clusterSettings(), tlsSettings(), limitSettings(), sessionSettings(), siteSettings(),
+	return slices.Concat(clusterSettings(), zoneSettings(), tlsSettings(), limitSettings(), sessionSettings(), siteSettings(),
 		healthSettings(), monitorSettings(), auditSettings(), timeoutSettings(), attachmentSettings(),
 		needSettings(), raftSettings(), storeSettings(), backupSettings())
 }
@@ -66,6 +66,25 @@ func clusterSettings() []Setting {
 	}
 }
 
+func zoneSettings() []Setting {
+	const word = "up to 63 letters, digits, `.`, `_` and `-`"
+	bad := func(zone string) bool { return !nodeName.MatchString(zone) }
+	return []Setting{
+		{Name: "quinto.replica", Default: "false", field: func(c *Config) any { return &c.Cluster.Replica },
+			Doc: "Join as a [read replica](../how-to/regions.md), which never votes or leads. It counts when the node joins. Later, use `quinto cluster promote` and `demote`."},
+		{Name: "quinto.zone", field: func(c *Config) any { return &c.Cluster.Zone },
+			check: func(text string) (string, bool) { return word, text == "" || !bad(text) },
+			Doc:   "Where the node is, such as `eu-west-1a`. A file enters each zone once."},
+		{Name: "quinto.leader_zones", field: func(c *Config) any { return &c.Cluster.LeaderZones },
+			check: func(text string) (string, bool) {
+				return "zones, separated by spaces", !slices.ContainsFunc(setting.List(text), bad)
+			},
+			Doc: "Zones in which the leader should be, the best first. A leader hands over when a voter in a better zone has been ready for 30 s."},
+		{Name: "quinto.anonymous_staleness_ms", Default: "0", Max: 3_600_000, Unit: time.Millisecond, field: func(c *Config) any { return &c.Cluster.AnonymousStaleness },
+			Doc: "`Quinto-Max-Staleness` for anonymous reads of buckets and files that name no level. Data that is no longer public can then be read for so long. 0: they ask the leader."},
+	}
+}
+
 // notStrangers refuses to give a right to anonymous clients.
 func notStrangers(text string) (string, bool) {
 	return "users and groups, such as account:admin", !slices.Contains(setting.List(text), "system.Everyone")
@@ -88,7 +107,7 @@ func limitSettings() []Setting {
 		limit("members", "100000", 100, 10_000_000, "Maximum number of members and elements of all objects and arrays in a body.", func(c *Config) any { return &c.Limits.JSONMembers }),
 		limit("key_bytes", "1024", 64, mib, "Maximum length of a key in an object.", func(c *Config) any { return &c.Limits.JSONKeyBytes }),
 		limit("connections", "10000", 1, MaxConnections, "Maximum number of client connections of a node. When it is reached, idle ones are closed for new ones.", func(c *Config) any { return &c.Limits.Connections }),
-		limit("streams", "10000", 0, 1_000_000, "Maximum number of live streams of a node. They do not count as connections.", func(c *Config) any { return &c.Limits.Streams }),
+		limit("streams", "100000", 0, 1_000_000, "Maximum number of live clients of a node, if it may open so many files. Those at `/live` can have three times as many lists together. They do not count as connections.", func(c *Config) any { return &c.Limits.Streams }),
 		limit("indexes", "10", 0, 10, "Maximum number of indexes that a collection can declare. Those that exist stay.", func(c *Config) any { return &c.Limits.Indexes }),
 		limit("user_streams", "1000", 0, 1_000_000, "Maximum number of live streams of one user on a node.", func(c *Config) any { return &c.Limits.UserStreams }),
 		limit("pending_writes", "8192", 1, 1_000_000, "Maximum number of writes that wait for the log on the leader.", func(c *Config) any { return &c.Limits.PendingWrites }),

@@ -58,7 +58,7 @@ func (st *Stream) becomeLive(w *catchUpWriter, reason string) error {
 	}
 	var at fsm.Revision
 	var err error
-	if st.aside {
+	if st.allowed = 0; st.aside {
 		at, st.aside = st.skip, false
 	} else {
 		at, err = st.writeStart(w, reason)
@@ -253,13 +253,13 @@ func (st *Stream) replay(w *catchUpWriter, from fsm.Revision) (at fsm.Revision, 
 	return v.Revision(), false, nil
 }
 
-// events is v.Events for this stream. It also returns fsm.ErrTrimmed if an erasure has removed
+// events is Hub.events for this stream. It also returns fsm.ErrTrimmed if an erasure has removed
 // events that the stream needs, which can happen between any two views.
 func (st *Stream) events(v *fsm.View, after fsm.Revision, f func(*fsm.Event) bool) error {
 	if st.needsErased(v, after) {
 		return fsm.ErrTrimmed
 	}
-	return v.Events(after, f)
+	return st.hub.events(st.watch, v, after, f)
 }
 
 // needsErased is true also if the state cannot tell, since a reset loses nothing.
@@ -324,12 +324,18 @@ func show(ctx context.Context, w *watch.Watch, item *watch.Change) ([]byte, erro
 
 // checkAccess decides again whether the user may see the stream, with a newer state.
 func (st *Stream) checkAccess(v *fsm.View) error {
+	if st.allowed != 0 && st.allowed == v.Revision() {
+		return nil
+	}
 	if st.watch.Revoked(v, st.user) {
 		return &endedError{revoked}
 	}
 	refusal, err := st.watch.Recheck(st.hub.base, v)
 	if err == nil && refusal != nil {
 		return &endedError{refusedWith(refusal)}
+	}
+	if err == nil {
+		st.allowed = v.Revision()
 	}
 	return err
 }

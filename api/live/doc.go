@@ -23,7 +23,8 @@
 // # No event is lost or repeated
 //
 // The id of an event has its revision and a hash of the cluster's history. A stream that continues
-// after revision r first reads the log from r on its own. Then it joins the others at the revision
+// after revision r first reads its own events since r, which an index finds in the log.
+// Then it joins the others at the revision
 // that the reader has reached, while it holds the reader's lock, so no event is lost or sent twice.
 // If the log does not go back to r, or r belongs to another history, the client is told to start
 // over.

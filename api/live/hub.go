@@ -12,10 +12,12 @@ import (
 	"sync/atomic"
 	"time"
 
+	"quinto/api/cells"
 	"quinto/api/live/watch"
 	"quinto/api/protocol"
 	"quinto/api/protocol/cors"
 	"quinto/fsm"
+	"quinto/internal/wait"
 	"quinto/plugins/kit/fairqueue"
 	"quinto/plugins/kit/stamp"
 )
@@ -39,7 +41,7 @@ const (
 	catchUpBytes        = 32 << 10             // that are written at once meanwhile
 	deliverTime         = 5 * time.Millisecond // after which the reader releases the lock, between two events
 	rowsPerDecision     = 20                   // that can be read in the time of one decision for a stream
-	joinEvents          = 256                  // that a stream reads with the reader's lock when it joins
+	joinEvents          = 2048                 // that a stream reads with the reader's lock when it joins
 	retryAfter          = 2 * time.Second      // that an EventSource is told to wait
 	errorPause          = 100 * time.Millisecond
 	beatEvery           = 10 * time.Millisecond // some of the streams get a heartbeat: only a few at a time, because a write may come meanwhile
@@ -79,7 +81,7 @@ type Service interface {
 type Options struct {
 	Service Service
 	State   State
-	// Streams limits the streams of the node, PerUser those of one user.
+	// Streams limits the connections of the node, PerUser the streams of one user.
 	Streams, PerUser int
 	Log              *slog.Logger
 }
@@ -104,14 +106,19 @@ type Hub struct {
 	closed   bool
 	handled  EventID      // the reader has handled all events up to here
 	locks    fsm.Revision // of stamp.Locks, when the streams were last checked against it
-	byScope  map[fsm.Path]map[*Stream]struct{}
-	byUser   map[string]map[*Stream]struct{}
+	frozen   fsm.Revision // likewise, of fsm.FrozenList
+	byScope  sets[fsm.Path, *Stream]
+	byUser   sets[string, *Stream]
+	scopes   sets[fsm.Path, fsm.Path] // the keys of byScope, by their buckets
+	policies map[string]struct{}      // that the keys of byUser have begun with
 	byBeat   [beatCount]map[*Stream]struct{}
 	muxes    map[*Mux]struct{}
 	nextBeat int // for the next stream
 	count    int // of the streams and feeds that have joined
 
-	limits *streamLimits
+	limits   *streamLimits
+	index    eventIndex
+	openings *fairqueue.Queue
 
 	poll       *poller // nil: each stream has a goroutine that waits for its client
 	pollerDone sync.WaitGroup
@@ -119,10 +126,26 @@ type Hub struct {
 	headroom [][]byte // see adjustHeadroom
 }
 
+// sets has a set for each key. None is empty.
+type sets[K, V comparable] map[K]map[V]struct{}
+
+func (s sets[K, V]) add(key K, value V) {
+	if s[key] == nil {
+		s[key] = map[V]struct{}{}
+	}
+	s[key][value] = struct{}{}
+}
+
+func (s sets[K, V]) remove(key K, value V) {
+	if delete(s[key], value); len(s[key]) == 0 {
+		delete(s, key)
+	}
+}
+
 // New returns a Hub and starts its goroutines. Close ends them.
 func New(o Options) *Hub {
-	h := &Hub{options: o, log: o.Log, firstStream: make(chan struct{}, 1), firstBeat: make(chan int, 1), poll: newPoller(), catchUps: fairqueue.New(maxCatchUps), feeds: fairqueue.NewLimiter("feeds that wait", MaxWaits, 0),
-		byScope: map[fsm.Path]map[*Stream]struct{}{}, byUser: map[string]map[*Stream]struct{}{}, muxes: map[*Mux]struct{}{}}
+	h := &Hub{options: o, log: o.Log, firstStream: make(chan struct{}, 1), firstBeat: make(chan int, 1), poll: newPoller(), catchUps: fairqueue.New(maxCatchUps), openings: fairqueue.New(maxOpening), feeds: fairqueue.NewLimiter("feeds that wait", MaxWaits, 0),
+		byScope: sets[fsm.Path, *Stream]{}, byUser: sets[string, *Stream]{}, scopes: sets[fsm.Path, fsm.Path]{}, policies: map[string]struct{}{}, muxes: map[*Mux]struct{}{}}
 	h.readers = o.Service.ReadersFingerprints()
 	h.limits = newStreamLimits(o.Streams, o.PerUser)
 	if h.log == nil {
@@ -131,6 +154,11 @@ func New(o Options) *Hub {
 	h.base, h.cancel = context.WithCancel(context.Background())
 	h.wg.Go(h.followLog)
 	h.wg.Go(h.sendHeartbeats)
+	h.wg.Go(func() { // by itself, because with 100,000 streams it would hold up the heartbeats
+		for range wait.Ticks(h.base, ReauthenticateEvery) {
+			h.reauthenticate()
+		}
+	})
 	if h.poll != nil {
 		h.pollerDone.Go(func() { h.poll.run(func(st *Stream) { go st.onReadable() }) }) // ends when the message of the client is read
 	}
@@ -170,14 +198,16 @@ func (h *Hub) Close(ctx context.Context) {
 	}
 }
 
-// Streams returns the number of streams.
+// Streams returns the number of streams: connections, and the lists in them.
 func (h *Hub) Streams() int {
-	n, _ := h.limits.total.Counts()
-	return n
+	n, _ := h.limits.lists.Counts()
+	return n + h.Clients()
 }
 
 // Limiters returns the limits of the hub, for the metrics.
-func (h *Hub) Limiters() []*fairqueue.Limiter { return []*fairqueue.Limiter{h.limits.total, h.feeds} }
+func (h *Hub) Limiters() []*fairqueue.Limiter {
+	return []*fairqueue.Limiter{h.limits.total, h.limits.lists, h.feeds}
+}
 
 // each calls f for every stream and feed that has joined. The caller holds the lock.
 func (h *Hub) each(f func(*Stream)) {
@@ -246,7 +276,7 @@ func (h *Hub) deliverSome(v *fsm.View, reached fsm.Revision, p *pass) (more bool
 	if h.count == 0 {
 		return false, nil
 	}
-	if err := h.endLockedOut(v); err != nil {
+	if err := errors.Join(h.endLockedOut(v), h.endFrozen(v)); err != nil {
 		return false, err
 	}
 	// A first stream may have joined at a newer revision than that of v. That is no restore.
@@ -300,6 +330,24 @@ func (h *Hub) endLockedOut(v *fsm.View) error {
 	return err
 }
 
+// endFrozen ends the streams of buckets that have moved, before they are told of the deletion.
+func (h *Hub) endFrozen(v *fsm.View) error {
+	l, err := v.List(fsm.FrozenList)
+	if err != nil || l.Revision == h.frozen {
+		return err
+	}
+	h.frozen = l.Revision
+	all, err := cells.All(v)
+	for _, f := range slices.DeleteFunc(all, func(f cells.Freeze) bool { return !f.Deleted }) {
+		for scope := range h.scopes["/buckets/"+fsm.Path(f.Bucket)] {
+			for st := range h.byScope[scope] {
+				st.end(lagging)
+			}
+		}
+	}
+	return err
+}
+
 // resetAll tells every client to start over.
 func (h *Hub) resetAll(v *fsm.View, reason string) {
 	h.handled = idAt(v, v.Revision())
@@ -343,9 +391,9 @@ func (h *Hub) reviewBelow(o *delivery) {
 		h.eachOfUser(e.Path.ID(), func(st *Stream) { st.endIfRevoked(o.view) })
 	case e.Path.List().ID() == "groups":
 	case string(e.OldACL) != string(e.NewACL) || e.Action != fsm.ActionUpdate:
-		for scope, set := range h.byScope {
+		for scope := range h.scopes[watch.Ancestor(e.Path, watch.BucketDepth)] {
 			if scope == e.Path || scope.Under(e.Path) {
-				o.each(set, o.recheck)
+				o.each(h.byScope[scope], o.recheck)
 			}
 		}
 	default: // only the meaning of a search can have changed
@@ -386,16 +434,14 @@ func (d *delivery) recheck(st *Stream) {
 // eachOfUser calls f for the streams of all users with this name, whatever their authentication
 // policy.
 func (h *Hub) eachOfUser(name string, f func(*Stream)) {
-	for user, set := range h.byUser {
-		if _, id, ok := strings.Cut(user, ":"); ok && id == name {
-			for st := range set {
-				f(st)
-			}
+	for policy := range h.policies {
+		for st := range h.byUser[policy+":"+name] {
+			f(st)
 		}
 	}
 }
 
-// sendHeartbeats sends the heartbeats, and checks credentials that may have expired.
+// sendHeartbeats sends the heartbeats, and checks that the node does not lag.
 func (h *Hub) sendHeartbeats() {
 	beat := time.NewTicker(beatEvery)
 	defer beat.Stop()
@@ -408,7 +454,6 @@ func (h *Hub) sendHeartbeats() {
 		}
 		if n%int(ReauthenticateEvery/beatEvery) == 0 {
 			h.wg.Go(func() { h.endIfBehind(MaxLag) })
-			h.reauthenticate()
 		}
 		select {
 		case <-beat.C:
@@ -462,34 +507,4 @@ func (h *Hub) endIfBehind(limit time.Duration) {
 			st.end(lagging)
 		}
 	})
-}
-
-// reauthenticate ends the streams whose credentials are no longer valid. Those of the policy
-// basicauth always are.
-func (h *Hub) reauthenticate() {
-	var some []*Stream
-	h.mu.Lock()
-	for user, set := range h.byUser {
-		policy, _, _ := strings.Cut(user, ":")
-		lasting := policy == "basicauth"
-		for st := range set {
-			if !lasting || st.watch.HasSession() {
-				some = append(some, st)
-			}
-		}
-	}
-	h.mu.Unlock()
-	for _, st := range some {
-		v, err := h.options.State.View()
-		if err != nil {
-			return
-		}
-		same, err := st.watch.Reauthenticate(h.base, v, st.user)
-		v.Close()
-		if err == nil && !same {
-			h.mu.Lock()
-			st.end(revoked)
-			h.mu.Unlock()
-		}
-	}
 }

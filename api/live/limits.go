@@ -10,49 +10,66 @@ import (
 const (
 	streamsLimit     = "quinto.limit_streams"
 	userStreamsLimit = "quinto.limit_user_streams"
+	listsLimit       = "lists of quinto.limit_streams"
+)
+
+// listsPerClient is how many lists the node has room for, for each client that it has room for. They have
+// slots of their own, or the lists of the first clients would push out the sockets of the next.
+const listsPerClient = 3
+
+const (
+	// anonymousUsers is for how many users the clients without credentials at one address count.
+	anonymousUsers = 5
+	// slotBytes of a query take a further slot, because they need as much memory as a stream.
+	slotBytes = 512
 )
 
 // streamLimits limits the streams of the node and of each user.
 type streamLimits struct {
-	total   *fairqueue.Limiter
+	total   *fairqueue.Limiter // of connections
+	lists   *fairqueue.Limiter // in a Mux
 	perUser int
 
 	mu    sync.Mutex
-	users map[string]int // number of streams by user
+	users map[fairqueue.Client]int // number of streams by user
 }
 
 func newStreamLimits(most, perUser int) *streamLimits {
-	return &streamLimits{total: fairqueue.NewLimiter(streamsLimit, most, 0), perUser: perUser, users: map[string]int{}}
+	return &streamLimits{total: fairqueue.NewLimiter(streamsLimit, most, 0), lists: fairqueue.NewLimiter(listsLimit, listsPerClient*most, 0),
+		perUser: perUser, users: map[fairqueue.Client]int{}}
 }
 
-// take reserves a slot for a stream and returns a function that frees it. If there is no slot, it
-// returns the name of the limit. user is "" for clients without credentials.
-func (p *streamLimits) take(user string, who fairqueue.Client, use fairqueue.Use) (free func(), limit string) {
-	if !p.addStream(user) {
-		return nil, userStreamsLimit
+// take gives a stream a slot of a limiter. If there is none, it returns the name of the limit.
+func (p *streamLimits) take(st *Stream, of *fairqueue.Limiter, queryBytes int) (limit string) {
+	user, share := fairqueue.By("", st.user), 1
+	if st.user == "" && st.watch != nil { // a Mux has only the users of its lists
+		user, share = st.who, anonymousUsers
 	}
-	slot := p.total.Take(who, 1, use)
-	if slot == nil {
-		p.removeStream(user)
-		return nil, streamsLimit
+	if !p.addStream(user, share) {
+		return userStreamsLimit
 	}
-	return sync.OnceFunc(func() {
-		slot.Free()
+	if st.slot = of.Take(st.who, 1+queryBytes/slotBytes, st); st.slot == nil {
 		p.removeStream(user)
-	}), ""
+		return of.Limit()
+	}
+	st.release = sync.OnceFunc(func() {
+		st.slot.Free()
+		p.removeStream(user)
+	})
+	return ""
 }
 
-func (p *streamLimits) addStream(user string) bool {
+func (p *streamLimits) addStream(user fairqueue.Client, share int) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if user != "" && p.users[user] >= p.perUser {
+	if user != (fairqueue.Client{}) && p.users[user] >= share*p.perUser {
 		return false
 	}
 	p.users[user]++
 	return true
 }
 
-func (p *streamLimits) removeStream(user string) {
+func (p *streamLimits) removeStream(user fairqueue.Client) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.users[user]--; p.users[user] <= 0 {
@@ -86,7 +103,17 @@ func (st *Stream) End() bool {
 // Resize changes Options.Streams and Options.PerUser for the streams to come.
 func (h *Hub) Resize(streams, perUser int) {
 	h.limits.total.Resize(streams)
+	h.limits.lists.Resize(listsPerClient * streams)
 	h.limits.mu.Lock()
 	defer h.limits.mu.Unlock()
 	h.limits.perUser = perUser
+}
+
+// Cap says for how many connections the process has files.
+func (h *Hub) Cap(room int) { h.limits.total.Cap(room) }
+
+// Clients returns the number of connections.
+func (h *Hub) Clients() int {
+	n, _ := h.limits.total.Counts()
+	return n
 }

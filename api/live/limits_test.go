@@ -3,6 +3,8 @@ package live
 import (
 	"context"
 	"errors"
+	"fmt"
+	"strings"
 	"testing"
 
 	"quinto/api/protocol"
@@ -72,6 +74,44 @@ func TestFeedsThatWaitGiveWay(t *testing.T) {
 	for _, c := range []chan error{ended, other} {
 		if err := <-c; !errors.Is(err, context.Canceled) {
 			t.Errorf("the others end with %v", err)
+		}
+	}
+}
+
+func TestListsDoNotPushOutSockets(t *testing.T) {
+	_, h := begin(t)
+	h.limits = newStreamLimits(2, 10)
+	for range 2 {
+		c := dialMux(t, h)
+		for n := 1; n <= listsPerClient; n++ {
+			c.get(n, list)
+			c.expect(fmt.Sprint(n, " start"), fmt.Sprint(n, " ready"))
+		}
+	}
+	joined(t, h, 2*listsPerClient)
+}
+
+func TestStreamsStayWithinTheOpenFiles(t *testing.T) {
+	_, h := begin(t)
+	h.Cap(1)
+	dial(t, h, false)
+	if _, refusal := h.Open(t.Context(), &Request{Request: from("127.0.0.1")}); refusal == nil {
+		t.Error("there is no file for it")
+	}
+}
+
+func TestAnonymousListsAreLimitedByAddressAndSize(t *testing.T) {
+	_, h := begin(t)
+	for query, want := range map[string]int{"": 2 * anonymousUsers, "a=" + strings.Repeat("x", 9*slotBytes): 4} {
+		h.limits = newStreamLimits(30, 2)
+		r, opened := from("192.0.2.1"), 0
+		for r.Query = query; opened <= want; opened++ {
+			if _, refusal := h.Open(t.Context(), &Request{Request: r, InMux: true}); refusal != nil {
+				break
+			}
+		}
+		if opened != want {
+			t.Errorf("%d lists with a query of %d bytes", opened, len(query))
 		}
 	}
 }

@@ -364,9 +364,10 @@ func TestSlots(t *testing.T) {
 	p := newStreamLimits(8, 2)
 	var free []func()
 	take := func(user, address string) string {
-		f, limit := p.take(user, fairqueue.By(address, user), &Stream{})
-		if f != nil {
-			free = append(free, f)
+		st := &Stream{user: user, who: fairqueue.By(address, user)}
+		limit := p.take(st, p.total, 0)
+		if limit == "" {
+			free = append(free, st.release)
 		}
 		return limit
 	}

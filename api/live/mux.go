@@ -37,6 +37,7 @@ type Opener func(ctx context.Context, authorization, target string) (*Stream, *p
 type Mux struct {
 	carrier *Stream
 	open    Opener
+	address string      // of the client
 	hello   *time.Timer // ends the socket if the client says nothing
 	poll    *longPoll   // nil: the connection stays open
 
@@ -77,9 +78,9 @@ func (h *Hub) OpenMux(r *protocol.Request, open Opener) (*Mux, *protocol.Respons
 }
 
 func (h *Hub) openMux(r *protocol.Request, open Opener, socket bool) (*Mux, *protocol.Response) {
-	m := &Mux{open: open, lists: map[int32]*Stream{}}
+	m := &Mux{open: open, address: r.Client, lists: map[int32]*Stream{}}
 	m.carrier = &Stream{hub: h, mux: m, socket: socket, who: fairqueue.By(r.Client, ""), opened: fairqueue.Nanos()}
-	if refusal := h.takeSlot(m.carrier, r); refusal != nil {
+	if refusal := h.takeSlot(m.carrier, h.limits.total, r); refusal != nil {
 		return nil, refusal
 	}
 	return m, nil
@@ -194,11 +195,38 @@ func (m *Mux) receive(header ws.Header, payload []byte) error {
 // follow begins the list with a number, in place of the one that had it.
 func (m *Mux) follow(n int32, target string) {
 	h := m.carrier.hub
+	done := h.admit(fairqueue.By(m.address, m.authorization))
 	o := m.openList(h.base, m.authorization, List{n, target}, m.free(n))
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if m.add(o) {
-		h.wg.Go(func() { o.st.catchUp(nil, "") })
+	if !m.add(o) {
+		done()
+		return
+	}
+	h.wg.Go(func() {
+		defer done()
+		o.st.catchUp(nil, "")
+	})
+}
+
+// After a restart all clients come at once. If all their lists were half open, none would find its rows in
+// the caches, and the collector would scan thousands of deep stacks.
+const (
+	maxOpening  = 256
+	openingTime = 500 * time.Millisecond // after which a list no longer counts, because its client can stall it
+)
+
+// admit waits until who may open a list. Call done when it is live.
+func (h *Hub) admit(who fairqueue.Client) (done func()) {
+	turn, err := h.openings.Enter(h.base, who)
+	if err != nil { // the hub is closing, which the next step says
+		return func() {}
+	}
+	late := time.AfterFunc(openingTime, turn.Leave)
+	return func() {
+		if late.Stop() {
+			turn.Leave()
+		}
 	}
 }
 
@@ -227,6 +255,9 @@ func (m *Mux) add(o opening) bool {
 		st.end(ending{reason: "evicted"})
 		st.release()
 		return false
+	}
+	if len(m.lists) == 0 { // so that the users behind one address do not have one share together
+		m.carrier.slot.Move(st.who)
 	}
 	m.lists[o.n] = st
 	return true

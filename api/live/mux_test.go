@@ -29,7 +29,7 @@ func dialMux(t *testing.T, h *Hub) *muxClient {
 	m, refusal := h.OpenMux(from("127.0.0.1"), func(ctx context.Context, _, target string) (*Stream, *protocol.Response) {
 		r := from("127.0.0.1")
 		r.Path = target
-		return h.Open(ctx, &Request{Request: r, Socket: true, Snapshot: true})
+		return h.Open(ctx, &Request{Request: r, Socket: true, Snapshot: true, InMux: true})
 	})
 	if refusal != nil {
 		t.Fatalf("%s", refusal.Body)

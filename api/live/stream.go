@@ -6,6 +6,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -31,7 +32,11 @@ type Stream struct {
 	aside    bool      // the next catch-up goes on after skip: see putAside
 	conn     net.Conn
 	who      fairqueue.Client
-	opened   int64         // in nanoseconds since 1970
+	opened   int64 // in nanoseconds since 1970
+	provenAt int64 // likewise: the last check by reauthenticate, which owns this and proven
+	proven   fsm.Revision
+	allowed  fsm.Revision // at which the present catch-up has checked the access
+	slot     *fairqueue.Reservation
 	release  func()        // frees the slot of the stream
 	wake     chan struct{} // of a feed that waits; nil: a stream
 
@@ -70,6 +75,7 @@ type Stream struct {
 type Request struct {
 	*protocol.Request
 	Socket   bool
+	InMux    bool // it is a list of a Mux
 	Snapshot bool
 	Owner    string // of the ticket; "": there is no ticket
 	Since    EventID
@@ -87,16 +93,19 @@ func (h *Hub) Open(ctx context.Context, r *Request) (*Stream, *protocol.Response
 	v.Close()
 	st := &Stream{hub: h, watch: w, user: w.User(), socket: r.Socket, snapshot: r.Snapshot, since: r.Since, resumes: r.Resumes,
 		seen: r.Seen, who: fairqueue.By(r.Client, w.User()), opened: fairqueue.Nanos()}
-	if refusal := h.takeSlot(st, r.Request); refusal != nil {
+	slots := h.limits.total
+	if r.InMux {
+		slots = h.limits.lists
+	}
+	if refusal := h.takeSlot(st, slots, r.Request); refusal != nil {
 		return nil, refusal
 	}
 	return st, nil
 }
 
 // takeSlot takes a slot for a stream, or returns the answer to r if there is none.
-func (h *Hub) takeSlot(st *Stream, r *protocol.Request) *protocol.Response {
-	var limit string
-	if st.release, limit = h.limits.take(st.user, st.who, st); st.release == nil {
+func (h *Hub) takeSlot(st *Stream, of *fairqueue.Limiter, r *protocol.Request) *protocol.Response {
+	if limit := h.limits.take(st, of, len(r.Query)); limit != "" {
 		refusal := protocol.Unavailable(protocol.Overloaded(limit), 30).Response()
 		refusal.Header = append(refusal.Header, h.CORSHeader(r)...)
 		return refusal
@@ -129,13 +138,13 @@ func (st *Stream) start(conn net.Conn, run func()) {
 // at. again says that this was too much to read with the lock.
 func (st *Stream) join(at fsm.Revision) (again bool, err error) {
 	h := st.hub
-	v, err := h.options.State.View()
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	v, err := h.options.State.View() // with the lock, or the reader would overtake it whenever many wait
 	if err != nil {
 		return false, err
 	}
 	defer v.Close()
-	h.mu.Lock()
-	defer h.mu.Unlock()
 	if h.closed {
 		return false, errStopping
 	}
@@ -219,15 +228,12 @@ func (st *Stream) missed(v *fsm.View, from, to fsm.Revision) (frames []*frame, e
 func (st *Stream) register() {
 	h := st.hub
 	scope := st.watch.Scope()
-	if h.byScope[scope] == nil {
-		h.byScope[scope] = map[*Stream]struct{}{}
-	}
-	h.byScope[scope][st] = struct{}{}
+	h.byScope.add(scope, st)
+	h.scopes.add(watch.Ancestor(scope, watch.BucketDepth), scope)
 	if st.user != "" {
-		if h.byUser[st.user] == nil {
-			h.byUser[st.user] = map[*Stream]struct{}{}
-		}
-		h.byUser[st.user][st] = struct{}{}
+		policy, _, _ := strings.Cut(st.user, ":")
+		h.policies[policy] = struct{}{}
+		h.byUser.add(st.user, st)
 	}
 	if st.wake == nil && !st.isList() {
 		st.addBeat()
@@ -296,14 +302,10 @@ func (st *Stream) unregister() {
 	h.count--
 	h.adjustHeadroom()
 	scope := st.watch.Scope()
-	if delete(h.byScope[scope], st); len(h.byScope[scope]) == 0 {
-		delete(h.byScope, scope)
+	if h.byScope.remove(scope, st); h.byScope[scope] == nil {
+		h.scopes.remove(watch.Ancestor(scope, watch.BucketDepth), scope)
 	}
-	if set := h.byUser[st.user]; set != nil {
-		if delete(set, st); len(set) == 0 {
-			delete(h.byUser, st.user)
-		}
-	}
+	h.byUser.remove(st.user, st)
 	st.removeBeat()
 }
 

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"quinto/api/auth"
+	"quinto/api/cells"
 	"quinto/api/kinds"
 	"quinto/api/protocol"
 	"quinto/api/protocol/reply"
@@ -84,6 +85,14 @@ func (p *Plan) aliased(r *protocol.Request, a plugins.Alias) (*reply.Reply, erro
 	meant := p.meant(r, target)
 	if f := p.Refuse(meant); f != nil { // nothing is created for a path or method that does not exist
 		return nil, f
+	}
+	switch f, frozen, err := cells.Of(p.view, cells.BucketOf(fsm.Path(target.Path))); {
+	case err != nil:
+		return nil, err
+	case f.Deleted:
+		return nil, &fsm.Frozen{Bucket: f.Bucket}
+	case frozen && r.Safe() && p.overlay != nil:
+		p = p.imagine()
 	}
 	if err = p.ensure(r, who, target.Ensure); r.Safe() && isOverQuota(err) {
 		p = p.imagine() // a full quota must not end a user's reading

@@ -4,6 +4,7 @@ import (
 	"net/http"
 
 	"quinto/api/auth/session"
+	"quinto/api/cells"
 	"quinto/api/protocol"
 	"quinto/api/protocol/reply"
 	"quinto/fsm"
@@ -43,22 +44,15 @@ func (c *call) checkRetry() error {
 	}
 	o := &c.current
 	switch {
-	case o.Revision <= c.sync.Revision: // nobody has written it since
+	case o.Revision == 0:
 		return nil
 	case o.Revision >= fsm.StagedRevision: // by an earlier part, which has passed this check
 		return nil
 	case o.Deleted && c.r.Method == http.MethodDelete: // it has no effect either way
 		return nil
 	}
-	history, err := protocol.HistoryOf(c.view)
-	if err != nil || !history.Continues(c.sync.Fingerprint, c.sync.Revision) {
+	if unknown, err := c.mayHaveWritten(o); err != nil || !unknown {
 		return err
-	}
-	// No condition keeps a deleted record from being created again, so that does not rely on the
-	// key, which a proxy can have changed.
-	revives := o.Deleted && c.ifNoneMatch.Any && c.sync.Fingerprint == history.Fingerprint
-	if c.view.RequestFloor() <= c.sync.Revision && !revives {
-		return nil
 	}
 	existing, err := c.existing()
 	if err != nil {
@@ -70,4 +64,19 @@ func (c *call) checkRetry() error {
 	}
 	return &protocol.Error{Status: http.StatusConflict, Errno: protocol.ErrnoConstraint, Details: append(details, '}'),
 		Message: "This write was perhaps done before, and the record has changed since it was first sent."}
+}
+
+// mayHaveWritten reports whether an earlier attempt can have written o without being remembered.
+func (c *call) mayHaveWritten(o *fsm.Object) (bool, error) {
+	history, err := protocol.HistoryOf(c.view)
+	if err == nil && len(history.Others) > 0 && !history.Continues(c.sync.Fingerprint, 0) {
+		return cells.MayHaveWritten(c.view, o, c.sync.Fingerprint, c.sync.Revision)
+	}
+	if err != nil || o.Revision <= c.sync.Revision || !history.Continues(c.sync.Fingerprint, c.sync.Revision) {
+		return false, err
+	}
+	// No condition keeps a deleted record from being created again, so that does not rely on the
+	// key, which a proxy can have changed.
+	revives := o.Deleted && c.ifNoneMatch.Any && c.sync.Fingerprint == history.Fingerprint
+	return c.view.RequestFloor() > c.sync.Revision || revives, nil
 }

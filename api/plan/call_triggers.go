@@ -143,6 +143,9 @@ func (p *Planner) Task(ctx context.Context, v *fsm.View, now fsm.Timestamp, f fu
 	task := p.Writer(ctx, v, now).nested()
 	task.cause = plugins.ByTask
 	err := f(tx{task.overlay, task})
+	if err == nil {
+		err = v.CheckFrozen(task.ops)
+	}
 	return fsm.Txn{UserID: plugins.ServerUser, Now: now, Compares: v.Reads(), Ops: task.ops}, err
 }
 

@@ -38,6 +38,7 @@ func (p *Planner) Error(err error) *protocol.Error {
 	var refused *plugins.Error
 	var hook *plugins.Unavailable
 	var full *fsm.Overload
+	var frozen *fsm.Frozen
 	switch {
 	case errors.As(err, &answer):
 		return answer
@@ -45,6 +46,11 @@ func (p *Planner) Error(err error) *protocol.Error {
 		return protocol.Unavailable(hook.Message, retryAfter)
 	case errors.As(err, &refused):
 		return pluginError(refused)
+	case errors.As(err, &frozen):
+		answer = protocol.Unavailable("The bucket is frozen. Nothing was done.", retryAfter)
+		answer.Details = []byte(`{"frozen":true}`)
+		answer.Header = append(answer.Header, protocol.Field("Connection", "close")) // its name may have moved in DNS
+		return answer
 	case errors.As(err, &full):
 		return protocol.Unavailable(protocol.Overloaded(full.Limit), retryAfter)
 	case errors.Is(err, fsm.ErrTimeOver) && errors.Is(err, context.DeadlineExceeded):

@@ -10,6 +10,7 @@ import (
 	"quinto/api/admission"
 	"quinto/api/auth"
 	"quinto/api/auth/session"
+	"quinto/api/cells"
 	"quinto/api/protocol"
 	"quinto/api/protocol/reply"
 	"quinto/api/query"
@@ -105,6 +106,9 @@ func (p *Plan) Decide(r *protocol.Request, b *protocol.Batch) (*reply.Reply, err
 func (p *Plan) Transaction() (fsm.Txn, error) {
 	if len(p.ops) == 0 {
 		return fsm.Txn{}, nil
+	}
+	if err := p.view.CheckFrozen(p.ops); err != nil {
+		return fsm.Txn{}, err
 	}
 	if err := p.stageReservations(); err != nil {
 		return fsm.Txn{}, err
@@ -296,6 +300,9 @@ func (p *Plan) dispatch(r *protocol.Request) (*reply.Reply, error) {
 	}
 	if r.Path == "/" {
 		return p.hello(r)
+	}
+	if err := cells.CheckRead(p.view, fsm.Path(r.Path)); err != nil {
+		return nil, err
 	}
 	if a := p.alias(r.Path); a != nil {
 		return p.aliased(r, a)

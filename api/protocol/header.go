@@ -12,8 +12,12 @@ import (
 // session read.
 const RevisionHeader = "Quinto-Revision"
 
-// StalenessHeader says how old a stale answer can be: the ms since the last contact with the leader.
+// StalenessHeader says how old an answer can be, in ms. It has every write that was acknowledged longer
+// than that before the request.
 const StalenessHeader = "Quinto-Staleness"
+
+// MaxStalenessHeader is the highest StalenessHeader that a client accepts.
+const MaxStalenessHeader = "Quinto-Max-Staleness"
 
 // QueryHeader says how a list was read, and how many rows that took.
 const QueryHeader = "Quinto-Query"

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"quinto/api/cells"
 	"quinto/fsm"
 )
 
@@ -65,6 +66,7 @@ const (
 type History struct {
 	Fingerprint string
 	Earlier     []Earlier // the newest first
+	Others      []string  // the histories of other clusters, from which buckets have moved here
 }
 
 // Earlier is a history that a later one contains up to the revision Last.
@@ -90,8 +92,9 @@ func fingerprint(cluster string, began fsm.Timestamp) string {
 // HistoryOf returns the History of v. After an error of the store it has only its Fingerprint.
 func HistoryOf(v *fsm.View) (History, error) {
 	h := History{Fingerprint: HistoryFingerprint(v)}
-	if v.Revision().Epoch() == 0 {
-		return h, nil
+	var err error
+	if h.Others, err = cells.Others(v.For(nil)); err != nil || v.Revision().Epoch() == 0 {
+		return h, err
 	}
 	epochs, err := v.For(nil).Epochs()
 	if err != nil {
@@ -111,11 +114,16 @@ func (h History) Continues(fingerprint string, r fsm.Revision) bool {
 	return fingerprint == h.Fingerprint || slices.ContainsFunc(h.Earlier, func(e Earlier) bool { return e.Fingerprint == fingerprint && r < e.Last })
 }
 
-// String returns h as clients see it: "a1b2c3d4, 0f0f0f0f=4711".
+// String returns h as clients see it: "a1b2c3d4, 0f0f0f0f=4711, 77777777=moved".
 func (h History) String() string {
 	text := []byte(h.Fingerprint)
 	for _, e := range h.Earlier {
 		text = strconv.AppendUint(append(text, ", "+e.Fingerprint+"="...), uint64(e.Last), 10)
+	}
+	for _, other := range h.Others {
+		if !h.Continues(other, 0) { // a bucket can come back
+			text = append(text, ", "+other+"=moved"...)
+		}
 	}
 	return string(text)
 }

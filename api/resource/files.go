@@ -82,7 +82,7 @@ func (s *Service) FindResumable(ctx context.Context, allowed *plan.Allowance, id
 // CORS. signed says that the request has proved its right in another way. It is as fresh as any read,
 // but a file that needs no permission is also found while there is no leader.
 func (s *Service) FindFile(ctx context.Context, r *protocol.Request, location string, signed bool) (row *links.Row, refusal *protocol.Response) {
-	fresh, err := freshness(r)
+	fresh, err := s.freshnessFor(r)
 	if err != nil {
 		return nil, s.refuse(ctx, err)
 	}
@@ -99,10 +99,11 @@ func (s *Service) FindFile(ctx context.Context, r *protocol.Request, location st
 		}
 		return err
 	}
-	switch refusal = s.look(ctx, r, fresh, find); {
+	switch refusal = s.look(ctx, r, fresh.Freshness, find); {
 	case refusal == nil:
 	case refusal.Status == http.StatusNotFound && fresh.Level != fsm.Linearizable: // a cache might keep the 404
 		refusal = s.look(ctx, r, fsm.Freshness{}, find)
+	case r.Header["quinto-max-staleness"] != "": // so an old state will not do
 	case refusal.Status == http.StatusServiceUnavailable && open && s.look(ctx, r, fsm.Freshness{Level: fsm.Stale}, find) == nil:
 		refusal = nil
 	}

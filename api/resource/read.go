@@ -3,9 +3,6 @@ package resource
 import (
 	"context"
 	"errors"
-	"net/url"
-	"strconv"
-	"strings"
 
 	"quinto/api/plan"
 	"quinto/api/protocol"
@@ -15,51 +12,20 @@ import (
 	"quinto/plugins"
 )
 
-// freshness returns how fresh the client wants the answer. The parameter counts before the header,
-// and without both the answer is linearizable.
-func freshness(r *protocol.Request) (fsm.Freshness, error) {
-	level, location, name := r.Header[strings.ToLower(protocol.ConsistencyHeader)], "header", protocol.ConsistencyHeader
-	if strings.Contains(r.Query, protocol.ConsistencyParam) {
-		values, _ := url.ParseQuery(r.Query)
-		if v := values.Get(protocol.ConsistencyParam); v != "" {
-			level, location, name = v, "querystring", protocol.ConsistencyParam
-		}
-	}
-	switch level {
-	case "", "linearizable":
-		return fsm.Freshness{}, nil
-	case "stale":
-		return fsm.Freshness{Level: fsm.Stale}, nil
-	case "session":
-		f := fsm.Freshness{Level: fsm.Session}
-		if text := r.Header[strings.ToLower(protocol.RevisionHeader)]; text != "" {
-			n, err := strconv.ParseUint(text, 10, 64)
-			if err != nil {
-				return f, protocol.Invalid(protocol.FieldError{Location: "header", Name: protocol.RevisionHeader, Description: "The value should be an integer."})
-			}
-			f.Revision = fsm.Revision(n)
-		}
-		return f, nil
-	}
-	return fsm.Freshness{}, protocol.Invalid(protocol.FieldError{Location: location, Name: name,
-		Description: `"` + level + `" is not one of linearizable, session, stale`})
-}
-
 // read answers a request, or a batch, that does not write.
 func (s *Service) read(ctx context.Context, r *protocol.Request, b *protocol.Batch) *protocol.Response {
-	fresh, err := freshness(r)
+	fresh, err := s.freshnessFor(r)
 	if err != nil {
 		return s.refuse(ctx, err)
 	}
 	if b == nil && !r.Safe() { // an order: whether the sender may still give it is not a question for an old state
-		fresh = fsm.Freshness{}
+		fresh = freshness{}
 	}
-	stale := fresh.Level == fsm.Stale
-	if s.Local(r.Path) {
+	if s.Local(r.Path) && fresh.header == nil {
 		fresh.Level = fsm.Stale
 	}
 	resp, err := s.withSlowWork(ctx, r.Client, func(ctx context.Context) (*protocol.Response, *plugins.Deferred) {
-		return s.readOnce(ctx, r, b, fresh, stale)
+		return s.readOnce(ctx, r, b, fresh)
 	})
 	switch {
 	case err != nil:
@@ -72,16 +38,15 @@ func (s *Service) read(ctx context.Context, r *protocol.Request, b *protocol.Bat
 }
 
 // readOnce answers from one view. It returns no answer if slow work has to be done first, and
-// neither answer nor work if the request has to write. stale says that the client asked for a stale
-// answer.
-func (s *Service) readOnce(ctx context.Context, r *protocol.Request, b *protocol.Batch, fresh fsm.Freshness, stale bool) (*protocol.Response, *plugins.Deferred) {
+// neither answer nor work if the request has to write.
+func (s *Service) readOnce(ctx context.Context, r *protocol.Request, b *protocol.Batch, fresh freshness) (*protocol.Response, *plugins.Deferred) {
 	begun := s.meter.Now()
 	span := s.tracer.Of(ctx).Child("view")
-	v, err := s.view(ctx, r, b, fresh)
+	v, err := s.view(ctx, r, b, fresh.Freshness)
 	span.End(err != nil)
-	if err != nil && r.Path == "/" { // the hello view needs no leader
-		fresh.Level = fsm.Stale
-		v, err = s.node.View(ctx, fresh)
+	if err != nil && r.Path == "/" && r.Header["quinto-max-staleness"] == "" { // the hello view needs no leader
+		fresh.Level, fresh.header = fsm.Stale, stalenessHeader(s.node.Staleness())
+		v, err = s.node.View(ctx, fresh.Freshness)
 	}
 	if err != nil {
 		return s.refuse(ctx, err), nil
@@ -116,9 +81,7 @@ func (s *Service) readOnce(ctx context.Context, r *protocol.Request, b *protocol
 	resp.Header = append(resp.Header, history...)
 	resp.UserID, resp.PartUsers = p.Sender(), p.PartUsers()
 	s.record(p.Events(r, resp.Status), "")
-	if stale || fresh.Level == fsm.Stale && r.Path == "/" {
-		resp.Header = append(resp.Header, protocol.Field(protocol.StalenessHeader, strconv.FormatInt(s.node.Staleness().Milliseconds(), 10)))
-	}
+	resp.Header = append(resp.Header, fresh.header...)
 	return resp, nil
 }
 

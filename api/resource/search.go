@@ -25,11 +25,11 @@ func (s *Service) search(ctx context.Context, r *protocol.Request) (*search.Sear
 	if err := protocol.CheckAccept(r); err != nil {
 		return nil, err
 	}
-	fresh, err := freshness(r)
+	fresh, err := s.freshnessFor(r)
 	if err != nil {
 		return nil, err
 	}
-	v, err := s.node.View(ctx, fresh)
+	v, err := s.node.View(ctx, fresh.Freshness)
 	if err != nil {
 		return nil, err
 	}

@@ -33,8 +33,8 @@ type Node interface {
 	// View returns a state that is as fresh as f. It returns fsm.ErrNoLeader, fsm.ErrHalted,
 	// fsm.ErrOverloaded or the context's error.
 	View(ctx context.Context, f fsm.Freshness) (*fsm.View, error)
-	// Staleness returns how old a stale view can be: 0 on a confirmed leader, and the time since
-	// the last contact with the leader on other nodes.
+	// Staleness returns an age: a view that is opened after the call has every write that was
+	// acknowledged longer ago than that.
 	Staleness() time.Duration
 	// LeaderView returns the state to decide a write on, and the term in which this node leads. It
 	// returns fsm.ErrNotLeader on other nodes.
@@ -145,7 +145,7 @@ func (s *Service) do(ctx context.Context, r *protocol.Request) *protocol.Respons
 		return s.read(ctx, r, b)
 	}
 	if r.Query != "" { // a DELETE is refused where its GET is
-		if _, err := freshness(r); err != nil {
+		if _, err := demandOf(r); err != nil {
 			return s.refuse(ctx, err)
 		}
 	}

@@ -56,12 +56,15 @@ func (s *Service) watch(ctx context.Context, r *protocol.Request, owner string, 
 	if err != nil {
 		return nil, nil, err
 	}
-	fresh, err := freshness(r)
+	fresh, err := demandOf(r)
 	if err != nil {
 		return nil, nil, err
 	}
-	v, err := s.node.View(ctx, fresh)
-	behind := since != 0 && errors.Is(err, fsm.ErrNoLeader)
+	if fresh.bounded { // such a stream must end on a node that lags
+		fresh.Level = fsm.Linearizable
+	}
+	v, err := s.node.View(ctx, fresh.Freshness)
+	behind := since != 0 && !fresh.bounded && errors.Is(err, fsm.ErrNoLeader)
 	if behind {
 		v, err = s.node.View(ctx, fsm.Freshness{Level: fsm.Session, Revision: since})
 	}
@@ -118,7 +121,11 @@ func (s *Service) resolve(ctx context.Context, r *protocol.Request, user string)
 	head.Method, head.Query, head.Body = http.MethodHead, "", nil
 	head.Header = protocol.Header{"authorization": r.Header["authorization"]}
 	if user == "" { // the owner of a ticket has created it with an earlier request, or gets a 404
-		if resp := s.do(ctx, &head); resp.Status != http.StatusOK && resp.Status != http.StatusNotFound {
+		switch resp := s.do(ctx, &head); resp.Status {
+		case http.StatusOK, http.StatusNotFound:
+		case http.StatusServiceUnavailable:
+			return "", protocol.Unavailable("The bucket cannot be read now.", int(s.cfg.Timeouts.RetryAfter.Seconds()))
+		default:
 			return "", &protocol.Error{Status: resp.Status, Errno: protocol.ErrnoForbidden, Message: "This user cannot watch that."}
 		}
 	}

@@ -210,13 +210,17 @@ func (r *remote) printStatus(out io.Writer, s api.ClusterStatus) error {
 	}
 	fmt.Fprintf(out, "leader %s, term %d, revision %d\n\n", leader, s.Term, s.Revision)
 	t := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(t, "NAME\tROLE\tSUFFRAGE\tHTTP\tCLUSTER\tREVISION\tLAG\tREADY\tVERSION")
+	fmt.Fprintln(t, "NAME\tROLE\tSUFFRAGE\tHTTP\tCLUSTER\tREVISION\tLAG\tREADY\tVERSION\tZONE\tSTALENESS")
 	for _, m := range s.Members {
 		ready := "no"
 		if m.Ready {
 			ready = "yes"
 		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%d\t%d\t%s\t%s\n", m.Name, m.Role, m.Suffrage, m.HTTP, m.Cluster, m.Revision, m.Lag, ready, cmp.Or(m.Version, "?"))
+		if m.Replica {
+			m.Role = "replica"
+		}
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%d\t%d\t%s\t%s\t%s\t%s\n", m.Name, m.Role, m.Suffrage, m.HTTP, m.Cluster, m.Revision, m.Lag, ready, cmp.Or(m.Version, "?"),
+			cmp.Or(m.Zone, "-"), staleness(&m))
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.SettingsDiffer)) {
 		fmt.Fprintf(t, "\nsettings of %s differ from the leader's: %s\n", name, strings.Join(s.SettingsDiffer[name], ", "))
@@ -227,6 +231,9 @@ func (r *remote) printStatus(out io.Writer, s api.ClusterStatus) error {
 	if names := behindOthers(&s); len(names) > 0 {
 		fmt.Fprintf(out, "\nfeature level %d; a higher one must wait for %s\n", s.FeatureLevel, strings.Join(names, ", "))
 	}
+	for _, text := range s.Warnings {
+		fmt.Fprintf(out, "\n%s\n", text)
+	}
 	line := "\n" // before the first alarm
 	for _, m := range s.Members {
 		for _, text := range m.Alarms {
@@ -235,6 +242,17 @@ func (r *remote) printStatus(out io.Writer, s api.ClusterStatus) error {
 		}
 	}
 	return nil
+}
+
+// staleness says how old the data of a member is, or how far its snapshot has come.
+func staleness(m *fsm.Member) string {
+	switch {
+	case m.SnapshotBytes > 0:
+		return fmt.Sprintf("snapshot: %d%% of %.1f MB", 100*m.SnapshotReceived/m.SnapshotBytes, float64(m.SnapshotBytes)/1e6)
+	case m.Staleness == 0:
+		return "?"
+	}
+	return fmt.Sprintf("%.1fs", float64(m.Staleness)/1000)
 }
 
 // behindOthers returns the members that keep the cluster at its feature level although another

@@ -99,7 +99,7 @@ func rootCommand() *cobra.Command {
 	root.SetVersionTemplate("{{.Version}}\n")
 	root.Flags().Bool("version", false, "print the version of this program") // cobra's own would take -v
 	root.AddCommand(startCommand(), reloadCommand(), clusterCommand(), versionCommand(), initCommand(), migrateCommand(),
-		lockUserCommand(), unlockUserCommand(), lockedUsersCommand(), flushCacheCommand(),
+		lockUserCommand(), unlockUserCommand(), lockedUsersCommand(), freezeCommand(), unfreezeCommand(), frozenCommand(), flushCacheCommand(),
 		purgeDeletedCommand(), importCommand(), exportCommand(), certsCommand(), backupCommand(), restoreCommand(), hooksCommand(), profileCommand(), adminCommand(), attachmentsCommand(), healthCommand(),
 		pullCommand(), applyCommand(), typesCommand())
 	addPluginCommands(root, plugins.Registered().Modules())

@@ -114,8 +114,8 @@ func (f *memberFlags) members(c *cobra.Command) error {
 	fmt.Fprintln(t, "NAME\tSUFFRAGE\tCLUSTER\tID")
 	for _, m := range list.Members {
 		suffrage := m.Suffrage
-		if m.Held {
-			suffrage += " (demoted)"
+		if m.Held && m.Suffrage != "voter" {
+			suffrage += " (replica)"
 		}
 		fmt.Fprintf(t, "%s\t%s\t%s\t%s\n", m.Name, suffrage, m.Cluster, m.ID)
 	}

@@ -111,7 +111,7 @@ func TestMembersByCommand(t *testing.T) {
 		}
 	}
 	do(ExitOK, 0, "demote", "n2", "-q")
-	if out, _ := do(ExitOK, 0, "members"); !strings.Contains(out, "nonvoter (demoted)") {
+	if out, _ := do(ExitOK, 0, "members"); !strings.Contains(out, "nonvoter (replica)") {
 		t.Error(out)
 	}
 	if out, _ := do(ExitOK, 2, "promote", "n2", "--json"); out != `{"done":"n2 has a vote"}`+"\n" {

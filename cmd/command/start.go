@@ -38,6 +38,8 @@ var flagSettings = map[string]string{
 	"cluster":                    "quinto.cluster",
 	"gossip":                     "quinto.gossip",
 	"name":                       "quinto.name",
+	"replica":                    "quinto.replica",
+	"zone":                       "quinto.zone",
 	"expect":                     "quinto.expect",
 	"cluster-tls-ca":             "quinto.cluster_tls_ca",
 	"cluster-tls-cert":           "quinto.cluster_tls_cert",
@@ -73,6 +75,8 @@ func startCommand() *cobra.Command {
 	flags.String("gossip", "", "find other nodes by gossip on `HOST:PORT` (UDP and TCP)")
 	flags.String("name", "", "permanent `NAME` of the node in its cluster")
 	flags.StringSliceVar(&f.join, "join", nil, "join the cluster of the nodes with these gossip addresses, `HOST:PORT[,…]`")
+	flags.Bool("replica", false, "join as a read replica, without a vote")
+	flags.String("zone", "", "the node is in the zone `NAME`")
 	flags.Int("expect", 0, "start a new cluster as soon as `N` empty nodes have found each other")
 	flags.BoolVar(&f.reload, "reload", false, "accepted for Kinto's scripts, without effect: see quinto reload")
 	flags.String("cluster-tls-ca", "", "accept nodes with certificates from the authorities in `FILE`")

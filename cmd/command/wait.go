@@ -22,9 +22,8 @@ const waitPause = 200 * time.Millisecond
 
 // awaited is what `quinto cluster wait` waits for.
 type awaited struct {
-	name        string // "": all members
-	withoutVote bool
-	timeout     time.Duration
+	name    string // "": all members
+	timeout time.Duration
 	// revision is the cluster's when it was first seen with a leader. While clients write, a
 	// follower may never be seen without lag.
 	revision fsm.Revision
@@ -36,7 +35,7 @@ func (r *remote) waitCommand() *cobra.Command {
 		Use: "wait", Short: "Wait until a member, or every member, is ready", Args: cobra.NoArgs,
 		Long: "Wait until the cluster has a leader, and every member is ready, has a vote and has caught up.\n" +
 			"Then one of three or more can be stopped, unless the status shows an alarm. With --ready, only\n" +
-			"that member counts. The node that is asked may still be starting." + askedLong,
+			"that member counts. A read replica counts only then. The node that is asked may still be starting." + askedLong,
 		RunE: func(c *cobra.Command, _ []string) error {
 			settings, err := r.local(c)
 			if err != nil {
@@ -52,7 +51,6 @@ func (r *remote) waitCommand() *cobra.Command {
 		},
 	}
 	c.Flags().StringVar(&w.name, "ready", "", "wait only for the member `NAME`")
-	c.Flags().BoolVar(&w.withoutVote, "without-vote", false, "do not wait for votes, because a member was demoted")
 	c.Flags().DurationVar(&w.timeout, "timeout", 5*time.Minute, "fail after this `TIME`")
 	return c
 }
@@ -91,11 +89,12 @@ func (w *awaited) check(s *api.ClusterStatus) error {
 	for _, m := range s.Members {
 		switch {
 		case w.name != "" && m.Name != w.name:
+		case w.name == "" && m.Replica: // it must not hold up the upgrade of the voters
 		case !m.Ready:
 			return fmt.Errorf("%s is not ready", m.Name)
 		case m.Revision < w.revision:
 			return fmt.Errorf("%s has not caught up", m.Name)
-		case m.Suffrage != "voter" && !w.withoutVote:
+		case m.Suffrage != "voter" && !m.Replica:
 			return fmt.Errorf("%s has no vote", m.Name)
 		}
 	}

@@ -27,6 +27,15 @@ func TestWaitNamesWhatIsMissing(t *testing.T) {
 	}
 }
 
+func TestWaitIsForAReplicaOnlyByItsName(t *testing.T) {
+	s := &api.ClusterStatus{Leader: "a", Members: []fsm.Member{{Name: "up", Ready: true, Replica: true}, {Name: "down", Replica: true}}}
+	for _, name := range []string{"", "up", "down"} {
+		if err := (&awaited{name: name}).check(s); (err != nil) != (name == "down") {
+			t.Errorf("%q: %v", name, err)
+		}
+	}
+}
+
 func TestServiceManagersLearnOfStartAndStop(t *testing.T) {
 	socket, err := net.ListenPacket("unixgram", fmt.Sprint("@quinto-test-", os.Getpid()))
 	if err != nil {

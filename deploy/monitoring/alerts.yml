@@ -44,15 +44,32 @@ groups:
           summary: "The leader of {{ $labels.job }} does not hear all members."
           runbook: docs/how-to/alerts.md#quintomembersilent
 
+      # These two wait for a snapshot that makes progress, but not for a second one.
       - alert: QuintoNodeNotReady
         expr: |
           kinto_ready == 0 and on (namespace, job) max by (namespace, job) (kinto_raft_leader) == 1
+          unless on (namespace, job, instance) kinto_cluster_replica == 1
+          unless on (namespace, job, instance) (
+            changes(kinto_cluster_snapshot_received_bytes[2m]) > 0 and resets(kinto_cluster_snapshot_received_bytes[1h]) == 0)
         for: 5m
         labels:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} runs but cannot serve."
           runbook: docs/how-to/alerts.md#quintonodenotready
+
+      - alert: QuintoReplicaBehind
+        expr: |
+          kinto_cluster_replica == 1 and on (namespace, job, instance) kinto_ready == 0
+          and on (namespace, job) max by (namespace, job) (kinto_raft_leader) == 1
+          unless on (namespace, job, instance) (
+            changes(kinto_cluster_snapshot_received_bytes[2m]) > 0 and resets(kinto_cluster_snapshot_received_bytes[1h]) == 0)
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The replica {{ $labels.instance }}{{ with $labels.zone }} in {{ . }}{{ end }} has only old data."
+          runbook: docs/how-to/alerts.md#quintoreplicabehind
 
       - alert: QuintoLeaderUnstable
         expr: |

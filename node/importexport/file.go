@@ -53,8 +53,13 @@ func Export(ctx context.Context, v *fsm.View, all []*kinds.Kind, selected Select
 	if err != nil {
 		return err
 	}
+	m, err := moveOf(v, selected)
+	if err != nil {
+		return err
+	}
 	return export(v, w, func(write func(*Item) error) error {
-		if err := exportLists(ctx, v, lists, all, selected, write); err != nil {
+		moved := func(i *Item) error { return errors.Join(m.prepare(v, i), write(i)) }
+		if err := exportLists(ctx, v, lists, all, selected, moved); err != nil {
 			return err
 		}
 		return exportFiles(v, selected, write)
@@ -142,7 +147,7 @@ func exportList(v *fsm.View, list fsm.Path, all []*kinds.Kind, selected Selectio
 		if !selected.Wants(o.Path) {
 			return true
 		}
-		i := &Item{Path: o.Path, LastModified: o.LastModified, Deleted: o.Deleted}
+		i := &Item{Path: o.Path, LastModified: o.LastModified, Deleted: o.Deleted, written: o.Revision}
 		if !o.Deleted {
 			data := o.Data
 			if at >= 0 {

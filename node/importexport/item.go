@@ -32,8 +32,11 @@ type Item struct {
 	Data         json.RawMessage     `json:"data,omitempty"` // without id and last_modified
 	Permissions  map[string][]string `json:"permissions,omitempty"`
 	File         *Attachment         `json:"file,omitempty"`
-	// Version changes with the object or its permissions in Kinto. An export has none.
+	// Version changes with the object or its permissions in Kinto. An export has one only in a
+	// frozen bucket: the revision of a record, and for the bucket that of its freeze.
 	Version uint64 `json:"version,omitempty"`
+	// Warnings say what a move leaves behind.
+	Warnings []string `json:"warnings,omitempty"`
 	// Revision is that of the write in this cluster. Only the answer to a Survey has it.
 	Revision fsm.Revision `json:"revision,omitempty"`
 	// Gone says that the source has neither the object nor a tombstone any more. No source returns it.
@@ -41,9 +44,10 @@ type Item struct {
 	// Refused says why a source could not read the object. It is only for the report.
 	Refused string `json:"-"`
 
-	skipped  bool  // the cluster has this Version, so the source has not read the object
-	onlyFile bool  // the record is only returned for its file, and may come again
-	part     *part // with List: the source has skipped objects
+	written  fsm.Revision // in the state that is exported
+	skipped  bool         // the cluster has this Version, so the source has not read the object
+	onlyFile bool         // the record is only returned for its file, and may come again
+	part     *part        // with List: the source has skipped objects
 }
 
 // part describes a list that a source has not read completely.

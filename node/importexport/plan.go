@@ -2,12 +2,14 @@ package importexport
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	"quinto/api/auth/session"
+	"quinto/api/cells"
 	"quinto/api/kinds"
 	"quinto/fsm"
 	"quinto/fsm/canon"
@@ -107,7 +109,7 @@ func (p *Planner) Plan(r fsm.Reader, items []Item, anyParent bool) ([]fsm.Op, Do
 	}
 	done.Warnings = slices.Concat(done.Warnings, p.privileged(ops), p.unusable(ops))
 	unlinks, err := p.unlinks(r, ops)
-	return slices.Concat(p.reservations(ops), ops, unlinks), done, err
+	return slices.Concat(p.reservations(ops), ops, unlinks, cells.Arrivals(ops)), done, err
 }
 
 // item returns the object at the path of an item, and the operations for it: none if the state already has it.
@@ -162,7 +164,7 @@ func (p *Planner) replace(r fsm.Reader, kind *kinds.Kind, old *fsm.Object, i *It
 	// In Kinto, an object that is made again can have an earlier time. But an export may just be older.
 	yields := p.Mode.Overwrite || p.Mode.Revive && old.Deleted || p.owns(old) && !p.Mode.Export
 	kept := old.Revision != 0 && old.LastModified > i.LastModified && !yields
-	if err := p.checkOwner(r, old, i, kept); err != nil {
+	if err := cmp.Or(p.checkArrival(old, i), p.checkOwner(r, old, i, kept)); err != nil {
 		return nil, err
 	}
 	if kept {

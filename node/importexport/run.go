@@ -172,6 +172,7 @@ func (r *run) add(ctx context.Context, i *Item) error {
 	case !r.see(i):
 		return nil
 	}
+	r.report.Warnings = append(r.report.Warnings, i.Warnings...)
 	p := r.progressOf(i.list())
 	if !p.claimed {
 		r.claim(i)

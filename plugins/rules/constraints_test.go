@@ -2,11 +2,13 @@ package rules_test
 
 import (
 	"fmt"
+	"io"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"quinto/cmd/command"
 	"quinto/node/nodetest"
 )
 
@@ -64,6 +66,22 @@ func TestReferencesFollowTheirTargets(t *testing.T) {
 	s.do(200, "bob", "GET t/records?n=1", "", `"a"`, `"b"`)
 	s.do(200, "bob", "GET "+bucket+"/history?collection_id=cascade&action=delete", "", "quinto:server")
 	s.do(200, "own", "DELETE "+bucket+"/collections", "")
+}
+
+// Its job would not move to another cell.
+func TestBucketDoesNotFreezeHalfwayThroughACascade(t *testing.T) {
+	t.Parallel()
+	s := start(t)
+	s.declare("c", `"refs":{"up":{"to":"c","delete":"cascade"}}`)
+	s.batch("bob", "201", "PUT c/records/top")
+	s.fill("c", `{"up":"top"}`)
+	s.batch("bob", "200", "DELETE c/records/top")
+	freeze := append([]string{"freeze", filepath.Base(bucket)}, s.Flags(0)...)
+	for i := 0; i < 600 && command.Main(t.Context(), freeze, io.Discard, io.Discard) != 0; i++ {
+		time.Sleep(100 * time.Millisecond)
+	}
+	s.run(0, "frozen", "writes get 503")
+	s.do(200, "bob", "GET c/records", "", empty)
 }
 
 func TestCyclesEnd(t *testing.T) {

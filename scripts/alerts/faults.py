@@ -75,6 +75,17 @@ def cut_off(w):
     w.minutes(9)
 
 
+@fires("MemberSilent ReplicaBehind", nodes=3)
+def replica_cut_off(w):
+    """A read replica is cut off in the same way"""
+    w.order("cluster", "demote", "n3")
+    w.minutes(1)
+    w.nodes[2].process.terminate()
+    w.nodes[2].process.wait(STOP_SECONDS)
+    w.launch(w.nodes[2], "strangers")
+    w.minutes(9)
+
+
 @fires("LeaderUnstable", nodes=3)
 def leader_changes(w):
     """Leadership is handed over twelve times"""

@@ -4,6 +4,8 @@ Both caches are set up as carelessly as they can be. They also keep answers to r
 credentials, and answers that say nothing about caching. Between them and the node, a second nginx
 writes into each answer which request it was made for. An answer that was made for another request
 must have been made for an anonymous client, and must equal what the node itself answers.
+
+The two files of docs/how-to/cdn.md get the same test, and must also let everything else pass.
 """
 
 import argparse
@@ -55,8 +57,10 @@ http {{
   proxy_set_header Host $http_host;
   proxy_set_header Upgrade $http_upgrade;
   proxy_set_header Connection $http_connection;
+  include cdn.conf;
   server {{
     listen 127.0.0.1:{marker};
+    proxy_buffer_size 16k; proxy_buffers 8 16k;
     location / {{
       proxy_pass http://127.0.0.1:{node};
       proxy_buffering off;
@@ -89,6 +93,7 @@ sub vcl_pipe {{
 sub vcl_hash {{ hash_data(req.http.Round); }}
 """
 
+CACHES = ("nginx", "varnish", "cdn-nginx", "cdn-varnish")
 HOST = "localhost"
 ANONYMOUS = {
     "anybody": {},
@@ -201,33 +206,67 @@ def check(cache, port, node, paths, users):
     return wrong, hits
 
 
+def documented(language, ports):
+    """Returns a file of the page, with our addresses. Each round gets its own part of the cache."""
+    with open(os.path.join(os.path.dirname(__file__), "../../docs/how-to/cdn.md"), encoding="utf-8") as page:
+        text = re.search(rf"```{language}\n(.*?)```", page.read(), re.S)[1]
+    ours = {"8888": str(ports["marker"]), "10.0.0.11": "127.0.0.1", "listen 80": f"listen 127.0.0.1:{ports['cdn-nginx']}", "/var/cache/nginx/": "",
+            "proxy_cache_key ": "proxy_cache_key $http_round", "sub vcl_pipe": "sub vcl_hash { hash_data(req.http.Round); }\nsub vcl_pipe"}
+    return re.sub("|".join(ours), lambda found: ours[found[0]], text).replace("{", "{{").replace("}", "}}")
+
+
+def check_passing(port, user, file):
+    """What a cache must not spoil, while it has the public list."""
+    etag = ask(port, PUBLIC_LIST, {})[1]["ETag"]
+    assert etag.startswith('"') and ask(port, PUBLIC_LIST, {"If-None-Match": etag})[0] == 304, etag
+    assert ask(port, PUBLIC_LIST, {}, "HEAD")[1]["Total-Objects"] == "2"
+    assert ask(port, file, {"Range": "bytes=1-2"})[::2] == (206, b"or")
+    assert ask(port, PUBLIC_LIST + "?_limit=1&not_text=" + "x" * 7800, {})[0] == 200
+    assert ask(port, PUBLIC_LIST, ANONYMOUS["a socket"])[0] == 101
+    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=10)) as connection:
+        connection.request("GET", PUBLIC_LIST, headers={"Host": HOST, **ANONYMOUS["a stream"]})
+        stream, word = connection.getresponse(), f"through {port}"
+        assert any(b"start" in line for line in itertools.islice(stream, 20))
+        write(port, "PATCH", PUBLIC_LIST[3:] + "/r", user, {"data": {"word": word}})
+        assert any(word.encode() in line for line in itertools.islice(stream, 20))
+    for headers in (user, {"Quinto-Max-Staleness": "0"}, {"Quinto-Consistency": "linearizable"}):
+        assert word.encode() in ask(port, PUBLIC_LIST, headers)[2], headers
+    assert ask(port, PUBLIC_LIST, {})[1]["ETag"] == etag
+    assert ask(port, PUBLIC_LIST + "?_expected=1", {})[1]["ETag"] != etag
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     for name in ("quinto", "nginx", "varnishd"):
         parser.add_argument("--" + name, required=True, type=os.path.abspath, help="the program")
     programs = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(128 + signal.SIGTERM))  # so that the servers end too
-    ports = dict(zip(("node", "marker", "nginx", "varnish"), free_ports(4)))
+    ports = dict(zip(("node", "marker", *CACHES), free_ports(2 + len(CACHES))))
     node, wrong = ports["node"], []
     with tempfile.TemporaryDirectory(prefix="quinto-") as folder, contextlib.ExitStack() as caches:
         os.mkdir(folder + "/app")
-        for name, text in {"quinto.ini": INI, "nginx.conf": NGINX, "varnish.vcl": VCL, "app/index.html": "<p>page", "app/main.3f2a9c1d.js": "0;" * 2000}.items():
+        for name, text in {"quinto.ini": INI, "nginx.conf": NGINX, "varnish.vcl": VCL,
+                           "cdn.conf": documented("nginx", ports), "cdn-varnish.vcl": documented("vcl", ports),
+                           "app/index.html": "<p>page", "app/main.3f2a9c1d.js": "0;" * 2000}.items():
             with open(os.path.join(folder, name), "w", encoding="utf-8") as file:
                 file.write(text.format(folder=folder, **ports))
         start = [programs.quinto, "start", "--ini", "quinto.ini", "--data", "data", "--http", f"127.0.0.1:{node}"]
 
         def check_both(paths, must_hit):
-            for cache in ("nginx", "varnish"):
+            for cache in CACHES:
                 found, hits = check(cache, ports[cache], node, paths, users)
                 wrong.extend(found + [f"{cache}: {path} is never kept" for path in must_hit if path not in hits])
                 print(f"{cache}: {len(paths)} paths, {len(hits)} with hits, {len(found)} wrong answers", flush=True)
 
         with running(start, folder, node):
             caches.enter_context(running([programs.nginx, "-p", folder, "-e", "stderr", "-c", "nginx.conf"], folder, ports["nginx"]))
-            caches.enter_context(running([programs.varnishd, "-F", "-j", "none", "-n", folder + "/varnish", "-f", folder + "/varnish.vcl", "-T", "none",
-                                          "-a", f"127.0.0.1:{ports['varnish']}", "-p", "http_gzip_support=off"], folder, ports["varnish"]))
+            for cache in ("varnish", "cdn-varnish"):
+                caches.enter_context(running([programs.varnishd, "-F", "-j", "none", "-n", f"{folder}/{cache}", "-f", f"{folder}/{cache}.vcl", "-T", "none",
+                                              "-a", f"127.0.0.1:{ports[cache]}", "-p", "http_gzip_support=off", "-p", "default_grace=0", "-p", "http_resp_hdr_len=16k"], folder, ports[cache]))
             users, files = fill(node)
             check_both(routes(node, users["alice"]) + MORE_PATHS + files, [PUBLIC_LIST, "/main.3f2a9c1d.js"])
+            for cache in ("cdn-nginx", "cdn-varnish"):
+                check_passing(ports[cache], users["alice"], files[1])
         with running(start, folder, node, {"KINTO_READONLY": "true"}):  # only then may the hello view be kept
             check_both(["/v1/"], ["/v1/"])
     print("\n".join(sorted(set(wrong))) or "nobody got another's answer")

@@ -41,8 +41,8 @@ PART = re.compile(r"^( *)```(\S*)(?: (\S+))?\n(.*?)^ *```$|<!-- (first|run|not r
 SERVER = re.compile(r"((?:ssh \S+ )?\S*\bquinto start\b|make (?:run|cluster)\b)")
 OUTPUT = ("text", "console")
 PROGRAMS = {"js": "node", "python": "python"}
-# A drawing has no language. scripts/harness/proxies.py runs the proxies.
-ELSEWHERE = ("not run", "", "json", "nginx", "haproxy", "caddyfile")
+# A drawing has no language. scripts/harness/proxies.py runs the proxies, and scripts/caches the caches.
+ELSEWHERE = ("not run", "", "json", "nginx", "haproxy", "caddyfile", "vcl")
 SECRET = "c2VjcmV0" * 4  # in commands and settings, for …
 MARK = "--- end of block ---"
 

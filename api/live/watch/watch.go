@@ -17,6 +17,7 @@ import (
 	"quinto/api/auth"
 	"quinto/api/auth/session"
 	"quinto/api/auth/ticket"
+	"quinto/api/cells"
 	"quinto/api/kinds"
 	"quinto/api/plan"
 	"quinto/api/protocol"
@@ -196,8 +197,8 @@ func (w *Watch) readQuery(ctx context.Context, v *fsm.View) error {
 
 // authorize decides the GET. The result is nil for a feed, which everybody may read.
 func (w *Watch) authorize(ctx context.Context, v *fsm.View) (*plan.Get, error) {
-	if w.feed {
-		return nil, nil
+	if err := cells.CheckRead(v, w.scope); err != nil || w.feed {
+		return nil, err
 	}
 	p := w.o.Planner.Reader(ctx, v, w.o.Now())
 	p.SetIdentity(w.who.On(v), w.request.Header["authorization"])
@@ -259,6 +260,12 @@ func (w *Watch) MayLag() bool { return w.o.MayLag }
 
 // HasSession reports whether the watch has to end together with a session of its user.
 func (w *Watch) HasSession() bool { return w.o.Session != "" }
+
+// MayHaveSignedOut is false if the watch has no session, or nobody has deleted it since a revision. It may
+// run at the same time as another method.
+func (w *Watch) MayHaveSignedOut(v *fsm.View, since fsm.Revision) bool {
+	return w.HasSession() && v.MayHaveChanged(fsm.Path(w.o.Session).List(), max(since, w.o.Proof.revision))
+}
 
 // Revoked reports whether user has another stamp than when the watch began, or the session has
 // ended, or the password is no longer enough. It may run at the same time as another method.

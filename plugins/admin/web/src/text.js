@@ -124,8 +124,9 @@ export const frame = {
   unsaved: 'Sign out and lose your changes?',
   unsavedText: 'You have changes that are not saved yet.',
   tryNow: 'Try now',
+  // A node that has just started says decades, because it does not know.
   stale: (seconds) =>
-    `The cluster has no leader. The data can be ${some(seconds, 'second')} old, and nobody can write.`,
+    `The cluster has no leader. The data can be ${seconds < 1e8 ? `${some(seconds, 'second')} ` : ''}old, and nobody can write.`,
   readonly: 'This server is read-only.',
   eos: (date) => `This service ends on ${date}.`,
 };
@@ -929,7 +930,10 @@ export const cluster = {
   },
   nodes: 'Nodes',
   columns: ['Node', 'Vote', 'Revision', 'Lag', 'Disk free', 'Data', 'Certificate', 'Version', 'Actions'],
-  role: { leader: 'leader', follower: 'follower' },
+  role: { leader: 'leader', follower: 'follower', replica: 'replica' },
+  zone: (name) => `in ${name}`,
+  aged: (lag, ms) => `${count(lag)} (${(ms / 1000).toFixed(1)} s)`,
+  snapshot: (got, all) => `snapshot: ${Math.floor((100 * got) / all)} % of ${size(all)}`,
   silent: 'no answer',
   notReady: 'not ready',
   yes: 'yes',

@@ -77,6 +77,7 @@ export async function request(method, path, options = {}) {
   const init = { method, headers, signal: options.signal, credentials: 'omit', cache: 'no-store' };
   if (options.keepalive) init.keepalive = true;
   if (options.body !== undefined) init.body = form ? options.body : stringify(options.body);
+  if (reads) headers[level] ??= 'linearizable'; // also with quinto.anonymous_staleness_ms
   if (reads && stale.value !== null && Date.now() - probed < probeEvery) headers[level] = 'stale';
 
   for (let attempt = 1; ; attempt++) {

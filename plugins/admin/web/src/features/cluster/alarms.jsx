@@ -14,6 +14,7 @@ export function Alarms({ status }) {
   );
   for (const [name, names] of Object.entries(status.settings_differ ?? {}))
     alarms.push({ message: text.settings(name, names), row: { meaning: text.settingsMeaning } });
+  for (const message of status.warnings ?? []) alarms.push({ message, row: rowOf(message) });
   if (!alarms.length) return null;
   return (
     <ul class="alarms" aria-label={text.alarms}>

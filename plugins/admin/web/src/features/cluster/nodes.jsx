@@ -65,6 +65,7 @@ export function Nodes({ members }) {
             <tr key={member.name}>
               <th scope="row">
                 <span class={`dot ${member.ready ? 'live' : 'ended'}`} /> {member.name} <Role member={member} />
+                {member.zone && <span class="dim"> {text.zone(member.zone)}</span>}
               </th>
               <td>{member.suffrage === 'voter' ? text.yes : text.no}</td>
               {answers(member) ? <Metrics member={member} /> : <td colSpan={6}>–</td>}
@@ -85,9 +86,15 @@ function Role({ member }) {
   if (!answers(member)) return <span class="bad">{text.silent}</span>;
   return (
     <>
-      <span class="dim">{text.role[member.role]}</span> {!member.ready && <span class="bad">{text.notReady}</span>}
+      <span class="dim">{text.role[member.replica ? 'replica' : member.role]}</span>{' '}
+      {!member.ready && <span class="bad">{text.notReady}</span>}
     </>
   );
+}
+
+function lagOf({ lag, replica, ready, staleness_ms: age, snapshot_bytes: all, snapshot_received_bytes: got = 0 }) {
+  if (all) return text.snapshot(got, all);
+  return age && (replica || !ready) ? text.aged(Number(lag), age) : number(Number(lag));
 }
 
 function Metrics({ member }) {
@@ -96,7 +103,7 @@ function Metrics({ member }) {
   return (
     <>
       <td>{number(Number(member.revision))}</td>
-      <td class={member.lag ? 'warn' : ''}>{number(Number(member.lag))}</td>
+      <td class={member.lag ? 'warn' : ''}>{lagOf(member)}</td>
       <td class={free < disk * little ? 'bad' : ''}>
         {disk ? (
           <>

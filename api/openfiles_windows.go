@@ -1,0 +1,5 @@
+package api
+
+import "math"
+
+func maxOpenFiles() int { return math.MaxInt32 }

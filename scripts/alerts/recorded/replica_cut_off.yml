@@ -1,0 +1,200 @@
+# A read replica is cut off in the same way. Written by `make soak ONLY=alerts`.
+rule_files: [../../../deploy/monitoring/alerts.yml]
+evaluation_interval: 15s
+tests:
+  - interval: 15s
+    promql_expr_test:
+      - expr: max by (alertname) (max_over_time(ALERTS{alertstate="firing"}[1d]))
+        eval_time: 660s
+        exp_samples: [{"labels": "{alertname=\"QuintoMemberSilent\"}", "value": 1}, {"labels": "{alertname=\"QuintoReplicaBehind\"}", "value": 1}]
+    input_series:
+      - {series: 'kinto_archive_failing{job="quinto",instance="n1"}', values: '0+0x44'}
+      - {series: 'kinto_archive_mine{job="quinto",instance="n1"}', values: '0+0x44'}
+      - {series: 'kinto_attachments_lost{job="quinto",instance="n1"}', values: '0+0x44'}
+      - {series: 'kinto_backup_failing{job="quinto",instance="n1"}', values: '0+0x44'}
+      - {series: 'kinto_backup_interval_seconds{job="quinto",instance="n1"}', values: '150+0x44'}
+      - {series: 'kinto_backup_last_time_seconds{job="quinto",instance="n1"}', values: '-26979059319+0x4 -9+0x9 141+0x9 291+0x9 441+0x9'}
+      - {series: 'kinto_cluster_clock_skew_seconds{job="quinto",instance="n1"}', values: '0+0x44'}
+      - {series: 'kinto_cluster_disk_bytes{job="quinto",instance="n1"}', values: '1572864000+0x44'}
+      - {series: 'kinto_cluster_free_bytes{job="quinto",instance="n1"}', values: '1572634624 1572614144 1572577280+0x1 1572564992 1572540416 1572528128+0x1 1572515840 1572495360 1572487168 1572454400+0x1 1572446208 1572429824+0x1 1572421632 1572413440+0x1 1572397056 1572392960 1572360192 1572352000 1572343808 1572335616 1572327424+0x1 1572311040 1572302848+0x1 1572290560 1572270080 1572261888 1572253696 1572245504+0x1 1572229120+0x1 1572220928 1572208640+0x1 1572163584 1572155392+0x1 1572147200'}
+      - {series: 'kinto_cluster_replica{job="quinto",instance="n1"}', values: '0+0x44'}
+      - {series: 'kinto_cluster_silent_members{job="quinto",instance="n1"}', values: '0+0x13 1+0x30'}
+      - {series: 'kinto_cluster_snapshot_received_bytes{job="quinto",instance="n1"}', values: '0+0x44'}
+      - {series: 'kinto_dispatch_failing_partitions{job="quinto",instance="n1",notifier="hook"}', values: '0+0x44'}
+      - {series: 'kinto_raft_elections_total{job="quinto",instance="n1"}', values: '1+0x44'}
+      - {series: 'kinto_raft_leader{job="quinto",instance="n1"}', values: '0+0x44'}
+      - {series: 'kinto_raft_leader_known{job="quinto",instance="n1"}', values: '1+0x44'}
+      - {series: 'kinto_ready{job="quinto",instance="n1"}', values: '1+0x44'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="answers in memory"}', values: '0+0x44'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="bodies in memory"}', values: '0+0x44'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="downloads"}', values: '0+0x44'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="feeds that wait"}', values: '0+0x44'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="lists of quinto.limit_streams"}', values: '0+0x44'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="quinto.attachments_uploads"}', values: '0+0x44'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="quinto.limit_connections"}', values: '0+0x44'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="quinto.limit_streams"}', values: '0+0x44'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n1",limit="searches"}', values: '0+0x44'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="+Inf"}', values: '1+0x44'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.001"}', values: '0+0x44'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.0025"}', values: '0+0x44'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.005"}', values: '0+0x44'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.01"}', values: '0+0x44'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.025"}', values: '0+0x44'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.05"}', values: '0+0x44'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.1"}', values: '0+0x44'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.25"}', values: '0+0x44'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="0.5"}', values: '0+0x44'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="1.0"}', values: '1+0x44'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="3.0"}', values: '1+0x44'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="head",le="6.0"}', values: '1+0x44'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="+Inf"}', values: '1+0x44'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.001"}', values: '0+0x44'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.0025"}', values: '0+0x44'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.005"}', values: '0+0x44'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.01"}', values: '1+0x44'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.025"}', values: '1+0x44'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.05"}', values: '1+0x44'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.1"}', values: '1+0x44'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.25"}', values: '1+0x44'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="0.5"}', values: '1+0x44'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="1.0"}', values: '1+0x44'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="3.0"}', values: '1+0x44'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="bucket-object",method="put",le="6.0"}', values: '1+0x44'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="+Inf"}', values: '1+0x44'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.001"}', values: '0+0x44'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.0025"}', values: '1+0x44'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.005"}', values: '1+0x44'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.01"}', values: '1+0x44'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.025"}', values: '1+0x44'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.05"}', values: '1+0x44'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.1"}', values: '1+0x44'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.25"}', values: '1+0x44'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="0.5"}', values: '1+0x44'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="1.0"}', values: '1+0x44'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="3.0"}', values: '1+0x44'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="collection-object",method="put",le="6.0"}', values: '1+0x44'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="+Inf"}', values: 'stale 1 3 5 7 9 11 13 15 17 19 21 22 24 26 28 30 32 34 35 37 39 41 43 45 47 49 51 53 55 57 59 61 63 65 67 68 70 72 74 76 78 80 82 84'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.001"}', values: 'stale 1+0x1 2+0x1 3 4 5 7 8 10 11+0x2 12+0x2 13 14 15+0x1 16+0x1 17 18+0x2 20 22 24 26 27 29 30 31 33 34 35 36 38 40 42 44 46 47'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.0025"}', values: 'stale 1 3 5 7 8 10 12 14 16 18 20 21 23 25 27 29 31 33 34 36 38 40 42 43 45 47 49 51 53 55 57 59 61 63 65 66 68 70 72 74 76 78 80 82'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.005"}', values: 'stale 1 3 5 7 8 10 12 14 16 18 20 21 23 25 27 29 31 33 34 36 38 40 42 44 46 48 50 52 54 56 58 60 62 64 66 67 69 71 73 75 77 79 81 83'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.01"}', values: 'stale 1 3 5 7 8 10 12 14 16 18 20 21 23 25 27 29 31 33 34 36 38 40 42 44 46 48 50 52 54 56 58 60 62 64 66 67 69 71 73 75 77 79 81 83'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.025"}', values: 'stale 1 3 5 7 9 11 13 15 17 19 21 22 24 26 28 30 32 34 35 37 39 41 43 45 47 49 51 53 55 57 59 61 63 65 67 68 70 72 74 76 78 80 82 84'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.05"}', values: 'stale 1 3 5 7 9 11 13 15 17 19 21 22 24 26 28 30 32 34 35 37 39 41 43 45 47 49 51 53 55 57 59 61 63 65 67 68 70 72 74 76 78 80 82 84'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.1"}', values: 'stale 1 3 5 7 9 11 13 15 17 19 21 22 24 26 28 30 32 34 35 37 39 41 43 45 47 49 51 53 55 57 59 61 63 65 67 68 70 72 74 76 78 80 82 84'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.25"}', values: 'stale 1 3 5 7 9 11 13 15 17 19 21 22 24 26 28 30 32 34 35 37 39 41 43 45 47 49 51 53 55 57 59 61 63 65 67 68 70 72 74 76 78 80 82 84'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="0.5"}', values: 'stale 1 3 5 7 9 11 13 15 17 19 21 22 24 26 28 30 32 34 35 37 39 41 43 45 47 49 51 53 55 57 59 61 63 65 67 68 70 72 74 76 78 80 82 84'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="1.0"}', values: 'stale 1 3 5 7 9 11 13 15 17 19 21 22 24 26 28 30 32 34 35 37 39 41 43 45 47 49 51 53 55 57 59 61 63 65 67 68 70 72 74 76 78 80 82 84'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="3.0"}', values: 'stale 1 3 5 7 9 11 13 15 17 19 21 22 24 26 28 30 32 34 35 37 39 41 43 45 47 49 51 53 55 57 59 61 63 65 67 68 70 72 74 76 78 80 82 84'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="get",le="6.0"}', values: 'stale 1 3 5 7 9 11 13 15 17 19 21 22 24 26 28 30 32 34 35 37 39 41 43 45 47 49 51 53 55 57 59 61 63 65 67 68 70 72 74 76 78 80 82 84'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="+Inf"}', values: 'stale 1 3 5 7 9 11 13 15 17 19 21 22 24 26 28 30 32 34 36 37 39 41 43 45 47 49 51 53 55 57 59 61 63 65 67 68 70 72 74 76 78 80 82 84'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.001"}', values: 'stale 0+0x43'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.0025"}', values: 'stale 0+0x1 2 3+0x1 4 6 7 9 10 12+0x1 13 14 15+0x4 16+0x2 18 19 21 22 23 25 27 28 29 31 33 34 36 37 39 41 43 45 47 49 51 53'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.005"}', values: 'stale 1 2 4 6 8 10 12 14 16 18 20 21 23 25 27 29 31 33 35 36 38 40 42 44 46 48 50 52 54 56 58 60 62 64 66 67 69 71 73 75 77 79 81 83'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.01"}', values: 'stale 1 3 5 7 9 11 13 15 17 19 21 22 24 26 28 30 32 34 36 37 39 41 43 45 47 49 51 53 55 57 59 61 63 65 67 68 70 72 74 76 78 80 82 84'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.025"}', values: 'stale 1 3 5 7 9 11 13 15 17 19 21 22 24 26 28 30 32 34 36 37 39 41 43 45 47 49 51 53 55 57 59 61 63 65 67 68 70 72 74 76 78 80 82 84'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.05"}', values: 'stale 1 3 5 7 9 11 13 15 17 19 21 22 24 26 28 30 32 34 36 37 39 41 43 45 47 49 51 53 55 57 59 61 63 65 67 68 70 72 74 76 78 80 82 84'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.1"}', values: 'stale 1 3 5 7 9 11 13 15 17 19 21 22 24 26 28 30 32 34 36 37 39 41 43 45 47 49 51 53 55 57 59 61 63 65 67 68 70 72 74 76 78 80 82 84'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.25"}', values: 'stale 1 3 5 7 9 11 13 15 17 19 21 22 24 26 28 30 32 34 36 37 39 41 43 45 47 49 51 53 55 57 59 61 63 65 67 68 70 72 74 76 78 80 82 84'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="0.5"}', values: 'stale 1 3 5 7 9 11 13 15 17 19 21 22 24 26 28 30 32 34 36 37 39 41 43 45 47 49 51 53 55 57 59 61 63 65 67 68 70 72 74 76 78 80 82 84'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="1.0"}', values: 'stale 1 3 5 7 9 11 13 15 17 19 21 22 24 26 28 30 32 34 36 37 39 41 43 45 47 49 51 53 55 57 59 61 63 65 67 68 70 72 74 76 78 80 82 84'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="3.0"}', values: 'stale 1 3 5 7 9 11 13 15 17 19 21 22 24 26 28 30 32 34 36 37 39 41 43 45 47 49 51 53 55 57 59 61 63 65 67 68 70 72 74 76 78 80 82 84'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n1",endpoint="record-object",method="put",le="6.0"}', values: 'stale 1 3 5 7 9 11 13 15 17 19 21 22 24 26 28 30 32 34 36 37 39 41 43 45 47 49 51 53 55 57 59 61 63 65 67 68 70 72 74 76 78 80 82 84'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n1",endpoint="bucket-object",method="head",status="403"}', values: '1+0x44'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n1",endpoint="bucket-object",method="put",status="201"}', values: '1+0x44'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n1",endpoint="collection-object",method="put",status="201"}', values: '1+0x44'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n1",endpoint="record-object",method="get",status="200"}', values: 'stale 1 3 5 7 9 11 13 15 17 19 21 22 24 26 28 30 32 34 35 37 39 41 43 45 47 49 51 53 55 57 59 61 63 65 67 68 70 72 74 76 78 80 82 84'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n1",endpoint="record-object",method="put",status="200"}', values: 'stale _x1 2 4 6 8 10 12 14 16 18 20 21 23 25 27 29 31 33 35 36 38 40 42 44 46 48 50 52 54 56 58 60 62 64 66 67 69 71 73 75 77 79 81 83'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n1",endpoint="record-object",method="put",status="201"}', values: 'stale 1+0x43'}
+      - {series: 'kinto_settings_reload_failed{job="quinto",instance="n1"}', values: '0+0x44'}
+      - {series: 'kinto_tls_certificate_expiry_seconds{job="quinto",instance="n1",port="cluster"}', values: '31535997+0x44'}
+      - {series: 'kinto_writable{job="quinto",instance="n1"}', values: '1+0x44'}
+      - {series: 'up{job="quinto",instance="n1"}', values: '1+0x44'}
+      - {series: 'kinto_archive_failing{job="quinto",instance="n2"}', values: '0+0x44'}
+      - {series: 'kinto_archive_mine{job="quinto",instance="n2"}', values: '1+0x44'}
+      - {series: 'kinto_attachments_lost{job="quinto",instance="n2"}', values: '0+0x44'}
+      - {series: 'kinto_backup_failing{job="quinto",instance="n2"}', values: '0+0x44'}
+      - {series: 'kinto_backup_interval_seconds{job="quinto",instance="n2"}', values: '150+0x44'}
+      - {series: 'kinto_backup_last_time_seconds{job="quinto",instance="n2"}', values: '-9+0x10 141+0x9 291+0x9 441+0x9 591+0x3'}
+      - {series: 'kinto_cluster_clock_skew_seconds{job="quinto",instance="n2"}', values: '0+0x44'}
+      - {series: 'kinto_cluster_disk_bytes{job="quinto",instance="n2"}', values: '1572864000+0x44'}
+      - {series: 'kinto_cluster_free_bytes{job="quinto",instance="n2"}', values: '1572614144+0x1 1572577280+0x1 1572564992 1572540416 1572528128+0x1 1572515840 1572487168+0x1 1572454400 1572446208+0x1 1572429824+0x1 1572421632 1572413440+0x1 1572397056 1572392960 1572360192 1572352000 1572343808 1572335616 1572327424+0x1 1572311040 1572302848+0x1 1572290560 1572270080 1572261888 1572253696 1572245504+0x1 1572229120+0x1 1572220928 1572208640+0x1 1572163584 1572155392+0x1 1572147200'}
+      - {series: 'kinto_cluster_replica{job="quinto",instance="n2"}', values: '0+0x44'}
+      - {series: 'kinto_cluster_silent_members{job="quinto",instance="n2"}', values: '0+0x14 1+0x29'}
+      - {series: 'kinto_cluster_snapshot_received_bytes{job="quinto",instance="n2"}', values: '0+0x44'}
+      - {series: 'kinto_dispatch_failing_partitions{job="quinto",instance="n2",notifier="hook"}', values: '0+0x44'}
+      - {series: 'kinto_dispatch_lag{job="quinto",instance="n2",notifier="hook"}', values: 'stale 0+0x7 1+0x3 0+0x2 1+0x3 0+0x7 1+0x8 0+0x7'}
+      - {series: 'kinto_raft_elections_total{job="quinto",instance="n2"}', values: '1+0x44'}
+      - {series: 'kinto_raft_leader{job="quinto",instance="n2"}', values: '1+0x44'}
+      - {series: 'kinto_raft_leader_known{job="quinto",instance="n2"}', values: '1+0x44'}
+      - {series: 'kinto_ready{job="quinto",instance="n2"}', values: '1+0x44'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n2",limit="answers in memory"}', values: '0+0x44'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n2",limit="bodies in memory"}', values: '0+0x44'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n2",limit="downloads"}', values: '0+0x44'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n2",limit="feeds that wait"}', values: '0+0x44'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n2",limit="lists of quinto.limit_streams"}', values: '0+0x44'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n2",limit="quinto.attachments_uploads"}', values: '0+0x44'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n2",limit="quinto.limit_connections"}', values: '0+0x44'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n2",limit="quinto.limit_streams"}', values: '0+0x44'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n2",limit="searches"}', values: '0+0x44'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="bucket-object",method="head",le="+Inf"}', values: '1+0x44'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="bucket-object",method="head",le="0.001"}', values: '0+0x44'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="bucket-object",method="head",le="0.0025"}', values: '1+0x44'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="bucket-object",method="head",le="0.005"}', values: '1+0x44'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="bucket-object",method="head",le="0.01"}', values: '1+0x44'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="bucket-object",method="head",le="0.025"}', values: '1+0x44'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="bucket-object",method="head",le="0.05"}', values: '1+0x44'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="bucket-object",method="head",le="0.1"}', values: '1+0x44'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="bucket-object",method="head",le="0.25"}', values: '1+0x44'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="bucket-object",method="head",le="0.5"}', values: '1+0x44'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="bucket-object",method="head",le="1.0"}', values: '1+0x44'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="bucket-object",method="head",le="3.0"}', values: '1+0x44'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n2",endpoint="bucket-object",method="head",le="6.0"}', values: '1+0x44'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n2",endpoint="bucket-object",method="head",status="403"}', values: '1+0x44'}
+      - {series: 'kinto_settings_reload_failed{job="quinto",instance="n2"}', values: '0+0x44'}
+      - {series: 'kinto_tls_certificate_expiry_seconds{job="quinto",instance="n2",port="cluster"}', values: '31535997+0x44'}
+      - {series: 'kinto_writable{job="quinto",instance="n2"}', values: '1+0x44'}
+      - {series: 'up{job="quinto",instance="n2"}', values: '1+0x44'}
+      - {series: 'kinto_archive_failing{job="quinto",instance="n3"}', values: '0+0x44'}
+      - {series: 'kinto_archive_mine{job="quinto",instance="n3"}', values: '0+0x44'}
+      - {series: 'kinto_attachments_lost{job="quinto",instance="n3"}', values: '0+0x44'}
+      - {series: 'kinto_backup_failing{job="quinto",instance="n3"}', values: '0+0x44'}
+      - {series: 'kinto_backup_interval_seconds{job="quinto",instance="n3"}', values: '150+0x44'}
+      - {series: 'kinto_backup_last_time_seconds{job="quinto",instance="n3"}', values: '-26979059319+0x4 -9+0x3 -26979059319+0x35'}
+      - {series: 'kinto_cluster_clock_skew_seconds{job="quinto",instance="n3"}', values: '0+0x44'}
+      - {series: 'kinto_cluster_disk_bytes{job="quinto",instance="n3"}', values: '1572864000+0x44'}
+      - {series: 'kinto_cluster_free_bytes{job="quinto",instance="n3"}', values: '1572614144+0x1 1572577280+0x1 1572564992 1572540416 1572528128+0x1 1572515840 1572487168+0x1 1572454400 1572446208+0x1 1572429824+0x1 1572421632 1572413440+0x1 1572397056 1572384768 1572360192 1572352000 1572343808 1572335616 1572327424+0x1 1572311040 1572302848+0x1 1572290560 1572270080 1572261888 1572253696 1572245504+0x1 1572229120+0x1 1572220928 1572208640+0x1 1572163584 1572155392+0x1 1572147200'}
+      - {series: 'kinto_cluster_replica{job="quinto",instance="n3"}', values: '0+0x4 1+0x39'}
+      - {series: 'kinto_cluster_silent_members{job="quinto",instance="n3"}', values: '0+0x15 2+0x28'}
+      - {series: 'kinto_cluster_snapshot_received_bytes{job="quinto",instance="n3"}', values: '0+0x44'}
+      - {series: 'kinto_dispatch_failing_partitions{job="quinto",instance="n3",notifier="hook"}', values: '0+0x44'}
+      - {series: 'kinto_raft_elections_total{job="quinto",instance="n3"}', values: '1+0x8 0+0x35'}
+      - {series: 'kinto_raft_leader{job="quinto",instance="n3"}', values: '0+0x44'}
+      - {series: 'kinto_raft_leader_known{job="quinto",instance="n3"}', values: '1+0x8 0+0x35'}
+      - {series: 'kinto_ready{job="quinto",instance="n3"}', values: '1+0x8 0+0x35'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n3",limit="answers in memory"}', values: '0+0x44'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n3",limit="bodies in memory"}', values: '0+0x44'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n3",limit="downloads"}', values: '0+0x44'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n3",limit="feeds that wait"}', values: '0+0x44'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n3",limit="lists of quinto.limit_streams"}', values: '0+0x44'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n3",limit="quinto.attachments_uploads"}', values: '0+0x44'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n3",limit="quinto.limit_connections"}', values: '0+0x44'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n3",limit="quinto.limit_streams"}', values: '0+0x44'}
+      - {series: 'kinto_refused_total{job="quinto",instance="n3",limit="searches"}', values: '0+0x44'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n3",endpoint="bucket-object",method="head",le="+Inf"}', values: '1+0x8 stale _x35'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n3",endpoint="bucket-object",method="head",le="0.001"}', values: '0+0x8 stale _x35'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n3",endpoint="bucket-object",method="head",le="0.0025"}', values: '0+0x8 stale _x35'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n3",endpoint="bucket-object",method="head",le="0.005"}', values: '0+0x8 stale _x35'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n3",endpoint="bucket-object",method="head",le="0.01"}', values: '0+0x8 stale _x35'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n3",endpoint="bucket-object",method="head",le="0.025"}', values: '0+0x8 stale _x35'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n3",endpoint="bucket-object",method="head",le="0.05"}', values: '0+0x8 stale _x35'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n3",endpoint="bucket-object",method="head",le="0.1"}', values: '1+0x8 stale _x35'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n3",endpoint="bucket-object",method="head",le="0.25"}', values: '1+0x8 stale _x35'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n3",endpoint="bucket-object",method="head",le="0.5"}', values: '1+0x8 stale _x35'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n3",endpoint="bucket-object",method="head",le="1.0"}', values: '1+0x8 stale _x35'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n3",endpoint="bucket-object",method="head",le="3.0"}', values: '1+0x8 stale _x35'}
+      - {series: 'kinto_request_duration_seconds_bucket{job="quinto",instance="n3",endpoint="bucket-object",method="head",le="6.0"}', values: '1+0x8 stale _x35'}
+      - {series: 'kinto_request_summary_total{job="quinto",instance="n3",endpoint="bucket-object",method="head",status="403"}', values: '1+0x8 stale _x35'}
+      - {series: 'kinto_settings_reload_failed{job="quinto",instance="n3"}', values: '0+0x44'}
+      - {series: 'kinto_tls_certificate_expiry_seconds{job="quinto",instance="n3",port="cluster"}', values: '31535997+0x8 31535998+0x35'}
+      - {series: 'kinto_writable{job="quinto",instance="n3"}', values: '1+0x44'}
+      - {series: 'up{job="quinto",instance="n3"}', values: '1+0x44'}
