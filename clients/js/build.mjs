@@ -14,7 +14,7 @@ import { gzipSync } from "node:zlib";
 
 /** The entries of the package, and how many bytes each may have after gzip. */
 const budgets = {
-  index: 25_500, // the aim is 20 KB: decision 27 says why it is missed
+  index: 25_700, // the aim is 20 KB: decision 27 says why it is missed
   react: 1024,
   kinto: 1536,
   files: 1536,
@@ -36,7 +36,8 @@ const internal = `abandon addDraft announce beginSnapshot committed copy cursor 
   enter entry erase evict failure failures fallback flush follows hasDrafts heard http inherit insist
   isEncrypted isRewritten items keysOf learn outbox readers renew resume save sender silence sources
   speak special store subscribers sweep syncState table tables tick touch unlogged unreadable view
-  written wrote`.split(/\s+/);
+  written wrote alive answer barred clashes drafts findNearest gated hear inbox leads others partial
+  started step stored subscriptions sync undone waits want`.split(/\s+/);
 
 const modules = resolve(process.argv[2], "node_modules");
 const [esbuild, terser] = ["esbuild", "terser"].map(createRequire(`${modules}/`));

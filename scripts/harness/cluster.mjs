@@ -77,7 +77,7 @@ class Node {
   /** Makes a backup, and returns the name of its file. */
   async backup() {
     const file = join(this.folder, `${crypto.randomUUID()}.backup`);
-    await this.#command("backup", "--to", file);
+    await this.command("backup", "--to", file);
     return file;
   }
 
@@ -85,7 +85,7 @@ class Node {
   async restore(file) {
     await this.kill();
     fs.rmSync(join(this.folder, "data"), { recursive: true });
-    await this.#command("restore", "--from", file, "--name", this.name);
+    await this.command("restore", "--from", file, "--name", this.name);
     await this.start();
   }
 
@@ -104,11 +104,12 @@ class Node {
     await this.kill();
     fs.rmSync(join(this.folder, "data"), { recursive: true });
     fs.renameSync(copy, join(this.folder, "data"));
-    if (recover) await this.#command("cluster", "recover", "--yes");
+    if (recover) await this.command("cluster", "recover", "--yes");
     await this.start();
   }
 
-  #command = (...args) =>
+  /** Runs a command of quinto on its data. */
+  command = (...args) =>
     promisify(execFile)(this.program, [...args, "--data", join(this.folder, "data")]);
 }
 

@@ -54,8 +54,7 @@ export class Line {
   /** Starts a line to the node at `url`. Its own address is then `url`. */
   static async to(url) {
     const line = new Line();
-    const { hostname: host, port } = new URL(url);
-    line.#node = { host, port };
+    line.pointAt(url);
     line.#server
       .on("connection", (socket) => line.#accept(socket))
       .on("request", (asked, answer) => line.#pass(asked, answer).catch(() => answer.destroy()))
@@ -63,6 +62,12 @@ export class Line {
     await once(line.#server.listen(0, "127.0.0.1"), "listening");
     line.url = `http://127.0.0.1:${line.#server.address().port}`;
     return line;
+  }
+
+  /** Leads new requests to the node at `url`, as a change in DNS does. */
+  pointAt(url) {
+    const { hostname: host, port } = new URL(url);
+    this.#node = { host, port };
   }
 
   /** Breaks all open connections. */

@@ -1,7 +1,7 @@
 // Requests to whichever node answers.
 import { Refused } from "./refused.js";
 import type { Head } from "./store.js";
-import { backoff, ignore, offline } from "./tasks.js";
+import { backoff, ignore, offline, sleep } from "./tasks.js";
 import { checkID, invalid, randomHex } from "./values.js";
 
 /** How often a request is tried. The pauses add up to about 11 s, which outlasts an election. */
@@ -15,6 +15,11 @@ const TIMEOUT = 15_000;
 const RETRY_TIMEOUT = 35_000;
 /** Nobody sees how a request gets on, so it gets time by its size: at these bytes per ms. */
 const [FAST_UPLOAD, SLOW_UPLOAD] = [10, 0.5];
+
+/** How often each node is asked to find the nearest, and by how many ms it has to win. */
+const [PROBES, HEAD_START] = [4, 50];
+/** After how many ms that search ends. */
+const PROBE_TIMEOUT = 5000;
 
 /** The headers of a request. */
 export type HeaderFields = Record<string, string>;
@@ -88,6 +93,8 @@ export async function textOf(response: Response, alive: () => void) {
 export class Http {
   nodes: string[];
   fetch: typeof fetch;
+  /** When this device may last have written, by `performance.now`. */
+  wrote = 0;
   #given: string[];
   #turn = 0;
   /** Bytes per ms. It falls with each timeout, until a request has been fast again. */
@@ -109,6 +116,20 @@ export class Http {
   learn(found: string[] = []) {
     const scheme = new URL(this.#given[0]).protocol;
     this.nodes = [...new Set([...this.#given, ...found.filter((url) => url.startsWith(scheme))])];
+  }
+
+  /** Goes to the healthy node that answers first. The present one gets a head start. */
+  async findNearest() {
+    const signal = AbortSignal.timeout(PROBE_TIMEOUT);
+    const race = this.nodes.map(async (node, i) => {
+      if (node !== this.node) await sleep(HEAD_START);
+      // The first answer also waits for a connection, so one is too few.
+      for (let probes = PROBES; probes--;) {
+        if (!(await this.fetch(`${node}/__lbheartbeat__`, { signal })).ok) throw i;
+      }
+      return i;
+    });
+    this.#turn = await Promise.any(race);
   }
 
   get node() {
@@ -164,6 +185,7 @@ export class Http {
       .catch(() => ({ status: 0, headers: new Headers(), body: { message } }));
     clearTimeout(timer);
     this.#waits?.delete(wait);
+    if (method !== "GET" && method !== "HEAD") this.wrote = performance.now();
     if (wait.signal.aborted) this.#upload = Math.max(this.#upload / 2, SLOW_UPLOAD);
     else if (answer.status && Date.now() - begun < size / FAST_UPLOAD) this.#upload = FAST_UPLOAD;
     if (temporary(answer)) this.failed(node);

@@ -12,7 +12,7 @@ import { Refused } from "./refused.js";
 import { type Batch, type Context, outcomeOf } from "./requests.js";
 import type { Head } from "./store.js";
 import type { Tab } from "./tab.js";
-import { backoff, serial, type Timer } from "./tasks.js";
+import { backoff, ignore, serial, type Timer } from "./tasks.js";
 import type { Cipher } from "./types.js";
 
 /** The default of the server's `batch_max_requests`. */
@@ -217,6 +217,11 @@ export class Outbox {
     const again = batch.key !== this.#untried;
     this.#untried = undefined;
     const whole = await this.#post(head, batch, edits, again);
+    if (whole.status === 503 && whole.body?.details?.frozen) {
+      // The bucket may move to a cell that could not tell that this try has done nothing.
+      if (!again) await this.#store(turn, ignore);
+      throw new RetryLater(whole);
+    }
     const parts: Answer[] | undefined = whole.body?.responses;
     const succeeded = whole.status === 204 || (whole.status < 300 && whole.body?.location);
     const single = isFileEdit(edits[0]) && (succeeded || isError(whole));

@@ -12,6 +12,9 @@ import type { Page, Query, Quinto, Write } from "./types.js";
 import { checkID, checkTime, fieldsOf, invalid, isObject, member, newID } from "./values.js";
 import { filterOf, quoted } from "./where.js";
 
+/** How many ms a query can lack of the writes of others, if the service has replicas. */
+const MAX_STALENESS = 2000;
+
 /** A misspelt option would otherwise be a filter or a condition that is silently left out. */
 function checkNames(given: unknown, names: string[]) {
   if (!isObject(given) || Object.keys(given).some((name) => !names.includes(name))) {
@@ -82,12 +85,19 @@ export function queries(tab: Tab): Pick<Quinto, "query" | "transaction"> {
     return `${aliased(uri, tab.head)}/records`;
   }
 
+  /** A replica answers by itself, if it has all that is older than this device's last write. */
+  function ask(method: string, url: string) {
+    const bound = Math.min(performance.now() - tab.http.wrote, MAX_STALENESS) | 0;
+    const headers = tab.head.replicas && { "Quinto-Max-Staleness": `${bound}` };
+    return tab.call(method, url, undefined, headers);
+  }
+
   async function read(url: string, token?: string, known?: number): Promise<Page<any>> {
     const place = token ? `&_token=${encodeURIComponent(token)}` : "";
-    const { body, headers } = await tab.call("GET", url + place);
+    const { body, headers } = await ask("GET", url + place);
     // With `Quinto-Sync` it has only the token: the filter can be too long for a proxy's headers.
     const after = new URLSearchParams(headers.get("Next-Page")?.split("?")[1]).get("_token");
-    const count = async () => Number((await tab.call("HEAD", url)).headers.get("Total-Objects"));
+    const count = async () => Number((await ask("HEAD", url)).headers.get("Total-Objects"));
     const total = known ?? (after ? await count() : body.data.length);
     return { data: body.data, total, ...(after && { next: () => read(url, after, total) }) };
   }

@@ -101,7 +101,7 @@ function lastShared(a: string, b: string) {
   let last = 0;
   for (const [mark, end = Infinity] of parse(a)) {
     for (const [other, otherEnd = Infinity] of parse(b)) {
-      if (mark === other) last = Math.max(last, Math.min(+end, +otherEnd));
+      if (mark === other) last = Math.max(last, Math.min(+end, +otherEnd) || 0);
     }
   }
   return last;
@@ -155,7 +155,9 @@ export class Replica {
     if (!history) return;
     const rolledBack = setBack && setBack.setBacks === collection.setBacks;
     if (rolledBack) collection.setBacks = (collection.setBacks ?? 0) + 1;
-    const last = rolledBack ? 0 : lastShared(collection.history ?? history, history);
+    // Another cell has other revisions, but nothing is lost.
+    const moved = history.includes(`${collection.history?.split(",")[0]}=moved`);
+    const last = rolledBack || moved ? 0 : lastShared(collection.history ?? history, history);
     collection.history = history;
     if (last === Infinity) return;
     for (const stream of collection.streams) {
@@ -168,7 +170,7 @@ export class Replica {
       // An encrypted record goes on naming a file that was taken away.
       if (earlier && row?.attachment === null) later.push({ kind: "detach" });
       const at = Math.max(Date.now(), row?.last_modified); // the device's clock may be years behind
-      const lost = row ? { row: earlier?.row ?? row, later, at } : earlier;
+      const lost = row && !moved ? { row: earlier?.row ?? row, later, at } : earlier;
       this.change(id, { revision: 0, lost });
     }
   }

@@ -42,6 +42,8 @@ export interface Head {
   /** When the session was last renewed, by this device's clock. */
   renewed?: number;
   nodes?: string[];
+  /** Some of them are read replicas. */
+  replicas?: true;
   /** The name of the connection, so that its token and edits go to no other service. */
   name?: string;
   /** The URIs of the lists for which this device has had keys since its last sign-out. */

@@ -20,6 +20,8 @@ import { filterOf } from "./where.js";
 
 /** How often the session is renewed and the nodes are looked up, in ms. */
 const RENEW_EVERY = 3600_000;
+/** How often the nearest node is looked for, in seconds, if the service has replicas. */
+const NEAREST_EVERY = 300;
 /** After how many ms without use a list and its table leave memory. */
 export const IDLE = 60_000;
 /** The server's limit of streams on one connection. */
@@ -86,6 +88,7 @@ export class Tab implements Member {
   #keys = new Map<string, Cipher>();
   #findKeys?: (uri: string) => Promise<Cipher>;
   #nextMaintenance = 0;
+  #ticks = 0;
 
   constructor(nodes: string[], options: Options) {
     const { transports = TRANSPORTS } = options;
@@ -144,6 +147,8 @@ export class Tab implements Member {
     this.http.learn(head.nodes);
     const before = this.user;
     const other = sessionOf(head) !== this.#session;
+    // Another tab may have sent them.
+    if (other || changes.some(([name]) => name === editsOf(head))) this.http.wrote = performance.now();
     if (other) {
       if (ownerOf(head) !== this.#owner) [this.#keys, this.#findKeys] = [new Map(), undefined];
       [this.#session, this.#owner] = [sessionOf(head), ownerOf(head)];
@@ -164,6 +169,10 @@ export class Tab implements Member {
     const needed = [...this.readers].flatMap((reader) => reader.tick() ?? []);
     this.store.evict(IDLE, [...needed, editsOf(this.head), collectionsOf(this.head)]);
     this.#maintain();
+    if (this.head.replicas && !(this.#ticks++ % NEAREST_EVERY)) {
+      const { node } = this.http;
+      this.http.findNearest().then(() => node === this.http.node || this.reconnect(), ignore);
+    }
   }
 
   /** It counts ticks and not time, because the storage of a tab that sleeps has not failed. */
@@ -305,10 +314,10 @@ export class Tab implements Member {
     const inUse = this.head.token || this.#followers[0];
     if (!inUse || !this.#peers.leads || performance.now() < this.#nextMaintenance) return;
     this.#nextMaintenance = performance.now() + 5000; // in case no node answers
-    const nodes = (await this.http.send("GET", "/__nodes__")).body?.data;
+    const { data: nodes, replicas } = (await this.http.send("GET", "/__nodes__")).body ?? {};
     if (!Array.isArray(nodes)) return;
     this.#nextMaintenance = performance.now() + RENEW_EVERY;
     if (Math.abs(Date.now() - this.head.renewed!) > RENEW_EVERY) this.renew();
-    this.store.write(({ head }) => (head.nodes = nodes)).catch(ignore);
+    this.store.write(({ head }) => Object.assign(head, { nodes, replicas })).catch(ignore);
   }
 }
