@@ -6,8 +6,12 @@ image:
   pullPolicy: IfNotPresent
   pullSecrets: []  # [{name: …}]
 
-# 1, 3, 5 or 7 nodes.
+# 1, 3, 5 or 7 voters.
 replicas: 3
+# Up to 9 more nodes without a vote. They serve reads and live lists, and writes do not wait for them.
+readReplicas:
+  count: 0
+  nodeAffinity: {}  # empty: that of the voters
 # Allows fewer replicas than before. Run `quinto cluster remove` for the others first.
 membersRemoved: false
 

@@ -48,7 +48,7 @@ def whole():
 
 def templates():
     chart = f"{CHART} --set image.repository=quinto"
-    most = "--set url=https://a.example.com,ingress.enabled=true,monitoring.dashboard=true,service.type=LoadBalancer,storage.className=fast,nodeSelector.a=b"
+    most = "--set url=https://a.example.com,ingress.enabled=true,monitoring.dashboard=true,service.type=LoadBalancer,storage.className=fast,nodeSelector.a=b,readReplicas.count=2"
     operators = "--set clusterTLS.certManager=true,publicTLS.issuerRef.name=a,monitoring.serviceMonitor=true,monitoring.alerts=true,monitoring.labels.a=b"
     sh(f"helm lint --strict {chart} {most} {operators}")
     for more in ("", most):
@@ -143,8 +143,13 @@ def single():
         until(lambda count=replicas: len(status("one-quinto-0")["members"]) == count)
         until(lambda: sh("curl -fsS -m 5 --cacert tls.crt https://quinto.example.com:8888/v1/__heartbeat__ "
                          "--connect-to ::$(kubectl get service one-quinto -o jsonpath={.spec.clusterIP}):"))
+    sh(f"{upgrade},readReplicas.count=1")
+    members = status("one-quinto-0")["members"]
+    assert [m["name"] for m in members if m.get("replica")] == ["one-quinto-read-0"], members
+    assert {m.get("zone") for m in members} == {kubernetes.ZONE}, members
+    sh(upgrade, refused="membersRemoved")
     sh("helm uninstall one")
-    show("- A second release with secrets of its own serves HTTPS through its Service, and grows from one node to three.")
+    show("- A second release with secrets of its own serves HTTPS through its Service, and grows from one node to three and a read replica.")
 
 
 def proxies(ingress):

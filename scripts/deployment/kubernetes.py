@@ -8,6 +8,7 @@ from common import IMAGE, VERSION, WORK, block, daemon, sh, start_containerd, un
 
 ADDRESS = "192.0.2.1"  # given by machine.sh
 PODS = "10.244.0.0/16"
+ZONE = "west-a"
 VOLUMES = 24  # each is used once
 REPOSITORY = "registry.example.com/quinto"
 
@@ -37,6 +38,7 @@ def start_control_plane():
     daemon("etcd --data-dir /run/etcd")
     daemon(f"""kube-apiserver --etcd-servers http://127.0.0.1:2379 --advertise-address {ADDRESS} --token-auth-file tokens
         --tls-cert-file tls.crt --tls-private-key-file tls.key --service-cluster-ip-range 10.96.0.0/16 --authorization-mode RBAC
+        --feature-gates PodTopologyLabelsAdmission=true
         --service-account-issuer test --service-account-key-file tls.key --service-account-signing-key-file tls.key""")
     until(lambda: sh("kubectl get --raw /readyz"))
     for program in ("kube-controller-manager", "kube-scheduler"):
@@ -54,7 +56,7 @@ def start_machine():
         "clusterDNS": [ADDRESS], "clusterDomain": "cluster.local", "resolvConf": "", "volumePluginDir": f"{WORK}/plugins",
         "cgroupsPerQOS": False, "enforceNodeAllocatable": [], "failSwapOn": False, "oomScoreAdj": 1000,
         "evictionHard": {"memory.available": "1Mi"}, "imageGCHighThresholdPercent": 100})
-    daemon(f"kubelet --kubeconfig kubeconfig --config kubelet.json --root-dir {WORK}/kubelet --node-ip {ADDRESS}")
+    daemon(f"kubelet --kubeconfig kubeconfig --config kubelet.json --root-dir {WORK}/kubelet --node-ip {ADDRESS} --node-labels topology.kubernetes.io/zone={ZONE}")
     daemon(f"kube-proxy --kubeconfig kubeconfig --cluster-cidr {PODS} --conntrack-max-per-core 0 --oom-score-adj 1000")
     # Answers are cached as long as kubeadm's settings say.
     write("Corefile", ". {\n kubernetes cluster.local {\n  kubeconfig kubeconfig test\n  ttl 30\n }\n cache 30\n}\n")

@@ -15,11 +15,20 @@
 {{- range until 7 }}
 - {{ include "quinto.name" $ }}-{{ . }}
 {{- end }}
+{{- range until 9 }}
+- {{ include "quinto.name" $ }}-read-{{ . }}
+{{- end }}
 {{- end }}
 
 {{- define "quinto.selector" -}}
 app.kubernetes.io/name: quinto
 app.kubernetes.io/instance: {{ quote .Release.Name }}
+{{- end }}
+
+{{/* Takes the context, and "voter" or "read-replica". */}}
+{{- define "quinto.selectorOf" -}}
+{{ include "quinto.selector" (first .) }}
+app.kubernetes.io/component: {{ last . }}
 {{- end }}
 
 {{/* Takes the context and the end of the name. It ends with the labels, so that more can follow. */}}

@@ -67,6 +67,10 @@ env:
   - name: POD_NAME
     valueFrom:
       fieldRef: {fieldPath: metadata.name}
+  # Kubernetes 1.35 copies this label from the machine. Without the label, a node has no zone.
+  - name: QUINTO_ZONE
+    valueFrom:
+      fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}
   - {name: KINTO_INI, value: /etc/quinto/quinto.ini}
   # The top of a volume belongs to root, and may contain lost+found.
   - {name: QUINTO_DATA_DIR, value: /data/quinto}

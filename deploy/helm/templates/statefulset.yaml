@@ -1,17 +1,26 @@
+{{/* Takes the context, and whether the nodes are read replicas. */}}
+{{- define "quinto.nodes" }}
+{{- $read := last . }}
+{{- with first . }}
 {{- $name := include "quinto.name" . }}
 {{- $peers := include "quinto.peers" . }}
-{{- $replicas := int .Values.replicas }}
-{{- $before := lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "spec" "replicas" 0 | int }}
+{{- $suffix := ternary "-read" "" $read }}
+{{- $selector := include "quinto.selectorOf" (list . (ternary "read-replica" "voter" $read)) }}
+{{- $replicas := int (ternary .Values.readReplicas.count .Values.replicas $read) }}
+{{- $affinity := and $read .Values.readReplicas.nodeAffinity | default .Values.nodeAffinity }}
+{{- $before := lookup "apps/v1" "StatefulSet" .Release.Namespace (print $name $suffix) | dig "spec" "replicas" 0 | int }}
 {{- if and (lt $replicas $before) (not .Values.membersRemoved) }}
-{{- fail "fewer replicas can lose the majority: run `quinto cluster remove` for the last pods, then set membersRemoved" }}
+{{- fail "fewer replicas leave dead members, and can lose the majority: run `quinto cluster remove` for the last pods, then set membersRemoved" }}
 {{- end }}
 {{- /* A single node has a fixed address. A pod that `kubectl scale` adds then fails to start,
        instead of starting a second cluster behind the same Service. */}}
-{{- $node := ternary (print $name "-0") "$(POD_NAME)" (eq $replicas 1) }}
-{{- $pause := 5 -}}
+{{- $node := ternary (print $name $suffix "-0") "$(POD_NAME)" (eq $replicas 1) }}
+{{- $pause := 5 }}
+{{- if $replicas }}
+---
 apiVersion: apps/v1
 kind: StatefulSet
-{{ include "quinto.metadata" (list . "") }}
+{{ include "quinto.metadata" (list . $suffix) }}
 spec:
   replicas: {{ if .Values.maintenance.args }}0{{ else }}{{ $replicas }}{{ end }}
   serviceName: {{ $name }}-peers
@@ -21,20 +30,20 @@ spec:
     type: RollingUpdate
   selector:
     matchLabels:
-      {{- include "quinto.selector" . | nindent 6 }}
+      {{- $selector | nindent 6 }}
   template:
     metadata:
       labels:
-        {{- merge (include "quinto.selector" . | fromYaml) .Values.podLabels | toYaml | nindent 8 }}
+        {{- merge ($selector | fromYaml) .Values.podLabels | toYaml | nindent 8 }}
       annotations:
         {{- merge (dict "checksum/settings" (include "quinto.ini" . | sha256sum)) .Values.podAnnotations | toYaml | nindent 8 }}
     spec:
       {{- include "quinto.pod" . | nindent 6 }}
       # The pause, the running requests, and time to hand over and to close the store.
       terminationGracePeriodSeconds: {{ add $pause (get .Values.settings "quinto.shutdown_timeout_seconds" | default 15) 30 }}
-      {{- if or .Values.nodeAffinity .Values.separateMachines }}
+      {{- if or $affinity .Values.separateMachines }}
       affinity:
-        {{- with .Values.nodeAffinity }}
+        {{- with $affinity }}
         nodeAffinity: {{ toJson . }}
         {{- end }}
         {{- if .Values.separateMachines }}
@@ -43,7 +52,7 @@ spec:
             - topologyKey: kubernetes.io/hostname
               labelSelector:
                 matchLabels:
-                  {{- include "quinto.selector" . | nindent 18 }}
+                  {{- $selector | nindent 18 }}
         {{- end }}
       {{- end }}
       topologySpreadConstraints:
@@ -52,7 +61,7 @@ spec:
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
             matchLabels:
-              {{- include "quinto.selector" . | nindent 14 }}
+              {{- $selector | nindent 14 }}
       containers:
         - name: quinto
           {{- include "quinto.container" . | nindent 10 }}
@@ -62,7 +71,10 @@ spec:
             - --http=0.0.0.0:8888
             - --cluster={{ $node }}.{{ $peers }}:7888
             - --gossip={{ $node }}.{{ $peers }}:7988
-            {{- if gt $replicas 1 }}
+            {{- if $read }}
+            - --join={{ $peers }}:7988
+            - --replica
+            {{- else if gt $replicas 1 }}
             - --join={{ $peers }}:7988
             - --expect={{ $replicas }}
             {{- end }}
@@ -101,12 +113,18 @@ spec:
         name: data
       spec:
         {{- include "quinto.claim" . | nindent 8 }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- include "quinto.nodes" (list . false) }}
+{{- include "quinto.nodes" (list . true) }}
 ---
 apiVersion: v1
 kind: ServiceAccount
 {{ include "quinto.metadata" (list . "") }}
   annotations: {{ toJson .Values.serviceAccountAnnotations }}
-{{- if gt $replicas 1 }}
+{{- if gt (int .Values.replicas) 1 }}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
@@ -115,5 +133,5 @@ spec:
   maxUnavailable: 1
   selector:
     matchLabels:
-      {{- include "quinto.selector" . | nindent 6 }}
+      {{- include "quinto.selectorOf" (list . "voter") | nindent 6 }}
 {{- end }}
