@@ -7,7 +7,7 @@ source    | lint vuln race fuzz | indexes privacy timing packages
 kinto     | conformance conformance-plugins import openapi | conformance-attachments csv
 browsers  | kinto-clients demo restore admin-page js-client model applications live streams | model-mutants
 documents | docs-commands alerts peers caches s3 full-disk | acme production
-clusters  | faults corruption faults-notify upgrade sim abuse | faults-files failover mutants sim-mutants slow"
+clusters  | faults corruption faults-notify upgrade sim abuse | faults-files failover mutants sim-mutants slow regions"
 
 # need PROGRAM...: fails, with the names of those that are missing. "root" is the user.
 need() {
@@ -167,7 +167,7 @@ suite_alerts() {
     unshare --map-root-user --mount "$venv/bin/python" -B scripts/alerts/run.py \
       --quinto "$QUINTO_BIN-faults" --prometheus "$prometheus" $(page alerts)
   fi
-  "$prometheus/promtool" test rules scripts/alerts/recorded/*.yml
+  "$prometheus/promtool" test rules scripts/alerts/*.yml scripts/alerts/recorded/*.yml
 }
 
 # The Go tests that `make test` skips without Redis, NATS, age, a mail server, curl or root.
@@ -226,6 +226,8 @@ suite_upgrade() { faults upgrade --quinto "$QUINTO_BIN" $(sized --small '') $(pa
 suite_sim() {
   scripts/run sim --seeds "$(sized 100 500)" --from "$SEED" $(page sim)
   scripts/run sim --shop --seeds "$(sized 10 100)" --from "$SEED"
+  scripts/run sim --far --seeds "$(sized 5 200)" --from "$SEED"
+  [[ -z $FULL ]] || scripts/run sim --far --calm --seeds 40 --from "$SEED"
 }
 
 suite_abuse() { scripts/run abuse $(sized "--small --length 2s --seed $SEED" '') $(page abuse); }
@@ -239,3 +241,4 @@ suite_mutants() {
 
 suite_sim_mutants() { scripts/run sim --mutants $(page sim-mutants); }
 suite_slow() { scripts/run bench --quinto "$QUINTO_BIN" --only '^slow$' --rounds 5 --out reports; }
+suite_regions() { scripts/run bench --quinto "$QUINTO_BIN" --only '^regions$' --out reports; }

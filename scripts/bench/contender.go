@@ -297,9 +297,16 @@ func (c *contender) measure(ctx context.Context, w workload, conns int, span tim
 	return ld.run(ctx)
 }
 
-// cpuTime returns the processor time of its processes and all their descendants, including those
-// that have ended.
-func (c *contender) cpuTime() (sum time.Duration) {
+func (c *contender) cpuTime() time.Duration {
+	var pids []int
+	for _, p := range c.processes {
+		pids = append(pids, p.PID())
+	}
+	return processorTime(pids...)
+}
+
+// processorTime returns that of some processes and all their descendants, including those that have ended.
+func processorTime(roots ...int) (sum time.Duration) {
 	parents, spent := map[int]int{}, map[int]time.Duration{}
 	files, _ := filepath.Glob("/proc/[0-9]*/stat")
 	for _, file := range files {
@@ -315,10 +322,10 @@ func (c *contender) cpuTime() (sum time.Duration) {
 			spent[pid] += time.Duration(n) * time.Second / 100 // USER_HZ
 		}
 	}
-	for _, p := range c.processes {
+	for _, root := range roots {
 		for pid, took := range spent {
 			for at, depth := pid, 0; at > 1 && depth < len(parents); at, depth = parents[at], depth+1 {
-				if at == p.PID() {
+				if at == root {
 					sum += took
 					break
 				}

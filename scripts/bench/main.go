@@ -50,6 +50,8 @@ var parts = []struct {
 	{"queries-1", "queries.md", measureQueries(10, 0)},
 	{"queries-10", "queries.md", measureQueries(100, 1)},
 	{"files", "files.md", measureFiles},
+	{"regions", "regions.md", measureRegions},
+	{"clients", "regions.md", measureClients},
 	{"live", "live.md", measureLive},
 	{"notify", "notify.md", measureNotify},
 	{"slow", "slow.md", measureSlow},
@@ -98,7 +100,7 @@ func parseFlags(args []string) (options, error) {
 	f.IntVar(&o.records, "records", 100_000, "number of records in the comparison with Kinto; the numbers of records, streams, events and connections in other parts depend on it")
 	f.BoolVar(&o.small, "small", false, "the same as --rounds 1 --time 1s --records 2000, and a short long load")
 	f.TextVar(o.only, "only", o.only, "only the parts whose names match this `expression`")
-	f.TextVar(o.workloads, "workloads", o.workloads, "in the parts versus, baseline and profile, only the workloads whose names match this `expression`")
+	f.TextVar(o.workloads, "workloads", o.workloads, "in the parts versus, baseline, profile, regions and clients, only the workloads whose names match this `expression`")
 	f.StringVar(&o.quinto, "quinto", "", "the quinto binary (default: built from this checkout)")
 	f.StringVar(&o.baseline, "baseline", "", "the absolute path of an earlier quinto binary, for the part baseline")
 	f.StringVar(&o.dir, "dir", "/var/tmp", "folder on the disk to measure; a temporary folder in it is created and removed")
@@ -155,7 +157,7 @@ func run(ctx context.Context, o options) (err error) {
 		if err = errors.Join(err, os.RemoveAll(own)); err != nil {
 			return fmt.Errorf("%s: %w", p.name, err)
 		}
-		found[p.name], missed = result.markdown(p.name, where), missed || result.missed && p.name == "slow" && !o.small
+		found[p.name], missed = result.markdown(p.name, where), missed || result.missed && (p.name == "slow" || p.name == "regions") && !o.small
 		fmt.Println(found[p.name])
 		if o.results != "" {
 			if err := errors.Join(writePage(filepath.Join(o.results, p.page), found), result.drawCharts(o.results, p.name)); err != nil {
@@ -164,7 +166,7 @@ func run(ctx context.Context, o options) (err error) {
 		}
 	}
 	if missed {
-		return errors.New("slow connections harm other clients")
+		return errors.New("a target of the part slow or regions is missed")
 	}
 	return nil
 }

@@ -225,10 +225,11 @@ Ids rise with time on all three, which makes the load faster than with random id
 that the server was not asked, because it has no such query. "(of 3)" is the number of requests
 behind a median, if there were fewer than ten.
 `,
-	"files.md":  "# Attachments in numbers\n\nThis page is written by `make bench ONLY=files`.\n",
-	"live.md":   "# Live streams\n\nThis page is written by `make bench ONLY=live`.\n",
-	"notify.md": "# Webhooks in numbers\n\nThis page is written by `make bench ONLY=notify`.\n",
-	"slow.md":   "# Slow connections\n\nThis page is written by `make soak ONLY=slow`.\n",
+	"files.md":   "# Attachments in numbers\n\nThis page is written by `make bench ONLY=files`.\n",
+	"regions.md": "# Far nodes and many clients\n\nThis page is written by `make bench ONLY=regions`, which needs root, and `make bench ONLY=clients`.\n",
+	"live.md":    "# Live streams\n\nThis page is written by `make bench ONLY=live`.\n",
+	"notify.md":  "# Webhooks in numbers\n\nThis page is written by `make bench ONLY=notify`.\n",
+	"slow.md":    "# Slow connections\n\nThis page is written by `make soak ONLY=slow`.\n",
 }
 
 // writePage writes a page. Parts that were not measured now stay as they are in the file.

@@ -20,7 +20,8 @@ type fault struct {
 	hold  time.Duration // until it is healed; 0: as options say
 	// What it needs of the machine, and of the program.
 	network, disks, skewing bool
-	weight                  int // chance to be in the small selection
+	far                     bool // the nodes are on three continents: see spread
+	weight                  int  // chance to be in the small selection
 }
 
 // injector starts a fault. It returns which nodes it hit, and how to heal it. If heal is nil, the
@@ -69,7 +70,7 @@ func faults() []*fault {
 		{name: "crash-in-restore", do: crashInRestore, hold: time.Second, weight: 1},
 		{name: "webhook-down", do: whileHook(failing, kill(leader)), weight: 1},
 		{name: "webhook-slow", do: whileHook(slow, kill(leader)), weight: 1},
-	}, memberFaults(), clockFaults(), networkFaults(), diskFaults())
+	}, memberFaults(), clockFaults(), networkFaults(), farFaults(), diskFaults())
 }
 
 func faultNamed(name string) *fault {

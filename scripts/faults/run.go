@@ -82,12 +82,17 @@ func (o *options) newRun(ctx context.Context, h *fault, size int, seed uint64) (
 	if err != nil {
 		return r, err
 	}
-	r.furnish = r.prepare
+	if r.furnish = r.prepare; h.far {
+		r.network.MTU = farMTU
+	}
 	settings := slices.Concat([]string{"quinto.snapshot_entries = 200", "quinto.trailing_entries = 50", "event_listeners = hook"}, r.hook.settings())
 	if o.attach {
 		settings = append(settings, r.fileSettings()...)
 	}
-	if err := r.open(ctx, testcluster.Options{Nodes: size, Settings: settings, Env: []string{clockVariable + "=" + r.clocks()}}); err != nil {
+	if err := r.open(ctx, testcluster.Options{Nodes: size, Secure: h.far, Settings: settings, Env: []string{clockVariable + "=" + r.clocks()}}); err != nil {
+		return r, err
+	}
+	if err := r.addReplicas(ctx); err != nil {
 		return r, err
 	}
 	r.use(r.cluster.Nodes)
@@ -101,6 +106,9 @@ func (o *options) newRun(ctx context.Context, h *fault, size int, seed uint64) (
 
 // prepare gives a node its disk, and the webhook's receiver in its network.
 func (r *run) prepare(n *testcluster.Node) error {
+	if r.fault.far {
+		r.spread(n)
+	}
 	if r.fault.disks {
 		d, err := newDisk(r.dir, n)
 		if err != nil {

@@ -46,6 +46,7 @@ type machine struct {
 	skew    atomic.Int64 // error of its clock, in nanoseconds
 	drift   float64      // drift of its clock
 	joining bool         // joins after the cluster was started
+	replica bool
 
 	mu      sync.Mutex
 	boots   int
@@ -105,6 +106,9 @@ func (p *process) open() error {
 	if m.w.plan.Shop {
 		addConstraints(known, settings)
 	}
+	if m.w.plan.Far {
+		m.addFar(settings)
+	}
 	c, err := config.Load(config.Options{Flags: settings, Modules: known.Modules()})
 	if err != nil {
 		return err
@@ -159,7 +163,9 @@ func (p *process) below(gossip *gossipTransport) *node.Simulation {
 				c, err := m.w.net.dial(ctx, m.name, addr, false)
 				return ifAlive(c, err, p.dead)
 			}
-			c.RaftTimeout, c.ForwardTimeout, c.ApplyTimeout = time.Second, 4*time.Second, 3*time.Second
+			if !m.w.plan.Far {
+				c.RaftTimeout, c.ForwardTimeout, c.ApplyTimeout = time.Second, 4*time.Second, 3*time.Second
+			}
 			c.PromoteAfter, c.ExchangeInterval, c.SnapshotInterval = 200*time.Millisecond, 300*time.Millisecond, 100*time.Millisecond
 		},
 		Dispatch: func(o *dispatch.Options) { o.CursorInterval, o.Grace = 200*time.Millisecond, 200*time.Millisecond },

@@ -28,7 +28,7 @@ import (
 
 // options are the flags.
 type options struct {
-	shop                  bool
+	shop, far, calm       bool
 	seeds, times, workers int
 	from                  uint64
 	again, one, plan      string
@@ -60,6 +60,8 @@ func run(ctx context.Context, args []string) error {
 	f.IntVar(&o.workers, "workers", 5*runtime.NumCPU(), "number of parallel runs, which mostly wait")
 	f.StringVar(&o.plan, "plan", "", "print what this seed does")
 	f.BoolVar(&o.shop, "shop", false, "let the clients race for unique values, stock, counters and references")
+	f.BoolVar(&o.far, "far", false, "with TLS and a replica, on slow links of 2 to 220 ms that lose 1 %")
+	f.BoolVar(&o.calm, "calm", false, "without faults, and an election is a failure")
 	f.BoolVar(&o.mutants, "mutants", false, "prove that planted faults are found")
 	f.StringVar(&o.mutant, "mutant", "", "for --mutants: only this one")
 	f.StringVar(&o.only, "only", "", "kinds of faults to choose from, separated by commas")
@@ -119,7 +121,9 @@ func (o *options) runOne() error {
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
 	p := newPlan(seed, o.kinds())
-	p.Shop = o.shop
+	if p.Shop, p.Calm = o.shop, o.calm; o.far {
+		p.spread()
+	}
 	out, w := play(p, dir)
 	if out.bad() {
 		err = w.keep(out, o.keep)

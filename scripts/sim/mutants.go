@@ -27,6 +27,8 @@ var provocations = map[string]string{
 	"acknowledged-before-commit": "isolate,split,crash",
 	"stale-read-on-leader":       "isolate,transfer",
 	"412-of-a-deposed-leader":    "isolate,transfer",
+	"fresh-before-applied":       "disk-hangs,disk-fails",
+	"leader-always-fresh":        "isolate,transfer",
 	"answer-before-own-sync":     "crash-in-sync",
 }
 
@@ -42,6 +44,10 @@ func simulated() []*mutants.Mutant {
 	}
 	return append(all, &mutants.Mutant{Name: "answer-before-own-sync", What: "a follower's answer counts before the leader's own sync is done", Edits: []mutants.Edit{
 		{File: "cluster/early.go", Old: "return t.n.logs.Sync(args.Entries[len(args.Entries)-1].Index)", New: "return nil"},
+	}}, &mutants.Mutant{Name: "fresh-before-applied", What: "a node counts as fresh once it knows the leader's index", Edits: []mutants.Edit{
+		{File: "cluster/staleness.go", Old: "WaitApplied(n.ctx, p.index)", New: "WaitApplied(n.ctx, 0)"},
+	}}, &mutants.Mutant{Name: "leader-always-fresh", What: "a node that believes that it leads counts as fresh", Edits: []mutants.Edit{
+		{File: "cluster/staleness.go", Old: "case n.leadsAlone():", New: "case n.IsLeader():"},
 	}})
 }
 

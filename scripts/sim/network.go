@@ -44,9 +44,11 @@ type route struct {
 
 // effect is the effect of a rule on a route.
 type effect struct {
-	cut   bool
-	delay time.Duration // average delay of each piece
-	loss  float64       // chance that a piece is lost; the chance that the connection breaks is a tenth of it
+	cut     bool
+	delay   time.Duration // average delay of each piece
+	loss    float64       // chance that a piece is lost; the chance that the connection breaks is a tenth of it
+	resent  float64       // chance that a piece is lost, without such breaks
+	perByte time.Duration // that the link is busy
 }
 
 type rule func(route) effect
@@ -104,7 +106,7 @@ func (n *network) at(r route) effect {
 		e := rule(r)
 		all.cut = all.cut || e.cut
 		all.delay += e.delay
-		all.loss = max(all.loss, e.loss)
+		all.loss, all.resent, all.perByte = max(all.loss, e.loss), max(all.resent, e.resent), max(all.perByte, e.perByte)
 	}
 	return all
 }
@@ -131,6 +133,9 @@ func (n *network) delay(r route) (d time.Duration, breaks bool) {
 	}
 	if e.loss > 0 && n.rand.Float64() < e.loss {
 		d += resend
+	}
+	if e.resent > 0 && n.rand.Float64() < e.resent {
+		d += resend + 2*e.delay
 	}
 	return d, e.loss > 0 && n.rand.Float64() < e.loss/10
 }
@@ -305,6 +310,7 @@ type conn struct {
 	size          int
 	closed        bool // closed by its owner
 	broken        bool
+	sent          time.Time // when the link has carried what was written
 	readBy        time.Time
 	writeBy       time.Time
 	readable      chan struct{} // has a token if there may be something new
@@ -428,7 +434,8 @@ func (c *conn) put(b []byte) (bool, time.Duration, error) {
 		}
 		return false, 0, syscall.ECONNRESET
 	}
-	c.peer.push(piece{time.Now().Add(d), append([]byte(nil), b...)})
+	c.sent = time.Now().Add(max(time.Until(c.sent), 0) + time.Duration(len(b))*c.n.at(c.route).perByte)
+	c.peer.push(piece{c.sent.Add(d), append([]byte(nil), b...)})
 	return true, 0, nil
 }
 

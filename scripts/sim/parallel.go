@@ -39,7 +39,8 @@ func (o *options) child(ctx context.Context, seed uint64, dir string) *outcome {
 	}
 	ctx, cancel := context.WithTimeout(ctx, o.limit)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, self, "--one", fmt.Sprint(seed), "--keep", dir, "--only", o.only, fmt.Sprint("--shop=", o.shop))
+	cmd := exec.CommandContext(ctx, self, "--one", fmt.Sprint(seed), "--keep", dir, "--only", o.only, fmt.Sprint("--shop=", o.shop),
+		fmt.Sprint("--far=", o.far), fmt.Sprint("--calm=", o.calm))
 	var stdout, stderr bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGQUIT) } // prints all stacks

@@ -21,6 +21,8 @@ type plan struct {
 	Replace bool // a node with an empty disk replaces the lost one; otherwise it is refused
 	Events  []event
 	Shop    bool // the clients are those of runShop
+	Far     bool // see spread
+	Calm    bool // the events do not happen
 }
 
 // event is one fault.

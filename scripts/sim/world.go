@@ -106,6 +106,9 @@ func (w *world) run() (err error) {
 	w.load.Run()
 	pollers := w.load.NewPollers()
 	w.load.Follow(pollers)
+	if w.plan.Calm {
+		w.stayCalm()
+	}
 	w.inject()
 	w.await(recoverLimit, func() bool { return w.lastAck() > w.healed() })
 	w.wait(calmAfter)
@@ -115,14 +118,19 @@ func (w *world) run() (err error) {
 
 // form creates the machines, and waits until they are a cluster.
 func (w *world) form() error {
-	for i := range w.plan.Nodes + 1 {
+	if w.plan.Far {
+		if err := w.spread(); err != nil {
+			return err
+		}
+	}
+	for i := range w.plan.Slow {
 		m := &machine{w: w, name: fmt.Sprint("n", i+1), addr: fmt.Sprint("127.0.0.1:", 1001+i), gossip: fmt.Sprint("127.0.0.1:", 2001+i), public: fmt.Sprint("127.0.0.1:", 3001+i),
-			disk: newDisk(w.plan.Seed, uint64(i), w.plan.Sync), factor: w.plan.Slow[i], drift: w.plan.Drift[i], joining: i == w.plan.Nodes}
+			disk: newDisk(w.plan.Seed, uint64(i), w.plan.Sync), factor: w.plan.Slow[i], drift: w.plan.Drift[i], joining: i >= w.plan.Nodes, replica: i > w.plan.Nodes}
 		m.skew.Store(int64(w.plan.Skew[i]))
 		w.net.name(m.addr, m.name)
 		w.net.name(m.gossip, m.name)
 		w.web.name(m.public, m.name)
-		if m.joining {
+		if m.joining && !m.replica {
 			w.spare = m
 		} else {
 			w.machines = append(w.machines, m)

@@ -20,6 +20,7 @@ const (
 	Webhooks      = "9 webhooks"
 	Liveness      = "10 liveness"
 	Authorization = "11 authorization"
+	Staleness     = "12 staleness"
 )
 
 // maxPerInvariant bounds how many violations of one invariant a report lists. All of them are
@@ -75,6 +76,7 @@ func Check(h *History) *Report {
 	c.compareAndSet()
 	c.changes()
 	c.exactReads()
+	c.staleness()
 	c.atomicity()
 	c.identity()
 	c.once()

@@ -32,7 +32,7 @@ func good() *History {
 				{Object: "b", Kind: Put, V: "b1", Status: 201, Seen: &b1}, {Object: "a", Kind: Put, V: "a3", Status: 200, Seen: &a3}}},
 			{Client: "w1", Call: 11 * ms, Return: 12 * ms, Tries: 1, Status: 0, Unknown: true, Unsure: true, Parts: []Part{{Object: "b", Kind: Delete}}},
 			{Client: "w1", Call: 13 * ms, Return: 14 * ms, Tries: 1, Status: 404, Revision: 7, Parts: []Part{{Object: "b", Kind: Read, Status: 404}}},
-			{Client: "w1", Call: 13 * ms, Return: 14 * ms, Tries: 1, Status: 404, Revision: 4, Stale: true, Parts: []Part{{Object: "b", Kind: Read, Status: 404}}},
+			{Client: "w1", Call: 13 * ms, Return: 14 * ms, Tries: 1, Status: 404, Revision: 4, Stale: true, Staleness: 3, Parts: []Part{{Object: "b", Kind: Read, Status: 404}}},
 			{Client: "w1", Call: 15 * ms, Return: 16 * ms, Tries: 1, Status: 503, Parts: []Part{{Object: "b", Kind: Put, V: "refused", Status: 503}}},
 		},
 		Polls: []*Poll{
@@ -75,6 +75,8 @@ func TestViolationsAreFound(t *testing.T) {
 		"a 412 shows":                     {Durability, func(h *History) { h.Hooks[4].Value.V = "no" }},
 		"two writes of one revision":      {Order, func(h *History) { h.Ops[2].Revision = 3 }},
 		"a read of the past":              {Order, func(h *History) { h.Ops[3].Revision = 3 }},
+		"older than it says":              {Staleness, func(h *History) { h.Ops[7].Staleness = 2 }},
+		"older than allowed":              {Staleness, func(h *History) { h.Ops[7].MaxStaleness = 2 }},
 		"a poll of the past":              {Order, func(h *History) { h.Polls[1].Pages[0].Revision = 4 }},
 		"last_modified falls":             {Order, func(h *History) { h.Hooks[5].Value.Modified = 99 }},
 		"a read of a replaced value":      {Linearizable, func(h *History) { noHooks(h); h.Ops[3].Parts[0].Seen = &Value{Object: "a", V: "a1", Modified: 100} }},

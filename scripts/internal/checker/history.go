@@ -76,6 +76,10 @@ type Op struct {
 	Unsure   bool   `json:"unsure,omitempty"`
 	Revision uint64 `json:"revision,omitempty"`
 	Stale    bool   `json:"stale,omitempty"`
+	// Staleness is how old a stale answer says that it can be, in ms. MaxStaleness is what the request
+	// allowed; 0: any.
+	Staleness    int64 `json:"staleness,omitempty"`
+	MaxStaleness int64 `json:"max_staleness,omitempty"`
 	// Digest covers status, ETag and body. Replays are the digests of the answers when the same
 	// request was sent again with the same key.
 	Digest  string   `json:"digest,omitempty"`

@@ -230,3 +230,21 @@ func (c *check) liveness() {
 		}
 	}
 }
+
+// staleness: a stale read has every write that was acknowledged longer before its call than it says, and
+// it says no more than the request allowed.
+func (c *check) staleness() {
+	acked := slices.DeleteFunc(slices.Clone(c.h.Ops), func(o *Op) bool { return !o.Acked() })
+	for _, o := range c.h.Ops {
+		if !o.Stale || !o.answered() {
+			continue
+		}
+		if o.MaxStaleness > 0 && o.Staleness > o.MaxStaleness {
+			c.violated(Staleness, "%d ms were allowed, and it says %d: %s", o.MaxStaleness, o.Staleness, o)
+		}
+		missed := func(w *Op) bool { return w.Revision > o.Revision && w.Return < o.Call-o.Staleness*1e6 }
+		if i := slices.IndexFunc(acked, missed); i >= 0 {
+			c.violated(Staleness, "it says %d ms: %s; but it lacks %s", o.Staleness, o, acked[i])
+		}
+	}
+}

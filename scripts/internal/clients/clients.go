@@ -363,9 +363,12 @@ func (w *writer) read(op *checker.Op, r *Request) {
 		object = fmt.Sprintf("pair%da", w.rand.IntN(pairs))
 	}
 	op.Parts = []checker.Part{{Object: object, Kind: checker.Read}}
-	if w.rand.IntN(4) == 0 {
-		op.Stale = true
-		r.Header["Quinto-Consistency"] = "stale"
+	switch n := w.rand.IntN(8); {
+	case n < 2:
+		op.Stale, r.Header["Quinto-Consistency"] = true, "stale"
+	case n == 2:
+		op.Stale, op.MaxStaleness = true, 1+w.rand.Int64N(1000)
+		r.Header["Quinto-Max-Staleness"] = fmt.Sprint(op.MaxStaleness)
 	}
 	w.readOnce(op, r)
 }
@@ -387,7 +390,7 @@ func (w *writer) readOnce(op *checker.Op, r *Request) {
 		w.failed(n)
 		return
 	}
-	op.Status, op.Revision = a.Status, a.Revision
+	op.Status, op.Revision, op.Staleness = a.Status, a.Revision, a.Staleness
 	p.Status = a.Status
 	if a.Status == http.StatusOK {
 		p.Seen = parseRecord(a.Body)

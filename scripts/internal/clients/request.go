@@ -48,15 +48,16 @@ type Request struct {
 
 // Answer is the answer to a request. Err is set if there was none.
 type Answer struct {
-	Status   int
-	ETag     int64
-	Revision uint64
-	Next     string // path of the next page
-	Location string // path of what was created
-	Offset   int    // bytes that a resumable upload has
-	Body     []byte
-	Sent     bool // the request may have reached the node
-	Err      error
+	Status    int
+	ETag      int64
+	Revision  uint64
+	Staleness int64  // ms
+	Next      string // path of the next page
+	Location  string // path of what was created
+	Offset    int    // bytes that a resumable upload has
+	Body      []byte
+	Sent      bool // the request may have reached the node
+	Err       error
 }
 
 // NewAnswer returns an Answer with what the clients need. header must return the value of a
@@ -66,6 +67,7 @@ func NewAnswer(status int, header func(name string) string, body []byte) Answer 
 	a.ETag = number(strings.Trim(header("ETag"), `"`))
 	a.Revision = uint64(number(header("Quinto-Revision")))
 	a.Next, a.Location = pathIn(header("Next-Page")), pathIn(header("Location"))
+	a.Staleness = number(header("Quinto-Staleness"))
 	a.Offset = int(number(header("Upload-Offset")))
 	return a
 }

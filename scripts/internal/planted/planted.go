@@ -23,7 +23,7 @@ func All() []*mutants.Mutant {
 		}},
 		{Name: "etag-and-list-from-two-views", What: "a list's ETag comes from a view that is opened 3 ms after the list's own", Edits: []mutants.Edit{
 			{File: "api/resource/read.go", Old: "out, err = p.Decide(r, b)\n", New: "out, err = p.Decide(r, b)\n\t\tif isList := strings.Count(r.Path, \"/\")%2 == 1; err != nil || !isList {\n\t\t\treturn\n\t\t}\n\t\ttime.Sleep(3 * time.Millisecond)\n\t\tnewer, failed := s.node.View(ctx, fsm.Freshness{Level: fsm.Stale})\n\t\tif failed != nil {\n\t\t\treturn\n\t\t}\n\t\tdefer newer.Close()\n\t\tif other, failed := s.Reader(ctx, newer, s.node.Now()).Decide(r, b); failed == nil && other.Status == out.Status {\n\t\t\tout.Header = other.Header\n\t\t}\n"},
-			{File: "api/resource/read.go", Old: "import (\n\t\"context\"\n", New: "import (\n\t\"context\"\n\t\"time\"\n"},
+			{File: "api/resource/read.go", Old: "import (\n\t\"context\"\n", New: "import (\n\t\"context\"\n\t\"strings\"\n\t\"time\"\n"},
 		}},
 		{Name: "chance-in-apply", What: "last_modified depends on the node that applies the entry", Edits: []mutants.Edit{
 			{File: "fsm/mutate.go", Old: "o.LastModified, l.Timestamp = Bump(l.Timestamp, t.Now, op.LastModified, op.HasTime, op.Exact)", New: "o.LastModified, l.Timestamp = Bump(l.Timestamp, t.Now+Timestamp(time.Now().UnixNano()/100%2), op.LastModified, op.HasTime, op.Exact)"},

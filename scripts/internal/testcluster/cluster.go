@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"quinto/cluster/certs"
 	"quinto/internal/servers"
 )
 
@@ -29,6 +30,7 @@ type Options struct {
 	Env      []string // further environment, as NAME=value
 	Network  *Network // a namespace for each node; nil: all on loopback
 	HTTPS    bool     // set it if Flags or NodeFlags make the public port HTTPS
+	Secure   bool     // the nodes have certificates and a gossip key for each other
 	// TLS is for the clients of nodes on a Network. nil: the defaults.
 	TLS *tls.Config
 	// NodeFlags returns further flags for one node. nil: none.
@@ -66,6 +68,12 @@ func New(opt Options) (*Cluster, error) {
 	if err := os.WriteFile(c.INI, []byte(ini), 0o600); err != nil {
 		return nil, err
 	}
+	if opt.Secure {
+		_, err := certs.InitCA(opt.Dir, 1)
+		if err = errors.Join(err, certs.InitKeys(filepath.Join(opt.Dir, "gossip.key"))); err != nil {
+			return nil, err
+		}
+	}
 	for i := 1; i <= opt.Nodes; i++ {
 		if _, err := c.Add(fmt.Sprintf("n%d", i)); err != nil {
 			return nil, err
@@ -79,6 +87,13 @@ func (c *Cluster) Add(name string) (*Node, error) {
 	n := &Node{Name: name, cluster: c}
 	if err := n.settle(); err != nil {
 		return nil, err
+	}
+	if dir := c.opt.Dir + "/"; c.opt.Secure {
+		if _, err := certs.IssueNode(dir, certs.NodeRequest{Name: name, Days: 1, Replace: true}); err != nil {
+			return nil, err
+		}
+		n.Env = []string{"QUINTO_CLUSTER_TLS_CA=" + dir + certs.CAFile, "QUINTO_CLUSTER_TLS_CERT=" + dir + name + ".pem",
+			"QUINTO_CLUSTER_TLS_KEY=" + dir + name + ".key", "QUINTO_GOSSIP_KEY_FILE=" + dir + "gossip.key"}
 	}
 	n.Dir = filepath.Join(c.opt.Dir, fmt.Sprintf("%s-%d", name, len(c.Nodes)))
 	c.mu.Lock()

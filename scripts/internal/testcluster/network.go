@@ -35,6 +35,7 @@ type Link struct {
 	Loss   float64       // share of the packets that are lost
 	Delay  time.Duration // of every packet
 	Jitter time.Duration // added to or taken from Delay, at random
+	Mbit   float64       // that it carries in a second; 0: any
 }
 
 // The ports of a node with its own namespace.
@@ -104,6 +105,10 @@ type place struct {
 
 // Client returns a client on the node's host, which can reach n.URL.
 func (n *Node) Client() *http.Client { return n.place.Load().client }
+
+// Run calls f, and returns its error. The sockets that f opens are on the node's host, which must be on
+// a Network.
+func (n *Node) Run(f func() error) error { return n.host.run(f) }
 
 // Listen opens a TCP port on the node's host, for servers that the node calls.
 func (n *Node) Listen(addr string) (l net.Listener, err error) {

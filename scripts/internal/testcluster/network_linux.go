@@ -1,6 +1,8 @@
 package testcluster
 
 import (
+	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -29,11 +31,33 @@ const (
 // nodes send to each other passes through it, so rules here can cause every network fault. It
 // needs root, /dev/net/tun and the program ip. Everything it creates ends with this process.
 type Network struct {
+	// MTU is the size of packets, for hosts that are added later. Slow links need small ones.
+	MTU int
+
 	mu    sync.Mutex
 	hosts []*netHost
 	links map[route]Link
-	last  map[route]time.Time // when the newest delayed packet arrives, to keep the order
+	lines map[route]*line
 	rand  *rand.Rand
+}
+
+// line is a route, as it is without faults.
+type line struct {
+	Link
+	sent    int64     // bytes
+	free    time.Time // when it has carried all that it has taken
+	delayed [][]byte
+}
+
+// maxQueue is for how long a packet can wait for a slow link. A router would drop it then.
+const maxQueue = 100 * time.Millisecond
+
+// line returns that of a route. The caller holds mu.
+func (w *Network) line(r route) *line {
+	if w.lines[r] == nil {
+		w.lines[r] = new(line)
+	}
+	return w.lines[r]
 }
 
 type route struct {
@@ -51,7 +75,7 @@ type netHost struct {
 // NewNetwork creates a network. seed determines its random choices. The error is ErrNoNetwork,
 // with the reason.
 func NewNetwork(seed uint64) (*Network, error) {
-	w := &Network{links: map[route]Link{}, last: map[route]time.Time{}, rand: rand.New(rand.NewPCG(seed, 1))}
+	w := &Network{links: map[route]Link{}, lines: map[route]*line{}, MTU: wireMTU, rand: rand.New(rand.NewPCG(seed, 1))}
 	h, err := w.add() // a trial, because the first host shows what is missing
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrNoNetwork, err)
@@ -110,7 +134,7 @@ func (h *netHost) open() error {
 	}
 	for _, args := range []string{
 		"link set lo up", "addr add 127.0.0.1/32 dev lo", "addr del 127.0.0.1/8 dev lo",
-		fmt.Sprintf("link set %s mtu %d up", wireDevice, wireMTU),
+		fmt.Sprintf("link set %s mtu %d up", wireDevice, h.network.MTU),
 		"addr add " + h.addr(RaftPlane) + "/24 dev " + wireDevice,
 		"addr add " + h.addr(GossipPlane) + "/24 dev " + wireDevice,
 	} {
@@ -175,8 +199,7 @@ func (h *netHost) close() error {
 
 // receive reads the packets from the namespace until the device is closed.
 func (h *netHost) receive() {
-	for {
-		packet := make([]byte, wireMTU)
+	for packet := make([]byte, wireMTU); ; {
 		n, err := h.tun.Read(packet)
 		if err != nil {
 			return
@@ -196,20 +219,31 @@ func (w *Network) send(from int, packet []byte) {
 	if r.to > len(w.hosts) {
 		return
 	}
-	to, l := w.hosts[r.to-1], w.links[r]
+	to, line := w.hosts[r.to-1], w.line(r)
+	l := cmp.Or(w.links[r], line.Link)
 	if l.Down || l.Loss > 0 && w.rand.Float64() < l.Loss {
 		return
 	}
-	if l.Delay == 0 && l.Jitter == 0 {
+	now := time.Now()
+	queue := max(line.free.Sub(now), 0)
+	if l.Mbit > 0 {
+		if queue > maxQueue {
+			return
+		}
+		queue += time.Duration(float64(8*len(packet)) / l.Mbit * float64(time.Microsecond))
+		line.free = now.Add(queue)
+	}
+	if line.sent += int64(len(packet)); queue+l.Delay+l.Jitter == 0 {
 		_, _ = to.tun.Write(packet) // a full queue or a dead node loses packets
 		return
 	}
-	at := time.Now().Add(l.Delay + time.Duration((2*w.rand.Float64()-1)*float64(l.Jitter)))
-	if at.Before(w.last[r]) {
-		at = w.last[r]
-	}
-	w.last[r] = at.Add(time.Microsecond)
-	time.AfterFunc(time.Until(at), func() { _, _ = to.tun.Write(packet) })
+	line.delayed = append(line.delayed, bytes.Clone(packet))
+	time.AfterFunc(queue+l.Delay+time.Duration((2*w.rand.Float64()-1)*float64(l.Jitter)), func() {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		_, _ = to.tun.Write(line.delayed[0]) // the oldest, whichever timer is first
+		line.delayed = line.delayed[1:]
+	})
 }
 
 // destination parses an IPv4 header.
@@ -232,6 +266,26 @@ func (w *Network) Set(p Plane, from, to *Node, l Link) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.links[route{p, a.number, b.number}] = l
+}
+
+// Connect says how the way between two nodes is in both directions, while it has no fault.
+func (w *Network) Connect(a, b *Node, l Link) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for p := range Plane(planes) {
+		w.line(between(p, a, b)).Link, w.line(between(p, b, a)).Link = l, l
+	}
+}
+
+// Sent returns the bytes that one node has sent to another on the RaftPlane.
+func (w *Network) Sent(from, to *Node) int64 {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.line(between(RaftPlane, from, to)).sent
+}
+
+func between(p Plane, from, to *Node) route {
+	return route{p, from.host.(*netHost).number, to.host.(*netHost).number}
 }
 
 // Unplug drops all packets from and to the present host of a node, also those of later hosts,

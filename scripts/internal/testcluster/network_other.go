@@ -3,7 +3,7 @@
 package testcluster
 
 // Network exists on Linux only.
-type Network struct{}
+type Network struct{ MTU int }
 
 // NewNetwork returns ErrNoNetwork.
 func NewNetwork(uint64) (*Network, error) { return nil, ErrNoNetwork }
@@ -21,3 +21,9 @@ func (*Network) Heal() {}
 
 // Close does nothing here.
 func (*Network) Close() error { return nil }
+
+// Connect does nothing.
+func (*Network) Connect(_, _ *Node, _ Link) {}
+
+// Sent returns 0.
+func (*Network) Sent(_, _ *Node) int64 { return 0 }

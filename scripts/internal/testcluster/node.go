@@ -24,10 +24,11 @@ import (
 type Node struct {
 	Name    string
 	Dir     string
-	HTTP    string // host:port of the public API
-	Peer    string // host:port of the cluster port
-	Gossip  string // host:port of gossip
-	Binary  string // the program for the next start of this node; empty: the cluster's
+	HTTP    string   // host:port of the public API
+	Peer    string   // host:port of the cluster port
+	Gossip  string   // host:port of gossip
+	Binary  string   // the program for the next start of this node; empty: the cluster's
+	Env     []string // its own environment, as NAME=value
 	cluster *Cluster
 	host    host // nil: loopback
 	place   atomic.Pointer[place]
@@ -39,6 +40,7 @@ type Node struct {
 type Status struct {
 	Leader   string   `json:"leader"`
 	Revision uint64   `json:"revision"`
+	Term     uint64   `json:"term"`
 	Members  []Member `json:"members"`
 	// FeatureLevel is that of the cluster's state.
 	FeatureLevel uint32 `json:"feature_level"`
@@ -49,6 +51,8 @@ type Member struct {
 	Name     string `json:"name"`
 	Suffrage string `json:"suffrage"`
 	Ready    bool   `json:"ready"`
+	// SnapshotReceived is how many bytes have come of a snapshot that it is getting.
+	SnapshotReceived uint64 `json:"snapshot_received_bytes"`
 }
 
 // Start starts the process. It returns before the node serves.
@@ -69,7 +73,7 @@ func (n *Node) Start() error {
 	}
 	cmd := exec.Command(cmp.Or(n.Binary, n.cluster.opt.Binary), args...)
 	cmd.Dir = n.cluster.opt.WorkDir
-	cmd.Env = append(os.Environ(), n.cluster.opt.Env...)
+	cmd.Env = slices.Concat(os.Environ(), n.cluster.opt.Env, n.Env)
 	p, err := n.start(cmd)
 	if err != nil {
 		return err
