@@ -67,6 +67,10 @@ func measureRegions(ctx context.Context, o options, dir string) (*part, error) {
 
 func (s *sites) keepsUp(ctx context.Context, p *part) error {
 	const goal = 2000
+	// A new replica is ready long before it is this fresh.
+	if _, err := timeUntil(ctx, func() bool { a := askStale(ctx, s.far[0]); return a.Err == nil && a.Staleness < 1000 }); err != nil {
+		return err
+	}
 	w := startWriters(ctx, s.leader, goal, 300)
 	defer w.stop()
 	var took []time.Duration
@@ -78,7 +82,7 @@ func (s *sites) keepsUp(ctx context.Context, p *part) error {
 			return a.Err
 		}
 		if a.Staleness == 0 {
-			return errors.New("the replica is more than 2 s behind, and has asked the leader")
+			return fmt.Errorf("after %v the replica is more than 2 s behind, and has asked the leader", begun.Sub(w.begun))
 		}
 		lag, said = max(lag, w.lag(a.Revision, begun)), max(said, time.Duration(a.Staleness)*time.Millisecond)
 	}
