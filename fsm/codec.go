@@ -35,28 +35,29 @@ const (
 	cmpFieldKey      protowire.Number = 2
 	cmpFieldRevision protowire.Number = 3
 
-	opFieldType      protowire.Number = 1
-	opFieldPath      protowire.Number = 2
-	opFieldData      protowire.Number = 3
-	opFieldACL       protowire.Number = 4
-	opFieldMember    protowire.Number = 5
-	opFieldTime      protowire.Number = 6 // HasTime is set if it is there
-	opFieldExact     protowire.Number = 7
-	opFieldIfAbsent  protowire.Number = 8
-	opFieldName      protowire.Number = 10
-	opFieldValue     protowire.Number = 11
-	opFieldRevision  protowire.Number = 12
-	opFieldLevel     protowire.Number = 13
-	opFieldPartition protowire.Number = 14
-	opFieldFresh     protowire.Number = 16
-	opFieldAbove     protowire.Number = 17
-	opFieldUserID    protowire.Number = 18 // HasUser is set if it is there
-	opFieldSource    protowire.Number = 19
-	opFieldVersion   protowire.Number = 20
-	opFieldShared    protowire.Number = 21 // before opFieldPath: bytes of the path that are as in the last one
-	opFieldSameData  protowire.Number = 22 // see earlierOps
-	opFieldSameACL   protowire.Number = 23
-	opFieldExpects   protowire.Number = 24 // the Revision of a CompareObject of its path
+	opFieldType       protowire.Number = 1
+	opFieldPath       protowire.Number = 2
+	opFieldData       protowire.Number = 3
+	opFieldACL        protowire.Number = 4
+	opFieldMember     protowire.Number = 5
+	opFieldTime       protowire.Number = 6 // HasTime is set if it is there
+	opFieldExact      protowire.Number = 7
+	opFieldIfAbsent   protowire.Number = 8
+	opFieldName       protowire.Number = 10
+	opFieldValue      protowire.Number = 11
+	opFieldRevision   protowire.Number = 12
+	opFieldLevel      protowire.Number = 13
+	opFieldPartition  protowire.Number = 14
+	opFieldFresh      protowire.Number = 16
+	opFieldAbove      protowire.Number = 17
+	opFieldUserID     protowire.Number = 18 // HasUser is set if it is there
+	opFieldSource     protowire.Number = 19
+	opFieldVersion    protowire.Number = 20
+	opFieldShared     protowire.Number = 21 // before opFieldPath: bytes of the path that are as in the last one
+	opFieldSameData   protowire.Number = 22 // see earlierOps
+	opFieldSameACL    protowire.Number = 23
+	opFieldExpects    protowire.Number = 24 // the Revision of a CompareObject of its path
+	opFieldAnnotation protowire.Number = 25
 
 	partitionFieldKey      protowire.Number = 1
 	partitionFieldRevision protowire.Number = 2
@@ -154,7 +155,7 @@ func EncodeTxn(t *Txn) []byte {
 
 // room is roughly the size of o's encoding, in bytes.
 func (o *Op) room() int {
-	return 64 + len(o.Data) + len(o.ACL) + len(o.Path) + len(o.Value) + len(o.UserID)
+	return 64 + len(o.Data) + len(o.ACL) + len(o.Path) + len(o.Value) + len(o.UserID) + len(o.Annotation)
 }
 
 func (o *Op) append(b []byte, earlier *earlierOps) []byte {
@@ -185,7 +186,7 @@ func (o *Op) append(b []byte, earlier *earlierOps) []byte {
 	if o.HasUser {
 		b = appendString(b, opFieldUserID, o.UserID)
 	}
-	b = o.Origin.append(b, opFieldSource, opFieldVersion)
+	b = o.Origin.append(appendSome(b, opFieldAnnotation, o.Annotation), opFieldSource, opFieldVersion)
 	return appendFlag(appendFlag(b, opFieldFresh, o.Fresh), opFieldAbove, o.Above)
 }
 
@@ -371,6 +372,8 @@ func decodeOpRest(o *Op, num protowire.Number, v []byte, n uint64) error {
 		o.Origin.Source = n
 	case opFieldVersion:
 		o.Origin.Version = n
+	case opFieldAnnotation:
+		o.Annotation = string(v)
 	case opFieldUserID:
 		o.UserID, o.HasUser = string(v), true
 	default:

@@ -170,7 +170,12 @@ func (v *View) groups(principal string) ([]Path, error) {
 
 // ExistedAt reports whether no cascade has ended what began at since, such as a membership: a
 // cascade deletes the list too, and a new list at the same path is younger.
-func (l *ListInfo) ExistedAt(since Revision) bool { return l.Revision != 0 && since >= l.begun }
+func (l *ListInfo) ExistedAt(since Revision) bool {
+	if l.begun == 0 && l.Revision >= StagedRevision { // an Overlay has begun it
+		return since >= StagedRevision
+	}
+	return l.Revision != 0 && since >= l.begun
+}
 
 func memberKey(member string, p Path, since Revision) []byte {
 	b := append(make([]byte, 0, len(member)+len(p)+10), spaceMember)

@@ -117,6 +117,7 @@ const (
 	evFieldUserID          protowire.Number = 11
 	evFieldInherited       protowire.Number = 12
 	evFieldNamed           protowire.Number = 13
+	evFieldAnnotation      protowire.Number = 14
 
 	eventsFieldEvent protowire.Number = 1
 )
@@ -151,7 +152,7 @@ func (j *journalRow) setEvents(events []Event) {
 			for _, p := range e.Inherited {
 				b = appendString(b, evFieldInherited, p)
 			}
-			return appendFlag(b, evFieldNamed, e.Named)
+			return appendSome(appendFlag(b, evFieldNamed, e.Named), evFieldAnnotation, e.Annotation)
 		})
 		last = e
 	}
@@ -215,6 +216,8 @@ func decodeEvent(v []byte, e, last *Event, readACL func([]byte) ACL) error {
 			e.UserID = string(b)
 		case evFieldInherited:
 			e.Inherited = append(e.Inherited, string(b))
+		case evFieldAnnotation:
+			e.Annotation = string(b)
 		case evFieldNamed:
 			e.Named = n != 0
 		default:
@@ -227,6 +230,7 @@ func decodeEvent(v []byte, e, last *Event, readACL func([]byte) ACL) error {
 // event adds the event of operation i, which has made o of old.
 func (a *applier) event(t *Txn, i int, o, old *Object, e Event) {
 	e.Revision, e.Path, e.Position, e.UserID, e.LastModified = o.Revision, o.Path, i, t.UserOf(i), o.LastModified
+	e.Annotation = t.Ops[i].Annotation
 	if old.Exists() && old.Of == nil { // a system row has no version to refer to
 		e.OldRevision, e.OldLastModified, e.OldACL = old.Revision, old.LastModified, old.ACL
 	}

@@ -80,3 +80,15 @@ func TestEventsOfLargeTransactions(t *testing.T) {
 	n.trimAll(false)
 	checkNoPast(t, n)
 }
+
+func TestEncodingOfAnAnnotation(t *testing.T) {
+	logged := EncodeTxn(&Txn{Ops: []Op{{Type: OpDelete, Path: "/buckets/b", Annotation: "a"}}})
+	var j journalRow
+	j.setEvents([]Event{{Path: "/buckets/b", Annotation: "b"}})
+	goldenFile(t, "annotation.hex", append(j.encode(), logged...))
+	txn, _ := DecodeTxn(logged)
+	got := txn.Ops[0].Annotation
+	if err := j.eachEvent(func(e *Event) bool { got += e.Annotation; return true }); got != "ab" {
+		t.Errorf("%q, %v", got, err)
+	}
+}

@@ -95,6 +95,8 @@ type Op struct {
 	HasUser bool
 	// Origin is stored with the object or tombstone that an import writes.
 	Origin Origin
+	// Annotation becomes that of the event, if the operation makes one.
+	Annotation string
 }
 
 // UserOf returns the principal that wrote operation i.
@@ -224,6 +226,8 @@ type Event struct {
 	// members. Other principals lost only what they could read through the parents. If Named is not
 	// set, anybody may have lost something.
 	Named bool
+	// Annotation is what a plugin says about the change to notifiers; mostly empty. It is opaque here.
+	Annotation string
 }
 
 // hasBody reports whether e wrote a body.
