@@ -28,12 +28,15 @@ const (
 //   - No shared cache keeps an answer to a user.
 //   - What may be kept names each header that it can depend on.
 //
-// control and vary are what the endpoint has said.
-func caching(ctx *fasthttp.RequestCtx, r *protocol.Response, control, vary string) (string, string) {
+// control and vary are what the endpoint has said. With quinto.accounts_as_kinto, a time from the settings
+// stays as it is, and only Vary and RFC 9111, 3.5 keep the answer from others.
+func (s *Server) caching(ctx *fasthttp.RequestCtx, r *protocol.Response, control, vary string) (string, string) {
 	if !ctx.IsGet() && !ctx.IsHead() || strings.Contains(control, "no-store") {
 		return control, vary
 	}
-	switch personal := r.UserID != "" || len(ctx.Request.Header.Peek(fasthttp.HeaderAuthorization)) > 0; {
+	authorized := len(ctx.Request.Header.Peek(fasthttp.HeaderAuthorization)) > 0
+	switch personal := r.UserID != "" || authorized; {
+	case authorized && s.options.Config.AsKinto && strings.HasPrefix(control, "max-age="):
 	case control == "" && (personal || r.Status != fasthttp.StatusNotModified): // a public 304 leaves what is kept as it is
 		return protocol.NoStore.Value, vary
 	case personal, ctx.Request.Header.Peek(protocol.MaxStalenessHeader) != nil: // Vary has no room for it

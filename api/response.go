@@ -75,7 +75,7 @@ func (s *Server) render(ctx *fasthttp.RequestCtx, r *protocol.Response) {
 			h.Add(f.Name, f.Value) // the same name can occur twice, such as WWW-Authenticate
 		}
 	}
-	if control, vary = caching(ctx, r, control, vary); control != "" {
+	if control, vary = s.caching(ctx, r, control, vary); control != "" {
 		h.Add(fasthttp.HeaderCacheControl, control)
 	}
 	if vary != "" {

@@ -129,8 +129,8 @@ type Options struct {
 	Live *live.Hub
 	// Files answers uploads and downloads. If it is nil, there are none.
 	Files Files
-	// FilesHealth returns why files cannot be stored, for the heartbeat. It can be nil.
-	FilesHealth func(context.Context) error
+	// Health has further checks for the heartbeat, by the names of their members.
+	Health map[string]func(context.Context) error
 	// Logger gets the errors of this package. It can be nil.
 	Logger *slog.Logger
 }

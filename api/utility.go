@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"maps"
 	"os"
 	"path"
 	"reflect"
@@ -17,6 +18,7 @@ import (
 
 	"quinto/api/protocol"
 	"quinto/fsm"
+	"quinto/fsm/canon"
 )
 
 // maxVersionFile limits the size of version.json, in bytes.
@@ -170,16 +172,15 @@ func (s *Server) nodeURLs() []string {
 // heartbeatBody has Kinto's keys, followed by ours. If one of the booleans is false, the answer is
 // a 503.
 type heartbeatBody struct {
-	Storage     bool         `json:"storage"`               // a read that the leader has confirmed
-	Permission  bool         `json:"permission"`            // part of the same state
-	Cache       bool         `json:"cache"`                 // the state of this node can be read
-	Attachments *bool        `json:"attachments,omitempty"` // files can be stored; only with the plugin
-	Ready       bool         `json:"ready"`                 // the node has caught up with the cluster
-	Writable    bool         `json:"writable"`              // the disk accepts writes
-	Leader      bool         `json:"leader"`                // there is a known leader
-	Revision    fsm.Revision `json:"revision"`              // of this node
-	Role        string       `json:"role"`                  // leader, follower or nonvoter
-	Lag         uint64       `json:"lag"`                   // revisions behind the leader
+	Storage    bool         `json:"storage"`    // a read that the leader has confirmed
+	Permission bool         `json:"permission"` // part of the same state
+	Cache      bool         `json:"cache"`      // the state of this node can be read
+	Ready      bool         `json:"ready"`      // the node has caught up with the cluster
+	Writable   bool         `json:"writable"`   // the disk accepts writes
+	Leader     bool         `json:"leader"`     // there is a known leader
+	Revision   fsm.Revision `json:"revision"`   // of this node
+	Role       string       `json:"role"`       // leader, follower or nonvoter
+	Lag        uint64       `json:"lag"`        // revisions behind the leader
 }
 
 // lbheartbeat tells a load balancer whether to use this node. If no node can serve, all nodes say
@@ -205,14 +206,15 @@ func (s *Server) heartbeat(ctx context.Context, _ *protocol.Request) *protocol.R
 	}
 	b.Role, b.Lag = s.options.Node.Role()
 	b.Ready, b.Writable = s.options.Node.Ready() == nil, s.options.Node.WriteError() == nil
-	files := true
-	if health := s.options.FilesHealth; health != nil {
-		files, b.Attachments = s.options.Config.ReadOnly || health(ctx) == nil, &files
+	body, healthy := canon.Value(encode(b)), b.Storage && b.Permission && b.Cache && b.Ready && b.Writable && b.Leader
+	for _, name := range slices.Sorted(maps.Keys(s.options.Health)) {
+		passes := s.options.Config.ReadOnly || s.options.Health[name](ctx) == nil
+		body, healthy = canon.Set(body, name, encode(passes)), healthy && passes
 	}
-	if files && b.Storage && b.Permission && b.Cache && b.Ready && b.Writable && b.Leader {
-		return jsonResponse(fasthttp.StatusOK, encode(b))
+	if healthy {
+		return jsonResponse(fasthttp.StatusOK, body)
 	}
-	return jsonResponse(fasthttp.StatusServiceUnavailable, encode(b))
+	return jsonResponse(fasthttp.StatusServiceUnavailable, body)
 }
 
 // readable reports whether a state of this freshness can be read.

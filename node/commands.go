@@ -18,7 +18,7 @@ func (n *Node) pluginCommand(name string) (plugins.Command, bool) {
 	}
 	for _, p := range n.plugins.Commands {
 		for _, c := range p.Commands() {
-			if c.Name == name {
+			if c.Name == name && c.Plan != nil {
 				return c, true
 			}
 		}

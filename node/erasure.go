@@ -146,7 +146,7 @@ func (n *Node) logDue(v *fsm.View) fsm.Revision {
 // purge removes from the rows of the state what erasures cover. The order matters: the first pass
 // adds marks, and the last one deletes them.
 func (n *Node) purge(_ context.Context, r round) error {
-	ofPlugins := &copies{erasers: append([]plugins.Eraser{links.Eraser{}}, n.plugins.Erasers...)}
+	ofPlugins := &copies{erasers: append([]plugins.Eraser{links.Eraser{Rules: included[links.Rules](n.plugins)}}, n.plugins.Erasers...)}
 	for _, step := range []func(*fsm.View) (fsm.Txn, bool, error){
 		new(earlierTrees).step,
 		func(v *fsm.View) (_ fsm.Txn, _ bool, err error) {

@@ -109,7 +109,7 @@ var exportFileCall = callWith(CallExportFile, func(ctx context.Context, n *Node,
 // keepsOld returns importexport.Planner.KeepsOld.
 func (n *Node) keepsOld() func(fsm.Path) bool {
 	if rules := included[links.Rules](n.plugins); rules != nil {
-		return rules.KeepsOld
+		return func(record fsm.Path) bool { return rules.KeepsOld(record) || rules.Copies(record.Parent()) != nil }
 	}
 	return nil
 }

@@ -37,14 +37,6 @@ func (n *Node) confirmFile(ctx context.Context, name string, size int64) (releas
 	return n.files.Confirm(ctx, files.File{Name: name, Size: size})
 }
 
-// filesHealth returns the check of the store of files for the heartbeat, or nil.
-func (n *Node) filesHealth() func(context.Context) error {
-	if n.files == nil {
-		return nil
-	}
-	return n.files.Health
-}
-
 // sweepLinks sweeps the rows of files whenever this node leads and the state has changed, until the
 // node stops. The first pass is a thorough one.
 func (n *Node) sweepLinks() {
@@ -60,7 +52,7 @@ func (n *Node) sweepLinks() {
 		if at == swept {
 			continue
 		}
-		switch err := n.pass(linksRest, (&links.Sweep{Keep: rules.KeepsOld, Thorough: swept == 0}).Step); {
+		switch err := n.pass(linksRest, (&links.Sweep{Rules: rules, Thorough: swept == 0}).Step); {
 		case err == nil:
 			swept = at
 		case errors.Is(err, fsm.ErrCorrupt):

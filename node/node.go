@@ -211,7 +211,7 @@ func (n *Node) open(ctx context.Context, o Setup) error {
 	n.hub = live.New(live.Options{Service: service, State: n.state, Streams: c.Limits.Streams, PerUser: c.Limits.UserStreams, Log: logging.Named(n.log, "live")})
 	n.server = api.New(api.Options{Service: service, Node: n.cluster, State: n.state, Config: c, Name: n.name, Live: n.hub, Tracer: n.tracer, Audit: n.audit,
 		Version: n.version, Meter: n.meter, RequestLog: requestLog(&o), Logger: logging.Named(n.log, "api"),
-		TLS: n.tls.serverTLS(), SettingsDiffer: n.cluster.SettingsDiffer, Files: n.transfers(service), FilesHealth: n.filesHealth()})
+		TLS: n.tls.serverTLS(), SettingsDiffer: n.cluster.SettingsDiffer, Files: n.transfers(service), Health: n.healthChecks()})
 	n.cluster.Handle(service.Serve)
 	n.cluster.HandleRPC(n.answer)
 	n.cluster.GuardProposals(n.confirmFiles)

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 
+	"golang.org/x/sync/singleflight"
+
 	"quinto/api"
 	"quinto/api/attach/links"
 	"quinto/api/plan/quotas"
@@ -58,6 +60,9 @@ func (n *Node) service() (*resource.Service, error) {
 	if err != nil {
 		return nil, err
 	}
+	if rules := included[links.Rules](n.plugins); rules != nil {
+		rules.UseCopies(n.capabilities())
+	}
 	service, err := resource.New(n.cluster, resource.Options{
 		Config: n.withGrants(kinds), Kinds: kinds,
 		Authenticators: n.plugins.Authenticators,
@@ -88,6 +93,37 @@ func (n *Node) service() (*resource.Service, error) {
 		p.Attach(host{service.Planner, n})
 	}
 	return service, nil
+}
+
+func (n *Node) capabilities() (all []plugins.Capability) {
+	for _, p := range n.plugins.Capabilities {
+		all = append(all, p.Capabilities()...)
+	}
+	return all
+}
+
+// healthChecks returns what the store of files and the plugins add to the heartbeat.
+func (n *Node) healthChecks() map[string]func(context.Context) error {
+	checks := map[string]func(context.Context) error{}
+	if n.files != nil {
+		checks["attachments"] = n.files.Health
+	}
+	var calls singleflight.Group
+	for _, c := range n.capabilities() {
+		if c.Health == nil {
+			continue
+		}
+		checks[c.Name] = func(context.Context) error {
+			_, err, _ := calls.Do(c.Name, func() (_ any, err error) {
+				defer n.survive(&err)
+				ctx, cancel := context.WithTimeout(n.ctx, n.config.Timeouts.Heartbeat) // a client that leaves must not fail the others
+				defer cancel()
+				return nil, c.Health(ctx)
+			})
+			return err
+		}
+	}
+	return checks
 }
 
 // announcer returns the plugin that tells users of new credentials, or nil.

@@ -27,7 +27,8 @@ type Command struct {
 	Prepare func(in *Invocation) (args map[string]string, err error)
 	// Plan runs in the node. It returns what to write, and a line to print, if any. No hook is asked.
 	// If what it has read changes before the write, it runs again, so it must have no effects. The
-	// last try runs on the leader while all other writes wait, so it must be quick.
+	// last try runs on the leader while all other writes wait, so it must be quick. Nil: Prepare does all,
+	// and the command needs neither a node nor its settings.
 	Plan func(args map[string]string, r fsm.Reader) (ops []fsm.Op, output string, err error)
 }
 

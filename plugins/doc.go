@@ -7,7 +7,8 @@
 //
 // # Writes
 //
-//   - [BeforeCommit] refuses or edits a write, while the leader decides it.
+//   - [BeforeCommit] refuses or edits a write, while the leader decides it. With Change.After it
+//     writes other objects in the same transaction.
 //   - [RedactorProvider] removes secrets, also from what an operator imports.
 //   - [DeclarationReader] reads keys of data.quinto in buckets and collections. Its [Enforcer] holds
 //     records to them, and can write more through a [Tx].
@@ -36,7 +37,7 @@
 //   - [KindProvider] adds kinds of objects.
 //   - [RouteProvider] adds endpoints. With an [Actor], one writes on behalf of a user.
 //   - [Alias] gives a path another meaning for each user.
-//   - [CapabilityProvider] adds to the hello view.
+//   - [CapabilityProvider] adds to the hello view and the heartbeat.
 //   - [CommandProvider] adds commands.
 //
 // # In the background

@@ -11,9 +11,9 @@ import (
 )
 
 // FilterSettings are the names in Settings.Params that NewFilter reads.
-var FilterSettings = [...]string{"bucket", "collection", "id", "fields"}
+var FilterSettings = [...]string{"bucket", "collection", "id", "fields", "events"}
 
-// Filter chooses changes by the settings actions, resources, bucket, collection, id and fields
+// Filter chooses changes by the settings actions, resources, bucket, collection, id, events and fields
 // of a listener. An empty list accepts everything.
 type Filter struct {
 	actions     []string
@@ -21,6 +21,7 @@ type Filter struct {
 	buckets     []string // ids; * stands for any text
 	collections []string
 	ids         []string // of the object itself
+	events      []string // names that plugins give
 	fields      []string // names in the data, with dots for nested members
 }
 
@@ -32,12 +33,13 @@ func NewFilter(s Settings) (Filter, error) {
 		buckets:     strings.Fields(s.Params["bucket"]),
 		collections: strings.Fields(s.Params["collection"]),
 		ids:         strings.Fields(s.Params["id"]),
+		events:      strings.Fields(s.Params["events"]),
 		fields:      strings.Fields(s.Params["fields"]),
 	}
 	if len(f.actions) == 0 && len(s.Actions) > 0 {
 		f.actions = []string{"none"} // only reads were chosen, and these are never notified
 	}
-	for _, list := range [][]string{f.actions, f.resources, f.buckets, f.collections, f.ids} {
+	for _, list := range [][]string{f.actions, f.resources, f.buckets, f.collections, f.ids, f.events} {
 		slices.Sort(list)
 	}
 	for _, a := range s.Actions {
@@ -45,9 +47,9 @@ func NewFilter(s Settings) (Filter, error) {
 			return f, fmt.Errorf("actions: %q is not create, update, delete or flush", a)
 		}
 	}
-	for _, p := range slices.Concat(f.buckets, f.collections, f.ids) {
+	for _, p := range slices.Concat(f.buckets, f.collections, f.ids, f.events) {
 		if _, err := path.Match(p, ""); err != nil {
-			return f, fmt.Errorf("bucket, collection, id: %q is not a valid pattern", p)
+			return f, fmt.Errorf("bucket, collection, id, events: %q is not a valid pattern", p)
 		}
 	}
 	return f, nil
@@ -60,6 +62,9 @@ func (f *Filter) String() string {
 	if len(f.ids) > 0 {
 		text += fmt.Sprintf("|%q", f.ids)
 	}
+	if len(f.events) > 0 {
+		text += fmt.Sprintf("|events %q", f.events)
+	}
 	return text
 }
 
@@ -67,6 +72,9 @@ func (f *Filter) String() string {
 func (f *Filter) Match(e *fsm.Event) bool {
 	if e.Action == fsm.ActionFlush { // only if the settings name it: Kinto's listeners never get it
 		return slices.Contains(f.actions, e.Action.String())
+	}
+	if len(f.events) > 0 && (e.Annotation == "" || !likeOne(f.events, EventName(e))) {
+		return false
 	}
 	return !slices.ContainsFunc(outboxes, e.Path.Under) && f.Accepts(e.Action, e.Path)
 }

@@ -61,6 +61,12 @@ type Change struct {
 	// Also adds an operation to the transaction of the change, after the request's own
 	// operations. Hooks are not asked about it.
 	Also func(op fsm.Op)
+	// After is for BeforeCommit to append to. The functions are called when the request, or its part of
+	// a batch, has made all its own changes, and can write more. They can return what BeforeCommit can,
+	// but an error refuses a batch as a whole, and also stops an erasure.
+	After []func(tx Tx) error
+	// Body is that of the request, as canonical JSON; nil: it has none. It can have passwords. Read only.
+	Body []byte
 	// Memo lets hooks remember something from one change to the next, while one request is being
 	// decided. They need it because View does not include operations of Also until the request
 	// is complete. Keys must begin with the name of the plugin.
@@ -70,13 +76,17 @@ type Change struct {
 	// Scope is what the kind's Scope returned. It is zero if the server itself makes the change.
 	Scope Scope
 	// Discard can be set by a hook if Scope.Blind is. The object is then not stored, but the answer
-	// says that it was.
+	// says that it was. In an Erasure it turns down a deletion, or what a trigger writes: the object only
+	// loses the user's permissions.
 	Discard bool
 	// Erasure says that the change is part of the erasure of a user. Hooks are told, and can add
 	// operations, but their edits and errors have no effect.
 	Erasure bool
 	// Cause says why the object changes.
 	Cause Cause
+	// ByPlugin says that it comes from Tx.Write, which can replace a whole collection record by record. So
+	// triggers cannot hold it against other records of the same collection.
+	ByPlugin bool
 	// Shares says that the sender asks for other permissions than the object would have anyway.
 	Shares bool
 	// Trial says that a writer of the bucket only tries the change. He gets the answer, not the sender.
@@ -100,10 +110,10 @@ type Change struct {
 // Cause is the reason for a Change.
 type Cause int
 
-// The causes. With all but the first, the user is ServerUser.
+// The causes. With all but the first, the user is ServerUser, or that of Tx.Write.
 const (
 	ByRequest Cause = iota // a client asks for it
-	ByTrigger              // a trigger makes it, in the transaction of a request
+	ByTrigger              // a trigger or Change.After makes it, in the transaction of a request
 	ByTask                 // it is part of Host.Transact, where a hook cannot return *Deferred
 	ByImport               // an import or the restore of a bucket; only a trigger is told of it
 )

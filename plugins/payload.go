@@ -33,9 +33,9 @@ type Impacted struct {
 
 // SameGroup reports whether two events belong to the same event in Kinto: they come from one
 // request, and have the same list and action (kinto.core.events, EventCollector). In Kinto, each
-// account is in a list of its own (kinto.plugins.accounts, get_parent_id).
+// account is in a list of its own (kinto.plugins.accounts, get_parent_id). An event with a name stays alone.
 func SameGroup(a, b *fsm.Event) bool {
-	if a.Path != b.Path && KindName(a.Path) == AccountKind {
+	if a.Path != b.Path && KindName(a.Path) == AccountKind || a.Revision != b.Revision && (a.Annotation != "" || b.Annotation != "") {
 		return false
 	}
 	return len(a.RequestID) > 0 && string(a.RequestID) == string(b.RequestID) && a.Action == b.Action && a.Path.List() == b.Path.List() &&
@@ -97,7 +97,17 @@ func appendPayload(b []byte, e *fsm.Event) []byte {
 		b = appendMember(b, strings.TrimSuffix(plural, "s")+"_id", id)
 		return true
 	})
+	if n := len(e.Annotation); n > len("{}") {
+		b = append(append(b, ','), e.Annotation[1:n-1]...)
+	}
 	return b
+}
+
+// EventName returns the name that Tx.Annotate has given to an event, or "".
+func EventName(e *fsm.Event) string {
+	v, _ := canon.Value(e.Annotation).Get("event")
+	name, _ := v.String()
+	return name
 }
 
 func appendRevision(b []byte, e *fsm.Event) []byte {

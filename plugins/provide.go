@@ -140,6 +140,17 @@ type Capability struct {
 	// BodyAt, if not nil, replaces Body. base is the URL of the version prefix for the client that
 	// asks, such as "http://host/v1".
 	BodyAt func(base string) string
+	// BodyIn, if not nil, replaces Body by one that depends on the state. Anybody can ask for it, so it
+	// must read little. An error fails the request.
+	BodyIn func(r fsm.Reader) (string, error)
+	// Health, if not nil, gives __heartbeat__ a member with this Name. An error makes that false, and the
+	// answer a 503. Anybody can ask, so requests at the same time share one call. It must end with ctx.
+	// A read-only server does not call it.
+	Health func(ctx context.Context) error
+	// Copies, if not nil, is for a plugin that copies records with Tx.Write. For any of the collections
+	// between which it does, it returns all of them, and otherwise nil. A file of one then stays while a
+	// record of another names it, and the readers of that collection can download it.
+	Copies func(collection fsm.Path) []fsm.Path
 	// Prepare, if not nil, is called before BodyAt. It returns a *Deferred if slow work has to be
 	// done first, such as asking another server. Any other error fails the request.
 	Prepare func() error
@@ -221,6 +232,9 @@ type RouteRequest struct {
 	Page func(query string, all []fsm.Object, at fsm.Timestamp, fields []string) (Page, error)
 	// BySession says that the sender showed a session's token, and not the user's own credentials.
 	BySession bool
+	// Grow has to be called before an answer grows to so many bytes, if it can have megabytes. The route
+	// must return its error: the node, or the answer to a batch, has no room.
+	Grow func(bytes int) error
 	// As returns an Actor for a user. It is nil in Handle.
 	As func(userID string) Actor
 	// SignIn returns the plan of POST /sessions for a user who has proved to the route who he is. code is

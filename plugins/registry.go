@@ -18,6 +18,8 @@ var ErrUnknownModule = errors.New("unknown plugin")
 type Module struct {
 	Name string     // its name in the configuration, such as "quinto.webhook"
 	New  func() any // returns a new plugin, not yet set up
+	// PartOf, if not empty, is a name for includes that stands for all modules that have it here.
+	PartOf string
 	// Policy means that Name is a class for multiauth.policy.<name>.use, and not a name for
 	// includes. New must then return an Authenticator.
 	Policy bool

@@ -42,6 +42,9 @@ func (c *Change) Forced() bool { return c.Erasure || c.Cause >= ByTask }
 // MaxTriggerDepth bounds a chain of changes, each of which a trigger makes because of the one before.
 const MaxTriggerDepth = 4
 
+// MaxAnnotationBytes bounds the name and the details of Tx.Annotate.
+const MaxAnnotationBytes = 16 << 10
+
 // ErrRefused is in the error of a Tx if a schema, a hook or a limit refuses a change. That change has
 // left nothing behind. The error also has an *Error, whose message may quote the record.
 var ErrRefused = errors.New("plugins: the change is refused")
@@ -50,13 +53,26 @@ var ErrRefused = errors.New("plugins: the change is refused")
 // conditions. It checks no permissions.
 type Tx interface {
 	fsm.Reader
-	// Stage adds an operation on the rows of a Table.
+	// Stage adds an operation on the rows of a Table, or an OpSetListTimestamp. No hook is told.
 	Stage(op fsm.Op) error
 	// Update replaces the data of a record, as ServerUser. All hooks are told. Schemas count unless the
 	// change is Forced. An import can call neither this method nor the following ones.
 	Update(old *fsm.Object, data []byte) error
 	// Delete is Update for the deletion of a record, with its file.
 	Delete(old *fsm.Object) error
+	// Write does an OpPut or OpDelete of a bucket, group, collection or record on behalf of a plugin. user
+	// is the plugin's name in histories and events, such as "plugin:shout". All hooks are asked, but no
+	// schema. The parent must exist, and Data must be canonical. If a new object HasTime, its empty lists
+	// get that time too. fsm.ErrTooLarge: the transaction is full. After any error, tx must be given up.
+	Write(user string, op fsm.Op) error
+	// Try calls f, and undoes what it has written. Beside the errors of f, it returns fsm.ErrTooLarge if
+	// that would not fit into a transaction of its own with room to spare.
+	Try(f func(tx Tx) error) error
+	// Annotate gives a name to the change that the request has just made to an object, such as
+	// "shop.events.OrderPaid". Notifiers can choose it by that name, and their Payload has the name as
+	// "event", and the members of details, a JSON object. It is for Change.After. The error is
+	// fsm.ErrTooLarge above MaxAnnotationBytes, or fsm.ErrBadPath if there is no such change.
+	Annotate(at fsm.Path, name string, details []byte) error
 	// Full reports whether a bucket, or its creator, has used up the quota of stored bytes.
 	Full(bucket fsm.Path) (bool, error)
 }

@@ -70,6 +70,9 @@ func Identify(ctx context.Context, policies []plugins.Authenticator, authorizati
 		id, ok, err := p.Authenticate(ctx, authorization, r)
 		if meter != nil {
 			meter.Since(begun, "authentication."+p.Name()+".seconds", plugins.Label{Name: "method", Value: "authenticated_userid"})
+			if p.Name() == plugins.AccountKind { // Kinto's name for the check of a password, which Remote Settings monitors
+				meter.Since(begun, "authentication."+p.Name()+".seconds", plugins.Label{Name: "method", Value: "callback"})
+			}
 		}
 		if err != nil {
 			return nil, err

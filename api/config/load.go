@@ -95,6 +95,10 @@ func (l *loader) build() (*Config, error) {
 			return nil, err
 		}
 	}
+	if slices.ContainsFunc(c.Includes, l.dangerousWithout) {
+		return nil, l.value("includes").fail("this program has no such signer, so nothing would be reviewed or signed", "kinto_remote_settings, in a program with plugins/signer")
+	}
+	c.Includes = l.opts.withParts(c.Includes)
 	c.Memory = setting.Text(l.values["storage_backend"].text) == memoryStorage
 	c.Logging.JSON = c.Logging.JSON || c.LogFormat == "json"
 	c.EOS.At, _ = parseDate(c.EOS.Date) // checked by its row
@@ -246,15 +250,23 @@ func (l *loader) sortOut(c *Config) {
 			c.noteNoEffect("includes "+plugin, noSuchPlugin)
 		}
 	}
+	if from, given := l.values["signer.resources"]; given && !slices.Contains(c.Includes, signerPlugin) {
+		c.noteNoEffect(from.key, "add kinto_remote_settings to includes, or nothing is reviewed or signed")
+	}
 	slices.Sort(c.Names)
 	slices.Sort(c.Unknown)
 	slices.Sort(c.NoEffect)
 }
 
+const signerPlugin = "kinto_remote_settings.signer"
+
 // dangerousWithout reports whether a missing plugin would protect data from other users. A
 // warning would not be enough then.
 func (l *loader) dangerousWithout(plugin string) bool {
-	return l.opts.plugin(plugin) == nil && slices.Contains([]string{"kinto_remote_settings", "kinto_remote_settings.signer", "kinto_signer"}, plugin)
+	if plugin == "kinto_remote_settings" {
+		plugin = signerPlugin
+	}
+	return l.opts.plugin(plugin) == nil && (plugin == signerPlugin || plugin == "kinto_signer")
 }
 
 // crossChecks checks rules that involve more than one setting.
@@ -299,8 +311,6 @@ func (l *loader) crossChecks(c *Config) error {
 		return l.value("quinto.limit_record_bytes").fail("is more than quinto.limit_body_bytes", "at most that")
 	case c.Backup.ArchiveLog && c.Backup.To == "":
 		return l.value("quinto.archive_log").fail("quinto.backup_to is empty", "a place for the archives that the log goes with")
-	case slices.ContainsFunc(c.Includes, l.dangerousWithout):
-		return l.value("includes").fail("quinto has no signer, so collections would be published before anybody has reviewed them", "no kinto_remote_settings.signer")
 	case c.Store.EventsMaximum < c.Store.EventsRetained:
 		return l.value("quinto.events_maximum").fail("is less than quinto.events_retained", "at least that")
 	}

@@ -23,6 +23,23 @@ func (o *Options) module(name string, policy bool) *plugins.Module {
 	return nil
 }
 
+// withParts returns the names in includes, each once, with their parts in place of those that have some.
+func (o *Options) withParts(includes []string) (all []string) {
+	for _, name := range includes {
+		var parts []string
+		for _, m := range o.Modules {
+			if m.PartOf == name {
+				parts = append(parts, m.Name)
+			}
+		}
+		if parts == nil {
+			parts = []string{name}
+		}
+		all = append(all, slices.DeleteFunc(parts, func(part string) bool { return slices.Contains(all, part) })...)
+	}
+	return all
+}
+
 // declarations are the settings of plugins.
 type declarations []plugins.Setting
 

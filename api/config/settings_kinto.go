@@ -127,7 +127,6 @@ func kintoWithoutEffect() []nameGroup {
 		{"multiauth.authorization_policy multiauth.groupfinder", "quinto always has Kinto's rules; use groups, and a gatekeeper for rules of your own"},
 		{"id_generator *_id_generator", "set the generator of a bucket, collection, group or record instead, such as `record_id_generator`"},
 		{"cornice.*", "set `cors_origins` and `cors_max_age_seconds` instead"},
-		{"signer.*", "quinto has no signer; keep Kinto for collections that are signed"},
 		{"kinto-emailer.*", "use the settings `mail.*` instead"},
 		{"openid.*", "use the settings `multiauth.policy.NAME.*` instead"},
 		{"changes.*", noPlugin},

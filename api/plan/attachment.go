@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -219,13 +220,28 @@ func (c *call) freeLocation(filename, freed string) (string, error) {
 
 // unlink takes the file from a record, and returns the location that becomes free; "": none.
 func (c *call) unlink(record fsm.Path) (freed string, err error) {
+	if c.rules.Copies(record.Parent()) != nil { // it may be the last to name the file of another
+		o, err := c.state.Get(record)
+		if err != nil {
+			return "", err
+		}
+		if location := c.rules.LocationIn(o.Data); location != "" {
+			c.released = append(c.released, location)
+		}
+	}
 	row, err := links.Of(c.state, record)
 	if row == nil {
 		return "", err
 	}
 	keep := c.rules != nil && c.rules.KeepsOld(record) && !c.erasing
-	if c.files.Unlink(row, keep); keep {
-		return "", nil
+	if !keep {
+		if c.copies == nil {
+			c.copies = c.rules.CopiesIn(c.state)
+		}
+		keep, err = c.copies.Hold(row)
+	}
+	if c.files.Unlink(row, keep); keep || err != nil {
+		return "", err
 	}
 	return row.Location, nil
 }
@@ -242,11 +258,78 @@ func (c *call) hasFiles() (bool, error) {
 
 // dropFile takes the file from an object that is deleted. Those of a tree are left to links.Sweep.
 func (c *call) dropFile(at fsm.Path) error {
+	if len(c.Kind.Children) > 0 {
+		named, err := c.rules.CopiesIn(c.state).NamedUnder(at)
+		c.released = append(c.released, named...)
+		return err
+	}
 	has, err := c.hasFiles()
-	if has {
+	if err == nil && (has || c.rules.Copies(at.Parent()) != nil) {
 		_, err = c.unlink(at)
 	}
 	return err
+}
+
+// followFile lets the rows follow a write of a plugin. A record that names another file than before
+// loses its own, and gets back an earlier one that has stayed.
+func (c *call) followFile(op *fsm.Op) error {
+	if c.Kind.Name != "record" || c.rules == nil {
+		if op.Type == fsm.OpPut {
+			return nil
+		}
+		return c.dropFile(op.Path)
+	}
+	before, after := c.rules.LocationIn(c.current.Data), c.rules.LocationIn(op.Data)
+	if before == after && op.Type == fsm.OpPut {
+		return nil
+	}
+	if before != "" {
+		c.released = append(c.released, before)
+	}
+	var own *links.Row
+	has, err := c.hasFiles()
+	if has {
+		own, err = links.Of(c.state, op.Path)
+	}
+	if err != nil || own != nil && own.Location == after {
+		return err
+	}
+	if own != nil {
+		c.files.Unlink(own, true)
+		c.released = append(c.released, own.Location)
+	}
+	if after == "" {
+		return nil
+	}
+	earlier, err := links.At(c.state, after)
+	switch sharing := c.rules.Copies(op.Path.Parent()); {
+	case earlier == nil || sharing == nil:
+		return err
+	case earlier.Record == op.Path:
+		c.files.Relink(earlier)
+		return nil
+	case slices.Contains(sharing, earlier.Record.Parent()):
+	case c.rules.KeepsOld(earlier.Record):
+		return nil
+	default:
+		return forbidden("The record " + op.Path.ID() + " names a file of another collection, which could delete it. Upload the file again.")
+	}
+	if same, err := earlier.SameCollection(c.state); same || err != nil { // or its readers would get what only administrators may
+		return err
+	}
+	return forbidden("The record " + op.Path.ID() + " names a file of a deleted collection.")
+}
+
+// releaseFiles removes the files that have only stayed for records which no longer name them.
+func (p *Plan) releaseFiles() error {
+	if len(p.released) == 0 {
+		return nil
+	}
+	ops, err := p.rules.CopiesIn(p.state).Release(p.released)
+	if p.released = nil; err != nil {
+		return err
+	}
+	return p.stageAll(ops)
 }
 
 // checkAttachmentField refuses new data for a record that describe its file differently. As in

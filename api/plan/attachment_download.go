@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"net/http"
 
 	"quinto/api/attach/links"
@@ -20,16 +21,26 @@ func (p *Plan) File(r *protocol.Request, location string, open bool) (*links.Row
 	if row != nil && err == nil && state != links.Attached {
 		erased, err = row.Erased(p.view)
 	}
+	if err != nil || row == nil || p.rules == nil {
+		return nil, cmp.Or[error](err, protocol.NoRoute())
+	}
+	stays := !erased && (state != links.Abandoned || p.rules.KeepsOld(row.Record))
+	if !stays {
+		stays, err = p.rules.CopiesIn(p.view).Hold(row)
+	}
 	switch {
 	case err != nil:
 		return nil, err
-	case row == nil, erased, p.rules == nil, state == links.Abandoned && !p.rules.KeepsOld(row.Record):
+	case !stays:
 		return nil, protocol.NoRoute()
 	case open:
 		return row, nil
 	}
 	p.trail.object = string(row.Record) + "/attachment" // the location can be a secret
-	meant := *r                                         // an API key needs a grant for the record
+	if may, err := p.readsCopy(r, row); may || err != nil {
+		return row, err
+	}
+	meant := *r // an API key needs a grant for the record
 	meant.Method, meant.Path = http.MethodGet, string(row.Record)
 	who, err := p.Identify(&meant)
 	if err != nil {
@@ -58,4 +69,30 @@ func (p *Plan) mayDownload(who *auth.Identity, row *links.Row, state links.State
 	}
 	some, err := p.ReadsList(who, list)
 	return some == nil, err
+}
+
+// readsCopy reports whether the sender of r reads all of a collection in which a copy names the file.
+func (p *Plan) readsCopy(r *protocol.Request, row *links.Row) (bool, error) {
+	for _, collection := range p.rules.Copies(row.Record.Parent()) {
+		meant := *r
+		meant.Method, meant.Path = http.MethodGet, string(collection.Child("records"))
+		list, ok := p.table.Route(meant.Path)
+		if !ok || collection == row.Record.Parent() {
+			continue
+		}
+		who, err := p.Identify(&meant)
+		if err != nil { // an API key may still have a grant for another collection, or for the record
+			continue
+		}
+		some, err := p.ReadsList(who, list)
+		names := false
+		if some == nil && err == nil {
+			names, err = p.rules.CopiesIn(p.view).Names(collection, row)
+		}
+		if names || err != nil {
+			row.Published = who.User == ""
+			return err == nil, err
+		}
+	}
+	return false, nil
 }

@@ -61,7 +61,7 @@ func idOf(c *apitest.Uploader, user string) string {
 
 func sweep(c *apitest.Uploader, thorough bool) {
 	c.T.Helper()
-	s := links.Sweep{Keep: c.Rules.KeepsOld, Thorough: thorough}
+	s := links.Sweep{Rules: c.Rules, Thorough: thorough}
 	for range 100 {
 		txn, more, err := s.Step(c.View())
 		if err == nil && txn.Changes() {

@@ -28,15 +28,18 @@ type call struct {
 	ifMatch, ifNoneMatch protocol.Condition
 	foreign              []protocol.FieldError // an origin that is not allowed; reported before everything else
 
-	also     []fsm.Op          // what hooks write besides
-	gone     []string          // the users whose accounts it deletes
-	files    links.Change      // what becomes of the files of records
-	uploads  map[fsm.Path]bool // see endResumable; nil: not read yet
-	pieces   int               // of the uploads that endResumable has ended
-	attaches bool              // it stands for a request to the record's attachment
-	discard  bool              // see plugins.Change.Discard
-	shares   bool              // see plugins.Change.Shares
-	enforced *enforcers        // nil: not looked up yet
+	also     []fsm.Op                 // what hooks write besides
+	after    []func(plugins.Tx) error // see plugins.Change.After
+	gone     []string                 // the users whose accounts it deletes
+	files    links.Change             // what becomes of the files of records
+	copies   *links.Copies            // see unlink; nil: not needed yet
+	uploads  map[fsm.Path]bool        // see endResumable; nil: not read yet
+	pieces   int                      // of the uploads that endResumable has ended
+	attaches bool                     // it stands for a request to the record's attachment
+	discard  bool                     // see plugins.Change.Discard
+	shares   bool                     // see plugins.Change.Shares
+	byPlugin bool                     // see plugins.Change.ByPlugin
+	enforced *enforcers               // nil: not looked up yet
 }
 
 // stageRest stages what follows from the request's own operations.
@@ -44,8 +47,16 @@ func (c *call) stageRest() error {
 	if err := c.stageAll(append(c.also, c.files.Ops()...)); err != nil {
 		return err
 	}
+	if err := c.runAfter(); err != nil {
+		return err
+	}
 	if err := c.forgetGone(); err != nil {
 		return err
+	}
+	if c.depth == 0 { // a nested plan waits until the plugin has finished
+		if err := c.releaseFiles(); err != nil {
+			return err
+		}
 	}
 	return c.stageReservations()
 }

@@ -70,10 +70,10 @@ func (c *call) findEnforcers() error {
 // change describes an operation for hooks.
 func (c *call) change(old *fsm.Object, op *fsm.Op) *plugins.Change {
 	change := &plugins.Change{Kind: c.Kind.Name, UserID: c.who.User,
-		Is: c.who.Is, Principals: c.who.All, View: c.state, Now: c.now, Header: c.r.Header,
+		Is: c.who.Is, Principals: c.who.All, View: c.state, Now: c.now, Header: c.r.Header, Body: c.body.value,
 		BySession: c.bySession(c.r), Scope: c.scope, Erasure: c.erasing, Meter: c.meter,
 		Cause: c.cause, Trial: c.trial, DryRun: c.sender.assumed && !c.trial, Shares: c.shares, Work: c.view.Work(),
-		IsAdmin: func() bool { return c.isAdmin(c.who) }, May: c.senderMay, Batch: c.whole,
+		IsAdmin: func() bool { return c.isAdmin(c.who) }, May: c.senderMay, Batch: c.whole, ByPlugin: c.byPlugin,
 		Memo: c.memo, Also: func(op fsm.Op) { c.also = append(c.also, op) }}
 	return withObjects(change, old, op)
 }
@@ -152,7 +152,7 @@ func (c *call) askBefore(old *fsm.Object, op *fsm.Op) (err error) {
 		return err
 	}
 	validators := c.enforced.validators
-	if !c.erasing && op.HasTime && c.Kind.Name == "record" && len(validators)+len(c.enforced.triggers) > 0 && !c.isAdmin(c.who) {
+	if !c.erasing && c.cause == plugins.ByRequest && op.HasTime && c.Kind.Name == "record" && len(validators)+len(c.enforced.triggers) > 0 && !c.isAdmin(c.who) {
 		op.LastModified, op.HasTime = 0, false // it could hide a change from others, or let a record expire
 	}
 	if len(c.hooks)+len(validators) == 0 {
@@ -169,6 +169,7 @@ func (c *call) askBefore(old *fsm.Object, op *fsm.Op) (err error) {
 			return err
 		}
 	}
+	c.after = append(c.after, change.After...)
 	if c.discard = change.Discard; change.New == nil || c.erasing {
 		return nil
 	}

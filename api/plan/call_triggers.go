@@ -56,7 +56,7 @@ func (c *call) fire(old []*fsm.Object, ops []fsm.Op) error {
 		changes[i] = c.change(old[i], &ops[i])
 	}
 	for _, t := range triggers {
-		if err := t.AfterWrite(c.ctx, tx{after.overlay, after}, changes); err != nil {
+		if err := after.run(func(tx plugins.Tx) error { return t.AfterWrite(c.ctx, tx, changes) }); err != nil {
 			return err
 		}
 	}
@@ -142,7 +142,7 @@ func (p *Planner) Task(ctx context.Context, v *fsm.View, now fsm.Timestamp, f fu
 	v.Record()
 	task := p.Writer(ctx, v, now).nested()
 	task.cause = plugins.ByTask
-	err := f(tx{task.overlay, task})
+	err := task.run(f)
 	if err == nil {
 		err = v.CheckFrozen(task.ops)
 	}

@@ -29,6 +29,7 @@
 //	  _scope        kinds of which a user sees only one object
 //	  _shared       lists of which a user may read a part
 //	call        a request about an object or a list
+//	  _after        what plugins write on their own behalf
 //	  _alias        paths to which a plugin gives another meaning
 //	  _body         the form of the body
 //	  _conditions   If-Match and If-None-Match

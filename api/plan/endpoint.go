@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"quinto/api/admission"
 	"quinto/api/auth"
 	"quinto/api/kinds"
 	"quinto/api/protocol"
@@ -48,7 +49,7 @@ func (p *Plan) endpoint(r *protocol.Request, at *kinds.Endpoint) (*reply.Reply, 
 	}
 	asked := &plugins.RouteRequest{Method: r.Method, Path: r.Path, Query: r.Query, Base: r.URL(""), Params: at.Params(r.Path), Header: r.Header,
 		Body: r.Body, UserID: who.User, Is: p.noting(who.Is), Principals: who.All, View: p.state, Now: p.now, Client: r.Client,
-		BySession: p.bySession(r), Page: p.pageOf,
+		BySession: p.bySession(r), Page: p.pageOf, Grow: p.grow,
 		May: func(permission string, at fsm.Path) (bool, error) { return p.May(who, permission, at) },
 		Could: func(permission string, at fsm.Path, r fsm.Revision) (bool, error) {
 			return p.couldHave(who, permission, at, r)
@@ -58,6 +59,7 @@ func (p *Plan) endpoint(r *protocol.Request, at *kinds.Endpoint) (*reply.Reply, 
 		}}
 	if route.Plan == nil {
 		answer := route.Handle(p.ctx, asked)
+		p.listed += len(answer.Body)
 		p.noteRoute(r, at, plugins.Audit{})
 		return p.replyOf(answer, r), p.routeError(answer.Err, who)
 	}
@@ -84,6 +86,14 @@ func (p *Plan) endpoint(r *protocol.Request, at *kinds.Endpoint) (*reply.Reply, 
 		out.Unstored = p.replyOf(planned.Unstored, r)
 	}
 	return out, nil
+}
+
+// grow is plugins.RouteRequest.Grow.
+func (p *Plan) grow(bytes int) error {
+	if p.parts && bytes > p.bytesLeft() {
+		return protocol.TooLarge("The answer does not fit into that of the batch. Ask for it alone.")
+	}
+	return admission.Grow(p.ctx, p.listed+bytes)
 }
 
 // pageOf is plugins.RouteRequest.Page.
@@ -141,6 +151,7 @@ func (p *Plan) replyOf(answer *plugins.RouteResponse, r *protocol.Request) *repl
 		out.Header = []protocol.HeaderField{protocol.Field("Content-Type", contentType), protocol.Field("Location", answer.Redirect)}
 	case answer.Status == http.StatusNotModified:
 		out.Raised = true
+	case answer.Status == http.StatusNoContent && r.Safe():
 	case !slices.ContainsFunc(slices.Collect(maps.Keys(answer.Header)), func(name string) bool { return strings.EqualFold(name, "content-type") }):
 		out.Header = []protocol.HeaderField{protocol.ContentTypeJSON}
 	}

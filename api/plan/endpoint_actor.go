@@ -41,10 +41,13 @@ func (a *actor) call(rt kinds.Route, o *fsm.Object) *call {
 }
 
 // stageChange asks the hooks about a change of the current object, and stages it with all that
-// follows from it.
+// follows from it. See plugins.Change.Discard for the exception.
 func (c *call) stageChange(op fsm.Op) error {
 	if err := c.askHooks(&c.current, &op); err != nil {
 		return err
+	}
+	if c.erasing && c.discard && (op.Type != fsm.OpPut || c.depth > 0) {
+		return nil
 	}
 	if op.Type == fsm.OpPut && c.Kind.Members != nil {
 		op.Members = c.Kind.Members(op.Data)

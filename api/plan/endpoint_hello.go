@@ -149,6 +149,12 @@ func (p *Plan) allCapabilities() ([]plugins.Capability, error) {
 					return nil, err
 				}
 			}
+			if c.BodyIn != nil {
+				var err error
+				if c.Body, err = c.BodyIn(p.state); err != nil {
+					return nil, err
+				}
+			}
 			// Several listeners can be of one module.
 			if !slices.ContainsFunc(all, func(known plugins.Capability) bool { return known.Name == c.Name }) {
 				all = append(all, c)

@@ -188,8 +188,8 @@ func (a *actor) removeEverywhere(principal string, keep fsm.Path) (deleted []str
 		return nil, false, err
 	}
 	most, before, bytes := a.plan.erasureSize(principal), len(a.plan.ops), 0
-	for _, named := range paths {
-		o, err := a.plan.outermostOf(principal, named)
+	for i := 0; i < len(paths); i++ {
+		o, err := a.plan.outermostOf(principal, paths[i])
 		if err != nil {
 			return nil, false, err
 		}
@@ -212,6 +212,8 @@ func (a *actor) removeEverywhere(principal string, keep fsm.Path) (deleted []str
 		}
 		if gone {
 			deleted = append(deleted, string(o.Path))
+		} else if o.Path != paths[i] {
+			i-- // its parent stays, and is no longer his
 		}
 	}
 	return deleted, len(groups) < fsm.MaxGroups, nil
@@ -322,13 +324,15 @@ func (a *actor) removePrincipal(rt kinds.Route, o *fsm.Object, principal string,
 			return false, err
 		}
 	}
-	if stays {
-		return false, c.stageChange(withoutPrincipal(o, o.ACL.Map(), principal, member))
+	if !stays {
+		if err := c.dropFile(o.Path); err != nil {
+			return false, err
+		}
+		if err := c.stageChange(c.removal(o.Path)); err != nil || !c.discard {
+			return true, err
+		}
 	}
-	if err := c.dropFile(o.Path); err != nil {
-		return false, err
-	}
-	return true, c.stageChange(c.removal(o.Path))
+	return false, a.call(rt, o).stageChange(withoutPrincipal(o, o.ACL.Map(), principal, member))
 }
 
 // validatedBytes is what a record counts in an erasure if validators are asked, which can be slow.

@@ -45,9 +45,11 @@ type Plan struct {
 	// whole is the batch, for hooks.
 	whole *plugins.Batch
 
-	cause plugins.Cause // of its changes
-	depth int           // of nested plans; above 0, an outer plan stages ops again, or drops them
-	spent *int          // bytes that triggers have written, in all nested plans
+	cause    plugins.Cause // of its changes
+	depth    int           // of nested plans; above 0, an outer plan stages ops again, or drops them
+	spent    *int          // bytes that triggers have written, in all nested plans
+	follows  *call         // whose Change.After the plan is for; nil: it is for something else
+	released []string      // locations of files that records have stopped naming: see releaseFiles
 
 	imagined     bool     // see imagine
 	trial        bool     // see try

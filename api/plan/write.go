@@ -237,6 +237,9 @@ func (w *write) sentTime() (t fsm.Timestamp, ok bool, err error) {
 	if !fits {
 		n = math.MaxInt64
 	}
+	if n == math.MinInt64 { // queries take it for no bound, so no list would show the object
+		return 0, false, protocol.Invalid(protocol.FieldError{Location: "body", Name: "data.last_modified", Description: "The time is too far in the past."})
+	}
 	t = fsm.Timestamp(n)
 	if w.current.Exists() && t <= w.current.LastModified && t != 0 {
 		return 0, false, nil

@@ -95,7 +95,7 @@ func (s *Service) FindFile(ctx context.Context, r *protocol.Request, location st
 		private := needed != nil || !s.cfg.Attachments.Public()
 		open = signed || !private
 		if row, err = p.File(r, location, open); err == nil {
-			row.Private, err = private, row.ReadContent(v)
+			row.Private, err = private && !row.Published, row.ReadContent(v)
 		}
 		return err
 	}

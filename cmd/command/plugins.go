@@ -38,12 +38,7 @@ func pluginCommand(module string, command plugins.Command) *cobra.Command {
 	c := &cobra.Command{
 		Use: command.Name, Short: command.Short, Long: command.Long, Args: cobra.NoArgs,
 		RunE: f.withSettings(func(c *cobra.Command, _ []string, settings *config.Config) (err error) {
-			args := map[string]string{}
-			for _, flag := range command.Flags {
-				if given := c.Flags().Lookup(flag.Name); given.Changed {
-					args[flag.Name] = given.Value.String()
-				}
-			}
+			args := givenFlags(c, command)
 			if command.Prepare != nil {
 				in := plugins.Invocation{Flags: args, Settings: node.PluginSettings(f.setup(settings), module),
 					Stdin: c.InOrStdin(), Stdout: c.OutOrStdout(), Stderr: c.ErrOrStderr()}
@@ -61,9 +56,26 @@ func pluginCommand(module string, command plugins.Command) *cobra.Command {
 			return err
 		}),
 	}
-	f.add(c)
+	if command.Plan != nil {
+		f.add(c)
+	} else {
+		c.RunE = func(c *cobra.Command, _ []string) error {
+			_, err := command.Prepare(&plugins.Invocation{Flags: givenFlags(c, command), Stdin: c.InOrStdin(), Stdout: c.OutOrStdout(), Stderr: c.ErrOrStderr()})
+			return err
+		}
+	}
 	for _, flag := range command.Flags {
 		c.Flags().StringP(flag.Name, flag.Shorthand, "", flag.Usage)
 	}
 	return c
+}
+
+func givenFlags(c *cobra.Command, command plugins.Command) map[string]string {
+	args := map[string]string{}
+	for _, flag := range command.Flags {
+		if given := c.Flags().Lookup(flag.Name); given.Changed {
+			args[flag.Name] = given.Value.String()
+		}
+	}
+	return args
 }

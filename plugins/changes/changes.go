@@ -27,6 +27,7 @@ import (
 	"quinto/fsm"
 	"quinto/fsm/canon"
 	"quinto/plugins"
+	"quinto/plugins/kit/version"
 )
 
 // Names of this plugin in `includes`.
@@ -38,17 +39,18 @@ const (
 const (
 	monitorBucket     = "monitor"
 	changesCollection = "changes"
-	version           = "4.1.2" // of kinto-changes
+	changesVersion    = "4.1.2" // of kinto-changes
+	debounceSetting   = "push_broadcast_min_debounce_interval_seconds"
 
 	// MaxChangesetBytes limits a changeset. A larger one gets a 413; the client can use _limit.
 	MaxChangesetBytes = 64 << 20
 )
 
 func init() {
-	for _, name := range []string{Name, RemoteSettingsName} {
-		plugins.Register(plugins.Module{Name: name, New: func() any { return new(Changes) },
+	for name, whole := range map[string]string{Name: "", RemoteSettingsName: "kinto_remote_settings"} {
+		plugins.Register(plugins.Module{Name: name, PartOf: whole, New: func() any { return new(Changes) },
 			Settings: []plugins.Setting{{Name: "changes.resources changes.excluded_collections changes.http_host changes.since_max_age_days " +
-				"changes.since_max_age_redirect_ttl_seconds *_cache_maximum_expires_seconds *_cache_minimum_expires_seconds"}}})
+				"changes.since_max_age_redirect_ttl_seconds *_cache_maximum_expires_seconds *_cache_minimum_expires_seconds " + debounceSetting}}})
 	}
 }
 
@@ -60,7 +62,10 @@ type Changes struct {
 	redirect    string   // scheme and host for redirects; empty: those of the request
 	sinceDays   int64    // an older _since is redirected to the whole list; negative: never
 	redirectTTL int64
+	debounce    int64 // seconds between broadcasts
+	version     string
 	settings    plugins.Settings
+	bodies      *bodyCache
 }
 
 var (
@@ -80,7 +85,14 @@ func (c *Changes) Provision(_ context.Context, s plugins.Settings) error {
 	if host := s.Text("changes.http_host", c.host); host != "" {
 		c.redirect = cmp.Or(s.Text("http_scheme", ""), "https") + "://" + host
 	}
+	c.bodies = newBodyCache()
+	if c.version = changesVersion; s.Use == RemoteSettingsName {
+		c.version = version.OfRemoteSettings()
+	}
 	var err error
+	if c.debounce, err = s.Number(debounceSetting, 300, 0, 1<<31); err != nil {
+		return err
+	}
 	if c.sinceDays, err = s.Number("changes.since_max_age_days", 21, -1<<31, 1<<20); err != nil {
 		return err
 	}
@@ -103,7 +115,7 @@ func monitored(uri string) (bucket, collection string, err error) {
 
 // Capabilities implements plugins.CapabilityProvider, with the text of kinto-changes.
 func (c *Changes) Capabilities() []plugins.Capability {
-	b := []byte(`{"version":"` + version + `","description":"Track modifications of records in Kinto and store the collection timestamps into a specific bucket and collection.",` +
+	b := []byte(`{"version":` + string(canon.AppendString(nil, c.version)) + `,"description":"Track modifications of records in Kinto and store the collection timestamps into a specific bucket and collection.",` +
 		`"url":"http://kinto.readthedocs.io/en/latest/tutorials/synchronisation.html#polling-for-remote-changes","collections":[`)
 	for i, uri := range c.resources {
 		if i > 0 {
@@ -119,13 +131,19 @@ var openAPI string
 
 // Routes implements plugins.RouteProvider.
 func (c *Changes) Routes() []plugins.Route {
-	return []plugins.Route{
+	var all []plugins.Route
+	params := []string{"_since", "_limit", "bucket", "collection"}
+	if c.settings.Use == RemoteSettingsName {
+		all = []plugins.Route{{Method: http.MethodGet, Path: "/__broadcasts__", Name: "broadcast", Plan: c.broadcast, Concurrent: true, OpenAPI: openAPI}}
+		params = []string{plugins.AnyParameter} // its clients cannot be updated, and it ignores what they add
+	}
+	return append(all, []plugins.Route{
 		{Method: http.MethodGet, Path: "/buckets/" + monitorBucket + "/collections/" + changesCollection + "/records", Name: "changes-plural", Listing: true, Handle: answering(c.list),
 			Query:   []string{plugins.AnyParameter}, // filters
 			OpenAPI: openAPI},
 		{Method: http.MethodGet, Path: "/buckets/:bid/collections/:cid/changeset", Name: "collection-changeset", Handle: answering(c.changeset),
-			Query: []string{"_since", "_limit", "bucket", "collection"}, OpenAPI: openAPI},
-	}
+			Query: params, OpenAPI: openAPI},
+	}...)
 }
 
 // answering turns a function that can fail into a handler.

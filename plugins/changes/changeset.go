@@ -1,6 +1,7 @@
 package changes
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -82,7 +83,7 @@ func (c *Changes) changeset(r *plugins.RouteRequest) (*plugins.RouteResponse, er
 		}
 		body, modified, err = c.monitorChangeset(r, a)
 	} else {
-		body, modified, err = recordsChangeset(r.View, p, a)
+		body, modified, err = c.recordsChangeset(r, p, a)
 	}
 	if err != nil {
 		return nil, err
@@ -135,8 +136,8 @@ func (c *Changes) monitorChangeset(r *plugins.RouteRequest, a asked) (body []byt
 	return fmt.Appendf(nil, `{"metadata":{"bucket":"%s"},"timestamp":%d,"changes":%s}`, monitorBucket, at, page.Objects), int64(at), err
 }
 
-func recordsChangeset(v fsm.Reader, p fsm.Path, a asked) (body []byte, modified int64, err error) {
-	o, err := v.Get(p)
+func (c *Changes) recordsChangeset(r *plugins.RouteRequest, p fsm.Path, a asked) (body []byte, modified int64, err error) {
+	o, err := r.View.Get(p)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -144,19 +145,31 @@ func recordsChangeset(v fsm.Reader, p fsm.Path, a asked) (body []byte, modified 
 		return nil, 0, notFound()
 	}
 	list := p.Child("records")
-	info, err := v.List(list)
+	info, err := r.View.List(list)
 	if err != nil {
 		return nil, 0, err
 	}
-	metadata := canon.Set(o.Data, "bucket", canon.AppendString(nil, p.Parent().ID()))
+	key := bodyKey{p, o.Revision, info.Revision, info.Timestamp, a.since, a.limit}
+	if body = c.bodies.get(key); body != nil {
+		err = r.Grow(len(body))
+	} else if body, err = render(r, &o, info.Timestamp, a); err == nil {
+		c.bodies.add(key, body)
+	}
+	return body, int64(o.LastModified), err
+}
+
+// render returns the changeset of the collection o, whose records have the timestamp at.
+func render(r *plugins.RouteRequest, o *fsm.Object, at fsm.Timestamp, a asked) (body []byte, err error) {
+	metadata := canon.Set(o.Data, "bucket", canon.AppendString(nil, o.Path.Parent().ID()))
 	b := canon.Splice([]byte(`{"metadata":`), o.Path.ID(), int64(o.LastModified), metadata)
-	b = append(strconv.AppendInt(append(b, `,"timestamp":`...), int64(info.Timestamp), 10), `,"changes":[`...)
+	b = append(strconv.AppendInt(append(b, `,"timestamp":`...), int64(at), 10), `,"changes":[`...)
 	bounds := fsm.ScanOptions{Reverse: true, Borrow: true}
 	if a.since >= 0 {
 		bounds.Start, bounds.Tombstones = &fsm.Position{LastModified: fsm.Timestamp(a.since + 1)}, true
 	}
 	n, large := 0, false
-	err = v.Scan(list, bounds, func(o *fsm.Object) bool {
+	var full error
+	err = r.View.Scan(o.Path.Child("records"), bounds, func(o *fsm.Object) bool {
 		if n++; n > 1 {
 			b = append(b, ',')
 		}
@@ -165,11 +178,11 @@ func recordsChangeset(v fsm.Reader, p fsm.Path, a asked) (body []byte, modified 
 			data = []byte(`{"deleted":true}`)
 		}
 		b = canon.Splice(b, o.Path.ID(), int64(o.LastModified), data)
-		large = len(b) > MaxChangesetBytes
-		return !large && n != a.limit
+		large, full = len(b) > MaxChangesetBytes, r.Grow(len(b))
+		return !large && full == nil && n != a.limit
 	})
-	if err == nil && large {
+	if err = cmp.Or(err, full, r.Grow(len(b))); err == nil && large {
 		err = &plugins.Error{Status: http.StatusRequestEntityTooLarge, Message: fmt.Sprintf("The changeset has more than %d bytes: use _limit or _since.", MaxChangesetBytes)}
 	}
-	return append(b, "]}"...), int64(o.LastModified), err
+	return slices.Clip(append(b, "]}"...)), err
 }

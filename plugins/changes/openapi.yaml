@@ -23,3 +23,13 @@ paths:
         "200":
           description: Metadata, timestamp and records of a collection.
           schema: {type: object}
+
+  /__broadcasts__:
+    get:
+      operationId: broadcast_view
+      tags: [Utilities]
+      security: []
+      responses:
+        "200":
+          description: Return the current version number to be broadcasted via Push.
+          schema: {type: object}

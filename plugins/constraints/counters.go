@@ -28,7 +28,7 @@ type additions struct {
 // count takes back what a record has added to its target, and adds what it does now. An import brings
 // targets that are counted already.
 func (s *counters) count(tx plugins.Tx, c *plugins.Change, x *index, old, now canon.Value) error {
-	if len(x.Add) == 0 || c.Cause == plugins.ByImport || bytes.Equal(old, now) {
+	if len(x.Add) == 0 || c.Cause == plugins.ByImport || x.replaced(c) || bytes.Equal(old, now) {
 		return nil
 	}
 	if was := x.key(old); was != "" {

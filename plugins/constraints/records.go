@@ -55,7 +55,7 @@ func recordsChanged(tx plugins.Tx, changes []*plugins.Change) error {
 			return err
 		}
 	}
-	if first.New == nil || first.Cause == plugins.ByImport {
+	if first.New == nil || first.Cause == plugins.ByImport || first.ByPlugin && first.Revives {
 		if err := followTargets(tx, changes); err != nil {
 			return err
 		}
@@ -102,7 +102,7 @@ func (x *index) update(tx plugins.Tx, c *plugins.Change, old, now canon.Value) e
 		was = x.key(old)
 	}
 	switch {
-	case err != nil || was == is || c.Forced():
+	case err != nil || was == is || c.Forced() || x.replaced(c):
 		return err
 	case owner != "":
 		return x.taken(c, owner)
@@ -114,6 +114,12 @@ func (x *index) update(tx plugins.Tx, c *plugins.Change, old, now canon.Value) e
 		err = invalidField(x.Fields[0], fmt.Sprintf("The id of a record in '%s' is needed, or null.", x.To))
 	}
 	return err
+}
+
+// replaced reports whether a plugin is replacing all records that the index relates, as in a rollback. They
+// fit together at the end, but not after each write, and their counters are right already.
+func (x *index) replaced(c *plugins.Change) bool {
+	return c.ByPlugin && (x.To == "" || x.To == c.Path.Parent().ID())
 }
 
 // waitsForRoom keeps an update from adding an entry to a full bucket: quotas pass a record that does not
@@ -155,7 +161,7 @@ func followTargets(tx plugins.Tx, changes []*plugins.Change) error {
 	err = cmp.Or(err, failed)
 	many := len(refs)*len(changes) > maxNewJobs || waiting.Count > maxJobs
 	for _, ref := range refs {
-		if (many || ref.Building) && first.Cause != plugins.ByImport && (ref.Delete != refuse || first.Forced()) {
+		if (many || ref.Building) && !ref.restored(first) && (ref.Delete != refuse || first.Forced()) {
 			err = cmp.Or(err, ref.releaseRecent(tx))
 			continue
 		}
@@ -166,10 +172,15 @@ func followTargets(tx plugins.Tx, changes []*plugins.Change) error {
 	return err
 }
 
+// restored reports whether the change of a target is part of an import, or like one.
+func (r referrer) restored(c *plugins.Change) bool {
+	return c.Cause == plugins.ByImport || c.ByPlugin && (c.New != nil || r.from == c.Path.Parent())
+}
+
 func (r referrer) follow(tx plugins.Tx, c *plugins.Change) error {
 	j := r.release(r.keyOfTarget(c.Path.ID()))
 	switch {
-	case c.Cause == plugins.ByImport:
+	case r.restored(c):
 		// It never begins a cascade, which could delete what it is about to bring. It ends that of a
 		// record which it brings back.
 		if pending, err := j.pending(tx); !pending || c.New == nil {

@@ -85,6 +85,9 @@ func (g *Gatekeeper) Provision(_ context.Context, s plugins.Settings) error {
 	g.name, g.log = s.Name, s.Log.With("gatekeeper", s.Name)
 	g.quiet.Interval = logPause
 	var err error
+	if s.Params["events"] != "" {
+		return errors.New("events: a gatekeeper is asked before a change has a name")
+	}
 	if g.filter, err = plugins.NewFilter(s); err != nil {
 		return err
 	}

@@ -4,23 +4,16 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
-	"time"
-
-	"github.com/dlclark/regexp2"
 
 	"quinto/fsm"
 	"quinto/fsm/canon"
+	"quinto/plugins"
+	"quinto/plugins/kit/hooks"
 	"quinto/plugins/kit/mailer"
 )
 
 // metadata is the member of a collection or bucket that has the hooks.
 const metadata = "kinto-emailer"
-
-// matchTime limits the time for matching one pattern.
-const matchTime = 20 * time.Millisecond
-
-// filters are the fields of a hook that choose events.
-var filters = [...]string{"event", "action", "resource_name", "id", "record_id", "collection_id"}
 
 // The patterns of kinto_emailer/__init__.py, with Python's white space.
 var (
@@ -30,7 +23,7 @@ var (
 
 // hook is one entry of the list of hooks.
 type hook struct {
-	filters                   map[string]string
+	filters                   hooks.Filters
 	template, subject, sender string
 	recipients                []string
 }
@@ -70,7 +63,7 @@ func readHook(v canon.Value, bucket string) (h hook, why string) {
 	if _, ok := v.Get("template"); !ok {
 		return h, `Missing "template".`
 	}
-	h.subject, h.filters = "New message", map[string]string{}
+	h.subject = "New message"
 	for _, f := range []struct {
 		name string
 		to   *string
@@ -84,16 +77,8 @@ func readHook(v canon.Value, bucket string) (h hook, why string) {
 			return h, fmt.Sprintf("Invalid %q: a text of up to %d bytes is needed.", f.name, f.most)
 		}
 	}
-	for _, name := range filters {
-		given, ok := v.Get(name)
-		if !ok {
-			continue
-		}
-		text, ok := given.String()
-		if !ok || len(text) > MaxLineBytes || !readable(text) {
-			return h, fmt.Sprintf("Invalid %q: a text or a regular expression of up to %d bytes is needed.", name, MaxLineBytes)
-		}
-		h.filters[name] = text
+	if h.filters, why = hooks.ReadFilters(v); why != "" {
+		return h, why
 	}
 	if h.sender != "" {
 		if _, err := mailer.ParseAddress(h.sender); err != nil {
@@ -142,52 +127,6 @@ func (h *hook) readRecipients(v canon.Value, bucket string) (why string) {
 	return ""
 }
 
-// readable reports whether a filter is valid: a plain text or a pattern.
-func readable(filter string) bool {
-	_, err := pattern(filter)
-	return !strings.HasPrefix(filter, "^") || err == nil
-}
-
-// pattern compiles a pattern for Python's re.match, including lookaround.
-func pattern(text string) (*regexp2.Regexp, error) {
-	re, err := regexp2.Compile(`\A(?:`+text+`)`, regexp2.RE2) // RE2 allows Python's names of groups
-	if err == nil {
-		re.MatchTimeout = matchTime
-	}
-	return re, err
-}
-
-// errPattern means that a pattern takes too long, so it is not known whether it matches.
-var errPattern = fmt.Errorf("a pattern of a hook takes more than %v", matchTime)
-
-// matches reports whether an event with these values passes all filters. Error: errPattern.
-func (h *hook) matches(values map[string]canon.Value) (bool, error) {
-	var slow error
-	for name, filter := range h.filters {
-		value, _ := values[name].String()
-		switch {
-		case name == "event" && filter == "kinto.core.events.AfterResourceChanged":
-			continue // the name that kinto-emailer's documentation uses
-		case !strings.HasPrefix(filter, "^"):
-			if value != filter {
-				return false, nil
-			}
-			continue
-		}
-		re, err := pattern(filter)
-		if err != nil {
-			return false, err
-		}
-		switch ok, err := re.MatchString(value); {
-		case err != nil:
-			slow = fmt.Errorf("%w: %q: %.100q", errPattern, name, filter) // another filter may still exclude the event
-		case !ok:
-			return false, nil
-		}
-	}
-	return slow == nil, slow
-}
-
 // expand replaces the URIs of groups with their members, and returns each address once.
 func (m *Mail) expand(r fsm.Reader, h *hook, values map[string]canon.Value, bucket string) (to []string, err error) {
 	seen := map[string]bool{}
@@ -224,7 +163,7 @@ func (m *Mail) expand(r fsm.Reader, h *hook, values map[string]canon.Value, buck
 		})
 	}
 	if len(to) > MaxRecipients {
-		return nil, tooMany(len(to))
+		return nil, plugins.Permanent(fmt.Errorf("mail: %d recipients, up to %d are allowed", len(to), MaxRecipients))
 	}
 	return to, nil
 }

@@ -10,6 +10,7 @@ import (
 	"quinto/fsm"
 	"quinto/fsm/canon"
 	"quinto/plugins"
+	"quinto/plugins/kit/hooks"
 	"quinto/plugins/kit/mailer"
 )
 
@@ -19,29 +20,29 @@ func TestValidation(t *testing.T) {
 	good := `"template":"x","recipients":["a@b.c"]`
 	many := strings.TrimSuffix(strings.Repeat(`"a@b.c",`, MaxAddresses+1), ",")
 	for data, want := range map[string]string{
-		`{"a":1}`:                                 "",
-		hooks(`{` + good + `}`):                   "",
-		hooks(``):                                 "",
-		`{"kinto-emailer":{}}`:                    `Missing "hooks".`,
-		hooks(`{"recipients":[]}`):                `Missing "template".`,
-		hooks(`{"template":"x"}`):                 "Empty list of recipients.",
-		hooks(`{"template":"x","recipients":[]}`): "Empty list of recipients.",
-		hooks(`{"template":"x","recipients":["<a@b.c>","A B <a@b.c>","/buckets/b/groups/g"]}`): "",
-		hooks(`{"template":"x","recipients":["a","a@b.c","b@"]}`):                              "Invalid recipients a, b@",
-		hooks(`{"template":"x","recipients":["/buckets/b/collections/c"]}`):                    "Invalid recipients /buckets/b/collections/c",
-		hooks(`{"template":"x","recipients":["/buckets/x/groups/g","/buckets/b2/groups/g"]}`):  "Invalid bucket for groups /buckets/x/groups/g, /buckets/b2/groups/g",
-		hooks(`{"template":"x","recipients":["a <a@b.c>\r\nBcc: d@e.f"]}`):                     "Invalid recipients a <a@b.c>\r\nBcc: d@e.f",
-		hooks(`{"template":"x","recipients":"a@b.c"}`):                                         "Invalid recipients: a list of texts is needed.",
-		hooks(`{"template":"x","recipients":[` + many + `]}`):                                  fmt.Sprintf("Too many recipients: up to %d are allowed.", MaxAddresses),
-		hooks(`{` + good + `,"sender":"A <a@b.c>\n"}`):                                         "Invalid sender A <a@b.c>\n",
-		hooks(`{` + good + `,"sender":null}`):                                                  "",
-		hooks(`{` + good + `,"id":"^(?!x$)"}`):                                                 "",
-		hooks(`{` + good + `,"id":"^("}`):                                                      `Invalid "id": a text or a regular expression of up to 900 bytes is needed.`,
-		hooks(`{` + good + `,"action":["create"]}`):                                            `Invalid "action": a text or a regular expression of up to 900 bytes is needed.`,
-		hooks(`{"template":1,"recipients":["a@b.c"]}`):                                         `Invalid "template": a text of up to 65536 bytes is needed.`,
-		`{"kinto-emailer":{"hooks":{}}}`:                                                       `Invalid "hooks": a list is needed.`,
-		hooks(strings.TrimSuffix(strings.Repeat(`{`+good+`},`, MaxHooks+1), ",")):              `Invalid "hooks": up to 100 are allowed.`,
-		hooks(`"x"`): `Invalid "hooks": a list of objects is needed.`,
+		`{"a":1}`:                                     "",
+		withHooks(`{` + good + `}`):                   "",
+		withHooks(``):                                 "",
+		`{"kinto-emailer":{}}`:                        `Missing "hooks".`,
+		withHooks(`{"recipients":[]}`):                `Missing "template".`,
+		withHooks(`{"template":"x"}`):                 "Empty list of recipients.",
+		withHooks(`{"template":"x","recipients":[]}`): "Empty list of recipients.",
+		withHooks(`{"template":"x","recipients":["<a@b.c>","A B <a@b.c>","/buckets/b/groups/g"]}`): "",
+		withHooks(`{"template":"x","recipients":["a","a@b.c","b@"]}`):                              "Invalid recipients a, b@",
+		withHooks(`{"template":"x","recipients":["/buckets/b/collections/c"]}`):                    "Invalid recipients /buckets/b/collections/c",
+		withHooks(`{"template":"x","recipients":["/buckets/x/groups/g","/buckets/b2/groups/g"]}`):  "Invalid bucket for groups /buckets/x/groups/g, /buckets/b2/groups/g",
+		withHooks(`{"template":"x","recipients":["a <a@b.c>\r\nBcc: d@e.f"]}`):                     "Invalid recipients a <a@b.c>\r\nBcc: d@e.f",
+		withHooks(`{"template":"x","recipients":"a@b.c"}`):                                         "Invalid recipients: a list of texts is needed.",
+		withHooks(`{"template":"x","recipients":[` + many + `]}`):                                  fmt.Sprintf("Too many recipients: up to %d are allowed.", MaxAddresses),
+		withHooks(`{` + good + `,"sender":"A <a@b.c>\n"}`):                                         "Invalid sender A <a@b.c>\n",
+		withHooks(`{` + good + `,"sender":null}`):                                                  "",
+		withHooks(`{` + good + `,"id":"^(?!x$)"}`):                                                 "",
+		withHooks(`{` + good + `,"id":"^("}`):                                                      `Invalid "id": a text or a regular expression of up to 900 bytes is needed.`,
+		withHooks(`{` + good + `,"action":["create"]}`):                                            `Invalid "action": a text or a regular expression of up to 900 bytes is needed.`,
+		withHooks(`{"template":1,"recipients":["a@b.c"]}`):                                         `Invalid "template": a text of up to 65536 bytes is needed.`,
+		`{"kinto-emailer":{"hooks":{}}}`:                                                           `Invalid "hooks": a list is needed.`,
+		withHooks(strings.TrimSuffix(strings.Repeat(`{`+good+`},`, MaxHooks+1), ",")):              `Invalid "hooks": up to 100 are allowed.`,
+		withHooks(`"x"`): `Invalid "hooks": a list of objects is needed.`,
 	} {
 		m := load(t, map[string]string{plugins.AsKintoSetting: "true"})
 		for kind, path := range map[string]fsm.Path{"bucket": "/buckets/b", "collection": "/buckets/b/collections/c", "record": "/buckets/b/collections/c/records/r"} {
@@ -83,7 +84,7 @@ func TestFilters(t *testing.T) {
 		`,"collection_id":"^(c+)+$","id":"^r"`:                           {true, false},
 	} {
 		m := load(t, map[string]string{"mail.default_sender": "a@b.c"})
-		meta := hooks(`{"template":"x","recipients":["a@b.c"]` + filter + `}`)
+		meta := withHooks(`{"template":"x","recipients":["a@b.c"]` + filter + `}`)
 		d := deleted()
 		d.Old = &fsm.Object{Path: collection, Revision: 1, Data: []byte(meta)}
 		got := [2]bool{len(look(t, m, state{objects: map[fsm.Path]string{collection: meta}}, recordCreated())) == 1, len(look(t, m, state{}, d)) == 1}
@@ -96,8 +97,8 @@ func TestFilters(t *testing.T) {
 // If the collection has a list of hooks, it replaces the bucket's, even if it is empty.
 func TestInheritance(t *testing.T) {
 	m := load(t, map[string]string{"mail.default_sender": "a@b.c"})
-	bucket := hooks(`{"template":"bucket","recipients":["a@b.c"]}`)
-	for collection, want := range map[string]int{`{}`: 1, hooks(``): 0, hooks(`{"template":"1","recipients":["a@b.c"]},{"template":"2","recipients":["a@b.c"]}`): 2} {
+	bucket := withHooks(`{"template":"bucket","recipients":["a@b.c"]}`)
+	for collection, want := range map[string]int{`{}`: 1, withHooks(``): 0, withHooks(`{"template":"1","recipients":["a@b.c"]},{"template":"2","recipients":["a@b.c"]}`): 2} {
 		got := look(t, m, state{objects: map[fsm.Path]string{"/buckets/b": bucket, "/buckets/b/collections/c": collection}}, recordCreated())
 		if len(got) != want || (len(got) == 2 && got[0].ID == got[1].ID) {
 			t.Errorf("%s: %+v", collection, got)
@@ -115,7 +116,7 @@ func TestTooManyRecipients(t *testing.T) {
 		members = append(members, fmt.Sprintf(`"ldap:u%d@b.c"`, i))
 	}
 	_, err := m.Enrich(state{objects: map[fsm.Path]string{
-		"/buckets/b/collections/c": hooks(`{"template":"x","recipients":["/buckets/b/groups/g"]}`),
+		"/buckets/b/collections/c": withHooks(`{"template":"x","recipients":["/buckets/b/groups/g"]}`),
 		"/buckets/b/groups/g":      `{"members":[` + strings.Join(members, ",") + `]}`,
 	}}, recordCreated())
 	if !plugins.IsPermanent(err) {
@@ -126,7 +127,7 @@ func TestTooManyRecipients(t *testing.T) {
 func TestNoSender(t *testing.T) {
 	d := recordCreated()
 	m := load(t, nil)
-	look(t, m, state{objects: map[fsm.Path]string{"/buckets/b": hooks(`{"template":"x","recipients":["a@b.c"]}`), "/buckets/b/collections/c": "{}"}}, d)
+	look(t, m, state{objects: map[fsm.Path]string{"/buckets/b": withHooks(`{"template":"x","recipients":["a@b.c"]}`), "/buckets/b/collections/c": "{}"}}, d)
 	if err := m.Deliver(context.Background(), *d); !plugins.IsPermanent(err) {
 		t.Error(err)
 	}
@@ -149,7 +150,7 @@ func TestFormat(t *testing.T) {
 }
 
 func TestBadSettings(t *testing.T) {
-	for name, value := range map[string]string{"mail.port": "0", "mail.tls": "maybe", "mail.ssl": "x", "mail.debug_mailer": "true", "mail.queue_path": "/x",
+	for name, value := range map[string]string{"mail.port": "0", "mail.tls": "maybe", "mail.ssl": "x", "mail.debug_mailer": "maybe", "mail.queue_path": "/x",
 		"mail.default_sender": "nobody", "mail.cafile": "/nowhere", "mail.certfile": "/nowhere"} {
 		if _, err := tryLoad(map[string]string{name: value, "mail.password": "geheim"}); err == nil || !strings.Contains(err.Error(), name) || strings.Contains(err.Error(), "geheim") {
 			t.Errorf("%s: %v", name, err)
@@ -169,16 +170,16 @@ func TestSlowPattern(t *testing.T) {
 	}
 	m := load(t, map[string]string{"mail.default_sender": "a@b.c"})
 	slow := `{"template":"x","recipients":["a@b.c"],"collection_id":"^((c+)+)+d"`
-	s := state{objects: map[fsm.Path]string{collection: hooks(slow + `}`)}}
-	for attempt := 1; attempt <= patternAttempts; attempt++ {
+	s := state{objects: map[fsm.Path]string{collection: withHooks(slow + `}`)}}
+	for attempt := 1; attempt <= hooks.PatternAttempts; attempt++ {
 		d := change(attempt)
 		look(t, m, s, d)
 		err := m.Deliver(context.Background(), *d)
-		if !errors.Is(err, errPattern) || !strings.Contains(err.Error(), "collection_id") || plugins.IsPermanent(err) != (attempt == patternAttempts) {
+		if !errors.Is(err, hooks.ErrPattern) || !strings.Contains(err.Error(), "collection_id") || plugins.IsPermanent(err) != (attempt == hooks.PatternAttempts) {
 			t.Errorf("attempt %d: %v", attempt, err)
 		}
 	}
-	s.objects[collection] = hooks(slow + `,"id":"other","action":"create"}`)
+	s.objects[collection] = withHooks(slow + `,"id":"other","action":"create"}`)
 	d := change(1)
 	look(t, m, s, d)
 	if err := m.Deliver(context.Background(), *d); err != nil {

@@ -20,8 +20,8 @@ import (
 	"sync"
 
 	"quinto/fsm"
-	"quinto/fsm/canon"
 	"quinto/plugins"
+	"quinto/plugins/kit/hooks"
 	"quinto/plugins/kit/mailer"
 )
 
@@ -30,14 +30,13 @@ const Name = "kinto_emailer"
 
 // Limits of mail.
 const (
-	MaxHooks         = 100                 // in the metadata of one object
+	MaxHooks         = hooks.Max           // in the metadata of one object
 	MaxAddresses     = 100                 // in one hook
 	MaxRecipients    = 500                 // of one mail, after expanding groups
 	MaxTemplateBytes = 64 << 10            // of a template; a subject can have MaxLineBytes
 	MaxMailBytes     = 4 << 20             // of a body, after filling in the placeholders
 	MaxLineBytes     = mailer.MaxLineBytes // of an address, a subject, a filter
 	MaxConnections   = 8                   // to the SMTP server
-	patternAttempts  = 3                   // with a pattern that takes too long, which can happen on a busy machine
 	maxRemembered    = 10_000              // recipients that got a mail whose delivery to others failed
 )
 
@@ -52,10 +51,11 @@ func init() {
 
 // Mail is the plugin.
 type Mail struct {
+	hooks.Notifier
 	log      *slog.Logger
 	server   mailer.Server
-	context  map[string]canon.Value // placeholders from the settings
-	sender   string                 // for hooks without a sender
+	context  hooks.Values // placeholders from the settings
+	sender   string       // for hooks without a sender
 	rules    *rules
 	capacity chan struct{}
 
@@ -74,8 +74,10 @@ func (m *Mail) Provision(_ context.Context, s plugins.Settings) (err error) {
 			return fmt.Errorf("mail.default_sender: %q is not an address", m.sender)
 		}
 	}
-	m.context = contextOfSettings(&s)
-	m.rules, err = readRules(&s)
+	m.context = hooks.ServerValues(&s)
+	if !m.server.Debug {
+		m.rules, err = readRules(&s)
+	}
 	return err
 }
 
@@ -86,42 +88,34 @@ func (m *Mail) Capabilities() []plugins.Capability {
 
 // BeforeCommit refuses invalid hooks, as kinto-emailer does, and those against the rules.
 func (m *Mail) BeforeCommit(_ context.Context, c *plugins.Change) error {
-	if c.New == nil || (c.Kind != "bucket" && c.Kind != "collection") {
+	if !hooks.Changed(c, metadata) {
 		return nil
 	}
-	hooks, why := hooksOf(c.New.Data, bucketOf(c.Path))
+	all, why := hooksOf(c.New.Data, bucketOf(c.Path))
 	if why != "" {
 		return &plugins.Error{Status: http.StatusBadRequest, Location: "body", Message: why}
 	}
-	return m.rules.check(c, hooks)
+	return m.rules.check(c, all)
 }
 
 // Name implements plugins.Notifier.
 func (m *Mail) Name() string { return Name }
 
-// FilterHash implements plugins.Notifier. Hooks are not part of it.
-func (m *Mail) FilterHash() []byte { return []byte("1") }
-
-// Match implements plugins.Notifier: hooks are about collections and records.
-func (m *Mail) Match(e *fsm.Event) bool {
-	kind := plugins.KindName(e.Path)
-	return e.Action != fsm.ActionFlush && (kind == "record" || kind == "collection")
-}
-
-// Partition implements plugins.Notifier.
-func (m *Mail) Partition(e *fsm.Event) string { return plugins.CollectionPartition(e) }
-
 // Enrich makes the mails for a change, from the current hooks and groups.
 func (m *Mail) Enrich(r fsm.Reader, d *plugins.Delivery) (any, error) {
-	hooks, err := m.hooks(r, d)
-	if err != nil || len(hooks) == 0 {
+	data, err := hooks.Metadata(r, d, metadata)
+	list, why := hooksOf(data, bucketOf(d.Event.Path))
+	if why != "" { // they are older than the plugin
+		m.log.Warn("invalid hooks send no mail", "of", d.Event.Path, "reason", why)
+	}
+	if err != nil || why != "" || len(list) == 0 {
 		return nil, err
 	}
-	values := m.values(d)
+	events := m.context.Events(d)
 	var all mails
-	for i := range hooks {
-		h := &hooks[i]
-		if ok, slow := h.matches(values); !ok {
+	for i := range len(list) * len(events) {
+		h, values := &list[i%len(list)], events[i/len(list)]
+		if ok, slow := h.filters.Match(values); !ok {
 			all.slow = errors.Join(all.slow, slow)
 			continue
 		}
@@ -146,51 +140,15 @@ type mails struct {
 	slow     error // set if it is not known whether some hooks match the change
 }
 
-// hooks returns the hooks of the collection or, if it has none, those of the bucket. They are
-// not merged.
-func (m *Mail) hooks(r fsm.Reader, d *plugins.Delivery) ([]hook, error) {
-	collection := d.New
-	if plugins.KindName(d.Event.Path) == "record" {
-		o, err := r.Get(fsm.Path(plugins.CollectionPartition(d.Event)))
-		if err != nil {
-			return nil, err
-		}
-		collection = &o
-	} else if collection == nil {
-		collection = d.Old // deleted
-	}
-	bucket := bucketOf(d.Event.Path)
-	if collection != nil && collection.Exists() {
-		if _, ok := canon.Value(collection.Data).Get(metadata); ok {
-			return m.valid(collection.Data, bucket, d), nil
-		}
-	}
-	o, err := r.Get(fsm.Path("/buckets/" + bucket))
-	if err != nil || !o.Exists() {
-		return nil, err
-	}
-	return m.valid(o.Data, bucket, d), nil
-}
-
-// valid parses hooks. Hooks that were written before the plugin was installed may be invalid.
-func (m *Mail) valid(data canon.Value, bucket string, d *plugins.Delivery) []hook {
-	all, why := hooksOf(data, bucket)
-	if why != "" {
-		m.log.Warn("invalid hooks send no mail", "of", d.Event.Path, "reason", why)
-		return nil
-	}
-	return all
-}
-
 // Deliver sends the mails. If a delivery fails for some recipients, the next attempt on this
 // node leaves out those who already got the mail. A hook whose pattern takes too long is tried
-// patternAttempts times. Then the change becomes a dead letter.
+// hooks.PatternAttempts times. Then the change becomes a dead letter.
 func (m *Mail) Deliver(ctx context.Context, d plugins.Delivery) error {
 	all, _ := d.Extra.(mails)
 	messages := all.messages
 	var again, never []error
 	switch {
-	case all.slow != nil && d.Attempt < patternAttempts:
+	case all.slow != nil && d.Attempt < hooks.PatternAttempts:
 		again = []error{all.slow}
 	case all.slow != nil:
 		never = []error{all.slow}
@@ -207,7 +165,7 @@ func (m *Mail) Deliver(ctx context.Context, d plugins.Delivery) error {
 		if l.To = m.unserved(&l); len(l.To) == 0 {
 			continue
 		}
-		taken, err := m.rules.send(ctx, &m.server, d.Event.UserID, l)
+		taken, err := m.rules.of(d.Event).send(ctx, &m.server, d.Event.UserID, l)
 		m.remember(l.ID, taken)
 		switch {
 		case plugins.IsPermanent(err):

@@ -11,6 +11,7 @@ import (
 
 	"quinto/fsm"
 	"quinto/plugins"
+	"quinto/plugins/kit/hooks"
 	"quinto/plugins/kit/mailer"
 	"quinto/plugins/kit/mailer/mailtest"
 )
@@ -54,7 +55,7 @@ func (s state) Get(p fsm.Path) (fsm.Object, error) {
 	return fsm.Object{Path: p, Revision: 1, LastModified: 1, Data: []byte(data)}, nil
 }
 
-func hooks(list string) string { return `{"kinto-emailer":{"hooks":[` + list + `]}}` }
+func withHooks(list string) string { return `{"kinto-emailer":{"hooks":[` + list + `]}}` }
 
 func recordCreated() *plugins.Delivery {
 	path := fsm.Path("/buckets/b/collections/c/records/r")
@@ -86,8 +87,8 @@ func TestMail(t *testing.T) {
 	s := mailtest.Open(t)
 	m := loadFor(t, s, "project_name", "P")
 	st := state{objects: map[fsm.Path]string{
-		"/buckets/b":                  hooks(`{"template":"bucket","recipients":["x@example.com"]}`),
-		"/buckets/b/collections/c":    hooks(`{"template":"{user_id} {action}d {id}: {impacted_objects[0][new][title]} {{{settings[project_name]}}} {nothing}\n.\nend","subject":"New {impacted_objects[0][new][title]}","recipients":["Ann Ö. <ann@example.com>","/buckets/b/groups/{collection_id}-readers","/buckets/other/groups/g"]}`),
+		"/buckets/b":                  withHooks(`{"template":"bucket","recipients":["x@example.com"]}`),
+		"/buckets/b/collections/c":    withHooks(`{"template":"{user_id} {action}d {id}: {impacted_objects[0][new][title]} {{{settings[project_name]}}} {nothing}\n.\nend","subject":"New {impacted_objects[0][new][title]}","recipients":["Ann Ö. <ann@example.com>","/buckets/b/groups/{collection_id}-readers","/buckets/other/groups/g"]}`),
 		"/buckets/b/groups/c-readers": `{"members":["ldap:bob@example.com","ann","basicauth:abc","ldap:ann@example.com\r\nRCPT TO:<evil@example.com>","bob@example.com"]}`,
 		"/buckets/other/groups/g":     `{"members":["evil@example.com"]}`,
 	}}
@@ -129,7 +130,7 @@ func TestMail(t *testing.T) {
 func TestRefusals(t *testing.T) {
 	s := mailtest.Open(t)
 	m := loadFor(t, s)
-	st := state{objects: map[fsm.Path]string{"/buckets/b/collections/c": hooks(`{"template":"x","recipients":["ann@example.com","refused@example.com","later@example.com"]}`)}}
+	st := state{objects: map[fsm.Path]string{"/buckets/b/collections/c": withHooks(`{"template":"x","recipients":["ann@example.com","refused@example.com","later@example.com"]}`)}}
 	m.remember("msg_1.0", []string{"ann@example.com"}) // an earlier attempt
 	s.Refuse("Recipient", 451)
 	for range 5 {
@@ -155,8 +156,8 @@ func TestRefusals(t *testing.T) {
 func TestNoSecondCopy(t *testing.T) {
 	s := mailtest.Open(t, "--smtp-max-recipients", "1")
 	m, d := loadFor(t, s), recordCreated()
-	look(t, m, state{objects: map[fsm.Path]string{"/buckets/b/collections/c": hooks(`{"template":"x","recipients":["ann@example.com","bob@example.com"]}`)}}, d)
-	d.Extra = mails{messages: d.Extra.(mails).messages, slow: errPattern}
+	look(t, m, state{objects: map[fsm.Path]string{"/buckets/b/collections/c": withHooks(`{"template":"x","recipients":["ann@example.com","bob@example.com"]}`)}}, d)
+	d.Extra = mails{messages: d.Extra.(mails).messages, slow: hooks.ErrPattern}
 	for range 2 {
 		if err := m.Deliver(t.Context(), *d); err == nil || plugins.IsPermanent(err) {
 			t.Errorf("it must be tried again: %v", err)
@@ -178,7 +179,7 @@ func TestSilentServer(t *testing.T) {
 	_, port, _ := net.SplitHostPort(l.Addr().String())
 	m := load(t, map[string]string{"mail.host": "127.0.0.1", "mail.port": port, "mail.default_sender": "kinto@example.com"})
 	d := recordCreated()
-	look(t, m, state{objects: map[fsm.Path]string{"/buckets/b/collections/c": hooks(`{"template":"x","recipients":["a@b.c"]}`)}}, d)
+	look(t, m, state{objects: map[fsm.Path]string{"/buckets/b/collections/c": withHooks(`{"template":"x","recipients":["a@b.c"]}`)}}, d)
 	ctx, cancel := context.WithTimeout(context.Background(), 100*time.Millisecond)
 	defer cancel()
 	begun := time.Now()

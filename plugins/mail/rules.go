@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"quinto/fsm/canon"
+	"quinto/fsm"
 	"quinto/plugins"
 	"quinto/plugins/kit/mailer"
 	"quinto/plugins/kit/rate"
@@ -23,6 +23,8 @@ const (
 	sendersSetting    = "quinto.emailer_senders"
 	// hookShare multiplies quinto.rate_mail for the mails that one user causes. A hook has many recipients.
 	hookShare = 100
+	// namedShare multiplies it for events with a name, such as a request for review, on which somebody waits.
+	namedShare = 20
 )
 
 // rules are the operator's rules for hooks. Kinto has none, which is nil.
@@ -31,6 +33,7 @@ type rules struct {
 	senders   []string    // addresses
 	mailboxes *rate.Limit // by recipient
 	users     *rate.Limit // by the user who causes a mail
+	named     *rate.Limit // replaces mailboxes for events with a name
 }
 
 func readRules(s *plugins.Settings) (r *rules, err error) {
@@ -46,8 +49,16 @@ func readRules(s *plugins.Settings) (r *rules, err error) {
 		r.senders = append(r.senders, strings.ToLower(a.Address))
 	}
 	r.mailboxes, err = rate.Open(s, mailer.MailboxRate)
-	r.users = r.mailboxes.Times(hookShare)
+	r.users, r.named = r.mailboxes.Times(hookShare), r.mailboxes.Times(namedShare)
 	return r, err
+}
+
+// of returns the rules for the mails of an event.
+func (r *rules) of(e *fsm.Event) *rules {
+	if r == nil || e.Annotation == "" {
+		return r
+	}
+	return &rules{mailboxes: r.named, users: r.users}
 }
 
 // allowsSender reports whether a hook can have a sender.
@@ -61,12 +72,6 @@ func (r *rules) allowsSender(text string) bool {
 func (r *rules) check(c *plugins.Change, hooks []hook) error {
 	if r == nil || len(hooks) == 0 {
 		return nil
-	}
-	if c.Old != nil {
-		old, _ := canon.Value(c.Old.Data).Get(metadata)
-		if now, _ := canon.Value(c.New.Data).Get(metadata); canon.Equal(old, now) {
-			return nil
-		}
 	}
 	if !slices.ContainsFunc(r.authors, c.Is) {
 		return &plugins.Error{Status: http.StatusForbidden, Message: "Only administrators and " + principalsSetting + " can write hooks of " + metadata + "."}

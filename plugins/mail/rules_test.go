@@ -12,7 +12,7 @@ import (
 )
 
 func TestOnlyTheOperatorsChoiceCanWriteHooks(t *testing.T) {
-	plain := hooks(`{"template":"x","recipients":["victim@example.org"]}`)
+	plain := withHooks(`{"template":"x","recipients":["victim@example.org"]}`)
 	from := func(sender string) string {
 		return strings.Replace(plain, `"template"`, `"sender":"`+sender+`","template"`, 1)
 	}
@@ -52,7 +52,7 @@ func TestEmailerIsNoRelay(t *testing.T) {
 	for i := range 25 {
 		d := recordCreated()
 		d.ID, d.Event.UserID = fmt.Sprint("msg_", i), fmt.Sprint("account:eve", i)
-		st := state{objects: map[fsm.Path]string{"/buckets/b": hooks(fmt.Sprintf(`{"template":"x","recipients":["N%d <Victim+%[1]d@example.org>"]}`, i))}}
+		st := state{objects: map[fsm.Path]string{"/buckets/b": withHooks(fmt.Sprintf(`{"template":"x","recipients":["N%d <Victim+%[1]d@example.org>"]}`, i))}}
 		if err := send(t, m, st, d); (err == nil) != (i < 3) || err != nil && (!plugins.IsPermanent(err) || !strings.Contains(err.Error(), "quinto.rate_mail")) {
 			t.Errorf("mail %d: %v", i, err)
 		}

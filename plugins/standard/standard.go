@@ -25,6 +25,8 @@ import (
 	_ "quinto/plugins/push"
 	_ "quinto/plugins/queue"
 	_ "quinto/plugins/rules"
+	_ "quinto/plugins/signer"
+	_ "quinto/plugins/slack"
 	_ "quinto/plugins/statsd"
 	_ "quinto/plugins/webhook"
 )

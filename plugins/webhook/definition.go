@@ -49,6 +49,7 @@ type definition struct {
 	Collections []string `json:"collections,omitempty"`
 	IDs         []string `json:"ids,omitempty"`
 	Fields      []string `json:"fields,omitempty"`
+	Events      []string `json:"events,omitempty"`
 	By          string   `json:"by,omitempty"` // who declared it; empty: an anonymous client
 }
 
@@ -120,7 +121,7 @@ func (m *Metadata) definition(name string, v canon.Value, kind string) (d defini
 		return d, &fieldError{place, "an object is needed"}
 	}
 	d.Name = name
-	lists := map[string]*[]string{"actions": &d.Actions, "resources": &d.Resources, "ids": &d.IDs, "fields": &d.Fields}
+	lists := map[string]*[]string{"actions": &d.Actions, "resources": &d.Resources, "ids": &d.IDs, "fields": &d.Fields, "events": &d.Events}
 	if kind == "bucket" {
 		lists["collections"] = &d.Collections
 	}
@@ -135,7 +136,7 @@ func (m *Metadata) definition(name string, v canon.Value, kind string) (d defini
 		case to != nil:
 			*to, bad = readList(value, at)
 		default:
-			bad = &fieldError{place, "members are url, secret, actions, resources, collections (of a bucket), ids and fields"}
+			bad = &fieldError{place, "members are url, secret, actions, resources, collections (of a bucket), ids, events and fields"}
 		}
 		return bad == nil
 	})
@@ -219,7 +220,7 @@ func (d *definition) checkFilter(place string) *fieldError {
 			return &fieldError{place + ".resources", "resources are bucket, group, collection and record"}
 		}
 	}
-	for name, list := range map[string][]string{"collections": d.Collections, "ids": d.IDs} {
+	for name, list := range map[string][]string{"collections": d.Collections, "ids": d.IDs, "events": d.Events} {
 		for _, p := range list {
 			if _, err := path.Match(p, ""); err != nil {
 				return &fieldError{place + "." + name, "a pattern of ids, as in draft-*, is needed"}
@@ -235,7 +236,8 @@ var declaredKinds = [...]string{"bucket", "group", "collection", "record"}
 // filter returns the filter for the hook's changes within its scope.
 func (d *definition) filter() (plugins.Filter, error) {
 	s := plugins.Settings{Actions: d.Actions, Resources: d.Resources, Params: map[string]string{
-		"collection": strings.Join(d.Collections, " "), "id": strings.Join(d.IDs, " "), "fields": strings.Join(d.Fields, " ")}}
+		"collection": strings.Join(d.Collections, " "), "id": strings.Join(d.IDs, " "), "fields": strings.Join(d.Fields, " "),
+		"events": strings.Join(d.Events, " ")}}
 	if len(s.Resources) == 0 {
 		s.Resources = declaredKinds[:]
 	}

@@ -61,6 +61,7 @@ class Page:
         for name in ("scripts", "tmp"):
             os.mkdir(os.path.join(folder, name))
         os.symlink(os.path.dirname(env["QUINTO_BIN"]), os.path.join(folder, "bin"))
+        os.symlink(os.path.join(ROOT, "clients"), os.path.join(folder, "clients"))
         for name in ("Makefile", "scripts/cluster"):
             with open(os.path.join(ROOT, name), encoding="utf-8") as file:
                 self.write(name, self.localise(file.read()))

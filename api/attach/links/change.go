@@ -47,6 +47,13 @@ func (c *Change) Unlink(row *Row, keep bool) {
 	}
 }
 
+// Relink makes a file that is Kept that of its record again, which must have none.
+func (c *Change) Relink(row *Row) {
+	c.putRow(locationPath(row.Location), row) // so that it belongs to the present collection
+	c.putRow(recordPath(row.Record), row)
+	c.count(row, -max(0, minKeptBytes-row.Size))
+}
+
 // Forget removes a file that is Kept.
 func (c *Change) Forget(row *Row) {
 	if c.drop(locationPath(row.Location)); row.Small {

@@ -18,14 +18,16 @@ func (row *Row) Erased(r fsm.Reader) (bool, error) {
 
 // Eraser removes the rows of erased users that the deletion of their records has left: old files,
 // files of deleted trees, and unfinished uploads. It is a plugins.Eraser.
-type Eraser struct{}
+type Eraser struct {
+	Rules *Rules // files that Copies hold stay; can be nil
+}
 
 // Copies reports whether a list has such rows.
 func (Eraser) Copies(list fsm.Path) bool { return list == Locations || list.List() == resumables }
 
 // Erase returns the operations that remove a row, or none. Errors are those of r, and
 // fsm.ErrCorrupt.
-func (Eraser) Erase(r fsm.Reader, o *fsm.Object) ([]fsm.Op, error) {
+func (e Eraser) Erase(r fsm.Reader, o *fsm.Object) ([]fsm.Op, error) {
 	row, err := decode(o) // a Resumable has a record and a user too
 	if err != nil {
 		return nil, err
@@ -40,6 +42,9 @@ func (Eraser) Erase(r fsm.Reader, o *fsm.Object) ([]fsm.Op, error) {
 			c.End(u)
 		}
 		return c.Ops(), err
+	}
+	if held, err := e.Rules.CopiesIn(r).Hold(row); held || err != nil {
+		return nil, err
 	}
 	state, err := row.State(r)
 	switch state {

@@ -51,6 +51,8 @@ type Row struct {
 	Content string `json:"-"`
 	// Private is set for a download: it needs the right to read the record.
 	Private bool `json:"-"`
+	// Published is set for a download if anybody can read a copy of the record.
+	Published bool `json:"-"`
 
 	revision fsm.Revision // that stored it
 }
@@ -103,7 +105,7 @@ type State int
 // The states of a file.
 const (
 	Attached  State = iota // it is the file of its record
-	Kept                   // it was replaced or removed, and stays because of keep_old_files
+	Kept                   // it was replaced or removed, and stays because of keep_old_files or Copies
 	Abandoned              // its record was deleted with a tree, and Sweep has not come by yet
 )
 

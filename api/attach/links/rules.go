@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 
+	lru "github.com/hashicorp/golang-lru/v2"
+
 	"quinto/api/config"
 	"quinto/fsm"
 	"quinto/fsm/canon"
@@ -37,6 +39,8 @@ type Rules struct {
 	extensions []string              // allowed ones, without the dot; empty: all
 	types      map[string]string     // by extension, with the dot
 	rules      map[string]scopeRules // by "", "BUCKET" and "BUCKET.COLLECTION"
+	copies     []func(collection fsm.Path) []fsm.Path
+	named      *lru.Cache[listVersion, namers]
 }
 
 // scopeRules are the settings that a bucket or a collection can have for itself.

@@ -15,8 +15,8 @@ const (
 
 // Sweep is one pass over the rows, in steps. It unlinks files that are Abandoned, and folds ledgers.
 type Sweep struct {
-	// Keep reports whether the files that a record loses stay at their locations.
-	Keep func(record fsm.Path) bool
+	// Rules say which files stay at their locations.
+	Rules *Rules
 	// Thorough looks at each file, and so finds those of records that were deleted while attachments
 	// were off. Otherwise the pass leaves a collection at its first file that is Attached, because
 	// those of a deleted tree are older.
@@ -92,12 +92,17 @@ func (s *Sweep) oldest(v *fsm.View) (rows []fsm.Path, err error) {
 func (s *Sweep) transaction(v *fsm.View, abandoned []fsm.Path, ledgers [][]fsm.Path) (fsm.Txn, error) {
 	v.Record()
 	var c Change
+	copies := s.Rules.CopiesIn(v)
 	for _, record := range abandoned {
 		row, err := Of(v, record)
 		if err != nil {
 			return fsm.Txn{}, err
 		}
-		c.Unlink(row, s.Keep(record))
+		held, err := copies.Hold(row)
+		if err != nil {
+			return fsm.Txn{}, err
+		}
+		c.Unlink(row, held || s.Rules.KeepsOld(record))
 	}
 	for _, rows := range ledgers {
 		if err := c.fold(v, rows); err != nil {

@@ -9,6 +9,8 @@ import (
 	"io"
 	"net"
 	"net/textproto"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -48,6 +50,9 @@ type Message struct {
 // Send returns the recipients for which the server accepted the mail. A plugins.Permanent error
 // means that it will never accept the mail for the others. After other errors, try again.
 func (s *Server) Send(ctx context.Context, l *Message) (taken []string, err error) {
+	if s.Debug {
+		return writeFile(*l)
+	}
 	whole, err := l.message(l.To...)
 	if err != nil {
 		return nil, plugins.Permanent(err)
@@ -63,6 +68,22 @@ func (s *Server) Send(ctx context.Context, l *Message) (taken []string, err erro
 		return nil, err
 	}
 	return s.sendToEach(ctx, l, needsUTF8(whole))
+}
+
+// writeFile is Send for mail.debug_mailer.
+func writeFile(l Message) (taken []string, err error) {
+	const folder = "mail"
+	l.From = cmp.Or(l.From, "nobody@localhost")
+	m, err := l.message(l.To...)
+	if err != nil {
+		return nil, plugins.Permanent(err)
+	}
+	m.SetAddrHeaderIgnoreInvalid(gomail.HeaderTo)
+	m.SetGenHeader("To", l.To...) // without angle brackets, as tests that were written for pyramid_mailer look for it
+	if err := errors.Join(os.MkdirAll(folder, 0o750), m.WriteToFile(filepath.Join(folder, plugins.Digest(l.ID)+".eml"))); err != nil {
+		return nil, err
+	}
+	return l.To, nil
 }
 
 // sendToAll sends one mail to all its recipients, or to none. If there are enough of them to make the

@@ -19,19 +19,21 @@ var (
 	// ServerSettings declares what NewServer reads, for a plugins.Module.
 	ServerSettings = plugins.Setting{
 		Name: "mail.host mail.port mail.username mail.password mail.tls mail.ssl mail.cafile mail.certfile mail.keyfile " +
-			"mail.default_sender mail.local_hostname mail.lost_to " + strings.Join(unsupported, " "),
-		Doc: "`kinto_emailer` and mails to users: the SMTP server, with pyramid_mailer's names, of which the last four are refused; see [Mail](plugins.md#mail)"}
+			"mail.default_sender mail.local_hostname mail.lost_to mail.debug_mailer " + strings.Join(unsupported, " "),
+		Doc: "`kinto_emailer` and mails to users: the SMTP server, with pyramid_mailer's names, of which the last three are refused; see [Mail](plugins.md#mail)"}
 	// MailboxRate declares the rate limit that all who send mails obey.
 	MailboxRate = plugins.Setting{Name: "quinto.rate_mail", DefaultRate: "3/3600", Doc: "Mails of one kind to one mailbox"}
 )
 
 // unsupported are the settings of pyramid_mailer that stop the start.
-var unsupported = []string{"mail.debug_mailer", "mail.queue_path", "mail.sendmail_app", "mail.sendmail_template"}
+var unsupported = []string{"mail.queue_path", "mail.sendmail_app", "mail.sendmail_template"}
 
 // Server is the mail server, from the settings of pyramid_mailer.
 type Server struct {
 	// Operators are the addresses in mail.lost_to.
 	Operators []string
+	// Debug means that no mail is sent: each becomes a file in the folder "mail" of the working directory.
+	Debug bool
 
 	host, port, user, password string
 	hello                      string // the name in EHLO; empty: the address of the connection
@@ -45,7 +47,7 @@ var helloName = regexp.MustCompile(`^(?:[a-zA-Z0-9-]+(?:\.[a-zA-Z0-9-]+)+|\[(?:[
 // NewServer reads the settings. Errors never contain the password.
 func NewServer(s *plugins.Settings) (out Server, err error) {
 	for _, name := range unsupported {
-		if value := s.Text(name, ""); value != "" && !(name == "mail.debug_mailer" && strings.EqualFold(value, "false")) {
+		if s.Text(name, "") != "" {
 			return out, fmt.Errorf("%s is not supported: mail is sent to mail.host, and unsent mail is kept in the log of the cluster", name)
 		}
 	}
@@ -62,6 +64,9 @@ func NewServer(s *plugins.Settings) (out Server, err error) {
 	}
 	if out.hello = s.Text("mail.local_hostname", ownName()); out.hello != "" && !helloName.MatchString(out.hello) {
 		return out, fmt.Errorf("mail.local_hostname: %q is not a name like app.example.com, or an address like [192.0.2.1]", out.hello)
+	}
+	if out.Debug, err = s.Flag("mail.debug_mailer", false); err != nil {
+		return out, err
 	}
 	if out.starttls, err = s.Flag("mail.tls", false); err != nil {
 		return out, err

@@ -1,0 +1,131 @@
+package plan
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+
+	"quinto/api/auth"
+	"quinto/api/protocol"
+	"quinto/fsm"
+	"quinto/fsm/canon"
+	"quinto/plugins"
+)
+
+// What plugins write on their own behalf: plugins.Change.After, and Tx.Write.
+
+// The room that Tx.Try leaves for the request's own changes, its conditions and its answer.
+const spareOps, spareBytes = 500, 512 << 10
+
+// runAfter calls the functions of Change.After, and stages what they write. They get a nested plan, so
+// that reading what the request has written makes it depend on no list.
+func (c *call) runAfter() error {
+	if len(c.after) == 0 {
+		return nil
+	}
+	after := c.nested()
+	after.follows = c
+	for _, f := range c.after {
+		if err := after.run(f); err != nil {
+			return err
+		}
+	}
+	return c.stageAll(after.ops)
+}
+
+// run gives a nested plan to a plugin.
+func (p *Plan) run(f func(plugins.Tx) error) error {
+	if err := f(tx{p.overlay, p}); err != nil {
+		return err
+	}
+	return p.releaseFiles()
+}
+
+// Write implements plugins.Tx.
+func (t tx) Write(user string, op fsm.Op) error {
+	p := t.p
+	rt, ok := p.table.Route(string(op.Path))
+	switch {
+	case !ok || !rt.Object || !op.Path.Under("/buckets") || rt.Kind.Guarded || op.Type != fsm.OpPut && op.Type != fsm.OpDelete:
+		return fmt.Errorf("%w: operation %d on %s", fsm.ErrBadPath, op.Type, op.Path)
+	case !op.Path.IsObject() || !rt.Kind.ValidID(op.Path.ID()):
+		return protocol.InvalidID()
+	case p.depth > 2*plugins.MaxTriggerDepth:
+		return fmt.Errorf("plan: plugins keep answering each other's writes, at %s", op.Path)
+	}
+	old, err := p.state.Get(op.Path)
+	if err != nil || op.Type == fsm.OpDelete && !old.Exists() {
+		return err
+	}
+	plugin := &actor{p, &protocol.Request{Method: http.MethodPut, Path: string(op.Path)}, auth.NewIdentity(user, p.state)}
+	w := &write{call: plugin.call(rt, &old)}
+	w.byPlugin = true
+	if op.UserID, op.HasUser = user, true; op.Type == fsm.OpDelete {
+		op.Type = w.removal(op.Path).Type
+	}
+	if !old.Exists() {
+		err = w.checkCreation()
+	}
+	if err := cmp.Or(err, w.followFile(&op)); err != nil {
+		return err
+	}
+	if err := w.stageChange(op); err != nil || old.Exists() {
+		return err
+	}
+	for _, plural := range rt.Kind.Children {
+		err = cmp.Or(err, t.Stage(fsm.Op{Type: fsm.OpSetListTimestamp, Path: op.Path.Child(plural), LastModified: op.LastModified, HasTime: op.HasTime, IfAbsent: true}))
+	}
+	return err
+}
+
+// checkCreation refuses an object of a plugin that has no parent. Nor can a request get a name with
+// rights through a plugin, if its sender could not take that name himself.
+func (w *write) checkCreation() error {
+	if parents := w.Parents(); len(parents) > 0 {
+		if o, err := w.load(len(parents) - 1); err != nil || !o.Exists() {
+			return cmp.Or(err, fmt.Errorf("%w: %s has no parent", fsm.ErrBadPath, w.last().Path))
+		}
+	}
+	if w.follows == nil || w.Kind.Name == "record" {
+		return nil
+	}
+	sender := &actor{w.Plan, w.r, w.follows.who}
+	return (&write{call: sender.call(w.Route, &w.current)}).checkName()
+}
+
+// Try implements plugins.Tx.
+func (t tx) Try(f func(plugins.Tx) error) error {
+	trial := t.p.nested()
+	trial.follows, trial.memo, trial.spent = t.p.follows, maps.Clone(t.p.memo), new(int)
+	if err := trial.run(f); err != nil {
+		return err
+	}
+	txn := &fsm.Txn{Ops: trial.ops}
+	if len(txn.Ops) > fsm.MaxOps-spareOps || max(txn.Bytes(), len(fsm.EncodeTxn(txn))) > fsm.MaxTxnBytes-spareBytes {
+		return fsm.ErrTooLarge
+	}
+	return nil
+}
+
+// Annotate implements plugins.Tx.
+func (t tx) Annotate(at fsm.Path, name string, details []byte) error {
+	details, err := canon.Canonical(details, canon.Limits{})
+	if err != nil {
+		return err
+	}
+	annotation := canon.Set(details, "event", canon.AppendString(nil, name))
+	if len(annotation) > plugins.MaxAnnotationBytes {
+		return fsm.ErrTooLarge
+	}
+	if c := t.p.follows; c != nil {
+		for i, op := range slices.Backward(c.ops) {
+			if op.Path == at && op.Type != fsm.OpAppendHistory {
+				c.ops[i].Annotation = string(annotation)
+				return nil
+			}
+		}
+	}
+	return fmt.Errorf("%w: the request has not changed %s", fsm.ErrBadPath, at)
+}

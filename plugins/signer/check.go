@@ -1,0 +1,225 @@
+package signer
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"quinto/fsm"
+	"quinto/fsm/canon"
+	"quinto/plugins"
+)
+
+// The values of the field status of a source collection.
+const (
+	workInProgress = "work-in-progress"
+	toReview       = "to-review"
+	toSign         = "to-sign"
+	toResign       = "to-resign"
+	toRollback     = "to-rollback"
+	signed         = "signed"
+)
+
+// With "_by" and "_date", these make the tracking fields, which only the plugin writes.
+const (
+	lastEdit      = "last_edit"
+	lastRequest   = "last_review_request"
+	lastReview    = "last_review"
+	lastSignature = "last_signature"
+)
+
+const (
+	errnoInvalidPostedData = 109
+	// maxQuoted bounds what an error repeats of the request, in bytes.
+	maxQuoted = 200
+)
+
+func invalid(format string, args ...any) error {
+	return &plugins.Error{Status: http.StatusBadRequest, Errno: errnoInvalidPostedData, Message: fmt.Sprintf(format, args...)}
+}
+
+func forbidden(format string, args ...any) error {
+	return &plugins.Error{Status: http.StatusForbidden, Message: fmt.Sprintf(format, args...)}
+}
+
+// BeforeCommit implements plugins.BeforeCommit. The workflow runs in Change.After, so each part of a
+// batch is judged in its turn, and a refusal undoes the whole batch, as in the original.
+func (s *Signer) BeforeCommit(ctx context.Context, c *plugins.Change) error {
+	if c.Cause != plugins.ByRequest && c.UserID == User {
+		return nil
+	}
+	if c.Kind == "bucket" && c.New == nil {
+		s.guardBucket(c)
+	} else if c.Kind == "bucket" && c.Old == nil && c.Cause == plugins.ByRequest {
+		return s.starting()
+	}
+	_, collection := fsm.Scopes(c.Path)
+	r, ok := s.find(collection)
+	switch {
+	case c.Erasure && c.Kind == "group" && c.New == nil && s.isGroupOfSource(c.Path):
+		c.Discard = true
+	case !ok:
+	case collection == r.source && c.Kind == "record":
+		s.edit(c, r)
+	case c.Erasure: // what is published does not go with the user who has set it up
+		c.Discard = c.New == nil || !bytes.Equal(dataOf(c.Old), c.New.Data)
+	case collection == r.source:
+		s.meter.Store(c.Meter)
+		c.After = append(c.After, func(tx plugins.Tx) error { return s.follow(ctx, tx, c, r) })
+	case c.Kind == "record":
+		return forbidden("Only the signer writes the records of a published collection. Change those of %s.", r.source)
+	case c.New == nil:
+		c.After = append(c.After, s.unlessInUse(r))
+	default:
+		return checkCopy(c, r)
+	}
+	return nil
+}
+
+// guardBucket protects a bucket that is about to be deleted like the collections in it.
+func (s *Signer) guardBucket(c *plugins.Change) {
+	within := func(p fsm.Path) bool { return p == c.Path || p.Parent() == c.Path }
+	for _, r := range s.resources {
+		if c.Erasure && slices.ContainsFunc(r.all(), within) {
+			c.Discard = true
+		} else if slices.ContainsFunc(r.copies(), within) {
+			c.After = append(c.After, s.unlessInUse(r))
+		}
+	}
+}
+
+// unlessInUse refuses a request that leaves a source of r.
+func (s *Signer) unlessInUse(r resource) func(plugins.Tx) error {
+	return func(tx plugins.Tx) error {
+		used, err := s.hasSource(tx, r)
+		if err == nil && used {
+			return forbidden("Collection is in use.")
+		}
+		return err
+	}
+}
+
+// checkCopy lets the writers of a preview or a destination change anything but its signatures. They have to
+// write the source too, because the bucket of the copies belongs to whoever was first.
+func checkCopy(c *plugins.Change, r resource) error {
+	if may, err := c.May("write", r.source); !may {
+		return cmp.Or(err, forbidden("Only writers of %s can change its published copies.", r.source))
+	}
+	for _, name := range []string{"signature", "signatures"} {
+		if !canon.Equal(member(dataOf(c.Old), name), member(c.New.Data, name)) {
+			return forbidden("Only the signer writes %q.", name)
+		}
+	}
+	return nil
+}
+
+func dataOf(o *fsm.Object) canon.Value {
+	if o == nil {
+		return nil
+	}
+	return o.Data
+}
+
+// edit follows the change of a source's record, whatever has caused it: a review has to begin again.
+func (s *Signer) edit(c *plugins.Change, r resource) {
+	user, now, memo, work := c.UserID, c.Now, c.Memo, c.Work // c itself would keep the bodies of a whole list in memory
+	var refusal error
+	switch {
+	case c.Erasure && c.New != nil && bytes.Equal(dataOf(c.Old), c.New.Data):
+		return
+	case c.Erasure:
+		user = plugins.ServerUser
+	case c.New != nil && !c.Forced():
+		refusal = s.checkRecord(c.New.Data)
+	}
+	c.After = append(c.After, func(tx plugins.Tx) error {
+		if refusal != nil || memo[Name] == tx { // the records of one request are in one list
+			return refusal
+		}
+		source, err := tx.Get(r.source)
+		if memo[Name], err = tx, cmp.Or(err, work.Spend(len(source.Data))); err != nil {
+			return err
+		}
+		// Once is enough for a batch.
+		if source.Revision >= fsm.StagedRevision && text(source.Data, "status") == workInProgress &&
+			text(source.Data, lastEdit+"_by") == user && text(source.Data, lastEdit+"_date") == date(now) {
+			return nil
+		}
+		return put(tx, r.source, track(withText(source.Data, "status", workInProgress), lastEdit, user, now), source.ACL)
+	})
+}
+
+// checkRecord refuses data whose signature not all clients could verify.
+func (s *Signer) checkRecord(data canon.Value) error {
+	if !canon.Falsy(member(data, "deleted")) {
+		return invalid("field 'deleted' is reserved: clients would take the record for a tombstone")
+	}
+	for at, v := range data.Leaves {
+		if !s.floats && v.Kind() == canon.Number && !v.IsInt() {
+			return invalid("field contains float value (tip: use integer or string), '%s'", at.Path(maxQuoted))
+		}
+	}
+	return nil
+}
+
+// checkStatus refuses a status that the sender cannot ask for, in the order of the original.
+func checkStatus(c *plugins.Change, r resource) error {
+	old, asked := member(dataOf(c.Old), "status"), member(c.New.Data, "status")
+	from, _ := old.String()
+	switch to, _ := asked.String(); {
+	case canon.Equal(old, asked):
+		return nil
+	case asked.Kind() == canon.Null:
+		return invalid("Cannot remove status")
+	case to == toReview && r.review && !c.Is(string(r.group(editors))):
+		return forbidden("Not in %s group", r.group(editors).ID())
+	case to == toSign && from == signed:
+		return invalid("Collection already signed")
+	case to == toSign && r.review:
+		return checkApproval(c, r)
+	case to == signed:
+		return invalid("Cannot set status to 'signed'")
+	case to == toRollback && from == signed:
+		return invalid("Collection has no work-in-progress")
+	case !slices.Contains([]string{workInProgress, toReview, toSign, toResign, toRollback}, to):
+		return invalid("Invalid status '%.*s'", maxQuoted, canon.PythonStr(asked))
+	}
+	return nil
+}
+
+func checkApproval(c *plugins.Change, r resource) error {
+	switch old := dataOf(c.Old); {
+	case !c.Is(string(r.group(reviewers))):
+		return forbidden("Not in %s group", r.group(reviewers).ID())
+	case text(old, "status") != toReview:
+		return invalid("Collection not under review")
+	case text(old, lastRequest+"_by") == c.UserID:
+		return forbidden("Last editor cannot review")
+	}
+	return nil
+}
+
+func checkTracking(c *plugins.Change) error {
+	for _, step := range []string{lastEdit, lastRequest, lastReview, lastSignature} {
+		for _, name := range []string{step + "_by", step + "_date"} {
+			if !canon.Equal(member(dataOf(c.Old), name), member(c.New.Data, name)) {
+				return invalid("Cannot change <TRACKING_FIELDS.%s: '%s'>", strings.ToUpper(name), name)
+			}
+		}
+	}
+	return nil
+}
+
+// checkOverlap refuses a source that would publish where another line of the settings does.
+func (s *Signer) checkOverlap(r resource) error {
+	for _, p := range r.copies() {
+		if other, _ := s.find(p); other.source != r.source {
+			return forbidden("signer.resources uses %s for %s. Choose another id.", p, other.source)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,107 @@
+package signer
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"strings"
+
+	"quinto/fsm"
+	"quinto/fsm/canon"
+	"quinto/plugins"
+)
+
+// deletion remembers a group that went with its source. In the original, the members of such a group keep
+// its rights unseen, and its tests rely on that when they delete a source and create it again. Here the
+// group comes back with its members, and only if the same user does both within comebackTime.
+type deletion struct {
+	By       string        `json:"by"` // a plugins.Digest
+	At       fsm.Timestamp `json:"at"`
+	Revision fsm.Revision  `json:"revision"` // of the group, so that no row names its members
+}
+
+// comebackTime is in ms.
+const comebackTime = 60_000
+
+var deletions = plugins.NewTable[deletion](plugins.TableOptions{Path: "/buckets/*/review-groups"})
+
+// createGroups creates the missing groups of a new source, and lets both write it.
+func (st *step) createGroups() error {
+	bucket := st.source.Parent()
+	if may, err := st.change.May("group:create", bucket); !may {
+		return cmp.Or(err, forbidden("Cannot create collection without `group:create` on bucket '%s': editors/reviewers groups cannot be set up.", bucket.ID()))
+	}
+	acl := st.acl.Map()
+	for _, suffix := range []string{editors, reviewers} {
+		group := st.group(suffix)
+		former, err := st.formerMembers(group)
+		if err = cmp.Or(err, st.checkWriters(group)); err != nil {
+			return err
+		}
+		var members canon.ArrayBuilder
+		joins := suffix == editors && st.user != ""
+		for _, name := range former {
+			members.Add(canon.AppendString(nil, name))
+			joins = joins && name != st.user
+		}
+		if joins {
+			members.Add(canon.AppendString(nil, st.user))
+		}
+		if err := ensure(st.tx, fsm.Op{Path: group, Data: canon.Set(nil, "members", members.Value()), ACL: st.ownACL()}); err != nil {
+			return err
+		}
+		acl["write"] = append(acl["write"], string(group))
+	}
+	st.acl = fsm.NewACL(acl)
+	return nil
+}
+
+// checkWriters refuses a group that another user has made in advance, with nothing but group:create.
+func (st *step) checkWriters(group fsm.Path) error {
+	o, err := st.tx.Get(group)
+	bucket, failed := st.tx.Get(group.Parent())
+	rights := bucket.ACL.Map()
+	for _, writer := range o.ACL.Map()["write"] {
+		if len(rights["group:create"]) > 0 && writer != st.user && !slices.Contains(rights["write"], writer) {
+			return forbidden("The group %s exists, and belongs to somebody else. Choose another id, or have the group deleted.", group.ID())
+		}
+	}
+	return cmp.Or(err, failed)
+}
+
+// isGroupOfSource reports whether a group has the editors or the reviewers of a source.
+func (s *Signer) isGroupOfSource(group fsm.Path) bool {
+	return slices.ContainsFunc([]string{editors, reviewers}, func(suffix string) bool {
+		r, ok := s.find(group.Parent().Child("collections").Child(strings.TrimSuffix(group.ID(), suffix)))
+		return ok && r.group(suffix) == group
+	})
+}
+
+func (st *step) formerMembers(group fsm.Path) ([]string, error) {
+	d, found, err := deletions.Get(st.tx, rowOf(deletions, group))
+	if found {
+		err = st.tx.Stage(deletions.Delete(rowOf(deletions, group)))
+	}
+	if err != nil || d.By != plugins.Digest(st.user) || st.now-d.At > comebackTime || d.Revision >= fsm.StagedRevision {
+		return nil, err
+	}
+	o, err := st.tx.Version(group, d.Revision)
+	if errors.Is(err, fsm.ErrTrimmed) || errors.Is(err, fsm.ErrErased) {
+		return nil, nil
+	}
+	return o.Members, err
+}
+
+func (st *step) deleteGroups() error {
+	for _, group := range []fsm.Path{st.group(editors), st.group(reviewers)} {
+		o, err := st.tx.Get(group)
+		row, failed := deletions.Put(rowOf(deletions, group), deletion{plugins.Digest(st.user), st.now, o.Revision})
+		if err == nil && o.Exists() {
+			err = cmp.Or(failed, st.tx.Stage(row), st.tx.Write(User, fsm.Op{Type: fsm.OpDelete, Path: group}))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,61 @@
+package signer
+
+import (
+	"strings"
+	"testing"
+
+	"quinto/fsm/canon"
+)
+
+func TestAChosenTimeHidesNothingFromAReviewer(t *testing.T) {
+	s := open(t)
+	s.do(400, "ed", "PUT", src+"/records/a", `{"data":{"last_modified":-9223372036854775808}}`)
+	seen := member(s.get(src), "last_modified")
+	for _, chosen := range []string{"0", string(seen)} {
+		s.do(200, "ed", "PATCH", src, `{"data":{"n":`+chosen+`,"last_modified":`+chosen+`}}`)
+		if now := member(s.get(src), "last_modified"); canon.Compare(now, seen) <= 0 {
+			t.Errorf("the time was %s, and is %s", seen, now)
+		}
+	}
+}
+
+func TestTheCounterOfAnErasureLeavesACopyAlone(t *testing.T) {
+	s := open(t, "signer.resources", "main-workspace/c -> main/c", "user-data_delete_principals", "basicauth:admin")
+	s.put("a", `{"n":1}`)
+	s.publish()
+	s.do(201, "ed", "PUT", dst+"2", `{"permissions":{"record:create":["basicauth:eve"]}}`)
+	s.do(201, "eve", "PUT", dst+"2/records/r", `{"data":{"to":"a"}}`)
+	s.do(200, "ed", "PATCH", dst+"2", `{"data":{"quinto":{"refs":{"to":{"to":"c","delete":"cascade","add":{"n":"5"}}}}}}`)
+	s.do(200, "admin", "DELETE", "__user_data__/basicauth:eve", "")
+	s.has(s.serves(dst, "a"), `"n":1`)
+}
+
+func TestBeingFirstGivesNoRightsOverOtherTeams(t *testing.T) {
+	s := open(t)
+	s.do(200, "admin", "PUT", workspace, `{"permissions":{"write":[],"collection:create":["system.Authenticated"],"group:create":["system.Authenticated"]}}`)
+	s.do(201, "ann", "PUT", src+"2", "")
+	s.do(403, "ed", "PATCH", dst+"2", `{"permissions":{"read":[]}}`)
+	s.do(201, "ed", "PUT", workspace+"/groups/c3-reviewers", "")
+	s.has(s.do(403, "ann", "PUT", src+"3", ""), "somebody else")
+}
+
+func TestAnOldPrivateFileCannotBePublished(t *testing.T) {
+	s := open(t, "quinto.attachments_access", "record", "attachment.keep_old_files", "true")
+	file := s.upload("a", "secret")
+	record := string(canon.Delete(s.get(src+"/records/a"), "last_modified"))
+	s.batch(403, "ed", part("DELETE", src, "{}"), part("PUT", src, "{}"), part("PUT", src+"/records/a", record), part("PATCH", src, `{"status":"to-review"}`))
+	s.batch(200, "ed", part("DELETE", src, "{}"), part("PUT", src, "{}"))
+	s.put("a", record)
+	s.ask(403, "ed", toReview)
+	s.do(401, "", "GET", file, "")
+}
+
+func TestLargeAnswersHaveABound(t *testing.T) {
+	s := open(t)
+	large := `"` + strings.Repeat("x", 900_000) + `"`
+	s.do(413, "ed", "PATCH", src, `{"data":{"status":"to-resign","flags":`+large+`}}`)
+	s.imports(3, `{"a":`+large+`}`)
+	s.publish()
+	read := part("GET", dst+"/changeset?_expected=0", "{}")
+	s.has(s.batch(200, "", strings.Repeat(read+",", 24)+read), `"status":200`, `"status":413`)
+}

@@ -1,0 +1,294 @@
+package signer
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+
+	"quinto/fsm"
+	"quinto/fsm/canon"
+	"quinto/plugins"
+)
+
+const (
+	// MaxCollectionBytes bounds the records of a collection that is published, so that they fit into one
+	// changeset. Each counts with its id and recordOverhead.
+	MaxCollectionBytes = 60 << 20
+	recordOverhead     = 40
+	// MaxMetadataBytes bounds what an editor can put into every changeset without a review.
+	MaxMetadataBytes = 256 << 10
+	// largeBytes is the size from which a user can have only one collection in memory at a time.
+	largeBytes = 1 << 20
+)
+
+// publishedFields are copied from the metadata of the source with each signature that a user asks for.
+var publishedFields = []string{"flags", "attachment", "schema", "sort", "displayFields"}
+
+// publisher copies and signs the records of one resource, in one transaction.
+type publisher struct {
+	resource
+	signer *Signer
+	ctx    context.Context
+	tx     plugins.Tx
+	work   *fsm.Work
+	user   string
+	// now is the clock of the request's first plan. Later plans must give the same times to the copies,
+	// or the signatures from Autograph would not fit.
+	now fsm.Timestamp
+
+	loaded      map[fsm.Path][]record // by collection, sorted by id, as tx has them
+	large       bool                  // see admit
+	mostChanges int                   // in one collection, for errors
+	unsigned    [][]byte              // payloads for Autograph
+}
+
+// Keys for plugins.Remember.
+type (
+	firstPlan   struct{}
+	signatureOf struct {
+		backend backend
+		payload [sha256.Size]byte
+	}
+)
+
+func (s *Signer) newPublisher(ctx context.Context, tx plugins.Tx, r resource, user string, now fsm.Timestamp, work *fsm.Work) *publisher {
+	if first, ok := plugins.Recall(ctx, firstPlan{}); ok && r.backend.remote() {
+		now = first.(fsm.Timestamp)
+	}
+	plugins.Remember(ctx, firstPlan{}, now)
+	return &publisher{resource: r, signer: s, ctx: ctx, tx: tx, work: work, user: user, now: now, loaded: map[fsm.Path][]record{}}
+}
+
+// admit bounds the memory that the requests of one user take, until close.
+func (p *publisher) admit(bytes int) error {
+	if bytes < largeBytes || p.large {
+		return nil
+	}
+	if _, busy := p.signer.busy.LoadOrStore(p.user, true); busy {
+		return &plugins.Unavailable{Message: "Another large collection is being signed for you. Nothing was done."}
+	}
+	p.large = true
+	return nil
+}
+
+func (p *publisher) close() {
+	if p.loaded = nil; p.large {
+		p.signer.busy.Delete(p.user)
+		p.large = false
+	}
+}
+
+// read returns the records of a collection by id. admit gets the bytes so far, and can refuse.
+func read(state fsm.Reader, collection fsm.Path, admit func(bytes int) error) (all []record, err error) {
+	list, size := collection.Child("records"), 0
+	failed := state.Scan(list, fsm.ScanOptions{}, func(o *fsm.Object) bool {
+		id := o.Path.ID()
+		all, size = append(all, record{id, o.LastModified, o.Data}), size+len(id)+len(o.Data)+recordOverhead
+		if err = admit(size); size > MaxCollectionBytes {
+			err = &plugins.Error{Status: http.StatusRequestEntityTooLarge, Message: fmt.Sprintf(
+				"%s has more than %d MiB of records, which is too much to sign. Delete some, or move their data into attachments.", collection, MaxCollectionBytes>>20)}
+		}
+		return err == nil
+	})
+	slices.SortFunc(all, byID)
+	return all, cmp.Or(err, failed, state.RequireList(list))
+}
+
+func (p *publisher) records(collection fsm.Path) (all []record, err error) {
+	all, known := p.loaded[collection]
+	if !known {
+		all, err = read(p.tx, collection, p.admit)
+		p.loaded[collection] = all
+	}
+	return all, err
+}
+
+// compare returns what has to change in the collection to, for it to be like from.
+func (p *publisher) compare(from, to fsm.Path) (differences, error) {
+	want, err := p.records(from)
+	if err != nil {
+		return nil, err
+	}
+	have, err := p.records(to)
+	all := diff(want, have)
+	p.mostChanges = max(p.mostChanges, len(all))
+	for _, d := range all { // a record can be older than the plugin, or imported
+		if wrong, ok := errors.AsType[*plugins.Error](p.signer.checkRecord(d.new.data)); ok && from == p.source {
+			return nil, invalid("Record '%s': %s", d.new.id, wrong.Message)
+		}
+	}
+	return all, err
+}
+
+// publish makes copies like the collection from, and signs them. It returns the summary of the last one.
+func (p *publisher) publish(from fsm.Path, metadata canon.Value, copies ...fsm.Path) (summary map[string]any, err error) {
+	for _, to := range copies {
+		all, err := p.compare(from, to)
+		if err != nil {
+			return nil, err
+		}
+		if err := p.write(p.tx, to, all, false); err != nil {
+			return nil, err
+		}
+		if summary, err = all.summary(p.work); err != nil {
+			return nil, err
+		}
+		for i := range all { // what is signed is what is stored, and a hook can edit that
+			o, err := p.tx.Get(to.Child("records").Child(all[i].new.id))
+			if err != nil {
+				return nil, err
+			}
+			all[i].new.time, all[i].new.data = o.LastModified, o.Data
+		}
+		p.loaded[to] = all.apply(p.loaded[to])
+		if err := p.sign(to, metadata); err != nil {
+			return nil, err
+		}
+	}
+	return summary, nil
+}
+
+func (p *publisher) ownACL() fsm.ACL {
+	if p.user == "" {
+		return nil
+	}
+	return fsm.OwnACL(p.user)
+}
+
+// prepare creates a copy and its bucket if they are missing, and returns the time of its records.
+func (p *publisher) prepare(tx plugins.Tx, collection fsm.Path) (fsm.Timestamp, error) {
+	if err := ensure(tx, fsm.Op{Path: collection.Parent(), ACL: p.ownACL()}); err != nil {
+		return 0, err
+	}
+	public := fsm.NewACL(map[string][]string{"read": {plugins.Everyone}})
+	if err := ensure(tx, fsm.Op{Path: collection, ACL: public, LastModified: p.now, HasTime: true}); err != nil {
+		return 0, err
+	}
+	l, err := tx.List(collection.Child("records"))
+	if err == nil && l.Timestamp == 0 { // an import has not given it one
+		return p.now, raise(tx, collection.Child("records"), p.now)
+	}
+	return l.Timestamp, err
+}
+
+func raise(tx plugins.Tx, list fsm.Path, to fsm.Timestamp) error {
+	return tx.Stage(fsm.Op{Type: fsm.OpSetListTimestamp, Path: list, LastModified: to, HasTime: true})
+}
+
+// write applies differences to a collection. With restores the records keep their times, by which
+// kinto-admin tells what is published.
+func (p *publisher) write(tx plugins.Tx, to fsm.Path, all differences, restores bool) error {
+	if len(all) > fsm.MaxOps {
+		return fsm.ErrTooLarge
+	}
+	list, bytes := to.Child("records"), 0
+	last, err := p.prepare(tx, to)
+	if err != nil {
+		return err
+	}
+	// The times end at the clock. If they began there, clients that poll monitor/changes would miss what
+	// other collections publish in the next seconds.
+	next := max(last, p.now-fsm.Timestamp(len(all)))
+	for _, d := range all.inOrder() {
+		next++
+		op := fsm.Op{Type: fsm.OpPut, Path: list.Child(d.new.id), Data: d.new.data, LastModified: next, HasTime: true, Exact: true}
+		if d.new.data == nil {
+			op.Type = fsm.OpDelete
+		}
+		if restores {
+			var old fsm.Object
+			if old, err = tx.Get(op.Path); op.Type == fsm.OpPut {
+				op.ACL, op.LastModified = old.ACL, d.new.time
+			}
+		}
+		if bytes += len(op.Data); bytes > fsm.MaxTxnBytes {
+			return fsm.ErrTooLarge
+		}
+		if err = cmp.Or(err, p.work.Spend(len(op.Data)+writeWork), tx.Write(User, op)); err != nil {
+			return err
+		}
+	}
+	if restores && len(all) > 0 { // or caches would keep what was undone
+		return raise(tx, list, next)
+	}
+	return nil
+}
+
+// writeWork is the cost of deciding a write, as bytes of fsm.Work.
+const writeWork = 8 << 10
+
+// sign signs a copy as it is. If Autograph has to be asked first, deferred says so.
+func (p *publisher) sign(collection fsm.Path, metadata canon.Value) error {
+	at, err := p.prepare(p.tx, collection)
+	all, failed := p.records(collection)
+	if err = cmp.Or(err, failed); err != nil {
+		return err
+	}
+	body, err := payload(all, at, p.work)
+	if err != nil {
+		return err
+	}
+	var signatures []canon.Value
+	if !p.backend.remote() {
+		signatures, err = p.backend.sign(p.ctx, body)
+	} else if known, ok := plugins.Recall(p.ctx, signatureOf{p.backend, sha256.Sum256(body)}); ok {
+		signatures = known.([]canon.Value)
+	} else {
+		p.unsigned = append(p.unsigned, body)
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return putSignatures(p.tx, collection, receipt{digest(all), at, p.now}, signatures, metadata)
+}
+
+func putSignatures(tx plugins.Tx, collection fsm.Path, what receipt, signatures []canon.Value, metadata canon.Value) error {
+	o, err := tx.Get(collection)
+	row, failed := receipts.Put(rowOf(receipts, collection), what)
+	if err == nil && what.Timestamp > what.At { // clients expect metadata that are not older than the records
+		err = raise(tx, collection.List(), what.Timestamp)
+	}
+	if err = cmp.Or(err, failed); err != nil {
+		return err
+	}
+	var list canon.ArrayBuilder
+	for _, s := range signatures {
+		list.Add(s)
+	}
+	data := canon.Set(canon.Set(o.Data, "signatures", list.Value()), "signature", signatures[0])
+	for _, name := range publishedFields {
+		if v, ok := metadata.Get(name); ok {
+			data = canon.Set(data, name, v)
+		}
+	}
+	if len(data) > max(MaxMetadataBytes, len(o.Data)) && metadata != nil {
+		return &plugins.Error{Status: http.StatusRequestEntityTooLarge, Message: fmt.Sprintf("A published collection can have %d KiB of metadata.", MaxMetadataBytes>>10)}
+	}
+	return cmp.Or(tx.Stage(row), put(tx, collection, data, o.ACL))
+}
+
+// deferred returns the *plugins.Deferred that gets the missing signatures, or nil.
+func (p *publisher) deferred() error {
+	if len(p.unsigned) == 0 {
+		return nil
+	}
+	return &plugins.Deferred{Work: func(ctx context.Context) error {
+		defer p.close()
+		for _, body := range p.unsigned {
+			if err := p.admit(len(body)); err != nil {
+				return err
+			}
+			signatures, err := p.backend.sign(ctx, body)
+			if err != nil {
+				return err
+			}
+			plugins.Remember(ctx, signatureOf{p.backend, sha256.Sum256(body)}, signatures)
+		}
+		return nil
+	}}
+}
