@@ -24,6 +24,7 @@ const budgets = {
   totp: 1024,
   crypto: 15360,
   push: 1024,
+  published: 2048,
 };
 /** Sources that are not entries, but have public types. */
 const publicTypes = ["types", "refused", "where", "platform", "browser", "memory"];
