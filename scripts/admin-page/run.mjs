@@ -22,6 +22,7 @@ import hooks from "./hooks.mjs";
 import hostile from "./hostile.mjs";
 import imports from "./import.mjs";
 import indexes from "./indexes.mjs";
+import reviews from "./reviews.mjs";
 import rules from "./rules.mjs";
 import list from "./list.mjs";
 import login from "./login.mjs";
@@ -55,7 +56,7 @@ const patience = options.patience * 1000;
  */
 
 /** @type {Test[]} */
-const tests = [sizes, login, create, edit, attachments, list, bulk, imports, columns, history, undo, access, schema, rules, indexes, search, cluster, operate, hooks, users, factors, requests, hostile, foreign, all]
+const tests = [sizes, login, create, edit, attachments, list, bulk, imports, columns, history, undo, access, schema, rules, reviews, indexes, search, cluster, operate, hooks, users, factors, requests, hostile, foreign, all]
   .flat()
   .filter(({ name, small }) => (small || !options.small) && new RegExp(options.only).test(name));
 

@@ -15,6 +15,7 @@ export { Webhooks } from './features/hooks/declared.jsx';
 export { Hooks } from './features/hooks/index.jsx';
 export { Import } from './features/import/index.jsx';
 export { Indexes } from './features/indexes/index.jsx';
+export { Reviews } from './features/reviews/index.jsx';
 export { Rules } from './features/rules/index.jsx';
 export { Audit } from './features/log/audit.jsx';
 export { NodeLog } from './features/log/index.jsx';

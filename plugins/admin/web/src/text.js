@@ -60,6 +60,7 @@ export const failed = {
 };
 
 export const sections = {
+  reviews: 'Reviews',
   data: 'Data',
   search: 'Search',
   hooks: 'Hooks',
@@ -1493,4 +1494,30 @@ export const exporting = {
   run: 'Export',
   tooLarge: 'This is more than 200 MB, too much for a browser. Use this line in a shell:',
   shell: 'The same in a shell',
+};
+
+export const reviews = {
+  mine: 'Waiting for your review',
+  others: 'Other collections',
+  none: 'None.',
+  waits: (name) => `${name} has asked for a review.`,
+  signed: 'Published.',
+  draft: 'Work in progress.',
+  edit: 'Edit the records',
+  comment: 'Comment',
+  comments: [
+    ['last_reviewer_comment', 'Reviewer'],
+    ['last_editor_comment', 'Editor'],
+  ],
+  file: 'Open the record with its file',
+  steps: {
+    'to-review': ['Request a review'],
+    'to-sign': ['Approve', (n) => `This signs and publishes ${some(n, 'change')}.`],
+    'work-in-progress': ['Decline'],
+    'to-rollback': ['Roll back', (n) => `This discards ${some(n, 'change')}. What is published stays.`],
+  },
+  changed: 'The collection has changed. Nothing was done: look at it again.',
+  changes: (n) => some(n, 'change'),
+  record: (id, from, to) => `${id}: ${!from ? 'added' : to ? 'changed' : 'deleted'}`,
+  more: 'Show more',
 };

@@ -1,5 +1,6 @@
 // The sections on the left. Each one is a folder with an index.jsx. All except the first are in
 // features, and are loaded when they are first shown.
+import { can } from '../api/service.js';
 import { Data } from '../data/index.jsx';
 import { sees, mayOperate, troubled } from '../features/cluster/rights.js';
 import { alarm, hooks } from '../features/hooks/state.js';
@@ -20,6 +21,13 @@ import { lazy } from '../ui/lazy.jsx';
 export const sections = [
   { name: 'data', label: text.data, icon: 'data', Screen: Data },
   { name: 'search', label: text.search, icon: 'search', Screen: lazy(() => import('../more.js'), 'Search') },
+  {
+    name: 'reviews',
+    label: text.reviews,
+    icon: 'check',
+    shown: () => can('signer'),
+    Screen: lazy(() => import('../more.js'), 'Reviews'),
+  },
   {
     name: 'hooks',
     label: text.hooks,

@@ -41,7 +41,9 @@ export function togglePin(name) {
 /** Reads the tree again. */
 export async function loadBuckets() {
   try {
-    const { json, next } = await get(`/buckets?_limit=${page}&_sort=id&_fields=id`);
+    // A user who can neither see nor create a bucket may still have collections.
+    const none = (error) => (error.status === 403 ? { json: { data: [] }, next: null } : Promise.reject(error));
+    const { json, next } = await get(`/buckets?_limit=${page}&_sort=id&_fields=id`).catch(none);
     const found = await withCollections(json.data.map(({ id }) => id));
     nextBuckets.value = next;
     buckets.value = [...found, ...(await sharedBelow(found))];

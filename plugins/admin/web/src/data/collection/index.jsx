@@ -3,7 +3,7 @@ import { useLayoutEffect } from 'preact/hooks';
 import { useWebhooks } from '../../features/hooks/visible.js';
 import { pins, togglePin, visited } from '../../objects/buckets.js';
 import { load, shown } from '../../objects/collection.js';
-import { collection as text, common } from '../../text.js';
+import { collection as text, common, sections } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
 import { Head } from '../../ui/head.jsx';
 import { lazy } from '../../ui/lazy.jsx';
@@ -43,6 +43,7 @@ export function Collection({ bucket, id }) {
   return (
     <>
       <Head title={id} up={{ href: href(['data', bucket]), label: bucket }} tabs={tabs}>
+        {shown.value?.data?.last_edit_date && <Button href={href(['reviews', ...ids])}>{sections.reviews}</Button>}
         <Button
           icon="star"
           kind={`quiet pin ${pinned ? 'on' : ''}`}

@@ -4,22 +4,30 @@ import { nameOfPrincipal } from '../principals.js';
 import { differences, words } from './merge.js';
 
 const longText = 60;
-const most = 50; // differences to list
 
 const show = (value) => (typeof value === 'string' ? value : stringify(value));
 
-/** Shows the differences between two versions. Long texts are compared word by word. */
-export function Differences({ from, to, fromAccess, toAccess }) {
+/** JSON with a space between the elements of lists, and with escapes for what cannot be seen. */
+const literal = (value) =>
+  stringify(value, 1)
+    ?.replace(/\n */g, ' ')
+    .replace(/(?! )[\p{C}\p{Z}]/gu, (unseen) => `\\u{${unseen.codePointAt(0).toString(16)}}`);
+
+/**
+ * Shows the differences between two versions, up to most. Long texts are compared word by word. With
+ * exact, values are JSON, so that "1" does not look like 1.
+ */
+export function Differences({ from, to, fromAccess, toAccess, most = 50, exact }) {
   const found = differences(from, to);
   const access = accessChanges(fromAccess, toAccess);
   if (!found.length && !access.length) return <p class="dim">{text.same}</p>;
   return (
     <dl class="diff">
       {found.slice(0, most).map((one) => (
-        <div key={one.path.join('.')}>
+        <div key={stringify(one.path)}>
           <dt>{one.path.join('.')}</dt>
           <dd>
-            <Change {...one} />
+            <Change {...one} exact={exact} />
           </dd>
         </div>
       ))}
@@ -41,7 +49,8 @@ export function Differences({ from, to, fromAccess, toAccess }) {
 }
 
 /** Shows an old value and a new one. */
-export function Change({ from, to }) {
+export function Change({ from, to, exact }) {
+  if (exact) [from, to] = [from, to].map(literal);
   if (typeof from === 'string' && typeof to === 'string' && Math.max(from.length, to.length) > longText) {
     return words(from, to).map((part, i) => {
       const Tag = { both: 'span', from: 'del', to: 'ins' }[part.in];
