@@ -4,7 +4,7 @@
 # A line is a group, its suites, and those that only run with FULL=1.
 GROUPS_OF_SUITES="\
 source    | lint vuln race fuzz | indexes privacy timing packages
-kinto     | conformance conformance-plugins import openapi | conformance-attachments csv
+kinto     | conformance conformance-plugins import openapi signer | conformance-attachments csv remote-settings
 browsers  | kinto-clients demo restore admin-page js-client model applications live streams | model-mutants
 documents | docs-commands alerts peers caches s3 full-disk | acme production
 clusters  | faults corruption faults-notify upgrade sim abuse | faults-files failover mutants sim-mutants slow regions"
@@ -101,6 +101,14 @@ suite_conformance_attachments() {
   conformance --kinto-venv "$venv" --scenarios scripts/conformance/attachments/scenarios --nodes 3
 }
 
+suite_signer() { scripts/signer/run faults --kills "$(sized 4 40)"; }
+
+suite_remote_settings() {
+  scripts/signer/run conformance
+  scripts/signer/run mozilla unit
+  scripts/signer/run mozilla browser
+}
+
 suite_import() { scripts/import/run $(sized '--records 2000' '') $(page import); }
 suite_openapi() { scripts/openapi/run $(sized '--requests 600 --seconds 35' '--requests 10000') $(page openapi); }
 
@@ -145,14 +153,15 @@ suite_streams() {
 # PAGES names other pages. Of those that are left out, import runs from-kinto.md, the tests of
 # ./plugins run write-a-plugin.md, and applications runs first-application.md and docs/app.
 suite_docs_commands() {
-  local venv npm s3 redis age
+  local venv npm s3 redis age proxies
+  proxies="$(tool proxies)"
   venv="$(tool venv)"
   npm="$(tool npm)"
   s3="$(tool s3)"
   redis="$(tool redis)"
   age="$(tool age)"
   : "${PAGES:=$(ls -- *.md docs/*.md docs/*/*.md | grep -vE '^docs/(app/|results/|tutorials/(first-application|from-kinto)|how-to/write-a-plugin)')}"
-  PATH="$PATH:$s3/bin:$age:$(dirname "$redis")" "$venv/bin/python" -B scripts/docs-commands/run.py \
+  PATH="$PATH:$s3/bin:$age:$proxies:$(dirname "$redis")" "$venv/bin/python" -B scripts/docs-commands/run.py \
     --quinto "$QUINTO_BIN" --node-path "$npm/node_modules" $PAGES
 }
 

@@ -91,7 +91,7 @@ func StartKinto(ctx context.Context, o KintoOptions) (*Kinto, error) {
 	}
 	cmd := Python(exec.Command(filepath.Join(o.Venv, "bin", program), args...))
 	cmd.Dir = o.Dir
-	cmd.Env = append(cmd.Env, "KINTO_INI="+ini, "PYTHONPATH="+o.Dir)
+	cmd.Env = append(cmd.Env, "KINTO_INI="+ini, "PYTHONPATH="+o.Dir+string(os.PathListSeparator)+os.Getenv("PYTHONPATH"))
 	k := &Kinto{Addr: fmt.Sprintf("127.0.0.1:%d", port)}
 	if k.Process, err = Start(filepath.Join(o.Dir, o.Name+".log"), cmd); err != nil {
 		return nil, err

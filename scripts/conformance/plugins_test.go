@@ -12,6 +12,7 @@ import (
 func TestPluginFiles(t *testing.T) {
 	checkFiles(t, "plugins")
 	checkFiles(t, "attachments")
+	checkFiles(t, "signer")
 }
 
 func checkFiles(t *testing.T, dir string) {

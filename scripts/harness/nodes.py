@@ -49,8 +49,8 @@ def free_ports(count):
 class Node:
     """One process. http is HOST:PORT, and url is its API."""
 
-    def __init__(self, name, folder):
-        self.name = name
+    def __init__(self, name, folder, replica=False):
+        self.name, self.replica = name, replica
         self.http, self.cluster, self.gossip = (f"127.0.0.1:{port}" for port in free_ports(3))
         self.url = f"http://{self.http}/v1"
         self.data = os.path.join(folder, name)
@@ -85,7 +85,8 @@ class Cluster:
         """Starts a node, and does not wait."""
         others = ",".join(n.gossip for n in self.nodes if n is not node)
         args = [self.binary, "start", "--ini", self.ini, "--data", node.data, "--name", node.name, "--http", node.http,
-                "--cluster", node.cluster, "--gossip", node.gossip, "--join", others, "--expect", str(len(self.nodes))]
+                "--cluster", node.cluster, "--gossip", node.gossip, "--join", others]
+        args += ["--replica"] if node.replica else ["--expect", str(sum(not n.replica for n in self.nodes))]
         with open(node.log, "ab") as log:
             # In a session of its own, so that Ctrl-C only reaches this program.
             node.process = subprocess.Popen(args, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True,
@@ -101,6 +102,10 @@ class Cluster:
                 if not node.running() or time.monotonic() > deadline:
                     raise NodesError(f"{node.name} is not ready")
                 time.sleep(0.02)
+
+    def add_replica(self):
+        self.nodes.append(Node("replica", self.folder, replica=True))
+        self.start(self.nodes[-1])
 
     @staticmethod
     def ready(node):
