@@ -298,14 +298,21 @@ func (c *call) followFile(op *fsm.Op) error {
 		c.files.Unlink(own, true)
 		c.released = append(c.released, own.Location)
 	}
-	if after == "" {
-		return nil
+	for _, location := range links.Candidates(after) {
+		if err := c.nameFile(op, location, location == after); err != nil {
+			return err
+		}
 	}
-	earlier, err := links.At(c.state, after)
+	return nil
+}
+
+// nameFile refuses a location that op's record may not name. With exact, it gets its own file back.
+func (c *call) nameFile(op *fsm.Op, location string, exact bool) error {
+	earlier, err := links.At(c.state, location)
 	switch sharing := c.rules.Copies(op.Path.Parent()); {
 	case earlier == nil || sharing == nil:
 		return err
-	case earlier.Record == op.Path:
+	case earlier.Record == op.Path && exact:
 		c.files.Relink(earlier)
 		return nil
 	case slices.Contains(sharing, earlier.Record.Parent()):

@@ -37,6 +37,8 @@ func TestBeingFirstGivesNoRightsOverOtherTeams(t *testing.T) {
 	s.do(403, "ed", "PATCH", dst+"2", `{"permissions":{"read":[]}}`)
 	s.do(201, "ed", "PUT", workspace+"/groups/c3-reviewers", "")
 	s.has(s.do(403, "ann", "PUT", src+"3", ""), "somebody else")
+	s.do(200, "ed", "PATCH", workspace+"/groups/c3-reviewers", `{"permissions":{"write":[]}}`)
+	s.has(s.do(403, "ann", "PUT", src+"3", ""), "somebody else")
 }
 
 func TestAnOldPrivateFileCannotBePublished(t *testing.T) {
@@ -46,6 +48,9 @@ func TestAnOldPrivateFileCannotBePublished(t *testing.T) {
 	s.batch(403, "ed", part("DELETE", src, "{}"), part("PUT", src, "{}"), part("PUT", src+"/records/a", record), part("PATCH", src, `{"status":"to-review"}`))
 	s.batch(200, "ed", part("DELETE", src, "{}"), part("PUT", src, "{}"))
 	s.put("a", record)
+	s.ask(403, "ed", toReview)
+	s.do(200, "ed", "DELETE", src+"/records/a", "")
+	s.put("a", strings.Replace(record, `"location":"`, `"location":"https://earlier.example.com/`, 1))
 	s.ask(403, "ed", toReview)
 	s.do(401, "", "GET", file, "")
 }

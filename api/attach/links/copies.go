@@ -48,6 +48,20 @@ func (p *Rules) LocationIn(data canon.Value) string {
 	return strings.TrimPrefix(url, p.baseURL)
 }
 
+// Candidates returns the locations that a result of LocationIn can mean. A URL has several, because after
+// a change of base_url it is not known where that ends.
+func Candidates(location string) (all []string) {
+	tries := 1
+	if strings.Contains(location, "://") {
+		tries += maxBaseSegments
+	}
+	for ; tries > 0 && location != "" && len(location) <= fsm.MaxNameBytes; tries-- {
+		all = append(all, location)
+		_, location, _ = strings.Cut(location, "/")
+	}
+	return all
+}
+
 // Copies finds the files that copies of records name, in one state. It reads the records, and has no
 // rows of its own, so it is also right after an import. What it reads becomes part of a decision. Errors
 // are those of the state.
@@ -92,17 +106,13 @@ func (c *Copies) locations(collection fsm.Path) (namers, error) {
 func (c *Copies) scan(list fsm.Path) (namers, error) {
 	all := namers{}
 	return all, c.state.Scan(list, fsm.ScanOptions{Borrow: true, Keep: mayNameFile}, func(o *fsm.Object) bool {
-		location, id, tries := strings.Clone(c.rules.LocationIn(o.Data)), strings.Clone(o.Path.ID()), 1
-		if strings.Contains(location, "://") { // after a change of base_url, it is not known where that ends
-			tries += maxBaseSegments
-		}
-		for ; tries > 0 && location != "" && len(location) <= fsm.MaxNameBytes; tries-- {
+		id := strings.Clone(o.Path.ID())
+		for _, location := range Candidates(strings.Clone(c.rules.LocationIn(o.Data))) {
 			if all[location] == "" {
 				all[location] = id
 			} else {
 				all[location] = several
 			}
-			_, location, _ = strings.Cut(location, "/")
 		}
 		return true
 	})
