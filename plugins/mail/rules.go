@@ -68,9 +68,9 @@ func (r *rules) allowsSender(text string) bool {
 }
 
 // check refuses a write that adds or changes hooks against the rules. Every writer can leave them as
-// they are, or remove all.
+// they are, or remove the member. An empty list counts, because it silences the bucket's hooks.
 func (r *rules) check(c *plugins.Change, hooks []hook) error {
-	if r == nil || len(hooks) == 0 {
+	if r == nil {
 		return nil
 	}
 	if !slices.ContainsFunc(r.authors, c.Is) {

@@ -64,3 +64,9 @@ func TestLargeAnswersHaveABound(t *testing.T) {
 	read := part("GET", dst+"/changeset?_expected=0", "{}")
 	s.has(s.batch(200, "", strings.Repeat(read+",", 24)+read), `"status":200`, `"status":413`)
 }
+
+func TestAnEditorCannotSilenceTheMailsOfHisBucket(t *testing.T) {
+	s := open(t)
+	s.do(200, "admin", "PATCH", workspace, `{"data":{"kinto-emailer":{"hooks":[{"event":"none","recipients":["a@example.com"],"template":"x"}]}}}`)
+	s.do(403, "ed", "PATCH", src, `{"data":{"kinto-emailer":{"hooks":[]}}}`)
+}
