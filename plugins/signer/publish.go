@@ -56,10 +56,11 @@ type (
 )
 
 func (s *Signer) newPublisher(ctx context.Context, tx plugins.Tx, r resource, user string, now fsm.Timestamp, work *fsm.Work) *publisher {
-	if first, ok := plugins.Recall(ctx, firstPlan{}); ok && r.backend.remote() {
+	if first, ok := plugins.Recall(ctx, firstPlan{}); !ok {
+		plugins.Remember(ctx, firstPlan{}, now)
+	} else if r.backend.remote() {
 		now = first.(fsm.Timestamp)
 	}
-	plugins.Remember(ctx, firstPlan{}, now)
 	return &publisher{resource: r, signer: s, ctx: ctx, tx: tx, work: work, user: user, now: now, loaded: map[fsm.Path][]record{}}
 }
 
