@@ -74,6 +74,7 @@ type Signer struct {
 	backends  map[backendSettings]backend
 
 	review, floats, hardDelete bool
+	metricsIDs                 bool
 	passive                    bool          // this node never signs
 	creators                   []string      // write the sources that are created at the start; nil: none are
 	renewAfter                 time.Duration // 0: never
@@ -106,6 +107,7 @@ func (s *Signer) Provision(_ context.Context, settings plugins.Settings) error {
 	s.log, s.version, s.passive = settings.Log, version.OfRemoteSettings(), flag("quinto.replica") || settings.ReadOnly
 	s.review, s.floats = flag("signer."+reviewSetting), flag("signer.allow_floats")
 	s.hardDelete = flag("signer.hard_delete_destination_on_source_deletion")
+	s.metricsIDs = flag("quinto.metrics_ids")
 	if flag(createSetting) {
 		s.creators = []string{plugins.Authenticated}
 		if _, given := settings.Lookup(creatorsSetting); given {
@@ -201,8 +203,11 @@ func (s *Signer) Observe(e *fsm.Event) {
 	if r, ok := s.find(e.Path); ok {
 		count, _ := member(canon.Value(e.Annotation), "changes_count").Int()
 		s.log.Info("changes were approved", "source", e.Path, "count", count)
-		s.meter.Load().Count("plugins.signer.approved_changes", int(count),
-			plugins.Label{Name: "bucket_id", Value: r.destination.Parent().ID()}, plugins.Label{Name: "collection_id", Value: r.destination.ID()})
+		labels := []plugins.Label{{Name: "bucket_id"}, {Name: "collection_id"}}
+		if s.metricsIDs {
+			labels[0].Value, labels[1].Value = r.destination.Parent().ID(), r.destination.ID()
+		}
+		s.meter.Load().Count("plugins.signer.approved_changes", int(count), labels...)
 	}
 }
 
