@@ -188,9 +188,11 @@ func (s *Slack) Deliver(ctx context.Context, d plugins.Delivery) error {
 		return nil
 	}
 	var never error
+	var ids []string
 	for event, values := range s.values.Events(&d) {
 		for i, h := range all {
 			id := fmt.Sprint(d.ID, ".", event, ".", i)
+			ids = append(ids, id)
 			matches, err := h.filters.Match(values)
 			if err != nil && d.Attempt >= hooks.PatternAttempts {
 				err = plugins.Permanent(err)
@@ -204,6 +206,11 @@ func (s *Slack) Deliver(ctx context.Context, d plugins.Delivery) error {
 				return fmt.Errorf("slack: %w", err)
 			}
 			never = cmp.Or(never, err)
+		}
+	}
+	if never == nil { // so that a replay sends them again
+		for _, id := range ids {
+			s.sent.Remove(id)
 		}
 	}
 	return never
