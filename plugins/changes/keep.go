@@ -1,6 +1,7 @@
 package changes
 
 import (
+	"cmp"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -69,23 +70,15 @@ func (c *Changes) elsewhere(r *plugins.RouteRequest, name, value string) string 
 // expects may be cached longer. The exception is a timestamp that never existed, which clients
 // use to see the newest state.
 func (c *Changes) cache(header map[string]string, r *plugins.RouteRequest, bucket, collection string) {
-	find := func(name string) string {
-		for _, scope := range []string{bucket + "." + collection + ".", bucket + ".", ""} {
-			if text := c.settings.Text(scope+"record_cache_"+name+"expires_seconds", ""); text != "" {
-				return text
-			}
-		}
-		return ""
-	}
-	text := find("")
+	find := func(prefix string) string { return c.settings.Text(prefix+"expires_seconds", "") }
+	own := bucket + "." + collection + ".record_cache_"
+	text := cmp.Or(find(own), find(bucket+".record_cache_"), find("record_cache_"))
 	if values, err := url.ParseQuery(r.Query); err == nil && values.Has("_expected") {
 		name, expected := "maximum_", values.Get("_expected")
 		if expected == "0" || strings.HasPrefix(expected, "9999") {
 			name = "minimum_"
 		}
-		if other := find(name); other != "" {
-			text = other
-		}
+		text = cmp.Or(find(own+name), text)
 	}
 	if seconds, err := strconv.ParseInt(text, 10, 32); err == nil && seconds >= 0 {
 		expires(header, seconds, r.Now)
