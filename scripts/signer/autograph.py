@@ -25,11 +25,12 @@ def certificate(name, key, issuer, issuer_key, *extensions):
 
 
 class Autograph(ThreadingHTTPServer):
-    """It serves until the program ends. Every HAWK id has the same secret."""
+    """It serves until the program ends. It knows some HAWK ids and one key, and takes a nonce once."""
 
-    def __init__(self, secret="secret"):
+    def __init__(self, *hawk_ids, secret="secret"):
         super().__init__(("127.0.0.1", 0), Handler)
         self.secret, self.url = secret, f"http://127.0.0.1:{self.server_port}"
+        self.users, self.nonces = {who: {"id": who, "key": secret, "algorithm": "sha256"} for who in hawk_ids}, set()
         self.key, root_key = (ec.generate_private_key(ec.SECP384R1()) for _ in range(2))
         signs_certificates = x509.KeyUsage(*[False] * 5, True, True, False, False)
         root = certificate("root", root_key, "root", root_key, x509.BasicConstraints(True, None), signs_certificates)
@@ -39,8 +40,13 @@ class Autograph(ThreadingHTTPServer):
         self.private_pem = self.key.private_bytes(PEM, serialization.PrivateFormat.TraditionalOpenSSL, serialization.NoEncryption())
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
+    def seen(self, _, nonce, __):
+        return nonce in self.nonces or self.nonces.add(nonce)
+
     def sign(self, asked):
-        der = self.key.sign(b"Content-Signature:\0" + base64.b64decode(asked[0]["input"]), ec.ECDSA(hashes.SHA384()))
+        if [one["keyid"] for one in asked] != ["remote-settings"]:
+            raise LookupError("no such key")
+        der = self.key.sign(b"Content-Signature:\0" + base64.b64decode(asked[0]["input"], validate=True), ec.ECDSA(hashes.SHA384()))
         signature = base64.urlsafe_b64encode(b"".join(n.to_bytes(48) for n in utils.decode_dss_signature(der))).decode()
         return [{"ref": "1", "mode": "p384ecdsa", "signer_id": asked[0]["keyid"], "signature": signature, "x5u": self.url}]
 
@@ -54,8 +60,8 @@ class Handler(BaseHTTPRequestHandler):
 
     def do_POST(self):
         body = self.rfile.read(int(self.headers["Content-Length"]))
-        mohawk.Receiver(lambda who: {"id": who, "key": self.server.secret, "algorithm": "sha256"}, self.headers["Authorization"],
-                        self.server.url + self.path, "POST", content=body, content_type=self.headers["Content-Type"], seen_nonce=lambda *_: False)
+        mohawk.Receiver(self.server.users.__getitem__, self.headers["Authorization"],
+                        self.server.url + self.path, "POST", content=body, content_type=self.headers["Content-Type"], seen_nonce=self.server.seen)
         self.answer(201, json.dumps(self.server.sign(json.loads(body))).encode())
 
     def answer(self, status, body):

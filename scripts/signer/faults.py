@@ -149,7 +149,7 @@ def work(cluster, kills):
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--kills", type=int, default=4)
-    kills, autograph = parser.parse_args().kills, Autograph()
+    kills, autograph = parser.parse_args().kills, Autograph("quinto")
     with tempfile.NamedTemporaryFile(buffering=0) as key:
         key.write(autograph.private_pem)
         settings = [*nodes.OPEN_TO_ALL, "includes = kinto_remote_settings kinto.plugins.history", "signer.to_review_enabled = true",

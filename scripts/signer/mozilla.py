@@ -41,7 +41,7 @@ def pytest_collection_modifyitems(config):
 
 def browser():
     """The tests of a whole server and of kinto-admin's review screens, with config/local.ini as it is."""
-    autograph, port = Autograph(), free_ports(1)[0]
+    autograph, port = Autograph("kintodev"), free_ports(1)[0]
     url = f"http://127.0.0.1:{port}/v1"
     with tempfile.TemporaryDirectory() as folder:
         os.mkdir(f"{folder}/mail")

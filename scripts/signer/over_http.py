@@ -28,7 +28,7 @@ class Mocked(Autograph):
         return told if isinstance(told, list) else super().sign(asked)
 
 
-autograph = Mocked()
+autograph = Mocked("mocked-in-tests", "for-specific", "boom")  # the ids in the settings of the tests
 
 
 def forward(url):
