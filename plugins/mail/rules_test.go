@@ -76,3 +76,17 @@ func TestCountOfTheMailsThatAUserCauses(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestOtherMailsDoNotUseUpThoseOfReviews(t *testing.T) {
+	r, err := readRules(&plugins.Settings{Lookup: func(string) (string, bool) { return "", false }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for e, share := range map[*fsm.Event]int{{}: 3, {Annotation: `{"event":"ReviewRequested"}`}: 60} {
+		for i := range share + 1 {
+			if err := r.of(e).admit("account:ann", "bob@example.com"); (err == nil) != (i < share) {
+				t.Fatalf("mail %d of %d: %v", i, share, err)
+			}
+		}
+	}
+}
