@@ -86,6 +86,7 @@ func (n *Node) service() (*resource.Service, error) {
 	if err != nil {
 		return nil, err
 	}
+	service.AfterCommit(n.dispatcher.Await)
 	if n.files != nil {
 		service.UseFiles(n.confirmFile)
 	}

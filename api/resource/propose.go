@@ -341,6 +341,9 @@ func (s *Service) committed(ctx context.Context, w *write, d *decision, res *fsm
 	if res.Replayed == nil {
 		w.applied = true
 		s.logDeletions(&d.txn)
+		if s.afterCommit != nil {
+			s.afterCommit(ctx, res.Revision)
+		}
 		out := d.out
 		if out.Unstored != nil {
 			out = out.Unstored

@@ -75,6 +75,7 @@ type Service struct {
 	tracer    *trace.Tracer
 
 	confirmFile ConfirmFile // nil: no uploads
+	afterCommit func(context.Context, fsm.Revision)
 }
 
 // Options say what the Service answers.
@@ -107,6 +108,10 @@ func New(node Node, o Options) (*Service, error) {
 
 // UseTracer makes s add its steps to the traces of requests. Call it before the first request.
 func (s *Service) UseTracer(t *trace.Tracer) { s.tracer = t }
+
+// AfterCommit makes s call f on the leader, between the commit of a write and its answer. f must end with
+// the context. Call it before the first request.
+func (s *Service) AfterCommit(f func(context.Context, fsm.Revision)) { s.afterCommit = f }
 
 // Do answers any request for a resource, for an endpoint of a plugin, for /batch and for /. Errors
 // are answers too.

@@ -29,6 +29,9 @@ type Dispatcher struct {
 	started atomic.Bool
 	handed  string // missing names for which leadership was handed over
 
+	// tried has a revision for each synchronous notifier, by name: see Await. The map never changes.
+	tried map[string]*atomic.Uint64
+
 	swaps chan *swap
 	// ending is closed when deliveries are to end in order, for Close or Replace. Each lead makes
 	// a new one before it starts its goroutines.
@@ -51,6 +54,7 @@ func New(o Options) (*Dispatcher, error) {
 	if err := d.checkNames(o.Notifiers); err != nil {
 		return nil, err
 	}
+	d.tried = synchronous(o.Notifiers)
 	return d, nil
 }
 

@@ -130,6 +130,7 @@ func (r *runner) run(ctx context.Context) {
 	defer alarm.Stop()
 	for ctx.Err() == nil {
 		more := r.work()
+		r.noteTried()
 		if r.stopped && r.busy == 0 {
 			break
 		}

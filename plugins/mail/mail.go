@@ -81,6 +81,9 @@ func (m *Mail) Provision(_ context.Context, s plugins.Settings) (err error) {
 	return err
 }
 
+// Synchronous implements plugins.SynchronousNotifier.
+func (m *Mail) Synchronous() bool { return m.server.Debug }
+
 // Capabilities implements plugins.CapabilityProvider, with kinto-emailer's texts.
 func (m *Mail) Capabilities() []plugins.Capability {
 	return []plugins.Capability{{Name: "emailer", Body: `{"description":"Provide emailing capabilities to the server.","url":"https://github.com/Kinto/kinto-emailer/"}`}}

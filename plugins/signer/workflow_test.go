@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -264,4 +265,25 @@ func TestARenamedDraftKeepsItsFile(t *testing.T) {
 	s.has(s.batch(403, "ed", part("PUT", src+"2", "{}"), elsewhere, part("PATCH", src+"2", `{"status":"to-review"}`)), "another collection")
 	s.do(200, "ed", "DELETE", src+"/records/b", "")
 	s.do(404, "ed", "GET", file, "")
+}
+
+// Mozilla's tests of a whole server look for these files without waiting.
+func TestDebugFilesAreThereBeforeTheAnswer(t *testing.T) {
+	for _, c := range []struct{ plugin, setting, value, files string }{
+		{"kinto-emailer", "mail.debug_mailer", "true", "mail/*.eml"},
+		{"kinto-slack", "slack.debug_dir", "slack", "slack/*.json"},
+	} {
+		t.Run(c.plugin, func(t *testing.T) {
+			s := open(t, c.setting, c.value)
+			t.Chdir(t.TempDir())
+			hooks := `{"hooks":[{"event":"^.*Review","recipients":["a@example.com"],"template":"x"}]}`
+			s.do(200, "admin", "PATCH", workspace, `{"data":{"`+c.plugin+`":`+hooks+`}}`)
+			for n, status := range slices.Repeat([]string{toReview, workInProgress}, 20) {
+				s.ask(200, "ed", status)
+				if found, _ := filepath.Glob(c.files); len(found) != n+1 {
+					t.Fatalf("%d files after %d events", len(found), n+1)
+				}
+			}
+		})
+	}
 }

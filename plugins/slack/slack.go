@@ -161,6 +161,9 @@ func (s *Slack) BeforeCommit(_ context.Context, c *plugins.Change) error {
 // Name implements plugins.Notifier.
 func (*Slack) Name() string { return Name }
 
+// Synchronous implements plugins.SynchronousNotifier.
+func (s *Slack) Synchronous() bool { return s.settings.Text("slack.debug_dir", "") != "" }
+
 // Enrich implements plugins.Enricher: it returns the current hooks.
 func (s *Slack) Enrich(r fsm.Reader, d *plugins.Delivery) (any, error) {
 	data, err := hooks.Metadata(r, d, metadata)
