@@ -34,12 +34,13 @@ type Impacted struct {
 // SameGroup reports whether two events belong to the same event in Kinto: they come from one
 // request, and have the same list and action (kinto.core.events, EventCollector). In Kinto, each
 // account is in a list of its own (kinto.plugins.accounts, get_parent_id). An event with a name stays alone.
+// A delivery names one user, so the changes of a plugin, or of another user in a batch, are another group.
 func SameGroup(a, b *fsm.Event) bool {
 	if a.Path != b.Path && KindName(a.Path) == AccountKind || a.Revision != b.Revision && (a.Annotation != "" || b.Annotation != "") {
 		return false
 	}
 	return len(a.RequestID) > 0 && string(a.RequestID) == string(b.RequestID) && a.Action == b.Action && a.Path.List() == b.Path.List() &&
-		a.Position/MaxImpacted == b.Position/MaxImpacted
+		a.UserID == b.UserID && a.Position/MaxImpacted == b.Position/MaxImpacted
 }
 
 // Payload returns the payload of Kinto's ResourceChanged event for a delivery
