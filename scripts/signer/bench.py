@@ -54,18 +54,17 @@ class Server:
     def repeat(self, request, times, over):
         """Sends a request again and again. A library would take longer than quinto does."""
         host, port = self.url.split("/")[2].split(":")
-        room = memoryview(bytearray(32 << 20))
         with socket.create_connection((host, port), timeout=600) as connection, connection.makefile("rb") as answers:
             while not over.is_set():
                 connection.sendall(request.encode())
                 status = int(answers.readline().split()[1])
                 assert status in (200, 201, 409), status  # Kinto refuses some creates that come at the same time
                 head = dict(line.lower().split(b":", 1) for line in iter(answers.readline, b"\r\n"))
-                answers.readinto(room[:int(head[b"content-length"])])
+                answers.read(int(head[b"content-length"]))
                 times += [time.monotonic()] * (status != 409)
 
     @contextlib.contextmanager
-    def load(self, line, rest="\r\n"):
+    def load(self, line, rest):
         """Yields a function that returns the answers for each second while its argument runs."""
         times, over = [], threading.Event()
 
@@ -83,6 +82,16 @@ class Server:
                 over.set()
             for client in clients:
                 client.result()
+
+    def reads(self, path, seconds):
+        """Returns the answers for each second: the best of several numbers of connections. Python could not ask often enough."""
+        rates = []
+        for connections in (CONNECTIONS, 4 * CONNECTIONS):
+            report = subprocess.check_output(["wrk", "-t1", f"-c{connections}", f"-d{seconds}", "--timeout=600", self.url + path], text=True)
+            print(report, file=sys.stderr)
+            if "Non-2xx" not in report and "Socket errors" not in report:
+                rates.append(float(report.split("Requests/sec:")[1].split()[0]))
+        return max(rates)
 
     def set_up(self, records):
         for user, path in (("editor", "/buckets/main-workspace"), ("editor", SOURCE), ("other", "/buckets/other"), ("other", OTHER)):
@@ -112,10 +121,9 @@ class Server:
         print(found, file=sys.stderr)
         changes = self.ask("editor", "GET", f"{DESTINATION}/changeset?_expected=0")["changes"]
         assert len(changes) == records
-        for count in (records, CHANGES, 10):
+        for count in (10, CHANGES, records):  # what is left of a load of large ones would slow down the next
             since = f"&_since={changes[count]['last_modified']}" if count < records else ""
-            with self.load(f"GET /v1{DESTINATION}/changeset?_expected=0{since}") as rate:
-                found[f"changesets of {count} records a second"] = rate(lambda: time.sleep(SECONDS if since else 3 * SECONDS))
+            found[f"changesets of {count} records a second"] = self.reads(f"{DESTINATION}/changeset?_expected=0{since}", SECONDS if since else 4 * SECONDS)
         return found
 
 
