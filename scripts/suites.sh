@@ -107,6 +107,7 @@ suite_remote_settings() {
   scripts/signer/run conformance
   scripts/signer/run mozilla unit
   scripts/signer/run mozilla browser
+  scripts/signer/run mozilla cluster
 }
 
 suite_import() { scripts/import/run $(sized '--records 2000' '') $(page import); }

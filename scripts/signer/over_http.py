@@ -11,9 +11,11 @@ import webob.dec
 import webtest
 from kinto.core import testing
 from kinto_remote_settings.signer.backends import autograph as client
+from kinto_remote_settings.testing.mock_listener import listener
 
 import servers
 from autograph import Autograph
+from events import Events
 
 ORIGINAL = os.environ.get("SERVER") == "kinto"
 AS_KINTO = {"quinto.accounts_as_kinto": "true"}  # without it, four tests find "private" in Cache-Control
@@ -49,7 +51,13 @@ def make_app(cls, settings=None, config=None):
     given["includes"] += " kinto.plugins.flush"
     given |= {"signer.autograph.server_url": autograph.url, "signer.autograph.hawk_secret": autograph.secret}
     given = {name if name.startswith("multiauth.") else f"kinto.{name}": value for name, value in given.items() if name != "use"}
-    cls.url = of_class.enter_context(servers.kinto(given | database) if ORIGINAL else servers.quinto(given | AS_KINTO))
+    if ORIGINAL:
+        cls.url = of_class.enter_context(servers.kinto(given | database))
+    elif cls.__module__.endswith("test_events"):
+        cls.events = listener.received = Events(reviews=hasattr(cls, "events"))
+        cls.url = cls.events.url = of_class.enter_context(servers.quinto(given | AS_KINTO | cls.events.settings))
+    else:
+        cls.url = of_class.enter_context(servers.quinto(given | AS_KINTO))
     app = webtest.TestApp(forward(cls.url), lint=False)
     app.RequestClass = testing.get_request_class(cls.api_prefix)
     return app
