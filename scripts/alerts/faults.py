@@ -155,9 +155,10 @@ def listener_paused(w):
 @fires("AttachmentsLost")
 def file_deleted(w):
     """The only copy of an attachment is deleted"""
-    w.send("POST", RECORDS + "/file/attachment", files={"attachment": ("a.txt", b"hello")}).raise_for_status()
-    for file in (w.path / "n1" / "files").glob("??/*"):
-        file.unlink()
+    content = b"hello" * 100_000  # a small file would be in the state, and in no folder
+    w.send("POST", RECORDS + "/file/attachment", files={"attachment": ("a.txt", content)}).raise_for_status()
+    (file,) = (w.path / "n1" / "files").glob("??/*")
+    file.unlink()
     w.order("attachments", "check", check=False)
     w.minutes(4)
 
