@@ -127,16 +127,21 @@ test("the device chooses the same records as a GET", async () => {
 
 /**
  * Opens an event stream. `read(event)` waits for an event, and returns the ids that it then shows.
+ * `read(event, wanted)` also returns as soon as these are the wanted ones.
  */
 async function stream(uri, query) {
   const headers = { Accept: "text/event-stream", Authorization: `Bearer ${alice.token}` };
-  const answer = await fetch(`${node.url}/v1${uri}/records?_snapshot=true&${query}`, { headers });
+  const answer = await fetch(`${node.url}/v1${uri}/records?_snapshot=true&${query}`, {
+    headers,
+    signal: AbortSignal.timeout((process.env.PATIENCE ?? 90) * 1000),
+  });
   assert.equal(answer.status, 200);
   const reader = answer.body.pipeThrough(new TextDecoderStream()).getReader();
   const ids = new Set();
   let text = "";
-  async function read(last) {
+  async function read(last, wanted) {
     for (;;) {
+      if (wanted?.length === ids.size && wanted.every((id) => ids.has(id))) return wanted;
       const [block, event] = /^[^]*?^event: (.*)$[^]*?\n\n/m.exec(text) ?? [];
       if (!block) {
         const { value, done } = await reader.read();
@@ -167,6 +172,15 @@ test("the device chooses the same records as a stream, also while they change", 
         assert.deepEqual(await streams[i].read(last), chosen, JSON.stringify(where));
       }
     };
+    // A stream that lags when its collection is deleted ends without the last changes.
+    const catchUp = async () => {
+      const { data } = await tasks.api("GET", "/records");
+      for (const [i, where] of wheres.entries()) {
+        const reading = streams[i].read("end", idsOf(data.filter(filterOf(where).matches)));
+        await assert.doesNotReject(reading, JSON.stringify(where));
+      }
+      return data;
+    };
     await compare(records, "ready");
     // Each record gets the fields of another one.
     await tasks.fill(
@@ -177,8 +191,9 @@ test("the device chooses the same records as a stream, also while they change", 
         }),
       ),
     );
+    await catchUp();
     await tasks.remove("r0");
-    const changed = (await tasks.api("GET", "/records")).data;
+    const changed = await catchUp();
     await tasks.api("DELETE", ""); // ends the streams
     await compare(changed, "end");
     await Promise.all(streams.map(({ close }) => close()));
