@@ -23,8 +23,7 @@
 //
 //   - [Observer] is told of each change on every node, without a guarantee.
 //   - [Notifier] gets each change on the leader: at least once, in order, also across failovers.
-//     It can also be an [Enricher], a [GroupNotifier], a [LossNotifier], a [SynchronousNotifier]
-//     and a [Tester].
+//     It can also be an [Enricher], a [GroupNotifier], a [LossNotifier] and a [Tester].
 //   - [Declarer] has notifiers that the data declares, each a [ScopedNotifier].
 //
 // # Users

@@ -105,15 +105,7 @@ func Gone(err error) error { return fmt.Errorf("%w: %w", errGone, err) }
 // IsGone reports whether err came from Gone.
 func IsGone(err error) bool { return errors.Is(err, errGone) }
 
-// SynchronousNotifier is a Notifier in `includes` that can have its first attempt made before the write is
-// answered, as Kinto's listeners do. That is for settings with which tests look for a message at once:
-// it slows down all writes. A write waits up to MaxSynchronousWait, and succeeds whatever comes of it.
-type SynchronousNotifier interface {
-	// Synchronous reports whether writes wait. It is called once, after Provision.
-	Synchronous() bool
-}
-
-// MaxSynchronousWait is how long a write waits for all notifiers that are a SynchronousNotifier.
+// MaxSynchronousWait is how long a write waits for all notifiers with Capability.Synchronous.
 const MaxSynchronousWait = 2 * time.Second
 
 // Tester is a Notifier, or a hook that asks another system, that can test whether its receiver

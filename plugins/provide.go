@@ -151,6 +151,10 @@ type Capability struct {
 	// between which it does, it returns all of them, and otherwise nil. A file of one then stays while a
 	// record of another names it, and the readers of that collection can download it.
 	Copies func(collection fsm.Path) []fsm.Path
+	// Synchronous is for a plugin that is a Notifier: its first attempt is made before the write is
+	// answered, as with Kinto's listeners. That slows down all writes, so it suits settings for tests.
+	// A write waits up to MaxSynchronousWait, and succeeds whatever comes of it. It is read at the start.
+	Synchronous bool
 	// Prepare, if not nil, is called before BodyAt. It returns a *Deferred if slow work has to be
 	// done first, such as asking another server. Any other error fails the request.
 	Prepare func() error

@@ -2,6 +2,7 @@ package dispatch
 
 import (
 	"context"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -13,14 +14,15 @@ import (
 func synchronous(all []plugins.Notifier) map[string]*atomic.Uint64 {
 	tried := map[string]*atomic.Uint64{}
 	for _, n := range all {
-		if s, ok := n.(plugins.SynchronousNotifier); ok && s.Synchronous() {
+		p, ok := n.(plugins.CapabilityProvider)
+		if ok && slices.ContainsFunc(p.Capabilities(), func(c plugins.Capability) bool { return c.Synchronous }) {
 			tried[n.Name()] = new(atomic.Uint64)
 		}
 	}
 	return tried
 }
 
-// Await returns when no plugins.SynchronousNotifier has anything up to a revision that it could deliver
+// Await returns when no synchronous notifier has anything up to a revision that it could deliver
 // now, or after plugins.MaxSynchronousWait, or when ctx ends. Call it on the leader.
 func (d *Dispatcher) Await(ctx context.Context, revision fsm.Revision) {
 	if len(d.tried) == 0 {

@@ -9,7 +9,9 @@ import (
 
 type synchronousReceiver struct{ *receiver }
 
-func (synchronousReceiver) Synchronous() bool { return true }
+func (synchronousReceiver) Capabilities() []plugins.Capability {
+	return []plugins.Capability{{Synchronous: true}}
+}
 
 func TestAwaitWaitsForOneAttempt(t *testing.T) {
 	c := newCluster(t)

@@ -81,12 +81,10 @@ func (m *Mail) Provision(_ context.Context, s plugins.Settings) (err error) {
 	return err
 }
 
-// Synchronous implements plugins.SynchronousNotifier.
-func (m *Mail) Synchronous() bool { return m.server.Debug }
-
 // Capabilities implements plugins.CapabilityProvider, with kinto-emailer's texts.
 func (m *Mail) Capabilities() []plugins.Capability {
-	return []plugins.Capability{{Name: "emailer", Body: `{"description":"Provide emailing capabilities to the server.","url":"https://github.com/Kinto/kinto-emailer/"}`}}
+	return []plugins.Capability{{Name: "emailer", Synchronous: m.server.Debug,
+		Body: `{"description":"Provide emailing capabilities to the server.","url":"https://github.com/Kinto/kinto-emailer/"}`}}
 }
 
 // BeforeCommit refuses invalid hooks, as kinto-emailer does, and those against the rules.

@@ -100,8 +100,8 @@ func (s *Slack) Close() error {
 }
 
 // Capabilities implements plugins.CapabilityProvider, with the texts of kinto-slack.
-func (*Slack) Capabilities() []plugins.Capability {
-	return []plugins.Capability{{Name: "slack",
+func (s *Slack) Capabilities() []plugins.Capability {
+	return []plugins.Capability{{Name: "slack", Synchronous: s.settings.Text("slack.debug_dir", "") != "",
 		Body: `{"description":"Slack notifications plugin for Kinto","url":"https://github.com/mozilla/remote-settings/blob/main/kinto-slack/"}`}}
 }
 
@@ -160,9 +160,6 @@ func (s *Slack) BeforeCommit(_ context.Context, c *plugins.Change) error {
 
 // Name implements plugins.Notifier.
 func (*Slack) Name() string { return Name }
-
-// Synchronous implements plugins.SynchronousNotifier.
-func (s *Slack) Synchronous() bool { return s.settings.Text("slack.debug_dir", "") != "" }
 
 // Enrich implements plugins.Enricher: it returns the current hooks.
 func (s *Slack) Enrich(r fsm.Reader, d *plugins.Delivery) (any, error) {
