@@ -28,6 +28,7 @@ const (
 	uploaders   = 6
 	uploadPause = 80 * time.Millisecond
 	tidyLimit   = 45 * time.Second // for the folders to have exactly what the records name
+	logBytes    = 16384            // the default of quinto.attachments_log_bytes
 	noFile      = "none"           // in place of a hash
 )
 
@@ -68,7 +69,7 @@ func (o *options) runFiles(ctx context.Context) error {
 	p := &page{"# Faults with files"}
 	p.text("Made by `make soak ONLY=faults-files` on %d nodes. %d clients upload, replace, delete and download files of up\n"+
 		"to 600 kB through all nodes. Each node sweeps every second and deletes at the next sweep, and the leader makes a backup every 4 s. Afterwards each record\n"+
-		"must have the file of its last acknowledged write, or of one with an unknown outcome. Each node's folder must have exactly these files, each is downloaded\n"+
+		"must have the file of its last acknowledged write, or of one with an unknown outcome. Each node's folder must have exactly these files, except small ones that are in the state. Each is downloaded\n"+
 		"from each node and hashed, and each backup is verified. %d more clients send files in pieces (tus), and go on after each fault.", o.sizes[0], uploaders, resumers)
 	p.table("fault | acknowledged | of these in pieces | unknown or refused | files at the end | backups | lost | wrong | left over | verdict", rows)
 	return errors.Join(o.write(p), failed, ctx.Err())
@@ -123,7 +124,10 @@ type fileLoad struct {
 	may map[string][]string
 }
 
-type attachment struct{ Location, Hash string }
+type attachment struct {
+	Location, Hash string
+	Size           int
+}
 
 func hashOf(b []byte) string { return fmt.Sprintf("%x", sha256.Sum256(b)) }
 
@@ -237,12 +241,16 @@ func (r *run) checkFiles(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	stored, err := inFolders(nodes, named)
+	if err != nil {
+		return err
+	}
 	tidy, cancel := context.WithTimeout(ctx, tidyLimit)
 	defer cancel()
 	err = each(nodes, func(n *testcluster.Node) error {
 		var lacking, others []string
 		err := until(tidy, func() (err error) {
-			if lacking, others, err = compareFolder(n, named); len(lacking)+len(others) > 0 {
+			if lacking, others, err = compareFolder(n, stored); len(lacking)+len(others) > 0 {
 				return fmt.Errorf("%s lacks %.8s, and has %s left over", n.Name, lacking, others)
 			}
 			return err
@@ -295,6 +303,24 @@ func (l *fileLoad) records(ctx context.Context, n *testcluster.Node) (map[string
 		}
 	}
 	return named, nil
+}
+
+// inFolders returns the files that each node must have in its folder: all but the small ones that no
+// node has there. Those can only be downloaded if they are in the state.
+func inFolders(nodes []*testcluster.Node, named map[string]attachment) (map[string]attachment, error) {
+	stored, lacked := maps.Clone(named), map[string]int{}
+	for _, n := range nodes {
+		lacking, _, err := compareFolder(n, named)
+		if err != nil {
+			return nil, err
+		}
+		for _, hash := range lacking {
+			if lacked[hash]++; lacked[hash] == len(nodes) && named[hash].Size <= logBytes {
+				delete(stored, hash)
+			}
+		}
+	}
+	return stored, nil
 }
 
 // compareFolder returns the hashes that a node's folder lacks, and the paths of all else in it.
