@@ -39,7 +39,8 @@ export default [
       await server.orders("long", 3);
       await user.visit("#/search");
       await user.page.route(search, () => {}); // never answers
-      await user.page.getByRole("combobox").fill("SO-2");
+      // If the request came late, it would take the first answer below.
+      await Promise.all([user.page.waitForRequest(search), user.page.getByRole("combobox").fill("SO-2")]);
       await user.page.getByRole("button", { name: "Stop" }).click();
       await user.page.unroute(search);
       const asked = [];
