@@ -23,6 +23,9 @@ export default [
       for (const place of ["", "/r", "/r?tab=json", "/r?tab=history", "/r?tab=api", "/-/schema", "/-/settings"]) {
         await user.visit(`#/data/hostile/texts${place}`);
         await user.page.locator(".table td, .field, .field-row, .cm-line, .diff, pre").filter({ visible: true }).first().waitFor();
+        // Preact writes into each object that it is given to show.
+        const added = await user.page.evaluate(() => [Object, Object.prototype, Object.prototype.toString].flatMap(Object.keys));
+        if (added.length) throw new Error(`${place}: the name of a field led to a prototype, which now has ${added}`);
       }
       if (await user.page.locator("#app img, #app script").count()) throw new Error("a text became a part of the page");
     },

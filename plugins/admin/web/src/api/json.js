@@ -65,6 +65,9 @@ export const isNumber = (value) => typeof value === 'number' || value instanceof
 export const isObject = (value) =>
   value !== null && typeof value === 'object' && !Array.isArray(value) && !(value instanceof Exact);
 
+/** The member of an object whose name users choose: for "__proto__" or "constructor", `[]` finds what is inherited. */
+export const own = (object, name) => (isObject(object) && Object.hasOwn(object, name) ? object[name] : undefined);
+
 /** Whether two values are the same JSON. The order of members does not matter. */
 export function same(a, b) {
   if (a === b) return true;

@@ -1,5 +1,6 @@
 import { useEffect, useState } from 'preact/hooks';
 import { batch } from '../../api/client.js';
+import { own } from '../../api/json.js';
 import { list as listPath } from '../../api/paths.js';
 import { readonly } from '../../api/service.js';
 import { bucket as text, count } from '../../text.js';
@@ -44,7 +45,7 @@ export function Collections({ bucket, onNew }) {
       title: text.records,
       width: 110,
       align: 'end',
-      cell: ({ id }) => (counts[id] === undefined ? '' : count(Number(counts[id]))),
+      cell: ({ id }) => (own(counts, id) === undefined ? '' : count(Number(counts[id]))),
     },
     {
       key: 'schema',

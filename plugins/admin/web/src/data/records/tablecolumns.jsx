@@ -1,4 +1,5 @@
 // Makes the columns for ui/table.jsx.
+import { own } from '../../api/json.js';
 import { plain, refsOf, titleOf, typeOf } from '../../objects/list/columns.js';
 import { quoted, unquoted } from '../../objects/list/filters.js';
 import { at, Value } from '../../objects/list/value.jsx';
@@ -49,7 +50,7 @@ export function tableColumns({ bucket, meta, fields, widths, rows, sort, total }
   const columns = fields.map((field) => ({
     key: field,
     title: titleOf(meta, field),
-    width: widths[field],
+    width: own(widths, field),
     editable: !plain.includes(field),
     align: ['number', 'integer'].includes(typeOf(meta, field, rows)) ? 'end' : undefined,
     cell: (record) => (field === 'id' ? <code>{record.id}</code> : shown(at(record, field), refs.get(field))),

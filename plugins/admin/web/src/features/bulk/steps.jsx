@@ -1,6 +1,6 @@
 // The steps of a bulk edit: which field to set, remove or rename.
 import { useId, useMemo } from 'preact/hooks';
-import { put } from '../../api/json.js';
+import { own, put } from '../../api/json.js';
 import { kinds } from '../../objects/form/add.jsx';
 import { FormContext } from '../../objects/form/context.js';
 import { Member } from '../../objects/form/member.jsx';
@@ -52,7 +52,7 @@ export function Steps({ meta, like, steps, onChange, invalid, onInvalid }) {
   const names = [...new Set([...Object.keys(root.properties ?? {}), ...Object.keys(like.properties)])];
   const context = useMemo(() => {
     const report = (path, message) =>
-      onInvalid((now) => (message || now[path] ? put(now, path, message ?? undefined) : now));
+      onInvalid((now) => (message || own(now, path) ? put(now, path, message ?? undefined) : now));
     return { root, errors: invalid, readonly: false, report };
   }, [root, invalid]);
   return (

@@ -1,6 +1,6 @@
 // Edits one field of a record at its cell in the table. It is saved like any other edit.
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { isObject } from '../../api/json.js';
+import { isObject, own } from '../../api/json.js';
 import { path as pathOf } from '../../api/paths.js';
 import { Conflict } from '../../objects/edit/conflict.jsx';
 import { draftOf, release } from '../../objects/edit/draft.js';
@@ -93,7 +93,7 @@ export function Cell({ ids, field, meta, like, cell, onSaved, onClose }) {
             name={titleOf(meta, field)}
             path={member.path.join('.')}
             schema={member.schema}
-            ui={meta.uiSchema?.[field]}
+            ui={own(meta.uiSchema, field)}
             value={at(draft.value.value, field)}
             onChange={(value) => draft.edit(putAt(draft.value.value, member.path, value))}
           />

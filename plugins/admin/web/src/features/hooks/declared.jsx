@@ -2,7 +2,7 @@
 // see and change them. The secret can be written, but never read.
 import { useState } from 'preact/hooks';
 import { get, ifMatch, request } from '../../api/client.js';
-import { same } from '../../api/json.js';
+import { own, same } from '../../api/json.js';
 import { path } from '../../api/paths.js';
 import { readonly } from '../../api/service.js';
 import { common, declared as text, hooks as words } from '../../text.js';
@@ -40,7 +40,7 @@ const hookOf = (state) => ({
  */
 async function write(ids, name, before, webhook) {
   const { json } = await get(path(...ids));
-  if (!same(webhooksOf(json.data)[name] ?? null, before ?? null)) throw new Error(text.changedBefore);
+  if (!same(own(webhooksOf(json.data), name) ?? null, before ?? null)) throw new Error(text.changedBefore);
   const headers = { 'Content-Type': 'application/merge-patch+json', ...ifMatch(json.data.last_modified) };
   const body = { data: { quinto: { webhooks: { [name]: webhook } } } };
   await request('PATCH', path(...ids), { headers, body });
@@ -69,7 +69,7 @@ export function Webhooks({ ids }) {
   const names = Object.keys(found.webhooks);
   const open = query.has('add') ? '' : query.get('edit');
   const save = async (name, webhook) => {
-    await write(ids, name, found.webhooks[name], webhook);
+    await write(ids, name, own(found.webhooks, name), webhook);
     await load();
     close();
     if (webhook.secret) setSecret(webhook.secret);

@@ -25,7 +25,7 @@ export function checker(schema) {
   const validator = new Validator(plain(schema), draftOf(schema), false);
   return (value) => {
     const { errors } = validator.validate(plain(value));
-    const found = {};
+    const found = Object.create(null); // a field can be called "constructor"
     for (const error of errors) {
       if (error.keyword === 'properties' || error.keyword === 'items' || error.keyword === '$ref') continue; // the next error has the cause
       const at = error.instanceLocation.slice(2).split('/').filter(Boolean).map(decode);

@@ -1,5 +1,5 @@
 // Compares versions of an object, and merges two changes of the same version.
-import { isObject, put, same } from '../../api/json.js';
+import { isObject, own, put, same } from '../../api/json.js';
 
 /**
  * @typedef {object} Difference
@@ -18,8 +18,6 @@ export function differences(from, to, path = []) {
   const keys = [...new Set([...Object.keys(from), ...Object.keys(to)])];
   return keys.flatMap((key) => differences(own(from, key), own(to, key), [...path, key]));
 }
-
-const own = (object, key) => (Object.hasOwn(object, key) ? object[key] : undefined);
 
 /**
  * @typedef {object} Conflict

@@ -1,7 +1,7 @@
 // One member of an object, with the control that fits its schema and its value.
 // Objects and lists contain members again, so their controls are here too.
 import { useContext } from 'preact/hooks';
-import { isObject, put } from '../../api/json.js';
+import { isObject, own, put } from '../../api/json.js';
 import { form as text } from '../../text.js';
 import { Button } from '../../ui/button.jsx';
 import { Field } from '../../ui/field.jsx';
@@ -56,7 +56,7 @@ export function Member({ name, path, schema: given, ui = {}, value, onChange, re
   const field = {
     label: ui['ui:title'] ?? schema.title ?? name,
     help: ui['ui:help'] ?? ui['ui:description'] ?? schema.description,
-    error: errors[path],
+    error: own(errors, path),
     required,
     note,
   };
@@ -149,7 +149,6 @@ export function Members({ schema, ui = {}, value, path = '', onChange }) {
   const names = ordered(Object.keys(properties), ui['ui:order']);
   const present = new Set([...((!path && refs?.keys()) || []), ...Object.keys(value)]);
   const others = [...present].filter((name) => !Object.hasOwn(properties, name));
-  const own = (name) => (Object.hasOwn(value, name) ? value[name] : undefined);
   const at = (name) => (path ? `${path}.${name}` : name);
   const set = (name) => (next) => onChange(put(value, name, next));
   // Records with a schema rarely need other fields. Users can still add them in the JSON editor.
@@ -163,8 +162,8 @@ export function Members({ schema, ui = {}, value, path = '', onChange }) {
           name={name}
           path={at(name)}
           schema={properties[name]}
-          ui={ui[name]}
-          value={own(name)}
+          ui={own(ui, name)}
+          value={own(value, name)}
           onChange={set(name)}
           required={schema.required?.includes?.(name)}
         />
@@ -175,8 +174,8 @@ export function Members({ schema, ui = {}, value, path = '', onChange }) {
           name={name}
           path={at(name)}
           schema={more}
-          ui={ui[name]}
-          value={own(name)}
+          ui={own(ui, name)}
+          value={own(value, name)}
           onChange={set(name)}
           note={!readonly && <Remove name={name} act={() => set(name)(undefined)} />}
         />

@@ -1,5 +1,5 @@
 // Reads JSON schemas for forms. It treats all drafts from 4 to 2020-12 alike.
-import { isNumber, isObject, same } from '../../api/json.js';
+import { isNumber, isObject, own, same } from '../../api/json.js';
 
 const deepest = 30; // a longer chain of references is a loop
 
@@ -48,7 +48,6 @@ function target(root, reference) {
  * @returns {{path: string[], schema: any}}
  */
 export function memberAt(schema, field, value = {}) {
-  const own = (object, name) => (Object.hasOwn(object ?? {}, name) ? object[name] : undefined);
   const within = (outer, name) => resolve(own(resolve(outer, schema).properties, name), schema);
   const whole = !field.includes('.') || own(resolve(schema, schema).properties, field) || Object.hasOwn(value, field);
   const path = whole ? [field] : field.split('.');

@@ -1,11 +1,10 @@
 // Matches the columns of a file to the fields of a collection, and makes records of its lines.
-import { isNumber, isObject, put } from '../../api/json.js';
+import { isNumber, isObject, own, put } from '../../api/json.js';
 import { importing as text } from '../../text.js';
 import { putAt } from '../edit/merge.js';
 import { mainType, resolve } from '../form/schema.js';
 import { convert, decimalOf, guess, mayBeThousands, unescaped, unguarded } from './cells.js';
 
-const own = (object, name) => (isObject(object) && Object.hasOwn(object, name) ? object[name] : undefined);
 const like = (name) => String(name).toLowerCase();
 
 /** Returns the name and the type in the head of a column, such as "zip:string". */
