@@ -30,7 +30,8 @@ async function attach(page, button, width) {
   const name = `${width}.png`;
   const buffer = await page.screenshot({ clip: { x: 0, y: 0, width, height: width } });
   await page.locator("input[type=file]").setInputFiles({ name, mimeType: "image/png", buffer });
-  await page.getByText(name).waitFor(); // the form has read the file
+  // The form has read the file. The random name of the earlier one can end like this name.
+  await page.getByText(name, { exact: true }).waitFor();
   await page.getByRole("button", { name: button }).click();
   await page.getByTitle("Edit record").click();
   await page.getByRole("cell", { name, exact: true }).waitFor();
