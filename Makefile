@@ -52,7 +52,7 @@ test: ## minutes, with Go alone: all Go tests, real nodes, the simulation, Kinto
 	@scripts/test
 
 .PHONY: e2e
-e2e: ## up to 40 minutes, with real peers; ONLY=NAME runs a group or a suite (scripts/e2e --list), FULL=1 in full
+e2e: ## up to 50 minutes, with real peers; ONLY=NAME runs a group or a suite (scripts/e2e --list), FULL=1 in full
 	@scripts/e2e $(ONLY)
 
 .PHONY: soak
