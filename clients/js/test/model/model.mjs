@@ -96,7 +96,8 @@ export class Model {
       const state = this.past[time];
       const version = state.records[key];
       if (version?.time === time && time !== since) {
-        versions.push(...version.left.filter(({ shared }) => shared || rightOf(state, user, list)));
+        const told = version.brief.filter(({ shared }) => shared || rightOf(state, user, list));
+        versions.push(...told.map((each) => (each.data ? each : undefined)));
       }
       versions.push(readable(state, user, list, id));
     }

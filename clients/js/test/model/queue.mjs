@@ -8,6 +8,8 @@
 // - `status`: it was refused at `time`, and stays until the user decides. A 412 has the time of the
 //   version in `conflict`.
 // - `outdone`: it is refused because its record was put back with another value.
+// - `disowned`: it was refused because the device no longer knows its own write: see
+//   `mayHaveForgotten`. When the user insists, that write still counts as somebody else's.
 // - `again`: it was refused before.
 // - `doneAt`: the server has done it at that time, but the device does not know.
 import { isDeepStrictEqual } from "node:util";
@@ -63,8 +65,8 @@ function join(refused, edit) {
   }
   if (whole) {
     const patches = edit.kind === "create" ? edit.patches : [...whole.patches, ...edit.patches];
-    const { kind, expects, restores = edit.restores } = whole;
-    return [[whole], { ...edit, kind, patches, expects, restores, again: true }];
+    const { kind, expects, restores = edit.restores, disowned } = whole;
+    return [[whole], { ...edit, kind, patches, expects, restores, disowned, again: true }];
   }
   if (edit.kind === "create") return [[], edit];
   const touches = ({ patches }) => patches.some((a) => edit.patches.some((b) => overlap(a, b)));
@@ -126,9 +128,10 @@ export function outcomeOf(model, device, edit, told) {
   if (restores) {
     // A file cannot come back, and what others have written since is not overwritten unasked.
     data = merge(data, { attachment: present?.attachment ?? null });
-    if (present && (forgot || !onlyWrittenBy(version, device.name, restores))) {
+    const own = present && onlyWrittenBy(version, device.name, restores);
+    if (present && (forgot || !own || (edit.disowned && version.time > restores))) {
       if (expects === undefined && disagree(data, present)) {
-        return { status: 412, conflict: version.time };
+        return { status: 412, conflict: version.time, disowned: own || edit.disowned };
       }
       data = merge(present, data);
     }

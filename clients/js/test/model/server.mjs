@@ -4,7 +4,7 @@
 // "tasks" has a schema, and "diary" is encrypted. These two belong to Alice. Bob's right on "tasks"
 // can come from the list, from a group, or from single records.
 import { isDeepStrictEqual } from "node:util";
-import { FILTERS, IDS, matches } from "./records.mjs";
+import { IDS } from "./records.mjs";
 
 export const LISTS = ["alice", "bob", "tasks", "diary"];
 
@@ -18,7 +18,7 @@ export const MAX_SIZE = 3;
  * - `kid`: in the diary, the number of the key that it is encrypted with;
  * - `detached`: it has `attachment: null`, as its file was taken away;
  * - `by`, `time` and `previous`: who wrote it, in which step, and over which version;
- * - `left`: the earlier versions of its step with which the record has left a filter;
+ * - `brief`: the earlier versions of its step, which include deletions;
  * - `created`: there was no record before it;
  * - `stamp`: its `last_modified`, which the model cannot know and takes from the real server.
  */
@@ -71,20 +71,16 @@ export function writtenBetween(version, from, to) {
 }
 
 /**
- * Stores a new version. Several of one step count as one. But the stream of a filter does not tell
- * what has become of a record that has left it, so a device can keep an earlier one.
+ * Stores a new version. Several of one step count as one. But a device can keep an earlier one: the
+ * stream of a filter does not tell what has become of a record that has left it, and any stream can
+ * be reset between two writes.
  */
 export function store(state, key, change, by, time) {
   const old = state.records[key];
   const previous = old?.time === time ? old.previous : old;
   const version = { ...old, stamp: undefined, ...change, by, time, previous };
   version.created = !old?.data || (old.time === time && old.created);
-  const [list, id] = key.split("/");
-  const leaves = (filter) => matches(filter, old.data, id) && !matches(filter, version.data, id);
-  version.left = old?.time === time ? old.left : [];
-  if (old?.time === time && list !== "diary" && version.data && Object.keys(FILTERS).some(leaves)) {
-    version.left = [...old.left, old];
-  }
+  version.brief = old?.time === time ? [...old.brief, old] : [];
   if (!version.data) version.shared = undefined;
   state.records[key] = version;
 }
