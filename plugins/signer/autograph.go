@@ -70,6 +70,8 @@ func (s *Signer) Close() error {
 
 func (*autograph) remote() bool { return true }
 
+func (*autograph) fingerprints() ([]string, error) { return nil, nil }
+
 func (a *autograph) sign(ctx context.Context, payload []byte) (all []canon.Value, err error) {
 	for key := range strings.FieldsSeq(a.keyIDs) {
 		answer, err := a.post(ctx, key, payload)

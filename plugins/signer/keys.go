@@ -12,7 +12,9 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"net/http"
 	"os"
+	"slices"
 
 	"quinto/fsm"
 	"quinto/fsm/canon"
@@ -35,6 +37,19 @@ type backend interface {
 	sign(ctx context.Context, payload []byte) ([]canon.Value, error)
 	// remote reports whether sign asks another server, which must not happen while a request is decided.
 	remote() bool
+	// fingerprints names the keys that are on this node, if any.
+	fingerprints() ([]string, error)
+}
+
+// checkKeys returns the fingerprints of a backend, unless it has none of those that have last signed a copy.
+// Each voter has its own file of keys, so a new leader could otherwise publish what no client takes.
+func checkKeys(b backend, collection fsm.Path, last []string) ([]string, error) {
+	own, err := b.fingerprints()
+	if len(own) == 0 || len(last) == 0 || slices.ContainsFunc(own, func(key string) bool { return slices.Contains(last, key) }) {
+		return own, err
+	}
+	return nil, &plugins.Error{Status: http.StatusConflict, Message: fmt.Sprintf("The leader has none of the keys that have signed %s. "+
+		"Give all voters the same keys. If they were replaced on purpose, set the status to 'to-resign'.", collection)}
 }
 
 // backendSettings are all that a backend depends on, so that resources can share it.
@@ -98,6 +113,15 @@ func (f keyFile) read() (keys []*ecdsa.PrivateKey, err error) {
 		return nil, fmt.Errorf("signer.ecdsa.private_key %q: %w", string(f), err)
 	}
 	return keys, nil
+}
+
+func (f keyFile) fingerprints() (all []string, err error) {
+	keys, err := f.read()
+	for _, key := range keys {
+		point, failed := key.PublicKey.Bytes()
+		all, err = append(all, plugins.Digest(string(point))), cmp.Or(err, failed)
+	}
+	return all, err
 }
 
 func (f keyFile) sign(_ context.Context, payload []byte) (all []canon.Value, err error) {

@@ -3,6 +3,7 @@ package signer
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -38,7 +39,9 @@ type publisher struct {
 	user   string
 	// now is the clock of the request's first plan. Later plans must give the same times to the copies,
 	// or the signatures from Autograph would not fit.
-	now fsm.Timestamp
+	now     fsm.Timestamp
+	request string // see publication
+	anyKeys bool   // see checkKeys
 
 	loaded      map[fsm.Path][]record // by collection, sorted by id, as tx has them
 	large       bool                  // see admit
@@ -56,12 +59,14 @@ type (
 )
 
 func (s *Signer) newPublisher(ctx context.Context, tx plugins.Tx, r resource, user string, now fsm.Timestamp, work *fsm.Work) *publisher {
-	if first, ok := plugins.Recall(ctx, firstPlan{}); !ok {
-		plugins.Remember(ctx, firstPlan{}, now)
-	} else if r.backend.remote() {
-		now = first.(fsm.Timestamp)
+	first := publication{Timestamp: now, Request: rand.Text()}
+	if known, ok := plugins.Recall(ctx, firstPlan{}); ok {
+		first = known.(publication)
 	}
-	return &publisher{resource: r, signer: s, ctx: ctx, tx: tx, work: work, user: user, now: now, loaded: map[fsm.Path][]record{}}
+	if plugins.Remember(ctx, firstPlan{}, first); r.backend.remote() {
+		now = first.Timestamp
+	}
+	return &publisher{resource: r, signer: s, ctx: ctx, tx: tx, work: work, user: user, now: now, request: first.Request, loaded: map[fsm.Path][]record{}}
 }
 
 // admit bounds the memory that the requests of one user take, until close.
@@ -229,8 +234,13 @@ func (p *publisher) sign(collection fsm.Path, metadata canon.Value) error {
 	if err = cmp.Or(err, failed); err != nil {
 		return err
 	}
-	body, err := payload(all, at, p.work)
-	if err != nil {
+	last, _, err := receipts.Get(p.tx, rowOf(receipts, collection))
+	if p.anyKeys {
+		last.Keys = nil
+	}
+	keys, refusal := checkKeys(p.backend, collection, last.Keys)
+	body, failed := payload(all, at, p.work)
+	if err = cmp.Or(err, refusal, failed); err != nil {
 		return err
 	}
 	var signatures []canon.Value
@@ -245,7 +255,8 @@ func (p *publisher) sign(collection fsm.Path, metadata canon.Value) error {
 	if err != nil {
 		return err
 	}
-	return putSignatures(p.tx, collection, receipt{digest(all), at, p.now}, signatures, metadata)
+	return cmp.Or(notePublication(p.tx, publication{collection, at, p.request}),
+		putSignatures(p.tx, collection, receipt{digest(all), at, p.now, keys}, signatures, metadata))
 }
 
 func putSignatures(tx plugins.Tx, collection fsm.Path, what receipt, signatures []canon.Value, metadata canon.Value) error {

@@ -3,6 +3,7 @@ package signer
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 
@@ -17,6 +18,7 @@ type receipt struct {
 	Digest    string        `json:"digest"`    // of the records, without their times
 	Timestamp fsm.Timestamp `json:"timestamp"` // of their list
 	At        fsm.Timestamp `json:"at"`
+	Keys      []string      `json:"keys,omitempty"` // see backend.fingerprints
 }
 
 var receipts = plugins.NewTable[receipt](plugins.TableOptions{Path: "/buckets/*/signer-receipts"})
@@ -28,11 +30,14 @@ func rowOf[T any](table *plugins.Table[T], of fsm.Path) fsm.Path {
 
 var errAltered = errors.New("an import or a restore has changed the published records, so their signature is wrong: approve the source again")
 
-// renewer signs copies again whose signatures are old, or were broken by a restore. Nobody looks on, so it
-// copies no metadata, and signs only records that were approved.
+// renewer signs copies again that were overtaken, or whose signatures are old or were broken by a restore.
+// Nobody looks on, so it copies no metadata, and signs only records that were approved.
 type renewer struct {
 	*Signer
 	altered map[fsm.Path]fsm.Revision // copies with errAltered, which is not worth a second look until they change
+
+	overtaken map[fsm.Path]overtaking
+	newest    fsm.Timestamp // of all publications
 }
 
 func (s *renewer) renewAll(ctx context.Context) error {
@@ -81,7 +86,12 @@ func (s *renewer) due(v *fsm.View, r resource, p fsm.Path) (*renewal, error) {
 	}
 	now, changed := s.host.Now(), max(l.Revision, drafts.Revision, source.Revision)
 	broken, old := last.Timestamp != l.Timestamp, s.renewAfter > 0 && int64(now-last.At) >= s.renewAfter.Milliseconds()
-	if err := cmp.Or(err1, err2, err3, err4, err5); err != nil || canon.Falsy(member(o.Data, "signature")) || !broken && !old || s.altered[p] == changed {
+	at := s.timeFor(p, l.Timestamp, now)
+	if err := cmp.Or(err1, err2, err3, err4, err5); err != nil || canon.Falsy(member(o.Data, "signature")) || !broken && !old && at == l.Timestamp || s.altered[p] == changed {
+		return nil, err
+	}
+	keys, err := checkKeys(r.backend, p, last.Keys)
+	if err != nil {
 		return nil, err
 	}
 	unlimited := func(int) error { return nil }
@@ -89,7 +99,7 @@ func (s *renewer) due(v *fsm.View, r resource, p fsm.Path) (*renewal, error) {
 	if err != nil {
 		return nil, err
 	}
-	next := &renewal{receipt: receipt{digest(records), l.Timestamp, now}, revision: l.Revision}
+	next := &renewal{receipt: receipt{digest(records), at, now, keys}, revision: l.Revision}
 	if next.Digest != last.Digest && (known || broken) { // it may have been restored together with its source
 		approved, err := read(v, r.source, unlimited)
 		if err != nil || text(source.Data, "status") != signed || len(diff(approved, records)) > 0 {
@@ -97,7 +107,7 @@ func (s *renewer) due(v *fsm.View, r resource, p fsm.Path) (*renewal, error) {
 			return nil, cmp.Or(err, errAltered)
 		}
 	}
-	next.payload, err = payload(records, l.Timestamp, v.Work())
+	next.payload, err = payload(records, at, v.Work())
 	return next, err
 }
 
@@ -119,7 +129,11 @@ func (s *renewer) renew(ctx context.Context, r resource, p fsm.Path) error {
 		if err = cmp.Or(err, tx.RequireList(p.Child("records"))); err != nil || l.Revision != next.revision { // it has just been signed
 			return err
 		}
-		if err := putSignatures(tx, p, next.receipt, signatures, nil); err != nil || p != r.destination {
+		if next.Timestamp != l.Timestamp {
+			err = raise(tx, p.Child("records"), next.Timestamp)
+		}
+		err = cmp.Or(err, notePublication(tx, publication{p, next.Timestamp, rand.Text()}), putSignatures(tx, p, next.receipt, signatures, nil))
+		if err != nil || p != r.destination || next.Timestamp != l.Timestamp { // to be overtaken must not disturb editors
 			return err
 		}
 		source, err := tx.Get(r.source)

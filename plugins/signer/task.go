@@ -20,7 +20,7 @@ func (s *Signer) Attach(h plugins.Host) { s.host = h }
 func (s *Signer) Lead(ctx context.Context) {
 	s.leads.Store(true)
 	defer s.leads.Store(false)
-	renewer := &renewer{s, map[fsm.Path]fsm.Revision{}}
+	renewer := &renewer{Signer: s, altered: map[fsm.Path]fsm.Revision{}}
 	for created := s.creators == nil; !s.passive; {
 		var err error
 		if !created {
@@ -28,7 +28,7 @@ func (s *Signer) Lead(ctx context.Context) {
 			created = err == nil
 			s.start()
 		}
-		if err = errors.Join(err, renewer.renewAll(ctx)); err != nil && ctx.Err() == nil {
+		if err = errors.Join(err, renewer.findOvertaken(ctx), renewer.renewAll(ctx)); err != nil && ctx.Err() == nil {
 			s.log.Error("the signer will try again to create sources or renew signatures", "error", err)
 		}
 		select {

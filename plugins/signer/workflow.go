@@ -136,6 +136,7 @@ func (st *step) create() error {
 		return err
 	}
 	st.become(signed, lastSignature)
+	st.anyKeys = true // without a source, nobody could ask for to-resign
 	_, err := st.publish(st.source, st.data, st.copies()...)
 	return err
 }
@@ -183,6 +184,7 @@ func (st *step) approve() error {
 }
 
 func (st *step) resign(status string) error {
+	st.anyKeys = true
 	for _, p := range st.copies() {
 		if err := st.sign(p, st.data); err != nil {
 			return err

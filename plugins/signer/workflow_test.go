@@ -1,6 +1,11 @@
 package signer
 
 import (
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/x509"
+	"encoding/pem"
 	"fmt"
 	"io"
 	"net/http"
@@ -286,4 +291,31 @@ func TestDebugFilesAreThereBeforeTheAnswer(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A new leader with another file of keys would sign what no client takes.
+func TestAllKeysAreOnlyReplacedOnRequest(t *testing.T) {
+	s := open(t, renewSetting, "1")
+	key, _ := ecdsa.GenerateKey(elliptic.P384(), rand.Reader)
+	der, _ := x509.MarshalECPrivateKey(key)
+	old, _ := os.ReadFile(s.key)
+	next := pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: der})
+	s.put("a", "{}")
+	os.WriteFile(s.key, next, 0o600)
+	s.has(s.ask(409, "ed", toReview), "none of the keys")
+	s.do(201, "ed", "PUT", src+"2", "")
+	for range 2 { // so that a whole round of renewals has seen the new key
+		before := s.get(dst + "2")
+		s.until("another one is renewed", func() bool { return !canon.Equal(before, s.get(dst+"2")) })
+	}
+	s.serves(dst)
+
+	os.WriteFile(s.key, fmt.Appendf(nil, "%s\n%s", old, next), 0o600)
+	s.publish()
+	os.WriteFile(s.key, next, 0o600)
+	s.put("b", "{}")
+	s.publish()
+	os.WriteFile(s.key, old, 0o600)
+	s.ask(200, "ed", toResign)
+	s.serves(dst, "a", "b")
 }
