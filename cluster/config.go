@@ -185,7 +185,7 @@ type Config struct {
 }
 
 func (c Config) withDefaults() Config {
-	c.HeartbeatTimeout = cmp.Or(c.HeartbeatTimeout, 750*time.Millisecond)
+	c.HeartbeatTimeout = cmp.Or(c.HeartbeatTimeout, 600*time.Millisecond)
 	c.ElectionTimeout = cmp.Or(c.ElectionTimeout, c.HeartbeatTimeout)
 	c.LeaderLease = cmp.Or(c.LeaderLease, c.HeartbeatTimeout/2)
 	c.CommitTimeout = cmp.Or(c.CommitTimeout, 10*time.Millisecond)

@@ -136,8 +136,8 @@ func raftSettings() []Setting {
 	}
 	return []Setting{
 		millis("commit_timeout_ms", "10", 1000, "A follower learns of an idle leader's last commit after 1 to 2 times this.", func(c *Config) any { return &c.Raft.CommitTimeout }),
-		millis("heartbeat_timeout_ms", "750", 60000, "A follower starts an election when the leader has been silent for 1 to 3 times this.", func(c *Config) any { return &c.Raft.HeartbeatTimeout }),
-		millis("election_timeout_ms", "750", 60000, "How long a candidate waits for votes. At least `quinto.heartbeat_timeout_ms`.", func(c *Config) any { return &c.Raft.ElectionTimeout }),
+		millis("heartbeat_timeout_ms", "600", 60000, "A follower starts an election when the leader has been silent for 1 to 3 times this.", func(c *Config) any { return &c.Raft.HeartbeatTimeout }),
+		millis("election_timeout_ms", "600", 60000, "How long a candidate waits for votes. At least `quinto.heartbeat_timeout_ms`.", func(c *Config) any { return &c.Raft.ElectionTimeout }),
 		millis("lease_timeout_ms", "500", 60000, "How long a leader without a majority stays leader. At most `quinto.heartbeat_timeout_ms`.", func(c *Config) any { return &c.Raft.LeaseTimeout }),
 		{Name: "quinto.snapshot_log_bytes", Default: "16777216", Min: kib, Max: 16 * gib, Doc: "A node makes a snapshot when the log has grown by this much, or by half of it. Each node chooses its own moment.", field: func(c *Config) any { return &c.Raft.SnapshotLogBytes }},
 		{Name: "quinto.snapshot_entries", Default: "100000", Min: 16, Max: 100_000_000, Doc: "The same, by number of new entries.", field: func(c *Config) any { return &c.Raft.SnapshotEntries }},
