@@ -50,7 +50,7 @@ func (n *Node) importFile(ctx context.Context, q *FileRequest, content io.Reader
 	if err != nil {
 		return done, err
 	}
-	p := importexport.Planner{KeepsOld: n.keepsOld()}
+	p := importexport.Planner{KeepsOld: n.keepsOld(), Rules: included[links.Rules](n.plugins)}
 	lost := func(f files.File) bool { return errors.Is(n.fileSource().Has(ctx, f), files.ErrLost) }
 	err = untilElected(ctx, func() error {
 		if !q.Dry {

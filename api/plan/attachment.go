@@ -316,7 +316,8 @@ func (c *call) nameFile(op *fsm.Op, location string, exact bool) error {
 		c.files.Relink(earlier)
 		return nil
 	case slices.Contains(sharing, earlier.Record.Parent()):
-	case c.rules.KeepsOld(earlier.Record):
+	case earlier.User == links.ImportedUser && c.rules.KeepsOld(earlier.Record):
+		// In Kinto, collections can share a file. Unlike an upload, it has no sender who could be erased.
 		return nil
 	default:
 		return forbidden("The record " + op.Path.ID() + " names a file of another collection, which could delete it. Upload the file again.")

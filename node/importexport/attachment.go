@@ -142,7 +142,7 @@ func (p *Planner) file(r fsm.Reader, i *Item, name string, lost func(files.File)
 		return nil, err
 	}
 	var c links.Change
-	if same, err := clearLocation(r, &c, i, lost); same || err != nil {
+	if same, err := p.clearLocation(r, &c, i, lost); same || err != nil {
 		return nil, err
 	}
 	row := &links.Row{Location: a.Location, File: name, Size: a.Size, Type: a.Mimetype, Filename: a.Filename, Record: i.Path, User: a.User}
@@ -166,7 +166,7 @@ func (p *Planner) file(r fsm.Reader, i *Item, name string, lost func(files.File)
 }
 
 // clearLocation frees the location of a file, unless the same file is there already.
-func clearLocation(r fsm.Reader, c *links.Change, i *Item, lost func(files.File) bool) (same bool, err error) {
+func (p *Planner) clearLocation(r fsm.Reader, c *links.Change, i *Item, lost func(files.File) bool) (same bool, err error) {
 	at, err := links.At(r, i.File.Location)
 	if at == nil {
 		return false, err
@@ -183,7 +183,15 @@ func clearLocation(r fsm.Reader, c *links.Change, i *Item, lost func(files.File)
 		ours = equal
 		same = equal && state == links.Kept && (current || i.Path.Parent().ID() == deletedCollection)
 	}
+	var holder fsm.Path
+	if !equal { // the hash counts, because copies that came with this import name the same location
+		holder, err = p.Rules.CopiesIn(r).Holder(at, storedOf(at).Hash())
+	}
 	switch {
+	case err != nil:
+		return false, err
+	case holder != "":
+		return false, refusef("%s needs the other file at its location: upload this one again", holder)
 	case same && (at.Small || !lost(storedOf(at))):
 		return true, nil
 	case !ours && state != links.Abandoned:

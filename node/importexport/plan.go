@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"quinto/api/attach/links"
 	"quinto/api/auth/session"
 	"quinto/api/cells"
 	"quinto/api/kinds"
@@ -26,6 +27,8 @@ type Planner struct {
 	Source      uint64 // as in Batch
 	// KeepsOld is the setting keep_old_files. It is nil on a node without attachments.
 	KeepsOld func(record fsm.Path) bool
+	// Rules tell PlanFile which collections share files. They can be nil.
+	Rules *links.Rules
 	// Creator returns who has created a bucket ("": not known), and whether he is an administrator.
 	// If it is nil, nobody asks whose an object is.
 	Creator func(bucket fsm.Path) (user string, admin bool, err error)

@@ -7,12 +7,15 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path"
+	"slices"
 	"strings"
 	"sync"
 
 	"golang.org/x/sync/errgroup"
 
 	"quinto/api/attach/files"
+	"quinto/api/attach/links"
 )
 
 // Files says how to import the files of attachments. They follow the records.
@@ -40,10 +43,6 @@ type foundFiles struct {
 // maxSharedNotes bounds the records that the report names because they share a file.
 const maxSharedNotes = 100
 
-// importedUser has the quota for files from Kinto, which does not say who uploaded them. Nobody can
-// have this id, because it names no policy.
-const importedUser = "imported"
-
 // claim notes the file that a record describes.
 func (r *run) claim(i *Item) {
 	if !isRecord(i.Path) || !bytes.Contains(i.Data, []byte(`"attachment"`)) {
@@ -54,7 +53,7 @@ func (r *run) claim(i *Item) {
 	if json.Unmarshal(i.Data, &data) != nil || json.Unmarshal(data["attachment"], &a) != nil || a.Location == "" || a.Hash == "" {
 		return // a field of the application
 	}
-	a.User, a.Name, a.Kept = importedUser, "", false // not for a record to say
+	a.User, a.Name, a.Kept = links.ImportedUser, "", false // not for a record to say
 	a.Filename = a.Filename[strings.LastIndexAny(a.Filename, `/\`)+1:]
 	if r.Files != nil && r.Files.BaseURL != "" && strings.HasPrefix(a.Location, r.Files.BaseURL) {
 		a.Location = a.Location[len(r.Files.BaseURL):]
@@ -96,6 +95,23 @@ func (r *run) noteClaims() {
 	}
 }
 
+// noteUnlisted reports the files that records of the selected buckets name, and that do not come with
+// them. A copy of a record has no file of its own.
+func (r *run) noteUnlisted() {
+	if !r.listsFiles() || len(r.Selected) == 0 {
+		return
+	}
+	key := func(i *Item) string { return i.File.Hash + path.Base(i.File.Location) } // a record can have any base_url
+	listed := map[string]bool{}
+	for _, i := range r.found.listed {
+		listed[key(i)] = true
+	}
+	if rest := slices.DeleteFunc(slices.Clone(r.found.claimed), func(i *Item) bool { return listed[key(i)] }); len(rest) > 0 {
+		r.report.LeftOut = append(r.report.LeftOut, fmt.Sprintf("%d files that do not belong to these buckets, such as that of %s: "+
+			"if they are missing here, add --bucket with the one that they were uploaded to", len(rest), rest[0].Path))
+	}
+}
+
 // importFiles imports the files that were found, several at once.
 func (r *run) importFiles(ctx context.Context) error {
 	all := r.found.listed
@@ -109,6 +125,7 @@ func (r *run) importFiles(ctx context.Context) error {
 		return nil
 	}
 	r.noteClaims()
+	r.noteUnlisted()
 	var mu sync.Mutex
 	g, running := errgroup.WithContext(ctx)
 	g.SetLimit(readers)

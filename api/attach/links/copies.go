@@ -141,6 +141,23 @@ func (c *Copies) Hold(row *Row) (bool, error) {
 	return false, nil
 }
 
+// Holder returns a record that makes Hold true and describes the file with this hash, or "". It scans
+// the collections, so it is for the rare case that a location is to get other bytes.
+func (c *Copies) Holder(row *Row, hash string) (record fsm.Path, err error) {
+	sought := []byte(`"hash":"` + hash + `"`)
+	options := fsm.ScanOptions{Keep: func(data []byte) bool { return bytes.Contains(data, sought) }}
+	for _, collection := range c.rules.Copies(row.Record.Parent()) {
+		list := collection.Child("records")
+		err = errors.Join(err, c.state.RequireList(list), c.state.Scan(list, options, func(o *fsm.Object) bool {
+			if o.Path != row.Record && bytes.Contains(o.Data, sought) && slices.Contains(Candidates(c.rules.LocationIn(o.Data)), row.Location) {
+				record = o.Path
+			}
+			return true
+		}))
+	}
+	return record, err
+}
+
 // NamedUnder returns what to Release when a bucket or a collection is deleted.
 func (c *Copies) NamedUnder(root fsm.Path) (named []string, err error) {
 	if c.rules == nil || c.rules.copies == nil {

@@ -32,6 +32,10 @@ const (
 	// PrivateSetting is the replicated setting that exists while files are private.
 	PrivateSetting = "need/private-files"
 
+	// ImportedUser has the quota for files from Kinto, which does not say who uploaded them. Nobody can
+	// have this id, because it names no policy.
+	ImportedUser = "imported"
+
 	// recordsList ends the lists with the rows of records. /__counters__ counts lists by this name.
 	recordsList = "attachments"
 )

@@ -1,0 +1,99 @@
+package signer
+
+import (
+	"bytes"
+	"path/filepath"
+	"slices"
+	"testing"
+
+	"quinto/api/attach/links"
+	"quinto/cmd/command"
+	"quinto/fsm"
+)
+
+// backedUp makes an archive, and returns a function that restores from it with an exit code.
+func (s *site) backedUp() (restore func(want int, flags ...string) []byte) {
+	run := func(want int, args ...string) []byte {
+		s.Helper()
+		var out, errs bytes.Buffer
+		if code := command.Main(s.Context(), slices.Concat(args, s.Flags(0)), &out, &errs); code != want {
+			s.Fatalf("%v: exit code %d, want %d: %s%s", args, code, want, &out, &errs)
+		}
+		return out.Bytes()
+	}
+	archive := filepath.Join(s.TempDir(), "a.backup")
+	run(command.ExitOK, "backup", "--to", archive)
+	return func(want int, flags ...string) []byte {
+		s.Helper()
+		return run(want, append([]string{"restore", "--from", archive}, flags...)...)
+	}
+}
+
+func TestARestoredDraftDoesNotReplaceAPublishedFile(t *testing.T) {
+	for _, deleted := range []bool{false, true} {
+		s := open(t, "attachment.randomize", "false")
+		file := s.upload("a", "draft")
+		restore := s.backedUp()
+		s.upload("a", "approved")
+		if s.publish(); deleted {
+			s.do(200, "ed", "DELETE", workspace, "")
+		}
+		out := restore(command.ExitFailure, "--overwrite", "--bucket=main-workspace")
+		s.has(s.do(200, "", "GET", file, ""), "approved")
+		s.has(out, "/records/a needs the other file at its location")
+	}
+}
+
+func TestAFileIsRestoredTogetherWithItsCopies(t *testing.T) {
+	s := open(t, "attachment.randomize", "false", "history.exclude_resources", "/"+workspace+" /buckets/main-preview /buckets/main")
+	file := s.upload("a", "first")
+	s.publish()
+	restore := s.backedUp()
+	for _, content := range []string{"second", "third"} { // the second frees the location
+		s.upload("a", content)
+		s.publish()
+	}
+	s.has(s.do(200, "", "GET", file, ""), "third")
+	restore(command.ExitOK, "--overwrite", "--bucket=main-workspace", "--bucket=main-preview", "--bucket=main")
+	s.has(s.do(200, "", "GET", file, ""), "first")
+}
+
+func TestARestoreOfCopiesReportsTheFilesThatItLeavesOut(t *testing.T) {
+	s := open(t)
+	file := s.upload("a", "text")
+	s.publish()
+	restore := s.backedUp()
+	for _, bucket := range []string{workspace, "buckets/main-preview", "buckets/main"} {
+		s.do(200, "admin", "DELETE", bucket, "")
+	}
+	s.has(restore(command.ExitOK, "--last-state", "--bucket=main"), "left out: 1 files", dst+"/records/a")
+	if out := restore(command.ExitOK, "--last-state", "--bucket=main", "--bucket=main-workspace"); bytes.Contains(out, []byte("1 files")) {
+		t.Errorf("%s", out)
+	}
+	s.has(s.do(200, "", "GET", file, ""), "text")
+}
+
+// No setting keeps such a file from the erasure of its sender, or opens it to the readers of the copy.
+func TestAnUploadToAnotherCollectionCannotBePublished(t *testing.T) {
+	for _, access := range []string{"public", "record"} {
+		s := open(t, "attachment.keep_old_files", "true", "quinto.attachments_access", access)
+		s.upload("a", "text")
+		s.do(201, "ed", "PUT", src+"2", "")
+		s.do(201, "ed", "PUT", src+"2/records/a", `{"data":`+string(s.get(src+"/records/a"))+`}`)
+		s.has(s.do(403, "ed", "PATCH", src+"2", `{"data":{"status":"to-review"}}`), "another collection")
+	}
+}
+
+func TestCollectionsFromKintoCanGoOnSharingAFile(t *testing.T) {
+	s := open(t, "attachment.keep_old_files", "true")
+	var c links.Change
+	c.Keep(&links.Row{Location: "a.txt", Small: true, Record: "/" + dst + "2/records/a", User: links.ImportedUser})
+	if _, err := s.Nodes[0].Write(s.Context(), func(*fsm.View) ([]fsm.Op, error) { return c.Ops(), nil }); err != nil {
+		t.Fatal(err)
+	}
+	s.put("a", `{"attachment":{"location":"a.txt"}}`)
+	s.publish()
+	s.do(200, "ed", "DELETE", src+"/records/a", "")
+	s.ask(200, "ed", toRollback)
+	s.has(s.get(src+"/records/a"), "a.txt")
+}
