@@ -59,7 +59,8 @@ type Change struct {
 	// Header has the headers of the request, with lower-case names. Read only.
 	Header map[string]string
 	// Also adds an operation to the transaction of the change, after the request's own
-	// operations. Hooks are not asked about it.
+	// operations. Hooks are not asked about it. An OpSetListTimestamp with HasTime can choose the
+	// first time of a new object's list.
 	Also func(op fsm.Op)
 	// After is for BeforeCommit to append to. The functions are called when the request, or its part of
 	// a batch, has made all its own changes, and can write more. They can return what BeforeCommit can,

@@ -324,8 +324,8 @@ func (w *write) inherits() (bool, error) {
 // A time that is further ahead comes from a client.
 const maxAhead = 1000
 
-// createLists returns the lists below a new object their times. They are later than that of the
-// object, as in Kinto, which creates the times when the lists are first read.
+// createLists gives the lists below a new object their times. They are later than that of the
+// object, as in Kinto, which creates the times when the lists are first read. A hook can choose another.
 func (w *write) createLists(op *fsm.Op) error {
 	created := w.overlay.Staged(op.Path)
 	if op.HasTime || created > w.now+maxAhead { // a time from a client says nothing about the lists
@@ -333,7 +333,11 @@ func (w *write) createLists(op *fsm.Op) error {
 	}
 	created = max(w.now, created)
 	for i, plural := range w.Kind.Children {
-		_, err := w.stage(fsm.Op{Type: fsm.OpSetListTimestamp, Path: op.Path.Child(plural), LastModified: created + fsm.Timestamp(i+1),
+		list := op.Path.Child(plural)
+		if slices.ContainsFunc(w.also, func(o fsm.Op) bool { return o.Type == fsm.OpSetListTimestamp && o.Path == list && o.HasTime }) {
+			continue
+		}
+		_, err := w.stage(fsm.Op{Type: fsm.OpSetListTimestamp, Path: list, LastModified: created + fsm.Timestamp(i+1),
 			HasTime: true, IfAbsent: true})
 		if err != nil {
 			return err

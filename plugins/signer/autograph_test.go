@@ -20,7 +20,7 @@ func TestOneBatchCanNeedALocalKeyAndAutograph(t *testing.T) {
 	const own = "signer.main-workspace.c3."
 	s := open(t, own+"signer_backend", "kinto_remote_settings.signer.backends.autograph",
 		own+"autograph.server_url", server.URL, own+"autograph.hawk_id", "i", own+"autograph.hawk_secret", "s")
-	s.batch(200, "ed", part("PUT", src+"2", "{}"), part("PUT", src+"3", "{}"))
+	s.batch(200, "ed", part("PUT", src+"2", "{}"), part("PUT", dst+"3", "{}"), part("PUT", src+"3", "{}"))
 	s.serves(dst + "2")
 	s.has(s.get(dst+"3"), text(member(vector(t, "autograph"), "kept"), "signature"))
 }

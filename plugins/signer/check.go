@@ -57,11 +57,12 @@ func (s *Signer) BeforeCommit(ctx context.Context, c *plugins.Change) error {
 	} else if c.Kind == "bucket" && c.Old == nil && c.Cause == plugins.ByRequest {
 		return s.starting()
 	}
+	if c.Kind == "group" {
+		return s.guardGroup(c)
+	}
 	_, collection := fsm.Scopes(c.Path)
 	r, ok := s.find(collection)
 	switch {
-	case c.Erasure && c.Kind == "group" && c.New == nil && s.isGroupOfSource(c.Path):
-		c.Discard = true
 	case !ok:
 	case collection == r.source && c.Kind == "record":
 		s.edit(c, r)
@@ -75,7 +76,7 @@ func (s *Signer) BeforeCommit(ctx context.Context, c *plugins.Change) error {
 	case c.New == nil:
 		c.After = append(c.After, s.unlessInUse(r))
 	default:
-		return checkCopy(c, r)
+		return checkCopy(ctx, c, r)
 	}
 	return nil
 }
@@ -103,9 +104,10 @@ func (s *Signer) unlessInUse(r resource) func(plugins.Tx) error {
 	}
 }
 
-// checkCopy lets the writers of a preview or a destination change anything but its signatures. They have to
-// write the source too, because the bucket of the copies belongs to whoever was first.
-func checkCopy(c *plugins.Change, r resource) error {
+// checkCopy lets the writers of a preview or a destination change its metadata, except for what could
+// break a signature or hold up a publication. They have to write the source too, because the bucket of
+// the copies belongs to whoever was first.
+func checkCopy(ctx context.Context, c *plugins.Change, r resource) error {
 	if may, err := c.May("write", r.source); !may {
 		return cmp.Or(err, forbidden("Only writers of %s can change its published copies.", r.source))
 	}
@@ -113,6 +115,20 @@ func checkCopy(c *plugins.Change, r resource) error {
 		if !canon.Equal(member(dataOf(c.Old), name), member(c.New.Data, name)) {
 			return forbidden("Only the signer writes %q.", name)
 		}
+	}
+	for name, declared := range member(c.New.Data, "quinto").Members() {
+		if name != "indexes" && !canon.Equal(member(member(dataOf(c.Old), "quinto"), name), declared) {
+			return forbidden("A published collection can only declare indexes. Declare the rest in %s.", r.source)
+		}
+	}
+	if c.Old == nil && r.backend.remote() { // the same batch may sign it: see publisher.now
+		c.Also(fsm.Op{Type: fsm.OpSetListTimestamp, Path: c.Path.Child("records"), LastModified: firstOf(ctx, c.Now).Timestamp, HasTime: true})
+	}
+	if c.HasTime { // clients expect metadata that are not older than the records
+		c.After = append(c.After, func(tx plugins.Tx) error {
+			o, err := tx.Get(c.Path)
+			return cmp.Or(err, put(tx, c.Path, o.Data, o.ACL))
+		})
 	}
 	return nil
 }
@@ -155,7 +171,7 @@ func (s *Signer) edit(c *plugins.Change, r resource) {
 
 // checkRecord refuses data whose signature not all clients could verify.
 func (s *Signer) checkRecord(data canon.Value) error {
-	if !canon.Falsy(member(data, "deleted")) {
+	if v := member(data, "deleted"); !canon.Falsy(v) || v.Kind() == canon.Array || v.Kind() == canon.Object { // as in JavaScript
 		return invalid("field 'deleted' is reserved: clients would take the record for a tombstone")
 	}
 	for at, v := range data.Leaves {

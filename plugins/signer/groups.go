@@ -56,7 +56,8 @@ func (st *step) createGroups() error {
 	return nil
 }
 
-// checkWriters refuses a group that another user has made in advance, with nothing but group:create.
+// checkWriters refuses a group that another user has made with nothing but group:create, before the
+// bucket had sources.
 func (st *step) checkWriters(group fsm.Path) error {
 	o, err := st.tx.Get(group)
 	bucket, failed := st.tx.Get(group.Parent())
@@ -69,12 +70,22 @@ func (st *step) checkWriters(group fsm.Path) error {
 	return cmp.Or(err, failed)
 }
 
-// isGroupOfSource reports whether a group has the editors or the reviewers of a source.
-func (s *Signer) isGroupOfSource(group fsm.Path) bool {
-	return slices.ContainsFunc([]string{editors, reviewers}, func(suffix string) bool {
-		r, ok := s.find(group.Parent().Child("collections").Child(strings.TrimSuffix(group.ID(), suffix)))
-		return ok && r.group(suffix) == group
-	})
+// guardGroup protects the editors and the reviewers of a source. Their names carry rights, even before the
+// source exists, so group:create is not enough to take them.
+func (s *Signer) guardGroup(c *plugins.Change) error {
+	for _, suffix := range []string{editors, reviewers} {
+		r, ok := s.find(c.Path.Parent().Child("collections").Child(strings.TrimSuffix(c.Path.ID(), suffix)))
+		switch {
+		case !ok || r.group(suffix) != c.Path:
+		case c.Erasure && c.New == nil:
+			c.Discard = true
+		case c.Old == nil:
+			if may, err := c.May("write", c.Path.Parent()); !may {
+				return cmp.Or(err, forbidden("The group %s comes with its collection. Only a writer of the bucket can create it by itself.", c.Path.ID()))
+			}
+		}
+	}
+	return nil
 }
 
 func (st *step) formerMembers(group fsm.Path) ([]string, error) {

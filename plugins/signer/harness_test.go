@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"quinto/fsm"
 	"quinto/fsm/canon"
 	"quinto/node/nodetest"
 	_ "quinto/plugins/changes"
@@ -149,4 +150,22 @@ func part(method, path, data string) string {
 func (s *site) batch(want int, user string, parts ...string) canon.Value {
 	s.Helper()
 	return s.do(want, user, "POST", "batch", `{"requests":[`+strings.Join(parts, ",")+`]}`)
+}
+
+// stage writes as an import does, without any hook.
+func (s *site) stage(ops ...fsm.Op) {
+	s.Helper()
+	if _, err := s.Nodes[0].Write(s.Context(), func(*fsm.View) ([]fsm.Op, error) { return ops, nil }); err != nil {
+		s.Fatal(err)
+	}
+}
+
+// awaitRound waits until the renewer has looked at all copies. Signatures have to be renewed often.
+func (s *site) awaitRound() {
+	s.Helper()
+	s.do(0, "ed", "PUT", src+"2", "")
+	for range 2 {
+		before := s.get(dst + "2")
+		s.until("another one is renewed", func() bool { return !canon.Equal(before, s.get(dst+"2")) })
+	}
 }

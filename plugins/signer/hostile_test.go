@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"quinto/fsm"
 	"quinto/fsm/canon"
 )
 
@@ -35,7 +36,10 @@ func TestBeingFirstGivesNoRightsOverOtherTeams(t *testing.T) {
 	s.do(200, "admin", "PUT", workspace, `{"permissions":{"write":[],"collection:create":["system.Authenticated"],"group:create":["system.Authenticated"]}}`)
 	s.do(201, "ann", "PUT", src+"2", "")
 	s.do(403, "ed", "PATCH", dst+"2", `{"permissions":{"read":[]}}`)
-	s.do(201, "ed", "PUT", workspace+"/groups/c3-reviewers", "")
+	s.do(403, "ed", "PUT", workspace+"/groups/c3-reviewers", "")
+	s.do(403, "ed", "POST", workspace+"/groups", `{"data":{"id":"c3-editors"}}`)
+	s.do(201, "ed", "PUT", workspace+"/groups/friends", "")
+	s.stage(fsm.Op{Type: fsm.OpPut, Path: "/" + workspace + "/groups/c3-reviewers", Data: []byte(`{"members":[]}`), ACL: fsm.OwnACL("basicauth:ed")})
 	s.has(s.do(403, "ann", "PUT", src+"3", ""), "somebody else")
 	s.do(200, "ed", "PATCH", workspace+"/groups/c3-reviewers", `{"permissions":{"write":[]}}`)
 	s.has(s.do(403, "ann", "PUT", src+"3", ""), "somebody else")
@@ -69,4 +73,18 @@ func TestAnEditorCannotSilenceTheMailsOfHisBucket(t *testing.T) {
 	s := open(t)
 	s.do(200, "admin", "PATCH", workspace, `{"data":{"kinto-emailer":{"hooks":[{"event":"none","recipients":["a@example.com"],"template":"x"}]}}}`)
 	s.do(403, "ed", "PATCH", src, `{"data":{"kinto-emailer":{"hooks":[]}}}`)
+}
+
+func TestTheMetadataOfACopyCannotDisturbIt(t *testing.T) {
+	s := open(t)
+	s.do(403, "ed", "PATCH", pre, `{"data":{"quinto":{"refs":{"to":{"to":"c"}}}}}`)
+	s.do(200, "ed", "PATCH", dst, `{"data":{"quinto":{"indexes":{"n":{"fields":["n"]}}},"last_modified":0}}`)
+	s.serves(dst)
+}
+
+func TestNoClientTakesARecordForATombstone(t *testing.T) {
+	s := open(t)
+	for value, want := range map[string]int{"[]": 400, "{}": 400, "1": 400, "false": 201} {
+		s.do(want, "ed", "POST", src+"/records", `{"data":{"deleted":`+value+`}}`)
+	}
 }

@@ -37,14 +37,18 @@ type backend interface {
 	sign(ctx context.Context, payload []byte) ([]canon.Value, error)
 	// remote reports whether sign asks another server, which must not happen while a request is decided.
 	remote() bool
-	// fingerprints names the keys that are on this node, if any.
-	fingerprints() ([]string, error)
+	// publicKeys returns the keys that may have made a signature. For nil, these are the keys on this node.
+	publicKeys(signature canon.Value) ([]*ecdsa.PublicKey, error)
 }
 
-// checkKeys returns the fingerprints of a backend, unless it has none of those that have last signed a copy.
+// checkKeys returns the fingerprints of a backend's keys, unless none of them has last signed a copy.
 // Each voter has its own file of keys, so a new leader could otherwise publish what no client takes.
-func checkKeys(b backend, collection fsm.Path, last []string) ([]string, error) {
-	own, err := b.fingerprints()
+func checkKeys(b backend, collection fsm.Path, last []string) (own []string, err error) {
+	keys, err := b.publicKeys(nil)
+	for _, key := range keys {
+		point, failed := key.Bytes()
+		own, err = append(own, plugins.Digest(string(point))), cmp.Or(err, failed)
+	}
 	if len(own) == 0 || len(last) == 0 || slices.ContainsFunc(own, func(key string) bool { return slices.Contains(last, key) }) {
 		return own, err
 	}
@@ -115,22 +119,26 @@ func (f keyFile) read() (keys []*ecdsa.PrivateKey, err error) {
 	return keys, nil
 }
 
-func (f keyFile) fingerprints() (all []string, err error) {
+func (f keyFile) publicKeys(canon.Value) (all []*ecdsa.PublicKey, err error) {
 	keys, err := f.read()
 	for _, key := range keys {
-		point, failed := key.PublicKey.Bytes()
-		all, err = append(all, plugins.Digest(string(point))), cmp.Or(err, failed)
+		all = append(all, &key.PublicKey)
 	}
 	return all, err
 }
 
-func (f keyFile) sign(_ context.Context, payload []byte) (all []canon.Value, err error) {
-	keys, err := f.read()
+func hashOf(payload []byte) []byte {
 	hash := sha512.New384()
 	hash.Write([]byte(signaturePrefix))
 	hash.Write(payload)
+	return hash.Sum(nil)
+}
+
+func (f keyFile) sign(_ context.Context, payload []byte) (all []canon.Value, err error) {
+	keys, err := f.read()
+	hash := hashOf(payload)
 	for _, key := range keys {
-		r, s, err := ecdsa.Sign(rand.Reader, key, hash.Sum(nil))
+		r, s, err := ecdsa.Sign(rand.Reader, key, hash)
 		if err != nil {
 			return nil, err
 		}

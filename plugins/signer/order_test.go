@@ -32,9 +32,8 @@ func TestAPublicationThatWasOvertakenIsStillAnnounced(t *testing.T) {
 		json.NewEncoder(w).Encode([]map[string]string{{"signature": "s", "x5u": "", "ref": ""}})
 	}))
 	t.Cleanup(server.Close)
-	t.Parallel()
 	const own = "signer.main-workspace.c2."
-	s := open(t, "changes.resources", "/buckets/main", own+"signer_backend", autographBackend, own+reviewSetting, "false",
+	s := open(t, "changes.resources", "/buckets/main", renewSetting, "4", own+"signer_backend", autographBackend, own+reviewSetting, "false",
 		own+"autograph.server_url", server.URL, own+"autograph.hawk_id", "i", own+"autograph.hawk_secret", "s")
 	s.batch(200, "ed", part("PUT", src+"2", "{}"), part("PUT", src+"2/records/a", "{}"))
 	s.put("a", "{}")
@@ -53,9 +52,7 @@ func TestACollectionAheadOfTheClockHidesNoOther(t *testing.T) {
 	s := open(t, "changes.resources", "/buckets/main", renewSetting, "2")
 	s.do(201, "ed", "PUT", src+"2", "")
 	ahead := fsm.Op{Type: fsm.OpSetListTimestamp, Path: "/" + dst + "2/records", LastModified: fsm.Timestamp(time.Now().Add(time.Hour).UnixMilli()), HasTime: true}
-	if _, err := s.Nodes[0].Write(s.Context(), func(*fsm.View) ([]fsm.Op, error) { return []fsm.Op{ahead}, nil }); err != nil {
-		t.Fatal(err)
-	}
+	s.stage(ahead)
 	s.do(200, "ed", "PATCH", src+"2", `{"data":{"status":"to-resign"}}`)
 	s.put("a", "{}")
 	s.publish()

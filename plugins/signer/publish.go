@@ -58,12 +58,19 @@ type (
 	}
 )
 
-func (s *Signer) newPublisher(ctx context.Context, tx plugins.Tx, r resource, user string, now fsm.Timestamp, work *fsm.Work) *publisher {
-	first := publication{Timestamp: now, Request: rand.Text()}
-	if known, ok := plugins.Recall(ctx, firstPlan{}); ok {
-		first = known.(publication)
+// firstOf returns the clock of a request's first plan, and a name for the request.
+func firstOf(ctx context.Context, now fsm.Timestamp) publication {
+	first, ok := plugins.Recall(ctx, firstPlan{})
+	if !ok {
+		first = publication{Timestamp: now, Request: rand.Text()}
+		plugins.Remember(ctx, firstPlan{}, first)
 	}
-	if plugins.Remember(ctx, firstPlan{}, first); r.backend.remote() {
+	return first.(publication)
+}
+
+func (s *Signer) newPublisher(ctx context.Context, tx plugins.Tx, r resource, user string, now fsm.Timestamp, work *fsm.Work) *publisher {
+	first := firstOf(ctx, now)
+	if r.backend.remote() {
 		now = first.Timestamp
 	}
 	return &publisher{resource: r, signer: s, ctx: ctx, tx: tx, work: work, user: user, now: now, request: first.Request, loaded: map[fsm.Path][]record{}}
@@ -256,7 +263,7 @@ func (p *publisher) sign(collection fsm.Path, metadata canon.Value) error {
 		return err
 	}
 	return cmp.Or(notePublication(p.tx, publication{collection, at, p.request}),
-		putSignatures(p.tx, collection, receipt{digest(all), at, p.now, keys}, signatures, metadata))
+		putSignatures(p.tx, collection, receipt{digest(all), at, p.now, keys, sumOf(body, text(signatures[0], "signature"))}, signatures, metadata))
 }
 
 func putSignatures(tx plugins.Tx, collection fsm.Path, what receipt, signatures []canon.Value, metadata canon.Value) error {

@@ -6,38 +6,28 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 
 	"quinto/fsm"
 	"quinto/fsm/canon"
 	"quinto/plugins"
 )
 
-// receipt says what the signature of a copy is for. A restore raises the timestamp, and an import can change
-// the records.
-type receipt struct {
-	Digest    string        `json:"digest"`    // of the records, without their times
-	Timestamp fsm.Timestamp `json:"timestamp"` // of their list
-	At        fsm.Timestamp `json:"at"`
-	Keys      []string      `json:"keys,omitempty"` // see backend.fingerprints
-}
-
-var receipts = plugins.NewTable[receipt](plugins.TableOptions{Path: "/buckets/*/signer-receipts"})
-
-// rowOf returns the path of the row for a collection or a group.
-func rowOf[T any](table *plugins.Table[T], of fsm.Path) fsm.Path {
-	return table.List(of.Parent().ID()).Child(of.ID())
-}
-
-var errAltered = errors.New("an import or a restore has changed the published records, so their signature is wrong: approve the source again")
-
 // renewer signs copies again that were overtaken, or whose signatures are old or were broken by a restore.
 // Nobody looks on, so it copies no metadata, and signs only records that were approved.
 type renewer struct {
 	*Signer
-	altered map[fsm.Path]fsm.Revision // copies with errAltered, which is not worth a second look until they change
+	seen map[fsm.Path]verdict
 
 	overtaken map[fsm.Path]overtaking
 	newest    fsm.Timestamp // of all publications
+}
+
+// verdict saves reading a copy again, until something changes after the revision.
+type verdict struct {
+	revision fsm.Revision
+	altered  bool
 }
 
 func (s *renewer) renewAll(ctx context.Context) error {
@@ -57,6 +47,11 @@ func (s *renewer) renewAll(ctx context.Context) error {
 		}
 		return err
 	})
+	slices.Sort(copies)
+	maps.DeleteFunc(s.seen, func(p fsm.Path, _ verdict) bool {
+		_, exists := slices.BinarySearch(copies, p)
+		return !exists
+	})
 	for _, p := range copies {
 		if r, ok := s.find(p); ok && p != r.source {
 			if failed := s.renew(ctx, r, p); failed != nil {
@@ -71,43 +66,47 @@ func (s *renewer) renewAll(ctx context.Context) error {
 type renewal struct {
 	receipt
 	revision fsm.Revision // of the records
-	payload  []byte
+	payload  []byte       // nil: an import has brought a good signature, which only lacks its receipt
 }
 
 // due returns the renewal that a copy needs, or nil.
 func (s *renewer) due(v *fsm.View, r resource, p fsm.Path) (*renewal, error) {
 	o, err1 := v.Get(p)
-	source, err2 := v.Get(r.source)
-	l, err3 := v.List(p.Child("records"))
-	drafts, err4 := v.List(r.source.Child("records"))
-	last, known, err5 := receipts.Get(v, rowOf(receipts, p))
-	if !known { // it was imported, and its signature is right unless that is older than its records
-		last = receipt{Timestamp: min(l.Timestamp, o.LastModified), At: o.LastModified}
+	l, err2 := v.List(p.Child("records"))
+	row, err3 := v.Get(rowOf(receipts, p))
+	last, known, err4 := receipts.Get(v, rowOf(receipts, p))
+	if !known {
+		last.At = o.LastModified
 	}
-	now, changed := s.host.Now(), max(l.Revision, drafts.Revision, source.Revision)
-	broken, old := last.Timestamp != l.Timestamp, s.renewAfter > 0 && int64(now-last.At) >= s.renewAfter.Milliseconds()
+	now, changed, seen := s.host.Now(), max(l.Revision, o.Revision, row.Revision), s.seen[p]
 	at := s.timeFor(p, l.Timestamp, now)
-	if err := cmp.Or(err1, err2, err3, err4, err5); err != nil || canon.Falsy(member(o.Data, "signature")) || !broken && !old && at == l.Timestamp || s.altered[p] == changed {
+	fresh := at == l.Timestamp && (s.renewAfter == 0 || int64(now-last.At) < s.renewAfter.Milliseconds())
+	if err := cmp.Or(err1, err2, err3, err4); err != nil || signatureIn(o.Data) == "" || seen.revision == changed && (fresh || seen.altered) {
 		return nil, err
 	}
-	keys, err := checkKeys(r.backend, p, last.Keys)
-	if err != nil {
+	records, err := read(v, p, func(int) error { return nil })
+	body, failed := payload(records, l.Timestamp, v.Work())
+	if err = cmp.Or(err, failed); err != nil {
 		return nil, err
 	}
-	unlimited := func(int) error { return nil }
-	records, err := read(v, p, unlimited)
-	if err != nil {
+	next := &renewal{receipt: receipt{Digest: digest(records), Timestamp: at, At: last.At, Signed: sumOf(body, signatureIn(o.Data))}, revision: l.Revision}
+	right, err := last.verifies(r.backend, body, o.Data)
+	switch {
+	case err != nil:
 		return nil, err
+	case !right && next.Digest != last.Digest:
+		s.seen[p] = verdict{changed, true}
+		return nil, errAltered
+	case fresh && next.Signed == last.Signed:
+		s.seen[p] = verdict{changed, false}
+		return nil, nil
+	case right && fresh:
+		return next, nil
 	}
-	next := &renewal{receipt: receipt{digest(records), at, now, keys}, revision: l.Revision}
-	if next.Digest != last.Digest && (known || broken) { // it may have been restored together with its source
-		approved, err := read(v, r.source, unlimited)
-		if err != nil || text(source.Data, "status") != signed || len(diff(approved, records)) > 0 {
-			s.altered[p] = changed
-			return nil, cmp.Or(err, errAltered)
-		}
+	next.At = now
+	if next.Keys, err = checkKeys(r.backend, p, last.Keys); err == nil {
+		next.payload, err = payload(records, at, v.Work())
 	}
-	next.payload, err = payload(records, at, v.Work())
 	return next, err
 }
 
@@ -120,14 +119,21 @@ func (s *renewer) renew(ctx context.Context, r resource, p fsm.Path) error {
 	if err != nil || next == nil {
 		return err
 	}
-	signatures, err := r.backend.sign(ctx, next.payload)
-	if err != nil {
-		return err
+	var signatures []canon.Value
+	if next.payload != nil {
+		if signatures, err = r.backend.sign(ctx, next.payload); err != nil {
+			return err
+		}
+		next.Signed = sumOf(next.payload, text(signatures[0], "signature"))
 	}
 	return s.host.Transact(ctx, func(tx plugins.Tx) error {
 		l, err := tx.List(p.Child("records"))
 		if err = cmp.Or(err, tx.RequireList(p.Child("records"))); err != nil || l.Revision != next.revision { // it has just been signed
 			return err
+		}
+		if signatures == nil {
+			row, err := receipts.Put(rowOf(receipts, p), next.receipt)
+			return cmp.Or(err, tx.Stage(row))
 		}
 		if next.Timestamp != l.Timestamp {
 			err = raise(tx, p.Child("records"), next.Timestamp)

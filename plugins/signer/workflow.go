@@ -186,6 +186,9 @@ func (st *step) approve() error {
 func (st *step) resign(status string) error {
 	st.anyKeys = true
 	for _, p := range st.copies() {
+		if err := st.checkUnaltered(p); err != nil {
+			return err
+		}
 		if err := st.sign(p, st.data); err != nil {
 			return err
 		}
@@ -195,6 +198,9 @@ func (st *step) resign(status string) error {
 }
 
 func (st *step) rollBack() error {
+	if err := st.checkUnaltered(st.destination); err != nil { // or no later review would show what was altered
+		return err
+	}
 	undone, err := st.compare(st.destination, st.source)
 	if err == nil {
 		err = st.write(st.tx, st.source, undone, true)

@@ -87,9 +87,7 @@ func (s *site) imports(count int, data string) {
 	for i := range ops {
 		ops[i] = fsm.Op{Type: fsm.OpPut, Path: fsm.Path(fmt.Sprint("/", src, "/records/i", count, "-", i)), Data: []byte(data)}
 	}
-	if _, err := s.Nodes[0].Write(s.Context(), func(*fsm.View) ([]fsm.Op, error) { return ops, nil }); err != nil {
-		s.Fatal(err)
-	}
+	s.stage(ops...)
 }
 
 func TestWhatCouldNotBeApprovedIsRefusedAtTheRequest(t *testing.T) {
@@ -303,11 +301,7 @@ func TestAllKeysAreOnlyReplacedOnRequest(t *testing.T) {
 	s.put("a", "{}")
 	os.WriteFile(s.key, next, 0o600)
 	s.has(s.ask(409, "ed", toReview), "none of the keys")
-	s.do(201, "ed", "PUT", src+"2", "")
-	for range 2 { // so that a whole round of renewals has seen the new key
-		before := s.get(dst + "2")
-		s.until("another one is renewed", func() bool { return !canon.Equal(before, s.get(dst+"2")) })
-	}
+	s.awaitRound()
 	s.serves(dst)
 
 	os.WriteFile(s.key, fmt.Appendf(nil, "%s\n%s", old, next), 0o600)

@@ -1,0 +1,61 @@
+package signer
+
+import (
+	"testing"
+
+	"quinto/fsm"
+	"quinto/fsm/canon"
+)
+
+var dropReceipt = receipts.Delete(rowOf(receipts, "/"+dst))
+
+func TestOnlyAnApprovalSignsAlteredRecords(t *testing.T) {
+	withdrawn := func(collection fsm.Path) fsm.Op {
+		return fsm.Op{Type: fsm.OpPut, Path: "/" + collection + "/records/old", Data: []byte("{}"), LastModified: 1, HasTime: true}
+	}
+	for name, ops := range map[string][]fsm.Op{
+		"a restore brings a record back to both": {withdrawn(src), withdrawn(dst)},
+		"an import is cut off":                   {dropReceipt, {Type: fsm.OpDelete, Path: "/" + dst + "/records/a", LastModified: 1, HasTime: true}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := open(t, renewSetting, "1")
+			s.put("a", "{}")
+			s.publish()
+			s.stage(ops...)
+			before := s.get(dst)
+			s.awaitRound()
+			s.ask(409, "ed", toResign)
+			s.do(0, "ed", "DELETE", src+"/records/old", "")
+			s.put("b", "{}")
+			s.ask(409, "ed", toRollback)
+			s.has(s.get(dst), string(before))
+			s.publish()
+			s.serves(dst, "a", "b")
+		})
+	}
+}
+
+func TestAnImportedSignatureIsRenewedIfItVerifies(t *testing.T) {
+	s := open(t, renewSetting, "1")
+	s.put("a", "{}")
+	s.publish()
+	s.put("draft", "{}")
+	s.stage(dropReceipt)
+	s.ask(200, "ed", toResign)
+	s.stage(dropReceipt)
+	before := s.get(dst)
+	s.until("it is renewed", func() bool { return !canon.Equal(before, s.get(dst)) })
+	s.serves(dst, "a")
+}
+
+func TestARecordWithAnotherTimeIsSignedAgain(t *testing.T) {
+	s := open(t)
+	s.put("a", "{}")
+	s.publish()
+	before := s.get(dst)
+	s.stage(fsm.Op{Type: fsm.OpPut, Path: "/" + dst + "/records/a", Data: []byte("{}"), LastModified: 1, HasTime: true})
+	s.Stop(0)
+	s.Start(0)
+	s.until("it is signed", func() bool { return !canon.Equal(before, s.get(dst)) })
+	s.serves(dst, "a")
+}
