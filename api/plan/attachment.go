@@ -3,6 +3,7 @@ package plan
 import (
 	"bytes"
 	"cmp"
+	"crypto/sha256"
 	"fmt"
 	"maps"
 	"net/http"
@@ -280,8 +281,8 @@ func (c *call) followFile(op *fsm.Op) error {
 		return c.dropFile(op.Path)
 	}
 	before, after := c.rules.LocationIn(c.current.Data), c.rules.LocationIn(op.Data)
-	if before == after && op.Type == fsm.OpPut {
-		return nil
+	if err := c.checkHash(op, after); err != nil || before == after && op.Type == fsm.OpPut {
+		return err
 	}
 	if before != "" {
 		c.released = append(c.released, before)
@@ -304,6 +305,19 @@ func (c *call) followFile(op *fsm.Op) error {
 		}
 	}
 	return nil
+}
+
+// checkHash refuses a copy of a record whose readers would reject the file at its location.
+func (c *call) checkHash(op *fsm.Op, location string) error {
+	if location == "" || c.rules.Copies(op.Path.Parent()) == nil {
+		return nil
+	}
+	row, err := links.At(c.state, location)
+	named, _ := canon.Value(op.Data).GetPath("attachment", "hash")
+	if hash, ok := named.String(); ok && row != nil && (len(hash) != 2*sha256.Size || !strings.HasPrefix(row.File, hash)) {
+		return forbidden("The file of the record " + op.Path.ID() + " has another hash. Upload the file again.")
+	}
+	return err
 }
 
 // nameFile refuses a location that op's record may not name. With exact, it gets its own file back.

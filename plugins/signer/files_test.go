@@ -41,6 +41,7 @@ func TestARestoredDraftDoesNotReplaceAPublishedFile(t *testing.T) {
 		out := restore(command.ExitFailure, "--overwrite", "--bucket=main-workspace")
 		s.has(s.do(200, "", "GET", file, ""), "approved")
 		s.has(out, "/records/a needs the other file at its location")
+		s.has(s.ask(403, "ed", toReview), "another hash")
 	}
 }
 
@@ -96,4 +97,12 @@ func TestCollectionsFromKintoCanGoOnSharingAFile(t *testing.T) {
 	s.do(200, "ed", "DELETE", src+"/records/a", "")
 	s.ask(200, "ed", toRollback)
 	s.has(s.get(src+"/records/a"), "a.txt")
+}
+
+func TestAWrongHashIsNotPublished(t *testing.T) {
+	s := open(t)
+	s.upload("a", "text")
+	file := member(s.get(src+"/records/a"), "attachment")
+	s.put("b", `{"attachment":`+string(withText(file, "hash", digest(nil)))+`}`)
+	s.has(s.ask(403, "ed", toReview), "another hash")
 }
