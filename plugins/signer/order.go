@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"maps"
 
 	"quinto/fsm"
 	"quinto/plugins"
@@ -14,12 +15,8 @@ import (
 // Publications do not wait for each other. The leader finds those that were overtaken, and signs them
 // again with a newer timestamp.
 
-const (
-	// maxPublications bounds the rows that one round of renewals looks at.
-	maxPublications = 10_000
-	// maxHeadStart bounds how far a new timestamp is ahead of all others, in ms.
-	maxHeadStart = 10_000
-)
+// maxPublications bounds the rows that one round of renewals looks at.
+const maxPublications = 10_000
 
 // publication says that a copy has got a new timestamp. The rows are in the order of their commits.
 type publication struct {
@@ -44,39 +41,37 @@ func notePublication(tx plugins.Tx, what publication) error {
 	return tx.Stage(row)
 }
 
-// overtaking is how a publication was overtaken: its timestamp, and a later one that was committed before.
-type overtaking struct{ own, by fsm.Timestamp }
-
 // findOvertaken sets s.overtaken and s.newest, and deletes the rows that a later round will not need.
 func (s *renewer) findOvertaken(ctx context.Context) error {
 	var ids []string
 	var rows []publication
 	needed := map[int]bool{}
-	s.overtaken, s.newest = map[fsm.Path]overtaking{}, 0
+	s.overtaken, s.newest = map[fsm.Path]fsm.Timestamp{}, 0
 	err := s.host.Read(func(v *fsm.View) error {
 		err := publications.Scan(v, publications.List(), func(at fsm.Path, row publication) bool {
 			ids, rows = append(ids, at.ID()), append(rows, row)
 			return len(rows) < maxPublications
 		})
-		newest, before := 0, -1 // the rows with the greatest timestamp: so far, and in earlier transactions
+		newest, before := -1, -1 // the rows with the greatest timestamp: so far, and in earlier transactions
 		for i, row := range rows {
 			if i > 0 && row.Request != rows[i-1].Request {
 				before = newest
 			}
+			l, failed := v.List(row.Copy.Child("records"))
+			if err = cmp.Or(err, failed); l.Timestamp < row.Timestamp { // the copy was deleted
+				continue
+			}
 			if row.Timestamp > s.newest {
 				newest, s.newest = i, row.Timestamp
 			}
-			if before < 0 || row.Timestamp > rows[before].Timestamp {
-				continue
-			}
-			l, failed := v.List(row.Copy.Child("records"))
-			if err = cmp.Or(err, failed); l.Timestamp == row.Timestamp {
-				s.overtaken[row.Copy], needed[i], needed[before] = overtaking{row.Timestamp, rows[before].Timestamp}, true, true
+			if before >= 0 && row.Timestamp <= rows[before].Timestamp && row.Timestamp == l.Timestamp {
+				s.overtaken[row.Copy], needed[i], needed[before] = row.Timestamp, true, true
 			}
 		}
 		needed[newest] = true
 		return err
 	})
+	maps.DeleteFunc(s.took, func(p fsm.Path, _ fsm.Timestamp) bool { return s.overtaken[p] == 0 })
 	trim := publications.DeleteIn(publications.List())
 	for i, id := range ids {
 		if !needed[i] {
@@ -91,11 +86,10 @@ func (s *renewer) findOvertaken(ctx context.Context) error {
 
 // timeFor returns the timestamp that a copy needs, which has the timestamp own.
 func (s *renewer) timeFor(p fsm.Path, own, now fsm.Timestamp) fsm.Timestamp {
-	late, ok := s.overtaken[p]
-	if !ok || late.own != own {
+	if late, ok := s.overtaken[p]; !ok || late != own {
 		return own
 	}
-	// Without a head start, a large collection on a busy server would be overtaken each time.
-	s.newest = max(s.newest+1, now+min(2*(late.by-own), maxHeadStart))
+	// The time at which it will be committed, or a large one on a busy server would always be overtaken.
+	s.newest = max(s.newest+1, now+s.took[p])
 	return s.newest
 }

@@ -41,7 +41,7 @@ type publisher struct {
 	// or the signatures from Autograph would not fit.
 	now     fsm.Timestamp
 	request string // see publication
-	anyKeys bool   // see checkKeys
+	anyKeys bool   // see keepKeys
 
 	loaded      map[fsm.Path][]record // by collection, sorted by id, as tx has them
 	large       bool                  // see admit
@@ -139,6 +139,9 @@ func (p *publisher) compare(from, to fsm.Path) (differences, error) {
 
 // publish makes copies like the collection from, and signs them. It returns the summary of the last one.
 func (p *publisher) publish(from fsm.Path, metadata canon.Value, copies ...fsm.Path) (summary map[string]any, err error) {
+	if err := p.keepKeys(copies); err != nil {
+		return nil, err
+	}
 	for _, to := range copies {
 		all, err := p.compare(from, to)
 		if err != nil {
@@ -241,13 +244,9 @@ func (p *publisher) sign(collection fsm.Path, metadata canon.Value) error {
 	if err = cmp.Or(err, failed); err != nil {
 		return err
 	}
-	last, _, err := receipts.Get(p.tx, rowOf(receipts, collection))
-	if p.anyKeys {
-		last.Keys = nil
-	}
-	keys, refusal := checkKeys(p.backend, collection, last.Keys)
+	keys, err := checkKeys(p.backend, collection, nil)
 	body, failed := payload(all, at, p.work)
-	if err = cmp.Or(err, refusal, failed); err != nil {
+	if err = cmp.Or(err, failed); err != nil {
 		return err
 	}
 	var signatures []canon.Value

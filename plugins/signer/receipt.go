@@ -5,8 +5,10 @@ import (
 	"crypto/ecdsa"
 	"crypto/sha512"
 	"encoding/base64"
+	"errors"
 	"math/big"
 	"net/http"
+	"slices"
 
 	"quinto/fsm"
 	"quinto/fsm/canon"
@@ -74,4 +76,20 @@ func (p *publisher) checkUnaltered(collection fsm.Path) error {
 		return err
 	}
 	return errAltered
+}
+
+// keepKeys is checkKeys for copies that are about to be published. Altered ones are exempt, as to-resign
+// could not give them other keys.
+func (p *publisher) keepKeys(copies []fsm.Path) error {
+	altered := func(at fsm.Path) bool { return errors.Is(p.checkUnaltered(at), errAltered) }
+	for _, to := range copies {
+		last, _, err := receipts.Get(p.tx, rowOf(receipts, to))
+		if err != nil || p.anyKeys {
+			return err
+		}
+		if _, err := checkKeys(p.backend, to, last.Keys); err != nil && !slices.ContainsFunc(p.copies(), altered) {
+			return err
+		}
+	}
+	return nil
 }

@@ -5,6 +5,7 @@ import (
 
 	"quinto/fsm"
 	"quinto/fsm/canon"
+	"quinto/plugins"
 )
 
 var dropReceipt = receipts.Delete(rowOf(receipts, "/"+dst))
@@ -58,4 +59,25 @@ func TestARecordWithAnotherTimeIsSignedAgain(t *testing.T) {
 	s.Start(0)
 	s.until("it is signed", func() bool { return !canon.Equal(before, s.get(dst)) })
 	s.serves(dst, "a")
+}
+
+func TestAlteredRecordsWithARetiredKeyCanBeApproved(t *testing.T) {
+	s := open(t)
+	s.put("a", "{}")
+	s.publish()
+	restored, _ := receipts.Put(rowOf(receipts, "/"+dst), receipt{Keys: []string{"retired"}})
+	s.stage(restored, fsm.Op{Type: fsm.OpPut, Path: "/" + dst + "/records/old", Data: []byte("{}")})
+	s.publish()
+	s.serves(dst, "a")
+}
+
+func TestARenewalLeavesAnImportedTimestamp(t *testing.T) {
+	s := open(t, renewSetting, "1")
+	s.awaitRound() // which publishes another collection
+	before := s.serves(dst)
+	s.stage(dropReceipt, fsm.Op{Type: fsm.OpPut, Path: "/" + dst, Data: canon.Delete(canon.Delete(s.get(dst), "id"), "last_modified"),
+		ACL: fsm.NewACL(map[string][]string{"read": {plugins.Everyone}}), LastModified: 1, HasTime: true})
+	s.awaitRound()
+	s.awaitRound()
+	s.has(member(s.serves(dst), "timestamp"), string(member(before, "timestamp")))
 }

@@ -20,8 +20,9 @@ type renewer struct {
 	*Signer
 	seen map[fsm.Path]verdict
 
-	overtaken map[fsm.Path]overtaking
-	newest    fsm.Timestamp // of all publications
+	overtaken map[fsm.Path]fsm.Timestamp // with their own timestamps
+	newest    fsm.Timestamp              // of all publications
+	took      map[fsm.Path]fsm.Timestamp // ms, to sign a copy that is still overtaken
 }
 
 // verdict saves reading a copy again, until something changes after the revision.
@@ -100,8 +101,10 @@ func (s *renewer) due(v *fsm.View, r resource, p fsm.Path) (*renewal, error) {
 	case fresh && next.Signed == last.Signed:
 		s.seen[p] = verdict{changed, false}
 		return nil, nil
-	case right && fresh:
-		return next, nil
+	case right && next.Signed != last.Signed:
+		next.Timestamp = l.Timestamp
+		next.Keys, err = checkKeys(r.backend, p, nil)
+		return next, err
 	}
 	next.At = now
 	if next.Keys, err = checkKeys(r.backend, p, last.Keys); err == nil {
@@ -125,6 +128,7 @@ func (s *renewer) renew(ctx context.Context, r resource, p fsm.Path) error {
 			return err
 		}
 		next.Signed = sumOf(next.payload, text(signatures[0], "signature"))
+		s.took[p] = s.host.Now() - next.At
 	}
 	return s.host.Transact(ctx, func(tx plugins.Tx) error {
 		l, err := tx.List(p.Child("records"))

@@ -20,7 +20,7 @@ func (s *Signer) Attach(h plugins.Host) { s.host = h }
 func (s *Signer) Lead(ctx context.Context) {
 	s.leads.Store(true)
 	defer s.leads.Store(false)
-	renewer := &renewer{Signer: s, seen: map[fsm.Path]verdict{}}
+	renewer := &renewer{Signer: s, seen: map[fsm.Path]verdict{}, took: map[fsm.Path]fsm.Timestamp{}}
 	for created := s.creators == nil; !s.passive; {
 		var err error
 		if !created {

@@ -184,7 +184,6 @@ func (st *step) approve() error {
 }
 
 func (st *step) resign(status string) error {
-	st.anyKeys = true
 	for _, p := range st.copies() {
 		if err := st.checkUnaltered(p); err != nil {
 			return err
