@@ -140,7 +140,8 @@ async function draw(service, seed, { tally, patience, shrink, often }) {
 /**
  * Draws runs, each from the next seed, until `tally` has so many `steps` and each kind of them, or
  * until the time `end`, or only `once`. It calls `report` after each run, with its failure if it
- * has one. That ends it, unless it is a difference and `keepGoing` is set.
+ * has one. That ends it, unless it is a difference and `keepGoing` is set. With `rough`, it draws
+ * only runs with failovers and restores.
  */
 export async function explore(service, { seed, steps, once, end, keepGoing, report, ...options }) {
   const { tally } = options;
@@ -150,6 +151,6 @@ export async function explore(service, { seed, steps, once, end, keepGoing, repo
     report?.(failure);
     if (failure && !(keepGoing && failure.error.differs)) return failure;
     // Only a rough run can have all kinds.
-    seed += tally.steps < steps ? 1 : ROUGH_EVERY - (seed % ROUGH_EVERY);
+    seed += tally.steps < steps && !options.rough ? 1 : ROUGH_EVERY - (seed % ROUGH_EVERY);
   } while (!once && !(Date.now() > end) && (tally.steps < steps || lacksKind()));
 }

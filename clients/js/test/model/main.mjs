@@ -104,8 +104,9 @@ async function hunt() {
       ? { program: (server ??= buildServer(folder)) }
       : { dist: buildClient(folder, fault) };
     // Rough runs are slow, so they come last unless the fault needs them.
-    const seed = usual.seed + (/restore/.test(fault.what) ? 0 : 1);
-    const options = { ...built, seed, steps: PLANTED_STEPS, often: fault.often };
+    const rough = /restore/.test(fault.what);
+    const seed = usual.seed + (rough ? 0 : 1);
+    const options = { ...built, seed, rough, steps: PLANTED_STEPS, often: fault.often };
     const { failures, tally } = await job(options, { PLANTED: fault.what });
     const [failure] = failures;
     // It only counts if the same steps pass without the fault.

@@ -89,10 +89,11 @@ export const PLANTED = [
     "(!head.user || ownerOf(known.head) === ownerOf(head))",
   ),
   client(
-    "a removal does not decline an offer",
+    "a removal does not decline the offer after a restore",
     "queue.ts",
     'lost && (made.kind === "create" || made.kind === "remove")',
     'lost && made.kind === "create"',
+    ["network cut"],
   ),
   server(
     "a resumed stream ignores rights that have changed",
