@@ -71,16 +71,8 @@ func (s *Signer) Close() error {
 
 func (*autograph) remote() bool { return true }
 
-// publicKeys returns the key that a signature names, as Autograph changes its keys every few weeks. That
-// shows an import to be complete, but not where it is from.
-func (*autograph) publicKeys(signature canon.Value) ([]*ecdsa.PublicKey, error) {
-	der, _ := base64.StdEncoding.DecodeString(text(signature, "public_key")) // a wrong key counts as none
-	named, _ := x509.ParsePKIXPublicKey(der)
-	if key, ok := named.(*ecdsa.PublicKey); ok {
-		return []*ecdsa.PublicKey{key}, nil
-	}
-	return nil, nil
-}
+// publicKeys returns none. The key that a signature names proves nothing, as anybody can make such a pair.
+func (*autograph) publicKeys() ([]*ecdsa.PublicKey, error) { return nil, nil }
 
 func (a *autograph) sign(ctx context.Context, payload []byte) (all []canon.Value, err error) {
 	for key := range strings.FieldsSeq(a.keyIDs) {

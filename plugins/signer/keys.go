@@ -37,14 +37,14 @@ type backend interface {
 	sign(ctx context.Context, payload []byte) ([]canon.Value, error)
 	// remote reports whether sign asks another server, which must not happen while a request is decided.
 	remote() bool
-	// publicKeys returns the keys that may have made a signature. For nil, these are the keys on this node.
-	publicKeys(signature canon.Value) ([]*ecdsa.PublicKey, error)
+	// publicKeys returns the keys that are on this node.
+	publicKeys() ([]*ecdsa.PublicKey, error)
 }
 
 // checkKeys returns the fingerprints of a backend's keys, unless none of them has last signed a copy.
 // Each voter has its own file of keys, so a new leader could otherwise publish what no client takes.
 func checkKeys(b backend, collection fsm.Path, last []string) (own []string, err error) {
-	keys, err := b.publicKeys(nil)
+	keys, err := b.publicKeys()
 	for _, key := range keys {
 		point, failed := key.Bytes()
 		own, err = append(own, plugins.Digest(string(point))), cmp.Or(err, failed)
@@ -119,7 +119,7 @@ func (f keyFile) read() (keys []*ecdsa.PrivateKey, err error) {
 	return keys, nil
 }
 
-func (f keyFile) publicKeys(canon.Value) (all []*ecdsa.PublicKey, err error) {
+func (f keyFile) publicKeys() (all []*ecdsa.PublicKey, err error) {
 	keys, err := f.read()
 	for _, key := range keys {
 		all = append(all, &key.PublicKey)

@@ -51,7 +51,7 @@ func (r receipt) verifies(b backend, payload []byte, metadata canon.Value) (bool
 		return true, nil
 	}
 	const half = sha512.Size384
-	keys, err := b.publicKeys(member(metadata, "signature"))
+	keys, err := b.publicKeys()
 	both, _ := base64.URLEncoding.DecodeString(signatureIn(metadata)) // the rest of a wrong one does not verify
 	for _, key := range keys {
 		if len(both) == 2*half && ecdsa.Verify(key, hashOf(payload), new(big.Int).SetBytes(both[:half]), new(big.Int).SetBytes(both[half:])) {

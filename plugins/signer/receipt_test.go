@@ -1,6 +1,8 @@
 package signer
 
 import (
+	"encoding/base64"
+	"encoding/pem"
 	"testing"
 
 	"quinto/fsm"
@@ -80,4 +82,14 @@ func TestARenewalLeavesAnImportedTimestamp(t *testing.T) {
 	s.awaitRound()
 	s.awaitRound()
 	s.has(member(s.serves(dst), "timestamp"), string(member(before, "timestamp")))
+}
+
+func TestASignatureCannotBringItsOwnKey(t *testing.T) {
+	block, _ := pem.Decode([]byte(text(vector(t, "signature"), "public_key")))
+	changeset := open(t).serves(dst)
+	signature := withText(member(member(changeset, "metadata"), "signature"), "public_key", base64.StdEncoding.EncodeToString(block.Bytes))
+	body := payloadOf(member(changeset, "changes"), member(changeset, "timestamp"))
+	if right, err := (receipt{}).verifies(&autograph{}, body, canon.Set(nil, "signature", signature)); right || err != nil {
+		t.Errorf("a stranger's signature counts as Autograph's: %v", err)
+	}
 }
