@@ -12,7 +12,8 @@ import (
 func TestUsualRecordsAreFound(t *testing.T) {
 	const list = Path("/buckets/b/collections/c/records")
 	r, n, usual := rand.New(rand.NewSource(randomSeed(t))), newNode(t), 0
-	for i := range 1500 {
+	// Some seeds seldom empty the list, and need more steps until they have shown enough.
+	for i := 0; i < 1500 || usual < 100 && i < 15_000; i++ {
 		op := Op{Type: OpPut, Path: list.Child(fmt.Sprint(r.Intn(4))), ACL: writtenBy("ann")}
 		switch k := r.Intn(40); {
 		case k < 14:
