@@ -1,10 +1,12 @@
 package cluster
 
 import (
-	"math"
+	"io"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/hashicorp/raft"
 )
 
 // A follower that installs a snapshot then needs all entries that were written meanwhile. If they were
@@ -24,15 +26,41 @@ const (
 
 // logHold is the state of that.
 type logHold struct {
-	followers sync.Map      // names of the members that were sent a snapshot
+	followers sync.Map      // by the name of a member: decisions, when it was sent a snapshot
+	decisions atomic.Uint64 // calls of holdLog
+	opening   atomic.Int32  // snapshots whose index is chosen, and whose follower is not known yet
 	trailing  atomic.Uint64 // how many entries would be kept without the hold; 0: there is no hold
 	bytes     int64         // of the file, since the hold began; only snapshotLoop uses it
 }
 
-// holdLog returns how many entries to keep behind the next snapshot: usual, or all. entries and bytes
+// active reports whether the log must stay. Raft truncates some time after holdLog, or without it. So a
+// snapshot that is on its way counts until holdLog has seen it.
+func (h *logHold) active() bool {
+	found := h.trailing.Load() > 0 || h.opening.Load() > 0
+	for _, sent := range h.followers.Range {
+		found = found || sent == h.decisions.Load()
+	}
+	return found
+}
+
+// heldSnapshots counts the snapshots that Raft is opening. That takes as long as a checkpoint.
+type heldSnapshots struct {
+	raft.SnapshotStore
+	hold *logHold
+}
+
+// Open is part of raft.SnapshotStore.
+func (s heldSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
+	s.hold.opening.Add(1)
+	defer s.hold.opening.Add(-1)
+	return s.SnapshotStore.Open(id)
+}
+
+// holdLog decides how many entries to keep behind the next snapshot: usual, or all. entries and bytes
 // were appended since the last one. released is the size of a hold that ends now, in bytes.
-func (n *Node) holdLog(usual uint64, entries, bytes int64, full bool) (keep uint64, released int64) {
+func (n *Node) holdLog(usual uint64, entries, bytes int64, full bool) (released int64) {
 	h := &n.hold
+	h.decisions.Add(1)
 	held := h.bytes + fileFactor*bytes + fileOverhead*entries
 	limit := int64(maxHeldBytes)
 	if room := n.room(); room > 0 {
@@ -41,11 +69,11 @@ func (n *Node) holdLog(usual uint64, entries, bytes int64, full bool) (keep uint
 	if !full && held <= limit && n.followerCatchesUp(usual/2) {
 		h.bytes = held
 		h.trailing.Store(usual)
-		return math.MaxUint32, 0
+		return 0
 	}
 	released, h.bytes = h.bytes, 0
 	h.trailing.Store(0)
-	return usual, released
+	return released
 }
 
 // followerCatchesUp reports whether a member that was sent a snapshot answers, and is still more than

@@ -21,8 +21,16 @@ type catchingUp struct {
 
 const fewTrailing = 16
 
-// startCatchingUp starts one. Its disks have so many bytes free.
+// startCatchingUp starts one, whose leader has taken snapshots since. Its disks have so many bytes free.
 func startCatchingUp(t *testing.T, free uint64) *catchingUp {
+	t.Helper()
+	u := justInstalled(t, free)
+	u.write(4*fewTrailing, 1)
+	return u
+}
+
+// justInstalled is like startCatchingUp, but writes nothing after the installation.
+func justInstalled(t *testing.T, free uint64) *catchingUp {
 	t.Helper()
 	nodes := trio(t, func(c *Config) {
 		c.SnapshotEntries, c.SnapshotBytes, c.SnapshotInterval = 2*fewTrailing, 128<<10, 10*time.Millisecond
@@ -51,7 +59,6 @@ func startCatchingUp(t *testing.T, free uint64) *catchingUp {
 		u.installed = u.follower.raft.LastIndex()
 		return u.installed > left && st != nil && st.LastIndex == u.installed
 	})
-	u.write(4*fewTrailing, 1)
 	return u
 }
 
@@ -106,6 +113,20 @@ func TestFollowerNeedsOnlyOneSnapshotWhileWritesGoOn(t *testing.T) {
 		t.Errorf("%d more bytes of snapshots", now-received)
 	}
 	u.writeUntil("a small file again", 1, func() bool { return size() < held/2 })
+}
+
+// The hold began only with the leader's next snapshot. One that was already under way truncated the log,
+// and so did one that Raft took by itself. A planned stop then left no majority that was up to date.
+func TestLogIsHeldAsSoonAsASnapshotIsSent(t *testing.T) {
+	t.Parallel()
+	u := justInstalled(t, 1<<30)
+	u.leader.setTrailing(1) // so that few writes are enough, and seldom lead to holdLog
+	goal := u.leader.raft.LastIndex() + 2
+	u.writeUntil("entries after the snapshot", 1, func() bool { return u.leader.raft.LastIndex() >= goal })
+	_ = u.leader.raft.Snapshot().Error() // it has nothing to do if the node has just taken one
+	if u.first() > u.installed {
+		t.Errorf("the log begins at %d, and the follower has %d", u.first(), u.installed)
+	}
 }
 
 func TestLogIsHeldWithinAShareOfTheDisk(t *testing.T) {

@@ -143,7 +143,7 @@ func (c *Config) openLog() (*raftlog.Log, *raftlog.Stable, error) {
 // openLogs opens the Raft log and checks it together with the rest of the directory.
 func (n *Node) openLogs() (err error) {
 	o := n.cfg.logOptions()
-	o.Snapshot, o.Early = n.store.SnapshotMeta, n.writesEarly
+	o.Snapshot, o.Early, o.Postpone = n.store.SnapshotMeta, n.writesEarly, n.hold.active
 	o.Failed = func(err error) { n.health.Halt(err) }
 	o.NoVote = func() uint64 { return n.ident.Get().NoVote }
 	if n.cfg.ArchiveHoldBytes > 0 {
@@ -304,7 +304,7 @@ func (n *Node) startRaft(notify chan<- bool) error {
 	if n.ident.Get().Rebuilding {
 		n.goRun(n.endRebuild)
 	}
-	r, err := raft.NewRaft(c, n.stateMachine(), n.logs, n.stable, n.store.Snapshots(), n.trans)
+	r, err := raft.NewRaft(c, n.stateMachine(), n.logs, n.stable, heldSnapshots{n.store.Snapshots(), &n.hold}, n.trans)
 	if err != nil {
 		return errors.Join(fmt.Errorf("cluster: raft: %w", err), n.trans.Close())
 	}

@@ -174,7 +174,7 @@ func (t *raftTransport) waitForRaft() {
 func (t *raftTransport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest,
 	resp *raft.InstallSnapshotResponse, data io.Reader,
 ) error {
-	t.n.hold.followers.Store(string(id), nil)
+	t.n.hold.followers.Store(string(id), t.n.hold.decisions.Load())
 	err := t.NetworkTransport.InstallSnapshot(id, target, args, resp, data)
 	if err != nil {
 		t.n.hold.followers.Delete(string(id))

@@ -44,7 +44,8 @@ func (n *Node) snapshotLoop() {
 			continue
 		}
 		last = time.Now()
-		keep, released := n.holdLog(n.trailing(newBytes/newEntries), newEntries, newBytes, short && n.full())
+		keep := n.trailing(newBytes / newEntries)
+		released := n.holdLog(keep, newEntries, newBytes, short && n.full())
 		n.setTrailing(keep)
 		err := n.raft.Snapshot().Error()
 		if errors.Is(err, raft.ErrNothingNewToSnapshot) { // after a start the entries are not applied yet

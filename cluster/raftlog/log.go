@@ -34,6 +34,7 @@ type Log struct {
 	cache    cache
 	sizes    sizes
 	needed   func() uint64
+	postpone func() bool
 	snapshot func() (raft.SnapshotMeta, bool)
 	// headless means that the end of the log was deleted and that nothing was appended since. The
 	// two never happen at the same time.
@@ -55,7 +56,10 @@ func newLog(inner raft.LogStore, o *Options) *Log {
 	if o.Wrap != nil {
 		inner = o.Wrap(inner)
 	}
-	return &Log{inner: inner, early: o.Early, needed: o.Needed, snapshot: o.Snapshot, sizes: sizes{limit: o.HeldBytes}, closing: make(chan struct{})}
+	return &Log{
+		inner: inner, early: o.Early, needed: o.Needed, postpone: o.Postpone, snapshot: o.Snapshot,
+		sizes: sizes{limit: o.HeldBytes}, closing: make(chan struct{}),
+	}
 }
 
 // Appended returns how many entries and how many bytes of data were stored since the log was
@@ -258,6 +262,9 @@ func (s *Log) DeleteRange(from, to uint64) error {
 		return err
 	}
 	if from <= first && to < last {
+		if s.postpone != nil && s.postpone() {
+			return nil
+		}
 		return s.Truncate(to)
 	}
 	if err := s.Sync(All); err != nil {

@@ -32,6 +32,8 @@ type Options struct {
 	// Needed returns the first entry that must stay when the log is truncated from its beginning.
 	// nil: none.
 	Needed func() uint64
+	// Postpone reports whether a truncation that Raft asks for is left to the next one. nil: never.
+	Postpone func() bool
 	// HeldBytes is the amount of data that HeldFrom looks for. 0: none.
 	HeldBytes int64
 	// NoVote returns the last term in which the node must not vote. nil: it can always vote.
