@@ -14,8 +14,10 @@ const REPLY_AFTER = 900;
 
 /** What a tab tells the others about itself. It never has records. */
 export interface Status {
-  /** `sessionOf` its head. The rest only counts for tabs with the same. */
+  /** `sessionOf` its head. Its streams only count for tabs with the same. */
   session: string;
+  /** `ownerOf` its head. Its keys count for tabs with the same: they outlast a session. */
+  owner: string;
   /** The URI and the `where` of each stream that it needs, by the stream's name. */
   wants: Record<string, [uri: string, where: object]>;
   /** The encrypted lists whose edits it can send. "" stands for all. */
@@ -56,10 +58,10 @@ export class Peers {
     this.#channel = locks.channel(name, (message) => this.#hear(message));
   }
 
-  /** Returns what the other tabs of a session have said last, if their ids are `below` a text. */
-  others = (session: string, below = "z") =>
+  /** Returns the last status of the other tabs of a session or owner, with ids `below` a text. */
+  others = (field: "session" | "owner", value?: string, below = "z") =>
     [...this.#others].flatMap(([id, { status }]) =>
-      id < below && status.session === session ? status : [],
+      id < below && status[field] === value ? status : [],
     );
 
   /** Tells the others to look at the store. */

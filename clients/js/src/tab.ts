@@ -191,7 +191,8 @@ export class Tab implements Member {
     const syncStates = this.#peers.leads ? this.#ownSyncStates() : undefined;
     const unlocked = this.failure ? [] : [...this.#keys.keys(), ...(this.#findKeys ? [""] : [])];
     const wants = [...this.readers].map((reader) => reader.want()).filter((want) => !!want);
-    return { session: sessionOf(this.head), wants: Object.fromEntries(wants), unlocked, syncStates };
+    const [session, owner] = [sessionOf(this.head), ownerOf(this.head)];
+    return { session, owner, wants: Object.fromEntries(wants), unlocked, syncStates };
   }
 
   #ownSyncStates() {
@@ -207,7 +208,7 @@ export class Tab implements Member {
   /** Follows what is wanted if this tab leads, and brings all tabs up to date about that. */
   announce = serial(async () => {
     const session = sessionOf(this.head);
-    const others = this.#peers.others(session);
+    const others = this.#peers.others("session", session);
     if (this.#peers.leads) await this.#follow([this.status(), ...others]);
     this.#peers.speak();
     const told = others.find((status) => status.syncStates)?.syncStates ?? {};
@@ -273,11 +274,11 @@ export class Tab implements Member {
     if (!group) return this.#peers.leads ? "this" : "other";
     // `unlock` does not find the keys of a list whose application has a Cipher of its own.
     const has = (name: string) => (status: Status) => status.unlocked.includes(name);
-    const name =
-      this.#keys.has(group) || this.#peers.others(this.#session).some(has(group)) ? group : "";
+    const peers = (below?: string) => this.#peers.others("owner", this.#owner, below);
+    const name = this.#keys.has(group) || peers().some(has(group)) ? group : "";
     const hasKeys = name ? this.#keys.has(name) : this.#findKeys;
     // Only the first one sends: another's try would count as a retry, and could be refused as one.
-    const others = this.#peers.others(this.#session, hasKeys ? this.#peers.id : undefined);
+    const others = peers(hasKeys ? this.#peers.id : undefined);
     return others.some(has(name)) ? "other" : hasKeys ? "this" : "nobody";
   };
 

@@ -1,8 +1,9 @@
 // Short sequences in which the test against the model (see ./model) has found a bug.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { memoryLocks } from "../dist/quinto.min.js";
 import { away, becomes, collection, device, follow, refusals, settled, shows } from "./harness.mjs";
-import { loseAnswer, start, until, user, usual } from "./harness.mjs";
+import { loseAnswer, password, start, until, user, usual } from "./harness.mjs";
 
 const node = await start();
 const [alice, bob] = await Promise.all(["alice", "bob"].map(user));
@@ -181,4 +182,26 @@ test("a removal that is refused before a restore is known leaves the offer", asy
   list.onRestored((lost) => (offered = lost.map(({ id }) => id)));
   await share();
   await becomes(() => offered, ["a"]);
+});
+
+test("after a new sign-in, no edit passes one for which another tab has the keys", async () => {
+  const [diary, tasks] = [await collection(alice), await collection(alice)];
+  const same = async (_, data) => data;
+  let release, delay;
+  const locks = memoryLocks();
+  const channel = (name, hear) => locks.channel(name, async (text) => (await delay, hear(text)));
+  const phone = await device(alice, { locks: { ...locks, channel } });
+  const plain = await follow(phone.q, tasks.path);
+  const held = new Promise((resolve) => (release = resolve));
+  const keys = { seal: same, open: same, refresh: () => held };
+  const sealed = await follow(await phone.tab(), diary.path, { keys });
+  await sealed.create({ n: 1 }, "first");
+  await plain.create({ n: 2 }, "second");
+  delay = held; // the other tab is busy
+  await phone.tabs[0].signIn(alice.name, password);
+  await new Promise((resolve) => setTimeout(resolve, 300));
+  const early = await tasks.stored();
+  release();
+  await settled(plain);
+  assert.deepEqual([early, await diary.stored()], [{}, { first: { n: 1 } }]);
 });
