@@ -56,18 +56,43 @@ func (st *step) createGroups() error {
 	return nil
 }
 
-// checkWriters refuses a group that another user has made with nothing but group:create, before the
-// bucket had sources.
+// checkWriters refuses a group that another user may have made with nothing but group:create, before the
+// bucket had sources. That right may be gone since, and so may he.
 func (st *step) checkWriters(group fsm.Path) error {
 	o, err := st.tx.Get(group)
-	bucket, failed := st.tx.Get(group.Parent())
-	rights := bucket.ACL.Map()
-	for _, writer := range o.ACL.Map()["write"] {
-		if len(rights["group:create"]) > 0 && writer != st.user && !slices.Contains(rights["write"], writer) {
-			return forbidden("The group %s exists, and belongs to somebody else. Choose another id, or have the group deleted.", group.ID())
+	if err != nil || !o.Exists() {
+		return err
+	}
+	trusted, err := st.bucketWriters()
+	if err != nil || trusted[plugins.Everyone] || trusted[plugins.Authenticated] {
+		return err
+	}
+	writers := o.ACL.Map()["write"]
+	stranger := func(name string) bool { return name != st.user && !trusted[name] }
+	if slices.ContainsFunc(writers, stranger) || len(writers) == 0 && len(o.Members) > 0 {
+		return forbidden("The group %s exists, and belongs to somebody else. Choose another id, or have a writer of the bucket check its members and become its only writer.", group.ID())
+	}
+	return nil
+}
+
+// bucketWriters returns those whom the source's bucket names as writers, also through its own groups.
+func (st *step) bucketWriters() (map[string]bool, error) {
+	bucket, err := st.tx.Get(st.source.Parent())
+	all := map[string]bool{}
+	for _, name := range bucket.ACL.Map()["write"] {
+		all[name] = true
+		if !strings.HasPrefix(name, string(st.source.Parent())+"/groups/") || !fsm.Path(name).IsObject() {
+			continue
+		}
+		group, err := st.tx.Get(fsm.Path(name))
+		if err != nil {
+			return nil, err
+		}
+		for _, member := range group.Members {
+			all[member] = true
 		}
 	}
-	return cmp.Or(err, failed)
+	return all, err
 }
 
 // guardGroup protects the editors and the reviewers of a source. Their names carry rights, even before the

@@ -45,6 +45,21 @@ func TestBeingFirstGivesNoRightsOverOtherTeams(t *testing.T) {
 	s.has(s.do(403, "ann", "PUT", src+"3", ""), "somebody else")
 }
 
+// Groups can be older than their source's line in the settings. Who could create them then is not known.
+func TestAnOldGroupOfAStrangerGetsNoRights(t *testing.T) {
+	s := open(t)
+	const group = "/" + workspace + "/groups/c2-reviewers"
+	s.do(200, "admin", "PUT", workspace, `{"permissions":{"write":["/`+workspace+`/groups/staff"]}}`)
+	s.do(201, "admin", "PUT", workspace+"/groups/staff", `{"data":{"members":["basicauth:ann"]}}`)
+	old := fsm.Op{Type: fsm.OpPut, Path: group, Data: []byte(`{"members":["basicauth:ed"]}`), Members: []string{"basicauth:ed"}}
+	for _, old.ACL = range []fsm.ACL{nil, fsm.OwnACL("basicauth:ed")} {
+		s.stage(old)
+		s.has(s.do(403, "admin", "PUT", src+"2", ""), "somebody else")
+	}
+	s.do(200, "ann", "PATCH", group[1:], `{"permissions":{"write":["basicauth:ann"]}}`)
+	s.do(201, "admin", "PUT", src+"2", "")
+}
+
 func TestAnOldPrivateFileCannotBePublished(t *testing.T) {
 	s := open(t, "quinto.attachments_access", "record", "attachment.keep_old_files", "true")
 	file := s.upload("a", "secret")
