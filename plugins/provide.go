@@ -148,8 +148,8 @@ type Capability struct {
 	// A read-only server does not call it.
 	Health func(ctx context.Context) error
 	// Copies, if not nil, is for a plugin that copies records with Tx.Write. For any of the collections
-	// between which it does, it returns all of them, and otherwise nil. A file of one then stays while a
-	// record of another names it, and the readers of that collection can download it.
+	// between which it does, it returns all of them, the original last, and otherwise nil. A file of one
+	// then stays while a record of another names it, and the readers of that collection can download it.
 	Copies func(collection fsm.Path) []fsm.Path
 	// Synchronous is for a plugin that is a Notifier: its first attempt is made before the write is
 	// answered, as with Kinto's listeners. That slows down all writes, so it suits settings for tests.

@@ -212,7 +212,12 @@ func (c *call) freeLocation(filename, freed string) (string, error) {
 	}
 	plugins.Remember(c.ctx, locationSeed{}, d)
 	for location := range c.rules.Locations(c.last().Path, filename, d.uuid, d.now) {
-		if taken, err := links.At(c.state, location); taken == nil || location == freed {
+		row, err := links.At(c.state, location)
+		taken := row != nil
+		if !taken && err == nil && !strings.Contains(location, d.uuid) { // a published record can name one without a file
+			taken, err = c.rules.CopiesIn(c.state).Hold(&links.Row{Location: location, Record: c.last().Path})
+		}
+		if !taken || location == freed || err != nil {
 			return location, err
 		}
 	}
@@ -281,7 +286,7 @@ func (c *call) followFile(op *fsm.Op) error {
 		return c.dropFile(op.Path)
 	}
 	before, after := c.rules.LocationIn(c.current.Data), c.rules.LocationIn(op.Data)
-	if err := c.checkHash(op, after); err != nil || before == after && op.Type == fsm.OpPut {
+	if err := c.checkFile(op, after); err != nil || before == after && op.Type == fsm.OpPut {
 		return err
 	}
 	if before != "" {
@@ -307,17 +312,33 @@ func (c *call) followFile(op *fsm.Op) error {
 	return nil
 }
 
-// checkHash refuses a copy of a record whose readers would reject the file at its location.
-func (c *call) checkHash(op *fsm.Op, location string) error {
+// checkFile refuses a copy of a record whose readers would not find the file at its location, or reject it.
+func (c *call) checkFile(op *fsm.Op, location string) error {
 	if location == "" || c.rules.Copies(op.Path.Parent()) == nil {
 		return nil
 	}
 	row, err := links.At(c.state, location)
 	named, _ := canon.Value(op.Data).GetPath("attachment", "hash")
-	if hash, ok := named.String(); ok && row != nil && (len(hash) != 2*sha256.Size || !strings.HasPrefix(row.File, hash)) {
+	switch hash, ok := named.String(); {
+	case !ok || err != nil:
+	case row == nil && len(hash) == 2*sha256.Size && !strings.Contains(location, "://"):
+		return c.checkWasCopied(op.Path, location)
+	case row != nil && (len(hash) != 2*sha256.Size || !strings.HasPrefix(row.File, hash)):
 		return forbidden("The file of the record " + op.Path.ID() + " has another hash. Upload the file again.")
 	}
 	return err
+}
+
+// checkWasCopied refuses a location without a file, unless a copy of the record has it already. Then it was
+// imported, and its file is on another server.
+func (c *call) checkWasCopied(record fsm.Path, location string) error {
+	sharing := c.rules.Copies(record.Parent())
+	for _, collection := range sharing[:len(sharing)-1] {
+		if o, err := c.state.Get(collection.Child("records").Child(record.ID())); err != nil || c.rules.LocationIn(o.Data) == location {
+			return err
+		}
+	}
+	return forbidden("The file of the record " + record.ID() + " is gone. Upload the file again.")
 }
 
 // nameFile refuses a location that op's record may not name. With exact, it gets its own file back.

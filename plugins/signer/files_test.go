@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"quinto/api/attach/links"
@@ -105,4 +106,40 @@ func TestAWrongHashIsNotPublished(t *testing.T) {
 	file := member(s.get(src+"/records/a"), "attachment")
 	s.put("b", `{"attachment":`+string(withText(file, "hash", digest(nil)))+`}`)
 	s.has(s.ask(403, "ed", toReview), "another hash")
+}
+
+func TestARecordWhoseFileIsGoneCannotBePublished(t *testing.T) {
+	s := open(t)
+	s.upload("a", "text")
+	s.publish()
+	old := string(s.get(src + "/records/a"))
+	s.do(200, "ed", "DELETE", src+"/records/a", "")
+	s.publish()
+	s.put("a", old)
+	s.has(s.ask(403, "ed", toReview), "is gone")
+	s.upload("a", "text")
+	s.publish()
+}
+
+func TestAnUploadDoesNotTakeAPublishedLocation(t *testing.T) {
+	s := open(t, "attachment.randomize", "false", "quinto.attachments_access", "record")
+	file := s.upload("a", "text")
+	location := text(member(s.get(src+"/records/a"), "attachment"), "location")
+	s.do(200, "ed", "DELETE", src+"/records/a", "")
+	s.put("a", `{"attachment":{"location":"`+location+`"}}`)
+	s.publish()
+	if s.upload("b", "draft") == file {
+		t.Errorf("an unreviewed file is at %s", file)
+	}
+}
+
+func TestRecordsThatWereImportedWithoutTheirFilesCanBeRolledBack(t *testing.T) {
+	s := open(t)
+	data := []byte(`{"attachment":{"hash":"` + strings.Repeat("0", 64) + `","location":"a.txt"}}`)
+	s.stage(fsm.Op{Type: fsm.OpPut, Path: "/" + src + "/records/a", Data: data}, fsm.Op{Type: fsm.OpPut, Path: "/" + dst + "/records/a", Data: data})
+	s.publish()
+	s.do(200, "ed", "DELETE", src+"/records/a", "")
+	s.ask(200, "ed", toReview)
+	s.ask(200, "ed", toRollback)
+	s.serves(pre, "a")
 }
