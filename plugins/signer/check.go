@@ -64,10 +64,11 @@ func (s *Signer) BeforeCommit(ctx context.Context, c *plugins.Change) error {
 	r, ok := s.find(collection)
 	switch {
 	case !ok:
+	case c.Erasure: // drafts and what is published are the team's, whoever has created them
+		c.Discard = c.New == nil || !bytes.Equal(dataOf(c.Old), c.New.Data)
 	case collection == r.source && c.Kind == "record":
 		s.edit(c, r)
-	case c.Erasure: // what is published does not go with the user who has set it up
-		c.Discard = c.New == nil || !bytes.Equal(dataOf(c.Old), c.New.Data)
+		return checkEditor(c, r)
 	case collection == r.source:
 		s.meter.Store(c.Meter)
 		c.After = append(c.After, func(tx plugins.Tx) error { return s.follow(ctx, tx, c, r) })
@@ -144,12 +145,7 @@ func dataOf(o *fsm.Object) canon.Value {
 func (s *Signer) edit(c *plugins.Change, r resource) {
 	user, now, memo, work := c.UserID, c.Now, c.Memo, c.Work // c itself would keep the bodies of a whole list in memory
 	var refusal error
-	switch {
-	case c.Erasure && c.New != nil && bytes.Equal(dataOf(c.Old), c.New.Data):
-		return
-	case c.Erasure:
-		user = plugins.ServerUser
-	case c.New != nil && !c.Forced():
+	if c.New != nil && !c.Forced() {
 		refusal = s.checkRecord(c.New.Data)
 	}
 	c.After = append(c.After, func(tx plugins.Tx) error {
@@ -167,6 +163,18 @@ func (s *Signer) edit(c *plugins.Change, r resource) {
 		}
 		return put(tx, r.source, track(withText(source.Data, "status", workInProgress), lastEdit, user, now), source.ACL)
 	})
+}
+
+// checkEditor lets a draft's own permissions count only for those who can add drafts. Its creator has them,
+// and would otherwise remain an editor after he has left the group.
+func checkEditor(c *plugins.Change, r resource) error {
+	if c.Cause != plugins.ByRequest || c.Old == nil || !slices.ContainsFunc(c.Old.ACL.Map()["write"], c.Is) {
+		return nil
+	}
+	if may, err := c.May("record:create", r.source); !may {
+		return cmp.Or(err, forbidden("Only those who can create records in %s can change them.", r.source))
+	}
+	return nil
 }
 
 // checkRecord refuses data whose signature not all clients could verify.

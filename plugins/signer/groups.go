@@ -3,12 +3,14 @@ package signer
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
 	"quinto/fsm"
 	"quinto/fsm/canon"
 	"quinto/plugins"
+	"quinto/plugins/kit/reserved"
 )
 
 // deletion remembers a group that went with its source. In the original, the members of such a group keep
@@ -25,6 +27,17 @@ const comebackTime = 60_000
 
 var deletions = plugins.NewTable[deletion](plugins.TableOptions{Path: "/buckets/*/review-groups"})
 
+// prepared is a group without a source, as a writer of its bucket has left it.
+type prepared struct {
+	Digest string `json:"digest"` // of its members and permissions
+}
+
+func preparedAs(group *fsm.Object) prepared {
+	return prepared{plugins.Digest(fmt.Sprintf("%q %q", group.Members, group.ACL.Map()))}
+}
+
+var preparedGroups = plugins.NewTable[prepared](plugins.TableOptions{Path: "/buckets/*/prepared-groups"})
+
 // createGroups creates the missing groups of a new source, and lets both write it.
 func (st *step) createGroups() error {
 	bucket := st.source.Parent()
@@ -35,7 +48,7 @@ func (st *step) createGroups() error {
 	for _, suffix := range []string{editors, reviewers} {
 		group := st.group(suffix)
 		former, err := st.formerMembers(group)
-		if err = cmp.Or(err, st.checkWriters(group)); err != nil {
+		if err = cmp.Or(err, st.adopt(group)); err != nil {
 			return err
 		}
 		var members canon.ArrayBuilder
@@ -56,43 +69,20 @@ func (st *step) createGroups() error {
 	return nil
 }
 
-// checkWriters refuses a group that another user may have made with nothing but group:create, before the
-// bucket had sources. That right may be gone since, and so may he.
-func (st *step) checkWriters(group fsm.Path) error {
+// adopt refuses a group that exists, unless a writer of the bucket has made it what it is. Anybody with
+// group:create may have made it before the bucket had sources, and its permissions do not tell who.
+func (st *step) adopt(group fsm.Path) error {
 	o, err := st.tx.Get(group)
-	if err != nil || !o.Exists() {
+	last, found, failed := preparedGroups.Get(st.tx, rowOf(preparedGroups, group))
+	switch err = cmp.Or(err, failed); {
+	case err != nil:
 		return err
-	}
-	trusted, err := st.bucketWriters()
-	if err != nil || trusted[plugins.Everyone] || trusted[plugins.Authenticated] {
-		return err
-	}
-	writers := o.ACL.Map()["write"]
-	stranger := func(name string) bool { return name != st.user && !trusted[name] }
-	if slices.ContainsFunc(writers, stranger) || len(writers) == 0 && len(o.Members) > 0 {
-		return forbidden("The group %s exists, and belongs to somebody else. Choose another id, or have a writer of the bucket check its members and become its only writer.", group.ID())
+	case o.Exists() && last != preparedAs(&o):
+		return forbidden("The group %s exists, and may belong to somebody else. Choose another id, or have a writer of the bucket check its members and set its permissions.write.", group.ID())
+	case found:
+		return st.tx.Stage(preparedGroups.Delete(rowOf(preparedGroups, group)))
 	}
 	return nil
-}
-
-// bucketWriters returns those whom the source's bucket names as writers, also through its own groups.
-func (st *step) bucketWriters() (map[string]bool, error) {
-	bucket, err := st.tx.Get(st.source.Parent())
-	all := map[string]bool{}
-	for _, name := range bucket.ACL.Map()["write"] {
-		all[name] = true
-		if !strings.HasPrefix(name, string(st.source.Parent())+"/groups/") || !fsm.Path(name).IsObject() {
-			continue
-		}
-		group, err := st.tx.Get(fsm.Path(name))
-		if err != nil {
-			return nil, err
-		}
-		for _, member := range group.Members {
-			all[member] = true
-		}
-	}
-	return all, err
 }
 
 // guardGroup protects the editors and the reviewers of a source. Their names carry rights, even before the
@@ -104,13 +94,34 @@ func (s *Signer) guardGroup(c *plugins.Change) error {
 		case !ok || r.group(suffix) != c.Path:
 		case c.Erasure && c.New == nil:
 			c.Discard = true
-		case c.Old == nil:
-			if may, err := c.May("write", c.Path.Parent()); !may {
+		default:
+			may, err := c.May("write", c.Path.Parent())
+			if err != nil || !may && c.Old == nil {
 				return cmp.Or(err, forbidden("The group %s comes with its collection. Only a writer of the bucket can create it by itself.", c.Path.ID()))
 			}
+			c.After = append(c.After, func(tx plugins.Tx) error { return notePrepared(tx, c, r.source, may) })
 		}
 	}
 	return nil
+}
+
+// notePrepared follows the change of a group whose source does not exist. A writer of the bucket vouches for
+// an unknown one only by naming its writers, since any other change keeps those that it has.
+func notePrepared(tx plugins.Tx, c *plugins.Change, source fsm.Path, byWriter bool) error {
+	at := rowOf(preparedGroups, c.Path)
+	collection, err1 := tx.Get(source)
+	o, err2 := tx.Get(c.Path)
+	last, _, err3 := preparedGroups.Get(tx, at)
+	if err := cmp.Or(err1, err2, err3); err != nil || collection.Exists() {
+		return err
+	}
+	known := c.Old == nil || last == preparedAs(c.Old)
+	writers, sent := canon.Value(c.Body).GetPath("permissions", "write")
+	if trusted := known && c.Erasure || byWriter && (known || sent && writers.Kind() == canon.Array); !trusted || !o.Exists() {
+		return tx.Stage(preparedGroups.Delete(at))
+	}
+	row, err := preparedGroups.Put(at, preparedAs(&o))
+	return cmp.Or(err, tx.Stage(row))
 }
 
 func (st *step) formerMembers(group fsm.Path) ([]string, error) {
@@ -125,7 +136,12 @@ func (st *step) formerMembers(group fsm.Path) ([]string, error) {
 	if errors.Is(err, fsm.ErrTrimmed) || errors.Is(err, fsm.ErrErased) {
 		return nil, nil
 	}
-	return o.Members, err
+	stay := slices.DeleteFunc(slices.Clone(o.Members), func(name string) bool {
+		erased, failed := reserved.Erased(name, &fsm.Object{Revision: d.Revision}, st.tx)
+		err = cmp.Or(err, failed)
+		return erased
+	})
+	return stay, err
 }
 
 func (st *step) deleteGroups() error {

@@ -6,6 +6,7 @@ import (
 
 	"quinto/fsm"
 	"quinto/fsm/canon"
+	"quinto/plugins/kit/reserved"
 )
 
 func TestAChosenTimeHidesNothingFromAReviewer(t *testing.T) {
@@ -102,4 +103,63 @@ func TestNoClientTakesARecordForATombstone(t *testing.T) {
 	for value, want := range map[string]int{"[]": 400, "{}": 400, "1": 400, "false": 201} {
 		s.do(want, "ed", "POST", src+"/records", `{"data":{"deleted":`+value+`}}`)
 	}
+}
+
+func TestAFormerEditorCannotChangeHisDrafts(t *testing.T) {
+	s := open(t)
+	const group, draft = workspace + "/groups/c-editors", src + "/records/a"
+	s.do(200, "ed", "PATCH", group, `{"data":{"members":["basicauth:ed","basicauth:ann"]}}`)
+	s.do(201, "ann", "PUT", draft, "")
+	s.do(200, "ed", "PATCH", group, `{"data":{"members":["basicauth:ed"]}}`)
+	s.ask(200, "ed", toReview)
+	s.do(403, "ann", "PATCH", draft, `{"data":{"n":1}}`)
+	s.do(403, "ann", "PATCH", draft, `{"permissions":{"write":["system.Everyone"]}}`)
+	s.do(403, "ann", "DELETE", draft, "")
+	s.do(403, "ann", "DELETE", src+"/records", "")
+	s.ask(200, "rev", toSign)
+	s.do(200, "ed", "PATCH", src, `{"permissions":{"record:create":["basicauth:ann"]}}`)
+	s.do(200, "ann", "PATCH", draft, `{"data":{"n":1}}`)
+}
+
+func TestAStrangersNewSourceReplacesNoRecords(t *testing.T) {
+	s := open(t)
+	s.put("a", "{}")
+	s.publish()
+	s.do(200, "ed", "DELETE", workspace, "")
+	s.do(201, "ed", "PUT", workspace, `{"permissions":{"collection:create":["system.Authenticated"],"group:create":["system.Authenticated"]}}`)
+	s.has(s.do(403, "eve", "PUT", src, ""), "has records")
+	s.serves(dst, "a")
+	s.do(201, "ed", "PUT", src, "")
+	s.serves(dst)
+}
+
+// Its creator may have named a writer of the bucket, and have been erased since.
+func TestTheWritersOfAnOldGroupProveNothing(t *testing.T) {
+	s := open(t, "user-data_delete_principals", "basicauth:admin")
+	const group = workspace + "/groups/c2-reviewers"
+	old := fsm.Op{Type: fsm.OpPut, Path: "/" + group, Data: []byte(`{"members":["basicauth:eve"]}`), Members: []string{"basicauth:eve"}, ACL: fsm.OwnACL("basicauth:ed")}
+	s.stage(old)
+	s.do(403, "ed", "PUT", src+"2", "")
+	const checked = `{"data":{"members":["basicauth:rev","basicauth:ann"]},"permissions":{"write":[]}}`
+	s.do(200, "ed", "PUT", group, checked)
+	s.stage(old)
+	s.do(403, "ed", "PUT", src+"2", "")
+	s.do(200, "ed", "PUT", group, `{"data":{"members":["basicauth:eve","basicauth:ann"]}}`)
+	s.do(403, "ed", "PUT", src+"2", "")
+	s.do(200, "admin", "DELETE", "__user_data__/basicauth:ann", "")
+	s.do(403, "ed", "PUT", src+"2", "")
+	s.do(200, "ed", "PUT", group, checked)
+	s.do(200, "ed", "PATCH", group, `{"data":{"title":"reviewers"}}`)
+	s.do(200, "admin", "DELETE", "__user_data__/basicauth:ann", "")
+	s.do(201, "ed", "PUT", src+"2", "")
+}
+
+func TestAnErasedMemberDoesNotComeBackWithHisGroup(t *testing.T) {
+	s := open(t)
+	const group = workspace + "/groups/c-reviewers"
+	s.do(200, "ed", "PATCH", group, `{"data":{"members":["basicauth:ann","basicauth:rev"]}}`)
+	s.do(200, "ed", "DELETE", src, "")
+	s.stage(reserved.NoteErased("basicauth:rev"))
+	s.do(201, "ed", "PUT", src, "")
+	s.has(s.get(group), `["basicauth:ann"]`)
 }

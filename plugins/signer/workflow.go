@@ -132,6 +132,16 @@ func (st *step) announce(event, comment string, details map[string]any) error {
 
 // create sets up the groups of a new source, and publishes it empty.
 func (st *step) create() error {
+	for _, p := range st.copies() { // they can be older than the settings, or have outlived a source's bucket
+		if all, err := st.records(p); err != nil {
+			return err
+		} else if len(all) == 0 {
+			continue
+		}
+		if may, err := st.change.May("write", st.source.Parent()); !may {
+			return cmp.Or(err, forbidden("%s has records, which a new source would withdraw. Only a writer of %s can create it.", p, st.source.Parent()))
+		}
+	}
 	if err := st.createGroups(); err != nil {
 		return err
 	}

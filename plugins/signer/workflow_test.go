@@ -180,10 +180,14 @@ func TestWhatIsPublishedOutlivesItsCreator(t *testing.T) {
 	s := open(t, "user-data_delete_principals", "basicauth:admin")
 	file := s.upload("a", "stays")
 	s.publish()
+	draft := s.upload("b", "stays too")
 	s.do(200, "admin", "DELETE", "__user_data__/basicauth:ed", "")
+	s.do(200, "rev", "GET", draft, "")
 	s.serves(dst, "a")
 	s.do(200, "", "GET", file, "")
 	s.has(s.get(src), workInProgress)
+	s.get(src + "/records/a") // or the next approval would withdraw it
+	s.do(403, "ed", "GET", src+"/records/a", "")
 	s.do(403, "ed", "GET", src, "")
 	s.do(403, "ed", "PATCH", "buckets/main", `{"data":{"a":1}}`)
 }
