@@ -22,6 +22,9 @@ type host struct {
 // Now implements plugins.Host.
 func (h host) Now() fsm.Timestamp { return h.node.cluster.Now() }
 
+// Meter implements plugins.Host.
+func (h host) Meter() *plugins.Meter { return h.node.meter }
+
 // Session implements plugins.Host.
 func (host) Session(authorization string, r fsm.Reader) (string, error) {
 	return session.Of(authorization, r)

@@ -20,6 +20,8 @@ type LeaderTask interface {
 type Host interface {
 	// Now returns the leader's clock, in ms.
 	Now() fsm.Timestamp
+	// Meter takes the task's measurements. Its methods also work if it is nil.
+	Meter() *Meter
 	// Read calls f with the current state, which f must not keep. On other nodes than the leader it
 	// returns fsm.ErrNotLeader.
 	Read(f func(v *fsm.View) error) error

@@ -70,7 +70,6 @@ func (s *Signer) BeforeCommit(ctx context.Context, c *plugins.Change) error {
 		s.edit(c, r)
 		return checkEditor(c, r)
 	case collection == r.source:
-		s.meter.Store(c.Meter)
 		c.After = append(c.After, func(tx plugins.Tx) error { return s.follow(ctx, tx, c, r) })
 	case c.Kind == "record":
 		return forbidden("Only the signer writes the records of a published collection. Change those of %s.", r.source)

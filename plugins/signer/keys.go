@@ -41,19 +41,24 @@ type backend interface {
 	publicKeys() ([]*ecdsa.PublicKey, error)
 }
 
-// checkKeys returns the fingerprints of a backend's keys, unless none of them has last signed a copy.
-// Each voter has its own file of keys, so a new leader could otherwise publish what no client takes.
-func checkKeys(b backend, collection fsm.Path, last []string) (own []string, err error) {
+// fingerprints names the keys of a backend that are on this node.
+func fingerprints(b backend) (own []string, err error) {
 	keys, err := b.publicKeys()
 	for _, key := range keys {
 		point, failed := key.Bytes()
 		own, err = append(own, plugins.Digest(string(point))), cmp.Or(err, failed)
 	}
+	return own, err
+}
+
+// checkKeys refuses a node's own fingerprints if none of them has last signed a copy. Each voter has its
+// own file of keys, so a new leader could otherwise publish what no client takes.
+func checkKeys(own []string, collection fsm.Path, last []string) error {
 	if len(own) == 0 || len(last) == 0 || slices.ContainsFunc(own, func(key string) bool { return slices.Contains(last, key) }) {
-		return own, err
+		return nil
 	}
-	return nil, &plugins.Error{Status: http.StatusConflict, Message: fmt.Sprintf("The leader has none of the keys that have signed %s. "+
-		"Give all voters the same keys. If they were replaced on purpose, set the status to 'to-resign'.", collection)}
+	return &plugins.Error{Status: http.StatusConflict, Message: fmt.Sprintf("The leader has none of the keys that have signed %s. "+
+		"Give all voters the same keys. Only if applications already have the new public key, set the status to 'to-resign'.", collection)}
 }
 
 // backendSettings are all that a backend depends on, so that resources can share it.

@@ -244,8 +244,8 @@ func (p *publisher) sign(collection fsm.Path, metadata canon.Value) error {
 	if err = cmp.Or(err, failed); err != nil {
 		return err
 	}
-	keys, err := checkKeys(p.backend, collection, nil)
-	body, failed := payload(all, at, p.work)
+	keys, err := fingerprints(p.backend)
+	body, at, failed := p.payloadAt(collection, all, at)
 	if err = cmp.Or(err, failed); err != nil {
 		return err
 	}
@@ -263,6 +263,24 @@ func (p *publisher) sign(collection fsm.Path, metadata canon.Value) error {
 	}
 	return cmp.Or(notePublication(p.tx, publication{collection, at, p.request}),
 		putSignatures(p.tx, collection, receipt{digest(all), at, p.now, keys, sumOf(body, text(signatures[0], "signature"))}, signatures, metadata))
+}
+
+// payloadAt returns what to sign for a copy, and its timestamp. It raises that from at if a restore or an
+// import has broken the signature, because caches keep the broken changeset under it.
+func (p *publisher) payloadAt(collection fsm.Path, all []record, at fsm.Timestamp) ([]byte, fsm.Timestamp, error) {
+	body, err1 := payload(all, at, p.work)
+	o, err2 := p.tx.Get(collection)
+	l, err3 := p.tx.List(collection.Child("records"))
+	last, _, err4 := receipts.Get(p.tx, rowOf(receipts, collection))
+	if err := cmp.Or(err1, err2, err3, err4); err != nil || signatureIn(o.Data) == "" || l.Revision >= fsm.StagedRevision {
+		return body, at, err
+	}
+	if right, err := last.verifies(p.backend, body, o.Data); right || err != nil {
+		return body, at, err
+	}
+	at = max(at+1, p.now)
+	body, err := payload(all, at, p.work)
+	return body, at, cmp.Or(err, raise(p.tx, collection.Child("records"), at))
 }
 
 func putSignatures(tx plugins.Tx, collection fsm.Path, what receipt, signatures []canon.Value, metadata canon.Value) error {

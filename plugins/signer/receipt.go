@@ -82,12 +82,13 @@ func (p *publisher) checkUnaltered(collection fsm.Path) error {
 // could not give them other keys.
 func (p *publisher) keepKeys(copies []fsm.Path) error {
 	altered := func(at fsm.Path) bool { return errors.Is(p.checkUnaltered(at), errAltered) }
+	own, failed := fingerprints(p.backend)
 	for _, to := range copies {
 		last, _, err := receipts.Get(p.tx, rowOf(receipts, to))
-		if err != nil || p.anyKeys {
+		if err = cmp.Or(err, failed); err != nil || p.anyKeys {
 			return err
 		}
-		if _, err := checkKeys(p.backend, to, last.Keys); err != nil && !slices.ContainsFunc(p.copies(), altered) {
+		if err := checkKeys(own, to, last.Keys); err != nil && !slices.ContainsFunc(p.copies(), altered) {
 			return err
 		}
 	}

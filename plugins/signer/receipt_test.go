@@ -93,3 +93,44 @@ func TestASignatureCannotBringItsOwnKey(t *testing.T) {
 		t.Errorf("a stranger's signature counts as Autograph's: %v", err)
 	}
 }
+
+// Caches keep a changeset under its timestamp.
+func TestABrokenSignatureIsRepairedUnderANewTimestamp(t *testing.T) {
+	for _, byHand := range []bool{false, true} {
+		s := open(t, "signer.resources", "main-workspace/c -> main/c")
+		s.put("a", "{}")
+		s.publish()
+		before := s.get(dst)
+		broken, _ := member(s.serves(dst, "a"), "timestamp").Int()
+		broken++
+		s.stage(fsm.Op{Type: fsm.OpSetListTimestamp, Path: "/" + dst + "/records", LastModified: fsm.Timestamp(broken), HasTime: true})
+		if byHand {
+			s.ask(200, "ed", toResign)
+		} else {
+			s.Stop(0)
+			s.Start(0)
+		}
+		s.until("it is signed", func() bool { return !canon.Equal(before, s.get(dst)) })
+		if at, _ := member(s.serves(dst, "a"), "timestamp").Int(); at <= broken {
+			t.Errorf("by hand %t: the timestamp is %d, and was %d", byHand, at, broken)
+		}
+	}
+}
+
+func TestAnApprovalOfAlteredRecordsGivesThemANewTimestamp(t *testing.T) {
+	s := open(t)
+	s.stage(fsm.Op{Type: fsm.OpPut, Path: "/" + src + "/records/old", Data: []byte("{}")}, fsm.Op{Type: fsm.OpPut, Path: "/" + dst + "/records/old", Data: []byte("{}")})
+	broken := member(s.do(200, "", "GET", dst+"/changeset?_expected=0", ""), "timestamp")
+	s.publish()
+	if at := member(s.serves(dst, "old"), "timestamp"); canon.Compare(at, broken) <= 0 {
+		t.Errorf("the timestamp is %s, and was %s", at, broken)
+	}
+}
+
+func TestAFrozenSourceStopsNoRenewal(t *testing.T) {
+	s := open(t, renewSetting, "1")
+	s.stage(fsm.Op{Type: fsm.OpPutSystemRow, Path: fsm.FrozenList.Child("main-workspace"), Data: []byte("{}")})
+	before := s.get(dst)
+	s.until("it is renewed", func() bool { return !canon.Equal(before, s.get(dst)) })
+	s.serves(dst)
+}

@@ -28,7 +28,7 @@ type renewer struct {
 // verdict saves reading a copy again, until something changes after the revision.
 type verdict struct {
 	revision fsm.Revision
-	altered  bool
+	err      error // errAltered, or nil
 }
 
 func (s *renewer) renewAll(ctx context.Context) error {
@@ -53,11 +53,22 @@ func (s *renewer) renewAll(ctx context.Context) error {
 		_, exists := slices.BinarySearch(copies, p)
 		return !exists
 	})
+	keys := map[backend][]string{} // read once in a round
 	for _, p := range copies {
-		if r, ok := s.find(p); ok && p != r.source {
-			if failed := s.renew(ctx, r, p); failed != nil {
-				err = errors.Join(err, fmt.Errorf("%s: %w", p, failed))
-			}
+		r, ok := s.find(p)
+		if !ok || p == r.source {
+			continue
+		}
+		var failed error
+		if keys[r.backend] == nil {
+			keys[r.backend], failed = fingerprints(r.backend)
+		}
+		if failed == nil {
+			failed = s.renew(ctx, r, p, keys[r.backend])
+		}
+		if failed != nil {
+			s.count("failed_renewals", 1, p)
+			err = errors.Join(err, fmt.Errorf("%s: %w", p, failed))
 		}
 	}
 	return err
@@ -70,8 +81,8 @@ type renewal struct {
 	payload  []byte       // nil: an import has brought a good signature, which only lacks its receipt
 }
 
-// due returns the renewal that a copy needs, or nil.
-func (s *renewer) due(v *fsm.View, r resource, p fsm.Path) (*renewal, error) {
+// due returns the renewal that a copy needs, or nil. Other keys are an error even before they are needed.
+func (s *renewer) due(v *fsm.View, r resource, p fsm.Path, keys []string) (*renewal, error) {
 	o, err1 := v.Get(p)
 	l, err2 := v.List(p.Child("records"))
 	row, err3 := v.Get(rowOf(receipts, p))
@@ -82,41 +93,45 @@ func (s *renewer) due(v *fsm.View, r resource, p fsm.Path) (*renewal, error) {
 	now, changed, seen := s.host.Now(), max(l.Revision, o.Revision, row.Revision), s.seen[p]
 	at := s.timeFor(p, l.Timestamp, now)
 	fresh := at == l.Timestamp && (s.renewAfter == 0 || int64(now-last.At) < s.renewAfter.Milliseconds())
-	if err := cmp.Or(err1, err2, err3, err4); err != nil || signatureIn(o.Data) == "" || seen.revision == changed && (fresh || seen.altered) {
+	if err := cmp.Or(err1, err2, err3, err4); err != nil || signatureIn(o.Data) == "" {
 		return nil, err
+	}
+	if seen.revision == changed && (fresh || seen.err != nil) {
+		return nil, cmp.Or(seen.err, checkKeys(keys, p, last.Keys))
 	}
 	records, err := read(v, p, func(int) error { return nil })
 	body, failed := payload(records, l.Timestamp, v.Work())
 	if err = cmp.Or(err, failed); err != nil {
 		return nil, err
 	}
-	next := &renewal{receipt: receipt{Digest: digest(records), Timestamp: at, At: last.At, Signed: sumOf(body, signatureIn(o.Data))}, revision: l.Revision}
+	next := &renewal{receipt: receipt{Digest: digest(records), Timestamp: at, At: last.At, Keys: keys, Signed: sumOf(body, signatureIn(o.Data))}, revision: l.Revision}
 	right, err := last.verifies(r.backend, body, o.Data)
 	switch {
 	case err != nil:
 		return nil, err
 	case !right && next.Digest != last.Digest:
-		s.seen[p] = verdict{changed, true}
+		s.seen[p] = verdict{changed, errAltered}
 		return nil, errAltered
 	case fresh && next.Signed == last.Signed:
-		s.seen[p] = verdict{changed, false}
-		return nil, nil
+		s.seen[p] = verdict{changed, nil}
+		return nil, checkKeys(keys, p, last.Keys)
 	case right && next.Signed != last.Signed:
 		next.Timestamp = l.Timestamp
-		next.Keys, err = checkKeys(r.backend, p, nil)
-		return next, err
+		return next, nil
+	case !right: // caches keep the broken changeset under the present timestamp
+		next.Timestamp = max(at, l.Timestamp+1, now)
 	}
 	next.At = now
-	if next.Keys, err = checkKeys(r.backend, p, last.Keys); err == nil {
-		next.payload, err = payload(records, at, v.Work())
+	if err = checkKeys(keys, p, last.Keys); err == nil {
+		next.payload, err = payload(records, next.Timestamp, v.Work())
 	}
 	return next, err
 }
 
-func (s *renewer) renew(ctx context.Context, r resource, p fsm.Path) error {
+func (s *renewer) renew(ctx context.Context, r resource, p fsm.Path, keys []string) error {
 	var next *renewal
 	err := s.host.Read(func(v *fsm.View) (err error) {
-		next, err = s.due(v.For(fsm.NewWork(ctx)), r, p)
+		next, err = s.due(v.For(fsm.NewWork(ctx)), r, p, keys)
 		return err
 	})
 	if err != nil || next == nil {
@@ -147,7 +162,8 @@ func (s *renewer) renew(ctx context.Context, r resource, p fsm.Path) error {
 			return err
 		}
 		source, err := tx.Get(r.source)
-		if err != nil || !source.Exists() {
+		frozen, failed := tx.Get(fsm.FrozenList.Child(r.source.Parent().ID()))
+		if err = cmp.Or(err, failed); err != nil || !source.Exists() || frozen.Exists() {
 			return err
 		}
 		return put(tx, r.source, track(source.Data, lastSignature, User, next.At), source.ACL)

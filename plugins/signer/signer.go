@@ -83,7 +83,6 @@ type Signer struct {
 	start   context.CancelFunc
 
 	leads atomic.Bool
-	meter atomic.Pointer[plugins.Meter]
 	busy  sync.Map // see admit
 }
 
@@ -203,12 +202,16 @@ func (s *Signer) Observe(e *fsm.Event) {
 	if r, ok := s.find(e.Path); ok {
 		count, _ := member(canon.Value(e.Annotation), "changes_count").Int()
 		s.log.Info("changes were approved", "source", e.Path, "count", count)
-		labels := []plugins.Label{{Name: "bucket_id"}, {Name: "collection_id"}}
-		if s.metricsIDs {
-			labels[0].Value, labels[1].Value = r.destination.Parent().ID(), r.destination.ID()
-		}
-		s.meter.Load().Count("plugins.signer.approved_changes", int(count), labels...)
+		s.count("approved_changes", int(count), r.destination)
 	}
+}
+
+func (s *Signer) count(name string, n int, collection fsm.Path) {
+	labels := []plugins.Label{{Name: "bucket_id"}, {Name: "collection_id"}}
+	if s.metricsIDs {
+		labels[0].Value, labels[1].Value = collection.Parent().ID(), collection.ID()
+	}
+	s.host.Meter().Count("plugins.signer."+name, n, labels...)
 }
 
 // member returns a member of an object, or null.
