@@ -24,6 +24,8 @@ const (
 	MaxMetadataBytes = 256 << 10
 	// largeBytes is the size from which a user can have only one collection in memory at a time.
 	largeBytes = 1 << 20
+	// maxAsks bounds the steps of one request that ask Autograph. After each, all are decided again.
+	maxAsks = plugins.MaxWorks / 2
 )
 
 // publishedFields are copied from the metadata of the source with each signature that a user asks for.
@@ -52,6 +54,7 @@ type publisher struct {
 // Keys for plugins.Remember.
 type (
 	firstPlan   struct{}
+	asksSoFar   struct{}
 	signatureOf struct {
 		backend backend
 		payload [sha256.Size]byte
@@ -203,7 +206,8 @@ func (p *publisher) write(tx plugins.Tx, to fsm.Path, all differences, restores 
 	}
 	list, bytes := to.Child("records"), 0
 	last, err := p.prepare(tx, to)
-	if err != nil {
+	source, failed := tx.Get(p.source)
+	if err = cmp.Or(err, failed); err != nil {
 		return err
 	}
 	// The times end at the clock. If they began there, clients that poll monitor/changes would miss what
@@ -214,6 +218,8 @@ func (p *publisher) write(tx plugins.Tx, to fsm.Path, all differences, restores 
 		op := fsm.Op{Type: fsm.OpPut, Path: list.Child(d.new.id), Data: d.new.data, LastModified: next, HasTime: true, Exact: true}
 		if d.new.data == nil {
 			op.Type = fsm.OpDelete
+		} else if source.LastModified > p.now && p.backend.remote() {
+			op.Data = p.steady(d.new.data, source.LastModified)
 		}
 		if restores {
 			var old fsm.Object
@@ -232,6 +238,15 @@ func (p *publisher) write(tx plugins.Tx, to fsm.Path, all differences, restores 
 		return raise(tx, list, next)
 	}
 	return nil
+}
+
+// steady returns the same data in each plan of a request. A record has the time of its collection as the
+// version of its schema, and each plan gives another one to a source that the request changes.
+func (p *publisher) steady(data canon.Value, changed fsm.Timestamp) canon.Value {
+	if version, ok := member(data, "schema").Int(); ok && fsm.Timestamp(version) > p.now && fsm.Timestamp(version) <= changed {
+		return canon.Set(data, "schema", fmt.Append(nil, int64(p.now)))
+	}
+	return data
 }
 
 // writeWork is the cost of deciding a write, as bytes of fsm.Work.
@@ -313,8 +328,15 @@ func (p *publisher) deferred() error {
 	if len(p.unsigned) == 0 {
 		return nil
 	}
+	known, _ := plugins.Recall(p.ctx, asksSoFar{})
+	asks, _ := known.(int)
+	if asks == maxAsks {
+		return &plugins.Error{Status: http.StatusRequestEntityTooLarge, Message: fmt.Sprintf("One request can ask Autograph %d times. "+
+			"Change fewer sources at once, and set a status in a request of its own.", maxAsks)}
+	}
 	return &plugins.Deferred{Work: func(ctx context.Context) error {
 		defer p.close()
+		plugins.Remember(ctx, asksSoFar{}, asks+1)
 		for _, body := range p.unsigned {
 			if err := p.admit(len(body)); err != nil {
 				return err
