@@ -166,7 +166,7 @@ func (n *Node) pluginSettings() []plugins.Settings {
 // settings returns what every plugin gets.
 func (n *Node) settings(name, use string) plugins.Settings {
 	return plugins.Settings{Name: name, Use: use, Log: logging.Named(n.log, "plugins"), Lookup: n.config.Lookup, Names: n.config.Names, Principals: n.config.Privileged,
-		AdminOrigins: n.config.HTTP.AdminOrigins(), ReadOnly: n.config.ReadOnly, Trial: n.config.Trial(), Local: n.config.Reachable() == ""}
+		Variables: n.config.Variables, AdminOrigins: n.config.HTTP.AdminOrigins(), ReadOnly: n.config.ReadOnly, Trial: n.config.Trial(), Local: n.config.Reachable() == ""}
 }
 
 // PluginSettings returns what a module gets from a node with these options. It is for commands.

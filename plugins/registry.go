@@ -50,6 +50,9 @@ type Settings struct {
 	// Names are the names of the settings that are given, sorted. Lookup may find more in the
 	// environment.
 	Names []string
+	// Variables are the names of the environment's variables, without a leading KINTO_, sorted.
+	// They have lost their case, and have "_" for "." and "-", so only a known name can be found in them.
+	Variables []string
 	// Principals are all principals to which a setting named …_principals gives rights.
 	Principals []string
 	// AdminOrigins are the origins of the admin page, from the settings. Trust these, and never

@@ -94,6 +94,8 @@ type Config struct {
 
 	// Names are the names of the settings that are given, sorted.
 	Names []string
+	// Variables are the names of the environment's variables, without a leading KINTO_, sorted.
+	Variables []string
 	// Privileged are all principals to which a setting named …_principals gives rights, sorted.
 	Privileged []string
 

@@ -254,6 +254,7 @@ func (l *loader) sortOut(c *Config) {
 		c.noteNoEffect(from.key, "add kinto_remote_settings to includes, or nothing is reviewed or signed")
 	}
 	slices.Sort(c.Names)
+	slices.Sort(c.Variables)
 	slices.Sort(c.Unknown)
 	slices.Sort(c.NoEffect)
 }

@@ -79,6 +79,9 @@ func (l *loader) sortOutEnvironment(c *Config) {
 	read = slices.AppendSeq(read, maps.Keys(l.values))
 	for variable, from := range l.env {
 		name, ours := strings.CutPrefix(variable, kintoVariable)
+		if from.text != "" {
+			c.Variables = append(c.Variables, name)
+		}
 		if !ours || from.text == "" || matchesVariable(read, name) || matchesVariable(read, strings.TrimSuffix(name, "_FILE")) {
 			continue
 		}

@@ -163,3 +163,15 @@ func TestAnErasedMemberDoesNotComeBackWithHisGroup(t *testing.T) {
 	s.do(201, "ed", "PUT", src, "")
 	s.has(s.get(group), `["basicauth:ann"]`)
 }
+
+func TestAVariableForAnUnnamedCollectionIsRefused(t *testing.T) {
+	var s Signer
+	s.resources, _ = parseResources(defaultResources + "\nmain-workspace/a-b -> other/a")
+	for scope, refused := range map[string]bool{"": false, "MAIN_WORKSPACE_": false, "MAIN_WORKSPACE_A_B_": false, "UNUSED_": false, "MAIN_WORKSPACE_C_": true} {
+		for _, name := range []string{"TO_REVIEW_ENABLED", "ECDSA_PRIVATE_KEY_FILE"} {
+			if err := s.checkVariables([]string{"SIGNER_" + scope + name}); (err != nil) != refused {
+				t.Errorf("%s%s: %v", scope, name, err)
+			}
+		}
+	}
+}

@@ -144,6 +144,32 @@ func (s *Signer) readResources(settings *plugins.Settings) (err error) {
 			return err
 		}
 	}
+	return s.checkVariables(settings.Variables)
+}
+
+// scopedVariable is scopedSetting for the environment.
+var scopedVariable = regexp.MustCompile(`^SIGNER_(.+_)(TO_REVIEW_ENABLED|SIGNER_BACKEND|(?:ECDSA|AUTOGRAPH)_\w+)(?:_FILE)?$`)
+
+// checkVariables refuses a variable for a collection that no setting names, because its id cannot be read
+// from the variable. Otherwise it would be published without its review, or with another key.
+func (s *Signer) checkVariables(names []string) error {
+	spelled := strings.NewReplacer(".", "_", "-", "_")
+	for _, name := range names {
+		m := scopedVariable.FindStringSubmatch(name)
+		if m == nil {
+			continue
+		}
+		within, known := false, false
+		for _, r := range s.resources {
+			for _, scope := range scopes(r.source) {
+				scope = strings.ToUpper(spelled.Replace(scope))
+				within, known = within || r.perBucket() && strings.HasPrefix(m[1], scope), known || m[1] == scope
+			}
+		}
+		if within && !known {
+			return fmt.Errorf("%s in the environment: name this collection in signer.resources, or put the setting into the file", name)
+		}
+	}
 	return nil
 }
 
