@@ -107,7 +107,7 @@ function merge(changeset: string, earlier?: Signed): Signed {
   const sdata = [...records.keys()].sort(byCodePoint).map((id) => records.get(id));
   return {
     payload: canonical({ sdata, slast_modified: `s${stimestamp.slice(1)}` }),
-    signatures: smetadata.ssignatures
+    signatures: (smetadata.ssignatures ?? [smetadata.ssignature]) // as imported from older servers
       .slice(0, maxSignatures)
       .map((one: any) => one.ssignature.slice(1)),
   };

@@ -87,7 +87,7 @@ test("what is altered is refused, on the way and on the disk", async () => {
     ['"changes":[', '"changes":[{"id":"z","last_modified":1},'],
     ['"id":"b"', '"id":"b","deleted":true'],
     ['"timestamp":', '"timestamp":1'],
-    ['"signatures"', '"none"'],
+    [/"signatures?"/g, '"none"'],
     [/.*/, "<html>"],
     [/.*/, '"' + '\\"'.repeat(200_000)],
   ]) {
@@ -97,6 +97,13 @@ test("what is altered is refused, on the way and on the disk", async () => {
   }
   for (const [key, text] of disk) disk.set(key, text.replace(":1}", ":2}"));
   assert.equal(await open().load(), undefined);
+});
+
+test("a copy without a list of signatures verifies", async () => {
+  const { open, publish } = await collection("single");
+  await publish({ a: "{}" });
+  forge = (text) => text.replace('"signatures"', '"none"');
+  assert.equal(ids(await open().sync()), "a");
 });
 
 test("an older copy is refused, also if another tab has got the newer one", async () => {
