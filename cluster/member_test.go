@@ -665,28 +665,16 @@ func TestNodeThatIsCutOffGetsNoRequests(t *testing.T) {
 // If a disk hangs for good, the node stops. In the meantime it never claims to be the leader.
 func TestNodeStopsWhenItsDiskHangsForGood(t *testing.T) {
 	t.Parallel()
-	logs := map[string]*hangingLog{}
-	nodes := trio(t, func(c *Config) {
-		c.StallTimeout, c.StallExit = 400*time.Millisecond, 1200*time.Millisecond
-		c.WrapLog = func(s raft.LogStore) raft.LogStore {
-			logs[c.Name] = &hangingLog{LogStore: s}
-			return logs[c.Name]
-		}
-	})
-	l := leaderOf(t, nodes...)
-	mustPut(t, l, "a")
+	l, log, rest := faultyLeader(t, func(c *Config) { c.StallTimeout, c.StallExit = 2*time.Second, 5*time.Second })
 	stuck := make(chan struct{})
-	logs[l.cfg.Name].hang.Store(&stuck)
 	defer close(stuck)
-	ctx, cancel := context.WithTimeout(context.Background(), 300*time.Millisecond)
-	defer cancel()
-	_, _ = l.Propose(ctx, put("stuck")) // the outcome is unknown; another test checks that
+	_ = hangWrite(t, l, log, stuck) // the outcome is unknown; another test checks that
 	waitFor(t, "the watchdog", func() bool { return l.Err() != nil })
 	waitFor(t, "its leadership to end", func() bool { return !l.IsLeader() })
 	if m, ok := l.Leader(); ok && m.Name == l.cfg.Name {
 		t.Errorf("it claims to be the leader: %+v", m)
 	}
-	mustPut(t, leaderOf(t, others(l, nodes)...), "b")
+	mustPut(t, leaderOf(t, rest...), "b")
 	select {
 	case <-l.Failed():
 	case <-time.After(time.Minute):

@@ -206,32 +206,32 @@ func (h *hangingLog) StoreLogs(logs []*raft.Log) error {
 	return h.LogStore.StoreLogs(logs)
 }
 
+// hangWrite makes the leader's disk hang until stuck is closed, and returns what a write gets that
+// waits half a second. The disk begins to hang when that write has its turn. Any earlier, an entry of
+// the leader itself could hang instead, and the write would never leave the queue.
+func hangWrite(t *testing.T, l *testNode, log *faultyLog, stuck chan struct{}) error {
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	_, err := l.ProposeExclusive(ctx, func(*fsm.View) (fsm.Txn, error) {
+		log.hang.Store(&stuck)
+		time.AfterFunc(500*time.Millisecond, cancel)
+		return put("stuck"), nil
+	})
+	return err
+}
+
 func TestLeaderWithAHangingDiskIsReplaced(t *testing.T) {
 	t.Parallel()
-	logs := map[string]*hangingLog{}
-	nodes := trio(t, func(c *Config) {
-		c.StallTimeout = 400 * time.Millisecond
-		c.WrapLog = func(s raft.LogStore) raft.LogStore {
-			logs[c.Name] = &hangingLog{LogStore: s}
-			return logs[c.Name]
-		}
-	})
-	l := leaderOf(t, nodes...)
-	mustPut(t, l, "a")
-	stuck := make(chan struct{})
-	logs[l.cfg.Name].hang.Store(&stuck)
-	ctx, cancel := context.WithTimeout(context.Background(), 500*time.Millisecond)
-	defer cancel()
-	begin := time.Now()
-	if _, err := l.Propose(ctx, put("stuck")); !errors.Is(err, fsm.ErrUnknownOutcome) {
+	l, log, rest := faultyLeader(t, func(c *Config) { c.StallTimeout = 2 * time.Second })
+	nodes, begin, stuck := append(rest, l), time.Now(), make(chan struct{})
+	if err := hangWrite(t, l, log, stuck); !errors.Is(err, fsm.ErrUnknownOutcome) {
 		t.Errorf("a write on a disk that hangs: %v", err)
 	}
-	rest := others(l, nodes)
 	next := leaderOf(t, rest...)
 	mustPut(t, next, "b")
 	t.Logf("another node took over after %s", time.Since(begin))
 	waitFor(t, "the old leader to report it", func() bool { return l.Err() != nil })
-	logs[l.cfg.Name].hang.Store(nil)
+	log.hang.Store(nil)
 	close(stuck)
 	ready(t, l)
 	if !has(t, l, "b") {
