@@ -167,7 +167,7 @@ func (a *actor) eraseWithAccount(principal string) (done bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	if done, err = a.erase(principal, account.Path); !done || err != nil || account.Revision == 0 {
+	if done, err = a.erase(principal, account.Path); !done || err != nil {
 		return done, err
 	}
 	if rt, ok := p.table.Route(string(account.Path)); ok && account.Exists() {

@@ -33,7 +33,7 @@ func notFree(r fsm.Reader, privileged []string, name string, address bool) (stri
 		return why, err
 	}
 	tombstone, err := r.Get(account.Path)
-	erased, failed := reserved.Erased(account.Principal, &tombstone, r)
+	erased, failed := reserved.Erased(account.Principal, tombstone.Revision, r)
 	if erased {
 		why = ""
 	}

@@ -137,7 +137,7 @@ func (st *step) formerMembers(group fsm.Path) ([]string, error) {
 		return nil, nil
 	}
 	stay := slices.DeleteFunc(slices.Clone(o.Members), func(name string) bool {
-		erased, failed := reserved.Erased(name, &fsm.Object{Revision: d.Revision}, st.tx)
+		erased, failed := reserved.Erased(name, d.Revision, st.tx)
 		err = cmp.Or(err, failed)
 		return erased
 	})

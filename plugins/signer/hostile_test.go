@@ -6,7 +6,6 @@ import (
 
 	"quinto/fsm"
 	"quinto/fsm/canon"
-	"quinto/plugins/kit/reserved"
 )
 
 func TestAChosenTimeHidesNothingFromAReviewer(t *testing.T) {
@@ -155,11 +154,11 @@ func TestTheWritersOfAnOldGroupProveNothing(t *testing.T) {
 }
 
 func TestAnErasedMemberDoesNotComeBackWithHisGroup(t *testing.T) {
-	s := open(t)
+	s := open(t, "user-data_delete_principals", "basicauth:admin")
 	const group = workspace + "/groups/c-reviewers"
 	s.do(200, "ed", "PATCH", group, `{"data":{"members":["basicauth:ann","basicauth:rev"]}}`)
 	s.do(200, "ed", "DELETE", src, "")
-	s.stage(reserved.NoteErased("basicauth:rev"))
+	s.do(200, "admin", "DELETE", "__user_data__/basicauth:rev", "")
 	s.do(201, "ed", "PUT", src, "")
 	s.has(s.get(group), `["basicauth:ann"]`)
 }

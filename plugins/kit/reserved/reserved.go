@@ -18,7 +18,7 @@ import (
 // and the deletion of the parent. It has only hashes, so it can outlast an erasure too.
 var Names = plugins.NewTable[row](plugins.TableOptions{Path: "/names/all/reserved", Export: true})
 
-// erasures has a row for each user whose account was erased, by his Digest.
+// erasures has a row for each user who was erased, by his Digest.
 var erasures = plugins.NewTable[struct{}](plugins.TableOptions{Path: "/people/all/erasures"})
 
 // MaxOwners limits how many earlier owners of a name are remembered.
@@ -63,16 +63,16 @@ func Find(r fsm.Reader, at fsm.Path, user string) (found, owner bool, err error)
 }
 
 // NoteErased returns the operation that Erased looks for. It has to come after the deletion of the
-// user's account.
+// user's account, if he has one.
 func NoteErased(user string) fsm.Op {
 	return erasures.PutEmpty(erasures.List().Child(plugins.Digest(user)))
 }
 
-// Erased reports whether a user's data were erased with the deletion that left this tombstone of the
-// account, or after it. Then no object names the user any more. Errors come from r.
-func Erased(user string, tombstone *fsm.Object, r fsm.Reader) (bool, error) {
+// Erased reports whether a user's data were erased after a revision, such as that of his account's
+// tombstone. Then no object of that time names the user any more. Errors come from r.
+func Erased(user string, after fsm.Revision, r fsm.Reader) (bool, error) {
 	o, err := r.Get(erasures.List().Child(plugins.Digest(user)))
-	return o.Exists() && o.Revision > tombstone.Revision, err
+	return o.Exists() && o.Revision > after, err
 }
 
 // Name is the name of an object that is about to be created.
