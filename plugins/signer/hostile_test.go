@@ -4,8 +4,11 @@ import (
 	"strings"
 	"testing"
 
+	"quinto/api/config"
 	"quinto/fsm"
 	"quinto/fsm/canon"
+	"quinto/node"
+	"quinto/plugins"
 )
 
 func TestAChosenTimeHidesNothingFromAReviewer(t *testing.T) {
@@ -172,5 +175,22 @@ func TestAVariableForAnUnnamedCollectionIsRefused(t *testing.T) {
 				t.Errorf("%s%s: %v", scope, name, err)
 			}
 		}
+	}
+}
+
+func TestAVariableForAnUnnamedCollectionStopsTheStart(t *testing.T) {
+	const variable = "SIGNER_MAIN_WORKSPACE_C_TO_REVIEW_ENABLED"
+	settings, err := config.Load(config.Options{Modules: plugins.Registered().Modules(),
+		Flags:   map[string]string{"quinto.data_dir": t.TempDir(), config.HostKey: "127.0.0.1", config.PortKey: "0"},
+		Environ: []string{"KINTO_INCLUDES=kinto_remote_settings", "KINTO_SIGNER_ECDSA_PRIVATE_KEY=key.pem", "KINTO_" + variable + "=true"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	n, err := node.Setup{Config: settings}.Open(t.Context())
+	if err == nil {
+		n.Close()
+	}
+	if err == nil || !strings.Contains(err.Error(), variable) {
+		t.Errorf("the start: %v", err)
 	}
 }
