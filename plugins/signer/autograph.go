@@ -74,9 +74,9 @@ func (*autograph) remote() bool { return true }
 // publicKeys returns none. The key that a signature names proves nothing, as anybody can make such a pair.
 func (*autograph) publicKeys() ([]*ecdsa.PublicKey, error) { return nil, nil }
 
-func (a *autograph) sign(ctx context.Context, payload []byte) (all []canon.Value, err error) {
+func (a *autograph) sign(ctx context.Context, m message) (all []canon.Value, err error) {
 	for key := range strings.FieldsSeq(a.keyIDs) {
-		answer, err := a.post(ctx, key, payload)
+		answer, err := a.post(ctx, key, m.payload)
 		if err == nil {
 			answer, err = keptOf(answer)
 		}

@@ -31,10 +31,29 @@ const (
 	signaturePrefix = "Content-Signature:\x00"
 )
 
+// message is a payload with the hash that is signed, which takes long for a large collection.
+type message struct {
+	payload []byte
+	hash    [sha512.Size384]byte
+}
+
+func newMessage(payload []byte) message {
+	hash := sha512.New384()
+	hash.Write([]byte(signaturePrefix))
+	hash.Write(payload)
+	return message{payload, [sha512.Size384]byte(hash.Sum(nil))}
+}
+
+// messageOf returns the message for the arguments of payload.
+func messageOf(records []record, at fsm.Timestamp, work *fsm.Work) (message, error) {
+	body, err := payload(records, at, work)
+	return newMessage(body), err
+}
+
 // backend has the keys. Several goroutines use it at once.
 type backend interface {
 	// sign returns at least one signature: a JSON object for each key.
-	sign(ctx context.Context, payload []byte) ([]canon.Value, error)
+	sign(ctx context.Context, m message) ([]canon.Value, error)
 	// remote reports whether sign asks another server, which must not happen while a request is decided.
 	remote() bool
 	// publicKeys returns the keys that are on this node.
@@ -132,18 +151,10 @@ func (f keyFile) publicKeys() (all []*ecdsa.PublicKey, err error) {
 	return all, err
 }
 
-func hashOf(payload []byte) []byte {
-	hash := sha512.New384()
-	hash.Write([]byte(signaturePrefix))
-	hash.Write(payload)
-	return hash.Sum(nil)
-}
-
-func (f keyFile) sign(_ context.Context, payload []byte) (all []canon.Value, err error) {
+func (f keyFile) sign(_ context.Context, m message) (all []canon.Value, err error) {
 	keys, err := f.read()
-	hash := hashOf(payload)
 	for _, key := range keys {
-		r, s, err := ecdsa.Sign(rand.Reader, key, hash)
+		r, s, err := ecdsa.Sign(rand.Reader, key, m.hash[:])
 		if err != nil {
 			return nil, err
 		}

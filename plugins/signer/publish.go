@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"crypto/sha256"
+	"crypto/sha512"
 	"errors"
 	"fmt"
 	"net/http"
@@ -48,7 +48,7 @@ type publisher struct {
 	loaded      map[fsm.Path][]record // by collection, sorted by id, as tx has them
 	large       bool                  // see admit
 	mostChanges int                   // in one collection, for errors
-	unsigned    [][]byte              // payloads for Autograph
+	unsigned    []message             // for Autograph
 }
 
 // Keys for plugins.Remember.
@@ -57,7 +57,7 @@ type (
 	asksSoFar   struct{}
 	signatureOf struct {
 		backend backend
-		payload [sha256.Size]byte
+		hash    [sha512.Size384]byte
 	}
 )
 
@@ -260,42 +260,42 @@ func (p *publisher) sign(collection fsm.Path, metadata canon.Value) error {
 		return err
 	}
 	keys, err := fingerprints(p.backend)
-	body, at, failed := p.payloadAt(collection, all, at)
+	m, at, failed := p.messageAt(collection, all, at)
 	if err = cmp.Or(err, failed); err != nil {
 		return err
 	}
 	var signatures []canon.Value
 	if !p.backend.remote() {
-		signatures, err = p.backend.sign(p.ctx, body)
-	} else if known, ok := plugins.Recall(p.ctx, signatureOf{p.backend, sha256.Sum256(body)}); ok {
+		signatures, err = p.backend.sign(p.ctx, m)
+	} else if known, ok := plugins.Recall(p.ctx, signatureOf{p.backend, m.hash}); ok {
 		signatures = known.([]canon.Value)
 	} else {
-		p.unsigned = append(p.unsigned, body)
+		p.unsigned = append(p.unsigned, m)
 		return nil
 	}
 	if err != nil {
 		return err
 	}
 	return cmp.Or(notePublication(p.tx, publication{collection, at, p.request}),
-		putSignatures(p.tx, collection, receipt{digest(all), at, p.now, keys, sumOf(body, text(signatures[0], "signature"))}, signatures, metadata))
+		putSignatures(p.tx, collection, receipt{digest(all), at, p.now, keys, sumOf(m, text(signatures[0], "signature"))}, signatures, metadata))
 }
 
-// payloadAt returns what to sign for a copy, and its timestamp. It raises that from at if a restore or an
+// messageAt returns what to sign for a copy, and its timestamp. It raises that from at if a restore or an
 // import has broken the signature, because caches keep the broken changeset under it.
-func (p *publisher) payloadAt(collection fsm.Path, all []record, at fsm.Timestamp) ([]byte, fsm.Timestamp, error) {
-	body, err1 := payload(all, at, p.work)
+func (p *publisher) messageAt(collection fsm.Path, all []record, at fsm.Timestamp) (message, fsm.Timestamp, error) {
+	m, err1 := messageOf(all, at, p.work)
 	o, err2 := p.tx.Get(collection)
 	l, err3 := p.tx.List(collection.Child("records"))
 	last, _, err4 := receipts.Get(p.tx, rowOf(receipts, collection))
 	if err := cmp.Or(err1, err2, err3, err4); err != nil || signatureIn(o.Data) == "" || l.Revision >= fsm.StagedRevision {
-		return body, at, err
+		return m, at, err
 	}
-	if right, err := last.verifies(p.backend, body, o.Data); right || err != nil {
-		return body, at, err
+	if right, err := last.verifies(p.backend, m, o.Data); right || err != nil {
+		return m, at, err
 	}
 	at = max(at+1, p.now)
-	body, err := payload(all, at, p.work)
-	return body, at, cmp.Or(err, raise(p.tx, collection.Child("records"), at))
+	m, err := messageOf(all, at, p.work)
+	return m, at, cmp.Or(err, raise(p.tx, collection.Child("records"), at))
 }
 
 func putSignatures(tx plugins.Tx, collection fsm.Path, what receipt, signatures []canon.Value, metadata canon.Value) error {
@@ -337,15 +337,15 @@ func (p *publisher) deferred() error {
 	return &plugins.Deferred{Work: func(ctx context.Context) error {
 		defer p.close()
 		plugins.Remember(ctx, asksSoFar{}, asks+1)
-		for _, body := range p.unsigned {
-			if err := p.admit(len(body)); err != nil {
+		for _, m := range p.unsigned {
+			if err := p.admit(len(m.payload)); err != nil {
 				return err
 			}
-			signatures, err := p.backend.sign(ctx, body)
+			signatures, err := p.backend.sign(ctx, m)
 			if err != nil {
 				return err
 			}
-			plugins.Remember(ctx, signatureOf{p.backend, sha256.Sum256(body)}, signatures)
+			plugins.Remember(ctx, signatureOf{p.backend, m.hash}, signatures)
 		}
 		return nil
 	}}

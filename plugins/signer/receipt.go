@@ -41,20 +41,20 @@ func signatureIn(metadata canon.Value) string {
 }
 
 // sumOf ties a signature to its payload. It takes no public key, which Autograph need not tell.
-func sumOf(payload []byte, signature string) string {
-	return plugins.Digest(string(hashOf(payload)) + signature)
+func sumOf(m message, signature string) string {
+	return plugins.Digest(string(m.hash[:]) + signature)
 }
 
 // verifies reports whether the signature in the metadata of a copy is right for a payload.
-func (r receipt) verifies(b backend, payload []byte, metadata canon.Value) (bool, error) {
-	if r.Signed == sumOf(payload, signatureIn(metadata)) {
+func (r receipt) verifies(b backend, m message, metadata canon.Value) (bool, error) {
+	if r.Signed == sumOf(m, signatureIn(metadata)) {
 		return true, nil
 	}
 	const half = sha512.Size384
 	keys, err := b.publicKeys()
 	both, _ := base64.URLEncoding.DecodeString(signatureIn(metadata)) // the rest of a wrong one does not verify
 	for _, key := range keys {
-		if len(both) == 2*half && ecdsa.Verify(key, hashOf(payload), new(big.Int).SetBytes(both[:half]), new(big.Int).SetBytes(both[half:])) {
+		if len(both) == 2*half && ecdsa.Verify(key, m.hash[:], new(big.Int).SetBytes(both[:half]), new(big.Int).SetBytes(both[half:])) {
 			return true, nil
 		}
 	}
@@ -70,8 +70,8 @@ func (p *publisher) checkUnaltered(collection fsm.Path) error {
 	if err := cmp.Or(err1, err2, err3, err4); err != nil || last.Digest == digest(all) || len(all) == 0 && signatureIn(o.Data) == "" {
 		return err
 	}
-	body, err := payload(all, l.Timestamp, p.work)
-	right, failed := last.verifies(p.backend, body, o.Data)
+	m, err := messageOf(all, l.Timestamp, p.work)
+	right, failed := last.verifies(p.backend, m, o.Data)
 	if err = cmp.Or(err, failed); err != nil || right {
 		return err
 	}

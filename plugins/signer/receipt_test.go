@@ -89,7 +89,7 @@ func TestASignatureCannotBringItsOwnKey(t *testing.T) {
 	changeset := open(t).serves(dst)
 	signature := withText(member(member(changeset, "metadata"), "signature"), "public_key", base64.StdEncoding.EncodeToString(block.Bytes))
 	body := payloadOf(member(changeset, "changes"), member(changeset, "timestamp"))
-	if right, err := (receipt{}).verifies(&autograph{}, body, canon.Set(nil, "signature", signature)); right || err != nil {
+	if right, err := (receipt{}).verifies(&autograph{}, newMessage(body), canon.Set(nil, "signature", signature)); right || err != nil {
 		t.Errorf("a stranger's signature counts as Autograph's: %v", err)
 	}
 }

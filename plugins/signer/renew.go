@@ -78,7 +78,7 @@ func (s *renewer) renewAll(ctx context.Context) error {
 type renewal struct {
 	receipt
 	revision fsm.Revision // of the records
-	payload  []byte       // nil: an import has brought a good signature, which only lacks its receipt
+	message  message      // empty: an import has brought a good signature, which only lacks its receipt
 }
 
 // due returns the renewal that a copy needs, or nil. Other keys are an error even before they are needed.
@@ -100,12 +100,12 @@ func (s *renewer) due(v *fsm.View, r resource, p fsm.Path, keys []string) (*rene
 		return nil, cmp.Or(seen.err, checkKeys(keys, p, last.Keys))
 	}
 	records, err := read(v, p, func(int) error { return nil })
-	body, failed := payload(records, l.Timestamp, v.Work())
+	m, failed := messageOf(records, l.Timestamp, v.Work())
 	if err = cmp.Or(err, failed); err != nil {
 		return nil, err
 	}
-	next := &renewal{receipt: receipt{Digest: digest(records), Timestamp: at, At: last.At, Keys: keys, Signed: sumOf(body, signatureIn(o.Data))}, revision: l.Revision}
-	right, err := last.verifies(r.backend, body, o.Data)
+	next := &renewal{receipt: receipt{Digest: digest(records), Timestamp: at, At: last.At, Keys: keys, Signed: sumOf(m, signatureIn(o.Data))}, revision: l.Revision}
+	right, err := last.verifies(r.backend, m, o.Data)
 	switch {
 	case err != nil:
 		return nil, err
@@ -123,7 +123,7 @@ func (s *renewer) due(v *fsm.View, r resource, p fsm.Path, keys []string) (*rene
 	}
 	next.At = now
 	if err = checkKeys(keys, p, last.Keys); err == nil {
-		next.payload, err = payload(records, next.Timestamp, v.Work())
+		next.message, err = messageOf(records, next.Timestamp, v.Work())
 	}
 	return next, err
 }
@@ -138,11 +138,11 @@ func (s *renewer) renew(ctx context.Context, r resource, p fsm.Path, keys []stri
 		return err
 	}
 	var signatures []canon.Value
-	if next.payload != nil {
-		if signatures, err = r.backend.sign(ctx, next.payload); err != nil {
+	if next.message.payload != nil {
+		if signatures, err = r.backend.sign(ctx, next.message); err != nil {
 			return err
 		}
-		next.Signed = sumOf(next.payload, text(signatures[0], "signature"))
+		next.Signed = sumOf(next.message, text(signatures[0], "signature"))
 		s.took[p] = s.host.Now() - next.At
 	}
 	return s.host.Transact(ctx, func(tx plugins.Tx) error {

@@ -185,7 +185,7 @@ func (s *Signer) health(ctx context.Context) error {
 		return ctx.Err()
 	}
 	for _, b := range s.backends {
-		if _, err := b.sign(ctx, []byte("This is a heartbeat test.")); err != nil {
+		if _, err := b.sign(ctx, newMessage([]byte("This is a heartbeat test."))); err != nil {
 			s.log.Error("the signer cannot sign", "error", err)
 			return err
 		}

@@ -108,7 +108,7 @@ func TestAutographIsAskedAsByTheOriginal(t *testing.T) {
 // Other rows or digests would end the reviews that are open.
 func TestGoldenRows(t *testing.T) {
 	got, _ := json.Marshal([]any{request{differences{{new: record{id: "a", data: []byte("{}")}}}.digest()}, deletion{"x", 1, 2},
-		receipt{"x", 1, 2, []string{"k"}, sumOf([]byte("p"), "s")}, publication{"/c", 1, "r"},
+		receipt{"x", 1, 2, []string{"k"}, sumOf(newMessage([]byte("p")), "s")}, publication{"/c", 1, "r"},
 		preparedAs(&fsm.Object{Members: []string{"m"}, ACL: fsm.OwnACL("w")})})
 	if os.Getenv("UPDATE_GOLDEN") != "" {
 		os.WriteFile("testdata/rows.golden", got, 0o644)
