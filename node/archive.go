@@ -164,9 +164,12 @@ func (a *archiver) run(ctx context.Context) {
 		if time.Now().Before(not) {
 			continue
 		}
-		err := a.once(ctx)
+		err := a.s.inTerm(ctx, a.once)
 		if ctx.Err() != nil {
-			return
+			break
+		}
+		if errors.Is(err, errGivenUp) { // the open segment stays, in case the whole cluster stops
+			continue
 		}
 		a.note(func(s *ArchiveState) {
 			if s.Error = ""; err != nil {
@@ -185,7 +188,8 @@ func (a *archiver) run(ctx context.Context) {
 	a.rest()
 }
 
-// rest archives the entries that are left when the node stops.
+// rest archives the entries that are left when the node stops. It has no fence: if the whole cluster
+// stops, there may be nobody left to ask, and nobody else will archive them.
 func (a *archiver) rest() {
 	at := a.n.state.Position()
 	if !a.status().Mine || a.next == 0 || a.epoch != at.Revision.Epoch() {

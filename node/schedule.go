@@ -29,6 +29,8 @@ const (
 	// clockSlack is how far in the future the time of an archive may be. If it is later, the
 	// clock that made it was wrong, and the archive is ignored when the next one is scheduled.
 	clockSlack = time.Minute
+	// fenceTries is how often a leader asks a majority. One slow answer must not undo hours of work.
+	fenceTries = 3
 )
 
 // BackupState is what `quinto backup status` shows about one node.
@@ -90,7 +92,7 @@ func newScheduler(n *Node, log *slog.Logger) (*scheduler, error) {
 	if err != nil {
 		return nil, err
 	}
-	place = backup.WithKeys(place, backup.Keys{To: to})
+	place = backup.WithKeys(backup.Fenced(place), backup.Keys{To: to})
 	fileArchive := sync.OnceValue(func() *backup.FileArchive { return backup.NewFileArchive(place, n.state.ClusterID()) })
 	return &scheduler{n: n, c: c, place: place, to: to, fileArchive: fileArchive, log: log, now: time.Now, state: BackupState{To: place.String()}, cancel: func() {},
 		toCheck: make(chan string, 1), checks: map[string]ArchiveCheck{}}, nil
@@ -179,7 +181,9 @@ func (s *scheduler) run(ctx context.Context, f func(context.Context) error) {
 		if !mine || s.now().Before(not) && !s.asked.Load() {
 			continue
 		}
-		if err := f(ctx); err != nil && ctx.Err() == nil {
+		if err := s.inTerm(ctx, f); errors.Is(err, errGivenUp) {
+			s.log.Info("leaving the archives to the next leader")
+		} else if err != nil && ctx.Err() == nil {
 			s.log.Error("the archive could not be made; trying again later", "to", s.place.String(), "after", pause, "error", err)
 			not, pause = s.now().Add(pause), min(2*pause, scheduleMost)
 		} else if err == nil {
@@ -194,6 +198,45 @@ func (s *scheduler) mine() bool {
 		return s.c.Node == s.n.name
 	}
 	return s.n.cluster.IsLeader()
+}
+
+// errGivenUp ends work that belongs to the next leader. It is no fault of the place.
+var errGivenUp = errors.New("another node may have taken over the archives")
+
+// inTerm runs work that may only change the place in the present term, and cancels it when that
+// ends. Before each change it asks a majority, because a leader that was paused or cut off does not
+// know that there is a new one. Errors are errGivenUp and those of work.
+func (s *scheduler) inTerm(ctx context.Context, work func(context.Context) error) error {
+	if s.c.Node != "" {
+		return work(ctx)
+	}
+	term, lost, leads := s.n.cluster.Leading()
+	if !leads {
+		return errGivenUp
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	go func() {
+		select {
+		case <-lost:
+			cancel(errGivenUp)
+		case <-ctx.Done():
+		}
+	}()
+	err := work(backup.WithFence(ctx, func(ctx context.Context) error {
+		for range fenceTries {
+			if s.n.cluster.Confirm(ctx, term) == nil {
+				return nil
+			}
+		}
+		cancel(errGivenUp)
+		return errGivenUp
+	}))
+	if !errors.Is(context.Cause(ctx), errGivenUp) {
+		return err
+	}
+	s.note(func(b *BackupState) { b.Error = "" }) // it would raise an alert when this node leads again
+	return errGivenUp
 }
 
 func (s *scheduler) note(f func(*BackupState)) {
@@ -325,7 +368,7 @@ func (s *scheduler) make(ctx context.Context, cluster string) (*backup.Head, err
 		return nil, err
 	}
 	// This must not fail the new archive: the log waits for it, and a damaged segment can be why.
-	if _, err := s.fileArchive().Prune(ctx, s.mine); err != nil {
+	if _, err := s.fileArchive().Prune(ctx); err != nil && ctx.Err() == nil {
 		s.log.Error("files that no archive needs could not be removed", "error", s.fail(err))
 	}
 	return h, nil

@@ -111,6 +111,15 @@ func withArchivedFiles(t *testing.T, s *FileArchive, all texts, list []files.Fil
 	t.Helper()
 	_, _, err := s.Fill(t.Context(), list, all.open)
 	check(t, err)
+	name, data := archiveNaming(t, s, list)
+	_, err = s.StoreArchive(t.Context(), name, bytes.NewReader(data), list)
+	check(t, err)
+	return name
+}
+
+// archiveNaming returns an archive for s that expects list beside it.
+func archiveNaming(t *testing.T, s *FileArchive, list []files.File) (name string, data []byte) {
+	t.Helper()
 	plain, _ := archive(t)
 	a, err := NewReader(bytes.NewReader(plain))
 	check(t, err)
@@ -119,9 +128,10 @@ func withArchivedFiles(t *testing.T, s *FileArchive, all texts, list []files.Fil
 	h.SetFiles(list, 0, false)
 	var out bytes.Buffer
 	check(t, EncodeWithFiles(t.Context(), &out, &h, a, list, nil))
-	_, err = s.StoreArchive(t.Context(), Name(&h), bytes.NewReader(encrypted(t, s.keys.To, out.Bytes())), list)
-	check(t, err)
-	return Name(&h)
+	if s.keys.To == nil {
+		return Name(&h), out.Bytes()
+	}
+	return Name(&h), encrypted(t, s.keys.To, out.Bytes())
 }
 
 func TestEncryptedPlaceNeedsNoKeyToBeKept(t *testing.T) {
@@ -133,7 +143,7 @@ func TestEncryptedPlaceNeedsNoKeyToBeKept(t *testing.T) {
 	check(t, err)
 	_, _, err = s.Fill(ctx, list, all.open)
 	check(t, err)
-	if removed, err := s.Prune(ctx, func() bool { return true }); removed != 1 || err != nil {
+	if removed, err := s.Prune(ctx); removed != 1 || err != nil {
 		t.Fatal(removed, err)
 	}
 	if rows, _, err := List(ctx, p); err != nil || len(rows) != 1 || !rows[0].Encrypted || rows[0].Files.Count != 2 {
@@ -190,7 +200,7 @@ func TestNewRecipientsNeedNoOldKey(t *testing.T) {
 		s = NewFileArchive(WithKeys(dir, Keys{To: k.To}), segmentCluster)
 		withArchivedFiles(t, s, all, list)
 	}
-	if removed, err := s.Prune(t.Context(), func() bool { return true }); removed != 2 || err != nil {
+	if removed, err := s.Prune(t.Context()); removed != 2 || err != nil {
 		t.Fatal("the plain copy and the one for the old key:", removed, err)
 	}
 	for want, k := range map[error]Keys{nil: next, ErrDamaged: old} {

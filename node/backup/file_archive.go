@@ -125,9 +125,8 @@ func (s *FileArchive) StoreSegment(ctx context.Context, h *SegmentHead, data []b
 }
 
 // Prune removes the files that no archive and no segment names, and returns their number. If one of
-// those cannot be read, it removes nothing. It stops when mine reports that another node has taken
-// over, because that one may be about to name them.
-func (s *FileArchive) Prune(ctx context.Context, mine func() bool) (removed int, err error) {
+// those cannot be read, it removes nothing. Another node may be about to name them: see Fence.
+func (s *FileArchive) Prune(ctx context.Context) (removed int, err error) {
 	s.spare(map[string]bool{})
 	defer s.spare(nil)
 	names, err := s.folder.List(ctx)
@@ -143,7 +142,7 @@ func (s *FileArchive) Prune(ctx context.Context, mine func() bool) (removed int,
 	if err = s.ofArchives(ctx, need); err == nil && slices.Contains(needed, false) {
 		err = s.OfSegments(ctx, need)
 	}
-	for i := 0; i < len(names) && err == nil && mine(); i++ {
+	for i := 0; i < len(names) && err == nil; i++ {
 		s.mu.Lock()
 		if !needed[i] && !s.spared[names[i]] {
 			if err = s.folder.Remove(ctx, names[i]); err == nil {

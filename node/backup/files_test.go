@@ -114,14 +114,23 @@ func TestGoldenFiles(t *testing.T) {
 // ship stores a segment whose only entry links f.
 func ship(t *testing.T, s *FileArchive, index uint64, f files.File, from Source) (name string, lost []files.File, err error) {
 	t.Helper()
+	h, data := segmentNaming(t, index, f)
+	lost, err = s.StoreSegment(t.Context(), h, data, []files.File{f}, from)
+	return SegmentName(h), lost, err
+}
+
+func segmentNaming(t *testing.T, index uint64, f files.File) (*SegmentHead, []byte) {
+	t.Helper()
 	var c links.Change
 	c.Link(&links.Row{Location: "x", File: f.Name, Size: f.Size, Record: "/buckets/b/collections/c/records/r"})
 	var b SegmentBuilder
 	check(t, b.Add(Entry{Index: index, Term: 1, Command: true, Data: fsm.EncodeGroup(segmentCluster, [][]byte{fsm.EncodeTxn(&fsm.Txn{Now: 1, Ops: c.Ops()})})}))
 	h, data, err := b.Segment(plainSegment)
 	check(t, err)
-	lost, err = s.StoreSegment(t.Context(), h, data, b.Files(), from)
-	return SegmentName(h), lost, err
+	if named := b.Files(); !slices.Equal(named, []files.File{f}) {
+		t.Fatal(named)
+	}
+	return h, data
 }
 
 func TestSegmentWaitsForItsFiles(t *testing.T) {
@@ -154,36 +163,55 @@ func TestFileArchiveReplacesDamagedFiles(t *testing.T) {
 	check(t, err)
 }
 
+// onList calls *listed, unless that is nil, after the next list of segments.
+type onList struct {
+	Storage
+	listed *func()
+}
+
+func (w onList) Below(folder string) Storage { return onList{w.Storage.Below(folder), w.listed} }
+
+func (w onList) List(ctx context.Context) ([]string, error) {
+	names, err := w.Storage.List(ctx)
+	if f := *w.listed; f != nil && filepath.Base(w.String()) == SegmentFolder {
+		*w.listed = nil
+		f()
+	}
+	return names, err
+}
+
 func TestPrune(t *testing.T) {
 	ctx, p, all := t.Context(), &Folder{t.TempDir()}, texts{}
 	list := all.add("of an archive", "of a segment", "of a segment that comes meanwhile", "of nothing")
-	s, other := NewFileArchive(p, segmentCluster), NewFileArchive(p, "another")
+	var listed func() // runs once, when Prune has listed the segments
+	s, other := NewFileArchive(onList{Fenced(p), &listed}, segmentCluster), NewFileArchive(p, "another")
 	for _, fileArchive := range []*FileArchive{s, other} {
 		_, _, err := fileArchive.Fill(ctx, list, all.open)
 		check(t, err)
 	}
 	segment, _, err := ship(t, s, 1, list[1], all.open)
 	check(t, err)
-	prune := func(want int, wantErr error, mine func() bool, left []files.File) {
+	prune := func(want int, wantErr error, left []files.File) {
 		t.Helper()
-		if removed, err := s.Prune(ctx, mine); removed != want || !errors.Is(err, wantErr) {
+		if removed, err := s.Prune(ctx); removed != want || !errors.Is(err, wantErr) {
 			t.Fatal(removed, err)
 		}
 		_, err := s.Verify(ctx, slices.Clone(left))
 		check(t, err)
 	}
-	yes := func() bool { return true }
 	h, data := all.archive(t, list[:1], false)
 	check(t, os.WriteFile(filepath.Join(p.Dir, Name(h)), data[:len(data)-40], 0o600))
-	prune(0, ErrDamaged, yes, list)
+	prune(0, ErrDamaged, list)
 	check(t, os.WriteFile(filepath.Join(p.Dir, Name(h)), data, 0o600))
-	prune(0, nil, func() bool { return false }, list)
-	prune(1, nil, func() bool {
+	ctx = WithFence(t.Context(), func(context.Context) error { return fsm.ErrNotLeader })
+	prune(0, fsm.ErrNotLeader, list)
+	ctx, listed = t.Context(), func() {
 		_, _, err := ship(t, s, 2, list[2], nil)
-		return err == nil
-	}, list[:3])
+		check(t, err)
+	}
+	prune(1, nil, list[:3])
 	check(t, errors.Join(p.Remove(ctx, Name(h)), p.Below(SegmentFolder).Remove(ctx, segment)))
-	prune(2, nil, yes, list[2:3])
+	prune(2, nil, list[2:3])
 	_, err = other.Verify(ctx, list)
 	check(t, err)
 }

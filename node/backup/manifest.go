@@ -108,8 +108,9 @@ func Authenticate(ctx context.Context, p Storage, name string) error {
 }
 
 // storeEncrypted puts size encrypted bytes into a place, reads them back, and compares them. After
-// an error there is nothing with this name. What has a name of this package gets a manifest with
-// files. That is stored before the last byte, so that no crash leaves the one without the other.
+// an error there is nothing with this name, unless the place is Fenced. What has a name of this
+// package gets a manifest with files. That is stored before the last byte, so that no crash leaves
+// the one without the other.
 func storeEncrypted(ctx context.Context, p Storage, name string, r io.Reader, size int64, files []string) error {
 	sum, m := sha256.New(), manifest{Version: manifestVersion, Files: files}
 	r = io.TeeReader(r, sum)

@@ -150,7 +150,7 @@ func OpenSegment(ctx context.Context, p Storage, s *Segment) (*SegmentReader, io
 }
 
 // StoreSegment puts a segment into a place of archives, reads it back, and checks it. After an
-// error there is no segment with this name.
+// error there is no segment with this name, unless the place is Fenced.
 func StoreSegment(ctx context.Context, p Storage, h *SegmentHead, data []byte) error {
 	below, s := p.Below(SegmentFolder), Segment{Name: SegmentName(h), First: h.First, Last: h.Last}
 	if err := below.Put(ctx, s.Name, bytes.NewReader(data), int64(len(data))); err != nil {

@@ -119,7 +119,7 @@ func Peek(r io.Reader) (*Head, int64, io.Reader, error) {
 }
 
 // Store puts an archive into a place, reads it back, and checks it. After an error there is no
-// archive with this name.
+// archive with this name, unless the place is Fenced.
 func Store(ctx context.Context, p Storage, name string, r io.Reader) (*Summary, error) {
 	return storeArchive(ctx, p, name, r, nil)
 }
