@@ -28,7 +28,9 @@ func (p *person) do(status int, method, path, body string) {
 func newPerson(t *testing.T, n *node.Node, name string) *person {
 	t.Helper()
 	p := &person{t: t, n: n, header: "Basic " + base64.StdEncoding.EncodeToString([]byte(name+":pw"))}
-	ask(t, n, 200, "GET", "/", "", &struct{ User *person }{p}, "Authorization", p.header)
+	var hello struct{ User person }
+	ask(t, n, 200, "GET", "/", "", &hello, "Authorization", p.header)
+	p.ID, p.Bucket = hello.User.ID, hello.User.Bucket
 	return p
 }
 

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net/http"
 	"path/filepath"
+	"reflect"
 	"strings"
 	"sync"
 	"testing"
@@ -84,6 +85,7 @@ func ask(t *testing.T, n *node.Node, status int, method, path, body string, v an
 		t.Fatalf("%s %s: %d %s, want %d", method, path, a.StatusCode, text, status)
 	}
 	if v != nil {
+		reflect.ValueOf(v).Elem().SetZero() // or it would keep the fields that this answer omits
 		if err := json.Unmarshal(text, v); err != nil {
 			t.Fatalf("%s %s: %s: %v", method, path, text, err)
 		}
@@ -186,7 +188,6 @@ func TestBackupsOnAnyNode(t *testing.T) {
 	for _, n := range nodes {
 		var r node.BackupReport
 		look := func() *node.BackupReport {
-			r = node.BackupReport{}
 			ask(t, n, 200, "GET", "/__backups__", "", &r)
 			return &r
 		}
