@@ -29,8 +29,10 @@ const (
 	// clockSlack is how far in the future the time of an archive may be. If it is later, the
 	// clock that made it was wrong, and the archive is ignored when the next one is scheduled.
 	clockSlack = time.Minute
-	// fenceTries is how often a leader asks a majority. One slow answer must not undo hours of work.
+	// fenceTries is how often a leader asks a majority, beyond two of its leases. One slow answer must
+	// not undo hours of work, and a leader without a majority has given up its term before the last try.
 	fenceTries = 3
+	fencePause = time.Second // after each try
 )
 
 // BackupState is what `quinto backup status` shows about one node.
@@ -223,14 +225,16 @@ func (s *scheduler) inTerm(ctx context.Context, work func(context.Context) error
 		case <-ctx.Done():
 		}
 	}()
-	err := work(backup.WithFence(ctx, func(ctx context.Context) error {
-		for range fenceTries {
-			if s.n.cluster.Confirm(ctx, term) == nil {
+	err := work(backup.WithFence(ctx, func(part context.Context) (err error) {
+		for range fenceTries + 2*s.n.config.Raft.LeaseTimeout/fencePause {
+			if err = s.n.cluster.Confirm(part, term); err == nil {
 				return nil
 			}
+			if part.Err() != nil || !wait.Sleep(ctx, fencePause) {
+				break
+			}
 		}
-		cancel(errGivenUp)
-		return errGivenUp
+		return fmt.Errorf("no majority has confirmed that this node leads: %w", err)
 	}))
 	if !errors.Is(context.Cause(ctx), errGivenUp) {
 		return err

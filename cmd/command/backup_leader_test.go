@@ -5,6 +5,7 @@ package command
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -101,7 +102,7 @@ func TestLastNodeToStopArchivesTheLog(t *testing.T) {
 	siteOf(t, c.Nodes[leader]).attach("a", "text")
 	c.Stop((leader + 1) % 3)
 	c.Stop((leader + 2) % 3)
-	time.Sleep(2 * time.Second) // the refusal shows nowhere
+	time.Sleep(4 * time.Second) // the refusals show nowhere
 	c.Stop(leader)
 	if out := good(t, "backup", "verify", place); !strings.Contains(out, "undamaged: 1 files") {
 		t.Error(out)
@@ -114,4 +115,48 @@ func backupState(t *testing.T, c *nodetest.Cluster, i int) (b node.BackupState) 
 		t.Fatal(err)
 	}
 	return b
+}
+
+// Files are copied side by side, and the first failure cancels the others. That is no election, so
+// the fault must show.
+func TestFaultOfThePlaceIsNotTakenForAnElection(t *testing.T) {
+	t.Parallel()
+	place := t.TempDir()
+	c := nodetest.Start(t, nodetest.Nodes(3), nodetest.INI(threeINI+inFolder), nodetest.Setting("quinto.backup_to", place),
+		nodetest.Setting("quinto.cluster_principals", "system.Authenticated"))
+	s := siteOf(t, c.Nodes[0])
+	var archives, own []string
+	until(t, "the first archive", func() bool {
+		archives, _ = filepath.Glob(filepath.Join(place, "*"+backup.Suffix))
+		return len(archives) > 0
+	})
+	const count = 16
+	for i := range count {
+		s.attach(fmt.Sprint("a", i), fmt.Sprint("text", i))
+	}
+	until(t, "all files", func() bool { own = storedFiles(c.Flags(0)[3]); return len(own) == count })
+	folder := filepath.Join(place, backup.FileFolder, strings.Split(filepath.Base(archives[0]), "-")[1])
+	for range 3 {
+		_ = os.RemoveAll(folder) // so that the files are copied again
+		for _, i := range []int{count/2 - 1, count - 1} {
+			if err := os.MkdirAll(filepath.Join(folder, filepath.Base(own[i])), 0o700); err != nil { // cannot be read
+				t.Fatal(err)
+			}
+		}
+		var leader int
+		until(t, "a leader", func() bool {
+			leader = slices.IndexFunc(c.Nodes, func(n *node.Node) bool { return n.Cluster().IsLeader() })
+			return leader >= 0
+		})
+		term, failed := c.Nodes[leader].Cluster().Term(), backupState(t, c, leader).Failed
+		elected := func() bool { now, _, _ := c.Nodes[leader].Cluster().Leading(); return now != term }
+		until(t, "a failure", func() bool {
+			send(t, "POST", s.url+"__backups__", "{}")
+			return elected() || backupState(t, c, leader).Failed > failed
+		})
+		time.Sleep(100 * time.Millisecond) // the error was erased just after it was noted
+		if b := backupState(t, c, leader); b.Error == "" && !elected() {
+			t.Fatalf("the failure does not show: %+v", b)
+		}
+	}
 }
