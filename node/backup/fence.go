@@ -36,9 +36,8 @@ func (f fenced) Below(folder string) Storage { return fenced{f.Storage.Below(fol
 
 // Put implements Storage. A stream can take hours, so the fence is asked before its last byte.
 func (f fenced) Put(ctx context.Context, name string, r io.Reader, size int64) error {
-	if _, inMemory := r.(io.Seeker); !inMemory {
-		last := &lazyReader{open: func() (io.Reader, error) { return r, checkFence(ctx) }}
-		return f.Storage.Put(ctx, name, io.MultiReader(io.LimitReader(r, size-1), last), size)
+	if _, inMemory := r.(io.Seeker); !inMemory && size > 0 {
+		return f.Storage.Put(ctx, name, beforeLastByte(r, size, func() error { return checkFence(ctx) }), size)
 	}
 	if err := checkFence(ctx); err != nil {
 		return err

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"quinto/api/attach/files"
 )
@@ -32,6 +33,7 @@ type FileArchive struct {
 	cluster string
 	keys    Keys
 	reread  int // see rereadOneIn
+	now     func() time.Time
 
 	mu     sync.Mutex      // held from the first file of a segment until the segment is stored
 	spared map[string]bool // files of the segments since Prune began; nil while it does not run
@@ -41,7 +43,7 @@ type FileArchive struct {
 // NewFileArchive returns the file archive of a cluster in a place of archives. It reads nothing.
 func NewFileArchive(p Storage, cluster string) *FileArchive {
 	folder := p.Below(path.Join(FileFolder, cluster[:min(clusterPart, len(cluster))]))
-	return &FileArchive{place: p, folder: folder, cluster: cluster, keys: keysOf(p), reread: rereadOneIn}
+	return &FileArchive{place: p, folder: folder, cluster: cluster, keys: keysOf(p), reread: rereadOneIn, now: time.Now}
 }
 
 // String returns where the file archive is.
@@ -101,7 +103,11 @@ func (s *FileArchive) Fill(ctx context.Context, list []files.File, from Source) 
 
 // StoreArchive is Store for an archive whose files Fill has returned as list.
 func (s *FileArchive) StoreArchive(ctx context.Context, name string, r io.Reader, list []files.File) (*Summary, error) {
-	return storeArchive(ctx, s.place, name, r, s.namesOf(list))
+	sum, err := storeArchive(ctx, s.place, name, r, s.namesOf(list))
+	if err == nil && len(list) > 0 {
+		_ = s.endPending(ctx, name) // or it expires
+	}
+	return sum, err
 }
 
 // StoreSegment stores the files of list, and then the segment that names them. It returns the files
@@ -124,8 +130,8 @@ func (s *FileArchive) StoreSegment(ctx context.Context, h *SegmentHead, data []b
 	return lost, StoreSegment(ctx, s.place, h, data)
 }
 
-// Prune removes the files that no archive and no segment names, and returns their number. If one of
-// those cannot be read, it removes nothing. Another node may be about to name them: see Fence.
+// Prune removes the files that no archive, pending or stored, and no segment names, and returns their
+// number. If a stored one cannot be read, it removes nothing. For other nodes, see Fence.
 func (s *FileArchive) Prune(ctx context.Context) (removed int, err error) {
 	s.spare(map[string]bool{})
 	defer s.spare(nil)
@@ -139,7 +145,10 @@ func (s *FileArchive) Prune(ctx context.Context) (removed int, err error) {
 			needed[i] = true
 		}
 	}
-	if err = s.ofArchives(ctx, need); err == nil && slices.Contains(needed, false) {
+	if err = s.ofPending(ctx, need); err == nil { // first, because an archive is stored before it stops pending
+		err = s.ofArchives(ctx, need)
+	}
+	if err == nil && slices.Contains(needed, false) {
 		err = s.OfSegments(ctx, need)
 	}
 	for i := 0; i < len(names) && err == nil; i++ {

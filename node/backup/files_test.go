@@ -163,17 +163,18 @@ func TestFileArchiveReplacesDamagedFiles(t *testing.T) {
 	check(t, err)
 }
 
-// onList calls *listed, unless that is nil, after the next list of segments.
+// onList calls *listed, unless that is nil, after the next list of a folder with this name.
 type onList struct {
 	Storage
+	name   string
 	listed *func()
 }
 
-func (w onList) Below(folder string) Storage { return onList{w.Storage.Below(folder), w.listed} }
+func (w onList) Below(folder string) Storage { w.Storage = w.Storage.Below(folder); return w }
 
 func (w onList) List(ctx context.Context) ([]string, error) {
 	names, err := w.Storage.List(ctx)
-	if f := *w.listed; f != nil && filepath.Base(w.String()) == SegmentFolder {
+	if f := *w.listed; f != nil && filepath.Base(w.String()) == w.name {
 		*w.listed = nil
 		f()
 	}
@@ -184,7 +185,7 @@ func TestPrune(t *testing.T) {
 	ctx, p, all := t.Context(), &Folder{t.TempDir()}, texts{}
 	list := all.add("of an archive", "of a segment", "of a segment that comes meanwhile", "of nothing")
 	var listed func() // runs once, when Prune has listed the segments
-	s, other := NewFileArchive(onList{Fenced(p), &listed}, segmentCluster), NewFileArchive(p, "another")
+	s, other := NewFileArchive(onList{Fenced(p), SegmentFolder, &listed}, segmentCluster), NewFileArchive(p, "another")
 	for _, fileArchive := range []*FileArchive{s, other} {
 		_, _, err := fileArchive.Fill(ctx, list, all.open)
 		check(t, err)

@@ -23,11 +23,11 @@ const (
 	maxManifestBytes = 1 << 30
 )
 
-// manifest is what a node has to know about something that it cannot decrypt. A restore needs none.
-// It is stored as JSON in gzip, which has a checksum.
+// manifest is what a node has to know about something that it cannot decrypt, or that is pending. A
+// restore needs none. It is stored as JSON in gzip, which has a checksum.
 type manifest struct {
 	Version int    `json:"version"`
-	SHA256  string `json:"sha256"` // of the encrypted bytes
+	SHA256  string `json:"sha256"` // of the encrypted bytes; empty while pending
 	// Files are the names in the FileArchive that have to stay for as long as it does.
 	Files []string `json:"files,omitempty"`
 }
@@ -108,28 +108,19 @@ func Authenticate(ctx context.Context, p Storage, name string) error {
 }
 
 // storeEncrypted puts size encrypted bytes into a place, reads them back, and compares them. After
-// an error there is nothing with this name, unless the place is Fenced. What has a name of this
-// package gets a manifest with files. That is stored before the last byte, so that no crash leaves
-// the one without the other.
+// an error there is nothing with this name, unless the place is Fenced or its answer was lost. What
+// has a name of this package gets a manifest with files. That is stored before the last byte, so that
+// it is never missing.
 func storeEncrypted(ctx context.Context, p Storage, name string, r io.Reader, size int64, files []string) error {
 	sum, m := sha256.New(), manifest{Version: manifestVersion, Files: files}
-	r = io.TeeReader(r, sum)
-	var last [1]byte
-	end := &lazyReader{open: func() (io.Reader, error) {
-		if _, err := io.ReadFull(r, last[:]); err != nil {
-			return nil, err
-		}
+	err := p.Put(ctx, name, beforeLastByte(io.TeeReader(r, sum), size, func() error {
 		if m.SHA256 = hex.EncodeToString(sum.Sum(nil)); !isName(name) {
-			return bytes.NewReader(last[:]), nil
+			return nil
 		}
-		return bytes.NewReader(last[:]), m.store(ctx, p, name)
-	}}
-	err := p.Put(ctx, name, io.MultiReader(io.LimitReader(r, size-1), end), size)
+		return m.store(ctx, p, name)
+	}), size)
 	if err != nil {
-		if isName(name) {
-			_ = p.Below(ManifestFolder).Remove(context.WithoutCancel(ctx), name) // there may be none
-		}
-		return err
+		return err // the manifest stays, because the place may have got all bytes
 	}
 	if isName(name) {
 		_, err = checkEncrypted(ctx, p, name)
@@ -141,6 +132,19 @@ func storeEncrypted(ctx context.Context, p Storage, name string, r io.Reader, si
 		return errors.Join(fmt.Errorf("what was written to %s cannot be read back: %v", p, err), p.Remove(context.WithoutCancel(ctx), name))
 	}
 	return nil
+}
+
+// beforeLastByte returns a reader of r, which has size bytes. It calls f after it has read the last
+// one, and passes that on only if f returns nil. So of two such readers, the inner one calls first.
+// If r returns an error with its last byte, it has to repeat that, as a pipe does.
+func beforeLastByte(r io.Reader, size int64, f func() error) io.Reader {
+	return io.MultiReader(io.LimitReader(r, size-1), &lazyReader{open: func() (io.Reader, error) {
+		last := make([]byte, min(size, 1))
+		if _, err := io.ReadFull(r, last); err != nil {
+			return nil, err
+		}
+		return io.MultiReader(bytes.NewReader(last), r), f()
+	}})
 }
 
 // lazyReader is opened by its first Read.

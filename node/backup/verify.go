@@ -119,7 +119,7 @@ func Peek(r io.Reader) (*Head, int64, io.Reader, error) {
 }
 
 // Store puts an archive into a place, reads it back, and checks it. After an error there is no
-// archive with this name, unless the place is Fenced.
+// archive with this name, unless the place is Fenced or its answer was lost.
 func Store(ctx context.Context, p Storage, name string, r io.Reader) (*Summary, error) {
 	return storeArchive(ctx, p, name, r, nil)
 }
@@ -135,10 +135,11 @@ func storeArchive(ctx context.Context, p Storage, name string, r io.Reader, besi
 		_, copied = Copy(w, r)
 		return copied
 	})
+	body := beforeLastByte(checked, size, func() error { return announce(ctx, p, name, beside) })
 	if h.Recipients != "" {
-		err = storeEncrypted(ctx, p, name, checked, size, beside)
+		err = storeEncrypted(ctx, p, name, body, size, beside)
 	} else {
-		err = p.Put(ctx, name, checked, size)
+		err = p.Put(ctx, name, body, size)
 	}
 	if _ = checked.Close(); err != nil { // never fails
 		if copied != nil && !errors.Is(copied, io.ErrClosedPipe) {
