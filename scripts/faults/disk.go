@@ -18,7 +18,8 @@ import (
 )
 
 const (
-	diskBytes = 256 << 20 // more than the free space that quinto demands; the file is sparse
+	smallDisk = 256 << 20 // bytes: more than the free space that quinto demands; the file is sparse
+	largeDisk = 4 << 30   // bytes: room for a log of the default size, and for a long run
 	// A separate process thaws a frozen file system after this time, whatever happens to this
 	// program: a process that writes to a frozen one cannot even be killed.
 	thawAfter = 40 * time.Second
@@ -34,13 +35,13 @@ type disk struct {
 	group    string    // cgroup that slows it; empty: none
 }
 
-func newDisk(dir string, n *testcluster.Node) (*disk, error) {
+func newDisk(dir string, n *testcluster.Node, size int64) (*disk, error) {
 	d := &disk{node: n, image: filepath.Join(dir, n.Name+".img")}
 	f, err := os.OpenFile(d.image, os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o600)
 	if err != nil {
 		return nil, err
 	}
-	if err := errors.Join(f.Truncate(diskBytes), f.Close(), d.format()); err != nil {
+	if err := errors.Join(f.Truncate(size), f.Close(), d.format()); err != nil {
 		return nil, err
 	}
 	return d, d.mount()
@@ -150,7 +151,7 @@ func tryDisk(dir string) error {
 	if err := os.MkdirAll(n.Dir, 0o700); err != nil {
 		return err
 	}
-	d, err := newDisk(dir, n)
+	d, err := newDisk(dir, n, smallDisk)
 	if err == nil {
 		err = errors.Join(d.freeze(), d.thaw(), d.close())
 	}

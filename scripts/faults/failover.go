@@ -46,7 +46,7 @@ func (o *options) runFailover(ctx context.Context) error {
 		return err
 	}
 	o.before, o.after = time.Second, time.Second
-	r, err := o.newRun(ctx, &fault{name: "failover", disks: o.noDisks == ""}, 3, o.seed)
+	r, err := o.newRun(ctx, &fault{name: "failover", disks: o.noDisks == "", measured: true}, 3, o.seed)
 	if err != nil {
 		return r.finish(err)
 	}
@@ -162,7 +162,7 @@ func (o *options) reportFailover(h *checker.History, reads []staleRead, failed e
 	stale, err := checkStale(reads, h.Faults)
 	failed = errors.Join(failed, err)
 	p := &page{"# Failover"}
-	p.text("Made by `make soak ONLY=failover`: three nodes at the shipped time-outs, %d writers that turn to another node when one does not answer, and a reader of\n"+
+	p.text("Made by `make soak ONLY=failover`: three nodes with the default settings, %d writers that turn to another node when one does not answer, and a reader of\n"+
 		"`stale` at each node. The table has the longest time without an acknowledged write around the event.", steadyWriters)
 	p.table("event | times | p50 | p95 | p99 | longest | bar (p99)", rows)
 	if failed != nil {

@@ -22,6 +22,9 @@ type fault struct {
 	network, disks, skewing bool
 	far                     bool // the nodes are on three continents: see spread
 	weight                  int  // chance to be in the small selection
+	// measured runs have the log that users get. In the others it is so short that a node which is a
+	// moment behind needs a snapshot.
+	measured bool
 }
 
 // injector starts a fault. It returns which nodes it hit, and how to heal it. If heal is nil, the

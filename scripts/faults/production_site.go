@@ -122,7 +122,7 @@ func (s *site) install(ctx context.Context, binary string) error {
 }
 
 func (s *site) installNode(n *testcluster.Node) error {
-	d, err := newDisk(s.dir, n)
+	d, err := newDisk(s.dir, n, smallDisk)
 	if err != nil {
 		return err
 	}

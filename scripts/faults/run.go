@@ -85,7 +85,10 @@ func (o *options) newRun(ctx context.Context, h *fault, size int, seed uint64) (
 	if r.furnish = r.prepare; h.far {
 		r.network.MTU = farMTU
 	}
-	settings := slices.Concat([]string{"quinto.snapshot_entries = 200", "quinto.trailing_entries = 50", "event_listeners = hook"}, r.hook.settings())
+	settings := append(r.hook.settings(), "event_listeners = hook")
+	if !h.measured {
+		settings = append(settings, "quinto.snapshot_entries = 200", "quinto.trailing_entries = 50")
+	}
 	if o.attach {
 		settings = append(settings, r.fileSettings()...)
 	}
@@ -110,7 +113,11 @@ func (r *run) prepare(n *testcluster.Node) error {
 		r.spread(n)
 	}
 	if r.fault.disks {
-		d, err := newDisk(r.dir, n)
+		size := int64(smallDisk)
+		if r.fault.measured {
+			size = largeDisk
+		}
+		d, err := newDisk(r.dir, n, size)
 		if err != nil {
 			return err
 		}
