@@ -38,7 +38,8 @@ const internal = `abandon addDraft announce beginSnapshot committed copy cursor 
   isEncrypted isRewritten items keysOf learn outbox readers renew resume save sender silence sources
   speak special store subscribers sweep syncState table tables tick touch unlogged unreadable view
   written wrote alive answer barred clashes drafts findNearest gated hear inbox leads others partial
-  started step stored subscriptions sync undone waits want`.split(/\s+/);
+  started step stored subscriptions sync undone waits want broken draft ended lead led member plan
+  shape texts uriOf used`.split(/\s+/);
 
 const modules = resolve(process.argv[2], "node_modules");
 const [esbuild, terser] = ["esbuild", "terser"].map(createRequire(`${modules}/`));

@@ -65,7 +65,7 @@ export function memoryLocks(): Locks {
         signal?.addEventListener("abort", () => {
           if (queue.indexOf(request) < 1) return;
           leave();
-          reject(new Error("The wait for a lock has ended"));
+          reject(signal.reason);
         });
         if (steal) queue.splice(0, 1, request)[0]?.reject(new Error("The lock was stolen"));
         else queue.push(request);

@@ -75,11 +75,12 @@ function websocket({ http, token, asks, signal, got }: Wire, fail: () => void) {
   return send;
 }
 
+/** Its errors have no text: `connect` only asks whether it has failed. */
 async function post({ http, token, asks, signal }: Wire, Accept: string, wait?: number) {
   const headers = { ...bearer(token), Accept, "Content-Type": "application/json" };
   const body = JSON.stringify({ streams: asks, wait });
   const response = await http.fetch(`${http.node}/live`, { method: "POST", headers, body, signal });
-  if (!response.ok) throw new Error(response.statusText);
+  if (!response.ok) throw new Error();
   return response;
 }
 
@@ -101,7 +102,7 @@ async function poll(wire: Wire) {
   const response = await post(wire, "application/json", wire.waits ? POLL_WAIT : 0);
   const { data } = JSON.parse(await textOf(response, wire.alive));
   // A node says something about each stream. Anything else must not be asked again at once.
-  if (!data.length) throw new Error("The poll is empty");
+  if (!data.length) throw new Error();
   wire.got([...data]);
 }
 
