@@ -130,6 +130,34 @@ async function stoppedInTransaction(world) {
   for (const tab of [first, second]) await shows(tab, { a: {}, late: {} });
 }
 
+/** Runs in a page: returns how three writes end, and what is stored after them. */
+async function threeWrites() {
+  const storage = (await import("/quinto.min.js")).indexedDBStorage("three writes");
+  const write = (value, expected, next) => {
+    const put = ["a", "b", "c"].map((key) => [key, value]);
+    return storage.write({ remove: [], put }, expected, next).catch((error) => error.name);
+  };
+  const first = await write("first", "", "1");
+  const outdated = await write("outdated", "", "2");
+  // Only Chromium lets a test fill the quota. Adding a key twice makes a request fail, too.
+  const { put } = IDBObjectStore.prototype;
+  IDBObjectStore.prototype.put = function (value, key) {
+    return key === "b" ? this.add(value, "a") : put.call(this, value, key);
+  };
+  const torn = await write("torn", "1", "3");
+  IDBObjectStore.prototype.put = put;
+  const [stored] = await storage.read([["a", "z"]], 9);
+  return { first, outdated, torn, stored, next: await write("next", "1", "4") };
+}
+
+async function allOrNothing(world) {
+  const tab = await (await world.device()).newPage();
+  await tab.goto(site);
+  const stored = ["first", "first", "first"];
+  const expected = { first: true, outdated: false, torn: false, stored, next: true };
+  assert.deepEqual(await tab.evaluate(threeWrites), expected);
+}
+
 async function noWebSockets(world) {
   const cluster = await world.cluster({ "quinto.public_url": "" }, 1);
   const { path, put } = await family(world, cluster);
@@ -215,6 +243,7 @@ const NO_TOOLS = "it needs the developer tools of Chromium";
 
 export default [
   ["a tab sends the edit of a closed one, and knows it as its own", twoTabs],
+  ["a write that is outdated, or fails halfway, changes nothing", allOrNothing],
   ["a connection to IndexedDB that is closed without an event is opened again", closedConnection],
   ["a visitor's database is deleted, and the list stays whole", clearing(deleteDatabases)],
   ["a visitor's site data is cleared, and the list stays whole", clearing(clearSiteData), NO_TOOLS],
@@ -223,4 +252,4 @@ export default [
   ["without WebSockets it reads by event streams, or else by polling", noWebSockets],
   ["a file waits in IndexedDB, and can be shown meanwhile", waitingFile],
   ["React shows the next user nothing of the last", nextUser],
-].map(([name, run, notFirefox], i) => ({ name, run, notFirefox, small: !i || sampled(i % 2, 2) }));
+].map(([name, run, notFirefox], i) => ({ name, run, notFirefox, small: i < 2 || sampled(i % 2, 2) }));

@@ -1,5 +1,5 @@
 // Storage in IndexedDB, and locks among the tabs and workers of a site.
-import type { Locks, Range, Storage, Value } from "./platform.js";
+import type { Changes, Locks, Range, Storage, Value } from "./platform.js";
 import { ignore, type Timer } from "./tasks.js";
 
 const STORES = ["values", "version"];
@@ -14,6 +14,8 @@ const OPEN_TIMEOUT = 10_000;
  */
 const PIECE = 30_000;
 type Piece = Value | [Value];
+
+type Work<T> = (tx: IDBTransaction) => T;
 
 function open(name: string) {
   let timer: Timer;
@@ -62,13 +64,19 @@ const join = async (pieces: Value[]) =>
 
 /**
  * Returns a storage in the database of this name. Each transaction is made and committed in one
- * task, so a tab that is frozen between two tasks never holds up the others.
+ * task, so a tab that is frozen between two tasks never holds up the others. Only in a browser in
+ * which that is not atomic does a write wait for its tab.
  */
 export function indexedDBStorage(name: string): Storage {
   let opened: Promise<IDBDatabase> | undefined;
+  /** Whether `commit` goes through although a request fails. The first write finds out. */
+  let commitsErrors: boolean | undefined;
 
-  /** Resolves to what `work` returns, once its transaction is complete. */
-  async function attempt<T>(mode: IDBTransactionMode, work: (tx: IDBTransaction) => T) {
+  /**
+   * Resolves to what `work` returns, once its transaction is complete. One that `waits` is only
+   * committed when this tab has heard that all its requests have succeeded.
+   */
+  async function attempt<T>(mode: IDBTransactionMode, work: Work<T>, waits?: boolean) {
     const connection = (opened ??= open(name));
     let tx!: IDBTransaction;
     try {
@@ -78,7 +86,7 @@ export function indexedDBStorage(name: string): Storage {
         try {
           const result = work(tx);
           tx.oncomplete = () => resolve(result);
-          tx.commit();
+          if (!waits) tx.commit();
         } catch (error) {
           reject(error);
           tx.abort();
@@ -103,6 +111,24 @@ export function indexedDBStorage(name: string): Storage {
     return Promise.all(requests.map(({ result, error }) => result ?? Promise.reject(error)));
   }
 
+  const swap = ({ remove, put }: Changes, expected: string, next: string, waits?: boolean) =>
+    attempt("readwrite", (tx) => {
+      // The version is the key of the only row that the unique index allows. If it is not the
+      // expected one, it stays, and adding the next one aborts the transaction.
+      const [values, version] = STORES.map((store) => tx.objectStore(store));
+      version.delete(expected);
+      version.add(0, next);
+      for (const range of remove) values.delete(keys(range));
+      for (const [key, value] of put) store(values, key, value);
+      return true;
+    }, waits).catch(async (error) => {
+      if (error.name === "ConstraintError") return false;
+      // Chromium can count a refused write as stored until the next commit, and would refuse all
+      // others. An empty one always fits.
+      if (error.name === "QuotaExceededError") await attempt("readwrite", ignore).catch(ignore);
+      throw error;
+    });
+
   return {
     async read(ranges, limit) {
       for (let count = limit; ; count *= 4) {
@@ -113,23 +139,12 @@ export function indexedDBStorage(name: string): Storage {
         return Promise.all(groups.map((all) => Promise.all(all.slice(0, limit).map(join))));
       }
     },
-    write: ({ remove, put }, expected, next) =>
-      attempt("readwrite", (tx) => {
-        // The version is the key of the only row that the unique index allows. If it is not the
-        // expected one, it stays, and adding the next one aborts the transaction.
-        const [values, version] = STORES.map((store) => tx.objectStore(store));
-        version.delete(expected);
-        version.add(0, next);
-        for (const range of remove) values.delete(keys(range));
-        for (const [key, value] of put) store(values, key, value);
-        return true;
-      }).catch(async (error) => {
-        if (error.name === "ConstraintError") return false;
-        // Chromium can count a refused write as stored until the next commit, and would refuse all
-        // others. An empty one always fits.
-        if (error.name === "QuotaExceededError") await attempt("readwrite", ignore).catch(ignore);
-        throw error;
-      }),
+    async write(changes, expected, next) {
+      // After `commit`, Firefox aborts only if the last request fails, and else keeps the others.
+      // A write that must fail, and ends by removing nothing, shows that. No version is "\0".
+      commitsErrors ??= await swap({ remove: [["", "\0"]], put: [] }, "\0", "\0");
+      return swap(changes, expected, next, commitsErrors);
+    },
   };
 }
 
