@@ -2,6 +2,7 @@
 // another origin than the node. CI runs half of these, in Chromium and in Firefox.
 import assert from "node:assert/strict";
 import { family, newToken, sees, settled, shows } from "./family.mjs";
+import { isFirefox, startFirefox } from "../harness/browsers.mjs";
 import { Line } from "../harness/line.mjs";
 import { sampled, script } from "./stage.mjs";
 import { site } from "./world.mjs";
@@ -81,15 +82,26 @@ async function clearSiteData(tab) {
   await tools.send("Storage.clearDataForOrigin", { origin: site, storageTypes: "indexeddb" });
 }
 
-async function quota(world) {
-  const { join, put, stored } = await family(world);
+/** Returns a device with room for 1,500 KB. */
+async function smallDevice(world) {
+  if (isFirefox(world.browser)) {
+    const limit = { "dom.quotaManager.temporaryStorage.fixedLimit": 1500 };
+    world.browser = await startFirefox(world.firefox, limit);
+    world.after(() => world.browser.close());
+    return world.device();
+  }
   const device = await world.device();
   // Chromium remembers for a while how much room a site has, so the quota comes first.
   const blank = await device.newPage();
   await blank.goto(site);
   const tools = await device.newCDPSession(blank);
   await tools.send("Storage.overrideQuotaForOrigin", { origin: site, quotaSize: 1_500_000 });
-  const tab = await join("alice", { device });
+  return device;
+}
+
+async function quota(world) {
+  const { join, put, stored } = await family(world);
+  const tab = await join("alice", { device: await smallDevice(world) });
   const text = Array.from({ length: 27_000 }, () => crypto.randomUUID()).join("");
   // Whether Chromium counts a refused write as stored is a matter of timing.
   for (let i = 0; i < 5; i++) {
@@ -139,7 +151,7 @@ async function threeWrites() {
   };
   const first = await write("first", "", "1");
   const outdated = await write("outdated", "", "2");
-  // Only Chromium lets a test fill the quota. Adding a key twice makes a request fail, too.
+  // Adding a key twice makes a request in the middle fail.
   const { put } = IDBObjectStore.prototype;
   IDBObjectStore.prototype.put = function (value, key) {
     return key === "b" ? this.add(value, "a") : put.call(this, value, key);
@@ -240,6 +252,7 @@ async function nextUser(world) {
 }
 
 const NO_TOOLS = "it needs the developer tools of Chromium";
+const WAITS = "it does hold them up: see decision 27";
 
 export default [
   ["a tab sends the edit of a closed one, and knows it as its own", twoTabs],
@@ -247,8 +260,8 @@ export default [
   ["a connection to IndexedDB that is closed without an event is opened again", closedConnection],
   ["a visitor's database is deleted, and the list stays whole", clearing(deleteDatabases)],
   ["a visitor's site data is cleared, and the list stays whole", clearing(clearSiteData), NO_TOOLS],
-  ["a full quota is told as such, and small edits go on", quota, NO_TOOLS],
-  ["a tab that stops inside a transaction holds up no other", stoppedInTransaction, NO_TOOLS],
+  ["a full quota is told as such, and small edits go on", quota],
+  ["a tab that stops inside a transaction holds up no other", stoppedInTransaction, WAITS],
   ["without WebSockets it reads by event streams, or else by polling", noWebSockets],
   ["a file waits in IndexedDB, and can be shown meanwhile", waitingFile],
   ["React shows the next user nothing of the last", nextUser],

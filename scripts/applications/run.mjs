@@ -47,8 +47,9 @@ const browsers = {
 
 async function attempt({ name, run }, browser, brand) {
   const begun = Date.now();
-  const { quinto, small, seed, chromium } = options;
-  const world = new World({ browser, chromium, quinto: resolve(quinto), small, seed: +seed });
+  const { quinto, small, seed, chromium, firefox } = options;
+  const programs = { chromium, firefox, quinto: resolve(quinto) };
+  const world = new World({ browser, ...programs, small, seed: +seed });
   let passed = false;
   try {
     await Promise.race([run(world), world.hangs()]);

@@ -39,7 +39,7 @@ const clock = () => new Date().toISOString().slice(11, -1);
 
 let shared;
 
-/** It also has `browser`, the programs `chromium` and `quinto`, `small` and `seed`. */
+/** It also has `browser`, the programs `chromium`, `firefox` and `quinto`, `small` and `seed`. */
 export class World {
   /** Uncaught errors of pages. One is enough to fail the test. */
   errors = [];

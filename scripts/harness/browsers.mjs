@@ -4,8 +4,8 @@ import { chromium, firefox } from "./packages.mjs";
 export const startChromium = (executablePath) => chromium.launch({ executablePath, args: ["--no-sandbox"] });
 
 /** Starts an ordinary Firefox, which is steered through WebDriver BiDi. */
-export async function startFirefox(executablePath) {
-  const browser = await firefox.launch({ channel: "moz-firefox", executablePath });
+export async function startFirefox(executablePath, firefoxUserPrefs) {
+  const browser = await firefox.launch({ channel: "moz-firefox", executablePath, firefoxUserPrefs });
   // Playwright always sends a command for the colour scheme that Firefox ESR does not have yet.
   // User.open chooses the theme in the page instead.
   const session = browser._connection.toImpl(browser)._browserSession;

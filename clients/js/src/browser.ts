@@ -124,7 +124,7 @@ export function indexedDBStorage(name: string): Storage {
     }, waits).catch(async (error) => {
       if (error.name === "ConstraintError") return false;
       // Chromium can count a refused write as stored until the next commit, and would refuse all
-      // others. An empty one always fits.
+      // others. Firefox lets the next transaction only delete. An empty one always fits.
       if (error.name === "QuotaExceededError") await attempt("readwrite", ignore).catch(ignore);
       throw error;
     });
@@ -141,7 +141,8 @@ export function indexedDBStorage(name: string): Storage {
     },
     async write(changes, expected, next) {
       // After `commit`, Firefox aborts only if the last request fails, and else keeps the others.
-      // A write that must fail, and ends by removing nothing, shows that. No version is "\0".
+      // A write that must fail, and ends by removing nothing, shows that. No version is "\0", and
+      // no key is empty.
       commitsErrors ??= await swap({ remove: [["", "\0"]], put: [] }, "\0", "\0");
       return swap(changes, expected, next, commitsErrors);
     },

@@ -2,7 +2,7 @@
 //
 // A tab has the tables that it uses in memory, and follows the other tabs through a journal. A
 // transaction is a plain function on that memory. It is committed by compare-and-swap, and runs
-// again if another tab was faster. So a tab can be closed or frozen at any moment.
+// again if another tab was faster. So nothing is lost if a tab is closed or frozen at any moment.
 //
 //   head             the Head
 //   journal/CLOCK    the changes of one of the last transactions
