@@ -15,18 +15,34 @@ type losing struct {
 	*receiver
 	mu    sync.Mutex
 	deaf  bool
-	tries int
+	slow  chan struct{} // if not nil, each answer waits until it is closed
+	tried fsm.Revision  // UpTo of the latest attempt
 	told  []plugins.Loss
 }
 
-func (l *losing) Lost(_ context.Context, loss plugins.Loss) error {
+func (l *losing) Lost(ctx context.Context, loss plugins.Loss) error {
 	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.tries++; l.deaf {
+	deaf := l.deaf
+	if l.tried = loss.UpTo; !deaf {
+		l.told = append(l.told, loss)
+	}
+	l.mu.Unlock()
+	if deaf {
 		return errDown
 	}
-	l.told = append(l.told, loss)
-	return nil
+	if l.slow != nil {
+		select {
+		case <-l.slow:
+		case <-ctx.Done():
+		}
+	}
+	return ctx.Err()
+}
+
+func (l *losing) lastTried() fsm.Revision {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.tried
 }
 
 func (l *losing) losses() []plugins.Loss {
@@ -69,11 +85,13 @@ func TestLossIsTold(t *testing.T) {
 		c.write(put(record(0, i), `{}`))
 	}
 	until(t, "the hard cap", func() bool { return c.floor() == 40 })
-	until(t, "an attempt", func() bool { r.mu.Lock(); defer r.mu.Unlock(); return r.tries > 0 })
+	until(t, "an attempt", func() bool { return r.lastTried() > 0 })
 	for i := range 50 {
 		c.write(put(record(0, i), `{"a":1}`))
 	}
 	until(t, "the hard cap again", func() bool { return c.floor() == 90 })
+	// An attempt about the smaller loss may still be under way. A node makes one at a time.
+	until(t, "an attempt about all of it", func() bool { return r.lastTried() == 90 })
 	c.lead(nodes[1])
 	r.hear()
 	until(t, "the word", func() bool { m := c.mark("hook"); return m != nil && m.Told })
@@ -96,5 +114,35 @@ func TestLossIsTold(t *testing.T) {
 	}
 	if len(r.losses()) != said {
 		t.Errorf("told again: %+v", r.losses())
+	}
+}
+
+// If more is lost while a message is under way, its acknowledgement does not cover that. Another
+// message follows, with an id of its own.
+func TestLossDuringItsMessageIsToldToo(t *testing.T) {
+	c := newCluster(t)
+	r := &losing{receiver: &receiver{name: "hook"}, slow: make(chan struct{})}
+	r.failWith(func(plugins.Delivery) error { return errDown })
+	n := &node{c}
+	o := quick(n, r)
+	o.Retention = Retention{Keep: 20, HardCap: 60, Every: 10 * time.Millisecond, Step: 1000}
+	o.DeliverTimeout = time.Minute
+	start(t, o)
+	c.lead(n)
+	until(t, "registration", func() bool { return c.notifier("hook").Name != "" })
+	for i := range 100 {
+		c.write(put(record(0, i), `{}`))
+	}
+	until(t, "the first message", func() bool { return r.lastTried() > 0 })
+	for i := range 50 {
+		c.write(put(record(0, i), `{"a":1}`))
+	}
+	until(t, "the hard cap", func() bool { return c.floor() == 90 })
+	close(r.slow)
+	until(t, "the word", func() bool { m := c.mark("hook"); return m != nil && m.Told })
+	told := r.losses()
+	first, last := told[0], told[len(told)-1]
+	if first.UpTo > 40 || last.After != 0 || last.UpTo != 90 || first.ID == last.ID {
+		t.Errorf("%+v", told)
 	}
 }
