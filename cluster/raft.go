@@ -19,9 +19,10 @@ import (
 // these goroutines.
 type raftTransport struct {
 	*raft.NetworkTransport
-	n    *Node
-	rpc  chan raft.RPC             // messages for Raft
-	raft atomic.Pointer[raft.Raft] // nil while it starts
+	n     *Node
+	rpc   chan raft.RPC             // messages for Raft
+	raft  atomic.Pointer[raft.Raft] // nil while it starts
+	heard heardCommit               // only for listen
 
 	mu     sync.RWMutex // each heartbeat holds it for reading
 	closed bool
@@ -73,6 +74,7 @@ func (t *raftTransport) answer(rpc *raft.RPC) bool {
 		if t.refuseUnsynced(rpc) {
 			return true
 		}
+		t.heard.raise(r)
 		t.skipCovered(r)
 	case *raft.InstallSnapshotRequest:
 		watched := &watchedReader{Reader: rpc.Reader, limit: t.n.cfg.StallTimeout, cut: t.n.mux.CloseConns, size: uint64(r.Size)}
@@ -81,6 +83,20 @@ func (t *raftTransport) answer(rpc *raft.RPC) bool {
 		return t.refuseUnsynced(rpc) || t.answerSnapshot(rpc, r)
 	}
 	return false
+}
+
+// heardCommit is the highest commit index that the leader of a term has sent to this node.
+type heardCommit struct{ term, index uint64 }
+
+// raise gives a message the highest commit index that its sender has named so far, because the
+// message of tellCommit can overtake the entries that it is about. It stops at the message's last
+// entry: only up to there does Raft compare this node's log with the leader's (Raft paper, figure 2).
+func (h *heardCommit) raise(r *raft.AppendEntriesRequest) {
+	if r.Term != h.term {
+		*h = heardCommit{term: r.Term}
+	}
+	h.index = max(h.index, r.LeaderCommitIndex)
+	r.LeaderCommitIndex = max(r.LeaderCommitIndex, min(h.index, r.PrevLogEntry+uint64(len(r.Entries))))
 }
 
 // skipCovered takes out of a message what this node's snapshot covers: it is committed, so the

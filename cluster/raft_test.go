@@ -46,3 +46,22 @@ func TestLogIsNotClosedDuringAHeartbeat(t *testing.T) {
 		t.Errorf("a heartbeat after the node had stopped: %v", a.Error)
 	}
 }
+
+// Each message here follows one of term 2 with the commit index 10.
+func TestHeardCommitGoesOnlyAsFarAsAMessageShows(t *testing.T) {
+	for name, c := range map[string]struct{ term, previous, entries, commit, want uint64 }{
+		"brings the entry":       {2, 8, 2, 8, 10},
+		"brings more":            {2, 8, 5, 8, 10},
+		"ends before it":         {2, 6, 2, 6, 8},
+		"a heartbeat":            {2, 0, 0, 0, 0},
+		"knows of a later one":   {2, 8, 2, 12, 12},
+		"from an earlier leader": {1, 8, 2, 8, 8},
+		"from a later leader":    {3, 8, 2, 8, 8},
+	} {
+		heard := heardCommit{term: 2, index: 10}
+		r := raft.AppendEntriesRequest{Term: c.term, PrevLogEntry: c.previous, Entries: make([]*raft.Log, c.entries), LeaderCommitIndex: c.commit}
+		if heard.raise(&r); r.LeaderCommitIndex != c.want {
+			t.Errorf("%s: %d, want %d", name, r.LeaderCommitIndex, c.want)
+		}
+	}
+}

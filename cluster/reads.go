@@ -350,9 +350,9 @@ func (n *Node) serveReadIndex(ctx context.Context, payload []byte) (transport.St
 //
 // It sends the same message as Raft's own replication when there are no entries. The last committed
 // entry is of this term, since the leader has applied a command of it. So a node that has this
-// entry also has all entries before it. A node that lacks it refuses the message and changes
-// nothing. The term is checked after the index was read, so no later leader can have committed that
-// entry.
+// entry also has all entries before it. A node that lacks it refuses the message, and keeps the
+// index until the entry comes (see heardCommit). The term is checked after the index was read, so no
+// later leader can have committed that entry.
 func (n *Node) tellCommit(ctx context.Context, has uint64) uint64 {
 	t, peer := n.lead.now.Load(), transport.Caller(ctx).From
 	index := n.raft.CommitIndex()

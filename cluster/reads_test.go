@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"quinto/cluster/transport"
 	"quinto/cluster/wire"
 	"quinto/fsm"
@@ -29,6 +31,39 @@ func TestReadOnAFollowerLearnsOfTheCommit(t *testing.T) {
 	}
 	if d := time.Since(begin); d > late {
 		t.Errorf("the reads took %s", d)
+	}
+}
+
+// The message of tellCommit can overtake the one with the entry. A follower refused the first, and
+// found an older commit index in the second, so its read waited for the next CommitTimeout.
+func TestCommitThatOvertakesItsEntryIsNotForgotten(t *testing.T) {
+	t.Parallel()
+	l, _, rest := faultyLeader(t)
+	f, before := rest[0], l.raft.CommitIndex()
+	isolate(l, rest[:1], true)
+	mustPut(t, l, "a")
+	commit := l.raft.CommitIndex()
+	send := func(previous uint64, entries []*raft.Log) bool {
+		r := heartbeatOf(l, l.Term())
+		r.PrevLogEntry, r.PrevLogTerm, r.LeaderCommitIndex, r.Entries = previous, r.Term, previous, entries
+		var answer raft.AppendEntriesResponse
+		if err := rest[1].trans.NetworkTransport.AppendEntries(raft.ServerID(f.cfg.Name), "", r, &answer); err != nil {
+			t.Fatal(err)
+		}
+		return answer.Success
+	}
+	entries := make([]*raft.Log, commit-before)
+	for i := range entries {
+		entries[i] = new(raft.Log)
+		if err := l.logs.GetLog(before+1+uint64(i), entries[i]); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if send(commit, nil) {
+		t.Fatal("the follower has the entry already")
+	}
+	if !send(before, entries) || f.raft.CommitIndex() != commit {
+		t.Errorf("the follower has entry %d, and has committed %d of %d", f.raft.LastIndex(), f.raft.CommitIndex(), commit)
 	}
 }
 
