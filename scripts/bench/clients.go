@@ -28,6 +28,9 @@ import (
 // socketsPerAddress is how many clients have the same address, as behind a router.
 const socketsPerAddress = 1000
 
+// crowdLimit is for one trial. On two slow cores, the largest takes five minutes only to sign up.
+const crowdLimit = 30 * time.Minute
+
 // crowd is users who each have a session, a bucket and a socket at /live.
 type crowd struct {
 	node            *testcluster.Node
@@ -66,7 +69,7 @@ func measureClients(ctx context.Context, o options, dir string) (*part, error) {
 func (c *crowd) measure(ctx context.Context, o options, dir string, sockets int, p *part) (err error) {
 	var running sync.WaitGroup
 	defer running.Wait()
-	ctx, cancel := context.WithTimeout(ctx, farLimit)
+	ctx, cancel := context.WithTimeout(ctx, crowdLimit)
 	defer cancel()
 	cluster, err := testcluster.New(testcluster.Options{Binary: o.quinto, Dir: dir, Nodes: 3})
 	if err != nil {
