@@ -39,7 +39,7 @@ func TestReadOnAFollowerLearnsOfTheCommit(t *testing.T) {
 func TestCommitThatOvertakesItsEntryIsNotForgotten(t *testing.T) {
 	t.Parallel()
 	l, _, rest := faultyLeader(t)
-	f, before := rest[0], l.raft.CommitIndex()
+	f, before := rest[0], rest[0].raft.CommitIndex()
 	isolate(l, rest[:1], true)
 	mustPut(t, l, "a")
 	commit := l.raft.CommitIndex()
