@@ -3,6 +3,7 @@ package live
 import (
 	"context"
 	"errors"
+	"iter"
 	"log/slog"
 	"maps"
 	"net/http"
@@ -30,7 +31,7 @@ const (
 	WriteTimeout        = 10 * time.Second // for one piece of output
 	pieceBytes          = 128 << 10        // size of a piece
 	HeartbeatEvery      = 15 * time.Second
-	SilenceTimeout      = 3 * HeartbeatEvery // until a WebSocket is closed whose client answers no ping
+	MaxPings            = 2 // that the client of a WebSocket leaves unanswered; at the next heartbeat it is closed
 	ReauthenticateEvery = 5 * time.Second
 	MaxLag              = 10 * time.Second     // for which a node may fail to catch up with a leader; an election takes less
 	MaxClientBytes      = 10 << 10             // of a message from the client of a WebSocket; the longest URL fits
@@ -46,7 +47,8 @@ const (
 	errorPause          = 100 * time.Millisecond
 	beatEvery           = 10 * time.Millisecond // some of the streams get a heartbeat: only a few at a time, because a write may come meanwhile
 	beatCount           = int(HeartbeatEvery / beatEvery)
-	deliverPause        = 10 * time.Millisecond // of the reader, so that changes that follow one another closely are sent together
+	maxBeats            = int(time.Second / beatEvery) // that are made up for at once, with the lock
+	deliverPause        = 10 * time.Millisecond        // of the reader, so that changes that follow one another closely are sent together
 )
 
 // State is the node's own state. *fsm.FSM implements it.
@@ -153,7 +155,7 @@ func New(o Options) *Hub {
 	}
 	h.base, h.cancel = context.WithCancel(context.Background())
 	h.wg.Go(h.followLog)
-	h.wg.Go(h.sendHeartbeats)
+	h.wg.Go(func() { h.sendHeartbeats(wait.Ticks(h.base, beatEvery)) })
 	h.wg.Go(func() { // by itself, because with 100,000 streams it would hold up the heartbeats
 		for range wait.Ticks(h.base, ReauthenticateEvery) {
 			h.reauthenticate()
@@ -441,40 +443,47 @@ func (h *Hub) eachOfUser(name string, f func(*Stream)) {
 	}
 }
 
-// sendHeartbeats sends the heartbeats, and checks that the node does not lag.
-func (h *Hub) sendHeartbeats() {
-	beat := time.NewTicker(beatEvery)
-	defer beat.Stop()
-	for n := 0; h.base.Err() == nil; n++ {
-		if !h.sendBeat(n%beatCount, time.Now()) {
+// sendHeartbeats sends the heartbeats, and checks that the node does not lag. A busy node misses
+// ticks, so it goes by their times: if the heartbeats came ever later, the clients would give up
+// their connections and make it busier.
+func (h *Hub) sendHeartbeats(ticks iter.Seq[time.Time]) {
+	next, sent, confirmed := 0, time.Now(), time.Now()
+	for now := range ticks {
+		due := int(now.Sub(sent) / beatEvery)
+		if due <= 0 {
+			continue
+		}
+		sent = sent.Add(time.Duration(due) * beatEvery)
+		count := min(due, maxBeats)
+		if h.sendBeats(next, count) {
+			next += count
+		} else {
 			select {
-			case n = <-h.firstBeat: // the turn of the first stream was just now, so it comes last
+			case first := <-h.firstBeat: // the turn of the first stream was just now, so it comes last
+				next, sent, confirmed = first+1, time.Now(), time.Now()
 			case <-h.base.Done():
 			}
 		}
-		if n%int(ReauthenticateEvery/beatEvery) == 0 {
+		if next %= beatCount; now.Sub(confirmed) >= ReauthenticateEvery {
+			confirmed = now
 			h.wg.Go(func() { h.endIfBehind(MaxLag) })
-		}
-		select {
-		case <-beat.C:
-		case <-h.base.Done():
 		}
 	}
 }
 
-// sendBeat sends one group of streams their heartbeat, and closes WebSockets whose clients have not
-// answered the last ones. It reports whether there are any streams at all.
-func (h *Hub) sendBeat(n int, now time.Time) bool {
+// sendBeats sends count groups of streams their heartbeat, and closes WebSockets whose clients have
+// not answered the last ones. It reports whether there are any streams at all.
+func (h *Hub) sendBeats(first, count int) bool {
 	var silent []*Stream
 	h.mu.Lock()
-	if some := h.byBeat[n]; len(some) > 0 {
-		beats := heartbeats{}
-		for st := range some {
-			if st.socket && now.Sub(time.Unix(0, st.lastHeard.Load())) > SilenceTimeout-HeartbeatEvery/2 {
+	beats, now := heartbeats{}, time.Now().UnixNano()
+	for n := range count {
+		for st := range h.byBeat[(first+n)%beatCount] {
+			if st.socket && !st.busy.Load() && st.pings.Add(1) > MaxPings {
 				silent = append(silent, st)
 				continue
 			}
-			st.lastBeat = now.UnixNano()
+			st.lastBeat = now
 			st.send(beats.of(st))
 		}
 	}

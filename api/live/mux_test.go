@@ -15,6 +15,7 @@ import (
 
 	"quinto/api/protocol"
 	"quinto/fsm"
+	"quinto/plugins/kit/fairqueue"
 )
 
 // muxClient is the client of a Mux whose lists begin with a snapshot.
@@ -89,11 +90,7 @@ func joined(t *testing.T, h *Hub, count int) {
 	})
 }
 
-func beatAll(h *Hub) {
-	for n := range beatCount {
-		h.sendBeat(n, time.Now())
-	}
-}
+func beatAll(h *Hub) { h.sendBeats(0, beatCount) }
 
 func TestListsOfAMuxComeAndGoAlone(t *testing.T) {
 	n, h := begin(t)
@@ -184,6 +181,7 @@ func TestHeartbeatOfAMuxOvertakesNoChange(t *testing.T) {
 	writer.Go(func() {
 		for i := range writes {
 			n.write(put(fmt.Sprintf("%s/r%d", list, i%5), fmt.Sprintf(`{"n":%d}`, i)))
+			c.mux.carrier.pings.Store(0) // no client could answer at this pace
 			beatAll(h)
 		}
 	})
@@ -234,6 +232,28 @@ func TestHeartbeatHasNoIDWhileAListCatchesUp(t *testing.T) {
 	if e := c.expect("0 heartbeat"); e.id != "" {
 		t.Errorf("%+v", e)
 	}
+}
+
+// After a restart a list can wait for a minute, and the client's pongs wait behind its message. Such
+// clients were closed as silent, and came back at the end of the queue, so the node never settled.
+func TestSocketThatWaitsForTheNodeIsNotSilent(t *testing.T) {
+	_, h := begin(t)
+	var others []*fairqueue.Permit
+	for range maxOpening {
+		others = append(others, h.openings.Try(fairqueue.Client{}))
+	}
+	c := dialMux(t, h)
+	c.get(1, list)
+	eventually(t, "it does not wait", func() bool { return h.openings.Waiting() == 1 })
+	for range 2 * MaxPings {
+		beatAll(h)
+	}
+	others[0].Leave()
+	c.expect("1 start", "1 ready")
+	eventually(t, "it may be silent for ever", func() bool {
+		beatAll(h)
+		return h.Streams() == 0
+	})
 }
 
 // The lists of a socket share one queue, and its limit.

@@ -1,10 +1,13 @@
 package live
 
 import (
+	"context"
 	"io"
 	"net"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/gobwas/ws"
@@ -12,6 +15,7 @@ import (
 	"quinto/api/live/watch"
 	"quinto/api/protocol"
 	"quinto/fsm"
+	"quinto/internal/wait"
 )
 
 // eventually waits until f holds.
@@ -139,20 +143,55 @@ func newPollerWorks(t *testing.T) bool {
 func TestSilentWebSocketsAreClosed(t *testing.T) {
 	_, h := begin(t)
 	silent, _ := dial(t, h, true)
-	quick, _ := dial(t, h, true)
+	halting, halted := dial(t, h, true)
+	quick, client := dial(t, h, true)
 	mute, _ := dial(t, h, false)
-	later := time.Now().Add(SilenceTimeout)
-	quick.lastHeard.Store(later.UnixNano())
-	for n := range beatCount {
-		if !h.sendBeat(n, later) {
+	if _, err := halted.Write([]byte{0x8a}); err != nil { // the first byte of a pong
+		t.Fatal(err)
+	}
+	for range MaxPings + 1 {
+		if !h.sendBeats(0, beatCount) {
 			t.Fatal("no streams")
 		}
+		say(t, client, ws.NewPingFrame(nil)) // any frame will do, and this one has an answer
+		answers(t, client, ws.OpPong, "")
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if !silent.closed || quick.closed || mute.closed {
-		t.Errorf("closed: silent %v, quick %v, Server-Sent Events %v", silent.closed, quick.closed, mute.closed)
+	if !silent.closed || !halting.closed || quick.closed || mute.closed {
+		t.Errorf("closed: silent %v, halting %v, quick %v, Server-Sent Events %v", silent.closed, halting.closed, quick.closed, mute.closed)
 	}
+}
+
+// Each missed tick used to put off all later heartbeats. On a busy node they came after more than
+// 40 s, when the clients had given up, or had been closed for not answering them.
+func TestMissedTicksDelayNoHeartbeat(t *testing.T) {
+	for _, every := range []time.Duration{beatEvery, time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			service := &confirming{}
+			h := &Hub{base: t.Context(), options: Options{Service: service}, count: 1}
+			st := &Stream{hub: h, socket: true, ended: true} // so nothing is written
+			st.addBeat()
+			ctx, cancel := context.WithTimeout(t.Context(), 2*HeartbeatEvery+beatEvery/2)
+			defer cancel()
+			h.sendHeartbeats(wait.Ticks(ctx, every))
+			h.wg.Wait()
+			if pings, checks := st.pings.Load(), service.calls.Load(); pings != 2 || checks != int32(2*HeartbeatEvery/ReauthenticateEvery) {
+				t.Errorf("with a tick every %v: %d pings, %d checks of the lag", every, pings, checks)
+			}
+		})
+	}
+}
+
+// confirming is the service of a node that does not lag.
+type confirming struct {
+	Service
+	calls atomic.Int32
+}
+
+func (s *confirming) Confirm(context.Context) error {
+	s.calls.Add(1)
+	return nil
 }
 
 // On a busy node a stream can be put aside every second. With a new turn each time it was never

@@ -106,8 +106,8 @@ func TestPostedListsAsEventStream(t *testing.T) {
 	joined(t, h, 1)
 	n.write(put(list+"/b", "{}"))
 	change := expect("1 change")
-	for beat := range beatCount { // its client answers no pings, and need not
-		h.sendBeat(beat, time.Now().Add(2*SilenceTimeout))
+	for range 2 * (MaxPings + 1) { // its client answers no pings, and need not
+		beatAll(h)
 	}
 	if beat := expect("0 heartbeat"); beat.id != change.id {
 		t.Errorf("%+v after %+v", beat, change)

@@ -56,9 +56,12 @@ type Stream struct {
 	skip     fsm.Revision // the client knows all events up to here
 
 	// These belong to the goroutine that reads from the client.
-	received  int          // bytes from a client of Server-Sent Events
-	fragments bool         // the client of a WebSocket has begun a message
-	lastHeard atomic.Int64 // from the client of a WebSocket, in nanoseconds since 1970
+	received  int  // bytes from a client of Server-Sent Events
+	fragments bool // the client of a WebSocket has begun a message
+
+	// Only the client's own silence counts against it, and no delay of the node.
+	pings atomic.Int32 // since the client of a WebSocket was last heard
+	busy  atomic.Bool  // the node works on a message, and the client's answers wait behind it
 
 	// writing is held while something is written to the connection.
 	writing sync.Mutex
@@ -186,7 +189,6 @@ func (st *Stream) join(at fsm.Revision) (again bool, err error) {
 // listen begins to wait for what the client sends. The caller holds the hub's lock.
 func (st *Stream) listen() {
 	st.reading = true
-	st.lastHeard.Store(time.Now().UnixNano())
 	switch h := st.hub; {
 	case st.isList(): // its carrier does
 	case h.poll.add(st):
@@ -427,7 +429,6 @@ func (st *Stream) onReadable() {
 // frames of a WebSocket matter, unless it is that of a Mux.
 func (st *Stream) readClient() error {
 	if st.socket {
-		st.lastHeard.Store(time.Now().UnixNano())
 		return st.readFrame()
 	}
 	n, err := st.conn.Read(make([]byte, 64))
@@ -441,9 +442,6 @@ func (st *Stream) readClient() error {
 var errClientClosed = errors.New("live: closed by the client")
 
 func (st *Stream) readFrame() error {
-	if err := st.conn.SetReadDeadline(time.Now().Add(SilenceTimeout)); err != nil {
-		return err
-	}
 	state := ws.StateServerSide
 	if st.fragments {
 		state |= ws.StateFragmented
@@ -463,6 +461,7 @@ func (st *Stream) readFrame() error {
 		return err
 	}
 	ws.Cipher(payload, header.Mask, 0)
+	st.pings.Store(0)
 	switch header.OpCode {
 	case ws.OpPong:
 	case ws.OpPing:
@@ -471,6 +470,8 @@ func (st *Stream) readFrame() error {
 		st.sendClose()
 	default:
 		if st.fragments = !header.Fin; st.mux != nil {
+			st.busy.Store(true)
+			defer st.busy.Store(false)
 			return st.mux.receive(header, payload)
 		}
 	}
