@@ -120,7 +120,8 @@ type Hub struct {
 
 	limits   *streamLimits
 	index    eventIndex
-	openings *fairqueue.Queue
+	openings *fairqueue.Queue // see admit
+	overdue  atomic.Int64     // sockets with a list that has left openings and is not live yet
 
 	poll       *poller // nil: each stream has a goroutine that waits for its client
 	pollerDone sync.WaitGroup

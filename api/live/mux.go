@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/gobwas/ws"
@@ -44,6 +45,7 @@ type Mux struct {
 	// catchingUp is held by the list that catches up. With one at a time, a client that reads slowly
 	// holds only one of the node's turns.
 	catchingUp sync.Mutex
+	overdue    atomic.Int32 // lists: see admit
 
 	lists  map[int32]*Stream // by the client's numbers; guarded by the hub's lock
 	posted []opening         // the lists of a POST, until Start
@@ -195,7 +197,7 @@ func (m *Mux) receive(header ws.Header, payload []byte) error {
 // follow begins the list with a number, in place of the one that had it.
 func (m *Mux) follow(n int32, target string) {
 	h := m.carrier.hub
-	done := h.admit(fairqueue.By(m.address, m.authorization))
+	done := m.admit()
 	o := m.openList(h.base, m.authorization, List{n, target}, m.free(n))
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -207,27 +209,6 @@ func (m *Mux) follow(n int32, target string) {
 		defer done()
 		o.st.catchUp(nil, "")
 	})
-}
-
-// After a restart all clients come at once. If all their lists were half open, none would find its rows in
-// the caches, and the collector would scan thousands of deep stacks.
-const (
-	maxOpening  = 256
-	openingTime = 500 * time.Millisecond // after which a list no longer counts, because its client can stall it
-)
-
-// admit waits until who may open a list. Call done when it is live.
-func (h *Hub) admit(who fairqueue.Client) (done func()) {
-	turn, err := h.openings.Enter(h.base, who)
-	if err != nil { // the hub is closing, which the next step says
-		return func() {}
-	}
-	late := time.AfterFunc(openingTime, turn.Leave)
-	return func() {
-		if late.Stop() {
-			turn.Leave()
-		}
-	}
 }
 
 // openList decides whether the client may have a list besides so many others.
