@@ -36,6 +36,7 @@ type crowd struct {
 	node            *testcluster.Node
 	lists           int // in each socket
 	live            atomic.Int64
+	connections     atomic.Int64 // that were made; one that is lost costs the node all its work again
 	evicted, resets atomic.Int64
 }
 
@@ -48,7 +49,7 @@ func measureClients(ctx context.Context, o options, dir string) (*part, error) {
 	p := &part{title: "Many live clients", how: fmt.Sprintf("Three nodes with the default limits. All sockets are on one follower, each with its own user, session and bucket. "+
 		"That node is stopped and started while the leader takes 500 creates a second. Clients try again every 1 to 3 s, and resume. "+
 		"The time counts from the new start. A process may open %d files on this machine.", files.Cur)}
-	p.table("sockets", "lists in each", "memory of the node, MB", "more than without them, MB", "at rest, % of a core", "all are back after, s", "peak memory then, MB", "pushed out", "started over")
+	p.table("sockets", "lists in each", "memory of the node, MB", "more than without them, MB", "at rest, % of a core", "all are back after, s", "peak memory then, MB", "connections lost again", "pushed out", "started over")
 	sizes := [][2]int{{most / 4, 1}, {most / 2, 1}, {most, 1}}
 	if most < o.records {
 		sizes = append(sizes, [2]int{most, o.records/most + 1})
@@ -103,11 +104,13 @@ func (c *crowd) measure(ctx context.Context, o options, dir string, sockets int,
 	before := processorTime(c.node.PID())
 	err = errors.Join(err, servers.Sleep(ctx, rest))
 	busy, with := processorTime(c.node.PID())-before, memory("VmRSS")
+	c.connections.Store(0)
 	w := startWriters(ctx, leader, 500, 300)
 	defer w.stop()
 	err = errors.Join(err, servers.Sleep(ctx, o.time), c.node.Stop(), servers.Sleep(ctx, time.Second), c.node.Start())
 	back, late := timeUntil(ctx, allLive)
-	p.row(sockets, c.lists, with, with-without, rounded(100*busy.Seconds()/rest.Seconds()), rounded(back.Seconds()), memory("VmHWM"), c.evicted.Load(), c.resets.Load())
+	p.row(sockets, c.lists, with, with-without, rounded(100*busy.Seconds()/rest.Seconds()), rounded(back.Seconds()), memory("VmHWM"),
+		c.connections.Load()-int64(sockets), c.evicted.Load(), c.resets.Load())
 	return errors.Join(err, late)
 }
 
@@ -147,6 +150,7 @@ func (c *crowd) follow(ctx context.Context, user int, token string) {
 		if err != nil {
 			continue
 		}
+		c.connections.Add(1)
 		stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
 		err = wsutil.WriteClientText(conn, fmt.Appendf(nil, `{"authorization":"Bearer %s"}`, token))
 		for i, id := range ids {
