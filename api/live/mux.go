@@ -40,6 +40,7 @@ type Mux struct {
 	open    Opener
 	address string      // of the client
 	hello   *time.Timer // ends the socket if the client says nothing
+	greeted atomic.Bool // its first message has been read
 	poll    *longPoll   // nil: the connection stays open
 
 	// catchingUp is held by the list that catches up. With one at a time, a client that reads slowly
@@ -51,7 +52,6 @@ type Mux struct {
 	posted []opening         // the lists of a POST, until Start
 
 	// These belong to the goroutine that reads from the client.
-	greeted       bool
 	authorization string
 	message       []byte // its fragments so far
 }
@@ -122,7 +122,7 @@ func (m *Mux) register() (lists []*Stream, ok bool) {
 		return nil, false
 	}
 	if c.socket {
-		m.hello = time.AfterFunc(HelloTimeout, func() { m.end(ending{reason: "protocol", status: http.StatusRequestTimeout}) })
+		m.hello = time.AfterFunc(HelloTimeout, m.endIfNotGreeted)
 	}
 	h.muxes[m] = struct{}{}
 	c.addBeat()
@@ -135,6 +135,21 @@ func (m *Mux) register() (lists []*Stream, ok bool) {
 	}
 	m.posted = nil
 	return lists, true
+}
+
+// endIfNotGreeted ends a socket whose client has sent no message in time. A busy node may only not
+// have read it yet, and then looks again later.
+func (m *Mux) endIfNotGreeted() {
+	c := m.carrier
+	switch unread := hasUnread(c.conn); { // first, because the message can be read meanwhile
+	case m.greeted.Load():
+	case unread:
+		c.hub.mu.Lock()
+		defer c.hub.mu.Unlock()
+		m.hello.Reset(HelloTimeout)
+	default:
+		m.end(ending{reason: "protocol", status: http.StatusRequestTimeout})
+	}
 }
 
 // unregister drops all lists of a connection that is closed. The caller holds the hub's lock.
@@ -174,8 +189,8 @@ func (m *Mux) receive(header ws.Header, payload []byte) error {
 		return nil
 	}
 	var o command
-	err, first := json.Unmarshal(m.message, &o), !m.greeted
-	m.message, m.greeted = nil, true
+	err, first := json.Unmarshal(m.message, &o), !m.greeted.Swap(true)
+	m.message = nil
 	if first {
 		m.hello.Stop()
 		m.authorization = o.Authorization

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -27,6 +28,12 @@ type muxClient struct {
 
 func dialMux(t *testing.T, h *Hub) *muxClient {
 	t.Helper()
+	server, client := pair(t)
+	return startMux(t, h, server, client)
+}
+
+func startMux(t *testing.T, h *Hub, server, client net.Conn) *muxClient {
+	t.Helper()
 	m, refusal := h.OpenMux(from("127.0.0.1"), func(ctx context.Context, _, target string) (*Stream, *protocol.Response) {
 		r := from("127.0.0.1")
 		r.Path = target
@@ -35,7 +42,6 @@ func dialMux(t *testing.T, h *Hub) *muxClient {
 	if refusal != nil {
 		t.Fatalf("%s", refusal.Body)
 	}
-	server, client := pair(t)
 	m.Start(server, nil)
 	return &muxClient{t, client, m}
 }
@@ -254,6 +260,44 @@ func TestSocketThatWaitsForTheNodeIsNotSilent(t *testing.T) {
 		beatAll(h)
 		return h.Streams() == 0
 	})
+}
+
+// lateConn is a layer such as TLS, on a node that has no time to read until ready is closed.
+type lateConn struct {
+	net.Conn
+	ready chan struct{}
+}
+
+func (c lateConn) NetConn() net.Conn { return c.Conn }
+
+func (c lateConn) Read(b []byte) (int, error) {
+	<-c.ready
+	return c.Conn.Read(b)
+}
+
+// A busy node ended thousands of sockets for a first message that it had only not read yet.
+func TestFirstMessageCountsWhenItArrives(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("only Linux is asked for unread data")
+	}
+	_, h := begin(t)
+	server, client := pair(t)
+	late := lateConn{server, make(chan struct{})}
+	read := sync.OnceFunc(func() { close(late.ready) })
+	defer read()
+	c := startMux(t, h, late, client)
+	c.get(1, list)
+	eventually(t, "nothing has arrived", func() bool {
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		return c.mux.hello != nil && hasUnread(late)
+	})
+	c.mux.endIfNotGreeted()
+	read()
+	c.expect("1 start", "1 ready")
+	c.mux.endIfNotGreeted() // the timer can fire just before it is stopped
+	c.get(2, list)
+	c.expect("2 start", "2 ready")
 }
 
 // The lists of a socket share one queue, and its limit.

@@ -122,3 +122,19 @@ func (p *poller) run(f func(*Stream)) {
 
 // close ends run.
 func (p *poller) close() { _ = p.file.Close() } // there is nothing to lose
+
+// hasUnread reports whether the system holds data from the client. It looks below layers such as TLS.
+func hasUnread(c net.Conn) bool {
+	if layer, ok := c.(interface{ NetConn() net.Conn }); ok {
+		return hasUnread(layer.NetConn())
+	}
+	socket, ok := c.(syscall.Conn)
+	if !ok {
+		return false
+	}
+	bytes := 0 // also after an error, which means that the connection is closed
+	if raw, err := socket.SyscallConn(); err == nil {
+		_ = raw.Control(func(fd uintptr) { bytes, _ = unix.IoctlGetInt(int(fd), unix.SIOCINQ) })
+	}
+	return bytes > 0
+}

@@ -2,6 +2,8 @@
 
 package live
 
+import "net"
+
 // poller only works on Linux. On other systems each stream has a goroutine that waits.
 type poller struct {
 	armed map[uint64]*Stream // always empty
@@ -18,3 +20,5 @@ func (*poller) remove(*Stream) {}
 func (*poller) run(func(*Stream)) {}
 
 func (*poller) close() {}
+
+func hasUnread(net.Conn) bool { return false }
