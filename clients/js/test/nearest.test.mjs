@@ -27,6 +27,7 @@ test("it finds the replica, reads its own writes there, and leaves it", async (t
   await q.signIn("alice", password);
   const list = await follow(q, "default/tasks");
   await list.create({ n: 0 }, "a");
+  await settled(list); // the edit is only queued, and a request would overtake it
   await until("the replica answers by itself", async () => {
     await q.query("default/tasks");
     return last.url.startsWith(near.url) && last.headers.get("Quinto-Staleness") > 0;
