@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"slices"
 	"time"
 
 	"quinto/api/live/watch"
@@ -25,7 +26,9 @@ func (st *Stream) catchUp(head []byte, reason string) {
 	st.writing.Lock()
 	defer st.writing.Unlock()
 	w := newCatchUpWriter(st)
+	defer w.free()
 	w.add(head)
+	w.head = head
 	for _, f := range st.take() { // queued before a reset
 		w.add(f.b)
 		h.unqueue(f)
@@ -351,8 +354,12 @@ func refusedWith(f *protocol.Error) ending {
 type catchUpWriter struct {
 	st    *Stream
 	b     []byte
+	head  []byte // of the HTTP answer, with which b begins; nil: it is written
 	until time.Time
 	turn  *fairqueue.Permit // the right to read the log; nil: the hub is closing, or the work is over
+
+	memory   *fairqueue.Reservation // for b and the object in it; nil: they were small so far
+	reserved int                    // bytes
 
 	id     EventID // up to which the changes are written
 	count  int     // of the objects that a snapshot has sent
@@ -384,10 +391,11 @@ func (w *catchUpWriter) inTurn(v *fsm.View) *fsm.View {
 }
 
 func (w *catchUpWriter) write() error {
-	if w.st.isList() {
-		return w.st.mux.write(w.st, w.b)
+	b := w.b
+	if w.b, w.head = b[:0], nil; w.st.isList() {
+		return w.st.mux.write(w.st, b)
 	}
-	return w.st.writeAll(w.b)
+	return w.st.writeAll(b)
 }
 
 func (w *catchUpWriter) add(b []byte) { w.b = append(w.b, b...) }
@@ -403,13 +411,66 @@ func (w *catchUpWriter) flush() error {
 	if len(w.b) == 0 {
 		return nil
 	}
-	if time.Now().After(w.until) {
+	if time.Now().After(w.until) || !w.reserve() {
+		w.b = slices.Clone(w.head) // the client resumes after the last event that it has got
 		return &endedError{ending{reason: "slow"}}
 	}
-	err := w.write()
-	w.b = w.b[:0]
-	if err == nil && w.turn != nil {
-		err = w.turn.Yield(w.st.hub.base) // so that a client that reads slowly does not keep others waiting
+	if w.turn == nil {
+		return w.write()
 	}
-	return err
+	// A client that reads slowly must not keep others waiting. But most writes are done at once, and
+	// their streams should not have to queue again.
+	h, left := w.st.hub, make(chan struct{})
+	blocked := time.AfterFunc(fairqueue.Slice, func() {
+		w.turn.Leave()
+		close(left)
+	})
+	err := w.write()
+	if blocked.Stop() {
+		if err != nil {
+			return err
+		}
+		return w.turn.Yield(h.base)
+	}
+	if <-left; err != nil {
+		return err
+	}
+	return w.turn.Begin(h.base, h.catchUps, w.st.who)
+}
+
+// reserve reports whether the client may have the memory for a full buffer. Turns do not limit
+// that: any number of streams can wait for their client, or for their next turn, in mid-work.
+func (w *catchUpWriter) reserve() bool {
+	size := min(len(w.b), MaxQueuedBytes) // so that there is room for the largest object that settings allow
+	switch {
+	case size < catchUpBytes || size <= w.reserved:
+		return true
+	case w.memory == nil:
+		if w.memory = w.st.hub.buffers.Take(w.st.who, size, w); w.memory == nil {
+			return false
+		}
+	case !w.memory.More(size - w.reserved):
+		return false
+	}
+	w.reserved = size
+	return true
+}
+
+func (w *catchUpWriter) free() {
+	if w.memory != nil {
+		w.memory.Free()
+	}
+}
+
+// Idle implements fairqueue.Use. If a client has to give up memory, it is that of his oldest stream.
+func (w *catchUpWriter) Idle() int64 { return w.st.opened }
+
+// End implements fairqueue.Use. It closes the connection, because nothing else ends a blocked write.
+func (w *catchUpWriter) End() bool {
+	st := w.st
+	if st.isList() {
+		st = st.mux.carrier
+	}
+	go st.close()
+	return true
 }

@@ -28,6 +28,7 @@ const (
 	MaxQueuedFrames     = 4096             // that the client of one stream has not read yet
 	MaxQueuedBytes      = 4 << 20          // of these frames; a single frame may be larger
 	MaxNodeBytes        = 64 << 20         // of the queued frames of all streams; a shared frame counts once
+	MaxBufferedBytes    = 128 << 20        // of all streams that catch up: each counts its largest write
 	WriteTimeout        = 10 * time.Second // for one piece of output
 	pieceBytes          = 128 << 10        // size of a piece
 	HeartbeatEvery      = 15 * time.Second
@@ -100,6 +101,7 @@ type Hub struct {
 	firstStream chan struct{}      // holds one value; wakes the reader for the first stream
 	firstBeat   chan int           // holds one value; wakes sendHeartbeats, with the beat of the first stream
 	catchUps    *fairqueue.Queue   // limits how many streams read the log
+	buffers     *fairqueue.Limiter // limits the memory of the streams that catch up
 	feeds       *fairqueue.Limiter // limits how many feeds wait
 	queued      atomic.Int64       // bytes of frames that are not written yet
 	drains      runQueue           // of the streams that have frames to write
@@ -148,7 +150,7 @@ func (s sets[K, V]) remove(key K, value V) {
 // New returns a Hub and starts its goroutines. Close ends them.
 func New(o Options) *Hub {
 	h := &Hub{options: o, log: o.Log, firstStream: make(chan struct{}, 1), firstBeat: make(chan int, 1), poll: newPoller(), catchUps: fairqueue.New(maxCatchUps), openings: fairqueue.New(maxOpening), feeds: fairqueue.NewLimiter("feeds that wait", MaxWaits, 0),
-		byScope: sets[fsm.Path, *Stream]{}, byUser: sets[string, *Stream]{}, scopes: sets[fsm.Path, fsm.Path]{}, policies: map[string]struct{}{}, muxes: map[*Mux]struct{}{}}
+		buffers: fairqueue.NewLimiter("snapshots in memory", MaxBufferedBytes, 0), byScope: sets[fsm.Path, *Stream]{}, byUser: sets[string, *Stream]{}, scopes: sets[fsm.Path, fsm.Path]{}, policies: map[string]struct{}{}, muxes: map[*Mux]struct{}{}}
 	h.readers = o.Service.ReadersFingerprints()
 	h.limits = newStreamLimits(o.Streams, o.PerUser)
 	if h.log == nil {
@@ -209,7 +211,7 @@ func (h *Hub) Streams() int {
 
 // Limiters returns the limits of the hub, for the metrics.
 func (h *Hub) Limiters() []*fairqueue.Limiter {
-	return []*fairqueue.Limiter{h.limits.total, h.limits.lists, h.feeds}
+	return []*fairqueue.Limiter{h.limits.total, h.limits.lists, h.buffers, h.feeds}
 }
 
 // each calls f for every stream and feed that has joined. The caller holds the lock.

@@ -44,7 +44,7 @@ type Mux struct {
 	poll    *longPoll   // nil: the connection stays open
 
 	// catchingUp is held by the list that catches up. With one at a time, a client that reads slowly
-	// holds only one of the node's turns.
+	// holds only one buffer and one view.
 	catchingUp sync.Mutex
 	overdue    atomic.Int32 // lists: see admit
 
@@ -295,7 +295,9 @@ func (m *Mux) catchUp(st *Stream, reason string) {
 	defer m.catchingUp.Unlock()
 	err := net.ErrClosed
 	if !st.hasEnded() {
-		if err = st.becomeLive(newCatchUpWriter(st), reason); err == nil {
+		w := newCatchUpWriter(st)
+		defer w.free()
+		if err = st.becomeLive(w, reason); err == nil {
 			return
 		}
 	}

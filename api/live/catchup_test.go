@@ -1,0 +1,145 @@
+package live
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"net"
+	"regexp"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"quinto/plugins/kit/fairqueue"
+)
+
+// stalledConn has a client that never reads. Its writes do not time out, so a test that waits for
+// that fails on a machine of any speed.
+type stalledConn struct {
+	net.Conn
+	writing *atomic.Int32 // counts the writes that are blocked
+}
+
+func (c stalledConn) SetWriteDeadline(time.Time) error { return nil }
+
+func (c stalledConn) Write(b []byte) (int, error) {
+	if bytes.Contains(b, []byte(`"reason":"slow"`)) { // a real connection has room for that
+		return len(b), nil
+	}
+	c.writing.Add(1)
+	defer c.writing.Add(-1)
+	return c.Conn.Write(b)
+}
+
+// stall returns the two ends of a stalledConn.
+func stall(t *testing.T, writing *atomic.Int32) (server, client net.Conn) {
+	server, client = net.Pipe()
+	t.Cleanup(func() { _ = client.Close() })
+	return stalledConn{server, writing}, client
+}
+
+// snapshotFor starts a stream of the list with a snapshot, for a client at an address.
+func snapshotFor(t *testing.T, h *Hub, address string, conn net.Conn) {
+	t.Helper()
+	st, refusal := h.Open(t.Context(), &Request{Request: from(address), Snapshot: true})
+	if refusal != nil {
+		t.Fatalf("%s", refusal.Body)
+	}
+	st.Start(conn, nil)
+}
+
+func textOf(size int) string { return fmt.Sprintf(`{"text":%q}`, strings.Repeat("x", size)) }
+
+// 32 clients that did not read used to keep all turns, until their writes timed out.
+func TestClientsThatDoNotReadKeepNoTurn(t *testing.T) {
+	for _, size := range []int{0, 2 * catchUpBytes} { // the last write blocks, or one before it
+		n, h := begin(t)
+		n.write(put(list+"/a", textOf(size)), put(list+"/b", "{}"))
+		var writing atomic.Int32
+		for range maxCatchUps {
+			server, _ := stall(t, &writing)
+			snapshotFor(t, h, "192.0.2.1", server)
+		}
+		var sockets []*muxClient
+		for range maxCatchUps {
+			server, client := stall(t, &writing)
+			sockets = append(sockets, startMux(t, h, server, client))
+			sockets[len(sockets)-1].get(1, list)
+		}
+		eventually(t, "some wait for a turn", func() bool { return writing.Load() >= 2*maxCatchUps })
+
+		for _, c := range sockets { // they can still go on
+			c.expect("1 start", "1 snapshot", "1 snapshot", "1 ready")
+		}
+		joined(t, h, len(sockets))
+	}
+}
+
+// 1,000 clients that did not read a list of large records used to take more than 2 GiB.
+func TestCatchUpsShareTheirMemory(t *testing.T) {
+	const size, room = 100 << 10, 8
+	n, h := begin(t)
+	h.buffers = fairqueue.NewLimiter("test", room*(size+1024), 0)
+	n.write(put(list+"/a", textOf(size)))
+	var writing atomic.Int32
+	holds := func(count int) func() bool {
+		return func() bool {
+			taken, _ := h.buffers.Counts()
+			return taken/size == count && int(writing.Load()) == count && h.Clients() == count
+		}
+	}
+	var flood []net.Conn
+	begin := func(address string) {
+		server, client := stall(t, &writing)
+		snapshotFor(t, h, address, server)
+		flood = append(flood, client)
+	}
+	for range 50 {
+		begin("192.0.2.1")
+	}
+	eventually(t, "not all have asked", func() bool { _, refused := h.buffers.Counts(); return refused == 50-room/2 })
+	eventually(t, "one address does not have half", holds(room/2))
+	for i := range room / 2 {
+		begin(fmt.Sprint("198.51.100.", i))
+	}
+	eventually(t, "others do not have the rest", holds(room))
+
+	server, client := pair(t)
+	snapshotFor(t, h, "203.0.113.1", server)
+	if ended := scan(t, client, func(e *got) bool { return e.name != eventReady }); ended {
+		t.Error("a newcomer gets no snapshot")
+	}
+	_ = client.Close()
+	eventually(t, "the first address has not made room", holds(room-1))
+	for _, conn := range flood {
+		go io.Copy(io.Discard, conn)
+	}
+	joined(t, h, room-1)
+	eventually(t, "live streams keep their memory", func() bool { taken, _ := h.buffers.Counts(); return taken == 0 })
+}
+
+// Without room for its records, a stream says why it ends. A list leaves its connection open.
+func TestCatchUpWithoutMemoryEndsAsSlow(t *testing.T) {
+	n, h := begin(t)
+	h.buffers = fairqueue.NewLimiter("test", 4*catchUpBytes, 0)
+	n.write(put(list+"/a", textOf(2*catchUpBytes)))
+	others := h.buffers.Take(fairqueue.Client{}, 3*catchUpBytes, nil)
+	st, _ := h.Open(t.Context(), &Request{Request: from("127.0.0.1"), Snapshot: true})
+	server, client := pair(t)
+	st.Start(server, []byte("head\n"))
+	want := regexp.MustCompile(`^head\nretry: \d+\nevent: end\ndata: {"reason":"slow"}\n\n$`)
+	if all, err := io.ReadAll(client); !want.Match(all) {
+		t.Errorf("%.200q, %v", all, err)
+	}
+
+	c := dialMux(t, h)
+	c.get(1, list)
+	if e := c.expect("1 end"); e.data.Reason != "slow" {
+		t.Errorf("%+v", e)
+	}
+	others.Free()
+	c.get(1, list)
+	c.expect("1 start", "1 snapshot", "1 ready")
+	eventually(t, "it keeps its memory", func() bool { taken, _ := h.buffers.Counts(); return taken == 0 })
+}
