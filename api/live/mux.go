@@ -323,7 +323,7 @@ func (m *Mux) write(st *Stream, frames []byte) error {
 		if c.hasEnded() || st.hasEnded() {
 			return net.ErrClosed
 		}
-		err = m.writeQueued([]queued{{&frame{b: frames}, st.number}})
+		err = c.write([]queued{{&frame{b: frames}, st.number}})
 	}
 	if err != nil {
 		c.close()
@@ -331,13 +331,8 @@ func (m *Mux) write(st *Stream, frames []byte) error {
 	return err
 }
 
-// writeQueued writes frames of the carrier's queue. Small ones are copied into one piece, and a
-// large one is not copied, so that clients that read slowly do not each hold a copy.
-func (m *Mux) writeQueued(queue []queued) error {
-	out := writers.Get().(*bufio.Writer)
-	out.Reset(connWriter{m.carrier})
-	defer writers.Put(out)
-	defer out.Reset(nil)
+// writeFrames writes frames of the carrier's queue, and flushes out.
+func (m *Mux) writeFrames(out *bufio.Writer, queue []queued) error {
 	for _, f := range queue {
 		for in := bytes.NewBuffer(f.b); in.Len() > 0; {
 			header, _ := ws.ReadHeader(in) // the frames are ours, and complete

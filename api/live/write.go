@@ -1,6 +1,9 @@
 package live
 
-import "time"
+import (
+	"bufio"
+	"time"
+)
 
 // event returns an event in the format of the stream.
 func (st *Stream) event(name, id string, data []byte) []byte {
@@ -122,21 +125,23 @@ func (st *Stream) writeQueue() error {
 	return err
 }
 
+// write writes frames. Small ones are copied into one piece, and a large one is not copied, so that
+// clients that read slowly do not each hold a copy.
 func (st *Stream) write(queue []queued) error {
+	if len(queue) == 1 && st.mux == nil {
+		return st.writeAll(queue[0].b)
+	}
+	out := writers.Get().(*bufio.Writer)
+	out.Reset(connWriter{st})
+	defer writers.Put(out)
+	defer out.Reset(nil)
 	if st.mux != nil {
-		return st.mux.writeQueued(queue)
+		return st.mux.writeFrames(out, queue)
 	}
-	if len(queue) == 0 {
-		return nil
+	for _, f := range queue {
+		_, _ = out.Write(f.b) // out keeps its first error for Flush
 	}
-	b := queue[0].b
-	if len(queue) > 1 {
-		b = make([]byte, 0, 4*len(b))
-		for _, f := range queue {
-			b = append(b, f.b...)
-		}
-	}
-	return st.writeAll(b)
+	return out.Flush()
 }
 
 // writeAll writes b in pieces, each within WriteTimeout.
