@@ -154,7 +154,7 @@ func (v *View) ObjectAt(list Path, it *pebble.Iterator, o *Object) error {
 	if err := scanned(o, list, it, true); err != nil {
 		return err
 	}
-	return errors.Join(v.addReaders(o), v.work.Spend(rowWork+len(o.Data)+len(o.ACL)))
+	return errors.Join(v.addReaders(o), v.work.spendRow(len(o.Data)+len(o.ACL)))
 }
 
 // Changes returns the staged objects of a list, for a reader that finds the others in the state

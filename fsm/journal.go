@@ -295,7 +295,7 @@ func (v *View) Events(from Revision, f func(*Event) bool) error {
 	more := true
 	return eachJournal(v.source(), from, func(j *journalRow, _ int) (bool, error) {
 		j.requestID, j.events = bytes.Clone(j.requestID), bytes.Clone(j.events) // f may keep the events
-		spent := v.work.Spend(rowWork + len(j.events))
+		spent := v.work.spendRow(len(j.events))
 		err := j.eachEvent(func(e *Event) bool {
 			if spent == nil && e.Revision > from {
 				more, spent = f(e), v.work.Spend(seekWork)

@@ -195,7 +195,7 @@ func readRequest(s source, id []byte, within []span, work *Work) (stored *Stored
 			if j.revision <= within[i].last && j.request != nil && (bytes.Equal(j.requestID, id) || bytes.Equal(j.alias, id)) {
 				stored, err = j.stored()
 			}
-			return stored == nil && j.revision < within[i].last, cmp.Or(err, work.Spend(rowWork+size))
+			return stored == nil && j.revision < within[i].last, cmp.Or(err, work.spendRow(size))
 		})
 	}
 	if err != nil {

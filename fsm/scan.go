@@ -75,7 +75,7 @@ func (s *scan) read(work *Work, f func(*Object) bool, pause func() bool) (skippe
 			}
 			break
 		}
-		if err = work.Spend(rowWork + len(it.Value())); err == nil && o.Keep != nil && !o.Keep(it.Value()) {
+		if err = work.spendRow(len(it.Value())); err == nil && o.Keep != nil && !o.Keep(it.Value()) {
 			skipped++
 			continue
 		}

@@ -124,6 +124,10 @@ func (f *FSM) View() (*View, error) {
 	}
 }
 
+// PinnedBytes returns the memory of flushed memtables that the store still has, mostly because a scan
+// began with them. It takes the store's lock, so it is not for each request.
+func (f *FSM) PinnedBytes() uint64 { return f.store.Stats().PinnedBytes }
+
 // viewOf returns a View of h, or nil if h is no longer the state.
 func (f *FSM) viewOf(h *store.Handle) *View {
 	f.stateMu.RLock()
@@ -264,7 +268,7 @@ func (v *View) Get(p Path) (Object, error) {
 func (v *View) object(p Path, at *indexRow) (Object, error) {
 	o, row, err := readObject(v.snap, p, at)
 	if err == nil {
-		err = v.work.Spend(rowWork + len(row))
+		err = v.work.spendRow(len(row))
 	}
 	return o, err
 }
@@ -390,7 +394,7 @@ func (v *View) Hash() ([sha256.Size]byte, error) {
 func (v *View) read(k []byte) ([]byte, bool, error) {
 	row, found, err := readCopy(v.snap, k)
 	if err == nil {
-		err = v.work.Spend(rowWork + len(row))
+		err = v.work.spendRow(len(row))
 	}
 	return row, found, err
 }
@@ -399,7 +403,7 @@ func (v *View) read(k []byte) ([]byte, bool, error) {
 // during the call.
 func (v *View) each(start, end []byte, f func(k, row []byte) (bool, error)) error {
 	return eachRow(v.source(), start, end, func(k, row []byte) (bool, error) {
-		if err := v.work.Spend(rowWork + len(row)); err != nil {
+		if err := v.work.spendRow(len(row)); err != nil {
 			return false, err
 		}
 		return f(k, row)

@@ -14,9 +14,10 @@ type Work struct {
 	// If it has a method Spare() int, that says how many more processors the request may use now.
 	Yielder interface{ Yield(context.Context) error }
 
-	ctx   context.Context
-	spent int   // since the context was checked
-	err   error // that ended the work
+	ctx     context.Context
+	spent   int   // since the context was checked
+	largest int   // see LargestRow
+	err     error // that ended the work
 }
 
 const (
@@ -50,6 +51,18 @@ func (w *Work) Spend(n int) error {
 	}
 	return w.err
 }
+
+// spendRow is Spend for a row of n bytes that was read.
+func (w *Work) spendRow(n int) error {
+	if w != nil {
+		w.largest = max(w.largest, n)
+	}
+	return w.Spend(rowWork + n)
+}
+
+// LargestRow returns the bytes of the largest row that the work has read from the store. It may
+// still hold that much when it yields.
+func (w *Work) LargestRow() int { return w.largest }
 
 // spare returns how many processors the work may use besides its own.
 func (w *Work) spare() int {

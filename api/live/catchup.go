@@ -23,22 +23,24 @@ func (st *Stream) catchUp(head []byte, reason string) {
 		return
 	}
 	h := st.hub
-	st.writing.Lock()
-	defer st.writing.Unlock()
 	w := newCatchUpWriter(st)
 	defer w.free()
 	w.add(head)
 	w.head = head
-	for _, f := range st.take() { // queued before a reset
-		w.add(f.b)
-		h.unqueue(f)
+	st.writing.Lock()
+	defer st.writing.Unlock()
+	err := st.writeQueue() // from before a reset
+	if err == nil {
+		err = st.becomeLive(w, reason)
 	}
-	err := st.becomeLive(w, reason)
 	if err == nil {
 		return
 	}
 	var refused *endedError
 	switch {
+	case errors.Is(err, errSlow): // the client resumes after the last event that it has got
+		w.b = slices.Concat(w.head, errSlow.frame(st.socket).b)
+		err = w.write()
 	case errors.As(err, &refused):
 		w.add(refused.frame(st.socket).b)
 		err = w.flush()
@@ -55,7 +57,7 @@ func (st *Stream) catchUp(head []byte, reason string) {
 // becomeLive is the work of catchUp. Without an error, the stream has joined.
 func (st *Stream) becomeLive(w *catchUpWriter, reason string) error {
 	h := st.hub
-	if turn, err := h.catchUps.Enter(h.base, st.who); err == nil { // otherwise the hub is closing, and each step below returns an error
+	if turn, err := h.catchUps.Enter(w.ctx, st.who); err == nil { // otherwise the stream is closing, and a step below returns an error
 		defer turn.Leave()
 		w.turn = turn
 	}
@@ -355,10 +357,14 @@ type catchUpWriter struct {
 	st    *Stream
 	b     []byte
 	head  []byte // of the HTTP answer, with which b begins; nil: it is written
-	until time.Time
-	turn  *fairqueue.Permit // the right to read the log; nil: the hub is closing, or the work is over
+	begun time.Time
 
-	memory   *fairqueue.Reservation // for b and the object in it; nil: they were small so far
+	ctx    context.Context // ends with the hub, or by End
+	cancel context.CancelFunc
+	work   *fsm.Work
+	turn   *fairqueue.Permit // the right to read the log; nil: the stream is closing, or the work is over
+
+	memory   *fairqueue.Reservation // see reserve; nil: all was small so far
 	reserved int                    // bytes
 
 	id     EventID // up to which the changes are written
@@ -377,18 +383,26 @@ func (w *catchUpWriter) ready() error {
 	return nil
 }
 
+// newCatchUpWriter returns one that the caller must free.
 func newCatchUpWriter(st *Stream) *catchUpWriter {
-	return &catchUpWriter{st: st, until: time.Now().Add(catchUpTimeout)}
+	w := &catchUpWriter{st: st, begun: time.Now()}
+	w.ctx, w.cancel = context.WithCancel(st.hub.base)
+	w.work = fsm.NewWork(w.ctx)
+	w.work.Yielder = w
+	st.hub.catchingUp.Store(w, nil)
+	return w
+}
+
+func (w *catchUpWriter) free() {
+	w.st.hub.catchingUp.Delete(w)
+	w.cancel()
+	if w.memory != nil {
+		w.memory.Free()
+	}
 }
 
 // inTurn returns v for long work, which lets others go first even if it finds nothing to write.
-func (w *catchUpWriter) inTurn(v *fsm.View) *fsm.View {
-	work := fsm.NewWork(w.st.hub.base)
-	if w.turn != nil {
-		work.Yielder = w.turn
-	}
-	return v.For(work)
-}
+func (w *catchUpWriter) inTurn(v *fsm.View) *fsm.View { return v.For(w.work) }
 
 func (w *catchUpWriter) write() error {
 	b := w.b
@@ -411,16 +425,15 @@ func (w *catchUpWriter) flush() error {
 	if len(w.b) == 0 {
 		return nil
 	}
-	if time.Now().After(w.until) || !w.reserve() {
-		w.b = slices.Clone(w.head) // the client resumes after the last event that it has got
-		return &endedError{ending{reason: "slow"}}
+	if !w.reserve() {
+		return errSlow
 	}
 	if w.turn == nil {
 		return w.write()
 	}
 	// A client that reads slowly must not keep others waiting. But most writes are done at once, and
 	// their streams should not have to queue again.
-	h, left := w.st.hub, make(chan struct{})
+	left := make(chan struct{})
 	blocked := time.AfterFunc(fairqueue.Slice, func() {
 		w.turn.Leave()
 		close(left)
@@ -430,47 +443,10 @@ func (w *catchUpWriter) flush() error {
 		if err != nil {
 			return err
 		}
-		return w.turn.Yield(h.base)
+		return w.turn.Yield(w.ctx)
 	}
 	if <-left; err != nil {
 		return err
 	}
-	return w.turn.Begin(h.base, h.catchUps, w.st.who)
-}
-
-// reserve reports whether the client may have the memory for a full buffer. Turns do not limit
-// that: any number of streams can wait for their client, or for their next turn, in mid-work.
-func (w *catchUpWriter) reserve() bool {
-	size := min(len(w.b), MaxQueuedBytes) // so that there is room for the largest object that settings allow
-	switch {
-	case size < catchUpBytes || size <= w.reserved:
-		return true
-	case w.memory == nil:
-		if w.memory = w.st.hub.buffers.Take(w.st.who, size, w); w.memory == nil {
-			return false
-		}
-	case !w.memory.More(size - w.reserved):
-		return false
-	}
-	w.reserved = size
-	return true
-}
-
-func (w *catchUpWriter) free() {
-	if w.memory != nil {
-		w.memory.Free()
-	}
-}
-
-// Idle implements fairqueue.Use. If a client has to give up memory, it is that of his oldest stream.
-func (w *catchUpWriter) Idle() int64 { return w.st.opened }
-
-// End implements fairqueue.Use. It closes the connection, because nothing else ends a blocked write.
-func (w *catchUpWriter) End() bool {
-	st := w.st
-	if st.isList() {
-		st = st.mux.carrier
-	}
-	go st.close()
-	return true
+	return w.turn.Begin(w.ctx, w.st.hub.catchUps, w.st.who)
 }

@@ -2,6 +2,7 @@ package live
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"io"
 	"net"
@@ -142,4 +143,82 @@ func TestCatchUpWithoutMemoryEndsAsSlow(t *testing.T) {
 	c.get(1, list)
 	c.expect("1 start", "1 snapshot", "1 ready")
 	eventually(t, "it keeps its memory", func() bool { taken, _ := h.buffers.Counts(); return taken == 0 })
+}
+
+// A client can make the node hold large objects, of which it has to write little or nothing.
+func TestCatchUpCountsWhatItHasRead(t *testing.T) {
+	n, h := begin(t)
+	h.buffers = fairqueue.NewLimiter("test", 4*catchUpBytes, 0)
+	id := newest(t, h)
+	n.write(put(list+"/a", textOf(8*catchUpBytes)))
+	since, err := ParseEventID(id)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, query := range []string{"_fields=id", "has_text=false"} {
+		for _, r := range []Request{{Snapshot: true}, {Since: since, Resumes: true}} {
+			r.Request = from("192.0.2.1")
+			r.Query = query
+			st, _ := h.Open(t.Context(), &r)
+			server, client := pair(t)
+			st.Start(server, nil)
+			scan(t, client, func(e *got) bool {
+				if e.data.Reason != "slow" {
+					t.Errorf("%s, snapshot %t: %+v", query, r.Snapshot, e)
+				}
+				return false
+			})
+		}
+	}
+}
+
+// A catch-up keeps the memtable with which it began, so each slow reader could hold 32 MiB for minutes.
+func TestCatchUpsGetLessTimeWhileMemoryIsPinned(t *testing.T) {
+	for name, c := range map[string]struct {
+		pinned uint64
+		after  time.Duration
+		closed bool
+	}{
+		"slow":             {MaxPinnedBytes, catchUpTimeout - time.Minute, false},
+		"too slow":         {0, catchUpTimeout, true},
+		"pinned, but new":  {MaxPinnedBytes + 1, -time.Minute, false},
+		"pinned, and slow": {MaxPinnedBytes + 1, pinnedTimeout, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n, h := begin(t)
+			n.write(put(list+"/a", textOf(2*catchUpBytes)))
+			var writing atomic.Int32
+			server, plain := stall(t, &writing)
+			snapshotFor(t, h, "192.0.2.1", server)
+			server, socket := stall(t, &writing)
+			startMux(t, h, server, socket).get(1, list)
+			eventually(t, "they do not write", func() bool { return writing.Load() == 2 })
+
+			h.closeLongCatchUps(time.Now().Add(c.after), func() uint64 { return c.pinned })
+			if c.closed {
+				eventually(t, "they stay", func() bool { taken, _ := h.buffers.Counts(); return taken == 0 && h.Clients() == 0 })
+				return
+			}
+			go io.Copy(io.Discard, plain)
+			go io.Copy(io.Discard, socket)
+			joined(t, h, 2)
+		})
+	}
+}
+
+// One client that read a large record slowly used to keep a node from stopping.
+func TestCloseEndsStreamsThatCatchUp(t *testing.T) {
+	_, h := begin(t)
+	var writing atomic.Int32
+	server, _ := stall(t, &writing)
+	snapshotFor(t, h, "192.0.2.1", server)
+	eventually(t, "it does not write", func() bool { return writing.Load() == 1 })
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	var closed atomic.Bool
+	go func() {
+		h.Close(ctx)
+		closed.Store(true)
+	}()
+	eventually(t, "Close waits for the client", closed.Load)
 }

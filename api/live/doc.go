@@ -15,8 +15,8 @@
 // client does not read, its queue grows until the stream is closed with a reason. Other clients do
 // not wait for it.
 //
-// Streams catch up in turns. One whose client does not read gives up its turn, and the memory that
-// it holds meanwhile counts against the client's share.
+// Streams catch up in turns. One whose client does not read gives up its turn. The memory that a
+// stream holds between turns counts against the client's share.
 //
 // A stream for which the reader would need long to decide is put aside, and catches up by itself.
 //

@@ -28,7 +28,8 @@ const (
 	MaxQueuedFrames     = 4096             // that the client of one stream has not read yet
 	MaxQueuedBytes      = 4 << 20          // of these frames; a single frame may be larger
 	MaxNodeBytes        = 64 << 20         // of the queued frames of all streams; a shared frame counts once
-	MaxBufferedBytes    = 128 << 20        // of all streams that catch up: each counts its largest write
+	MaxBufferedBytes    = 128 << 20        // of all streams that catch up: each counts its largest write or row
+	MaxPinnedBytes      = 256 << 20        // see State.PinnedBytes; beyond it, pinnedTimeout applies
 	WriteTimeout        = 10 * time.Second // for one piece of output
 	pieceBytes          = 128 << 10        // size of a piece
 	HeartbeatEvery      = 15 * time.Second
@@ -40,6 +41,7 @@ const (
 	MaxSeen             = 4                    // ids in Request.Seen
 	maxCatchUps         = 32                   // streams that read the log or a snapshot at the same time
 	catchUpTimeout      = 5 * time.Minute      // for one stream
+	pinnedTimeout       = 10 * time.Second     // the same, while the store's memory is pinned
 	catchUpBytes        = 32 << 10             // that are written at once meanwhile
 	deliverTime         = 5 * time.Millisecond // after which the reader releases the lock, between two events
 	rowsPerDecision     = 20                   // that can be read in the time of one decision for a stream
@@ -58,6 +60,8 @@ type State interface {
 	View() (*fsm.View, error)
 	// Changed returns a channel that is closed once the revision is above after.
 	Changed(after fsm.Revision) <-chan struct{}
+	// PinnedBytes returns the memory that the store could free if no scan were open.
+	PinnedBytes() uint64
 }
 
 // Service decides who may see what. *resource.Service implements it.
@@ -102,6 +106,7 @@ type Hub struct {
 	firstBeat   chan int           // holds one value; wakes sendHeartbeats, with the beat of the first stream
 	catchUps    *fairqueue.Queue   // limits how many streams read the log
 	buffers     *fairqueue.Limiter // limits the memory of the streams that catch up
+	catchingUp  sync.Map           // the set of their *catchUpWriter
 	feeds       *fairqueue.Limiter // limits how many feeds wait
 	queued      atomic.Int64       // bytes of frames that are not written yet
 	drains      runQueue           // of the streams that have frames to write
@@ -164,6 +169,11 @@ func New(o Options) *Hub {
 			h.reauthenticate()
 		}
 	})
+	h.wg.Go(func() {
+		for range wait.Ticks(h.base, pinnedTimeout/10) {
+			h.closeLongCatchUps(time.Now(), o.State.PinnedBytes)
+		}
+	})
 	if h.poll != nil {
 		h.pollerDone.Go(func() { h.poll.run(func(st *Stream) { go st.onReadable() }) }) // ends when the message of the client is read
 	}
@@ -195,6 +205,7 @@ func (h *Hub) Close(ctx context.Context) {
 			m.carrier.abort()
 		}
 		h.mu.Unlock()
+		h.eachCatchUp(func(w *catchUpWriter) { w.End() })
 		<-done
 	}
 	if h.poll != nil {

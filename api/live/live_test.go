@@ -65,6 +65,8 @@ func (s state) View() (*fsm.View, error) {
 
 func (s state) Changed(after fsm.Revision) <-chan struct{} { return s.n.Changed(after) }
 
+func (s state) PinnedBytes() uint64 { return s.n.PinnedBytes() }
+
 func (n *node) write(ops ...fsm.Op) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

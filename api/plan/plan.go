@@ -70,9 +70,11 @@ type Plan struct {
 // for it.
 var ErrWrites = errors.New("plan: the request has to write")
 
-// Reader returns a Plan that cannot write. It ends with ctx.
+// Reader returns a Plan that cannot write. It spends the Work of v, or one that ends with ctx.
 func (p *Planner) Reader(ctx context.Context, v *fsm.View, now fsm.Timestamp) *Plan {
-	v = v.For(admission.Work(ctx))
+	if v.Work() == nil {
+		v = v.For(admission.Work(ctx))
+	}
 	return &Plan{Planner: p, ctx: ctx, view: v, state: v, now: now}
 }
 

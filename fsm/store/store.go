@@ -319,6 +319,7 @@ type Stats struct {
 	FlushPending  bool   // a flush for Persist or Install is running
 	DiskBytes     uint64 // size of the live database
 	MemTableBytes uint64
+	PinnedBytes   uint64 // of flushed memtables: iterators hold them, and one is kept for reuse
 	CacheBytes    uint64
 
 	// Since the live database was opened.
@@ -343,6 +344,7 @@ func (s *Store) Stats() Stats {
 		FlushPending:  s.flushing.Load() != nil,
 		DiskBytes:     m.DiskSpaceUsage(),
 		MemTableBytes: m.MemTable.Size,
+		PinnedBytes:   m.MemTable.ZombieSize,
 		CacheBytes:    uint64(max(m.BlockCache.Size, 0)),
 		CacheHits:     m.BlockCache.Hits, CacheMisses: m.BlockCache.Misses,
 		Flushes: m.Flush.Count, Compactions: m.Compact.Count,
