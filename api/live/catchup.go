@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"quinto/api/live/watch"
@@ -44,9 +45,6 @@ func (st *Stream) catchUp(head []byte, reason string) {
 	case errors.As(err, &refused):
 		w.add(refused.frame(st.socket).b)
 		err = w.flush()
-	case errors.Is(err, errStopping):
-		w.add(ending{reason: "shutdown"}.frame(st.socket).b)
-		err = w.flush()
 	}
 	if err != nil && !errors.Is(err, net.ErrClosed) {
 		h.log.Debug("a stream ended before it was live", "error", err)
@@ -57,10 +55,11 @@ func (st *Stream) catchUp(head []byte, reason string) {
 // becomeLive is the work of catchUp. Without an error, the stream has joined.
 func (st *Stream) becomeLive(w *catchUpWriter, reason string) error {
 	h := st.hub
-	if turn, err := h.catchUps.Enter(w.ctx, st.who); err == nil { // otherwise the stream is closing, and a step below returns an error
+	if turn, err := h.catchUps.Enter(w.ctx, st.who); err == nil { // otherwise the hub is closing, and a step below returns an error
 		defer turn.Leave()
 		w.turn = turn
 	}
+	w.begun.Store(fairqueue.Nanos())
 	var at fsm.Revision
 	var err error
 	if st.allowed = 0; st.aside {
@@ -86,10 +85,16 @@ func (st *Stream) becomeLive(w *catchUpWriter, reason string) error {
 		}
 	}
 	w.turn = nil
-	return err
+	switch {
+	case !errors.Is(err, context.Canceled):
+		return err
+	case h.base.Err() != nil:
+		return errStopping
+	}
+	return errSlow // see End
 }
 
-var errStopping = errors.New("live: the node stops")
+var errStopping = &endedError{ending{reason: "shutdown"}}
 
 // endedError ends a stream during the catch-up.
 type endedError struct{ ending }
@@ -356,13 +361,13 @@ func refusedWith(f *protocol.Error) ending {
 type catchUpWriter struct {
 	st    *Stream
 	b     []byte
-	head  []byte // of the HTTP answer, with which b begins; nil: it is written
-	begun time.Time
+	head  []byte       // of the HTTP answer, with which b begins; nil: it is written
+	begun atomic.Int64 // when it got its first turn, as fairqueue.Nanos; 0: not yet
 
 	ctx    context.Context // ends with the hub, or by End
 	cancel context.CancelFunc
 	work   *fsm.Work
-	turn   *fairqueue.Permit // the right to read the log; nil: the stream is closing, or the work is over
+	turn   *fairqueue.Permit // the right to read the log; nil: the hub is closing, or the work is over
 
 	memory   *fairqueue.Reservation // see reserve; nil: all was small so far
 	reserved int                    // bytes
@@ -385,7 +390,7 @@ func (w *catchUpWriter) ready() error {
 
 // newCatchUpWriter returns one that the caller must free.
 func newCatchUpWriter(st *Stream) *catchUpWriter {
-	w := &catchUpWriter{st: st, begun: time.Now()}
+	w := &catchUpWriter{st: st}
 	w.ctx, w.cancel = context.WithCancel(st.hub.base)
 	w.work = fsm.NewWork(w.ctx)
 	w.work.Yielder = w

@@ -2,8 +2,9 @@ package live
 
 import (
 	"context"
-	"sync"
 	"time"
+
+	"quinto/plugins/kit/fairqueue"
 )
 
 // Turns limit how many streams work. But any number of them can wait in mid-work, for their client or
@@ -44,27 +45,56 @@ func (w *catchUpWriter) Yield(ctx context.Context) error {
 // Idle implements fairqueue.Use. If a client has to give up memory, it is that of his oldest stream.
 func (w *catchUpWriter) Idle() int64 { return w.st.opened }
 
-// End implements fairqueue.Use. It closes the connection, because nothing else ends a blocked write.
+// End implements fairqueue.Use. The stream ends with errSlow, unless its write stays blocked.
 func (w *catchUpWriter) End() bool {
+	w.cancel()
+	time.AfterFunc(endTimeout, func() {
+		if _, blocked := w.st.hub.catchingUp.Load(w); blocked {
+			w.abort()
+		}
+	})
+	return true
+}
+
+// abort closes the connection, because nothing else ends a blocked write.
+func (w *catchUpWriter) abort() {
 	st := w.st
 	if st.isList() {
 		st = st.mux.carrier
 	}
-	w.cancel()
 	go st.close()
-	return true
 }
 
-// closeLongCatchUps closes the streams that have been catching up for too long. A scan pins the
-// memtables with which it began, long after they are flushed. So while too many bytes are pinned,
-// all streams get less time.
-func (h *Hub) closeLongCatchUps(now time.Time, pinnedBytes func() uint64) {
-	crowded := sync.OnceValue(func() bool { return pinnedBytes() > MaxPinnedBytes })
+// endLongCatchUps ends the streams that have been catching up for too long. now is a fairqueue.Nanos.
+//
+// A scan pins the memtables with which it began, long after they are flushed. So while too many
+// bytes are pinned, the clients with at least their share of the catch-ups lose their long ones. If
+// that does not help, because they are spread over many addresses, everybody does.
+func (h *Hub) endLongCatchUps(now int64, pinnedBytes func() uint64) {
+	var long []*catchUpWriter
+	counts, all := map[fairqueue.Client]int{}, 0
 	h.eachCatchUp(func(w *catchUpWriter) {
-		if age := now.Sub(w.begun); age >= catchUpTimeout || age >= pinnedTimeout && crowded() {
+		begun := w.begun.Load()
+		switch age := time.Duration(now - begun); {
+		case begun == 0:
+			return
+		case age >= catchUpTimeout:
+			w.End()
+		case age >= pinnedTimeout:
+			long = append(long, w)
+		}
+		counts[w.st.who]++
+		all++
+	})
+	if len(long) == 0 {
+		return
+	}
+	pinned := pinnedBytes()
+	for _, w := range long {
+		if pinned > 2*MaxPinnedBytes || pinned > MaxPinnedBytes && counts[w.st.who]*len(counts) >= all {
 			w.End()
 		}
-	})
+	}
 }
 
 func (h *Hub) eachCatchUp(f func(*catchUpWriter)) {

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"quinto/plugins"
 	"quinto/plugins/kit/fairqueue"
 )
 
@@ -194,7 +195,7 @@ func TestCatchUpsGetLessTimeWhileMemoryIsPinned(t *testing.T) {
 			startMux(t, h, server, socket).get(1, list)
 			eventually(t, "they do not write", func() bool { return writing.Load() == 2 })
 
-			h.closeLongCatchUps(time.Now().Add(c.after), func() uint64 { return c.pinned })
+			h.endLongCatchUps(fairqueue.Nanos()+int64(c.after), func() uint64 { return c.pinned })
 			if c.closed {
 				eventually(t, "they stay", func() bool { taken, _ := h.buffers.Counts(); return taken == 0 && h.Clients() == 0 })
 				return
@@ -203,6 +204,58 @@ func TestCatchUpsGetLessTimeWhileMemoryIsPinned(t *testing.T) {
 			go io.Copy(io.Discard, socket)
 			joined(t, h, 2)
 		})
+	}
+}
+
+// Somebody who pinned much memory used to get everybody's slow snapshots closed, with their sockets.
+func TestPinnedMemoryEndsTheCatchUpsOfWhoHasMost(t *testing.T) {
+	n, h := begin(t)
+	n.write(put(list+"/a", textOf(4*catchUpBytes)), put(list+"/b", textOf(4*catchUpBytes)))
+	var writing atomic.Int32
+	for range 3 {
+		server, _ := stall(t, &writing)
+		snapshotFor(t, h, "192.0.2.1", server)
+	}
+	server, other := stall(t, &writing)
+	snapshotFor(t, h, "192.0.2.2", server)
+	eventually(t, "they do not write", func() bool { return writing.Load() == 4 })
+	h.endLongCatchUps(fairqueue.Nanos()+int64(pinnedTimeout), func() uint64 { return MaxPinnedBytes + 1 })
+	eventually(t, "not only the other one stays", func() bool { return h.Clients() == 1 })
+	go io.Copy(io.Discard, other)
+	joined(t, h, 1)
+
+	for _, address := range []string{"192.0.2.1", "192.0.2.1", "192.0.2.3"} {
+		server, _ := stall(t, &writing)
+		snapshotFor(t, h, address, server)
+	}
+	eventually(t, "they do not write", func() bool { return writing.Load() == 3 })
+	h.endLongCatchUps(fairqueue.Nanos()+int64(pinnedTimeout), func() uint64 { return 2*MaxPinnedBytes + 1 })
+	eventually(t, "twice the limit spares one", func() bool { return h.Clients() == 1 })
+}
+
+// A stream whose work is ended says why, also if it has written nothing yet.
+func TestInterruptedCatchUpSaysWhy(t *testing.T) {
+	for reason, interrupt := range map[string]func(*Hub){
+		"slow":     func(h *Hub) { h.eachCatchUp(func(w *catchUpWriter) { w.cancel() }) },
+		"shutdown": func(h *Hub) { h.cancel() },
+	} {
+		n := newNode(t)
+		var hub atomic.Pointer[Hub]
+		n.beforeView = func() {
+			if h := hub.Load(); h != nil {
+				interrupt(h)
+			}
+		}
+		h := n.serve(t)
+		n.write(shared("/buckets/b", "read "+plugins.Everyone), put("/buckets/b/collections/c", "{}"), put(list+"/a", textOf(4*catchUpBytes)))
+		st, _ := h.Open(t.Context(), &Request{Request: from("192.0.2.1"), Snapshot: true})
+		server, client := pair(t)
+		hub.Store(h)
+		st.Start(server, nil)
+		var last got
+		if scan(t, client, func(e *got) bool { last = *e; return e.name != eventReady }); last.data.Reason != reason {
+			t.Errorf("%+v, want %s", last, reason)
+		}
 	}
 }
 

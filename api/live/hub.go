@@ -42,6 +42,7 @@ const (
 	maxCatchUps         = 32                   // streams that read the log or a snapshot at the same time
 	catchUpTimeout      = 5 * time.Minute      // for one stream
 	pinnedTimeout       = 10 * time.Second     // the same, while the store's memory is pinned
+	endTimeout          = time.Second          // for the last write of such a stream, if it is told to end
 	catchUpBytes        = 32 << 10             // that are written at once meanwhile
 	deliverTime         = 5 * time.Millisecond // after which the reader releases the lock, between two events
 	rowsPerDecision     = 20                   // that can be read in the time of one decision for a stream
@@ -170,8 +171,8 @@ func New(o Options) *Hub {
 		}
 	})
 	h.wg.Go(func() {
-		for range wait.Ticks(h.base, pinnedTimeout/10) {
-			h.closeLongCatchUps(time.Now(), o.State.PinnedBytes)
+		for range wait.Ticks(h.base, 2*endTimeout) { // so that those of the last round have ended
+			h.endLongCatchUps(fairqueue.Nanos(), o.State.PinnedBytes)
 		}
 	})
 	if h.poll != nil {
@@ -205,7 +206,7 @@ func (h *Hub) Close(ctx context.Context) {
 			m.carrier.abort()
 		}
 		h.mu.Unlock()
-		h.eachCatchUp(func(w *catchUpWriter) { w.End() })
+		h.eachCatchUp((*catchUpWriter).abort)
 		<-done
 	}
 	if h.poll != nil {
