@@ -48,6 +48,8 @@ type Setup struct {
 	Plugins *plugins.Registry
 	// Stdout and Stderr get the log of requests. nil: it is dropped.
 	Stdout, Stderr io.Writer
+	// Exit ends the process if the store cannot go on: see store.Options. nil: a panic ends it.
+	Exit func(error)
 	// Simulation is for scripts/sim. nil: the node runs on this machine.
 	Simulation *Simulation
 }
@@ -63,8 +65,9 @@ type Node struct {
 	log        *slog.Logger
 	logLevel   *slog.LevelVar // can be nil
 	recent     *recentLog
-	audit      *audit.Log // nil: off
-	stderr     io.Writer  // can be nil
+	audit      *audit.Log  // nil: off
+	stderr     io.Writer   // can be nil
+	exit       func(error) // can be nil
 	listener   net.Listener
 	store      *store.Store
 	state      *fsm.FSM
@@ -149,7 +152,7 @@ func newNode(o Setup) *Node {
 	log, recent := keepLog(o.Logger)
 	done := make(chan struct{})
 	ctx, stop := context.WithCancel(context.Background())
-	return &Node{config: o.Config, below: o.Simulation, version: o.Version, known: o.Plugins, stderr: o.Stderr,
+	return &Node{config: o.Config, below: o.Simulation, version: o.Version, known: o.Plugins, stderr: o.Stderr, exit: o.Exit,
 		log: log, logLevel: o.LogLevel, recent: recent, failed: make(chan struct{}), ctx: ctx, stop: stop,
 		done: done, finish: sync.OnceFunc(func() { close(done) })}
 }
@@ -283,7 +286,8 @@ func (n *Node) addPolicies(ctx context.Context) error {
 }
 
 func (n *Node) openState(events *health.StoreEvents) error {
-	options := store.Options{Dir: StoreFolder, FS: vfs.NewMem(), CacheBytes: n.config.Store.CacheBytes, OnEvent: events.On, Prepare: fsm.CheckReceived}
+	options := store.Options{Dir: StoreFolder, FS: vfs.NewMem(), CacheBytes: n.config.Store.CacheBytes,
+		OnEvent: events.On, Exit: n.exit, Prepare: fsm.CheckReceived}
 	if !n.config.Memory {
 		if err := cmp.Or(checkRoom(n.config.Cluster.DataDir), CheckRestored(n.config.Cluster.DataDir)); err != nil {
 			return err

@@ -90,7 +90,8 @@ func (f *adminFlags) withSettings(run func(*cobra.Command, []string, *config.Con
 // setup describes a node that this process opens itself.
 func (f *adminFlags) setup(c *config.Config) node.Setup {
 	log := logging.New(f.stderr, logging.Options{Name: "quinto", Level: logging.Level(logLevel(f.quiet, f.verbose))})
-	return node.Setup{Config: c, Version: api.BuildVersion(Release), Logger: log, Stderr: f.stderr}
+	return node.Setup{Config: c, Version: api.BuildVersion(Release), Logger: log, Stderr: f.stderr,
+		Exit: (&console{stderr: f.stderr}).exit}
 }
 
 // call sends one request to the node: in is encoded as JSON, and the answer is decoded into out,

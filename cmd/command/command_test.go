@@ -45,11 +45,21 @@ func TestMain(m *testing.M) {
 type output struct {
 	mu sync.Mutex
 	b  bytes.Buffer
+	to io.Writer // also gets what is written; can be nil
+}
+
+func (o *output) copyTo(w io.Writer) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.to = w
 }
 
 func (o *output) Write(p []byte) (int, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+	if o.to != nil {
+		_, _ = o.to.Write(p)
+	}
 	return o.b.Write(p)
 }
 

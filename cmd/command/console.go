@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"os"
 	"strings"
 	"sync/atomic"
 
 	"quinto/internal/logging"
+	"quinto/node"
 )
 
 // console takes the lines that the program prints at any log level, such as "quinto: node n1 is
@@ -54,4 +56,11 @@ func (c *console) fail(why string) {
 		return
 	}
 	fmt.Fprintln(c.stderr, "quinto:", why)
+}
+
+// exit prints why the program ends, and ends it without closing anything. It is for a store that
+// cannot go on: that holds its locks, so closing would hang.
+func (c *console) exit(why error) {
+	c.fail(node.OneLine(why))
+	os.Exit(ExitFailure)
 }

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"net/http"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -106,5 +107,42 @@ func TestFullDiskIsWritableAfterADeletion(t *testing.T) {
 	create()
 	for range fitted / 2 {
 		until(t, "room for a record", func() bool { return post() == http.StatusCreated })
+	}
+}
+
+// Pebble cannot go on without its manifest. On a disk that another program had filled, the node
+// then ended with a panic and a stack trace instead of the line that says why.
+func TestManifestThatCannotBeWrittenEndsWithOneLine(t *testing.T) {
+	const folderOfChild = "QUINTO_TEST_CHILD_DATA"
+	if data := os.Getenv(folderOfChild); data != "" { // a process of its own, because it ends
+		p := startProgram(t, "--data", data, "--port", "0")
+		p.errs.copyTo(os.Stderr)
+		blockNewManifests(t, data)
+		for i := range 20 { // a backup flushes, and one of the first flushes begins a new manifest
+			send(t, "PUT", p.url+fmt.Sprint("buckets/b", i), "{}")
+			run(t, "backup", "--data", data, "--to", filepath.Join(data, fmt.Sprint("backup-", i)))
+		}
+		t.Fatal("the node goes on")
+	}
+	t.Parallel()
+	child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$", "-test.timeout=5m")
+	child.Env = append(os.Environ(), folderOfChild+"="+t.TempDir())
+	out, err := child.CombinedOutput()
+	if child.ProcessState.ExitCode() != ExitFailure || strings.Contains(string(out), "goroutine ") ||
+		!strings.Contains(string(out), "quinto: store: database gave up: MANIFEST create failed") {
+		t.Fatalf("%v: %s", err, out)
+	}
+}
+
+// blockNewManifests puts folders where the next manifests would be, which also stops root.
+func blockNewManifests(t *testing.T, data string) {
+	for n := range 200 {
+		name := filepath.Join(data, node.StoreFolder, "db-1", fmt.Sprintf("MANIFEST-%06d", n))
+		if exists(name) {
+			continue
+		}
+		if err := os.MkdirAll(filepath.Join(name, "full"), 0o700); err != nil {
+			t.Fatal(err)
+		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"path/filepath"
 	"time"
 
@@ -181,7 +182,8 @@ func (f *restoreFlags) found(ctx context.Context, settings *config.Config, in io
 // is stored, the whole archive is checked and every row of the state is read. The files inside
 // the archive go to keep, unless that is nil.
 func unpackState(ctx context.Context, a *backup.Reader, dir string, meta raft.SnapshotMeta, keep *archivedFiles, adapt func(*pebble.DB) error) (*store.Store, error) {
-	s, err := store.Open(store.Options{Dir: dir, Prepare: func(db *pebble.DB, kind store.Kind, _, _ uint64) error {
+	exit := consoleOf(ctx, os.Stderr).exit
+	s, err := store.Open(store.Options{Dir: dir, Exit: exit, Prepare: func(db *pebble.DB, kind store.Kind, _, _ uint64) error {
 		if kind != store.KindBackup {
 			return fmt.Errorf("%w: a stream of kind %d", backup.ErrDamaged, kind)
 		}

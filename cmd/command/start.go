@@ -147,7 +147,7 @@ func (f *startFlags) run(ctx context.Context, flags *pflag.FlagSet, environ []st
 	tuneCollector()
 	tuneScheduler()
 	n, err := node.Setup{Config: c, Version: api.BuildVersion(Release), Stdout: stdout, Stderr: stderr,
-		Logger: notes.logger(level), LogLevel: level}.Open(ctx)
+		Logger: notes.logger(level), LogLevel: level, Exit: notes.exit}.Open(ctx)
 	if err != nil {
 		return err
 	}

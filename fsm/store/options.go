@@ -75,6 +75,10 @@ type Options struct {
 	// OnEvent gets what a watchdog has to know. The database holds locks during the call, so it
 	// must not block and must not call the store.
 	OnEvent func(Event)
+	// Exit, if set, ends the process when the database cannot go on, for example without its
+	// manifest. It is called in any goroutine, with locks held. If it is nil or returns, the store
+	// panics.
+	Exit func(error)
 	// Prepare, if set, is called by Install with the unpacked database before anything is
 	// committed. It can refuse a state that this build cannot read. For a backup, it can
 	// rewrite the keys that belong to another cluster. Writes must use pebble.NoSync; they are
@@ -100,7 +104,7 @@ const (
 	// EventCorruption: a file of the database does not match its checksum.
 	EventCorruption
 	// EventFatal: the process must stop, because the store is broken or the database gave up.
-	// In the second case a panic follows.
+	// In the second case Options.Exit follows.
 	EventFatal
 )
 
@@ -148,7 +152,7 @@ func (s *Store) pebbleOptions(mustExist bool) *pebble.Options {
 		L0StopWritesThreshold:       l0StopWritesThreshold,
 		CompactionConcurrencyRange:  func() (int, int) { return 1, maxCompactions },
 		MaxManifestFileSize:         manifestBytes,
-		Logger:                      quietLogger{s.opts.OnEvent},
+		Logger:                      quietLogger{s.opts.OnEvent, s.opts.Exit},
 		EventListener:               eventListener(s.opts.OnEvent),
 	}
 	o.TargetFileSizes[0] = flushedTableBytes
@@ -194,7 +198,10 @@ func eventListener(emit func(Event)) *pebble.EventListener {
 }
 
 // quietLogger drops Pebble's log lines. What matters comes as an Event.
-type quietLogger struct{ emit func(Event) }
+type quietLogger struct {
+	emit func(Event)
+	exit func(error) // can be nil
+}
 
 // Infof drops the line.
 func (quietLogger) Infof(string, ...any) {}
@@ -207,5 +214,8 @@ func (quietLogger) Errorf(string, ...any) {}
 func (l quietLogger) Fatalf(format string, args ...any) {
 	err := fmt.Errorf("store: database gave up: "+format, args...)
 	l.emit(Event{EventFatal, err})
+	if l.exit != nil {
+		l.exit(err)
+	}
 	panic(err)
 }
