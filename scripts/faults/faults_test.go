@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"testing"
 	"time"
 
@@ -90,6 +91,20 @@ func TestWhatReceiversMustGet(t *testing.T) {
 	} {
 		if changes, err := complete(c.got, 9); (err == nil) != c.good || c.good && changes != 3 {
 			t.Errorf("%s: %d changes, %v", name, changes, err)
+		}
+	}
+}
+
+// The verdict of a run whose node had crashed did not say whether the checker had found a loss.
+func TestVerdictOfFailedRunSaysWhatTheCheckerFound(t *testing.T) {
+	for want, report := range map[string]*checker.Report{
+		"FAILED: panic; the history: not checked":       nil,
+		"FAILED: panic; the history: no violation":      {},
+		"FAILED: panic; the history: VIOLATED: lost r1": {Violations: []string{"lost r1"}, Counts: map[string]int{"lost": 1}},
+	} {
+		out := &outcome{err: errors.New("panic"), report: report}
+		if got := out.verdict(); got != want {
+			t.Errorf("got %q, want %q", got, want)
 		}
 	}
 }

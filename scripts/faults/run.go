@@ -158,13 +158,22 @@ func (out *outcome) bad() bool {
 	return out.err != nil || out.report != nil && !out.report.OK()
 }
 
-// verdict is a word or a line.
+// verdict is a word or a line. That of a failed run also says what the checker found, because a
+// node that crashed may have lost data too.
 func (out *outcome) verdict() string {
 	switch {
 	case out.skipped != "":
 		return "skipped: " + out.skipped
 	case out.err != nil:
-		return "FAILED: " + oneLine(out.err)
+		return "FAILED: " + oneLine(out.err) + "; the history: " + out.verdictOfChecker()
+	}
+	return out.verdictOfChecker()
+}
+
+func (out *outcome) verdictOfChecker() string {
+	switch {
+	case out.report == nil:
+		return "not checked"
 	case !out.report.OK():
 		return "VIOLATED: " + strings.Join(out.report.Violations, "; ")
 	}
