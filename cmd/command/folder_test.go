@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -119,18 +120,37 @@ func TestManifestThatCannotBeWrittenEndsWithOneLine(t *testing.T) {
 		p.errs.copyTo(os.Stderr)
 		blockNewManifests(t, data)
 		for i := range 20 { // a backup flushes, and one of the first flushes begins a new manifest
-			send(t, "PUT", p.url+fmt.Sprint("buckets/b", i), "{}")
+			bucket := fmt.Sprint("buckets/b", i)
+			if status, _ := send(t, "PUT", p.url+bucket, "{}"); status == http.StatusCreated {
+				fmt.Println("acknowledged", bucket)
+			}
 			run(t, "backup", "--data", data, "--to", filepath.Join(data, fmt.Sprint("backup-", i)))
 		}
 		t.Fatal("the node goes on")
 	}
 	t.Parallel()
+	data := t.TempDir()
 	child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$", "-test.timeout=5m")
-	child.Env = append(os.Environ(), folderOfChild+"="+t.TempDir())
+	child.Env = append(os.Environ(), folderOfChild+"="+data)
 	out, err := child.CombinedOutput()
 	if child.ProcessState.ExitCode() != ExitFailure || strings.Contains(string(out), "goroutine ") ||
 		!strings.Contains(string(out), "quinto: store: database gave up: MANIFEST create failed") {
 		t.Fatalf("%v: %s", err, out)
+	}
+
+	unblockManifests(t, data)
+	p := startProgram(t, "--data", data, "--port", "0")
+	written := regexp.MustCompile(`acknowledged (\S+)`).FindAllStringSubmatch(string(out), -1)
+	if len(written) == 0 {
+		t.Fatalf("no write was acknowledged: %s", out)
+	}
+	for _, bucket := range written {
+		if status, body := send(t, "GET", p.url+bucket[1], ""); status != http.StatusOK {
+			t.Errorf("%s after the next start: %d %s", bucket[1], status, body)
+		}
+	}
+	if status, body := send(t, "PUT", p.url+"buckets/later", "{}"); status != http.StatusCreated {
+		t.Errorf("a write after the next start: %d %s", status, body)
 	}
 }
 
@@ -144,5 +164,16 @@ func blockNewManifests(t *testing.T, data string) {
 		if err := os.MkdirAll(filepath.Join(name, "full"), 0o700); err != nil {
 			t.Fatal(err)
 		}
+	}
+}
+
+// unblockManifests takes the folders of blockNewManifests away, as an operator makes room.
+func unblockManifests(t *testing.T, data string) {
+	blocks, err := filepath.Glob(filepath.Join(data, node.StoreFolder, "db-1", "MANIFEST-*", "full"))
+	for _, block := range blocks {
+		err = errors.Join(err, os.RemoveAll(filepath.Dir(block)))
+	}
+	if err != nil {
+		t.Fatal(err)
 	}
 }
