@@ -39,7 +39,8 @@ const internal = `abandon addDraft announce beginSnapshot committed copy cursor 
   speak special store subscribers sweep syncState table tables tick touch unlogged unreadable view
   written wrote alive answer barred clashes drafts findNearest gated hear inbox leads others partial
   started step stored subscriptions sync undone waits want broken draft ended lead led member plan
-  shape texts uriOf used`.split(/\s+/);
+  shape texts uriOf used notBefore replaced replaces offer failed edit due batch outdated
+  unavailable refused group change changed record`.split(/\s+/);
 
 const modules = resolve(process.argv[2], "node_modules");
 const [esbuild, terser] = ["esbuild", "terser"].map(createRequire(`${modules}/`));

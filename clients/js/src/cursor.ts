@@ -1,7 +1,7 @@
 // Finds out from the store which records of a list have changed.
 import type { Edit } from "./edits.js";
 import { editsOf } from "./queue.js";
-import { type Entry, KEEP_LOST, rowsOf, type Stream, streamOf } from "./replica.js";
+import { type Entry, isRecent, rowsOf, type Stream, streamOf } from "./replica.js";
 import type { Change, Head, Snapshot } from "./store.js";
 import type { Source } from "./view.js";
 import type { Filter } from "./where.js";
@@ -120,7 +120,7 @@ export class Cursor {
       if (entry.revision > stream.revision) this.#ahead.add(id);
       else row = undefined;
     }
-    const lost = entry.lost && Date.now() - entry.lost.at < KEEP_LOST ? entry.lost : undefined;
+    const lost = isRecent(entry.lost?.at) ? entry.lost : undefined;
     // An edit can make a record match.
     return { row: matches || edits || lost ? row : undefined, edits, lost };
   }

@@ -9,7 +9,7 @@ import { type Facts, needsKeys, pack, refuse, type Step } from "./packing.js";
 import { batchesOf, editsOf, fileOf, markTried, nextTurn, type Outcome } from "./queue.js";
 import { recordOf, settle, type Turn, unchanged } from "./queue.js";
 import { Refused } from "./refused.js";
-import { type Batch, type Context, outcomeOf } from "./requests.js";
+import { type Batch, type Context, outcomeOf, type Part } from "./requests.js";
 import type { Head } from "./store.js";
 import type { Tab } from "./tab.js";
 import { backoff, ignore, serial, type Timer } from "./tasks.js";
@@ -42,14 +42,10 @@ class RetryLater {
 const mustWait = (answer: Pick<Answer, "status" | "body">) =>
   temporary(answer) || answer.status === 429 || answer.status === 401;
 
-const triesFor = (answer: Answer) =>
-  TRIES[
-    !mustWait(answer)
-      ? "refused"
-      : answer.status === 503 && isError(answer)
-        ? "unavailable"
-        : "lost"
-  ];
+function triesFor(answer: Answer) {
+  if (!mustWait(answer)) return TRIES.refused;
+  return answer.status === 503 && isError(answer) ? TRIES.unavailable : TRIES.lost;
+}
 
 export class Outbox {
   #tab: Tab;
@@ -68,6 +64,8 @@ export class Outbox {
   #untried?: string;
   /** The key of a batch that keeps failing, and how many tries in a row count against it. */
   #suspicion: [key: string, tries: number] = ["", 0];
+  /** The last part that had to be computed again, because the server had another version. */
+  #outdated?: Part;
 
   constructor(tab: Tab) {
     this.#tab = tab;
@@ -246,7 +244,8 @@ export class Outbox {
     const get = (edit: Edit) => this.#get(head, edit);
     const records = edits.map(recordOf);
     const undone = aborted && records.indexOf(records[failed]) < failed;
-    const context: Context = { ...revisionOf(whole), undone, keys, get };
+    const outdated = this.#outdated;
+    const context: Context = { ...revisionOf(whole), undone, keys, outdated, get };
     const answers = parts?.map((part) => ({ ...part, headers: new Headers(part.headers) }));
     const outcomes: Outcome[] = [];
     for (const [i, answer] of (answers ?? [whole]).entries()) {
@@ -261,8 +260,11 @@ export class Outbox {
       });
     // Without room for the records, the queue must still go on. A stream brings them later.
     await store(outcomes).catch(() => store(outcomes.map((o) => ({ ...o, version: undefined }))));
-    if (outcomes.some(({ done, error }) => done || error)) this.#failures = 0;
-    else if (this.#failures++) throw new RetryLater(); // others keep writing first
+    const decided = outcomes.some(({ done, error }) => done || error);
+    this.#outdated = decided ? undefined : batch.parts[aborted ? failed : 0];
+    if (decided) this.#failures = 0;
+    // Others keep writing first, unless a transaction has got further than last time.
+    else if (this.#outdated!.key <= outdated?.key! && this.#failures++) throw new RetryLater();
   }
 
   /** Sends a batch once. A file travels alone, and not as a batch. */
@@ -322,7 +324,8 @@ export class Outbox {
     if (tries % 2) await this.#arrived(turn.head, turn.batch!);
     const arrived = await this.#arrived(turn.head, turn.batch!);
     this.#suspicion = [key, tries];
-    if (tries < triesFor(answer)[edits[1] && !arrived ? "batch" : "edit"]) throw new RetryLater(answer);
+    const { edit, batch } = triesFor(answer);
+    if (tries < (edits[1] && !arrived ? batch : edit)) throw new RetryLater(answer);
     this.#failures = 0;
     if (!arrived) return this.#refuseAll(turn, edits, answer, 1);
     const body = { errno: 122, message: "The edit has arrived, but its answer does not" };

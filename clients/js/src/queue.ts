@@ -148,8 +148,8 @@ export function settle(tx: Transaction, outcomes: Outcome[]) {
     if (done && (kind === "update" || kind === "add") && replica.entry(id).lost) {
       replica.change(id, { lost: { ...lost!, later: [...lost!.later, { kind, data }] } });
     }
-    // The removal may have been made before the device knew of the restore.
-    if (done && kind === "remove" && lost) replica.change(id, { lost: undefined });
+    // Nothing is kept, even if the removal was made before the device knew of a restore.
+    if (done && kind === "remove") replica.change(id, { lost: undefined, own: undefined });
     replica.save();
     if (error) edits.set(edit.key, { ...edit, error, since: undefined });
     if (done) drop(tx, edit);

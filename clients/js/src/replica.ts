@@ -9,8 +9,11 @@ import { type Head, type Snapshot, type Table, tableOf, type Transaction } from 
 import { content, type Fields, same } from "./values.js";
 import type { Filter } from "./where.js";
 
-/** How long a record is offered after a restore, in ms. */
-export const KEEP_LOST = 30 * 86400_000;
+/**
+ * For how many ms a record is offered after a restore. For as long after its last write of a
+ * record that is gone, the device remembers that write, because a restore may bring it back.
+ */
+const KEEP = 30 * 86400_000;
 /** How many filters of a collection keep their resume point while nobody follows them. */
 const IDLE_STREAMS = 16;
 
@@ -66,6 +69,9 @@ export interface Version {
   row?: Fields;
   revision: number;
 }
+
+/** Whether something of that time, in ms since 1970, is still to be kept. */
+export const isRecent = (at?: number) => Date.now() - at! < KEEP;
 
 // The user's own lists are stored under "default", as that bucket may have another id one day.
 export const rowsOf = (head: Head, uri: string) => tableOf(head, "rows", aliased(uri, head));
@@ -183,7 +189,7 @@ export class Replica {
       Object.assign(fields, { row, revision });
       const { lost, own } = entry;
       // A restore has lost this device's last write, on which its conditions rest.
-      if (!entry.revision && row?.last_modified < own?.[1]!) fields.own = undefined;
+      if (row?.last_modified < own?.[1]!) fields.own = undefined;
       if (row && lost && !lost.later[0] && same(content(row), content(lost.row))) {
         fields.lost = undefined;
       }
@@ -216,8 +222,8 @@ export class Replica {
     if (deleted) this.put(id, { revision: deleted });
     if (claims.length < entry.claims.length) this.change(id, { claims });
     // A record that has left a filter still exists, so other lists may show it as outdated.
-    const { row, lost } = this.entry(id);
-    if (!row && !lost && this.#collection.streams.length === 1) this.#rows.set(id, undefined);
+    const { row, lost, own } = this.entry(id);
+    if (!(row || lost || own || this.#collection.streams[1])) this.#rows.set(id, undefined);
   }
 
   /**
@@ -225,12 +231,12 @@ export class Replica {
    * `edited` are the ids of records with edits, whose conditions may need `Entry.own`.
    */
   sweep(stream: Stream, filter: Filter, edited: Set<string>) {
-    for (const [id, { row, revision, claims, lost }] of this.#rows.all()) {
-      const offered = lost && Date.now() - lost.at < KEEP_LOST;
+    for (const [id, { row, revision, claims, lost, own }] of this.#rows.all()) {
+      const offered = isRecent(lost?.at);
       if (lost && !offered) this.change(id, { lost: undefined });
       if (revision > stream.revision || edited.has(id)) continue;
       if (row && (claims.some(this.#inUse) || !filter.matches(row))) continue;
-      if (!offered) this.#rows.set(id, undefined);
+      if (!offered && !isRecent(own?.[1])) this.#rows.set(id, undefined);
       else if (row) this.change(id, { row: undefined, revision: 0 }); // this version may return
     }
   }

@@ -18,6 +18,8 @@ export interface Part {
    * again if the server has another.
    */
   from?: number;
+  /** What the edit's condition needs. A newer version is a conflict, however often it is tried. */
+  needs?: number;
 }
 
 /** Requests as they are stored before they leave, and sent unchanged until they are answered. */
@@ -70,26 +72,25 @@ export async function partOf(due: Due, head: Head, keys?: Cipher, before?: Field
   let { data } = edit;
   let method =
     { create: "PUT", update: "PATCH", add: "PATCH", attach: "POST" }[kind as string] ?? "DELETE";
-  let condition = conditionOf(due);
+  const needs = conditionOf(due);
+  const row = entry?.revision ? entry.row : undefined;
+  const version: number = row?.last_modified ?? 0;
+  let condition = needs;
   let from: number | undefined;
   if (before) {
     data = apply(before, edit);
   } else if (edit.restores || (keys && (kind === "update" || kind === "attach"))) {
     // The server cannot do this merge, so the device does, and the write is a compare-and-swap.
-    const row = entry?.revision ? entry.row : undefined;
     const present = row && (await open(edit, row, keys));
-    const version: number = row?.last_modified ?? 0;
     const back = edit.restores ? restored(due, row, present) : undefined;
     data = back?.data ?? apply(present ?? {}, edit);
     if (keys && row) method = kind === "attach" ? method : "PATCH"; // PUT would drop the file
-    if (condition === undefined && back?.clashes) {
-      [condition, from] = [NEVER, version]; // the row may be outdated
-    } else if (condition === undefined || condition > version) {
-      from = version;
-      condition = condition || !(row || back) ? NEVER : version;
-    }
-  } else if (condition && entry?.own && !entry.revision) {
-    from = 0; // only the answer tells whether a restore has kept this device's writes
+    // What cannot be written over this row is still sent, because the row may be outdated.
+    const holds = needs ? needs === version : (row || back) && !back?.clashes;
+    condition = holds ? version : NEVER;
+    from = version;
+  } else if (needs !== edit.expects && needs !== NEVER) {
+    from = version; // only the answer tells whether a restore has kept this device's writes
   }
   const headers: HeaderFields = {};
   if (condition) headers["If-Match"] = `"${condition}"`;
@@ -98,7 +99,7 @@ export async function partOf(due: Due, head: Head, keys?: Cipher, before?: Field
   if (method === "PATCH" && !keys) headers["Content-Type"] = "application/merge-patch+json";
   const path = aliased(recordOf(edit), head) + (isFileEdit(edit) ? "/attachment" : "");
   const body = data && (keys || edit.restores) ? { data: await seal(edit, data, keys) } : undefined;
-  const part: Part = { key, request: { method, path, headers, body }, from };
+  const part: Part = { key, request: { method, path, headers, body }, from, needs };
   return [part, data] as const;
 }
 
@@ -123,6 +124,8 @@ export interface Context {
   /** The answer shows an earlier write of the record, which its failed transaction has undone. */
   undone: boolean;
   keys?: Cipher;
+  /** The last part that had to be computed again. */
+  outdated?: Part;
   /** Asks the server for the record of an edit. It gives nothing if the user cannot read it. */
   get(edit: Edit): Promise<Outcome["version"]>;
 }
@@ -150,7 +153,11 @@ export async function outcomeOf(edit: Edit, part: Part, answer: Answer, c: Conte
   if (!row && (kind === "remove" || kind === "detach")) {
     return { edit, done: true, version: c.undone || kind === "detach" ? undefined : version };
   }
-  const outdated = part.from !== undefined && part.from !== (row?.last_modified ?? 0);
+  const found = row?.last_modified ?? 0;
+  const { key, from = found, needs } = part;
+  // The local copy does not take an answer if it is full, or if the server's disk was set back.
+  const stuck = key === c.outdated?.key && from === c.outdated.from;
+  const outdated = from !== found && !(needs && (found > needs || stuck));
   if (outdated && (row || edit.restores)) return { edit, version };
   if (row && status === 412) return { edit, error: [412, { ...body, details: { existing: row } }] };
   if (kind === "create") return refused;

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { memoryLocks } from "../dist/quinto.min.js";
 import { away, becomes, collection, device, follow, refusals, settled, shows } from "./harness.mjs";
-import { loseAnswer, password, start, until, user, usual } from "./harness.mjs";
+import { loseAnswer, numbered, password, start, until, user, usual } from "./harness.mjs";
 
 const node = await start();
 const [alice, bob] = await Promise.all(["alice", "bob"].map(user));
@@ -205,3 +205,129 @@ test("after a new sign-in, no edit passes one for which another tab has the keys
   await settled(plain);
   assert.deepEqual([early, await diary.stored()], [{}, { first: { n: 1 } }]);
 });
+
+const unchanged = async (_, data) => data;
+const LISTS = { plain: undefined, encrypted: { seal: unchanged, open: unchanged } };
+
+for (const [kind, keys] of Object.entries(LISTS)) {
+  for (const writer of ["device", "office"]) {
+    test(`a condition holds when a restore has lost the ${writer}'s write, ${kind}`, async () => {
+      const tasks = await collection(alice, { a: { n: 1 }, b: { n: 1 } });
+      const phone = await device(alice);
+      const list = await follow(phone.q, tasks.path, { keys });
+      const ifUnmodified = list.records.find(({ id }) => id === "a").last_modified;
+      await list.update("b", { n: 2 });
+      await settled(list);
+      const backup = await node.backup();
+      await (writer === "device" ? list.update("a", { n: 2 }) : tasks.patch("a", { n: 2 }));
+      await shows(list, { a: { n: 2 }, b: { n: 2 } });
+      await settled(list);
+      // The batch is made before the device knows of the restore.
+      phone.line.onRequest = ({ body }) => /"PATCH"/.test(body) && "drop";
+      phone.line.requests = [];
+      await Promise.all([list.update("a", { m: 3 }, { ifUnmodified }), list.update("b", { m: 3 })]);
+      await until("it is sent", () => phone.line.requests.some(({ body }) => /"PATCH"/.test(body)));
+      await away(phone, list, async () => {
+        await node.restore(backup);
+        phone.line.onRequest = undefined;
+      });
+      assert.deepEqual(refusals(list), []);
+      assert.deepEqual(await tasks.stored(), { a: { n: 1, m: 3 }, b: { n: 2, m: 3 } });
+      const { data } = await tasks.api("GET", "/records?_sort=last_modified");
+      assert.equal(data.map(({ id }) => id).join(), "a,b");
+    });
+  }
+
+  test(`a conflict does not wait until others have stopped writing, ${kind}`, async () => {
+    const tasks = await collection(alice, { a: { n: 1 } });
+    let n = 2;
+    let busy = false;
+    const phone = await device(alice, {
+      async fetch(url, init) {
+        if (busy && /"PATCH"/.test(init?.body)) await tasks.patch("a", { n: ++n });
+        return fetch(url, init);
+      },
+    });
+    const list = await follow(phone.q, tasks.path, { keys });
+    const ifUnmodified = list.records[0].last_modified;
+    await list.update("a", { n });
+    await settled(list);
+    busy = true;
+    await list.update("a", { m: 3 }, { ifUnmodified });
+    await becomes(() => refusals(list), [["a", 412, { m: 3 }]]);
+  });
+
+  test(`a condition does not block the queue when a disk is set back, ${kind}`, async () => {
+    const [tasks, other] = [await collection(alice, { a: { n: 1 } }), await collection(alice)];
+    const phone = await device(alice);
+    const copy = await node.copyDisk();
+    const list = await follow(phone.q, tasks.path, { keys });
+    const ifUnmodified = list.records[0].last_modified;
+    await other.fill(numbered(10));
+    await list.update("a", { n: 2 });
+    await settled(list);
+    phone.offline();
+    await list.update("a", { m: 3 }, { ifUnmodified });
+    await phone.reload();
+    await node.setBack(copy);
+    phone.online();
+    phone.q.list(tasks.path, { keys }).records; // it has its keys, but no stream
+    await (await follow(phone.q, other.path)).create({}, "later");
+    await becomes(() => other.stored(), { later: {} });
+    const unsent = await phone.q.unsent();
+    assert.equal(unsent.map(({ id, error }) => `${id} ${error.status}`).join(), "a 412");
+  });
+}
+
+test("many conditions on writes that a restore has lost go out without pauses", async (t) => {
+  const { tasks, phone, list } = await usual(alice, numbered(12, { n: 1 }));
+  const backup = await node.backup();
+  const seen = list.records;
+  await Promise.all(seen.map(({ id }) => list.update(id, { n: 2 })));
+  await settled(list);
+  phone.offline();
+  for (const { id, last_modified } of seen) {
+    await list.update(id, { m: 3 }, { ifUnmodified: last_modified });
+  }
+  await phone.reload();
+  await node.restore(backup);
+  phone.line.onRequest = ({ body }) => {
+    if (/"PATCH"/.test(body)) t.mock.method(Math, "random", () => 1e5); // a pause would take hours
+  };
+  phone.online();
+  await becomes(() => tasks.stored(), numbered(12, { n: 1, m: 3 }));
+});
+
+for (const how of ["deleted", "overwritten"]) {
+  test(`a condition holds when an older version of a bucket is restored, ${how}`, async () => {
+    const { tasks, list } = await usual(alice, { a: { n: 1 } });
+    const backup = await node.backup();
+    await list.update("a", { n: 2 });
+    await settled(list);
+    if (how === "deleted") await tasks.remove("a").then(() => shows(list, {}));
+    const flags = how === "deleted" ? [] : ["--overwrite"];
+    await node.command("restore", "--from", backup, "--bucket", tasks.path.split("/")[0], ...flags);
+    await shows(list, { a: { n: 1 } });
+    await list.update("a", { m: 3 }, { ifUnmodified: list.records[0].last_modified });
+    await settled(list);
+    assert.deepEqual([refusals(list), await tasks.stored()], [[], { a: { n: 1, m: 3 } }]);
+  });
+}
+
+for (const [how, hear] of Object.entries({ live: (phone, list, work) => work(), offline: away })) {
+  test(`a device knows its own write of a deleted record that is restored, ${how}`, async () => {
+    const { tasks, phone, list } = await usual(alice, { a: { n: 1 } });
+    const ifUnmodified = list.records[0].last_modified;
+    await list.update("a", { n: 2 });
+    await settled(list);
+    const backup = await node.backup();
+    await hear(phone, list, () => tasks.remove("a"));
+    await shows(list, {});
+    await away(phone, list, () => node.restore(backup));
+    await shows(list, { a: { n: 2 } });
+    await list.update("a", { m: 3 }, { ifUnmodified });
+    await settled(list);
+    assert.deepEqual(refusals(list), []);
+    assert.deepEqual(await tasks.stored(), { a: { n: 2, m: 3 } });
+  });
+}
