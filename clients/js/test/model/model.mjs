@@ -90,18 +90,21 @@ export class Model {
 
   /** Returns the versions of a record from a time on, up to the device's last contact. */
   #heard({ user, born, heard }, list, id, since) {
-    const key = `${list}/${id}`;
     const versions = since === undefined ? [undefined] : [];
     for (let time = since ?? born; time <= heard; time++) {
-      const state = this.past[time];
-      const version = state.records[key];
-      if (version?.time === time && time !== since) {
-        const told = version.brief.filter(({ shared }) => shared || rightOf(state, user, list));
-        versions.push(...told.map((each) => (each.data ? each : undefined)));
-      }
-      versions.push(readable(state, user, list, id));
+      if (time !== since) versions.push(...this.#brief(user, list, id, time));
+      versions.push(readable(this.past[time], user, list, id));
     }
     return versions;
+  }
+
+  /** Returns the versions that came and went within a step, and of which a user can have heard. */
+  #brief(user, list, id, time) {
+    const state = this.past[time] ?? this.server;
+    const version = state.records[`${list}/${id}`];
+    if (version?.time !== time) return [];
+    const told = version.brief.filter(({ shared }) => shared || rightOf(state, user, list));
+    return told.map((each) => (each.data ? each : undefined));
   }
 
   /** The same, with those that a device may be hearing of in this step. */
@@ -127,7 +130,8 @@ export class Model {
     // makes one of them match is laid over the last version that the device has, if any.
     const missed = edits.findLast(({ status }) => status === 404)?.time;
     const older = this.#versions(device, list, id, missed > (whole ?? -1) ? missed : whole);
-    return new Set([undefined, ...bases, ...older]);
+    const brief = isOnline(device) ? this.#brief(device.user, list, id, this.time) : [];
+    return new Set([undefined, ...bases, ...older, ...brief]);
   }
 
   /**
