@@ -40,7 +40,7 @@ const internal = `abandon addDraft announce beginSnapshot committed copy cursor 
   written wrote alive answer barred clashes drafts findNearest gated hear inbox leads others partial
   started step stored subscriptions sync undone waits want broken draft ended lead led member plan
   shape texts uriOf used notBefore replaced replaces offer failed edit due batch outdated
-  unavailable refused group change changed record`.split(/\s+/);
+  unavailable refused group change changed record leave raw saw changes job`.split(/\s+/);
 
 const modules = resolve(process.argv[2], "node_modules");
 const [esbuild, terser] = ["esbuild", "terser"].map(createRequire(`${modules}/`));

@@ -143,13 +143,14 @@ export function settle(tx: Transaction, outcomes: Outcome[]) {
     if (replaced) {
       const [before, after] = replaced;
       const [from, , created] = own?.[1] === before ? own : [before || after, 0, !before];
-      replica.change(id, { own: [from, after, created] });
+      // Nothing is kept of a record that this device has removed.
+      replica.change(id, { own: version && !version.row ? undefined : [from, after, created] });
     }
     if (done && (kind === "update" || kind === "add") && replica.entry(id).lost) {
       replica.change(id, { lost: { ...lost!, later: [...lost!.later, { kind, data }] } });
     }
-    // Nothing is kept, even if the removal was made before the device knew of a restore.
-    if (done && kind === "remove") replica.change(id, { lost: undefined, own: undefined });
+    // The removal may have been made before the device knew of the restore.
+    if (done && kind === "remove" && lost) replica.change(id, { lost: undefined });
     replica.save();
     if (error) edits.set(edit.key, { ...edit, error, since: undefined });
     if (done) drop(tx, edit);

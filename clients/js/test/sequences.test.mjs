@@ -331,3 +331,14 @@ for (const [how, hear] of Object.entries({ live: (phone, list, work) => work(), 
     assert.deepEqual(await tasks.stored(), { a: { n: 2, m: 3 } });
   });
 }
+
+test("a removal that its transaction has undone does not end the device's own writes", async () => {
+  const { tasks, phone, list } = await usual(alice, { a: { n: 1 } });
+  const ifUnmodified = list.records[0].last_modified;
+  await list.update("a", { n: 2 });
+  await settled(list);
+  // The second removal finds nothing, and so fails the transaction.
+  const edits = () => [list.update("a", { m: 3 }, { ifUnmodified }), list.remove("a")];
+  await away(phone, list, () => Promise.all([...edits(), list.remove("a")]));
+  assert.deepEqual([refusals(list), await tasks.stored()], [[], {}]);
+});
