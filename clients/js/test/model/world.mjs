@@ -2,7 +2,7 @@
 import * as compare from "./compare.mjs";
 import { Device } from "./device.mjs";
 import { isOnline, Model, parse } from "./model.mjs";
-import { drain, joinNext, keyOf } from "./queue.mjs";
+import { drain, editsOf, joinNext, keyOf } from "./queue.mjs";
 import { IDS } from "./records.mjs";
 import { LISTS, mayList, rightOf } from "./server.mjs";
 
@@ -278,6 +278,16 @@ export class World {
     }
   }
 
+  /**
+   * Whether an offer may still be hidden by the version before this step's. A creation that waits
+   * hides whether the newest one has arrived.
+   */
+  #mayBeBehind(device, key) {
+    const isNew = this.model.server.records[key]?.time === this.model.time;
+    const hides = editsOf(device, key).some(({ kind }) => kind === "create");
+    return isNew && hides && device.offers[key].choices.includes(null);
+  }
+
   /** Once a whole list has shown what it offers, the other choices are no longer allowed. */
   #noteOffers() {
     for (const [i, device] of this.model.devices.entries()) {
@@ -285,6 +295,7 @@ export class World {
         const [list, filter] = parse(device, name);
         if (filter !== "all" || view.list.state !== "live" || device.distrusts) continue;
         for (const id of IDS.filter((id) => device.offers[`${list}/${id}`])) {
+          if (this.#mayBeBehind(device, `${list}/${id}`)) continue;
           compare.narrowOffer(this.model, device, view.offered(), list, id);
         }
       }
