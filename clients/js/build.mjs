@@ -31,7 +31,7 @@ const publicTypes = ["types", "refused", "where", "platform", "browser", "memory
 
 /**
  * Members of the core's own classes that get short names. None may be stored, sent to another tab,
- * used by another entry or as a string, or be the name of a member in the platform.
+ * used by another entry or as a string, or name a member of the platform that the core uses.
  */
 const internal = `abandon addDraft announce beginSnapshot committed copy cursor dropDrafts editor
   enter entry erase evict failure failures fallback flush follows hasDrafts heard http inherit insist
@@ -40,7 +40,8 @@ const internal = `abandon addDraft announce beginSnapshot committed copy cursor 
   written wrote alive answer barred clashes drafts findNearest gated hear inbox leads others partial
   started step stored subscriptions sync undone waits want broken draft ended lead led member plan
   shape texts uriOf used notBefore replaced replaces offer failed edit due batch outdated
-  unavailable refused group change changed record leave raw saw changes job`.split(/\s+/);
+  unavailable refused group change changed record leave raw saw changes job got grant asks
+  head complete version`.split(/\s+/);
 
 const modules = resolve(process.argv[2], "node_modules");
 const [esbuild, terser] = ["esbuild", "terser"].map(createRequire(`${modules}/`));

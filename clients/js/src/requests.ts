@@ -145,7 +145,9 @@ export async function outcomeOf(edit: Edit, part: Part, answer: Answer, c: Conte
     return { edit, done: true, version: at(existing) };
   }
   const refused: Outcome = { edit, error: [status, body] };
-  if (![110, 111, 114].includes(body?.errno)) return refused;
+  // What is put back as a creation needs a right on the list, which a change of it does not.
+  const mayExist = edit.restores && status === 403;
+  if (![110, 111, 114].includes(body?.errno) && !mayExist) return refused;
   // A gatekeeper's refusal has no details, and an answer that is given again can lack them.
   const version = existing || (status === 404 && body.details) ? at(existing) : await c.get(edit);
   if (!version) return refused;

@@ -342,3 +342,33 @@ test("a removal that its transaction has undone does not end the device's own wr
   await away(phone, list, () => Promise.all([...edits(), list.remove("a")]));
   assert.deepEqual([refusals(list), await tasks.stored()], [[], {}]);
 });
+
+test("a record is not offered if the whole list had shown that it was deleted", async () => {
+  const tasks = await collection(alice);
+  const phone = await device(alice);
+  const backup = await node.backup();
+  await tasks.fill({ a: { n: 1 }, b: { n: 2 } });
+  await follow(phone.q, tasks.path, { where: { n: 1 } });
+  await phone.reload(); // that filter still claims the record, but nobody follows it
+  await tasks.remove("a");
+  const list = await follow(phone.q, tasks.path);
+  await away(phone, list, () => node.restore(backup));
+  let offered;
+  list.onRestored((lost) => (offered = lost.map(({ id }) => id)));
+  assert.deepEqual(offered, ["b"]);
+});
+
+test("a right on the record is enough to put it back, also without a stream of it", async () => {
+  const tasks = await collection(alice, {}, { read: [bob.id] });
+  await tasks.put("a", { n: 1 }, { write: [bob.id] });
+  const phone = await device(bob);
+  const backup = await node.backup();
+  await tasks.patch("a", { n: 2 });
+  const [lost] = (await follow(phone.q, tasks.path)).records;
+  await phone.reload();
+  const others = await follow(phone.q, tasks.path, { where: { id: "b" } });
+  await away(phone, others, () => node.restore(backup));
+  await others.create(lost, "a");
+  await settled(others);
+  assert.deepEqual([refusals(others), await tasks.stored()], [[], { a: { n: 2 } }]);
+});
