@@ -95,8 +95,11 @@ export function plan(world, { device, tab, realTab }, drawn) {
   const isSure = isOnline(device) && !earlier.length && !mayHaveForgotten(model, device, edit);
   edit.passes = isSure && !outcomeOf(model, device, edit).status;
   // If a refused edit has replaced an object, the client can only remove the members that it knows.
+  // An edit that was lost with the network may be refused later, whatever it looked like then.
   const replaced = ({ kind, patches, passes }) =>
-    kind === "update" && !passes && patches.some((patch) => refills(patch, fields));
+    kind === "update" &&
+    !(passes && isOnline(device)) &&
+    patches.some((patch) => refills(patch, fields));
   if (earlier.some(replaced)) fields.place = null;
   keepApart(device, edit);
   const nested = Object.values(fields).some(isObject) ? "update of nested fields" : "update";
