@@ -41,7 +41,7 @@ const internal = `abandon addDraft announce beginSnapshot committed copy cursor 
   started step stored subscriptions sync undone waits want broken draft ended lead led member plan
   shape texts uriOf used notBefore replaced replaces offer failed edit due batch outdated
   unavailable refused group change changed record leave raw saw changes job got grant asks
-  head complete version`.split(/\s+/);
+  head complete version streamFor index closed bytes`.split(/\s+/);
 
 const modules = resolve(process.argv[2], "node_modules");
 const [esbuild, terser] = ["esbuild", "terser"].map(createRequire(`${modules}/`));

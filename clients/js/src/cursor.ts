@@ -86,7 +86,7 @@ export class Cursor {
 
     const sources: News["sources"] = [];
     for (const id of this.#dirty) {
-      const source = this.#sourceOf(id, rows.get(id), stream);
+      const source = this.#sourceOf(state, id, rows.get(id), stream);
       const old = shown.get(id);
       if (old?.row !== source.row || old?.edits !== source.edits || old?.lost !== source.lost) {
         sources.push([id, source]);
@@ -104,12 +104,14 @@ export class Cursor {
     return whole?.claim && (!own?.claim || whole.revision >= own.revision) ? whole : own;
   }
 
-  #sourceOf(id: string, entry: Entry | undefined, stream?: Stream): Source {
+  #sourceOf(state: Snapshot, id: string, entry: Entry | undefined, stream?: Stream): Source {
     const edits = this.#edits.get(id);
     this.#ahead.delete(id);
     if (!entry) return { edits };
     let { row } = entry;
     const matches = !!row && this.filter.matches(row);
+    // Only the stream of all records can tell whether one outside the filter is still there.
+    if (edits && !matches) stream = streamOf(state, this.uri, "");
     if (
       row &&
       stream?.claim &&

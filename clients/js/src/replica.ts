@@ -201,7 +201,7 @@ export class Replica {
     if (fields.revision || fields.claims) this.change(id, fields);
   }
 
-  stream = (query: string) => this.#collection.streams.find((stream) => stream.query === query);
+  streamFor = (query: string) => this.#collection.streams.find((each) => each.query === query);
 
   /** Begins a snapshot. `followed` says which other streams are in use. */
   beginSnapshot(query: string, writer: string, followed: (query: string) => boolean) {
@@ -211,8 +211,8 @@ export class Replica {
       .sort((a, b) => b.revision - a.revision)
       .slice(IDLE_STREAMS);
     collection.streams = collection.streams.filter((other) => !idle.includes(other));
-    if (!this.stream(query)) collection.streams.push({ query, claim: 0, revision: 0 });
-    Object.assign(this.stream(query)!, { id: undefined, next: ++collection.claims, writer });
+    if (!this.streamFor(query)) collection.streams.push({ query, claim: 0, revision: 0 });
+    Object.assign(this.streamFor(query)!, { id: undefined, next: ++collection.claims, writer });
   }
 
   /** Stores that a stream no longer has a record. `deleted` is the revision that deleted it. */
@@ -245,7 +245,7 @@ export class Replica {
 
   /** Gives up a snapshot that does not fit, and frees the room that it has taken. */
   abandon(query: string) {
-    const stream = this.stream(query);
+    const stream = this.streamFor(query);
     const claim = stream?.next;
     if (!claim) return;
     Object.assign(stream, { id: undefined, next: undefined, writer: undefined });

@@ -55,11 +55,11 @@ export function store(
     if (event === "refused" || event === "end") break;
     if (event === "start" || event === "reset") {
       replica.enter(data.history, data.reason === "unknown" && { setBacks });
-      const known = replica.stream(query);
+      const known = replica.streamFor(query);
       if (!data.resumed) replica.beginSnapshot(query, writer, (q) => followed(nameOf(uri, q)));
       else if (known && known.id === from) known.writer = writer;
     }
-    const stream = replica.stream(query);
+    const stream = replica.streamFor(query);
     if (!(fits = stream?.writer === writer)) break;
     const claim = stream!.next ?? stream!.claim;
     if (event === "snapshot" || event === "change") apply(replica, query, claim, data);
@@ -78,7 +78,7 @@ function apply(replica: Replica, query: string, claim: number, change: Fields) {
   const { action, revision, data: row, resource_name } = change;
   if (resource_name !== "record") return;
   if (action !== "delete" && action !== "leave") replica.put(row.id, { row, revision }, claim);
-  else replica.leave(replica.stream(query)!, row.id, action === "delete" && revision);
+  else replica.leave(replica.streamFor(query)!, row.id, action === "delete" && revision);
 }
 
 function editedIn(tx: Transaction, uri: string) {

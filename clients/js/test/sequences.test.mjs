@@ -372,3 +372,22 @@ test("a right on the record is enough to put it back, also without a stream of i
   await settled(others);
   assert.deepEqual([refusals(others), await tasks.stored()], [[], { a: { n: 2 } }]);
 });
+
+for (const how of ["deleted", "withdrawn"]) {
+  test(`an edit is not laid over a record that the whole list has shown as ${how}`, async () => {
+    const tasks = await collection(alice);
+    for (const id of ["a", "b"]) await tasks.put(id, { n: 1 }, { read: [bob.id] });
+    const phone = await device(bob);
+    const others = await follow(phone.q, tasks.path, { where: { n: 2 } });
+    await others.update("a", { n: 2 });
+    await becomes(() => refusals(others), [["a", 403, { n: 2 }]]);
+    await follow(phone.q, tasks.path, { where: { n: 1 } });
+    await phone.reload(); // that filter still claims the record, but nobody follows it
+    if (how === "deleted") await tasks.remove("a");
+    const all = await follow(phone.q, tasks.path);
+    if (how === "withdrawn") await tasks.put("a", { n: 1 }, { read: [] });
+    await shows(all, { b: { n: 1 } });
+    await phone.reload();
+    await shows(await follow(phone.q, tasks.path, { where: { n: 2 } }), {});
+  });
+}
