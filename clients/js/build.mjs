@@ -34,14 +34,14 @@ const publicTypes = ["types", "refused", "where", "platform", "browser", "memory
  * used by another entry or as a string, or name a member of the platform that the core uses.
  */
 const internal = `abandon addDraft announce beginSnapshot committed copy cursor dropDrafts editor
-  enter entry erase evict failure failures fallback flush follows hasDrafts heard http inherit insist
-  isEncrypted isRewritten items keysOf learn outbox readers renew resume save sender silence sources
-  speak special store subscribers sweep syncState table tables tick touch unlogged unreadable view
-  written wrote alive answer barred clashes drafts findNearest gated hear inbox leads others partial
-  started step stored subscriptions sync undone waits want broken draft ended lead led member plan
-  shape texts uriOf used notBefore replaced replaces offer failed edit due batch outdated
-  unavailable refused group change changed record leave raw saw changes job got grant asks
-  head complete version streamFor index closed bytes`.split(/\s+/);
+  enter entry erase evict failure failures fallback flush follows hasDrafts heard http inherit
+  insist isEncrypted isRewritten items keysOf learn outbox readers renew resume save sender silence
+  sources speak special store subscribers sweep syncState table tables tick touch unlogged
+  unreadable view written wrote alive answer barred clashes drafts findNearest gated hear inbox
+  leads others partial started step stored subscriptions sync undone waits want broken draft ended
+  lead led member plan shape texts uriOf used notBefore replaced replaces offer failed edit due
+  batch outdated unavailable refused group change changed record leave raw saw changes job got grant
+  asks head complete version streamFor index closed bytes load matches addKeys states`.split(/\s+/);
 
 const modules = resolve(process.argv[2], "node_modules");
 const [esbuild, terser] = ["esbuild", "terser"].map(createRequire(`${modules}/`));
@@ -84,13 +84,14 @@ for (const [entry, budget] of Object.entries(budgets)) {
     minify: true,
     format: "esm",
     target: ["es2022", "safari16"],
+    supported: { "regexp-unicode-property-escapes": true }, // Safari 16 has those that we use
     external: ["react", "./providers.js"],
     plugins: entry === "index" ? [] : [oneCore],
     mangleProps: entry === "index" ? RegExp(`^(${internal.join("|")})$`) : undefined,
     metafile: true,
   });
   // A second pass saves another 5 %.
-  const compress = { passes: 2, hoist_funs: true, directives: false };
+  const compress = { passes: 2, hoist_funs: true, directives: false, lhs_constants: false };
   const options = { module: true, ecma: 2022, compress };
   fs.writeFileSync(outfile, (await terser.minify(fs.readFileSync(outfile, "utf8"), options)).code);
   for (const input of Object.keys(metafile.inputs)) {

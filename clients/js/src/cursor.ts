@@ -34,14 +34,15 @@ export class Cursor {
   /** The ids of rows that are shown only because they are newer than the stream. */
   #ahead = new Set<string>();
   #stream?: Stream;
+  #uri: string;
+  #filter: Filter;
+  #only?: string;
 
   /** `filter` is the one that the server applies. `only` is the only id that it allows, if any. */
-  constructor(
-    head: Head,
-    private uri: string,
-    private filter: Filter,
-    private only?: string,
-  ) {
+  constructor(head: Head, uri: string, filter: Filter, only?: string) {
+    this.#uri = uri;
+    this.#filter = filter;
+    this.#only = only;
     this.table = rowsOf(head, uri);
     this.#queue = editsOf(head);
   }
@@ -52,9 +53,9 @@ export class Cursor {
   /** Must be called with all changes of the store. */
   changed(changes: Change[]) {
     for (const [table, key, value, old] of changes) {
-      if (table === this.table && (this.only ?? key) === key) this.touch(key);
+      if (table === this.table && (this.#only ?? key) === key) this.touch(key);
       const edit = (value ?? old) as Edit | undefined;
-      if (table !== this.#queue || edit?.uri !== this.uri) continue;
+      if (table !== this.#queue || edit?.uri !== this.#uri) continue;
       const edits = this.#edits.get(edit.id)?.filter((other) => other.key !== key) ?? [];
       if (value) edits.push(edit);
       edits.sort((a, b) => (a.key < b.key ? -1 : 1));
@@ -77,8 +78,8 @@ export class Cursor {
       this.changed([...all].map(([key, edit]) => [this.#queue, key, edit]));
     }
     if (rows !== this.#rows || all !== this.#all || stream?.claim !== this.#stream?.claim) {
-      const others = [...shown.keys()].filter((id) => this.only || !rows.has(id));
-      this.#rest = others.concat(this.only ?? [...rows.keys()]);
+      const others = [...shown.keys()].filter((id) => this.#only || !rows.has(id));
+      this.#rest = others.concat(this.#only ?? [...rows.keys()]);
     }
     if (stream?.revision !== this.#stream?.revision) this.#ahead.forEach(this.touch);
     this.#rest.splice(-SLICE).forEach(this.touch);
@@ -99,8 +100,8 @@ export class Cursor {
 
   /** Returns the stream that knows most about the list: its own, or that of all records. */
   #streamIn(state: Snapshot, live?: string) {
-    if (live !== undefined) return streamOf(state, this.uri, live);
-    const [own, whole] = [this.filter.query, ""].map((query) => streamOf(state, this.uri, query));
+    if (live !== undefined) return streamOf(state, this.#uri, live);
+    const [own, whole] = [this.#filter.query, ""].map((query) => streamOf(state, this.#uri, query));
     return whole?.claim && (!own?.claim || whole.revision >= own.revision) ? whole : own;
   }
 
@@ -109,9 +110,9 @@ export class Cursor {
     this.#ahead.delete(id);
     if (!entry) return { edits };
     let { row } = entry;
-    const matches = !!row && this.filter.matches(row);
+    const matches = !!row && this.#filter.matches(row);
     // Only the stream of all records can tell whether one outside the filter is still there.
-    if (edits && !matches) stream = streamOf(state, this.uri, "");
+    if (edits && !matches) stream = streamOf(state, this.#uri, "");
     if (
       row &&
       stream?.claim &&

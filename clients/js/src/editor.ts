@@ -88,7 +88,7 @@ export class Editor {
     if (!keys && data && tab.isEncrypted(uri)) throw needsKeys();
     const edit: Prepared["edit"] = { uri, id, kind, expects, sealed: keys && true };
     edit.data = data && (await seal(edit, data, keys));
-    if (keys) tab.useKeys(keys, uri);
+    if (keys) tab.addKeys(keys, uri);
     if (!file) {
       const patches = kind === "update" || kind === "add";
       const shape = patches ? `${recordOf(edit)} ${kind} ${!keys} ${shapeOf(data!)}` : undefined;

@@ -88,7 +88,7 @@ function internal(tab: Tab): Internal {
     },
     keep: (name, value) => store.write((tx) => tx.put(kept(name), JSON.stringify(value))),
     lock: (name, work) => tab.locks.request(`${tab.name} ${name}`, {}, work),
-    useKeys: (find) => tab.useKeys(find),
+    useKeys: (find) => tab.addKeys(find),
     markEncrypted: (uri) =>
       store.write(({ head }) => {
         head.encrypted = [...new Set(head.encrypted).add(uri)];
@@ -100,6 +100,6 @@ function internal(tab: Tab): Internal {
     visit: () => visitOf(tab.head),
     node: () => tab.http.node,
     fetch: tab.http.fetch,
-    reconnect: tab.reconnect,
+    reconnect: tab.resume,
   };
 }

@@ -55,7 +55,7 @@ function rememberBases(c: any, edited: () => void) {
       };
       tx.adapterTransaction = { ...raw, update };
       const result = work(tx);
-      if (tx._events.length) edited();
+      if (tx._events[0]) edited();
       return result;
     }, options);
 }
@@ -153,14 +153,14 @@ async function syncAndMerge(c: any, sync: (options: object) => Promise<any>, opt
     }
     earlier = result;
     const conflicts: Local[] = result.conflicts;
-    if (!conflicts.length || round === ROUNDS) return result;
+    if (!conflicts[0] || round === ROUNDS) return result;
     const settle = (tx: any) =>
       conflicts.filter(({ local, remote }) => {
         const mine = tx.get(local.id);
         return mine && resolve(c, tx, mine, remote ?? { deleted: true }, options.strategy);
       });
     const settled = await c.db.execute(settle, { preload: conflicts.map(({ local }) => local.id) });
-    if (!settled.length) return result;
+    if (!settled[0]) return result;
   }
 }
 

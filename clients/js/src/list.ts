@@ -208,14 +208,14 @@ export class LiveList implements List<Fields> {
   #syncState(head: Head): [SyncState, string?] {
     if (this.#needsSignIn(head)) return [["signed-out"]];
     if (this.#needsKeys(head)) return [["refused", 400, needsKeys()]];
-    const { syncStates } = this.#tab;
+    const { states } = this.#tab;
     const { query } = this.#asked.filter;
-    const [own, whole] = [query, ""].map((query) => syncStates[nameOf(this.#uri(head), query)]);
+    const [own, whole] = [query, ""].map((query) => states[nameOf(this.#uri(head), query)]);
     if (!this.#subscribers.size) return [["cached"]];
     if (whole?.[0] === "live") return [whole, ""];
     if (own?.[0] === "live") return [own, query];
     return [
-      own ?? (whole?.[0] !== "storage-full" ? whole : undefined) ?? syncStates[""] ?? ["cached"],
+      own ?? (whole?.[0] !== "storage-full" ? whole : undefined) ?? states[""] ?? ["cached"],
     ];
   }
 
@@ -249,7 +249,7 @@ export class LiveList implements List<Fields> {
       const only = typeof where.id === "string" ? where.id : undefined;
       const cursor = contents.cursor ?? new Cursor(head, this.#uri(head), filter, only);
       const theirs = head.user && visitOf(head) === (this.#keyHolder ??= visitOf(head));
-      if (this.#keys && theirs) this.#tab.useKeys(this.#keys, this.#uri(head));
+      if (this.#keys && theirs) this.#tab.addKeys(this.#keys, this.#uri(head));
       let live;
       [syncState, live] = this.#syncState(state.head);
       if (syncState[0] !== contents.syncState[0] && next === view) this.#retryUnreadable();

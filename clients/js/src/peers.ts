@@ -49,12 +49,14 @@ export class Peers {
   #saidAt = 0;
   #leaderless = 0;
   #sinceSteal = STEAL_EVERY;
+  #locks: Locks;
+  #name: string;
+  #member: Member;
 
-  constructor(
-    private locks: Locks,
-    private name: string,
-    private member: Member,
-  ) {
+  constructor(locks: Locks, name: string, member: Member) {
+    this.#locks = locks;
+    this.#name = name;
+    this.#member = member;
     this.#channel = locks.channel(name, (message) => this.#hear(message));
   }
 
@@ -69,21 +71,21 @@ export class Peers {
 
   /** Tells the status if it has changed, or `anyway`. */
   speak(anyway = false) {
-    const text = JSON.stringify([this.id, this.member.status()]);
+    const text = JSON.stringify([this.id, this.#member.status()]);
     if (text === this.#said && !anyway) return;
     [this.#said, this.#saidAt] = [text, Date.now()];
     this.#channel?.post(text);
   }
 
   #hear(text: string) {
-    if (!text) return this.member.written();
+    if (!text) return this.#member.written();
     const [id, status]: [string, Status?] = JSON.parse(text);
     const before = this.#others.get(id);
     if (status) this.#others.set(id, { status, text, silence: 0 });
     else this.#others.delete(id);
     if (status?.syncStates) this.#leaderless = 0;
     if (!before || Math.abs(Date.now() - this.#saidAt) > REPLY_AFTER) this.speak(!!status);
-    if (text !== before?.text) this.member.heard();
+    if (text !== before?.text) this.#member.heard();
   }
 
   /** Is called once a second. */
@@ -92,7 +94,7 @@ export class Peers {
     for (const [id, other] of this.#others) {
       if (++other.silence <= PATIENCE) continue;
       this.#others.delete(id);
-      this.member.heard();
+      this.#member.heard();
     }
     // A frozen tab keeps its lock.
     const silent = !this.leads && ++this.#leaderless > PATIENCE;
@@ -107,18 +109,18 @@ export class Peers {
     this.#claim?.abort();
     this.#leaderless = 0;
     this.leads = false;
-    this.member.led();
-    if (!this.#channel || this.member.failure) return;
+    this.#member.led();
+    if (!this.#channel || this.#member.failure) return;
     const { signal } = (this.#claim = new AbortController());
     const hold = async () => {
       if (signal.aborted) return;
       const released = new Promise((resolve) => signal.addEventListener("abort", resolve));
       this.leads = true;
-      this.member.led();
+      this.#member.led();
       await released;
     };
     const stolen = () => this.leads && !signal.aborted && this.lead();
-    this.locks.request(this.name, steal ? { steal } : { signal }, hold).then(ignore, stolen);
+    this.#locks.request(this.#name, steal ? { steal } : { signal }, hold).then(ignore, stolen);
   }
 
   close() {

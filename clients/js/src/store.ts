@@ -137,21 +137,30 @@ export class Store {
   silence = 0;
   #tables = new Map<string, Pages>();
   #last: Promise<unknown> = Promise.resolve();
+  #storage: Storage;
+  #locks: Locks;
+  #name: string;
+  #changed: (changes: Change[], own: boolean) => void;
 
   /** `changed` is called as soon as memory has changed. `own` says that this tab has written. */
   constructor(
-    private storage: Storage,
-    private locks: Locks,
-    private name: string,
-    private changed: (changes: Change[], own: boolean) => void,
-  ) {}
+    storage: Storage,
+    locks: Locks,
+    name: string,
+    changed: (changes: Change[], own: boolean) => void,
+  ) {
+    this.#storage = storage;
+    this.#locks = locks;
+    this.#name = name;
+    this.#changed = changed;
+  }
 
   /** Catches up with the other tabs. */
   sync = () => this.#inTurn(() => this.#fetch());
 
   /** Returns a value that `Transaction.put` has stored. */
   get = async (key: string): Promise<Value | undefined> =>
-    (await this.storage.read([only(key)], 1))[0][0];
+    (await this.#storage.read([only(key)], 1))[0][0];
 
   /** Calls a function with what this tab knows, after loading the tables that it needs. */
   read = <T>(work: (state: Snapshot) => T) => this.#loading(async () => work(this.#snapshot()));
@@ -187,12 +196,12 @@ export class Store {
   async #locked<T>(work: () => Promise<T>) {
     let result: Promise<T> | undefined;
     const run = () => (result ??= work());
-    const name = `${this.name} write`;
+    const name = `${this.#name} write`;
     const wait = new AbortController();
     const timer = setTimeout(() => result ?? wait.abort(), LOCK_PATIENCE);
-    await this.locks.request(name, { signal: wait.signal }, run).catch(ignore);
+    await this.#locks.request(name, { signal: wait.signal }, run).catch(ignore);
     clearTimeout(timer);
-    if (!result) await this.locks.request(name, { steal: true }, run).catch(ignore);
+    if (!result) await this.#locks.request(name, { steal: true }, run).catch(ignore);
     return run();
   }
 
@@ -234,11 +243,11 @@ export class Store {
   async #fetch(range?: Range, use?: (values: string[]) => void) {
     const { id, clock } = this.head;
     const ranges = [only("head"), below("journal", sortable(clock + 1)), ...(range ? [range] : [])];
-    const read = this.storage.read(ranges, CHUNK).catch(explain);
+    const read = this.#storage.read(ranges, CHUNK).catch(explain);
     const [[text], journal, chunk] = (await read) as string[][];
     const head: Head = text ? JSON.parse(text) : blank();
     if (head.format !== FORMAT) throw new Error("The local copy is of another version of quinto");
-    if (head.name && head.name !== this.name)
+    if (head.name && head.name !== this.#name)
       throw new Error(`The storage belongs to ${head.name}`);
     this.silence = 0;
     const follows = head.id === id && head.clock === clock + journal.length;
@@ -247,7 +256,7 @@ export class Store {
     use?.(chunk);
     if (follows && head.clock === clock) return;
     this.head = head;
-    this.changed(changes, false);
+    this.#changed(changes, false);
   }
 
   #apply = (entry: Entry) =>
@@ -277,15 +286,15 @@ export class Store {
       const entry = this.#paginate(tx);
       const idle = !raw.put.length && !raw.remove.length;
       if (idle && head.id && JSON.stringify(head) === JSON.stringify(before)) return result;
-      head.name = this.name;
+      head.name = this.#name;
       advance(tx, JSON.stringify(entry));
-      if (!(await this.storage.write(raw, versionOf(before), versionOf(head)).catch(explain))) {
+      if (!(await this.#storage.write(raw, versionOf(before), versionOf(head)).catch(explain))) {
         continue;
       }
       if (before.id && head.id !== before.id) this.#tables.clear();
       this.head = head;
       tx.committed?.(head.clock);
-      this.changed(this.#apply(entry), true);
+      this.#changed(this.#apply(entry), true);
       return result;
     }
   }

@@ -72,7 +72,7 @@ export class Tab implements Member {
   editor = new Editor(this);
   user: User | null = null;
   /** How the streams stand. The store is never behind what this says. */
-  syncStates: NonNullable<Status["syncStates"]> = {};
+  states: NonNullable<Status["syncStates"]> = {};
   /** Is set while the storage fails or hangs. All lists then have this error. */
   failure?: Refused;
   closed = false;
@@ -122,18 +122,18 @@ export class Tab implements Member {
   };
 
   #listen(how: "addEventListener" | "removeEventListener") {
-    for (const event of ["online", "offline"]) globalThis[how]?.(event, this.reconnect);
+    for (const event of ["online", "offline"]) globalThis[how]?.(event, this.resume);
   }
 
   /** Starts over without any pause, because the network, the user or the leader has changed. */
-  reconnect = () => {
+  resume = () => {
     for (const follower of this.#followers.splice(0)) follower.close();
     this.http.resume();
     this.outbox.resume();
     this.announce();
   };
 
-  led = this.reconnect;
+  led = this.resume;
   written = serial(() => this.store.sync());
 
   heard() {
@@ -153,8 +153,8 @@ export class Tab implements Member {
       if (ownerOf(head) !== this.#owner) [this.#keys, this.#findKeys] = [new Map(), undefined];
       [this.#session, this.#owner] = [sessionOf(head), ownerOf(head)];
       this.user = head.token ? head.user! : null;
-      this.syncStates = {};
-      this.reconnect();
+      this.states = {};
+      this.resume();
     }
     for (const reader of [...this.readers]) reader.changed(changes);
     if (other && (before || this.user)) notify(this.subscribers);
@@ -171,7 +171,7 @@ export class Tab implements Member {
     this.#maintain();
     if (this.head.replicas && !(this.#ticks++ % NEAREST_EVERY)) {
       const { node } = this.http;
-      this.http.findNearest().then(() => node === this.http.node || this.reconnect(), ignore);
+      this.http.findNearest().then(() => node === this.http.node || this.resume(), ignore);
     }
   }
 
@@ -196,7 +196,7 @@ export class Tab implements Member {
   }
 
   #ownSyncStates() {
-    const syncStates: Tab["syncStates"] = { "": [offline() ? "offline" : "cached"] };
+    const syncStates: Tab["states"] = { "": [offline() ? "offline" : "cached"] };
     for (const { subscriptions, failures } of this.#followers) {
       for (const [name, { syncState }] of subscriptions) {
         syncStates[name] = syncState ?? (failures || offline() ? ["offline"] : ["cached"]);
@@ -213,10 +213,10 @@ export class Tab implements Member {
     this.#peers.speak();
     const told = others.find((status) => status.syncStates)?.syncStates ?? {};
     const syncStates = this.#peers.leads ? this.#ownSyncStates() : told;
-    if (JSON.stringify(syncStates) === JSON.stringify(this.syncStates)) return;
+    if (JSON.stringify(syncStates) === JSON.stringify(this.states)) return;
     if (syncStates === told) await this.store.sync(); // the rows are stored before "live" is told
     if (session !== sessionOf(this.head)) return;
-    this.syncStates = syncStates;
+    this.states = syncStates;
     for (const reader of [...this.readers]) reader.changed([]);
   });
 
@@ -251,7 +251,7 @@ export class Tab implements Member {
   }
 
   /** Notes the keys of a list, or how to find those of all lists. */
-  useKeys(keys: Cipher | ((uri: string) => Promise<Cipher>), uri?: string) {
+  addKeys(keys: Cipher | ((uri: string) => Promise<Cipher>), uri?: string) {
     if (typeof keys === "function") {
       this.#findKeys = keys;
       for (const reader of [...this.readers]) reader.unlocked();

@@ -51,8 +51,11 @@ export class View {
   #stale = new Set<string>();
   #waiting = new Set<string>();
   #unsent?: readonly Unsent<Fields>[];
+  #filter: Filter;
 
-  constructor(private filter: Filter) {}
+  constructor(filter: Filter) {
+    this.#filter = filter;
+  }
 
   /** Returns a record, whether or not it matches the filter. */
   record = (id: string) => (this.#drafts.get(id) ?? this.items.get(id))?.record;
@@ -72,7 +75,7 @@ export class View {
       for (const end = lowerBound(old, (row) => row.id < id); i < end;) next.push(old[i++]);
       const before = old[i]?.id === id ? old[i++] : undefined;
       const record = this.record(id);
-      const shown = record && this.filter.matches(record) ? record : undefined;
+      const shown = record && this.#filter.matches(record) ? record : undefined;
       if (shown) next.push(freeze(shown));
       differs ||= shown !== before;
     }
@@ -100,7 +103,7 @@ export class View {
 
   /** Returns a copy without the drafts, which can be changed while this one is shown. */
   copy() {
-    const copy = new View(this.filter);
+    const copy = new View(this.#filter);
     copy.items = new Map(this.items);
     copy.special = new Map(this.special);
     copy.#records = this.#records;
