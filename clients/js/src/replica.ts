@@ -234,10 +234,10 @@ export class Replica {
     for (const [id, { row, revision, claims, lost, own }] of this.#rows.all()) {
       const offered = isRecent(lost?.at);
       if (lost && !offered) this.change(id, { lost: undefined });
-      if (revision > stream.revision || edited.has(id)) continue;
+      if (revision > stream.revision) continue;
       // An idle filter may go on showing a record that is gone, but a restore cannot lose it.
       if (row && !stream.query && !claims.includes(stream.claim)) this.change(id, { revision: 0 });
-      if (row && (claims.some(this.#inUse) || !filter.matches(row))) continue;
+      if (edited.has(id) || (row && (claims.some(this.#inUse) || !filter.matches(row)))) continue;
       if (!offered && !isRecent(own?.[1])) this.#rows.set(id, undefined);
       else if (row) this.change(id, { row: undefined, revision: 0 }); // this version may return
     }

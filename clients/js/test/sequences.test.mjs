@@ -206,8 +206,19 @@ test("after a new sign-in, no edit passes one for which another tab has the keys
   assert.deepEqual([early, await diary.stored()], [{}, { first: { n: 1 } }]);
 });
 
-const unchanged = async (_, data) => data;
-const LISTS = { plain: undefined, encrypted: { seal: unchanged, open: unchanged } };
+// Like real keys, these leave the server nothing to merge. They also open what a test has written.
+const unbox = (stored) => (stored.box ? JSON.parse(stored.box) : stored);
+const boxes = {
+  seal: async (_, data) => ({ box: JSON.stringify(data), nonce: Math.random() }),
+  open: async (_, stored) => unbox(stored),
+};
+const LISTS = { plain: undefined, encrypted: boxes };
+
+/** Returns the records that the server has, as `boxes` open them. */
+async function opened(tasks) {
+  const records = Object.entries(await tasks.stored());
+  return Object.fromEntries(records.map(([id, stored]) => [id, unbox(stored)]));
+}
 
 for (const [kind, keys] of Object.entries(LISTS)) {
   for (const writer of ["device", "office"]) {
@@ -232,7 +243,7 @@ for (const [kind, keys] of Object.entries(LISTS)) {
         phone.line.onRequest = undefined;
       });
       assert.deepEqual(refusals(list), []);
-      assert.deepEqual(await tasks.stored(), { a: { n: 1, m: 3 }, b: { n: 2, m: 3 } });
+      assert.deepEqual(await opened(tasks), { a: { n: 1, m: 3 }, b: { n: 2, m: 3 } });
       const { data } = await tasks.api("GET", "/records?_sort=last_modified");
       assert.equal(data.map(({ id }) => id).join(), "a,b");
     });
@@ -343,20 +354,24 @@ test("a removal that its transaction has undone does not end the device's own wr
   assert.deepEqual([refusals(list), await tasks.stored()], [[], {}]);
 });
 
-test("a record is not offered if the whole list had shown that it was deleted", async () => {
-  const tasks = await collection(alice);
-  const phone = await device(alice);
-  const backup = await node.backup();
-  await tasks.fill({ a: { n: 1 }, b: { n: 2 } });
-  await follow(phone.q, tasks.path, { where: { n: 1 } });
-  await phone.reload(); // that filter still claims the record, but nobody follows it
-  await tasks.remove("a");
-  const list = await follow(phone.q, tasks.path);
-  await away(phone, list, () => node.restore(backup));
-  let offered;
-  list.onRestored((lost) => (offered = lost.map(({ id }) => id)));
-  assert.deepEqual(offered, ["b"]);
-});
+for (const which of ["a record", "a record with a refused edit"]) {
+  test(`${which} is not offered if the whole list had shown that it was deleted`, async () => {
+    const tasks = await collection(alice);
+    const phone = await device(alice);
+    const backup = await node.backup();
+    await tasks.fill({ a: { n: 1 }, b: { n: 2 } });
+    const some = await follow(phone.q, tasks.path, { where: { n: 1 } });
+    if (which.endsWith("edit")) await some.update("a", { m: 1 }, { ifUnmodified: 5 });
+    await settled(some);
+    await phone.reload(); // that filter still claims the record, but nobody follows it
+    await tasks.remove("a");
+    const list = await follow(phone.q, tasks.path);
+    await away(phone, list, () => node.restore(backup));
+    let offered;
+    list.onRestored((lost) => (offered = lost.map(({ id }) => id)));
+    assert.deepEqual(offered, ["b"]);
+  });
+}
 
 test("a right on the record is enough to put it back, also without a stream of it", async () => {
   const tasks = await collection(alice, {}, { read: [bob.id] });
