@@ -1,5 +1,5 @@
 // What an edit is, what it does to a record, and which edits depend on each other.
-import { type Fields, isObject, member, type same } from "./values.js";
+import { type Fields, isObject, member, same } from "./values.js";
 
 /** What the application has asked for. */
 export interface Intent {
@@ -32,13 +32,43 @@ export interface Edit extends Intent {
   error?: [status: number, body?: Fields];
 }
 
+/**
+ * A merge patch cannot replace an object by another, which two patches can. When they are joined,
+ * a `null` under this name removes all members that the patch does not name. It never leaves the
+ * device, and no application can use it, because `json` refuses half a character.
+ */
+const OTHERS = "\ud800";
+
+/** Returns what a patch does to a member. */
+const patchFor = (patch: Fields, name: string) =>
+  member(patch, Object.hasOwn(patch, name) ? name : OTHERS);
+
+/** Returns the members that `valueOf` gives for the names of two objects. */
+const combine = (a: Fields, b: Fields, valueOf: (name: string) => unknown): Fields =>
+  Object.fromEntries(
+    Object.keys({ ...a, ...b })
+      .map((name) => [name, valueOf(name)])
+      .filter(([, value]) => value !== undefined),
+  );
+
+/** Returns a patch of RFC 7396 that does to `target` what `patch` does. */
+export const standard = (patch: any, target?: unknown): any =>
+  isObject(patch)
+    ? combine(isObject(target) ? target : {}, patch, (name) =>
+        name === OTHERS ? undefined : standard(patchFor(patch, name), member(target, name)),
+      )
+    : patch;
+
+/** Whether a patch replaces an object, so that its request depends on the server's version. */
+export const replacesObject = (patch?: Fields) => !same(patch, standard(patch));
+
 /** Applies a merge patch (RFC 7396) to a copy. */
 export const merge = (target: unknown, patch: any): any =>
-  isObject(patch) ? mergeAll(target, [patch]) : patch;
+  isObject(patch) ? mergeAll(OTHERS in patch ? {} : target, [patch]) : patch;
 
 /** Applies several merge patches in turn, and copies the target only once. */
 export function mergeAll(target: unknown, patches: Fields[]): Fields {
-  const fields = new Map(isObject(target) ? Object.entries(target) : []);
+  const fields = new Map(Object.entries(isObject(target) ? target : {}));
   for (const [name, value] of patches.flatMap(Object.entries)) {
     if (value === null) fields.delete(name);
     else fields.set(name, merge(fields.get(name), value));
@@ -49,12 +79,13 @@ export function mergeAll(target: unknown, patches: Fields[]): Fields {
 /** Returns a record after an edit. Only `create` brings a missing record into being. */
 export function apply(record: Fields | undefined, { kind, data }: Intent): Fields | undefined {
   if (kind === "create" || kind === "remove") return data;
-  if (kind === "update") return record && merge(record, data);
+  if (!record) return;
+  if (kind === "update") return merge(record, data);
   if (kind === "add") {
-    const sums = Object.entries(data!).map(([name, n]) => [name, (member(record, name) ?? 0) + n]);
-    return record && { ...record, ...Object.fromEntries(sums) };
+    const sum = (name: string) => (member(record, name) ?? 0) + data![name];
+    return { ...record, ...combine({}, data!, sum) };
   }
-  return record && { ...record, attachment: data?.attachment ?? null };
+  return { ...record, attachment: data?.attachment ?? null };
 }
 
 export const isFileEdit = ({ kind }: Intent) => kind === "attach" || kind === "detach";
@@ -69,28 +100,23 @@ export const shapeOf = (patch: Fields) =>
  */
 export const overlap = (a: unknown, b: unknown, agree?: typeof same): boolean =>
   isObject(a) && isObject(b)
-    ? Object.keys(a).some((name) => overlap(a[name], member(b, name), agree))
-    : b !== undefined && !agree?.(a, b);
+    ? Object.keys({ ...a, ...b }).some((name) =>
+        overlap(patchFor(a, name), patchFor(b, name), agree),
+      )
+    : a !== undefined && b !== undefined && !agree?.(a, b);
 
-/** Returns one patch that does to `target` what two do. */
-function compose(first: unknown, second: unknown, target: unknown): any {
+/** Returns one patch that does what two do. */
+function compose(first: unknown, second: unknown = first): any {
   if (!isObject(second) || first === undefined) return second;
-  // A patch cannot replace an object by another. So it names all that has to go.
-  const earlier = isObject(first)
-    ? Object.entries(first)
-    : Object.keys(isObject(target) ? target : {}).map((name) => [name, null] as const);
-  const fields = new Map<string, unknown>(earlier);
-  for (const name of Object.keys(second)) {
-    fields.set(name, compose(fields.get(name), second[name], member(target, name)));
-  }
-  return Object.fromEntries(fields);
+  const earlier = isObject(first) ? first : { [OTHERS]: null };
+  return combine(earlier, second, (name) =>
+    compose(patchFor(earlier, name), patchFor(second, name)),
+  );
 }
 
 /** Returns the least of the times that are given. */
-export function oldest(times: (number | undefined)[]) {
-  const given = times.filter((time) => time !== undefined);
-  return given.length ? Math.min(...given) : undefined;
-}
+export const oldest = (times: (number | undefined)[]) =>
+  times.sort((a, b) => a! - b!)[0]; // `sort` puts `undefined` last
 
 /** What becomes of an edit that depends on refused ones. */
 export interface Sum {
@@ -105,10 +131,9 @@ export const HELD = 424;
 
 /**
  * Joins an edit with the refused edits of its record on which it depends, so that the user can
- * mend a refused value by typing on. Returns nothing if it is independent. All are decrypted, as is
- * `row`, the server's version.
+ * mend a refused value by typing on. Returns nothing if it is independent. All are decrypted.
  */
-export function join(refused: Edit[], edit: Edit, row?: Fields): Sum | undefined {
+export function join(refused: Edit[], edit: Edit): Sum | undefined {
   const whole = refused.find(({ kind }) => kind === "create" || kind === "remove");
   if (edit.kind === "remove") {
     if (whole?.kind !== "create" || whole.restores) return sum(refused, edit);
@@ -134,7 +159,7 @@ export function join(refused: Edit[], edit: Edit, row?: Fields): Sum | undefined
       ? Object.keys(data!).every((name) => member(edit.data, name) !== undefined)
       : kind === "update" && overlap(data, edit.data),
   );
-  const data = [...earlier, edit].reduce((all, { data }) => compose(all, data, row), {});
+  const data = [...earlier, edit].map(({ data }) => data).reduce(compose);
   return sum(earlier, { ...edit, data });
 }
 
@@ -143,7 +168,7 @@ function sum(replaces: Edit[], edit: Edit): Sum | undefined {
   if (!replaces[0]) return;
   const all = [...replaces, edit];
   const base = oldest(all.map(({ base }) => base));
-  const expects = oldest(all.map(({ expects }) => expects));
+  const expects = all.map(({ expects }) => expects);
   const hidden = edit.expects === undefined ? [] : replaces.map(({ base }) => base);
-  return { replaces, edit: { ...edit, base, expects: oldest([expects, ...hidden]) } };
+  return { replaces, edit: { ...edit, base, expects: oldest([...expects, ...hidden]) } };
 }

@@ -1,9 +1,9 @@
 // Decides what happens to the edits at the front of the queue.
-import { type Edit, isFileEdit, join, overlap } from "./edits.js";
+import { type Edit, isFileEdit, join, overlap, replacesObject } from "./edits.js";
 import { batchesOf, drop, type Due, editsOf, recordOf, type Turn } from "./queue.js";
 import { Refused } from "./refused.js";
 import { type Batch, type Part, partOf } from "./requests.js";
-import { open, openEdit, seal } from "./sealing.js";
+import { openEdit, seal } from "./sealing.js";
 import type { Transaction } from "./store.js";
 import type { Cipher } from "./types.js";
 import { type Fields, invalid, randomHex, same } from "./values.js";
@@ -39,12 +39,11 @@ export function refuse(edit: Edit, { status = 400, errno, message }: Partial<Ref
 }
 
 /** Returns the step that joins an edit with refused ones, if it depends on any. */
-async function joining({ edit, entry, refused }: Due, keys?: Cipher): Promise<Step | undefined> {
+async function joining({ edit, refused }: Due, keys?: Cipher): Promise<Step | undefined> {
   if (!refused[0]) return;
   const reads = edit.kind === "update" || edit.restores;
   const related = refused.filter((other) => !reads || !other.sealed === !edit.sealed);
   const earlier = reads ? await Promise.all(related.map((e) => openEdit(e, keys))) : related;
-  const row = reads && entry?.row ? await open(edit, entry.row, keys).catch(() => ({})) : undefined;
   const opened = await openEdit(edit, keys);
   // Edits that have missed the record go again when it is back, and must not undo a later value.
   const undoes = ({ kind, error, data }: Edit) =>
@@ -52,7 +51,7 @@ async function joining({ edit, entry, refused }: Due, keys?: Cipher): Promise<St
   const outdone = related[earlier.findIndex(undoes)];
   const message = "The record was put back with another value";
   if (outdone) return refuse(outdone, { status: 409, errno: 122, message });
-  const sum = join(earlier, opened, row);
+  const sum = join(earlier, opened);
   if (!sum) return;
   const data = sum.edit?.data && (await seal(edit, sum.edit.data, keys));
   return (tx) => {
@@ -64,9 +63,10 @@ async function joining({ edit, entry, refused }: Due, keys?: Cipher): Promise<St
 }
 
 /** Whether an edit can be sent without the answer to an earlier one of its record. */
-const isBlind = ({ kind, sealed, expects }: Edit, before?: Fields) =>
+const isBlind = ({ kind, sealed, expects, data }: Edit, before?: Fields) =>
   expects === undefined &&
-  (kind === "remove" || ((kind === "update" || kind === "add") && (!sealed || before)));
+  (kind === "remove" ||
+    ((kind === "update" || kind === "add") && (sealed ? before : !replacesObject(data))));
 
 /**
  * Whether a gatekeeper may want to read what other edits write, which it cannot within a batch:

@@ -1,5 +1,5 @@
 // How edits become requests, and what the answers mean for them.
-import { apply, type Edit, isFileEdit, merge, overlap } from "./edits.js";
+import { apply, type Edit, isFileEdit, merge, overlap, replacesObject, standard } from "./edits.js";
 import { aliased, type Answer, type HeaderFields } from "./http.js";
 import { type Due, type Outcome, recordOf } from "./queue.js";
 import { open, openEdit, seal } from "./sealing.js";
@@ -79,11 +79,14 @@ export async function partOf(due: Due, head: Head, keys?: Cipher, before?: Field
   let from: number | undefined;
   if (before) {
     data = apply(before, edit);
-  } else if (edit.restores || (keys && (kind === "update" || kind === "attach"))) {
+  } else if (
+    edit.restores ||
+    (keys ? kind === "update" || kind === "attach" : replacesObject(data))
+  ) {
     // The server cannot do this merge, so the device does, and the write is a compare-and-swap.
     const present = row && (await open(edit, row, keys));
     const back = edit.restores ? restored(due, row, present) : undefined;
-    data = back?.data ?? apply(present ?? {}, edit);
+    data = back?.data ?? (keys ? apply(present ?? {}, edit) : standard(data, present));
     if (keys && row) method = kind === "attach" ? method : "PATCH"; // PUT would drop the file
     // What cannot be written over this row is still sent, because the row may be outdated.
     const holds = needs ? needs === version : (row || back) && !back?.clashes;
@@ -98,7 +101,7 @@ export async function partOf(due: Due, head: Head, keys?: Cipher, before?: Field
   else if (isFileEdit(edit)) headers["If-Match"] = "*";
   if (method === "PATCH" && !keys) headers["Content-Type"] = "application/merge-patch+json";
   const path = aliased(recordOf(edit), head) + (isFileEdit(edit) ? "/attachment" : "");
-  const body = data && (keys || edit.restores) ? { data: await seal(edit, data, keys) } : undefined;
+  const body = data && (keys || data !== edit.data) ? { data: await seal(edit, data, keys) } : undefined;
   const part: Part = { key, request: { method, path, headers, body }, from, needs };
   return [part, data] as const;
 }

@@ -11,9 +11,11 @@ export const seal = async (place: Place, data: Fields, keys?: Cipher): Promise<F
   keys ? keys.seal(recordOf(place), data) : data;
 
 /** Reverses `seal`. For a row, the result has neither `id` nor `last_modified`. */
-export const open = async (place: Place, stored: Fields, keys?: Cipher): Promise<Fields> =>
-  // The server cannot check what another member has sealed.
-  content(keys ? json(await keys.open(recordOf(place), stored), "The record") : stored);
+export async function open(place: Place, stored: Fields, keys?: Cipher): Promise<Fields> {
+  const fields = keys ? await keys.open(recordOf(place), stored) : stored;
+  // The server cannot check what another member has sealed. An edit was checked when it was made.
+  return content(keys && stored.last_modified ? json(fields, "The record") : fields);
+}
 
 /** Returns an edit with its `data` decrypted. */
 export const openEdit = async (edit: Edit, keys?: Cipher): Promise<Edit> =>

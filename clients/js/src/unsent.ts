@@ -1,6 +1,6 @@
 // Refused edits as the application sees them, and what it can decide about them.
 import { checkUser } from "./editor.js";
-import { type Edit, HELD } from "./edits.js";
+import { type Edit, HELD, standard } from "./edits.js";
 import { drop, editsOf, release, unchanged } from "./queue.js";
 import { Refused } from "./refused.js";
 import { open, openRow, seal } from "./sealing.js";
@@ -41,24 +41,25 @@ export async function unsentOf(tab: Tab, head: Head, edit: Edit, keys?: Cipher) 
     });
     await Promise.all([...tab.readers].map((reader) => reader.refresh()));
   }
-  const again = (fields: Partial<Edit>) =>
+  const again = (changes: Partial<Edit>) =>
     decide((tx) => {
-      const next = { ...edit, ...fields, error: undefined, retried: true };
+      const next = { ...edit, ...changes, error: undefined, retried: true };
       tx.table<Edit>(editsOf(head)).set(key, next);
     });
 
+  const fields = kind === "detach" ? { attachment: null } : (data ?? {});
   const unsent: Unsent<Fields> = {
     key,
     kind,
     path: uri,
     id,
-    data: kind === "remove" ? null : kind === "detach" ? { attachment: null } : (data ?? {}),
+    data: kind === "remove" ? null : standard(fields),
     error: new Refused(status, { ...body, details }),
     retry: () => again(status === 412 ? { expects: existing?.last_modified } : {}),
     async discard(field) {
       // As a handler of clicks, it gets an event.
       if (typeof field === "string") {
-        const rest = without(unsent.data, field);
+        const rest = without(fields, field);
         const remains = kind === "create" || Object.keys(rest).length;
         if (remains) return again({ data: await seal(edit, rest, keys) });
       }

@@ -406,3 +406,24 @@ for (const how of ["deleted", "withdrawn"]) {
     await shows(await follow(phone.q, tasks.path, { where: { n: 2 } }), {});
   });
 }
+
+for (const [kind, keys] of Object.entries(LISTS)) {
+  test(`an object that is removed and filled again keeps no old member, ${kind}`, async () => {
+    const tasks = await collection(alice, { a: { at: { x: 1 } } }, { read: [bob.id] });
+    const phone = await device(bob);
+    const list = await follow(phone.q, tasks.path, { keys });
+    await list.update("a", { at: null });
+    await settled(list);
+    await list.update("a", { at: { y: { mine: 2 } } });
+    await becomes(() => refusals(list), [["a", 403, { at: { y: { mine: 2 } } }]]);
+    await tasks.patch("a", { n: 3, at: { y: { theirs: 3 }, z: 3 } });
+    await shows(list, { a: { n: 3, at: { y: { mine: 2 } }, pending: true } });
+    // The device does not hear of this version before it sends the edit.
+    await phone.reload();
+    await tasks.patch("a", { n: 4, at: { unseen: 4 } });
+    await tasks.api("PATCH", "", { permissions: { write: [bob.id] } });
+    phone.q.list(tasks.path, { keys }).records; // it has its keys, but no stream
+    await (await until("it is read", async () => (await phone.q.unsent())[0])).retry();
+    await becomes(() => opened(tasks), { a: { n: 4, at: { y: { mine: 2 } } } });
+  });
+}

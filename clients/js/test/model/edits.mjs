@@ -1,14 +1,9 @@
 // Turns what fast-check has drawn into an edit that fits the moment, and makes it on both sides.
-import { isOnline } from "./model.mjs";
-import { editsOf, keyOf, layOver, mayHaveForgotten, outcomeOf } from "./queue.mjs";
+import { editsOf, keyOf, layOver } from "./queue.mjs";
 import { contentOf, fieldsOf, isObject, merge } from "./records.mjs";
 import { MAX_SIZE, readable } from "./server.mjs";
 
 const shapeOf = (patch) => JSON.stringify(patch, (_, value) => (isObject(value) ? value : 0));
-
-/** Whether the second patch has an object where the first has another value. */
-const refills = (a, b) =>
-  isObject(b) && (!isObject(a) || Object.keys(a).some((name) => refills(a[name], b[name])));
 
 /** Returns a list of the tab that shows a record, if one does. */
 const showing = ({ views }, name, id) =>
@@ -92,15 +87,6 @@ export function plan(world, { device, tab, realTab }, drawn) {
     edit.expects = stamp ? model.timeOf(key, stamp) : 0;
   }
   Object.assign(edit, { kind: "update", patches: [fields] });
-  const isSure = isOnline(device) && !earlier.length && !mayHaveForgotten(model, device, edit);
-  edit.passes = isSure && !outcomeOf(model, device, edit).status;
-  // If a refused edit has replaced an object, the client can only remove the members that it knows.
-  // An edit that was lost with the network may be refused later, whatever it looked like then.
-  const replaced = ({ kind, patches, passes }) =>
-    kind === "update" &&
-    !(passes && isOnline(device)) &&
-    patches.some((patch) => refills(patch, fields));
-  if (earlier.some(replaced)) fields.place = null;
   keepApart(device, edit);
   const nested = Object.values(fields).some(isObject) ? "update of nested fields" : "update";
   const what = "expects" in edit ? "update with a condition" : nested;

@@ -41,7 +41,7 @@ export const PLANTED = [
   client(
     "an edit that joins a refused one drops its condition",
     "edits.ts",
-    "oldest([expects, ...hidden])",
+    "oldest([...expects, ...hidden])",
     "edit.expects",
   ),
   client(
