@@ -78,16 +78,21 @@ export function listURI(path: string, head: Pick<Head, "user">) {
 /** Calls the user's own bucket "default", so that the server creates its lists on first use. */
 export const aliased = (uri: string, { user }: Head) => withBucket(uri, user?.bucket, "default");
 
-/** Returns the text of an answer, and calls `alive` whenever a piece of it comes. */
-export async function textOf(response: Response, alive: () => void) {
-  const reader = response.body?.getReader?.(); // React Native has no streams
-  if (!reader) return response.text();
+/** Calls `got` with each piece of an answer's text. */
+export async function readPieces(response: Response, got: (piece: string) => void) {
+  const reader = response.body!.getReader();
   const decoder = new TextDecoder();
-  let text = "";
-  for (let chunk; !(chunk = await reader.read()).done; alive()) {
-    text += decoder.decode(chunk.value, { stream: true });
+  for (let chunk; !(chunk = await reader.read()).done;) {
+    got(decoder.decode(chunk.value, { stream: true }));
   }
-  return text;
+}
+
+/** Returns the JSON value of an answer, and calls `alive` whenever a piece of it comes. */
+export async function bodyOf(response: Response, alive: () => void) {
+  let text = "";
+  if (response.body?.getReader) await readPieces(response, (piece) => ((text += piece), alive()));
+  else text = await response.text(); // React Native has no streams
+  return JSON.parse(text || "null");
 }
 
 export class Http {
@@ -180,7 +185,7 @@ export class Http {
         const { ok, status, headers } = response;
         // A proxy's error need not be JSON. A success that is not is cut off, or a hotel's page.
         if (!ok) return { status, headers, body: await response.json().catch(ignore) };
-        return { status, headers, body: JSON.parse((await textOf(response, alive)) || "null") };
+        return { status, headers, body: await bodyOf(response, alive) };
       })
       .catch(() => ({ status: 0, headers: new Headers(), body: { message } }));
     clearTimeout(timer);

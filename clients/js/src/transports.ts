@@ -1,6 +1,6 @@
 // Three ways to get the streams of /v1/live. All bring the same messages.
 import { bearer } from "./credentials.js";
-import { type Http, textOf } from "./http.js";
+import { bodyOf, type Http, readPieces } from "./http.js";
 import type { Transport } from "./types.js";
 
 /** A node must say something within this many ms. */
@@ -85,22 +85,20 @@ async function post({ http, token, asks, signal }: Wire, Accept: string, wait?: 
 }
 
 async function events(wire: Wire) {
-  const reader = (await post(wire, "text/event-stream")).body!.getReader();
-  const decoder = new TextDecoder();
   let rest = "";
   let begun = false;
-  for (let chunk; !(chunk = await reader.read()).done;) {
-    const lines = decoder.decode(chunk.value, { stream: true }).split("\n");
+  await readPieces(await post(wire, "text/event-stream"), (piece) => {
+    const lines = piece.split("\n");
     lines[0] = rest + lines[0];
     rest = lines.pop()!;
     const data = lines.filter((line) => line.startsWith("data:"));
     if ((begun ||= !!data[0])) wire.got(data.map((line) => JSON.parse(line.slice(5))));
-  }
+  });
 }
 
 async function poll(wire: Wire) {
   const response = await post(wire, "application/json", wire.waits ? POLL_WAIT : 0);
-  const { data } = JSON.parse(await textOf(response, wire.alive));
+  const { data } = await bodyOf(response, wire.alive);
   // A node says something about each stream. Anything else must not be asked again at once.
   if (!data.length) throw new Error();
   wire.got([...data]);
@@ -137,15 +135,12 @@ export function connect(transport: Transport, setup: Setup): Connection {
     worked = true;
   };
   const wire = { ...setup, signal, got, alive };
-  if (transport !== "websocket") {
+  try {
+    if (transport === "websocket") return { close, send: websocket(wire, fail) };
     if (transport === "events") events(wire).then(fail, fail);
     else poll(wire).then(() => end("done"), fail);
-    return { close };
-  }
-  try {
-    return { close, send: websocket(wire, fail) };
   } catch {
-    queueMicrotask(fail); // the page's Content-Security-Policy forbids it
-    return { close };
+    queueMicrotask(fail); // the page's Content-Security-Policy forbids a WebSocket
   }
+  return { close };
 }
