@@ -103,7 +103,10 @@ export interface Attachment {
  * are stored sealed, too.
  */
 export interface Cipher {
-    /** Returns the fields to store for `data`, which has neither `id` nor `last_modified`. */
+    /**
+     * Returns the fields to store for `data`, which has neither `id` nor `last_modified`. Encode it
+     * with `JSON.stringify`: a name in a waiting edit can be half a character, which UTF-8 lacks.
+     */
     seal(uri: string, data: object): Promise<object>;
     /** Reverses `seal`. If it rejects, the record is hidden until it or the list's state changes. */
     open(uri: string, stored: object): Promise<object>;

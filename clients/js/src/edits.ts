@@ -37,7 +37,7 @@ export interface Edit extends Intent {
  * a `null` under this name removes all members that the patch does not name. It never leaves the
  * device, and no application can use it, because `json` refuses half a character.
  */
-const OTHERS = "\ud800";
+export const OTHERS = "\ud800";
 
 /** Returns what a patch does to a member. */
 const patchFor = (patch: Fields, name: string) =>
@@ -159,7 +159,9 @@ export function join(refused: Edit[], edit: Edit): Sum | undefined {
       ? Object.keys(data!).every((name) => member(edit.data, name) !== undefined)
       : kind === "update" && overlap(data, edit.data),
   );
-  const data = [...earlier, edit].map(({ data }) => data).reduce(compose);
+  // The edit has a value for each field of an addition, which leaves nothing of that.
+  const patches = [...earlier, edit].map(({ kind, data }) => (kind === "add" ? {} : data));
+  const data = patches.reduce(compose);
   return sum(earlier, { ...edit, data });
 }
 

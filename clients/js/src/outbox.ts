@@ -47,6 +47,14 @@ function triesFor(answer: Answer) {
   return answer.status === 503 && isError(answer) ? TRIES.unavailable : TRIES.lost;
 }
 
+/** Of the other version of a conflict, this keeps only what a retry needs. */
+function withoutRecords(outcome: Outcome): Outcome {
+  const details = outcome.error?.[1]?.details;
+  const { id, last_modified } = details?.existing ?? {};
+  if (id) details.existing = { id, last_modified };
+  return { ...outcome, version: undefined };
+}
+
 export class Outbox {
   #tab: Tab;
   #size = BATCH;
@@ -246,9 +254,8 @@ export class Outbox {
     const undone = aborted && records.indexOf(records[failed]) < failed;
     const outdated = this.#outdated;
     const context: Context = { ...revisionOf(whole), undone, keys, outdated, get };
-    const answers = parts?.map((part) => ({ ...part, headers: new Headers(part.headers) }));
     const outcomes: Outcome[] = [];
-    for (const [i, answer] of (answers ?? [whole]).entries()) {
+    for (const [i, answer] of (parts ?? [whole]).entries()) {
       if (aborted && failed !== i) continue; // it was not done, and goes again
       outcomes.push(await outcomeOf(edits[i], batch.parts[i], answer, context));
     }
@@ -259,7 +266,7 @@ export class Outbox {
         settle(tx, outcomes);
       });
     // Without room for the records, the queue must still go on. A stream brings them later.
-    await store(outcomes).catch(() => store(outcomes.map((o) => ({ ...o, version: undefined }))));
+    await store(outcomes).catch(() => store(outcomes.map(withoutRecords)));
     const decided = outcomes.some(({ done, error }) => done || error);
     this.#outdated = decided ? undefined : batch.parts[aborted ? failed : 0];
     if (decided) this.#failures = 0;

@@ -4,7 +4,7 @@ import type { Edit } from "./edits.js";
 import { aliased, type Answer, listURI, revisionOf } from "./http.js";
 import { nextTurn, type Outcome, settle } from "./queue.js";
 import type { Refused } from "./refused.js";
-import { NEVER } from "./requests.js";
+import { NEVER, replacedOf } from "./requests.js";
 import { sortable } from "./store.js";
 import type { Tab } from "./tab.js";
 import { ignore, sleep } from "./tasks.js";
@@ -127,7 +127,7 @@ export function queries(tab: Tab): Pick<Quinto, "query" | "transaction"> {
       const outcomes = parts.map(({ path, id, body }, i): Outcome => ({
         edit: { uri: listURI(path, head), id } as Edit,
         version: { row: body && answers[i].body.data, ...revisionOf(answer) },
-        replaced: new Headers(answers[i].headers).get("Quinto-Replaced")?.split(" ").map(Number),
+        replaced: replacedOf(answers[i]),
       }));
       // The transaction is done, even if that cannot be stored.
       await tab.store.write((tx) => (checkUser(head, tx.head), settle(tx, outcomes))).catch(ignore);

@@ -119,6 +119,10 @@ async function hasEffect(edit: Edit, row: Fields | undefined, keys?: Cipher) {
   }
 }
 
+/** Returns a record's `last_modified` before and after a write, from the answer to a part. */
+export const replacedOf = ({ headers }: Answer) =>
+  new Headers(headers).get("Quinto-Replaced")?.split(" ").map(Number);
+
 /** What `outcomeOf` needs besides the answer to a part. */
 export interface Context {
   /** The revision and the history of the whole answer. */
@@ -135,12 +139,12 @@ export interface Context {
 
 /** Returns what the answer to a part means. */
 export async function outcomeOf(edit: Edit, part: Part, answer: Answer, c: Context): Promise<Outcome> {
-  const { status, body, headers } = answer;
+  const { status, body } = answer;
   const { kind } = edit;
   const at = (row?: Fields) => ({ row, revision: c.revision, history: c.history });
   const existing = body?.details?.existing;
   if (status < 300) {
-    const replaced = headers.get("Quinto-Replaced")?.split(" ").map(Number);
+    const replaced = replacedOf(answer);
     const row = kind === "remove" ? undefined : body?.data;
     return { edit, done: true, replaced, version: isFileEdit(edit) ? await c.get(edit) : at(row) };
   }
@@ -162,7 +166,7 @@ export async function outcomeOf(edit: Edit, part: Part, answer: Answer, c: Conte
   const { key, from = found, needs } = part;
   // The local copy does not take an answer if it is full, or if the server's disk was set back.
   const stuck = key === c.outdated?.key && from === c.outdated.from;
-  const outdated = from !== found && !(needs && (found > needs || stuck));
+  const outdated = from !== found && !(found > needs! || stuck);
   if (outdated && (row || edit.restores)) return { edit, version };
   if (row && status === 412) return { edit, error: [412, { ...body, details: { existing: row } }] };
   if (kind === "create") return refused;

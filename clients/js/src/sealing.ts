@@ -14,7 +14,7 @@ export const seal = async (place: Place, data: Fields, keys?: Cipher): Promise<F
 export async function open(place: Place, stored: Fields, keys?: Cipher): Promise<Fields> {
   const fields = keys ? await keys.open(recordOf(place), stored) : stored;
   // The server cannot check what another member has sealed. An edit was checked when it was made.
-  return content(keys && stored.last_modified ? json(fields, "The record") : fields);
+  return content(keys && stored.id ? json(fields, "The record") : fields);
 }
 
 /** Returns an edit with its `data` decrypted. */

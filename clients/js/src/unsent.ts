@@ -1,6 +1,6 @@
 // Refused edits as the application sees them, and what it can decide about them.
 import { checkUser } from "./editor.js";
-import { type Edit, HELD, standard } from "./edits.js";
+import { type Edit, HELD, OTHERS, standard } from "./edits.js";
 import { drop, editsOf, release, unchanged } from "./queue.js";
 import { Refused } from "./refused.js";
 import { open, openRow, seal } from "./sealing.js";
@@ -10,11 +10,14 @@ import { ignore } from "./tasks.js";
 import type { Cipher, Unsent } from "./types.js";
 import { type Fields, freeze, invalid, member } from "./values.js";
 
-/** Returns a copy without a field. A name with dots can be that of a nested one. */
+/**
+ * Returns a copy without a field. A name with dots can be that of a nested one. The objects around
+ * it are no longer replaced, or the server's value of the field would go.
+ */
 function without(data: unknown, field: string): Fields {
   const [name, ...path] = member(data, field) === undefined ? field.split(".") : [field];
   if (member(data, name) === undefined) throw invalid(`The edit has no ${field}`);
-  const { [name]: value, ...rest } = data as Fields;
+  const { [name]: value, [OTHERS]: _, ...rest } = data as Fields;
   const inner = path[0] && without(value, path.join("."));
   return inner && Object.keys(inner).length ? { ...rest, [name]: inner } : rest;
 }

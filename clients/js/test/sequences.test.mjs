@@ -1,7 +1,7 @@
 // Short sequences in which the test against the model (see ./model) has found a bug.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { memoryLocks } from "../dist/quinto.min.js";
+import { memoryLocks, memoryStorage } from "../dist/quinto.min.js";
 import { away, becomes, collection, device, follow, refusals, settled, shows } from "./harness.mjs";
 import { loseAnswer, numbered, password, start, until, user, usual } from "./harness.mjs";
 
@@ -427,3 +427,80 @@ for (const [kind, keys] of Object.entries(LISTS)) {
     await becomes(() => opened(tasks), { a: { n: 4, at: { y: { mine: 2 } } } });
   });
 }
+
+/** Returns a list with a refused edit, which removes the required object `at`. */
+async function withRefusedRemoval(options) {
+  const made = await usual(alice, { a: { at: { x: 1 } } }, options);
+  await made.tasks.require({ required: ["at"] });
+  await made.list.update("a", { at: null });
+  await becomes(() => refusals(made.list), [["a", 400, { at: null }]]);
+  return made;
+}
+
+test("a joined edit does not block the queue when a disk is set back", async () => {
+  const other = await collection(alice);
+  const { tasks, phone, list } = await withRefusedRemoval();
+  const copy = await node.copyDisk();
+  await other.fill(numbered(10));
+  await tasks.patch("a", { n: 2 });
+  await becomes(() => list.records[0].n, 2);
+  phone.offline();
+  await list.update("a", { at: { y: 2 } });
+  await phone.reload();
+  await node.setBack(copy);
+  phone.online();
+  await (await follow(phone.q, other.path)).create({}, "later");
+  await becomes(() => other.stored(), { later: {} });
+});
+
+for (const which of ["a joined edit", "a conflict"]) {
+  test(`${which} does not block the queue when the server's version does not fit`, async () => {
+    const inner = memoryStorage();
+    const write = async (changes, ...rest) => {
+      const fits = changes.put.every(([, value]) => value.length < 50_000);
+      if (fits) return inner.write(changes, ...rest);
+      throw new DOMException("The disk is full", "QuotaExceededError");
+    };
+    const { tasks, list } = await withRefusedRemoval({ storage: { ...inner, write } });
+    const { last_modified } = (await tasks.patch("a", { text: "x".repeat(100_000) })).data;
+    await becomes(() => list.state, "storage-full");
+    if (which === "a conflict") await list.update("a", { n: 1 }, { ifUnmodified: 5 });
+    else await list.update("a", { at: { y: 2 } });
+    await list.create({ at: {} }, "later");
+    await becomes(async () => Object.keys(await tasks.stored()).sort(), ["a", "later"]);
+    const other = () => list.unsent.at(-1).error.details.existing;
+    await becomes(other, { id: "a", last_modified });
+  });
+}
+
+for (const [more, left] of [
+  [{}, { x: 1 }],
+  [{ y: 2 }, { x: 1, y: 2 }],
+]) {
+  test(`to discard a field of a joined edit leaves ${JSON.stringify(left)}`, async () => {
+    const { tasks, list } = await withRefusedRemoval();
+    await tasks.require({ properties: { at: { properties: { x: { type: "number" } } } } });
+    await list.update("a", { at: { x: "one", ...more } });
+    await becomes(() => refusals(list), [["a", 400, { at: { x: "one", ...more } }]]);
+    await list.unsent[0].discard("at.x");
+    await settled(list);
+    assert.deepEqual([refusals(list), await tasks.stored()], [[], { a: { at: left } }]);
+  });
+}
+
+test("a refused add does not remove an object", async () => {
+  const { tasks, list } = await usual(alice, { a: { votes: { bob: true } } });
+  await list.add("a", { votes: 1 });
+  await settled(list);
+  assert.deepEqual(refusals(list), [["a", 400, { votes: 1 }]]);
+  await list.update("a", { votes: { alice: true } });
+  await settled(list);
+  assert.deepEqual(await tasks.stored(), { a: { votes: { bob: true, alice: true } } });
+});
+
+test("what a member has sealed is checked, whatever its last_modified", async () => {
+  const tasks = await collection(alice, { good: { box: "{}" } });
+  const box = `{"n":${"[".repeat(20_000)}${"]".repeat(20_000)}}`;
+  await tasks.put("bad", { box, last_modified: 0 });
+  await shows(await follow((await device(alice)).q, tasks.path, { keys: boxes }), { good: {} });
+});

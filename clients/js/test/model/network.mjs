@@ -29,7 +29,7 @@ function responseOf({ statusCode: status, headers }, chunks) {
   return {
     status,
     ok: status < 300,
-    headers: { get: (name) => headers[name.toLowerCase()] ?? null },
+    headers: new Headers(headers),
     body: { getReader: () => ({ read: async () => chunks.next() }) },
     json: async () => JSON.parse(chunks.next().value),
   };
