@@ -110,7 +110,7 @@ export class Cursor {
     this.#ahead.delete(id);
     if (!entry) return { edits };
     let { row } = entry;
-    const matches = !!row && this.#filter.matches(row);
+    const matches = row && this.#filter.matches(row);
     // Only the stream of all records can tell whether one outside the filter is still there.
     if (edits && !matches) stream = streamOf(state, this.#uri, "");
     if (
@@ -124,7 +124,8 @@ export class Cursor {
       else row = undefined;
     }
     const lost = isRecent(entry.lost?.at) ? entry.lost : undefined;
-    // An edit can make a record match.
-    return { row: matches || edits || lost ? row : undefined, edits, lost };
+    // An edit can make a record match. But a version that is lost must not pass for the server's,
+    // which would hide its offer, and no stream of this filter will replace it.
+    return { row: matches || (entry.revision && (edits || lost)) ? row : undefined, edits, lost };
   }
 }

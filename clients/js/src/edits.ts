@@ -161,8 +161,7 @@ export function join(refused: Edit[], edit: Edit): Sum | undefined {
   );
   // The edit has a value for each field of an addition, which leaves nothing of that.
   const patches = [...earlier, edit].map(({ kind, data }) => (kind === "add" ? {} : data));
-  const data = patches.reduce(compose);
-  return sum(earlier, { ...edit, data });
+  return sum(earlier, { ...edit, data: patches.reduce(compose) });
 }
 
 /** The oldest condition stays. What the refused edits have hidden, the user has never seen. */

@@ -14,10 +14,12 @@ const TIMEOUT = 15_000;
  */
 const RETRY_TIMEOUT = 35_000;
 /** Nobody sees how a request gets on, so it gets time by its size: at these bytes per ms. */
-const [FAST_UPLOAD, SLOW_UPLOAD] = [10, 0.5];
+const FAST_UPLOAD = 10;
+const SLOW_UPLOAD = 0.5;
 
 /** How often each node is asked to find the nearest, and by how many ms it has to win. */
-const [PROBES, HEAD_START] = [4, 50];
+const PROBES = 4;
+const HEAD_START = 50;
 /** After how many ms that search ends. */
 const PROBE_TIMEOUT = 5000;
 
@@ -172,8 +174,8 @@ export class Http {
     if (form) content.forEach((part: any) => (size += part.size ?? part.length));
     const wait = new AbortController();
     if (!this.#waits?.add(wait)) wait.abort();
-    const [begun, extra] = [Date.now(), size / this.#upload];
-    let timer = setTimeout(() => wait.abort(), timeout + extra);
+    const begun = Date.now();
+    let timer = setTimeout(() => wait.abort(), timeout + size / this.#upload);
     const alive = () => {
       clearTimeout(timer);
       timer = setTimeout(() => wait.abort(), TIMEOUT);

@@ -31,7 +31,8 @@ export function memoryStorage(): Storage {
 
 /** Returns the index of the first element of a sorted array that is not `before`. */
 export function lowerBound<T>(sorted: readonly T[], before: (element: T) => boolean) {
-  let [low, high] = [0, sorted.length];
+  let low = 0;
+  let high = sorted.length;
   while (low < high) {
     const middle = (low + high) >> 1;
     if (before(sorted[middle])) low = middle + 1;

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { memoryLocks, memoryStorage } from "../dist/quinto.min.js";
-import { away, becomes, collection, device, follow, refusals, settled, shows } from "./harness.mjs";
-import { loseAnswer, numbered, password, start, until, user, usual } from "./harness.mjs";
+import { away, becomes, byID, collection, device, follow, refusals, settled } from "./harness.mjs";
+import { loseAnswer, numbered, password, shows, start, until, user, usual } from "./harness.mjs";
 
 const node = await start();
 const [alice, bob] = await Promise.all(["alice", "bob"].map(user));
@@ -503,4 +503,21 @@ test("what a member has sealed is checked, whatever its last_modified", async ()
   const box = `{"n":${"[".repeat(20_000)}${"]".repeat(20_000)}}`;
   await tasks.put("bad", { box, last_modified: 0 });
   await shows(await follow((await device(alice)).q, tasks.path, { keys: boxes }), { good: {} });
+});
+
+test("a lost version is offered in a filter into which an edit brings it", async () => {
+  const tasks = await collection(alice);
+  const phone = await device(alice);
+  const backup = await node.backup();
+  const all = await follow(phone.q, tasks.path);
+  await all.update("a", { done: false });
+  await becomes(() => refusals(all), [["a", 404, { done: false }]]);
+  await tasks.put("a", { done: true, n: 2 });
+  await shows(all, { a: { done: false, n: 2, pending: true } });
+  await phone.reload(); // the whole list still claims the record, but nobody follows it
+  const list = await follow(phone.q, tasks.path, { where: { done: false } });
+  await away(phone, list, () => node.restore(backup));
+  let offered;
+  list.onRestored((lost) => (offered = byID(lost)));
+  assert.deepEqual(offered, { a: { done: false, n: 2 } });
 });
