@@ -101,7 +101,8 @@ export async function partOf(due: Due, head: Head, keys?: Cipher, before?: Field
   else if (isFileEdit(edit)) headers["If-Match"] = "*";
   if (method === "PATCH" && !keys) headers["Content-Type"] = "application/merge-patch+json";
   const path = aliased(recordOf(edit), head) + (isFileEdit(edit) ? "/attachment" : "");
-  const body = data && (keys || data !== edit.data) ? { data: await seal(edit, data, keys) } : undefined;
+  const body =
+    data && (keys || data !== edit.data) ? { data: await seal(edit, data, keys) } : undefined;
   const part: Part = { key, request: { method, path, headers, body }, from, needs };
   return [part, data] as const;
 }
