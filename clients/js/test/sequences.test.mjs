@@ -302,8 +302,9 @@ test("many conditions on writes that a restore has lost go out without pauses", 
   }
   await phone.reload();
   await node.restore(backup);
+  const { mock } = t.mock.method(Math, "random");
   phone.line.onRequest = ({ body }) => {
-    if (/"PATCH"/.test(body)) t.mock.method(Math, "random", () => 1e5); // a pause would take hours
+    if (/"PATCH"/.test(body)) mock.mockImplementation(() => 1e5); // a pause would take hours
   };
   phone.online();
   await becomes(() => tasks.stored(), numbered(12, { n: 1, m: 3 }));
