@@ -215,15 +215,26 @@ export class Replica {
     Object.assign(this.streamFor(query)!, { id: undefined, next: ++collection.claims, writer });
   }
 
-  /** Stores that a stream no longer has a record. `deleted` is the revision that deleted it. */
-  leave(stream: Stream, id: string, deleted?: number) {
+  /** Stores that a stream no longer has a record, as of a revision, which may have deleted it. */
+  leave(stream: Stream, id: string, revision: number, deleted: boolean) {
     const entry = this.entry(id);
     const claims = entry.claims.filter((claim) => claim !== stream.claim && claim !== stream.next);
-    if (deleted) this.put(id, { revision: deleted });
+    if (deleted) this.put(id, { revision });
     if (claims.length < entry.claims.length) this.change(id, { claims });
+    this.#outdate(stream, id, revision);
     // A record that has left a filter still exists, so other lists may show it as outdated.
     const { row, lost, own } = this.entry(id);
     if (!(row || lost || own || this.#collection.streams[1])) this.#rows.set(id, undefined);
+  }
+
+  /**
+   * Notes that a row is gone if the whole list lacks it as of a revision. An idle filter may go on
+   * showing it, but a restore cannot lose it.
+   */
+  #outdate(stream: Stream, id: string, asOf: number) {
+    const { row, revision, claims } = this.entry(id);
+    if (revision > asOf) return;
+    if (row && !stream.query && !claims.includes(stream.claim)) this.change(id, { revision: 0 });
   }
 
   /**
@@ -235,8 +246,7 @@ export class Replica {
       const offered = isRecent(lost?.at);
       if (lost && !offered) this.change(id, { lost: undefined });
       if (revision > stream.revision) continue;
-      // An idle filter may go on showing a record that is gone, but a restore cannot lose it.
-      if (row && !stream.query && !claims.includes(stream.claim)) this.change(id, { revision: 0 });
+      this.#outdate(stream, id, stream.revision);
       if (edited.has(id) || (row && (claims.some(this.#inUse) || !filter.matches(row)))) continue;
       if (!offered && !isRecent(own?.[1])) this.#rows.set(id, undefined);
       else if (row) this.change(id, { row: undefined, revision: 0 }); // this version may return

@@ -78,7 +78,7 @@ function apply(replica: Replica, query: string, claim: number, change: Fields) {
   const { action, revision, data: row, resource_name } = change;
   if (resource_name !== "record") return;
   if (action !== "delete" && action !== "leave") replica.put(row.id, { row, revision }, claim);
-  else replica.leave(replica.streamFor(query)!, row.id, action === "delete" && revision);
+  else replica.leave(replica.streamFor(query)!, row.id, revision, action === "delete");
 }
 
 function editedIn(tx: Transaction, uri: string) {

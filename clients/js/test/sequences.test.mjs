@@ -374,6 +374,44 @@ for (const which of ["a record", "a record with a refused edit"]) {
   });
 }
 
+for (const when of ["before it is opened", "while it is live"]) {
+  test(`a record is not offered if it has left the whole list ${when}`, async () => {
+    const tasks = await collection(alice);
+    await tasks.put("b", {}, { read: [bob.id] });
+    const phone = await device(bob);
+    const backup = await node.backup();
+    await tasks.put("a", { n: 1 }, { read: [bob.id] });
+    await follow(phone.q, tasks.path, { where: { n: 1 } });
+    await phone.reload(); // that filter still claims the record, but nobody follows it
+    const withdraw = () => tasks.put("a", { n: 1 }, { read: [] });
+    if (when.startsWith("before")) await withdraw();
+    const list = await follow(phone.q, tasks.path);
+    if (when.startsWith("while")) await withdraw();
+    await shows(list, { b: {} });
+    await away(phone, list, () => node.restore(backup));
+    let offered = [];
+    list.onRestored((lost) => (offered = lost.map(({ id }) => id)));
+    assert.deepEqual(offered, []);
+  });
+}
+
+test("a record is offered if it has come back to the whole list", async () => {
+  const tasks = await collection(alice, {}, { read: [bob.id] });
+  await tasks.put("b", {}, { read: [bob.id] });
+  const phone = await device(bob);
+  const backup = await node.backup();
+  await tasks.put("a", { n: 1 });
+  const list = await follow(phone.q, tasks.path);
+  for (const read of [[], [bob.id]]) {
+    await tasks.api("PATCH", "", { permissions: { read } });
+    await shows(list, read[0] ? { a: { n: 1 }, b: {} } : { b: {} });
+  }
+  await away(phone, list, () => node.restore(backup));
+  let offered;
+  list.onRestored((lost) => (offered = byID(lost)));
+  assert.deepEqual(offered, { a: { n: 1 } });
+});
+
 test("a right on the record is enough to put it back, also without a stream of it", async () => {
   const tasks = await collection(alice, {}, { read: [bob.id] });
   await tasks.put("a", { n: 1 }, { write: [bob.id] });
