@@ -492,15 +492,33 @@ test("a joined edit does not block the queue when a disk is set back", async () 
   await becomes(() => other.stored(), { later: {} });
 });
 
+/** Returns a storage that has no room for values of 50,000 characters. */
+function smallStorage() {
+  const inner = memoryStorage();
+  const write = async (changes, ...rest) => {
+    const fits = changes.put.every(([, value]) => value.length < 50_000);
+    if (fits) return inner.write(changes, ...rest);
+    throw new DOMException("The disk is full", "QuotaExceededError");
+  };
+  return { ...inner, write };
+}
+
+test("an encrypted edit is refused when the server's version does not fit", async () => {
+  const tasks = await collection(alice, { a: { n: 1 } });
+  const phone = await device(alice, { storage: smallStorage() });
+  const list = await follow(phone.q, tasks.path, { keys: boxes });
+  const text = "x".repeat(100_000);
+  await tasks.patch("a", { text });
+  await becomes(() => list.state, "storage-full");
+  await list.update("a", { n: 2 });
+  await list.create({}, "later");
+  await becomes(() => opened(tasks), { a: { n: 1, text }, later: {} });
+  await becomes(() => refusals(list), [["a", 412, { n: 2 }]]);
+});
+
 for (const which of ["a joined edit", "a conflict"]) {
   test(`${which} does not block the queue when the server's version does not fit`, async () => {
-    const inner = memoryStorage();
-    const write = async (changes, ...rest) => {
-      const fits = changes.put.every(([, value]) => value.length < 50_000);
-      if (fits) return inner.write(changes, ...rest);
-      throw new DOMException("The disk is full", "QuotaExceededError");
-    };
-    const { tasks, list } = await withRefusedRemoval({ storage: { ...inner, write } });
+    const { tasks, list } = await withRefusedRemoval({ storage: smallStorage() });
     const { last_modified } = (await tasks.patch("a", { text: "x".repeat(100_000) })).data;
     await becomes(() => list.state, "storage-full");
     if (which === "a conflict") await list.update("a", { n: 1 }, { ifUnmodified: 5 });
