@@ -93,7 +93,6 @@ async function compare() {
 }
 
 async function hunt() {
-  for (const fault of PLANTED) planted(fault); // fails now, and not after minutes
   const from = commit();
   const folder = fs.mkdtempSync(join(tmpdir(), "quinto-planted-"));
   process.on("exit", () => fs.rmSync(folder, { recursive: true }));
@@ -124,4 +123,6 @@ async function hunt() {
     fs.writeFileSync(flags.out, plantedPageOf(rows, { commit: from, seed: flags.seed }));
 }
 
+// Also in a short run, so that a change after which a fault cannot be planted is noticed at once.
+for (const fault of PLANTED) planted(fault);
 await (flags.planted ? hunt() : compare());

@@ -53,8 +53,8 @@ export const PLANTED = [
   client(
     "a record that leaves a filter counts as deleted",
     "subscription.ts",
-    'action === "delete" && revision',
-    "revision",
+    'action === "delete"',
+    "true",
     ["filter changed"],
   ),
   client(
