@@ -19,7 +19,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hashicorp/memberlist"
 	"github.com/hashicorp/raft"
 
 	"quinto/cluster/certs"
@@ -490,9 +489,14 @@ func TestGossipCannotMoveAMember(t *testing.T) {
 	t.Parallel()
 	nodes := secureTrio(t, newSecret(t), io.Discard)
 	n, peer := nodes[0], nodes[1]
-	forged := gossip.Meta{ID: "x", Addr: "127.0.0.1:1"}
-	n.gossip.NotifyJoin(&memberlist.Node{Name: peer.cfg.Name, Meta: wire.Encode(&forged)})
-	for i, want := range []string{"127.0.0.1:2", forged.Addr, "127.0.0.1:2"} { // none of them answers
+	const forged = "127.0.0.1:1"
+	// The peer itself tells the lie, because its next message would replace that of anyone else.
+	waitFor(t, "the forged address", func() bool {
+		peer.gossip.Announce(func(m *gossip.Meta) { m.Addr = forged })
+		heard, _ := n.gossip.Peer(peer.cfg.Name)
+		return heard.Addr == forged
+	})
+	for i, want := range []string{"127.0.0.1:2", forged, "127.0.0.1:2"} { // none of them answers
 		got := n.members.PeerAddr(peer.cfg.Name, "127.0.0.1:2")
 		if _, err := n.mux.Dial(t.Context(), transport.ChannelRPC, peer.cfg.Name, got); got != want || err == nil {
 			t.Errorf("try %d: %s, want %s: %v", i, got, want, err)
