@@ -401,6 +401,8 @@ test("a record is offered if it has come back to the whole list", async () => {
   const phone = await device(bob);
   const backup = await node.backup();
   await tasks.put("a", { n: 1 });
+  await follow(phone.q, tasks.path, { where: { n: 1 } });
+  await phone.reload(); // that filter keeps the row on the device
   const list = await follow(phone.q, tasks.path);
   for (const read of [[], [bob.id]]) {
     await tasks.api("PATCH", "", { permissions: { read } });
