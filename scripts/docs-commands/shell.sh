@@ -42,6 +42,12 @@ stop() {
 }
 again() { eval "terminal ${commands[$1]}"; }
 
+# archiving FOLDER: waits until this node knows where its archive of the log ends. If it stops
+# before that, it leaves the rest of the log to its next start.
+archiving() {
+  until bin/quinto backup status --data "$1" | grep -q 'archived up to entry [1-9]'; do sleep 0.1; done
+}
+
 # The program is already built, and another machine is a folder with its name.
 make() { command make -o build "$@"; }
 ssh() { (mkdir -p "$1" && cd "$1" && eval "${*:2}"); }
