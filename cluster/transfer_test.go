@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"quinto/cluster/membership"
+	"quinto/cluster/transport"
 	"quinto/fsm"
 )
 
@@ -68,6 +69,18 @@ func TestTransferToASilentFollowerHasAnUnknownOutcome(t *testing.T) {
 	defer isolate(l, rest, false)
 	done, err := l.members.Change(t.Context(), &membership.Change{Action: membership.ActionTransfer, Name: rest[0].cfg.Name})
 	if !errors.Is(err, fsm.ErrUnknownOutcome) {
+		t.Errorf("%q, %v", done, err)
+	}
+}
+
+// Without a name the operator was told "refused", and a moment later another node was leading.
+func TestTransferToAnyOfTheSilentFollowersHasAnUnknownOutcome(t *testing.T) {
+	t.Parallel()
+	l, _, rest := faultyLeader(t)
+	isolate(l, rest, true)
+	defer isolate(l, rest, false)
+	done, err := l.members.Change(t.Context(), &membership.Change{Action: membership.ActionTransfer})
+	if !errors.Is(err, fsm.ErrUnknownOutcome) || errors.Is(err, transport.ErrRefused) {
 		t.Errorf("%q, %v", done, err)
 	}
 }

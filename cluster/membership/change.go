@@ -160,10 +160,7 @@ func (m *Manager) removeMember(ctx context.Context, c *Change) (string, error) {
 		}
 	}
 	if c.Name == m.name {
-		if _, err := m.transferTo(""); err != nil {
-			return "", err
-		}
-		return "", fmt.Errorf("%w: handed over, because it is to be removed", fsm.ErrNotLeader)
+		return "", m.leaveToSuccessor("be removed")
 	}
 	id, err := m.KnownID(c.Name)
 	if err != nil {
@@ -254,10 +251,7 @@ func (m *Manager) demoteMember(ctx context.Context, c *Change) (string, error) {
 		}
 	}
 	if c.Name == m.name {
-		if _, err := m.transferTo(""); err != nil {
-			return "", err
-		}
-		return "", fmt.Errorf("%w: handed over, because it is to lose its vote", fsm.ErrNotLeader)
+		return "", m.leaveToSuccessor("lose its vote")
 	}
 	err = m.node.ChangeVoters(ctx, c, func() error {
 		if err := m.setSettings(ctx, setting(noVoteSetting+c.Name, "1")); err != nil {
@@ -271,6 +265,15 @@ func (m *Manager) demoteMember(ctx context.Context, c *Change) (string, error) {
 	return c.Name + " no longer has a vote", nil
 }
 
+// leaveToSuccessor hands over before a change that concerns this node, and returns fsm.ErrNotLeader.
+// If nobody takes over in time, the change is not made, so it counts as refused.
+func (m *Manager) leaveToSuccessor(why string) error {
+	if err := m.node.TransferLeadership("asked for"); err != nil {
+		return fmt.Errorf("%w: %w", transport.ErrRefused, err)
+	}
+	return fmt.Errorf("%w: handed over, because it is to %s", fsm.ErrNotLeader, why)
+}
+
 // transferTo hands leadership to the voter called name, or to the best one.
 func (m *Manager) transferTo(name string) (string, error) {
 	if name == m.name {
@@ -282,7 +285,7 @@ func (m *Manager) transferTo(name string) (string, error) {
 	begin := time.Now()
 	if name == "" {
 		if err := m.node.TransferLeadership("asked for"); err != nil {
-			return "", fmt.Errorf("%w: %w", transport.ErrRefused, err)
+			return "", fmt.Errorf("%w: no node has taken over, but one may still if it was only slow: %w", fsm.ErrUnknownOutcome, err)
 		}
 	} else {
 		s, err := m.Find(name)
