@@ -424,7 +424,7 @@ func (n *Node) observeLeader() {
 			n.lead.poke()
 			n.lead.announce()
 			if id != "" && last != "" && id != last && last != n.cfg.Name {
-				n.dropLater(last)
+				n.client.DropAfter(last, oldLeaderGrace)
 			}
 			if id != "" {
 				last = id
@@ -438,14 +438,6 @@ func (n *Node) observeLeader() {
 
 // oldLeaderGrace is how long an old leader can still answer calls that were sent to it.
 const oldLeaderGrace = time.Second
-
-func (n *Node) dropLater(name string) {
-	n.goRun(func() {
-		if wait.Sleep(n.ctx, oldLeaderGrace) {
-			n.client.Drop(name)
-		}
-	})
-}
 
 // catchUp returns once this node has had everything that the leader had committed after the node's
 // start. Before that the node is not ready.

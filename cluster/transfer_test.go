@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"errors"
 	"os"
 	"testing"
@@ -11,6 +12,7 @@ import (
 	"quinto/cluster/membership"
 	"quinto/cluster/transport"
 	"quinto/fsm"
+	"quinto/internal/wait"
 )
 
 // A second transfer to a follower that did not answer left Raft "in transfer": the leader refused
@@ -82,5 +84,49 @@ func TestTransferToAnyOfTheSilentFollowersHasAnUnknownOutcome(t *testing.T) {
 	done, err := l.members.Change(t.Context(), &membership.Change{Action: membership.ActionTransfer})
 	if !errors.Is(err, fsm.ErrUnknownOutcome) || errors.Is(err, transport.ErrRefused) {
 		t.Errorf("%q, %v", done, err)
+	}
+}
+
+// passLead hands leadership from one node to another, and waits until witness knows of it.
+func passLead(t *testing.T, from, to, witness *testNode) {
+	t.Helper()
+	seen := witness.lead.elections.Load()
+	change(t, from, membership.ActionTransfer, to.cfg.Name)
+	waitFor(t, "the new leader", func() bool { return to.IsLeader() && witness.lead.elections.Load() > seen })
+}
+
+func TestCallThatHangsAtAFormerLeaderFails(t *testing.T) {
+	t.Parallel()
+	l, _, rest := faultyLeader(t, func(c *Config) { c.ForwardTimeout = time.Hour })
+	arrived, failed := make(chan struct{}), make(chan error, 1)
+	l.Handle(func(context.Context, []byte) []byte {
+		close(arrived)
+		<-t.Context().Done()
+		return nil
+	})
+	go func() {
+		_, err := rest[1].Forward(t.Context(), []byte("x"))
+		failed <- err
+	}()
+	<-arrived
+	passLead(t, l, rest[0], rest[1])
+	waitFor(t, "the end of the call", func() bool { return len(failed) > 0 })
+	if err := <-failed; !errors.Is(err, fsm.ErrUnknownOutcome) {
+		t.Error(err)
+	}
+}
+
+// A second after a change of leader, all calls to the former one failed, however new they were.
+func TestLaterCallToAFormerLeaderIsAnswered(t *testing.T) {
+	t.Parallel()
+	l, _, rest := faultyLeader(t, func(c *Config) { c.ForwardTimeout = time.Hour })
+	l.Handle(func(ctx context.Context, request []byte) []byte {
+		wait.Sleep(ctx, 2*oldLeaderGrace)
+		return []byte("done")
+	})
+	passLead(t, l, rest[0], rest[1])
+	passLead(t, rest[0], l, rest[1])
+	if answer, err := rest[1].Forward(t.Context(), []byte("x")); string(answer) != "done" {
+		t.Errorf("%q, %v", answer, err)
 	}
 }

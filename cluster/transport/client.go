@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"net"
 	"slices"
 	"sync"
@@ -253,20 +254,32 @@ func (p *peer) live(addr string) *clientConn {
 	return p.conn
 }
 
-// Drop closes the connection to name if calls are pending there. They fail.
-func (c *Client) Drop(name string) {
-	c.mu.Lock()
-	p := c.peers[name]
-	c.mu.Unlock()
-	if p == nil {
+// DropAfter closes the connection to name after grace, if a call that waits there now has no answer
+// by then. All calls there fail with it. A later call alone does not close it, because the peer may
+// be healthy. DropAfter does not block.
+func (c *Client) DropAfter(name string, grace time.Duration) {
+	p, err := c.peer(name)
+	if err != nil {
 		return
 	}
 	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.conn != nil && p.conn.pending() {
-		_ = p.conn.Close()
-		p.conn = nil
+	conn := p.conn
+	p.mu.Unlock()
+	if conn == nil {
+		return
 	}
+	last := conn.lastID()
+	c.goRun(func() {
+		if !wait.Sleep(c.ctx, grace) || !conn.pending(last) {
+			return
+		}
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		_ = conn.Close() // its reader fails the pending calls
+		if p.conn == conn {
+			p.conn = nil
+		}
+	})
 }
 
 // known returns a copy of the current peers, so that callers need not hold the client's lock.
@@ -308,7 +321,7 @@ func (c *Client) closeIdle(conn *clientConn) {
 	ctx, cancel := context.WithTimeout(c.ctx, retireLimit)
 	defer cancel()
 	wait.Sleep(ctx, RetireGrace)
-	for ctx.Err() == nil && conn.pending() {
+	for ctx.Err() == nil && conn.pending(math.MaxUint64) {
 		wait.Sleep(ctx, retireTick)
 	}
 }
@@ -358,10 +371,22 @@ func (c *clientConn) forget(id uint64) {
 	delete(c.calls, id)
 }
 
-func (c *clientConn) pending() bool {
+func (c *clientConn) lastID() uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return len(c.calls) > 0
+	return c.next
+}
+
+// pending reports whether a call with an id up to last waits for its answer.
+func (c *clientConn) pending(last uint64) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for id := range c.calls {
+		if id <= last {
+			return true
+		}
+	}
+	return false
 }
 
 func (c *clientConn) read() {
