@@ -87,6 +87,27 @@ func TestTransferToAnyOfTheSilentFollowersHasAnUnknownOutcome(t *testing.T) {
 	}
 }
 
+// The leader leaves these changes to its successor, so without one they are certainly not made.
+func TestLeaderWithoutASuccessorRefusesToGiveUpItsVote(t *testing.T) {
+	t.Parallel()
+	for _, action := range []membership.Action{membership.ActionRemove, membership.ActionDemote} {
+		t.Run(string(action), func(t *testing.T) {
+			t.Parallel()
+			l, _, rest := faultyLeader(t)
+			for _, n := range rest { // so each attempt fails, while the leader keeps its majority
+				l.transfers.with(raft.ServerID(n.cfg.Name), func(s *successor) { s.running = true })
+			}
+			done, err := l.members.Change(t.Context(), &membership.Change{Action: action, Name: l.cfg.Name})
+			if !errors.Is(err, transport.ErrRefused) || errors.Is(err, fsm.ErrUnknownOutcome) {
+				t.Errorf("%q, %v", done, err)
+			}
+			if voters := l.members.Voters(); voters != 3 {
+				t.Errorf("%d voters are left", voters)
+			}
+		})
+	}
+}
+
 // passLead hands leadership from one node to another, and waits until witness knows of it.
 func passLead(t *testing.T, from, to, witness *testNode) {
 	t.Helper()
