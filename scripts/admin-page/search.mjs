@@ -38,23 +38,23 @@ export default [
     async run(user, server) {
       await server.orders("long", 3);
       await user.visit("#/search");
-      await user.page.route(search, () => {}); // never answers
-      // If the request came late, it would take the first answer below.
-      await Promise.all([user.page.waitForRequest(search), user.page.getByRole("combobox").fill("SO-2")]);
-      await user.page.getByRole("button", { name: "Stop" }).click();
-      await user.page.unroute(search);
+      // There is one route for all three requests, so that none falls between two routes.
       const asked = [];
       await user.page.route(search, async (route) => {
         const url = new URL(route.request().url());
         asked.push(url.searchParams.get("_token"));
-        if (asked.length > 1) return route.fulfill({ contentType: "application/json", body: await server.text(`/__search__${url.search.replace("&_token=abc", "")}`) });
+        if (asked.length === 1) return; // it never gets an answer
+        if (asked.length > 2) return route.fulfill({ contentType: "application/json", body: await server.text(`/__search__${url.search.replace("&_token=abc", "")}`) });
         return route.fulfill({ contentType: "application/json", body: '{"data":[\n\n],"searched":70000,"next":"abc"}\n' });
       });
+      await user.page.getByRole("combobox").fill("SO-2");
+      await user.until("the search has begun", () => asked.length > 0);
+      await user.page.getByRole("button", { name: "Stop" }).click();
       await user.page.getByRole("button", { name: "Go on" }).click();
       await user.sees("70,000 searched so far");
       await user.page.getByRole("button", { name: "Go on" }).click();
       await user.page.locator(".texts li").filter({ hasText: "long / orders" }).waitFor();
-      if (asked.join() !== ",abc") throw new Error(`asked with ${asked}`);
+      if (asked.join() !== ",,abc") throw new Error(`asked with ${asked}`);
     },
   },
 ];
