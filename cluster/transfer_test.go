@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"os"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -60,6 +62,81 @@ func TestTransferThatEndsLateSucceeds(t *testing.T) {
 	defer time.AfterFunc(time.Second/2, func() { l.raft.LeadershipTransfer() }).Stop()
 	if err := l.TransferLeadership("a test"); err != nil {
 		t.Error(err)
+	}
+}
+
+// stalledVotes is a stable store whose writes end no sooner than a given time.
+type stalledVotes struct {
+	raft.StableStore
+	until atomic.Int64 // ns since 1970
+}
+
+func (s *stalledVotes) Set(key, val []byte) error {
+	time.Sleep(time.Until(time.Unix(0, s.until.Load())))
+	return s.StableStore.Set(key, val)
+}
+
+// slowVoter returns a leader that stores its next vote only after Raft has given a transfer up.
+func slowVoter(t *testing.T) (*testNode, []*testNode) {
+	t.Helper()
+	votes := map[string]*stalledVotes{}
+	l, _, rest := faultyLeader(t, func(c *Config) {
+		store := raft.NewInmemStore()
+		stable := &stalledVotes{StableStore: store}
+		votes[c.Name] = stable
+		c.OpenLog = func() (raft.LogStore, raft.StableStore, func() error, error) {
+			return store, stable, func() error { return nil }, nil
+		}
+	})
+	votes[l.cfg.Name].until.Store(time.Now().Add(l.cfg.ElectionTimeout * 5 / 4).UnixNano())
+	return l, rest
+}
+
+// With 70 ms for each sync, transfers had an unknown outcome, although they took place.
+func TestTransferWaitsForASlowVote(t *testing.T) {
+	t.Parallel()
+	for kind, named := range map[string]bool{"to any node": false, "to a given node": true} {
+		t.Run(kind, func(t *testing.T) {
+			t.Parallel()
+			l, rest := slowVoter(t)
+			c := membership.Change{Action: membership.ActionTransfer}
+			if named {
+				c.Name = rest[0].cfg.Name
+			}
+			done, err := l.members.Change(t.Context(), &c)
+			if err != nil || !strings.HasPrefix(done, leaderOf(t, rest...).cfg.Name+" leads") {
+				t.Errorf("%q, %v", done, err)
+			}
+		})
+	}
+}
+
+// For the same reason the leader refused its own removal, right after it had handed over for it.
+func TestRemovalOfTheLeaderWaitsForASlowVote(t *testing.T) {
+	t.Parallel()
+	l, _ := slowVoter(t)
+	done, err := l.members.Change(t.Context(), &membership.Change{Action: membership.ActionRemove, Name: l.cfg.Name})
+	if !errors.Is(err, fsm.ErrNotLeader) || errors.Is(err, transport.ErrRefused) {
+		t.Errorf("%q, %v", done, err)
+	}
+}
+
+// The operator asked for one node, and the command succeeded because another one was leading.
+func TestTransferThatEndsElsewhereDoesNotSucceed(t *testing.T) {
+	t.Parallel()
+	l, _, rest := faultyLeader(t)
+	asked, other := rest[0], rest[1]
+	l.net.block(asked.ClusterAddr(), true)
+	defer l.net.block(asked.ClusterAddr(), false)
+	mustPut(t, l, "missed")
+	sameState(t, l, other)
+	defer time.AfterFunc(time.Second/2, func() {
+		request := raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}
+		_ = l.trans.TimeoutNow(raft.ServerID(other.cfg.Name), raft.ServerAddress(other.addr), &request, &raft.TimeoutNowResponse{})
+	}).Stop()
+	done, err := l.members.Change(t.Context(), &membership.Change{Action: membership.ActionTransfer, Name: asked.cfg.Name})
+	if !errors.Is(err, fsm.ErrUnknownOutcome) {
+		t.Errorf("%q, %v", done, err)
 	}
 }
 

@@ -268,7 +268,7 @@ func (m *Manager) demoteMember(ctx context.Context, c *Change) (string, error) {
 // leaveToSuccessor hands over before a change that concerns this node, and returns fsm.ErrNotLeader.
 // If nobody takes over in time, the change is not made, so it counts as refused.
 func (m *Manager) leaveToSuccessor(why string) error {
-	if err := m.node.TransferLeadership("asked for"); err != nil {
+	if err := m.node.TransferLeadership("asked for"); err != nil && m.awaitSuccessor() == "" {
 		return fmt.Errorf("%w: %w", transport.ErrRefused, err)
 	}
 	return fmt.Errorf("%w: handed over, because it is to %s", fsm.ErrNotLeader, why)
@@ -283,10 +283,9 @@ func (m *Manager) transferTo(name string) (string, error) {
 		return "", fmt.Errorf("%w: %q has the only vote", transport.ErrRefused, m.name)
 	}
 	begin := time.Now()
+	var failed error
 	if name == "" {
-		if err := m.node.TransferLeadership("asked for"); err != nil {
-			return "", fmt.Errorf("%w: no node has taken over, but one may still if it was only slow: %w", fsm.ErrUnknownOutcome, err)
-		}
+		failed = m.node.TransferLeadership("asked for")
 	} else {
 		s, err := m.Find(name)
 		if err != nil {
@@ -298,26 +297,30 @@ func (m *Manager) transferTo(name string) (string, error) {
 		if st := m.monitor.Status(name); st != nil && !st.Writable && m.health.WriteError() == nil {
 			return "", fmt.Errorf("%w: the disk of %q is full, so it would refuse all writes", transport.ErrRefused, name)
 		}
-		if err := m.node.TransferTo(s); err != nil {
-			return "", fmt.Errorf("%w: %q has not taken over, but may still if it was only slow: %w", fsm.ErrUnknownOutcome, name, err)
-		}
+		failed = m.node.TransferTo(s)
 	}
-	waitLeader(m, begin)
-	_, id := m.Raft().LeaderWithID()
-	if id == "" {
-		return "", fmt.Errorf("%w: %q no longer leads, and knows of no successor yet", fsm.ErrUnknownOutcome, m.name)
+	switch next := m.awaitSuccessor(); {
+	case next == "" && failed != nil:
+		return "", fmt.Errorf("%w: no node has taken over, but one may still if it was only slow: %w", fsm.ErrUnknownOutcome, failed)
+	case next == "":
+		return "", fmt.Errorf("%w: %q has stepped down, and knows of no successor yet", fsm.ErrUnknownOutcome, m.name)
+	case name != "" && next != name:
+		return "", fmt.Errorf("%w: %q leads instead, but %q may still take over if it was only slow", fsm.ErrUnknownOutcome, next, name)
+	default:
+		return fmt.Sprintf("%s leads, after %d ms", next, time.Since(begin).Milliseconds()), nil
 	}
-	return fmt.Sprintf("%s leads, after %d ms", id, time.Since(begin).Milliseconds()), nil
 }
 
-// waitLeader waits until the new leader has contacted this node, so that the answer can name it.
-func waitLeader(m *Manager, begin time.Time) {
-	for time.Since(begin) < LeaderWait && m.ctx.Err() == nil {
+// awaitSuccessor returns the other node that leads, or "" if none has contacted this one within
+// LeaderWait. Only that tells how a transfer has ended. Raft reports success as soon as this node no
+// longer leads, and failure after ElectionTimeout, which a slow disk needs for storing the votes.
+func (m *Manager) awaitSuccessor() string {
+	for begin := time.Now(); time.Since(begin) < LeaderWait && m.ctx.Err() == nil; wait.Sleep(m.ctx, leaderPoll) {
 		if _, id := m.Raft().LeaderWithID(); id != "" && string(id) != m.name {
-			return
+			return string(id)
 		}
-		wait.Sleep(m.ctx, leaderPoll)
 	}
+	return ""
 }
 
 // forgetName frees a name. The directory that had it stays removed.
