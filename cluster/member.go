@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -47,6 +48,11 @@ func (n *Node) ChangeMember(ctx context.Context, c membership.Change, say func(s
 		if err != nil && c.Action == membership.ActionRemove && c.Name == n.cfg.Name && errors.Is(n.health.Err(), transport.ErrRemoved) {
 			// No member answers a removed node, but this one was told that it is removed.
 			return fmt.Sprintf("removed %s, the node that you asked", c.Name), nil
+		}
+		if l, ok := n.members.CurrentLeader(); ok && errors.Is(err, fsm.ErrUnknownOutcome) &&
+			c.Action == membership.ActionTransfer && l.Name != asked && cmp.Or(c.Name, l.Name) == l.Name {
+			// A slow former leader has only oldLeaderGrace to answer, but this node sees the result.
+			return l.Name + " leads", nil
 		}
 		again := errors.Is(err, fsm.ErrNoLeader) || // these can be repeated, because a change that was made already is not an error
 			errors.Is(err, fsm.ErrUnknownOutcome) && c.Action != membership.ActionTransfer && ctx.Err() == nil

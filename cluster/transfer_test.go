@@ -121,6 +121,37 @@ func TestRemovalOfTheLeaderWaitsForASlowVote(t *testing.T) {
 	}
 }
 
+// The call to the old leader was closed a second after the change, before that one could answer.
+func TestTransferThroughAFollowerNeedsNoAnswer(t *testing.T) {
+	t.Parallel()
+	_, rest := slowVoter(t)
+	if done := change(t, rest[1], membership.ActionTransfer, rest[0].cfg.Name); !strings.HasPrefix(done, rest[0].cfg.Name+" leads") {
+		t.Error(done)
+	}
+}
+
+// A transfer that had waited for another one said that the former leader "already leads".
+func TestQueuedTransferIsLeftToTheNewLeader(t *testing.T) {
+	t.Parallel()
+	l, rest := slowVoter(t)
+	first := make(chan error, 1)
+	go func() {
+		_, err := l.members.Change(t.Context(), &membership.Change{Action: membership.ActionTransfer, Name: rest[0].cfg.Name})
+		first <- err
+	}()
+	waitFor(t, "the first transfer", func() (begun bool) {
+		l.transfers.with(raft.ServerID(rest[0].cfg.Name), func(s *successor) { begun = s.running })
+		return begun || l.raft.State() != raft.Leader
+	})
+	done, err := l.members.Change(t.Context(), &membership.Change{Action: membership.ActionTransfer, Name: l.cfg.Name})
+	if !errors.Is(err, fsm.ErrNotLeader) {
+		t.Errorf("%q, %v", done, err)
+	}
+	if err := <-first; err != nil {
+		t.Error(err)
+	}
+}
+
 // The operator asked for one node, and the command succeeded because another one was leading.
 func TestTransferThatEndsElsewhereDoesNotSucceed(t *testing.T) {
 	t.Parallel()

@@ -1,7 +1,9 @@
 package membership
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -50,11 +52,12 @@ func (c *Change) Fields() wire.Fields {
 // Change makes the change c on the leader. fsm.ErrNotLeader means that the caller has to try again,
 // because this node does not lead, or has just handed over since c concerns the node itself.
 func (m *Manager) Change(ctx context.Context, c *Change) (string, error) {
-	if !m.node.IsLeader() {
-		return "", fsm.ErrNotLeader
-	}
 	m.joinMu.Lock()
 	defer m.joinMu.Unlock()
+	// The change before this one may just have handed over, which Raft knows first.
+	if !m.node.IsLeader() || m.Raft().State() != raft.Leader {
+		return "", fsm.ErrNotLeader
+	}
 	var (
 		done string
 		err  error
@@ -67,7 +70,7 @@ func (m *Manager) Change(ctx context.Context, c *Change) (string, error) {
 	case ActionDemote:
 		done, err = m.demoteMember(ctx, c)
 	case ActionTransfer:
-		done, err = m.transferTo(c.Name)
+		done, err = m.transferTo(ctx, c.Name)
 	case ActionReplace:
 		done, err = m.replaceMember(ctx, c)
 	case ActionForget:
@@ -160,7 +163,7 @@ func (m *Manager) removeMember(ctx context.Context, c *Change) (string, error) {
 		}
 	}
 	if c.Name == m.name {
-		return "", m.leaveToSuccessor("be removed")
+		return "", m.leaveToSuccessor(ctx, "be removed")
 	}
 	id, err := m.KnownID(c.Name)
 	if err != nil {
@@ -251,7 +254,7 @@ func (m *Manager) demoteMember(ctx context.Context, c *Change) (string, error) {
 		}
 	}
 	if c.Name == m.name {
-		return "", m.leaveToSuccessor("lose its vote")
+		return "", m.leaveToSuccessor(ctx, "lose its vote")
 	}
 	err = m.node.ChangeVoters(ctx, c, func() error {
 		if err := m.setSettings(ctx, setting(noVoteSetting+c.Name, "1")); err != nil {
@@ -267,15 +270,15 @@ func (m *Manager) demoteMember(ctx context.Context, c *Change) (string, error) {
 
 // leaveToSuccessor hands over before a change that concerns this node, and returns fsm.ErrNotLeader.
 // If nobody takes over in time, the change is not made, so it counts as refused.
-func (m *Manager) leaveToSuccessor(why string) error {
-	if err := m.node.TransferLeadership("asked for"); err != nil && m.awaitSuccessor() == "" {
+func (m *Manager) leaveToSuccessor(ctx context.Context, why string) error {
+	if err := m.node.TransferLeadership("asked for"); err != nil && m.awaitSuccessor(ctx) == "" {
 		return fmt.Errorf("%w: %w", transport.ErrRefused, err)
 	}
 	return fmt.Errorf("%w: handed over, because it is to %s", fsm.ErrNotLeader, why)
 }
 
 // transferTo hands leadership to the voter called name, or to the best one.
-func (m *Manager) transferTo(name string) (string, error) {
+func (m *Manager) transferTo(ctx context.Context, name string) (string, error) {
 	if name == m.name {
 		return name + " already leads", nil
 	}
@@ -299,11 +302,10 @@ func (m *Manager) transferTo(name string) (string, error) {
 		}
 		failed = m.node.TransferTo(s)
 	}
-	switch next := m.awaitSuccessor(); {
-	case next == "" && failed != nil:
-		return "", fmt.Errorf("%w: no node has taken over, but one may still if it was only slow: %w", fsm.ErrUnknownOutcome, failed)
+	switch next := m.awaitSuccessor(ctx); {
 	case next == "":
-		return "", fmt.Errorf("%w: %q has stepped down, and knows of no successor yet", fsm.ErrUnknownOutcome, m.name)
+		failed = cmp.Or(failed, errors.New("none has won the election"))
+		return "", fmt.Errorf("%w: no other node has taken over, but one may still if it was only slow: %w", fsm.ErrUnknownOutcome, failed)
 	case name != "" && next != name:
 		return "", fmt.Errorf("%w: %q leads instead, but %q may still take over if it was only slow", fsm.ErrUnknownOutcome, next, name)
 	default:
@@ -311,11 +313,13 @@ func (m *Manager) transferTo(name string) (string, error) {
 	}
 }
 
-// awaitSuccessor returns the other node that leads, or "" if none has contacted this one within
-// LeaderWait. Only that tells how a transfer has ended. Raft reports success as soon as this node no
-// longer leads, and failure after ElectionTimeout, which a slow disk needs for storing the votes.
-func (m *Manager) awaitSuccessor() string {
-	for begin := time.Now(); time.Since(begin) < LeaderWait && m.ctx.Err() == nil; wait.Sleep(m.ctx, leaderPoll) {
+// awaitSuccessor returns the other node that leads, or "" if none has contacted this one in time.
+// Only that tells how a transfer has ended. Raft reports success as soon as this node no longer
+// leads, and failure after ElectionTimeout, which a slow disk needs for storing the votes.
+func (m *Manager) awaitSuccessor(ctx context.Context) string {
+	ctx, cancel := context.WithTimeout(ctx, m.Raft().ReloadableConfig().ElectionTimeout+LeaderWait)
+	defer cancel()
+	for ; ctx.Err() == nil && m.ctx.Err() == nil; wait.Sleep(ctx, leaderPoll) {
 		if _, id := m.Raft().LeaderWithID(); id != "" && string(id) != m.name {
 			return string(id)
 		}
