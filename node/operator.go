@@ -7,10 +7,13 @@ import (
 	"errors"
 	"net/http"
 	"slices"
+	"time"
 
 	"quinto/api/admission"
+	"quinto/api/protocol"
 	"quinto/cluster/membership"
 	"quinto/cluster/transport"
+	"quinto/fsm"
 	"quinto/plugins"
 )
 
@@ -60,7 +63,7 @@ func (n *Node) operatorRoute(method, path, name string, status int, do func(cont
 			err = late
 		}
 		if err != nil {
-			return &plugins.RouteResponse{Err: refusedCommand(err)}
+			return &plugins.RouteResponse{Err: n.commandError(err)}
 		}
 		body, err := json.Marshal(answer)
 		return &plugins.RouteResponse{Status: status, Header: map[string]string{"Cache-Control": "no-cache, no-store"}, Body: body, Err: err}
@@ -72,7 +75,11 @@ func (n *Node) operatorRoute(method, path, name string, status int, do func(cont
 // it.
 func (n *Node) logCommand(r *plugins.RouteRequest, what, on, done string, err error) {
 	if err != nil {
-		n.log.Warn("command refused", "user", r.UserID, "from", r.Client, "command", what, "on", on, "error", OneLine(err))
+		result := "command refused"
+		if errors.Is(err, fsm.ErrUnknownOutcome) {
+			result = "command has an unknown outcome"
+		}
+		n.log.Warn(result, "user", r.UserID, "from", r.Client, "command", what, "on", on, "error", OneLine(err))
 		return
 	}
 	n.log.Info("command", "user", r.UserID, "from", r.Client, "command", what, "on", on, "done", done)
@@ -101,9 +108,12 @@ func (n *Node) command(ctx context.Context, r *plugins.RouteRequest, c membershi
 	return ChangeStep{Done: done}, err
 }
 
-// refusedCommand returns the 4xx for a command that was refused, and other errors as they are.
-func refusedCommand(err error) error {
+// commandError returns the answer for a command that was refused or whose outcome is unknown, and
+// other errors as they are.
+func (n *Node) commandError(err error) error {
 	switch {
+	case errors.Is(err, fsm.ErrUnknownOutcome): // the usual message is about an Idempotency-Key
+		return protocol.Unavailable(OneLine(err), int(n.config.Timeouts.RetryAfter/time.Second))
 	case errors.Is(err, membership.ErrNoMember), errors.Is(err, errNoArchive):
 		return &plugins.Error{Status: http.StatusNotFound, Message: OneLine(err)}
 	case errors.Is(err, membership.ErrQuorum), errors.Is(err, transport.ErrRefused), errors.Is(err, errNotNow):

@@ -210,3 +210,21 @@ func TestBackupsOnAnyNode(t *testing.T) {
 		ask(t, n, 404, "POST", "/__backups__/..%2F..%2Fquinto.ini/verify", "", nil)
 	}
 }
+
+// The log said "refused", and the answer promised that an Idempotency-Key makes a retry safe.
+func TestCommandWithAnUnknownOutcomeSaysSo(t *testing.T) {
+	var log lines
+	nodes := operated(t, 3, &log)
+	ask(t, nodes[0], 201, "PUT", "/accounts/op", `{"data": {"password": "secret"}}`, nil, "Authorization", "")
+	if err := nodes[2].Close(); err != nil {
+		t.Error(err)
+	}
+	var answer struct{ Message string }
+	ask(t, nodes[0], 503, "POST", "/__cluster__/transfer", fmt.Sprintf(`{"to": %q}`, nodes[2].Name()), &answer)
+	if !strings.Contains(answer.Message, "outcome unknown") || strings.Contains(answer.Message, "Idempotency-Key") {
+		t.Error(answer.Message)
+	}
+	if log.count("command has an unknown outcome: user=account:op") != 1 || log.count("command refused") != 0 {
+		t.Errorf("the log:\n%s", log.text.String())
+	}
+}
