@@ -173,8 +173,6 @@ const pages = {
 };
 
 async function run(world, name) {
-  const text = fs.readFileSync(join(root, `docs/app/${name}.md`), "utf8");
-  assert.ok(text.trimEnd().split("\n").length <= MAX_LINES, `more than ${MAX_LINES} lines`);
   const blocks = blocksOf(`app/${name}.md`);
   const scripts = blocks.filter(({ language }) => language !== "ini");
   const ini = blocks.filter(({ language }) => language === "ini").map(({ code }) => code).join("");
@@ -222,9 +220,20 @@ async function run(world, name) {
 // The code of platforms.md is not for a page: platforms.test.mjs runs it, here and in clients/js/test.
 const files = fs.readdirSync(join(root, "docs/app")).filter((file) => file !== "platforms.md");
 
-export default files.map((file, index, all) => ({
+const examples = files.map((file, index, all) => ({
   name: `the code of app/${file}`,
   small: sampled(index, all.length),
   notFirefox: { "sign-in.md": NO_AUTHENTICATOR, "push.md": NO_PUSH }[file],
   run: (world) => run(world, file.replace(".md", "")),
 }));
+
+const lines = (file) => fs.readFileSync(join(root, "docs/app", file), "utf8").trimEnd().split("\n");
+
+// This is in every sample, or a long page would pass the gate and fail it for a later commit.
+const length = {
+  name: `no page has more than ${MAX_LINES} lines`,
+  small: true,
+  run: () => assert.deepEqual(files.filter((file) => lines(file).length > MAX_LINES), []),
+};
+
+export default [length, ...examples];
