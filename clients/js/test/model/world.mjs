@@ -1,4 +1,5 @@
 // One run: the real devices beside their model. After each change it waits until both are equal.
+import assert from "node:assert/strict";
 import * as compare from "./compare.mjs";
 import { Device } from "./device.mjs";
 import { isOnline, Model, parse } from "./model.mjs";
@@ -130,8 +131,14 @@ export class World {
   async #trust(device, real) {
     const { server } = this.model;
     const tab = real.tabs.find((_, i) => device.tabs[i].unlocked);
-    await tab.getKeys(true);
     device.distrusts = false;
+    if (!rightOf(server, device.user, "diary")) {
+      // Another device has just removed him. He is asked again once he is a member.
+      await assert.rejects(tab.getKeys(true), { status: 403 });
+      delete device.keysChecked?.[device.user];
+      return this.settle();
+    }
+    await tab.getKeys(true);
     if (rightOf(server, device.user, "diary") === "write") server.kid++;
     if (this.model.bobWasRemoved && !tab.keys.members.includes("account:bob")) server.diary = null;
     device.edits = device.edits.map((edit) =>
