@@ -42,15 +42,18 @@ func (l *Load) Follow(all []*Poller) {
 	for _, p := range all {
 		l.wg.Go(func() {
 			for l.wait(l.PollPause) {
-				p.Poll()
+				p.poll(p.patience)
 			}
 		})
 	}
 }
 
 // Poll polls once and records the result. It returns true if all pages were answered and there
-// was nothing new.
-func (p *Poller) Poll() (rest bool) {
+// was nothing new. It is for the end of a run, so each poller is patient: a healthy far node takes
+// longer than an impatient one waits.
+func (p *Poller) Poll() (rest bool) { return p.poll(p.Patient) }
+
+func (p *Poller) poll(patience time.Duration) (rest bool) {
 	out := &checker.Poll{Client: p.name, Since: p.since, Level: p.level, Limit: p.PageEntries, Call: p.Now()}
 	header := map[string]string{"Quinto-Consistency": p.level}
 	if p.since > 1 && p.rand.IntN(2) == 0 {
@@ -60,7 +63,7 @@ func (p *Poller) Poll() (rest bool) {
 	for range pollPages {
 		p.next++
 		n := p.node(p.next)
-		a := send(n, &Request{Method: http.MethodGet, Path: path, Header: header, User: Owner}, p.patience)
+		a := send(n, &Request{Method: http.MethodGet, Path: path, Header: header, User: Owner}, patience)
 		delete(header, "If-None-Match")
 		if !a.Decided() {
 			return false
