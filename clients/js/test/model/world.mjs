@@ -286,12 +286,13 @@ export class World {
   }
 
   /**
-   * Whether an offer may still be hidden by an older version. A creation that waits hides whether
-   * the newest one has arrived, so no step waits for that, and it can come several steps later.
+   * Whether an offer may still be hidden by the version before this step's. A creation that waits
+   * hides whether the newest one has arrived.
    */
   #mayBeBehind(device, key) {
+    const isNew = this.model.server.records[key]?.time === this.model.time;
     const hides = editsOf(device, key).some(({ kind }) => kind === "create");
-    return hides && device.offers[key].choices.includes(null);
+    return isNew && hides && device.offers[key].choices.includes(null);
   }
 
   /** Once a whole list has shown what it offers, the other choices are no longer allowed. */
