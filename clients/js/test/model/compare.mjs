@@ -178,12 +178,32 @@ function choicesFor(device, offered, list, filter, id) {
   });
 }
 
-/** Keeps only those choices of an offer that fit what a whole list offers. */
-export function narrowOffer({ server }, device, offered, list, id) {
+/** Whether the server's version may have the fields of the lost one, which hides the offer. */
+const isBack = (server, device, key) =>
+  device.offers[key].choices.some((fields) => fields && equal(fields, server.records[key]?.data));
+
+/**
+ * Checks that a whole list is up to date beneath a creation that waits. The list does not show
+ * which version that is, and an older one could hide an offer. So the storage is asked.
+ */
+export async function compareStored({ server }, { device, real, view, list, id }) {
+  const key = `${list}/${id}`;
+  if (!editsOf(device, key).some(({ kind }) => kind === "create")) return;
+  const what = `${device.name}, beneath the creation of ${key}`;
+  const { stamp, lost } = await real.stored(device.user, list, id);
+  expect(`${what}: last_modified`, stamp, readable(server, device.user, list, id)?.stamp);
+  if (isBack(server, device, key)) return;
+  const offered = view.offered().some((row) => row.id === id);
+  expect(`${what}: whether the lost version is offered`, offered, lost);
+}
+
+/** Once a whole list has shown what it offers, the other choices are no longer allowed. */
+export function narrowOffer({ server }, { device, view, list, id }) {
   const key = `${list}/${id}`;
   const offer = device.offers[key];
-  const isBack = offer.choices.some((fields) => fields && equal(fields, server.records[key]?.data));
-  const choices = isBack ? offer.choices : choicesFor(device, offered, list, "all", id);
+  const offered = view.offered();
+  const fitting = choicesFor(device, offered, list, "all", id);
+  const choices = isBack(server, device, key) ? offer.choices : fitting;
   const shown = offered.find((row) => row.id === id);
   device.offers = { ...device.offers, [key]: { ...offer, choices, shown } };
   if (!choices.some(Boolean)) delete device.offers[key];

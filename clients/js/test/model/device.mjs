@@ -119,6 +119,21 @@ export class Device {
     await this.tabs[0].q.signInWithToken(this.token);
   }
 
+  /**
+   * Returns what the storage has of a record: the `stamp` of the server's version, if any, and
+   * whether it keeps a `lost` one. The format is that of src/pages.ts and src/replica.ts.
+   */
+  async stored(user, list, id) {
+    const { uris, users } = this.service;
+    const uri = uris[list].replace(users[user].bucket, "default");
+    const table = ["user", `account:${user}`, "rows", uri].map(encodeURIComponent).join("/");
+    const [pages] = await this.options.storage.read([[`${table}/`, `${table}0`]], Infinity);
+    const entries = new Map(pages.flatMap((page) => JSON.parse(page)[1]));
+    const { row, revision, lost } = entries.get(id) ?? {};
+    // A row without a revision is one that the server no longer has.
+    return { stamp: revision ? row?.last_modified : undefined, lost: !!lost };
+  }
+
   /** Ends the pauses after failures, as the browser's event `online` does. */
   reconnect() {
     if (this.network.up) for (const { q } of this.tabs) q.internal.reconnect();

@@ -95,6 +95,12 @@ export const PLANTED = [
     'lost && made.kind === "create"',
     ["network cut"],
   ),
+  client(
+    "after a restore, a list misses new versions beneath a creation",
+    "cursor.ts",
+    "old?.row !== source.row",
+    '(old?.row !== source.row && !source.edits?.some(({ kind }) => kind === "create"))',
+  ),
   server(
     "a resumed stream ignores rights that have changed",
     'case reason != "":\n\t\treturn nil, &resetError{reason}',

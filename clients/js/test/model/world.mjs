@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import * as compare from "./compare.mjs";
 import { Device } from "./device.mjs";
 import { isOnline, Model, parse } from "./model.mjs";
-import { drain, editsOf, joinNext, keyOf } from "./queue.mjs";
+import { drain, joinNext, keyOf } from "./queue.mjs";
 import { IDS } from "./records.mjs";
 import { LISTS, mayList, rightOf } from "./server.mjs";
 
@@ -213,6 +213,7 @@ export class World {
     agreed.clear();
     if (changed) compare.compareOrder(model, changes);
     if (changed) compare.compareRights(model, bobs);
+    await this.until(() => this.#compareStored());
     if (changed) await this.until(compareDevices);
     for (const [i, real] of devices.entries()) await compare.compareFiles(model.devices[i], real);
 
@@ -221,7 +222,7 @@ export class World {
       compare.compareSecrecy(model, shown);
       if (shown.turnedLive) compare.compareFirstLive(model, shown, busy);
     }
-    this.#noteOffers();
+    for (const offer of this.#offers()) compare.narrowOffer(model, offer);
     this.#edited = model.devices.flatMap(({ edits }) => edits.map(keyOf));
     for (const { network } of devices) network.refusals = [];
     for (const { editing } of devices.flatMap(({ tabs }) => tabs)) editing.clear();
@@ -285,27 +286,21 @@ export class World {
     }
   }
 
-  /**
-   * Whether an offer may still be hidden by the version before this step's. A creation that waits
-   * hides whether the newest one has arrived.
-   */
-  #mayBeBehind(device, key) {
-    const isNew = this.model.server.records[key]?.time === this.model.time;
-    const hides = editsOf(device, key).some(({ kind }) => kind === "create");
-    return isNew && hides && device.offers[key].choices.includes(null);
-  }
-
-  /** Once a whole list has shown what it offers, the other choices are no longer allowed. */
-  #noteOffers() {
+  /** Returns each record that may be on offer, for each list of all records that is live. */
+  *#offers() {
     for (const [i, device] of this.model.devices.entries()) {
-      for (const [name, view] of this.devices[i].tabs.flatMap(({ views }) => [...views])) {
+      const real = this.devices[i];
+      for (const [name, view] of real.tabs.flatMap(({ views }) => [...views])) {
         const [list, filter] = parse(device, name);
         if (filter !== "all" || view.list.state !== "live" || device.distrusts) continue;
-        for (const id of IDS.filter((id) => device.offers[`${list}/${id}`])) {
-          if (this.#mayBeBehind(device, `${list}/${id}`)) continue;
-          compare.narrowOffer(this.model, device, view.offered(), list, id);
+        for (const id of IDS) {
+          if (device.offers[`${list}/${id}`]) yield { device, real, view, list, id };
         }
       }
     }
+  }
+
+  async #compareStored() {
+    for (const offer of this.#offers()) await compare.compareStored(this.model, offer);
   }
 }
