@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"strings"
 	"sync/atomic"
@@ -161,14 +162,32 @@ func TestTransferThatEndsElsewhereDoesNotSucceed(t *testing.T) {
 	defer l.net.block(asked.ClusterAddr(), false)
 	mustPut(t, l, "missed")
 	sameState(t, l, other)
-	defer time.AfterFunc(time.Second/2, func() {
-		request := raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}
-		_ = l.trans.TimeoutNow(raft.ServerID(other.cfg.Name), raft.ServerAddress(other.addr), &request, &raft.TimeoutNowResponse{})
-	}).Stop()
+	defer time.AfterFunc(time.Second/2, func() { forceElection(l, other) }).Stop()
 	done, err := l.members.Change(t.Context(), &membership.Change{Action: membership.ActionTransfer, Name: asked.cfg.Name})
 	if !errors.Is(err, fsm.ErrUnknownOutcome) {
 		t.Errorf("%q, %v", done, err)
 	}
+}
+
+// A leader that steps down and wins again knows a leader, but that is no successor.
+func TestTransferThatEndsWhereItBeganDoesNotSucceed(t *testing.T) {
+	t.Parallel()
+	l, _, rest := faultyLeader(t)
+	asked := rest[0]
+	l.net.block(asked.ClusterAddr(), true)
+	defer l.net.block(asked.ClusterAddr(), false)
+	mustPut(t, l, "missed") // so the asked one cannot win
+	defer time.AfterFunc(time.Second/2, func() { forceElection(l, l) }).Stop()
+	done, err := l.members.Change(t.Context(), &membership.Change{Action: membership.ActionTransfer, Name: asked.cfg.Name})
+	if !errors.Is(err, fsm.ErrUnknownOutcome) || strings.Contains(err.Error(), fmt.Sprintf("%q leads instead", l.cfg.Name)) {
+		t.Errorf("%q, %v", done, err)
+	}
+}
+
+// forceElection has the leader tell a node to stand for election at once.
+func forceElection(leader, candidate *testNode) {
+	request := raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}
+	_ = leader.trans.TimeoutNow(raft.ServerID(candidate.cfg.Name), raft.ServerAddress(candidate.addr), &request, &raft.TimeoutNowResponse{})
 }
 
 // A follower that does not answer may still take over, so that is neither done nor refused.
