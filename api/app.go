@@ -164,7 +164,7 @@ func (s *Server) appPolicy(r *protocol.Request, page []byte) string {
 			scripts += " 'sha256-" + base64.StdEncoding.EncodeToString(sum[:]) + "'"
 		}
 	}
-	addresses := s.nodeURLs()
+	addresses, _ := s.nodeURLs() // a page with some nodes is better than none
 	if len(addresses) == 0 {
 		addresses = []string{r.URL("")}
 	}

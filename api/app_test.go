@@ -80,6 +80,13 @@ func TestAppFilesAreCached(t *testing.T) {
 	}
 }
 
+func TestNodeThatIsJoiningGivesNoShortList(t *testing.T) {
+	s := start(t, func(o *Options) { o.Node.(*fakeNode).joining = true })
+	if a := s.send(t, "GET", "/v1/__nodes__", nil, ""); a.StatusCode != 503 || a.Header.Get("Retry-After") == "" {
+		t.Errorf("%d %v %s", a.StatusCode, a.Header, a.body)
+	}
+}
+
 func TestNodesAreListed(t *testing.T) {
 	alone := start(t, nil) // it must not repeat the Host, which may be a proxy's name for it
 	for s, want := range map[*testServer]string{startApp(t): `"https://a.example.com/v1","https://b.example.com/v1"`, alone: ""} {

@@ -45,6 +45,7 @@ var (
 	errLines        = &edgeError{invalid(431, fmt.Sprintf("More than %d header lines.", MaxHeaderLines)), true}
 	errInternal     = &edgeError{protocol.Internal(""), true}
 	errSpare        = unavailable("Other nodes can answer now, and this one cannot.")
+	errNodesUnknown = unavailable("This node does not know all others yet.")
 	errUnanswered   = unavailable(protocol.UnknownOutcome)
 	errBusy         = busy("")
 )

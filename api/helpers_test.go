@@ -104,6 +104,7 @@ type fakeNode struct {
 	members []fsm.Member
 	spare   error
 	urls    []string
+	joining bool
 }
 
 func (n *fakeNode) View(_ context.Context, f fsm.Freshness) (*fsm.View, error) {
@@ -116,7 +117,7 @@ func (n *fakeNode) View(_ context.Context, f fsm.Freshness) (*fsm.View, error) {
 func (n *fakeNode) Leader() (fsm.Member, bool)                    { return fsm.Member{Name: "n1"}, n.broken == nil }
 func (n *fakeNode) Members(context.Context) ([]fsm.Member, error) { return n.members, nil }
 func (n *fakeNode) HasReplicas() bool                             { return false }
-func (n *fakeNode) PublicURLs() []string                          { return n.urls }
+func (n *fakeNode) PublicURLs() ([]string, bool)                  { return n.urls, !n.joining }
 func (n *fakeNode) Term() uint64                                  { return 7 }
 func (n *fakeNode) Ready() error                                  { return n.broken }
 func (n *fakeNode) OutOfRotation() error                          { return n.spare }

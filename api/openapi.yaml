@@ -42,6 +42,9 @@ paths:
         "200":
           description: Return the URLs at which clients reach the nodes.
           schema: {$ref: "#/definitions/AnyObject"}
+        "503":
+          description: This node does not know all others yet.
+          schema: {$ref: "#/definitions/AnyObject"}
 
   /__api__:
     get:

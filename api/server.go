@@ -76,7 +76,8 @@ type Node interface {
 	// Members returns all nodes. Nodes that do not answer in time have revision 0.
 	Members(ctx context.Context) ([]fsm.Member, error)
 	// PublicURLs returns where clients reach the nodes that say so, without asking them.
-	PublicURLs() []string
+	// complete is false if the list might lack a member.
+	PublicURLs() (all []string, complete bool)
 	// HasReplicas reports whether some node is a read replica, without asking them.
 	HasReplicas() bool
 	// Term returns the current Raft term.

@@ -150,23 +150,28 @@ func (s *Server) version() []byte {
 const NodesPath = "/__nodes__"
 
 func (s *Server) nodes(context.Context, *protocol.Request) *protocol.Response {
+	urls, complete := s.nodeURLs()
+	if !complete { // clients replace the list that they have by this one
+		return s.problem(errNodesUnknown)
+	}
 	answer := jsonResponse(fasthttp.StatusOK, encode(struct {
 		Data     []string `json:"data"`
 		Replicas bool     `json:"replicas,omitempty"` // so it is worth looking for the nearest
-	}{s.nodeURLs(), s.options.Node.HasReplicas()}))
+	}{urls, s.options.Node.HasReplicas()}))
 	answer.Header = append(answer.Header, protocol.Field("Cache-Control", "no-cache"))
 	return answer
 }
 
 // nodeURLs returns each quinto.public_url of the cluster, and nothing else: clients send their tokens
 // there. The address of a node is often private, and so is the Host that a proxy passes on.
-func (s *Server) nodeURLs() []string {
-	all := []string{}
-	for _, address := range s.options.Node.PublicURLs() {
+func (s *Server) nodeURLs() (all []string, complete bool) {
+	public, complete := s.options.Node.PublicURLs()
+	all = []string{}
+	for _, address := range public {
 		all = append(all, strings.TrimSuffix(strings.TrimSuffix(address, "/"), prefix)+prefix)
 	}
 	slices.Sort(all)
-	return slices.Compact(all)
+	return slices.Compact(all), complete
 }
 
 // heartbeatBody has Kinto's keys, followed by ours. If one of the booleans is false, the answer is

@@ -35,7 +35,7 @@ func (n *Node) makeParts() {
 	n.members = membership.NewManager(n.ctx, membership.Config{
 		Join: c.Join, Expect: c.Expect, Replica: c.Replica, Alone: c.alone(), GossipKeys: c.GossipKeys != nil, HeartbeatTimeout: c.HeartbeatTimeout,
 		PromoteAfter: c.PromoteAfter, RemoveDead: c.RemoveDead, DeadAfter: c.DeadAfter, LostAfter: c.LostAfter, MinVoters: c.MinVoters,
-		FeatureLevel: c.FeatureLevel, CheckAddr: c.checkAddr, OnChange: c.OnChange, Logger: n.log,
+		PublicURL: c.PublicURL, FeatureLevel: c.FeatureLevel, CheckAddr: c.checkAddr, OnChange: c.OnChange, Logger: n.log,
 	}, known, forParts{n}, n.client, n.health, n.monitor)
 	n.server = transport.NewServer(n.ctx, n.members, map[transport.Call]transport.Handler{
 		transport.CallForward: n.serveForward, transport.CallReadIndex: n.serveReadIndex, transport.CallTerm: n.serveTerm, transport.CallPropose: n.servePropose,

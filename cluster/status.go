@@ -208,22 +208,8 @@ func (n *Node) member(ctx context.Context, s raft.Server, leaderID raft.ServerID
 	return st
 }
 
-// PublicURLs returns the Config.PublicURL of each member that has announced one, even if it is down
-// now. It does not ask other nodes.
-func (n *Node) PublicURLs() (all []string) {
-	for _, s := range n.members.Servers() {
-		url := ""
-		if name := string(s.ID); name == n.cfg.Name {
-			url = n.cfg.PublicURL
-		} else if st := n.monitor.LastStatus(name); st != nil { // not by gossip: a removed node can forge that
-			url = st.URL
-		}
-		if url != "" {
-			all = append(all, url)
-		}
-	}
-	return all
-}
+// PublicURLs returns the Config.PublicURL of each member that has one: see membership.Manager.URLs.
+func (n *Node) PublicURLs() (all []string, complete bool) { return n.members.URLs() }
 
 // Role returns the role of this node ("leader", "follower", or "nonvoter" while it has no
 // vote), and how many revisions it is behind what the leader had a moment ago. It does not ask

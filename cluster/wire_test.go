@@ -94,16 +94,6 @@ func TestGossipMetadataFitsItsLimit(t *testing.T) {
 	}
 }
 
-func TestPublicURLsSpreadAndOutliveTheirNode(t *testing.T) {
-	nodes := trio(t, func(c *Config) { c.PublicURL = "https://" + c.Name })
-	waitFor(t, "all URLs", func() bool { return len(nodes[0].PublicURLs()) == len(nodes) })
-	nodes[2].stop(t)
-	waitFor(t, "gossip to miss the node", func() bool { return len(nodes[0].gossip.Peers()) < 2 })
-	if all := strings.Join(nodes[0].PublicURLs(), " "); !strings.Contains(all, "https://"+nodes[2].cfg.Name) {
-		t.Error(all)
-	}
-}
-
 func TestStrangersOnTheClusterPortAreRefused(t *testing.T) {
 	n := startNode(t, testConfig(t, "solo"))
 	ready(t, n)

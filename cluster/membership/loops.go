@@ -107,9 +107,9 @@ func (m *Manager) identityLoop() {
 	}
 }
 
-// leaderLoop does the regular work that only a leader may do: it records the ids of the nodes,
-// raises the feature level, corrects its own address, gives votes to new nodes and removes dead
-// ones.
+// leaderLoop does the regular work that only a leader may do: it records the ids and URLs of the
+// nodes, raises the feature level, corrects its own address, gives votes to new nodes and removes
+// dead ones.
 func (m *Manager) leaderLoop() {
 	kept := map[string]time.Time{} // non-voter → time since which it has kept up
 	for range wait.Ticks(m.ctx, reconcileInterval) {
@@ -124,6 +124,9 @@ func (m *Manager) leaderLoop() {
 		}
 		if err := m.RaiseLevel(); err != nil {
 			m.log.Debug("feature level", "error", err)
+		}
+		if err := m.recordURLs(); err != nil {
+			m.log.Debug("cannot record the public URLs", "error", err)
 		}
 		m.promote(kept)
 		m.autopilot()

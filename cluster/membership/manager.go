@@ -35,6 +35,7 @@ const StaleLimit = 2
 type Config struct {
 	Join                           []string
 	Expect                         int
+	PublicURL                      string
 	Replica                        bool
 	Alone                          bool // the node starts a cluster without asking others
 	GossipKeys                     bool // the operator has given keys for gossip

@@ -12,10 +12,12 @@ import (
 //   - removed/ID means that the directory with this id was removed. It stays forever, because the
 //     directory may come back at any time.
 //   - novote/NAME keeps a node from being promoted.
+//   - url/ID has the public URL of the node with that directory. It only counts for a member.
 const (
 	nodeSetting    = "node/"
 	removedSetting = "removed/"
 	noVoteSetting  = "novote/"
+	urlSetting     = "url/"
 )
 
 // The setting lostSetting + NAME has the id of a lost folder, whose name is free for an empty one.
@@ -23,10 +25,10 @@ const (
 const lostSetting = "lost/"
 
 // Settings returns the prefixes of the replicated settings that belong to particular
-// nodes: which folder a name has, who was removed, who has no vote. A restored cluster has other
-// nodes, so it deletes these settings.
+// nodes: which folder a name has, who was removed, who has no vote, where clients reach them. A
+// restored cluster has other nodes, so it deletes these settings.
 func Settings() []string {
-	return []string{nodeSetting, removedSetting, noVoteSetting, lostSetting}
+	return []string{nodeSetting, removedSetting, noVoteSetting, lostSetting, urlSetting}
 }
 
 // IsRemoved reports whether the data directory with that id was removed from this cluster, as far as

@@ -1,0 +1,103 @@
+package cluster
+
+import (
+	"slices"
+	"testing"
+)
+
+// trioWithURLs starts three nodes with public URLs, and waits until each lists all of them.
+func trioWithURLs(t *testing.T) ([]*testNode, []string) {
+	nodes := trio(t, func(c *Config) { c.PublicURL = "https://" + c.Name })
+	all := []string{"https://n0", "https://n1", "https://n2"}
+	for _, n := range nodes {
+		waitFor(t, "all URLs", func() bool { return slices.Equal(urlsOf(n), all) })
+	}
+	return nodes, all
+}
+
+// urlsOf returns the sorted URLs that n lists, or none if it cannot tell.
+func urlsOf(n *testNode) []string {
+	all, complete := n.PublicURLs()
+	if !complete {
+		return nil
+	}
+	slices.Sort(all)
+	return all
+}
+
+// waitForRecord waits until the state of n has these URLs, and no others.
+func waitForRecord(t *testing.T, n *testNode, want []string) {
+	waitFor(t, "the URLs to be replicated", func() bool {
+		v, err := n.fsm.View()
+		if err != nil {
+			return false
+		}
+		defer v.Close()
+		var have []string
+		err = v.Settings("url/", func(_ string, url []byte) bool { have = append(have, string(url)); return true })
+		slices.Sort(have)
+		return err == nil && slices.Equal(have, want)
+	})
+}
+
+func TestPublicURLsSpreadAndOutliveTheirNode(t *testing.T) {
+	nodes, all := trioWithURLs(t)
+	nodes[2].stop(t)
+	waitFor(t, "gossip to miss the node", func() bool { return len(nodes[0].gossip.Peers()) < 2 })
+	if got := urlsOf(nodes[0]); !slices.Equal(got, all) {
+		t.Error(got)
+	}
+}
+
+// A node that had just started listed only itself. Clients then forgot the others for an hour.
+func TestRestartedNodeListsMembersThatItHasNotHeard(t *testing.T) {
+	t.Parallel()
+	nodes, all := trioWithURLs(t)
+	waitForRecord(t, nodes[0], all)
+	if err := nodes[0].store.Flush(); err != nil { // as the program does when it stops
+		t.Fatal(err)
+	}
+	for _, n := range nodes {
+		n.stop(t)
+	}
+	if got := urlsOf(startNode(t, nodes[0].cfg)); !slices.Equal(got, all) {
+		t.Error(got)
+	}
+}
+
+// After a crash the state may be older than the URLs, and without a leader it stays so.
+func TestCrashedNodeCallsNoShortListComplete(t *testing.T) {
+	t.Parallel()
+	nodes, all := trioWithURLs(t)
+	for _, n := range nodes {
+		n.stop(t)
+	}
+	if got, complete := startNode(t, nodes[0].cfg).PublicURLs(); complete && len(got) < len(all) {
+		t.Error(got)
+	}
+}
+
+// Clients send their tokens to these URLs, so one that was given up must not stay.
+func TestPublicURLThatIsChangedOrUnsetIsForgotten(t *testing.T) {
+	t.Parallel()
+	nodes, all := trioWithURLs(t)
+	waitForRecord(t, nodes[0], all)
+	for i, url := range map[int]string{1: "https://other", 2: ""} {
+		c := nodes[i].cfg
+		c.PublicURL = url
+		nodes[i].stop(t)
+		nodes[i] = startNode(t, c)
+		ready(t, nodes...)
+	}
+	waitForRecord(t, nodes[0], []string{"https://n0", "https://other"})
+}
+
+// A node with an empty folder answered with an empty list, which clients took for the truth.
+func TestNodeThatHasNotJoinedHasNoCompleteListOfURLs(t *testing.T) {
+	t.Parallel()
+	c := testConfig(t, "new")
+	c.PublicURL, c.GossipAddr, c.Join = "https://new", freeAddr(t), []string{freeAddr(t)}
+	if all, complete := startNode(t, c).PublicURLs(); complete {
+		t.Errorf("%q is called complete", all)
+	}
+}
