@@ -21,10 +21,13 @@ function keepApart(device, edit) {
   const alike = last?.kind === "update" && keyOf(last) === keyOf(edit) && !last.status;
   if (!alike || shapeOf(last.patches[0]) !== shapeOf(patch)) return;
   // An update can be held, or can release edits that are, which then come before the next one.
-  const held = editsOf(device, keyOf(edit)).some(
+  const earlier = editsOf(device, keyOf(edit));
+  const held = earlier.some(
     ({ kind, restores }) => kind === "remove" || kind === "file" || restores,
   );
-  if (held || patch.size > MAX_SIZE || edit.expects < last.expects) patch.note = "apart";
+  // If it joins a refused creation, the next one can join what was refused before that.
+  const parted = earlier.slice(1).some(({ kind }) => kind === "create");
+  if (held || parted || patch.size > MAX_SIZE || edit.expects < last.expects) patch.note = "apart";
 }
 
 /**
