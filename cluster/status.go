@@ -209,7 +209,7 @@ func (n *Node) member(ctx context.Context, s raft.Server, leaderID raft.ServerID
 }
 
 // PublicURLs returns the Config.PublicURL of each member that has one: see membership.Manager.URLs.
-func (n *Node) PublicURLs() (all []string, complete bool) { return n.members.URLs() }
+func (n *Node) PublicURLs() (all []string, complete bool) { return n.members.URLs(n.caughtUp.Load()) }
 
 // Role returns the role of this node ("leader", "follower", or "nonvoter" while it has no
 // vote), and how many revisions it is behind what the leader had a moment ago. It does not ask

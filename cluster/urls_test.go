@@ -3,6 +3,7 @@ package cluster
 import (
 	"slices"
 	"testing"
+	"time"
 )
 
 // trioWithURLs starts three nodes with public URLs, and waits until each lists all of them.
@@ -41,9 +42,11 @@ func waitForRecord(t *testing.T, n *testNode, want []string) {
 }
 
 func TestPublicURLsSpreadAndOutliveTheirNode(t *testing.T) {
+	t.Parallel()
 	nodes, all := trioWithURLs(t)
+	waitForRecord(t, nodes[0], all)
 	nodes[2].stop(t)
-	waitFor(t, "gossip to miss the node", func() bool { return len(nodes[0].gossip.Peers()) < 2 })
+	waitFor(t, "the node to count as down", func() bool { return nodes[0].monitor.Down("n2") })
 	if got := urlsOf(nodes[0]); !slices.Equal(got, all) {
 		t.Error(got)
 	}
@@ -54,27 +57,51 @@ func TestRestartedNodeListsMembersThatItHasNotHeard(t *testing.T) {
 	t.Parallel()
 	nodes, all := trioWithURLs(t)
 	waitForRecord(t, nodes[0], all)
+	nodes[2].stop(t)
+	nodes[0].stop(t)
+	again := startNode(t, nodes[0].cfg)
+	ready(t, again)
+	if got := urlsOf(again); !slices.Equal(got, all) {
+		t.Error(got)
+	}
+}
+
+// Members may have been removed or moved while it was down, and clients would send tokens there.
+func TestNodeThatHasNotCaughtUpTrustsNoRecordedURL(t *testing.T) {
+	t.Parallel()
+	nodes, all := trioWithURLs(t)
+	waitForRecord(t, nodes[0], all)
 	if err := nodes[0].store.Flush(); err != nil { // as the program does when it stops
 		t.Fatal(err)
 	}
 	for _, n := range nodes {
 		n.stop(t)
 	}
-	if got := urlsOf(startNode(t, nodes[0].cfg)); !slices.Equal(got, all) {
-		t.Error(got)
+	if got, complete := startNode(t, nodes[0].cfg).PublicURLs(); complete || !slices.Equal(got, all[:1]) {
+		t.Error(got, complete)
 	}
 }
 
-// After a crash the state may be older than the URLs, and without a leader it stays so.
-func TestCrashedNodeCallsNoShortListComplete(t *testing.T) {
+// The ids of new members are recorded before their URLs. In between a node listed only itself.
+func TestNewClusterCallsNoShortListComplete(t *testing.T) {
 	t.Parallel()
-	nodes, all := trioWithURLs(t)
+	nodes := trio(t, func(c *Config) { c.PublicURL, c.ExchangeInterval = "https://"+c.Name, 3*time.Second })
 	for _, n := range nodes {
-		n.stop(t)
+		var got []string
+		waitFor(t, "a complete list", func() bool { got = urlsOf(n); return got != nil })
+		if len(got) != len(nodes) {
+			t.Error(got)
+		}
 	}
-	if got, complete := startNode(t, nodes[0].cfg).PublicURLs(); complete && len(got) < len(all) {
-		t.Error(got)
-	}
+}
+
+// Otherwise one member without a URL would keep clients from learning the others while it is down.
+func TestMemberWithoutAURLIsLeftOutWhileItIsDown(t *testing.T) {
+	t.Parallel()
+	nodes := trio(t, func(c *Config) { c.PublicURL = map[string]string{"n0": "https://n0"}[c.Name] })
+	nodes[2].stop(t)
+	waitFor(t, "the node to count as down", func() bool { return nodes[1].monitor.Down("n2") })
+	waitFor(t, "the list", func() bool { return slices.Equal(urlsOf(nodes[1]), []string{"https://n0"}) })
 }
 
 // Clients send their tokens to these URLs, so one that was given up must not stay.

@@ -338,6 +338,9 @@ func (m *Monitor) Silent(name string) time.Duration {
 	return 0
 }
 
+// Down reports whether name has been silent for so long that its last answer is no longer current.
+func (m *Monitor) Down(name string) bool { return m.Silent(name) > m.freshAge() }
+
 // Dead reports whether name has not answered for so long, and does not answer Raft's heartbeats
 // either.
 func (m *Monitor) Dead(name string, after time.Duration) bool {

@@ -8,15 +8,15 @@ import (
 )
 
 // Members give their public URLs in their status, and never by gossip, which a removed node can
-// forge. The leader replicates them, for nodes that have not heard a member since their start.
+// forge. The leader replicates them, for members that a node has not heard of late.
 
 // URLs returns the public URL of each member that has one, even if it is down now. It does not ask
-// other nodes. complete is false if this node does not know all members, as while it joins.
-func (m *Manager) URLs() (all []string, complete bool) {
-	servers := m.Servers()
-	complete = len(servers) > 0
-	for _, s := range servers {
-		url, known := m.urlOf(string(s.ID))
+// other nodes. complete is false if the list might lack a member. caughtUp says that this node has
+// caught up since its start. Until then its state can have URLs that were given up long ago.
+func (m *Manager) URLs(caughtUp bool) (all []string, complete bool) {
+	complete = caughtUp
+	for _, s := range m.Servers() {
+		url, known := m.urlOf(string(s.ID), caughtUp)
 		complete = complete && known
 		if url != "" {
 			all = append(all, url)
@@ -25,12 +25,15 @@ func (m *Manager) URLs() (all []string, complete bool) {
 	return all, complete
 }
 
-func (m *Manager) urlOf(name string) (url string, known bool) {
+func (m *Manager) urlOf(name string, caughtUp bool) (url string, known bool) {
 	if name == m.name {
 		return m.cfg.PublicURL, true
 	}
-	if st := m.monitor.LastStatus(name); st != nil {
+	if st := m.monitor.Status(name); st != nil {
 		return st.URL, true
+	}
+	if !caughtUp {
+		return "", false
 	}
 	v, err := m.fsm.View()
 	if err != nil {
@@ -38,11 +41,12 @@ func (m *Manager) urlOf(name string) (url string, known bool) {
 	}
 	defer v.Close()
 	id, err := v.Setting(nodeSetting + name)
-	if err != nil || id == nil {
+	if err != nil {
 		return "", false
 	}
 	recorded, err := v.Setting(urlSetting + string(id))
-	return string(recorded), err == nil
+	// A new member's URL is recorded a moment later. Only one that is down counts as having none.
+	return string(recorded), err == nil && (recorded != nil || m.monitor.Down(name))
 }
 
 // recordURLs replicates the URLs that members have given of late, if they have changed.
