@@ -82,7 +82,7 @@ func TestAppFilesAreCached(t *testing.T) {
 
 func TestNodeThatIsJoiningGivesNoShortList(t *testing.T) {
 	s := start(t, func(o *Options) { o.Node.(*fakeNode).joining = true })
-	if a := s.send(t, "GET", "/v1/__nodes__", nil, ""); a.StatusCode != 503 || a.Header.Get("Retry-After") == "" {
+	if a := s.send(t, "GET", "/v1/__nodes__", nil, ""); a.StatusCode != http.StatusServiceUnavailable || a.Header.Get("Retry-After") == "" {
 		t.Errorf("%d %v %s", a.StatusCode, a.Header, a.body)
 	}
 }
