@@ -92,7 +92,8 @@ const idsOf = (records) => records.map(({ id }) => id).sort();
 
 /** Creates a collection with random records. Some have indexes, which must not change an answer. */
 async function randomCollection(round) {
-  const drawn = fc.sample(data, { seed: seed * 1000 + round, numRuns: 75 });
+  // CI's seeds have 48 bits. Beyond 53, the round would be lost and all collections be equal.
+  const drawn = fc.sample(data, { seed: (seed % 2 ** 21) * 1000 + round, numRuns: 75 });
   const ids = ["1", "true", ...drawn.slice(2).map((_, i) => `r${i}`)];
   const tasks = await collection(alice);
   const indexes = {
@@ -233,8 +234,9 @@ test("planted faults are found", async () => {
       return records.some((r) => a.matches(r) !== b.matches(r)) || a.query !== b.query;
     };
     const search = async () => {
-      for (const each of collections)
-        await agree(faulty, each, { seed, numRuns: 20_000, endOnFailure: true }, differs);
+      for (const [i, each] of collections.entries()) {
+        await agree(faulty, each, { seed: seed + i, numRuns: 20_000, endOnFailure: true }, differs);
+      }
     };
     await assert.rejects(search, /Property failed/, fault);
   }
