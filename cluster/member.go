@@ -29,6 +29,13 @@ func (n *Node) ChangeMember(ctx context.Context, c membership.Change, say func(s
 	}
 	ctx, cancel := context.WithTimeout(ctx, membership.ChangeTimeout)
 	defer cancel()
+	go func() { // a failed node is about to close, which would cut the answer off
+		select {
+		case <-n.Failed():
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
 	var done string
 	told := false
 	for asked := ""; ; {
@@ -48,6 +55,9 @@ func (n *Node) ChangeMember(ctx context.Context, c membership.Change, say func(s
 		if err != nil && c.Action == membership.ActionRemove && c.Name == n.cfg.Name && errors.Is(n.health.Err(), transport.ErrRemoved) {
 			// No member answers a removed node, but this one was told that it is removed.
 			return fmt.Sprintf("removed %s, the node that you asked", c.Name), nil
+		}
+		if err != nil && ctx.Err() != nil && n.Err() != nil {
+			return "", fmt.Errorf("%w: %w", fsm.ErrUnknownOutcome, n.Err())
 		}
 		if l, ok := n.members.CurrentLeader(); ok && errors.Is(err, fsm.ErrUnknownOutcome) &&
 			c.Action == membership.ActionTransfer && l.Name != asked && cmp.Or(c.Name, l.Name) == l.Name {
