@@ -37,7 +37,7 @@ func (n *Node) ChangeMember(ctx context.Context, c membership.Change, say func(s
 		}
 	}()
 	var done string
-	told := false
+	told, outcome := false, fsm.ErrNoLeader
 	for asked := ""; ; {
 		err := n.askLeader(ctx, func(ctx context.Context, l membership.Leader) error {
 			if l.Name != asked {
@@ -69,8 +69,11 @@ func (n *Node) ChangeMember(ctx context.Context, c membership.Change, say func(s
 		if !again {
 			return done, err
 		}
+		if errors.Is(err, fsm.ErrUnknownOutcome) { // it may be in a log, and a later leader commits it
+			outcome = fsm.ErrUnknownOutcome
+		}
 		if ctx.Err() != nil {
-			return "", fmt.Errorf("%w: less than a majority of the members answer", fsm.ErrNoLeader)
+			return "", fmt.Errorf("%w: less than a majority of the members answer", outcome)
 		}
 		if !told {
 			told = true

@@ -5,9 +5,11 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"time"
 
 	"quinto/cluster/membership"
 	"quinto/cluster/transport"
+	"quinto/fsm"
 )
 
 // A removed node gets no answers, and its process ends two seconds later. If it waited for a leader
@@ -37,5 +39,32 @@ func TestRemovedNodeDoesNotWaitForALeader(t *testing.T) {
 	}
 	if done, err := ask(membership.ActionRemove); err != nil || !strings.Contains(done, "the node that you asked") {
 		t.Errorf("its own removal: %q, %v", done, err)
+	}
+}
+
+// A leader that loses its majority keeps the change in its log, and commits it when the majority is
+// back. So the lack of a leader must not be reported as if nothing had been done.
+func TestChangeThatLosesItsLeaderHasAnUnknownOutcome(t *testing.T) {
+	t.Parallel()
+	nodes := trio(t, nil)
+	l := leaderOf(t, nodes...)
+	mustPut(t, l, "a")
+	rest := others(l, nodes)
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	var before uint64
+	demote := membership.Change{Action: membership.ActionDemote, Name: rest[0].cfg.Name, Force: true}
+	_, err := l.ChangeMember(ctx, demote, func(step string) {
+		if strings.HasPrefix(step, "asking") {
+			rest[0].crash(t)
+			rest[1].crash(t)
+			before = l.raft.LastIndex()
+		} else {
+			time.AfterFunc(time.Second, cancel)
+		}
+	})
+	logged := l.raft.LastIndex() > before // on a slow machine, l may step down first
+	if unknown := errors.Is(err, fsm.ErrUnknownOutcome); err == nil || logged && !unknown {
+		t.Errorf("the change is in the log: %v, error: %v", logged, err)
 	}
 }
