@@ -67,6 +67,9 @@ func (n *Node) ChangeMember(ctx context.Context, c membership.Change, say func(s
 		again := errors.Is(err, fsm.ErrNoLeader) || // these can be repeated, because a change that was made already is not an error
 			errors.Is(err, fsm.ErrUnknownOutcome) && c.Action != membership.ActionTransfer && ctx.Err() == nil
 		if !again {
+			if err != nil && errors.Is(outcome, fsm.ErrUnknownOutcome) { // only the repeat was refused
+				return "", fmt.Errorf("%w: a second attempt failed: %s", outcome, err.Error())
+			}
 			return done, err
 		}
 		if errors.Is(err, fsm.ErrUnknownOutcome) { // it may be in a log, and a later leader commits it

@@ -68,3 +68,28 @@ func TestChangeThatLosesItsLeaderHasAnUnknownOutcome(t *testing.T) {
 		t.Errorf("the change is in the log: %v, error: %v", logged, err)
 	}
 }
+
+// The first attempt is committed when the majority is back, but its repeat finds too few voters.
+func TestRefusedRepeatOfAChangeHasAnUnknownOutcome(t *testing.T) {
+	t.Parallel()
+	nodes := trio(t, nil)
+	l := leaderOf(t, nodes...)
+	mustPut(t, l, "a")
+	gone, other := others(l, nodes)[0], others(l, nodes)[1]
+	waitFor(t, "its id", func() bool { id, _ := l.members.KnownID(gone.cfg.Name); return id != "" })
+	gone.crash(t)
+	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	defer cancel()
+	_, err := l.ChangeMember(ctx, membership.Change{Action: membership.ActionRemove, Name: gone.cfg.Name}, func(step string) {
+		if strings.HasPrefix(step, "asking") {
+			_ = other.raft.Shutdown().Error() // it still answers the check of the quorum
+		} else {
+			other.crash(t)
+			startNode(t, gone.cfg)
+		}
+	})
+	refused := errors.Is(err, membership.ErrQuorum) || errors.Is(err, fsm.ErrNoLeader)
+	if refused && l.members.Removed(gone.ident.Get().ID) {
+		t.Errorf("it is removed, but the error is: %v", err)
+	}
+}
