@@ -26,6 +26,9 @@ const (
 	// appMemoryBytes is the size up to which a file of the application is read at once, and can be
 	// compressed. Larger ones go from the disk to the connection.
 	appMemoryBytes = 4 << 20
+	// appNodesHeader says whether the policy names all nodes, so that a service worker can prefer
+	// the page that it has kept. It is always sent, because a 304 cannot remove a cached header.
+	appNodesHeader = "Quinto-Nodes"
 )
 
 // appTypes are the media types that Go only knows if the system has a table of them.
@@ -133,7 +136,13 @@ func (s *Server) appAnswer(r *protocol.Request, name, etag string, body []byte) 
 		cache = "public, max-age=31536000, immutable"
 	}
 	// Scripts get the policy too: a worker follows that of its own file.
-	answer.Header = append(answer.Header, protocol.Field("Cache-Control", cache), protocol.Field(fasthttp.HeaderContentSecurityPolicy, s.appPolicy(r, page)))
+	policy, complete := s.appPolicy(r, page)
+	nodes := "incomplete"
+	if complete {
+		nodes = "complete"
+	}
+	answer.Header = append(answer.Header, protocol.Field("Cache-Control", cache),
+		protocol.Field(fasthttp.HeaderContentSecurityPolicy, policy), protocol.Field(appNodesHeader, nodes))
 	if strings.Contains(r.Header["if-none-match"], etag) {
 		answer.Status, answer.Body = fasthttp.StatusNotModified, nil
 	}
@@ -152,10 +161,10 @@ func hasHash(name string) bool {
 }
 
 // appPolicy returns the Content-Security-Policy of the application: its own files, the scripts that
-// stand in the page, and the nodes.
-func (s *Server) appPolicy(r *protocol.Request, page []byte) string {
+// stand in the page, and the nodes. complete is false if it might lack a node.
+func (s *Server) appPolicy(r *protocol.Request, page []byte) (policy string, complete bool) {
 	if own := s.options.Config.HTTP.AppPolicy; own != "" {
-		return strings.Join(strings.Fields(own), " ") // the setting can have several lines
+		return strings.Join(strings.Fields(own), " "), true // the setting can have several lines
 	}
 	var scripts, nodes, sockets string
 	for _, m := range inlineScript.FindAllSubmatch(page, -1) {
@@ -164,7 +173,7 @@ func (s *Server) appPolicy(r *protocol.Request, page []byte) string {
 			scripts += " 'sha256-" + base64.StdEncoding.EncodeToString(sum[:]) + "'"
 		}
 	}
-	addresses, _ := s.nodeURLs() // a page with some nodes is better than none
+	addresses, complete := s.nodeURLs() // a page with some nodes is better than none
 	if len(addresses) == 0 {
 		addresses = []string{r.URL("")}
 	}
@@ -176,5 +185,5 @@ func (s *Server) appPolicy(r *protocol.Request, page []byte) string {
 	}
 	return fmt.Sprintf("default-src 'self'; script-src 'self'%s; style-src 'self' 'unsafe-inline'; font-src 'self' data:; connect-src 'self'%[2]s%[3]s; "+
 		"img-src 'self' data: blob:%[2]s; media-src 'self' data: blob:%[2]s; object-src 'none'; base-uri 'self'; form-action 'self'; frame-ancestors 'self'",
-		scripts, nodes, sockets)
+		scripts, nodes, sockets), complete
 }

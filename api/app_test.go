@@ -11,7 +11,7 @@ import (
 
 const appPage = "<script>alert('Hello, world.');</script>"
 
-func startApp(t *testing.T) *testServer {
+func startApp(t *testing.T, changes ...func(*Options)) *testServer {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "app")
 	for name, text := range map[string]string{"index.html": appPage, "sw.js": "worker", "manifest.json": "{}", "assets/index-BxT3k9aZ.js": "bundle", "help/index.html": "help",
@@ -27,6 +27,9 @@ func startApp(t *testing.T) *testServer {
 	return start(t, func(o *Options) {
 		o.Config.HTTP.AppDir = dir
 		o.Node.(*fakeNode).urls = []string{"https://b.example.com", "https://a.example.com/v1/", "https://b.example.com/v1"}
+		for _, change := range changes {
+			change(o)
+		}
 	})
 }
 
@@ -84,6 +87,19 @@ func TestNodeThatIsJoiningGivesNoShortList(t *testing.T) {
 	s := start(t, func(o *Options) { o.Node.(*fakeNode).joining = true })
 	if a := s.send(t, "GET", "/v1/__nodes__", nil, ""); a.StatusCode != http.StatusServiceUnavailable || a.Header.Get("Retry-After") == "" {
 		t.Errorf("%d %v %s", a.StatusCode, a.Header, a.body)
+	}
+}
+
+// A service worker replaced its page by one that was not allowed to call the other nodes.
+func TestAppSaysWhetherItsPolicyNamesAllNodes(t *testing.T) {
+	joining := func(o *Options) { o.Node.(*fakeNode).joining = true }
+	ownPolicy := func(o *Options) { o.Config.HTTP.AppPolicy = "default-src *" }
+	for s, want := range map[*testServer]string{startApp(t): "complete", startApp(t, joining): "incomplete", startApp(t, joining, ownPolicy): "complete"} {
+		first := s.send(t, "GET", "/", nil, "")
+		again := s.raw(t, "GET / HTTP/1.1\r\nHost: h\r\nIf-None-Match: "+first.Header.Get("ETag")+"\r\n\r\n", true)[0]
+		if first.Header.Get("Quinto-Nodes") != want || again.Header.Get("Quinto-Nodes") != want || again.StatusCode != http.StatusNotModified {
+			t.Errorf("want %s: %v, then %d %v", want, first.Header, again.StatusCode, again.Header)
+		}
 	}
 }
 

@@ -64,6 +64,29 @@ async function plain(world) {
   await bob.sees("Create account");
 }
 
+/** The kept page had the policy of a node that knew only itself, and could not reach the others. */
+async function powerCut(world) {
+  const cluster = await example(world, "plain");
+  const [first] = cluster.nodes;
+  const alice = await Person.at(world, cluster.url);
+  await alice.join("alice");
+  await alice.state("live");
+  await alice.installed();
+  for (const node of cluster.nodes) await node.kill();
+  const healthy = first.start();
+  await until("the first node serves the page", async () => (await fetch(first.url)).ok);
+  await alice.page.reload();
+  await Promise.all([healthy, cluster.heal()]);
+  await alice.state("live");
+  await first.kill();
+  await alice.enter("New task", "From the open page");
+  await alice.lists(TASKS, ["From the open page"]);
+  await alice.state("live");
+  await alice.page.reload();
+  await alice.lists(TASKS, ["From the open page"]);
+  await alice.state("live");
+}
+
 async function signUp(person, name, email = "") {
   await person.press("I am new here");
   await person.field("Email (optional)").fill(email);
@@ -241,5 +264,6 @@ export default [
   { name: "plain, with an invitation, killed nodes and no network", small: sampled(0, 5), run: plain },
   { name: "react, the same with mails and a notification", small: sampled(1, 5), run: react, notFirefox: NO_PUSH },
   { name: "tracker, with five people, of whom one is removed", small: sampled(2, 5), run: tracker },
+  { name: "a page that was opened after a power cut reaches all nodes", run: powerCut },
   { name: "each starts with one command", run: oneCommand },
 ];

@@ -2,10 +2,14 @@
 // The records do not pass through here: quinto keeps them in IndexedDB.
 const PATIENCE_MS = 3000;
 
+/** A node that has just started may not know the others, and then forbids the page to call them. */
+const incomplete = ({ headers }) => headers.get("Quinto-Nodes") === "incomplete";
+
 /** Stores the page and the files that it names, and forgets the files of older versions. */
 async function keepPage() {
   const page = await fetch("/", { headers: { Accept: "text/html" } });
   if (!page.ok) throw new Error(`The page has status ${page.status}`);
+  if (incomplete(page) && (await caches.match("/", { ignoreVary: true }))) return;
   const names = (await page.clone().text()).matchAll(/(?:src|href)="(\/[^"/][^"]*)"/g);
   const files = new Set(Array.from(names, ([, path]) => path));
   const cache = await caches.open("page");
@@ -24,7 +28,7 @@ async function answer(request) {
   if (!kept) return fetch(request);
   const late = new Promise((resolve) => setTimeout(resolve, PATIENCE_MS));
   const fresh = await Promise.race([fetch(request).catch(() => null), late]);
-  return fresh && fresh.status < 400 ? fresh : kept;
+  return fresh && fresh.status < 400 && !incomplete(fresh) ? fresh : kept;
 }
 
 addEventListener("install", (event) => event.waitUntil(keepPage().then(() => skipWaiting())));
