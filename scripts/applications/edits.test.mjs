@@ -52,11 +52,12 @@ const openSealed = (tab) =>
   tab.evaluate(() => void (window.sealed = follow(`${path}-sealed`, { keys })));
 
 async function replaceTabs(run, device, count) {
+  const { world } = run;
   await device.typing;
-  for (const tab of device.tabs.splice(0, count)) await tab.close();
+  for (const tab of device.tabs.splice(0, count)) await world.step("closing a tab", tab.close());
   await device.context.setOffline((device.offline = false)); // the page itself has to load
   while (device.tabs.length < 2) {
-    device.tabs.push(await run.open(device.context));
+    device.tabs.push(await world.step("opening a tab", run.open(device.context)));
     await openSealed(device.tabs.at(-1));
   }
 }
@@ -90,7 +91,8 @@ async function prepare(world) {
   const { small } = world;
   // In each round there is one fault, and each device makes a burst of edits.
   const [total, burst] = small ? [270, 15] : [10_000, 50];
-  const run = { ...home, small, total, burst, made: 0, draw: dice(world.seed), devices: [] };
+  const draw = dice(world.seed);
+  const run = { ...home, world, small, total, burst, made: 0, draw, devices: [] };
   run.expected = { list: {}, sealed: {} };
   run.doomed = Array.from({ length: total / 25 }, (_, i) => `old${i}`);
   await home.api("PUT", "-sealed", { permissions: { write: ["account:bob"] } });
@@ -161,9 +163,13 @@ async function marathon(world) {
     if (!left.length) left = Object.keys(faults);
     const [fault] = left.splice(draw(left.length), 1);
     counts[fault] = (counts[fault] ?? 0) + 1;
-    for (const device of devices)
-      device.typing = type(device.tabs[draw(2)], drawEdits(run, device));
-    await Promise.all([faults[fault](run, devices[draw(3)]), ...devices.map(({ typing }) => typing)]);
+    for (const device of devices) {
+      const typing = type(device.tabs[draw(2)], drawEdits(run, device));
+      device.typing = world.step(`edits of ${device.name}, up to number ${run.made}`, typing);
+    }
+    const victim = devices[draw(3)];
+    const faulting = world.step(`"${fault}" on ${victim.name}`, faults[fault](run, victim));
+    await Promise.all([faulting, ...devices.map(({ typing }) => typing)]);
     world.progress();
   }
   for (const { context } of devices) await context.setOffline(false);

@@ -49,6 +49,7 @@ export class World {
   #requests = new Map();
   #cleanups = [];
   #watchdog;
+  #pending = new Set();
 
   constructor(options) {
     Object.assign(this, options);
@@ -104,9 +105,16 @@ export class World {
   /** Rejects when the test has not ended, or called `progress`, for ten times the patience. */
   hangs = () =>
     new Promise((_, reject) => {
-      this.#watchdog = setTimeout(reject, 10 * patience.ms, new Error("the test hangs"));
+      const fail = () => reject(new Error(["the test hangs", ...this.#pending].join("\n  in: ")));
+      this.#watchdog = setTimeout(fail, 10 * patience.ms);
       this.after(() => clearTimeout(this.#watchdog));
     });
+
+  /** Waits for a promise. If the test hangs meanwhile, the error has the name. */
+  step(name, promise) {
+    this.#pending.add(name);
+    return promise.finally(() => this.#pending.delete(name));
+  }
 
   /** Says that one of a bounded number of steps is done. */
   progress = () => this.#watchdog.refresh();
