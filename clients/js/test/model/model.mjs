@@ -122,6 +122,9 @@ export class Model {
     const own = device.sure[`${list} ${filter} ${id}`];
     const since = live ? this.time : own > (whole ?? -1) ? own : whole;
     const bases = this.#versions(device, list, id, since);
+    const brief = isOnline(device) ? this.#brief(device.user, list, id, this.time) : [];
+    // A list that is refused in the middle of a step keeps what it has got until then.
+    if (!live) bases.push(...brief);
     const chosen = (version) => matches(filter, version?.data, id);
     if (filter === "all" || bases.every(chosen)) return new Set(bases);
     const edits = editsOf(device, `${list}/${id}`);
@@ -130,7 +133,6 @@ export class Model {
     // makes one of them match is laid over the last version that the device has, if any.
     const missed = edits.findLast(({ status }) => status === 404)?.time;
     const older = this.#versions(device, list, id, missed > (whole ?? -1) ? missed : whole);
-    const brief = isOnline(device) ? this.#brief(device.user, list, id, this.time) : [];
     return new Set([undefined, ...bases, ...older, ...brief]);
   }
 
