@@ -1,8 +1,9 @@
-// What the model (see ./model) allows in races that its random runs seldom reach.
+// Cases of the model itself (see ./model) that its random runs seldom reach.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Model } from "./model/model.mjs";
 import { store } from "./model/server.mjs";
+import { World } from "./model/world.mjs";
 
 /**
  * Bob may read only the records `shared`. Within one step, Alice changes "a", deletes it, and makes
@@ -29,4 +30,18 @@ test("a list that is refused during a step may keep what it was allowed to read"
 
 test("a list that stays live may not keep a version that came and went", () => {
   assert.deepEqual(afterReplacing(["a", "b"]), ["live", []]);
+});
+
+test("the report of a difference has each version of a record's last step once", async () => {
+  const world = { model: new Model(), devices: Array(3).fill({ tabs: [] }) };
+  const { model } = world;
+  for (const step of [1, 2]) {
+    for (const write of [1, 2, 3]) {
+      const data = { title: `v${step}.${write}` };
+      store(model.server, "tasks/a", { data }, "office", model.time);
+    }
+    model.tick();
+  }
+  const report = await World.prototype.describe.call(world);
+  assert.deepEqual(report.match(/v\d\.\d/g), ["v2.3", "v2.1", "v2.2"]);
 });

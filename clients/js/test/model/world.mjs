@@ -35,8 +35,10 @@ export class World {
   async describe() {
     const { time, restores, server, devices } = this.model;
     const lines = [{ time, restores, ...server, records: undefined }];
-    for (const [key, { previous, left, ...version }] of Object.entries(server.records)) {
-      lines.push({ key, ...version });
+    // Versions share their ancestors, so JSON that followed these links would grow exponentially.
+    const alone = ({ previous, brief, ...version }) => version;
+    for (const [key, version] of Object.entries(server.records)) {
+      lines.push({ key, ...alone(version), brief: version.brief.map(alone) });
     }
     for (const [i, { edits, sure, offers, ...device }] of devices.entries()) {
       const unsent = (await this.devices[i].tabs[0]?.q.unsent()) ?? [];
