@@ -68,9 +68,10 @@ func (s *Signer) BeforeCommit(ctx context.Context, c *plugins.Change) error {
 		c.Discard = c.New == nil || !bytes.Equal(dataOf(c.Old), c.New.Data)
 	case collection == r.source && c.Kind == "record":
 		s.edit(c, r)
-		return checkEditor(c, r)
+		return cmp.Or(checkEditor(c, r), s.awaitStep(ctx, r.source))
 	case collection == r.source:
 		c.After = append(c.After, func(tx plugins.Tx) error { return s.follow(ctx, tx, c, r) })
+		return s.awaitStep(ctx, r.source)
 	case c.Kind == "record":
 		return forbidden("Only the signer writes the records of a published collection. Change those of %s.", r.source)
 	case c.New == nil:

@@ -337,6 +337,7 @@ func (p *publisher) deferred() error {
 	return &plugins.Deferred{Work: func(ctx context.Context) error {
 		defer p.close()
 		plugins.Remember(ctx, asksSoFar{}, asks+1)
+		p.signer.hold(ctx, p.source)
 		for _, m := range p.unsigned {
 			if err := p.admit(len(m.payload)); err != nil {
 				return err

@@ -84,6 +84,7 @@ type Signer struct {
 
 	leads atomic.Bool
 	busy  sync.Map // see admit
+	held  sync.Map // by source: see hold
 }
 
 var (

@@ -46,6 +46,11 @@ type step struct {
 
 // follow does what the change of a source collection asks for.
 func (s *Signer) follow(ctx context.Context, tx plugins.Tx, c *plugins.Change, r resource) error {
+	if c.Old != nil && (c.New == nil || text(c.Old.Data, "status") != text(c.New.Data, "status")) {
+		if err := s.beforeStep(ctx, c); err != nil {
+			return err
+		}
+	}
 	defer c.Meter.Since(c.Meter.Now(), "plugins.signer.seconds")
 	st := &step{publisher: s.newPublisher(ctx, tx, r, c.UserID, c.Now, c.Work), change: c}
 	defer st.close()

@@ -1,0 +1,46 @@
+package signer
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"strings"
+	"sync"
+	"testing"
+)
+
+// editWithoutPause has "ed" write drafts until the test ends. Each of them has to be stored.
+func (s *site) editWithoutPause() {
+	ctx, stop := context.WithCancel(s.Context())
+	var editors sync.WaitGroup
+	s.Cleanup(func() { stop(); editors.Wait() })
+	editors.Go(func() {
+		client := s.Nodes[0].Client("basicauth:ed")
+		for i := 0; ctx.Err() == nil; i++ {
+			req, _ := http.NewRequest(http.MethodPut, s.Nodes[0].URL()+src+"/records/busy", strings.NewReader(fmt.Sprintf(`{"data":{"n":%d}}`, i)))
+			req.Header.Set("Content-Type", "application/json")
+			resp, err := client.Do(req)
+			if err != nil {
+				s.Error(err)
+				return
+			}
+			if resp.Body.Close(); resp.StatusCode > http.StatusCreated {
+				s.Errorf("an edit got %d", resp.StatusCode)
+				return
+			}
+		}
+	})
+}
+
+func TestALongStepEndsWhileDraftsAreEdited(t *testing.T) {
+	for name, settings := range map[string][]string{"local": nil, "autograph": withAutograph(t, "main-workspace")} {
+		t.Run(name, func(t *testing.T) {
+			s := open(t, settings...)
+			s.imports(1500, `{"a":"`+strings.Repeat("x", 500)+`"}`)
+			s.editWithoutPause()
+			s.ask(200, "ed", toReview)
+			s.batch(200, "ed", part("PUT", src+"/records/a", "{}"), part("PATCH", src, `{"status":"to-rollback"}`))
+			s.do(404, "ed", "GET", src+"/records/i1500-0", "")
+		})
+	}
+}
