@@ -60,6 +60,9 @@ func (s *Signer) BeforeCommit(ctx context.Context, c *plugins.Change) error {
 	if c.Kind == "group" {
 		return s.guardGroup(c)
 	}
+	if err := s.checkReferences(c); err != nil {
+		return err
+	}
 	_, collection := fsm.Scopes(c.Path)
 	r, ok := s.find(collection)
 	switch {
@@ -109,8 +112,8 @@ func (s *Signer) unlessInUse(r resource) func(plugins.Tx) error {
 // break a signature or hold up a publication. They have to write the source too, because the bucket of
 // the copies belongs to whoever was first.
 func checkCopy(ctx context.Context, c *plugins.Change, r resource) error {
-	if may, err := c.May("write", r.source); !may {
-		return cmp.Or(err, forbidden("Only writers of %s can change its published copies.", r.source))
+	if err := needsSource(c, r, "change"); err != nil {
+		return err
 	}
 	for _, name := range []string{"signature", "signatures"} {
 		if !canon.Equal(member(dataOf(c.Old), name), member(c.New.Data, name)) {
@@ -130,6 +133,30 @@ func checkCopy(ctx context.Context, c *plugins.Change, r resource) error {
 			o, err := tx.Get(c.Path)
 			return cmp.Or(err, put(tx, c.Path, o.Data, o.ACL))
 		})
+	}
+	return nil
+}
+
+// checkReferences lets only the writers of a source declare references to its copies. These can refuse the
+// deletion of a record, and so keep it from being withdrawn.
+func (s *Signer) checkReferences(c *plugins.Change) error {
+	if c.Kind != "collection" || c.Cause != plugins.ByRequest {
+		return nil
+	}
+	for field, ref := range member(member(dataOf(c.New), "quinto"), "refs").Members() {
+		to := c.Path.List().Child(text(ref, "to"))
+		if r, ok := s.find(to); ok && to != r.source && !canon.Equal(ref, member(plugins.Declaration(c.Old, "refs"), field)) {
+			if err := needsSource(c, r, "declare references to"); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func needsSource(c *plugins.Change, r resource, what string) error {
+	if may, err := c.May("write", r.source); !may {
+		return cmp.Or(err, forbidden("Only writers of %s can %s its published copies.", r.source, what))
 	}
 	return nil
 }

@@ -194,3 +194,15 @@ func TestAVariableForAnUnnamedCollectionStopsTheStart(t *testing.T) {
 		t.Errorf("the start: %v", err)
 	}
 }
+
+// A reference can refuse the deletion of its target, which would keep a record from being withdrawn.
+func TestAStrangerCannotReferToACopy(t *testing.T) {
+	s := open(t, "signer.resources", "main-workspace/c -> main/c")
+	s.do(200, "ed", "PATCH", "buckets/main", `{"permissions":{"write":["basicauth:eve"]}}`)
+	const toCopy = `{"data":{"quinto":{"refs":{"to":{"to":"c"}}}}}`
+	s.has(s.do(403, "eve", "PUT", dst+"2", toCopy), "Only writers of /"+src)
+	s.do(201, "eve", "PUT", dst+"2", `{"data":{"quinto":{"refs":{"to":{"to":"c2"}}}}}`)
+	s.do(403, "eve", "PATCH", dst+"2", toCopy)
+	s.do(200, "ed", "PATCH", dst+"2", toCopy)
+	s.do(200, "eve", "PATCH", dst+"2", `{"data":{"title":"votes"}}`)
+}
