@@ -112,7 +112,7 @@ func (s *Signer) unlessInUse(r resource) func(plugins.Tx) error {
 // break a signature or hold up a publication. They have to write the source too, because the bucket of
 // the copies belongs to whoever was first.
 func checkCopy(ctx context.Context, c *plugins.Change, r resource) error {
-	if err := needsSource(c, r, "change"); err != nil {
+	if err := cmp.Or(needsSource(c, r, "change"), checkMetadata(dataOf(c.Old), c.New.Data)); err != nil {
 		return err
 	}
 	for _, name := range []string{"signature", "signatures"} {

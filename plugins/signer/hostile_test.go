@@ -206,3 +206,8 @@ func TestAStrangerCannotReferToACopy(t *testing.T) {
 	s.do(200, "ed", "PATCH", dst+"2", toCopy)
 	s.do(200, "eve", "PATCH", dst+"2", `{"data":{"title":"votes"}}`)
 }
+
+func TestTheMetadataOfACopyHaveABound(t *testing.T) {
+	s := open(t)
+	s.has(s.do(413, "ed", "PATCH", dst, `{"data":{"a":"`+strings.Repeat("x", MaxMetadataBytes)+`"}}`), "KiB of metadata")
+}

@@ -311,16 +311,29 @@ func putSignatures(tx plugins.Tx, collection fsm.Path, what receipt, signatures 
 	for _, s := range signatures {
 		list.Add(s)
 	}
-	data := canon.Set(canon.Set(o.Data, "signatures", list.Value()), "signature", signatures[0])
+	data := withPublished(canon.Set(canon.Set(o.Data, "signatures", list.Value()), "signature", signatures[0]), metadata)
+	if err := checkMetadata(o.Data, data); err != nil && metadata != nil {
+		return err
+	}
+	return cmp.Or(tx.Stage(row), put(tx, collection, data, o.ACL))
+}
+
+// withPublished returns the data of a copy with the publishedFields of its source.
+func withPublished(data, source canon.Value) canon.Value {
 	for _, name := range publishedFields {
-		if v, ok := metadata.Get(name); ok {
+		if v, ok := source.Get(name); ok {
 			data = canon.Set(data, name, v)
 		}
 	}
-	if len(data) > max(MaxMetadataBytes, len(o.Data)) && metadata != nil {
+	return data
+}
+
+// checkMetadata refuses the data of a copy if they grow beyond MaxMetadataBytes.
+func checkMetadata(before, after canon.Value) error {
+	if len(after) > max(MaxMetadataBytes, len(before)) {
 		return &plugins.Error{Status: http.StatusRequestEntityTooLarge, Message: fmt.Sprintf("A published collection can have %d KiB of metadata.", MaxMetadataBytes>>10)}
 	}
-	return cmp.Or(tx.Stage(row), put(tx, collection, data, o.ACL))
+	return nil
 }
 
 // deferred returns the *plugins.Deferred that gets the missing signatures, or nil.
