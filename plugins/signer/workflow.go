@@ -57,7 +57,7 @@ func (s *Signer) follow(ctx context.Context, tx plugins.Tx, c *plugins.Change, r
 	err := st.run()
 	if errors.Is(err, fsm.ErrTooLarge) {
 		return &plugins.Error{Status: http.StatusRequestEntityTooLarge, Message: fmt.Sprintf(
-			"%d changed records are more than one transaction holds: about 20,000 or 6 MiB, and half as many with a history. "+
+			"%d changed records and the collection's metadata are more than one transaction holds: about 20,000 or 6 MiB, and half as many with a history. "+
 				"Undo some of the changes, and publish them in several steps.", st.mostChanges)}
 	}
 	return cmp.Or(err, st.deferred())
@@ -161,8 +161,7 @@ func (st *step) requestReview() error {
 	if err != nil {
 		return err
 	}
-	// Nobody is asked to review what could not be approved.
-	err = st.tx.Try(func(tx plugins.Tx) error { return st.write(tx, st.destination, pending, false) })
+	err = st.tx.Try(func(tx plugins.Tx) error { return st.rehearse(tx, pending) })
 	row, failed := requests.Put(rowOf(requests, st.source), request{pending.digest()})
 	if err = cmp.Or(err, failed); err != nil {
 		return err
@@ -180,6 +179,22 @@ func (st *step) requestReview() error {
 	}
 	st.become(toReview, lastRequest)
 	return cmp.Or(err, st.tx.Stage(row))
+}
+
+// rehearse writes as much as the approval will, so that nobody is asked to review what could not be approved.
+func (st *step) rehearse(tx plugins.Tx, pending differences) error {
+	err := st.write(tx, st.destination, pending, false)
+	for _, p := range st.copies() {
+		_, failed := st.prepare(tx, p)
+		o, unread := tx.Get(p)
+		if err = cmp.Or(err, failed, unread); err != nil {
+			return err
+		}
+		// The source is written once for each copy.
+		err = cmp.Or(put(tx, p, withPublished(o.Data, st.data), o.ACL), put(tx, st.source, st.data, st.acl))
+	}
+	// These stand for the reviewer's own change, and for its answer.
+	return cmp.Or(err, put(tx, st.source, st.data, st.acl), put(tx, st.source, st.data, st.acl))
 }
 
 func (st *step) approve() error {

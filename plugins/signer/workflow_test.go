@@ -317,3 +317,14 @@ func TestAllKeysAreOnlyReplacedOnRequest(t *testing.T) {
 	s.ask(200, "ed", toResign)
 	s.serves(dst, "a", "b")
 }
+
+func TestTheMetadataCountForTheSizeOfAnApproval(t *testing.T) {
+	for _, resources := range []string{defaultResources, "main-workspace/c -> main/c"} {
+		s := open(t, "signer.resources", resources, "history.exclude_resources", "/buckets/main /buckets/main-preview")
+		s.do(200, "ed", "PATCH", src, `{"data":{"flags":["`+strings.Repeat("x", 240_000)+`"]}}`)
+		s.imports(7, `{"a":"`+strings.Repeat("x", 940_000)+`"}`)
+		s.has(s.ask(413, "ed", toReview), "more than one transaction holds")
+		s.do(200, "ed", "DELETE", src+"/records?_limit=2", "")
+		s.publish()
+	}
+}
