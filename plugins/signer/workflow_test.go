@@ -328,3 +328,15 @@ func TestTheMetadataCountForTheSizeOfAnApproval(t *testing.T) {
 		s.publish()
 	}
 }
+
+func TestDraftsCanBeDeletedBeyondAQuota(t *testing.T) {
+	s := open(t, "quinto.quota_bucket_bytes", "40000")
+	s.put("a", `{"a":"`+strings.Repeat("x", 1000)+`"}`)
+	s.put("b", `{"a":"`+strings.Repeat("x", 1000)+`"}`)
+	s.publish()
+	s.imports(1, `{"a":"`+strings.Repeat("x", 50_000)+`"}`)
+	s.do(507, "ed", "PUT", src+"/records/c", "")
+	s.do(200, "ed", "DELETE", src+"/records/a", "")
+	s.do(200, "admin", "PUT", src+"/records/b", `{"data":{}}`)
+	s.do(507, "ed", "PUT", src+"/records/b", `{"data":{"a":"`+strings.Repeat("x", 100)+`"}}`)
+}
