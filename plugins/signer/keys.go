@@ -1,6 +1,7 @@
 package signer
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/ecdsa"
@@ -115,10 +116,12 @@ func (keyFile) remote() bool { return false }
 
 func (f keyFile) read() (keys []*ecdsa.PrivateKey, err error) {
 	rest, err := os.ReadFile(string(f))
-	for err == nil {
+	// pem.Decode skips what it cannot read. The applications with that key would verify nothing.
+	for left := bytes.Count(rest, []byte("-----BEGIN")); left > 0 && err == nil; left-- {
 		var block *pem.Block
 		var key any
 		if block, rest = pem.Decode(rest); block == nil {
+			err = errors.New("a key is damaged, or does not begin at the start of a line")
 			break
 		}
 		switch block.Type {

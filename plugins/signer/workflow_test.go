@@ -340,3 +340,15 @@ func TestDraftsCanBeDeletedBeyondAQuota(t *testing.T) {
 	s.do(200, "admin", "PUT", src+"/records/b", `{"data":{}}`)
 	s.do(507, "ed", "PUT", src+"/records/b", `{"data":{"a":"`+strings.Repeat("x", 100)+`"}}`)
 }
+
+func TestNothingIsSignedWithoutADamagedKey(t *testing.T) {
+	s := open(t)
+	good := text(vector(t, "signature"), "private_key")
+	for _, damaged := range []string{"\ufeff" + good, " " + good, strings.Replace(good, "\nM", "\n?", 1), good[:len(good)/2]} {
+		os.WriteFile(s.key, []byte(damaged+"\n"+good), 0o600)
+		s.has(s.do(503, "", "GET", "__heartbeat__", ""), `"signer":false`)
+		s.ask(500, "ed", toResign)
+	}
+	os.WriteFile(s.key, []byte("# made in May\n"+good+"\n"+good), 0o600)
+	s.ask(200, "ed", toResign)
+}
