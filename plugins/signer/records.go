@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
+	"math"
 	"slices"
 	"strings"
 
@@ -69,6 +70,25 @@ func (all differences) inOrder() differences {
 	return slices.SortedStableFunc(slices.Values(all), func(a, b difference) int {
 		return cmp.Or(cmp.Compare(b.old.time, a.old.time), cmp.Compare(b.new.time, a.new.time))
 	})
+}
+
+// keepTimesApart moves the time of a new record back if a record of have, or another new one, has it too.
+func (all differences) keepTimesApart(have []record) {
+	taken := make(map[fsm.Timestamp]bool, len(have))
+	for _, r := range have {
+		taken[r.time] = true
+	}
+	free := fsm.Timestamp(math.MaxInt64) // it only falls, so that no time is looked at twice
+	for i := range all {
+		r := &all[i].new
+		if r.data != nil && taken[r.time] {
+			for free = min(free, r.time); taken[free]; {
+				free--
+			}
+			r.time = free
+		}
+		taken[r.time] = true
+	}
 }
 
 func (all differences) digest() string {

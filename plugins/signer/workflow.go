@@ -232,6 +232,7 @@ func (st *step) rollBack() error {
 	}
 	undone, err := st.compare(st.destination, st.source)
 	if err == nil {
+		undone.keepTimesApart(st.loaded[st.source])
 		err = st.write(st.tx, st.source, undone, true)
 	}
 	if err == nil && st.preview != "" {

@@ -352,3 +352,18 @@ func TestNothingIsSignedWithoutADamagedKey(t *testing.T) {
 	os.WriteFile(s.key, []byte("# made in May\n"+good+"\n"+good), 0o600)
 	s.ask(200, "ed", toResign)
 }
+
+// Clients that page with _before would miss one of two records with the same time.
+func TestARollbackGivesNoTwoRecordsTheSameTime(t *testing.T) {
+	s := open(t)
+	s.put("a", "{}")
+	s.put("b", "{}")
+	s.publish()
+	published, _ := member(s.get(dst+"/records/a"), "last_modified").Int()
+	s.stage(fsm.Op{Type: fsm.OpPut, Path: "/" + src + "/records/b", Data: []byte("{}"), LastModified: fsm.Timestamp(published), HasTime: true, Exact: true})
+	s.put("a", `{"n":1}`)
+	s.ask(200, "ed", toRollback)
+	if restored, _ := member(s.get(src+"/records/a"), "last_modified").Int(); restored >= published {
+		t.Errorf("a has the time %d, and b has %d", restored, published)
+	}
+}
