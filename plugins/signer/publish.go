@@ -133,11 +133,22 @@ func (p *publisher) compare(from, to fsm.Path) (differences, error) {
 	all := diff(want, have)
 	p.mostChanges = max(p.mostChanges, len(all))
 	for _, d := range all { // a record can be older than the plugin, or imported
-		if wrong, ok := errors.AsType[*plugins.Error](p.signer.checkRecord(d.new.data)); ok && from == p.source {
-			return nil, invalid("Record '%s': %s", d.new.id, wrong.Message)
+		if wrong := p.signer.checkRecord(d.new.data); wrong != nil && from == p.source {
+			return nil, naming(d.new.id, wrong)
 		}
 	}
 	return all, err
+}
+
+// naming adds the id of a record to a refusal, because the request of a step names none.
+func naming(id string, err error) error {
+	wrong, ok := errors.AsType[*plugins.Error](err)
+	if !ok {
+		return err
+	}
+	named := *wrong
+	named.Message = fmt.Sprintf("Record '%s': %s", id, wrong.Message)
+	return &named
 }
 
 // publish makes copies like the collection from, and signs them. It returns the summary of the last one.
@@ -231,7 +242,7 @@ func (p *publisher) write(tx plugins.Tx, to fsm.Path, all differences, restores 
 			return fsm.ErrTooLarge
 		}
 		if err = cmp.Or(err, p.work.Spend(len(op.Data)+writeWork), tx.Write(User, op)); err != nil {
-			return err
+			return naming(d.new.id, err)
 		}
 	}
 	if restores && len(all) > 0 { // or caches would keep what was undone

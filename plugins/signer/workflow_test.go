@@ -367,3 +367,13 @@ func TestARollbackGivesNoTwoRecordsTheSameTime(t *testing.T) {
 		t.Errorf("a has the time %d, and b has %d", restored, published)
 	}
 }
+
+func TestARefusedRollbackNamesTheRecord(t *testing.T) {
+	s := open(t)
+	s.batch(200, "ed", part("PUT", src+"2", "{}"), part("PUT", src+"2/records/t", "{}"), part("PATCH", src, `{"quinto":{"refs":{"to":{"to":"c2"}}}}`))
+	s.put("a", `{"to":"t"}`)
+	s.publish()
+	s.put("a", "{}")
+	s.do(200, "ed", "DELETE", src+"2/records/t", "")
+	s.has(s.ask(400, "ed", toRollback), "Record 'a'")
+}
