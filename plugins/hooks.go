@@ -100,7 +100,8 @@ type Change struct {
 	HasTime bool
 	// IsAdmin reports whether the sender is one of quinto.admin_principals. It is nil with ByImport.
 	IsAdmin func() bool
-	// May is like RouteRequest.May. An API key also needs a grant. It is nil with ByImport.
+	// May is like RouteRequest.May. An API key also needs a grant. It is nil with ByImport. For what
+	// Change.After writes, it answers for the sender of the request.
 	May func(permission string, at fsm.Path) (bool, error)
 	// Batch is the batch that the request is part of, or nil.
 	Batch *Batch

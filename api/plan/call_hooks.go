@@ -94,6 +94,9 @@ func withObjects(change *plugins.Change, old *fsm.Object, op *fsm.Op) *plugins.C
 
 // senderMay is plugins.Change.May.
 func (c *call) senderMay(permission string, at fsm.Path) (bool, error) {
+	if c.byPlugin && c.follows != nil {
+		return c.follows.senderMay(permission, at)
+	}
 	method := http.MethodPut
 	if permission == "read" {
 		method = http.MethodGet

@@ -377,3 +377,16 @@ func TestARefusedRollbackNamesTheRecord(t *testing.T) {
 	s.do(200, "ed", "DELETE", src+"2/records/t", "")
 	s.has(s.ask(400, "ed", toRollback), "Record 'a'")
 }
+
+func TestAWriterOfTheBucketCreatesASourceWhoseGroupsAndCopiesAreNamed(t *testing.T) {
+	s := open(t, "signer.resources", "main-workspace/c -> main/c\n  main-workspace/c2 -> main/c2\n  main-workspace/c3 -> main/c3")
+	rule := func(group string) string {
+		return `{"data":{"quinto":{"rules":{"check":[{"on":["delete"],"if":"member('` + group + `')","else":"No."}]}}}}`
+	}
+	s.do(201, "ed", "PUT", "buckets/main/collections/votes", `{"data":{"quinto":{"refs":{"to":{"to":"c2","delete":"cascade"}}}}}`)
+	s.do(201, "ed", "PUT", src+"2", rule("c2-reviewers"))
+	s.do(200, "ed", "PATCH", src, rule("c3-editors"))
+	s.do(200, "ed", "PATCH", workspace, `{"permissions":{"collection:create":["basicauth:eve"],"group:create":["basicauth:eve"]}}`)
+	s.has(s.do(403, "eve", "PUT", src+"3", ""), "A rule names this group")
+	s.do(201, "ed", "PUT", src+"3", "")
+}
