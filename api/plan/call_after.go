@@ -66,7 +66,9 @@ func (t tx) Write(user string, op fsm.Op) error {
 		op.Type = w.removal(op.Path).Type
 	}
 	if !old.Exists() {
-		err = w.checkCreation()
+		if err = w.checkCreation(); w.List == "/buckets" && p.follows != nil {
+			op.Name = p.follows.who.Principal() // for quotas
+		}
 	}
 	if err := cmp.Or(err, w.followFile(&op)); err != nil {
 		return err

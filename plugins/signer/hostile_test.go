@@ -211,3 +211,9 @@ func TestTheMetadataOfACopyHaveABound(t *testing.T) {
 	s := open(t)
 	s.has(s.do(413, "ed", "PATCH", dst, `{"data":{"a":"`+strings.Repeat("x", MaxMetadataBytes)+`"}}`), "KiB of metadata")
 }
+
+func TestTheBucketOfACopyCountsAtOnceForItsCreator(t *testing.T) {
+	s := open(t, "quinto.quota_user_bytes", "100000", "signer.resources", "main-workspace/c -> main/c\n  main-workspace/c2 -> other/c2")
+	large := part("PUT", "buckets/other/groups/g", `{"a":"`+strings.Repeat("x", 200_000)+`"}`)
+	s.has(s.batch(200, "ed", part("PUT", src+"2", "{}"), large), `"status":201`, `"status":507`)
+}
