@@ -390,3 +390,17 @@ func TestAWriterOfTheBucketCreatesASourceWhoseGroupsAndCopiesAreNamed(t *testing
 	s.has(s.do(403, "eve", "PUT", src+"3", ""), "A rule names this group")
 	s.do(201, "ed", "PUT", src+"3", "")
 }
+
+// Its port may have been allowed earlier, or on the server that it is imported from.
+func TestAWebhookThatIsNotAllowedStopsNoSource(t *testing.T) {
+	s := open(t, renewSetting, "1")
+	hooks := canon.Value(`{"webhooks":{"h":{"url":"https://example.com:9443/"}}}`)
+	s.Nodes[0].Write(s.Context(), func(v *fsm.View) ([]fsm.Op, error) {
+		o, err := v.Get("/" + src)
+		return []fsm.Op{{Type: fsm.OpPut, Path: o.Path, Data: canon.Set(o.Data, "quinto", hooks), ACL: o.ACL}}, err
+	})
+	s.has(s.get(src), "9443")
+	before := s.serves(dst)
+	s.put("a", "{}")
+	s.until("it is renewed", func() bool { return !canon.Equal(before, s.serves(dst)) })
+}

@@ -118,6 +118,10 @@ func (m *Metadata) BeforeCommit(_ context.Context, c *plugins.Change) error {
 	if c.New == nil {
 		return m.removed(settings, c)
 	}
+	// A plugin could not mend a declaration that the settings no longer allow.
+	if c.ByPlugin && c.Old != nil && bytes.Equal(plugins.Declaration(c.Old, metadataHooks), plugins.Declaration(c.New, metadataHooks)) {
+		return nil
+	}
 	value, err := settings.Setting(rowName(c.Path))
 	if err != nil {
 		return err
