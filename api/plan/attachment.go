@@ -304,7 +304,7 @@ func (c *call) followFile(op *fsm.Op) error {
 		c.files.Unlink(own, true)
 		c.released = append(c.released, own.Location)
 	}
-	for _, location := range links.Candidates(after) {
+	for _, location := range c.rules.Candidates(op.Path.Parent(), after) {
 		if err := c.nameFile(op, location, location == after); err != nil {
 			return err
 		}

@@ -10,6 +10,7 @@ import (
 	"quinto/api/attach/links"
 	"quinto/cmd/command"
 	"quinto/fsm"
+	"quinto/fsm/canon"
 )
 
 // backedUp makes an archive, and returns a function that restores from it with an exit code.
@@ -142,4 +143,24 @@ func TestRecordsThatWereImportedWithoutTheirFilesCanBeRolledBack(t *testing.T) {
 	s.ask(200, "ed", toReview)
 	s.ask(200, "ed", toRollback)
 	s.serves(pre, "a")
+}
+
+func TestAPublishedFileStaysAfterAChangeOfTheBaseURL(t *testing.T) {
+	for _, bases := range [][3]string{ // before, after, and the folder
+		{"https://cdn.example/files/", "https://cdn.example/", ""},
+		{"https://cdn.example/", "https://cdn.example/files/", "files"},
+		{"/files/", "https://cdn.example/", "{collection_id}"},
+		{"//cdn.example/", "", "a/b/c"},
+	} {
+		s := open(t, "attachment.base_url", bases[1], "attachment.folder", bases[2])
+		location := strings.TrimPrefix(s.upload("a", "first"), "attachments/"+bases[1])
+		s.publish()
+		for _, collection := range []string{src, pre, dst} { // as they were before the change
+			data := canon.Delete(canon.Delete(s.get(collection+"/records/a"), "id"), "last_modified")
+			data = bytes.Replace(data, []byte(bases[1]+location), []byte(bases[0]+location), 1)
+			s.stage(fsm.Op{Type: fsm.OpPut, Path: fsm.Path("/" + collection + "/records/a"), Data: data})
+		}
+		s.upload("a", "second")
+		s.has(s.do(200, "", "GET", "attachments/"+location, ""), "first")
+	}
 }

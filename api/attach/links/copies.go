@@ -48,16 +48,25 @@ func (p *Rules) LocationIn(data canon.Value) string {
 	return strings.TrimPrefix(url, p.baseURL)
 }
 
-// Candidates returns the locations that a result of LocationIn can mean. A URL has several, because after
-// a change of base_url it is not known where that ends.
-func Candidates(location string) (all []string) {
-	tries := 1
-	if strings.Contains(location, "://") {
-		tries += maxBaseSegments
+// Candidates returns the locations that a result of LocationIn can mean in a collection with copies. After
+// a change of base_url it is not known where the former one ends. So a location that is not as deep as new
+// files are can mean each end of its URL.
+func (p *Rules) Candidates(collection fsm.Path, location string) (all []string) {
+	sharing := p.Copies(collection)
+	if location == "" || sharing == nil {
+		return nil
 	}
-	for ; tries > 0 && location != "" && len(location) <= fsm.MaxNameBytes; tries-- {
-		all = append(all, location)
-		_, location, _ = strings.Cut(location, "/")
+	folder := p.of(sharing[len(sharing)-1].Child("records").Child("any")).folder
+	depth := len(strings.FieldsFunc(folder, func(r rune) bool { return r == '/' }))
+	rest, tries := location, 1
+	if strings.Count(location, "/") != depth || strings.Contains("/"+location, "//") {
+		rest, tries = p.URL(location), 1+strings.Count(p.baseURL, "/")+maxBaseSegments
+	}
+	for ; tries > 0 && rest != ""; tries-- {
+		if len(rest) <= fsm.MaxNameBytes {
+			all = append(all, rest)
+		}
+		_, rest, _ = strings.Cut(rest, "/")
 	}
 	return all
 }
@@ -107,7 +116,7 @@ func (c *Copies) scan(list fsm.Path) (namers, error) {
 	all := namers{}
 	return all, c.state.Scan(list, fsm.ScanOptions{Borrow: true, Keep: mayNameFile}, func(o *fsm.Object) bool {
 		id := strings.Clone(o.Path.ID())
-		for _, location := range Candidates(strings.Clone(c.rules.LocationIn(o.Data))) {
+		for _, location := range c.rules.Candidates(list.List(), strings.Clone(c.rules.LocationIn(o.Data))) {
 			if all[location] == "" {
 				all[location] = id
 			} else {
@@ -149,7 +158,7 @@ func (c *Copies) Holder(row *Row, hash string) (record fsm.Path, err error) {
 	for _, collection := range c.rules.Copies(row.Record.Parent()) {
 		list := collection.Child("records")
 		err = errors.Join(err, c.state.RequireList(list), c.state.Scan(list, options, func(o *fsm.Object) bool {
-			if o.Path != row.Record && bytes.Contains(o.Data, sought) && slices.Contains(Candidates(c.rules.LocationIn(o.Data)), row.Location) {
+			if o.Path != row.Record && bytes.Contains(o.Data, sought) && slices.Contains(c.rules.Candidates(collection, c.rules.LocationIn(o.Data)), row.Location) {
 				record = o.Path
 			}
 			return true
