@@ -21,7 +21,7 @@ func (c *Changes) lead(r *plugins.RouteRequest, changeset bool) (*plugins.RouteR
 	if changeset && strings.Contains(expected, `"`) {
 		return &plugins.RouteResponse{Redirect: c.elsewhere(r, "_expected", strings.ReplaceAll(expected, `"`, ""))}, nil
 	}
-	if since == "" {
+	if since == "" || since == "null" && !changeset { // which any list takes for none
 		return nil, nil
 	}
 	from, err := strconv.ParseInt(since, 10, 64)

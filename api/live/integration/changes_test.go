@@ -149,6 +149,9 @@ kinto.monitor.changes.record_cache_maximum_expires_seconds = 1234
 	if status, _, body := get(t, list, "", "If-None-Match", "W/"+etag); status != 200 || len(body["data"].([]any)) != 0 {
 		t.Errorf("If-None-Match: %d %v", status, body)
 	}
+	if status, _, all := get(t, list+"?_since=null", ""); status != 200 || len(all["data"].([]any)) != 1 { // as on any list
+		t.Errorf("_since=null: %d %v", status, all)
+	}
 	if status, _, _ := get(t, list, "", "If-None-Match", "*"); status != 412 {
 		t.Errorf("If-None-Match: *: %d", status)
 	}
