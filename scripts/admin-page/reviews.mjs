@@ -86,4 +86,29 @@ export default [
       site.close();
     }),
   },
+  {
+    name: "reviews: a browser keeps no bad answer of a cache, and verifies in a sandbox too",
+    run: withSigner("cached", async ({ page }, server, { propose, key }) => {
+      await propose({ text: "good" });
+      await server.api("PATCH", source, { data: { status: "to-sign" } });
+      const code = readFileSync(new URL("../../clients/js/dist/published.js", import.meta.url));
+      let changeset = "<html>";
+      const site = createServer(({ url }, out) => {
+        const [type, body] = url === "/published.js" ? ["text/javascript", code] : ["text/html", url.includes("changeset") ? changeset : ""];
+        const sandbox = url === "/sandbox" && { "content-security-policy": "sandbox allow-scripts" };
+        out.writeHead(200, { "content-type": type, "cache-control": "max-age=31536000", "access-control-allow-origin": "*", ...sandbox }).end(body);
+      });
+      await new Promise((done) => site.listen(0, "127.0.0.1", done).unref());
+      const url = `http://127.0.0.1:${site.address().port}`;
+      const options = `{ url: "${url}/c", keys: ["${key}"], storage: { getItem() {}, setItem() {} } }`;
+      const sync = () => page.evaluate(`import("${url}/published.js").then((m) => m.published(${options}).sync()).then((copy) => copy.records[0].text, (e) => e.reason ?? e.name)`);
+      await page.goto(url);
+      assert.equal(await sync(), "altered");
+      changeset = await server.text(`${destination}/changeset?_expected=0`);
+      assert.equal(await sync(), "good");
+      await page.goto(`${url}/sandbox`);
+      assert.equal(await sync(), "good");
+      site.close();
+    }),
+  },
 ];

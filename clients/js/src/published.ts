@@ -36,8 +36,9 @@ export class SyncError extends Error {
   }
 }
 
-/** How long a request may take, in ms. */
+/** A download ends if `leastBytes` more, or the rest, do not arrive within `timeout` ms. */
 const timeout = 60_000;
+const leastBytes = 64 << 10;
 /** Bounds the work that a forged answer causes. The server makes no more. */
 const maxSignatures = 8;
 const maxBytes = 64 << 20;
@@ -109,7 +110,7 @@ function merge(changeset: string, earlier?: Signed): Signed {
     payload: canonical({ sdata, slast_modified: `s${stimestamp.slice(1)}` }),
     signatures: (smetadata.ssignatures ?? [smetadata.ssignature]) // as imported from older servers
       .slice(0, maxSignatures)
-      .map((one: any) => one.ssignature.slice(1)),
+      .map((one: any) => /^s([\w+/-]{128})$/.exec(one?.ssignature)?.[1] ?? ""), // which fits no key
   };
 }
 
@@ -145,26 +146,45 @@ const importKey = async (key: string) =>
     ["verify"],
   );
 
-async function read(answer: Response) {
-  if (!answer.body) return answer.text(); // React Native has no streams
+async function get(url: string) {
+  const stop = new AbortController();
+  let timer: ReturnType<typeof setTimeout> | undefined;
   let bytes = 0;
-  const limit = new TransformStream({
-    transform(chunk, to) {
-      if ((bytes += chunk.length) > maxBytes) throw new Error("the answer is too long");
-      to.enqueue(chunk);
-    },
-  });
-  return new Response(answer.body.pipeThrough(limit)).text();
+  let due = 0;
+  const extend = () => {
+    clearTimeout(timer);
+    timer = setTimeout(() => stop.abort(), timeout);
+    due = bytes + leastBytes;
+  };
+  // A browser would keep a bad answer for as long as the cache tells it to. React Native, which has
+  // no IndexedDB, would add the time to the URL, and so pass the cache.
+  const cache = globalThis.indexedDB ? "no-store" : undefined;
+  try {
+    extend();
+    const answer = await fetch(url, { credentials: "omit", cache, signal: stop.signal });
+    const limit = () =>
+      new TransformStream({
+        transform(chunk, to) {
+          if ((bytes += chunk.length) > maxBytes) throw new Error("the answer is too long");
+          if (bytes >= due) extend();
+          to.enqueue(chunk);
+        },
+      });
+    // React Native has no streams.
+    const limited = answer.body ? new Response(answer.body.pipeThrough(limit())) : answer;
+    const text = await limited.text();
+    if (!answer.ok) throw new Error(`status ${answer.status}`);
+    return text;
+  } finally {
+    clearTimeout(timer);
+  }
 }
 
 async function download(url: string, keys: CryptoKey[], earlier?: Signed): Promise<Signed> {
   let text;
   try {
     const query = earlier ? `&_since=${timeOf(earlier)}` : "";
-    const init = { credentials: "omit", signal: AbortSignal.timeout(timeout) } as const;
-    const answer = await fetch(`${url.replace(/\/$/, "")}/changeset?_expected=0${query}`, init);
-    text = await read(answer);
-    if (!answer.ok) throw new Error(`status ${answer.status}`);
+    text = await get(`${url.replace(/\/$/, "")}/changeset?_expected=0${query}`);
   } catch (cause) {
     throw new SyncError("unreachable", cause);
   }
@@ -203,7 +223,9 @@ export function published<T = Record<string, unknown>>(options: Options) {
     await storage.setItem(url, JSON.stringify((kept = signed)));
     return copy(signed);
   }
-  const alone = async () => globalThis.navigator?.locks?.request(url, sync) ?? sync();
+  // A sandboxed frame, whose origin is "null", may not use locks.
+  const locks = globalThis.origin === "null" ? undefined : globalThis.navigator?.locks;
+  const alone = async () => locks?.request(url, sync) ?? sync();
 
   return {
     /** Returns the kept copy, without the network. It is verified again. */

@@ -106,6 +106,38 @@ test("a copy without a list of signatures verifies", async () => {
   assert.equal(ids(await open().sync()), "a");
 });
 
+test("a malformed signature does not hide a good one", async () => {
+  const { open, publish, disk } = await collection("malformed");
+  await publish({ a: "{}" });
+  for (const bad of ["null", "{}", '{"signature":"?"}']) {
+    disk.clear();
+    forge = (text) => text.replace('"signatures":[', `$&${bad},`);
+    assert.equal(ids(await open().sync()), "a", bad);
+  }
+});
+
+test("a slow download ends, and one that drips is given up", async (t) => {
+  const { open, publish, changeset } = await collection("slow");
+  await publish({ a: `{"text":"${"x".repeat(300_000)}"}` });
+  const body = Buffer.from(await changeset());
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  let bytesIn25Seconds = 1000;
+  t.mock.method(globalThis, "fetch", async (_, { signal }) => {
+    let sent = 0;
+    const pull = async (to) => {
+      await new Promise(setImmediate);
+      t.mock.timers.tick(25_000);
+      signal.throwIfAborted();
+      to.enqueue(body.subarray(sent, (sent += bytesIn25Seconds)));
+      if (sent >= body.length) to.close();
+    };
+    return new Response(new ReadableStream({ pull }));
+  });
+  await assert.rejects(open().sync(), { reason: "unreachable" });
+  bytesIn25Seconds = 40_000;
+  assert.equal(ids(await open().sync()), "a");
+});
+
 test("an older copy is refused, also if another tab has got the newer one", async () => {
   const { open, publish, changeset, disk } = await collection("older");
   await publish({ a: "{}" });
