@@ -66,6 +66,12 @@ export default [
       await press("Roll back");
       await user.sees("0 changes");
       assert.equal((await server.json(`${source}/records/dark`)).data.percent, 99);
+      // After a restore, only an approval may mend the signature of a collection without changes.
+      await page.getByRole("button", { name: "Request a review" }).waitFor();
+      assert.equal(await page.getByRole("button", { name: "Roll back" }).count(), 0);
+      await user.visit("#/data/drafts/flags/-/settings");
+      await page.getByRole("button", { name: /^Delete/ }).click();
+      await user.sees("Its published copy is emptied");
     }),
   },
   {

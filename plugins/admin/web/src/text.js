@@ -254,7 +254,9 @@ export const settings = {
   deleteTitle: { bucket: (id) => `Delete the bucket ${id}?`, collection: (id) => `Delete the collection ${id}?` },
   deleteText: {
     bucket: (n) => `${n === null ? 'Everything' : `${some(n, 'collection')} with all records`} in it will be deleted.`,
-    collection: (n) => `${n === null ? 'All records' : some(n, 'record')} in it will be deleted.`,
+    collection: (n, published) =>
+      `${n === null ? 'All records' : some(n, 'record')} in it will be deleted.` +
+      (published ? ' Its published copy is emptied without a review, and so is that of each device.' : ''),
   },
   deleted: (id) => `${id} is deleted.`,
 };

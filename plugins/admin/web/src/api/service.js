@@ -8,6 +8,12 @@ export const hello = signal(null);
 /** @param {string} name such as 'history' or 'schema' */
 export const can = (name) => Boolean(hello.value?.capabilities?.[name]);
 
+/** Reports whether the signer publishes a collection. */
+export const isSource = (bucket, id) =>
+  hello.value?.capabilities?.signer?.resources.some(
+    ({ source }) => source.bucket === bucket && (source.collection ?? id) === id,
+  );
+
 export const readonly = computed(() => Boolean(hello.value?.settings?.readonly));
 
 /** Requests GET /v1/. The answer also has the user if the credentials are right. */

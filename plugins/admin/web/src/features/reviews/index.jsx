@@ -94,7 +94,7 @@ function Review({ ids }) {
         {status(one)} <a href={href(['data', ...ids])}>{text.edit}</a>
       </p>
       {open && meta[field] && <p>{`${who}: ${meta[field]}`}</p>}
-      {!readonly.value && one.writes && open && (
+      {!readonly.value && one.writes && (open || one.asks) && (
         <section>
           <Field label={text.comment}>
             {(props) => <input {...props} value={comment} onInput={(event) => setComment(event.target.value)} />}
@@ -103,7 +103,7 @@ function Review({ ids }) {
             {one.asks && step('to-review', 'main')}
             {one.approves && step('to-sign', 'main')}
             {one.waits && step('work-in-progress')}
-            {step('to-rollback', 'danger')}
+            {open && step('to-rollback', 'danger')}
           </div>
         </section>
       )}
