@@ -66,6 +66,7 @@ type Node struct {
 	differences differences
 	renewed     chan struct{} // signals that new certificates are in use
 	caughtUp    atomic.Bool
+	candidacy   candidacy
 	fresh       freshness
 	incoming    atomic.Pointer[watchedReader] // the last snapshot from a leader
 	hold        logHold
@@ -292,7 +293,7 @@ func (n *Node) startRaft(notify chan<- bool) error {
 	})}
 	c := raft.DefaultConfig()
 	c.LocalID = raft.ServerID(n.cfg.Name)
-	c.HeartbeatTimeout, c.ElectionTimeout = n.cfg.HeartbeatTimeout, n.cfg.ElectionTimeout
+	c.HeartbeatTimeout, c.ElectionTimeout = n.timeouts(n.inThePast())
 	c.LeaderLeaseTimeout, c.CommitTimeout = n.cfg.LeaderLease, n.cfg.CommitTimeout
 	c.MaxAppendEntries = MaxAppendEntries
 	c.SnapshotThreshold, c.TrailingLogs = n.cfg.SnapshotEntries, n.cfg.TrailingEntries
@@ -301,9 +302,6 @@ func (n *Node) startRaft(notify chan<- bool) error {
 	c.NotifyCh = notify
 	c.Logger = logger
 	n.goRun(n.trans.listen)
-	if n.ident.Get().Rebuilding {
-		n.goRun(n.endRebuild)
-	}
 	r, err := raft.NewRaft(c, n.stateMachine(), n.logs, n.stable, heldSnapshots{n.store.Snapshots(), &n.hold}, n.trans)
 	if err != nil {
 		return errors.Join(fmt.Errorf("cluster: raft: %w", err), n.trans.Close())
@@ -311,6 +309,9 @@ func (n *Node) startRaft(notify chan<- bool) error {
 	n.raft = r
 	n.trans.raft.Store(r)
 	n.members.SetRaft(r)
+	if n.ident.Get().Rebuilding {
+		n.goRun(n.endRebuild)
+	}
 	return nil
 }
 

@@ -71,12 +71,14 @@ func (t *raftTransport) answer(rpc *raft.RPC) bool {
 			return true
 		}
 	case *raft.AppendEntriesRequest:
+		t.n.checkCandidacy()
 		if t.refuseUnsynced(rpc) {
 			return true
 		}
 		t.heard.raise(r)
 		t.skipCovered(r)
 	case *raft.InstallSnapshotRequest:
+		t.n.checkCandidacy()
 		watched := &watchedReader{Reader: rpc.Reader, limit: t.n.cfg.StallTimeout, cut: t.n.mux.CloseConns, size: uint64(r.Size)}
 		rpc.Reader = watched
 		t.n.incoming.Store(watched)

@@ -67,7 +67,8 @@ func copyVote(from, to *Config) error {
 
 // endRebuild lets the node vote again as soon as it has caught up.
 func (n *Node) endRebuild() {
-	for !n.caughtUp.Load() {
+	// A state that came with a snapshot can be ahead of the log.
+	for !n.caughtUp.Load() || n.raft.LastIndex() < n.store.Applied() {
 		if n.ctx.Err() != nil {
 			return
 		}
@@ -77,5 +78,6 @@ func (n *Node) endRebuild() {
 		n.log.Error("cannot note that the rebuild is done", "error", err)
 		return
 	}
+	n.checkCandidacy()
 	n.log.Info("rebuilt: this node votes again")
 }

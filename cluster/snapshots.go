@@ -82,11 +82,7 @@ func (n *Node) trailing(mean int64) uint64 {
 
 // setTrailing tells Raft how many entries to keep behind its next snapshots.
 func (n *Node) setTrailing(entries uint64) {
-	rc := n.raft.ReloadableConfig()
-	rc.TrailingLogs = entries
-	if err := n.raft.ReloadConfig(rc); err != nil {
-		n.log.Warn("cannot change how many entries are kept behind a snapshot", "error", err)
-	}
+	n.reload(func(rc *raft.ReloadableConfig) { rc.TrailingLogs = entries })
 }
 
 // isBenign finds errors and warnings of Raft that are none: after a start, and after a snapshot was
