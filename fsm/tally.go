@@ -122,8 +122,8 @@ func (t *Tally) Assume(used map[string]Usage) error {
 }
 
 // Add counts op, before the overlay stages it. If op would pass a limit, Add counts nothing, and
-// returns that limit. What adds nothing always passes, and so does a history. So does what takes no more
-// than the transaction has freed by changing single objects. Errors are those of Stage and of limits.
+// returns that limit. What adds nothing always passes, and so does a history. Errors are those of
+// Stage and of limits.
 func (t *Tally) Add(op *Op) (*Excess, error) {
 	if op.Type == OpFlush {
 		t.empty(func(Path) bool { return true })
@@ -159,7 +159,7 @@ func (t *Tally) Add(op *Op) (*Excess, error) {
 		more = t.free(t.find(string(op.Path)), op.Path)
 	}
 	for _, s := range scopes {
-		if excess := s.check(more, len(t.freed) == 0); excess != nil {
+		if excess := s.check(more); excess != nil {
 			return excess, nil
 		}
 	}
@@ -221,14 +221,12 @@ func (t *Tally) checkDeleted(user *tallied) (*Excess, error) {
 	return nil, err
 }
 
-// check compares a scope with its limits, and notes how much room the transaction needs. exact says that
-// others cannot change what it has freed so far, as they could with a deleted tree.
-func (s *tallied) check(more Usage, exact bool) *Excess {
+// check compares a scope with its limits, and notes how much room the transaction needs.
+func (s *tallied) check(more Usage) *Excess {
 	for m := range limited {
 		used, limit := s.used[m]+more[m], s.limits[m]
 		switch most := s.before[m] + limit - used; {
 		case limit == NoLimit || more[m] <= 0:
-		case exact && used <= s.before[m]: // such as the status that a plugin writes after a deletion
 		case used > limit:
 			return &Excess{Scope: s.name, Measure: Measure(m), Used: used, Limit: limit}
 		case !s.emptied && (s.most[m] == NoLimit || most < s.most[m]):

@@ -32,7 +32,17 @@ func (c *call) runAfter() error {
 			return err
 		}
 	}
-	return c.stageAll(after.ops)
+	for _, op := range after.ops {
+		// A plugin's note in the collection of a record, such as a status, must not keep that from shrinking.
+		stage := c.stage
+		if c.Kind.Name == "record" && op.Type == fsm.OpPut && op.Path == c.List.List() {
+			stage = c.stageUncounted
+		}
+		if _, err := stage(op); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // run gives a nested plan to a plugin.

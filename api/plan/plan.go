@@ -228,17 +228,22 @@ func (p *Plan) spend(bytes int) bool { return p.view.Work().Spend(bytes) == nil 
 
 // stage adds an operation and returns its index.
 func (p *Plan) stage(op fsm.Op) (int, error) {
+	if p.depth == 0 && !p.erasing {
+		if err := p.checkQuotas(&op); err != nil {
+			return 0, err
+		}
+	}
+	return p.stageUncounted(op)
+}
+
+// stageUncounted is like stage, but no quota can refuse the operation.
+func (p *Plan) stageUncounted(op fsm.Op) (int, error) {
 	if p.depth > 0 {
 		if p.ops = append(p.ops, op); len(p.ops) > fsm.MaxOps {
 			return 0, fsm.ErrTooLarge
 		}
 		_, err := p.overlay.Stage(op)
 		return len(p.ops) - 1, err
-	}
-	if !p.erasing {
-		if err := p.checkQuotas(&op); err != nil {
-			return 0, err
-		}
 	}
 	if err := p.noteOp(&op); err != nil {
 		return 0, err

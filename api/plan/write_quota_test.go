@@ -128,15 +128,11 @@ func TestQuotasCountWhatWasThereBefore(t *testing.T) {
 	wantStatuses(c, "507 200 200", "PUT "+records+"/r4", "PUT "+records+"/r2", "DELETE "+records+"/r3")
 }
 
-func TestBeyondAQuotaABatchUsesOnlyWhatItHasFreed(t *testing.T) {
+// A batch cannot know what it frees: others can change the records of an index that it drops.
+func TestBeyondAQuotaABatchGetsNoRoomByFreeingSome(t *testing.T) {
 	n := apitest.NewNode(t)
 	withQuotas(t, n).WithRecords(3)
-	c := withQuotas(t, n, "quinto.quota_user_items=1")
-	wantStatuses(c, "200 201 507", "DELETE "+records+"/r1", "PUT "+records+"/r4", "PUT "+records+"/r5")
-	// If another request has freed it first, there is none.
-	n.BeforePropose = func() { n.BeforePropose = nil; wantStatuses(c, "200", "DELETE "+records+"?id=r2") }
-	wantStatuses(c, "404 507", "DELETE "+records+"/r2", "PUT "+records+"/r5")
-	uses(c, "alice", "/buckets/b", "user-items=2;max=1, user-buckets=1")
+	wantStatuses(withQuotas(t, n, "quinto.quota_user_items=1"), "200 507", "DELETE "+records+"/r1", "PUT "+records+"/r4")
 }
 
 func TestQuotasLetPermissionsOfLargeObjectsChange(t *testing.T) {

@@ -336,9 +336,10 @@ func TestDraftsCanBeDeletedBeyondAQuota(t *testing.T) {
 	s.publish()
 	s.imports(1, `{"a":"`+strings.Repeat("x", 50_000)+`"}`)
 	s.do(507, "ed", "PUT", src+"/records/c", "")
-	s.do(200, "ed", "DELETE", src+"/records/a", "")
-	s.do(200, "admin", "PUT", src+"/records/b", `{"data":{}}`)
-	s.do(507, "ed", "PUT", src+"/records/b", `{"data":{"a":"`+strings.Repeat("x", 100)+`"}}`)
+	s.put("b", `{"a":"`+strings.Repeat("x", 999)+`"}`)
+	s.has(s.get(src), workInProgress)
+	s.do(200, "admin", "DELETE", src+"/records/a", "")
+	s.do(507, "ed", "PUT", src+"/records/b", `{"data":{"a":"`+strings.Repeat("x", 1000)+`"}}`)
 }
 
 func TestNothingIsSignedWithoutADamagedKey(t *testing.T) {
