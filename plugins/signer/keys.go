@@ -1,7 +1,6 @@
 package signer
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"crypto/ecdsa"
@@ -15,6 +14,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"regexp"
 	"slices"
 
 	"quinto/fsm"
@@ -112,16 +112,18 @@ func (s *Signer) backendFor(settings *plugins.Settings, source fsm.Path) (b back
 // rotated without a restart.
 type keyFile string
 
+// keyBoundary finds the first and the last line of a key, unless a # makes it a comment.
+var keyBoundary = regexp.MustCompile(`(?m)^[^#\n]*(BEGIN|END) [A-Z ]*PRIVATE KEY`)
+
 func (keyFile) remote() bool { return false }
 
 func (f keyFile) read() (keys []*ecdsa.PrivateKey, err error) {
 	rest, err := os.ReadFile(string(f))
-	// pem.Decode skips what it cannot read. The applications with that key would verify nothing.
-	for left := bytes.Count(rest, []byte("-----BEGIN")); left > 0 && err == nil; left-- {
+	boundaries := len(keyBoundary.FindAll(rest, -1))
+	for err == nil {
 		var block *pem.Block
 		var key any
 		if block, rest = pem.Decode(rest); block == nil {
-			err = errors.New("a key is damaged, or does not begin at the start of a line")
 			break
 		}
 		switch block.Type {
@@ -136,6 +138,10 @@ func (f keyFile) read() (keys []*ecdsa.PrivateKey, err error) {
 		if keys = append(keys, own); err == nil && (!ok || own.Curve != elliptic.P384()) {
 			err = errors.New("only private keys of ECDSA P-384 without a password can be used")
 		}
+	}
+	// pem.Decode skips what it cannot read. The applications with that key would verify nothing.
+	if err == nil && boundaries != 2*len(keys) {
+		err = errors.New("a key is damaged, or does not begin at the start of a line")
 	}
 	if err == nil && (len(keys) == 0 || len(keys) > MaxKeys) {
 		err = fmt.Errorf("1 to %d keys in PEM are needed", MaxKeys)

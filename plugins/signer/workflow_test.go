@@ -345,12 +345,12 @@ func TestDraftsCanBeDeletedBeyondAQuota(t *testing.T) {
 func TestNothingIsSignedWithoutADamagedKey(t *testing.T) {
 	s := open(t)
 	good := text(vector(t, "signature"), "private_key")
-	for _, damaged := range []string{"\ufeff" + good, " " + good, strings.Replace(good, "\nM", "\n?", 1), good[:len(good)/2]} {
+	for _, damaged := range []string{"\ufeff" + good, " " + good, strings.Replace(good, "\nM", "\n?", 1), good[:len(good)/2], good[1:], good[len(good)/2:]} {
 		os.WriteFile(s.key, []byte(damaged+"\n"+good), 0o600)
 		s.has(s.do(503, "", "GET", "__heartbeat__", ""), `"signer":false`)
 		s.ask(500, "ed", toResign)
 	}
-	os.WriteFile(s.key, []byte("# made in May\n"+good+"\n"+good), 0o600)
+	os.WriteFile(s.key, []byte("# "+strings.ReplaceAll(good, "\n", "\n# ")+"\n"+good+"\n"+good), 0o600)
 	s.ask(200, "ed", toResign)
 }
 
