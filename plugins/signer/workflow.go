@@ -190,8 +190,9 @@ func (st *step) rehearse(tx plugins.Tx, pending differences) error {
 		if err = cmp.Or(err, failed, unread); err != nil {
 			return err
 		}
+		data := withPublished(o.Data, st.data)
 		// The source is written once for each copy.
-		err = cmp.Or(put(tx, p, withPublished(o.Data, st.data), o.ACL), put(tx, st.source, st.data, st.acl))
+		err = cmp.Or(checkMetadata(o.Data, data), put(tx, p, data, o.ACL), put(tx, st.source, st.data, st.acl))
 	}
 	// These stand for the reviewer's own change, and for its answer.
 	return cmp.Or(err, put(tx, st.source, st.data, st.acl), put(tx, st.source, st.data, st.acl))

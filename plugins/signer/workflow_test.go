@@ -405,3 +405,8 @@ func TestAWebhookThatIsNotAllowedStopsNoSource(t *testing.T) {
 	s.put("a", "{}")
 	s.until("it is renewed", func() bool { return !canon.Equal(before, s.serves(dst)) })
 }
+
+func TestNoReviewIsAskedForMetadataThatCouldNotBePublished(t *testing.T) {
+	s := open(t, "signer.resources", "main-workspace/c -> main/c")
+	s.has(s.do(413, "ed", "PATCH", src, `{"data":{"status":"to-review","flags":["`+strings.Repeat("x", MaxMetadataBytes)+`"]}}`), "KiB of metadata")
+}
