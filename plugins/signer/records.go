@@ -78,9 +78,13 @@ func (all differences) keepTimesApart(have []record) {
 	for _, r := range have {
 		taken[r.time] = true
 	}
-	free := fsm.Timestamp(math.MaxInt64) // it only falls, so that no time is looked at twice
+	newestFirst := make([]*record, len(all))
 	for i := range all {
-		r := &all[i].new
+		newestFirst[i] = &all[i].new
+	}
+	slices.SortStableFunc(newestFirst, func(a, b *record) int { return cmp.Compare(b.time, a.time) })
+	free := fsm.Timestamp(math.MaxInt64) // it only falls, so that no time is looked at twice
+	for _, r := range newestFirst {
 		if r.data != nil && taken[r.time] {
 			for free = min(free, r.time); taken[free]; {
 				free--
