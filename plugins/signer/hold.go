@@ -62,9 +62,10 @@ func (s *Signer) hold(ctx context.Context, source fsm.Path) {
 		context.AfterFunc(until, cancel)
 		h.until = until
 	}
-	until := h.until
-	s.held.Store(source, until)
-	context.AfterFunc(until, func() { s.held.CompareAndDelete(source, until) })
+	if until := h.until; until.Err() == nil {
+		s.held.Store(source, until)
+		context.AfterFunc(until, func() { s.held.CompareAndDelete(source, until) })
+	}
 }
 
 // awaitStep returns a *plugins.Deferred that waits, if another request holds the source.
@@ -79,9 +80,15 @@ func (s *Signer) awaitStep(ctx context.Context, source fsm.Path) error {
 	}
 	return &plugins.Deferred{Work: func(ctx context.Context) error {
 		h.waited = true
+		patience := maxHold
+		if end, ok := ctx.Deadline(); ok { // a step that hangs must leave it the time for its own write
+			patience = time.Until(end) / 2
+		}
+		wait, cancel := context.WithTimeout(ctx, patience)
+		defer cancel()
 		select {
 		case <-until.(context.Context).Done():
-		case <-ctx.Done(): // the next plan says that the time is over
+		case <-wait.Done():
 		}
 		return nil
 	}}

@@ -2,11 +2,14 @@ package signer
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"strings"
 	"sync"
 	"testing"
+
+	"quinto/plugins"
 )
 
 // editWithoutPause has "ed" write drafts until the test ends. Each of them has to be stored.
@@ -42,5 +45,17 @@ func TestALongStepEndsWhileDraftsAreEdited(t *testing.T) {
 			s.batch(200, "ed", part("PUT", src+"/records/a", "{}"), part("PATCH", src, `{"status":"to-rollback"}`))
 			s.do(404, "ed", "GET", src+"/records/i1500-0", "")
 		})
+	}
+}
+
+func TestAnEditDoesNotSpendAllItsTimeOnAStepThatHangs(t *testing.T) {
+	var s Signer
+	step, edit := plugins.WithMemo(t.Context()), plugins.WithMemo(t.Context())
+	s.hold(step, src)
+	edit, cancel := context.WithTimeout(edit, maxHold/2)
+	defer cancel()
+	later, ok := errors.AsType[*plugins.Deferred](s.awaitStep(edit, src))
+	if !ok || later.Work(edit) != nil || edit.Err() != nil || s.awaitStep(edit, src) != nil {
+		t.Errorf("it waits: %v; its time: %v", ok, edit.Err())
 	}
 }
