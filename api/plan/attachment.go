@@ -228,10 +228,11 @@ func (c *call) freeLocation(filename, freed string) (string, error) {
 func (c *call) unlink(record fsm.Path) (freed string, err error) {
 	if c.rules.Copies(record.Parent()) != nil { // it may be the last to name the file of another
 		o, err := c.state.Get(record)
-		if err != nil {
+		location, failed := c.rules.Find(c.state, o.Data)
+		if err = cmp.Or(err, failed); err != nil {
 			return "", err
 		}
-		if location := c.rules.LocationIn(o.Data); location != "" {
+		if location != "" {
 			c.released = append(c.released, location)
 		}
 	}
@@ -285,8 +286,9 @@ func (c *call) followFile(op *fsm.Op) error {
 		}
 		return c.dropFile(op.Path)
 	}
-	before, after := c.rules.LocationIn(c.current.Data), c.rules.LocationIn(op.Data)
-	if err := c.checkFile(op, after); err != nil || before == after && op.Type == fsm.OpPut {
+	before, err1 := c.rules.Find(c.state, c.current.Data)
+	after, err2 := c.rules.Find(c.state, op.Data)
+	if err := cmp.Or(err1, err2, c.checkFile(op, after)); err != nil || before == after && op.Type == fsm.OpPut {
 		return err
 	}
 	if before != "" {
@@ -304,12 +306,10 @@ func (c *call) followFile(op *fsm.Op) error {
 		c.files.Unlink(own, true)
 		c.released = append(c.released, own.Location)
 	}
-	for _, location := range c.rules.Candidates(op.Path.Parent(), after) {
-		if err := c.nameFile(op, location, location == after); err != nil {
-			return err
-		}
+	if after == "" || len(after) > fsm.MaxNameBytes {
+		return nil
 	}
-	return nil
+	return c.nameFile(op, after)
 }
 
 // checkFile refuses a copy of a record whose readers would not find the file at its location, or reject it.
@@ -341,13 +341,13 @@ func (c *call) checkWasCopied(record fsm.Path, location string) error {
 	return forbidden("The file of the record " + record.ID() + " is gone. Upload the file again.")
 }
 
-// nameFile refuses a location that op's record may not name. With exact, it gets its own file back.
-func (c *call) nameFile(op *fsm.Op, location string, exact bool) error {
+// nameFile refuses a location that op's record may not name. It gets its own file back.
+func (c *call) nameFile(op *fsm.Op, location string) error {
 	earlier, err := links.At(c.state, location)
 	switch sharing := c.rules.Copies(op.Path.Parent()); {
 	case earlier == nil || sharing == nil:
 		return err
-	case earlier.Record == op.Path && exact:
+	case earlier.Record == op.Path:
 		c.files.Relink(earlier)
 		return nil
 	case slices.Contains(sharing, earlier.Record.Parent()):

@@ -151,16 +151,29 @@ func TestAPublishedFileStaysAfterAChangeOfTheBaseURL(t *testing.T) {
 		{"https://cdn.example/", "https://cdn.example/files/", "files"},
 		{"/files/", "https://cdn.example/", "{collection_id}"},
 		{"//cdn.example/", "", "a/b/c"},
+		{"files/", "", "files"},
 	} {
 		s := open(t, "attachment.base_url", bases[1], "attachment.folder", bases[2])
 		location := strings.TrimPrefix(s.upload("a", "first"), "attachments/"+bases[1])
+		data := canon.Delete(canon.Delete(s.get(src+"/records/a"), "id"), "last_modified")
+		data = bytes.Replace(data, []byte(bases[1]+location), []byte(bases[0]+location), 1) // as it was before the change
+		s.stage(fsm.Op{Type: fsm.OpPut, Path: "/" + src + "/records/a", Data: data})
 		s.publish()
-		for _, collection := range []string{src, pre, dst} { // as they were before the change
-			data := canon.Delete(canon.Delete(s.get(collection+"/records/a"), "id"), "last_modified")
-			data = bytes.Replace(data, []byte(bases[1]+location), []byte(bases[0]+location), 1)
-			s.stage(fsm.Op{Type: fsm.OpPut, Path: fsm.Path("/" + collection + "/records/a"), Data: data})
-		}
 		s.upload("a", "second")
 		s.has(s.do(200, "", "GET", "attachments/"+location, ""), "first")
+		s.ask(200, "ed", toRollback)
+		s.put("b", "{}")
+		s.publish()
+		s.has(s.do(200, "", "GET", "attachments/"+location, ""), "first")
+		s.do(200, "ed", "DELETE", src+"/records/a", "")
+		s.publish()
+		s.do(404, "", "GET", "attachments/"+location, "")
 	}
+}
+
+func TestAPathThatOnlyEndsLikeAFileDoesNotNameIt(t *testing.T) {
+	s := open(t, "attachment.randomize", "false", "quinto.attachments_access", "record")
+	s.put("b", `{"attachment":{"location":"https://example.com/img/a.txt"}}`)
+	s.publish()
+	s.do(401, "", "GET", s.upload("a", "draft"), "")
 }

@@ -3,7 +3,6 @@ package links
 import (
 	"bytes"
 	"errors"
-	"maps"
 	"slices"
 	"strings"
 
@@ -20,6 +19,9 @@ const maxNamedUnder = 10_000
 
 // maxBaseSegments bounds the slashes in an earlier base_url.
 const maxBaseSegments = 8
+
+// hashLength is that of a SHA-256 in hex.
+const hashLength = 64
 
 // UseCopies takes plugins.Capability.Copies from the plugins. Call it before the first request.
 func (p *Rules) UseCopies(all []plugins.Capability) {
@@ -48,27 +50,44 @@ func (p *Rules) LocationIn(data canon.Value) string {
 	return strings.TrimPrefix(url, p.baseURL)
 }
 
-// Candidates returns the locations that a result of LocationIn can mean in a collection with copies. After
-// a change of base_url it is not known where the former one ends. So a location that is not as deep as new
-// files are can mean each end of its URL.
-func (p *Rules) Candidates(collection fsm.Path, location string) (all []string) {
-	sharing := p.Copies(collection)
-	if location == "" || sharing == nil {
-		return nil
-	}
-	folder := p.of(sharing[len(sharing)-1].Child("records").Child("any")).folder
-	depth := len(strings.FieldsFunc(folder, func(r rune) bool { return r == '/' }))
-	rest, tries := location, 1
-	if strings.Count(location, "/") != depth || strings.Contains("/"+location, "//") {
-		rest, tries = p.URL(location), 1+strings.Count(p.baseURL, "/")+maxBaseSegments
-	}
-	for ; tries > 0 && rest != ""; tries-- {
-		if len(rest) <= fsm.MaxNameBytes {
-			all = append(all, rest)
+// namer is what a record says of its file. After a change of base_url it is not known where the former
+// one ends. So it also names a file that has its hash, at any end of its URL.
+type namer struct{ id, url, hash string }
+
+func namerOf(id string, data canon.Value) namer {
+	attachment, _ := data.Get("attachment")
+	location, _ := attachment.Get("location")
+	hash, _ := attachment.Get("hash")
+	n := namer{id: id}
+	n.url, _ = location.String()
+	n.hash, _ = hash.String()
+	return n
+}
+
+// fits reports whether the record has the hash of a file, and a URL that ends with its location.
+func (n namer) fits(row *Row) bool {
+	return len(n.hash) == hashLength && strings.HasPrefix(row.File, n.hash) && strings.HasSuffix("/"+n.url, "/"+row.Location)
+}
+
+func (p *Rules) names(data canon.Value, row *Row) bool {
+	return p.LocationIn(data) == row.Location || namerOf("", data).fits(row)
+}
+
+// Find returns the location of the file that the data of a record name. That is LocationIn, unless no file
+// is there and another one fits. Errors are those of the state.
+func (p *Rules) Find(state fsm.Reader, data canon.Value) (string, error) {
+	exact, n := p.LocationIn(data), namerOf("", data)
+	location, rest := exact, n.url
+	for tries := 2 + maxBaseSegments; tries > 0 && location != "" && len(n.hash) == hashLength; tries-- {
+		if len(location) <= fsm.MaxNameBytes {
+			if row, err := At(state, location); err != nil || row != nil && (location == exact || n.fits(row)) {
+				return location, err
+			}
 		}
+		location = rest
 		_, rest, _ = strings.Cut(rest, "/")
 	}
-	return all
+	return exact, nil
 }
 
 // Copies finds the files that copies of records name, in one state. It reads the records, and has no
@@ -80,10 +99,8 @@ type Copies struct {
 	named map[fsm.Path]namers // by collection
 }
 
-// namers has for each location the id of the record that names it, or several.
-type namers map[string]string
-
-const several = "*"
+// namers has the records of a collection by their LocationIn, and by the hash of their file.
+type namers map[string][]namer
 
 // listVersion is the key of namers that are cached, so that a download costs no scan.
 type listVersion struct {
@@ -115,14 +132,10 @@ func (c *Copies) locations(collection fsm.Path) (namers, error) {
 func (c *Copies) scan(list fsm.Path) (namers, error) {
 	all := namers{}
 	return all, c.state.Scan(list, fsm.ScanOptions{Borrow: true, Keep: mayNameFile}, func(o *fsm.Object) bool {
-		id := strings.Clone(o.Path.ID())
-		for _, location := range c.rules.Candidates(list.List(), strings.Clone(c.rules.LocationIn(o.Data))) {
-			if all[location] == "" {
-				all[location] = id
-			} else {
-				all[location] = several
-			}
-		}
+		n := namerOf(o.Path.ID(), o.Data)
+		n = namer{strings.Clone(n.id), strings.Clone(n.url), strings.Clone(n.hash)}
+		location := strings.TrimPrefix(n.url, c.rules.baseURL)
+		all[location], all[n.hash] = append(all[location], n), append(all[n.hash], n)
 		return true
 	})
 }
@@ -132,12 +145,15 @@ func (c *Copies) Names(collection fsm.Path, row *Row) (bool, error) {
 	list := collection.Child("records")
 	if c.named[collection] == nil && list != row.Record.List() { // mostly the copy has the same id
 		o, err := c.state.Get(list.Child(row.Record.ID()))
-		if err != nil || c.rules.LocationIn(o.Data) == row.Location {
+		if err != nil || c.rules.names(o.Data, row) {
 			return err == nil, err
 		}
 	}
 	all, err := c.locations(collection)
-	return all[row.Location] != "" && list.Child(all[row.Location]) != row.Record, err
+	other := func(n namer) bool {
+		return list.Child(n.id) != row.Record && (strings.TrimPrefix(n.url, c.rules.baseURL) == row.Location || n.fits(row))
+	}
+	return slices.ContainsFunc(all[row.Location], other) || slices.ContainsFunc(all[row.File[:min(len(row.File), hashLength)]], other), err
 }
 
 // Hold reports whether any of the collections that share a file Names it.
@@ -158,7 +174,7 @@ func (c *Copies) Holder(row *Row, hash string) (record fsm.Path, err error) {
 	for _, collection := range c.rules.Copies(row.Record.Parent()) {
 		list := collection.Child("records")
 		err = errors.Join(err, c.state.RequireList(list), c.state.Scan(list, options, func(o *fsm.Object) bool {
-			if o.Path != row.Record && bytes.Contains(o.Data, sought) && slices.Contains(c.rules.Candidates(collection, c.rules.LocationIn(o.Data)), row.Location) {
+			if o.Path != row.Record && bytes.Contains(o.Data, sought) && c.rules.names(o.Data, row) {
 				record = o.Path
 			}
 			return true
@@ -175,12 +191,17 @@ func (c *Copies) NamedUnder(root fsm.Path) (named []string, err error) {
 	lists, err := c.state.ListsUnder(root)
 	for _, list := range lists {
 		if err == nil && len(named) < maxNamedUnder && list.ID() == "records" && c.rules.Copies(list.List()) != nil {
-			var all namers
-			all, err = c.locations(list.List())
-			named = slices.AppendSeq(named, maps.Keys(all))
+			failed := c.state.Scan(list, fsm.ScanOptions{Keep: mayNameFile}, func(o *fsm.Object) bool {
+				var location string
+				if location, err = c.rules.Find(c.state, o.Data); location != "" {
+					named = append(named, location)
+				}
+				return err == nil && len(named) < maxNamedUnder
+			})
+			err = errors.Join(err, failed, c.state.RequireList(list))
 		}
 	}
-	return named[:min(len(named), maxNamedUnder)], err
+	return named, err
 }
 
 // Release returns the operations that remove the files at some locations, if they are Kept without a
@@ -212,7 +233,7 @@ func (c *Copies) needs(row *Row) (bool, error) {
 	if state, err := row.State(c.state); state != Kept || err != nil {
 		return true, err
 	}
-	if own, err := c.state.Get(row.Record); c.rules.LocationIn(own.Data) == row.Location || err != nil {
+	if own, err := c.state.Get(row.Record); c.rules.names(own.Data, row) || err != nil {
 		return true, err
 	}
 	return c.Hold(row)
