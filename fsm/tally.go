@@ -9,7 +9,7 @@ type Tally struct {
 	limits  func(scope string) (Usage, error)
 	scopes  []*tallied
 	byName  map[string]*tallied // only once there are many
-	freed   []Compare           // the deleted trees, whose room the transaction may use
+	freed   []Compare           // the deleted trees and dropped indexes, whose room the transaction may use
 }
 
 // NoLimit stands for a Measure that has no limit.
@@ -168,6 +168,9 @@ func (t *Tally) Add(op *Op) (*Excess, error) {
 		s.used, s.written = s.used.plus(more, 1), s.written+written
 	}
 	if collection != "" {
+		if after.rates != c.rates && more[Stored] < 0 && !cascade && !c.emptied { // what an index frees depends on all records
+			t.freed = append(t.freed, Compare{Kind: CompareUsage, Key: c.name, Revision: Revision(c.changes)})
+		}
 		c.used, c.rates = after.used, after.rates
 	}
 	if op.Name != "" {

@@ -142,3 +142,21 @@ func TestQuotasLetPermissionsOfLargeObjectsChange(t *testing.T) {
 	c.Want(200, "", "alice", "PATCH "+records+"/r1", `{"permissions":{"read":["account:bob"]}}`)
 	c.Want(507, "per object", "alice", "PATCH "+records+"/r1", `{"data":{"n":11}}`)
 }
+
+func TestTheRoomOfADroppedIndexIsNotUsedTwice(t *testing.T) {
+	n := apitest.NewNode(t)
+	c, other := withQuotas(t, n, "quinto.quota_user_bytes=200000"), withQuotas(t, n, "quinto.quota_user_bytes=200000")
+	text := func(bytes int) string { return `{"data":{"p":"` + strings.Repeat("x", bytes) + `"}}` }
+	both := func(first, second string, bytes int) string {
+		return `{"defaults":{"method":"PUT"},"requests":[{"path":"` + first + `","body":{"data":{}}},{"path":"` + second + `","body":` + text(bytes) + `}]}`
+	}
+	c.WithRecords(0)
+	c.Want(201, "", "alice", "PUT "+collection+"2", "")
+	c.Want(200, "", "alice", "PUT "+collection, `{"data":{"quinto":{"indexes":{"t":{"text":["p"]}}}}}`)
+	c.Want(201, "", "alice", "PUT "+records+"/r", text(30_000))
+	n.BeforePropose = func() {
+		n.BeforePropose = nil
+		other.Want(200, `"status":201`, "alice", "POST /batch", both(records+"/r", collection+"2/records/a", 140_000))
+	}
+	c.Want(200, `"status":507`, "alice", "POST /batch", both(collection, collection+"2/records/b", 110_000))
+}
