@@ -6,12 +6,14 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"quinto/cluster/membership"
 )
 
-// A node that begins with an empty log goes through the configurations of the past. If its name was once
-// the only voter, as that of a cluster's first node is, it would elect itself, and acknowledge
-// writes beside the real cluster. That takes no message to another node, so the transport cannot stop
-// it. Instead, such a node has no election timeout until its log has left the past.
+// A node that begins with an empty log goes through the configurations of the past, which can name it as a
+// voter. Alone, or with other such nodes or removed folders, it could be a majority of one of them, and
+// acknowledge writes beside the real cluster. So it abstains until its log has left the past: it gives no
+// vote, and has no election timeout, since an only voter needs no message to elect itself.
 
 // never is a timeout that does not end.
 const never = 100 * 365 * 24 * time.Hour
@@ -23,26 +25,29 @@ type candidacy struct {
 }
 
 // inThePast reports whether the log may end at a configuration that another folder has acted on.
-func (n *Node) inThePast() bool {
-	d := n.ident.Get()
-	if d.Rebuilding || d.NoVote == 0 {
+func (n *Node) inThePast(d membership.IdentityData) bool {
+	if d.Rebuilding || d.Admitted == 0 {
 		return d.Rebuilding
 	}
-	// With an entry of the leader that has admitted it, it has the configuration that let that one lead.
-	_, term, err := n.logEnd()
-	return err != nil || term < d.NoVote
+	index, term, err := n.logEnd()
+	return err != nil || index < d.Admitted || term < d.NoVote
 }
 
-// checkCandidacy stops or starts the election timeout. Call it before Raft gets entries or a snapshot.
-func (n *Node) checkCandidacy() {
+// abstains reports whether the node is inThePast, and stops or starts its election timeout accordingly.
+func (n *Node) abstains() (past bool) {
 	if n.candidacy.free.Load() {
-		return
+		return false
+	}
+	if n.trans.raft.Load() == nil { // it is starting
+		return true
 	}
 	n.reload(func(rc *raft.ReloadableConfig) {
-		past := n.inThePast()
+		d := n.ident.Get()
+		past = !n.candidacy.free.Load() && n.inThePast(d)
 		rc.HeartbeatTimeout, rc.ElectionTimeout = n.timeouts(past)
-		n.candidacy.free.Store(!past)
+		n.candidacy.free.Store(!past && d.Stage != membership.StageNew) // which may still be admitted
 	})
+	return past
 }
 
 func (n *Node) timeouts(past bool) (heartbeat, election time.Duration) {

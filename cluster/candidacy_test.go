@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"quinto/cluster/membership"
 )
 
 // afterFirstEntries is a log that calls a function once it has stored something.
@@ -21,6 +23,17 @@ func (l *afterFirstEntries) StoreLogs(logs []*raft.Log) error {
 	return l.LogStore.StoreLogs(logs)
 }
 
+// fillAMessage writes more than a leader sends at once.
+func fillAMessage(t *testing.T, l *testNode) {
+	for i := range 8 {
+		txn := put(fmt.Sprint(i))
+		txn.Ops[0].Data = fmt.Appendf(nil, `{"a":"%0*d"}`, MaxMessageBytes/4, i)
+		if _, err := l.Propose(t.Context(), txn); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
 // grown returns a cluster of three voters, whose first one was alone for more than a message holds.
 func grown(t *testing.T) (nodes []*testNode) {
 	for i := range 3 {
@@ -32,12 +45,8 @@ func grown(t *testing.T) (nodes []*testNode) {
 		nodes = append(nodes, startNode(t, c))
 		know(nodes)
 		ready(t, nodes...)
-		for j := 0; i == 0 && j < 8; j++ {
-			txn := put(fmt.Sprint(j))
-			txn.Ops[0].Data = fmt.Appendf(nil, `{"a":"%0*d"}`, MaxMessageBytes/4, j)
-			if _, err := nodes[0].Propose(t.Context(), txn); err != nil {
-				t.Fatal(err)
-			}
+		if i == 0 {
+			fillAMessage(t, nodes[0])
 		}
 	}
 	waitFor(t, "three voters", func() bool { return nodes[1].members.Voters() == 3 && nodes[2].members.Voters() == 3 })
@@ -97,4 +106,44 @@ func TestAnEmptiedFirstNodeDoesNotElectItself(t *testing.T) {
 			mustPut(t, leaderOf(t, others(gone, nodes)...), "with two")
 		})
 	}
+}
+
+// The leader that admits them has the same term as when they were two voters of three.
+func TestTwoEmptiedNodesAreNoMajorityOfAnOldConfiguration(t *testing.T) {
+	t.Parallel()
+	nodes := trio(t, nil)
+	l := leaderOf(t, nodes...)
+	fillAMessage(t, l)
+	var back []*testNode
+	for _, n := range others(l, nodes) {
+		change(t, l, membership.ActionRemove, n.cfg.Name)
+		change(t, l, membership.ActionForget, n.cfg.Name)
+		lose(t, n)
+	}
+	for _, n := range others(l, nodes) {
+		c := n.cfg
+		cut := sync.OnceFunc(func() { l.net.block(c.ClusterAddr, true) })
+		c.Expect, c.WrapLog = 0, func(s raft.LogStore) raft.LogStore { return &afterFirstEntries{s, cut} }
+		n = startNode(t, c)
+		waitFor(t, "the first configuration", func() bool { return n.members.Voters() == 3 })
+		back = append(back, n)
+	}
+	time.Sleep(5 * l.cfg.HeartbeatTimeout)
+	for i, n := range back {
+		other, vote := back[1-i], raft.RequestVoteResponse{}
+		err := other.trans.NetworkTransport.RequestVote(raft.ServerID(n.cfg.Name), raft.ServerAddress(n.addr), &raft.RequestVoteRequest{
+			RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(other.cfg.Name), Addr: []byte(other.addr)},
+			Term:      1000, LastLogTerm: 999, LastLogIndex: 1000, LeadershipTransfer: true}, &vote)
+		if n.raft.State() != raft.Follower || n.raft.CurrentTerm() > l.raft.CurrentTerm() || vote.Granted {
+			t.Fatalf("%s is a %v in term %d; its vote: %v, %v", n.cfg.Name, n.raft.State(), n.raft.CurrentTerm(), vote.Granted, err)
+		}
+	}
+	for _, n := range back {
+		l.net.block(n.addr, false)
+	}
+	waitFor(t, "three voters", func() bool { return l.members.Voters() == 3 })
+	sameState(t, append(back, l)...)
+	l.crash(t)
+	know(back)
+	mustPut(t, leaderOf(t, back...), "with two")
 }

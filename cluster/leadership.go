@@ -313,7 +313,7 @@ func (n *Node) TransferLeadership(reason string) error {
 // not wait for heartbeats.
 func (n *Node) electAtOnce() {
 	s := n.members.Servers()
-	if len(s) != 1 || string(s[0].ID) != n.cfg.Name || n.raft.State() == raft.Leader || n.inThePast() {
+	if len(s) != 1 || string(s[0].ID) != n.cfg.Name || n.raft.State() == raft.Leader || n.abstains() {
 		return
 	}
 	var answer raft.TimeoutNowResponse

@@ -293,7 +293,7 @@ func (n *Node) startRaft(notify chan<- bool) error {
 	})}
 	c := raft.DefaultConfig()
 	c.LocalID = raft.ServerID(n.cfg.Name)
-	c.HeartbeatTimeout, c.ElectionTimeout = n.timeouts(n.inThePast())
+	c.HeartbeatTimeout, c.ElectionTimeout = n.timeouts(n.inThePast(n.ident.Get()))
 	c.LeaderLeaseTimeout, c.CommitTimeout = n.cfg.LeaderLease, n.cfg.CommitTimeout
 	c.MaxAppendEntries = MaxAppendEntries
 	c.SnapshotThreshold, c.TrailingLogs = n.cfg.SnapshotEntries, n.cfg.TrailingEntries

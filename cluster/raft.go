@@ -31,12 +31,9 @@ type raftTransport struct {
 
 var (
 	// errYields means that this node lets others lead.
-	errYields     = errors.New("cluster: no space on the disk, so another node should lead")
-	errRebuilding = errors.New("cluster: this node is being rebuilt, so it neither votes nor stands for election")
+	errYields   = errors.New("cluster: no space on the disk, so another node should lead")
+	errAbstains = errors.New("cluster: this node is filling an empty log, so it neither votes nor stands for election")
 )
-
-// barred reports whether this node takes no part in elections because it is being rebuilt.
-func (t *raftTransport) barred() bool { return !t.n.caughtUp.Load() && t.n.ident.Get().Rebuilding }
 
 // Consumer is part of raft.Transport.
 func (t *raftTransport) Consumer() <-chan raft.RPC { return t.rpc }
@@ -64,21 +61,20 @@ func (t *raftTransport) toMainLoop(rpc raft.RPC) {
 }
 
 func (t *raftTransport) answer(rpc *raft.RPC) bool {
+	abstains := t.n.abstains() // before any entry or snapshot can bring a configuration
 	switch r := rpc.Command.(type) {
 	case *raft.RequestVoteRequest, *raft.RequestPreVoteRequest:
-		if t.barred() {
-			rpc.Respond(nil, errRebuilding)
+		if abstains {
+			rpc.Respond(nil, errAbstains)
 			return true
 		}
 	case *raft.AppendEntriesRequest:
-		t.n.checkCandidacy()
 		if t.refuseUnsynced(rpc) {
 			return true
 		}
 		t.heard.raise(r)
 		t.skipCovered(r)
 	case *raft.InstallSnapshotRequest:
-		t.n.checkCandidacy()
 		watched := &watchedReader{Reader: rpc.Reader, limit: t.n.cfg.StallTimeout, cut: t.n.mux.CloseConns, size: uint64(r.Size)}
 		rpc.Reader = watched
 		t.n.incoming.Store(watched)
@@ -202,8 +198,8 @@ func (t *raftTransport) InstallSnapshot(id raft.ServerID, target raft.ServerAddr
 
 // RequestVote is part of raft.Transport.
 func (t *raftTransport) RequestVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
-	if t.barred() {
-		return errRebuilding
+	if t.n.abstains() {
+		return errAbstains
 	}
 	return t.NetworkTransport.RequestVote(id, target, args, resp)
 }
@@ -211,8 +207,8 @@ func (t *raftTransport) RequestVote(id raft.ServerID, target raft.ServerAddress,
 // RequestPreVote is part of raft.WithPreVote. Every attempt to become the leader begins with it.
 func (t *raftTransport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
 	switch {
-	case t.barred():
-		return errRebuilding
+	case t.n.abstains():
+		return errAbstains
 	case !t.n.watchdog.StandsForElection():
 		return errYields
 	}

@@ -78,6 +78,6 @@ func (n *Node) endRebuild() {
 		n.log.Error("cannot note that the rebuild is done", "error", err)
 		return
 	}
-	n.checkCandidacy()
+	n.abstains() // starts its election timeout, even if no message comes any more
 	n.log.Info("rebuilt: this node votes again")
 }

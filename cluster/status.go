@@ -27,6 +27,7 @@ func (n *Node) status() *health.Status {
 		Archived: n.archived.Load(), Archives: n.archives.Load(), Level: n.cfg.FeatureLevel,
 		Program: n.cfg.Program, Disk: n.watchdog.Disk(), URL: n.cfg.PublicURL, Started: uint64(max(n.started.UnixMilli(), 0)),
 		Arriving: n.mux.Arriving(), Zone: n.cfg.Zone, Priority: n.cfg.priority(), Staleness: n.knownStaleness(),
+		Abstains: n.abstains(),
 	}
 	s.SnapshotRead, s.Snapshot = n.snapshotProgress()
 	if ends := n.cfg.Expires(); !ends.IsZero() {

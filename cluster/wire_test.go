@@ -38,6 +38,8 @@ func TestFormatsDoNotChange(t *testing.T) {
 		{"join answer", wire.Encode(&membership.JoinAnswer{Cluster: "c1", Leader: "n1", LeaderAddr: "a:1", InitialMembers: []membership.InitialMember{{Name: "n1", ID: "u1", Addr: "a:1"}}, Term: 2})},
 		{"status", wire.Encode(&health.Status{Name: "n1", ID: "u1", HTTP: "h:1", Addr: "a:1", Term: 2, Revision: 3, Applied: 4, Ready: true,
 			Clock: 5, LastIndex: 6, Received: 7, Unpacking: true, Writable: true, Gossip: "g:1", Alarms: []health.Alarm{{Node: "n2", Text: "stuck"}}})},
+		{"join answer index", wire.Encode(&membership.JoinAnswer{Cluster: "c1", Term: 2, Index: 300})},
+		{"status abstains", wire.Encode(&health.Status{Name: "n1", Abstains: true})},
 		{"status archives", wire.Encode(&health.Status{Name: "n1", Archived: 300, Archives: true})},
 		{"status program", wire.Encode(&health.Status{Name: "n1", Level: 3, Program: "1.4.0", Disk: health.Disk{Free: 300, Size: 301, Data: 302}, Expires: 303, Elected: 304, Started: 305, URL: "u"})},
 		{"status zone", wire.Encode(&health.Status{Name: "n1", Arriving: 300, Zone: "z", Priority: 2, Staleness: 301, Snapshot: 303, SnapshotRead: 302})},

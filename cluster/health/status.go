@@ -47,6 +47,8 @@ type Status struct {
 	Staleness uint64 // ms, rounded up; 0: unknown
 	// Snapshot is the size of the snapshot that it is getting, in bytes; 0: none. SnapshotRead have come.
 	Snapshot, SnapshotRead uint64
+	// Abstains says that it began with an empty log, and takes no part in elections until that has caught up.
+	Abstains bool
 }
 
 // Alarm says what is wrong with a node. It comes from that node or from the leader.
@@ -65,6 +67,7 @@ func (s *Status) Fields() wire.Fields {
 		20: wire.Fields{1: &s.Disk.Free, 2: &s.Disk.Size, 3: &s.Disk.Data},
 		21: &s.Expires, 22: &s.Elected, 23: &s.Started, 24: &s.URL, 25: &s.FileReserve,
 		26: &s.Arriving, 27: &s.Zone, 28: &s.Priority, 29: &s.Staleness, 30: &s.Snapshot, 31: &s.SnapshotRead,
+		32: &s.Abstains,
 	}
 }
 

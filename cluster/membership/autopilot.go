@@ -29,7 +29,7 @@ func (m *Manager) promote(kept map[string]time.Time) {
 		}
 		commit := m.Raft().CommitIndex()
 		st, err := m.monitor.Ask(m.ctx, name, m.PeerAddr(name, string(s.Address)))
-		if err != nil || st.Applied+promoteLag < commit {
+		if err != nil || st.Abstains || st.Applied+promoteLag < commit {
 			delete(kept, name)
 			continue
 		}

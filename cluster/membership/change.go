@@ -221,15 +221,15 @@ func (m *Manager) promoteMember(ctx context.Context, c *Change) (string, error) 
 	if s.Suffrage == raft.Voter {
 		return c.Name + " already has a vote", nil
 	}
-	if !c.Force {
-		commit := m.Raft().CommitIndex()
-		st, err := m.monitor.Ask(ctx, c.Name, m.PeerAddr(c.Name, string(s.Address)))
-		if err != nil {
-			return "", fmt.Errorf("%w: %q does not answer: %w", transport.ErrRefused, c.Name, err)
-		}
-		if st.Applied+promoteLag < commit {
-			return "", fmt.Errorf("%w: %q is still catching up and lacks %d entries", transport.ErrRefused, c.Name, commit-st.Applied)
-		}
+	commit := m.Raft().CommitIndex()
+	switch st, err := m.monitor.Ask(ctx, c.Name, m.PeerAddr(c.Name, string(s.Address))); {
+	case err == nil && st.Abstains:
+		return "", fmt.Errorf("%w: %q is still catching up, and would not use its vote yet", transport.ErrRefused, c.Name)
+	case c.Force:
+	case err != nil:
+		return "", fmt.Errorf("%w: %q does not answer: %w", transport.ErrRefused, c.Name, err)
+	case st.Applied+promoteLag < commit:
+		return "", fmt.Errorf("%w: %q is still catching up and lacks %d entries", transport.ErrRefused, c.Name, commit-st.Applied)
 	}
 	err = m.node.ChangeVoters(ctx, c, func() error {
 		if err := m.setSettings(ctx, setting(noVoteSetting+c.Name, "")); err != nil {

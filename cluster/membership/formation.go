@@ -167,7 +167,9 @@ func (m *Manager) joinThrough(p gossip.Meta) error {
 }
 
 func (m *Manager) admitted(a *JoinAnswer) error {
-	err := m.ident.Update(func(d *IdentityData) { d.Stage, d.Cluster, d.NoVote = StageAdmitted, a.Cluster, a.Term })
+	err := m.ident.Update(func(d *IdentityData) {
+		d.Stage, d.Cluster, d.NoVote, d.Admitted = StageAdmitted, a.Cluster, a.Term, a.Index
+	})
 	if err == nil {
 		m.log.Info("admitted", "cluster", a.Cluster)
 		m.client.Reset() // peers allowed the old connections only to ask for admission

@@ -75,6 +75,9 @@ type IdentityData struct {
 	// NoVote is the term in which the node was admitted. The node does not vote in this term or an
 	// earlier one, because another folder may have voted under its name.
 	NoVote uint64 `json:"no_vote,omitempty"`
+	// Admitted is an index at which the node's admission was committed. Earlier configurations that
+	// have its name mean another folder. 0: it has started or recovered the cluster.
+	Admitted uint64 `json:"admitted,omitempty"`
 	// Origin is the cluster from which a restored state comes. It is cleared at the first start.
 	Origin string `json:"origin,omitempty"`
 }

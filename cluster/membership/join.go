@@ -41,11 +41,13 @@ type JoinAnswer struct {
 	// Term is the term of the leader that admits the node. The new node does not vote in this term
 	// or an earlier one.
 	Term uint64
+	// Index is that of a committed entry which is not before the admission.
+	Index uint64
 }
 
 // Fields is part of wire.Message.
 func (a *JoinAnswer) Fields() wire.Fields {
-	return wire.Fields{1: &a.Cluster, 2: &a.Leader, 3: &a.LeaderAddr, 4: wire.List(&a.InitialMembers, wire.MaxMembers, (*InitialMember).fields), 5: &a.Term}
+	return wire.Fields{1: &a.Cluster, 2: &a.Leader, 3: &a.LeaderAddr, 4: wire.List(&a.InitialMembers, wire.MaxMembers, (*InitialMember).fields), 5: &a.Term, 6: &a.Index}
 }
 
 // ServeJoin answers a JoinRequest. Only the leader admits nodes.
@@ -72,7 +74,7 @@ func (m *Manager) ServeJoin(ctx context.Context, payload []byte) (transport.Stat
 		m.logRefusedJoin(r.Name, err)
 		return joinStatus(err)
 	}
-	return transport.StatusOK, wire.Encode(&JoinAnswer{Cluster: m.ClusterID(), Term: m.Raft().CurrentTerm()})
+	return transport.StatusOK, wire.Encode(&JoinAnswer{Cluster: m.ClusterID(), Term: m.Raft().CurrentTerm(), Index: m.Raft().CommitIndex()})
 }
 
 // checkCaller refuses a call that is made in the name of another node than the one in the
