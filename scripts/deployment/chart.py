@@ -101,7 +101,9 @@ def planned(writer):
 def accidents(writer):
     before = addresses()
     with writer.during("all pods are killed, and get new addresses", may_fail=True):
-        sh(f"kill -9 {' '.join(process(f'quinto-{i}') for i in range(3))}; kubectl delete pods --all --now")
+        sh(f"kill -9 {' '.join(process(f'quinto-{i}') for i in range(3))}; kubectl delete pods --all --now --wait=false")
+        # kubectl can wait for ever if the names come back.
+        until(lambda: len({pod["status"].get("podIP") for pod in pods()} - {None, *before}) == 3)
     assert not set(before) & set(addresses())
     with writer.during("the leader is killed and its volume emptied; nobody helps", may_fail=True):
         leader = process(status()["leader"])
