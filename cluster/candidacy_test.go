@@ -1,7 +1,9 @@
 package cluster
 
 import (
+	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"sync"
 	"testing"
@@ -87,6 +89,9 @@ func TestAnEmptiedFirstNodeDoesNotElectItself(t *testing.T) {
 				}
 				n = startNode(t, c)
 				waitFor(t, "the first configuration", func() bool { return len(n.members.Servers()) == 1 })
+				// As a leader does that still takes it for the node that it was.
+				_ = n.trans.NetworkTransport.TimeoutNow(raft.ServerID(c.Name), raft.ServerAddress(n.addr), &raft.TimeoutNowRequest{
+					RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}}, new(raft.TimeoutNowResponse))
 				if time.Sleep(5 * c.HeartbeatTimeout); n.raft.State() != raft.Follower {
 					t.Fatalf("%s, it is the %v of a cluster of its own", when, n.raft.State())
 				}
@@ -146,4 +151,24 @@ func TestTwoEmptiedNodesAreNoMajorityOfAnOldConfiguration(t *testing.T) {
 	l.crash(t)
 	know(back)
 	mustPut(t, leaderOf(t, back...), "with two")
+}
+
+func TestARebuildEndsAfterAWriteOfTheIdentityHasFailed(t *testing.T) {
+	t.Parallel()
+	nodes := trio(t, nil)
+	old := others(leaderOf(t, nodes...), nodes)[0]
+	old.stop(t)
+	obstacle := filepath.Join(old.cfg.DataDir, membership.IdentityFile+".tmp", "x")
+	if err := errors.Join(Rebuild(old.cfg, filepath.Join(old.cfg.DataDir, "state")), os.MkdirAll(obstacle, 0o700)); err != nil {
+		t.Fatal(err)
+	}
+	n := startNode(t, old.cfg)
+	ready(t, n)
+	if time.Sleep(200 * time.Millisecond); !n.abstains() {
+		t.Fatal("the identity could be written")
+	}
+	if err := os.RemoveAll(filepath.Dir(obstacle)); err != nil {
+		t.Fatal(err)
+	}
+	waitFor(t, "its vote", func() bool { return !n.abstains() })
 }

@@ -63,7 +63,7 @@ func (t *raftTransport) toMainLoop(rpc raft.RPC) {
 func (t *raftTransport) answer(rpc *raft.RPC) bool {
 	abstains := t.n.abstains() // before any entry or snapshot can bring a configuration
 	switch r := rpc.Command.(type) {
-	case *raft.RequestVoteRequest, *raft.RequestPreVoteRequest:
+	case *raft.RequestVoteRequest, *raft.RequestPreVoteRequest, *raft.TimeoutNowRequest:
 		if abstains {
 			rpc.Respond(nil, errAbstains)
 			return true

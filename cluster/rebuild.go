@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"time"
 
 	"quinto/cluster/membership"
 	"quinto/cluster/raftlog"
@@ -74,9 +75,15 @@ func (n *Node) endRebuild() {
 		}
 		wait.Sleep(n.ctx, retryMin)
 	}
-	if err := n.ident.Update(func(d *membership.IdentityData) { d.Rebuilding = false }); err != nil {
+	for {
+		err := n.ident.Update(func(d *membership.IdentityData) { d.Rebuilding = false })
+		if err == nil {
+			break
+		}
 		n.log.Error("cannot note that the rebuild is done", "error", err)
-		return
+		if wait.Sleep(n.ctx, time.Second); n.ctx.Err() != nil {
+			return
+		}
 	}
 	n.abstains() // starts its election timeout, even if no message comes any more
 	n.log.Info("rebuilt: this node votes again")
