@@ -128,8 +128,10 @@ def disasters(writer):
     writer.check()
     show(f"\n- The release, its volumes and its secrets were deleted. The restore from S3 has all {len(writer.acknowledged) - 1} writes.")
     whole()
-    sh("kubectl delete pvc/data-quinto-{0,1} pod/quinto-{0,1}")
-    until(lambda: sh("kubectl get pvc data-quinto-{0,1}"))
+    claims = "kubectl get pvc data-quinto-{0,1} -o jsonpath={.items[*].metadata.uid}"
+    lost = set(sh(claims).split())
+    sh("kubectl delete pvc/data-quinto-{0,1} pod/quinto-{0,1} --wait=false")
+    until(lambda: not lost & set(sh(claims).split()))
     follow("Recover when two volumes are lost")
     whole()
     writer.check()
