@@ -3,6 +3,7 @@ package cluster
 import (
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"sync"
@@ -37,10 +38,10 @@ func fillAMessage(t *testing.T, l *testNode) {
 }
 
 // grown returns a cluster of three voters, whose first one was alone for more than a message holds.
-func grown(t *testing.T) (nodes []*testNode) {
+func grown(t *testing.T, change func(*Config)) (nodes []*testNode) {
 	for i := range 3 {
 		c := testConfig(t, fmt.Sprint("n", i))
-		quickToReplace(&c)
+		change(&c)
 		if c.GossipAddr = freeAddr(t); i > 0 {
 			c.Join = []string{nodes[0].cfg.GossipAddr}
 		}
@@ -69,7 +70,7 @@ func TestAnEmptiedFirstNodeDoesNotElectItself(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			nodes := grown(t)
+			nodes := grown(t, quickToReplace)
 			c, rest := nodes[0].cfg, nodes[1:]
 			empty(t, nodes[0])
 			know(rest)
@@ -163,12 +164,28 @@ func TestARebuildEndsAfterAWriteOfTheIdentityHasFailed(t *testing.T) {
 		t.Fatal(err)
 	}
 	n := startNode(t, old.cfg)
-	ready(t, n)
-	if time.Sleep(200 * time.Millisecond); !n.abstains() {
-		t.Fatal("the identity could be written")
+	waitFor(t, "its data", n.caughtUp.Load)
+	if time.Sleep(200 * time.Millisecond); !n.abstains() || n.Ready() == nil {
+		t.Fatalf("it abstains: %v, and is not ready: %v", n.abstains(), n.Ready())
 	}
 	if err := os.RemoveAll(filepath.Dir(obstacle)); err != nil {
 		t.Fatal(err)
 	}
-	waitFor(t, "its vote", func() bool { return !n.abstains() })
+	ready(t, n)
+}
+
+// It only remembers the cluster's first members, and none of them leads.
+func TestTheFirstNodeIsRebuiltUnderTLS(t *testing.T) {
+	t.Parallel()
+	s := newSecret(t)
+	nodes := grown(t, func(c *Config) { s.protect(t, c, io.Discard) })
+	c := nodes[0].cfg
+	nodes[0].stop(t)
+	if err := Rebuild(c, filepath.Join(c.DataDir, "state")); err != nil {
+		t.Fatal(err)
+	}
+	nodes[0] = startNode(t, c)
+	know(nodes)
+	ready(t, nodes...)
+	sameState(t, nodes...)
 }

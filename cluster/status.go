@@ -86,7 +86,7 @@ func (n *Node) Ready() error {
 		return n.fsm.HaltError()
 	case !n.caughtUp.Load():
 		return errors.New("cluster: has not caught up since its start")
-	case n.awaitsVote():
+	case n.awaitsVote() || n.abstains():
 		// Otherwise an operator who replaces machines one by one, and waits for this, could lose
 		// the majority.
 		return errors.New("cluster: has no vote yet")

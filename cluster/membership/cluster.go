@@ -134,8 +134,8 @@ func (c *Cluster) PeerAddr(name, fallback string) string {
 func (c *Cluster) knows(name string) bool {
 	servers := c.Servers()
 	if len(servers) == 0 {
-		members := c.ident.Get().Bootstrap
-		return len(members) == 0 || slices.ContainsFunc(members, func(f InitialMember) bool { return f.Name == name })
+		d := c.ident.Get() // after a rebuild, none of the first members may be left
+		return len(d.Bootstrap) == 0 || d.Rebuilding || slices.ContainsFunc(d.Bootstrap, func(f InitialMember) bool { return f.Name == name })
 	}
 	return slices.ContainsFunc(servers, func(s raft.Server) bool { return string(s.ID) == name })
 }
