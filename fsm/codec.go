@@ -267,7 +267,7 @@ func decodeCompare(b []byte) (Compare, error) {
 		switch num {
 		case cmpFieldKind:
 			c.Kind = CompareKind(n)
-			if n < uint64(CompareObject) || n > uint64(CompareStored) {
+			if n < uint64(CompareObject) || n > uint64(CompareIndexed) {
 				return fmt.Errorf("%w: compare %d", ErrUnknownType, n)
 			}
 		case cmpFieldKey:
@@ -291,7 +291,7 @@ func checkCompare(c Compare) error {
 		return Path(c.Key).CheckObject()
 	case CompareList:
 		return Path(c.Key).CheckList()
-	case CompareBytes, CompareItems, CompareBuckets, CompareUsage, CompareStored:
+	case CompareBytes, CompareItems, CompareBuckets, CompareUsage, CompareStored, CompareIndexed:
 		return checkPrincipal(c.Key)
 	default:
 		return fmt.Errorf("%w: compare %d", ErrUnknownType, c.Kind)

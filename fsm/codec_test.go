@@ -162,7 +162,7 @@ func TestDecodeRefuses(t *testing.T) {
 		"broken ACL":               {Ops: []Op{{Type: OpPut, Path: "/buckets/b", ACL: ACL{1, 2, 3}}}},
 		"flush of all settings":    {Ops: []Op{{Type: OpFlush, Members: []string{""}}}},
 		"flush with many prefixes": {Ops: []Op{{Type: OpFlush, Members: make([]string, MaxFlushPrefixes+1)}}},
-		"unknown compare":          {Compares: []Compare{{Kind: 9, Key: "/buckets/b"}}},
+		"unknown compare":          {Compares: []Compare{{Kind: 10, Key: "/buckets/b"}}},
 		"long request id":          {RequestID: make([]byte, MaxRequestIDBytes+1)},
 		"entry too deep":           {Ops: []Op{{Type: OpPutSystemRow, Path: "/buckets/b/collections/c/history/h"}}},
 		"entry of an entry":        {Ops: []Op{{Type: OpAppendHistory, Path: "/buckets/b/history/h"}}},

@@ -26,10 +26,11 @@ type tallied struct {
 	usageRow // with the transaction so far; History is that of the view
 	name     string
 	limits   Usage
-	before   Usage // in the view
-	most     Usage // how much there may be before the transaction, or NoLimit
-	written  int64 // roughly the bytes that the transaction writes to the scope
-	emptied  bool  // the transaction has deleted it, so others can add nothing
+	before   Usage      // in the view
+	most     Usage      // how much there may be before the transaction, or NoLimit
+	written  int64      // roughly the bytes that the transaction writes to the scope
+	emptied  bool       // the transaction has deleted it, so others can add nothing
+	added    indexRates // by how much the transaction has raised the rates of a collection
 }
 
 // Excess says which limit an operation would pass.
@@ -168,8 +169,8 @@ func (t *Tally) Add(op *Op) (*Excess, error) {
 		s.used, s.written = s.used.plus(more, 1), s.written+written
 	}
 	if collection != "" {
-		if after.rates != c.rates && more[Stored] < 0 && !cascade && !c.emptied { // what an index frees depends on all records
-			t.freed = append(t.freed, Compare{Kind: CompareUsage, Key: c.name, Revision: Revision(c.changes)})
+		if after.rates != c.rates && !cascade && !c.emptied {
+			t.reindex(c, after.rates)
 		}
 		c.used, c.rates = after.used, after.rates
 	}
@@ -180,6 +181,46 @@ func (t *Tally) Add(op *Op) (*Excess, error) {
 		t.empty(func(scope Path) bool { return scope == op.Path || scope.Under(op.Path) })
 	}
 	return nil, nil
+}
+
+// reindex notes that a collection gets other indexes. What they cost or free depends on all its records.
+func (t *Tally) reindex(c *tallied, to indexRates) {
+	units, copies := to.units-c.rates.units, to.copies-c.rates.copies
+	if min(units, copies) < 0 {
+		t.freed = append(t.freed, Compare{Kind: CompareUsage, Key: c.name, Revision: Revision(c.changes)})
+	}
+	c.added.units += max(0, units)
+	c.added.copies += max(0, copies)
+}
+
+// reserve keeps a part of the room that is left for the new indexes of c, because records that are
+// written before the transaction is applied were not charged for them. It returns the compares that hold
+// these records to that part. So a busy collection can get an index.
+func (t *Tally) reserve(c *tallied, parts int64) (compares []Compare) {
+	bucket, _ := Scopes(Path(c.name))
+	b := t.find(string(bucket))
+	part := int64(NoLimit)
+	for _, s := range [...]*tallied{c, b, t.find(b.user())} {
+		if s == nil || s.limits[Stored] == NoLimit {
+			continue
+		}
+		room := max(0, s.limits[Stored]-s.used[Stored])
+		if s.most[Stored] != NoLimit {
+			room = min(room, s.most[Stored]-s.before[Stored])
+		}
+		s.most[Stored] = s.before[Stored] + room - room/parts
+		if part == NoLimit || room/parts < part {
+			part = room / parts
+		}
+	}
+	bound := func(kind CompareKind, m Measure, rate int64) { // each of the two gets half
+		if rate > 0 && part != NoLimit {
+			compares = append(compares, Compare{Kind: kind, Key: c.name, Revision: Revision(c.before[m] + part/2/rate)})
+		}
+	}
+	bound(CompareIndexed, indexed, c.added.units)
+	bound(CompareBytes, Bytes, c.added.copies)
+	return compares
 }
 
 // systemRowBytes is a generous guess at what a system row takes besides the version that it holds.
@@ -251,6 +292,15 @@ func (t *Tally) empty(gone func(scope Path) bool) {
 // keep histories within them.
 func (t *Tally) Finish(txn *Txn) {
 	before := len(txn.Compares)
+	var reindexed []*tallied
+	for _, c := range t.scopes {
+		if c.added != (indexRates{}) && !c.emptied {
+			reindexed = append(reindexed, c)
+		}
+	}
+	for _, c := range reindexed { // together they leave half of the room to other writes
+		txn.Compares = append(txn.Compares, t.reserve(c, 2*int64(len(reindexed)))...)
+	}
 	for _, s := range t.scopes {
 		for m, kind := range limited {
 			if s.most[m] != NoLimit {

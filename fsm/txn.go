@@ -29,6 +29,8 @@ const (
 	CompareUsage CompareKind = 7
 	// CompareStored is like CompareBytes, for the measure Stored.
 	CompareStored CompareKind = 8
+	// CompareIndexed is like CompareBytes, for the sum of IndexUnit over the records.
+	CompareIndexed CompareKind = 9
 )
 
 // Compare is one fact on which a transaction was decided. Apply refuses the transaction if it

@@ -169,8 +169,11 @@ func (a *applier) writeUsage() (err error) {
 // holdsUsage is holds for the compares of usage.
 func (a *applier) holdsUsage(c *Compare) (bool, error) {
 	u, err := a.usageRow(c.Key)
-	if c.Kind == CompareUsage {
+	switch c.Kind {
+	case CompareUsage:
 		return u.changes == uint64(c.Revision), err
+	case CompareIndexed:
+		return u.used[indexed] <= int64(c.Revision), err
 	}
 	return u.used[slices.Index(limited[:], c.Kind)] <= int64(c.Revision), err
 }

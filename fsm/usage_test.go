@@ -158,7 +158,8 @@ func TestUsageIsWhatIsStored(t *testing.T) {
 func TestEncodingOfUsage(t *testing.T) {
 	txn := Txn{Ops: []Op{{Type: OpCountUsage}, {Type: OpPut, Path: "/buckets/b", Data: []byte("{}"), Name: "account:a"},
 		{Type: OpTrimHistory, Path: "/buckets/b", Name: "account:a", Revision: 6}},
-		Compares: []Compare{{CompareBytes, "/buckets/b", 1}, {CompareItems, "/buckets/b", 2}, {CompareBuckets, "account:a", 3}, {CompareUsage, "/buckets/b", 4}, {CompareStored, "account:a", 5}}}
+		Compares: []Compare{{CompareBytes, "/buckets/b", 1}, {CompareItems, "/buckets/b", 2}, {CompareBuckets, "account:a", 3}, {CompareUsage, "/buckets/b", 4}, {CompareStored, "account:a", 5},
+			{CompareIndexed, "/buckets/b/collections/c", 6}}}
 	goldenFile(t, "usage_txn.hex", EncodeTxn(&txn))
 	goldenFile(t, "usage_row.hex", append(key(spaceUsage, "/buckets/b"), encodeUsage(&usageRow{Usage{1, 2, 3, 5, 6, 7}, 4, indexRates{8, 9}, "account:a", "#b", 10})...))
 	goldenFile(t, "usage_entry.hex", encodeObject(&Object{Revision: 1, Of: &Ref{Path: "/buckets/b", Revision: 1}, held: 300}))

@@ -160,3 +160,39 @@ func TestTheRoomOfADroppedIndexIsNotUsedTwice(t *testing.T) {
 	}
 	c.Want(200, `"status":507`, "alice", "POST /batch", both(collection, collection+"2/records/b", 110_000))
 }
+
+// Records that arrive between the plan of an index and its write are indexed too.
+func TestANewIndexIsChargedForRecordsThatOvertakeIt(t *testing.T) {
+	const text, fields = `{"t":{"text":["p"]}}`, `{"f":{"fields":["p"],"each":true,"count":true}}`
+	for name, k := range map[string]struct {
+		from, to       string
+		records, bytes int
+		status         int
+	}{
+		"a large record":       {`{}`, text, 1, 100_000, 507},
+		"many small records":   {`{}`, fields, 50, 256, 507},
+		"in place of another":  {text, fields, 50, 256, 507},
+		"a write that is fine": {`{}`, text, 1, 100, 200},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := apitest.NewNode(t)
+			c, other := withQuotas(t, n, "quinto.quota_user_bytes=200000"), withQuotas(t, n, "quinto.quota_user_bytes=200000")
+			declare := func(status int, indexes string) {
+				c.Want(status, "", "alice", "PUT "+collection, `{"data":{"quinto":{"indexes":`+indexes+`}}}`)
+			}
+			c.WithRecords(0)
+			declare(200, k.from)
+			plans := 0
+			n.BeforePropose = func() {
+				n.BeforePropose = nil
+				for range k.records {
+					other.Want(201, "", "alice", "POST "+records, `{"data":{"p":"`+strings.Repeat("x", k.bytes)+`"}}`)
+				}
+				n.BeforePropose = func() { plans++ }
+			}
+			if declare(k.status, k.to); plans > 0 {
+				t.Error("with room for both, the index had to be planned again")
+			}
+		})
+	}
+}
