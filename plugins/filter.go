@@ -73,10 +73,15 @@ func (f *Filter) Match(e *fsm.Event) bool {
 	if e.Action == fsm.ActionFlush { // only if the settings name it: Kinto's listeners never get it
 		return slices.Contains(f.actions, e.Action.String())
 	}
-	if len(f.events) > 0 && (e.Annotation == "" || !likeOne(f.events, EventName(e))) {
+	if len(f.events) > 0 && (e.Annotation == "" || !f.choosesEvent(EventName(e))) {
 		return false
 	}
 	return !slices.ContainsFunc(outboxes, e.Path.Under) && f.Accepts(e.Action, e.Path)
+}
+
+// choosesEvent also takes the last part of a name for the whole, as people call a class of Python.
+func (f *Filter) choosesEvent(name string) bool {
+	return likeOne(f.events, name) || likeOne(f.events, name[strings.LastIndex(name, ".")+1:])
 }
 
 // Accepts reports whether the filter chooses this action on the object at p, ignoring its data.
