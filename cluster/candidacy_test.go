@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -56,6 +57,17 @@ func grown(t *testing.T, change func(*Config)) (nodes []*testNode) {
 	return nodes
 }
 
+func recoveryStatus(t *testing.T, c Config) RecoveryStatus {
+	t.Helper()
+	n := openOnly(t, c)
+	defer n.stop(t)
+	s, err := n.RecoveryStatus()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
 // At the beginning of the log, such a node reads that it is the only voter.
 func TestAnEmptiedFirstNodeDoesNotElectItself(t *testing.T) {
 	t.Parallel()
@@ -97,6 +109,11 @@ func TestAnEmptiedFirstNodeDoesNotElectItself(t *testing.T) {
 					t.Fatalf("%s, it is the %v of a cluster of its own", when, n.raft.State())
 				}
 			}
+			n.stop(t)
+			if s := recoveryStatus(t, c); !s.Incomplete {
+				t.Errorf("a recovery would not warn of %+v", s)
+			}
+			n = startNode(t, c)
 			reach(true)
 			ready(t, n)
 			waitFor(t, "its vote", func() bool { return n.members.Voters() == 3 && !n.ident.Get().Rebuilding })
@@ -110,6 +127,9 @@ func TestAnEmptiedFirstNodeDoesNotElectItself(t *testing.T) {
 			gone.crash(t)
 			know(others(gone, nodes))
 			mustPut(t, leaderOf(t, others(gone, nodes)...), "with two")
+			if s := recoveryStatus(t, gone.cfg); s.Incomplete {
+				t.Errorf("a recovery would warn of %+v", s)
+			}
 		})
 	}
 }
@@ -152,6 +172,26 @@ func TestTwoEmptiedNodesAreNoMajorityOfAnOldConfiguration(t *testing.T) {
 	l.crash(t)
 	know(back)
 	mustPut(t, leaderOf(t, back...), "with two")
+}
+
+// refusingLog stores nothing.
+type refusingLog struct{ raft.LogStore }
+
+func (refusingLog) StoreLogs([]*raft.Log) error { return errors.New("not now") }
+
+// Its vote would raise the majority, and help no election.
+func TestAnAbstainingNodeIsNotPromoted(t *testing.T) {
+	t.Parallel()
+	nodes := trio(t, nil)
+	l, c := leaderOf(t, nodes...), testConfig(t, "new")
+	c.GossipAddr, c.Join, c.Replica = freeAddr(t), []string{l.cfg.GossipAddr}, true
+	c.WrapLog = func(s raft.LogStore) raft.LogStore { return refusingLog{s} }
+	n := startNode(t, c)
+	waitFor(t, "its admission", func() bool { return n.ident.Get().Admitted > 0 })
+	_, err := l.ChangeMember(t.Context(), membership.Change{Action: membership.ActionPromote, Name: c.Name, Force: true}, nil)
+	if err == nil || !strings.Contains(err.Error(), "would not use its vote") || l.members.Voters() != 3 {
+		t.Errorf("%v, and %d voters", err, l.members.Voters())
+	}
 }
 
 func TestARebuildEndsAfterAWriteOfTheIdentityHasFailed(t *testing.T) {

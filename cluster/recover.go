@@ -33,6 +33,8 @@ type RecoveryStatus struct {
 	Applied  uint64       `json:"applied"`
 	Revision fsm.Revision `json:"revision"` // of its state; the log may contain more
 	Members  []string     `json:"members"`
+	// Incomplete says that the node began with an empty log, and has not caught up since.
+	Incomplete bool `json:"incomplete"`
 }
 
 // RecoveryStatus describes this data directory. Call it between Open and Start.
@@ -43,6 +45,7 @@ func (n *Node) RecoveryStatus() (RecoveryStatus, error) {
 	}
 	slices.Sort(members)
 	s := RecoveryStatus{Name: n.cfg.Name, Cluster: n.members.ClusterID(), Applied: n.fsm.Applied(), Revision: n.fsm.Revision(), Members: members}
+	s.Incomplete = n.inThePast(n.ident.Get())
 	s.Index, s.Term, err = n.logEnd()
 	return s, err
 }

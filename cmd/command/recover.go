@@ -41,6 +41,9 @@ func recoverCommand() *cobra.Command {
 func (f *memberFlags) sayRecovery(c *cobra.Command, r node.Recovery) error {
 	about := fmt.Sprintf("node %s of cluster %s (members %s): its log ends in term %d at index %d, its state is at revision %d",
 		r.Name, r.Cluster, strings.Join(r.Members, ", "), r.Term, r.Index, r.Revision)
+	if r.Incomplete {
+		about += "\nwarning: this node was still getting its data, as a new or rebuilt one, so old writes can be missing too; a backup may have more"
+	}
 	if !r.Recovered {
 		return f.say(c, "%s\nnothing was changed; with --yes this node becomes the only member", about)
 	}
