@@ -8,11 +8,11 @@ export const hello = signal(null);
 /** @param {string} name such as 'history' or 'schema' */
 export const can = (name) => Boolean(hello.value?.capabilities?.[name]);
 
-/** Reports whether the signer publishes a collection. */
-export const isSource = (bucket, id) =>
-  hello.value?.capabilities?.signer?.resources.some(
-    ({ source }) => source.bucket === bucket && (source.collection ?? id) === id,
-  );
+/** Returns how the signer publishes a collection, if it does. */
+export function publishing(bucket, id, signer = hello.value?.capabilities?.signer) {
+  const find = (id) => signer?.resources.find(({ source }) => source.bucket === bucket && source.collection === id);
+  return find(id) ?? find(null);
+}
 
 export const readonly = computed(() => Boolean(hello.value?.settings?.readonly));
 

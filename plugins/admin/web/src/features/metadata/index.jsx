@@ -2,7 +2,7 @@
 import { useEffect, useState } from 'preact/hooks';
 import { request } from '../../api/client.js';
 import { list, path } from '../../api/paths.js';
-import { can, isSource, readonly } from '../../api/service.js';
+import { can, publishing, readonly } from '../../api/service.js';
 import { loadBuckets, pins, recent } from '../../objects/buckets.js';
 import { load } from '../../objects/collection.js';
 import { Conflict } from '../../objects/edit/conflict.jsx';
@@ -74,7 +74,7 @@ function End({ ids, kind, draft }) {
     }));
     const yes = await ask({
       title: text.deleteTitle[kind](id),
-      text: text.deleteText[kind](total, isSource(...ids)),
+      text: text.deleteText[kind](total, publishing(ids[0], ids[1])),
       action: common.remove,
       danger: true,
       typed: id,

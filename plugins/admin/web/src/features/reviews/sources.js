@@ -2,6 +2,7 @@
 import { get } from '../../api/client.js';
 import { put, same } from '../../api/json.js';
 import { groupPath, list, path } from '../../api/paths.js';
+import { publishing } from '../../api/service.js';
 
 /** Returns the signer's settings, and the user with his groups as they are now. */
 const context = () => get('/').then(({ json }) => ({ user: json.user, signer: json.capabilities.signer }));
@@ -24,8 +25,7 @@ const none = (error) => ([403, 404].includes(error.status) ? [] : Promise.reject
 
 /** Returns a collection with where it is published and what the user may do, if it is a source. */
 function source(bucket, meta, { user, signer }) {
-  const find = (id) => signer?.resources.find(({ source }) => source.bucket === bucket && source.collection === id);
-  const resource = find(meta.id) ?? find(null);
+  const resource = publishing(bucket, meta.id, signer);
   const free = !(resource?.to_review_enabled ?? signer?.to_review_enabled);
   const is = (group) => user.principals.includes(groupPath(bucket, `${meta.id}-${group}`));
   const waits = meta.status === 'to-review';
