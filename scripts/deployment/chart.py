@@ -1,5 +1,6 @@
 """docs/how-to/kubernetes.md with the chart and the image of a release."""
 
+import contextlib
 import json
 import os
 
@@ -44,6 +45,16 @@ def whole():
     until(lambda: len(status()["members"]) == values["replicas"])
     sh("kubectl rollout status statefulset/quinto; kubectl wait pods -l app.kubernetes.io/instance=quinto --for condition=Ready")
     until(lambda: sh("kubectl exec quinto-0 -- quinto cluster hash"))
+
+
+@contextlib.contextmanager
+def new_claims(*pods):
+    """Waits at its end until these pods have other volume claims than at its start."""
+    def ids():
+        return {sh(f"kubectl get pvc data-quinto-{pod} -o jsonpath={{.metadata.uid}}") for pod in pods}
+    lost = ids()
+    yield
+    until(lambda: not lost & ids())
 
 
 def templates():
@@ -108,7 +119,7 @@ def accidents(writer):
     with writer.during("the leader is killed and its volume emptied; nobody helps", may_fail=True):
         leader = process(status()["leader"])
         sh(f"kill -STOP {leader}; cd /proc/{leader}/root; rm -r data/quinto; kill -9 {leader}")
-    with writer.during("a pod is deleted with its volume claim"):
+    with writer.during("a pod is deleted with its volume claim"), new_claims("1"):
         follow("Replace a volume")
 
 
@@ -128,10 +139,8 @@ def disasters(writer):
     writer.check()
     show(f"\n- The release, its volumes and its secrets were deleted. The restore from S3 has all {len(writer.acknowledged) - 1} writes.")
     whole()
-    claims = "kubectl get pvc data-quinto-{0,1} -o jsonpath={.items[*].metadata.uid}"
-    lost = set(sh(claims).split())
-    sh("kubectl delete pvc/data-quinto-{0,1} pod/quinto-{0,1} --wait=false")
-    until(lambda: not lost & set(sh(claims).split()))
+    with new_claims("0", "1"):
+        sh("kubectl delete pvc/data-quinto-{0,1} pod/quinto-{0,1} --wait=false")
     follow("Recover when two volumes are lost")
     whole()
     writer.check()
