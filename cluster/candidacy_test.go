@@ -72,13 +72,8 @@ func recoveryStatus(t *testing.T, c Config) RecoveryStatus {
 func TestAnEmptiedFirstNodeDoesNotElectItself(t *testing.T) {
 	t.Parallel()
 	for name, empty := range map[string]func(*testing.T, *testNode){
-		"lost": func(t *testing.T, n *testNode) { lose(t, n) },
-		"rebuilt": func(t *testing.T, n *testNode) {
-			n.stop(t)
-			if err := Rebuild(n.cfg, filepath.Join(n.cfg.DataDir, "state")); err != nil {
-				t.Fatal(err)
-			}
-		},
+		"lost":    func(t *testing.T, n *testNode) { lose(t, n) },
+		"rebuilt": func(t *testing.T, n *testNode) { rebuild(t, n) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -219,12 +214,7 @@ func TestTheFirstNodeIsRebuiltUnderTLS(t *testing.T) {
 	t.Parallel()
 	s := newSecret(t)
 	nodes := grown(t, func(c *Config) { s.protect(t, c, io.Discard) })
-	c := nodes[0].cfg
-	nodes[0].stop(t)
-	if err := Rebuild(c, filepath.Join(c.DataDir, "state")); err != nil {
-		t.Fatal(err)
-	}
-	nodes[0] = startNode(t, c)
+	nodes[0] = startNode(t, rebuild(t, nodes[0]))
 	know(nodes)
 	ready(t, nodes...)
 	sameState(t, nodes...)

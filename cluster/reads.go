@@ -442,6 +442,10 @@ const oldLeaderGrace = time.Second
 // catchUp returns once this node has had everything that the leader had committed after the node's
 // start. Before that the node is not ready.
 func (n *Node) catchUp() {
+	// The leader still counts what this node had confirmed before a rebuild, also if that is not committed yet.
+	for n.ident.Get().Rebuilding && n.ctx.Err() == nil && n.Barrier(n.ctx) != nil {
+		wait.Sleep(n.ctx, retryMin)
+	}
 	for n.ctx.Err() == nil {
 		asked := time.Now()
 		v, err := n.View(n.ctx, fsm.Freshness{Level: fsm.Linearizable})

@@ -53,7 +53,7 @@ func (n *Node) OutOfRotation() error {
 		return nil
 	}
 	servers := n.members.Servers()
-	if len(servers) == 1 && string(servers[0].ID) == n.cfg.Name {
+	if len(servers) == 1 && string(servers[0].ID) == n.cfg.Name && !n.abstains() {
 		return nil
 	}
 	if n.IsReplica() && !n.monitor.HeardMajority() { // which may well serve without it

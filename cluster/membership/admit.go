@@ -64,8 +64,8 @@ func (m *Manager) Allows(h *transport.Hello, call transport.Call) bool {
 // the certificate authority and Raft's own rules, except for names that it knows to be removed.
 func (m *Manager) MayLead(name string) bool {
 	if known := m.knows(name); known || len(m.Servers()) == 0 {
-		return known
+		return known || m.ident.Get().Rebuilding // it has forgotten the members
 	}
 	l, ok := m.CurrentLeader()
-	return !m.node.IsLeader() && (!ok || l.Self || m.node.Silence() > StaleLimit*m.cfg.HeartbeatTimeout) && !m.barred(name)
+	return !m.node.IsLeader() && (!ok || l.Self || l.Name == name || m.node.Silence() > StaleLimit*m.cfg.HeartbeatTimeout) && !m.barred(name)
 }

@@ -108,7 +108,7 @@ func (m *Manager) checkQuorum(ctx context.Context, name string, force bool) erro
 	return nil
 }
 
-// countAnswers returns how many of the members answer. It stops as soon as need have answered. It
+// countAnswers returns how many of the members answer and would vote. It stops as soon as need have. It
 // asks again if a member is slow or if the connection was to an earlier process of it.
 func (m *Manager) countAnswers(ctx context.Context, members []raft.Server, need int) (count int) {
 	ctx, cancel := context.WithTimeout(ctx, QuorumTimeout)
@@ -116,12 +116,12 @@ func (m *Manager) countAnswers(ctx context.Context, members []raft.Server, need 
 	alive := make(chan bool, len(members))
 	for _, s := range members {
 		m.node.Go(func() {
-			_, err := m.monitor.Ask(ctx, string(s.ID), m.PeerAddr(string(s.ID), string(s.Address)))
+			st, err := m.monitor.Ask(ctx, string(s.ID), m.PeerAddr(string(s.ID), string(s.Address)))
 			for err != nil && ctx.Err() == nil {
 				wait.Sleep(ctx, askAgain)
-				_, err = m.monitor.Ask(ctx, string(s.ID), m.PeerAddr(string(s.ID), string(s.Address)))
+				st, err = m.monitor.Ask(ctx, string(s.ID), m.PeerAddr(string(s.ID), string(s.Address)))
 			}
-			alive <- err == nil
+			alive <- err == nil && !st.Abstains // or nobody could be elected until it has caught up, which needs a leader
 		})
 	}
 	for range members {

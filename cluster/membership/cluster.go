@@ -130,12 +130,12 @@ func (c *Cluster) PeerAddr(name, fallback string) string {
 }
 
 // knows reports whether the node called name, as proved by a certificate, belongs to the cluster,
-// as far as this node can tell. A node without members has nothing to give away yet.
+// as far as this node can tell. A new node without members has nothing to give away yet.
 func (c *Cluster) knows(name string) bool {
 	servers := c.Servers()
 	if len(servers) == 0 {
-		d := c.ident.Get() // after a rebuild, none of the first members may be left
-		return len(d.Bootstrap) == 0 || d.Rebuilding || slices.ContainsFunc(d.Bootstrap, func(f InitialMember) bool { return f.Name == name })
+		d := c.ident.Get() // a rebuild leaves the files and the audit log
+		return !d.Rebuilding && (len(d.Bootstrap) == 0 || slices.ContainsFunc(d.Bootstrap, func(f InitialMember) bool { return f.Name == name }))
 	}
 	return slices.ContainsFunc(servers, func(s raft.Server) bool { return string(s.ID) == name })
 }
