@@ -84,7 +84,7 @@ func TestAnAbstainingVoterIsNoPartOfTheMajorityThatIsLeft(t *testing.T) {
 	}
 }
 
-// halfRebuilt returns the first node of a grown cluster, stopped when it had the first message of its rebuild.
+// halfRebuilt rebuilds nodes[0], and stops it when it has had the first message. It calls then just before.
 func halfRebuilt(t *testing.T, nodes []*testNode, then func(n *testNode)) Config {
 	c, rest := rebuild(t, nodes[0]), nodes[1:]
 	know(rest)
@@ -97,7 +97,7 @@ func halfRebuilt(t *testing.T, nodes []*testNode, then func(n *testNode)) Config
 	first, cut := c, sync.OnceFunc(func() { reach(false) })
 	first.WrapLog = func(s raft.LogStore) raft.LogStore { return &afterFirstEntries{s, cut} }
 	n := startNode(t, first)
-	waitFor(t, "the first configuration", func() bool { return len(n.members.Servers()) == 1 })
+	waitFor(t, "an old configuration", func() bool { return len(n.members.Servers()) > 0 })
 	then(n)
 	n.stop(t)
 	reach(true)
@@ -212,6 +212,29 @@ func TestARebuildingNodeGivesARemovedOneNothing(t *testing.T) {
 			t.Errorf("call %d is served: %v, %q", kind, err, f.Payload)
 		}
 	}
+}
+
+// The node has kept its files and its audit log, but its first configuration names a node that has left.
+func TestAHalfRebuiltNodeGivesARemovedOneNothing(t *testing.T) {
+	t.Parallel()
+	nodes := secureTrio(t, newSecret(t), io.Discard)
+	l := leaderOf(t, nodes...)
+	fillAMessage(t, l)
+	gone, old := others(l, nodes)[0], others(l, nodes)[1]
+	change(t, l, membership.ActionDemote, old.cfg.Name) // so that the leader is a majority
+	change(t, l, membership.ActionRemove, gone.cfg.Name)
+	gone.stop(t)
+	halfRebuilt(t, []*testNode{old, l}, func(n *testNode) {
+		if !n.members.IsMember(gone.cfg.Name) {
+			t.Fatal("it has learnt of the removal too early")
+		}
+		h := &transport.Hello{Cluster: l.members.ClusterID(), From: gone.cfg.Name, ID: "x", Proven: true}
+		for _, call := range []transport.Call{transport.CallRPC, transport.CallFiles} {
+			if n.members.Allows(h, call) {
+				t.Errorf("call %d is served", call)
+			}
+		}
+	})
 }
 
 // The leader still counts what the node had confirmed before it was emptied.

@@ -45,11 +45,15 @@ func (m *Manager) Admit(ch transport.Channel, h *transport.Hello) byte {
 
 // Allows reports whether a peer on the rpc channel belongs to this cluster. While there is no
 // cluster id, having the same initial members is enough. With TLS, the peer must also be a member,
-// except for the calls that tell no data and that a new leader needs.
+// except for the calls that tell no data and that a new leader needs. Only these are allowed during
+// a rebuild: the node has kept its files and its audit log, but cannot tell who is a member now.
 func (m *Manager) Allows(h *transport.Hello, call transport.Call) bool {
 	known := m.knows
 	if call == transport.CallStatus || call == transport.CallTerm {
 		known = m.MayLead
+	} else if h.Proven && m.ident.Get().Rebuilding {
+		m.mux.LogRefusal("calls for data while this node is being rebuilt", h.From)
+		return false
 	}
 	if h.Proven && !known(h.From) {
 		m.mux.LogRefusal("calls from a node that is not a member", h.From)

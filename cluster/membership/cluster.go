@@ -134,8 +134,8 @@ func (c *Cluster) PeerAddr(name, fallback string) string {
 func (c *Cluster) knows(name string) bool {
 	servers := c.Servers()
 	if len(servers) == 0 {
-		d := c.ident.Get() // a rebuild leaves the files and the audit log
-		return !d.Rebuilding && (len(d.Bootstrap) == 0 || slices.ContainsFunc(d.Bootstrap, func(f InitialMember) bool { return f.Name == name }))
+		initial := c.ident.Get().Bootstrap
+		return len(initial) == 0 || slices.ContainsFunc(initial, func(f InitialMember) bool { return f.Name == name })
 	}
 	return slices.ContainsFunc(servers, func(s raft.Server) bool { return string(s.ID) == name })
 }
