@@ -30,6 +30,11 @@ func (n *Node) status() *health.Status {
 		Abstains: n.abstains(),
 	}
 	s.SnapshotRead, s.Snapshot = n.snapshotProgress()
+	for _, m := range n.members.Servers() { // after Applied, so that they are not older
+		if m.Suffrage == raft.Voter {
+			s.Voters = append(s.Voters, string(m.ID))
+		}
+	}
 	if ends := n.cfg.Expires(); !ends.IsZero() {
 		s.Expires = uint64(max(ends.UnixMilli(), 1))
 	}

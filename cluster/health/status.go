@@ -49,6 +49,8 @@ type Status struct {
 	Snapshot, SnapshotRead uint64
 	// Abstains says that it began with an empty log, and takes no part in elections until that has caught up.
 	Abstains bool
+	// Voters has the names of the voters in its newest configuration.
+	Voters []string
 }
 
 // Alarm says what is wrong with a node. It comes from that node or from the leader.
@@ -67,7 +69,7 @@ func (s *Status) Fields() wire.Fields {
 		20: wire.Fields{1: &s.Disk.Free, 2: &s.Disk.Size, 3: &s.Disk.Data},
 		21: &s.Expires, 22: &s.Elected, 23: &s.Started, 24: &s.URL, 25: &s.FileReserve,
 		26: &s.Arriving, 27: &s.Zone, 28: &s.Priority, 29: &s.Staleness, 30: &s.Snapshot, 31: &s.SnapshotRead,
-		32: &s.Abstains,
+		32: &s.Abstains, 33: wire.List(&s.Voters, wire.MaxMembers, func(name *string) wire.Fields { return wire.Fields{1: name} }),
 	}
 }
 

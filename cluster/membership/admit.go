@@ -1,6 +1,12 @@
 package membership
 
-import "quinto/cluster/transport"
+import (
+	"slices"
+
+	"github.com/hashicorp/raft"
+
+	"quinto/cluster/transport"
+)
 
 // Hello returns what this node says about itself when it connects to the node called to.
 func (m *Manager) Hello(to string) *transport.Hello {
@@ -71,5 +77,17 @@ func (m *Manager) MayLead(name string) bool {
 		return known || m.ident.Get().Rebuilding // it has forgotten the members
 	}
 	l, ok := m.CurrentLeader()
-	return !m.node.IsLeader() && (!ok || l.Self || l.Name == name || m.node.Silence() > StaleLimit*m.cfg.HeartbeatTimeout) && !m.barred(name)
+	return !m.node.IsLeader() && (!ok || l.Self || l.Name == name || m.node.Silence() > StaleLimit*m.cfg.HeartbeatTimeout) &&
+		(!m.barred(name) || m.mayBeReadmitted(name))
+}
+
+// mayBeReadmitted reports whether this node may have missed that a removed name is in use again. It
+// believes a member that has applied more than its own log holds. If it is still filling its log,
+// all the members that it knows may be gone.
+func (m *Manager) mayBeReadmitted(name string) bool {
+	last := m.Raft().LastIndex()
+	return m.node.Abstains() || slices.ContainsFunc(m.Servers(), func(s raft.Server) bool {
+		st := m.monitor.Status(string(s.ID))
+		return st != nil && !st.Abstains && st.Applied > last && slices.Contains(st.Voters, name)
+	})
 }

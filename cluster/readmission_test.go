@@ -1,0 +1,70 @@
+package cluster
+
+import (
+	"io"
+	"testing"
+	"time"
+
+	"quinto/cluster/membership"
+)
+
+// With TLS, a node refuses the name of a removed one. It can have missed that the name is in use again.
+
+// removeAndLose removes a follower and empties its folder.
+func removeAndLose(t *testing.T, l *testNode, nodes []*testNode) Config {
+	x := others(l, nodes)[0]
+	change(t, l, membership.ActionRemove, x.cfg.Name)
+	lose(t, x)
+	return x.cfg
+}
+
+// readmitAsLeader frees the name in c, starts a new node under it, and lets that lead.
+func readmitAsLeader(t *testing.T, l *testNode, c Config) *testNode {
+	change(t, l, membership.ActionForget, c.Name)
+	c.Expect = 0
+	x := startNode(t, c)
+	ready(t, x)
+	waitFor(t, "three voters", func() bool { return l.members.Voters() == 3 })
+	change(t, l, membership.ActionTransfer, c.Name)
+	waitFor(t, "the new leader", x.IsLeader)
+	return x
+}
+
+func TestARebuildGoesOnUnderALeaderWhoseNameWasOnceRemoved(t *testing.T) {
+	t.Parallel()
+	nodes := secureTrio(t, newSecret(t), io.Discard)
+	l := leaderOf(t, nodes...)
+	old, c := others(l, nodes)[1], removeAndLose(t, l, nodes)
+	fillAMessage(t, l)
+	x := readmitAsLeader(t, l, c)
+	n := startNode(t, halfRebuilt(t, []*testNode{old, l, x}, func(n *testNode) {
+		waitFor(t, "the removal", func() bool { return !n.members.NeverRemoved() && !n.members.IsMember(c.Name) })
+		n.mux.Sever(true) // no other member can speak for the leader
+		waitFor(t, "that it would follow", func() bool { return n.members.MayLead(c.Name) })
+	}))
+	ready(t, n)
+}
+
+func TestAMemberFollowsALeaderWhoseNameWasFreedWhileItWasAway(t *testing.T) {
+	t.Parallel()
+	s := newSecret(t)
+	nodes := secureTrio(t, s, io.Discard)
+	l := leaderOf(t, nodes...)
+	rc := testConfig(t, "replica")
+	rc.GossipAddr, rc.Join, rc.Replica = freeAddr(t), []string{l.cfg.GossipAddr}, true
+	s.protect(t, &rc, io.Discard)
+	r := startNode(t, rc)
+	ready(t, r)
+	c := removeAndLose(t, l, nodes)
+	sameState(t, l, r)
+	if err := r.raft.Snapshot().Error(); err != nil { // so that its state is on the disk
+		t.Fatal(err)
+	}
+	r.stop(t)
+	x := readmitAsLeader(t, l, c)
+	l.net.block(rc.ClusterAddr, true) // a former leader makes a last attempt to send the log
+	r = startNode(t, rc)
+	if !within(30*time.Second, func() bool { return r.Ready() == nil }) {
+		t.Fatalf("%v; %s leads: %v", r.Ready(), c.Name, x.IsLeader())
+	}
+}
