@@ -51,7 +51,6 @@ type forParts struct{ *Node }
 
 func (p forParts) Status() *health.Status         { return p.status() }
 func (p forParts) OnStatus(s *health.Status)      { p.hearArchived(s) }
-func (p forParts) Abstains() bool                 { return p.abstains() }
 func (p forParts) ElectAtOnce()                   { p.electAtOnce() }
 func (p forParts) TransferTo(s raft.Server) error { return p.transferTo(s) }
 func (p forParts) ServesFiles() bool              { return p.servesFiles() }

@@ -39,7 +39,6 @@ func TestARebuildGoesOnUnderALeaderWhoseNameWasOnceRemoved(t *testing.T) {
 	x := readmitAsLeader(t, l, c)
 	n := startNode(t, halfRebuilt(t, []*testNode{old, l, x}, func(n *testNode) {
 		waitFor(t, "the removal", func() bool { return !n.members.NeverRemoved() && !n.members.IsMember(c.Name) })
-		n.mux.Sever(true) // no other member can speak for the leader
 		waitFor(t, "that it would follow", func() bool { return n.members.MayLead(c.Name) })
 	}))
 	ready(t, n)
@@ -50,9 +49,7 @@ func TestAMemberFollowsALeaderWhoseNameWasFreedWhileItWasAway(t *testing.T) {
 	s := newSecret(t)
 	nodes := secureTrio(t, s, io.Discard)
 	l := leaderOf(t, nodes...)
-	rc := testConfig(t, "replica")
-	rc.GossipAddr, rc.Join, rc.Replica = freeAddr(t), []string{l.cfg.GossipAddr}, true
-	s.protect(t, &rc, io.Discard)
+	rc := joining(t, s, "replica", l)
 	r := startNode(t, rc)
 	ready(t, r)
 	c := removeAndLose(t, l, nodes)

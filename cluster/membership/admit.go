@@ -82,11 +82,11 @@ func (m *Manager) MayLead(name string) bool {
 }
 
 // mayBeReadmitted reports whether this node may have missed that a removed name is in use again. It
-// believes a member that has applied more than its own log holds. If it is still filling its log,
-// all the members that it knows may be gone.
+// believes a member that has applied more than its own log holds. That goes for a node that is still
+// filling its log too: it may already have what was written after the removal.
 func (m *Manager) mayBeReadmitted(name string) bool {
 	last := m.Raft().LastIndex()
-	return m.node.Abstains() || slices.ContainsFunc(m.Servers(), func(s raft.Server) bool {
+	return slices.ContainsFunc(m.Servers(), func(s raft.Server) bool {
 		st := m.monitor.Status(string(s.ID))
 		return st != nil && !st.Abstains && st.Applied > last && slices.Contains(st.Voters, name)
 	})

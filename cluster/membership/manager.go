@@ -55,8 +55,6 @@ type Node interface {
 	IsLeader() bool
 	// Silence returns how long ago it last heard from the leader.
 	Silence() time.Duration
-	// Abstains reports whether it began with an empty log, and that has not caught up yet.
-	Abstains() bool
 	// Now returns the time that it puts into log entries.
 	Now() fsm.Timestamp
 	// Propose replicates t, on the leader.

@@ -47,7 +47,7 @@ type Host interface {
 	// Admit returns Welcome or a refusal for a new connection.
 	Admit(ch Channel, h *Hello) byte
 	// Allows reports whether a peer can make that call now. Members come and go, so it is asked for
-	// each call, except CallJoin.
+	// each call, except CallJoin. With TLS, CallTerm is also asked for each read of Raft messages.
 	Allows(h *Hello, call Call) bool
 	// ToldRemoved is called when a peer says that this node was removed.
 	ToldRemoved(peer string)
@@ -274,7 +274,7 @@ func (m *Mux) introduce(c *muxConn) (Channel, *Hello, error) {
 	}
 	if err == nil && chain != nil && slices.Contains(certs.NodeNames(chain[0]), h.From) {
 		h.Proven = true
-		c.peer.Store(&provenPeer{name: h.From, ch: ch, chain: chain})
+		c.peer.Store(&provenPeer{hello: h, ch: ch, chain: chain})
 	}
 	return ch, h, err
 }

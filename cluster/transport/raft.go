@@ -72,9 +72,14 @@ func newRaftConn(c net.Conn, to string) *raftConn {
 	return r
 }
 
-// Read is part of net.Conn.
+// Read is part of net.Conn. With TLS, it fails once the peer must no longer act as a leader: an empty
+// node admits any certificate, and may have caught up since.
 func (c *raftConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
+	mc := c.Conn.(*muxConn)
+	if peer := mc.peer.Load(); n > 0 && peer != nil && !mc.m.host.Allows(peer.hello, CallTerm) {
+		return 0, refusals[RefuseStranger]
+	}
 	c.written.Store(0)
 	c.read.Add(int64(n))
 	return n, err

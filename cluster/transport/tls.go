@@ -113,11 +113,11 @@ func (m *Mux) Review(known func(name string) bool) {
 	for _, c := range conns {
 		p := c.peer.Load()
 		err := certs.Verify(p.chain, authorities, x509.ExtKeyUsageClientAuth, time.Now())
-		if err == nil && p.ch == ChannelRaft && !known(p.name) {
+		if err == nil && p.ch == ChannelRaft && !known(p.hello.From) {
 			err = refusals[RefuseStranger]
 		}
 		if err != nil {
-			m.refused.say(m.cfg.Logger, "connection cut", c.RemoteAddr(), p.name, err)
+			m.refused.say(m.cfg.Logger, "connection cut", c.RemoteAddr(), p.hello.From, err)
 			_ = c.Close()
 		}
 	}
@@ -125,7 +125,7 @@ func (m *Mux) Review(known func(name string) bool) {
 
 // provenPeer has what the other side of an accepted connection has proved.
 type provenPeer struct {
-	name  string
+	hello *Hello
 	ch    Channel
 	chain []*x509.Certificate
 }
