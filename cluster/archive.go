@@ -124,8 +124,8 @@ func (n *Node) askEntries(ctx context.Context, name, addr string, from, to uint6
 	if err != nil {
 		return nil, false, err
 	}
-	if f.Status != transport.StatusOK { // StatusRefused: not applied yet
-		return nil, f.Status != transport.StatusRefused, fmt.Errorf("answer %d %q", f.Status, f.Payload)
+	if f.Status != transport.StatusOK { // only StatusFailed says that it has looked
+		return nil, f.Status == transport.StatusFailed, fmt.Errorf("answer %d %q", f.Status, f.Payload)
 	}
 	logs, err = decodeEntries(f.Payload, from, to)
 	return logs, err == nil, err

@@ -10,7 +10,7 @@ import (
 )
 
 // Hash returns the hashes of all data of the member m, once m has applied revision. The error is
-// the context's, transport.ErrRefused if the member runs an older program, or says why the member
+// the context's, transport.ErrRefused if the member does not take the call, or says why the member
 // does not answer.
 func (n *Node) Hash(ctx context.Context, m *fsm.Member, revision fsm.Revision) (fsm.NodeHash, error) {
 	ctx, cancel := context.WithTimeout(ctx, transport.HashTimeout)
@@ -23,7 +23,7 @@ func (n *Node) Hash(ctx context.Context, m *fsm.Member, revision fsm.Revision) (
 	case err != nil:
 		return fsm.NodeHash{}, err
 	case f.Status == transport.StatusUnknown:
-		return fsm.NodeHash{}, fmt.Errorf("%w: %s runs an older version", transport.ErrRefused, m.Name)
+		return fsm.NodeHash{}, refusedBy(m.Name)
 	case f.Status != transport.StatusOK:
 		return fsm.NodeHash{}, fmt.Errorf("cluster: hash of %q: %s", m.Name, f.Payload)
 	}

@@ -10,6 +10,7 @@ import (
 	"io"
 	"net"
 	"path/filepath"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -18,6 +19,7 @@ import (
 
 	"quinto/cluster/membership"
 	"quinto/cluster/transport"
+	"quinto/fsm"
 )
 
 func rebuild(t *testing.T, n *testNode) Config {
@@ -170,9 +172,7 @@ func (s *secret) as(t *testing.T, name string, to *testNode, ch transport.Channe
 func rebuildingBesideRemoved(t *testing.T) (s *secret, n *testNode) {
 	s = newSecret(t)
 	nodes := secureTrio(t, s, io.Discard)
-	c := testConfig(t, "old")
-	c.GossipAddr, c.Join, c.Replica = freeAddr(t), []string{nodes[0].cfg.GossipAddr}, true
-	s.protect(t, &c, io.Discard)
+	c := joining(t, s, "old", nodes[0])
 	old := startNode(t, c)
 	ready(t, old)
 	l := leaderOf(t, nodes...)
@@ -291,9 +291,7 @@ func TestARebuildEndsOnAnIdleReplicaAndAfterARestart(t *testing.T) {
 	t.Parallel()
 	s := newSecret(t)
 	nodes := grown(t, func(c *Config) { s.protect(t, c, io.Discard) })
-	c := testConfig(t, "replica")
-	c.GossipAddr, c.Join, c.Replica = freeAddr(t), []string{nodes[1].cfg.GossipAddr}, true
-	s.protect(t, &c, io.Discard)
+	c := joining(t, s, "replica", nodes[1])
 	r := startNode(t, c)
 	ready(t, r)
 	waitFor(t, "its membership", func() bool { return r.ident.Get().Stage == membership.StageMember })
@@ -305,4 +303,51 @@ func TestARebuildEndsOnAnIdleReplicaAndAfterARestart(t *testing.T) {
 	nodes[0] = startNode(t, c)
 	ready(t, nodes...)
 	sameState(t, append(nodes, r)...)
+}
+
+// withRebuilding calls f with a leader, and a member that knows it but is still being rebuilt.
+func withRebuilding(t *testing.T, f func(l, n *testNode)) {
+	nodes := secureTrio(t, newSecret(t), io.Discard)
+	l := leaderOf(t, nodes...)
+	mustPut(t, l, "a")
+	c := rebuild(t, others(l, nodes)[0])
+	n, err := openNode(&c)
+	if err != nil {
+		t.Fatal(err)
+	}
+	n.HandleRPC(func(context.Context, []byte) ([]byte, error) { return nil, nil })
+	n.net.block(l.ClusterAddr(), true) // it gets the log, but its rebuild does not end
+	if err := n.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { n.stop(t) })
+	waitFor(t, "the log", func() bool { return holds(n, "a") })
+	waitFor(t, "its status", func() bool { _, err := l.monitor.Ask(t.Context(), c.Name, c.ClusterAddr); return err == nil })
+	f(l, n)
+}
+
+func TestARefusalSaysThatTheNodeIsBeingRebuilt(t *testing.T) {
+	t.Parallel()
+	withRebuilding(t, func(l, n *testNode) {
+		_, call := l.Call(t.Context(), n.cfg.Name, nil)
+		_, hash := l.Hash(t.Context(), &fsm.Member{Name: n.cfg.Name, Cluster: n.ClusterAddr()}, 0)
+		for _, err := range []error{call, hash} {
+			if err == nil || !strings.Contains(err.Error(), "rebuilt") {
+				t.Error(err)
+			}
+		}
+	})
+}
+
+func TestTheArchiveWaitsForARebuildingNodeThatHasTheEntries(t *testing.T) {
+	t.Parallel()
+	withRebuilding(t, func(l, n *testNode) {
+		if _, err := n.ownEntries(2, 3); err != nil {
+			t.Fatal(err)
+		}
+		logs, answered, err := l.askEntries(t.Context(), n.cfg.Name, n.ClusterAddr(), 2, 3)
+		if len(logs) == 0 && answered {
+			t.Errorf("counts as proof that it lacks the entries: %v", err)
+		}
+	})
 }

@@ -17,8 +17,8 @@ type RPCHandler func(ctx context.Context, request []byte) ([]byte, error)
 func (n *Node) HandleRPC(h RPCHandler) { n.rpcHandler = h }
 
 // Call sends an RPC to the member called name, which can be this node, and returns the answer of
-// its RPCHandler. Errors: membership.ErrNoMember, transport.ErrRefused if the member runs an older
-// program or its RPCHandler returned an error, fsm.ErrNoLeader if the member does not answer, and
+// its RPCHandler. Errors: membership.ErrNoMember, transport.ErrRefused if the member does not take
+// the call or its RPCHandler returned an error, fsm.ErrNoLeader if the member does not answer, and
 // fsm.ErrUnknownOutcome if it was asked but the answer was lost.
 func (n *Node) Call(ctx context.Context, name string, request []byte) ([]byte, error) {
 	if name == n.cfg.Name {
@@ -40,13 +40,18 @@ func (n *Node) askMember(ctx context.Context, name string, kind transport.Call, 
 	case err != nil:
 		return nil, fmt.Errorf("%w: %q: %w", fsm.ErrUnknownOutcome, name, err)
 	case f.Status == transport.StatusUnknown:
-		return nil, fmt.Errorf("%w: %s runs an older version", transport.ErrRefused, name)
+		return nil, refusedBy(name)
 	case f.Status == transport.StatusOverloaded:
 		return nil, fmt.Errorf("%w: %q", fsm.ErrOverloaded, name)
 	case f.Status != transport.StatusOK:
 		return nil, fmt.Errorf("%w: %s: %s", transport.ErrRefused, name, f.Payload)
 	}
 	return f.Payload, nil
+}
+
+// refusedBy returns the error for transport.StatusUnknown from the member called name.
+func refusedBy(name string) error {
+	return fmt.Errorf("%w: %s is being rebuilt, does not know this node, or runs an older version", transport.ErrRefused, name)
 }
 
 // serveRPC answers Call.

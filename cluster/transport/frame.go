@@ -48,7 +48,7 @@ const (
 	StatusOverloaded Status = 2 // nothing was done
 	StatusRefused    Status = 3 // nothing was done; the payload says why
 	StatusFailed     Status = 4 // a read could not be served here
-	StatusUnknown    Status = 5 // the node does not know the call type
+	StatusUnknown    Status = 5 // the node does not know the call type, or does not allow it
 	StatusNameTaken  Status = 6
 	StatusForeign    Status = 7
 	StatusRemoved    Status = 8  // the caller was removed from the cluster
