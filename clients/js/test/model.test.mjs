@@ -45,3 +45,25 @@ test("the report of a difference has each version of a record's last step once",
   const report = await World.prototype.describe.call(world);
   assert.deepEqual(report.match(/v\d\.\d/g), ["v2.3", "v2.1", "v2.2"]);
 });
+
+/** Returns what may be offered of a lost version "old", if a step changes "old" to "new". */
+function offeredAfter(step) {
+  const model = new Model();
+  const [device] = model.devices;
+  const write = (title) => store(model.server, "tasks/a", { data: { title } }, "", model.time);
+  write("old");
+  model.tick();
+  if (step === "restore") model.restores.push({ backup: 0, time: model.time });
+  write("new");
+  device.offers = { "tasks/a": { choices: [{ title: "old" }] } };
+  model.relaxOffers(device);
+  return device.offers["tasks/a"].choices;
+}
+
+test("an offer may end at a version that the server had when the step began", () => {
+  assert.deepEqual(offeredAfter("edit"), [{ title: "old" }, null]);
+});
+
+test("an offer may not end at the version that the restore has just lost", () => {
+  assert.deepEqual(offeredAfter("restore"), [{ title: "old" }]);
+});

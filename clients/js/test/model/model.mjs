@@ -199,8 +199,11 @@ export class Model {
 
   /** An offer is hidden while the server has the same fields, and may end for good. */
   relaxOffers(device) {
+    // A device that comes back may see the server before its own edits arrive.
+    const before = this.restores.at(-1)?.time === this.time ? this.server : this.past.at(-1);
     for (const [key, offer] of Object.entries(device.offers)) {
       const stages = [
+        before.records[key],
         this.server.records[key],
         ...this.writes.filter((write) => write.key === key),
       ];
