@@ -195,7 +195,7 @@ func TestARebuildEndsAfterAWriteOfTheIdentityHasFailed(t *testing.T) {
 	old := others(leaderOf(t, nodes...), nodes)[0]
 	old.stop(t)
 	obstacle := filepath.Join(old.cfg.DataDir, membership.IdentityFile+".tmp", "x")
-	if err := errors.Join(Rebuild(old.cfg, filepath.Join(old.cfg.DataDir, "state")), os.MkdirAll(obstacle, 0o700)); err != nil {
+	if err := errors.Join(Rebuild(old.cfg, filepath.Join(old.cfg.DataDir, "state"), nil), os.MkdirAll(obstacle, 0o700)); err != nil {
 		t.Fatal(err)
 	}
 	n := startNode(t, old.cfg)

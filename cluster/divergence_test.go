@@ -141,7 +141,7 @@ func TestNodeWithAWrongStateStopsAndIsRebuilt(t *testing.T) {
 	if err != nil || before != victim.cfg.Name {
 		t.Fatal(before, err)
 	}
-	if err := Rebuild(victim.cfg, filepath.Join(victim.cfg.DataDir, "state")); err != nil {
+	if err := Rebuild(victim.cfg, filepath.Join(victim.cfg.DataDir, "state"), nil); err != nil {
 		t.Fatal(err)
 	}
 	id, err := victim.cfg.openIdentity()
@@ -173,7 +173,7 @@ func TestRebuildAfterACrash(t *testing.T) {
 	state := filepath.Join(n.cfg.DataDir, "state")
 	for range 3 {
 		half := filepath.Join(n.cfg.DataDir, rebuildFolder, raftlog.FileName) // what a crash leaves
-		if err := errors.Join(os.MkdirAll(filepath.Dir(half), 0o700), os.WriteFile(half, []byte("half"), 0o600), Rebuild(n.cfg, state)); err != nil {
+		if err := errors.Join(os.MkdirAll(filepath.Dir(half), 0o700), os.WriteFile(half, []byte("half"), 0o600), Rebuild(n.cfg, state, nil)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -186,7 +186,7 @@ func TestRebuildAfterACrash(t *testing.T) {
 	if err = errors.Join(err, logs.Close()); err != nil || got != term {
 		t.Errorf("term %d, was %d: %v", got, term, err)
 	}
-	if err := Rebuild(testConfig(t, "n2"), t.TempDir()); !errors.Is(err, ErrDamaged) {
+	if err := Rebuild(testConfig(t, "n2"), t.TempDir(), nil); !errors.Is(err, ErrDamaged) {
 		t.Errorf("a folder that does not belong to a member: %v", err)
 	}
 }

@@ -65,3 +65,22 @@ func TestAMemberFollowsALeaderWhoseNameWasFreedWhileItWasAway(t *testing.T) {
 		t.Fatalf("%v; %s leads: %v", r.Ready(), c.Name, x.IsLeader())
 	}
 }
+
+func TestARebuildGoesOnUnderALeaderThatJoinedAfterItBegan(t *testing.T) {
+	t.Parallel()
+	s := newSecret(t)
+	nodes := secureTrio(t, s, io.Discard)
+	l := leaderOf(t, nodes...)
+	fillAMessage(t, l)
+	rest := others(l, nodes)
+	c := halfRebuilt(t, []*testNode{rest[0], l, rest[1]}, func(*testNode) {})
+	nc := joining(t, s, "new", l)
+	nc.Replica = false
+	x := startNode(t, nc)
+	ready(t, x)
+	waitFor(t, "four voters", func() bool { return l.members.Voters() == 4 })
+	change(t, l, membership.ActionTransfer, "new")
+	waitFor(t, "the new leader", x.IsLeader)
+	l.net.block(c.ClusterAddr, true) // a former leader makes a last attempt to send the log
+	ready(t, startNode(t, c))
+}

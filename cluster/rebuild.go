@@ -21,9 +21,10 @@ const rebuildFolder = "rebuild" // in the data directory, for the new log
 // with a leader, this node neither votes nor stands for election. The caller must make sure that
 // the other nodes have everything.
 //
-// Rebuild uses Name and DataDir of cfg. stateDir is the directory of the store. After a crash, call
-// it again. ErrDamaged means that the vote cannot be read, so the node has to be replaced.
-func Rebuild(cfg Config, stateDir string) error {
+// Rebuild uses Name and DataDir of cfg. stateDir is the directory of the store. members are the
+// names of the present members, as another node knows them. After a crash, call it again.
+// ErrDamaged means that the vote cannot be read, so the node has to be replaced.
+func Rebuild(cfg Config, stateDir string, members []string) error {
 	cfg = cfg.withDefaults()
 	id, err := cfg.openIdentity()
 	if err != nil {
@@ -41,7 +42,7 @@ func Rebuild(cfg Config, stateDir string) error {
 		return err
 	}
 	// From here on, the directory must not be started in its old state.
-	if err := id.Update(func(d *membership.IdentityData) { d.Rebuilding = true }); err != nil {
+	if err := id.Update(func(d *membership.IdentityData) { d.Rebuilding, d.Members = true, members }); err != nil {
 		return err
 	}
 	if err := store.Discard(stateDir); err != nil {
@@ -76,7 +77,7 @@ func (n *Node) endRebuild() {
 		wait.Sleep(n.ctx, retryMin)
 	}
 	for {
-		err := n.ident.Update(func(d *membership.IdentityData) { d.Rebuilding = false })
+		err := n.ident.Update(func(d *membership.IdentityData) { d.Rebuilding, d.Members = false, nil })
 		if err == nil {
 			break
 		}

@@ -22,10 +22,15 @@ import (
 	"quinto/fsm"
 )
 
-func rebuild(t *testing.T, n *testNode) Config {
+// rebuild empties n. It treats the nodes in leaving as members that are only removed after that.
+func rebuild(t *testing.T, n *testNode, leaving ...string) Config {
 	t.Helper()
+	members := leaving
+	for _, s := range n.members.Servers() {
+		members = append(members, string(s.ID))
+	}
 	n.stop(t)
-	if err := Rebuild(n.cfg, filepath.Join(n.cfg.DataDir, "state")); err != nil {
+	if err := Rebuild(n.cfg, filepath.Join(n.cfg.DataDir, "state"), members); err != nil {
 		t.Fatal(err)
 	}
 	return n.cfg
@@ -182,7 +187,7 @@ func rebuildingBesideRemoved(t *testing.T) (s *secret, n *testNode) {
 	n = others(l, nodes)[0]
 	rest := others(n, nodes)
 	know(rest)
-	c = rebuild(t, n)
+	c = rebuild(t, n, "old")
 	for _, o := range rest {
 		o.net.block(c.ClusterAddr, true)
 	}

@@ -75,7 +75,9 @@ func (n *Node) Recover() error {
 	if d.Stage != membership.StageMember || n.members.ClusterID() == "" {
 		return fmt.Errorf("cluster: %w: the folder has never been a member of a cluster with data", transport.ErrRefused)
 	}
-	if err := n.ident.Update(func(d *membership.IdentityData) { d.Recovering, d.Rebuilding, d.Admitted = true, false, 0 }); err != nil {
+	if err := n.ident.Update(func(d *membership.IdentityData) {
+		d.Recovering, d.Rebuilding, d.Members, d.Admitted = true, false, nil, 0
+	}); err != nil {
 		return err
 	}
 	index, term, err := n.logEnd()

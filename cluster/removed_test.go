@@ -110,7 +110,7 @@ func TestARemovedNodeCannotLeadOneThatKnowsOfTheRemoval(t *testing.T) {
 			l := leaderOf(t, nodes...)
 			c := joining(t, s, "new", l)
 			if kind == "rebuilt" {
-				c = rebuild(t, others(l, nodes)[0])
+				c = rebuild(t, others(l, nodes)[0], "old")
 			}
 			cut := sync.OnceFunc(func() {
 				for _, o := range nodes {
@@ -144,7 +144,7 @@ func TestARemovedNodeCannotUseAnEarlyConnection(t *testing.T) {
 	t.Parallel()
 	_, nodes, h := besideAnAttacker(t)
 	l := leaderOf(t, nodes...)
-	c := rebuild(t, others(l, nodes)[0])
+	c := rebuild(t, others(l, nodes)[0], "old")
 	l.net.block(c.ClusterAddr, true)
 	n := startNode(t, c)
 	if err := h.send(n, &raft.AppendEntriesRequest{}); err != nil {
@@ -153,4 +153,49 @@ func TestARemovedNodeCannotUseAnEarlyConnection(t *testing.T) {
 	l.net.block(c.ClusterAddr, false)
 	ready(t, n)
 	h.attack(t, n)
+}
+
+// The node has kept its files and its audit log, and would give them to the members of a forged log.
+func TestARemovedNodeCannotLeadOneThatIsBeingRebuilt(t *testing.T) {
+	t.Parallel()
+	_, nodes, h := besideAnAttacker(t)
+	l := leaderOf(t, nodes...)
+	c := rebuild(t, others(l, nodes)[0])
+	l.net.block(c.ClusterAddr, true)
+	n := startNode(t, c)
+	next := n.raft.CurrentTerm() + 1
+	config := raft.EncodeConfiguration(raft.Configuration{Servers: []raft.Server{{ID: "old", Address: raft.ServerAddress(h.addr)}}})
+	entries := []*raft.Log{{Index: 1, Term: next, Type: raft.LogConfiguration, Data: config}}
+	if h.send(n, &raft.AppendEntriesRequest{Term: next, LeaderCommitIndex: 1, Entries: entries}) == nil {
+		t.Fatal("it has taken a log from the removed node")
+	}
+	l.net.block(c.ClusterAddr, false)
+	ready(t, n)
+	if d := n.ident.Get(); d.Members != nil {
+		t.Errorf("the identity still has %v", d.Members)
+	}
+}
+
+// The first configuration in the log names the removed node.
+func TestAnOldConfigurationGivesARemovedNodeNoSay(t *testing.T) {
+	t.Parallel()
+	nodes := secureTrio(t, newSecret(t), io.Discard)
+	l := leaderOf(t, nodes...)
+	fillAMessage(t, l)
+	gone, old := others(l, nodes)[0], others(l, nodes)[1]
+	change(t, l, membership.ActionDemote, old.cfg.Name) // so that the leader is a majority
+	change(t, l, membership.ActionRemove, gone.cfg.Name)
+	gone.stop(t)
+	sameState(t, l, old)
+	halfRebuilt(t, []*testNode{old, l}, func(n *testNode) {
+		if !n.members.IsMember(gone.cfg.Name) {
+			t.Fatal("it has learnt of the removal too early")
+		}
+		if n.members.MayLead(gone.cfg.Name) {
+			t.Error("it may lead")
+		}
+		if n.members.ToldRemoved(gone.cfg.Name); n.Err() != nil {
+			t.Errorf("it can stop the node: %v", n.Err())
+		}
+	})
 }

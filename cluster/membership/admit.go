@@ -5,6 +5,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"quinto/cluster/health"
 	"quinto/cluster/transport"
 )
 
@@ -72,9 +73,13 @@ func (m *Manager) Allows(h *transport.Hello, call transport.Call) bool {
 // MayLead is like knows, for what a leader has to send. A node that hears no leader may have missed
 // new members, and could shut out the very leader that would tell it about them. So it then trusts
 // the certificate authority and Raft's own rules, except for names that it knows to be removed.
+// During a rebuild its log proves nothing, so it takes the word of members that are ready.
 func (m *Manager) MayLead(name string) bool {
+	if m.Distrusts(name) {
+		return m.confirmed(name, func(st *health.Status) bool { return st.Ready })
+	}
 	if known := m.knows(name); known || len(m.Servers()) == 0 {
-		return known || m.ident.Get().Rebuilding // it has forgotten the members
+		return known || m.ident.Get().Rebuilding // it has no configuration yet
 	}
 	l, ok := m.CurrentLeader()
 	return !m.node.IsLeader() && (!ok || l.Self || l.Name == name || m.node.Silence() > StaleLimit*m.cfg.HeartbeatTimeout) &&
@@ -86,8 +91,13 @@ func (m *Manager) MayLead(name string) bool {
 // filling its log too: it may already have what was written after the removal.
 func (m *Manager) mayBeReadmitted(name string) bool {
 	last := m.Raft().LastIndex()
+	return m.confirmed(name, func(st *health.Status) bool { return !st.Abstains && st.Applied > last })
+}
+
+// confirmed reports whether a member with a current status counts name among the voters.
+func (m *Manager) confirmed(name string, current func(*health.Status) bool) bool {
 	return slices.ContainsFunc(m.Servers(), func(s raft.Server) bool {
 		st := m.monitor.Status(string(s.ID))
-		return st != nil && !st.Abstains && st.Applied > last && slices.Contains(st.Voters, name)
+		return st != nil && current(st) && slices.Contains(st.Voters, name)
 	})
 }

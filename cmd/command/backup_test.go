@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"quinto/api"
+	"quinto/cluster/membership"
 	"quinto/fsm"
 	"quinto/node"
 )
@@ -185,6 +186,9 @@ func TestBackupBecomesACluster(t *testing.T) {
 	}
 	if out := good(t, append(rebuild, programs[0].url)...); !strings.Contains(out, "start node n2 as usual") {
 		t.Errorf("%q", out)
+	}
+	if id, err := membership.OpenIdentity(at("n2"), "n2"); err != nil || len(id.Get().Members) != 3 {
+		t.Errorf("with TLS it would not follow each member: %+v %v", id, err)
 	}
 	programs[2] = startProgram(t, "--ini", ini, "--data", at("n2"), "--port", "0", "--name", "n2",
 		"--cluster", ports[2], "--gossip", gossip[2], "--join", strings.Join(gossip, ","))

@@ -67,7 +67,11 @@ func (r *remote) rebuild(ctx context.Context, c *config.Config) (string, error) 
 	if err := canSpare(name, &s); err != nil {
 		return "", err
 	}
-	return name, cluster.Rebuild(cluster.Config{Name: name, DataDir: dir}, filepath.Join(dir, node.StoreFolder))
+	var members []string
+	for _, m := range s.Members {
+		members = append(members, m.Name)
+	}
+	return name, cluster.Rebuild(cluster.Config{Name: name, DataDir: dir}, filepath.Join(dir, node.StoreFolder), members)
 }
 
 // canSpare returns why a node must not be emptied, or nil.
