@@ -20,15 +20,17 @@ import (
 type attacker struct {
 	*testNode
 	cluster string
+	answer  byte // to each connection
 	trans   *raft.NetworkTransport
 }
 
 func (h *attacker) Hello(to string) *transport.Hello {
 	return &transport.Hello{Cluster: h.cluster, From: "old", ID: "x", To: to}
 }
-func (*attacker) Admit(transport.Channel, *transport.Hello) byte { return transport.Welcome }
-func (*attacker) Allows(*transport.Hello, transport.Call) bool   { return true }
-func (*attacker) ToldRemoved(string)                             {}
+func (h *attacker) Admit(transport.Channel, *transport.Hello) byte { return h.answer }
+func (*attacker) Allows(*transport.Hello, transport.Call) bool     { return true }
+func (*attacker) Trusts(string) bool                               { return true }
+func (*attacker) ToldRemoved(string)                               {}
 
 // besideAnAttacker returns a trio from which "old" was removed, before "the-secret" was written.
 func besideAnAttacker(t *testing.T) (*secret, []*testNode, *attacker) {
@@ -174,28 +176,4 @@ func TestARemovedNodeCannotLeadOneThatIsBeingRebuilt(t *testing.T) {
 	if d := n.ident.Get(); d.Members != nil {
 		t.Errorf("the identity still has %v", d.Members)
 	}
-}
-
-// The first configuration in the log names the removed node.
-func TestAnOldConfigurationGivesARemovedNodeNoSay(t *testing.T) {
-	t.Parallel()
-	nodes := secureTrio(t, newSecret(t), io.Discard)
-	l := leaderOf(t, nodes...)
-	fillAMessage(t, l)
-	gone, old := others(l, nodes)[0], others(l, nodes)[1]
-	change(t, l, membership.ActionDemote, old.cfg.Name) // so that the leader is a majority
-	change(t, l, membership.ActionRemove, gone.cfg.Name)
-	gone.stop(t)
-	sameState(t, l, old)
-	halfRebuilt(t, []*testNode{old, l}, func(n *testNode) {
-		if !n.members.IsMember(gone.cfg.Name) {
-			t.Fatal("it has learnt of the removal too early")
-		}
-		if n.members.MayLead(gone.cfg.Name) {
-			t.Error("it may lead")
-		}
-		if n.members.ToldRemoved(gone.cfg.Name); n.Err() != nil {
-			t.Errorf("it can stop the node: %v", n.Err())
-		}
-	})
 }

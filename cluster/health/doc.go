@@ -57,6 +57,4 @@ type Members interface {
 	PeerAddr(name, fallback string) string
 	// KnownID returns the id of a member's data directory, or "" if that is not known yet.
 	KnownID(name string) (string, error)
-	// Distrusts reports whether a name in Servers may be that of a removed node. It is not asked.
-	Distrusts(name string) bool
 }

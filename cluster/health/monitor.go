@@ -126,7 +126,7 @@ func (m *Monitor) Exchange() {
 	m.retain(servers)
 	var wg sync.WaitGroup
 	for _, s := range servers {
-		if name := string(s.ID); name != m.cfg.Name && !m.members.Distrusts(name) {
+		if string(s.ID) != m.cfg.Name {
 			wg.Go(func() { m.askPeer(s) })
 		}
 	}

@@ -73,10 +73,9 @@ func (m *Manager) Allows(h *transport.Hello, call transport.Call) bool {
 // MayLead is like knows, for what a leader has to send. A node that hears no leader may have missed
 // new members, and could shut out the very leader that would tell it about them. So it then trusts
 // the certificate authority and Raft's own rules, except for names that it knows to be removed.
-// During a rebuild its log proves nothing, so it takes the word of members that are ready.
 func (m *Manager) MayLead(name string) bool {
-	if m.Distrusts(name) {
-		return m.confirmed(name, func(st *health.Status) bool { return st.Ready })
+	if m.doubts(name) {
+		return m.Trusts(name)
 	}
 	if known := m.knows(name); known || len(m.Servers()) == 0 {
 		return known || m.ident.Get().Rebuilding // it has no configuration yet
@@ -84,6 +83,19 @@ func (m *Manager) MayLead(name string) bool {
 	l, ok := m.CurrentLeader()
 	return !m.node.IsLeader() && (!ok || l.Self || l.Name == name || m.node.Silence() > StaleLimit*m.cfg.HeartbeatTimeout) &&
 		(!m.barred(name) || m.mayBeReadmitted(name))
+}
+
+// Trusts reports whether this node may call the node with that name, and believe its answers. Only a
+// rebuild limits that: to the members at its beginning, and to voters that one of them confirms.
+func (m *Manager) Trusts(name string) bool {
+	return !m.doubts(name) || m.confirmed(name, func(st *health.Status) bool { return st.Ready })
+}
+
+// doubts reports whether this node is being rebuilt, and name was no member when that began. The node
+// has then forgotten who was removed, and the old configurations in its log still name them.
+func (m *Manager) doubts(name string) bool {
+	d := m.ident.Get()
+	return d.Rebuilding && !slices.Contains(d.Members, name)
 }
 
 // mayBeReadmitted reports whether this node may have missed that a removed name is in use again. It

@@ -129,13 +129,6 @@ func (c *Cluster) PeerAddr(name, fallback string) string {
 	return addr
 }
 
-// Distrusts reports whether this node is being rebuilt, and name was no member when that began. The
-// node has then forgotten who was removed, and the old configurations in its log still name them.
-func (c *Cluster) Distrusts(name string) bool {
-	d := c.ident.Get()
-	return d.Rebuilding && !slices.Contains(d.Members, name)
-}
-
 // knows reports whether the node called name, as proved by a certificate, belongs to the cluster,
 // as far as this node can tell. A new node without members has nothing to give away yet.
 func (c *Cluster) knows(name string) bool {

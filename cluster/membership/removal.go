@@ -18,7 +18,7 @@ func (m *Manager) checkRemoved() {
 
 // ToldRemoved is called when a peer refuses this node because it was removed.
 func (m *Manager) ToldRemoved(peer string) {
-	if m.ClusterID() != "" && !m.Distrusts(peer) {
+	if m.ClusterID() != "" {
 		m.leaveCluster(fmt.Sprintf("%q says so", peer))
 	}
 }

@@ -49,6 +49,8 @@ type Host interface {
 	// Allows reports whether a peer can make that call now. Members come and go, so it is asked for
 	// each call, except CallJoin. With TLS, CallTerm is also asked for each read of Raft messages.
 	Allows(h *Hello, call Call) bool
+	// Trusts reports whether this node may connect to the node called name. It is only asked with TLS.
+	Trusts(name string) bool
 	// ToldRemoved is called when a peer says that this node was removed.
 	ToldRemoved(peer string)
 }
@@ -296,6 +298,9 @@ func (m *Mux) HasFailed(name, addr string) bool {
 
 // Dial connects to the node called name at addr. After any error, nothing was sent.
 func (m *Mux) Dial(ctx context.Context, ch Channel, name, addr string) (_ net.Conn, err error) {
+	if m.Secure() && !m.host.Trusts(name) {
+		return nil, fmt.Errorf("node %q at %s: %w", name, addr, refusals[RefuseStranger])
+	}
 	defer func() {
 		if err != nil {
 			m.failed.Store(name, failedDial{addr, time.Now()})

@@ -21,6 +21,7 @@ type openHost struct{}
 func (openHost) Hello(to string) *Hello     { return &Hello{From: "n0", ID: "x", To: to} }
 func (openHost) Admit(Channel, *Hello) byte { return Welcome }
 func (openHost) Allows(*Hello, Call) bool   { return true }
+func (openHost) Trusts(string) bool         { return true }
 func (openHost) ToldRemoved(string)         {}
 
 // listen starts a Mux with the TLS and the Secret of c.
