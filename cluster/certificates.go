@@ -1,8 +1,27 @@
 package cluster
 
-import "time"
+import (
+	"slices"
+	"time"
 
-const reviewInterval = 5 * time.Second // between checks of the accepted connections
+	"quinto/internal/wait"
+)
+
+const (
+	reviewInterval  = 5 * time.Second        // between checks of the accepted connections
+	removalInterval = 200 * time.Millisecond // between checks whether other names are barred
+)
+
+// keepRemovals puts the state on the disk whenever other names are barred. After a crash only a leader
+// says how much of the log to apply again, and the state decides whose certificate may be that leader's.
+func (n *Node) keepRemovals() {
+	var kept []string
+	for range wait.Ticks(n.ctx, removalInterval) {
+		if names, err := n.members.Barred(); err == nil && !slices.Equal(names, kept) && n.store.Flush() == nil {
+			kept = names
+		}
+	}
+}
 
 // watchCertificates reacts to new certificates and keys. It also checks the open connections again
 // and again, because their certificate may expire, or their node may be removed.
@@ -24,7 +43,7 @@ func (n *Node) watchCertificates() {
 	}
 }
 
-// followFiles applies new gossip keys, and tells watchCertificates about new certificates.
+// followFiles applies new gossip keys. With TLS, it starts the loops above.
 func (n *Node) followFiles() {
 	if n.cfg.GossipKeys != nil {
 		n.cfg.GossipKeys.Follow(n.gossip.SetKeys)
@@ -39,4 +58,5 @@ func (n *Node) followFiles() {
 		}
 	})
 	n.goRun(n.watchCertificates)
+	n.goRun(n.keepRemovals)
 }

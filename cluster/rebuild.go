@@ -77,7 +77,10 @@ func (n *Node) endRebuild() {
 		wait.Sleep(n.ctx, retryMin)
 	}
 	for {
-		err := n.ident.Update(func(d *membership.IdentityData) { d.Rebuilding, d.Members = false, nil })
+		err := n.store.Flush() // from now on only the state says who was removed
+		if err == nil {
+			err = n.ident.Update(func(d *membership.IdentityData) { d.Rebuilding, d.Members = false, nil })
+		}
 		if err == nil {
 			break
 		}

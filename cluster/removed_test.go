@@ -177,3 +177,26 @@ func TestARemovedNodeCannotLeadOneThatIsBeingRebuilt(t *testing.T) {
 		t.Errorf("the identity still has %v", d.Members)
 	}
 }
+
+// The store keeps no log of its own. Like a crash, stop loses what it has not flushed.
+func TestARemovalIsNotForgottenInACrash(t *testing.T) {
+	t.Parallel()
+	for _, kind := range []string{"plain", "rebuilt"} {
+		t.Run(kind, func(t *testing.T) {
+			_, nodes, h := besideAnAttacker(t)
+			l := leaderOf(t, nodes...)
+			n := others(l, nodes)[0]
+			if kind == "rebuilt" {
+				n = startNode(t, rebuild(t, n))
+			}
+			ready(t, n)
+			within(10*time.Second, func() bool { return kind == "rebuilt" || n.store.Stats().Flushes > 0 })
+			l.net.block(n.cfg.ClusterAddr, true)
+			n.stop(t)
+			n = startNode(t, n.cfg)
+			if h.send(n, &raft.AppendEntriesRequest{Term: n.raft.CurrentTerm() + 1}) == nil {
+				t.Error("the removed node leads it")
+			}
+		})
+	}
+}

@@ -80,10 +80,30 @@ func (c *Cluster) barred(name string) bool {
 		return false // this node may need a leader's snapshot
 	}
 	defer v.Close()
-	id, _ := v.Setting(nodeSetting + name) // the same
+	return isBarred(v, name)
+}
+
+func isBarred(v *fsm.View, name string) bool {
+	id, _ := v.Setting(nodeSetting + name) // after an error, this node may need a leader's snapshot
 	lost, _ := v.Setting(lostSetting + name)
 	gone, _ := v.Setting(removedSetting + string(id))
 	return id != nil && gone != nil && string(lost) != string(id)
+}
+
+// Barred returns the names of removed nodes that cannot be used again, in order.
+func (c *Cluster) Barred() (names []string, err error) {
+	v, err := c.fsm.View()
+	if err != nil {
+		return nil, err
+	}
+	defer v.Close()
+	err = v.Settings(nodeSetting, func(name string, _ []byte) bool {
+		if name = name[len(nodeSetting):]; isBarred(v, name) {
+			names = append(names, name)
+		}
+		return true
+	})
+	return names, err
 }
 
 // NeverRemoved reports whether the state certainly knows of no removal.
