@@ -66,10 +66,11 @@ func TestAMemberFollowsALeaderWhoseNameWasFreedWhileItWasAway(t *testing.T) {
 	}
 }
 
-func TestARebuildGoesOnUnderALeaderThatJoinedAfterItBegan(t *testing.T) {
+// This is the way out that docs/how-to/repair.md names.
+func TestARebuildGoesOnWhenANewerLeaderHandsOver(t *testing.T) {
 	t.Parallel()
-	s := newSecret(t)
-	nodes := secureTrio(t, s, io.Discard)
+	s, log := newSecret(t), &lines{}
+	nodes := secureTrio(t, s, log)
 	l := leaderOf(t, nodes...)
 	fillAMessage(t, l)
 	rest := others(l, nodes)
@@ -81,6 +82,8 @@ func TestARebuildGoesOnUnderALeaderThatJoinedAfterItBegan(t *testing.T) {
 	waitFor(t, "four voters", func() bool { return l.members.Voters() == 4 })
 	change(t, l, membership.ActionTransfer, "new")
 	waitFor(t, "the new leader", x.IsLeader)
-	l.net.block(c.ClusterAddr, true) // a former leader makes a last attempt to send the log
-	ready(t, startNode(t, c))
+	n := startNode(t, c)
+	waitFor(t, "a line about the refusal", func() bool { return log.has("after this node's rebuild began") })
+	change(t, x, membership.ActionTransfer, l.cfg.Name)
+	ready(t, n)
 }

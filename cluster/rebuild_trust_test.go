@@ -117,15 +117,15 @@ func TestARebuildingNodeSendsARemovedOneNothing(t *testing.T) {
 }
 
 // statusOf answers for n that it counts voter among the voters.
-func statusOf(n *testNode, ready bool, voter string) calls {
-	st := wire.Encode(&health.Status{Name: n.cfg.Name, ID: n.ident.Get().ID, Ready: ready, Voters: []string{voter}})
+func statusOf(n *testNode, voter string) calls {
+	st := wire.Encode(&health.Status{Name: n.cfg.Name, ID: n.ident.Get().ID, Ready: true, Applied: 1 << 20, Voters: []string{voter}})
 	return calls{transport.CallStatus: func(context.Context, []byte) (transport.Status, []byte) { return transport.StatusOK, st }}
 }
 
 func TestARemovedNodeCannotConfirmItself(t *testing.T) {
 	t.Parallel()
 	gone, l, spare := withoutItsFirstNode(t)
-	impersonate(t, gone, transport.Welcome, statusOf(gone, true, "n0"))
+	impersonate(t, gone, transport.Welcome, statusOf(gone, "n0"))
 	namingOnlyTheFirst(t, l, spare, func(n *testNode) {
 		if within(2*time.Second, func() bool { return n.members.MayLead("n0") }) {
 			t.Error("it may lead")
@@ -133,8 +133,8 @@ func TestARemovedNodeCannotConfirmItself(t *testing.T) {
 	})
 }
 
-// It may have missed the removal.
-func TestAMemberThatIsNotReadyConfirmsNobody(t *testing.T) {
+// A member that lags is ready for some seconds, although it has missed the removal.
+func TestNoMemberCanConfirmARemovedNode(t *testing.T) {
 	t.Parallel()
 	nodes := secureTrio(t, newSecret(t), io.Discard)
 	l := leaderOf(t, nodes...)
@@ -145,7 +145,7 @@ func TestAMemberThatIsNotReadyConfirmsNobody(t *testing.T) {
 	gone.stop(t)
 	sameState(t, l, spare)
 	c := halfRebuilt(t, []*testNode{spare, l}, func(*testNode) { l.stop(t) })
-	impersonate(t, l, transport.Welcome, statusOf(l, false, gone.cfg.Name))
+	impersonate(t, l, transport.Welcome, statusOf(l, gone.cfg.Name))
 	n := startNode(t, c)
 	waitFor(t, "its status", func() bool { return n.monitor.Status(l.cfg.Name) != nil })
 	if n.members.MayLead(gone.cfg.Name) {

@@ -5,7 +5,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"quinto/cluster/health"
 	"quinto/cluster/transport"
 )
 
@@ -74,8 +73,9 @@ func (m *Manager) Allows(h *transport.Hello, call transport.Call) bool {
 // new members, and could shut out the very leader that would tell it about them. So it then trusts
 // the certificate authority and Raft's own rules, except for names that it knows to be removed.
 func (m *Manager) MayLead(name string) bool {
-	if m.doubts(name) {
-		return m.Trusts(name)
+	if !m.Trusts(name) {
+		m.mux.LogRefusal("it was removed, or has joined after this node's rebuild began", name)
+		return false
 	}
 	if known := m.knows(name); known || len(m.Servers()) == 0 {
 		return known || m.ident.Get().Rebuilding // it has no configuration yet
@@ -85,17 +85,13 @@ func (m *Manager) MayLead(name string) bool {
 		(!m.barred(name) || m.mayBeReadmitted(name))
 }
 
-// Trusts reports whether this node may call the node with that name, and believe its answers. Only a
-// rebuild limits that: to the members at its beginning, and to voters that one of them confirms.
+// Trusts reports whether this node may talk to the node called name. Only a rebuild limits that, to
+// the members at its beginning. The node has then forgotten who was removed, and the old
+// configurations in its log still name them. It cannot ask about a newer name, because the member
+// that answers may have missed a removal.
 func (m *Manager) Trusts(name string) bool {
-	return !m.doubts(name) || m.confirmed(name, func(st *health.Status) bool { return st.Ready })
-}
-
-// doubts reports whether this node is being rebuilt, and name was no member when that began. The node
-// has then forgotten who was removed, and the old configurations in its log still name them.
-func (m *Manager) doubts(name string) bool {
 	d := m.ident.Get()
-	return d.Rebuilding && !slices.Contains(d.Members, name)
+	return !d.Rebuilding || slices.Contains(d.Members, name)
 }
 
 // mayBeReadmitted reports whether this node may have missed that a removed name is in use again. It
@@ -103,13 +99,8 @@ func (m *Manager) doubts(name string) bool {
 // filling its log too: it may already have what was written after the removal.
 func (m *Manager) mayBeReadmitted(name string) bool {
 	last := m.Raft().LastIndex()
-	return m.confirmed(name, func(st *health.Status) bool { return !st.Abstains && st.Applied > last })
-}
-
-// confirmed reports whether a member with a current status counts name among the voters.
-func (m *Manager) confirmed(name string, current func(*health.Status) bool) bool {
 	return slices.ContainsFunc(m.Servers(), func(s raft.Server) bool {
 		st := m.monitor.Status(string(s.ID))
-		return st != nil && current(st) && slices.Contains(st.Voters, name)
+		return st != nil && !st.Abstains && st.Applied > last && slices.Contains(st.Voters, name)
 	})
 }
