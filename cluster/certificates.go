@@ -14,8 +14,8 @@ const (
 
 // keepRemovals puts the state on the disk whenever other names are barred. After a crash only a leader
 // says how much of the log to apply again, and the state decides whose certificate may be that leader's.
-func (n *Node) keepRemovals() {
-	var kept []string
+// kept are the names that the disk has.
+func (n *Node) keepRemovals(kept []string) {
 	for range wait.Ticks(n.ctx, removalInterval) {
 		if names, err := n.members.Barred(); err == nil && !slices.Equal(names, kept) && n.store.Flush() == nil {
 			kept = names
@@ -43,7 +43,8 @@ func (n *Node) watchCertificates() {
 	}
 }
 
-// followFiles applies new gossip keys. With TLS, it starts the loops above.
+// followFiles applies new gossip keys. With TLS, it starts the loops above. Call it before the port
+// opens, while the state is still that of the disk.
 func (n *Node) followFiles() {
 	if n.cfg.GossipKeys != nil {
 		n.cfg.GossipKeys.Follow(n.gossip.SetKeys)
@@ -58,5 +59,6 @@ func (n *Node) followFiles() {
 		}
 	})
 	n.goRun(n.watchCertificates)
-	n.goRun(n.keepRemovals)
+	kept, _ := n.members.Barred() // if the state cannot be read, a leader has to send another
+	n.goRun(func() { n.keepRemovals(kept) })
 }

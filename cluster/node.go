@@ -262,8 +262,8 @@ func (n *Node) Start() error {
 	if err := n.checkAlone(); err != nil {
 		return errors.Join(err, n.raft.Shutdown().Error(), n.gossip.Leave(), n.abandon())
 	}
-	n.mux.Start()
 	n.followFiles()
+	n.mux.Start()
 	n.watchLeadership(notify)
 	for _, loop := range []func(){
 		n.prop.run, n.observeLeader, n.snapshotLoop, n.reclaimLoop, n.watchdog.Run, n.catchUp, n.compareSettings,

@@ -200,3 +200,27 @@ func TestARemovalIsNotForgottenInACrash(t *testing.T) {
 		})
 	}
 }
+
+// The node learns that the name is free right after its start.
+func TestAFreedNameIsNotBarredAgainByACrash(t *testing.T) {
+	t.Parallel()
+	_, nodes, _ := besideAnAttacker(t)
+	l := leaderOf(t, nodes...)
+	n := others(l, nodes)[0]
+	waitFor(t, "the removal on the disk", func() bool { return n.store.Stats().Flushes > 0 })
+	n.stop(t)
+	change(t, l, membership.ActionForget, "old")
+	n = openOnly(t, n.cfg)
+	before := n.store.Stats().Flushes
+	if err := n.Start(); err != nil {
+		t.Fatal(err)
+	}
+	ready(t, n)
+	within(10*time.Second, func() bool { return n.store.Stats().Flushes > before })
+	n.stop(t)
+	n = openOnly(t, n.cfg)
+	defer n.stop(t)
+	if names, err := n.members.Barred(); err != nil || len(names) > 0 {
+		t.Error(names, err)
+	}
+}
