@@ -80,6 +80,15 @@ func (s *Server) clusterStatus(ctx context.Context, r *protocol.Request) *protoc
 	if !allowed {
 		return s.problem(errForbidden)
 	}
+	// Otherwise it waits for no leader, because it is needed most when there is none.
+	if query, _ := url.ParseQuery(r.Query); query.Has(protocol.ConsistencyParam) {
+		if query.Get(protocol.ConsistencyParam) != "linearizable" {
+			return s.problem(malformed("_consistency can only be linearizable here."))
+		}
+		if _, ok := s.readable(ctx, fsm.Linearizable); !ok {
+			return s.problem(errBehind)
+		}
+	}
 	status, err := StatusOf(ctx, s.options.Node, s.options.State, s.options.SettingsDiffer)
 	if err != nil {
 		s.logger.Warn("cluster status", "error", err)

@@ -46,6 +46,7 @@ var (
 	errInternal     = &edgeError{protocol.Internal(""), true}
 	errSpare        = unavailable("Other nodes can answer now, and this one cannot.")
 	errNodesUnknown = unavailable("This node does not know all others yet.")
+	errBehind       = unavailable("No leader confirms that this node is up to date.")
 	errUnanswered   = unavailable(protocol.UnknownOutcome)
 	errBusy         = busy("")
 )

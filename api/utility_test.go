@@ -123,6 +123,23 @@ func TestClusterStatusIsGuarded(t *testing.T) {
 	stranger(s, allowed) // without the setting, nobody is allowed
 }
 
+func TestTheStatusOnlyWaitsForALeaderIfAsked(t *testing.T) {
+	s := start(t, func(o *Options) { o.Config.ClusterPrincipals = []string{"system.Everyone"} })
+	for _, c := range []struct {
+		query  string
+		broken error
+		want   int
+	}{{"", fsm.ErrNoLeader, 200}, {"linearizable", fsm.ErrNoLeader, 503}, {"linearizable", nil, 200}, {"soon", nil, 400}} {
+		path := prefix + ClusterPath
+		if s.node.broken = c.broken; c.query != "" {
+			path += "?_consistency=" + c.query
+		}
+		if a := s.send(t, "GET", path, nil, ""); a.StatusCode != c.want {
+			t.Errorf("%+v: %d %s", c, a.StatusCode, a.body)
+		}
+	}
+}
+
 func TestBatchesReachTheUtilities(t *testing.T) {
 	s := start(t, nil)
 	for path, want := range map[string]int{"/__lbheartbeat__": 200, "/__heartbeat__": 200, "/__version__": 200, ClusterPath: 0, HashPath: 0, "/nope": 0} {

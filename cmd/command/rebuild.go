@@ -60,8 +60,8 @@ func (r *remote) rebuild(ctx context.Context, c *config.Config) (string, error) 
 	if node.Served(dir) {
 		return "", fmt.Errorf("a process uses data folder %q: stop it first", dir)
 	}
-	var s api.ClusterStatus
-	if err := r.get(ctx, r.base, api.ClusterPath, statusTimeout, &s); err != nil {
+	var s api.ClusterStatus // a node that is behind may list members that were removed
+	if err := r.get(ctx, r.base, api.ClusterPath+"?_consistency=linearizable", statusTimeout, &s); err != nil {
 		return "", err
 	}
 	if err := canSpare(name, &s); err != nil {
