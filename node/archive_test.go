@@ -11,6 +11,7 @@ import (
 	"quinto/api/config"
 	"quinto/cluster"
 	"quinto/fsm"
+	"quinto/node/backup"
 )
 
 // alone opens a node that archives to place, but only when the test says so.
@@ -113,5 +114,38 @@ func TestScheduleAndArchiverStartTogether(t *testing.T) {
 	base, err := n.archive.newest(t.Context())
 	if err != nil || base == nil || n.archive.next != base.Index+1 || n.backups.status().Made != 1 {
 		t.Errorf("the log continues at %d after %+v, %d archives, %v", n.archive.next, base, n.backups.status().Made, err)
+	}
+}
+
+// slowList lets something happen after the request for a listing, before or after the names are read.
+type slowList struct {
+	backup.Storage
+	before, after func()
+}
+
+func (s *slowList) List(ctx context.Context) ([]string, error) {
+	before, after := s.before, s.after
+	s.before, s.after = func() {}, func() {}
+	before()
+	defer after()
+	return s.Storage.List(ctx)
+}
+
+// Whoever waits for an archive stops asking once the report says that none is being made.
+func TestAReportAgreesWithItselfIfAnArchiveIsMadeMeanwhile(t *testing.T) {
+	for _, early := range []bool{true, false} {
+		n := alone(t, filepath.Join(t.TempDir(), "archives"))
+		place := &slowList{n.backups.place, func() {}, func() {
+			if err := n.backups.once(t.Context()); err != nil {
+				t.Error(err)
+			}
+		}}
+		if early {
+			place.before, place.after = place.after, place.before
+		}
+		n.backups.place = place
+		if r := n.backupReport(t.Context()); !r.Making && (r.Made != 1 || len(r.Archives) != 1) {
+			t.Errorf("it has made %d archives, lists %d, and is done", r.Made, len(r.Archives))
+		}
 	}
 }

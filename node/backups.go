@@ -178,7 +178,8 @@ func (n *Node) backupReport(ctx context.Context) *BackupReport {
 	r.Windows = backup.Windows(rows)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	r.Making, r.Checking = s.busy || s.asked.Load(), s.checking
+	// The list may lack an archive that was finished meanwhile. The next report has it.
+	r.Making, r.Checking = s.busy || s.asked.Load() || s.state.Made != r.Made, s.checking
 	for _, row := range slices.Backward(rows[max(0, len(rows)-shownArchives):]) {
 		shown := ShownArchive{Row: row}
 		if c, ok := s.checks[row.Name]; ok {
