@@ -67,3 +67,18 @@ test("an offer may end at a version that the server had when the step began", ()
 test("an offer may not end at the version that the restore has just lost", () => {
   assert.deepEqual(offeredAfter("restore"), [{ title: "old" }]);
 });
+
+test("a device that comes back may keep a missed version, if one of its filters chose that", () => {
+  const model = new Model();
+  const [device] = model.devices;
+  Object.assign(device, { session: "valid", up: false, tabs: [{ views: ["tasks small"] }] });
+  for (const size of [3, 1, 2]) {
+    store(model.server, "tasks/a", { data: { size } }, "", model.time);
+    model.tick();
+  }
+  device.edits = [{ list: "tasks", id: "a", kind: "update", patches: [{ tags: ["red"] }] }];
+  const sizes = () => [...model.basesOf(device, "tasks", "red", "a", device.up)].filter(Boolean);
+  assert.deepEqual(sizes(), []);
+  device.up = true;
+  assert.deepEqual(sizes().map(({ data }) => data.size).sort(), [1, 2]);
+});

@@ -133,7 +133,16 @@ export class Model {
     // makes one of them match is laid over the last version that the device has, if any.
     const missed = edits.findLast(({ status }) => status === 404)?.time;
     const older = this.#versions(device, list, id, missed > (whole ?? -1) ? missed : whole);
-    return new Set([undefined, ...bases, ...older, ...brief]);
+    return new Set([undefined, ...bases, ...older, ...brief, ...this.#resumed(device, list, id)]);
+  }
+
+  /** Returns the missed versions that the filters of a device get when their streams resume. */
+  #resumed(device, list, id) {
+    if (!isOnline(device)) return [];
+    const views = device.tabs.flatMap(({ views }) => views).map((view) => parse(device, view));
+    const missed = this.#heard({ ...device, heard: this.time - 1 }, list, id, device.heard);
+    const gets = ({ data }) => views.some(([of, by]) => of === list && matches(by, data, id));
+    return missed.slice(1).filter((version) => version && gets(version));
   }
 
   /**
