@@ -71,7 +71,7 @@ func TestARemovedNodeCannotStopARebuild(t *testing.T) {
 	t.Parallel()
 	hashes := func(context.Context, []byte) (transport.Status, []byte) {
 		var forged []fsm.Checkpoint
-		for i := range uint64(min(16, fsm.CheckpointsKept)) {
+		for i := range uint64(16) {
 			forged = append(forged, fsm.Checkpoint{Index: i + 1})
 		}
 		return transport.StatusOK, encodeStateCheckpoints(forged)
