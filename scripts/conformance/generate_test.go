@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"reflect"
+	"regexp"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -207,6 +208,20 @@ func TestEachSequenceEndsWithAFilterThatHasToBeRefused(t *testing.T) {
 		o.Answers[1] = Answer{Status: 400, Body: []byte(`{"errno":107,"details":[{"location":"querystring","name":"` + name + `"}]}`)}
 		if !checkMisread(o) || (len(o.Diffs) == 0) != right {
 			t.Errorf("an error about %s: %v", name, o.Diffs)
+		}
+	}
+}
+
+// A filter or a sort would meet a listed difference.
+func TestNoFieldBecomesAnEmptyListOnPostgreSQL(t *testing.T) {
+	empties := regexp.MustCompile(`"(l|v|value)": ?\[\]|"op": ?"remove", ?"path": ?"/data/l/0"`)
+	for backend, want := range map[string]bool{"memory": true, "postgresql": false} {
+		found := ""
+		for seed := range uint64(500) {
+			found += empties.FindString(scenarioText(generate(seed, backend), nil))
+		}
+		if (found != "") != want {
+			t.Errorf("%s: %.80q", backend, found)
 		}
 	}
 }

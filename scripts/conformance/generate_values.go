@@ -158,7 +158,7 @@ func (m *maker) number() any {
 
 // odd returns a random value of any type.
 func (m *maker) odd() any {
-	odd := []any{nil, true, false, "", "m", 7, 2.5, -3, []any{}, map[string]any{}, []any{2, "x"}, map[string]any{"k": nil}, []any{[]any{3}, map[string]any{"z": "y"}},
+	odd := []any{nil, true, false, "", "m", 7, 2.5, -3, m.shortList(), map[string]any{}, []any{2, "x"}, map[string]any{"k": nil}, []any{[]any{3}, map[string]any{"z": "y"}},
 		"é😀", bare("9223372036854775807"), bare("-9223372036854775808"), bare("1E-5"), bare("123456.789"), m.deep()}
 	if m.backend != "postgresql" {
 		odd = append(odd, bare("-0.0"), bare("1e22"), bare("9223372036854775808"), bare("18446744073709551615"), "a\\u0000b")
@@ -187,8 +187,16 @@ func (m *maker) inner() any {
 	return inner
 }
 
+// shortList returns the shortest list that a field may have (see avoided).
+func (m *maker) shortList() []any {
+	if m.backend == "postgresql" {
+		return []any{pick(m, []any{2, 3, "x"})}
+	}
+	return []any{}
+}
+
 func (m *maker) items() any {
-	items := []any{}
+	items := m.shortList()
 	for range m.r.IntN(4) {
 		items = append(items, pick(m, []any{2, 3, "x", "y", "2"}))
 	}
@@ -369,8 +377,11 @@ func (m *maker) operations() any {
 		path := pick(m, []string{"/data/n", "/data/n", "/data/s", "/data/new", "/data/o/k", "/data/o", "/data/l/0", "/data/l/-", "/permissions/read/" + who,
 			"/permissions/write/" + who})
 		op := map[string]any{"op": pick(m, []string{"add", "add", "replace", "remove", "test"}), "path": path}
+		if op["op"] == "remove" && path == "/data/l/0" && m.backend == "postgresql" { // see avoided
+			op["path"] = "/data/l/1"
+		}
 		if op["op"] != "remove" {
-			op["value"] = pick(m, []any{2, "a", 3, nil, "x", []any{}})
+			op["value"] = pick(m, []any{2, "a", 3, nil, "x", m.shortList()})
 			if path == "/data/o" {
 				op["value"] = m.inner()
 			}
