@@ -336,6 +336,7 @@ func (m *maker) sort() string {
 // patch fills in one of the three kinds of PATCH.
 func (m *maker) patch(s *step, kind string) {
 	s.method = "PATCH"
+	hasOperations := false
 	switch m.r.IntN(5) {
 	case 0:
 		s.header = append(s.header, [2]string{"Content-Type", "application/merge-patch+json"})
@@ -345,12 +346,16 @@ func (m *maker) patch(s *step, kind string) {
 		}
 	case 1:
 		s.header = append(s.header, [2]string{"Content-Type", "application/json-patch+json"})
-		s.body = m.operations()
+		s.body, hasOperations = m.operations(), true
 	default:
 		s.body = m.write(kind)
 	}
 	if m.chance(6) {
-		s.header = append(s.header, [2]string{"Response-Behavior", pick(m, []string{"light", "diff", "full", "light", "diff", "x"})})
+		behavior := pick(m, []string{"light", "diff", "full", "light", "diff", "x"})
+		if hasOperations && kind != "bucket" && behavior != "x" { // see avoided
+			behavior = "full"
+		}
+		s.header = append(s.header, [2]string{"Response-Behavior", behavior})
 	}
 }
 
