@@ -104,11 +104,14 @@ func differs(outcomes []Outcome) bool {
 	return slices.ContainsFunc(outcomes, func(o Outcome) bool { return len(o.Diffs) > 0 })
 }
 
-// chance describes the first difference that did not occur again.
+// chance describes the first difference that did not occur again. It has the request and both
+// answers, because nobody can ask for them later.
 func chance(outcomes []Outcome) string {
 	i := slices.IndexFunc(outcomes, func(o Outcome) bool { return len(o.Diffs) > 0 })
-	o := &outcomes[i]
-	return fmt.Sprintf("%s, scenario %q: %s: %s, then %s", o.Scenario.File, o.Scenario.Name, o.Diffs[0].Field, o.Diffs[0].Kinto, o.Diffs[0].Target)
+	var text strings.Builder
+	fmt.Fprintf(&text, "%s, scenario %q\n", outcomes[i].Scenario.File, outcomes[i].Scenario.Name)
+	printOutcome(&text, outcomes[i], true)
+	return text.String()
 }
 
 // staticText joins all texts of a scenario with the values that it chose itself.

@@ -95,8 +95,13 @@ func TestDifferencesAreRepeated(t *testing.T) {
 	t.Cleanup(target.Close)
 	suite := &Suite{Kinto: fakeServer(t, `"x":1`, false), Target: &Server{Name: "fake", Base: target.URL}, IsQuinto: true, Workers: 1, RunID: "t"}
 	outcomes := suite.Run(context.Background(), someScenarios())
-	if differs(outcomes[0]) || differs(outcomes[1]) || len(suite.Chance) != 1 || !strings.Contains(suite.Chance[0], "body.x") {
-		t.Errorf("%q", suite.Chance)
+	if differs(outcomes[0]) || differs(outcomes[1]) || len(suite.Chance) != 1 {
+		t.Fatalf("%q", suite.Chance)
+	}
+	for _, want := range []string{"request 1", "body.x", `"x":1`, `"x":2`} {
+		if !strings.Contains(suite.Chance[0], want) {
+			t.Errorf("%s is not in %q", want, suite.Chance)
+		}
 	}
 }
 
