@@ -6,6 +6,7 @@ import (
 	"net/http/httptest"
 	"reflect"
 	"regexp"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -223,5 +224,26 @@ func TestNoFieldBecomesAnEmptyListOnPostgreSQL(t *testing.T) {
 		if (found != "") != want {
 			t.Errorf("%s: %.80q", backend, found)
 		}
+	}
+}
+
+// A short answer would hide that Kinto has dropped permissions, which is a listed difference.
+func TestAJSONPatchBelowABucketGetsAFullAnswer(t *testing.T) {
+	patches := 0
+	for seed := range uint64(2000) {
+		for _, st := range generate(seed, "memory").steps {
+			if !slices.Contains(st.header, [2]string{"Content-Type", "application/json-patch+json"}) || strings.Count(st.path, "/") <= 2 {
+				continue
+			}
+			patches++
+			for _, short := range []string{"light", "diff"} {
+				if slices.Contains(st.header, [2]string{"Response-Behavior", short}) {
+					t.Fatalf("seed %d asks for a %s answer from %s", seed, short, st.path)
+				}
+			}
+		}
+	}
+	if patches < 100 {
+		t.Errorf("only %d JSON patches", patches)
 	}
 }
