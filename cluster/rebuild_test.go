@@ -169,6 +169,8 @@ func (s *secret) as(t *testing.T, name string, to *testNode, ch transport.Channe
 	}
 	if err == nil && answer[0] != transport.Welcome {
 		err = fmt.Errorf("refused: %d", answer[0])
+	} else if err == nil {
+		_, err = transport.ReadPeerID(conn)
 	}
 	return conn, err
 }

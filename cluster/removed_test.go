@@ -30,6 +30,7 @@ func (h *attacker) Hello(to string) *transport.Hello {
 func (h *attacker) Admit(transport.Channel, *transport.Hello) byte { return h.answer }
 func (*attacker) Allows(*transport.Hello, transport.Call) bool     { return true }
 func (*attacker) Trusts(string) bool                               { return true }
+func (*attacker) Removed(string) bool                              { return false }
 func (*attacker) ToldRemoved(string)                               {}
 
 // besideAnAttacker returns a trio from which "old" was removed, before "the-secret" was written.

@@ -163,6 +163,9 @@ func TestStrangersAreRefusedByTheirCertificates(t *testing.T) {
 		if _, err = c.Write(transport.EncodePreamble(transport.ChannelRPC, from)); err == nil {
 			_, err = io.ReadFull(c, make([]byte, 1))
 		}
+		if err == nil {
+			_, err = transport.ReadPeerID(c)
+		}
 		return c, err
 	})
 	defer g.Close()

@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -51,6 +52,8 @@ type Host interface {
 	Allows(h *Hello, call Call) bool
 	// Trusts reports whether this node may connect to the node called name. It is only asked with TLS.
 	Trusts(name string) bool
+	// Removed reports whether the folder with that node id was removed from the cluster.
+	Removed(id string) bool
 	// ToldRemoved is called when a peer says that this node was removed.
 	ToldRemoved(peer string)
 }
@@ -91,7 +94,7 @@ type muxConn struct {
 	inbound bool
 	counted bool                       // in m.inbound
 	peer    atomic.Pointer[provenPeer] // set after the greeting, with TLS
-	peerID  string                     // id of the node that connected, set after the greeting; guarded by m.mu
+	peerID  string                     // id of the other node, set after the greeting; guarded by m.mu
 	raft    atomic.Pointer[raftConn]   // nil on other channels
 	once    sync.Once
 }
@@ -236,7 +239,7 @@ func (m *Mux) greet(c *muxConn) {
 	if m.cfg.TLS == nil || h.Proven {
 		answer = m.host.Admit(ch, h)
 	}
-	if _, err := c.Write([]byte{answer}); err != nil || answer != Welcome {
+	if _, err := c.Write(encodeAnswer(answer, m.host.Hello(h.From).ID)); err != nil || answer != Welcome {
 		if answer == RefuseName || answer == RefuseStranger {
 			m.refused.say(m.cfg.Logger, refusals[answer].Error(), c.RemoteAddr(), h.From, nil)
 		}
@@ -330,10 +333,10 @@ func (m *Mux) Dial(ctx context.Context, ch Channel, name, addr string) (_ net.Co
 	if err == nil && answer == RefuseRemoved {
 		m.host.ToldRemoved(name)
 	}
-	if err == nil && answer != Welcome {
-		if err = refusals[answer]; err == nil {
-			err = ErrRefused
-		}
+	if err == nil && answer == Welcome {
+		err = m.checkPeer(c)
+	} else if err == nil {
+		err = cmp.Or(refusals[answer], ErrRefused)
 	}
 	if err != nil {
 		_ = c.Close()
@@ -347,6 +350,22 @@ func (m *Mux) Dial(ctx context.Context, ch Channel, name, addr string) (_ net.Co
 	return c, nil
 }
 
+// checkPeer reads which folder has welcomed this node. One that was replaced has the name of its
+// successor and need not know better, but its vote and its acknowledgements must not count.
+func (m *Mux) checkPeer(c *muxConn) error {
+	id, err := ReadPeerID(c)
+	if err != nil {
+		return err
+	}
+	if m.host.Removed(id) {
+		return errRemovedPeer
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	c.peerID = id
+	return nil
+}
+
 // Sever closes all connections, and refuses new ones until it is called with false. A leader whose
 // disk hangs still sends heartbeats, and the others elect a new leader only when these stop.
 func (m *Mux) Sever(cut bool) {
@@ -358,8 +377,8 @@ func (m *Mux) Sever(cut bool) {
 	}
 }
 
-// CutPeers closes the connections from nodes whose id was removed. Host.Admit checks this only when
-// a connection begins.
+// CutPeers closes the connections from and to nodes whose id was removed. Otherwise that is only
+// checked when a connection begins.
 func (m *Mux) CutPeers(gone func(id string) bool) {
 	m.mu.Lock()
 	ids := map[string]bool{}

@@ -22,6 +22,7 @@ func (openHost) Hello(to string) *Hello     { return &Hello{From: "n0", ID: "x",
 func (openHost) Admit(Channel, *Hello) byte { return Welcome }
 func (openHost) Allows(*Hello, Call) bool   { return true }
 func (openHost) Trusts(string) bool         { return true }
+func (openHost) Removed(string) bool        { return false }
 func (openHost) ToldRemoved(string)         {}
 
 // listen starts a Mux with the TLS and the Secret of c.

@@ -14,10 +14,10 @@ import (
 // A connection on the cluster port begins with these parts, with their sizes in bytes: magic (4),
 // version (1), channel (1), length of the hello (2), hello, CRC-32C of everything before (4). The
 // other side answers with one byte, welcome or the reason for refusing, before anything else is
-// read.
+// read. After a welcome come the length (1) and the text of its own node id.
 const (
 	preambleMagic   = "QNTO"
-	preambleVersion = 4
+	preambleVersion = 5
 	preambleHead    = 4 + 1 + 1 + 2
 	maxHelloBytes   = 1024
 )
@@ -72,6 +72,9 @@ func (h *Hello) Fields() wire.Fields {
 	return wire.Fields{1: &h.Cluster, 2: &h.InitialMembers, 3: &h.From, 4: &h.ID, 5: &h.To, 6: &h.Nonce}
 }
 
+// errRemovedPeer means that a folder answers which was removed, such as a disk that was found again.
+var errRemovedPeer = errors.New("its folder was removed from the cluster")
+
 // errSpeaksTLS means that a TLS handshake came instead of a preamble.
 var errSpeaksTLS = errors.New("the other side speaks TLS")
 
@@ -84,6 +87,26 @@ func EncodePreamble(ch Channel, h *Hello) []byte {
 	b := append([]byte(preambleMagic), preambleVersion, byte(ch))
 	b = append(binary.BigEndian.AppendUint16(b, uint16(len(body))), body...)
 	return binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
+}
+
+// encodeAnswer returns the answer to a preamble. id is that of the node that answers, and has at
+// most 255 bytes.
+func encodeAnswer(answer byte, id string) []byte {
+	if answer != Welcome {
+		return []byte{answer}
+	}
+	return append([]byte{answer, byte(len(id))}, id...)
+}
+
+// ReadPeerID reads exactly the node id that follows Welcome. The error is that of r.
+func ReadPeerID(r io.Reader) (string, error) {
+	var size [1]byte
+	if _, err := io.ReadFull(r, size[:]); err != nil {
+		return "", err
+	}
+	id := make([]byte, size[0])
+	_, err := io.ReadFull(r, id)
+	return string(id), err
 }
 
 // readPreamble reads exactly the preamble. It checks the magic before it reads more, so HTTP, TLS

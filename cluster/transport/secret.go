@@ -17,7 +17,7 @@ import (
 //	dials    preamble, with a nonce
 //	accepts  proveIt (1), another nonce (16), HMAC of both (32)
 //	dials    another HMAC of both (32)
-//	accepts  welcome or a refusal (1)
+//	accepts  welcome and its id, or a refusal
 //
 // Everything after that is sent in plaintext, so it is only for machines and networks where nobody
 // can listen in.

@@ -1,0 +1,75 @@
+package cluster
+
+import (
+	"context"
+	"io"
+	"testing"
+	"time"
+
+	"quinto/cluster/membership"
+	"quinto/cluster/transport"
+)
+
+// A disk that was replaced is found again while the leader is down, and the third node lacks a write.
+func TestAReplacedFolderElectsNobody(t *testing.T) {
+	t.Parallel()
+	for name, start := range map[string]func(*testing.T) []*testNode{
+		"plaintext": func(t *testing.T) []*testNode { return trio(t, nil) },
+		"TLS":       func(t *testing.T) []*testNode { return secureTrio(t, newSecret(t), io.Discard) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			nodes := start(t)
+			l := leaderOf(t, nodes...)
+			behind, victim := others(l, nodes)[0], others(l, nodes)[1]
+			sameState(t, nodes...)
+			victim.stop(t)
+			old, fresh := victim.cfg, victim.cfg
+			fresh.DataDir = t.TempDir()
+			change(t, l, membership.ActionReplace, old.Name)
+			successor := startNode(t, fresh)
+			ready(t, successor)
+			waitFor(t, "three voters", func() bool { return behind.members.Voters() == 3 && behind.members.Removed(victim.ident.Get().ID) })
+			sameState(t, l, behind, successor)
+			if err := behind.store.Flush(); err != nil {
+				t.Fatal(err)
+			}
+			behind.stop(t)
+			know([]*testNode{l, successor})
+			mustPut(t, leaderOf(t, l, successor), "acknowledged")
+			successor.crash(t)
+			l.crash(t)
+
+			behind = startNode(t, behind.cfg)
+			// Its own first call would tell it of the removal.
+			old.ExchangeInterval, old.HeartbeatTimeout, old.ElectionTimeout = time.Minute, time.Minute, time.Minute
+			found := startNode(t, old)
+			if within(3*time.Second, behind.IsLeader) {
+				t.Error("the replaced folder has elected a leader")
+			}
+			found.stop(t)
+			l = startNode(t, l.cfg)
+			ready(t, l, behind)
+			if !has(t, l, "acknowledged") {
+				t.Error("an acknowledged write is lost")
+			}
+		})
+	}
+}
+
+// A node that is only silent can be replaced by force. It must not acknowledge entries for its successor.
+func TestAConnectionToAReplacedFolderIsClosed(t *testing.T) {
+	t.Parallel()
+	nodes := trio(t, nil)
+	l := leaderOf(t, nodes...)
+	victim := others(l, nodes)[0]
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	conn, err := l.mux.Dial(ctx, transport.ChannelRPC, victim.cfg.Name, victim.ClusterAddr())
+	if err != nil {
+		t.Fatal(err)
+	}
+	l.mux.CutPeers(func(id string) bool { return id == victim.ident.Get().ID })
+	if conn.Close() == nil {
+		t.Error("it is still open")
+	}
+}
