@@ -1,27 +1,9 @@
 package cluster
 
-import (
-	"slices"
-	"time"
+import "time"
 
-	"quinto/internal/wait"
-)
-
-const (
-	reviewInterval  = 5 * time.Second        // between checks of the accepted connections
-	removalInterval = 200 * time.Millisecond // between checks whether other names are barred
-)
-
-// keepRemovals puts the state on the disk whenever other names are barred. After a crash only a leader
-// says how much of the log to apply again, and the state decides whose certificate may be that leader's.
-// kept are the names that the disk has.
-func (n *Node) keepRemovals(kept []string) {
-	for range wait.Ticks(n.ctx, removalInterval) {
-		if names, err := n.members.Barred(); err == nil && !slices.Equal(names, kept) && n.store.Flush() == nil {
-			kept = names
-		}
-	}
-}
+// reviewInterval is the time between checks of the accepted connections.
+const reviewInterval = 5 * time.Second
 
 // watchCertificates reacts to new certificates and keys. It also checks the open connections again
 // and again, because their certificate may expire, or their node may be removed.
@@ -43,8 +25,7 @@ func (n *Node) watchCertificates() {
 	}
 }
 
-// followFiles applies new gossip keys. With TLS, it starts the loops above. Call it before the port
-// opens, while the state is still that of the disk.
+// followFiles applies new gossip keys. With TLS, it starts watchCertificates.
 func (n *Node) followFiles() {
 	if n.cfg.GossipKeys != nil {
 		n.cfg.GossipKeys.Follow(n.gossip.SetKeys)
@@ -59,6 +40,4 @@ func (n *Node) followFiles() {
 		}
 	})
 	n.goRun(n.watchCertificates)
-	kept, _ := n.members.Barred() // if the state cannot be read, a leader has to send another
-	n.goRun(func() { n.keepRemovals(kept) })
 }

@@ -23,6 +23,7 @@ func TestAReplacedFolderElectsNobody(t *testing.T) {
 			behind, victim := others(l, nodes)[0], others(l, nodes)[1]
 			sameState(t, nodes...)
 			victim.stop(t)
+			flushes := behind.store.Stats().Flushes
 			old, fresh := victim.cfg, victim.cfg
 			fresh.DataDir = t.TempDir()
 			change(t, l, membership.ActionReplace, old.Name)
@@ -30,10 +31,8 @@ func TestAReplacedFolderElectsNobody(t *testing.T) {
 			ready(t, successor)
 			waitFor(t, "three voters", func() bool { return behind.members.Voters() == 3 && behind.members.Removed(victim.ident.Get().ID) })
 			sameState(t, l, behind, successor)
-			if err := behind.store.Flush(); err != nil {
-				t.Fatal(err)
-			}
-			behind.stop(t)
+			within(10*time.Second, func() bool { return behind.store.Stats().Flushes > flushes })
+			behind.stop(t) // which loses what was not flushed
 			know([]*testNode{l, successor})
 			mustPut(t, leaderOf(t, l, successor), "acknowledged")
 			successor.crash(t)

@@ -263,6 +263,7 @@ func (n *Node) Start() error {
 		return errors.Join(err, n.raft.Shutdown().Error(), n.gossip.Leave(), n.abandon())
 	}
 	n.followFiles()
+	n.keepRemovals()
 	n.mux.Start()
 	n.watchLeadership(notify)
 	for _, loop := range []func(){

@@ -221,7 +221,7 @@ func TestAFreedNameIsNotBarredAgainByACrash(t *testing.T) {
 	n.stop(t)
 	n = openOnly(t, n.cfg)
 	defer n.stop(t)
-	if names, err := n.members.Barred(); err != nil || len(names) > 0 {
-		t.Error(names, err)
+	if r, err := n.members.Removals(); err != nil || len(r.Barred) > 0 {
+		t.Error(r, err)
 	}
 }

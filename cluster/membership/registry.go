@@ -90,20 +90,30 @@ func isBarred(v *fsm.View, name string) bool {
 	return id != nil && gone != nil && string(lost) != string(id)
 }
 
-// Barred returns the names of removed nodes that cannot be used again, in order.
-func (c *Cluster) Barred() (names []string, err error) {
+// Removals says whom a state refuses.
+type Removals struct {
+	Folders int      // how many were ever removed; it only grows
+	Barred  []string // the names that cannot be used again, in order
+}
+
+// Removals returns those of this node's state. The error is that of reading the state.
+func (c *Cluster) Removals() (r Removals, err error) {
 	v, err := c.fsm.View()
 	if err != nil {
-		return nil, err
+		return r, err
 	}
 	defer v.Close()
+	err = v.Settings(removedSetting, func(string, []byte) bool { r.Folders++; return true })
+	if err != nil || r.Folders == 0 {
+		return r, err
+	}
 	err = v.Settings(nodeSetting, func(name string, _ []byte) bool {
 		if name = name[len(nodeSetting):]; isBarred(v, name) {
-			names = append(names, name)
+			r.Barred = append(r.Barred, name)
 		}
 		return true
 	})
-	return names, err
+	return r, err
 }
 
 // NeverRemoved reports whether the state certainly knows of no removal.
