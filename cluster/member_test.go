@@ -452,6 +452,9 @@ func recoverNode(t testing.TB, c Config) (n *testNode, last fsm.Revision) {
 	if gone, err := n.EndRecovery(ctx); err != nil || len(gone) != 2 {
 		t.Fatalf("%v %v", gone, err)
 	}
+	if epoch := n.ident.Get().Epoch; epoch != uint64(last.Epoch()+fsm.EpochStep) {
+		t.Errorf("it has noted epoch %d after revision %d", epoch, last)
+	}
 	return n, last
 }
 

@@ -122,11 +122,12 @@ func (n *Node) EndRecovery(ctx context.Context) ([]string, error) {
 	if err := n.beginEpoch(ctx); err != nil {
 		return nil, err
 	}
+	epoch := n.fsm.Revision().Epoch()
 	gone, err := n.members.RemoveOthers(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return gone, n.ident.Update(func(d *membership.IdentityData) { d.Recovering = false })
+	return gone, n.ident.Update(func(d *membership.IdentityData) { d.Recovering, d.Epoch = false, uint64(epoch) })
 }
 
 // beginEpoch continues the revisions at the next multiple of fsm.EpochStep. So revisions that the

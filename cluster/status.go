@@ -200,6 +200,7 @@ func (n *Node) member(ctx context.Context, s raft.Server, leaderID raft.ServerID
 		m.Zone = last.Zone
 	}
 	m.Replica = n.isReplica(s)
+	m.ID, _ = n.members.KnownID(name) // a status is also needed when the state cannot be read
 	st, err := n.monitor.Ask(ctx, name, m.Cluster)
 	if err != nil {
 		n.log.Debug("no status", "node", name, "error", err)

@@ -12,6 +12,8 @@ type Member struct {
 	Revision Revision `json:"revision"` // applied there; 0 if the node did not answer
 	Lag      uint64   `json:"lag"`      // revisions behind the leader
 	Ready    bool     `json:"ready"`    // serves linearizable reads now
+	// ID is that of the node's data folder, as the cluster has recorded it. Empty: not yet.
+	ID string `json:"id,omitempty"`
 	// Replica says that the node has no vote, and is not going to get one.
 	Replica bool   `json:"replica,omitempty"`
 	Zone    string `json:"zone,omitempty"`

@@ -65,6 +65,8 @@ type IdentityData struct {
 	// Recovering means that this node became the only voter, but that its former peers are not yet
 	// recorded as removed.
 	Recovering bool `json:"recovering,omitempty"`
+	// Epoch is the revision at which this node's last recovery began a new epoch. 0: there was none.
+	Epoch uint64 `json:"epoch,omitempty"`
 	// Removed means that the cluster has removed this directory.
 	Removed bool `json:"removed,omitempty"`
 	// Damaged says what is wrong with the state. If it is set, the node does not start.

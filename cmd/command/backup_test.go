@@ -264,7 +264,6 @@ func TestCanSpare(t *testing.T) {
 		"the only copy":          {"b", []fsm.Member{member("a", "voter", false), member("b", "voter", true)}, "only 1 of 2"},
 		"no leader":              {"", []fsm.Member{member("a", "voter", false), member("b", "voter", true), member("c", "voter", true)}, "no other node leads"},
 		"it leads":               {"a", []fsm.Member{member("a", "voter", true), member("b", "voter", true), member("c", "voter", true)}, "no other node leads"},
-		"another cluster":        {"b", []fsm.Member{member("b", "voter", true)}, "is not a member"},
 		"without a vote":         {"b", []fsm.Member{member("a", "nonvoter", false), member("b", "voter", true)}, ""},
 	} {
 		err := canSpare("a", &api.ClusterStatus{Leader: c.leader, Members: c.members})

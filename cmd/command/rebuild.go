@@ -1,11 +1,13 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"path/filepath"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -13,6 +15,7 @@ import (
 	"quinto/api/config"
 	"quinto/cluster"
 	"quinto/cluster/membership"
+	"quinto/fsm"
 	"quinto/node"
 )
 
@@ -64,7 +67,11 @@ func (r *remote) rebuild(ctx context.Context, c *config.Config) (string, error) 
 	if err := r.get(ctx, r.base, api.ClusterPath+"?_consistency=linearizable", statusTimeout, &s); err != nil {
 		return "", err
 	}
-	if err := canSpare(name, &s); err != nil {
+	id, err := membership.OpenIdentity(dir, name)
+	if err != nil {
+		return "", err
+	}
+	if err := cmp.Or(belongs(id.Get(), &s), canSpare(name, &s)); err != nil {
 		return "", err
 	}
 	var members []string
@@ -74,11 +81,22 @@ func (r *remote) rebuild(ctx context.Context, c *config.Config) (string, error) 
 	return name, cluster.Rebuild(cluster.Config{Name: name, DataDir: dir}, filepath.Join(dir, node.StoreFolder), members)
 }
 
+// belongs returns nil if the folder d is a member of the cluster with that status. A name does not
+// tell: another cluster can have the same ones, and so can the nodes that a recovery has left behind.
+func belongs(d membership.IdentityData, s *api.ClusterStatus) error {
+	switch {
+	case !slices.ContainsFunc(s.Members, func(m fsm.Member) bool { return m.ID == d.ID }):
+		return fmt.Errorf("this folder of %s is not a member of the cluster of the node at --http: that is another cluster, or it has removed the folder", d.Name)
+	case uint64(s.Revision) < d.Epoch:
+		return fmt.Errorf("the node at --http knows nothing of the recovery of %s, and lacks what was written since: stop it", d.Name)
+	}
+	return nil
+}
+
 // canSpare returns why a node must not be emptied, or nil.
 func canSpare(name string, s *api.ClusterStatus) error {
-	known, voters, ready := false, 0, 0
+	voters, ready := 0, 0
 	for _, m := range s.Members {
-		known = known || m.Name == name
 		if m.Suffrage != "voter" {
 			continue
 		}
@@ -88,8 +106,6 @@ func canSpare(name string, s *api.ClusterStatus) error {
 		}
 	}
 	switch {
-	case !known:
-		return fmt.Errorf("%s is not a member of the cluster of the node at --http", name)
 	case s.Leader == "" || s.Leader == name:
 		return errors.New("no other node leads, so no node could send the data")
 	case ready <= voters/2:
