@@ -16,6 +16,7 @@ import (
 	"quinto/api/audit"
 	"quinto/api/auth/session"
 	"quinto/api/protocol"
+	"quinto/api/query"
 	"quinto/fsm"
 	"quinto/plugins"
 )
@@ -80,9 +81,13 @@ func (s *Server) clusterStatus(ctx context.Context, r *protocol.Request) *protoc
 	if !allowed {
 		return s.problem(errForbidden)
 	}
-	// Otherwise it waits for no leader, because it is needed most when there is none.
-	if query, _ := url.ParseQuery(r.Query); query.Has(protocol.ConsistencyParam) {
-		if query.Get(protocol.ConsistencyParam) != "linearizable" {
+	if err := query.CheckParams(r.Query); err != nil {
+		return s.problem(malformed(err.Error()))
+	}
+	// Otherwise it waits for no leader, because it is needed most when there is none. So the header
+	// does not count either, which clients send with all their reads.
+	if values, _ := url.ParseQuery(r.Query); values.Has(protocol.ConsistencyParam) {
+		if !slices.Equal(values[protocol.ConsistencyParam], []string{"linearizable"}) {
 			return s.problem(malformed("_consistency can only be linearizable here."))
 		}
 		if _, ok := s.readable(ctx, fsm.Linearizable); !ok {
@@ -134,8 +139,11 @@ func (s *Server) clusterHash(ctx context.Context, r *protocol.Request) *protocol
 		defer v.Close()
 		return jsonResponse(fasthttp.StatusOK, encode(map[string]string{"cluster_id": v.ClusterID()}))
 	}
-	if query, err := url.ParseQuery(r.Query); err == nil && query.Has("revision") {
-		n, err := strconv.ParseUint(query.Get("revision"), 10, 64)
+	if err := query.CheckParams(r.Query, "revision"); err != nil {
+		return s.problem(malformed(err.Error()))
+	}
+	if values, _ := url.ParseQuery(r.Query); values.Has("revision") {
+		n, err := strconv.ParseUint(values.Get("revision"), 10, 64)
 		if err != nil {
 			return s.problem(malformed("revision is not a number."))
 		}

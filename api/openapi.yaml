@@ -74,7 +74,7 @@ paths:
         - {name: _consistency, in: query, type: string, enum: [linearizable], description: First catch up with the leader.}
       responses:
         "200": {description: "The leader, and how each node is.", schema: {type: object}}
-        "400": {description: _consistency has another value.}
+        "400": {description: The query has another parameter or value.}
         "403": {description: The settings do not let the user see the cluster.}
         "503": {description: No leader confirms that this node is up to date.}
 

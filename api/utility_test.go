@@ -82,7 +82,9 @@ func TestClusterStatus(t *testing.T) {
 	if err := json.Unmarshal(a.body, &hash); err != nil || a.StatusCode != http.StatusOK || hash.Name != "n1" || len(hash.State) != 64 || len(hash.Full) != 64 {
 		t.Errorf("%d %s", a.StatusCode, a.body)
 	}
-	checkError(t, s.send(t, "GET", "/v1/__cluster__/hash?revision=x", nil, ""), 400, 107)
+	for _, query := range []string{"revision=x", "revision=9%", "revison=9", "revision=0&revision=9"} {
+		checkError(t, s.send(t, "GET", "/v1/__cluster__/hash?"+query, nil, ""), 400, 107)
+	}
 }
 
 // Only the principals in the setting see the cluster, wherever the request comes from.
@@ -129,7 +131,8 @@ func TestTheStatusOnlyWaitsForALeaderIfAsked(t *testing.T) {
 		query  string
 		broken error
 		want   int
-	}{{"", fsm.ErrNoLeader, 200}, {"linearizable", fsm.ErrNoLeader, 503}, {"linearizable", nil, 200}, {"soon", nil, 400}} {
+	}{{"", fsm.ErrNoLeader, 200}, {"linearizable", fsm.ErrNoLeader, 503}, {"linearizable", nil, 200}, {"soon", nil, 400},
+		{"linearizable%", nil, 400}, {"linearizable;a", nil, 400}, {"linearizable&_consistency=x", nil, 400}, {"linearizable&what=1", nil, 400}} {
 		path := prefix + ClusterPath
 		if s.node.broken = c.broken; c.query != "" {
 			path += "?_consistency=" + c.query
