@@ -149,3 +149,44 @@ func TestAReportAgreesWithItselfIfAnArchiveIsMadeMeanwhile(t *testing.T) {
 		}
 	}
 }
+
+// brokenList is a place that cannot be listed.
+type brokenList struct{ backup.Storage }
+
+func (brokenList) List(context.Context) ([]string, error) { return nil, errors.New("it is gone") }
+
+func TestAReportDoesNotHideAnArchiveThatFailsMeanwhile(t *testing.T) {
+	n := alone(t, filepath.Join(t.TempDir(), "archives"))
+	place := n.backups.place
+	n.backups.place = &slowList{place, func() {}, func() {
+		n.backups.place = brokenList{place}
+		if n.backups.once(t.Context()) == nil {
+			t.Error("the archive was made")
+		}
+	}}
+	if r := n.backupReport(t.Context()); !r.Making && r.Error == "" {
+		t.Errorf("it is done, with %d archives and no error", r.Made)
+	}
+}
+
+// An archive that began before a request lacks what was written in between.
+func TestARequestDuringAnArchiveGetsAnotherOne(t *testing.T) {
+	n := alone(t, filepath.Join(t.TempDir(), "archives"))
+	n.backups.close() // only the test makes archives
+	n.backups.c.Node = n.name
+	ask := func() {
+		if a, err := n.answerBackups(t.Context(), []byte(`{"do": "make"}`)); err != nil || string(a) != "{}" {
+			t.Fatal(string(a), err)
+		}
+	}
+	ask()
+	n.backups.place = &slowList{n.backups.place, func() {}, ask}
+	for range 3 {
+		if err := n.backups.once(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if r := n.backupReport(t.Context()); r.Making || r.Made != 2 {
+		t.Errorf("%d archives for two requests; making: %v", r.Made, r.Making)
+	}
+}

@@ -123,7 +123,7 @@ func (n *Node) answerBackups(ctx context.Context, request []byte) ([]byte, error
 	case q.Do == askMake && !n.backups.mine():
 		a.NotNow = n.name + " no longer makes the archives: try again"
 	case q.Do == askMake:
-		n.backups.asked.Store(true)
+		n.backups.asked.Add(1)
 	case q.Do == askVerify:
 		if _, err := backup.HeadIn(ctx, n.backups.place, q.Name); errors.Is(err, backup.ErrNone) {
 			a.NotFound = q.Name
@@ -178,8 +178,9 @@ func (n *Node) backupReport(ctx context.Context) *BackupReport {
 	r.Windows = backup.Windows(rows)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	// The list may lack an archive that was finished meanwhile. The next report has it.
-	r.Making, r.Checking = s.busy || s.asked.Load() || s.state.Made != r.Made, s.checking
+	// This report may lack an attempt that has ended meanwhile. The next one has it.
+	ended := s.state.Made != r.Made || s.state.Failed != r.Failed
+	r.Making, r.Checking = s.busy || s.asked.Load() > 0 || ended, s.checking
 	for _, row := range slices.Backward(rows[max(0, len(rows)-shownArchives):]) {
 		shown := ShownArchive{Row: row}
 		if c, ok := s.checks[row.Name]; ok {

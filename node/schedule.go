@@ -66,7 +66,7 @@ type scheduler struct {
 
 	making sync.Mutex // held from checking whether an archive is due until it is made
 
-	asked   atomic.Bool  // an operator wants an archive now
+	asked   atomic.Int64 // requests of operators that wait for an archive
 	heard   atomic.Int64 // Unix time of the newest archive that other nodes know
 	toCheck chan string  // archives to check
 
@@ -178,9 +178,9 @@ func (s *scheduler) run(ctx context.Context, f func(context.Context) error) {
 		mine := s.mine()
 		s.note(func(b *BackupState) { b.Mine = mine })
 		if !mine {
-			s.asked.Store(false)
+			s.asked.Store(0)
 		}
-		if !mine || s.now().Before(not) && !s.asked.Load() {
+		if !mine || s.now().Before(not) && s.asked.Load() == 0 {
 			continue
 		}
 		if err := s.inTerm(ctx, f); errors.Is(err, errGivenUp) {
@@ -262,7 +262,8 @@ func (s *scheduler) status() BackupState {
 // once makes an archive if it is time, or if an operator has asked for one. Archives of other nodes
 // count too, because the time of the last one is read from the place itself.
 func (s *scheduler) once(ctx context.Context) error {
-	now, asked := s.now(), s.asked.Load()
+	now, requests := s.now(), s.asked.Load()
+	asked := requests > 0
 	if next := s.status().Next; !asked && now.Before(next) && next.Sub(now) <= s.c.Every+clockSlack {
 		return nil
 	}
@@ -272,7 +273,8 @@ func (s *scheduler) once(ctx context.Context) error {
 	}
 	s.making.Lock()
 	defer s.making.Unlock()
-	defer s.asked.CompareAndSwap(asked, false) // also after a failure: the schedule tries again
+	// Also after a failure: the schedule tries again. A later request needs a later archive.
+	defer s.asked.CompareAndSwap(requests, 0)
 	if err := s.checkOrigin(ctx, cluster); err != nil {
 		return s.fail(err)
 	}
