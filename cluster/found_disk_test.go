@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"io"
 	"testing"
 	"time"
@@ -70,5 +71,26 @@ func TestAConnectionToAReplacedFolderIsClosed(t *testing.T) {
 	l.mux.CutPeers(func(id string) bool { return id == victim.ident.Get().ID })
 	if conn.Close() == nil {
 		t.Error("it is still open")
+	}
+}
+
+// A node has lost its disk and waits to be replaced. Without the third one, nobody could be elected.
+func TestAnEmptyFolderIsNoLivingVoter(t *testing.T) {
+	t.Parallel()
+	nodes := trio(t, func(c *Config) { c.LostAfter = time.Hour })
+	l := leaderOf(t, nodes...)
+	third, victim := others(l, nodes)[0], others(l, nodes)[1]
+	waitFor(t, "its id", func() bool { id, _ := l.members.KnownID(victim.cfg.Name); return id != "" })
+	victim.stop(t)
+	c := victim.cfg
+	c.DataDir = t.TempDir()
+	startNode(t, c)
+	waitFor(t, "its answer", func() bool { _, err := l.monitor.Ask(t.Context(), c.Name, c.ClusterAddr); return err == nil })
+	for _, action := range []membership.Action{membership.ActionRemove, membership.ActionDemote} {
+		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+		defer cancel()
+		if _, err := l.ChangeMember(ctx, membership.Change{Action: action, Name: third.cfg.Name}, nil); !errors.Is(err, membership.ErrQuorum) {
+			t.Fatalf("%s: %v", action, err)
+		}
 	}
 }

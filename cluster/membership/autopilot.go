@@ -28,7 +28,7 @@ func (m *Manager) promote(kept map[string]time.Time) {
 			continue
 		}
 		commit := m.Raft().CommitIndex()
-		st, err := m.monitor.Ask(m.ctx, name, m.PeerAddr(name, string(s.Address)))
+		st, err := m.askMember(m.ctx, s)
 		if err != nil || st.Abstains || st.Applied+promoteLag < commit {
 			delete(kept, name)
 			continue

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"quinto/cluster/health"
 	"quinto/cluster/transport"
 	"quinto/cluster/wire"
 	"quinto/fsm"
@@ -108,6 +109,21 @@ func (m *Manager) checkQuorum(ctx context.Context, name string, force bool) erro
 	return nil
 }
 
+// askMember returns the status of s. An empty folder that waits to replace it has the same name, but
+// does not speak for it. In a new cluster the id may not be recorded yet; then any folder counts.
+func (m *Manager) askMember(ctx context.Context, s raft.Server) (*health.Status, error) {
+	name := string(s.ID)
+	id, err := m.KnownID(name)
+	if err != nil {
+		return nil, err
+	}
+	st, err := m.monitor.Ask(ctx, name, m.PeerAddr(name, string(s.Address)))
+	if err == nil && id != "" && st.ID != id {
+		return nil, errors.New("another folder has its name")
+	}
+	return st, err
+}
+
 // countAnswers returns how many of the members answer and would vote. It stops as soon as need have. It
 // asks again if a member is slow or if the connection was to an earlier process of it.
 func (m *Manager) countAnswers(ctx context.Context, members []raft.Server, need int) (count int) {
@@ -116,10 +132,10 @@ func (m *Manager) countAnswers(ctx context.Context, members []raft.Server, need 
 	alive := make(chan bool, len(members))
 	for _, s := range members {
 		m.node.Go(func() {
-			st, err := m.monitor.Ask(ctx, string(s.ID), m.PeerAddr(string(s.ID), string(s.Address)))
+			st, err := m.askMember(ctx, s)
 			for err != nil && ctx.Err() == nil {
 				wait.Sleep(ctx, askAgain)
-				st, err = m.monitor.Ask(ctx, string(s.ID), m.PeerAddr(string(s.ID), string(s.Address)))
+				st, err = m.askMember(ctx, s)
 			}
 			alive <- err == nil && !st.Abstains // or nobody could be elected until it has caught up, which needs a leader
 		})
@@ -222,7 +238,7 @@ func (m *Manager) promoteMember(ctx context.Context, c *Change) (string, error) 
 		return c.Name + " already has a vote", nil
 	}
 	commit := m.Raft().CommitIndex()
-	switch st, err := m.monitor.Ask(ctx, c.Name, m.PeerAddr(c.Name, string(s.Address))); {
+	switch st, err := m.askMember(ctx, s); {
 	case err == nil && st.Abstains:
 		return "", fmt.Errorf("%w: %q is still catching up, and would not use its vote yet", transport.ErrRefused, c.Name)
 	case c.Force:
