@@ -1,11 +1,15 @@
 package cluster
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"io"
+	"slices"
 	"testing"
 	"time"
+
+	"github.com/hashicorp/raft"
 
 	"quinto/cluster/membership"
 	"quinto/cluster/transport"
@@ -93,4 +97,31 @@ func TestAnEmptyFolderIsNoLivingVoter(t *testing.T) {
 			t.Fatalf("%s: %v", action, err)
 		}
 	}
+}
+
+// A crash can end a removal after any entry. Of two voters, the other one could then elect nobody.
+func TestAFolderHasNoVoteWhenItsRemovalIsRecorded(t *testing.T) {
+	t.Parallel()
+	nodes := trio(t, nil)
+	l := leaderOf(t, nodes...)
+	victim := others(l, nodes)[0]
+	change(t, l, membership.ActionRemove, victim.cfg.Name)
+	votes := true
+	for i := uint64(1); i <= l.raft.LastIndex(); i++ {
+		var e raft.Log
+		if err := l.logs.GetLog(i, &e); err != nil {
+			t.Fatal(err)
+		}
+		if e.Type == raft.LogConfiguration {
+			votes = slices.ContainsFunc(raft.DecodeConfiguration(e.Data).Servers, func(s raft.Server) bool {
+				return string(s.ID) == victim.cfg.Name && s.Suffrage == raft.Voter
+			})
+		} else if bytes.Contains(e.Data, []byte("removed/"+victim.ident.Get().ID)) {
+			if votes {
+				t.Errorf("entry %d removes the folder of a voter", i)
+			}
+			return
+		}
+	}
+	t.Error("the log has no removal")
 }

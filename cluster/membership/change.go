@@ -156,9 +156,10 @@ func (m *Manager) countAnswers(ctx context.Context, members []raft.Server, need 
 	return count
 }
 
-// removeMember first records that the directory is removed, so that it cannot come back if the
-// leader crashes in between. Then it removes the node from Raft's configuration. leaderLoop
-// finishes removals that were interrupted.
+// removeMember takes three steps, and the leader can crash after each. It takes the node's vote, so
+// that no majority needs a folder that is refused. It records that the folder is removed, so that it
+// cannot come back. Then it removes the node from Raft's configuration. After an interruption,
+// leaderLoop gives the vote back if nothing was recorded, and otherwise finishes the removal.
 func (m *Manager) removeMember(ctx context.Context, c *Change) (string, error) {
 	s, err := m.Find(c.Name)
 	if err != nil {
@@ -200,6 +201,11 @@ func (m *Manager) removeMember(ctx context.Context, c *Change) (string, error) {
 		ops = append(ops, setting(noVoteSetting+c.Name, ""), setting(lostSetting+c.Name, ""))
 	}
 	err = m.node.ChangeVoters(ctx, c, func() error {
+		if s.Suffrage == raft.Voter {
+			if err := m.node.Await(ctx, m.Raft().DemoteVoter(s.ID, 0, transport.CallTimeout)); err != nil {
+				return err
+			}
+		}
 		if err := m.setSettings(ctx, ops...); err != nil {
 			return err
 		}
