@@ -125,3 +125,15 @@ func TestAFolderHasNoVoteWhenItsRemovalIsRecorded(t *testing.T) {
 	}
 	t.Error("the log has no removal")
 }
+
+// Without a configuration it has nobody to call, and the others call no folder that was removed.
+func TestAnEmptiedNodeLearnsOfItsRemoval(t *testing.T) {
+	t.Parallel()
+	nodes := trio(t, nil)
+	l := leaderOf(t, nodes...)
+	victim := others(l, nodes)[0]
+	waitFor(t, "the cluster's id in its folder", func() bool { return victim.ident.Get().Cluster != "" })
+	c := rebuild(t, victim)
+	change(t, l, membership.ActionRemove, c.Name)
+	expectFailed(t, startNode(t, c), transport.ErrRemoved)
+}

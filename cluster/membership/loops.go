@@ -32,6 +32,7 @@ func (m *Manager) join(stage string) {
 			warned = true
 			m.log.Warn("with an empty folder, this node would found a second cluster: give it --join with the other members")
 		}
+		m.askIfRemoved()
 		if m.checkOwnEntry() {
 			wait.Sleep(m.ctx, rejoinInterval)
 		} else {
