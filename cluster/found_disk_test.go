@@ -137,3 +137,22 @@ func TestAnEmptiedNodeLearnsOfItsRemoval(t *testing.T) {
 	change(t, l, membership.ActionRemove, c.Name)
 	expectFailed(t, startNode(t, c), transport.ErrRemoved)
 }
+
+// An initial member has no cluster id until its first leader. A node that has joined knows no such members.
+func TestAnInitialMemberOfAnotherClusterHasNoVote(t *testing.T) {
+	t.Parallel()
+	nodes := grown(t, func(*Config) {})
+	dials, victim := nodes[1], nodes[2]
+	sameState(t, nodes...)
+	victim.stop(t)
+	c := testConfig(t, victim.cfg.Name)
+	c.GossipAddr = freeAddr(t)
+	c.Join = []string{c.GossipAddr}
+	foreign := startNode(t, c)
+	if err := foreign.members.Bootstrap([]membership.InitialMember{foreign.members.InitialMember(), {Name: "absent", ID: "x", Addr: freeAddr(t)}}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := dials.mux.Dial(t.Context(), transport.ChannelRaft, c.Name, foreign.ClusterAddr()); !errors.Is(err, transport.ErrForeignCluster) {
+		t.Errorf("a connection for Raft: %v", err)
+	}
+}

@@ -11,7 +11,8 @@ import (
 // Hello returns what this node says about itself when it connects to the node called to.
 func (m *Manager) Hello(to string) *transport.Hello {
 	d := m.ident.Get()
-	return &transport.Hello{Cluster: m.ClusterID(), InitialMembers: membersHash(d.Bootstrap), From: d.Name, ID: d.ID, To: to}
+	id, _ := m.KnownID(to) // if the state cannot be read, this node may need a leader's snapshot
+	return &transport.Hello{Cluster: m.ClusterID(), InitialMembers: membersHash(d.Bootstrap), From: d.Name, ID: d.ID, To: to, ToID: id}
 }
 
 // Admit decides on a connection by its hello. On the raft channel both sides must belong to the
@@ -43,6 +44,8 @@ func (m *Manager) Admit(ch transport.Channel, h *transport.Hello) byte {
 	case own != "": // the other side has no cluster id
 		return transport.RefuseCluster
 	case h.InitialMembers != 0 && h.InitialMembers != membersHash(d.Bootstrap):
+		return transport.RefuseCluster
+	case h.ToID != "" && h.ToID != d.ID: // a node that has joined does not know the initial members
 		return transport.RefuseCluster
 	default:
 		return transport.Welcome

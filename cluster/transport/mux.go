@@ -239,7 +239,7 @@ func (m *Mux) greet(c *muxConn) {
 	if m.cfg.TLS == nil || h.Proven {
 		answer = m.host.Admit(ch, h)
 	}
-	if _, err := c.Write(encodeAnswer(answer, m.host.Hello(h.From).ID)); err != nil || answer != Welcome {
+	if _, err := c.Write(encodeAnswer(answer, m.host.Hello("").ID)); err != nil || answer != Welcome {
 		if answer == RefuseName || answer == RefuseStranger {
 			m.refused.say(m.cfg.Logger, refusals[answer].Error(), c.RemoteAddr(), h.From, nil)
 		}

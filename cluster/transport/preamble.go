@@ -63,13 +63,14 @@ type Hello struct {
 	InitialMembers uint64 // hash of the bootstrap configuration; 0: none
 	From, ID       string // name and node id of the node that connects
 	To             string // name of the node that it wants to reach
+	ToID           string // the id that it knows for that name; empty: none
 	Nonce          string // set if the node can prove the cluster's secret
 	Proven         bool   // a certificate proves that the node is From; not part of the encoding
 }
 
 // Fields is part of wire.Message.
 func (h *Hello) Fields() wire.Fields {
-	return wire.Fields{1: &h.Cluster, 2: &h.InitialMembers, 3: &h.From, 4: &h.ID, 5: &h.To, 6: &h.Nonce}
+	return wire.Fields{1: &h.Cluster, 2: &h.InitialMembers, 3: &h.From, 4: &h.ID, 5: &h.To, 6: &h.Nonce, 7: &h.ToID}
 }
 
 // errRemovedPeer means that a folder answers which was removed, such as a disk that was found again.
