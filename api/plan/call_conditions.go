@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"fmt"
 	"strings"
 
 	"quinto/api/protocol"
@@ -94,13 +95,14 @@ func (c *call) checkConditions(exists bool, current func() (fsm.Timestamp, error
 		return err
 	}
 	if existing != nil {
-		f.Details = append(append([]byte(`{"existing":`), existing...), '}')
+		f.Details = append(append([]byte{'{'}, existing...), '}')
 	}
 	return f
 }
 
-// existing returns the object of the request for the details of a conflict; nil: there is none, or
-// the sender may not read it, such as somebody who may only create objects.
+// existing returns the members of a conflict's details that show the object of the request; nil:
+// there is none, or the sender may not read it, such as somebody who may only create objects. A
+// client with a copy also gets the revision that wrote it, which tells whether a restore loses it.
 func (c *call) existing() ([]byte, error) {
 	if !c.current.Exists() {
 		return nil, nil
@@ -109,5 +111,9 @@ func (c *call) existing() ([]byte, error) {
 		return nil, err
 	}
 	visible := c.Visible(c.current)
-	return reply.AppendObject(nil, &visible), nil
+	members := reply.AppendObject([]byte(`"existing":`), &visible)
+	if c.sync.Given && c.current.Revision < fsm.StagedRevision {
+		members = fmt.Appendf(members, `,"revision":%d`, c.current.Revision)
+	}
+	return members, nil
 }

@@ -60,7 +60,7 @@ func (c *call) checkRetry() error {
 	}
 	details := []byte(`{"outcome":"unknown"`)
 	if existing != nil {
-		details = append(append(details, `,"existing":`...), existing...)
+		details = append(append(details, ','), existing...)
 	}
 	return &protocol.Error{Status: http.StatusConflict, Errno: protocol.ErrnoConstraint, Details: append(details, '}'),
 		Message: "This write was perhaps done before, and the record has changed since it was first sent."}

@@ -236,3 +236,23 @@ func TestTwoRecoveredSurvivorsHaveTwoHistories(t *testing.T) {
 		t.Error(fingerprints)
 	}
 }
+
+// Without it, a client cannot tell whether a restore has lost the version that it was shown.
+func TestAConflictSaysWhichRevisionWroteTheRecord(t *testing.T) {
+	c, _ := apitest.New(t, nil)
+	c.WithRecords(1)
+	const put = "PUT " + records + "/r1"
+	wrote := c.Want(200, "", "alice", put, `{"data":{"n":2}}`).Get(protocol.RevisionHeader)
+	c.Want(201, "", "alice", "PUT "+records+"/other", "")
+	c.Want(412, `},"revision":`+wrote+`}`, "alice", put, "", "if-none-match", "*", "quinto-sync", "1")
+	staged := `{"transaction":true,"requests":[{"method":"PUT","path":"` + records + `/r1","body":{}},` +
+		`{"method":"PUT","path":"` + records + `/r1","body":{},"headers":{"If-None-Match":"*"}}]}`
+	for _, r := range []*protocol.Response{
+		c.Want(412, `"existing"`, "alice", put, "", "if-none-match", "*"),
+		c.Do("alice", "POST /batch", staged, "quinto-sync", "1"),
+	} {
+		if body := string(r.Body); !strings.Contains(body, `"existing"`) || strings.Contains(body, `"revision"`) {
+			t.Errorf("%d %s", r.Status, body)
+		}
+	}
+}

@@ -23,6 +23,8 @@ export interface Entry {
   row?: Fields;
   /** The revision that wrote the row, or a later one at which it was read. 0: it was lost. */
   revision: number;
+  /** See `Version.written`. */
+  written?: number;
   /** The numbers of the streams that have the record. */
   claims: number[];
   /** Two values of `last_modified`, between which only this device has written. */
@@ -68,6 +70,8 @@ export interface Collection {
 export interface Version {
   row?: Fields;
   revision: number;
+  /** The revision that wrote the row, if a conflict has told it. */
+  written?: number;
 }
 
 /** Whether something of that time, in ms since 1970, is still to be kept. */
@@ -170,8 +174,12 @@ export class Replica {
       const revision = Math.min(stream.revision, last);
       Object.assign(stream, { revision, id: undefined, next: undefined, writer: undefined });
     }
-    for (const [id, { row, revision, lost: earlier }] of this.#rows.all()) {
+    for (const [id, { row, revision, written, lost: earlier }] of this.#rows.all()) {
       if (revision <= last) continue;
+      if (written! <= last) {
+        this.change(id, { revision: written });
+        continue;
+      }
       const later: Lost["later"] = earlier ? [...earlier.later, { kind: "update", data: row }] : [];
       // An encrypted record goes on naming a file that was taken away.
       if (earlier && row?.attachment === null) later.push({ kind: "detach" });
@@ -182,11 +190,11 @@ export class Replica {
   }
 
   /** Stores a version unless a newer one is known. With `claim`, that stream has the record. */
-  put(id: string, { row, revision }: Version, claim?: number) {
+  put(id: string, { row, revision, written }: Version, claim?: number) {
     const entry = this.entry(id);
     const fields: Partial<Entry> = {};
     if (revision > entry.revision) {
-      Object.assign(fields, { row, revision });
+      Object.assign(fields, { row, revision, written });
       const { lost, own } = entry;
       // A restore has lost this device's last write, on which its conditions rest.
       if (row?.last_modified < own?.[1]!) fields.own = undefined;

@@ -142,8 +142,8 @@ export interface Context {
 export async function outcomeOf(edit: Edit, part: Part, answer: Answer, c: Context): Promise<Outcome> {
   const { status, body } = answer;
   const { kind } = edit;
-  const at = (row?: Fields) => ({ row, revision: c.revision, history: c.history });
-  const existing = body?.details?.existing;
+  const { existing, revision: written } = body?.details ?? {};
+  const at = (row?: Fields) => ({ row, revision: c.revision, written, history: c.history });
   if (status < 300) {
     const replaced = replacedOf(answer);
     const row = kind === "remove" ? undefined : body?.data;

@@ -580,3 +580,21 @@ test("a lost version is offered in a filter into which an edit brings it", async
   list.onRestored((lost) => (offered = byID(lost)));
   assert.deepEqual(offered, { a: { done: false, n: 2 } });
 });
+
+test("a version from a conflict is only offered if the backup lacks it", async () => {
+  const tasks = await collection(alice, { kept: { n: 1 } });
+  await tasks.require({ properties: { n: { maximum: 1 } } });
+  const backup = await node.backup();
+  await tasks.put("lost", { n: 1 });
+  const phone = await device(alice);
+  const same = async (_, data) => data;
+  const keys = { seal: same, open: same }; // the device merges, so it learns from a conflict
+  for (const id of ["kept", "lost"]) await phone.q.list(tasks.path, { keys }).update(id, { n: 2 });
+  await becomes(async () => (await phone.q.unsent()).map(({ error }) => error.status), [400, 400]);
+  await node.restore(backup);
+  await tasks.patch("kept", { n: 0 });
+  const all = await follow(phone.q, tasks.path, { keys });
+  let offered;
+  all.onRestored((lost) => (offered = lost.map(({ id }) => id)));
+  await becomes(() => offered, ["lost"]);
+});
