@@ -155,4 +155,11 @@ func TestAnInitialMemberOfAnotherClusterHasNoVote(t *testing.T) {
 	if _, err := dials.mux.Dial(t.Context(), transport.ChannelRaft, c.Name, foreign.ClusterAddr()); !errors.Is(err, transport.ErrForeignCluster) {
 		t.Errorf("a connection for Raft: %v", err)
 	}
+	// A crash can take away all that a node knew about ids.
+	for id, want := range map[string]byte{"": transport.RefuseCluster, foreign.ident.Get().ID: transport.Welcome} {
+		h := dials.members.Hello(c.Name)
+		if h.ToID = id; foreign.members.Admit(transport.ChannelRaft, h) != want {
+			t.Errorf("a hello for the id %q does not get answer %d", id, want)
+		}
+	}
 }

@@ -45,7 +45,7 @@ func (m *Manager) Admit(ch transport.Channel, h *transport.Hello) byte {
 		return transport.RefuseCluster
 	case h.InitialMembers != 0 && h.InitialMembers != membersHash(d.Bootstrap):
 		return transport.RefuseCluster
-	case h.ToID != "" && h.ToID != d.ID: // a node that has joined does not know the initial members
+	case h.InitialMembers == 0 && h.ToID != d.ID: // a node that has joined can only show it by the id
 		return transport.RefuseCluster
 	default:
 		return transport.Welcome
