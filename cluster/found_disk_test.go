@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 
 	"quinto/cluster/membership"
 	"quinto/cluster/transport"
+	"quinto/fsm"
 )
 
 // A disk that was replaced is found again while the leader is down, and the third node lacks a write.
@@ -105,6 +107,7 @@ func TestAFolderHasNoVoteWhenItsRemovalIsRecorded(t *testing.T) {
 	nodes := trio(t, nil)
 	l := leaderOf(t, nodes...)
 	victim := others(l, nodes)[0]
+	change(t, l, membership.ActionRemove, others(l, nodes)[1].cfg.Name)
 	change(t, l, membership.ActionRemove, victim.cfg.Name)
 	votes := true
 	for i := uint64(1); i <= l.raft.LastIndex(); i++ {
@@ -124,6 +127,45 @@ func TestAFolderHasNoVoteWhenItsRemovalIsRecorded(t *testing.T) {
 		}
 	}
 	t.Error("the log has no removal")
+}
+
+// Without the removed node there is no majority that could take its vote first.
+func TestAForcedRemovalIsRecordedWithoutAMajorityOfTheRest(t *testing.T) {
+	t.Parallel()
+	nodes := trio(t, func(c *Config) {
+		c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLease = 2*time.Second, 2*time.Second, 2*time.Second
+	})
+	l := leaderOf(t, nodes...)
+	down, victim := others(l, nodes)[0], others(l, nodes)[1]
+	sameState(t, nodes...)
+	down.crash(t)
+	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	defer cancel()
+	_, err := l.ChangeMember(ctx, membership.Change{Action: membership.ActionRemove, Name: victim.cfg.Name, Force: true}, nil)
+	if !l.members.Removed(victim.ident.Get().ID) {
+		t.Errorf("it is not recorded: %v", err)
+	}
+}
+
+func TestARemovalThatAFullDiskRefusesLeavesTheVote(t *testing.T) {
+	t.Parallel()
+	var free atomic.Uint64
+	free.Store(1 << 40)
+	nodes := trio(t, func(c *Config) { c.FreeBytes = func() (uint64, error) { return free.Load(), nil } })
+	l := leaderOf(t, nodes...)
+	other := others(l, nodes)[0]
+	change(t, l, membership.ActionRemove, others(l, nodes)[1].cfg.Name)
+	know([]*testNode{l, other})
+	free.Store(1 << 20)
+	waitFor(t, "full disks", func() bool { return l.WriteError() != nil && other.WriteError() != nil })
+	waitFor(t, "a refusal", func() bool {
+		l = leaderOf(t, l.peers...)
+		_, err := l.members.Change(t.Context(), &membership.Change{Action: membership.ActionRemove, Name: others(l, l.peers)[0].cfg.Name})
+		return errors.Is(err, fsm.ErrNoSpace)
+	})
+	if l.members.Voters() != 2 {
+		t.Error(memberList(l))
+	}
 }
 
 // Without a configuration it has nobody to call, and the others call no folder that was removed.

@@ -156,10 +156,9 @@ func (m *Manager) countAnswers(ctx context.Context, members []raft.Server, need 
 	return count
 }
 
-// removeMember takes three steps, and the leader can crash after each. It takes the node's vote, so
-// that no majority needs a folder that is refused. It records that the folder is removed, so that it
-// cannot come back. Then it removes the node from Raft's configuration. After an interruption,
-// leaderLoop gives the vote back if nothing was recorded, and otherwise finishes the removal.
+// removeMember first records that the directory is removed, so that it cannot come back if the
+// leader crashes in between. Then it removes the node from Raft's configuration. leaderLoop
+// finishes removals that were interrupted.
 func (m *Manager) removeMember(ctx context.Context, c *Change) (string, error) {
 	s, err := m.Find(c.Name)
 	if err != nil {
@@ -201,10 +200,8 @@ func (m *Manager) removeMember(ctx context.Context, c *Change) (string, error) {
 		ops = append(ops, setting(noVoteSetting+c.Name, ""), setting(lostSetting+c.Name, ""))
 	}
 	err = m.node.ChangeVoters(ctx, c, func() error {
-		if s.Suffrage == raft.Voter {
-			if err := m.node.Await(ctx, m.Raft().DemoteVoter(s.ID, 0, transport.CallTimeout)); err != nil {
-				return err
-			}
+		if err := m.shrinkMajority(ctx, s); err != nil {
+			return err
 		}
 		if err := m.setSettings(ctx, ops...); err != nil {
 			return err
@@ -216,6 +213,20 @@ func (m *Manager) removeMember(ctx context.Context, c *Change) (string, error) {
 	}
 	left := m.Voters()
 	return fmt.Sprintf("removed %s; %d voters are left, and %d of them are a majority", c.Name, left, left/2+1) + m.keyAdvice(), nil
+}
+
+// shrinkMajority takes the vote of s before its removal, if a majority is smaller without it. After a
+// crash, the others could otherwise need a folder that they refuse. With an odd number of voters that
+// gains nothing, and could keep a forced removal from being recorded. If the removal does not follow,
+// leaderLoop gives the vote back.
+func (m *Manager) shrinkMajority(ctx context.Context, s raft.Server) error {
+	if s.Suffrage != raft.Voter || m.Voters()%2 == 1 {
+		return nil
+	}
+	if err := m.health.WriteError(); err != nil { // the removal would be refused
+		return err
+	}
+	return m.changed(ActionDemote, s.ID, m.node.Await(ctx, m.Raft().DemoteVoter(s.ID, 0, transport.CallTimeout)))
 }
 
 // dropServer removes id from Raft's configuration.
