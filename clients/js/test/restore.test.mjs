@@ -317,15 +317,17 @@ test("a version that only an answer has brought is put back over nobody's write"
   const [lost] = offered(list);
   const q = await phone.reload();
   await tasks.patch("a", { n: 3 });
+  await tasks.put("c", { n: 3 });
   const backup = await node.backup();
   await tasks.put("b", {});
+  await q.list(tasks.path).update("c", { n: 3 });
   await q.list(tasks.path).create(lost, "a");
   await (await until("it is refused", async () => (await q.unsent())[0])).discard();
   await node.restore(backup);
-  await tasks.patch("a", { n: 4 });
+  for (const id of ["a", "c"]) await tasks.patch(id, { n: 4 });
   const again = await follow(q, tasks.path);
-  // The device cannot know that the backup has it.
-  await offers(again, { a: { n: 3 } });
+  // A conflict tells that the backup has its version. An edit that changes nothing does not.
+  await offers(again, { c: { n: 3 } });
   await putBack(again);
-  assert.deepEqual(await tasks.stored(), { a: { n: 4 } });
+  assert.deepEqual(await tasks.stored(), { a: { n: 4 }, c: { n: 4 } });
 });
