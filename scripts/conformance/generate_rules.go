@@ -22,6 +22,7 @@ var (
 	partField = regexp.MustCompile(`^body\.responses\[(\d+)\]\.`)
 	aclField  = regexp.MustCompile(`^(body\.responses\[\d+\]\.)?body\.permissions(\.|$)`)
 	dataField = regexp.MustCompile(`^body\.data\.`)
+	unequal   = regexp.MustCompile(`failed: (\S+) \(<class 'str'>\) is not equal to tested value (\S+) `)
 )
 
 // rules are the intentional deviations that random requests encounter.
@@ -79,6 +80,18 @@ var rules = []rule{
 			return d.Field == "status" && o.Answers[0].Status == http.StatusOK && o.Answers[1].Status == http.StatusBadRequest && isPatchType(o.Request)
 		},
 	},
+	{
+		deviation: Deviation{Scenario: "a JSON patch tests the permission of a group", Kinto: "400, although the group has the permission", Quinto: "the test passes", Reason: "`~1` in a path stands for a slash (RFC 6901)"},
+		ends:      true,
+		matches:   testsEscapedPrincipal,
+	},
+}
+
+// testsEscapedPrincipal reports whether Kinto has refused a JSON patch because it compared a
+// principal with its own escaped form. quinto goes on, so the later operations decide its answer.
+func testsEscapedPrincipal(o *Outcome, _ Difference, _ []Outcome) bool {
+	m := unequal.FindStringSubmatch(string(o.Answers[0].Body))
+	return m != nil && strings.ReplaceAll(m[1], "/", "~1") == m[2] && o.Answers[1].Status < http.StatusInternalServerError
 }
 
 // explainByRule returns the rule that matches a difference, or nil if there is none.
@@ -172,21 +185,26 @@ func readsUnwritten(o *Outcome, before []Outcome) bool {
 }
 
 // unwritten reports whether part number at of a batch, or the request itself, read a list
-// without any writes since its parent was created.
+// without any writes since its parent was created. A 412 for a missing object reads its list.
 func unwritten(o *Outcome, at int, before []Outcome) bool {
 	this, earlier := exchangesOf(o), []exchanged{}
-	if at >= len(this) || strings.Count(this[at].path, "/")%2 == 0 || this[at].path == "/batch" { // an object has a path of pairs
+	if at >= len(this) || this[at].path == "/batch" {
 		return false
 	}
-	if this[at].status >= http.StatusBadRequest && this[at].status != http.StatusPreconditionFailed {
+	list := this[at].path
+	isObject := strings.Count(list, "/")%2 == 0 // an object has a path of pairs
+	if this[at].status != http.StatusPreconditionFailed && (isObject || this[at].status >= http.StatusBadRequest) {
 		return false
+	}
+	if isObject {
+		list = path.Dir(list) // if the object exists, its list has been written
 	}
 	for i := range before {
 		earlier = append(earlier, exchangesOf(&before[i])...)
 	}
 	earlier = append(earlier, this[:at+1]...)
 	for _, e := range slices.Backward(earlier) {
-		switch list := this[at].path; {
+		switch {
 		case !isWrite(e.method) || e.status >= http.StatusBadRequest:
 		case e.path == list && e.method == http.MethodDelete: // it may have deleted nothing
 		case e.path == list || path.Dir(e.path) == list:
@@ -195,5 +213,5 @@ func unwritten(o *Outcome, at int, before []Outcome) bool {
 			return true
 		}
 	}
-	return this[at].path != "/" && this[at].path != "/buckets"
+	return list != "/" && list != "/buckets"
 }

@@ -1,0 +1,46 @@
+package main
+
+import "testing"
+
+func answered(method, target string, status int) Outcome {
+	o := Outcome{Request: &Request{}}
+	o.Sent[0].Method, o.Sent[0].Target, o.Answers[0].Status = method, target, status
+	return o
+}
+
+func TestAFailedConditionOnAMissingObjectReadsTheTimeOfItsList(t *testing.T) {
+	const list = "/buckets/b/collections"
+	bucket, collection := answered("PUT", "/buckets/b", 201), answered("PUT", list+"/c", 201)
+	for name, tt := range map[string]struct {
+		before []Outcome
+		read   Outcome
+		want   bool
+	}{
+		"nobody wrote the list": {[]Outcome{bucket}, answered("PUT", list+"/c", 412), true},
+		"the object exists":     {[]Outcome{bucket, collection}, answered("PUT", list+"/c", 412), false},
+		"another object exists": {[]Outcome{bucket, collection}, answered("PUT", list+"/d", 412), false},
+		"the object is created": {[]Outcome{bucket}, collection, false},
+		"the list of buckets":   {nil, answered("PUT", "/buckets/b", 412), false},
+	} {
+		if got := isUnwrittenList(&tt.read, Difference{Field: "header:ETag"}, tt.before); got != tt.want {
+			t.Errorf("%s: got %v", name, got)
+		}
+	}
+}
+
+func TestOnlyATestThatFailsOnItsOwnEscapesIsExplained(t *testing.T) {
+	for tested, want := range map[string]bool{
+		"~1buckets~1b~1groups~1g": true,
+		"~1buckets~1b~1groups~1h": false,
+		"/buckets/b/groups/g":     false,
+	} {
+		o := answered("PATCH", "/buckets/b", 400)
+		o.Answers[0].Body = []byte(`{"message":"body: JSON Patch operation failed: /buckets/b/groups/g (<class 'str'>) is not equal to tested value ` + tested + ` (<class 'str'>)"}`)
+		for _, status := range []int{200, 400, 500} {
+			o.Answers[1].Status = status
+			if got := testsEscapedPrincipal(&o, Difference{}, nil); got != (want && status != 500) {
+				t.Errorf("%s, answered with %d: got %v", tested, status, got)
+			}
+		}
+	}
+}
