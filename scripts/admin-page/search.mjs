@@ -34,6 +34,28 @@ export default [
     },
   },
   {
+    // If it moves between the press and the release, the click is lost.
+    name: "Stop stays in its place while the search for an id reports its progress",
+    async run(user, server) {
+      await server.api("PUT", "/buckets/wide");
+      for (let i = 0; i < 30; i++) await server.api("PUT", `/buckets/wide/collections/c${i}`);
+      await user.visit("#/search");
+      await user.page.route(search, () => {});
+      await user.page.evaluate(() => {
+        window.tops = {};
+        new MutationObserver(() => {
+          const when = document.querySelector(".find [role=status]").textContent ? "during" : "after";
+          if (when === "during" || tops.during) tops[when] = document.querySelector(".texts button")?.getBoundingClientRect().top;
+        }).observe(document.querySelector("main"), { subtree: true, childList: true, characterData: true });
+      });
+      await user.page.getByRole("combobox").fill("no-such-id");
+      await user.until("the search for the id has ended", () => user.page.evaluate(() => tops.after));
+      const { during, after } = await user.page.evaluate(() => tops);
+      if (after !== during) throw new Error(`it moved from ${during} to ${after}`);
+      await server.api("DELETE", "/buckets/wide");
+    },
+  },
+  {
     name: "a search can be stopped and goes on",
     async run(user, server) {
       await server.orders("long", 3);
