@@ -109,6 +109,14 @@ func (s *Suite) explainByRule(o *Outcome, d Difference, before []Outcome) *Devia
 	return nil
 }
 
+// cannotGoOn reports whether the servers may differ from the last request of a sequence on.
+func (s *Suite) cannotGoOn(outcomes []Outcome) bool {
+	last := len(outcomes) - 1
+	o := &outcomes[last]
+	return len(o.Diffs) > 0 || o.Ended || readsUnwritten(o, outcomes[:last]) ||
+		s.Backend == "postgresql" && replacesLaterTombstone(outcomes)
+}
+
 func headerOf(r *Request, name string) string {
 	for _, h := range r.Header {
 		if strings.EqualFold(h[0], name) {
@@ -214,4 +222,52 @@ func unwritten(o *Outcome, at int, before []Outcome) bool {
 		}
 	}
 	return list != "/" && list != "/buckets"
+}
+
+// replacesLaterTombstone reports whether a request has made Kinto create an object with an
+// earlier time than a tombstone of that id. On PostgreSQL, the time of the list may then go back.
+func replacesLaterTombstone(outcomes []Outcome) bool {
+	deletedAt := map[string]int64{}
+	for i := range outcomes {
+		parts := []answerPart{{outcomes[i].Answers[0].Status, outcomes[i].Answers[0].Body}}
+		var batch struct{ Responses []answerPart }
+		if json.Unmarshal(parts[0].Body, &batch) == nil {
+			parts = append(parts, batch.Responses...)
+		}
+		for _, part := range parts {
+			for _, v := range part.versions() {
+				if part.Status == http.StatusOK && v.Deleted {
+					deletedAt[v.ID] = v.LastModified
+				} else if at, ok := deletedAt[v.ID]; ok && part.Status == http.StatusCreated && v.LastModified < at {
+					return true
+				}
+			}
+		}
+	}
+	return false
+}
+
+// answerPart is an answer, alone or in a batch.
+type answerPart struct {
+	Status int
+	Body   json.RawMessage
+}
+
+type version struct {
+	ID           string
+	LastModified int64 `json:"last_modified"`
+	Deleted      bool
+}
+
+// versions returns the object or the objects in an answer. Other answers have none.
+func (p answerPart) versions() []version {
+	var list struct{ Data []version }
+	if json.Unmarshal(p.Body, &list) == nil {
+		return list.Data
+	}
+	var one struct{ Data version }
+	if json.Unmarshal(p.Body, &one) == nil {
+		return []version{one.Data}
+	}
+	return nil
 }

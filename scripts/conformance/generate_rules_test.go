@@ -44,3 +44,23 @@ func TestOnlyATestThatFailsOnItsOwnEscapesIsExplained(t *testing.T) {
 		}
 	}
 }
+
+func TestASequenceEndsWhereAnOlderObjectReplacesATombstone(t *testing.T) {
+	with := func(status int, body string) Outcome {
+		o := answered("POST", "/", status)
+		o.Answers[0].Body = []byte(body)
+		return o
+	}
+	const tombstone = `{"id":"a","last_modified":5,"deleted":true}`
+	for _, deletion := range []string{`{"data":` + tombstone + `}`, `{"responses":[{"status":200,"body":{"data":[` + tombstone + `]}}]}`} {
+		for created, want := range map[string]bool{
+			`{"data":{"id":"a","last_modified":4}}`: true,
+			`{"data":{"id":"a","last_modified":6}}`: false,
+			`{"data":{"id":"b","last_modified":4}}`: false,
+		} {
+			if got := replacesLaterTombstone([]Outcome{with(200, deletion), with(201, created)}); got != want {
+				t.Errorf("%s after %s: got %v", created, deletion, got)
+			}
+		}
+	}
+}

@@ -180,7 +180,7 @@ func (s *Suite) runScenario(ctx context.Context, number int, sc *Scenario) []Out
 		}
 		time.Sleep(settle + time.Duration(r.Settle)*time.Millisecond)
 		unlock()
-		if sc.Generated && (len(o.Diffs) > 0 || o.Ended || readsUnwritten(&o, outcomes[:len(outcomes)-1])) {
+		if sc.Generated && s.cannotGoOn(outcomes) {
 			break
 		}
 	}
