@@ -157,6 +157,7 @@ def single():
         until(lambda: sh("curl -fsS -m 5 --cacert tls.crt https://quinto.example.com:8888/v1/__heartbeat__ "
                          "--connect-to ::$(kubectl get service one-quinto -o jsonpath={.spec.clusterIP}):"))
     sh(f"{upgrade},readReplicas.count=1")
+    until(lambda: len(status("one-quinto-0")["members"]) == 4)  # a ready follower may be seconds behind
     members = status("one-quinto-0")["members"]
     assert [m["name"] for m in members if m.get("replica")] == ["one-quinto-read-0"], members
     assert {m.get("zone") for m in members} == {kubernetes.ZONE}, members
