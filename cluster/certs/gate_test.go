@@ -109,8 +109,11 @@ func gateBounds(t *testing.T, version uint16) {
 	if most := key.most.Load(); most > 2 || most < 1 {
 		t.Errorf("%d handshakes computed at once", most)
 	}
-	if n := len(g.slots); n != 0 {
-		t.Errorf("%d slots are not given back", n)
+	// Nobody has waited for the handshakes of the first eight, so one may still compute.
+	for end := time.Now().Add(10 * time.Second); len(g.slots) > 0; time.Sleep(time.Millisecond) {
+		if time.Now().After(end) {
+			t.Fatalf("%d slots are not given back", len(g.slots))
+		}
 	}
 }
 
