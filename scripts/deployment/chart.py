@@ -191,5 +191,5 @@ def main():
 
 
 if __name__ == "__main__":
-    with explained("kubectl get pods -o wide; kubectl events | tail -n 20; for pod in $(kubectl get pods -o name); do kubectl logs --prefix --tail 10 $pod; done"):
+    with explained("kubectl get pods,pvc -o wide; kubectl events | tail -n 20; for pod in $(kubectl get pods -o name); do kubectl logs --prefix --tail 10 $pod; done"):
         main()

@@ -41,7 +41,9 @@ def start_control_plane():
         --feature-gates PodTopologyLabelsAdmission=true
         --service-account-issuer test --service-account-key-file tls.key --service-account-signing-key-file tls.key""")
     until(lambda: sh("kubectl get --raw /readyz"))
-    for program in ("kube-controller-manager", "kube-scheduler"):
+    # The scheduler can miss that a claim was bound (kubernetes#87145). By default it looks again
+    # after 5 minutes, which is just when Helm gives up.
+    for program in ("kube-controller-manager", "kube-scheduler --pod-max-in-unschedulable-pods-duration 30s"):
         daemon(f"{program} --kubeconfig kubeconfig --leader-elect=false")
 
 
