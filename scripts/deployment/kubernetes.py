@@ -41,9 +41,7 @@ def start_control_plane():
         --feature-gates PodTopologyLabelsAdmission=true
         --service-account-issuer test --service-account-key-file tls.key --service-account-signing-key-file tls.key""")
     until(lambda: sh("kubectl get --raw /readyz"))
-    # The scheduler can miss that a claim was bound (kubernetes#87145). By default it looks again
-    # after 5 minutes, which is just when Helm gives up.
-    for program in ("kube-controller-manager", "kube-scheduler --pod-max-in-unschedulable-pods-duration 30s"):
+    for program in ("kube-controller-manager", "kube-scheduler"):
         daemon(f"{program} --kubeconfig kubeconfig --leader-elect=false")
 
 
