@@ -22,7 +22,6 @@ var (
 	partField = regexp.MustCompile(`^body\.responses\[(\d+)\]\.`)
 	aclField  = regexp.MustCompile(`^(body\.responses\[\d+\]\.)?body\.permissions(\.|$)`)
 	dataField = regexp.MustCompile(`^body\.data\.`)
-	unequal   = regexp.MustCompile(`failed: (\S+) \(<class 'str'>\) is not equal to tested value (\S+) `)
 )
 
 // rules are the intentional deviations that random requests encounter.
@@ -80,18 +79,6 @@ var rules = []rule{
 			return d.Field == "status" && o.Answers[0].Status == http.StatusOK && o.Answers[1].Status == http.StatusBadRequest && isPatchType(o.Request)
 		},
 	},
-	{
-		deviation: Deviation{Scenario: "a JSON patch tests the permission of a group", Kinto: "400, although the group has the permission", Quinto: "the test passes", Reason: "`~1` in a path stands for a slash (RFC 6901)"},
-		ends:      true,
-		matches:   testsEscapedPrincipal,
-	},
-}
-
-// testsEscapedPrincipal reports whether Kinto has refused a JSON patch because it compared a
-// principal with its own escaped form. quinto goes on, so the later operations decide its answer.
-func testsEscapedPrincipal(o *Outcome, _ Difference, _ []Outcome) bool {
-	m := unequal.FindStringSubmatch(string(o.Answers[0].Body))
-	return m != nil && strings.ReplaceAll(m[1], "/", "~1") == m[2] && o.Answers[1].Status < http.StatusInternalServerError
 }
 
 // explainByRule returns the rule that matches a difference, or nil if there is none.

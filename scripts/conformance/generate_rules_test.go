@@ -28,23 +28,6 @@ func TestAFailedConditionOnAMissingObjectReadsTheTimeOfItsList(t *testing.T) {
 	}
 }
 
-func TestOnlyATestThatFailsOnItsOwnEscapesIsExplained(t *testing.T) {
-	for tested, want := range map[string]bool{
-		"~1buckets~1b~1groups~1g": true,
-		"~1buckets~1b~1groups~1h": false,
-		"/buckets/b/groups/g":     false,
-	} {
-		o := answered("PATCH", "/buckets/b", 400)
-		o.Answers[0].Body = []byte(`{"message":"body: JSON Patch operation failed: /buckets/b/groups/g (<class 'str'>) is not equal to tested value ` + tested + ` (<class 'str'>)"}`)
-		for _, status := range []int{200, 400, 500} {
-			o.Answers[1].Status = status
-			if got := testsEscapedPrincipal(&o, Difference{}, nil); got != (want && status != 500) {
-				t.Errorf("%s, answered with %d: got %v", tested, status, got)
-			}
-		}
-	}
-}
-
 func TestASequenceEndsWhereAnOlderObjectReplacesATombstone(t *testing.T) {
 	with := func(status int, body string) Outcome {
 		o := answered("POST", "/", status)

@@ -385,6 +385,9 @@ func (m *maker) operations() any {
 		if op["op"] == "remove" && path == "/data/l/0" && m.backend == "postgresql" { // see avoided
 			op["path"] = "/data/l/1"
 		}
+		if op["op"] == "test" && strings.Contains(path, "~1") { // see avoided
+			op["op"] = "replace"
+		}
 		if op["op"] != "remove" {
 			op["value"] = pick(m, []any{2, "a", 3, nil, "x", m.shortList()})
 			if path == "/data/o" {
