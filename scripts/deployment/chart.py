@@ -149,7 +149,7 @@ def disasters(writer):
 
 def single():
     follow("Certificates and secrets")
-    upgrade = (f"helm upgrade --install one {CHART} --wait --set image.repository={kubernetes.REPOSITORY},separateMachines=false,"
+    upgrade = (f"helm upgrade --install one {CHART} --wait --timeout 20m --set image.repository={kubernetes.REPOSITORY},separateMachines=false,"
                "existingSecret=own-secrets,publicTLS.existingSecret=public-tls")
     for replicas in (1, 3):
         sh(f"{upgrade},replicas={replicas}")
