@@ -44,8 +44,9 @@ func (p *part) chart(unit string, naming int, columns ...int) {
 	p.say("![The table above as bars: %s](%s/%s)", unit, chartFolder, chartName(partMark, len(p.charts)))
 }
 
-// partMark stands for the name of a part until its page is written.
-const partMark = "\x00part\x00"
+// partMark stands for the name of a part until its page is written. It is printable, because
+// the text also goes to the log.
+const partMark = "{part}"
 
 func chartName(part string, n int) string { return fmt.Sprintf("%s-%d.svg", part, n) }
 

@@ -16,6 +16,9 @@ func TestAChartShowsItsTable(t *testing.T) {
 	if c := p.charts[0]; c.labels[0] != "_since, 1" || c.values[0][0] != 1.5 || c.values[0][1] != 3 || c.values[1][0] != 0 {
 		t.Errorf("%+v", c)
 	}
+	if strings.Contains(p.text.String(), "\x00") {
+		t.Errorf("grep would take a log with this text for binary: %q", p.text.String())
+	}
 	dir := t.TempDir()
 	if err := p.drawCharts(dir, "name"); err != nil {
 		t.Fatal(err)
