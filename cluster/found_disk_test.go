@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"path/filepath"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -15,6 +16,7 @@ import (
 	"quinto/cluster/membership"
 	"quinto/cluster/transport"
 	"quinto/fsm"
+	"quinto/fsm/store"
 )
 
 // A disk that was replaced is found again while the leader is down, and the third node lacks a write.
@@ -203,5 +205,47 @@ func TestAnInitialMemberOfAnotherClusterHasNoVote(t *testing.T) {
 		if h.ToID = id; foreign.members.Admit(transport.ChannelRaft, h) != want {
 			t.Errorf("a hello for the id %q does not get answer %d", id, want)
 		}
+	}
+}
+
+// The third node has the whole replacement in its log, but crashes before its state has it.
+func TestAReplacementThatIsOnlyInTheLogCounts(t *testing.T) {
+	t.Parallel()
+	nodes := trio(t, nil)
+	l := leaderOf(t, nodes...)
+	behind, victim := others(l, nodes)[0], others(l, nodes)[1]
+	sameState(t, nodes...)
+	victim.stop(t)
+	old, fresh := victim.cfg, victim.cfg
+	fresh.DataDir = t.TempDir()
+	change(t, l, membership.ActionReplace, old.Name)
+	successor := startNode(t, fresh)
+	ready(t, successor)
+	waitFor(t, "three voters", func() bool { return behind.members.Voters() == 3 && behind.members.Removed(victim.ident.Get().ID) })
+	loseState(t, behind)
+	know([]*testNode{l, successor})
+	mustPut(t, leaderOf(t, l, successor), "acknowledged")
+	successor.crash(t)
+	l.crash(t)
+
+	behind = startNode(t, behind.cfg)
+	old.ExchangeInterval, old.HeartbeatTimeout, old.ElectionTimeout = time.Minute, time.Minute, time.Minute
+	found := startNode(t, old)
+	if within(3*time.Second, behind.IsLeader) {
+		t.Error("the replaced folder has elected a leader")
+	}
+	found.stop(t)
+	l = startNode(t, l.cfg)
+	ready(t, l, behind)
+	if !has(t, l, "acknowledged") {
+		t.Error("an acknowledged write is lost")
+	}
+}
+
+// loseState stops a node that has made no snapshot, as if it had crashed before its first flush.
+func loseState(t *testing.T, n *testNode) {
+	n.crash(t)
+	if err := store.Discard(filepath.Join(n.cfg.DataDir, "state")); err != nil {
+		t.Fatal(err)
 	}
 }

@@ -25,7 +25,7 @@ func (n *Node) makeParts() {
 	n.gossip = gossip.New(gossip.Meta{
 		Name: c.Name, ID: d.ID, Addr: n.addr, HTTP: c.HTTPAddr, Cluster: d.Cluster, Expect: uint64(c.Expect), Empty: d.Stage == membership.StageNew,
 	}, logging.Named(c.Logger, "gossip"))
-	known := membership.NewCluster(n.ident, n.fsm, n.mux, n.gossip)
+	known := membership.NewCluster(n.ident, n.fsm, n.logs, n.mux, n.gossip)
 	n.monitor = health.NewMonitor(n.ctx, health.Config{
 		Name: c.Name, DataDir: c.DataDir, Memory: c.Memory, HeartbeatTimeout: c.HeartbeatTimeout, ElectionTimeout: c.ElectionTimeout,
 		StallTimeout: c.StallTimeout, StallExit: c.StallExit, ExchangeInterval: c.ExchangeInterval, StuckAfter: c.StuckAfter,

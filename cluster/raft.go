@@ -201,6 +201,7 @@ func (t *raftTransport) RequestVote(id raft.ServerID, target raft.ServerAddress,
 	if t.n.abstains() {
 		return errAbstains
 	}
+	t.n.mux.CutPeers(t.n.members.Removed) // a connection can be older than the replacement of its folder
 	return t.NetworkTransport.RequestVote(id, target, args, resp)
 }
 

@@ -11,8 +11,8 @@ import (
 const removalInterval = 200 * time.Millisecond
 
 // keepRemovals starts to put the state on the disk whenever its removals change. After a crash only
-// a leader says how much of the log to apply again, and the state decides who may be that leader and
-// whose vote counts. Call it before the port opens, while the state is still that of the disk.
+// a leader says how much of the log to apply again, and with TLS the state decides who may be that
+// leader. Call it before the port opens, while the state is still that of the disk.
 func (n *Node) keepRemovals() {
 	kept, _ := n.members.Removals() // if the state cannot be read, a leader has to send another
 	n.goRun(func() {

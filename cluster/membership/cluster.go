@@ -19,14 +19,16 @@ type Cluster struct {
 	name, addr string // of this node
 	ident      *Identity
 	fsm        *fsm.FSM
+	logged     *loggedRemovals
 	mux        *transport.Mux
 	gossip     *gossip.Gossip
 	raft       atomic.Pointer[raft.Raft] // Raft's own goroutines ask for addresses before it is set
 }
 
 // NewCluster returns the Cluster of the node that has these parts.
-func NewCluster(ident *Identity, f *fsm.FSM, mux *transport.Mux, g *gossip.Gossip) *Cluster {
-	return &Cluster{name: ident.Get().Name, addr: mux.Addr(), ident: ident, fsm: f, mux: mux, gossip: g}
+func NewCluster(ident *Identity, f *fsm.FSM, log Log, mux *transport.Mux, g *gossip.Gossip) *Cluster {
+	logged := &loggedRemovals{log: log, ids: map[string]bool{}}
+	return &Cluster{name: ident.Get().Name, addr: mux.Addr(), ident: ident, fsm: f, logged: logged, mux: mux, gossip: g}
 }
 
 // SetRaft gives c the node's Raft. Call it before Servers, and before all that lists members.

@@ -46,8 +46,8 @@ func IsRemoved(f *fsm.FSM, id string) bool {
 	return err == nil && name != nil
 }
 
-// Removed is IsRemoved for the state of this node.
-func (c *Cluster) Removed(id string) bool { return IsRemoved(c.fsm, id) }
+// Removed is IsRemoved for the state of this node, and for what its log proves committed.
+func (c *Cluster) Removed(id string) bool { return c.logged.has(c.fsm, id) || IsRemoved(c.fsm, id) }
 
 // KnownID returns the id that is tied to name, or "" when there is none.
 func (c *Cluster) KnownID(name string) (string, error) {

@@ -44,7 +44,8 @@ type Log struct {
 	early    func() bool              // see Options
 	unsynced atomic.Pointer[unsynced] // nil: all entries are on the disk
 
-	foundEntries, foundBytes int64 // see Found
+	foundEntries, foundBytes int64          // see Found
+	configurations           configurations // see Committed
 
 	bytes   atomic.Int64 // stored since the log was opened
 	entries atomic.Int64
@@ -213,6 +214,7 @@ func (s *Log) store(logs []*raft.Log, early bool) error {
 	s.checkMark()
 	for _, l := range logs {
 		s.sizes.add(l)
+		s.configurations.add(l)
 	}
 	s.cache.add(logs)
 	return nil
@@ -332,6 +334,7 @@ func (s *Log) Rewrite() error {
 
 func (s *Log) remove(from, to uint64) error {
 	s.cache.drop(to)
+	s.configurations.drop(from, to)
 	return s.inner.DeleteRange(from, to)
 }
 
@@ -359,6 +362,7 @@ func (s *Log) Verify(floor uint64) error {
 		if err != nil {
 			return fmt.Errorf("%w: log entry %d: %w", ErrDamaged, i, err)
 		}
+		s.configurations.add(&l)
 		if s.sizes.add(&l); i > floor {
 			s.foundEntries, s.foundBytes = s.foundEntries+1, s.foundBytes+int64(len(l.Data))
 		}

@@ -357,12 +357,12 @@ func (m *Mux) checkPeer(c *muxConn) error {
 	if err != nil {
 		return err
 	}
+	m.mu.Lock()
+	c.peerID = id // first, so that CutPeers finds it if the removal comes right after the check
+	m.mu.Unlock()
 	if m.host.Removed(id) {
 		return errRemovedPeer
 	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	c.peerID = id
 	return nil
 }
 
