@@ -64,6 +64,9 @@ func (n *Node) OutOfRotation() error {
 	if n.IsReplica() && !n.monitor.HeardMajority() { // which may well serve without it
 		return why
 	}
+	if n.cannotCallLeader() { // who can serve, for all that this node knows
+		return fmt.Errorf("cluster: cannot call the leader, although it hears it: %w", why)
+	}
 	heard := false
 	for _, s := range servers {
 		st := n.monitor.Status(string(s.ID))
@@ -78,6 +81,12 @@ func (n *Node) OutOfRotation() error {
 		return fmt.Errorf("cluster: no other node answers: %w", why)
 	}
 	return nil
+}
+
+// cannotCallLeader reports whether the leader's messages arrive, but no answers to this node's calls.
+func (n *Node) cannotCallLeader() bool {
+	l, ok := n.members.CurrentLeader()
+	return ok && !l.Self && n.leaderStatus() == nil
 }
 
 // Ready returns nil when this node can serve linearizable reads now. Otherwise it says why not.
