@@ -219,3 +219,19 @@ func TestTheFirstNodeIsRebuiltUnderTLS(t *testing.T) {
 	ready(t, nodes...)
 	sameState(t, nodes...)
 }
+
+// The leader cannot know whether it still abstains.
+func TestASilentNodeIsNotPromotedByForce(t *testing.T) {
+	t.Parallel()
+	nodes := trio(t, nil)
+	l, c := leaderOf(t, nodes...), testConfig(t, "new")
+	c.GossipAddr, c.Join, c.Replica = freeAddr(t), []string{l.cfg.GossipAddr}, true
+	c.WrapLog = func(s raft.LogStore) raft.LogStore { return refusingLog{s} }
+	n := startNode(t, c)
+	waitFor(t, "its admission", func() bool { return n.ident.Get().Admitted > 0 })
+	n.stop(t)
+	_, err := l.ChangeMember(t.Context(), membership.Change{Action: membership.ActionPromote, Name: c.Name, Force: true}, nil)
+	if err == nil || !strings.Contains(err.Error(), "does not answer") || l.members.Voters() != 3 {
+		t.Errorf("%v, and %d voters", err, l.members.Voters())
+	}
+}

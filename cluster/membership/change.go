@@ -256,12 +256,11 @@ func (m *Manager) promoteMember(ctx context.Context, c *Change) (string, error) 
 	}
 	commit := m.Raft().CommitIndex()
 	switch st, err := m.askMember(ctx, s); {
-	case err == nil && st.Abstains:
-		return "", fmt.Errorf("%w: %q is still catching up, and would not use its vote yet", transport.ErrRefused, c.Name)
-	case c.Force:
-	case err != nil:
+	case err != nil: // it may abstain
 		return "", fmt.Errorf("%w: %q does not answer: %w", transport.ErrRefused, c.Name, err)
-	case st.Applied+promoteLag < commit:
+	case st.Abstains:
+		return "", fmt.Errorf("%w: %q is still catching up, and would not use its vote yet", transport.ErrRefused, c.Name)
+	case !c.Force && st.Applied+promoteLag < commit:
 		return "", fmt.Errorf("%w: %q is still catching up and lacks %d entries", transport.ErrRefused, c.Name, commit-st.Applied)
 	}
 	err = m.node.ChangeVoters(ctx, c, func() error {
