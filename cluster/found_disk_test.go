@@ -182,7 +182,7 @@ func TestAnEmptiedNodeLearnsOfItsRemoval(t *testing.T) {
 	expectFailed(t, startNode(t, c), transport.ErrRemoved)
 }
 
-// An initial member has no cluster id until its first leader. A node that has joined knows no such members.
+// An initial member has no cluster id until its first leader. A node that has joined shows their hash.
 func TestAnInitialMemberOfAnotherClusterHasNoVote(t *testing.T) {
 	t.Parallel()
 	nodes := grown(t, func(*Config) {})
@@ -199,12 +199,9 @@ func TestAnInitialMemberOfAnotherClusterHasNoVote(t *testing.T) {
 	if _, err := dials.mux.Dial(t.Context(), transport.ChannelRaft, c.Name, foreign.ClusterAddr()); !errors.Is(err, transport.ErrForeignCluster) {
 		t.Errorf("a connection for Raft: %v", err)
 	}
-	// A crash can take away all that a node knew about ids.
-	for id, want := range map[string]byte{"": transport.RefuseCluster, foreign.ident.Get().ID: transport.Welcome} {
-		h := dials.members.Hello(c.Name)
-		if h.ToID = id; foreign.members.Admit(transport.ChannelRaft, h) != want {
-			t.Errorf("a hello for the id %q does not get answer %d", id, want)
-		}
+	h := dials.members.Hello(c.Name)
+	if h.InitialMembers = 0; foreign.members.Admit(transport.ChannelRaft, h) != transport.RefuseCluster {
+		t.Error("a hello without initial members is not refused")
 	}
 }
 
@@ -248,4 +245,39 @@ func loseState(t *testing.T, n *testNode) {
 	if err := store.Discard(filepath.Join(n.cfg.DataDir, "state")); err != nil {
 		t.Fatal(err)
 	}
+}
+
+// The third initial member has never seen a leader, and a crash has taken its id from the one that joined.
+func TestAnInitialMemberVotesForANodeThatJoined(t *testing.T) {
+	t.Parallel()
+	var initial []membership.InitialMember
+	var nodes []*testNode
+	for _, name := range []string{"a", "b", "late"} {
+		c := testConfig(t, name)
+		c.GossipAddr = freeAddr(t)
+		c.Join = []string{c.GossipAddr}
+		nodes = append(nodes, startNode(t, c))
+		initial = append(initial, nodes[len(nodes)-1].members.InitialMember())
+	}
+	for _, n := range slices.Backward(nodes) {
+		if err := n.members.Bootstrap(initial); err != nil {
+			t.Fatal(err)
+		}
+		if n.cfg.Name == "late" {
+			n.stop(t)
+		}
+	}
+	c := testConfig(t, "joined")
+	c.GossipAddr, c.Join = freeAddr(t), []string{nodes[0].cfg.GossipAddr, nodes[1].cfg.GossipAddr}
+	joined := startNode(t, c)
+	ready(t, joined)
+	loseState(t, joined)
+	nodes[0].crash(t)
+	nodes[1].crash(t)
+	joined, n := startNode(t, c), startNode(t, nodes[2].cfg)
+	conn, err := joined.mux.Dial(t.Context(), transport.ChannelRaft, n.cfg.Name, n.ClusterAddr())
+	if err != nil {
+		t.Fatal(err)
+	}
+	_ = conn.Close()
 }

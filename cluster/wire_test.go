@@ -39,6 +39,7 @@ func TestFormatsDoNotChange(t *testing.T) {
 		{"status", wire.Encode(&health.Status{Name: "n1", ID: "u1", HTTP: "h:1", Addr: "a:1", Term: 2, Revision: 3, Applied: 4, Ready: true,
 			Clock: 5, LastIndex: 6, Received: 7, Unpacking: true, Writable: true, Gossip: "g:1", Alarms: []health.Alarm{{Node: "n2", Text: "stuck"}}})},
 		{"join answer index", wire.Encode(&membership.JoinAnswer{Cluster: "c1", Term: 2, Index: 300})},
+		{"join answer hash", wire.Encode(&membership.JoinAnswer{Cluster: "c1", InitialHash: 300})},
 		{"status abstains", wire.Encode(&health.Status{Name: "n1", Abstains: true})},
 		{"status voters", wire.Encode(&health.Status{Name: "n1", Voters: []string{"n1", "n2"}})},
 		{"status archives", wire.Encode(&health.Status{Name: "n1", Archived: 300, Archives: true})},

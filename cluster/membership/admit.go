@@ -11,8 +11,7 @@ import (
 // Hello returns what this node says about itself when it connects to the node called to.
 func (m *Manager) Hello(to string) *transport.Hello {
 	d := m.ident.Get()
-	id, _ := m.KnownID(to) // if the state cannot be read, this node may need a leader's snapshot
-	return &transport.Hello{Cluster: m.ClusterID(), InitialMembers: membersHash(d.Bootstrap), From: d.Name, ID: d.ID, To: to, ToID: id}
+	return &transport.Hello{Cluster: m.ClusterID(), InitialMembers: d.initialHash(), From: d.Name, ID: d.ID, To: to}
 }
 
 // Admit decides on a connection by its hello. On the raft channel both sides must belong to the
@@ -43,9 +42,7 @@ func (m *Manager) Admit(ch transport.Channel, h *transport.Hello) byte {
 		return transport.Welcome
 	case own != "": // the other side has no cluster id
 		return transport.RefuseCluster
-	case h.InitialMembers != 0 && h.InitialMembers != membersHash(d.Bootstrap):
-		return transport.RefuseCluster
-	case h.InitialMembers == 0 && h.ToID != d.ID: // a node that has joined can only show it by the id
+	case h.InitialMembers != d.initialHash():
 		return transport.RefuseCluster
 	default:
 		return transport.Welcome
@@ -69,7 +66,7 @@ func (m *Manager) Allows(h *transport.Hello, call transport.Call) bool {
 		return false
 	}
 	own := m.ClusterID()
-	return own == "" || h.Cluster == own || (h.InitialMembers != 0 && h.InitialMembers == membersHash(m.ident.Get().Bootstrap))
+	return own == "" || h.Cluster == own || (h.InitialMembers != 0 && h.InitialMembers == m.ident.Get().initialHash())
 }
 
 // MayLead is like knows, for what a leader has to send. A node that hears no leader may have missed

@@ -168,7 +168,7 @@ func (m *Manager) joinThrough(p gossip.Meta) error {
 
 func (m *Manager) admitted(a *JoinAnswer) error {
 	err := m.ident.Update(func(d *IdentityData) {
-		d.Stage, d.Cluster, d.NoVote, d.Admitted = StageAdmitted, a.Cluster, a.Term, a.Index
+		d.Stage, d.Cluster, d.NoVote, d.Admitted, d.InitialHash = StageAdmitted, a.Cluster, a.Term, a.Index, a.InitialHash
 	})
 	if err == nil {
 		m.log.Info("admitted", "cluster", a.Cluster)

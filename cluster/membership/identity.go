@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -84,7 +85,13 @@ type IdentityData struct {
 	Admitted uint64 `json:"admitted,omitempty"`
 	// Origin is the cluster from which a restored state comes. It is cleared at the first start.
 	Origin string `json:"origin,omitempty"`
+	// InitialHash is the hash of the initial members of the cluster that the node has joined. One of
+	// them that has never seen a leader knows no cluster id, and recognises its cluster by this.
+	InitialHash uint64 `json:"initial_hash,omitempty"`
 }
+
+// initialHash returns the membersHash with which the node's cluster began, or 0 if it has none.
+func (d IdentityData) initialHash() uint64 { return cmp.Or(d.InitialHash, membersHash(d.Bootstrap)) }
 
 // Identity is the identity of this data directory. A change is written to the disk before it can be
 // read. With the memory backend, the identity is in memory only.

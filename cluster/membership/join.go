@@ -43,11 +43,16 @@ type JoinAnswer struct {
 	Term uint64
 	// Index is that of a committed entry which is not before the admission.
 	Index uint64
+	// InitialHash identifies the initial members: see IdentityData.
+	InitialHash uint64
 }
 
 // Fields is part of wire.Message.
 func (a *JoinAnswer) Fields() wire.Fields {
-	return wire.Fields{1: &a.Cluster, 2: &a.Leader, 3: &a.LeaderAddr, 4: wire.List(&a.InitialMembers, wire.MaxMembers, (*InitialMember).fields), 5: &a.Term, 6: &a.Index}
+	return wire.Fields{
+		1: &a.Cluster, 2: &a.Leader, 3: &a.LeaderAddr, 4: wire.List(&a.InitialMembers, wire.MaxMembers, (*InitialMember).fields),
+		5: &a.Term, 6: &a.Index, 7: &a.InitialHash,
+	}
 }
 
 // ServeJoin answers a JoinRequest. Only the leader admits nodes.
@@ -74,7 +79,7 @@ func (m *Manager) ServeJoin(ctx context.Context, payload []byte) (transport.Stat
 		m.logRefusedJoin(r.Name, err)
 		return joinStatus(err)
 	}
-	return transport.StatusOK, wire.Encode(&JoinAnswer{Cluster: m.ClusterID(), Term: m.Raft().CurrentTerm(), Index: m.Raft().CommitIndex()})
+	return transport.StatusOK, wire.Encode(&JoinAnswer{Cluster: m.ClusterID(), Term: m.Raft().CurrentTerm(), Index: m.Raft().CommitIndex(), InitialHash: d.initialHash()})
 }
 
 // checkCaller refuses a call that is made in the name of another node than the one in the

@@ -60,17 +60,16 @@ var refusals = map[byte]error{
 // Hello says who opens a connection, and whom it wants to reach.
 type Hello struct {
 	Cluster        string // empty until known
-	InitialMembers uint64 // hash of the bootstrap configuration; 0: none
+	InitialMembers uint64 // hash of the configuration with which its cluster began; 0: none
 	From, ID       string // name and node id of the node that connects
 	To             string // name of the node that it wants to reach
-	ToID           string // the id that it knows for that name; empty: none
 	Nonce          string // set if the node can prove the cluster's secret
 	Proven         bool   // a certificate proves that the node is From; not part of the encoding
 }
 
 // Fields is part of wire.Message.
 func (h *Hello) Fields() wire.Fields {
-	return wire.Fields{1: &h.Cluster, 2: &h.InitialMembers, 3: &h.From, 4: &h.ID, 5: &h.To, 6: &h.Nonce, 7: &h.ToID}
+	return wire.Fields{1: &h.Cluster, 2: &h.InitialMembers, 3: &h.From, 4: &h.ID, 5: &h.To, 6: &h.Nonce} // 7 is no longer used
 }
 
 // errRemovedPeer means that a folder answers which was removed, such as a disk that was found again.
