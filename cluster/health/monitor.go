@@ -138,9 +138,8 @@ func (m *Monitor) Exchange() {
 func (m *Monitor) askPeer(s raft.Server) {
 	name := string(s.ID)
 	asked, begin := m.node.Now(), time.Now()
-	st, err := m.Ask(m.ctx, name, m.members.PeerAddr(name, string(s.Address)))
+	st, err := m.AskMember(m.ctx, name, m.members.PeerAddr(name, string(s.Address)))
 	rtt := time.Since(begin)
-	known, _ := m.members.KnownID(name) // empty in a new cluster
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	p := m.by[name]
@@ -148,7 +147,7 @@ func (m *Monitor) askPeer(s raft.Server) {
 		p = &seen{since: begin, moved: begin}
 		m.by[name] = p
 	}
-	if err != nil || known != "" && st.ID != known { // another folder may have taken its place
+	if err != nil {
 		return
 	}
 	if old := p.status; old == nil || st.LastIndex != old.LastIndex || st.Received != old.Received || st.Unpacking || st.Arriving > old.Arriving {

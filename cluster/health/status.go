@@ -2,6 +2,7 @@ package health
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -71,6 +72,16 @@ func (s *Status) Fields() wire.Fields {
 		26: &s.Arriving, 27: &s.Zone, 28: &s.Priority, 29: &s.Staleness, 30: &s.Snapshot, 31: &s.SnapshotRead,
 		32: &s.Abstains, 33: wire.List(&s.Voters, wire.MaxMembers, func(name *string) wire.Fields { return wire.Fields{1: name} }),
 	}
+}
+
+// AskMember is Ask for the folder that the cluster knows under that name. An empty one that waits to
+// replace it does not speak for it. In a new cluster the id may not be recorded yet; then any counts.
+func (m *Monitor) AskMember(ctx context.Context, name, addr string) (*Status, error) {
+	st, err := m.Ask(ctx, name, addr)
+	if id, _ := m.members.KnownID(name); err == nil && id != "" && st.ID != id {
+		return nil, errors.New("another folder has its name")
+	}
+	return st, err
 }
 
 // Ask returns the status of the node called name, which can be this one. It waits for up to

@@ -109,19 +109,9 @@ func (m *Manager) checkQuorum(ctx context.Context, name string, force bool) erro
 	return nil
 }
 
-// askMember returns the status of s. An empty folder that waits to replace it has the same name, but
-// does not speak for it. In a new cluster the id may not be recorded yet; then any folder counts.
+// askMember returns the status of s.
 func (m *Manager) askMember(ctx context.Context, s raft.Server) (*health.Status, error) {
-	name := string(s.ID)
-	id, err := m.KnownID(name)
-	if err != nil {
-		return nil, err
-	}
-	st, err := m.monitor.Ask(ctx, name, m.PeerAddr(name, string(s.Address)))
-	if err == nil && id != "" && st.ID != id {
-		return nil, errors.New("another folder has its name")
-	}
-	return st, err
+	return m.monitor.AskMember(ctx, string(s.ID), m.PeerAddr(string(s.ID), string(s.Address)))
 }
 
 // countAnswers returns how many of the members answer and would vote. It stops as soon as need have. It

@@ -72,7 +72,7 @@ func (m *Manager) checkLost(ctx context.Context, s raft.Server) error {
 	case m.cfg.LostAfter == 0:
 		return fmt.Errorf("the cluster knows %q with another folder; if that is lost, run `quinto cluster replace %s`, otherwise use a new name", name, name)
 	}
-	if addr := m.answers(ctx, s, id); addr != "" {
+	if addr := m.answers(ctx, s); addr != "" {
 		return fmt.Errorf("%q answers at %s", name, addr)
 	}
 	if m.monitor.Silent(name) < m.cfg.LostAfter {
@@ -89,11 +89,7 @@ func (m *Manager) checkLost(ctx context.Context, s raft.Server) error {
 // replaceMember removes a member whose folder is lost, and frees its name.
 func (m *Manager) replaceMember(ctx context.Context, c *Change) (string, error) {
 	if s, err := m.Find(c.Name); err == nil && !c.Force {
-		id, err := m.KnownID(c.Name)
-		if err != nil {
-			return "", err
-		}
-		if addr := m.answers(ctx, s, id); addr != "" {
+		if addr := m.answers(ctx, s); addr != "" {
 			return "", fmt.Errorf("%w: %q answers at %s: its folder is not lost", transport.ErrRefused, c.Name, addr)
 		}
 	}
@@ -104,12 +100,11 @@ func (m *Manager) replaceMember(ctx context.Context, c *Change) (string, error) 
 	return done + fmt.Sprintf("; an empty node can now join as %s", c.Name), nil
 }
 
-// answers returns the address at which s answers with the folder that has that id, or "" if it does
-// not answer. In a new cluster, the id may not be recorded yet; then any folder counts.
-func (m *Manager) answers(ctx context.Context, s raft.Server, id string) string {
+// answers returns the address at which s answers, or "" if it does not.
+func (m *Manager) answers(ctx context.Context, s raft.Server) string {
 	name := string(s.ID)
 	for _, addr := range []string{string(s.Address), m.PeerAddr(name, string(s.Address))} {
-		if st, err := m.monitor.Ask(ctx, name, addr); err == nil && (id == "" || st.ID == id) {
+		if _, err := m.monitor.AskMember(ctx, name, addr); err == nil {
 			return addr
 		}
 	}
