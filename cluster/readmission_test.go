@@ -66,24 +66,49 @@ func TestAMemberFollowsALeaderWhoseNameWasFreedWhileItWasAway(t *testing.T) {
 	}
 }
 
-// This is the way out that docs/how-to/repair.md names.
-func TestARebuildGoesOnWhenANewerLeaderHandsOver(t *testing.T) {
-	t.Parallel()
-	s, log := newSecret(t), &lines{}
+// rebuildUnderANewerLeader returns a stopped node whose rebuild began before x joined. x leads, and old
+// has the two other voters.
+func rebuildUnderANewerLeader(t *testing.T, log io.Writer) (c Config, x *testNode, old []*testNode) {
+	s := newSecret(t)
 	nodes := secureTrio(t, s, log)
 	l := leaderOf(t, nodes...)
 	fillAMessage(t, l)
 	rest := others(l, nodes)
-	c := halfRebuilt(t, []*testNode{rest[0], l, rest[1]}, func(*testNode) {})
+	c = halfRebuilt(t, []*testNode{rest[0], l, rest[1]}, func(*testNode) {})
 	nc := joining(t, s, "new", l)
 	nc.Replica = false
-	x := startNode(t, nc)
+	x = startNode(t, nc)
 	ready(t, x)
 	waitFor(t, "four voters", func() bool { return l.members.Voters() == 4 })
 	change(t, l, membership.ActionTransfer, "new")
 	waitFor(t, "the new leader", x.IsLeader)
-	n := startNode(t, c)
+	return c, x, []*testNode{l, rest[1]}
+}
+
+// This is the way out that docs/how-to/repair.md names. Only one of two members can confirm the leader.
+func TestARebuildGoesOnWhenANewerLeaderHandsOver(t *testing.T) {
+	t.Parallel()
+	log := &lines{}
+	c, x, old := rebuildUnderANewerLeader(t, log)
+	n := openOnly(t, c)
+	n.net.block(old[1].ClusterAddr(), true)
+	if err := n.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { n.stop(t) })
 	waitFor(t, "a line about the refusal", func() bool { return log.has("after this node's rebuild began") })
-	change(t, x, membership.ActionTransfer, l.cfg.Name)
+	if within(7*time.Second, func() bool { return n.members.Trusts(x.cfg.Name) }) {
+		t.Error("it believes one member")
+	}
+	change(t, x, membership.ActionTransfer, old[0].cfg.Name)
 	ready(t, n)
+}
+
+// The leader's name is newer than the list of members that the rebuild began with.
+func TestARebuildGoesOnUnderANewerLeader(t *testing.T) {
+	t.Parallel()
+	c, _, _ := rebuildUnderANewerLeader(t, io.Discard)
+	if n := startNode(t, c); !within(30*time.Second, func() bool { return n.Ready() == nil }) {
+		t.Error(n.Ready())
+	}
 }

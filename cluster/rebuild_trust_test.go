@@ -116,10 +116,15 @@ func TestARebuildingNodeSendsARemovedOneNothing(t *testing.T) {
 	})
 }
 
-// statusOf answers for n that it counts voter among the voters.
+// statusOf answers for n, which hears no leader from now on, that it counts voter among the voters.
 func statusOf(n *testNode, voter string) calls {
-	st := wire.Encode(&health.Status{Name: n.cfg.Name, ID: n.ident.Get().ID, Ready: true, Applied: 1 << 20, Voters: []string{voter}})
-	return calls{transport.CallStatus: func(context.Context, []byte) (transport.Status, []byte) { return transport.StatusOK, st }}
+	cutOff := time.Now()
+	return calls{transport.CallStatus: func(context.Context, []byte) (transport.Status, []byte) {
+		return transport.StatusOK, wire.Encode(&health.Status{
+			Name: n.cfg.Name, ID: n.ident.Get().ID, Ready: true, Applied: 1 << 20, Voters: []string{voter},
+			Staleness: uint64(time.Since(cutOff).Milliseconds()) + 1,
+		})
+	}}
 }
 
 func TestARemovedNodeCannotConfirmItself(t *testing.T) {
@@ -148,7 +153,7 @@ func TestNoMemberCanConfirmARemovedNode(t *testing.T) {
 	impersonate(t, l, transport.Welcome, statusOf(l, gone.cfg.Name))
 	n := startNode(t, c)
 	waitFor(t, "its status", func() bool { return n.monitor.Status(l.cfg.Name) != nil })
-	if n.members.MayLead(gone.cfg.Name) {
+	if within(7*time.Second, func() bool { return n.members.MayLead(gone.cfg.Name) }) { // it asks every 5 s
 		t.Error("it may lead")
 	}
 }

@@ -85,15 +85,6 @@ func (m *Manager) MayLead(name string) bool {
 		(!m.barred(name) || m.mayBeReadmitted(name))
 }
 
-// Trusts reports whether this node may talk to the node called name. Only a rebuild limits that, to
-// the members at its beginning. The node has then forgotten who was removed, and the old
-// configurations in its log still name them. It cannot ask about a newer name, because the member
-// that answers may have missed a removal.
-func (m *Manager) Trusts(name string) bool {
-	d := m.ident.Get()
-	return !d.Rebuilding || slices.Contains(d.Members, name)
-}
-
 // mayBeReadmitted reports whether this node may have missed that a removed name is in use again. It
 // believes a member that has applied more than its own log holds. That goes for a node that is still
 // filling its log too: it may already have what was written after the removal.

@@ -75,7 +75,8 @@ type IdentityData struct {
 	// Rebuilding means that the state and the log were dropped, and that the node has not caught up
 	// since.
 	Rebuilding bool `json:"rebuilding,omitempty"`
-	// Members has the names of the members when the rebuild began, for as long as it lasts.
+	// Members has the names of the members when the rebuild began, and of the voters that these have
+	// confirmed since, for as long as it lasts.
 	Members []string `json:"members,omitempty"`
 	// NoVote is the term in which the node was admitted. The node does not vote in this term or an
 	// earlier one, because another folder may have voted under its name.

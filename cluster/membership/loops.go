@@ -14,6 +14,7 @@ import (
 
 // join makes a new node a member, and afterwards keeps its address up to date.
 func (m *Manager) join(stage string) {
+	started := time.Now()
 	var err error
 	switch stage {
 	case StageNew:
@@ -32,7 +33,7 @@ func (m *Manager) join(stage string) {
 			warned = true
 			m.log.Warn("with an empty folder, this node would found a second cluster: give it --join with the other members")
 		}
-		m.askIfRemoved()
+		m.askOldMembers(started)
 		if m.checkOwnEntry() {
 			wait.Sleep(m.ctx, rejoinInterval)
 		} else {

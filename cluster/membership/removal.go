@@ -16,19 +16,6 @@ func (m *Manager) checkRemoved() {
 	}
 }
 
-// askIfRemoved calls the members while this node is emptied and has no configuration. It calls
-// nobody else then, and nobody calls a node that was removed. Their refusal leads to ToldRemoved.
-func (m *Manager) askIfRemoved() {
-	if len(m.Servers()) > 0 {
-		return
-	}
-	for _, name := range m.ident.Get().Members {
-		if p, ok := m.gossip.Peer(name); ok {
-			_, _ = m.monitor.Ask(m.ctx, name, p.Addr)
-		}
-	}
-}
-
 // ToldRemoved is called when a peer refuses this node because it was removed.
 func (m *Manager) ToldRemoved(peer string) {
 	if m.ClusterID() != "" {
