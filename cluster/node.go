@@ -75,6 +75,8 @@ type Node struct {
 	lastSource  atomic.Pointer[string] // the member that last had entries for the archive
 	started     time.Time
 
+	removalsKept atomic.Uint64 // see health.Status
+
 	ctx       context.Context
 	cancel    context.CancelFunc
 	wg        sync.WaitGroup

@@ -1,11 +1,14 @@
 package cluster
 
 import (
+	"errors"
 	"io"
+	"strings"
 	"testing"
 	"time"
 
 	"quinto/cluster/membership"
+	"quinto/cluster/transport"
 )
 
 // With TLS, a node refuses the name of a removed one. It can have missed that the name is in use again.
@@ -110,5 +113,32 @@ func TestARebuildGoesOnUnderANewerLeader(t *testing.T) {
 	c, _, _ := rebuildUnderANewerLeader(t, io.Discard)
 	if n := startNode(t, c); !within(30*time.Second, func() bool { return n.Ready() == nil }) {
 		t.Error(n.Ready())
+	}
+}
+
+// It would refuse the next node of that name, and with two voters of three nobody could be elected.
+func TestANameIsNotFreedWhileAVoterIsAway(t *testing.T) {
+	t.Parallel()
+	for _, action := range []membership.Action{membership.ActionForget, membership.ActionReplace} {
+		t.Run(string(action), func(t *testing.T) {
+			_, nodes, _ := besideAnAttacker(t)
+			l := leaderOf(t, nodes...)
+			n := others(l, nodes)[0]
+			waitFor(t, "the removal on the disk", func() bool { return n.store.Stats().Flushes > 0 })
+			n.stop(t)
+			_, err := l.ChangeMember(t.Context(), membership.Change{Action: action, Name: "old"}, nil)
+			if !errors.Is(err, transport.ErrRefused) || !strings.Contains(err.Error(), n.cfg.Name) {
+				t.Fatal(err)
+			}
+			n = startNode(t, n.cfg)
+			ready(t, n)
+			change(t, l, action, "old")
+			n.crash(t) // at once
+			n = openOnly(t, n.cfg)
+			defer n.stop(t)
+			if r, err := n.members.Removals(); err != nil || len(r.Barred) > 0 {
+				t.Error(r, err)
+			}
+		})
 	}
 }

@@ -17,9 +17,14 @@ func (n *Node) keepRemovals() {
 	kept, _ := n.members.Removals() // if the state cannot be read, a leader has to send another
 	n.goRun(func() {
 		for range wait.Ticks(n.ctx, removalInterval) {
+			applied := n.fsm.Applied()
 			now, err := n.members.Removals()
-			if err == nil && (now.Folders != kept.Folders || !slices.Equal(now.Barred, kept.Barred)) && n.store.Flush() == nil {
+			if err == nil && (now.Folders != kept.Folders || !slices.Equal(now.Barred, kept.Barred)) {
+				err = n.store.Flush()
+			}
+			if err == nil {
 				kept = now
+				n.removalsKept.Store(applied)
 			}
 		}
 	})

@@ -209,6 +209,7 @@ func TestAFreedNameIsNotBarredAgainByACrash(t *testing.T) {
 	l := leaderOf(t, nodes...)
 	n := others(l, nodes)[0]
 	waitFor(t, "the removal on the disk", func() bool { return n.store.Stats().Flushes > 0 })
+	change(t, l, membership.ActionDemote, n.cfg.Name) // a voter must not be away
 	n.stop(t)
 	change(t, l, membership.ActionForget, "old")
 	n = openOnly(t, n.cfg)

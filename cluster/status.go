@@ -27,7 +27,7 @@ func (n *Node) status() *health.Status {
 		Archived: n.archived.Load(), Archives: n.archives.Load(), Level: n.cfg.FeatureLevel,
 		Program: n.cfg.Program, Disk: n.watchdog.Disk(), URL: n.cfg.PublicURL, Started: uint64(max(n.started.UnixMilli(), 0)),
 		Arriving: n.mux.Arriving(), Zone: n.cfg.Zone, Priority: n.cfg.priority(), Staleness: n.knownStaleness(),
-		Abstains: n.abstains(),
+		Abstains: n.abstains(), RemovalsKept: n.removalsKept.Load(),
 	}
 	s.SnapshotRead, s.Snapshot = n.snapshotProgress()
 	for _, m := range n.members.Servers() { // after Applied, so that they are not older

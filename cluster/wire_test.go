@@ -42,6 +42,7 @@ func TestFormatsDoNotChange(t *testing.T) {
 		{"join answer hash", wire.Encode(&membership.JoinAnswer{Cluster: "c1", InitialHash: 300})},
 		{"status abstains", wire.Encode(&health.Status{Name: "n1", Abstains: true})},
 		{"status voters", wire.Encode(&health.Status{Name: "n1", Voters: []string{"n1", "n2"}})},
+		{"status removals", wire.Encode(&health.Status{Name: "n1", RemovalsKept: 300})},
 		{"status archives", wire.Encode(&health.Status{Name: "n1", Archived: 300, Archives: true})},
 		{"status program", wire.Encode(&health.Status{Name: "n1", Level: 3, Program: "1.4.0", Disk: health.Disk{Free: 300, Size: 301, Data: 302}, Expires: 303, Elected: 304, Started: 305, URL: "u"})},
 		{"status zone", wire.Encode(&health.Status{Name: "n1", Arriving: 300, Zone: "z", Priority: 2, Staleness: 301, Snapshot: 303, SnapshotRead: 302})},

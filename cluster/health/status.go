@@ -52,6 +52,8 @@ type Status struct {
 	Abstains bool
 	// Voters has the names of the voters in its newest configuration.
 	Voters []string
+	// RemovalsKept is an index up to which no crash makes it forget a removal, or that a name was freed.
+	RemovalsKept uint64
 }
 
 // Alarm says what is wrong with a node. It comes from that node or from the leader.
@@ -71,6 +73,7 @@ func (s *Status) Fields() wire.Fields {
 		21: &s.Expires, 22: &s.Elected, 23: &s.Started, 24: &s.URL, 25: &s.FileReserve,
 		26: &s.Arriving, 27: &s.Zone, 28: &s.Priority, 29: &s.Staleness, 30: &s.Snapshot, 31: &s.SnapshotRead,
 		32: &s.Abstains, 33: wire.List(&s.Voters, wire.MaxMembers, func(name *string) wire.Fields { return wire.Fields{1: name} }),
+		34: &s.RemovalsKept,
 	}
 }
 

@@ -114,20 +114,28 @@ func (m *Manager) askMember(ctx context.Context, s raft.Server) (*health.Status,
 	return m.monitor.AskMember(ctx, string(s.ID), m.PeerAddr(string(s.ID), string(s.Address)))
 }
 
-// countAnswers returns how many of the members answer and would vote. It stops as soon as need have. It
-// asks again if a member is slow or if the connection was to an earlier process of it.
+// awaitStatus returns the first good status of s, or nil when ctx ends. It asks again if the member is
+// slow, or if the connection was to an earlier process of it.
+func (m *Manager) awaitStatus(ctx context.Context, s raft.Server, good func(*health.Status) bool) *health.Status {
+	for ; ctx.Err() == nil; wait.Sleep(ctx, askAgain) {
+		if st, err := m.askMember(ctx, s); err == nil && good(st) {
+			return st
+		}
+	}
+	return nil
+}
+
+func anyStatus(*health.Status) bool { return true }
+
+// countAnswers returns how many of the members answer and would vote. It stops as soon as need have.
 func (m *Manager) countAnswers(ctx context.Context, members []raft.Server, need int) (count int) {
 	ctx, cancel := context.WithTimeout(ctx, QuorumTimeout)
 	defer cancel()
 	alive := make(chan bool, len(members))
 	for _, s := range members {
 		m.node.Go(func() {
-			st, err := m.askMember(ctx, s)
-			for err != nil && ctx.Err() == nil {
-				wait.Sleep(ctx, askAgain)
-				st, err = m.askMember(ctx, s)
-			}
-			alive <- err == nil && !st.Abstains // or nobody could be elected until it has caught up, which needs a leader
+			st := m.awaitStatus(ctx, s, anyStatus)
+			alive <- st != nil && !st.Abstains // or nobody could be elected until it has caught up, which needs a leader
 		})
 	}
 	for range members {
@@ -156,12 +164,11 @@ func (m *Manager) removeMember(ctx context.Context, c *Change) (string, error) {
 		if known != nil || !m.Removed(id) {
 			return "", err
 		}
+		done := c.Name + " is no longer a member"
 		if c.Action == ActionReplace {
-			err = m.setSettings(ctx, setting(lostSetting+c.Name, id))
-		} else {
-			err = nil
+			return m.freeName(ctx, c.Name, done, setting(lostSetting+c.Name, id))
 		}
-		return fmt.Sprintf("%s is no longer a member", c.Name), err
+		return done, nil
 	}
 	if s.Suffrage == raft.Voter {
 		if err := m.checkQuorum(ctx, c.Name, c.Force); err != nil {
@@ -347,28 +354,6 @@ func (m *Manager) awaitSuccessor(ctx context.Context) string {
 		}
 	}
 	return ""
-}
-
-// forgetName frees a name. The directory that had it stays removed.
-func (m *Manager) forgetName(ctx context.Context, name string) (string, error) {
-	if m.IsMember(name) {
-		return "", fmt.Errorf("%w: %q is a member: remove it first", transport.ErrRefused, name)
-	}
-	id, err := m.KnownID(name)
-	if err != nil {
-		return "", err
-	}
-	if err := m.setSettings(ctx, setting(noVoteSetting+name, "")); err != nil { // which `cluster replace` leaves
-		return "", err
-	}
-	if id == "" {
-		return fmt.Sprintf("%s is not known", name), nil
-	}
-	err = m.setSettings(ctx, setting(removedSetting+id, name), setting(nodeSetting+name, ""))
-	if err != nil {
-		return "", err
-	}
-	return fmt.Sprintf("a new node can now use the name %s", name), nil
 }
 
 // setting returns the operation that sets a replicated setting, or deletes it when value is empty.
