@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"os/exec"
+	"slices"
 	"time"
 
 	"quinto/internal/servers"
@@ -24,6 +26,7 @@ func memberFaults() []*fault {
 		{name: "remove-follower", do: removed(false), weight: 1},
 		{name: "remove-leader", do: removed(true), weight: 2},
 		{name: "remove-dead-and-replace", do: removeDead, weight: 2},
+		{name: "replaced-disk-found-again", do: foundDisk, weight: 2},
 		{name: "add-and-promote", do: addAndPromote, weight: 1},
 		{name: "demote-and-promote", do: demoteAndPromote, weight: 1},
 		{name: "transfer", do: transfer, times: 4, hold: time.Second, weight: 2},
@@ -92,6 +95,42 @@ func removed(leads bool) injector {
 func removeDead(ctx context.Context, r *run) (string, func() error, error) {
 	n := r.others[0]
 	return n.Name, func() error { return errors.Join(r.remove(ctx, n, r.others[1]), r.replace(ctx)) }, n.Kill()
+}
+
+// foundDisk replaces a follower's folder by an empty one. Some nodes are killed and miss writes, then
+// the rest. The first come back with the old folder, and would be a majority if that counted.
+func foundDisk(ctx context.Context, r *run) (string, func() error, error) {
+	n, half := r.others[0], len(r.cluster.Nodes)/2
+	behind, ahead := r.others[1:1+half], slices.Concat(leader(r), r.others[1+half:])
+	old, successor := n.Dir+".old", n.Dir+".successor"
+	err := inTurn(n.Kill,
+		func() error { return errors.Join(os.Rename(n.Dir, old), os.MkdirAll(n.Dir, 0o700)) },
+		func() error { return r.change(ctx, r.leader, true, "replace", n.Name) },
+		n.Start,
+		func() error { return r.change(ctx, r.leader, true, "promote", n.Name) }, // refused until it has caught up
+		func() error { return each(behind, (*testcluster.Node).Kill) },
+		func() error { return servers.Sleep(ctx, time.Second) },
+		func() error { return errors.Join(each(ahead, (*testcluster.Node).Kill), n.Kill()) },
+		func() error { return errors.Join(os.Rename(n.Dir, successor), os.Rename(old, n.Dir)) },
+		// They must ask for votes already, because the old folder soon learns of its removal.
+		func() error { return errors.Join(each(behind, start), servers.Sleep(ctx, 2*time.Second)) },
+		n.Start)
+	return n.Name, func() error {
+		return inTurn(
+			func() error { return errors.Join(each(ahead, start), ends(ctx, n, exitFailure)) },
+			func() error { return errors.Join(os.Rename(n.Dir, old), os.Rename(successor, n.Dir)) },
+			n.Start)
+	}, err
+}
+
+// inTurn takes the steps until one fails.
+func inTurn(steps ...func() error) error {
+	for _, step := range steps {
+		if err := step(); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // addAndPromote joins a node and gives it its vote at once. Then an old one is removed.

@@ -66,6 +66,7 @@ func init() {
 		{"transfer", 4, 100 * time.Millisecond, transfer},
 		{"add-node", 4, time.Second, addNode},
 		{"wiped-disk", 3, 500 * time.Millisecond, wipe},
+		{"found-disk", 4, time.Second, foundDisk},
 		{"remove-node", 4, 500 * time.Millisecond, removeNode},
 	}
 }
@@ -447,7 +448,7 @@ func removeNode(s *strike) (string, func()) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		ctx, cancel := context.WithTimeout(context.Background(), 4*time.Second)
+		ctx, cancel := context.WithTimeout(context.Background(), changeTry)
 		defer cancel()
 		_, err := p.node.Cluster().ChangeMember(ctx, membership.Change{Action: membership.ActionRemove, Name: m.name}, nil)
 		s.w.say("removal of %s: %v", m.name, err)

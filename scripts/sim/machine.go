@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -47,6 +48,8 @@ type machine struct {
 	drift   float64      // drift of its clock
 	joining bool         // joins after the cluster was started
 	replica bool
+	folder  string      // begins the names of its folders, if another machine has the same name
+	mute    atomic.Bool // it accepts connections from other nodes, but makes none, as behind a firewall
 
 	mu      sync.Mutex
 	boots   int
@@ -77,7 +80,9 @@ func (m *machine) running() *process {
 	return m.process
 }
 
-func (m *machine) dir() string { return filepath.Join(m.w.dir, fmt.Sprintf("%s.%d", m.name, m.boots)) }
+func (m *machine) dir() string {
+	return filepath.Join(m.w.dir, fmt.Sprintf("%s%s.%d", m.folder, m.name, m.boots))
+}
 
 // boot starts a node with the data on the disk.
 func (m *machine) boot() error {
@@ -160,6 +165,9 @@ func (p *process) below(gossip *gossipTransport) *node.Simulation {
 				return log, log, func() error { return nil }, nil
 			}
 			c.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
+				if m.mute.Load() {
+					return nil, syscall.ENETUNREACH
+				}
 				c, err := m.w.net.dial(ctx, m.name, addr, false)
 				return ifAlive(c, err, p.dead)
 			}

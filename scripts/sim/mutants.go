@@ -30,6 +30,7 @@ var provocations = map[string]string{
 	"fresh-before-applied":       "disk-hangs,disk-fails",
 	"leader-always-fresh":        "isolate,transfer",
 	"answer-before-own-sync":     "crash-in-sync",
+	"removed-folder-votes":       "found-disk",
 }
 
 // simulated returns the planted bugs. The one about syncing the log is different,
@@ -48,6 +49,8 @@ func simulated() []*mutants.Mutant {
 		{File: "cluster/staleness.go", Old: "WaitApplied(n.ctx, p.index)", New: "WaitApplied(n.ctx, 0)"},
 	}}, &mutants.Mutant{Name: "leader-always-fresh", What: "a node that believes that it leads counts as fresh", Edits: []mutants.Edit{
 		{File: "cluster/staleness.go", Old: "case n.leadsAlone():", New: "case n.IsLeader():"},
+	}}, &mutants.Mutant{Name: "removed-folder-votes", What: "a node does not check whether the folder that it calls was removed", Edits: []mutants.Edit{
+		{File: "cluster/transport/mux.go", Old: "if m.host.Removed(id) {", New: "if false {"},
 	}})
 }
 
