@@ -23,7 +23,7 @@ var avoided = []avoidance{
 	{"paths with /batch in a batch", "", "Kinto refuses any path with these letters (scenario: a path with /batch in it)"},
 	{"numbers of more than 15 digits and a fraction", "", "Kinto's parser is not exact (scenario: numbers with more digits than a double has)"},
 	{"sorting and comparing by ids that a server drew", "", "two servers draw other ids, so their order differs"},
-	{"reading on after the time of a list that nobody wrote", "", "Kinto gives it at the first read, quinto when its parent is made: the sequence ends there, and what makes a parent writes into its lists"},
+	{"reading on after the time of a list that nobody wrote", "", "Kinto gives it at the first read, quinto when its parent is made: the sequence ends there, and what makes a parent writes into its lists (scenarios: lists have no permissions, a 412 for a missing object in a list that nobody wrote)"},
 	{"data.deleted = true", "memory", "the memory backend does not count such objects, PostgreSQL does"},
 	{"has_ filters", "memory", "the memory backend forgets the conditions before it, those of the ACL too; PostgreSQL does not"},
 	{"like_ on other fields than texts and ids", "memory", "the memory backend answers 500 for values that are no text"},
@@ -34,7 +34,7 @@ var avoided = []avoidance{
 	{"-0.0, 1e22, integers beyond 64 bit, U+0000", "postgresql", "jsonb prints them in another form, whose length HEAD tells, or refuses them (scenario: numbers read back from PostgreSQL)"},
 	{"two objects of a list with one time in the far past", "postgresql", "Kinto answers 409 (scenario: Retry-After of a conflict); where a copied time leads to it the sequence ends"},
 	{"a client's time that is the list's own", "postgresql", "PostgreSQL raises it to now, the memory backend and quinto by one (scenario: a last_modified equal to the list's timestamp is bumped)"},
-	{"reading on after an object has replaced a later tombstone", "postgresql", "the time of the list goes back there, so the sequence ends (scenario: an old last_modified in the place of the newest tombstone)"},
+	{"reading on after an object has replaced a later tombstone that is the newest of its list", "postgresql", "the time of the list goes back there, so the sequence ends (scenario: an old last_modified in the place of the newest tombstone)"},
 	{"an empty list in a field that queries use", "postgresql", "it is smaller than everything there (scenario: the place of a stored empty list in the order)"},
 	{"exclude_ of nothing, gt_ of an empty list, _since=null", "postgresql", "accidents of SQL (scenarios: exclude_, filters that only PostgreSQL answers by type, _since of null on PostgreSQL)"},
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"encoding/json"
+	"maps"
 	"net/http"
 	"path"
 	"regexp"
@@ -123,25 +124,33 @@ func requestText(o *Outcome) string { return sentText(o.Sent[0]) }
 type exchanged struct {
 	method, path string
 	status       int
+	etag         string
+	body         []byte
 }
 
 // exchangesOf returns the parts of a batch, or the request itself.
 func exchangesOf(o *Outcome) []exchanged {
 	if !strings.HasPrefix(o.Sent[0].Target, "/batch") {
-		return []exchanged{{o.Sent[0].Method, barePath(o.Sent[0].Target), o.Answers[0].Status}}
+		return []exchanged{{o.Sent[0].Method, barePath(o.Sent[0].Target), o.Answers[0].Status, o.Answers[0].Header.Get("ETag"), o.Answers[0].Body}}
 	}
 	var sent struct {
 		Defaults struct{ Method string }
 		Requests []struct{ Method, Path string }
 	}
-	var got struct{ Responses []struct{ Status int } }
+	var got struct {
+		Responses []struct {
+			Status  int
+			Headers struct{ ETag string }
+			Body    json.RawMessage
+		}
+	}
 	if json.Unmarshal(o.Sent[0].Body, &sent) != nil || json.Unmarshal(o.Answers[0].Body, &got) != nil || len(sent.Requests) != len(got.Responses) {
 		return nil // the whole batch was refused
 	}
 	var all []exchanged
 	for i, part := range sent.Requests {
 		method := cmp.Or(part.Method, sent.Defaults.Method, http.MethodGet)
-		all = append(all, exchanged{method, barePath(part.Path), got.Responses[i].Status})
+		all = append(all, exchanged{method, barePath(part.Path), got.Responses[i].Status, got.Responses[i].Headers.ETag, got.Responses[i].Body})
 	}
 	return all
 }
@@ -211,22 +220,30 @@ func unwritten(o *Outcome, at int, before []Outcome) bool {
 	return list != "/" && list != "/buckets"
 }
 
-// replacesLaterTombstone reports whether a request has made Kinto create an object with an
-// earlier time than a tombstone of that id. On PostgreSQL, the time of the list may then go back.
+// replacesLaterTombstone reports whether a request has made Kinto replace the newest tombstone of
+// a list by an older object, while nothing else in that list is as new. On PostgreSQL, the time of
+// the list then goes back.
 func replacesLaterTombstone(outcomes []Outcome) bool {
-	deletedAt := map[string]int64{}
+	newest := map[string]version{} // by list
 	for i := range outcomes {
-		parts := []answerPart{{outcomes[i].Answers[0].Status, outcomes[i].Answers[0].Body}}
-		var batch struct{ Responses []answerPart }
-		if json.Unmarshal(parts[0].Body, &batch) == nil {
-			parts = append(parts, batch.Responses...)
-		}
-		for _, part := range parts {
-			for _, v := range part.versions() {
-				if part.Status == http.StatusOK && v.Deleted {
-					deletedAt[v.ID] = v.LastModified
-				} else if at, ok := deletedAt[v.ID]; ok && part.Status == http.StatusCreated && v.LastModified < at {
-					return true
+		for _, e := range exchangesOf(&outcomes[i]) {
+			if !isWrite(e.method) || e.status >= http.StatusMultipleChoices {
+				continue
+			}
+			list := e.path
+			if strings.Count(list, "/")%2 == 0 { // an object has a path of pairs
+				list = path.Dir(list)
+			}
+			for _, v := range e.versions() {
+				last := newest[list]
+				if e.status == http.StatusCreated && v.ID == last.ID && v.LastModified < last.LastModified {
+					return true // it is created, so last is its tombstone
+				}
+				if v.LastModified > last.LastModified {
+					newest[list] = v
+				}
+				if e.method == http.MethodDelete { // the lists below it go with their tombstones
+					maps.DeleteFunc(newest, func(below string, _ version) bool { return strings.HasPrefix(below, list+"/"+v.ID+"/") })
 				}
 			}
 		}
@@ -234,26 +251,23 @@ func replacesLaterTombstone(outcomes []Outcome) bool {
 	return false
 }
 
-// answerPart is an answer, alone or in a batch.
-type answerPart struct {
-	Status int
-	Body   json.RawMessage
-}
-
 type version struct {
 	ID           string
 	LastModified int64 `json:"last_modified"`
-	Deleted      bool
 }
 
 // versions returns the object or the objects in an answer. Other answers have none.
-func (p answerPart) versions() []version {
+func (e exchanged) versions() []version {
+	if e.method == http.MethodPatch { // with Response-Behavior, its body may have neither id nor time
+		at, _ := strconv.ParseInt(strings.Trim(e.etag, `"`), 10, 64)
+		return []version{{path.Base(e.path), at}}
+	}
 	var list struct{ Data []version }
-	if json.Unmarshal(p.Body, &list) == nil {
+	if json.Unmarshal(e.body, &list) == nil {
 		return list.Data
 	}
 	var one struct{ Data version }
-	if json.Unmarshal(p.Body, &one) == nil {
+	if json.Unmarshal(e.body, &one) == nil {
 		return []version{one.Data}
 	}
 	return nil

@@ -1,6 +1,10 @@
 package main
 
-import "testing"
+import (
+	"fmt"
+	"net/http"
+	"testing"
+)
 
 func answered(method, target string, status int) Outcome {
 	o := Outcome{Request: &Request{}}
@@ -29,21 +33,39 @@ func TestAFailedConditionOnAMissingObjectReadsTheTimeOfItsList(t *testing.T) {
 }
 
 func TestASequenceEndsWhereAnOlderObjectReplacesATombstone(t *testing.T) {
-	with := func(status int, body string) Outcome {
-		o := answered("POST", "/", status)
-		o.Answers[0].Body = []byte(body)
+	const parent, list, other = "/buckets/b/collections/c", "/buckets/b/collections/c/records", "/buckets/b/groups"
+	with := func(method, target string, status int, id string, at int) Outcome {
+		o := answered(method, target, status)
+		o.Answers[0].Body = fmt.Appendf(nil, `{"data":{"id":%q,"last_modified":%d,"deleted":%t}}`, id, at, method == "DELETE")
 		return o
 	}
-	const tombstone = `{"id":"a","last_modified":5,"deleted":true}`
-	for _, deletion := range []string{`{"data":` + tombstone + `}`, `{"responses":[{"status":200,"body":{"data":[` + tombstone + `]}}]}`} {
-		for created, want := range map[string]bool{
-			`{"data":{"id":"a","last_modified":4}}`: true,
-			`{"data":{"id":"a","last_modified":6}}`: false,
-			`{"data":{"id":"b","last_modified":4}}`: false,
-		} {
-			if got := replacesLaterTombstone([]Outcome{with(200, deletion), with(201, created)}); got != want {
-				t.Errorf("%s after %s: got %v", created, deletion, got)
-			}
+	put := func(list, id string, at int) Outcome { return with("PUT", list+"/"+id, 201, id, at) }
+	deleted, older := with("DELETE", list+"/a", 200, "a", 5), put(list, "a", 3)
+	light := answered("PATCH", list+"/b", 200)
+	light.Answers[0].Header, light.Answers[0].Body = http.Header{"Etag": {`"6"`}}, []byte(`{"data":{}}`)
+	batch := answered("POST", "/batch", 200)
+	batch.Sent[0].Body = []byte(`{"defaults":{"method":"DELETE"},"requests":[{"path":"/v1` + list + `?n=1"}]}`)
+	batch.Answers[0].Body = []byte(`{"responses":[{"status":200,"body":{"data":[{"id":"a","last_modified":5,"deleted":true}]}}]}`)
+	for name, tt := range map[string]struct {
+		sequence []Outcome
+		want     bool
+	}{
+		"an older object":              {[]Outcome{deleted, older}, true},
+		"with POST":                    {[]Outcome{deleted, with("POST", list, 201, "a", 3)}, true},
+		"after a batch":                {[]Outcome{batch, older}, true},
+		"beside an older one":          {[]Outcome{deleted, put(list, "b", 4), older}, true},
+		"another list has a later one": {[]Outcome{deleted, put(other, "b", 6), older}, true},
+		"another list has the id too":  {[]Outcome{deleted, with("DELETE", other+"/a", 200, "a", 2), older}, true},
+		"a later object":               {[]Outcome{deleted, put(list, "a", 6)}, false},
+		"another id":                   {[]Outcome{deleted, put(list, "b", 3)}, false},
+		"another list":                 {[]Outcome{deleted, put(other, "a", 3)}, false},
+		"the list has a later one":     {[]Outcome{deleted, put(list, "b", 6), older}, false},
+		"a short answer hides that":    {[]Outcome{deleted, light, older}, false},
+		"the parent was deleted":       {[]Outcome{deleted, with("DELETE", parent, 200, "c", 6), older}, false},
+		"all parents were deleted":     {[]Outcome{deleted, with("DELETE", "/buckets/b/collections", 200, "c", 6), older}, false},
+	} {
+		if got := replacesLaterTombstone(tt.sequence); got != tt.want {
+			t.Errorf("%s: got %v", name, got)
 		}
 	}
 }
