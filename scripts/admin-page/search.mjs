@@ -45,7 +45,7 @@ export default [
         window.tops = {};
         new MutationObserver(() => {
           const when = document.querySelector(".find [role=status]").textContent ? "during" : "after";
-          if (when === "during" || tops.during) tops[when] = document.querySelector(".texts button")?.getBoundingClientRect().top;
+          if (when === "during" || tops.during) tops[when] = document.querySelector(".find button")?.getBoundingClientRect().top;
         }).observe(document.querySelector("main"), { subtree: true, childList: true, characterData: true });
       });
       await user.page.getByRole("combobox").fill("no-such-id");
@@ -53,6 +53,32 @@ export default [
       const { during, after } = await user.page.evaluate(() => tops);
       if (after !== during) throw new Error(`it moved from ${during} to ${after}`);
       await server.api("DELETE", "/buckets/wide");
+    },
+  },
+  {
+    name: "a click on Stop counts, although the search for an id has hits between press and release",
+    async run(user, server) {
+      await server.api("PUT", "/buckets/twins");
+      for (const collection of ["a", "b", "c"]) {
+        await server.api("PUT", `/buckets/twins/collections/${collection}`);
+        await server.api("PUT", `/buckets/twins/collections/${collection}/records/same-id`);
+      }
+      await user.visit("#/search");
+      await user.page.route(search, () => {});
+      let press;
+      const pressed = new Promise((resolve) => (press = resolve));
+      await user.page.route("**/batch", async (route) => {
+        await pressed;
+        await route.continue();
+      });
+      await user.page.getByRole("combobox").fill("same-id");
+      await user.page.getByRole("button", { name: "Stop" }).hover();
+      await user.page.mouse.down();
+      press();
+      await user.page.getByRole("option", { name: "twins / c" }).waitFor();
+      await user.page.mouse.up();
+      await user.page.getByRole("button", { name: "Go on" }).waitFor();
+      await server.api("DELETE", "/buckets/twins");
     },
   },
   {

@@ -16,8 +16,9 @@ const pause = 250; // ms after the last key, before the server is asked
  * @param {() => void} [props.onOpen]
  * @param {() => void} [props.onEnter] is called for Enter without a result: the screen has others. Without it, the last
  *   result leads to the search in texts.
+ * @param {*} [props.children] are beside the input, where no result that comes late can move them
  */
-export function Find({ sections, query: initial = '', onChange = () => {}, onOpen = () => {}, onEnter }) {
+export function Find({ sections, query: initial = '', onChange = () => {}, onOpen = () => {}, onEnter, children }) {
   const [query, setQuery] = useState(initial);
   const [found, setFound] = useState({ hits: [], state: '' });
   const [at, setAt] = useState(0);
@@ -68,23 +69,26 @@ export function Find({ sections, query: initial = '', onChange = () => {}, onOpe
   };
   return (
     <div class="find">
-      <input
-        class="input"
-        type="search"
-        role="combobox"
-        aria-label={text.label}
-        aria-expanded={all.length > 0}
-        aria-controls={id}
-        aria-activedescendant={all[at] ? `${id}-${at}` : undefined}
-        aria-autocomplete="list"
-        placeholder={text.placeholder}
-        autofocus
-        autocomplete="off"
-        spellcheck={false}
-        value={query}
-        onInput={(event) => setQuery(event.target.value)}
-        onKeyDown={press}
-      />
+      <div class="ask">
+        <input
+          class="input"
+          type="search"
+          role="combobox"
+          aria-label={text.label}
+          aria-expanded={all.length > 0}
+          aria-controls={id}
+          aria-activedescendant={all[at] ? `${id}-${at}` : undefined}
+          aria-autocomplete="list"
+          placeholder={text.placeholder}
+          autofocus
+          autocomplete="off"
+          spellcheck={false}
+          value={query}
+          onInput={(event) => setQuery(event.target.value)}
+          onKeyDown={press}
+        />
+        {children}
+      </div>
       <ul id={id} role="listbox" aria-label={text.results}>
         {all.map((hit, i) => (
           <li

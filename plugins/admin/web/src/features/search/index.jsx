@@ -1,15 +1,14 @@
 // The search screen. app/palette.jsx opens a part of it with Ctrl K.
-import { useRef } from 'preact/hooks';
 import { search as text } from '../../text.js';
 import { Head } from '../../ui/head.jsx';
 import { go, route, withQuery } from '../../ui/router.js';
 import { isText } from './find.js';
 import { Find } from './find.jsx';
-import { Texts } from './texts.jsx';
+import { hitHref, Texts, TextsButton, useTexts } from './texts.jsx';
 
 export function Search({ sections }) {
   const query = route.value.query.get('q') ?? '';
-  const first = useRef(null);
+  const found = useTexts(isText(query) ? query : '');
   return (
     <main class="content" id="main" tabindex="-1">
       <Head title={text.title} />
@@ -19,9 +18,11 @@ export function Search({ sections }) {
           sections={sections}
           query={query}
           onChange={(q) => route.value.path[0] === 'search' && go(withQuery({ q }), { replace: true })}
-          onEnter={() => first.current && go(first.current)}
-        />
-        {isText(query) && <Texts key={query} query={query} onFirst={(to) => (first.current = to)} />}
+          onEnter={() => found.hits.length && go(hitHref(found.hits[0]))}
+        >
+          {isText(query) && <TextsButton found={found} />}
+        </Find>
+        {isText(query) && <Texts found={found} />}
       </div>
     </main>
   );

@@ -11,10 +11,11 @@ const nothing = { hits: [], searched: 0, next: undefined, busy: true, error: nul
 export const hitHref = ({ bucket_id: bucket, collection_id: collection, id }) => href(['data', bucket, collection, id]);
 
 /**
- * The records with some words in them. They appear when they are found.
- * @param {{query: string, onFirst: (href: string | null) => void}} props onFirst gets the address of the first hit
+ * Searches for the records with some words in them.
+ * @param {string} query '' searches for nothing
+ * @returns what is found so far, with `stop` and `goOn`
  */
-export function Texts({ query, onFirst }) {
+export function useTexts(query) {
   const [found, setFound] = useState(nothing);
   const running = useRef(null);
 
@@ -40,30 +41,33 @@ export function Texts({ query, onFirst }) {
     setFound((now) => ({ ...now, busy: false, stopped: true }));
   };
   useEffect(() => {
-    search(nothing);
+    if (!query) return;
+    search({ ...nothing, query });
     return () => running.current.abort();
   }, [query]);
-  useEffect(() => onFirst(found.hits.length ? hitHref(found.hits[0]) : null), [found.hits[0]]);
+  return { ...(found.query === query ? found : nothing), stop, goOn: () => search({ ...found, stopped: false }) };
+}
 
-  const { hits, busy, next, stopped, error } = found;
+/** Stops the search of useTexts, or lets it go on. */
+export function TextsButton({ found: { busy, next, stopped, error, stop, goOn } }) {
+  if (busy) return <Button onClick={stop}>{text.stop}</Button>;
+  return !error && (next || stopped) ? <Button onClick={goOn}>{text.goOn}</Button> : null;
+}
+
+/** The records that useTexts has found. They appear one by one. */
+export function Texts({ found: { hits, searched, busy, next, stopped, error, goOn } }) {
   return (
     <section class="texts" aria-labelledby="texts">
       <h2 id="texts">{text.records}</h2>
-      <div class="state">
-        <span class="dim" role="status">
-          {busy ? text.searching : !error && text.searched(hits.length, found.searched, Boolean(next || stopped))}
-        </span>
-        {busy && <Button onClick={stop}>{text.stop}</Button>}
-        {!busy && !error && (next || stopped) && (
-          <Button onClick={() => search({ ...found, stopped: false })}>{text.goOn}</Button>
-        )}
-      </div>
+      <p class="state dim" role="status">
+        {busy ? text.searching : !error && text.searched(hits.length, searched, Boolean(next || stopped))}
+      </p>
       <ul>
         {hits.map((hit) => (
           <TextHit key={hit.uri} hit={hit} />
         ))}
       </ul>
-      {error && <Failure error={error} retry={() => search(found)} />}
+      {error && <Failure error={error} retry={goOn} />}
     </section>
   );
 }
