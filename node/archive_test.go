@@ -180,7 +180,9 @@ func TestARequestDuringAnArchiveGetsAnotherOne(t *testing.T) {
 		}
 	}
 	ask()
-	n.backups.place = &slowList{n.backups.place, func() {}, ask}
+	place := &slowList{Storage: n.backups.place, before: func() {}}
+	place.after = func() { place.after = ask } // only the second listing comes after the state was taken
+	n.backups.place = place
 	for range 3 {
 		if err := n.backups.once(t.Context()); err != nil {
 			t.Fatal(err)

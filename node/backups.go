@@ -70,6 +70,7 @@ type backupAnswer struct {
 	Report   *BackupReport `json:"report,omitempty"`
 	NotFound string        `json:"not_found,omitempty"` // the command was refused with errNoArchive
 	NotNow   string        `json:"not_now,omitempty"`   // the command was refused with errNotNow
+	Unsure   string        `json:"unsure,omitempty"`    // the command was taken, but may get lost
 }
 
 // archiver returns the name of the node that makes the archives, as far as this one knows.
@@ -84,7 +85,7 @@ func (n *Node) archiver() string {
 }
 
 // askArchiver asks the node that makes the archives. Errors are errNoArchive, errNotNow, and those
-// of cluster.Node.Ask.
+// of cluster.Node.Call.
 func (n *Node) askArchiver(ctx context.Context, q backupRPC) (*BackupReport, string, error) {
 	name := n.archiver()
 	request, err := json.Marshal(q)
@@ -104,6 +105,8 @@ func (n *Node) askArchiver(ctx context.Context, q backupRPC) (*BackupReport, str
 		err = fmt.Errorf("%w: %s", errNoArchive, a.NotFound)
 	case a.NotNow != "":
 		err = fmt.Errorf("%w: %s", errNotNow, a.NotNow)
+	case a.Unsure != "":
+		err = fmt.Errorf("%w: %s", fsm.ErrUnknownOutcome, a.Unsure)
 	}
 	return a.Report, name, err
 }
@@ -123,7 +126,9 @@ func (n *Node) answerBackups(ctx context.Context, request []byte) ([]byte, error
 	case q.Do == askMake && !n.backups.mine():
 		a.NotNow = n.name + " no longer makes the archives: try again"
 	case q.Do == askMake:
-		n.backups.asked.Add(1)
+		if err := n.backups.request(ctx); err != nil {
+			a.Unsure = fmt.Sprintf("%s tries to make the archive, but the request may not be stored, and is then lost if the leader changes: %s", n.name, OneLine(err))
+		}
 	case q.Do == askVerify:
 		if _, err := backup.HeadIn(ctx, n.backups.place, q.Name); errors.Is(err, backup.ErrNone) {
 			a.NotFound = q.Name
@@ -176,11 +181,12 @@ func (n *Node) backupReport(ctx context.Context) *BackupReport {
 	}
 	rows = slices.DeleteFunc(rows, func(row backup.Row) bool { return !backup.OfCluster(row.Name, cluster) })
 	r.Windows = backup.Windows(rows)
+	asked := s.isAsked()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	// This report may lack an attempt that has ended meanwhile. The next one has it.
 	ended := s.state.Made != r.Made || s.state.Failed != r.Failed
-	r.Making, r.Checking = s.busy || s.asked.Load() > 0 || ended, s.checking
+	r.Making, r.Checking = s.busy || asked || ended, s.checking
 	for _, row := range slices.Backward(rows[max(0, len(rows)-shownArchives):]) {
 		shown := ShownArchive{Row: row}
 		if c, ok := s.checks[row.Name]; ok {

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"path/filepath"
 	"reflect"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -209,6 +210,72 @@ func TestBackupsOnAnyNode(t *testing.T) {
 		ask(t, n, 404, "POST", "/__backups__/quinto-00000000-20200101T000000Z-1.backup/verify", "", nil)
 		ask(t, n, 404, "POST", "/__backups__/..%2F..%2Fquinto.ini/verify", "", nil)
 	}
+}
+
+// The request was only in the memory of the leader, and the next one knew nothing of it.
+func TestRequestForABackupOutlivesTheLeader(t *testing.T) {
+	nodes := operated(t, 3, io.Discard)
+	ask(t, nodes[0], 201, "PUT", "/accounts/op", `{"data": {"password": "secret"}}`, nil, "Authorization", "")
+	var r node.BackupReport
+	through := nodes[0]
+	idle := func() bool {
+		ask(t, through, 200, "GET", "/__backups__", "", &r)
+		return r.Mine && !r.Making && r.Last != "" && len(r.Archives) > 0
+	}
+	until(t, "the schedule has made an archive", idle)
+	for i, end := range []func(*node.Node){
+		func(leader *node.Node) { ask(t, leader, 200, "POST", "/__cluster__/transfer", "", nil) },
+		func(leader *node.Node) { _ = leader.Close() },
+	} {
+		ask(t, through, 201, "PUT", fmt.Sprint("/accounts/a", i), `{"data": {"password": "secret"}}`, nil, "Authorization", "")
+		before := r.Archives[0].Revision
+		var begun struct{ Node string }
+		ask(t, through, 202, "POST", "/__backups__", "", &begun)
+		at := slices.IndexFunc(nodes, func(n *node.Node) bool { return n.Name() == begun.Node })
+		end(nodes[at])
+		through = nodes[(at+1)%len(nodes)]
+		until(t, "another leader", func() bool { l, ok := through.Cluster().Leader(); return ok && l.Name != begun.Node })
+		until(t, "the next leader is idle", idle)
+		if r.Archives[0].Revision == before {
+			t.Fatalf("no archive was made in round %d: %+v", i, r)
+		}
+	}
+}
+
+// Each new leader finds the last request in the state, also if it has its archive.
+func TestRequestForABackupIsAnsweredOnce(t *testing.T) {
+	nodes := operated(t, 3, io.Discard)
+	ask(t, nodes[0], 201, "PUT", "/accounts/op", `{"data": {"password": "secret"}}`, nil, "Authorization", "")
+	var r node.BackupReport
+	idle := func() bool {
+		ask(t, nodes[0], 200, "GET", "/__backups__", "", &r)
+		return r.Mine && !r.Making && r.Last != ""
+	}
+	ask(t, nodes[0], 202, "POST", "/__backups__", "", nil)
+	until(t, "the archive is made", idle)
+	before := r
+	ask(t, nodes[0], 200, "POST", "/__cluster__/transfer", "", nil)
+	until(t, "another leader", func() bool { l, ok := nodes[0].Cluster().Leader(); return ok && l.Name != before.Node })
+	if until(t, "the next leader is idle", idle); r.Last != before.Last {
+		t.Errorf("%s after %s", r.Last, before.Last)
+	}
+}
+
+// On a full disk the request cannot be stored. The operator is told, and still gets his archive.
+func TestRequestForABackupOnAFullDisk(t *testing.T) {
+	n := nodetest.Start(t, nodetest.Dir(t.TempDir()), nodetest.Setting("quinto.backup_to", t.TempDir()), nodetest.Setting("quinto.cluster_principals", "system.Authenticated"),
+		nodetest.Setting("quinto.min_free_bytes", "1099511627776")).Nodes[0]
+	var r node.BackupReport
+	made := func(count int64) func() bool {
+		return func() bool { ask(t, n, 200, "GET", "/__backups__", "", &r); return r.Made == count && !r.Making }
+	}
+	until(t, "the schedule has made an archive", made(1))
+	until(t, "the disk is full", func() bool { return n.Cluster().WriteError() != nil })
+	var answer struct{ Message string }
+	if ask(t, n, 503, "POST", "/__backups__", "", &answer); !strings.Contains(answer.Message, "lost if the leader changes") {
+		t.Error(answer.Message)
+	}
+	until(t, "there is another one", made(2))
 }
 
 // The log said "refused", and the answer promised that an Idempotency-Key makes a retry safe.

@@ -66,9 +66,10 @@ type scheduler struct {
 
 	making sync.Mutex // held from checking whether an archive is due until it is made
 
-	asked   atomic.Int64 // requests of operators that wait for an archive
-	heard   atomic.Int64 // Unix time of the newest archive that other nodes know
-	toCheck chan string  // archives to check
+	handled  atomic.Uint64 // the entry of the last stored request that this node has dealt with
+	unstored atomic.Int64  // requests that wait for an archive, but may not be in the state
+	heard    atomic.Int64  // Unix time of the newest archive that other nodes know
+	toCheck  chan string   // archives to check
 
 	mu       sync.Mutex
 	state    BackupState
@@ -178,9 +179,9 @@ func (s *scheduler) run(ctx context.Context, f func(context.Context) error) {
 		mine := s.mine()
 		s.note(func(b *BackupState) { b.Mine = mine })
 		if !mine {
-			s.asked.Store(0)
+			s.unstored.Store(0)
 		}
-		if !mine || s.now().Before(not) && s.asked.Load() == 0 {
+		if !mine || s.now().Before(not) && !s.isAsked() {
 			continue
 		}
 		if err := s.inTerm(ctx, f); errors.Is(err, errGivenUp) {
@@ -240,6 +241,7 @@ func (s *scheduler) inTerm(ctx context.Context, work func(context.Context) error
 		return err
 	}
 	s.note(func(b *BackupState) { b.Error = "" }) // it would raise an alert when this node leads again
+	s.handled.Store(0)                            // an attempt that was cut short answers no request
 	return errGivenUp
 }
 
@@ -262,9 +264,8 @@ func (s *scheduler) status() BackupState {
 // once makes an archive if it is time, or if an operator has asked for one. Archives of other nodes
 // count too, because the time of the last one is read from the place itself.
 func (s *scheduler) once(ctx context.Context) error {
-	now, requests := s.now(), s.asked.Load()
-	asked := requests > 0
-	if next := s.status().Next; !asked && now.Before(next) && next.Sub(now) <= s.c.Every+clockSlack {
+	now, unstored, request := s.now(), s.unstored.Load(), s.newRequest()
+	if next := s.status().Next; unstored == 0 && request == 0 && now.Before(next) && next.Sub(now) <= s.c.Every+clockSlack {
 		return nil
 	}
 	cluster := s.n.state.ClusterID()
@@ -273,8 +274,11 @@ func (s *scheduler) once(ctx context.Context) error {
 	}
 	s.making.Lock()
 	defer s.making.Unlock()
-	// Also after a failure: the schedule tries again. A later request needs a later archive.
-	defer s.asked.CompareAndSwap(requests, 0)
+	// Also after a failure, which the status shows. A later request needs a later archive.
+	defer s.unstored.CompareAndSwap(unstored, 0)
+	if request > 0 {
+		defer s.handled.Store(request)
+	}
 	if err := s.checkOrigin(ctx, cluster); err != nil {
 		return s.fail(err)
 	}
@@ -282,7 +286,7 @@ func (s *scheduler) once(ctx context.Context) error {
 	if err != nil && !errors.Is(err, backup.ErrNone) {
 		return s.fail(err)
 	}
-	if err == nil && !asked && now.Before(made.Add(s.c.Every)) && !s.hasOtherKeys(ctx, last) {
+	if err == nil && unstored == 0 && now.Before(made.Add(s.c.Every)) && s.answers(ctx, last, request) && !s.hasOtherKeys(ctx, last) {
 		s.note(func(b *BackupState) {
 			if last != b.Last { // another node has succeeded since
 				b.Error = ""
