@@ -26,8 +26,8 @@ const (
 	// ClusterPath returns a ClusterStatus.
 	ClusterPath = "/__cluster__"
 	// HashPath returns the fsm.NodeHash of the node that is asked. With `?revision=N` the node
-	// waits until it has applied revision N. Users who may not see the cluster only get the
-	// cluster's id, which is no secret.
+	// waits until it has applied revision N, and `_consistency` is as for ClusterPath. Users who
+	// may not see the cluster only get the cluster's id, which is no secret and needs no revision.
 	HashPath = "/__cluster__/hash"
 )
 
@@ -81,18 +81,8 @@ func (s *Server) clusterStatus(ctx context.Context, r *protocol.Request) *protoc
 	if !allowed {
 		return s.problem(errForbidden)
 	}
-	if err := query.CheckParams(r.Query); err != nil {
-		return s.problem(malformed(err.Error()))
-	}
-	// Otherwise it waits for no leader, because it is needed most when there is none. So the header
-	// does not count either, which clients send with all their reads.
-	if values, _ := url.ParseQuery(r.Query); values.Has(protocol.ConsistencyParam) {
-		if !slices.Equal(values[protocol.ConsistencyParam], []string{"linearizable"}) {
-			return s.problem(malformed("_consistency can only be linearizable here."))
-		}
-		if _, ok := s.readable(ctx, fsm.Linearizable); !ok {
-			return s.problem(errBehind)
-		}
+	if refusal := s.followQuery(ctx, r); refusal != nil {
+		return refusal
 	}
 	status, err := StatusOf(ctx, s.options.Node, s.options.State, s.options.SettingsDiffer)
 	if err != nil {
@@ -102,6 +92,25 @@ func (s *Server) clusterStatus(ctx context.Context, r *protocol.Request) *protoc
 	answer := jsonResponse(fasthttp.StatusOK, encode(status))
 	answer.Header = append(answer.Header, age...)
 	return answer
+}
+
+// followQuery refuses a query with other parameters than the known ones, and catches up with the
+// leader if the query asks for that. It returns nil if the request can be answered.
+func (s *Server) followQuery(ctx context.Context, r *protocol.Request, known ...string) (refusal *protocol.Response) {
+	if err := query.CheckParams(r.Query, known...); err != nil {
+		return s.problem(malformed(err.Error()))
+	}
+	// Otherwise these endpoints wait for no leader, because they are needed most when there is none.
+	// So the header does not count either, which clients send with all their reads.
+	if values, _ := url.ParseQuery(r.Query); values.Has(protocol.ConsistencyParam) {
+		if !slices.Equal(values[protocol.ConsistencyParam], []string{"linearizable"}) {
+			return s.problem(malformed("_consistency can only be linearizable here."))
+		}
+		if _, ok := s.readable(ctx, fsm.Linearizable); !ok {
+			return s.problem(errBehind)
+		}
+	}
+	return nil
 }
 
 // StatusOf returns the status of the cluster, as the node n sees it. state is the state of n.
@@ -130,24 +139,24 @@ func StatusOf(ctx context.Context, n Node, state State, differ func() map[string
 // clusterHash answers HashPath. It uses the state of this node, not the leader's, because the
 // purpose is to compare them.
 func (s *Server) clusterHash(ctx context.Context, r *protocol.Request) *protocol.Response {
+	if refusal := s.followQuery(ctx, r, "revision"); refusal != nil {
+		return refusal
+	}
 	fresh := fsm.Freshness{Level: fsm.Stale}
-	if allowed, _ := s.maySeeCluster(ctx, r); !allowed {
-		v, err := s.options.Node.View(ctx, fresh)
-		if err != nil {
-			return s.problem(errBusy)
-		}
-		defer v.Close()
-		return jsonResponse(fasthttp.StatusOK, encode(map[string]string{"cluster_id": v.ClusterID()}))
-	}
-	if err := query.CheckParams(r.Query, "revision"); err != nil {
-		return s.problem(malformed(err.Error()))
-	}
 	if values, _ := url.ParseQuery(r.Query); values.Has("revision") {
 		n, err := strconv.ParseUint(values.Get("revision"), 10, 64)
 		if err != nil {
 			return s.problem(malformed("revision is not a number."))
 		}
 		fresh = fsm.Freshness{Level: fsm.Session, Revision: fsm.Revision(n)}
+	}
+	if allowed, _ := s.maySeeCluster(ctx, r); !allowed {
+		v, err := s.options.Node.View(ctx, fsm.Freshness{Level: fsm.Stale})
+		if err != nil {
+			return s.problem(errBusy)
+		}
+		defer v.Close()
+		return jsonResponse(fasthttp.StatusOK, encode(map[string]string{"cluster_id": v.ClusterID()}))
 	}
 	hash, err := s.hash(ctx, fresh)
 	if err != nil {

@@ -126,14 +126,23 @@ func TestClusterStatusIsGuarded(t *testing.T) {
 }
 
 func TestTheStatusOnlyWaitsForALeaderIfAsked(t *testing.T) {
-	s := start(t, func(o *Options) { o.Config.ClusterPrincipals = []string{"system.Everyone"} })
+	onlyWaitsIfAsked(t, ClusterPath, "system.Everyone")
+}
+
+func TestTheHashOnlyWaitsForALeaderIfAsked(t *testing.T) {
+	onlyWaitsIfAsked(t, HashPath, "system.Everyone")
+	onlyWaitsIfAsked(t, HashPath, "account:other") // a stranger gets the cluster's id
+}
+
+func onlyWaitsIfAsked(t *testing.T, endpoint, operator string) {
+	s := start(t, func(o *Options) { o.Config.ClusterPrincipals = []string{operator} })
 	for _, c := range []struct {
 		query  string
 		broken error
 		want   int
 	}{{"", fsm.ErrNoLeader, 200}, {"linearizable", fsm.ErrNoLeader, 503}, {"linearizable", nil, 200}, {"soon", nil, 400},
 		{"linearizable%", nil, 400}, {"linearizable;a", nil, 400}, {"linearizable&_consistency=x", nil, 400}, {"linearizable&what=1", nil, 400}} {
-		path := prefix + ClusterPath
+		path := prefix + endpoint
 		if s.node.broken = c.broken; c.query != "" {
 			path += "?_consistency=" + c.query
 		}

@@ -117,7 +117,10 @@ func TestCommandsAreGuarded(t *testing.T) {
 		ask(t, n, 415, "POST", path, "a=b", nil, "Content-Type", "application/x-www-form-urlencoded")
 		ask(t, n, 400, "POST", path, `{"force": true}`, nil)
 	}
-	for _, path := range []string{backups, "/__settings__", "/__log__"} {
+	for _, path := range []string{backups, "/__settings__", "/__log__", "/__cluster__/members"} {
+		for _, query := range []string{"what=1", "_consistency=soon", "_consistency=stale&_consistency=linearizable", "_consistency=stale;a"} {
+			ask(t, n, 400, "GET", path+"?"+query, "", nil)
+		}
 		ask(t, n, 401, "GET", path, "", nil, "Authorization", "")
 		ask(t, n, 403, "GET", path, "", nil, "Authorization", "Basic ZXZlOnNlY3JldA==")
 	}

@@ -23,15 +23,18 @@ var levels = map[string]fsm.Level{"": fsm.Linearizable, "linearizable": fsm.Line
 // demandOf reads it from a request. The parameter counts before the header. A bound without a level
 // means a session, and without both the answer is linearizable.
 func demandOf(r *protocol.Request) (d demand, err error) {
+	invalid := func(location, name, why string) (demand, error) {
+		return d, protocol.Invalid(protocol.FieldError{Location: location, Name: name, Description: why})
+	}
 	level, location, name := r.Header["quinto-consistency"], "header", protocol.ConsistencyHeader
 	if strings.Contains(r.Query, protocol.ConsistencyParam) {
 		values, _ := url.ParseQuery(r.Query)
+		if len(values[protocol.ConsistencyParam]) > 1 {
+			return invalid("querystring", protocol.ConsistencyParam, "Given more than once")
+		}
 		if v := values.Get(protocol.ConsistencyParam); v != "" {
 			level, location, name = v, "querystring", protocol.ConsistencyParam
 		}
-	}
-	invalid := func(location, name, why string) (demand, error) {
-		return d, protocol.Invalid(protocol.FieldError{Location: location, Name: name, Description: why})
 	}
 	var known bool
 	if d.Level, known = levels[level]; !known {

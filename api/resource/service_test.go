@@ -329,6 +329,8 @@ func TestLevelOfAReadByHeaderAndParameter(t *testing.T) {
 		}
 	}
 	c.Want(400, "_consistency", "alice", "GET "+records+"?_consistency=newest", "")
+	c.Want(400, "more than once", "alice", "GET "+records+"?_consistency=stale&_consistency=linearizable", "")
+	c.Want(400, "more than once", "alice", "GET /buckets/b?_consistency=stale&_consistency=linearizable", "")
 }
 
 // TestPagesOfASessionDoNotGoBack reads the second page from a node that is behind the node of the
