@@ -1,5 +1,7 @@
 package fsm
 
+import "slices"
+
 // Tally follows what one transaction adds to the usage of scopes, and holds it to limits. Its
 // compares say "at most so much is used". So writes to one scope only conflict if they would pass
 // a limit together.
@@ -10,6 +12,7 @@ type Tally struct {
 	scopes  []*tallied
 	byName  map[string]*tallied // only once there are many
 	freed   []Compare           // the deleted trees and dropped indexes, whose room the transaction may use
+	traded  bool                // an object grows into the room of a dropped index, so that together they add nothing
 }
 
 // NoLimit stands for a Measure that has no limit.
@@ -171,6 +174,7 @@ func (t *Tally) Add(op *Op) (*Excess, error) {
 	if collection != "" {
 		if after.rates != c.rates && !cascade && !c.emptied {
 			t.reindex(c, after.rates)
+			t.traded = t.traded || limitsStored(scopes[:]) && growsAlone(op, &old)
 		}
 		c.used, c.rates = after.used, after.rates
 	}
@@ -191,6 +195,20 @@ func (t *Tally) reindex(c *tallied, to indexRates) {
 	}
 	c.added.units += max(0, units)
 	c.added.copies += max(0, copies)
+}
+
+func limitsStored(scopes []*tallied) bool {
+	return slices.ContainsFunc(scopes, func(s *tallied) bool { return s.limits[Stored] != NoLimit })
+}
+
+// growsAlone reports whether op, the write of a collection, would need room if others had deleted all
+// its records by then.
+func growsAlone(op *Op, old *Object) bool {
+	var alone usageRow
+	if old.Exists() {
+		charge(&alone, old, 1)
+	}
+	return growth(&alone, op, old)[Stored] > 0
 }
 
 // reserve keeps a part of the room that is left for the new indexes of c, because records that are
@@ -308,7 +326,7 @@ func (t *Tally) Finish(txn *Txn) {
 			}
 		}
 	}
-	if len(txn.Compares) > before {
+	if len(txn.Compares) > before || t.traded {
 		txn.Compares = append(txn.Compares, t.freed...)
 	}
 	if !t.view.CountsUsage() {

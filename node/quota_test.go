@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"quinto/node/nodetest"
@@ -210,6 +211,28 @@ func TestIndexesCountForTheQuota(t *testing.T) {
 		t.Errorf("%d records with indexes, %d without", with, without)
 	}
 	s.want(507, "PUT /buckets/b/collections/c", indexes) // charged for the records that are there
+}
+
+// What a trade frees depends on all records, so it loses to each write of one. It is planned again
+// until nothing else is on its way.
+func TestIndexesCanBeTradedOnABusyCollection(t *testing.T) {
+	s := newSpender(t, "user")
+	var writers sync.WaitGroup
+	var done atomic.Bool
+	for w := range 8 {
+		writers.Go(func() {
+			for i := 0; !done.Load(); i++ {
+				s.send(fmt.Sprint("PUT ", spent, "/r", w), `{"data":{"a":"`+noise(100+i%200)+`"}}`)
+			}
+		})
+	}
+	for range 10 {
+		for _, data := range []string{`"quinto":{"indexes":{"f":{"fields":["a"],"count":true}}}`, `"quinto":{"indexes":{"t":{"text":["a"]}}}`, `"x":"` + noise(1000) + `"`} {
+			s.want(200, "PUT /buckets/b/collections/c", `{"data":{`+data+`}}`)
+		}
+	}
+	done.Store(true)
+	writers.Wait()
 }
 
 // A read of the personal bucket creates what it reads. Kinto's issue 1225 was a 507 for that.

@@ -161,6 +161,45 @@ func TestTheRoomOfADroppedIndexIsNotUsedTwice(t *testing.T) {
 	c.Want(200, `"status":507`, "alice", "POST /batch", both(collection, collection+"2/records/b", 110_000))
 }
 
+// The write as a whole adds nothing, but only as long as the index has its records.
+func TestTheRoomOfAnIndexThatIsTradedForMetadataIsNotUsedTwice(t *testing.T) {
+	text := func(bytes int) string { return `{"data":{"p":"` + strings.Repeat("x", bytes) + `"}}` }
+	for name, k := range map[string]struct {
+		body   string
+		status int
+	}{
+		"metadata":    {text(110_000), 507},
+		"permissions": {`{"data":{},"permissions":{"read":["` + strings.Join(manyNames(200), `","`) + `"]}}`, 507},
+		"nothing":     {`{"data":{}}`, 200},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := apitest.NewNode(t)
+			c, other := withQuotas(t, n, "quinto.quota_user_bytes=200000"), withQuotas(t, n, "quinto.quota_user_bytes=200000")
+			c.WithRecords(0)
+			c.Want(201, "", "alice", "PUT "+collection+"2", "")
+			c.Want(200, "", "alice", "PUT "+collection, `{"data":{"quinto":{"indexes":{"t":{"text":["p"]}}}}}`)
+			c.Want(201, "", "alice", "PUT "+records+"/r", text(30_000))
+			plans := 0
+			n.BeforePropose = func() {
+				n.BeforePropose = nil
+				other.Want(200, "", "alice", "DELETE "+records+"/r", "")
+				other.Want(201, "", "alice", "PUT "+collection+"2/records/a", text(180_000))
+				n.BeforePropose = func() { plans++ }
+			}
+			if c.Want(k.status, "", "alice", "PUT "+collection, k.body); plans > 0 {
+				t.Error("a write that only frees room had to be planned again")
+			}
+		})
+	}
+}
+
+func manyNames(count int) (names []string) {
+	for i := range count {
+		names = append(names, fmt.Sprintf("account:%0100d", i))
+	}
+	return names
+}
+
 // Records that arrive between the plan of an index and its write are indexed too.
 func TestANewIndexIsChargedForRecordsThatOvertakeIt(t *testing.T) {
 	const text, fields = `{"t":{"text":["p"]}}`, `{"f":{"fields":["p"],"each":true,"count":true}}`
