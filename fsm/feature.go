@@ -38,13 +38,28 @@ func (o *Op) level() uint32 {
 	}
 }
 
-// CheckLevel returns ErrFeatureLevel if t has an operation that the given level does not allow.
-// The leader calls it before it proposes t. Level 0 means a new state, and counts as 1.
+// level is like Op.level.
+func (k CompareKind) level() uint32 {
+	switch k {
+	case CompareObject, CompareList, CompareBytes, CompareItems, CompareBuckets, CompareUsage, CompareStored, CompareIndexed:
+		return FeatureLevel1
+	default:
+		return FeatureCurrent + 1
+	}
+}
+
+// CheckLevel returns ErrFeatureLevel if t has an operation or a compare that the given level does
+// not allow. The leader calls it before it proposes t. Level 0 means a new state, and counts as 1.
 func (t *Txn) CheckLevel(level uint32) error {
 	level = max(level, FeatureLevel1)
 	for i := range t.Ops {
 		if needs := t.Ops[i].level(); needs > level {
 			return fmt.Errorf("%w: operation %d needs level %d, the cluster is at %d", ErrFeatureLevel, t.Ops[i].Type, needs, level)
+		}
+	}
+	for i := range t.Compares {
+		if needs := t.Compares[i].Kind.level(); needs > level {
+			return fmt.Errorf("%w: compare %d needs level %d, the cluster is at %d", ErrFeatureLevel, t.Compares[i].Kind, needs, level)
 		}
 	}
 	return nil

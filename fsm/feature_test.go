@@ -22,6 +22,40 @@ func TestEveryOperationHasItsFeatureLevel(t *testing.T) {
 	}
 }
 
+// The same for compares: an older node halts at one that it does not know.
+func TestEveryCompareHasItsFeatureLevel(t *testing.T) {
+	for number := range 256 {
+		txn := Txn{Compares: []Compare{{Kind: CompareKind(number), Key: "/buckets/b"}}}
+		_, err := DecodeTxn(EncodeTxn(&txn))
+		known := !errors.Is(err, ErrUnknownType)
+		if err := txn.CheckLevel(FeatureCurrent); (err == nil) != known || err != nil && !errors.Is(err, ErrFeatureLevel) {
+			t.Errorf("compare %d, known: %v, got %v", number, known, err)
+		}
+	}
+}
+
+// Something new must not join a level that older programs already claim to know. So append a row
+// for a new level, and never change one.
+func TestFeatureLevelsAreClosed(t *testing.T) {
+	last := []struct {
+		op      OpType
+		compare CompareKind
+	}{FeatureLevel1: {23, 9}}
+	if len(last) != int(featureNewest)+1 {
+		t.Fatalf("level %d needs a row", featureNewest)
+	}
+	for level := FeatureLevel1; level <= featureNewest; level++ {
+		for number := range 256 {
+			if txn := (Txn{Ops: []Op{{Type: OpType(number)}}}); number > int(last[level].op) && txn.CheckLevel(level) == nil {
+				t.Errorf("operation %d needs a level above %d", number, level)
+			}
+			if txn := (Txn{Compares: []Compare{{Kind: CompareKind(number)}}}); number > int(last[level].compare) && txn.CheckLevel(level) == nil {
+				t.Errorf("compare %d needs a level above %d", number, level)
+			}
+		}
+	}
+}
+
 func TestFeatureLevelOfATxn(t *testing.T) {
 	for _, one := range []struct {
 		level, raiseTo uint32
