@@ -173,6 +173,9 @@ type Config struct {
 	// OnChange is told on the leader how it has changed a member ("add", "promote", "demote" or
 	// "remove"), whoever asked for that. With an error the change may still be made. nil: nobody is.
 	OnChange func(how, name string, err error)
+	// Exit ends the process when a term cannot be stored. It is called in any goroutine. If it is nil
+	// or returns, the Raft library panics.
+	Exit func(error)
 	// WrapLog lets a test inject faults below the log. nil: none.
 	WrapLog func(raft.LogStore) raft.LogStore
 	// OpenLog returns the log and the stable store of a simulation, and a function that closes

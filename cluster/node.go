@@ -131,7 +131,7 @@ func (c *Config) openIdentity() (*membership.Identity, error) {
 func (c *Config) logPath() string { return filepath.Join(c.DataDir, raftlog.FileName) }
 
 func (c *Config) logOptions() raftlog.Options {
-	return raftlog.Options{Dir: c.DataDir, Memory: c.Memory, Open: c.OpenLog, Wrap: c.WrapLog}
+	return raftlog.Options{Dir: c.DataDir, Memory: c.Memory, Open: c.OpenLog, Wrap: c.WrapLog, Exit: c.Exit}
 }
 
 // openLog opens the Raft log of a node that does not run.

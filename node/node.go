@@ -48,7 +48,7 @@ type Setup struct {
 	Plugins *plugins.Registry
 	// Stdout and Stderr get the log of requests. nil: it is dropped.
 	Stdout, Stderr io.Writer
-	// Exit ends the process if the store cannot go on: see store.Options. nil: a panic ends it.
+	// Exit ends the process if the store or Raft cannot go on: see store.Options. nil: a panic ends it.
 	Exit func(error)
 	// Simulation is for scripts/sim. nil: the node runs on this machine.
 	Simulation *Simulation

@@ -40,7 +40,7 @@ func (n *Node) clusterConfig(events *health.StoreEvents) cluster.Config {
 		ClockWarn: c.Health.ClockWarn, ClockMax: c.Health.ClockMax, MinFreeBytes: c.Health.MinFreeBytes, FileReserveBytes: fileReserveBytes(c),
 		RemoveDead: c.Health.RemoveDead, DeadAfter: c.Health.DeadAfter, MinVoters: c.Health.MinVoters, LostAfter: c.Health.LostAfter,
 		ArchiveHoldBytes: holdBytes(c), FeatureLevel: uint32(c.Cluster.FeatureLevel),
-		Secret: clusterSecret(c.Auth.UserIDSecret), Program: n.version.Version, Expires: n.tls.expires,
+		Secret: clusterSecret(c.Auth.UserIDSecret), Program: n.version.Version, Expires: n.tls.expires, Exit: n.exit,
 	}
 	settings.OnChange = func(how, name string, err error) { n.auditOwn("member."+how, name, err) }
 	n.below.Cluster(&settings)

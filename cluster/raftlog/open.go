@@ -45,6 +45,8 @@ type Options struct {
 	Early func() bool
 	// Failed is told when the open log can no longer be used, so that the node stops. nil: nobody.
 	Failed func(error)
+	// Exit ends the process when a term cannot be stored. nil: Raft gets the error, and panics.
+	Exit func(error)
 }
 
 // Open opens the log and its stable store. Log.Close closes both. Call Log.Verify before Raft reads
@@ -72,5 +74,5 @@ func Open(o Options) (*Log, *Stable, error) {
 	}
 	log := newLog(inner, &o)
 	log.end, log.file = end, onDisk
-	return log, &Stable{inner: values, noVote: o.NoVote}, nil
+	return log, &Stable{inner: values, noVote: o.NoVote, exit: o.Exit}, nil
 }

@@ -32,6 +32,7 @@ type Stable struct {
 	inner keyValues
 	// noVote returns the last term in which this node must not vote. nil: it can always vote.
 	noVote func() uint64
+	exit   func(error) // see Options
 }
 
 // Set is part of raft.StableStore.
@@ -57,7 +58,11 @@ func (s *Stable) Get(key []byte) ([]byte, error) {
 
 // SetUint64 is part of raft.StableStore.
 func (s *Stable) SetUint64(key []byte, val uint64) error {
-	return s.Set(key, binary.BigEndian.AppendUint64(nil, val))
+	err := s.Set(key, binary.BigEndian.AppendUint64(nil, val))
+	if err != nil && s.exit != nil && string(key) == TermKey {
+		s.exit(fmt.Errorf("the Raft log cannot store the term: %w", err))
+	}
+	return err
 }
 
 // GetUint64 is part of raft.StableStore. Before Raft votes, it asks for the term of its last vote,

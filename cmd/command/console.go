@@ -58,8 +58,8 @@ func (c *console) fail(why string) {
 	fmt.Fprintln(c.stderr, "quinto:", why)
 }
 
-// exit prints why the program ends, and ends it without closing anything. It is for a store that
-// cannot go on: that holds its locks, so closing would hang.
+// exit prints why the program ends, and ends it without closing anything. It is for a store or a
+// Raft log that cannot go on: that holds its locks, so closing would hang.
 func (c *console) exit(why error) {
 	c.fail(node.OneLine(why))
 	os.Exit(ExitFailure)

@@ -80,7 +80,9 @@ func (h *Handle) discard() {
 // openDB opens the n-th database of the directory, with one reference.
 func (s *Store) openDB(n uint64, mustExist bool) (*Handle, error) {
 	options, paced := s.pebbleOptions(mustExist), &pacedFS{FS: readaheadFS{s.fs}, used: &s.used}
-	options.FS = paced
+	if options.FS = paced; s.opts.Exit != nil {
+		options.FS = exitingFS{paced, s.path(dbName(n)), options.Logger}
+	}
 	db, err := pebble.Open(s.path(dbName(n)), options)
 	if err != nil {
 		return nil, fmt.Errorf("store: open database: %w", err)

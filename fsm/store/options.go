@@ -219,3 +219,36 @@ func (l quietLogger) Fatalf(format string, args ...any) {
 	}
 	panic(err)
 }
+
+// exitingFS gives up when the folder of a database cannot be synced. Pebble would mostly do so too,
+// but with a panic and without a call of Fatalf.
+type exitingFS struct {
+	vfs.FS
+	dir string
+	log pebble.Logger
+}
+
+// Unwrap implements vfs.FS.
+func (fs exitingFS) Unwrap() vfs.FS { return fs.FS }
+
+// OpenDir implements vfs.FS.
+func (fs exitingFS) OpenDir(name string) (vfs.File, error) {
+	dir, err := fs.FS.OpenDir(name)
+	if err != nil || name != fs.dir { // a checkpoint can fail without harm
+		return dir, err
+	}
+	return exitingDir{dir, fs.log}, nil
+}
+
+type exitingDir struct {
+	vfs.File
+	log pebble.Logger
+}
+
+// Sync implements vfs.File.
+func (d exitingDir) Sync() error {
+	if err := d.File.Sync(); err != nil {
+		d.log.Fatalf("its folder cannot be synced: %v", err)
+	}
+	return nil
+}
