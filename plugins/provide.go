@@ -280,7 +280,7 @@ type RouteResponse struct {
 	// Content-Type.
 	Redirect string
 	// Err, if not nil, replaces the answer: ErrDenied, an *Error, or any other error, which
-	// becomes a 500.
+	// becomes a 500. A *Deferred has slow work done before the route is called again.
 	Err error
 }
 

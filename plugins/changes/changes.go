@@ -147,9 +147,9 @@ func (c *Changes) Routes() []plugins.Route {
 }
 
 // answering turns a function that can fail into a handler.
-func answering(f func(r *plugins.RouteRequest) (*plugins.RouteResponse, error)) func(context.Context, *plugins.RouteRequest) *plugins.RouteResponse {
-	return func(_ context.Context, r *plugins.RouteRequest) *plugins.RouteResponse {
-		resp, err := f(r)
+func answering(f func(context.Context, *plugins.RouteRequest) (*plugins.RouteResponse, error)) func(context.Context, *plugins.RouteRequest) *plugins.RouteResponse {
+	return func(ctx context.Context, r *plugins.RouteRequest) *plugins.RouteResponse {
+		resp, err := f(ctx, r)
 		if err != nil {
 			return &plugins.RouteResponse{Err: err}
 		}
@@ -208,7 +208,7 @@ func newest(all []fsm.Object, now fsm.Timestamp) fsm.Timestamp {
 }
 
 // list answers with the list of published collections.
-func (c *Changes) list(r *plugins.RouteRequest) (*plugins.RouteResponse, error) {
+func (c *Changes) list(_ context.Context, r *plugins.RouteRequest) (*plugins.RouteResponse, error) {
 	if resp, err := c.lead(r, false); resp != nil || err != nil {
 		return resp, err
 	}

@@ -2,6 +2,7 @@ package changes
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -59,7 +60,7 @@ func readQuery(raw string) (a asked, err error) {
 
 // changeset answers with the metadata, timestamp and changes of a collection, all of one
 // revision.
-func (c *Changes) changeset(r *plugins.RouteRequest) (*plugins.RouteResponse, error) {
+func (c *Changes) changeset(ctx context.Context, r *plugins.RouteRequest) (*plugins.RouteResponse, error) {
 	bucket, collection := r.Params["bid"], r.Params["cid"]
 	monitor := bucket == monitorBucket && collection == changesCollection
 	p := fsm.Path("/buckets/" + bucket + "/collections/" + collection)
@@ -88,9 +89,12 @@ func (c *Changes) changeset(r *plugins.RouteRequest) (*plugins.RouteResponse, er
 	if err != nil {
 		return nil, err
 	}
-	header := map[string]string{"Last-Modified": time.UnixMilli(modified).UTC().Format(http.TimeFormat)}
+	header := map[string]string{"Last-Modified": time.UnixMilli(cmp.Or(modified, int64(r.Now))).UTC().Format(http.TimeFormat)}
 	c.cache(header, r, bucket, collection)
-	return &plugins.RouteResponse{Status: http.StatusOK, Header: header, Body: body}, nil
+	if r.UserID == "" && header["Expires"] != "" && header["Pragma"] == "" { // a shared cache can keep it
+		err = settleDate(ctx, header, fsm.Timestamp(modified), r.Now)
+	}
+	return &plugins.RouteResponse{Status: http.StatusOK, Header: header, Body: body}, err
 }
 
 // mayRead checks the permissions of the collection and its bucket.
@@ -114,6 +118,7 @@ func notFound() error {
 	return &plugins.Error{Status: http.StatusNotFound, Errno: 111, Message: "The resource you are looking for could not be found."}
 }
 
+// monitorChangeset returns 0 as modified while there is no collection.
 func (c *Changes) monitorChangeset(r *plugins.RouteRequest, a asked) (body []byte, modified int64, err error) {
 	all, err := c.entries(r.View)
 	if err != nil {
@@ -133,7 +138,7 @@ func (c *Changes) monitorChangeset(r *plugins.RouteRequest, a asked) (body []byt
 		filter.Set("_limit", strconv.Itoa(a.limit))
 	}
 	page, err := r.Page(filter.Encode(), all, at, fields)
-	return fmt.Appendf(nil, `{"metadata":{"bucket":"%s"},"timestamp":%d,"changes":%s}`, monitorBucket, at, page.Objects), int64(at), err
+	return fmt.Appendf(nil, `{"metadata":{"bucket":"%s"},"timestamp":%d,"changes":%s}`, monitorBucket, at, page.Objects), int64(newest(all, 0)), err
 }
 
 func (c *Changes) recordsChangeset(r *plugins.RouteRequest, p fsm.Path, a asked) (body []byte, modified int64, err error) {
