@@ -312,38 +312,65 @@ func (c *call) followFile(op *fsm.Op) error {
 	return c.nameFile(op, after)
 }
 
+func hashIn(data canon.Value) (string, bool) {
+	hash, _ := data.GetPath(attachmentField, "hash")
+	return hash.String()
+}
+
+func hasHash(row *links.Row, hash string) bool {
+	return len(hash) == 2*sha256.Size && strings.HasPrefix(row.File, hash)
+}
+
+// fileOf returns the file at the location that op's record names, or nil. Anybody can take a location
+// without a file. So an upload to another collection only counts if the record has its hash, and does not
+// have that location in a copy yet.
+func (c *call) fileOf(op *fsm.Op, location string) (*links.Row, error) {
+	row, err := links.At(c.state, location)
+	sharing := c.rules.Copies(op.Path.Parent())
+	if row == nil || sharing == nil || row.User == links.ImportedUser || slices.Contains(sharing, row.Record.Parent()) {
+		return row, err
+	}
+	hash, _ := hashIn(op.Data)
+	if copied, err := c.wasCopied(op.Path, location); err != nil || copied || !hasHash(row, hash) {
+		return nil, err
+	}
+	return row, nil
+}
+
 // checkFile refuses a copy of a record whose readers would not find the file at its location, or reject it.
 func (c *call) checkFile(op *fsm.Op, location string) error {
 	if location == "" || c.rules.Copies(op.Path.Parent()) == nil {
 		return nil
 	}
-	row, err := links.At(c.state, location)
-	named, _ := canon.Value(op.Data).GetPath("attachment", "hash")
-	switch hash, ok := named.String(); {
+	row, err := c.fileOf(op, location)
+	switch hash, ok := hashIn(op.Data); {
 	case !ok || err != nil:
 	case row == nil && len(hash) == 2*sha256.Size && !strings.Contains(location, "://"):
-		return c.checkWasCopied(op.Path, location)
-	case row != nil && (len(hash) != 2*sha256.Size || !strings.HasPrefix(row.File, hash)):
+		// If a copy has the location already, it was imported, and its file is on another server.
+		if copied, err := c.wasCopied(op.Path, location); err != nil || copied {
+			return err
+		}
+		return forbidden("The file of the record " + op.Path.ID() + " is gone. Upload the file again.")
+	case row != nil && !hasHash(row, hash):
 		return forbidden("The file of the record " + op.Path.ID() + " has another hash. Upload the file again.")
 	}
 	return err
 }
 
-// checkWasCopied refuses a location without a file, unless a copy of the record has it already. Then it was
-// imported, and its file is on another server.
-func (c *call) checkWasCopied(record fsm.Path, location string) error {
+// wasCopied reports whether a copy of a record names a location.
+func (c *call) wasCopied(record fsm.Path, location string) (bool, error) {
 	sharing := c.rules.Copies(record.Parent())
 	for _, collection := range sharing[:len(sharing)-1] {
 		if o, err := c.state.Get(collection.Child("records").Child(record.ID())); err != nil || c.rules.LocationIn(o.Data) == location {
-			return err
+			return err == nil, err
 		}
 	}
-	return forbidden("The file of the record " + record.ID() + " is gone. Upload the file again.")
+	return false, nil
 }
 
 // nameFile refuses a location that op's record may not name. It gets its own file back.
 func (c *call) nameFile(op *fsm.Op, location string) error {
-	earlier, err := links.At(c.state, location)
+	earlier, err := c.fileOf(op, location)
 	switch sharing := c.rules.Copies(op.Path.Parent()); {
 	case earlier == nil || sharing == nil:
 		return err

@@ -2,6 +2,8 @@ package signer
 
 import (
 	"bytes"
+	"crypto/sha256"
+	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -176,4 +178,43 @@ func TestAPathThatOnlyEndsLikeAFileDoesNotNameIt(t *testing.T) {
 	s.put("b", `{"attachment":{"location":"https://example.com/img/a.txt"}}`)
 	s.publish()
 	s.do(401, "", "GET", s.upload("a", "draft"), "")
+}
+
+// strangerUploads has "eve" take the location a.txt for a record of her own, and returns the path of that file.
+func (s *site) strangerUploads(content string) string {
+	s.Helper()
+	const own = "buckets/eve/collections/c"
+	s.batch(200, "eve", part("PUT", "buckets/eve", "{}"), part("PUT", own, "{}"))
+	form := "--b\r\nContent-Disposition: form-data; name=\"attachment\"; filename=\"a.txt\"\r\n\r\n" + content + "\r\n--b--\r\n"
+	s.has(s.do(201, "eve", "POST", own+"/records/a/attachment", form), `"location":"a.txt"`)
+	return "attachments/a.txt"
+}
+
+func TestAStrangersUploadBlocksNoReview(t *testing.T) {
+	s := open(t, "attachment.randomize", "false", "quinto.attachments_access", "record")
+	s.put("a", `{"attachment":{"location":"a.txt"}}`)
+	file := s.strangerUploads("hers")
+	s.publish()
+	s.do(401, "", "GET", file, "")
+	s.do(200, "ed", "DELETE", src+"/records/a", "")
+	s.publish()
+	s.has(s.do(200, "eve", "GET", file, ""), "hers")
+	s.put("b", `{"attachment":{"hash":"`+strings.Repeat("0", 64)+`","location":"a.txt"}}`)
+	s.has(s.ask(403, "ed", toReview), "is gone") // as without her
+}
+
+func TestAStrangersUploadBlocksNoRecordWhoseFileIsOnAnotherServer(t *testing.T) {
+	for _, content := range []string{"other", "same"} {
+		s := open(t, "attachment.randomize", "false", "quinto.attachments_access", "record")
+		attachment := fmt.Sprintf(`"attachment":{"hash":"%x","location":"a.txt"}`, sha256.Sum256([]byte("same")))
+		data := []byte("{" + attachment + "}")
+		s.stage(fsm.Op{Type: fsm.OpPut, Path: "/" + src + "/records/a", Data: data}, fsm.Op{Type: fsm.OpPut, Path: "/" + dst + "/records/a", Data: data})
+		file := s.strangerUploads(content)
+		s.put("a", "{"+attachment+`,"n":1}`)
+		s.publish()
+		s.do(200, "ed", "DELETE", src+"/records/a", "")
+		s.ask(200, "ed", toRollback)
+		s.do(401, "", "GET", file, "")
+		s.has(s.do(200, "eve", "GET", file, ""), content)
+	}
 }
