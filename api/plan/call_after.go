@@ -2,6 +2,7 @@ package plan
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -117,6 +118,33 @@ func (t tx) Try(f func(plugins.Tx) error) error {
 	txn := &fsm.Txn{Ops: trial.ops}
 	if len(txn.Ops) > fsm.MaxOps-spareOps || max(txn.Bytes(), len(fsm.EncodeTxn(txn))) > fsm.MaxTxnBytes-spareBytes {
 		return fsm.ErrTooLarge
+	}
+	if c := t.p.follows; c != nil && c.hasQuotas() {
+		return c.tryQuotas(slices.Concat(t.p.ops, trial.ops))
+	}
+	return nil
+}
+
+// tryQuotas refuses operations that would pass a quota after those of p. It counts nothing for p.
+func (p *Plan) tryQuotas(ops []fsm.Op) error {
+	trial := p.nested()
+	trial.tally = fsm.NewTally(p.view, trial.overlay, p.quotaOf)
+	if p.tally != nil {
+		if err := trial.tally.Assume(p.tally.Used()); err != nil {
+			return err
+		}
+	}
+	for _, op := range ops {
+		err := trial.checkQuotas(&op)
+		if full, ok := errors.AsType[*protocol.Error](err); ok {
+			bucket, collection := fsm.Scopes(op.Path)
+			full.Message = fmt.Sprintf("%s has no room for what this request prepares. %s", cmp.Or(collection, bucket), full.Message)
+		} else if err == nil {
+			_, err = trial.overlay.Stage(op)
+		}
+		if err != nil {
+			return err
+		}
 	}
 	return nil
 }

@@ -46,8 +46,10 @@ func open(t *testing.T, settings ...string) *site {
 	s := &site{T: t, key: filepath.Join(t.TempDir(), "key.pem")}
 	os.WriteFile(s.key, []byte(text(vector(t, "signature"), "private_key")), 0o600)
 	var options []nodetest.Option
-	for pair := range slices.Chunk(append(settings, "signer.ecdsa.private_key", s.key, "signer.to_review_enabled", "true", "quinto.admin_principals", "basicauth:admin",
-		"includes", "kinto_remote_settings kinto.plugins.history kinto_attachment kinto_emailer kinto_slack quinto.webhooks kinto.plugins.prometheus"), 2) {
+	if !slices.Contains(settings, "includes") {
+		settings = append(settings, "includes", "kinto_remote_settings kinto.plugins.history kinto_attachment kinto_emailer kinto_slack quinto.webhooks kinto.plugins.prometheus")
+	}
+	for pair := range slices.Chunk(append(settings, "signer.ecdsa.private_key", s.key, "signer.to_review_enabled", "true", "quinto.admin_principals", "basicauth:admin"), 2) {
 		options = append(options, nodetest.Setting(pair[0], pair[1]))
 	}
 	s.Cluster = nodetest.Start(t, options...)

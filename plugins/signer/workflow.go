@@ -161,16 +161,16 @@ func (st *step) requestReview() error {
 	if err != nil {
 		return err
 	}
+	details := map[string]any{"changes_count": nil, "changes_size_bytes": nil}
+	if st.preview != "" { // before the rehearsal, because both copies can count for one quota
+		if details, err = st.publish(st.source, st.data, st.preview); err != nil {
+			return err
+		}
+	}
 	err = st.tx.Try(func(tx plugins.Tx) error { return st.rehearse(tx, pending) })
 	row, failed := requests.Put(rowOf(requests, st.source), request{pending.digest()})
 	if err = cmp.Or(err, failed); err != nil {
 		return err
-	}
-	details := map[string]any{"changes_count": nil, "changes_size_bytes": nil}
-	if st.preview != "" {
-		if details, err = st.publish(st.source, st.data, st.preview); err != nil {
-			return err
-		}
 	}
 	err = st.announce(reviewRequested, editorComment, details)
 	_, sent := canon.Value(st.change.Body).GetPath("data", editorComment)
