@@ -224,6 +224,9 @@ func (p *publisher) write(tx plugins.Tx, to fsm.Path, all differences, restores 
 	// The times end at the clock. If they began there, clients that poll monitor/changes would miss what
 	// other collections publish in the next seconds.
 	next := max(last, p.now-fsm.Timestamp(len(all)))
+	for i := 0; restores && i < len(all); i++ { // new tombstones come after all restored records
+		next = max(next, all[i].new.time)
+	}
 	for _, d := range all.inOrder() {
 		next++
 		op := fsm.Op{Type: fsm.OpPut, Path: list.Child(d.new.id), Data: d.new.data, LastModified: next, HasTime: true, Exact: true}

@@ -72,6 +72,17 @@ func (all differences) inOrder() differences {
 	})
 }
 
+// keepTimesApartIn is keepTimesApart for the records and the tombstones of a collection.
+func (all differences) keepTimesApartIn(state fsm.Reader, collection fsm.Path) error {
+	var have []record
+	err := state.Scan(collection.Child("records"), fsm.ScanOptions{Tombstones: true, Borrow: true}, func(o *fsm.Object) bool {
+		have = append(have, record{time: o.LastModified})
+		return true
+	})
+	all.keepTimesApart(have)
+	return err
+}
+
 // keepTimesApart moves the time of a new record back if a record of have, or another new one, has it too.
 func (all differences) keepTimesApart(have []record) {
 	taken := make(map[fsm.Timestamp]bool, len(have))

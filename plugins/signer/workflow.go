@@ -233,7 +233,9 @@ func (st *step) rollBack() error {
 	}
 	undone, err := st.compare(st.destination, st.source)
 	if err == nil {
-		undone.keepTimesApart(st.loaded[st.source])
+		err = undone.keepTimesApartIn(st.tx, st.source)
+	}
+	if err == nil {
 		err = st.write(st.tx, st.source, undone, true)
 	}
 	if err == nil && st.preview != "" {
