@@ -14,10 +14,15 @@ import (
 // withAutograph returns the settings with which the sources in a scope ask a stand-in.
 func withAutograph(t *testing.T, scope string) []string {
 	answer := member(member(vector(t, "autograph"), "response"), "body")
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	return withStandIn(t, scope, func() []byte {
 		time.Sleep(5 * time.Millisecond) // so that the next plan has another time
-		w.Write(answer)
-	}))
+		return answer
+	})
+}
+
+// withStandIn is withAutograph with a function that gives the answers.
+func withStandIn(t *testing.T, scope string, answer func() []byte) []string {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Write(answer()) }))
 	t.Cleanup(server.Close)
 	own := "signer." + scope + "."
 	return []string{own + "signer_backend", autographBackend,

@@ -12,14 +12,21 @@ import (
 // to them for ever. A request that is decided again therefore holds the sources of its steps until it is
 // answered, and other changes of these wait. That only saves conflicts: no decision depends on it.
 
-// maxHold bounds how long a request keeps others from a source.
-const maxHold = 10 * time.Second
+const (
+	// maxWait is how long a change waits for a step if its request has no deadline. With one, it keeps
+	// 1/ownShare of its time for its own write, in case the step hangs.
+	maxWait, ownShare = 10 * time.Second, 5
+	// watchEvery is how often a step that waits for Autograph looks for an edit that has overtaken it.
+	watchEvery = 50 * time.Millisecond
+	// maxRestarts bounds how often one request gives up its calls of Autograph for that reason.
+	maxRestarts = 3
+)
 
 // holder is what the plans of one request know of each other.
 type holder struct {
 	planned bool            // one of them has had a step
 	waited  bool            // it waits only once
-	until   context.Context // ends with its holds; nil: it has none. With them it never waits
+	until   context.Context // ends with the request and its holds; nil: it has none. With them it never waits
 }
 
 type holderKey struct{}
@@ -58,14 +65,33 @@ func (s *Signer) beforeStep(ctx context.Context, c *plugins.Change) error {
 func (s *Signer) hold(ctx context.Context, source fsm.Path) {
 	h := holderOf(ctx)
 	if h.until == nil {
-		until, cancel := context.WithTimeout(ctx, maxHold)
-		context.AfterFunc(until, cancel)
-		h.until = until
+		h.until = ctx
 	}
 	if until := h.until; until.Err() == nil {
 		s.held.Store(source, until)
 		context.AfterFunc(until, func() { s.held.CompareAndDelete(source, until) })
 	}
+}
+
+// awaitEdit reports whether the records of a source change after a revision, before ctx ends. A hold does not
+// stop an edit that is already decided.
+func (s *Signer) awaitEdit(ctx context.Context, source fsm.Path, since fsm.Revision) (edited bool) {
+	for !edited {
+		select {
+		case <-ctx.Done():
+			return false
+		case <-time.After(watchEvery):
+		}
+		err := s.host.Read(func(v *fsm.View) error {
+			l, err := v.List(source.Child("records"))
+			edited = l.Revision > since
+			return err
+		})
+		if err != nil { // the next plan meets it too
+			return false
+		}
+	}
+	return true
 }
 
 // awaitStep returns a *plugins.Deferred that waits, if another request holds the source.
@@ -80,9 +106,9 @@ func (s *Signer) awaitStep(ctx context.Context, source fsm.Path) error {
 	}
 	return &plugins.Deferred{Work: func(ctx context.Context) error {
 		h.waited = true
-		patience := maxHold
-		if end, ok := ctx.Deadline(); ok { // a step that hangs must leave it the time for its own write
-			patience = time.Until(end) / 2
+		patience := maxWait
+		if end, ok := ctx.Deadline(); ok {
+			patience = time.Until(end) / ownShare * (ownShare - 1)
 		}
 		wait, cancel := context.WithTimeout(ctx, patience)
 		defer cancel()

@@ -7,7 +7,9 @@ import (
 	"net/http"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"quinto/plugins"
 )
@@ -48,11 +50,44 @@ func TestALongStepEndsWhileDraftsAreEdited(t *testing.T) {
 	}
 }
 
+func TestAStepEndsWithASlowAutographWhileDraftsAreEdited(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it waits for Autograph")
+	}
+	const call = 5500 * time.Millisecond
+	for name, c := range map[string]struct {
+		timeout string
+		late    time.Duration // after which a change passes the hold
+	}{
+		"in the time of a forwarded request": {"10", 0},
+		"after it has lost a whole call":     {"30", call},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			var lose atomic.Pointer[func()]
+			s := open(t, append(withStandIn(t, "main-workspace", func() []byte {
+				if f := lose.Load(); f != nil {
+					time.Sleep(c.late)
+					(*f)()
+					time.Sleep(call - c.late)
+				}
+				return []byte(`[{"signature":"s","x5u":"","ref":""}]`)
+			}), "signer.main-workspace."+reviewSetting, "false", "quinto.request_timeout_seconds", c.timeout)...)
+			s.put("a", "{}")
+			once := sync.OnceFunc(func() { s.imports(1, "{}") }) // like an edit that was decided before the hold
+			lose.Store(&once)
+			s.editWithoutPause()
+			s.ask(200, "ed", toSign) // it signs two copies
+			s.get(dst + "/records/i1-0")
+		})
+	}
+}
+
 func TestAnEditDoesNotSpendAllItsTimeOnAStepThatHangs(t *testing.T) {
 	var s Signer
 	step, edit := plugins.WithMemo(t.Context()), plugins.WithMemo(t.Context())
 	s.hold(step, src)
-	edit, cancel := context.WithTimeout(edit, maxHold/2)
+	edit, cancel := context.WithTimeout(edit, maxWait/2)
 	defer cancel()
 	later, ok := errors.AsType[*plugins.Deferred](s.awaitStep(edit, src))
 	if !ok || later.Work(edit) != nil || edit.Err() != nil || s.awaitStep(edit, src) != nil {

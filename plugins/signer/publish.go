@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"sync"
 
 	"quinto/fsm"
 	"quinto/fsm/canon"
@@ -361,20 +362,44 @@ func (p *publisher) deferred() error {
 		return &plugins.Error{Status: http.StatusRequestEntityTooLarge, Message: fmt.Sprintf("One request can ask Autograph %d times. "+
 			"Change fewer sources at once, and set a status in a request of its own.", maxAsks)}
 	}
+	planned := p.tx.Revision()
 	return &plugins.Deferred{Work: func(ctx context.Context) error {
 		defer p.close()
 		plugins.Remember(ctx, asksSoFar{}, asks+1)
 		p.signer.hold(ctx, p.source)
-		for _, m := range p.unsigned {
-			if err := p.admit(len(m.payload)); err != nil {
-				return err
+		calls, giveUp := context.WithCancel(ctx)
+		var watcher sync.WaitGroup
+		defer watcher.Wait()
+		defer giveUp()
+		watcher.Go(func() { // a request that was forwarded has no time to wait for signatures that it cannot use
+			if asks < maxRestarts && p.signer.awaitEdit(calls, p.source, planned) {
+				giveUp()
 			}
-			signatures, err := p.backend.sign(ctx, m)
-			if err != nil {
-				return err
-			}
-			plugins.Remember(ctx, signatureOf{p.backend, m.hash}, signatures)
+		})
+		if err := p.ask(calls); calls.Err() == nil {
+			return err
 		}
-		return nil
+		return ctx.Err()
 	}}
+}
+
+// ask gets the missing signatures. Preview and destination are signed side by side, because edits wait.
+func (p *publisher) ask(ctx context.Context) error {
+	for _, m := range p.unsigned {
+		if err := p.admit(len(m.payload)); err != nil {
+			return err
+		}
+	}
+	errs := make([]error, len(p.unsigned))
+	var calls sync.WaitGroup
+	for i, m := range p.unsigned {
+		calls.Go(func() {
+			var signatures []canon.Value
+			if signatures, errs[i] = p.backend.sign(ctx, m); errs[i] == nil {
+				plugins.Remember(ctx, signatureOf{p.backend, m.hash}, signatures)
+			}
+		})
+	}
+	calls.Wait()
+	return cmp.Or(errs...)
 }
