@@ -324,6 +324,10 @@ func putSignatures(tx plugins.Tx, collection fsm.Path, what receipt, signatures 
 	}
 	var list canon.ArrayBuilder
 	for _, s := range signatures {
+		// Mozilla's tests publish with an Autograph that only gives empty ones, so not all can be refused.
+		if text(s, "signature") == "" && signatureIn(o.Data) != "" {
+			return fmt.Errorf("autograph has given an empty signature for %s", collection)
+		}
 		list.Add(s)
 	}
 	data := withPublished(canon.Set(canon.Set(o.Data, "signatures", list.Value()), "signature", signatures[0]), metadata)
