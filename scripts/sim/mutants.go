@@ -31,6 +31,7 @@ var provocations = map[string]string{
 	"leader-always-fresh":        "isolate,transfer",
 	"answer-before-own-sync":     "crash-in-sync",
 	"removed-folder-votes":       "found-disk",
+	"removal-only-in-state":      "found-disk",
 }
 
 // simulated returns the planted bugs. The one about syncing the log is different,
@@ -51,6 +52,8 @@ func simulated() []*mutants.Mutant {
 		{File: "cluster/staleness.go", Old: "case n.leadsAlone():", New: "case n.IsLeader():"},
 	}}, &mutants.Mutant{Name: "removed-folder-votes", What: "a node does not check whether the folder that it calls was removed", Edits: []mutants.Edit{
 		{File: "cluster/transport/mux.go", Old: "if m.host.Removed(id) {", New: "if false {"},
+	}}, &mutants.Mutant{Name: "removal-only-in-state", What: "a node does not look for removals in its log", Edits: []mutants.Edit{
+		{File: "cluster/membership/logged.go", Old: "return r.ids[id]", New: "return false"},
 	}})
 }
 
