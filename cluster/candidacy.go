@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -48,6 +49,30 @@ func (n *Node) abstains() (past bool) {
 		n.candidacy.free.Store(!past && d.Stage != membership.StageNew) // which may still be admitted
 	})
 	return past
+}
+
+// hearCandidate makes Raft consider a request for a vote from a node with a newer log. The library only
+// votes for the voters that it knows, so a node that has missed a promotion could keep a running majority
+// from electing anybody. The algorithm has no such rule (Ongaro's thesis, 4.1). The library uses the id
+// for nothing else, because it notes a vote by the candidate's address.
+func (n *Node) hearCandidate(request any) {
+	var h *raft.RPCHeader
+	var index, term uint64
+	switch r := request.(type) {
+	case *raft.RequestVoteRequest:
+		h, index, term = &r.RPCHeader, r.LastLogIndex, r.LastLogTerm
+	case *raft.RequestPreVoteRequest:
+		h, index, term = &r.RPCHeader, r.LastLogIndex, r.LastLogTerm
+	default:
+		return
+	}
+	voters, _ := n.MemberNames()
+	if len(voters) == 0 || slices.Contains(voters, string(h.ID)) {
+		return
+	}
+	if own, ownTerm, err := n.logEnd(); err == nil && (term > ownTerm || term == ownTerm && index > own) {
+		h.ID = []byte(voters[0])
+	}
 }
 
 func (n *Node) timeouts(past bool) (heartbeat, election time.Duration) {

@@ -271,13 +271,10 @@ func TestAnInitialMemberVotesForANodeThatJoined(t *testing.T) {
 	c.GossipAddr, c.Join = freeAddr(t), []string{nodes[0].cfg.GossipAddr, nodes[1].cfg.GossipAddr}
 	joined := startNode(t, c)
 	ready(t, joined)
+	change(t, joined, membership.ActionRemove, "a")
+	waitFor(t, "three voters", func() bool { return joined.members.Voters() == 3 })
 	loseState(t, joined)
 	nodes[0].crash(t)
 	nodes[1].crash(t)
-	joined, n := startNode(t, c), startNode(t, nodes[2].cfg)
-	conn, err := joined.mux.Dial(t.Context(), transport.ChannelRaft, n.cfg.Name, n.ClusterAddr())
-	if err != nil {
-		t.Fatal(err)
-	}
-	_ = conn.Close()
+	elects(t, startNode(t, c), startNode(t, nodes[2].cfg))
 }

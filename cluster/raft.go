@@ -68,6 +68,7 @@ func (t *raftTransport) answer(rpc *raft.RPC) bool {
 			rpc.Respond(nil, errAbstains)
 			return true
 		}
+		t.n.hearCandidate(r)
 	case *raft.AppendEntriesRequest:
 		if t.refuseUnsynced(rpc) {
 			return true

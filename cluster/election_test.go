@@ -1,0 +1,51 @@
+package cluster
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"quinto/cluster/membership"
+)
+
+// elects fails unless one of the nodes comes to lead.
+func elects(t *testing.T, nodes ...*testNode) {
+	t.Helper()
+	if !within(30*time.Second, func() bool { return slices.ContainsFunc(nodes, (*testNode).IsLeader) }) {
+		t.Error("no leader, although a majority of the voters runs")
+	}
+}
+
+// A voter is down while another one moves to a new machine. Then the leader dies.
+func TestAVoterVotesForOneWhosePromotionItHasMissed(t *testing.T) {
+	t.Parallel()
+	for name, knowsIt := range map[string]bool{"known as a replica": true, "unknown": false} {
+		t.Run(name, func(t *testing.T) {
+			nodes := trio(t, nil)
+			l := leaderOf(t, nodes...)
+			away, third := others(l, nodes)[0], others(l, nodes)[1]
+			c := testConfig(t, "x")
+			c.GossipAddr, c.Join, c.Replica = freeAddr(t), []string{l.cfg.GossipAddr}, true
+			if !knowsIt {
+				away.stop(t)
+			}
+			x := startNode(t, c)
+			ready(t, x)
+			if knowsIt {
+				sameState(t, l, away, x)
+				away.stop(t)
+			}
+			change(t, l, membership.ActionPromote, "x")
+			change(t, l, membership.ActionRemove, third.cfg.Name)
+			third.stop(t)
+			know([]*testNode{l, x})
+			mustPut(t, l, "a")
+			l.crash(t)
+			x.crash(t) // in case it leads
+			away, x = startNode(t, away.cfg), startNode(t, x.cfg)
+			if elects(t, away, x); !t.Failed() && !has(t, away, "a") {
+				t.Error("an acknowledged write is lost")
+			}
+		})
+	}
+}
