@@ -9,6 +9,7 @@ import (
 
 	"quinto/cluster/membership"
 	"quinto/cluster/raftlog"
+	"quinto/fsm"
 	"quinto/fsm/store"
 	"quinto/internal/wait"
 )
@@ -22,9 +23,9 @@ const rebuildFolder = "rebuild" // in the data directory, for the new log
 // the other nodes have everything.
 //
 // Rebuild uses Name and DataDir of cfg. stateDir is the directory of the store. members are the
-// names of the present members, as another node knows them. After a crash, call it again.
+// present members, as another node knows them. After a crash, call it again.
 // ErrDamaged means that the vote cannot be read, so the node has to be replaced.
-func Rebuild(cfg Config, stateDir string, members []string) error {
+func Rebuild(cfg Config, stateDir string, members []fsm.Member) error {
 	cfg = cfg.withDefaults()
 	id, err := cfg.openIdentity()
 	if err != nil {
@@ -42,7 +43,7 @@ func Rebuild(cfg Config, stateDir string, members []string) error {
 		return err
 	}
 	// From here on, the directory must not be started in its old state.
-	if err := id.Update(func(d *membership.IdentityData) { d.Rebuilding, d.Members = true, members }); err != nil {
+	if err := id.Update(func(d *membership.IdentityData) { d.BeginRebuild(members) }); err != nil {
 		return err
 	}
 	if err := store.Discard(stateDir); err != nil {
@@ -79,7 +80,7 @@ func (n *Node) endRebuild() {
 	for {
 		err := n.store.Flush() // from now on only the state says who was removed
 		if err == nil {
-			err = n.ident.Update(func(d *membership.IdentityData) { d.Rebuilding, d.Members = false, nil })
+			err = n.ident.Update((*membership.IdentityData).EndRebuild)
 		}
 		if err == nil {
 			break

@@ -25,9 +25,12 @@ import (
 // rebuild empties n. It treats the nodes in leaving as members that are only removed after that.
 func rebuild(t *testing.T, n *testNode, leaving ...string) Config {
 	t.Helper()
-	members := leaving
+	var members []fsm.Member
+	for _, name := range leaving {
+		members = append(members, fsm.Member{Name: name})
+	}
 	for _, s := range n.members.Servers() {
-		members = append(members, string(s.ID))
+		members = append(members, fsm.Member{Name: string(s.ID), Suffrage: membership.Suffrage(s)})
 	}
 	n.stop(t)
 	if err := Rebuild(n.cfg, filepath.Join(n.cfg.DataDir, "state"), members); err != nil {

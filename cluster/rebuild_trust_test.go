@@ -157,3 +157,40 @@ func TestNoMemberCanConfirmARemovedNode(t *testing.T) {
 		t.Error("it may lead")
 	}
 }
+
+// Replicas are no part of the majority that has a removal, so they can all have missed it.
+func TestOnlyVotersConfirmANewerLeader(t *testing.T) {
+	t.Parallel()
+	s := newSecret(t)
+	nodes := secureTrio(t, s, io.Discard)
+	l := leaderOf(t, nodes...)
+	var replicas []*testNode
+	for _, name := range []string{"r1", "r2", "r3"} {
+		replicas = append(replicas, startNode(t, joining(t, s, name, l)))
+	}
+	ready(t, replicas...)
+	victim, other := others(l, nodes)[0], others(l, nodes)[1]
+	sameState(t, l, victim)
+	c, newer := rebuild(t, victim), joining(t, s, "new", l)
+	newer.Replica = false
+	ready(t, startNode(t, newer))
+	for _, o := range []*testNode{l, other} { // so that the rebuild lasts
+		o.net.block(c.ClusterAddr, true)
+	}
+	change(t, l, membership.ActionTransfer, l.cfg.Name)
+	n := openOnly(t, c)
+	n.net.block(other.ClusterAddr(), true)
+	if err := n.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { n.stop(t) })
+	trusts := func() bool { return n.members.Trusts("new") }
+	if within(8*time.Second, trusts) {
+		t.Fatal("it believes the replicas")
+	}
+	for _, r := range replicas {
+		r.stop(t)
+	}
+	n.net.block(other.ClusterAddr(), false)
+	waitFor(t, "the word of both voters", trusts)
+}

@@ -76,7 +76,8 @@ func (n *Node) Recover() error {
 		return fmt.Errorf("cluster: %w: the folder has never been a member of a cluster with data", transport.ErrRefused)
 	}
 	if err := n.ident.Update(func(d *membership.IdentityData) {
-		d.Recovering, d.Rebuilding, d.Members, d.Admitted = true, false, nil, 0
+		d.EndRebuild()
+		d.Recovering, d.Admitted = true, 0
 	}); err != nil {
 		return err
 	}

@@ -75,9 +75,11 @@ type IdentityData struct {
 	// Rebuilding means that the state and the log were dropped, and that the node has not caught up
 	// since.
 	Rebuilding bool `json:"rebuilding,omitempty"`
-	// Members has the names of the members when the rebuild began, and of the voters that these have
+	// Members has the names of the members when the rebuild began, and of those that Voters have
 	// confirmed since, for as long as it lasts.
 	Members []string `json:"members,omitempty"`
+	// Voters has those of Members, other than this node, that had a vote when the rebuild began.
+	Voters []string `json:"voters,omitempty"`
 	// NoVote is the term in which the node was admitted. The node does not vote in this term or an
 	// earlier one, because another folder may have voted under its name.
 	NoVote uint64 `json:"no_vote,omitempty"`

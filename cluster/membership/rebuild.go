@@ -3,10 +3,25 @@ package membership
 import (
 	"slices"
 	"time"
+
+	"quinto/fsm"
 )
 
 // A node that is being rebuilt has forgotten who was removed, and the old configurations in its log
 // still name them. So with TLS it only talks to the members in its identity.
+
+// BeginRebuild notes that the node is emptied, while the cluster has these members.
+func (d *IdentityData) BeginRebuild(members []fsm.Member) {
+	d.Rebuilding, d.Members, d.Voters = true, nil, nil
+	for _, m := range members {
+		if d.Members = append(d.Members, m.Name); m.Suffrage == Voter && m.Name != d.Name {
+			d.Voters = append(d.Voters, m.Name)
+		}
+	}
+}
+
+// EndRebuild undoes BeginRebuild.
+func (d *IdentityData) EndRebuild() { d.Rebuilding, d.Members, d.Voters = false, nil, nil }
 
 // Trusts reports whether this node may talk to the node called name. Only a rebuild limits that.
 func (m *Manager) Trusts(name string) bool {
@@ -14,16 +29,19 @@ func (m *Manager) Trusts(name string) bool {
 	return !d.Rebuilding || slices.Contains(d.Members, name)
 }
 
-// askOldMembers calls the members with which a rebuild began, and trusts the voters that most of them
-// name. Only a member whose state is newer than started counts: it has missed no removal from before
-// the rebuild. Nobody calls a node that was removed, but here their refusal leads to ToldRemoved.
+// askOldMembers calls the members of a rebuild, and trusts the voters that most of the old voters name.
+// Replicas do not count, because they can all have missed a removal. Neither does a state that is older
+// than started. Nobody calls a node that was removed, but here any refusal leads to ToldRemoved.
 func (m *Manager) askOldMembers(started time.Time) {
-	asked := slices.DeleteFunc(slices.Clone(m.ident.Get().Members), func(name string) bool { return name == m.name })
+	d := m.ident.Get()
 	named := map[string]int{}
-	for _, name := range asked {
-		for _, voter := range m.currentVoters(name, started) {
-			if named[voter]++; named[voter] > len(asked)/2 && !m.Trusts(voter) {
-				m.trust(voter)
+	for _, member := range d.Members {
+		for _, name := range m.currentVoters(member, started) {
+			if slices.Contains(d.Voters, member) {
+				named[name]++
+			}
+			if named[name] > len(d.Voters)/2 && !m.Trusts(name) {
+				m.trust(name)
 			}
 		}
 	}

@@ -74,11 +74,7 @@ func (r *remote) rebuild(ctx context.Context, c *config.Config) (string, error) 
 	if err := cmp.Or(belongs(id.Get(), &s), canSpare(name, &s)); err != nil {
 		return "", err
 	}
-	var members []string
-	for _, m := range s.Members {
-		members = append(members, m.Name)
-	}
-	return name, cluster.Rebuild(cluster.Config{Name: name, DataDir: dir}, filepath.Join(dir, node.StoreFolder), members)
+	return name, cluster.Rebuild(cluster.Config{Name: name, DataDir: dir}, filepath.Join(dir, node.StoreFolder), s.Members)
 }
 
 // belongs returns nil if the folder d is a member of the cluster with that status. A name does not
