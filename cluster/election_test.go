@@ -49,3 +49,21 @@ func TestAVoterVotesForOneWhosePromotionItHasMissed(t *testing.T) {
 		})
 	}
 }
+
+// Raft pauses for up to 10 s before it tries again to send entries to a node that was down. Nothing was
+// written meanwhile, so the node lacks nothing yet. But the next node of a rolling restart must not stop.
+func TestARestartedNodeIsOnlyReadyOnceItGetsEntries(t *testing.T) {
+	t.Parallel()
+	nodes := trio(t, nil)
+	l := leaderOf(t, nodes...)
+	sameState(t, nodes...)
+	n := others(l, nodes)[0]
+	n.stop(t)
+	time.Sleep(13 * time.Second)
+	n = startNode(t, n.cfg)
+	ready(t, n)
+	mustPut(t, l, "a")
+	if !within(3*time.Second, func() bool { return holds(n, "a") }) {
+		t.Error("it is ready, and gets no entries")
+	}
+}

@@ -126,6 +126,7 @@ func (n *Node) checkLeadership() {
 	leads := n.raft.State() == raft.Leader && !n.health.Out() && n.monitor.ClockError() == nil
 	if t != nil && (!leads || n.raft.CurrentTerm() != t.number) {
 		n.log.Info("leadership lost", "term", t.number)
+		n.replicated.advance(time.Now())
 		n.lead.set(nil)
 		t = nil
 	}

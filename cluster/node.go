@@ -67,7 +67,8 @@ type Node struct {
 	renewed     chan struct{} // signals that new certificates are in use
 	caughtUp    atomic.Bool
 	candidacy   candidacy
-	fresh       freshness
+	fresh       moment                        // the newest of which this node has all acknowledged writes
+	replicated  moment                        // when Raft's replication last reached it, or it last led
 	incoming    atomic.Pointer[watchedReader] // the last snapshot from a leader
 	hold        logHold
 	archived    atomic.Uint64          // see Archived

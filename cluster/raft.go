@@ -73,6 +73,9 @@ func (t *raftTransport) answer(rpc *raft.RPC) bool {
 		if t.refuseUnsynced(rpc) {
 			return true
 		}
+		if len(r.Leader) > 0 { //nolint:staticcheck // only Raft's replication sets it, and tellCommit does not
+			t.n.replicated.advance(time.Now())
+		}
 		t.heard.raise(r)
 		t.skipCovered(r)
 	case *raft.InstallSnapshotRequest:

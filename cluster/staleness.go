@@ -26,11 +26,11 @@ type probe struct {
 	index uint64
 }
 
-// freshness is the newest moment of which this node has all acknowledged writes.
-type freshness struct{ at atomic.Pointer[time.Time] }
+// moment is a time that only moves forward.
+type moment struct{ at atomic.Pointer[time.Time] }
 
-// advance notes such a moment. If two calls race, the older one can win, which is safe.
-func (f *freshness) advance(to time.Time) {
+// advance notes a time. If two calls race, the older one can win, which is safe.
+func (f *moment) advance(to time.Time) {
 	if at := f.at.Load(); at == nil || to.After(*at) {
 		f.at.Store(&to)
 	}

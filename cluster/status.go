@@ -54,7 +54,7 @@ func (n *Node) serveStatus(context.Context, []byte) (transport.Status, []byte) {
 // use. A node that waits to join a cluster has heard nobody.
 func (n *Node) OutOfRotation() error {
 	why := n.Ready()
-	if why == nil || n.caughtUp.Load() && n.silence() < n.twoElections() && !n.tooStale() {
+	if why == nil || n.caughtUp.Load() && n.silence() < n.twoElections() && !n.tooStale() && n.getsEntries() {
 		return nil
 	}
 	servers := n.members.Servers()
@@ -119,6 +119,9 @@ func (n *Node) Ready() error {
 	if n.tooStale() {
 		return fmt.Errorf("cluster: catching up, its data is %s old", n.Staleness().Round(time.Second))
 	}
+	if !n.getsEntries() {
+		return errors.New("cluster: the leader does not send it entries yet")
+	}
 	return nil
 }
 
@@ -127,6 +130,13 @@ func (n *Node) twoElections() time.Duration {
 }
 
 func (n *Node) tooStale() bool { return n.Staleness() > max(readyStaleness, n.twoElections()) }
+
+// getsEntries reports whether a new entry would reach this node at once. After failures, Raft pauses its
+// replication for up to 10 s, but not its heartbeats. A node that lacks nothing would not notice.
+func (n *Node) getsEntries() bool {
+	at := n.replicated.at.Load()
+	return n.IsLeader() || at != nil && time.Since(*at) <= max(readyStaleness, n.twoElections())+2*n.cfg.CommitTimeout
+}
 
 // isReplica reports whether a member has no vote, and is not going to get one.
 func (n *Node) isReplica(s raft.Server) bool {
