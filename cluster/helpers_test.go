@@ -225,6 +225,9 @@ func mustPut(t testing.TB, n *testNode, id string) fsm.Revision {
 			return r.Revision
 		}
 		if ctx.Err() != nil || !errors.Is(err, fsm.ErrNotLeader) && !errors.Is(err, fsm.ErrUnknownOutcome) {
+			for _, p := range n.peers {
+				t.Log(p.cfg.Name, p.Err(), p.raft.Stats())
+			}
 			t.Fatalf("propose %s: %v", id, err)
 		}
 		time.Sleep(10 * time.Millisecond)
