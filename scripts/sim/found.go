@@ -37,6 +37,7 @@ func foundDisk(s *strike) (string, func()) {
 		s.w.fail(fmt.Errorf("%s is not replaced: %w", m.name, err))
 		return "", nil
 	}
+	m.heir.Store(true)
 	down := s.makeRoom(m)
 	// Its own first call tells it of its removal. Until then it answers like a member.
 	old.mute.Store(s.rand.IntN(4) > 0)

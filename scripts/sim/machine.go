@@ -50,6 +50,7 @@ type machine struct {
 	replica bool
 	folder  string      // begins the names of its folders, if another machine has the same name
 	mute    atomic.Bool // it accepts connections from other nodes, but makes none, as behind a firewall
+	heir    atomic.Bool // it has replaced the folder that was removed, so it must never be refused
 
 	mu      sync.Mutex
 	boots   int
@@ -206,6 +207,9 @@ func (m *machine) supervise(p *process) {
 	}
 	m.w.say("%s is out of service: %v", m.name, err)
 	refused := errors.Is(err, transport.ErrRemoved) || errors.Is(err, membership.ErrNameTaken) && !m.w.plan.Replace
+	if refused && m.heir.Load() {
+		m.w.fail(fmt.Errorf("the successor of %s is refused: %w", m.name, err))
+	}
 	if refused && m.w.mayLose(m.name) {
 		m.retire()
 		return
