@@ -2,6 +2,7 @@ package store
 
 import (
 	"fmt"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -220,12 +221,21 @@ func (l quietLogger) Fatalf(format string, args ...any) {
 	panic(err)
 }
 
-// exitingFS gives up when the folder of a database cannot be synced. Pebble would mostly do so too,
-// but with a panic and without a call of Fatalf.
+// exitingFS gives up when the folder of a database cannot be synced after a new marker. Pebble would
+// panic there, without a call of Fatalf. After a flush or a compaction it tries again.
 type exitingFS struct {
 	vfs.FS
-	dir string
-	log pebble.Logger
+	dir    string
+	log    pebble.Logger
+	marked *atomic.Bool // a marker waits for its sync
+}
+
+// Create implements vfs.FS.
+func (fs exitingFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	if fs.PathDir(name) == fs.dir && strings.HasPrefix(fs.PathBase(name), "marker.") {
+		fs.marked.Store(true)
+	}
+	return fs.FS.Create(name, category)
 }
 
 // Unwrap implements vfs.FS.
@@ -237,18 +247,20 @@ func (fs exitingFS) OpenDir(name string) (vfs.File, error) {
 	if err != nil || name != fs.dir { // a checkpoint can fail without harm
 		return dir, err
 	}
-	return exitingDir{dir, fs.log}, nil
+	return exitingDir{dir, fs}, nil
 }
 
 type exitingDir struct {
 	vfs.File
-	log pebble.Logger
+	fs exitingFS
 }
 
 // Sync implements vfs.File.
 func (d exitingDir) Sync() error {
-	if err := d.File.Sync(); err != nil {
-		d.log.Fatalf("its folder cannot be synced: %v", err)
+	marked := d.fs.marked.Swap(false)
+	err := d.File.Sync()
+	if err != nil && marked {
+		d.fs.log.Fatalf("its folder cannot be synced: %v", err)
 	}
-	return nil
+	return err
 }
