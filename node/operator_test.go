@@ -298,3 +298,22 @@ func TestCommandWithAnUnknownOutcomeSaysSo(t *testing.T) {
 		t.Errorf("the log:\n%s", log.text.String())
 	}
 }
+
+// A part of a batch could ask for a linearizable read, and silently got a stale one.
+func TestAPartOfABatchGetsTheConsistencyThatItNames(t *testing.T) {
+	nodes := nodetest.Start(t, nodetest.Nodes(3)).Nodes
+	n, batch := nodes[0], "/batch?_consistency=stale"
+	ask(t, n, 201, "PUT", "/buckets/b", "", nil)
+	var answer struct{ Responses []struct{ Status int } }
+	for _, query := range []string{"_consistency=soon", "_consistency=stale&_consistency=session"} {
+		if ask(t, n, 200, "POST", batch, `{"requests": [{"path": "/buckets/b?`+query+`"}]}`, &answer); answer.Responses[0].Status != 400 {
+			t.Errorf("%s: %+v", query, answer)
+		}
+	}
+	_, _ = nodes[1].Close(), nodes[2].Close()
+	until(t, "there is no leader", func() bool { _, ok := n.Cluster().Leader(); return !ok })
+	ask(t, n, 200, "POST", batch, `{"requests": [{"path": "/buckets"}]}`, nil)
+	ask(t, n, 503, "POST", batch, `{"requests": [{"path": "/buckets?_consistency=linearizable"}]}`, nil)
+	ask(t, n, 503, "POST", batch, `{"requests": [{"path": "/buckets", "headers": {"Quinto-Consistency": "linearizable"}}]}`, nil)
+	ask(t, n, 503, "GET", "/buckets?%5Fconsistency=linearizable", "", nil, "Quinto-Consistency", "stale")
+}

@@ -51,8 +51,8 @@ func (p *parse) checkNames() error {
 			return refuse(a.name, "Write lists with commas, and comparisons like min_age=3. If the field has this name, write it as a JSON string")
 		case p.Delete && foreignMember.MatchString(a.name):
 			return refuse(a.name, "This looks like a list or an object. If the field has this name, write it as a JSON string")
-		case a.name == "_consistency" && !slices.Contains([]string{"", "linearizable", "session", "stale"}, a.values[0]): // in a batch, nobody else reads it
-			return refuse(a.name, `"`+a.values[0]+`" is not one of linearizable, session, stale`)
+		case a.name == "_consistency" && checkLevel(a.values) != nil:
+			return checkLevel(a.values)
 		case p.Delete && slices.Contains(narrowingParams, a.name) && p.lifts(a.name):
 			return refuse(a.name, "This value would delete everything. If you mean that, leave the parameter out")
 		case !strings.HasPrefix(a.name, "_"), slices.Contains(listParams, a.name), slices.Contains(readParams, a.name):
@@ -60,6 +60,17 @@ func (p *parse) checkNames() error {
 		default:
 			return refuse(a.name, fmt.Sprintf("Unknown parameter '%s'. To compare a field of this name, write eq_%[1]s", a.name))
 		}
+	}
+	return nil
+}
+
+// checkLevel checks the values of _consistency. In a part of a batch, nobody else does.
+func checkLevel(values []string) error {
+	if len(values) > 1 {
+		return refuse("_consistency", "Given more than once")
+	}
+	if !slices.Contains([]string{"", "linearizable", "session", "stale"}, values[0]) {
+		return refuse("_consistency", `"`+values[0]+`" is not one of linearizable, session, stale`)
 	}
 	return nil
 }
@@ -86,6 +97,8 @@ func CheckParams(rawQuery string, known ...string) error {
 	}
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		switch {
+		case name == "_consistency" && checkLevel(values[name]) != nil:
+			return checkLevel(values[name])
 		case slices.Contains(readParams, name):
 		case !slices.Contains(known, name):
 			return refuse(name, fmt.Sprintf("Unknown parameter '%s'. This request can have: %s", name, cmp.Or(strings.Join(known, ", "), "none")))

@@ -27,7 +27,7 @@ func demandOf(r *protocol.Request) (d demand, err error) {
 		return d, protocol.Invalid(protocol.FieldError{Location: location, Name: name, Description: why})
 	}
 	level, location, name := r.Header["quinto-consistency"], "header", protocol.ConsistencyHeader
-	if strings.Contains(r.Query, protocol.ConsistencyParam) {
+	if strings.Contains(r.Query, protocol.ConsistencyParam) || strings.Contains(r.Query, "%") { // a name can be encoded
 		values, _ := url.ParseQuery(r.Query)
 		if len(values[protocol.ConsistencyParam]) > 1 {
 			return invalid("querystring", protocol.ConsistencyParam, "Given more than once")
@@ -84,6 +84,19 @@ func (s *Service) freshnessFor(r *protocol.Request) (freshness, error) {
 		d.Level, age = fsm.Linearizable, 0
 	}
 	return freshness{d.Freshness, stalenessHeader(age)}, nil
+}
+
+// partWantsMore reports whether a part of a batch names a level that the batch's own may not meet.
+func partWantsMore(r *protocol.Request, b *protocol.Batch, level fsm.Level) bool {
+	outer := *r
+	outer.Header = nil // which the parts would inherit
+	for i := range b.Parts {
+		part, _, _ := b.Parts[i].Request(&outer)
+		if d, _ := demandOf(part); d.named && d.Level != fsm.Stale && d.Level != level {
+			return true
+		}
+	}
+	return false
 }
 
 // readsPublicData is false for the other anonymous requests, such as the steps of a sign-in, which need

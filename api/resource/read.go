@@ -21,6 +21,9 @@ func (s *Service) read(ctx context.Context, r *protocol.Request, b *protocol.Bat
 	if b == nil && !r.Safe() { // an order: whether the sender may still give it is not a question for an old state
 		fresh = freshness{}
 	}
+	if b != nil && fresh.Level != fsm.Linearizable && partWantsMore(r, b, fresh.Level) {
+		fresh = freshness{}
+	}
 	if s.Local(r.Path) && fresh.header == nil {
 		fresh.Level = fsm.Stale
 	}
