@@ -3,8 +3,10 @@ package node
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
+	"sync"
 	"testing"
 	"time"
 
@@ -190,5 +192,50 @@ func TestARequestDuringAnArchiveGetsAnotherOne(t *testing.T) {
 	}
 	if r := n.backupReport(t.Context()); r.Making || r.Made != 2 {
 		t.Errorf("%d archives for two requests; making: %v", r.Made, r.Making)
+	}
+}
+
+// The pause after a failure ended, but the next archive was still only due on the next day.
+func TestARequestThatHasFailedIsTriedAgain(t *testing.T) {
+	n := alone(t, filepath.Join(t.TempDir(), "archives"))
+	s := n.backups
+	s.close() // only the test makes archives
+	s.c.Node = n.name
+	place := s.place
+	if err := errors.Join(s.once(t.Context()), s.request(t.Context())); err != nil {
+		t.Fatal(err)
+	}
+	before := s.status().Made
+	s.place = brokenList{place}
+	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	var running sync.WaitGroup
+	running.Go(func() { s.run(ctx, s.once) })
+	for ctx.Err() == nil && (s.status().Failed == 0 || s.status().Next.After(s.now().Add(scheduleRetry))) {
+		time.Sleep(10 * time.Millisecond)
+	}
+	cancel()
+	running.Wait()
+	s.place = place
+	s.note(func(b *BackupState) { b.Next = b.Next.Add(-scheduleRetry) })
+	if err := s.once(t.Context()); err != nil || s.status().Made != before+1 {
+		t.Errorf("%+v, %v", s.status(), err)
+	}
+}
+
+// A recovery uses the entries of the lost history again, so an archive of that can have a later one.
+func TestAnArchiveOfAnEarlierEpochAnswersNoRequest(t *testing.T) {
+	n := alone(t, filepath.Join(t.TempDir(), "archives"))
+	s := n.backups
+	s.close() // only the test makes archives
+	if err := s.once(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	for began, want := range map[fsm.Timestamp]bool{0: true, n.cluster.Now() + 60_000: false} {
+		_, err := n.Write(t.Context(), func(v *fsm.View) ([]fsm.Op, error) {
+			return []fsm.Op{{Type: fsm.OpSetSetting, Name: requestSetting, Value: fmt.Appendf(nil, "%s 1 %d", v.ClusterID(), began)}}, nil
+		})
+		if err != nil || s.answers(t.Context(), s.status().Last) != want {
+			t.Errorf("an epoch that began at %d: %v", began, err)
+		}
 	}
 }

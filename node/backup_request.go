@@ -3,55 +3,66 @@ package node
 import (
 	"context"
 	"fmt"
-	"strconv"
-	"strings"
 
 	"quinto/fsm"
 	"quinto/node/backup"
 )
 
 // requestSetting has the last request of an operator for an archive, so that the next leader finds
-// it: the cluster's id, a blank, and the last entry before the request. It is never deleted. Any
-// archive with a later entry answers it.
+// it: the cluster's id, the last entry before the request, and when its epoch began. It is never deleted.
 const requestSetting = "backup/request"
 
 // request asks for an archive. After an error, only this node may know of the request. It still
 // tries, because a full disk must not prevent a backup.
 func (s *scheduler) request(ctx context.Context) error {
 	_, err := s.n.Write(ctx, func(v *fsm.View) ([]fsm.Op, error) {
-		return []fsm.Op{{Type: fsm.OpSetSetting, Name: requestSetting, Value: fmt.Appendf(nil, "%s %d", v.ClusterID(), v.Applied())}}, nil
+		return []fsm.Op{{Type: fsm.OpSetSetting, Name: requestSetting, Value: fmt.Appendf(nil, "%s %d %d", v.ClusterID(), v.Applied(), v.EpochBegan())}}, nil
 	})
 	if err != nil {
 		s.unstored.Add(1)
+		return err
 	}
-	return err
+	// Write only waits for revisions, and a setting has none. The next report of a follower must show it.
+	if v, err := s.n.cluster.View(ctx, fsm.Freshness{Level: fsm.Linearizable}); err == nil {
+		v.Close()
+	}
+	return nil
 }
 
-// newRequest returns the entry of the stored request, unless this node has dealt with that. 0: there
-// is none. A restored cluster has one of another cluster, whose entries mean nothing here.
-func (s *scheduler) newRequest() uint64 {
+// stored returns the entry and the epoch of the stored request. 0: there is none. A restored
+// cluster has one of another cluster, whose entries mean nothing here.
+func (s *scheduler) stored() (entry uint64, began fsm.Timestamp) {
 	v, err := s.n.state.View()
 	if err != nil {
-		return 0 // the next tick looks again
+		return 0, 0 // the next tick looks again
 	}
 	defer v.Close()
 	value, _ := v.Setting(requestSetting) // likewise
-	cluster, text, _ := strings.Cut(string(value), " ")
-	entry, err := strconv.ParseUint(text, 10, 64)
-	if err != nil || cluster != v.ClusterID() || entry == s.handled.Load() {
-		return 0
+	var cluster string
+	if _, err := fmt.Sscan(string(value), &cluster, &entry, &began); err != nil || cluster != v.ClusterID() {
+		return 0, 0
 	}
-	return entry
+	return entry, began
+}
+
+// newRequest returns the entry of the stored request, unless this node has tried that. 0: there is none.
+func (s *scheduler) newRequest() uint64 {
+	if entry, _ := s.stored(); entry != s.handled.Load() {
+		return entry
+	}
+	return 0
 }
 
 // isAsked reports whether a request may wait for an archive.
 func (s *scheduler) isAsked() bool { return s.unstored.Load() > 0 || s.newRequest() > 0 }
 
-// answers reports whether an archive was begun after the request at entry. 0: there is none.
-func (s *scheduler) answers(ctx context.Context, name string, entry uint64) bool {
+// answers reports whether an archive was begun after the stored request, if there is one. A
+// recovery uses entries again, so one of the lost history can have a later entry.
+func (s *scheduler) answers(ctx context.Context, name string) bool {
+	entry, began := s.stored()
 	if entry == 0 {
 		return true
 	}
 	h, err := backup.HeadIn(ctx, s.place, name)
-	return err == nil && h.Index > entry
+	return err == nil && h.Index > entry && h.Clock >= began
 }

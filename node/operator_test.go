@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"quinto/api"
+	"quinto/cluster/membership"
 	"quinto/internal/logging"
 	"quinto/node"
 	"quinto/node/nodetest"
@@ -316,4 +317,23 @@ func TestAPartOfABatchGetsTheConsistencyThatItNames(t *testing.T) {
 	ask(t, n, 503, "POST", batch, `{"requests": [{"path": "/buckets?_consistency=linearizable"}]}`, nil)
 	ask(t, n, 503, "POST", batch, `{"requests": [{"path": "/buckets", "headers": {"Quinto-Consistency": "linearizable"}}]}`, nil)
 	ask(t, n, 503, "GET", "/buckets?%5Fconsistency=linearizable", "", nil, "Quinto-Consistency", "stale")
+}
+
+// The node that makes the archives had not applied the request yet, and its report said that it was done.
+func TestAFollowerReportsTheBackupThatItWasAskedFor(t *testing.T) {
+	dir := t.TempDir()
+	if _, err := membership.OpenIdentity(filepath.Join(dir, "data2"), "maker"); err != nil {
+		t.Fatal(err)
+	}
+	nodes := nodetest.Start(t, nodetest.Nodes(3), nodetest.Dir(dir), nodetest.Setting("quinto.backup_to", t.TempDir()), nodetest.Setting("quinto.backup_node", "maker"),
+		nodetest.Setting("quinto.commit_timeout_ms", "1000"), nodetest.Setting("quinto.cluster_principals", "system.Authenticated")).Nodes
+	n := nodes[0]
+	ask(t, n, 200, "POST", "/__cluster__/transfer", `{"to": "`+n.Name()+`"}`, nil)
+	var r node.BackupReport
+	until(t, "the schedule has made an archive", func() bool { ask(t, n, 200, "GET", "/__backups__", "", &r); return r.Made > 0 && !r.Making })
+	made := r.Made
+	ask(t, n, 202, "POST", "/__backups__", "", nil)
+	if ask(t, n, 200, "GET", "/__backups__", "", &r); !r.Making && r.Made == made {
+		t.Errorf("%+v", r)
+	}
 }

@@ -189,6 +189,7 @@ func (s *scheduler) run(ctx context.Context, f func(context.Context) error) {
 		} else if err != nil && ctx.Err() == nil {
 			s.log.Error("the archive could not be made; trying again later", "to", s.place.String(), "after", pause, "error", err)
 			not, pause = s.now().Add(pause), min(2*pause, scheduleMost)
+			s.note(func(b *BackupState) { b.Next = not }) // also if only a request was due
 		} else if err == nil {
 			pause = scheduleRetry
 		}
@@ -286,7 +287,7 @@ func (s *scheduler) once(ctx context.Context) error {
 	if err != nil && !errors.Is(err, backup.ErrNone) {
 		return s.fail(err)
 	}
-	if err == nil && unstored == 0 && now.Before(made.Add(s.c.Every)) && s.answers(ctx, last, request) && !s.hasOtherKeys(ctx, last) {
+	if err == nil && unstored == 0 && now.Before(made.Add(s.c.Every)) && s.answers(ctx, last) && !s.hasOtherKeys(ctx, last) {
 		s.note(func(b *BackupState) {
 			if last != b.Last { // another node has succeeded since
 				b.Error = ""
