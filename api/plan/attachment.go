@@ -330,6 +330,9 @@ func (c *call) fileOf(op *fsm.Op, location string) (*links.Row, error) {
 	if row == nil || sharing == nil || row.User == links.ImportedUser || slices.Contains(sharing, row.Record.Parent()) {
 		return row, err
 	}
+	if c.rules.LocationIn(op.Data) != location { // a URL that only ends like it
+		return nil, nil
+	}
 	hash, _ := hashIn(op.Data)
 	if copied, err := c.wasCopied(op.Path, location); err != nil || copied || !hasHash(row, hash) {
 		return nil, err
@@ -343,6 +346,9 @@ func (c *call) checkFile(op *fsm.Op, location string) error {
 		return nil
 	}
 	row, err := c.fileOf(op, location)
+	if row == nil {
+		location = c.rules.LocationIn(op.Data)
+	}
 	switch hash, ok := hashIn(op.Data); {
 	case !ok || err != nil:
 	case row == nil && len(hash) == 2*sha256.Size && !strings.Contains(location, "://"):

@@ -218,3 +218,37 @@ func TestAStrangersUploadBlocksNoRecordWhoseFileIsOnAnotherServer(t *testing.T) 
 		s.has(s.do(200, "eve", "GET", file, ""), content)
 	}
 }
+
+func TestAStrangersCopyOfAFileBlocksNoRecordWithAURL(t *testing.T) {
+	data := fmt.Sprintf(`{"attachment":{"hash":"%x","location":"https://cdn.example/a.txt"}}`, sha256.Sum256([]byte("same")))
+	t.Run("review", func(t *testing.T) {
+		s := open(t, "attachment.randomize", "false", "quinto.attachments_access", "record")
+		s.put("a", data)
+		file := s.strangerUploads("same")
+		s.publish()
+		s.do(401, "", "GET", file, "")
+	})
+	t.Run("rollback", func(t *testing.T) {
+		s := open(t, "attachment.randomize", "false", "quinto.attachments_access", "record")
+		s.put("a", data)
+		s.publish()
+		file := s.strangerUploads("same")
+		s.do(200, "ed", "DELETE", src+"/records/a", "")
+		s.ask(200, "ed", toRollback)
+		s.do(200, "ed", "DELETE", src+"/records/a", "")
+		s.publish()
+		s.has(s.do(200, "eve", "GET", file, ""), "same")
+	})
+}
+
+func TestAFileOfAnotherCollectionIsNamedInTwoReviews(t *testing.T) {
+	s := open(t, "attachment.randomize", "false", "quinto.attachments_access", "record")
+	file := s.strangerUploads("hers")
+	s.put("a", `{"attachment":{"location":"a.txt"}}`)
+	s.ask(200, "ed", toReview)
+	s.put("a", `{}`)
+	s.put("a", fmt.Sprintf(`{"attachment":{"hash":"%x","location":"a.txt"}}`, sha256.Sum256([]byte("hers"))))
+	s.publish()
+	s.do(401, "", "GET", file, "")
+	s.do(403, "ed", "GET", file, "")
+}
