@@ -125,6 +125,18 @@ func (t *Tally) Assume(used map[string]Usage) error {
 	return nil
 }
 
+// Follow makes t count on from another Tally of the same view, which stays as it is. Errors are those of Assume.
+func (t *Tally) Follow(other *Tally) error {
+	for _, known := range other.scopes {
+		s, err := t.scope(known.name)
+		if err != nil {
+			return err
+		}
+		*s = *known
+	}
+	return nil
+}
+
 // Add counts op, before the overlay stages it. If op would pass a limit, Add counts nothing, and
 // returns that limit. What adds nothing always passes, and so does a history. Errors are those of
 // Stage and of limits.

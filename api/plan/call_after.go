@@ -130,7 +130,7 @@ func (p *Plan) tryQuotas(ops []fsm.Op) error {
 	trial := p.nested()
 	trial.tally = fsm.NewTally(p.view, trial.overlay, p.quotaOf)
 	if p.tally != nil {
-		if err := trial.tally.Assume(p.tally.Used()); err != nil {
+		if err := trial.tally.Follow(p.tally); err != nil {
 			return err
 		}
 	}

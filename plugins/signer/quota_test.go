@@ -44,3 +44,57 @@ func TestAReviewThatShrinksACopyPassesItsQuota(t *testing.T) {
 	s.publish()
 	s.serves(dst, "a", "b")
 }
+
+func TestAReviewThatMovesDataBetweenRecordsPassesAQuota(t *testing.T) {
+	large := `{"a":"` + strings.Repeat("x", 20_000) + `"}`
+	for _, ids := range [][2]string{{"a", "b"}, {"b", "a"}} {
+		t.Run(ids[0], func(t *testing.T) {
+			s := open(t, "quotas.collection_max_bytes", "30000", "includes", "kinto_remote_settings kinto.plugins.quotas")
+			data := map[string]string{ids[0]: large, ids[1]: "{}"}
+			s.put("a", data["a"])
+			s.put("b", data["b"])
+			s.publish()
+			s.do(200, "ed", "DELETE", src+"/records/"+ids[0], "")
+			s.put(ids[1], large)
+			s.publish()
+			s.serves(dst, ids[1])
+		})
+	}
+}
+
+func TestARollbackThatMovesDataBackPassesAQuota(t *testing.T) {
+	large := `{"a":"` + strings.Repeat("x", 20_000) + `"}`
+	s := open(t, "quotas.collection_max_bytes", "30000", "includes", "kinto_remote_settings kinto.plugins.quotas")
+	s.put("a", large)
+	s.publish()
+	s.put("a", "{}")
+	s.put("b", large)
+	s.put("a", `{"n":1}`)
+	s.ask(200, "ed", toRollback)
+}
+
+func TestABatchCountsItsOwnPartsForTheQuotaOfAReview(t *testing.T) {
+	s := open(t, "quinto.quota_user_bytes", "110000")
+	large := `{"a":"` + strings.Repeat("x", 40_000) + `"}`
+	s.batch(507, "ed", part("PUT", src+"/records/b", large), part("PATCH", src, `{"status":"to-review"}`))
+	s.serves(pre)
+	s.batch(200, "ed", part("PUT", src+"/records/b", large[:20_000]+`"}`), part("PATCH", src, `{"status":"to-review"}`))
+	s.ask(200, "rev", toSign)
+}
+
+func TestABatchThatCreatesTheCopiesKnowsTheirQuota(t *testing.T) {
+	s := open(t, "quinto.quota_user_bytes", "110000", "signer.resources", "/buckets/main-workspace -> /buckets/main-preview -> /buckets/main\n  /buckets/w -> /buckets/p -> /buckets/d")
+	const source = "buckets/w/collections/c"
+	s.batch(507, "ed", part("PUT", "buckets/w", "{}"), part("PUT", source, "{}"),
+		part("PUT", source+"/records/b", `{"a":"`+strings.Repeat("x", 40_000)+`"}`), part("PATCH", source, `{"status":"to-review"}`))
+}
+
+func TestAQuotaThatFillsAfterTheRequestStopsTheApproval(t *testing.T) {
+	s := open(t, "quotas.bucket_main_max_bytes", "30000", "includes", "kinto_remote_settings kinto.plugins.quotas")
+	large := `{"data":{"a":"` + strings.Repeat("x", 20_000) + `"}}`
+	s.do(201, "ed", "PUT", src+"/records/a", large)
+	s.ask(200, "ed", toReview)
+	s.do(201, "ed", "PUT", "buckets/main/collections/other", large)
+	s.ask(507, "rev", toSign)
+	s.serves(dst)
+}
