@@ -28,3 +28,16 @@ func TestAnEmptySignatureReplacesNoRealOne(t *testing.T) {
 		s.has(published, `"signature":"real"`)
 	}
 }
+
+func TestAnEmptySignatureIsRenewedWhenAutographIsBack(t *testing.T) {
+	var signature atomic.Value
+	signature.Store("")
+	s := open(t, append(withStandIn(t, "main-workspace.c", func() []byte {
+		return fmt.Appendf(nil, `[{"signature":%q,"x5u":"","ref":""}]`, signature.Load())
+	}), renewSetting, "1")...)
+	s.put("a", "{}")
+	s.publish()
+	signature.Store("real")
+	s.awaitRound()
+	s.has(s.get(dst), `"signature":"real"`)
+}

@@ -94,3 +94,26 @@ func TestAnEditDoesNotSpendAllItsTimeOnAStepThatHangs(t *testing.T) {
 		t.Errorf("it waits: %v; its time: %v", ok, edit.Err())
 	}
 }
+
+// What to-resign signs does not depend on drafts.
+func TestAnEditCostsNoSignatureThatIsStillGood(t *testing.T) {
+	var calls atomic.Int32
+	var meanwhile atomic.Pointer[func()]
+	s := open(t, withStandIn(t, "main-workspace", func() []byte {
+		calls.Add(1)
+		if edit := meanwhile.Load(); edit != nil {
+			(*edit)()
+			time.Sleep(10 * watchEvery)
+		}
+		return []byte(`[{"signature":"s","x5u":"","ref":""}]`)
+	})...)
+	s.put("a", "{}")
+	calls.Store(0)
+	s.ask(200, "ed", toResign)
+	usual := calls.Swap(0)
+	edit := sync.OnceFunc(func() { s.imports(1, "{}") }) // like an edit that has lost its patience
+	meanwhile.Store(&edit)
+	if s.ask(200, "ed", toResign); calls.Load() != usual {
+		t.Errorf("%d calls instead of %d", calls.Load(), usual)
+	}
+}

@@ -48,6 +48,7 @@ type publisher struct {
 
 	loaded      map[fsm.Path][]record // by collection, sorted by id, as tx has them
 	large       bool                  // see admit
+	ofDrafts    bool                  // what is signed depends on the records of the source
 	mostChanges int                   // in one collection, for errors
 	unsigned    []message             // for Autograph
 }
@@ -157,6 +158,7 @@ func (p *publisher) publish(from fsm.Path, metadata canon.Value, copies ...fsm.P
 	if err := p.keepKeys(copies); err != nil {
 		return nil, err
 	}
+	p.ofDrafts = from == p.source
 	for _, to := range copies {
 		all, err := p.compare(from, to)
 		if err != nil {
@@ -376,7 +378,7 @@ func (p *publisher) deferred() error {
 		defer watcher.Wait()
 		defer giveUp()
 		watcher.Go(func() { // a request that was forwarded has no time to wait for signatures that it cannot use
-			if asks < maxRestarts && p.signer.awaitEdit(calls, p.source, planned) {
+			if p.ofDrafts && asks < maxRestarts && p.signer.awaitEdit(calls, p.source, planned) {
 				giveUp()
 			}
 		})

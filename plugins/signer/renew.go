@@ -93,7 +93,7 @@ func (s *renewer) due(v *fsm.View, r resource, p fsm.Path, keys []string) (*rene
 	now, changed, seen := s.host.Now(), max(l.Revision, o.Revision, row.Revision), s.seen[p]
 	at := s.timeFor(p, l.Timestamp, now)
 	fresh := at == l.Timestamp && (s.renewAfter == 0 || int64(now-last.At) < s.renewAfter.Milliseconds())
-	if err := cmp.Or(err1, err2, err3, err4); err != nil || signatureIn(o.Data) == "" {
+	if err := cmp.Or(err1, err2, err3, err4); err != nil || member(o.Data, "signature").Kind() != canon.Object {
 		return nil, err
 	}
 	if seen.revision == changed && (fresh || seen.err != nil) {
