@@ -236,6 +236,8 @@ type RouteRequest struct {
 	Page func(query string, all []fsm.Object, at fsm.Timestamp, fields []string) (Page, error)
 	// BySession says that the sender showed a session's token, and not the user's own credentials.
 	BySession bool
+	// InBatch says that the request is a part of a batch.
+	InBatch bool
 	// Grow has to be called before an answer grows to so many bytes, if it can have megabytes. The route
 	// must return its error: the node, or the answer to a batch, has no room.
 	Grow func(bytes int) error

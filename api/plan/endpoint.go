@@ -49,7 +49,7 @@ func (p *Plan) endpoint(r *protocol.Request, at *kinds.Endpoint) (*reply.Reply, 
 	}
 	asked := &plugins.RouteRequest{Method: r.Method, Path: r.Path, Query: r.Query, Base: r.URL(""), Params: at.Params(r.Path), Header: r.Header,
 		Body: r.Body, UserID: who.User, Is: p.noting(who.Is), Principals: who.All, View: p.state, Now: p.now, Client: r.Client,
-		BySession: p.bySession(r), Page: p.pageOf, Grow: p.grow,
+		BySession: p.bySession(r), InBatch: p.parts, Page: p.pageOf, Grow: p.grow,
 		May: func(permission string, at fsm.Path) (bool, error) { return p.May(who, permission, at) },
 		Could: func(permission string, at fsm.Path, r fsm.Revision) (bool, error) {
 			return p.couldHave(who, permission, at, r)

@@ -66,9 +66,10 @@ func (s *Service) readOnce(ctx context.Context, r *protocol.Request, b *protocol
 	}
 	var p *plan.Plan
 	var out *reply.Reply
+	now := s.node.Now() // the time of the view: the turn can come much later
 	if late := s.Compute(ctx, r, func(ctx context.Context) {
 		defer s.tracer.Of(ctx).Child("read").End(false)
-		p = s.Reader(ctx, v, s.node.Now())
+		p = s.Reader(ctx, v, now)
 		out, err = p.Decide(r, b)
 	}); late != nil {
 		return s.answer(nil, late, v.Revision()), nil

@@ -15,20 +15,21 @@ import (
 const (
 	// commitTime is allowed for a write that has its timestamp, but is not yet seen.
 	commitTime = 200 * time.Millisecond
-	// maxDateWait bounds the wait. A date that is further ahead of the clock is given at once, as in the original.
+	// maxDateWait bounds the wait. A date that is further ahead of the clock is left out.
 	maxDateWait = 2 * time.Second
 )
 
 type waitedForDate struct{}
 
 // settleDate returns a *plugins.Deferred that waits until no other change can get the date of modified.
-// If the request has waited already, it removes the date from header instead.
+// If the request has waited already, or has no time to, it removes the date from header instead.
 func settleDate(ctx context.Context, header map[string]string, modified, now fsm.Timestamp) error {
 	wait := time.UnixMilli(int64(modified)).Truncate(time.Second).Add(time.Second + commitTime).Sub(time.UnixMilli(int64(now)))
-	if wait <= 0 || wait > maxDateWait {
+	if wait <= 0 {
 		return nil
 	}
-	if _, waited := plugins.Recall(ctx, waitedForDate{}); waited {
+	end, limited := ctx.Deadline()
+	if _, waited := plugins.Recall(ctx, waitedForDate{}); waited || wait > maxDateWait || limited && time.Until(end) < 2*wait {
 		delete(header, "Last-Modified")
 		return nil
 	}
