@@ -15,7 +15,7 @@ import (
 const (
 	// commitTime is allowed for a write that has its timestamp, but is not yet seen.
 	commitTime = 200 * time.Millisecond
-	// maxDateWait bounds the wait. A date that is further ahead of the clock is left out.
+	// maxDateWait bounds the wait. A date that is further ahead of the clock is given at once, as in the original.
 	maxDateWait = 2 * time.Second
 )
 
@@ -25,11 +25,11 @@ type waitedForDate struct{}
 // If the request has waited already, or has no time to, it removes the date from header instead.
 func settleDate(ctx context.Context, header map[string]string, modified, now fsm.Timestamp) error {
 	wait := time.UnixMilli(int64(modified)).Truncate(time.Second).Add(time.Second + commitTime).Sub(time.UnixMilli(int64(now)))
-	if wait <= 0 {
+	if wait <= 0 || wait > maxDateWait {
 		return nil
 	}
 	end, limited := ctx.Deadline()
-	if _, waited := plugins.Recall(ctx, waitedForDate{}); waited || wait > maxDateWait || limited && time.Until(end) < 2*wait {
+	if _, waited := plugins.Recall(ctx, waitedForDate{}); waited || limited && time.Until(end) < 2*wait {
 		delete(header, "Last-Modified")
 		return nil
 	}

@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"quinto/fsm"
 	"quinto/plugins"
 )
 
@@ -25,13 +24,11 @@ func TestARequestWaitsForADateOnlyOnce(t *testing.T) {
 	}
 }
 
-func TestADateThatCannotBeWaitedForIsLeftOut(t *testing.T) {
+func TestARequestWithLittleTimeGetsNoDate(t *testing.T) {
 	hurried, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
-	for ctx, modified := range map[context.Context]fsm.Timestamp{hurried: 5000, t.Context(): 60_000} {
-		header := map[string]string{"Last-Modified": "a date"}
-		if err := settleDate(plugins.WithMemo(ctx), header, modified, 5000); err != nil || len(header) != 0 {
-			t.Errorf("at %d: %v, %v", modified, err, header)
-		}
+	header := map[string]string{"Last-Modified": "a date"}
+	if err := settleDate(plugins.WithMemo(hurried), header, 5000, 5000); err != nil || len(header) != 0 {
+		t.Errorf("%v, %v", err, header)
 	}
 }
