@@ -154,11 +154,13 @@ func TestCertificatesRotateUnderLoad(t *testing.T) {
 	// A node that starts now only needs the new files.
 	check(t, p.Nodes[2].Stop())
 	check(t, p.Nodes[2].Start())
-	check(t, p.WaitReady(ctx, p.Nodes[2]))
-	status := must(p.Nodes[0].Status(ctx))(t)
-	if len(status.Members) != 3 || !status.Members[2].Ready {
-		t.Errorf("%+v", status)
-	}
+	check(t, p.Nodes[2].WaitFor(ctx, func(ctx context.Context) error { // it serves reads before it gets entries
+		status, err := p.Nodes[0].Status(ctx)
+		if err == nil && (len(status.Members) != 3 || !status.Members[2].Ready) {
+			err = fmt.Errorf("%+v", status)
+		}
+		return err
+	}))
 	attackProtected(t, ctx, p)
 }
 
