@@ -52,6 +52,7 @@ func simulated() []*mutants.Mutant {
 		{File: "cluster/staleness.go", Old: "case n.leadsAlone():", New: "case n.IsLeader():"},
 	}}, &mutants.Mutant{Name: "removed-folder-votes", What: "a node does not check whether the folder that it calls was removed", Edits: []mutants.Edit{
 		{File: "cluster/transport/mux.go", Old: "if m.host.Removed(id) {", New: "if false {"},
+		{File: "cluster/raft.go", Old: "t.n.mux.CutPeers(t.n.members.Removed)", New: ""},
 	}}, &mutants.Mutant{Name: "removal-only-in-state", What: "a node does not look for removals in its log", Edits: []mutants.Edit{
 		{File: "cluster/membership/logged.go", Old: "return r.ids[id]", New: "return false"},
 	}})
