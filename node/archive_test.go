@@ -36,6 +36,9 @@ func alone(t *testing.T, place string) *Node {
 	if err := n.WaitReady(t.Context()); err != nil {
 		t.Fatal(err)
 	}
+	// Both loops read the settings and the place, which the tests change.
+	n.backups.close()
+	n.archive.close()
 	return n
 }
 
@@ -174,7 +177,6 @@ func TestAReportDoesNotHideAnArchiveThatFailsMeanwhile(t *testing.T) {
 // An archive that began before a request lacks what was written in between.
 func TestARequestDuringAnArchiveGetsAnotherOne(t *testing.T) {
 	n := alone(t, filepath.Join(t.TempDir(), "archives"))
-	n.backups.close() // only the test makes archives
 	n.backups.c.Node = n.name
 	ask := func() {
 		if a, err := n.answerBackups(t.Context(), []byte(`{"do": "make"}`)); err != nil || string(a) != "{}" {
@@ -199,7 +201,6 @@ func TestARequestDuringAnArchiveGetsAnotherOne(t *testing.T) {
 func TestARequestThatHasFailedIsTriedAgain(t *testing.T) {
 	n := alone(t, filepath.Join(t.TempDir(), "archives"))
 	s := n.backups
-	s.close() // only the test makes archives
 	s.c.Node = n.name
 	place := s.place
 	if err := errors.Join(s.once(t.Context()), s.request(t.Context())); err != nil {
@@ -226,7 +227,6 @@ func TestARequestThatHasFailedIsTriedAgain(t *testing.T) {
 func TestAnArchiveOfAnEarlierEpochAnswersNoRequest(t *testing.T) {
 	n := alone(t, filepath.Join(t.TempDir(), "archives"))
 	s := n.backups
-	s.close() // only the test makes archives
 	if err := s.once(t.Context()); err != nil {
 		t.Fatal(err)
 	}
