@@ -114,7 +114,7 @@ func TestRecoveryWithAStateAheadOfItsLog(t *testing.T) {
 	ready(t, n)
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
-	if _, err := n.EndRecovery(ctx); err != nil {
+	if _, err := n.EndRecovery(ctx, 0); err != nil {
 		t.Fatal(err)
 	}
 	before := n.fsm.Revision()

@@ -449,7 +449,7 @@ func recoverNode(t testing.TB, c Config) (n *testNode, last fsm.Revision) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	last = n.fsm.Revision()
-	if gone, err := n.EndRecovery(ctx); err != nil || len(gone) != 2 {
+	if gone, err := n.EndRecovery(ctx, 0); err != nil || len(gone) != 2 {
 		t.Fatalf("%v %v", gone, err)
 	}
 	if epoch := n.ident.Get().Epoch; epoch != uint64(last.Epoch()+fsm.EpochStep) {

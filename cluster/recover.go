@@ -119,8 +119,12 @@ func (n *Node) dropOldLog(next uint64) error {
 
 // EndRecovery begins a new epoch of revisions, records the directories of all other nodes as
 // removed, and returns the names of those nodes. Call it once the recovered node leads.
-func (n *Node) EndRecovery(ctx context.Context) ([]string, error) {
-	if err := n.beginEpoch(ctx); err != nil {
+//
+// Revisions that the lost nodes had given out, and that this node never received, are in the gap
+// before the new epoch. So are all up to above, which an earlier recovery of a copy of this
+// directory may have given out. Repeating a recovery begins another epoch.
+func (n *Node) EndRecovery(ctx context.Context, above fsm.Revision) ([]string, error) {
+	if _, err := n.Propose(ctx, fsm.Txn{Now: n.Now(), Ops: []fsm.Op{{Type: fsm.OpBeginEpoch, Revision: above}}}); err != nil {
 		return nil, err
 	}
 	epoch := n.fsm.Revision().Epoch()
@@ -129,12 +133,4 @@ func (n *Node) EndRecovery(ctx context.Context) ([]string, error) {
 		return nil, err
 	}
 	return gone, n.ident.Update(func(d *membership.IdentityData) { d.Recovering, d.Epoch = false, uint64(epoch) })
-}
-
-// beginEpoch continues the revisions at the next multiple of fsm.EpochStep. So revisions that the
-// lost nodes had given out, and that this node never received, can be recognised and are never used
-// again. Repeating a recovery begins another epoch.
-func (n *Node) beginEpoch(ctx context.Context) error {
-	_, err := n.Propose(ctx, fsm.Txn{Now: n.Now(), Ops: []fsm.Op{{Type: fsm.OpBeginEpoch}}})
-	return err
 }

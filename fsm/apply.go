@@ -216,7 +216,7 @@ func (a *applier) op(t *Txn, i int) (Object, error) {
 	case OpPurgeErased:
 		return Object{}, a.purgeErased(o)
 	case OpBeginEpoch:
-		return Object{}, a.beginEpoch(t.Now)
+		return Object{}, a.beginEpoch(t.Now, o.Revision)
 	case OpSetSetting:
 		if o.Value == nil {
 			return Object{}, a.writes.delete(key(spaceSetting, o.Name))

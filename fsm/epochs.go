@@ -69,15 +69,23 @@ func decodeEpoch(v []byte, l *Epoch) error {
 // maxEpochs bounds the number of epochs, so that revisions stay below 2^63.
 const maxEpochs = 1<<63/uint64(EpochStep) - 1
 
-// beginEpoch is Apply's part of a recovery. It begins a new epoch, so that revisions that lost
-// nodes gave out above that of this state are not used again. The timestamps of lists stay.
-// When no epoch is left, it does nothing.
-func (a *applier) beginEpoch(now Timestamp) error {
-	epochs := uint64(a.meta.Revision / EpochStep)
-	if epochs >= maxEpochs {
-		return nil
+// NextEpoch returns the first revision of the epoch after that of r. It fails if there is none.
+func (r Revision) NextEpoch() (Revision, error) {
+	if uint64(r/EpochStep) >= maxEpochs {
+		return 0, fmt.Errorf("no epoch is left above revision %d", r)
 	}
-	epoch := Epoch{Last: a.meta.Revision, Next: Revision(epochs+1) * EpochStep, From: a.meta.ClusterID, At: now}
+	return r.Epoch() + EpochStep, nil
+}
+
+// beginEpoch is Apply's part of a recovery. It begins a new epoch, so that revisions that lost
+// nodes gave out above that of this state are not used again, nor any up to above. The timestamps
+// of lists stay. When no epoch is left, it does nothing.
+func (a *applier) beginEpoch(now Timestamp, above Revision) error {
+	next, err := max(a.meta.Revision, above).NextEpoch()
+	if err != nil {
+		return nil //nolint:nilerr // an error would halt every node
+	}
+	epoch := Epoch{Last: a.meta.Revision, Next: next, From: a.meta.ClusterID, At: now}
 	a.meta.Revision, a.meta.EpochBegan = epoch.Next, epoch.At
 	return a.set(key(spaceSetting, epochName(epoch.Next)), encodeEpoch(&epoch))
 }

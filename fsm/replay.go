@@ -87,14 +87,12 @@ func (f *FSM) Replay(l *raft.Log, to Bound) (past bool, err error) {
 // What a transaction does is only known when it is applied. So if they might exceed most, they
 // are tried on a batch that is then dropped.
 func (f *FSM) within(txns []Txn, most Revision) (int, error) {
-	m := f.Position().Revision
+	m, jumps := f.Position().Revision, false
 	for i := range txns {
 		m += Revision(len(txns[i].Ops)) // only these two give out more
-		if slices.ContainsFunc(txns[i].Ops, func(o Op) bool { return o.Type == OpBeginEpoch || o.Type == OpTrimHistory }) {
-			m += EpochStep
-		}
+		jumps = jumps || slices.ContainsFunc(txns[i].Ops, func(o Op) bool { return o.Type == OpBeginEpoch || o.Type == OpTrimHistory })
 	}
-	if m <= most {
+	if m <= most && !jumps {
 		return len(txns), nil
 	}
 	h := f.store.Acquire()

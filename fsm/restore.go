@@ -49,7 +49,7 @@ type Restore struct {
 const restoreBatch = 4 << 20
 
 // Apply rewrites the state in db, which nobody else may use, and returns how far it is now. The
-// writes are not flushed. ErrCorrupt: db contains no state.
+// writes are not flushed. ErrCorrupt: db contains no state. Other errors are those of NextEpoch.
 func (r *Restore) Apply(db *pebble.DB) (StateInfo, error) {
 	m, err := readMeta(db)
 	if err == nil && m.ClusterID == "" {
@@ -59,7 +59,9 @@ func (r *Restore) Apply(db *pebble.DB) (StateInfo, error) {
 		return StateInfo{}, err
 	}
 	epoch := Epoch{Last: m.Revision, From: m.ClusterID, At: r.At}
-	epoch.Next = (max(m.Revision, r.Above)/EpochStep + 1) * EpochStep
+	if epoch.Next, err = max(m.Revision, r.Above).NextEpoch(); err != nil {
+		return StateInfo{}, err
+	}
 	seen := append([]byte("quinto restore"), m.StateHash[:]...)
 	seen = binary.BigEndian.AppendUint64(append(seen, r.ClusterID...), uint64(epoch.Next))
 	m.ClusterID, m.Revision, m.Index, m.Term = r.ClusterID, epoch.Next, r.Index, r.Term

@@ -61,7 +61,7 @@ const (
 	OpFlush            OpType = 13 // delete every object and list; one revision. Members: prefixes of settings to delete too
 	OpPutSystemRow     OpType = 14 // create or replace a system row: an object without events and versions
 	OpDropSystemRows   OpType = 15 // delete the entries of the list Path with the ids in Members, without tombstones
-	OpBeginEpoch       OpType = 16 // revisions go on at the next multiple of EpochStep; those between belong to an epoch that was lost
+	OpBeginEpoch       OpType = 16 // revisions go on at the next multiple of EpochStep, which is also above Revision; those between belong to an epoch that was lost
 	OpSweep            OpType = 17 // delete rows that cascades left, among SweepRows rows from the key Value on. With Exact it moves no body that only events need
 	OpCountUsage       OpType = 18 // count what scopes contain from now on: see Usage
 	OpErase            OpType = 19 // hide the past of the user Name, and of the deleted objects in Members. With Revision: only theirs, before it

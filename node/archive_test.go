@@ -230,12 +230,16 @@ func TestAnArchiveOfAnEarlierEpochAnswersNoRequest(t *testing.T) {
 	if err := s.once(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	for began, want := range map[fsm.Timestamp]bool{0: true, n.cluster.Now() + 60_000: false} {
+	for _, want := range []bool{true, false} {
 		_, err := n.Write(t.Context(), func(v *fsm.View) ([]fsm.Op, error) {
-			return []fsm.Op{{Type: fsm.OpSetSetting, Name: requestSetting, Value: fmt.Appendf(nil, "%s 1 %d", v.ClusterID(), began)}}, nil
+			ops := []fsm.Op{{Type: fsm.OpSetSetting, Name: requestSetting, Value: fmt.Appendf(nil, "%s 1", v.ClusterID())}}
+			if !want {
+				ops = append(ops, fsm.Op{Type: fsm.OpBeginEpoch})
+			}
+			return ops, nil
 		})
 		if err != nil || s.answers(t.Context(), s.status().Last) != want {
-			t.Errorf("an epoch that began at %d: %v", began, err)
+			t.Errorf("in the archive's epoch: %v, %v", want, err)
 		}
 	}
 }

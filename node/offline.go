@@ -14,10 +14,14 @@ import (
 	"quinto/cluster"
 	"quinto/cluster/health"
 	"quinto/fsm"
+	"quinto/node/backup"
 )
 
 // aloneWait is how long a single node may take to become leader.
 const aloneWait = 30 * time.Second
+
+// listWait is how long a recovery waits for the names of the archives.
+const listWait = time.Minute
 
 // ErrSeveral means that a stopped node has other members in its cluster, so a command cannot
 // open it alone.
@@ -120,8 +124,9 @@ type Recovery struct {
 }
 
 // Recover examines the node of a data folder that no process serves. With yes, it makes the node
-// the only member of its cluster.
-func Recover(ctx context.Context, o Setup, yes bool) (r Recovery, err error) {
+// the only member of its cluster. Revisions then go on above its own, above those in the place of
+// its archives, and above the given one.
+func Recover(ctx context.Context, o Setup, yes bool, above fsm.Revision) (r Recovery, err error) {
 	r.Removed = []string{}
 	n := newNode(o)
 	dir := n.config.Cluster.DataDir
@@ -143,15 +148,39 @@ func Recover(ctx context.Context, o Setup, yes bool) (r Recovery, err error) {
 		return r, err
 	}
 	defer func() { n.auditCommand(ctx, "recover", strings.Join(r.Removed, " "), err) }()
+	archived, err := n.highestArchived(ctx, r.Cluster)
+	if err != nil {
+		return r, fmt.Errorf("nothing was changed, because the archives cannot be listed, and they show if a copy of this folder was recovered before: %w. "+
+			"To go on anyway, run the command without quinto.backup_to, and after such a recovery with --revisions-above", n.config.Hide(err))
+	}
+	above = max(above, archived)
+	if _, err := max(above, r.Revision).NextEpoch(); err != nil {
+		return r, err
+	}
 	if err := n.cluster.Recover(); err != nil {
 		return r, err
 	}
 	if err := n.startAlone(ctx); err != nil {
 		return r, err
 	}
-	removed, err := n.cluster.EndRecovery(ctx)
+	removed, err := n.cluster.EndRecovery(ctx, above)
 	if err == nil {
 		r.Recovered, r.Removed, r.Next = true, append(r.Removed, removed...), n.state.Revision()
 	}
 	return r, err
+}
+
+// highestArchived returns backup.Highest of the place in the settings, or 0 if there is none.
+func (n *Node) highestArchived(ctx context.Context, cluster string) (fsm.Revision, error) {
+	c := n.config.Backup
+	if c.To == "" {
+		return 0, nil
+	}
+	place, err := backup.OpenStorage(c.To, S3Options(n.config, c.S3Endpoint, c.S3Region))
+	if err != nil {
+		return 0, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, listWait)
+	defer cancel()
+	return backup.Highest(ctx, place, cluster)
 }

@@ -3,17 +3,20 @@ package command
 import (
 	"encoding/json"
 	"fmt"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"quinto/api/config"
+	"quinto/fsm"
 	"quinto/node"
 )
 
 func recoverCommand() *cobra.Command {
 	var f memberFlags
 	yes := false
+	var above revisionsAbove
 	c := &cobra.Command{
 		Use: "recover", Short: "Make a stopped node the only member, after a majority was permanently lost", Args: cobra.NoArgs,
 		Long: "Make a stopped node the only member of its cluster, after a majority of the members was\n" +
@@ -22,7 +25,7 @@ func recoverCommand() *cobra.Command {
 			"Writes that the lost nodes had acknowledged and this one never received are lost. All other nodes\n" +
 			"count as removed, so they cannot come back with their old folders.",
 		RunE: f.withSettings(func(c *cobra.Command, _ []string, settings *config.Config) error {
-			r, err := node.Recover(c.Context(), f.setup(settings), yes)
+			r, err := node.Recover(c.Context(), f.setup(settings), yes, fsm.Revision(above))
 			if err != nil {
 				return failure{err}
 			}
@@ -35,6 +38,7 @@ func recoverCommand() *cobra.Command {
 	f.add(c)
 	c.Flags().BoolVar(&f.asJSON, "json", false, "print JSON")
 	c.Flags().BoolVar(&yes, "yes", false, "really do it")
+	c.Flags().Var(&above, "revisions-above", "also continue above this `REVISION`, the highest after an earlier recovery of a copy of this folder")
 	return c
 }
 
@@ -52,4 +56,19 @@ func (f *memberFlags) sayRecovery(c *cobra.Command, r node.Recovery) error {
 		gone = strings.Join(r.Removed, ", ")
 	}
 	return f.say(c, "%s\n%s is now the only member; start it as usual, and let new nodes join. Nodes that can no longer join with their old folders: %s\nrevisions continue from %d, so tokens of lost writes are recognised", about, r.Name, gone, r.Next)
+}
+
+// revisionsAbove is the value of a flag: a revision above which a new epoch can begin.
+type revisionsAbove fsm.Revision
+
+func (r *revisionsAbove) Type() string   { return "revision" }
+func (r *revisionsAbove) String() string { return strconv.FormatUint(uint64(*r), 10) }
+
+func (r *revisionsAbove) Set(text string) error {
+	n, err := strconv.ParseUint(text, 10, 64)
+	if err == nil {
+		_, err = fsm.Revision(n).NextEpoch()
+	}
+	*r = revisionsAbove(n)
+	return err
 }

@@ -30,7 +30,7 @@ type restoreFlags struct {
 	from      string
 	name      string
 	last      bool
-	above     uint64
+	above     revisionsAbove
 	buckets   []string
 	overwrite bool
 	to        string
@@ -82,7 +82,7 @@ func restoreCommand() *cobra.Command {
 	flags.StringVar(&f.from, "from", "", "read this `ARCHIVE`, folder or S3 prefix; - is standard input")
 	flags.StringVar(&f.name, "name", "", "permanent `NAME` of the node (default quinto.name, otherwise a new name)")
 	flags.BoolVar(&f.last, "last-state", false, "keep the ETags of lists; use it only if nothing was written after the backup")
-	flags.Uint64Var(&f.above, "revisions-above", 0, "also continue above this `REVISION`, the highest of another cluster that was made from the same archive")
+	flags.Var(&f.above, "revisions-above", "also continue above this `REVISION`, the highest of another cluster that was made from the same archive")
 	flags.StringSliceVar(&f.buckets, "bucket", nil, "bring back only the bucket `ID`, into the running cluster; can be repeated")
 	flags.StringVar(&f.to, "to", "", "restore the state at this `TIME|REVISION|latest`")
 	flags.StringVar(&f.cluster, "cluster", "", "with --to: use the archives of the cluster with this `ID`, if there are several")

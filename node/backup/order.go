@@ -123,3 +123,32 @@ func LastMade(ctx context.Context, p Storage, cluster string, now time.Time) (st
 	}
 	return last.name, last.made, nil
 }
+
+// Highest returns a revision of the latest epoch of a cluster that has archives or segments in a
+// place, or 0 if there are none. It only reads names, so it needs no key. Errors are those of the
+// place.
+func Highest(ctx context.Context, p Storage, cluster string) (most fsm.Revision, err error) {
+	names, err := p.List(ctx)
+	if err != nil {
+		return 0, err
+	}
+	for _, name := range names {
+		if s, ok := parseName(name); ok && OfCluster(name, cluster) {
+			most = max(most, s.revision)
+		}
+	}
+	segments, err := Segments(ctx, p)
+	for _, s := range segments {
+		if s.Of(cluster, s.Epoch) {
+			most = max(most, s.Epoch)
+		}
+	}
+	return most, err
+}
+
+// EpochOf returns the epoch of an archive according to its name, or 0 for a name that Name has
+// not made.
+func EpochOf(name string) fsm.Revision {
+	s, _ := parseName(name)
+	return s.revision.Epoch()
+}

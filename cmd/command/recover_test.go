@@ -1,0 +1,87 @@
+package command
+
+import (
+	"fmt"
+	"math"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"quinto/fsm"
+	"quinto/node"
+	"quinto/node/backup"
+)
+
+// diskCopy returns the data folder of a stopped node that has an empty collection.
+func diskCopy(t *testing.T, settings ...string) *site {
+	t.Helper()
+	s := newSite(t, settings...).start()
+	s.put("buckets/b", "{}")
+	s.put("buckets/b/collections/c", "{}")
+	s.end(t)
+	return s
+}
+
+// putBack returns another folder with the files of s.
+func (s *site) putBack() *site {
+	s.t.Helper()
+	back := &site{t: s.t, data: s.t.TempDir()}
+	if err := os.CopyFS(back.data, os.DirFS(s.data)); err != nil {
+		s.t.Fatal(err)
+	}
+	return back
+}
+
+// awaitArchive waits until the place has an archive of the epoch that begins at next.
+func awaitArchive(t *testing.T, place string, next fsm.Revision) {
+	t.Helper()
+	until(t, fmt.Sprint("an archive above revision ", next), func() bool {
+		_, _, err := backup.Point{Bound: fsm.Bound{Revision: next + fsm.EpochStep - 1}}.Newest(t.Context(), &backup.Folder{Dir: place}, "")
+		return err == nil
+	})
+}
+
+// Both attempts began at 2^40. The archives of the first then had the higher revisions, and a
+// restore brought back the history that had been given up.
+func TestRecoveringACopyAgainUsesNoRevisionTwice(t *testing.T) {
+	for _, log := range []string{"false", "true"} {
+		place := filepath.Join(t.TempDir(), "archives")
+		disk := diskCopy(t, "quinto.backup_to = "+place, "quinto.archive_log = "+log)
+		for i := range fsm.Revision(2) {
+			next := (i + 1) * fsm.EpochStep
+			s := disk.putBack().do(fmt.Sprintf("revisions continue from %d,", next), "cluster", "recover", "--yes").start()
+			awaitArchive(t, place, next) // although the last one is not a day old
+			writeRecords(t, s.url, "r", 5)
+			s.end(t)
+		}
+		newSite(t).do(fmt.Sprintf("revisions continue from %d ", 3*fsm.EpochStep), "restore", "--from", place)
+	}
+}
+
+func TestRecoveryGoesOnAboveAGivenRevision(t *testing.T) {
+	s := diskCopy(t)
+	above := fmt.Sprint(4*fsm.EpochStep + 7)
+	s.do(fmt.Sprintf("revisions continue from %d,", 5*fsm.EpochStep), "cluster", "recover", "--yes", "--revisions-above", above)
+	s.do(fmt.Sprintf("revisions continue from %d,", 6*fsm.EpochStep), "cluster", "recover", "--yes", "--revisions-above", "1")
+}
+
+// The sum used to wrap around, and a restore then went on at revision 0.
+func TestRevisionsAboveTheLastEpochAreRefused(t *testing.T) {
+	s, archive := diskCopy(t), filepath.Join(t.TempDir(), "x.backup")
+	s.do("", "backup", "--to", archive)
+	for _, above := range []uint64{math.MaxUint64, math.MaxInt64} {
+		flags := []string{"--revisions-above", fmt.Sprint(above)}
+		bad(t, 2, "no epoch is left", append([]string{"restore", "--data", t.TempDir(), "--from", archive}, flags...)...)
+		bad(t, 2, "no epoch is left", append([]string{"cluster", "recover", "--yes", "--data", s.data}, flags...)...)
+	}
+}
+
+func TestRecoveryChangesNothingIfTheArchivesCannotBeListed(t *testing.T) {
+	s := diskCopy(t)
+	t.Setenv("QUINTO_BACKUP_TO", filepath.Join(s.data, node.SettingsFile)) // no folder
+	s.do("nothing was changed", "cluster", "recover")
+	bad(t, 1, "without quinto.backup_to", "cluster", "recover", "--yes", "--data", s.data)
+	t.Setenv("QUINTO_BACKUP_TO", "")
+	s.start().end(t)
+	s.do(fmt.Sprintf("revisions continue from %d,", fsm.EpochStep), "cluster", "recover", "--yes")
+}
