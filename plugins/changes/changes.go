@@ -20,6 +20,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/google/uuid"
@@ -66,6 +67,7 @@ type Changes struct {
 	version     string
 	settings    plugins.Settings
 	bodies      *bodyCache
+	dateWaiters atomic.Int32
 }
 
 var (

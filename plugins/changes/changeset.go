@@ -92,7 +92,7 @@ func (c *Changes) changeset(ctx context.Context, r *plugins.RouteRequest) (*plug
 	header := map[string]string{"Last-Modified": time.UnixMilli(cmp.Or(modified, int64(r.Now))).UTC().Format(http.TimeFormat)}
 	c.cache(header, r, bucket, collection)
 	if r.UserID == "" && !r.InBatch && header["Expires"] != "" && header["Pragma"] == "" { // a shared cache can keep it
-		err = settleDate(ctx, header, fsm.Timestamp(modified), r.Now)
+		err = c.settleDate(ctx, header, fsm.Timestamp(modified), r.Now)
 	}
 	return &plugins.RouteResponse{Status: http.StatusOK, Header: header, Body: body}, err
 }

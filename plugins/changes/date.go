@@ -17,13 +17,15 @@ const (
 	commitTime = 200 * time.Millisecond
 	// maxDateWait bounds the wait. A date that is further ahead of the clock is given at once, as in the original.
 	maxDateWait = 2 * time.Second
+	// MaxDateWaiters bounds the requests that wait on a node, because each holds a connection. Others get no date.
+	MaxDateWaiters = 32
 )
 
 type waitedForDate struct{}
 
 // settleDate returns a *plugins.Deferred that waits until no other change can get the date of modified.
-// If the request has waited already, or has no time to, it removes the date from header instead.
-func settleDate(ctx context.Context, header map[string]string, modified, now fsm.Timestamp) error {
+// If the request has waited already, or has no time or no place to, it removes the date from header instead.
+func (c *Changes) settleDate(ctx context.Context, header map[string]string, modified, now fsm.Timestamp) error {
 	wait := time.UnixMilli(int64(modified)).Truncate(time.Second).Add(time.Second + commitTime).Sub(time.UnixMilli(int64(now)))
 	if wait <= 0 || wait > maxDateWait {
 		return nil
@@ -35,6 +37,10 @@ func settleDate(ctx context.Context, header map[string]string, modified, now fsm
 	}
 	return &plugins.Deferred{Work: func(ctx context.Context) error {
 		plugins.Remember(ctx, waitedForDate{}, true)
+		defer c.dateWaiters.Add(-1)
+		if c.dateWaiters.Add(1) > MaxDateWaiters {
+			return nil // the next decision removes the date
+		}
 		select {
 		case <-time.After(wait):
 		case <-ctx.Done():
