@@ -235,6 +235,20 @@ def check_passing(port, user, file):
     assert ask(port, PUBLIC_LIST + "?_expected=1", {})[1]["ETag"] != etag
 
 
+def check_same_date(port, user):
+    """A client that has the first of two changesets with one date must get the second."""
+    second, dates = int(time.time() - 60) * 1000, []  # as after a slow write
+    collection = f"/buckets/public/collections/slow-{port}"
+    for n in (1, 2):
+        write(port, "PUT", collection, user, {"data": {"n": n, "last_modified": second + n}})
+        headers = {"Round": f"same date {n}"}  # as if the first had expired
+        dates.append(ask(port, f"/v1{collection}/changeset?_expected=0", headers)[1]["Last-Modified"])
+    assert dates[0] and dates[0] == dates[1], dates
+    status, answer, body = ask(port, f"/v1{collection}/changeset?_expected=0", {**headers, "If-Modified-Since": dates[0], "Asked-By": "a client with the first"})
+    assert status == 200 and json.loads(body)["metadata"]["n"] == 2, (status, body)
+    assert "Made-For" not in answer, "it has not come from the cache"
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     for name in ("quinto", "nginx", "varnishd"):
@@ -267,6 +281,7 @@ def main():
             check_both(routes(node, users["alice"]) + MORE_PATHS + files, [PUBLIC_LIST, "/main.3f2a9c1d.js"])
             for cache in ("cdn-nginx", "cdn-varnish"):
                 check_passing(ports[cache], users["alice"], files[1])
+                check_same_date(ports[cache], users["alice"])
         with running(start, folder, node, {"KINTO_READONLY": "true"}):  # only then may the hello view be kept
             check_both(["/v1/"], ["/v1/"])
     print("\n".join(sorted(set(wrong))) or "nobody got another's answer")
