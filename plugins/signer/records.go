@@ -75,38 +75,34 @@ func (all differences) inOrder() differences {
 	})
 }
 
-// keepTimesApartIn is keepTimesApart for the records and the tombstones of a collection.
+// keepTimesApartIn moves the time of a new record back if another new one has it too, or a record or a
+// tombstone of the collection. It keeps none of those in memory, because nothing bounds the tombstones.
 func (all differences) keepTimesApartIn(state fsm.Reader, collection fsm.Path) error {
-	var have []record
-	err := state.Scan(collection.Child("records"), fsm.ScanOptions{Tombstones: true, Borrow: true}, func(o *fsm.Object) bool {
-		have = append(have, record{time: o.LastModified})
-		return true
-	})
-	all.keepTimesApart(have)
-	return err
-}
-
-// keepTimesApart moves the time of a new record back if a record of have, or another new one, has it too.
-func (all differences) keepTimesApart(have []record) {
-	taken := make(map[fsm.Timestamp]bool, len(have))
-	for _, r := range have {
-		taken[r.time] = true
-	}
-	newestFirst := make([]*record, len(all))
+	var rest []*record
 	for i := range all {
-		newestFirst[i] = &all[i].new
-	}
-	slices.SortStableFunc(newestFirst, func(a, b *record) int { return cmp.Compare(b.time, a.time) })
-	free := fsm.Timestamp(math.MaxInt64) // it only falls, so that no time is looked at twice
-	for _, r := range newestFirst {
-		if r.data != nil && taken[r.time] {
-			for free = min(free, r.time); taken[free]; {
-				free--
-			}
-			r.time = free
+		if all[i].new.data != nil {
+			rest = append(rest, &all[i].new)
 		}
-		taken[r.time] = true
 	}
+	if len(rest) == 0 {
+		return nil
+	}
+	slices.SortStableFunc(rest, func(a, b *record) int { return cmp.Compare(b.time, a.time) })
+	free := rest[0].time // the latest time that can still be given
+	placeAfter := func(taken fsm.Timestamp) {
+		for ; len(rest) > 0 && min(rest[0].time, free) > taken; rest = rest[1:] {
+			rest[0].time = min(rest[0].time, free)
+			free = rest[0].time - 1
+		}
+	}
+	newestFirst := fsm.ScanOptions{End: &fsm.Position{LastModified: free + 1}, Reverse: true, Tombstones: true, Borrow: true}
+	err := state.Scan(collection.Child("records"), newestFirst, func(o *fsm.Object) bool {
+		placeAfter(o.LastModified)
+		free = min(free, o.LastModified-1)
+		return len(rest) > 0
+	})
+	placeAfter(math.MinInt64)
+	return err
 }
 
 func (all differences) digest() string {

@@ -1,6 +1,8 @@
 package signer
 
 import (
+	"runtime"
+	"slices"
 	"testing"
 	"time"
 
@@ -8,11 +10,47 @@ import (
 	"quinto/fsm/canon"
 )
 
+// tombstones is a list that has one at each of these times, which rise.
+type tombstones struct {
+	fsm.Reader
+	times []fsm.Timestamp
+}
+
+func (l tombstones) Scan(_ fsm.Path, opt fsm.ScanOptions, f func(*fsm.Object) bool) error {
+	o, times := &fsm.Object{Deleted: true}, slices.All(l.times)
+	if opt.Reverse {
+		times = slices.Backward(l.times)
+	}
+	for _, o.LastModified = range times {
+		if (opt.End == nil || o.LastModified < opt.End.LastModified) && !f(o) {
+			break
+		}
+	}
+	return nil
+}
+
+// An editor can leave any number of them, and no limit of the signer counts them.
+func TestARollbackKeepsNoTombstonesInMemory(t *testing.T) {
+	const n = 1_000_000
+	list := tombstones{times: make([]fsm.Timestamp, n)}
+	for i := range list.times {
+		list.times[i] = fsm.Timestamp(100 + i)
+	}
+	all := differences{{new: record{"a", n, canon.Value("{}")}}}
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	err := all.keepTimesApartIn(list, "/"+src)
+	runtime.ReadMemStats(&after)
+	if bytes := after.TotalAlloc - before.TotalAlloc; err != nil || all[0].new.time != 99 || bytes > 4*n {
+		t.Errorf("the time is %d, for %d bytes: %v", all[0].new.time, bytes, err)
+	}
+}
+
 // A record can expire by its time, so it must not become older than it has to.
 func TestATimeThatIsTakenMovesOnlyToTheNextFreeOne(t *testing.T) {
 	data := canon.Value("{}")
 	all := differences{{new: record{"a", 100, data}}, {new: record{"b", 9000, data}}, {new: record{"c", 8998, data}}}
-	all.keepTimesApart([]record{{"x", 100, data}, {"y", 9000, data}, {"z", 8999, data}})
+	all.keepTimesApartIn(tombstones{times: []fsm.Timestamp{100, 8999, 9000}}, "/"+src)
 	if a, b, c := all[0].new.time, all[1].new.time, all[2].new.time; a != 99 || b != 8998 || c != 8997 {
 		t.Errorf("the times are %d, %d and %d", a, b, c)
 	}
