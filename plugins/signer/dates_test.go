@@ -1,6 +1,7 @@
 package signer
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"sync"
@@ -8,7 +9,10 @@ import (
 	"testing"
 	"time"
 
+	"quinto/fsm"
+	"quinto/plugins"
 	"quinto/plugins/changes"
+	"quinto/plugins/kit/fairqueue"
 )
 
 // dateOf returns the Last-Modified of an answer.
@@ -73,4 +77,59 @@ func TestOnlySomeReadersWaitForADate(t *testing.T) {
 			return dated.Load() == changes.MaxDateWaiters && early.Load() == others
 		})
 	}
+}
+
+// No cache keeps the answer to a batch, and it would hold its memory while it waits.
+func TestABatchWaitsForNoDate(t *testing.T) {
+	s := open(t, "record_cache_expires_seconds", "60")
+	s.until("a batch is answered before the date is final", func() bool { // a busy machine can miss the second
+		final := s.changeInNewSecond()
+		s.has(s.batch(200, "", `{"method":"GET","path":"/`+dst+`/changeset?_expected=0"}`), `"Last-Modified"`)
+		return time.Now().Before(final)
+	})
+}
+
+// hog is a plugin whose route keeps its turn until the test sends to hogEnds.
+type hog struct{}
+
+var hogBegins, hogEnds = make(chan struct{}), make(chan struct{})
+
+func init() { plugins.Register(plugins.Module{Name: "hog", New: func() any { return hog{} }}) }
+
+func (hog) Routes() []plugins.Route {
+	return []plugins.Route{{Method: http.MethodGet, Path: "/__hog__", Name: "hog", Handle: func(context.Context, *plugins.RouteRequest) *plugins.RouteResponse {
+		<-hogBegins
+		<-hogEnds
+		return &plugins.RouteResponse{Status: http.StatusOK, Body: []byte("{}")}
+	}}}
+}
+
+// On a busy node, a read gets its turn long after its view was taken.
+func TestAReaderThatWaitedForItsTurnGetsNoOldStateUnderAFinalDate(t *testing.T) {
+	s := open(t, "record_cache_expires_seconds", "60", "includes", "kinto_remote_settings hog", "quinto.request_timeout_seconds", "60")
+	public := fsm.NewACL(map[string][]string{"read": {plugins.Everyone}})
+	s.until("two changes are in one second", func() bool {
+		var requests sync.WaitGroup
+		slots := fairqueue.SlotsPerProcessor * fairqueue.Processors()
+		for range slots {
+			requests.Go(func() { s.dateOf("__hog__") })
+			hogBegins <- struct{}{}
+		}
+		second := time.Now().Truncate(time.Second).Add(time.Second)
+		time.Sleep(time.Until(second))
+		s.stage(fsm.Op{Type: fsm.OpPut, Path: "/" + dst, Data: []byte(`{"n":"first"}`), ACL: public})
+		var answer []byte
+		requests.Go(func() { answer = s.do(200, "", "GET", dst+"/changeset?_expected=0", "") })
+		time.Sleep(300 * time.Millisecond) // for it to take its view
+		s.stage(fsm.Op{Type: fsm.OpPut, Path: "/" + dst, Data: []byte(`{"n":"second"}`), ACL: public})
+		inTime := time.Since(second) < time.Second
+		time.Sleep(time.Until(second.Add(1300 * time.Millisecond)))
+		for range slots {
+			hogEnds <- struct{}{}
+		}
+		if requests.Wait(); inTime {
+			s.has(answer, `"n":"second"`)
+		}
+		return inTime
+	})
 }

@@ -10,6 +10,7 @@ The two files of docs/how-to/cdn.md get the same test, and must also let everyth
 
 import argparse
 import base64
+import concurrent.futures
 import contextlib
 import http.client
 import itertools
@@ -249,6 +250,24 @@ def check_same_date(port, user):
     assert "Made-For" not in answer, "it has not come from the cache"
 
 
+def check_lock(port, user):
+    """Many readers of a new changeset cause one request, although the node makes that wait for its date."""
+    collection, readers = "/buckets/public/collections/new", 20
+
+    def made_for(reader):
+        status, answer, _ = ask(port, f"/v1{collection}/changeset?_expected={attempt}", {"Asked-By": str(reader)})
+        assert status == 200, status
+        return answer["Made-For"]
+
+    with concurrent.futures.ThreadPoolExecutor(readers) as pool:
+        for attempt in range(1, 4):  # a busy machine can outlast the lock
+            time.sleep(1 - time.time() % 1)  # the wait is longest when a second begins
+            write(port, "PUT", collection, user, {"data": {"n": attempt}})
+            if (requests := len(set(pool.map(made_for, range(readers))))) == 1:
+                return
+    raise AssertionError(f"{requests} of {readers} readers reach the node")
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     for name in ("quinto", "nginx", "varnishd"):
@@ -282,6 +301,7 @@ def main():
             for cache in ("cdn-nginx", "cdn-varnish"):
                 check_passing(ports[cache], users["alice"], files[1])
                 check_same_date(ports[cache], users["alice"])
+                check_lock(ports[cache], users["alice"])
         with running(start, folder, node, {"KINTO_READONLY": "true"}):  # only then may the hello view be kept
             check_both(["/v1/"], ["/v1/"])
     print("\n".join(sorted(set(wrong))) or "nobody got another's answer")
