@@ -66,7 +66,7 @@ var (
 	ErrSuperseded = errors.New("database was replaced")
 	// ErrFlushTimeout: the database was not made durable in time. Usually the disk is full or
 	// hangs.
-	ErrFlushTimeout = errors.New("flush did not finish in time")
+	ErrFlushTimeout = errors.New("the disk is full or too slow: a flush did not finish in time")
 	// ErrForeign: a sink or a reader does not come from this store.
 	ErrForeign = errors.New("not a sink or reader of this store")
 	// ErrSink: a snapshot sink was used in the wrong order.

@@ -201,6 +201,35 @@ func TestFlushTimeout(t *testing.T) {
 	snapshot(t, s, 10, 1)
 }
 
+// An operator who has asked for a backup reads this error in its status.
+func TestABackupOnAFullDiskFailsAndSaysWhy(t *testing.T) {
+	var full errorfs.Toggle
+	full.Injector = errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if op.Kind == errorfs.OpCreate {
+			return syscall.ENOSPC
+		}
+		return nil
+	})
+	o := testOptions(errorfs.Wrap(vfs.NewMem(), &full), testDir)
+	o.FlushTimeout = 100 * time.Millisecond
+	s := mustOpen(t, o)
+	apply(t, s, 1, 10, "a")
+	full.On()
+	for range 2 { // the second one finds the flush of the first
+		if _, _, err := s.OpenBackup(); !errors.Is(err, ErrFlushTimeout) || !strings.Contains(err.Error(), "disk is full") {
+			t.Error(err)
+		}
+	}
+	full.Off()
+	_, backup, err := s.OpenBackup()
+	for end := time.Now().Add(time.Minute); errors.Is(err, ErrFlushTimeout) && time.Now().Before(end); {
+		time.Sleep(10 * time.Millisecond)
+		_, backup, err = s.OpenBackup()
+	}
+	check(t, err)
+	check(t, backup.Close())
+}
+
 func TestAFlushWaitsForOneThatIsRunning(t *testing.T) {
 	s := mustOpen(t, testOptions(vfs.NewMem(), testDir))
 	h := s.Acquire()
