@@ -4,8 +4,11 @@ import (
 	"errors"
 	"io"
 	"strings"
+	"sync"
 	"testing"
 	"time"
+
+	"github.com/hashicorp/raft"
 
 	"quinto/cluster/membership"
 	"quinto/cluster/transport"
@@ -139,6 +142,37 @@ func TestANameIsNotFreedWhileAVoterIsAway(t *testing.T) {
 			if r, err := n.members.Removals(); err != nil || len(r.Barred) > 0 {
 				t.Error(r, err)
 			}
+		})
+	}
+}
+
+// The first command has freed the name, but has ended before a voter knew that.
+func TestARepeatedCommandAlsoWaitsUntilTheVotersHaveFreedAName(t *testing.T) {
+	t.Parallel()
+	for _, action := range []membership.Action{membership.ActionForget, membership.ActionReplace} {
+		t.Run(string(action), func(t *testing.T) {
+			t.Parallel()
+			s, logs := newSecret(t), map[string]*hangingLog{}
+			nodes := trio(t, func(c *Config) {
+				s.protect(t, c, io.Discard)
+				log := new(hangingLog)
+				logs[c.Name] = log
+				c.StallTimeout, c.WrapLog = time.Minute, func(s raft.LogStore) raft.LogStore { log.LogStore = s; return log }
+			})
+			ready(t, startNode(t, joining(t, s, "old", nodes[0])))
+			change(t, nodes[0], membership.ActionRemove, "old")
+			l := leaderOf(t, nodes...)
+			late, stuck := others(l, nodes)[0].cfg.Name, make(chan struct{})
+			logs[late].hang.Store(&stuck)
+			resume := sync.OnceFunc(func() { close(stuck) })
+			defer resume()
+			for attempt := range 2 {
+				if done := change(t, l, action, "old"); !strings.Contains(done, late) {
+					t.Errorf("attempt %d does not name %s: %s", attempt+1, late, done)
+				}
+			}
+			resume()
+			waitFor(t, "a plain success", func() bool { return !strings.Contains(change(t, l, action, "old"), "wait") })
 		})
 	}
 }

@@ -23,8 +23,8 @@ func (m *Manager) forgetName(ctx context.Context, name string) (string, error) {
 		return "", err
 	}
 	mayVote := setting(noVoteSetting+name, "") // which `cluster replace` leaves
-	if id == "" {
-		return name + " is not known", m.setSettings(ctx, mayVote)
+	if id == "" {                              // or an earlier command has freed it
+		return m.freeName(ctx, name, name+" is not known", mayVote)
 	}
 	done := "a new node can now use the name " + name
 	return m.freeName(ctx, name, done, mayVote, setting(removedSetting+id, name), setting(nodeSetting+name, ""))
@@ -33,13 +33,16 @@ func (m *Manager) forgetName(ctx context.Context, name string) (string, error) {
 // freeName replicates ops, which free the name of a removed node, and returns done. With TLS, a voter
 // that has missed them takes the next node of that name for the removed one, and the two could elect
 // nobody. So all voters must answer before, and are given time to put the change on their disks.
+// They also get that time if the name is free already, because the command that freed it may have been cut short.
 func (m *Manager) freeName(ctx context.Context, name, done string, ops ...fsm.Op) (string, error) {
-	if !m.mux.Secure() || !m.barred(name) {
+	if !m.mux.Secure() {
 		return done, m.setSettings(ctx, ops...)
 	}
-	if away := m.awaitVoters(ctx, anyStatus); len(away) > 0 {
-		return "", fmt.Errorf("%w: no answer from %s, which would refuse a new node called %q: start or remove it first, or use another name",
-			transport.ErrRefused, Names(away), name)
+	if m.barred(name) {
+		if away := m.awaitVoters(ctx, anyStatus); len(away) > 0 {
+			return "", fmt.Errorf("%w: no answer from %s, which would refuse a new node called %q: start or remove it first, or use another name",
+				transport.ErrRefused, Names(away), name)
+		}
 	}
 	if err := m.setSettings(ctx, ops...); err != nil {
 		return "", err
