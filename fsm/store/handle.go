@@ -81,7 +81,7 @@ func (h *Handle) discard() {
 func (s *Store) openDB(n uint64, mustExist bool) (*Handle, error) {
 	options, paced := s.pebbleOptions(mustExist), &pacedFS{FS: readaheadFS{s.fs}, used: &s.used}
 	if options.FS = paced; s.opts.Exit != nil {
-		options.FS = exitingFS{paced, s.path(dbName(n)), options.Logger, new(atomic.Bool)}
+		options.FS = exitingFS{paced, s.path(dbName(n)), options.Logger}
 	}
 	db, err := pebble.Open(s.path(dbName(n)), options)
 	if err != nil {

@@ -1,8 +1,9 @@
 package store
 
 import (
+	"bytes"
 	"fmt"
-	"strings"
+	"runtime/debug"
 	"sync/atomic"
 	"time"
 
@@ -221,21 +222,12 @@ func (l quietLogger) Fatalf(format string, args ...any) {
 	panic(err)
 }
 
-// exitingFS gives up when the folder of a database cannot be synced after a new marker. Pebble would
-// panic there, without a call of Fatalf. After a flush or a compaction it tries again.
+// exitingFS prevents the panic with which Pebble answers a failed sync of a folder after a new marker,
+// without a call of Fatalf. Other failed syncs reach Pebble, which repeats a flush or a compaction.
 type exitingFS struct {
 	vfs.FS
-	dir    string
-	log    pebble.Logger
-	marked *atomic.Bool // a marker waits for its sync
-}
-
-// Create implements vfs.FS.
-func (fs exitingFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
-	if fs.PathDir(name) == fs.dir && strings.HasPrefix(fs.PathBase(name), "marker.") {
-		fs.marked.Store(true)
-	}
-	return fs.FS.Create(name, category)
+	dir string // of the database
+	log pebble.Logger
 }
 
 // Unwrap implements vfs.FS.
@@ -244,23 +236,26 @@ func (fs exitingFS) Unwrap() vfs.FS { return fs.FS }
 // OpenDir implements vfs.FS.
 func (fs exitingFS) OpenDir(name string) (vfs.File, error) {
 	dir, err := fs.FS.OpenDir(name)
-	if err != nil || name != fs.dir { // a checkpoint can fail without harm
-		return dir, err
+	if err != nil {
+		return nil, err
 	}
-	return exitingDir{dir, fs}, nil
+	return exitingDir{dir, fs.log, name != fs.dir}, nil
 }
 
 type exitingDir struct {
 	vfs.File
-	fs exitingFS
+	log        pebble.Logger
+	checkpoint bool // need not outlive a crash
 }
 
-// Sync implements vfs.File.
+// Sync implements vfs.File. Only the stack tells a marker's sync from another one at the same time.
 func (d exitingDir) Sync() error {
-	marked := d.fs.marked.Swap(false)
 	err := d.File.Sync()
-	if err != nil && marked {
-		d.fs.log.Fatalf("its folder cannot be synced: %v", err)
+	if err == nil || !bytes.Contains(debug.Stack(), []byte("atomicfs.(*Marker).Move")) {
+		return err
 	}
-	return err
+	if !d.checkpoint {
+		d.log.Fatalf("its folder cannot be synced: %v", err)
+	}
+	return nil
 }
