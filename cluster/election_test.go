@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -65,5 +66,37 @@ func TestARestartedNodeIsOnlyReadyOnceItGetsEntries(t *testing.T) {
 	mustPut(t, l, "a")
 	if !within(3*time.Second, func() bool { return holds(n, "a") }) {
 		t.Error("it is ready, and gets no entries")
+	}
+}
+
+// One of four voters first loses its vote, and is then removed. In between it looks like a new node that
+// keeps up. If it got its vote back just after the removal, two running voters were no majority any more.
+func TestAVoterThatIsBeingRemovedIsNotPromoted(t *testing.T) {
+	t.Parallel()
+	var between, promoted atomic.Bool // between the two steps of a removal
+	slowRemoval := func(c *Config) {
+		c.OnChange = func(how, _ string, _ error) {
+			if how == string(membership.ActionDemote) {
+				between.Store(true)
+				within(2*time.Second, promoted.Load)
+				between.Store(false)
+			} else if how == string(membership.ActionPromote) && between.Load() {
+				promoted.Store(true)
+			}
+		}
+		c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLease = 2*time.Second, 2*time.Second, 2*time.Second // a next leader may promote
+	}
+	nodes := trio(t, slowRemoval)
+	l := leaderOf(t, nodes...)
+	c := testConfig(t, "x")
+	c.GossipAddr, c.Join = freeAddr(t), []string{l.cfg.GossipAddr}
+	ready(t, startNode(t, c))
+	waitFor(t, "four voters", func() bool { return l.members.Voters() == 4 })
+	change(t, l, membership.ActionRemove, "x")
+	if promoted.Load() {
+		t.Error("it got its vote back during its removal")
+	}
+	if within(time.Second, func() bool { return l.IsLeader() && l.members.IsMember("x") }) {
+		t.Error("it is a member again")
 	}
 }

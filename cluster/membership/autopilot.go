@@ -51,13 +51,17 @@ func (m *Manager) promote(kept map[string]time.Time) {
 	}
 }
 
-// giveVote promotes s, once it holds all files.
+// giveVote promotes s, once it holds all files. A voter that is being removed can lack its vote too,
+// and Raft would add it again if it is gone by now. So no other change may run beside this one.
 func (m *Manager) giveVote(s raft.Server) error {
+	m.joinMu.Lock()
+	defer m.joinMu.Unlock()
 	ctx, cancel := context.WithTimeout(m.ctx, ChangeTimeout)
 	defer cancel()
 	name := string(s.ID)
 	return m.node.ChangeVoters(ctx, &Change{Action: ActionPromote, Name: name}, func() error {
-		if now, err := m.Find(name); err != nil || now != s || m.Demoted(name) {
+		id, unread := m.KnownID(name) // a removal can have ended halfway
+		if now, err := m.Find(name); err != nil || unread != nil || now != s || m.Demoted(name) || m.Removed(id) {
 			return fmt.Errorf("%w: %q was changed in the meantime", transport.ErrRefused, name)
 		}
 		return m.changed(ActionPromote, s.ID, m.node.Await(ctx, m.Raft().AddVoter(s.ID, s.Address, 0, transport.CallTimeout)))
