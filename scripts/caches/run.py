@@ -45,6 +45,7 @@ bucket_cache_expires_seconds = 600
 collection_cache_expires_seconds = 600
 group_cache_expires_seconds = 600
 record_cache_expires_seconds = 600
+monitor.changes.record_cache_maximum_expires_seconds = 1
 version_prefix_redirect_ttl_seconds = 600
 """
 
@@ -268,6 +269,14 @@ def check_lock(port, user):
     raise AssertionError(f"{requests} of {readers} readers reach the node")
 
 
+def check_expired_monitor(port):
+    """The node answers the ETag of this list with an empty one. A cache that asked so would give that to all."""
+    for _ in range(2):
+        body = json.loads(ask(port, "/v1/buckets/monitor/collections/changes/records?_expected=1", {})[2])
+        assert body["data"], body
+        time.sleep(1.2)
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     for name in ("quinto", "nginx", "varnishd"):
@@ -295,13 +304,16 @@ def main():
             caches.enter_context(running([programs.nginx, "-p", folder, "-e", "stderr", "-c", "nginx.conf"], folder, ports["nginx"]))
             for cache in ("varnish", "cdn-varnish"):
                 caches.enter_context(running([programs.varnishd, "-F", "-j", "none", "-n", f"{folder}/{cache}", "-f", f"{folder}/{cache}.vcl", "-T", "none",
-                                              "-a", f"127.0.0.1:{ports[cache]}", "-p", "http_gzip_support=off", "-p", "default_grace=0", "-p", "http_resp_hdr_len=16k"], folder, ports[cache]))
+                                              "-a", f"127.0.0.1:{ports[cache]}", "-p", "http_gzip_support=off", "-p", "default_grace=0", "-p", "http_resp_hdr_len=16k",
+                                              "-p", "default_keep=60"],  # without it, an expired answer only stays for a moment
+                                             folder, ports[cache]))
             users, files = fill(node)
             check_both(routes(node, users["alice"]) + MORE_PATHS + files, [PUBLIC_LIST, "/main.3f2a9c1d.js"])
             for cache in ("cdn-nginx", "cdn-varnish"):
                 check_passing(ports[cache], users["alice"], files[1])
                 check_same_date(ports[cache], users["alice"])
                 check_lock(ports[cache], users["alice"])
+                check_expired_monitor(ports[cache])
         with running(start, folder, node, {"KINTO_READONLY": "true"}):  # only then may the hello view be kept
             check_both(["/v1/"], ["/v1/"])
     print("\n".join(sorted(set(wrong))) or "nobody got another's answer")
