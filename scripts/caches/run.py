@@ -269,6 +269,17 @@ def check_lock(port, user):
     raise AssertionError(f"{requests} of {readers} readers reach the node")
 
 
+def check_redirects(port):
+    """Firefox asks with quotes after a push. No cache keeps that redirect, so its readers must not take turns."""
+    def seconds(_):
+        begun = time.monotonic()
+        assert ask(port, "/v1/buckets/monitor/collections/changes/changeset?_expected=%221%22", {})[0] == 307
+        return time.monotonic() - begun
+
+    with concurrent.futures.ThreadPoolExecutor(100) as pool:  # a busy machine can be slow once
+        assert any(max(pool.map(seconds, range(400))) < 1 for _ in range(3)), "readers of a redirect wait for each other"
+
+
 def check_expired_monitor(port):
     """The node answers the ETag of this list with an empty one. A cache that asked so would give that to all."""
     for _ in range(2):
@@ -313,6 +324,7 @@ def main():
                 check_passing(ports[cache], users["alice"], files[1])
                 check_same_date(ports[cache], users["alice"])
                 check_lock(ports[cache], users["alice"])
+                check_redirects(ports[cache])
                 check_expired_monitor(ports[cache])
         with running(start, folder, node, {"KINTO_READONLY": "true"}):  # only then may the hello view be kept
             check_both(["/v1/"], ["/v1/"])
