@@ -2,6 +2,7 @@ package signer
 
 import (
 	"fmt"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -40,4 +41,31 @@ func TestAnEmptySignatureIsRenewedWhenAutographIsBack(t *testing.T) {
 	signature.Store("real")
 	s.awaitRound()
 	s.has(s.get(dst), `"signature":"real"`)
+}
+
+// Caches keep the changeset that does not verify, so the right one needs another timestamp. Nor
+// may it wait until signatures are old.
+func TestTheFirstRealSignatureGetsANewTimestamp(t *testing.T) {
+	for name, replace := range map[string]func(*site){
+		"by hand": func(s *site) { s.ask(200, "ed", toResign) },
+		"by the schedule": func(s *site) {
+			s.until("it is renewed", func() bool { return strings.Contains(string(s.get(dst)), `"signature":"real"`) })
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var signature atomic.Value
+			signature.Store("")
+			s := open(t, append(withStandIn(t, "main-workspace.c", func() []byte {
+				return fmt.Appendf(nil, `[{"signature":%q,"x5u":"","ref":""}]`, signature.Load())
+			}), renewSetting, "1")...)
+			s.put("a", "{}")
+			s.publish()
+			timestamp := func() canon.Value { return member(s.do(200, "", "GET", dst+"/changeset?_expected=0", ""), "timestamp") }
+			before := timestamp()
+			signature.Store("real")
+			if replace(s); canon.Equal(before, timestamp()) {
+				t.Errorf("the timestamp is still %s", before)
+			}
+		})
+	}
 }

@@ -297,14 +297,14 @@ func (p *publisher) sign(collection fsm.Path, metadata canon.Value) error {
 		putSignatures(p.tx, collection, receipt{digest(all), at, p.now, keys, sumOf(m, text(signatures[0], "signature"))}, signatures, metadata))
 }
 
-// messageAt returns what to sign for a copy, and its timestamp. It raises that from at if a restore or an
-// import has broken the signature, because caches keep the broken changeset under it.
+// messageAt returns what to sign for a copy, and its timestamp. It raises that from at if the signature is
+// empty, or a restore or an import has broken it, because caches keep the broken changeset under it.
 func (p *publisher) messageAt(collection fsm.Path, all []record, at fsm.Timestamp) (message, fsm.Timestamp, error) {
 	m, err1 := messageOf(all, at, p.work)
 	o, err2 := p.tx.Get(collection)
 	l, err3 := p.tx.List(collection.Child("records"))
 	last, _, err4 := receipts.Get(p.tx, rowOf(receipts, collection))
-	if err := cmp.Or(err1, err2, err3, err4); err != nil || signatureIn(o.Data) == "" || l.Revision >= fsm.StagedRevision {
+	if err := cmp.Or(err1, err2, err3, err4); err != nil || !wasSigned(o.Data) || l.Revision >= fsm.StagedRevision {
 		return m, at, err
 	}
 	if right, err := last.verifies(p.backend, m, o.Data); right || err != nil {

@@ -40,6 +40,11 @@ func signatureIn(metadata canon.Value) string {
 	return text(member(metadata, "signature"), "signature")
 }
 
+// wasSigned reports whether a copy has ever been signed, also if Autograph gave an empty signature.
+func wasSigned(metadata canon.Value) bool {
+	return member(metadata, "signature").Kind() == canon.Object
+}
+
 // sumOf ties a signature to its payload. It takes no public key, which Autograph need not tell.
 func sumOf(m message, signature string) string {
 	return plugins.Digest(string(m.hash[:]) + signature)
@@ -47,8 +52,8 @@ func sumOf(m message, signature string) string {
 
 // verifies reports whether the signature in the metadata of a copy is right for a payload.
 func (r receipt) verifies(b backend, m message, metadata canon.Value) (bool, error) {
-	if r.Signed == sumOf(m, signatureIn(metadata)) {
-		return true, nil
+	if signature := signatureIn(metadata); signature == "" || r.Signed == sumOf(m, signature) {
+		return signature != "", nil
 	}
 	const half = sha512.Size384
 	keys, err := b.publicKeys()

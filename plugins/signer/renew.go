@@ -8,11 +8,15 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"quinto/fsm"
 	"quinto/fsm/canon"
 	"quinto/plugins"
 )
+
+// renewEmptyAfter is how long a copy keeps an empty signature, which no client accepts.
+const renewEmptyAfter = time.Minute
 
 // renewer signs copies again that were overtaken, or whose signatures are old or were broken by a restore.
 // Nobody looks on, so it copies no metadata, and signs only records that were approved.
@@ -92,8 +96,9 @@ func (s *renewer) due(v *fsm.View, r resource, p fsm.Path, keys []string) (*rene
 	}
 	now, changed, seen := s.host.Now(), max(l.Revision, o.Revision, row.Revision), s.seen[p]
 	at := s.timeFor(p, l.Timestamp, now)
-	fresh := at == l.Timestamp && (s.renewAfter == 0 || int64(now-last.At) < s.renewAfter.Milliseconds())
-	if err := cmp.Or(err1, err2, err3, err4); err != nil || member(o.Data, "signature").Kind() != canon.Object {
+	age := time.Duration(now-last.At) * time.Millisecond
+	fresh := at == l.Timestamp && (s.renewAfter == 0 || age < s.renewAfter) && (signatureIn(o.Data) != "" || age < renewEmptyAfter)
+	if err := cmp.Or(err1, err2, err3, err4); err != nil || !wasSigned(o.Data) {
 		return nil, err
 	}
 	if seen.revision == changed && (fresh || seen.err != nil) {
