@@ -1,6 +1,9 @@
 package fsm
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 // Tally follows what one transaction adds to the usage of scopes, and holds it to limits. Its
 // compares say "at most so much is used". So writes to one scope only conflict if they would pass
@@ -12,7 +15,8 @@ type Tally struct {
 	scopes  []*tallied
 	byName  map[string]*tallied // only once there are many
 	freed   []Compare           // the deleted trees and dropped indexes, whose room the transaction may use
-	traded  bool                // an object grows into the room of a dropped index, so that together they add nothing
+	traded  bool                // something grows into room that the transaction frees, so that together they may add nothing
+	netting bool                // see Net
 }
 
 // NoLimit stands for a Measure that has no limit.
@@ -34,10 +38,13 @@ type tallied struct {
 	written  int64      // roughly the bytes that the transaction writes to the scope
 	emptied  bool       // the transaction has deleted it, so others can add nothing
 	added    indexRates // by how much the transaction has raised the rates of a collection
+	atNet    Usage      // what was used when Net was called
+	over     Path       // of the first operation since then that has passed a limit
 }
 
 // Excess says which limit an operation would pass.
 type Excess struct {
+	Path        Path // of the first operation that has passed a limit of Scope; empty with Deleted
 	Scope       string
 	Measure     Measure
 	Used, Limit int64
@@ -76,7 +83,7 @@ func (t *Tally) scope(name string) (s *tallied, err error) {
 	if err != nil {
 		return nil, err
 	}
-	s.before = s.used
+	s.before, s.atNet = s.used, s.used
 	if t.scopes = append(t.scopes, s); len(t.scopes) > fewScopes {
 		if t.byName == nil {
 			t.byName = map[string]*tallied{}
@@ -134,6 +141,35 @@ func (t *Tally) Follow(other *Tally) error {
 		}
 		*s = *known
 	}
+	t.netting = other.netting
+	return nil
+}
+
+// Net makes Add count operations also if they pass a limit, because later ones may make room for
+// them. The caller must call Settle before Finish.
+func (t *Tally) Net() {
+	for i := 0; i < len(t.scopes) && !t.netting; i++ {
+		t.scopes[i].atNet = t.scopes[i].used
+	}
+	t.netting = true
+}
+
+// Settle judges the operations since Net as if they were one. If it returns a limit, they are still
+// counted, and the transaction must not be proposed. Without Net, it returns nil.
+func (t *Tally) Settle() *Excess {
+	if !t.netting {
+		return nil
+	}
+	t.netting = false
+	for _, s := range t.scopes {
+		if s.over == "" {
+			continue
+		}
+		if excess := s.check(s.atNet, s.used.plus(s.atNet, -1), s.over); excess != nil {
+			return excess
+		}
+		s.over, t.traded = "", true
+	}
 	return nil
 }
 
@@ -175,8 +211,11 @@ func (t *Tally) Add(op *Op) (*Excess, error) {
 		more = t.free(t.find(string(op.Path)), op.Path)
 	}
 	for _, s := range scopes {
-		if excess := s.check(more); excess != nil {
-			return excess, nil
+		if excess := s.check(s.used, more, op.Path); excess != nil {
+			if !t.netting {
+				return excess, nil
+			}
+			s.over = cmp.Or(s.over, op.Path)
 		}
 	}
 	written := int64(systemRowBytes + 4*len(op.Path) + len(op.Data) + 2*len(op.ACL))
@@ -295,14 +334,15 @@ func (t *Tally) checkDeleted(user *tallied) (*Excess, error) {
 	return nil, err
 }
 
-// check compares a scope with its limits, and notes how much room the transaction needs.
-func (s *tallied) check(more Usage) *Excess {
+// check compares a scope that grows from base with its limits, and notes how much room the
+// transaction needs.
+func (s *tallied) check(base, more Usage, at Path) *Excess {
 	for m := range limited {
-		used, limit := s.used[m]+more[m], s.limits[m]
+		used, limit := base[m]+more[m], s.limits[m]
 		switch most := s.before[m] + limit - used; {
 		case limit == NoLimit || more[m] <= 0:
 		case used > limit:
-			return &Excess{Scope: s.name, Measure: Measure(m), Used: used, Limit: limit}
+			return &Excess{Path: at, Scope: s.name, Measure: Measure(m), Used: used, Limit: limit}
 		case !s.emptied && (s.most[m] == NoLimit || most < s.most[m]):
 			s.most[m] = most
 		}

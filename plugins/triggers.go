@@ -67,7 +67,7 @@ type Tx interface {
 	Write(user string, op fsm.Op) error
 	// Try calls f, and undoes what it has written. Beside the errors of f, it returns fsm.ErrTooLarge if
 	// that would not fit into a transaction of its own with room to spare. In Change.After, it
-	// returns the refusal of a quota that has no room for it beside what was written before.
+	// returns the refusal of a quota that has no room for its result beside what was written before.
 	Try(f func(tx Tx) error) error
 	// Annotate gives a name to the change that the request has just made to an object, such as
 	// "shop.events.OrderPaid". Notifiers can choose it by that name, and their Payload has the name as

@@ -120,33 +120,42 @@ func (t tx) Try(f func(plugins.Tx) error) error {
 		return fsm.ErrTooLarge
 	}
 	if c := t.p.follows; c != nil && c.hasQuotas() {
-		return c.tryQuotas(slices.Concat(t.p.ops, trial.ops))
+		return c.tryQuotas(t.p.ops, trial.ops)
 	}
 	return nil
 }
 
-// tryQuotas refuses operations that would pass a quota after those of p. It counts nothing for p.
-func (p *Plan) tryQuotas(ops []fsm.Op) error {
+// tryQuotas refuses steps of which one would pass a quota by its result. The first completes what p
+// has begun. It counts nothing for p.
+func (p *Plan) tryQuotas(steps ...[]fsm.Op) error {
 	trial := p.nested()
-	trial.tally = fsm.NewTally(p.view, trial.overlay, p.quotaOf)
-	if p.tally != nil {
-		if err := trial.tally.Follow(p.tally); err != nil {
-			return err
-		}
+	if err := trial.ownTally().Follow(p.ownTally()); err != nil {
+		return err
 	}
-	for _, op := range ops {
-		err := trial.checkQuotas(&op)
-		if full, ok := errors.AsType[*protocol.Error](err); ok {
-			bucket, collection := fsm.Scopes(op.Path)
-			full.Message = fmt.Sprintf("%s has no room for what this request prepares. %s", cmp.Or(collection, bucket), full.Message)
-		} else if err == nil {
-			_, err = trial.overlay.Stage(op)
+	for _, ops := range steps {
+		trial.tally.Net()
+		for _, op := range ops {
+			if err := trial.checkQuotas(&op); err != nil {
+				return noRoom(op.Path, err)
+			}
+			if _, err := trial.overlay.Stage(op); err != nil {
+				return err
+			}
 		}
-		if err != nil {
-			return err
+		if excess := trial.tally.Settle(); excess != nil {
+			return noRoom(excess.Path, refuseExcess(excess))
 		}
 	}
 	return nil
+}
+
+// noRoom names the place in the refusal of a quota, because the request does not write there.
+func noRoom(at fsm.Path, err error) error {
+	if full, ok := errors.AsType[*protocol.Error](err); ok {
+		bucket, collection := fsm.Scopes(at)
+		full.Message = fmt.Sprintf("%s has no room for what this request prepares. %s", cmp.Or(collection, bucket), full.Message)
+	}
+	return err
 }
 
 // Annotate implements plugins.Tx.

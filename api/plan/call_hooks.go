@@ -172,7 +172,9 @@ func (c *call) askBefore(old *fsm.Object, op *fsm.Op) (err error) {
 			return err
 		}
 	}
-	c.after = append(c.after, change.After...)
+	if c.after = append(c.after, change.After...); len(change.After) > 0 && old.Exists() && c.Kind.Name != "record" {
+		c.netQuotas()
+	}
 	if c.discard = change.Discard; change.New == nil || c.erasing {
 		return nil
 	}

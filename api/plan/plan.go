@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -111,7 +112,7 @@ func (p *Plan) Transaction() (fsm.Txn, error) {
 	if len(p.ops) == 0 {
 		return fsm.Txn{}, nil
 	}
-	if err := p.view.CheckFrozen(p.ops); err != nil {
+	if err := cmp.Or(p.view.CheckFrozen(p.ops), p.settleQuotas()); err != nil {
 		return fsm.Txn{}, err
 	}
 	if err := p.stageReservations(); err != nil {
@@ -288,6 +289,9 @@ func (p *Plan) decide(r *protocol.Request) (*reply.Reply, error) {
 	}
 	out, err := p.dispatch(r)
 	p.erasing = false
+	if full := p.settleQuotas(); err == nil && full != nil {
+		out, err = nil, full
+	}
 	if p.sender.Identity != nil && p.sender.Err() != nil {
 		return nil, p.sender.Err() // some group could not be read, so every other result may be wrong
 	}

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/http"
@@ -58,14 +59,38 @@ func (p *Plan) checkQuotas(op *fsm.Op) error {
 	if err := p.checkItemQuota(op); err != nil {
 		return err
 	}
+	excess, err := p.ownTally().Add(op)
+	return cmp.Or(err, refuseExcess(excess))
+}
+
+func (p *Plan) ownTally() *fsm.Tally {
 	if p.tally == nil {
 		p.tally = fsm.NewTally(p.view, p.overlay, p.quotaOf)
 	}
-	excess, err := p.tally.Add(op)
-	if excess != nil {
-		return overQuota(excessFormat(excess), excess.Used, excess.Limit)
+	return p.tally
+}
+
+// netQuotas lets the rest of a request, or of a part of a batch, be judged by its result. Nobody can
+// choose an order in which a plugin's writes to several collections always make room first.
+func (p *Plan) netQuotas() {
+	if p.depth == 0 && p.hasQuotas() && !p.imagined {
+		p.ownTally().Net()
 	}
-	return err
+}
+
+// settleQuotas ends netQuotas. Its refusal comes after the operations were staged, so it ends a batch.
+func (p *Plan) settleQuotas() error {
+	if p.tally == nil {
+		return nil
+	}
+	return refuseExcess(p.tally.Settle())
+}
+
+func refuseExcess(e *fsm.Excess) error {
+	if e == nil {
+		return nil
+	}
+	return overQuota(excessFormat(e), e.Used, e.Limit)
 }
 
 // checkItemQuota refuses an object that is too large. One from before the quota may keep its size, so

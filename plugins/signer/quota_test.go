@@ -98,3 +98,66 @@ func TestAQuotaThatFillsAfterTheRequestStopsTheApproval(t *testing.T) {
 	s.ask(507, "rev", toSign)
 	s.serves(dst)
 }
+
+func padded(n int) string { return `{"a":"` + strings.Repeat("x", n) + `"}` }
+
+// overfill puts the creator of the workspace far beyond his quota.
+func (s *site) overfill() {
+	s.stage(fsm.Op{Type: fsm.OpPut, Path: "/" + workspace + "/collections/z", Data: []byte(padded(200_000))})
+}
+
+// Each write of a step was judged alone, so one that came before the room was made got a 507.
+func TestAStepIsJudgedByItsResult(t *testing.T) {
+	t.Run("metadata make room for records", func(t *testing.T) {
+		s := open(t, "quotas.bucket_main_max_bytes", "30000", "includes", "kinto_remote_settings kinto.plugins.quotas")
+		s.do(200, "ed", "PATCH", src, `{"data":{"flags":`+padded(20_000)+`}}`)
+		s.put("a", "{}")
+		s.publish()
+		s.do(200, "ed", "PATCH", src, `{"data":{"flags":[]}}`)
+		s.put("a", padded(20_000))
+		s.publish()
+	})
+	t.Run("the preview makes room for the source", func(t *testing.T) {
+		s := open(t, "quinto.quota_user_bytes", "100000")
+		s.put("a", padded(20_000))
+		s.publish()
+		s.put("a", padded(28_000))
+		s.ask(200, "ed", toReview)
+		s.put("a", "{}")
+		s.do(201, "ed", "PUT", "buckets/other", `{"data":`+padded(30_000)+`}`)
+		s.ask(200, "ed", toRollback)
+	})
+	t.Run("a rollback beyond the quota", func(t *testing.T) {
+		s := open(t, "quinto.quota_user_bytes", "100000")
+		s.put("a", padded(20_000))
+		s.ask(200, "ed", toReview)
+		s.overfill()
+		s.ask(200, "ed", toRollback)
+		s.serves(pre)
+	})
+	t.Run("a withdrawal beyond the quota, by a reviewer with a longer name", func(t *testing.T) {
+		s := open(t, "quinto.quota_user_bytes", "100000")
+		s.do(200, "ed", "PATCH", workspace+"/groups/c-reviewers", `{"data":{"members":["basicauth:rev","basicauth:second"]}}`)
+		s.put("a", padded(2000))
+		s.publish()
+		s.overfill()
+		s.do(200, "ed", "DELETE", src+"/records/a", "")
+		s.ask(200, "ed", toReview)
+		s.ask(200, "second", toSign)
+		s.serves(dst)
+	})
+}
+
+func TestAStepGivesNoRoomBeyondWhatItFrees(t *testing.T) {
+	s := open(t, "quinto.quota_user_bytes", "100000")
+	s.put("a", padded(2000))
+	s.overfill()
+	s.do(507, "ed", "PATCH", src, `{"data":{"flags":`+padded(100)+`}}`)
+	s.do(507, "ed", "PATCH", src, `{"data":{"status":"to-rollback","flags":`+padded(5000)+`}}`)
+	// A batch does not use the room of a step, nor does it go on uncounted after a refused one.
+	grow := part("PUT", src+"/records/b", padded(100))
+	for _, step := range []string{`{"status":"to-rollback","flags":` + padded(1<<20) + `}`, `{"status":"to-rollback"}`} {
+		s.batch(0, "ed", part("PATCH", src, step), grow)
+		s.do(404, "ed", "GET", src+"/records/b", "")
+	}
+}

@@ -25,9 +25,6 @@ func byID(a, b record) int { return strings.Compare(a.id, b.id) }
 // difference is a record as it is, and as it should be.
 type difference struct{ old, new record }
 
-// growth is 1 if the record grows, and otherwise 0.
-func (d difference) growth() int { return max(0, cmp.Compare(len(d.new.data), len(d.old.data))) }
-
 // differences are sorted by id.
 type differences []difference
 
@@ -68,10 +65,10 @@ func (all differences) apply(have []record) []record {
 }
 
 // inOrder returns the differences as the original writes them: records that exist before new ones, and the
-// newest first. But those that grow come after the others, which may make room for them in a quota.
+// newest first.
 func (all differences) inOrder() differences {
 	return slices.SortedStableFunc(slices.Values(all), func(a, b difference) int {
-		return cmp.Or(cmp.Compare(a.growth(), b.growth()), cmp.Compare(b.old.time, a.old.time), cmp.Compare(b.new.time, a.new.time))
+		return cmp.Or(cmp.Compare(b.old.time, a.old.time), cmp.Compare(b.new.time, a.new.time))
 	})
 }
 
