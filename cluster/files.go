@@ -206,7 +206,8 @@ func (n *Node) changeVoters(ctx context.Context, c *membership.Change, change fu
 		return err
 	}
 	n.goRun(func() { // the change may still be on its way
-		_ = await(n.ctx, n.raft.Barrier(0))
+		// Not Raft's Barrier: the state never gets that entry, and reads would wait for it.
+		_ = await(n.ctx, n.raft.Apply(fsm.EncodeGroup(n.members.ClusterID(), nil), 0))
 		n.gate.Release(wholeGate)
 	})
 	return err
