@@ -111,8 +111,7 @@ func (n *Node) closeGate(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	nothing := func(*fsm.View) (fsm.Txn, error) { return fsm.Txn{}, nil }
-	if _, err = n.prop.submit(ctx, &proposal{plan: nothing, done: make(chan struct{})}); err == nil {
+	if err = n.prop.drain(ctx); err == nil {
 		err = n.Confirm(ctx, t.number)
 	}
 	if err != nil {

@@ -3,6 +3,8 @@ package cluster
 import (
 	"context"
 	"errors"
+	"fmt"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -90,5 +92,83 @@ func TestReadsGoOnAfterAChangeHasTimedOut(t *testing.T) {
 			t.Fatalf("a read on %s: %v", n.Name(), err)
 		}
 		v.Close()
+	}
+}
+
+// keepsWriting fails unless one of the nodes can still commit.
+func keepsWriting(t *testing.T, nodes ...*slowNode) {
+	t.Helper()
+	if !within(20*time.Second, func() bool {
+		return slices.ContainsFunc(nodes, func(n *slowNode) bool { _, err := n.Propose(t.Context(), put("a")); return err == nil })
+	}) {
+		t.Errorf("no write succeeds; the members are %v", nodes[0].members.Servers())
+	}
+}
+
+// Until its removal is committed, a node answers like any other. If a majority needed it afterwards,
+// only a recovery would help, because its folder is refused forever.
+func TestNoChangeReliesOnANodeWhoseRemovalHasTimedOut(t *testing.T) {
+	t.Parallel()
+	// next makes a change while the disk of gone still hangs, and lets the other disk go on meanwhile.
+	next := func(t *testing.T, l, gone *slowNode, resume func(), c membership.Change) {
+		resumeGone := gone.hang(t)
+		giveUp(t, l, membership.ActionRemove, gone.Name())
+		time.AfterFunc(500*time.Millisecond, resume)
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		defer cancel()
+		t.Log(l.ChangeMember(ctx, c, nil))
+		gone.mux.Sever(true)
+		resumeGone()
+	}
+	for _, action := range []membership.Action{membership.ActionRemove, membership.ActionDemote} {
+		t.Run(fmt.Sprint(action, " another"), func(t *testing.T) {
+			t.Parallel()
+			l, a, b := slowTrio(t, nil)
+			next(t, l, a, b.hang(t), membership.Change{Action: action, Name: "b"})
+			keepsWriting(t, l, b)
+		})
+	}
+	for name, replica := range map[string]bool{"promote it": true, "the leader promotes it": false} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			l := startSlow(t, "l", nil, nil, func(c *Config) {
+				c.PromoteAfter = 2 * time.Second
+				c.OnChange = func(how, _ string, _ error) {
+					if how == string(membership.ActionPromote) {
+						t.Error("a removed folder has got a vote")
+					}
+				}
+			})
+			x := startSlow(t, "x", l, nil, func(c *Config) { c.Replica = replica })
+			waitFor(t, "its admission", func() bool { return x.caughtUp.Load() && !x.abstains() })
+			time.Sleep(500 * time.Millisecond) // for the leader to see it keep up
+			resume := l.hang(t)
+			giveUp(t, l, membership.ActionRemove, "x")
+			if time.AfterFunc(2*time.Second, resume); replica {
+				t.Log(l.members.Change(t.Context(), &membership.Change{Action: membership.ActionPromote, Name: "x"}))
+			}
+			waitFor(t, "the removal", func() bool { return !l.members.IsMember("x") })
+		})
+	}
+}
+
+// An earlier leader has recorded the removal, and a command that has waited for the election comes at once.
+func TestNoChangeReliesOnANodeWhoseRemovalIsOnlyRecorded(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"a", "l"} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			l, a, _ := slowTrio(t, nil)
+			gone := map[string]*slowNode{"a": a, "l": l}[name]
+			resume := a.hang(t)
+			setSettings(t, l.testNode, "removed/"+gone.ident.Get().ID, name)
+			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+			defer cancel()
+			t.Log(l.members.Change(ctx, &membership.Change{Action: membership.ActionDemote, Name: "b"}))
+			if s, _ := l.members.Find("b"); s.Suffrage != raft.Voter && l.members.IsMember(name) {
+				t.Errorf("the majority needs %s: %v", name, l.members.Servers())
+			}
+			resume()
+		})
 	}
 }

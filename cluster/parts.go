@@ -61,6 +61,8 @@ func (p forParts) OnProgress(s raft.Server, st *health.Status) { p.noteProgress(
 
 func (forParts) Await(ctx context.Context, f raft.Future) error { return await(ctx, f) }
 
+func (p forParts) Drain(ctx context.Context) error { return p.prop.drain(ctx) }
+
 func (p forParts) ChangeVoters(ctx context.Context, c *membership.Change, change func() error) error {
 	return p.changeVoters(ctx, c, change)
 }

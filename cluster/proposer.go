@@ -154,6 +154,13 @@ func (q *proposer) submit(ctx context.Context, p *proposal) (fsm.Result, error) 
 	return result, err
 }
 
+// drain returns when all earlier proposals have ended, also those whose callers have given up.
+func (q *proposer) drain(ctx context.Context) error {
+	nothing := func(*fsm.View) (fsm.Txn, error) { return fsm.Txn{}, nil }
+	_, err := q.submit(ctx, &proposal{plan: nothing, done: make(chan struct{})})
+	return err
+}
+
 // await queues p and waits for its result.
 func (q *proposer) await(ctx context.Context, p *proposal) (fsm.Result, error) {
 	ctx, cancel := context.WithTimeout(ctx, q.n.cfg.ApplyTimeout)

@@ -58,10 +58,12 @@ func (m *Manager) giveVote(s raft.Server) error {
 	defer m.joinMu.Unlock()
 	ctx, cancel := context.WithTimeout(m.ctx, ChangeTimeout)
 	defer cancel()
+	if err := m.settle(ctx); err != nil {
+		return err
+	}
 	name := string(s.ID)
 	return m.node.ChangeVoters(ctx, &Change{Action: ActionPromote, Name: name}, func() error {
-		id, unread := m.KnownID(name) // a removal can have ended halfway
-		if now, err := m.Find(name); err != nil || unread != nil || now != s || m.Demoted(name) || m.Removed(id) {
+		if now, err := m.Find(name); err != nil || now != s || m.Demoted(name) {
 			return fmt.Errorf("%w: %q was changed in the meantime", transport.ErrRefused, name)
 		}
 		return m.changed(ActionPromote, s.ID, m.node.Await(ctx, m.Raft().AddVoter(s.ID, s.Address, 0, transport.CallTimeout)))

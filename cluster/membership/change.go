@@ -59,6 +59,11 @@ func (m *Manager) Change(ctx context.Context, c *Change) (string, error) {
 	if !m.node.IsLeader() || m.Raft().State() != raft.Leader {
 		return "", fsm.ErrNotLeader
 	}
+	if c.Action != ActionTransfer { // which must work while nothing can be committed
+		if err := m.settle(ctx); err != nil {
+			return "", err
+		}
+	}
 	var (
 		done string
 		err  error

@@ -144,7 +144,11 @@ func (m *Manager) reconcile() error {
 	defer v.Close()
 	ctx, cancel := context.WithTimeout(m.ctx, transport.CallTimeout)
 	defer cancel()
-	if err := m.endRemovals(ctx, v); err != nil {
+	if m.joinMu.TryLock() { // otherwise the next round does it
+		err = m.endRemovals(ctx)
+		m.joinMu.Unlock()
+	}
+	if err != nil {
 		return err
 	}
 	var ops []fsm.Op

@@ -59,6 +59,8 @@ type Node interface {
 	Now() fsm.Timestamp
 	// Propose replicates t, on the leader.
 	Propose(ctx context.Context, t fsm.Txn) (fsm.Result, error)
+	// Drain waits until all earlier proposals have ended, on the leader.
+	Drain(ctx context.Context) error
 	// Await waits for a change of Raft's configuration, but only until ctx ends.
 	Await(ctx context.Context, f raft.Future) error
 	// ElectAtOnce makes it stand for election, if it is the only member.

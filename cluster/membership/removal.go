@@ -34,26 +34,26 @@ func (m *Manager) leaveCluster(why string) {
 	}
 }
 
-// endRemovals finishes removals that an earlier leader recorded but did not complete: it removes
-// the nodes from Raft's configuration.
-func (m *Manager) endRemovals(ctx context.Context, v *fsm.View) error {
+// settle finishes the removals that earlier commands have begun. Such a node may still answer, but its
+// folder is refused forever, so no change may count on it. The caller holds joinMu.
+func (m *Manager) settle(ctx context.Context) error {
+	if err := m.node.Drain(ctx); err != nil {
+		return err
+	}
+	if m.Removed(m.ident.Get().ID) {
+		return fsm.ErrNotLeader
+	}
+	return m.endRemovals(ctx)
+}
+
+// endRemovals finishes removals that were recorded but not completed: it removes the nodes from
+// Raft's configuration. The caller holds joinMu.
+func (m *Manager) endRemovals(ctx context.Context) error {
 	for _, s := range m.Servers() {
-		id, err := v.Setting(nodeSetting + string(s.ID))
-		if err != nil || id == nil || string(s.ID) == m.name {
-			continue
-		}
-		gone, err := v.Setting(removedSetting + string(id))
-		if err != nil || gone == nil {
-			continue
-		}
-		m.joinMu.Lock()
-		// In the meantime an empty folder may have joined under that name.
-		if now, known := m.KnownID(string(s.ID)); known == nil && now == string(id) {
-			err = m.dropServer(ctx, s.ID)
-		}
-		m.joinMu.Unlock()
-		if err != nil {
-			return err
+		if id, _ := m.KnownID(string(s.ID)); string(s.ID) != m.name && m.Removed(id) {
+			if err := m.dropServer(ctx, s.ID); err != nil {
+				return err
+			}
 		}
 	}
 	return nil

@@ -33,6 +33,9 @@ func (m *Manager) replaceLost(ctx context.Context, r *JoinRequest) (free bool, e
 			}
 			return false, fmt.Errorf("%w: %w", kind, err)
 		}
+		if err := m.settle(ctx); err != nil {
+			return false, err
+		}
 		if _, err := m.removeMember(ctx, &Change{Action: ActionReplace, Name: string(s.ID)}); err != nil {
 			return false, err
 		}
