@@ -172,3 +172,25 @@ func TestNoChangeReliesOnANodeWhoseRemovalIsOnlyRecorded(t *testing.T) {
 		})
 	}
 }
+
+// The leader has seen it keep up, but then waits for another change.
+func TestANodeThatDiesWhileItsPromotionWaitsGetsNoVote(t *testing.T) {
+	t.Parallel()
+	slow := make(chan struct{})
+	l := startSlow(t, "l", nil, nil, func(c *Config) {
+		c.PromoteAfter = 2 * time.Second
+		c.OnChange = func(how, _ string, _ error) {
+			if how == string(membership.ActionDemote) {
+				<-slow
+			}
+		}
+	})
+	ready(t, startSlow(t, "r", l, nil, func(c *Config) { c.Replica = true }).testNode)
+	x := startSlow(t, "x", l, nil)
+	waitFor(t, "its admission", func() bool { return x.caughtUp.Load() && !x.abstains() })
+	time.AfterFunc(3*time.Second, func() { x.mux.Sever(true); close(slow) })
+	change(t, l.testNode, membership.ActionDemote, "r")
+	if within(2*time.Second, func() bool { return l.members.Voters() > 1 }) {
+		t.Error("a majority needs the dead node")
+	}
+}

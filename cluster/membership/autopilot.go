@@ -62,12 +62,11 @@ func (m *Manager) giveVote(s raft.Server) error {
 		return err
 	}
 	name := string(s.ID)
-	return m.node.ChangeVoters(ctx, &Change{Action: ActionPromote, Name: name}, func() error {
-		if now, err := m.Find(name); err != nil || now != s || m.Demoted(name) {
-			return fmt.Errorf("%w: %q was changed in the meantime", transport.ErrRefused, name)
-		}
-		return m.changed(ActionPromote, s.ID, m.node.Await(ctx, m.Raft().AddVoter(s.ID, s.Address, 0, transport.CallTimeout)))
-	})
+	if now, err := m.Find(name); err != nil || now != s || m.Demoted(name) {
+		return fmt.Errorf("%w: %q was changed in the meantime", transport.ErrRefused, name)
+	}
+	_, err := m.promoteMember(ctx, &Change{Action: ActionPromote, Name: name}) // which asks again whether it keeps up
+	return err
 }
 
 // autopilot removes at most one dead member.
