@@ -194,3 +194,17 @@ func TestANodeThatDiesWhileItsPromotionWaitsGetsNoVote(t *testing.T) {
 		t.Error("a majority needs the dead node")
 	}
 }
+
+// The mark of a read replica would stay, and keep the vote from a node that replaces this one.
+func TestAPromotionUndoesADemotionThatHasTimedOut(t *testing.T) {
+	t.Parallel()
+	l, a, b := slowTrio(t, nil)
+	resumeA, resumeB := a.hang(t), b.hang(t)
+	giveUp(t, l, membership.ActionDemote, "a")
+	resumeA()
+	resumeB()
+	waitFor(t, "the mark", func() bool { return l.members.Demoted("a") })
+	if change(t, l.testNode, membership.ActionPromote, "a"); l.members.Demoted("a") {
+		t.Error("it is still marked as a read replica")
+	}
+}

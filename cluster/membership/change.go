@@ -253,8 +253,8 @@ func (m *Manager) promoteMember(ctx context.Context, c *Change) (string, error) 
 	if err != nil {
 		return "", err
 	}
-	if s.Suffrage == raft.Voter {
-		return c.Name + " already has a vote", nil
+	if s.Suffrage == raft.Voter { // a demotion can have ended halfway
+		return c.Name + " already has a vote", m.setSettings(ctx, setting(noVoteSetting+c.Name, ""))
 	}
 	commit := m.Raft().CommitIndex()
 	switch st, err := m.askMember(ctx, s); {
