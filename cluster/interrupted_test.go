@@ -12,6 +12,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"quinto/cluster/membership"
+	"quinto/cluster/transport"
+	"quinto/cluster/wire"
 	"quinto/fsm"
 )
 
@@ -206,5 +208,30 @@ func TestAPromotionUndoesADemotionThatHasTimedOut(t *testing.T) {
 	waitFor(t, "the mark", func() bool { return l.members.Demoted("a") })
 	if change(t, l.testNode, membership.ActionPromote, "a"); l.members.Demoted("a") {
 		t.Error("it is still marked as a read replica")
+	}
+}
+
+// A node reports its new address, and waits for the leader, which is just removing it.
+func TestAJoinThatWaitsForTheRemovalOfItsNodeIsRefused(t *testing.T) {
+	t.Parallel()
+	var during func()
+	l := startSlow(t, "l", nil, nil, func(c *Config) {
+		c.OnChange = func(how, _ string, _ error) {
+			if how == string(membership.ActionDemote) {
+				during()
+			}
+		}
+	})
+	x := startSlow(t, "x", l, nil)
+	ready(t, x.testNode)
+	request := wire.Encode(&membership.JoinRequest{Name: "x", ID: x.ident.Get().ID, Addr: freeAddr(t), Level: uint64(fsm.FeatureCurrent)})
+	answer := make(chan transport.Status, 1)
+	during = func() {
+		go func() { status, _ := l.members.ServeJoin(t.Context(), request); answer <- status }()
+		time.Sleep(300 * time.Millisecond)
+	}
+	change(t, l.testNode, membership.ActionRemove, "x")
+	if status := <-answer; status != transport.StatusRemoved {
+		t.Errorf("status %d, members %s", status, memberList(l.testNode))
 	}
 }

@@ -75,7 +75,10 @@ func (m *Manager) ServeJoin(ctx context.Context, payload []byte) (transport.Stat
 	}
 	m.joinMu.Lock()
 	defer m.joinMu.Unlock()
-	if err := m.admitNode(ctx, r); err != nil {
+	if err = m.checkJoin(r); err == nil { // it may have waited for its own removal
+		err = m.admitNode(ctx, r)
+	}
+	if err != nil {
 		m.logRefusedJoin(r.Name, err)
 		return joinStatus(err)
 	}
