@@ -235,3 +235,42 @@ func TestAJoinThatWaitsForTheRemovalOfItsNodeIsRefused(t *testing.T) {
 		t.Errorf("status %d, members %s", status, memberList(l.testNode))
 	}
 }
+
+// The leader still knows for how long the name has been silent.
+func TestAutopilotKeepsTheSuccessorOfADeadNode(t *testing.T) {
+	t.Parallel()
+	l := startSlow(t, "l", nil, nil, func(c *Config) { c.RemoveDead, c.DeadAfter, c.ExchangeInterval = true, time.Second, 3*time.Second })
+	a, b := startSlow(t, "a", l, nil), startSlow(t, "b", l, nil)
+	ready(t, a.testNode, b.testNode)
+	lose(t, a.testNode)
+	waitFor(t, "its death", func() bool { return l.monitor.Dead("a", time.Second) })
+	change(t, l.testNode, membership.ActionReplace, "a")
+	next := startNode(t, a.cfg)
+	waitFor(t, "its vote", func() bool { return l.members.Voters() == 3 || next.Err() != nil })
+	if next.Err() != nil {
+		t.Error(next.Err())
+	}
+}
+
+// The autopilot counts five voters, and then waits for a command that removes one.
+func TestAutopilotCountsTheVotersAfterAnotherChange(t *testing.T) {
+	t.Parallel()
+	l := startSlow(t, "l", nil, new(testFileStore), func(c *Config) {
+		c.RemoveDead, c.DeadAfter, c.MinVoters, c.ExchangeInterval = true, 2*time.Second, 4, 100*time.Millisecond
+	})
+	var rest []*testNode
+	for _, name := range []string{"a", "b", "c", "d"} {
+		rest = append(rest, startSlow(t, name, l, nil).testNode)
+	}
+	ready(t, rest...)
+	_, _, release, err := l.LockVoters(t.Context()) // an upload
+	if err != nil {
+		t.Fatal(err)
+	}
+	rest[0].crash(t)
+	time.AfterFunc(4*time.Second, release)
+	change(t, l.testNode, membership.ActionRemove, "b")
+	if within(2*time.Second, func() bool { return l.members.Voters() < 4 }) {
+		t.Error("too few voters are left:", memberList(l.testNode))
+	}
+}

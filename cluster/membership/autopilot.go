@@ -74,6 +74,8 @@ func (m *Manager) autopilot() {
 	if !m.cfg.RemoveDead || time.Since(m.lastRemoval) < removalInterval && !m.lastRemoval.IsZero() {
 		return
 	}
+	m.joinMu.Lock() // before it counts the voters
+	defer m.joinMu.Unlock()
 	for _, s := range m.Servers() {
 		name := string(s.ID)
 		if name == m.name || !m.monitor.Dead(name, m.cfg.DeadAfter) {
@@ -82,12 +84,15 @@ func (m *Manager) autopilot() {
 		if s.Suffrage == raft.Voter && m.Voters()-1 < m.cfg.MinVoters {
 			continue // too few voters would be left
 		}
+		if m.answers(m.ctx, s) != "" {
+			continue // the silence was that of an earlier folder with its name
+		}
 		ctx, cancel := context.WithTimeout(m.ctx, transport.CallTimeout)
 		action := ActionRemove
 		if m.cfg.LostAfter > 0 { // its machine may come back with an empty folder
 			action = ActionReplace
 		}
-		done, err := m.Change(ctx, &Change{Action: action, Name: name})
+		done, err := m.change(ctx, &Change{Action: action, Name: name})
 		cancel()
 		if err != nil {
 			m.log.Warn("cannot remove a dead member", "node", name, "error", err)

@@ -55,6 +55,11 @@ func (c *Change) Fields() wire.Fields {
 func (m *Manager) Change(ctx context.Context, c *Change) (string, error) {
 	m.joinMu.Lock()
 	defer m.joinMu.Unlock()
+	return m.change(ctx, c)
+}
+
+// change is Change for a caller that holds joinMu.
+func (m *Manager) change(ctx context.Context, c *Change) (string, error) {
 	// The change before this one may just have handed over, which Raft knows first.
 	if !m.node.IsLeader() || m.Raft().State() != raft.Leader {
 		return "", fsm.ErrNotLeader
