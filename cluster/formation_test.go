@@ -93,3 +93,38 @@ func TestHaltedLeaderHandsOver(t *testing.T) {
 		t.Error("the halted node does not report why")
 	}
 }
+
+// Addresses get reused, and Raft refuses a configuration that has one twice.
+func TestNodesTakeEachOthersAddresses(t *testing.T) {
+	t.Parallel()
+	if raceDetector {
+		t.Skip("a data race in the raft library, see raceDetector")
+	}
+	for name, running := range map[string]int{"all": 3, "one stays away": 2} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			old := trio(t, nil)
+			sameState(t, old...)
+			for _, n := range old {
+				n.stop(t)
+			}
+			var nodes []*testNode
+			for i := range running {
+				c := old[i].cfg
+				c.ClusterAddr = old[(i+1)%3].cfg.ClusterAddr
+				nodes = append(nodes, startNode(t, c))
+			}
+			c := testConfig(t, "x")
+			c.GossipAddr, c.Join = freeAddr(t), old[0].cfg.Join
+			if x := startNode(t, c); !within(30*time.Second, func() bool { return x.Ready() == nil }) {
+				t.Error("a new node:", x.Ready())
+			}
+			for i, n := range nodes {
+				var known []membership.KnownNode
+				if !within(10*time.Second, func() bool { known, _, _ = n.KnownNodes(); return known[i].Cluster == n.cfg.ClusterAddr }) {
+					t.Errorf("it is at %s, not at %v", n.cfg.ClusterAddr, known[i])
+				}
+			}
+		})
+	}
+}

@@ -121,15 +121,24 @@ func (c *Cluster) PeerAddr(name, fallback string) string {
 	if name == c.name {
 		return c.addr
 	}
-	_, addr, ok := strings.Cut(fallback, "@")
-	if !ok {
-		addr = fallback
-	}
+	addr := withoutName(fallback)
 	if p, ok := c.gossip.Peer(name); ok && (!c.mux.Secure() || addr == "" || c.mux.HasFailed(name, addr)) {
 		return p.Addr
 	}
 	return addr
 }
+
+// entryAddr returns what Raft's configuration should have as the address of a member. Raft refuses an
+// address twice, so the name stands before it if another member is still listed there.
+func (c *Cluster) entryAddr(name, addr string) raft.ServerAddress {
+	if slices.ContainsFunc(c.Servers(), func(s raft.Server) bool { return string(s.Address) == addr && string(s.ID) != name }) {
+		return transport.RaftAddress(name, addr)
+	}
+	return raft.ServerAddress(addr)
+}
+
+// withoutName returns an address without the name that may stand before an "@".
+func withoutName(addr string) string { return addr[strings.IndexByte(addr, '@')+1:] }
 
 // knows reports whether the node called name, as proved by a certificate, belongs to the cluster,
 // as far as this node can tell. A new node without members has nothing to give away yet.

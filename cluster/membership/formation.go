@@ -209,7 +209,7 @@ func (m *Manager) callJoin(name, addr string) (*JoinAnswer, error) {
 // nothing to do.
 func (m *Manager) checkOwnEntry() bool {
 	for _, s := range m.Servers() {
-		if string(s.ID) != m.name || string(s.Address) == m.addr {
+		if string(s.ID) != m.name || withoutName(string(s.Address)) == m.addr {
 			continue
 		}
 		if l, ok := m.CurrentLeader(); ok && !l.Self {

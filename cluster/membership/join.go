@@ -198,7 +198,7 @@ func (m *Manager) admitNode(ctx context.Context, r *JoinRequest) error {
 // was cut off or could not store it. So it is written again. That is rare: only a node that got no
 // answer asks twice.
 func (m *Manager) addServer(r *JoinRequest) error {
-	id, addr := raft.ServerID(r.Name), raft.ServerAddress(r.Addr)
+	id, addr := raft.ServerID(r.Name), m.entryAddr(r.Name, r.Addr)
 	for _, s := range m.Servers() {
 		if s.ID == id && s.Suffrage == raft.Voter {
 			return m.Raft().AddVoter(id, addr, 0, transport.CallTimeout).Error()

@@ -172,8 +172,8 @@ func (m *Manager) reconcile() error {
 // checkOwnAddress corrects the configuration when the leader itself has a new address.
 func (m *Manager) checkOwnAddress() error {
 	for _, s := range m.Servers() {
-		if string(s.ID) == m.name && string(s.Address) != m.addr && s.Suffrage == raft.Voter {
-			return m.Raft().AddVoter(s.ID, raft.ServerAddress(m.addr), 0, transport.CallTimeout).Error()
+		if string(s.ID) == m.name && withoutName(string(s.Address)) != m.addr && s.Suffrage == raft.Voter {
+			return m.Raft().AddVoter(s.ID, m.entryAddr(m.name, m.addr), 0, transport.CallTimeout).Error()
 		}
 	}
 	return nil

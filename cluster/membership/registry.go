@@ -158,7 +158,8 @@ func (c *Cluster) KnownNodes() (members, former []KnownNode, err error) {
 		if err != nil {
 			return nil, nil, err
 		}
-		members = append(members, KnownNode{Name: name, ID: string(id), Suffrage: Suffrage(s), Cluster: transport.ShownAddr(string(s.Address)), Held: held != nil})
+		addr := transport.ShownAddr(withoutName(string(s.Address)))
+		members = append(members, KnownNode{Name: name, ID: string(id), Suffrage: Suffrage(s), Cluster: addr, Held: held != nil})
 	}
 	err = v.Settings(nodeSetting, func(name string, id []byte) bool {
 		if name = name[len(nodeSetting):]; !c.IsMember(name) {

@@ -21,7 +21,7 @@ import (
 func (m *Manager) replaceLost(ctx context.Context, r *JoinRequest) (free bool, err error) {
 	for _, s := range m.Servers() {
 		if string(s.ID) != r.Name {
-			if string(s.Address) == r.Addr {
+			if withoutName(string(s.Address)) == r.Addr {
 				return false, fmt.Errorf("%w: %q used this address before; if its folder is lost, run `quinto cluster replace %s`", transport.ErrRefused, s.ID, s.ID)
 			}
 			continue
@@ -106,7 +106,7 @@ func (m *Manager) replaceMember(ctx context.Context, c *Change) (string, error) 
 // answers returns the address at which s answers, or "" if it does not.
 func (m *Manager) answers(ctx context.Context, s raft.Server) string {
 	name := string(s.ID)
-	for _, addr := range []string{string(s.Address), m.PeerAddr(name, string(s.Address))} {
+	for _, addr := range []string{withoutName(string(s.Address)), m.PeerAddr(name, string(s.Address))} {
 		if _, err := m.monitor.AskMember(ctx, name, addr); err == nil {
 			return addr
 		}
