@@ -243,3 +243,25 @@ func TestAnArchiveOfAnEarlierEpochAnswersNoRequest(t *testing.T) {
 		}
 	}
 }
+
+// The request could not be stored, as on a full disk, and was forgotten with the first failure.
+// If that also ends the term, nothing moves the time of the next archive.
+func TestAnUnstoredRequestThatHasFailedIsTriedAgain(t *testing.T) {
+	s := alone(t, filepath.Join(t.TempDir(), "archives")).backups
+	place := s.place
+	if err := s.once(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	before := s.status().Made
+	s.unstored.Add(1)
+	s.place = brokenList{place}
+	if err := s.once(t.Context()); err == nil || s.isAsked() {
+		t.Fatalf("it would try again without a pause: %v", err)
+	}
+	s.place = place
+	for range 2 { // one archive answers it
+		if err := s.once(t.Context()); err != nil || s.status().Made != before+1 {
+			t.Errorf("%+v, %v", s.status(), err)
+		}
+	}
+}

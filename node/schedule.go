@@ -68,6 +68,7 @@ type scheduler struct {
 
 	handled  atomic.Uint64 // the entry of the last stored request that this node has dealt with
 	unstored atomic.Int64  // requests that wait for an archive, but may not be in the state
+	owed     atomic.Bool   // such a request was tried, and no archive has been made since
 	heard    atomic.Int64  // Unix time of the newest archive that other nodes know
 	toCheck  chan string   // archives to check
 
@@ -266,7 +267,8 @@ func (s *scheduler) status() BackupState {
 // count too, because the time of the last one is read from the place itself.
 func (s *scheduler) once(ctx context.Context) error {
 	now, unstored, request := s.now(), s.unstored.Load(), s.newRequest()
-	if next := s.status().Next; unstored == 0 && request == 0 && now.Before(next) && next.Sub(now) <= s.c.Every+clockSlack {
+	owed := unstored > 0 || s.owed.Load()
+	if next := s.status().Next; !owed && request == 0 && now.Before(next) && next.Sub(now) <= s.c.Every+clockSlack {
 		return nil
 	}
 	cluster := s.n.state.ClusterID()
@@ -277,6 +279,7 @@ func (s *scheduler) once(ctx context.Context) error {
 	defer s.making.Unlock()
 	// Also after a failure, which the status shows. A later request needs a later archive.
 	defer s.unstored.CompareAndSwap(unstored, 0)
+	s.owed.Store(owed)
 	if request > 0 {
 		defer s.handled.Store(request)
 	}
@@ -287,7 +290,7 @@ func (s *scheduler) once(ctx context.Context) error {
 	if err != nil && !errors.Is(err, backup.ErrNone) {
 		return s.fail(err)
 	}
-	if err == nil && unstored == 0 && now.Before(made.Add(s.c.Every)) && s.answers(ctx, last) && !s.hasOtherKeys(ctx, last) {
+	if err == nil && !owed && now.Before(made.Add(s.c.Every)) && s.answers(ctx, last) && !s.hasOtherKeys(ctx, last) {
 		s.note(func(b *BackupState) {
 			if last != b.Last { // another node has succeeded since
 				b.Error = ""
@@ -364,6 +367,7 @@ func (s *scheduler) make(ctx context.Context, cluster string) (*backup.Head, err
 	if s.n.auditOwn("backup.create", name, err); err != nil {
 		return nil, err
 	}
+	s.owed.Store(false)
 	made, _ := backup.MadeAt(name)
 	s.note(func(b *BackupState) {
 		b.Made++
