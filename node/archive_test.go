@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -185,7 +186,15 @@ func TestARequestDuringAnArchiveGetsAnotherOne(t *testing.T) {
 	}
 	ask()
 	place := &slowList{Storage: n.backups.place, before: func() {}}
-	place.after = func() { place.after = ask } // only the second listing comes after the state was taken
+	var whileMaking func() // only such a listing comes after the state was taken
+	whileMaking = func() {
+		if n.backups.busy {
+			ask()
+		} else {
+			place.after = whileMaking
+		}
+	}
+	place.after = whileMaking
 	n.backups.place = place
 	for range 3 {
 		if err := n.backups.once(t.Context()); err != nil {
@@ -262,6 +271,24 @@ func TestAnUnstoredRequestThatHasFailedIsTriedAgain(t *testing.T) {
 	for range 2 { // one archive answers it
 		if err := s.once(t.Context()); err != nil || s.status().Made != before+1 {
 			t.Errorf("%+v, %v", s.status(), err)
+		}
+	}
+}
+
+// A recovery was given up, because the lost nodes came back. Its archive stayed the newest one for
+// every restore and for retention, and the schedule reported no fault.
+func TestAPlaceWithALaterEpochOfTheClusterIsRefused(t *testing.T) {
+	dir := t.TempDir()
+	n := alone(t, dir)
+	for _, cluster := range []string{"stranger", n.state.ClusterID()} {
+		name := backup.Name(&backup.Head{Cluster: cluster, Revision: fsm.EpochStep, Made: n.cluster.Now()})
+		if err := os.WriteFile(filepath.Join(dir, name), nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		n.backups.unstored.Add(1)
+		err := n.backups.once(t.Context())
+		if refused := strings.Contains(n.backups.status().Error, "later recovery"); refused != (cluster != "stranger") || refused != (err != nil) {
+			t.Errorf("with %s: %v", name, err)
 		}
 	}
 }

@@ -286,6 +286,9 @@ func (s *scheduler) once(ctx context.Context) error {
 	if err := s.checkOrigin(ctx, cluster); err != nil {
 		return s.fail(err)
 	}
+	if err := s.checkEpoch(ctx, cluster); err != nil {
+		return s.fail(err)
+	}
 	last, made, err := backup.LastMade(ctx, s.place, cluster, now.Add(clockSlack))
 	if err != nil && !errors.Is(err, backup.ErrNone) {
 		return s.fail(err)
@@ -338,6 +341,19 @@ func (s *scheduler) checkOrigin(ctx context.Context, cluster string) error {
 		err = fmt.Errorf("the cluster that this one was restored from still archives here (%s): set another quinto.backup_to", name)
 	}
 	return err
+}
+
+// checkEpoch refuses a place that has a later epoch of this cluster, from a recovery in which this
+// node had no part. A restore would prefer its archives to all new ones, and so would retention.
+func (s *scheduler) checkEpoch(ctx context.Context, cluster string) error {
+	most, err := backup.Highest(ctx, s.place, cluster)
+	if err != nil || most.Epoch() <= s.n.state.Revision() {
+		return err
+	}
+	if notYet := s.n.cluster.Ready(); notYet != nil { // it may still apply that recovery
+		return fmt.Errorf("the archives have a later recovery than this node: %w", notYet)
+	}
+	return fmt.Errorf("a restore would take the archives of a later recovery of this cluster, from revision %d on: if that was given up, set another quinto.backup_to", most.Epoch())
 }
 
 func (s *scheduler) fail(err error) error {
