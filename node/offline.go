@@ -148,7 +148,7 @@ func Recover(ctx context.Context, o Setup, yes bool, above fsm.Revision) (r Reco
 		return r, err
 	}
 	defer func() { n.auditCommand(ctx, "recover", strings.Join(r.Removed, " "), err) }()
-	archived, err := n.highestArchived(ctx, r.Cluster)
+	archived, err := n.highestArchived(ctx)
 	if err != nil {
 		return r, fmt.Errorf("nothing was changed, because the archives cannot be listed, and they show if a copy of this folder was recovered before: %w. "+
 			"To go on anyway, run the command without quinto.backup_to, and after such a recovery with --revisions-above", n.config.Hide(err))
@@ -171,7 +171,7 @@ func Recover(ctx context.Context, o Setup, yes bool, above fsm.Revision) (r Reco
 }
 
 // highestArchived returns backup.Highest of the place in the settings, or 0 if there is none.
-func (n *Node) highestArchived(ctx context.Context, cluster string) (fsm.Revision, error) {
+func (n *Node) highestArchived(ctx context.Context) (fsm.Revision, error) {
 	c := n.config.Backup
 	if c.To == "" {
 		return 0, nil
@@ -182,5 +182,5 @@ func (n *Node) highestArchived(ctx context.Context, cluster string) (fsm.Revisio
 	}
 	ctx, cancel := context.WithTimeout(ctx, listWait)
 	defer cancel()
-	return backup.Highest(ctx, place, cluster)
+	return backup.Highest(ctx, place, "") // a restored cluster has another id, but the same clients
 }

@@ -85,3 +85,20 @@ func TestRecoveryChangesNothingIfTheArchivesCannotBeListed(t *testing.T) {
 	s.start().end(t)
 	s.do(fmt.Sprintf("revisions continue from %d,", fsm.EpochStep), "cluster", "recover", "--yes")
 }
+
+// Each began at 2^40, although the place showed that these revisions had been given out.
+func TestRestoresAndRecoveriesGoOnAboveAllInTheirPlace(t *testing.T) {
+	place := filepath.Join(t.TempDir(), "archives") + "/"
+	disk := diskCopy(t)
+	disk.do("", "backup", "--to", place)
+	first, err := backup.Newest(t.Context(), &backup.Folder{Dir: place}, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	from := func(epoch fsm.Revision) string { return fmt.Sprint("revisions continue from ", epoch*fsm.EpochStep) }
+	disk.putBack().do(from(1), "cluster", "recover", "--yes").do("", "backup", "--to", place)
+	newSite(t).do(from(2), "restore", "--from", place, "--to", "2")
+	newSite(t).do(from(2), "restore", "--from", place+first).do("", "backup", "--to", place)
+	t.Setenv("QUINTO_BACKUP_TO", place)
+	disk.do(from(3), "cluster", "recover", "--yes")
+}

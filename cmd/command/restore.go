@@ -159,7 +159,7 @@ func (f *restoreFlags) found(ctx context.Context, settings *config.Config, in io
 	}
 	now := fsm.Timestamp(time.Now().UnixMilli())
 	r := fsm.Restore{ClusterID: uuid.NewString(), Index: cluster.RestoredIndex, Term: cluster.RestoredTerm,
-		Above: fsm.Revision(f.above), At: now, Forget: membership.Settings()}
+		Above: max(fsm.Revision(f.above), f.highestBeside(ctx, settings)), At: now, Forget: membership.Settings()}
 	if !f.last {
 		r.Raise = max(now, a.Head.Clock)
 	}
@@ -176,6 +176,15 @@ func (f *restoreFlags) found(ctx context.Context, settings *config.Config, in io
 	}
 	err = cluster.FoundRestored(cluster.Config{Name: done.node, DataDir: c.Cluster.DataDir}, r.ClusterID, a.Head.Cluster, s)
 	return done, errors.Join(err, s.Close())
+}
+
+// highestBeside returns backup.Highest of the place of the archive, which shows later recoveries and
+// restores. It returns what it has got after an error: one may read an archive, but not list its place.
+func (f *restoreFlags) highestBeside(ctx context.Context, settings *config.Config) (most fsm.Revision) {
+	if place, _, err := openArchive(f.from, settings, nil); err == nil && f.from != "-" {
+		most, _ = backup.Highest(ctx, place, "")
+	}
+	return most
 }
 
 // unpackState creates a store in dir from an archive. Before adapt is called, and before anything

@@ -124,22 +124,22 @@ func LastMade(ctx context.Context, p Storage, cluster string, now time.Time) (st
 	return last.name, last.made, nil
 }
 
-// Highest returns a revision of the latest epoch of a cluster that has archives or segments in a
-// place, or 0 if there are none. It only reads names, so it needs no key. Errors are those of the
-// place.
+// Highest returns a revision of the latest epoch that has archives or segments in a place, or 0 if
+// there are none. It looks at all clusters, or at the given one unless it is empty. It only reads
+// names, so it needs no key. Errors are those of the place.
 func Highest(ctx context.Context, p Storage, cluster string) (most fsm.Revision, err error) {
 	names, err := p.List(ctx)
 	if err != nil {
 		return 0, err
 	}
 	for _, name := range names {
-		if s, ok := parseName(name); ok && OfCluster(name, cluster) {
+		if s, ok := parseName(name); ok && (cluster == "" || OfCluster(name, cluster)) {
 			most = max(most, s.revision)
 		}
 	}
 	segments, err := Segments(ctx, p)
 	for _, s := range segments {
-		if s.Of(cluster, s.Epoch) {
+		if cluster == "" || s.Of(cluster, s.Epoch) {
 			most = max(most, s.Epoch)
 		}
 	}
