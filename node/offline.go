@@ -121,6 +121,8 @@ type Recovery struct {
 	Removed   []string `json:"removed"` // names of the nodes that must not come back
 	// Next is the first revision after the recovery. 0: nothing was recovered.
 	Next fsm.Revision `json:"next_revision"`
+	// NoArchivesIn is the place in the settings, if the recovery has found nothing there.
+	NoArchivesIn string `json:"no_archives_in"`
 }
 
 // Recover examines the node of a data folder that no process serves. With yes, it makes the node
@@ -148,7 +150,7 @@ func Recover(ctx context.Context, o Setup, yes bool, above fsm.Revision) (r Reco
 		return r, err
 	}
 	defer func() { n.auditCommand(ctx, "recover", strings.Join(r.Removed, " "), err) }()
-	archived, err := n.highestArchived(ctx)
+	archived, err := n.highestArchived(ctx, &r)
 	if err != nil {
 		return r, fmt.Errorf("nothing was changed, because the archives cannot be listed, and they show if a copy of this folder was recovered before: %w. "+
 			"To go on anyway, run the command without quinto.backup_to, and after such a recovery with --revisions-above", n.config.Hide(err))
@@ -171,7 +173,8 @@ func Recover(ctx context.Context, o Setup, yes bool, above fsm.Revision) (r Reco
 }
 
 // highestArchived returns backup.Highest of the place in the settings, or 0 if there is none.
-func (n *Node) highestArchived(ctx context.Context) (fsm.Revision, error) {
+// It notes in r if the place is empty.
+func (n *Node) highestArchived(ctx context.Context, r *Recovery) (fsm.Revision, error) {
 	c := n.config.Backup
 	if c.To == "" {
 		return 0, nil
@@ -182,5 +185,10 @@ func (n *Node) highestArchived(ctx context.Context) (fsm.Revision, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, listWait)
 	defer cancel()
+	if names, err := place.List(ctx); err != nil {
+		return 0, err
+	} else if len(names) == 0 {
+		r.NoArchivesIn = place.String()
+	}
 	return backup.Highest(ctx, place, "") // a restored cluster has another id, but the same clients
 }

@@ -48,6 +48,10 @@ func (f *memberFlags) sayRecovery(c *cobra.Command, r node.Recovery) error {
 	if r.Incomplete {
 		about += "\nwarning: this node was still getting its data, as a new or rebuilt one, so old writes can be missing too; a backup may have more"
 	}
+	if r.NoArchivesIn != "" {
+		about += "\nwarning: " + r.NoArchivesIn + " has no archive, seen from here; if a copy of this folder was recovered before, " +
+			"run the command again with the right quinto.backup_to, or with --revisions-above"
+	}
 	if !r.Recovered {
 		return f.say(c, "%s\nnothing was changed; with --yes this node becomes the only member", about)
 	}

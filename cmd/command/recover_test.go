@@ -102,3 +102,13 @@ func TestRestoresAndRecoveriesGoOnAboveAllInTheirPlace(t *testing.T) {
 	t.Setenv("QUINTO_BACKUP_TO", place)
 	disk.do(from(3), "cluster", "recover", "--yes")
 }
+
+// A relative path from another working directory, or a share that is not mounted, looked like a
+// place without an earlier attempt.
+func TestRecoveryWarnsIfThePlaceHasNoArchives(t *testing.T) {
+	s, place := diskCopy(t), filepath.Join(t.TempDir(), "archives")
+	t.Setenv("QUINTO_BACKUP_TO", place)
+	s.do("warning: "+place+" has no archive", "cluster", "recover", "--yes")
+	s.do("", "backup", "--to", place+"/")
+	s.do(`"no_archives_in":""`, "cluster", "recover", "--yes", "--json")
+}
