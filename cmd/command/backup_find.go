@@ -29,6 +29,7 @@ type found struct {
 	// Restore is the command that brings back the newest state of the bucket. It is empty if no
 	// archive has the bucket.
 	Restore string `json:"restore"`
+	older   bool   // Archive is not the newest one
 }
 
 type deletion struct {
@@ -85,7 +86,7 @@ func findBucket(ctx context.Context, address, bucket string, settings *config.Co
 		return cmp.Or(cmp.Compare(b.Clock, a.Clock), cmp.Compare(b.Revision, a.Revision))
 	})
 	all := &found{Bucket: bucket}
-	for _, r := range rows {
+	for i, r := range rows {
 		h := history{place: place, name: r.Name}
 		if h.head, err = backup.HeadIn(ctx, place, r.Name); err != nil {
 			return nil, err
@@ -98,7 +99,7 @@ func findBucket(ctx context.Context, address, bucket string, settings *config.Co
 		if !there {
 			continue
 		}
-		all.Archive, all.Deleted = r.Name, gone
+		all.Archive, all.Deleted, all.older = r.Name, gone, i > 0
 		all.Restore = fmt.Sprintf("quinto restore --bucket %s --from %s/%s", bucket, place, r.Name)
 		if len(h.segments) > 0 {
 			to := backup.Latest
@@ -187,6 +188,9 @@ func (s *scratch) applyWatching(e backup.Entry, path fsm.Path) (last *deletion, 
 // String returns the report as text.
 func (a *found) String() string {
 	text := "it exists at the end of the archived log"
+	if a.older {
+		text = "newer archives lack it, and no archived log says why"
+	}
 	if a.Deleted != nil {
 		text = fmt.Sprintf("deleted at %s by %s", backup.TimeText(a.Deleted.Time), cmp.Or(a.Deleted.User, "an unknown user"))
 	}

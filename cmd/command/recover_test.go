@@ -112,3 +112,14 @@ func TestRecoveryWarnsIfThePlaceHasNoArchives(t *testing.T) {
 	s.do("", "backup", "--to", place+"/")
 	s.do(`"no_archives_in":""`, "cluster", "recover", "--yes", "--json")
 }
+
+// Without an archived log, or after a recovery, the report said that a lost bucket still exists.
+func TestFindDoesNotClaimThatALostBucketExists(t *testing.T) {
+	place := filepath.Join(t.TempDir(), "archives") + "/"
+	s := diskCopy(t)
+	earlier := s.putBack()
+	s.start().put("buckets/lost", "{}")
+	s.do("", "backup", "--to", place).do("it exists at the end", "backup", "find", place, "lost").end(t)
+	earlier.do("", "cluster", "recover", "--yes").do("", "backup", "--to", place)
+	earlier.do("newer archives lack it", "backup", "find", place, "lost")
+}
