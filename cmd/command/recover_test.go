@@ -123,3 +123,10 @@ func TestFindDoesNotClaimThatALostBucketExists(t *testing.T) {
 	earlier.do("", "cluster", "recover", "--yes").do("", "backup", "--to", place)
 	earlier.do("newer archives lack it", "backup", "find", place, "lost")
 }
+
+// The advice was --to latest, which restores what came after the recovery.
+func TestAMomentBeforeARecoveryIsToldWhereItsHistoryEnds(t *testing.T) {
+	place := filepath.Join(t.TempDir(), "archives") + "/"
+	diskCopy(t).do("", "backup", "--to", place).do("", "cluster", "recover", "--yes").do("", "backup", "--to", place)
+	bad(t, 1, "(--to 2 restores up to there)", "restore", "--data", t.TempDir(), "--from", place, "--to", "900")
+}

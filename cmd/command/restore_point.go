@@ -210,7 +210,10 @@ func (f *restoreFlags) replay(ctx context.Context, h *history, s *scratch, point
 	if point == (backup.Point{}) {
 		return at, nil
 	}
-	return at, fmt.Errorf("%s: %w: %s; %s (--to %s restores everything there is)", h.place, backup.ErrPoint, point, end, backup.Latest)
+	if at.Revision > 0 { // not latest: that can be a later archive, or another history
+		end += fmt.Sprintf(" (--to %d restores up to there)", at.Revision)
+	}
+	return at, fmt.Errorf("%s: %w: %s; %s", h.place, backup.ErrPoint, point, end)
 }
 
 // sameState compares the state after a segment with the state that the cluster had there.
