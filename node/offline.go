@@ -153,7 +153,7 @@ func Recover(ctx context.Context, o Setup, yes bool, above fsm.Revision) (r Reco
 	archived, err := n.highestArchived(ctx, &r)
 	if err != nil {
 		return r, fmt.Errorf("nothing was changed, because the archives cannot be listed, and they show if a copy of this folder was recovered before: %w. "+
-			"To go on anyway, run the command without quinto.backup_to, and after such a recovery with --revisions-above", n.config.Hide(err))
+			"To go on anyway, run the command without quinto.backup_to and quinto.archive_log, and after such a recovery with --revisions-above", n.config.Hide(err))
 	}
 	above = max(above, archived)
 	if _, err := max(above, r.Revision).NextEpoch(); err != nil {

@@ -80,7 +80,7 @@ func TestRecoveryChangesNothingIfTheArchivesCannotBeListed(t *testing.T) {
 	s := diskCopy(t)
 	t.Setenv("QUINTO_BACKUP_TO", filepath.Join(s.data, node.SettingsFile)) // no folder
 	s.do("nothing was changed", "cluster", "recover")
-	bad(t, 1, "without quinto.backup_to", "cluster", "recover", "--yes", "--data", s.data)
+	bad(t, 1, "without quinto.backup_to and quinto.archive_log", "cluster", "recover", "--yes", "--data", s.data)
 	t.Setenv("QUINTO_BACKUP_TO", "")
 	s.start().end(t)
 	s.do(fmt.Sprintf("revisions continue from %d,", fsm.EpochStep), "cluster", "recover", "--yes")
