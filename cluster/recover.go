@@ -21,8 +21,8 @@ import (
 // all terms that the directory knows, so that an entry of a lost leader cannot be confused with a
 // new one. As the only voter, the node then commits its whole log. Entries that the others had
 // acknowledged but this node never received are lost, and nobody can know whether there were any.
-// The directories of all other nodes are recorded as removed: if one comes back, it is refused and
-// stops.
+// All other directories from before the recovery count as removed: if one comes back, it is refused
+// and stops.
 
 // RecoveryStatus describes a data directory, so that the remaining ones can be compared.
 type RecoveryStatus struct {
@@ -77,7 +77,7 @@ func (n *Node) Recover() error {
 	}
 	if err := n.ident.Update(func(d *membership.IdentityData) {
 		d.EndRebuild()
-		d.Recovering, d.Admitted = true, 0
+		d.Recovering, d.Admitted, d.Recovered = true, 0, max(d.Recovered+1, uint64(n.Now()))
 	}); err != nil {
 		return err
 	}

@@ -40,6 +40,7 @@ func TestFormatsDoNotChange(t *testing.T) {
 			Clock: 5, LastIndex: 6, Received: 7, Unpacking: true, Writable: true, Gossip: "g:1", Alarms: []health.Alarm{{Node: "n2", Text: "stuck"}}})},
 		{"join answer index", wire.Encode(&membership.JoinAnswer{Cluster: "c1", Term: 2, Index: 300})},
 		{"join answer hash", wire.Encode(&membership.JoinAnswer{Cluster: "c1", InitialHash: 300})},
+		{"join answer recovered", wire.Encode(&membership.JoinAnswer{Cluster: "c1", Recovered: 300})},
 		{"status abstains", wire.Encode(&health.Status{Name: "n1", Abstains: true})},
 		{"status voters", wire.Encode(&health.Status{Name: "n1", Voters: []string{"n1", "n2"}})},
 		{"status removals", wire.Encode(&health.Status{Name: "n1", RemovalsKept: 300})},

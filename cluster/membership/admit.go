@@ -10,23 +10,27 @@ import (
 
 // Hello returns what this node says about itself when it connects to the node called to.
 func (m *Manager) Hello(to string) *transport.Hello {
+	own := m.ClusterID() // first: a node that is just being admitted must not look like one from before a recovery
 	d := m.ident.Get()
-	return &transport.Hello{Cluster: m.ClusterID(), InitialMembers: d.initialHash(), From: d.Name, ID: d.ID, To: to}
+	return &transport.Hello{Cluster: own, InitialMembers: d.initialHash(), From: d.Name, ID: d.ID, To: to, Recovered: d.Recovered}
 }
 
 // Admit decides on a connection by its hello. On the raft channel both sides must belong to the
 // same cluster or, while the receiver does not know its cluster id yet, to the same initial
 // members. A node that belongs to no cluster accepts no Raft messages at all: if it had lost its
 // disk, it could vote a second time.
+//
+// A recovery removes all directories from before it, also those that the recovered node has never
+// heard of. What they have removed in turn does not count for the recovered cluster.
 func (m *Manager) Admit(ch transport.Channel, h *transport.Hello) byte {
+	own := m.ClusterID() // first, as in Hello
 	d := m.ident.Get()
-	own := m.ClusterID()
 	switch {
 	case h.To != "" && h.To != d.Name:
 		return transport.RefuseMisrouted
-	case h.Cluster != "" && own != "" && h.Cluster != own:
+	case h.Cluster != "" && own != "" && (h.Cluster != own || h.Recovered > d.Recovered):
 		return transport.RefuseCluster
-	case m.Removed(h.ID):
+	case m.Removed(h.ID), h.Cluster != "" && h.Recovered < d.Recovered:
 		return transport.RefuseRemoved
 	case ch == transport.ChannelRPC, ch == transport.ChannelFiles && m.node.ServesFiles(): // Allows is asked for each request
 		return transport.Welcome

@@ -169,6 +169,7 @@ func (m *Manager) joinThrough(p gossip.Meta) error {
 func (m *Manager) admitted(a *JoinAnswer) error {
 	err := m.ident.Update(func(d *IdentityData) {
 		d.Stage, d.Cluster, d.NoVote, d.Admitted, d.InitialHash = StageAdmitted, a.Cluster, a.Term, a.Index, a.InitialHash
+		d.Recovered = a.Recovered
 	})
 	if err == nil {
 		m.log.Info("admitted", "cluster", a.Cluster)

@@ -68,6 +68,9 @@ type IdentityData struct {
 	Recovering bool `json:"recovering,omitempty"`
 	// Epoch is the revision at which this node's last recovery began a new epoch. 0: there was none.
 	Epoch uint64 `json:"epoch,omitempty"`
+	// Recovered is the time of the last recovery before this directory joined, or of its own last one,
+	// in Unix ms. 0: there was none. Only empty directories join after a recovery, so all members agree.
+	Recovered uint64 `json:"recovered,omitempty"`
 	// Removed means that the cluster has removed this directory.
 	Removed bool `json:"removed,omitempty"`
 	// Damaged says what is wrong with the state. If it is set, the node does not start.

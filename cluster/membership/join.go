@@ -45,13 +45,15 @@ type JoinAnswer struct {
 	Index uint64
 	// InitialHash identifies the initial members: see IdentityData.
 	InitialHash uint64
+	// Recovered is that of IdentityData.
+	Recovered uint64
 }
 
 // Fields is part of wire.Message.
 func (a *JoinAnswer) Fields() wire.Fields {
 	return wire.Fields{
 		1: &a.Cluster, 2: &a.Leader, 3: &a.LeaderAddr, 4: wire.List(&a.InitialMembers, wire.MaxMembers, (*InitialMember).fields),
-		5: &a.Term, 6: &a.Index, 7: &a.InitialHash,
+		5: &a.Term, 6: &a.Index, 7: &a.InitialHash, 8: &a.Recovered,
 	}
 }
 
@@ -82,7 +84,8 @@ func (m *Manager) ServeJoin(ctx context.Context, payload []byte) (transport.Stat
 		m.logRefusedJoin(r.Name, err)
 		return joinStatus(err)
 	}
-	return transport.StatusOK, wire.Encode(&JoinAnswer{Cluster: m.ClusterID(), Term: m.Raft().CurrentTerm(), Index: m.Raft().CommitIndex(), InitialHash: d.initialHash()})
+	return transport.StatusOK, wire.Encode(&JoinAnswer{Cluster: m.ClusterID(), Term: m.Raft().CurrentTerm(), Index: m.Raft().CommitIndex(),
+		InitialHash: d.initialHash(), Recovered: d.Recovered})
 }
 
 // checkCaller refuses a call that is made in the name of another node than the one in the

@@ -27,6 +27,7 @@ func TestFormatsDoNotChange(t *testing.T) {
 	}{
 		{"preamble", EncodePreamble(ChannelRPC, &Hello{Cluster: "c1", InitialMembers: 9, From: "n1", ID: "u1", To: "n2"})},
 		{"preamble with a nonce", EncodePreamble(ChannelRPC, &Hello{Cluster: "c1", From: "n1", ID: "u1", To: "n2", Nonce: "0123456789abcdef"})},
+		{"preamble after a recovery", EncodePreamble(ChannelRPC, &Hello{Cluster: "c1", From: "n1", ID: "u1", To: "n2", Recovered: 300})},
 		{"welcome", encodeAnswer(Welcome, "u2")},
 		{"refusal", encodeAnswer(RefuseRemoved, "u2")},
 		{"frame", EncodeFrame(&Frame{Kind: CallForward, Status: StatusNotLeader, ID: 5, Deadline: 1000, Payload: []byte("hello")})},

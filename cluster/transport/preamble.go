@@ -64,12 +64,13 @@ type Hello struct {
 	From, ID       string // name and node id of the node that connects
 	To             string // name of the node that it wants to reach
 	Nonce          string // set if the node can prove the cluster's secret
+	Recovered      uint64 // when its cluster was last recovered, in Unix ms; 0: never
 	Proven         bool   // a certificate proves that the node is From; not part of the encoding
 }
 
 // Fields is part of wire.Message.
 func (h *Hello) Fields() wire.Fields {
-	return wire.Fields{1: &h.Cluster, 2: &h.InitialMembers, 3: &h.From, 4: &h.ID, 5: &h.To, 6: &h.Nonce} // 7 is no longer used
+	return wire.Fields{1: &h.Cluster, 2: &h.InitialMembers, 3: &h.From, 4: &h.ID, 5: &h.To, 6: &h.Nonce, 8: &h.Recovered} // 7 is no longer used
 }
 
 // errRemovedPeer means that a folder answers which was removed, such as a disk that was found again.
