@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -45,6 +46,7 @@ func init() {
 		{"isolate", 6, time.Second, isolate(true, true)},
 		{"isolate-in", 4, time.Second, isolate(true, false)},
 		{"isolate-out", 4, time.Second, isolate(false, true)},
+		{"isolate-slowest", 2, time.Second, isolateSlowest},
 		{"split", 5, time.Second, split},
 		{"bridge", 4, time.Second, bridge},
 		{"flap", 3, time.Second, flap},
@@ -262,10 +264,36 @@ func isolate(in, out bool) func(*strike) (string, func()) {
 		if m == nil {
 			return "", nil
 		}
-		return m.name, s.w.net.impose(func(r route) effect {
-			return effect{cut: r.to != r.from && (in && r.to == m.name || out && r.from == m.name)}
-		})
+		return m.name, m.cutOff(in, out)
 	}
+}
+
+func (m *machine) cutOff(in, out bool) (heal func()) {
+	return m.w.net.impose(func(r route) effect {
+		return effect{cut: r.to != r.from && (in && r.to == m.name || out && r.from == m.name)}
+	})
+}
+
+// isolateSlowest makes the node with the slowest timers the leader, and cuts it off. Only such a
+// node still believes that it leads when another one does, and it seldom wins an election.
+func isolateSlowest(s *strike) (string, func()) {
+	free := slices.DeleteFunc(s.free(), func(m *machine) bool { return m.joining })
+	if len(free) == 0 {
+		return "", nil
+	}
+	m := slices.MaxFunc(free, func(a, b *machine) int { return cmp.Compare(a.factor, b.factor) })
+	s.hold([]*machine{m})
+	if l := s.w.leader(); l != nil && l != m {
+		if p := l.running(); p != nil {
+			ctx, cancel := context.WithTimeout(s.w.ctx, stepLimit)
+			defer cancel()
+			if _, err := p.node.Cluster().ChangeMember(ctx, membership.Change{Action: membership.ActionTransfer, Name: m.name}, nil); err != nil {
+				s.w.say("%s may not lead: %v", m.name, err)
+			}
+		}
+	}
+	s.w.awaitAck()
+	return m.name, m.cutOff(true, true)
 }
 
 // split separates the nodes into two groups.

@@ -19,16 +19,14 @@ import (
 // mutantSeeds is the number of seeds after which a mutant counts as not found.
 const mutantSeeds = 400
 
-// provocations are the kinds of faults that reveal a mutant. None: all kinds. A leader that was
-// replaced only keeps believing that it leads if its timers are slow. Such a node seldom wins an
-// election, but leadership can be transferred to it.
+// provocations are the kinds of faults that reveal a mutant. None: all kinds.
 var provocations = map[string]string{
 	"fsync-skipped":              "crash-majority,crash-all",
 	"acknowledged-before-commit": "isolate,split,crash",
-	"stale-read-on-leader":       "isolate,transfer",
-	"412-of-a-deposed-leader":    "isolate,transfer",
+	"stale-read-on-leader":       "isolate-slowest",
+	"412-of-a-deposed-leader":    "isolate-slowest",
 	"fresh-before-applied":       "disk-hangs,disk-fails",
-	"leader-always-fresh":        "isolate,transfer",
+	"leader-always-fresh":        "isolate-slowest",
 	"answer-before-own-sync":     "crash-in-sync",
 	"removed-folder-votes":       "found-disk",
 	"removal-only-in-state":      "found-disk",
