@@ -457,6 +457,9 @@ func (a *archiver) first(ctx context.Context, at fsm.StateInfo) error {
 
 // anew makes an archive of the state, and continues after it. The caller holds a.s.making.
 func (a *archiver) anew(ctx context.Context) error {
+	if err := a.s.checkEpoch(ctx, a.cluster); err != nil {
+		return a.s.fail(err)
+	}
 	a.open = new(backup.SegmentBuilder)
 	a.wait(time.Now())
 	a.n.cluster.Archived(a.n.state.Applied()) // keep the entries from now on

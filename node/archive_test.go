@@ -292,3 +292,18 @@ func TestAPlaceWithALaterEpochOfTheClusterIsRefused(t *testing.T) {
 		}
 	}
 }
+
+// The archiver of the log makes archives too. Each hid the schedule's refusal for a whole interval.
+func TestTheArchiverRefusesAPlaceWithALaterEpoch(t *testing.T) {
+	dir := t.TempDir()
+	n := alone(t, dir)
+	n.archive.cluster = n.state.ClusterID()
+	name := backup.Name(&backup.Head{Cluster: n.archive.cluster, Revision: fsm.EpochStep, Made: n.cluster.Now()})
+	if err := os.WriteFile(filepath.Join(dir, name), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	err := n.archive.gap(t.Context(), cluster.ErrCompacted)
+	if s := n.backups.status(); err == nil || s.Made > 0 || !strings.Contains(s.Error, "later recovery") {
+		t.Errorf("%v; %d archives, error %q", err, s.Made, s.Error)
+	}
+}
