@@ -274,3 +274,26 @@ func TestAutopilotCountsTheVotersAfterAnotherChange(t *testing.T) {
 		t.Error("too few voters are left:", memberList(l.testNode))
 	}
 }
+
+// The removal has timed out, so its node still counts as a voter until the autopilot has finished it.
+func TestAutopilotCountsTheVotersAfterARemovalThatHasTimedOut(t *testing.T) {
+	t.Parallel()
+	l := startSlow(t, "l", nil, nil, func(c *Config) {
+		c.RemoveDead, c.DeadAfter, c.MinVoters, c.ExchangeInterval = true, 2*time.Second, 4, 100*time.Millisecond
+	})
+	var rest []*slowNode
+	for _, name := range []string{"a", "b", "c", "d"} {
+		rest = append(rest, startSlow(t, name, l, nil))
+	}
+	waitFor(t, "five voters", func() bool { return l.members.Voters() == 5 })
+	mustPut(t, l.testNode, "a")
+	resumeB, resumeC := rest[1].hang(t), rest[2].hang(t)
+	rest[0].mux.Sever(true)
+	giveUp(t, l, membership.ActionRemove, "d")
+	time.Sleep(3 * time.Second) // for the autopilot to find the dead node
+	resumeB()
+	resumeC()
+	if within(3*time.Second, func() bool { return l.members.Voters() < 4 }) {
+		t.Error("too few voters are left:", memberList(l.testNode))
+	}
+}

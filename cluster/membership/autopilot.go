@@ -81,13 +81,18 @@ func (m *Manager) autopilot() {
 		if name == m.name || !m.monitor.Dead(name, m.cfg.DeadAfter) {
 			continue
 		}
-		if s.Suffrage == raft.Voter && m.Voters()-1 < m.cfg.MinVoters {
+		needed := func() bool { return s.Suffrage == raft.Voter && m.Voters()-1 < m.cfg.MinVoters }
+		if needed() {
 			continue // too few voters would be left
 		}
 		if m.answers(m.ctx, s) != "" {
 			continue // the silence was that of an earlier folder with its name
 		}
 		ctx, cancel := context.WithTimeout(m.ctx, transport.CallTimeout)
+		if m.settle(ctx) != nil || needed() { // a removal that had timed out may just have ended
+			cancel()
+			return
+		}
 		action := ActionRemove
 		if m.cfg.LostAfter > 0 { // its machine may come back with an empty folder
 			action = ActionReplace
