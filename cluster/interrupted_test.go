@@ -297,3 +297,23 @@ func TestAutopilotCountsTheVotersAfterARemovalThatHasTimedOut(t *testing.T) {
 		t.Error("too few voters are left:", memberList(l.testNode))
 	}
 }
+
+// The removal waited for writes of clients, which could only be committed after it.
+func TestAVoterWhoseDiskHangsIsRemovedWhileWritesWait(t *testing.T) {
+	t.Parallel()
+	l := startSlow(t, "l", nil, nil)
+	a := startSlow(t, "a", l, nil)
+	waitFor(t, "a votes", func() bool { return l.members.Voters() == 2 })
+	mustPut(t, l.testNode, "before")
+	sameState(t, l.testNode, a.testNode)
+	a.hang(t)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+	defer cancel()
+	if _, err := l.Propose(ctx, put("waits")); !errors.Is(err, fsm.ErrUnknownOutcome) {
+		t.Fatal(err)
+	}
+	if _, err := l.ChangeMember(t.Context(), membership.Change{Action: membership.ActionRemove, Name: "a", Force: true}, nil); err != nil {
+		t.Fatal(err)
+	}
+	mustPut(t, l.testNode, "after")
+}

@@ -396,6 +396,8 @@ func (m *Manager) setSettings(ctx context.Context, ops ...fsm.Op) error {
 	if len(todo) == 0 {
 		return nil
 	}
-	_, err = m.node.Propose(ctx, fsm.Txn{Now: m.node.Now(), Ops: todo})
+	if _, err = m.node.Propose(ctx, fsm.Txn{Now: m.node.Now(), Ops: todo}); err != nil {
+		m.unsettled.Store(true)
+	}
 	return err
 }

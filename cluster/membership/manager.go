@@ -91,6 +91,7 @@ type Manager struct {
 
 	joinMu      sync.Mutex             // held for each change; taken before Node.ChangeVoters
 	refused     refusedJoin            // under joinMu
+	unsettled   atomic.Bool            // a write of settings has failed, and may still be committed
 	lastRemoval time.Time              // by the autopilot; only leaderLoop uses it
 	waits       atomic.Pointer[string] // why this node is not a member yet; nil: it is not waiting
 }

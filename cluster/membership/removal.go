@@ -37,8 +37,12 @@ func (m *Manager) leaveCluster(why string) {
 // settle finishes the removals that earlier commands have begun. Such a node may still answer, but its
 // folder is refused forever, so no change may count on it. The caller holds joinMu.
 func (m *Manager) settle(ctx context.Context) error {
-	if err := m.node.Drain(ctx); err != nil {
-		return err
+	// Not always: the writes of clients may be waiting for the very voter that is to be removed.
+	if m.unsettled.Swap(false) {
+		if err := m.node.Drain(ctx); err != nil {
+			m.unsettled.Store(true)
+			return err
+		}
 	}
 	if m.Removed(m.ident.Get().ID) {
 		return fsm.ErrNotLeader
