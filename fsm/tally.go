@@ -154,7 +154,7 @@ func (t *Tally) Net() {
 	t.netting = true
 }
 
-// Settle judges the operations since Net as if they were one. If it returns a limit, they are still
+// Settle checks the operations since Net as if they were one. If it returns a limit, they are still
 // counted, and the transaction must not be proposed. Without Net, it returns nil.
 func (t *Tally) Settle() *Excess {
 	if !t.netting {

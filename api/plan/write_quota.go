@@ -70,7 +70,7 @@ func (p *Plan) ownTally() *fsm.Tally {
 	return p.tally
 }
 
-// netQuotas lets the rest of a request, or of a part of a batch, be judged by its result. Nobody can
+// netQuotas lets the rest of a request, or of a part of a batch, be checked by its result. Nobody can
 // choose an order in which a plugin's writes to several collections always make room first.
 func (p *Plan) netQuotas() {
 	if p.depth == 0 && p.hasQuotas() && !p.imagined {

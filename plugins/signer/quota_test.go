@@ -106,8 +106,8 @@ func (s *site) overfill() {
 	s.stage(fsm.Op{Type: fsm.OpPut, Path: "/" + workspace + "/collections/z", Data: []byte(padded(200_000))})
 }
 
-// Each write of a step was judged alone, so one that came before the room was made got a 507.
-func TestAStepIsJudgedByItsResult(t *testing.T) {
+// Each write of a step was checked alone, so one that came before the room was made got a 507.
+func TestQuotasCheckTheResultOfAStep(t *testing.T) {
 	t.Run("metadata make room for records", func(t *testing.T) {
 		s := open(t, "quotas.bucket_main_max_bytes", "30000", "includes", "kinto_remote_settings kinto.plugins.quotas")
 		s.do(200, "ed", "PATCH", src, `{"data":{"flags":`+padded(20_000)+`}}`)
