@@ -305,6 +305,7 @@ func TestAPartOfABatchGetsTheConsistencyThatItNames(t *testing.T) {
 	nodes := nodetest.Start(t, nodetest.Nodes(3)).Nodes
 	n, batch := nodes[0], "/batch?_consistency=stale"
 	ask(t, n, 201, "PUT", "/buckets/b", "", nil)
+	ask(t, n, 200, "GET", "/buckets/b", "", nil) // so that a stale read finds it, also on a follower
 	var answer struct{ Responses []struct{ Status int } }
 	for _, query := range []string{"_consistency=soon", "_consistency=stale&_consistency=session"} {
 		if ask(t, n, 200, "POST", batch, `{"requests": [{"path": "/buckets/b?`+query+`"}]}`, &answer); answer.Responses[0].Status != 400 {
