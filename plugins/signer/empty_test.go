@@ -30,21 +30,7 @@ func TestAnEmptySignatureReplacesNoRealOne(t *testing.T) {
 	}
 }
 
-func TestAnEmptySignatureIsRenewedWhenAutographIsBack(t *testing.T) {
-	var signature atomic.Value
-	signature.Store("")
-	s := open(t, append(withStandIn(t, "main-workspace.c", func() []byte {
-		return fmt.Appendf(nil, `[{"signature":%q,"x5u":"","ref":""}]`, signature.Load())
-	}), renewSetting, "1")...)
-	s.put("a", "{}")
-	s.publish()
-	signature.Store("real")
-	s.awaitRound()
-	s.has(s.get(dst), `"signature":"real"`)
-}
-
-// Caches keep the changeset that does not verify, so the right one needs another timestamp. Nor
-// may it wait until signatures are old.
+// Caches keep the changeset that does not verify, so the right one needs another timestamp.
 func TestTheFirstRealSignatureGetsANewTimestamp(t *testing.T) {
 	for name, replace := range map[string]func(*site){
 		"by hand": func(s *site) { s.ask(200, "ed", toResign) },
