@@ -96,8 +96,14 @@ func (s *site) loseMachine(ctx context.Context, leader *testcluster.Node) error 
 	return errors.Join(s.powerOff(leader), s.alerted(ctx, "QuintoNodeDown"), s.newMachine(leader), s.comeBack(ctx))
 }
 
+// changeAddresses also times a new client. If HAProxy learns the new addresses before two checks have
+// failed, it ends no request, and the other clients wait for the old machines until their own limit.
 func (s *site) changeAddresses(ctx context.Context, _ *testcluster.Node) error {
-	return errors.Join(each(s.cluster.Nodes, s.powerOff), each(s.cluster.Nodes, s.move), s.comeBack(ctx))
+	begun := time.Now()
+	err := errors.Join(each(s.cluster.Nodes, s.powerOff), each(s.cluster.Nodes, s.move), s.comeBack(ctx),
+		until(ctx, func() error { return refusal(s.request(ctx, writer, http.MethodPut, shopRecords+"/moved", "")) }))
+	s.note("A new client had its write acknowledged %.1f s after the first node was unplugged.", time.Since(begun).Seconds())
+	return err
 }
 
 func (s *site) expireCertificates(ctx context.Context, _ *testcluster.Node) error {
