@@ -179,10 +179,18 @@ func (f *restoreFlags) found(ctx context.Context, settings *config.Config, in io
 }
 
 // highestBeside returns backup.Highest of the place of the archive, which shows later recoveries and
-// restores. It returns what it has got after an error: one may read an archive, but not list its place.
+// restores. An error is only a warning: one may read an archive, but not list its place.
 func (f *restoreFlags) highestBeside(ctx context.Context, settings *config.Config) (most fsm.Revision) {
-	if place, _, err := openArchive(f.from, settings, nil); err == nil && f.from != "-" {
-		most, _ = backup.Highest(ctx, place, "")
+	if f.from == "-" {
+		return 0
+	}
+	place, _, err := openArchive(f.from, settings, nil)
+	if err == nil {
+		most, err = backup.Highest(ctx, place, "")
+	}
+	if err != nil && ctx.Err() == nil {
+		fmt.Fprintf(f.stderr, "quinto: warning: the place of the archive cannot be listed: %s. If there was a recovery or another restore "+
+			"after this archive, restore with --revisions-above, or its revisions are used again.\n", node.OneLine(settings.Hide(err)))
 	}
 	return most
 }
