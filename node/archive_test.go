@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -15,6 +16,7 @@ import (
 	"quinto/cluster"
 	"quinto/fsm"
 	"quinto/node/backup"
+	"quinto/plugins"
 )
 
 // alone opens a node that archives to place, but only when the test says so.
@@ -305,5 +307,17 @@ func TestTheArchiverRefusesAPlaceWithALaterEpoch(t *testing.T) {
 	err := n.archive.gap(t.Context(), cluster.ErrCompacted)
 	if s := n.backups.status(); err == nil || s.Made > 0 || !strings.Contains(s.Error, "later recovery") {
 		t.Errorf("%v; %d archives, error %q", err, s.Made, s.Error)
+	}
+}
+
+// Only the alert on the age of the newest archive fired, after two intervals.
+func TestBackupsFailIfTheirNodeIsNoMember(t *testing.T) {
+	n := alone(t, t.TempDir())
+	for name, want := range map[string]float64{"nobody": 1, n.name: 0, "": 0} {
+		n.backups.c.Node = name
+		all := n.backupMetrics()
+		if got := all[slices.IndexFunc(all, func(m plugins.Metric) bool { return m.Name == "backup.failing" })].Value; got != want {
+			t.Errorf("backup_node = %s: backup.failing is %v", name, got)
+		}
 	}
 }

@@ -175,8 +175,13 @@ func endWithin(d time.Duration, wg *sync.WaitGroup, log *slog.Logger) {
 // run calls f while this node makes the archives, and waits longer after each failure.
 func (s *scheduler) run(ctx context.Context, f func(context.Context) error) {
 	var not time.Time // no attempt before this time
-	pause := scheduleRetry
+	pause, told := scheduleRetry, false
 	for range wait.Ticks(ctx, scheduleTick) {
+		absent := s.absent()
+		if absent != nil && !told {
+			s.log.Error("no archives are made", "error", absent)
+		}
+		told = absent != nil
 		mine := s.mine()
 		s.note(func(b *BackupState) { b.Mine = mine })
 		if !mine {
@@ -203,6 +208,15 @@ func (s *scheduler) mine() bool {
 		return s.c.Node == s.n.name
 	}
 	return s.n.cluster.IsLeader()
+}
+
+// absent returns an error if the settings leave the archives to a node that is not a member. A node
+// that is not ready may not know all members.
+func (s *scheduler) absent() error {
+	if s != nil && s.c.Node != "" && s.n.cluster.Ready() == nil && !slices.Contains(slices.Concat(s.n.cluster.MemberNames()), s.c.Node) {
+		return fmt.Errorf("quinto.backup_node names %s, which is not a member of the cluster", s.c.Node)
+	}
+	return nil
 }
 
 // errGivenUp ends work that belongs to the next leader. It is no fault of the place.
@@ -434,7 +448,8 @@ func (n *Node) backupMetrics() []plugins.Metric {
 		gauge("backup.interval_seconds", "Time between two archives, by the settings.", n.backups.c.Every.Seconds()),
 		gauge("backup.bytes", "Size of the last archive that this node made.", float64(s.Bytes)),
 		gauge("backup.lost_files", "Files that it lacks, because no copy was found.", float64(s.Files.Lost)),
-		gauge("backup.failing", "1 while this node makes the archives, and its last try failed.", truth(s.Mine && s.Error != "")),
+		gauge("backup.failing", "1 while this node makes the archives, and its last try failed. Also 1 if quinto.backup_node is not a member.",
+			truth(s.Mine && s.Error != "" || n.backups.absent() != nil)),
 		counter("backup.made", "Archives that this node made since its start.", float64(s.Made)),
 		counter("backup.failures", "Tries that failed since the start.", float64(s.Failed)),
 		counter("backup.removed", "Archives that retention removed since the start.", float64(s.Removed)),
@@ -444,5 +459,8 @@ func (n *Node) backupMetrics() []plugins.Metric {
 var backupStatusCall = adminCall{name: CallBackupStatus, run: func(_ context.Context, n *Node, _ io.Reader, out io.Writer) error {
 	s := n.backups.status()
 	s.Log = n.archive.status()
+	if err := n.backups.absent(); err != nil {
+		s.Error = err.Error()
+	}
 	return json.NewEncoder(out).Encode(s)
 }}
