@@ -5,6 +5,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"quinto/fsm"
@@ -129,4 +130,28 @@ func TestAMomentBeforeARecoveryIsToldWhereItsHistoryEnds(t *testing.T) {
 	place := filepath.Join(t.TempDir(), "archives") + "/"
 	diskCopy(t).do("", "backup", "--to", place).do("", "cluster", "recover", "--yes").do("", "backup", "--to", place)
 	bad(t, 1, "(--to 2 restores up to there)", "restore", "--data", t.TempDir(), "--from", place, "--to", "900")
+}
+
+// The archive that a recovered node makes at once pushed out the only one with the lost writes.
+func TestRecoveryKeepsTheLastArchiveBeforeIt(t *testing.T) {
+	for _, log := range []string{"false", "true"} {
+		place := filepath.Join(t.TempDir(), "archives") + "/"
+		s := diskCopy(t)
+		earlier := s.putBack()
+		s.start().put("buckets/lost", "{}")
+		s.do("", "backup", "--to", place).end(t)
+		last, err := backup.Newest(t.Context(), &backup.Folder{Dir: place}, "")
+		if err != nil {
+			t.Fatal(err)
+		}
+		earlier.set("quinto.backup_to = "+place, "quinto.backup_keep = 1", "quinto.archive_log = "+log,
+			"quinto.cluster_principals = system.Authenticated")
+		earlier.do("", "cluster", "recover", "--yes").start()
+		until(t, "the new archive, and its retention", func() bool {
+			_, report := send(t, "GET", earlier.url+"__backups__", "")
+			return strings.Contains(report, `"made":1,`) && strings.Contains(report, `"making":false`)
+		})
+		earlier.end(t)
+		good(t, "backup", "verify", place+last)
+	}
 }

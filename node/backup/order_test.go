@@ -149,3 +149,28 @@ func TestOlderArchivesArePassedOver(t *testing.T) {
 		t.Errorf("of an older cluster: %v", err)
 	}
 }
+
+func TestArchivesOfRecoveriesPushNoneOut(t *testing.T) {
+	const e = fsm.EpochStep
+	for _, c := range []struct {
+		keep       int
+		have, gone []fsm.Revision
+	}{
+		{1, []fsm.Revision{5, 9, e}, []fsm.Revision{5}},
+		{1, []fsm.Revision{9, e, 2 * e}, nil},
+		{1, []fsm.Revision{9, e, e + 1}, []fsm.Revision{e, 9}},
+		{2, []fsm.Revision{5, 9, e}, nil},
+		{2, []fsm.Revision{5, 9, e, e + 1}, []fsm.Revision{5}},
+		{2, []fsm.Revision{9, e, e + 1, e + 2}, []fsm.Revision{e, 9}},
+	} {
+		names := func(revisions []fsm.Revision) (all []string) {
+			for _, r := range revisions {
+				all = append(all, Name(&Head{Cluster: segmentCluster, Revision: r}))
+			}
+			return all
+		}
+		if gone := Expired(names(c.have), segmentCluster, "", Keep{Count: c.keep}, time.Now()); !slices.Equal(gone, names(c.gone)) {
+			t.Errorf("%+v: %v", c, gone)
+		}
+	}
+}

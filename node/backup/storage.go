@@ -166,15 +166,20 @@ type Keep struct {
 
 // Expired returns the archives of a cluster's state that can be deleted at now: those that are
 // not among the newest keep.Count, and are older than keep.Age. good, which was verified last,
-// is always kept.
+// is always kept. The first archive after a recovery does not count: it is made at once, and the
+// one before it may be the only one with the writes that were lost.
 func Expired(names []string, cluster, good string, keep Keep, now time.Time) []string {
 	own := ByAge(names, cluster)
 	slices.Reverse(own) // the newest first
 	var gone []string
+	newer := 0
 	for i, name := range own {
 		made, _ := MadeAt(name)
-		if i >= max(keep.Count, 1) && name != good && (keep.Age == 0 || now.Sub(made) > keep.Age) {
+		if newer >= max(keep.Count, 1) && name != good && (keep.Age == 0 || now.Sub(made) > keep.Age) {
 			gone = append(gone, name)
+		}
+		if i+1 < len(own) && EpochOf(own[i+1]) == EpochOf(name) {
+			newer++
 		}
 	}
 	return gone
