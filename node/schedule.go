@@ -168,7 +168,7 @@ func endWithin(d time.Duration, wg *sync.WaitGroup, log *slog.Logger) {
 	select {
 	case <-done:
 	case <-time.After(d):
-		log.Warn("the place of the archives does not answer; not waiting any longer", "waited", d)
+		log.Warn("work on the archives hangs, at their place or on this node's disk; not waiting any longer", "waited", d)
 	}
 }
 

@@ -157,6 +157,7 @@ func (s *Store) pebbleOptions(mustExist bool) *pebble.Options {
 		Logger:                      quietLogger{s.opts.OnEvent, s.opts.Exit},
 		EventListener:               eventListener(s.opts.OnEvent),
 	}
+	o.EventListener.FlushEnd = s.flushEnded
 	o.TargetFileSizes[0] = flushedTableBytes
 	separateSpaces(o)
 	o.Experimental.L0CompactionConcurrency, o.Experimental.CompactionDebtConcurrency = secondAtL0, secondAtDebt

@@ -1,12 +1,14 @@
 package store
 
 import (
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -30,6 +32,10 @@ type Store struct {
 	broken   atomic.Bool              // see ErrBroken
 	used     atomic.Bool              // see pacedFS
 	received atomic.Uint64            // bytes of snapshots from other nodes
+
+	stopping atomic.Bool             // see BeginStop
+	refused  context.Context         // ends when the disk refuses a flush after BeginStop
+	refuse   context.CancelCauseFunc // ends refused
 
 	// Order of the locks: installMu, commitMu, mu.
 	installMu sync.Mutex // one Install at a time
@@ -59,6 +65,7 @@ func Open(o Options) (*Store, error) {
 		handles: map[*Handle]struct{}{},
 		pending: map[string]raft.SnapshotMeta{},
 	}
+	s.refused, s.refuse = context.WithCancelCause(context.Background())
 	if err := s.open(); err != nil {
 		s.cache.Unref()
 		return nil, errors.Join(err, lock.Close())
@@ -240,8 +247,22 @@ func (s *Store) flush(h *Handle, floor uint64) error {
 		return err
 	case <-timer.C:
 		return ErrFlushTimeout
+	case <-s.refused.Done():
+		return context.Cause(s.refused)
 	case <-s.closing:
 		return ErrClosed
+	}
+}
+
+// BeginStop says that Close will follow. Once the disk has refused a flush after that, nobody waits for
+// room any longer: Flush, Persist and OpenBackup return the error of the disk at once.
+func (s *Store) BeginStop() { s.stopping.Store(true) }
+
+// flushEnded is called by the database after each attempt. A flush without output also has an error,
+// but not one of the system.
+func (s *Store) flushEnded(i pebble.FlushInfo) {
+	if s.stopping.Load() && errors.As(i.Err, new(syscall.Errno)) {
+		s.refuse(fmt.Errorf("the disk of the data folder refuses a flush: %w", i.Err))
 	}
 }
 
@@ -267,6 +288,8 @@ func (s *Store) beginFlush() (*flushRun, error) {
 		case <-earlier.done:
 		case <-time.After(time.Until(earlier.deadline)):
 			return nil, fmt.Errorf("%w: an earlier one still runs", ErrFlushTimeout)
+		case <-s.refused.Done():
+			return nil, context.Cause(s.refused)
 		case <-s.closing:
 			return nil, ErrClosed
 		}
