@@ -8,6 +8,7 @@ import (
 	"io"
 	"slices"
 	"sync"
+	"time"
 
 	"quinto/api"
 	"quinto/api/audit"
@@ -84,6 +85,23 @@ var clusterMembersCall = adminCall{name: CallMembers, run: func(ctx context.Cont
 	return json.NewEncoder(out).Encode(MemberList{members, former})
 }}
 
+// changeGrace is how long a stopping node goes on with a change of members. One that takes longer
+// mostly waits for a leader, and would use up the time of all running requests.
+const changeGrace = 2 * time.Second
+
+// changeMember is cluster.Node.ChangeMember, but does not stop half way if the command is interrupted
+// or the browser is closed. If the node stops first, the error is fsm.ErrUnknownOutcome.
+func (n *Node) changeMember(ctx context.Context, c membership.Change, say func(string)) (string, error) {
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	defer cancel()
+	defer context.AfterFunc(n.ctx, func() { time.AfterFunc(changeGrace, cancel) })()
+	done, err := n.cluster.ChangeMember(ctx, c, say)
+	if err != nil && ctx.Err() != nil {
+		err = fmt.Errorf("%w: the node is stopping", fsm.ErrUnknownOutcome)
+	}
+	return done, err
+}
+
 var clusterChangeCall = callWith(CallChange, func(ctx context.Context, n *Node, change membership.Change, out io.Writer) error {
 	var broken error
 	tell := func(s ChangeStep) {
@@ -93,8 +111,7 @@ var clusterChangeCall = callWith(CallChange, func(ctx context.Context, n *Node, 
 			}
 		}
 	}
-	// The change must not stop half way if the command is interrupted.
-	done, err := n.cluster.ChangeMember(context.WithoutCancel(ctx), change, func(text string) { tell(ChangeStep{Step: text}) })
+	done, err := n.changeMember(ctx, change, func(text string) { tell(ChangeStep{Step: text}) })
 	if err != nil {
 		callEvent(ctx).Result = audit.Failed
 		tell(ChangeStep{Error: OneLine(err), Code: changeCode(err)})

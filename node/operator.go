@@ -102,8 +102,7 @@ func (n *Node) transferCommand(ctx context.Context, r *plugins.RouteRequest) (an
 
 // command makes a change as the command line does, but never with force.
 func (n *Node) command(ctx context.Context, r *plugins.RouteRequest, c membership.Change) (any, error) {
-	// The change must not stop half way if the browser is closed.
-	done, err := n.cluster.ChangeMember(context.WithoutCancel(ctx), c, nil)
+	done, err := n.changeMember(ctx, c, nil)
 	n.logCommand(r, string(c.Action), c.Name, done, err)
 	return ChangeStep{Done: done}, err
 }
