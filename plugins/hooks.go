@@ -65,9 +65,11 @@ type Change struct {
 	// After is for BeforeCommit to append to. The functions are called when the request, or its part of
 	// a batch, has made all its own changes, and can write more. They can return what BeforeCommit can,
 	// but an error refuses a batch as a whole, and also stops an erasure. No quota refuses their update
-	// of the collection of a changed record, so keep that small. Quotas check the change of an existing
-	// bucket, group or collection together with what the functions write, by the result.
+	// of the collection of a changed record, so keep that small.
 	After []func(tx Tx) error
+	// NetQuotas can be set by BeforeCommit if After may free the room that other writes need. Quotas then
+	// check the change together with what follows it, by the result. Their refusal ends a whole batch.
+	NetQuotas bool
 	// Body is that of the request, as canonical JSON; nil: it has none. It can have passwords. Read only.
 	Body []byte
 	// Memo lets hooks remember something from one change to the next, while one request is being

@@ -172,7 +172,7 @@ func (c *call) askBefore(old *fsm.Object, op *fsm.Op) (err error) {
 			return err
 		}
 	}
-	if c.after = append(c.after, change.After...); len(change.After) > 0 && old.Exists() && c.Kind.Name != "record" {
+	if c.after = append(c.after, change.After...); change.NetQuotas {
 		c.netQuotas()
 	}
 	if c.discard = change.Discard; change.New == nil || c.erasing {

@@ -74,6 +74,7 @@ func (s *Signer) BeforeCommit(ctx context.Context, c *plugins.Change) error {
 		return cmp.Or(checkEditor(c, r), s.awaitStep(ctx, r.source))
 	case collection == r.source:
 		c.After = append(c.After, func(tx plugins.Tx) error { return s.follow(ctx, tx, c, r) })
+		c.NetQuotas = c.NetQuotas || writesCopies(c)
 		return s.awaitStep(ctx, r.source)
 	case c.Kind == "record":
 		return forbidden("Only the signer writes the records of a published collection. Change those of %s.", r.source)
@@ -83,6 +84,13 @@ func (s *Signer) BeforeCommit(ctx context.Context, c *plugins.Change) error {
 		return checkCopy(ctx, c, r)
 	}
 	return nil
+}
+
+// writesCopies reports whether the change of a source that exists asks for a step that writes its copies.
+// Any other is an ordinary write for quotas, and so fails alone in a batch.
+func writesCopies(c *plugins.Change) bool {
+	from, to := text(dataOf(c.Old), "status"), text(dataOf(c.New), "status")
+	return c.Old != nil && (c.New == nil || to != from && to != workInProgress)
 }
 
 // guardBucket protects a bucket that is about to be deleted like the collections in it.

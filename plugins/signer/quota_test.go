@@ -1,10 +1,14 @@
 package signer
 
 import (
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"quinto/fsm"
+	"quinto/fsm/canon"
 )
 
 func TestNoReviewIsAskedForBeyondTheQuotaOfACopy(t *testing.T) {
@@ -160,4 +164,41 @@ func TestAStepGivesNoRoomBeyondWhatItFrees(t *testing.T) {
 		s.batch(0, "ed", part("PATCH", src, step), grow)
 		s.do(404, "ed", "GET", src+"/records/b", "")
 	}
+}
+
+// statuses returns those of the parts in the answer to a batch.
+func statuses(answer canon.Value) (all []int64) {
+	for response := range member(answer, "responses").Elements {
+		status, _ := member(response, "status").Int()
+		all = append(all, status)
+	}
+	return all
+}
+
+func TestAWriteBeyondAQuotaFailsAloneInABatchUnlessItIsAStep(t *testing.T) {
+	s := open(t, "quinto.quota_user_bytes", "100000")
+	s.put("a", "{}")
+	s.ask(200, "ed", toReview)
+	large := `"flags":` + padded(200_000)
+	for i, c := range []struct{ name, at, data string }{
+		{"a record", src + "/records/a", large},
+		{"metadata", src, large},
+		{"metadata with their status", src, large + `,"status":"to-review"`},
+		{"metadata with a time", src, large + fmt.Sprint(`,"last_modified":`, time.Now().Add(time.Hour).UnixMilli())},
+		{"a comment that declines", src, large + `,"status":"work-in-progress"`},
+		{"a group", workspace + "/groups/c-editors", large},
+		{"a copy with a time", dst, large + `,"last_modified":0`},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			s := &site{T: t, Cluster: s.Cluster}
+			before, other := s.get(c.at), fmt.Sprint(workspace, "/groups/g", i)
+			got := statuses(s.batch(200, "ed", part("PUT", other, "{}"), part("PATCH", c.at, "{"+c.data+"}"), part("PATCH", other, `{"n":1}`)))
+			if !slices.Equal(got, []int64{201, 507, 200}) || !canon.Equal(before, s.get(c.at)) {
+				t.Errorf("the parts have %v, and the object is %.200s", got, s.get(c.at))
+			}
+			s.has(s.get(other), `"n":1`)
+		})
+	}
+	s.batch(507, "ed", part("PUT", workspace+"/groups/undone", "{}"), part("PATCH", src, `{"status":"to-rollback",`+large+`}`))
+	s.do(404, "ed", "GET", workspace+"/groups/undone", "")
 }
