@@ -1,9 +1,11 @@
 // quinto/published behind a cache that lies.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
+import { sign } from "node:crypto";
 import fs from "node:fs";
 import { createServer } from "node:http";
 import { tmpdir } from "node:os";
+import { json } from "node:stream/consumers";
 import { after, beforeEach, test } from "node:test";
 import { accounts, Server } from "../../../scripts/harness/server.mjs";
 import { published } from "../dist/published.js";
@@ -15,10 +17,24 @@ const [first, second] = ["first", "second"].map((name) => {
 });
 const signWith = (...names) =>
   fs.writeFileSync(`${folder}/key`, names.map((n) => fs.readFileSync(`${folder}/${n}`)).join(""));
+// Stands in for an Autograph that gives empty signatures until it has a key.
+let autographKey;
+const autograph = createServer(async (request, response) => {
+  const [{ input }] = await json(request);
+  const content = Buffer.from(`Content-Signature:\0${atob(input)}`);
+  const key = { key: autographKey, dsaEncoding: "ieee-p1363" };
+  const signature = autographKey ? sign("sha384", content, key).toString("base64url") : "";
+  response.end(JSON.stringify([{ signature, x5u: "", ref: "" }]));
+});
+await new Promise((done) => autograph.listen(0, "127.0.0.1", done));
 const server = await Server.start(process.env.QUINTO_BIN, {
   ini: `${accounts.replace("includes =", "includes = kinto_remote_settings")}
 signer.allow_floats = true
-signer.ecdsa.private_key = ${folder}/key`,
+signer.ecdsa.private_key = ${folder}/key
+signer.main-workspace.empty.signer_backend = kinto_remote_settings.signer.backends.autograph
+signer.main-workspace.empty.autograph.server_url = http://127.0.0.1:${autograph.address().port}
+signer.main-workspace.empty.autograph.hawk_id = id
+signer.main-workspace.empty.autograph.hawk_secret = secret`,
 });
 await server.api("PUT", "/buckets/main-workspace");
 
@@ -35,6 +51,7 @@ beforeEach(() => {
 });
 after(() => {
   cache.close().closeAllConnections();
+  autograph.close().closeAllConnections();
   server.stop();
   fs.rmSync(folder, { recursive: true });
 });
@@ -114,6 +131,17 @@ test("a malformed signature does not hide a good one", async () => {
     forge = (text) => text.replace('"signatures":[', `$&${bad},`);
     assert.equal(ids(await open().sync()), "a", bad);
   }
+});
+
+test("nothing is taken while the first signature is empty", async () => {
+  const { open, publish, disk } = await collection("empty");
+  await assert.rejects(open().sync(), { reason: "altered" });
+  await publish({ a: "{}" });
+  await assert.rejects(open().sync(), { reason: "altered" });
+  assert.deepEqual([await open().load(), disk.size], [undefined, 0]);
+  autographKey = fs.readFileSync(`${folder}/first`);
+  await publish({}, "to-resign");
+  assert.equal(ids(await open().sync()), "a");
 });
 
 test("a slow download ends, and one that drips is given up", async (t) => {
