@@ -50,7 +50,7 @@ type TableOptions struct {
 // Table has the private rows of a plugin. A row is the JSON of a T, which must be an object without
 // the members "id" and "last_modified". Rows are replicated like all data, but no client can read
 // them, and they cause no events. A flush of the server deletes them. Limit the rows of a user: no
-// quota counts them, and one transaction has to delete them all.
+// quota refuses them, and one transaction has to delete them all.
 //
 // No method writes. Put the operations into RoutePlan.Ops, or give them to Change.Also or Host.Write.
 // If a row that Get has read changes before they are applied, the request is decided again. That does

@@ -106,9 +106,7 @@ func TestAQuotaThatFillsAfterTheRequestStopsTheApproval(t *testing.T) {
 func padded(n int) string { return `{"a":"` + strings.Repeat("x", n) + `"}` }
 
 // overfill puts the creator of the workspace far beyond his quota.
-func (s *site) overfill() {
-	s.stage(fsm.Op{Type: fsm.OpPut, Path: "/" + workspace + "/collections/z", Data: []byte(padded(200_000))})
-}
+func (s *site) overfill() { s.fill(200_000) }
 
 // Each write of a step was checked alone, so one that came before the room was made got a 507.
 func TestQuotasCheckTheResultOfAStep(t *testing.T) {
@@ -201,4 +199,67 @@ func TestAWriteBeyondAQuotaFailsAloneInABatchUnlessItIsAStep(t *testing.T) {
 	}
 	s.batch(507, "ed", part("PUT", workspace+"/groups/undone", "{}"), part("PATCH", src, `{"status":"to-rollback",`+large+`}`))
 	s.do(404, "ed", "GET", workspace+"/groups/undone", "")
+}
+
+// fill gives the workspace a collection that takes so many bytes, beside its name.
+func (s *site) fill(bytes int) {
+	s.stage(fsm.Op{Type: fsm.OpPut, Path: "/" + workspace + "/collections/z", Data: []byte(padded(bytes))})
+}
+
+// askAtTheBrim asks for a review with just the room that this needs, under a quota of limit bytes.
+func (s *site) askAtTheBrim(limit int) {
+	s.Helper()
+	for bytes := limit; bytes > 0; {
+		s.fill(bytes)
+		_, excess, refused := strings.Cut(text(s.ask(0, "ed", toReview), "message"), "exceeded (")
+		var used int
+		if _, err := fmt.Sscan(excess, &used); !refused || err != nil {
+			break
+		}
+		bytes -= used - limit
+	}
+	s.has(s.get(src), `"status":"to-review"`)
+}
+
+func TestAnEditorGetsOutOfAReviewWhoseApprovalHasNoRoom(t *testing.T) {
+	// Under a user's quota, the room for the destination is still free. A bucket has none for a longer status.
+	for setting, decline := range map[string]int{"quinto.quota_user_bytes": 200, "quinto.quota_bucket_bytes": 507} {
+		for way, leave := range map[string]func(*site){
+			"delete": func(s *site) {
+				s.ask(decline, "rev", workInProgress)
+				s.do(200, "ed", "DELETE", src+"/records/b", "")
+			},
+			"roll back": func(s *site) {
+				s.ask(200, "ed", toRollback)
+				s.put("a", "{}")
+			},
+		} {
+			t.Run(setting+" "+way, func(t *testing.T) {
+				s := open(t, setting, "100000")
+				s.put("a", "{}")
+				s.put("b", padded(2000))
+				s.askAtTheBrim(100_000)
+				s.ask(507, "rev", toSign)
+				s.serves(dst)
+				leave(s)
+				s.publish()
+				s.serves(dst, "a")
+			})
+		}
+	}
+}
+
+// If a request for review had to leave a reserve for the reviewer's name, a wrong record would stay published.
+func TestASmallRecordCanBeWithdrawnBeyondAQuota(t *testing.T) {
+	for _, setting := range []string{"quinto.quota_user_bytes", "quinto.quota_bucket_bytes"} {
+		t.Run(setting, func(t *testing.T) {
+			s := open(t, setting, "100000")
+			s.put("a", "{}")
+			s.publish()
+			s.overfill()
+			s.do(200, "ed", "DELETE", src+"/records/a", "")
+			s.publish()
+			s.serves(dst)
+		})
+	}
 }
