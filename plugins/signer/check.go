@@ -86,7 +86,7 @@ func (s *Signer) BeforeCommit(ctx context.Context, c *plugins.Change) error {
 	return nil
 }
 
-// writesCopies reports whether the change of a source that exists asks for a step that writes its copies.
+// writesCopies reports whether the change of a source that exists asks for a step that can write its copies.
 // Any other is an ordinary write for quotas, and so fails alone in a batch.
 func writesCopies(c *plugins.Change) bool {
 	from, to := text(dataOf(c.Old), "status"), text(dataOf(c.New), "status")
