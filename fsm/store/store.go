@@ -1,7 +1,6 @@
 package store
 
 import (
-	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -33,9 +32,8 @@ type Store struct {
 	used     atomic.Bool              // see pacedFS
 	received atomic.Uint64            // bytes of snapshots from other nodes
 
-	stopping atomic.Bool             // see BeginStop
-	refused  context.Context         // ends when the disk refuses a flush after BeginStop
-	refuse   context.CancelCauseFunc // ends refused
+	stopping atomic.Bool // see BeginStop
+	refused  chan error  // after BeginStop, each failed attempt to flush ends one wait
 
 	// Order of the locks: installMu, commitMu, mu.
 	installMu sync.Mutex // one Install at a time
@@ -62,10 +60,10 @@ func Open(o Options) (*Store, error) {
 		opts: o, fs: o.FS, dir: o.Dir, lock: lock,
 		cache:   pebble.NewCache(o.CacheBytes),
 		closing: make(chan struct{}),
+		refused: make(chan error),
 		handles: map[*Handle]struct{}{},
 		pending: map[string]raft.SnapshotMeta{},
 	}
-	s.refused, s.refuse = context.WithCancelCause(context.Background())
 	if err := s.open(); err != nil {
 		s.cache.Unref()
 		return nil, errors.Join(err, lock.Close())
@@ -247,22 +245,25 @@ func (s *Store) flush(h *Handle, floor uint64) error {
 		return err
 	case <-timer.C:
 		return ErrFlushTimeout
-	case <-s.refused.Done():
-		return context.Cause(s.refused)
+	case err := <-s.refused:
+		return err
 	case <-s.closing:
 		return ErrClosed
 	}
 }
 
-// BeginStop says that Close will follow. Once the disk has refused a flush after that, nobody waits for
-// room any longer: Flush, Persist and OpenBackup return the error of the disk at once.
+// BeginStop says that Close will follow. From then on nobody waits for room: while the disk refuses a
+// flush, Flush, Persist and OpenBackup return its error.
 func (s *Store) BeginStop() { s.stopping.Store(true) }
 
 // flushEnded is called by the database after each attempt. A flush without output also has an error,
 // but not one of the system.
 func (s *Store) flushEnded(i pebble.FlushInfo) {
 	if s.stopping.Load() && errors.As(i.Err, new(syscall.Errno)) {
-		s.refuse(fmt.Errorf("the disk of the data folder refuses a flush: %w", i.Err))
+		select {
+		case s.refused <- fmt.Errorf("the disk of the data folder refuses a flush: %w", i.Err):
+		default: // who waits later gets a later attempt, which may succeed
+		}
 	}
 }
 
@@ -288,8 +289,8 @@ func (s *Store) beginFlush() (*flushRun, error) {
 		case <-earlier.done:
 		case <-time.After(time.Until(earlier.deadline)):
 			return nil, fmt.Errorf("%w: an earlier one still runs", ErrFlushTimeout)
-		case <-s.refused.Done():
-			return nil, context.Cause(s.refused)
+		case err := <-s.refused:
+			return nil, err
 		case <-s.closing:
 			return nil, ErrClosed
 		}

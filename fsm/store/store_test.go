@@ -230,6 +230,37 @@ func TestABackupOnAFullDiskFailsAndSaysWhy(t *testing.T) {
 	check(t, backup.Close())
 }
 
+// One refusal failed every later flush, so the node ended with an error and without its state.
+func TestAStopUsesRoomThatComesBack(t *testing.T) {
+	var full errorfs.Toggle
+	full.Injector = errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if op.Kind == errorfs.OpCreate && strings.HasSuffix(op.Path, ".sst") {
+			return syscall.ENOSPC
+		}
+		return nil
+	})
+	o := testOptions(errorfs.Wrap(vfs.NewMem(), &full), testDir)
+	s := mustOpen(t, o)
+	apply(t, s, 1, 10, "a")
+	full.On()
+	s.BeginStop()
+	for range 2 { // the second one finds the flush of the first
+		if err := s.Flush(); !errors.Is(err, syscall.ENOSPC) {
+			t.Error(err)
+		}
+	}
+	full.Off()
+	for end := time.Now().Add(time.Minute); s.Stats().FlushPending && time.Now().Before(end); {
+		time.Sleep(10 * time.Millisecond)
+	}
+	apply(t, s, 11, 20, "a")
+	check(t, s.Flush())
+	mustClose(t, s)
+	if got := entries(t, mustOpen(t, o)); got != want(1, 20, "a") {
+		t.Error(got)
+	}
+}
+
 func TestAFlushWaitsForOneThatIsRunning(t *testing.T) {
 	s := mustOpen(t, testOptions(vfs.NewMem(), testDir))
 	h := s.Acquire()
