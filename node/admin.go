@@ -212,13 +212,14 @@ func socketPath(dir string) (string, *os.File, error) {
 	return path, folder, nil
 }
 
-func (a *adminServer) close(ctx context.Context) error {
+func (a *adminServer) close(ctx context.Context, log *slog.Logger) error {
 	if a == nil {
 		return nil
 	}
 	err := a.server.Shutdown(ctx)
 	if err != nil {
-		err = errors.Join(err, a.server.Close())
+		log.Warn("some commands were cut off", "error", err)
+		err = a.server.Close()
 	}
 	<-a.done
 	return errors.Join(err, a.folder.Close())

@@ -388,7 +388,8 @@ func (n *Node) close() error {
 	defer cancel()
 	n.archive.close()
 	n.backups.close()
-	closing := n.admin.close(ctx)
+	commands := make(chan error, 1) // they end beside the requests, so as not to use up their time
+	go func() { commands <- n.admin.close(ctx, n.log) }()
 	n.dispatcher.Close() // first, while this node may still lead and can log its cursors
 	if n.cluster.IsLeader() {
 		if err := n.cluster.TransferLeadership("shutdown"); err != nil {
@@ -400,6 +401,7 @@ func (n *Node) close() error {
 	if err != nil {
 		n.log.Warn("some requests were cut off", "error", err)
 	}
+	closing := <-commands
 	n.indexes.Close(ctx)
 	n.monitor.close()
 	n.wg.Wait()
