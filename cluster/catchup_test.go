@@ -37,7 +37,7 @@ func justInstalled(t *testing.T, free uint64) *catchingUp {
 		c.TrailingEntries, c.TrailingBytes = fewTrailing, 64<<10
 		c.ExchangeInterval, c.RaftTimeout, c.StallTimeout, c.StuckAfter = 50*time.Millisecond, time.Minute, time.Minute, time.Minute
 		// With one follower left, a busy machine could otherwise depose the leader.
-		c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLease = 2*time.Second, 2*time.Second, 2*time.Second
+		keepLeader(c)
 		c.MinFreeBytes, c.FreeBytes = -1, func() (uint64, error) { return free, nil }
 	})
 	u := &catchingUp{t: t, leader: leaderOf(t, nodes...)}

@@ -32,7 +32,7 @@ func faultyLeader(t *testing.T, change ...func(*Config)) (*testNode, *faultyLog,
 	logs := map[string]*faultyLog{}
 	nodes := trio(t, func(c *Config) {
 		c.StallTimeout, c.StallExit, c.StuckAfter, c.ApplyTimeout = time.Hour, 2*time.Hour, time.Hour, time.Minute
-		c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLease = 2*time.Second, 2*time.Second, 2*time.Second
+		keepLeader(c)
 		c.WrapLog = func(s raft.LogStore) raft.LogStore {
 			logs[c.Name] = &faultyLog{hangingLog: hangingLog{LogStore: s}}
 			return logs[c.Name]

@@ -84,7 +84,7 @@ func TestAVoterThatIsBeingRemovedIsNotPromoted(t *testing.T) {
 				promoted.Store(true)
 			}
 		}
-		c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLease = 2*time.Second, 2*time.Second, 2*time.Second // a next leader may promote
+		keepLeader(c) // a next leader may promote
 	}
 	nodes := trio(t, slowRemoval)
 	l := leaderOf(t, nodes...)

@@ -134,9 +134,7 @@ func TestAFolderHasNoVoteWhenItsRemovalIsRecorded(t *testing.T) {
 // Without the removed node there is no majority that could take its vote first.
 func TestAForcedRemovalIsRecordedWithoutAMajorityOfTheRest(t *testing.T) {
 	t.Parallel()
-	nodes := trio(t, func(c *Config) {
-		c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLease = 2*time.Second, 2*time.Second, 2*time.Second
-	})
+	nodes := trio(t, keepLeader)
 	l := leaderOf(t, nodes...)
 	down, victim := others(l, nodes)[0], others(l, nodes)[1]
 	sameState(t, nodes...)

@@ -69,6 +69,11 @@ func testConfig(t testing.TB, name string) Config {
 	return c
 }
 
+// keepLeader sets timeouts with which a busy machine causes no election.
+func keepLeader(c *Config) {
+	c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLease = 2*time.Second, 2*time.Second, 2*time.Second
+}
+
 // tryNode opens and starts a node whose handler returns the request.
 func tryNode(t testing.TB, c Config) (*testNode, error) {
 	n, err := openNode(&c)

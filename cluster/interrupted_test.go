@@ -32,7 +32,7 @@ func startSlow(t *testing.T, name string, first *slowNode, files FileStore, chan
 		c.Join = []string{first.GossipAddr()}
 	}
 	c.StallTimeout, c.StallExit, c.StuckAfter = time.Hour, 2*time.Hour, time.Hour
-	c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLease = 2*time.Second, 2*time.Second, 2*time.Second
+	keepLeader(&c)
 	c.WrapLog = func(s raft.LogStore) raft.LogStore { disk.LogStore = s; return disk }
 	for _, f := range change {
 		f(&c)

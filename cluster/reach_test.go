@@ -3,15 +3,12 @@ package cluster
 import (
 	"strings"
 	"testing"
-	"time"
 )
 
 // A firewall, or a DNS cache, hides the leader from both followers. They hear it, and each other.
 func TestFollowersThatCannotCallTheLeaderAreOutOfRotation(t *testing.T) {
 	t.Parallel()
-	nodes := trio(t, func(c *Config) {
-		c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLease = 2*time.Second, 2*time.Second, 2*time.Second
-	})
+	nodes := trio(t, keepLeader)
 	l := leaderOf(t, nodes...)
 	rest := others(l, nodes)
 	for _, n := range rest {
