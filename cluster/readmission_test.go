@@ -76,13 +76,17 @@ func TestAMemberFollowsALeaderWhoseNameWasFreedWhileItWasAway(t *testing.T) {
 // has the two other voters.
 func rebuildUnderANewerLeader(t *testing.T, log io.Writer) (c Config, x *testNode, old []*testNode) {
 	s := newSecret(t)
-	nodes := secureTrio(t, s, log)
+	nodes := trio(t, func(c *Config) {
+		s.protect(t, c, log)
+		keepLeader(c) // x needs both of the others
+	})
 	l := leaderOf(t, nodes...)
 	fillAMessage(t, l)
 	rest := others(l, nodes)
 	c = halfRebuilt(t, []*testNode{rest[0], l, rest[1]}, func(*testNode) {})
 	nc := joining(t, s, "new", l)
 	nc.Replica = false
+	keepLeader(&nc)
 	x = startNode(t, nc)
 	ready(t, x)
 	waitFor(t, "four voters", func() bool { return l.members.Voters() == 4 })
