@@ -277,11 +277,24 @@ func (n *Node) transferToAny() error {
 	return n.transferTo(s)
 }
 
+// transferTo hands leadership to s. Raft needs at most two ElectionTimeouts for that, but does not begin
+// while it waits for its disk. The transfer then stays pending, and the caller gets an error.
 func (n *Node) transferTo(s raft.Server) error {
 	n.log.Info("handing leadership over", "to", s.ID)
-	err := n.transfers.run(s.ID, func() error { return n.raft.LeadershipTransferToServer(s.ID, s.Address).Error() })
-	n.lead.poke()
-	return err
+	done := make(chan error, 1)
+	n.goRun(func() {
+		err := n.transfers.run(s.ID, func() error { return n.raft.LeadershipTransferToServer(s.ID, s.Address).Error() })
+		n.lead.poke()
+		done <- err
+	})
+	select {
+	case err := <-done:
+		return err
+	case <-n.ctx.Done():
+		return raft.ErrRaftShutdown
+	case <-time.After(enqueueTimeout + 2*n.cfg.ElectionTimeout):
+		return errors.New("the transfer waits for this node's disk")
+	}
 }
 
 // TransferLeadership hands leadership to the best follower. It tries twice, because the first

@@ -278,3 +278,23 @@ func TestLaterCallToAFormerLeaderIsAnswered(t *testing.T) {
 		t.Errorf("%q, %v", answer, err)
 	}
 }
+
+// Raft takes no transfer while it repeats the append of a list of members, so the stop never ended.
+func TestStopEndsWhileTheLeaderHasNoRoomForAMember(t *testing.T) {
+	t.Parallel()
+	l, log, _ := faultyLeader(t)
+	log.full.Store(true)
+	defer log.full.Store(false)
+	l.raft.AddNonvoter("new", "new@127.0.0.1:1", 0, 0) // returns once Raft has taken it
+	waitFor(t, "the append", func() bool { return l.logs.Hanging() > 0 })
+	stopped := make(chan error, 1)
+	go func() { stopped <- l.Shutdown(t.Context()) }()
+	select {
+	case err := <-stopped:
+		if err != nil {
+			t.Error(err)
+		}
+	case <-time.After(40 * time.Second):
+		t.Error("the stop does not end")
+	}
+}
