@@ -26,7 +26,7 @@ func TestRestoreWarnsIfThePlaceCannotBeListed(t *testing.T) {
 	}
 	// A link to itself, because permissions do not stop root.
 	if err := os.Symlink(backup.SegmentFolder, filepath.Join(place, backup.SegmentFolder)); err != nil {
-		t.Skip(err)
+		t.Fatal(err)
 	}
 	if !warns() {
 		t.Error("no warning")
