@@ -31,6 +31,7 @@ var avoided = []avoidance{
 	{"a quoted time with an operator on last_modified", "memory", "Python compares a text with a number"},
 	{"0, 1, true and false in in_ and exclude_", "memory", "True is 1 to Python"},
 	{"comparing and sorting lists and objects", "memory", "Python cannot order some of them, and orders others not as jsonb does"},
+	{"reading on after two objects of a list have one time", "memory", "Kinto leaves their order to its storage, and its pages skip one, so the sequence ends (scenario: two objects of a list with one time)"},
 	{"-0.0, 1e22, integers beyond 64 bit, U+0000", "postgresql", "jsonb prints them in another form, whose length HEAD tells, or refuses them (scenario: numbers read back from PostgreSQL)"},
 	{"two objects of a list with one time in the far past", "postgresql", "Kinto answers 409 (scenario: Retry-After of a conflict); where a copied time leads to it the sequence ends"},
 	{"a client's time that is the list's own", "postgresql", "PostgreSQL raises it to now, the memory backend and quinto by one (scenario: a last_modified equal to the list's timestamp is bumped)"},

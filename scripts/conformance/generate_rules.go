@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"encoding/json"
+	"iter"
 	"maps"
 	"net/http"
 	"path"
@@ -102,7 +103,7 @@ func (s *Suite) cannotGoOn(outcomes []Outcome) bool {
 	last := len(outcomes) - 1
 	o := &outcomes[last]
 	return len(o.Diffs) > 0 || o.Ended || readsUnwritten(o, outcomes[:last]) ||
-		s.Backend == "postgresql" && replacesLaterTombstone(outcomes)
+		s.Backend == "postgresql" && replacesLaterTombstone(outcomes) || s.Backend == "memory" && hasTie(outcomes)
 }
 
 func headerOf(r *Request, name string) string {
@@ -225,30 +226,64 @@ func unwritten(o *Outcome, at int, before []Outcome) bool {
 // the list then goes back.
 func replacesLaterTombstone(outcomes []Outcome) bool {
 	newest := map[string]version{} // by list
-	for i := range outcomes {
-		for _, e := range exchangesOf(&outcomes[i]) {
-			if !isWrite(e.method) || e.status >= http.StatusMultipleChoices {
-				continue
+	for e, v := range written(outcomes) {
+		last := newest[e.list()]
+		if e.status == http.StatusCreated && v.ID == last.ID && v.LastModified < last.LastModified {
+			return true // it is created, so last is its tombstone
+		}
+		if v.LastModified > last.LastModified {
+			newest[e.list()] = v
+		}
+		maps.DeleteFunc(newest, func(list string, _ version) bool { return e.removes(v, list) })
+	}
+	return false
+}
+
+// hasTie reports whether two objects or tombstones of a list have the same time in Kinto.
+func hasTie(outcomes []Outcome) bool {
+	times := map[string]int64{} // by the path of the object
+	for e, v := range written(outcomes) {
+		object := e.list() + "/" + v.ID
+		for other, at := range times {
+			if at == v.LastModified && other != object && path.Dir(other) == e.list() {
+				return true
 			}
-			list := e.path
-			if strings.Count(list, "/")%2 == 0 { // an object has a path of pairs
-				list = path.Dir(list)
-			}
-			for _, v := range e.versions() {
-				last := newest[list]
-				if e.status == http.StatusCreated && v.ID == last.ID && v.LastModified < last.LastModified {
-					return true // it is created, so last is its tombstone
+		}
+		times[object] = v.LastModified
+		maps.DeleteFunc(times, func(below string, _ int64) bool { return e.removes(v, below) })
+	}
+	return false
+}
+
+// written yields each version that Kinto has written, with its request.
+func written(outcomes []Outcome) iter.Seq2[exchanged, version] {
+	return func(yield func(exchanged, version) bool) {
+		for i := range outcomes {
+			for _, e := range exchangesOf(&outcomes[i]) {
+				if !isWrite(e.method) || e.status >= http.StatusMultipleChoices {
+					continue
 				}
-				if v.LastModified > last.LastModified {
-					newest[list] = v
-				}
-				if e.method == http.MethodDelete { // the lists below it go with their tombstones
-					maps.DeleteFunc(newest, func(below string, _ version) bool { return strings.HasPrefix(below, list+"/"+v.ID+"/") })
+				for _, v := range e.versions() {
+					if !yield(e, v) {
+						return
+					}
 				}
 			}
 		}
 	}
-	return false
+}
+
+// list returns the list of a request, or that of its object.
+func (e exchanged) list() string {
+	if strings.Count(e.path, "/")%2 == 0 { // an object has a path of pairs
+		return path.Dir(e.path)
+	}
+	return e.path
+}
+
+// removes reports whether v is a tombstone above a path, which then goes without one.
+func (e exchanged) removes(v version, below string) bool {
+	return e.method == http.MethodDelete && strings.HasPrefix(below, e.list()+"/"+v.ID+"/")
 }
 
 type version struct {

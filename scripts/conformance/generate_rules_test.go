@@ -32,14 +32,38 @@ func TestAFailedConditionOnAMissingObjectReadsTheTimeOfItsList(t *testing.T) {
 	}
 }
 
+func with(method, target string, status int, id string, at int) Outcome {
+	o := answered(method, target, status)
+	o.Answers[0].Body = fmt.Appendf(nil, `{"data":{"id":%q,"last_modified":%d,"deleted":%t}}`, id, at, method == "DELETE")
+	return o
+}
+
+func put(list, id string, at int) Outcome { return with("PUT", list+"/"+id, 201, id, at) }
+
+func TestASequenceEndsWhereTwoObjectsOfAListHaveOneTime(t *testing.T) {
+	const parent, list, other = "/buckets/b/collections/c", "/buckets/b/collections/c/records", "/buckets/b/groups"
+	first, second := put(list, "a", 3), put(list, "b", 3)
+	for name, tt := range map[string]struct {
+		sequence []Outcome
+		want     bool
+	}{
+		"two objects":            {[]Outcome{first, second}, true},
+		"a tombstone":            {[]Outcome{first, with("DELETE", list+"/b", 200, "b", 3)}, true},
+		"another time":           {[]Outcome{first, put(list, "b", 4)}, false},
+		"another list":           {[]Outcome{first, put(other, "b", 3)}, false},
+		"the same object":        {[]Outcome{first, with("POST", list, 200, "a", 3)}, false},
+		"a refused write":        {[]Outcome{first, with("PUT", list+"/b", 412, "b", 3)}, false},
+		"the first has changed":  {[]Outcome{first, put(list, "a", 5), second}, false},
+		"the parent was deleted": {[]Outcome{first, with("DELETE", parent, 200, "c", 6), second}, false},
+	} {
+		if got := hasTie(tt.sequence); got != tt.want {
+			t.Errorf("%s: got %v", name, got)
+		}
+	}
+}
+
 func TestASequenceEndsWhereAnOlderObjectReplacesATombstone(t *testing.T) {
 	const parent, list, other = "/buckets/b/collections/c", "/buckets/b/collections/c/records", "/buckets/b/groups"
-	with := func(method, target string, status int, id string, at int) Outcome {
-		o := answered(method, target, status)
-		o.Answers[0].Body = fmt.Appendf(nil, `{"data":{"id":%q,"last_modified":%d,"deleted":%t}}`, id, at, method == "DELETE")
-		return o
-	}
-	put := func(list, id string, at int) Outcome { return with("PUT", list+"/"+id, 201, id, at) }
 	deleted, older := with("DELETE", list+"/a", 200, "a", 5), put(list, "a", 3)
 	light := answered("PATCH", list+"/b", 200)
 	light.Answers[0].Header, light.Answers[0].Body = http.Header{"Etag": {`"6"`}}, []byte(`{"data":{}}`)
