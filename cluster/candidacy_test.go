@@ -27,7 +27,7 @@ func (l *afterFirstEntries) StoreLogs(logs []*raft.Log) error {
 	return l.LogStore.StoreLogs(logs)
 }
 
-// fillAMessage writes more than a leader sends at once.
+// fillAMessage writes more than a leader sends at once. Several voters need keepLeader for that.
 func fillAMessage(t *testing.T, l *testNode) {
 	for i := range 8 {
 		txn := put(fmt.Sprint(i))
@@ -132,7 +132,7 @@ func TestAnEmptiedFirstNodeDoesNotElectItself(t *testing.T) {
 // The leader that admits them has the same term as when they were two voters of three.
 func TestTwoEmptiedNodesAreNoMajorityOfAnOldConfiguration(t *testing.T) {
 	t.Parallel()
-	nodes := trio(t, nil)
+	nodes := trio(t, keepLeader)
 	l := leaderOf(t, nodes...)
 	fillAMessage(t, l)
 	var back []*testNode

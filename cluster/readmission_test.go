@@ -38,7 +38,7 @@ func readmitAsLeader(t *testing.T, l *testNode, c Config) *testNode {
 
 func TestARebuildGoesOnUnderALeaderWhoseNameWasOnceRemoved(t *testing.T) {
 	t.Parallel()
-	nodes := secureTrio(t, newSecret(t), io.Discard)
+	nodes := steadyTrio(t, newSecret(t))
 	l := leaderOf(t, nodes...)
 	old, c := others(l, nodes)[1], removeAndLose(t, l, nodes)
 	fillAMessage(t, l)

@@ -64,7 +64,7 @@ func TestAnAbstainingVoterIsNoPartOfTheMajorityThatIsLeft(t *testing.T) {
 	t.Parallel()
 	for _, action := range []membership.Action{membership.ActionDemote, membership.ActionRemove} {
 		t.Run(string(action), func(t *testing.T) {
-			nodes := trio(t, nil)
+			nodes := trio(t, keepLeader)
 			l := leaderOf(t, nodes...)
 			fillAMessage(t, l)
 			rest := others(l, nodes)
@@ -227,7 +227,7 @@ func TestARebuildingNodeGivesARemovedOneNothing(t *testing.T) {
 // The node has kept its files and its audit log, but its first configuration names a node that has left.
 func TestAHalfRebuiltNodeGivesARemovedOneNothing(t *testing.T) {
 	t.Parallel()
-	nodes := secureTrio(t, newSecret(t), io.Discard)
+	nodes := steadyTrio(t, newSecret(t))
 	l := leaderOf(t, nodes...)
 	fillAMessage(t, l)
 	gone, old := others(l, nodes)[0], others(l, nodes)[1]

@@ -141,7 +141,7 @@ func TestARemovedNodeCannotConfirmItself(t *testing.T) {
 // A member that lags is ready for some seconds, although it has missed the removal.
 func TestNoMemberCanConfirmARemovedNode(t *testing.T) {
 	t.Parallel()
-	nodes := secureTrio(t, newSecret(t), io.Discard)
+	nodes := steadyTrio(t, newSecret(t))
 	l := leaderOf(t, nodes...)
 	fillAMessage(t, l)
 	gone, spare := others(l, nodes)[0], others(l, nodes)[1]

@@ -36,10 +36,7 @@ func (*attacker) ToldRemoved(string)                               {}
 // besideAnAttacker returns a trio from which "old" was removed, before "the-secret" was written.
 func besideAnAttacker(t *testing.T) (*secret, []*testNode, *attacker) {
 	s := newSecret(t)
-	nodes := trio(t, func(c *Config) {
-		s.protect(t, c, io.Discard)
-		keepLeader(c) // during fillAMessage
-	})
+	nodes := steadyTrio(t, s)
 	old := startNode(t, joining(t, s, "old", nodes[0]))
 	ready(t, old)
 	l := leaderOf(t, nodes...)

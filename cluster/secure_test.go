@@ -117,6 +117,15 @@ func secureTrio(t testing.TB, s *secret, log io.Writer) []*testNode {
 	return trio(t, func(c *Config) { s.protect(t, c, log) })
 }
 
+// steadyTrio is like secureTrio, with keepLeader.
+func steadyTrio(t testing.TB, s *secret) []*testNode {
+	t.Helper()
+	return trio(t, func(c *Config) {
+		s.protect(t, c, io.Discard)
+		keepLeader(c)
+	})
+}
+
 // stranger connects to addr with the credentials in c, sends preamble, and returns the answer.
 func stranger(t testing.TB, addr string, c *tls.Config, preamble []byte) ([]byte, error) {
 	t.Helper()
