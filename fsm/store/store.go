@@ -267,6 +267,10 @@ func (s *Store) flushEnded(i pebble.FlushInfo) {
 	}
 }
 
+// lastAttemptWait is how long a stop waits for the next attempt of an overdue flush. That attempt
+// either finds room, or has the error of the disk.
+const lastAttemptWait = 2 * time.Second
+
 // flushRun is a flush that is running.
 type flushRun struct {
 	deadline time.Time
@@ -274,7 +278,7 @@ type flushRun struct {
 }
 
 // beginFlush waits for the flush that is running, such as that of a snapshot during a backup. If
-// that one is overdue, it returns ErrFlushTimeout at once.
+// that one is overdue, it returns ErrFlushTimeout: at once, or during a stop after lastAttemptWait.
 func (s *Store) beginFlush() (*flushRun, error) {
 	for {
 		run := &flushRun{time.Now().Add(s.opts.FlushTimeout), make(chan struct{})}
@@ -285,9 +289,13 @@ func (s *Store) beginFlush() (*flushRun, error) {
 		if earlier == nil {
 			continue
 		}
+		left := time.Until(earlier.deadline)
+		if s.stopping.Load() {
+			left = max(left, lastAttemptWait)
+		}
 		select {
 		case <-earlier.done:
-		case <-time.After(time.Until(earlier.deadline)):
+		case <-time.After(left):
 			return nil, fmt.Errorf("%w: an earlier one still runs", ErrFlushTimeout)
 		case err := <-s.refused:
 			return nil, err

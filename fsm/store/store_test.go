@@ -230,15 +230,17 @@ func TestABackupOnAFullDiskFailsAndSaysWhy(t *testing.T) {
 	check(t, backup.Close())
 }
 
+func noRoomForTables(op errorfs.Op) error {
+	if op.Kind == errorfs.OpCreate && strings.HasSuffix(op.Path, ".sst") {
+		return syscall.ENOSPC
+	}
+	return nil
+}
+
 // One refusal failed every later flush, so the node ended with an error and without its state.
 func TestAStopUsesRoomThatComesBack(t *testing.T) {
 	var full errorfs.Toggle
-	full.Injector = errorfs.InjectorFunc(func(op errorfs.Op) error {
-		if op.Kind == errorfs.OpCreate && strings.HasSuffix(op.Path, ".sst") {
-			return syscall.ENOSPC
-		}
-		return nil
-	})
+	full.Injector = errorfs.InjectorFunc(noRoomForTables)
 	o := testOptions(errorfs.Wrap(vfs.NewMem(), &full), testDir)
 	s := mustOpen(t, o)
 	apply(t, s, 1, 10, "a")
@@ -259,6 +261,28 @@ func TestAStopUsesRoomThatComesBack(t *testing.T) {
 	if got := entries(t, mustOpen(t, o)); got != want(1, 20, "a") {
 		t.Error(got)
 	}
+}
+
+// When a disk has been full for long, a flush is overdue. The stop then blamed it instead of the disk,
+// and did not wait for its next attempt.
+func TestAStopWaitsForTheNextAttemptOfAnOverdueFlush(t *testing.T) {
+	var full errorfs.Toggle
+	full.Injector = errorfs.InjectorFunc(noRoomForTables)
+	o := testOptions(errorfs.Wrap(vfs.NewMem(), &full), testDir)
+	s := mustOpen(t, o)
+	apply(t, s, 1, 10, "a")
+	full.On()
+	s.opts.FlushTimeout = time.Millisecond
+	if err := s.Flush(); !errors.Is(err, ErrFlushTimeout) {
+		t.Error(err)
+	}
+	s.opts.FlushTimeout = time.Minute
+	s.BeginStop()
+	if err := s.Flush(); !errors.Is(err, syscall.ENOSPC) {
+		t.Error(err)
+	}
+	full.Off()
+	mustClose(t, s)
 }
 
 func TestAFlushWaitsForOneThatIsRunning(t *testing.T) {
