@@ -289,12 +289,14 @@ func (n *Node) transferTo(s raft.Server) error {
 	})
 	select {
 	case err := <-done:
-		return err
+		if !errors.Is(err, raft.ErrEnqueueTimeout) || n.logs.Hanging() == 0 { // or an earlier one is pending
+			return err
+		}
 	case <-n.ctx.Done():
 		return raft.ErrRaftShutdown
 	case <-time.After(enqueueTimeout + 2*n.cfg.ElectionTimeout):
-		return errors.New("the transfer waits for this node's disk")
 	}
+	return errors.New("the transfer waits for this node's disk")
 }
 
 // TransferLeadership hands leadership to the best follower. It tries twice, because the first

@@ -298,3 +298,16 @@ func TestStopEndsWhileTheLeaderHasNoRoomForAMember(t *testing.T) {
 		t.Error("the stop does not end")
 	}
 }
+
+// Raft holds one transfer, and the refusal of the next one hid the cause.
+func TestATransferThatWaitsForTheDiskSaysSo(t *testing.T) {
+	t.Parallel()
+	l, log, _ := faultyLeader(t)
+	log.full.Store(true)
+	defer log.full.Store(false)
+	l.raft.AddNonvoter("new", "new@127.0.0.1:1", 0, 0)
+	waitFor(t, "the append", func() bool { return l.logs.Hanging() > 0 })
+	if err := l.TransferLeadership("test"); err == nil || !strings.Contains(err.Error(), "disk") {
+		t.Error(err)
+	}
+}
