@@ -66,6 +66,7 @@ type Node struct {
 	differences differences
 	renewed     chan struct{} // signals that new certificates are in use
 	caughtUp    atomic.Bool
+	stopping    atomic.Bool // see BeginStop
 	candidacy   candidacy
 	fresh       moment                        // the newest of which this node has all acknowledged writes
 	replicated  moment                        // when Raft's replication last reached it, or it last led
@@ -374,6 +375,10 @@ func (n *Node) Shutdown(ctx context.Context) error {
 	n.closeOnce.Do(func() { n.closeErr = n.shutdown(ctx) })
 	return n.closeErr
 }
+
+// BeginStop says that Shutdown will follow. The node goes on working, but tells the other members that
+// it is not ready, so that a leader prefers another successor.
+func (n *Node) BeginStop() { n.stopping.Store(true) }
 
 func (n *Node) shutdown(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, shutdownWait)

@@ -21,7 +21,7 @@ func (n *Node) status() *health.Status {
 	received, unpacking := n.store.Receiving()
 	s := &health.Status{
 		Name: n.cfg.Name, ID: n.ident.Get().ID, HTTP: n.cfg.HTTPAddr, Addr: n.addr,
-		Term: n.raft.CurrentTerm(), Revision: n.fsm.Revision(), Applied: n.fsm.Applied(), Ready: n.Ready() == nil,
+		Term: n.raft.CurrentTerm(), Revision: n.fsm.Revision(), Applied: n.fsm.Applied(), Ready: n.Ready() == nil && !n.stopping.Load(),
 		Clock: uint64(max(n.Now(), 0)), LastIndex: n.raft.LastIndex(), Received: received, Unpacking: unpacking,
 		Writable: n.WriteError() == nil, Gossip: n.gossip.Addr(), Alarms: n.alarms(), FileReserve: uint64(max(0, n.cfg.FileReserveBytes)),
 		Archived: n.archived.Load(), Archives: n.archives.Load(), Level: n.cfg.FeatureLevel,

@@ -378,6 +378,7 @@ const failedGrace = 2 * time.Second
 func (n *Node) close() error {
 	n.stop()
 	n.store.BeginStop()
+	n.cluster.BeginStop()
 	limit := n.config.Timeouts.Shutdown
 	select {
 	case <-n.cluster.Failed():

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"quinto/fsm"
 	"quinto/node"
 	"quinto/node/nodetest"
 )
@@ -67,6 +68,25 @@ func TestStopHandsOverWhileACommandRuns(t *testing.T) {
 	if err := errors.Join(end(), <-closed); err != nil {
 		t.Error(err)
 	}
+}
+
+// While it waited for a command, a node said that it was ready, and could get the leadership back.
+func TestAStoppingNodeIsNotReadyForTheOthers(t *testing.T) {
+	t.Parallel()
+	c := nodetest.Start(t, nodetest.Nodes(3), nodetest.Setting("quinto.shutdown_timeout_seconds", "3600"))
+	end, closed := beginCall(t, c, 0), make(chan error, 1)
+	go func() { closed <- c.Nodes[0].Close() }()
+	defer func() {
+		if err := errors.Join(end(), <-closed); err != nil {
+			t.Error(err)
+		}
+	}()
+	until(t, "two ready nodes beside one that answers and is not", func() bool {
+		members, _ := c.Nodes[1].Cluster().Members(t.Context())
+		return len(members) == 3 && !slices.ContainsFunc(members, func(m fsm.Member) bool {
+			return m.Started == 0 || m.Ready == (m.Name == c.Nodes[0].Cluster().Name())
+		})
+	})
 }
 
 func TestACommandThatIsCutOffDoesNotFailTheStop(t *testing.T) {
