@@ -347,7 +347,7 @@ type Timeouts struct {
 	// SessionWait is how long a session read waits until the node has what the client has seen.
 	// After that, the leader is asked.
 	SessionWait time.Duration
-	// Shutdown is how long running requests may continue after SIGTERM.
+	// Shutdown is how long running requests and commands may continue after SIGTERM.
 	Shutdown time.Duration
 	// Heartbeat limits the time for each check of `__heartbeat__`.
 	Heartbeat time.Duration

@@ -126,7 +126,7 @@ func timeoutSettings() []Setting {
 		timeout("request_timeout_seconds", "30", time.Second, "How long the work on one request can take, on all nodes together.", func(c *Config) any { return &c.Timeouts.Request }),
 		timeout("leader_wait_ms", "2000", time.Millisecond, "How long a request waits for a leader; after that, 503.", func(c *Config) any { return &c.Timeouts.LeaderWait }),
 		timeout("session_wait_ms", "500", time.Millisecond, "How long a `session` read waits until the node has what the client has seen. After that the leader is asked.", func(c *Config) any { return &c.Timeouts.SessionWait }),
-		timeout("shutdown_timeout_seconds", "15", time.Second, "How long running requests can take after SIGTERM.", func(c *Config) any { return &c.Timeouts.Shutdown }),
+		timeout("shutdown_timeout_seconds", "15", time.Second, "How long running requests and commands can take after SIGTERM.", func(c *Config) any { return &c.Timeouts.Shutdown }),
 	}
 }
 
