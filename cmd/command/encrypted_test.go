@@ -16,7 +16,7 @@ import (
 // newKey returns a public key, and the file with its private one.
 func newKey(t *testing.T) (public, file string) {
 	t.Helper()
-	id, err := age.GenerateX25519Identity()
+	id, err := age.GenerateX25519Identity() //nolint:staticcheck // as the age of Debian makes them
 	file = filepath.Join(t.TempDir(), "key.txt")
 	if err != nil || os.WriteFile(file, []byte("# a comment\n"+id.String()+"\n"), 0o600) != nil {
 		t.Fatal(err)

@@ -1,6 +1,6 @@
 module example.com/mine
 
-go 1.26.0
+go 1.27.0
 
 require quinto v0.0.0
 

@@ -55,7 +55,7 @@ func ParseRecipients(keys []string) (*Recipients, error) {
 		if strings.Contains(strings.ToUpper(key), "AGE-SECRET-KEY") {
 			return nil, errors.New("this is a private key, which no node should have: age-keygen -y prints its public key")
 		}
-		one, err := age.ParseRecipients(strings.NewReader(key))
+		one, err := age.ParseRecipients(strings.NewReader(key)) //nolint:staticcheck // the age of Debian only makes X25519 keys
 		if err != nil {
 			return nil, errors.New("not a public key of age: age-keygen prints one, which begins with age1")
 		}

@@ -19,7 +19,7 @@ import (
 
 func newKeys(t *testing.T) Keys {
 	t.Helper()
-	id, err := age.GenerateX25519Identity()
+	id, err := age.GenerateX25519Identity() //nolint:staticcheck // as the age of Debian makes them
 	check(t, err)
 	to, err := ParseRecipients([]string{id.Recipient().String()})
 	check(t, err)
@@ -78,7 +78,7 @@ func TestEncryptedArchive(t *testing.T) {
 }
 
 func TestRecipients(t *testing.T) {
-	classic, _ := age.GenerateX25519Identity()
+	classic, _ := age.GenerateX25519Identity() //nolint:staticcheck // the two kinds cannot be mixed
 	hybrid, _ := age.GenerateHybridIdentity()
 	for _, keys := range [][]string{{classic.String()}, {"age1typo"}, {""}, {"#"}, {classic.Recipient().String(), hybrid.Recipient().String()}} {
 		if _, err := ParseRecipients(keys); err == nil || strings.Contains(err.Error(), classic.String()) {

@@ -4,12 +4,16 @@ import (
 	"errors"
 	"time"
 
-	"github.com/dlclark/regexp2"
+	"github.com/dlclark/regexp2/v2"
 )
 
 // MaxBacktrack bounds one match of a pattern that needs backtracking. A longer one is
 // *Unusable. MaxSteps bounds all matches of a validation together.
 const MaxBacktrack = 20 * time.Millisecond
+
+// maxBacktrackSlots bounds the memory of one such match, in words of 8 bytes. It is more than a
+// match needs that ends in time.
+const maxBacktrackSlots = 4 << 20
 
 // stepTime is how long a step takes.
 const stepTime = 100 * time.Nanosecond
@@ -28,7 +32,7 @@ func (s *Schema) Backtrack() {
 		if !short {
 			continue
 		}
-		re, err := regexp2.Compile(translated, regexp2.RE2) // with the named groups of Python
+		re, err := regexp2.Compile(translated, regexp2.RE2, regexp2.OptionMaxBacktrackingStackSize(maxBacktrackSlots)) // with the named groups of Python
 		if err != nil {
 			continue // p.err says why the pattern cannot be used
 		}

@@ -50,3 +50,17 @@ func TestBacktrackIsBounded(t *testing.T) {
 		t.Errorf("took %v", took)
 	}
 }
+
+// The library's own limit of memory would refuse a text of a few pages.
+func TestBacktrackHasRoomForALongText(t *testing.T) {
+	s, err := Compile(value(t, `{"pattern":"^((?!<script).)*$"}`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.Backtrack()
+	re := s.patterns["^((?!<script).)*$"].backtracking
+	re.MatchTimeout = time.Minute // this test is not about the speed of the machine
+	if match, err := re.MatchString(strings.Repeat("word ", 20_000)); !match || err != nil {
+		t.Errorf("%v, %v", match, err)
+	}
+}

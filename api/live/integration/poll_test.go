@@ -62,7 +62,7 @@ func TestManyListsWithoutAWebSocket(t *testing.T) {
 
 	for body, part := range map[string]string{``: "Invalid JSON", `{"streams":[]}x`: "Invalid JSON", `[]`: "array", `{}`: "streams",
 		`{"streams":[],"wiat":1}`: "wiat", `{"streams":[],"wait":-1}`: "wait", `{"streams":[],"wait":"1"}`: "wait",
-		`{"streams":[null]}`: "streams.0.n", `{"streams":[{"n":1}]}`: "streams.0.get", `{"streams":[{"n":4294967297,"get":"/"}]}`: "streams.n",
+		`{"streams":[null]}`: "streams.0.n", `{"streams":[{"n":1}]}`: "streams.0.get", `{"streams":[{"n":4294967297,"get":"/"}]}`: "streams.0.n",
 		`{"streams":[{"n":1,"get":"/"},{"n":1,"get":"/"}]}`: "streams.1.n", `{"streams":[{}` + strings.Repeat(",{}", 1000) + `]}`: "1000"} {
 		check(askLive(t, url, "POST", body), 400, part)
 	}
