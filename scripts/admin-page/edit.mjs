@@ -85,6 +85,7 @@ export default [
   },
   {
     name: "what does not fit the schema is shown at its field",
+    small: true,
     async run(user, server) {
       await server.orders("schema", 1);
       await user.visit("#/data/schema/orders/o0");

@@ -132,7 +132,7 @@ async function records(client, notes) {
 
 async function attachments() {
   // The client makes forms with the package form-data, which Node's own fetch cannot send.
-  const client = new Client(url, { headers, retry: 2, fetchFunc: require("node-fetch") });
+  const client = new Client(url, { headers, retry: 2, fetchFunc: require("node-fetch").default });
   const notes = client.bucket(name).collection("notes");
   const file = (text) => `data:text/plain;name=note.txt;base64,${Buffer.from(text).toString("base64")}`;
   const { base_url: base } = (await client.fetchServerCapabilities()).attachments;

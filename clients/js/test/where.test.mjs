@@ -93,7 +93,7 @@ const idsOf = (records) => records.map(({ id }) => id).sort();
 /** Creates a collection with random records. Some have indexes, which must not change an answer. */
 async function randomCollection(round) {
   // CI's seeds have 48 bits. Beyond 53, the round would be lost and all collections be equal.
-  const drawn = fc.sample(data, { seed: (seed % 2 ** 21) * 1000 + round, numRuns: 75 });
+  const drawn = await fc.sample(data, { seed: (seed % 2 ** 21) * 1000 + round, numRuns: 75 });
   const ids = ["1", "true", ...drawn.slice(2).map((_, i) => `r${i}`)];
   const tasks = await collection(alice);
   const indexes = {
@@ -163,7 +163,7 @@ async function stream(uri, query) {
 test("the device chooses the same records as a stream, also while they change", async () => {
   for (let round = 0; round < rounds / 2; round++) {
     const { tasks, records } = await randomCollection(round);
-    const wheres = fc.sample(filters(records), { seed: seed + round, numRuns: 40 });
+    const wheres = await fc.sample(filters(records), { seed: seed + round, numRuns: 40 });
     const streams = await Promise.all(
       wheres.map((where) => stream(tasks.uri, filterOf(where).query)),
     );

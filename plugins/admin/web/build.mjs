@@ -47,13 +47,23 @@ const manual = {
   },
 };
 
+/** Leaves out the validator's formats, which check.js turns off. */
+const noFormats = {
+  name: 'no-formats',
+  setup(build) {
+    build.onLoad({ filter: /json-schema\/dist\/esm\/format\.js$/ }, () => ({
+      contents: 'export const format = {};',
+    }));
+  },
+};
+
 const options = {
   absWorkingDir: web,
   entryPoints: Object.values(entries),
   outdir: 'dist',
   entryNames: '[name]-[hash]',
   chunkNames: '[name]-[hash]',
-  plugins: [manual],
+  plugins: [manual, noFormats],
   tsconfigRaw: '{}', // ignores a tsconfig.json in a parent folder
   bundle: true,
   splitting: true,

@@ -126,7 +126,9 @@ async function draw(service, seed, { tally, patience, shrink, often }) {
       throw error;
     }
   });
-  await fc.check(property, { seed, numRuns: 1, endOnFailure: !shrink });
+  await fc.assert(property, { seed, numRuns: 1, endOnFailure: !shrink }).catch((error) => {
+    if (!failure) throw error;
+  });
   Object.assign(tally, counted);
   if (failure === first) return failure;
   // With so little patience, a slow machine can look like a difference.

@@ -642,7 +642,7 @@ const wrong = {
   minLength: 'is too short',
   maxLength: 'is too long',
   pattern: 'does not have the right form',
-  format: 'does not have the right form',
+  const: 'is not the one value that the schema allows',
   additionalProperties: 'is not in the schema',
 };
 

@@ -22,7 +22,9 @@ function draftOf(schema) {
  * @returns {(value: any) => Record<string, string>} by path: {'address.city': 'is needed'}
  */
 export function checker(schema) {
-  const validator = new Validator(plain(schema), draftOf(schema), false);
+  const { $schema, ...rules } = plain(schema); // the library refuses a draft that it does not know
+  // The server checks no format, and the page must not refuse a record that the server takes.
+  const validator = new Validator(rules, { defaultDraft: draftOf(schema), shortCircuit: false, formatAssertions: false });
   return (value) => {
     const { errors } = validator.validate(plain(value));
     const found = Object.create(null); // a field can be called "constructor"
