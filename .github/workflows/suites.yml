@@ -15,17 +15,18 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: ${{ github.event_name == 'schedule' && 360 || 45 }}
     container: # the suites install packages of Debian, and make network namespaces and disks
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       options: --privileged --init
     steps:
       - run: |
           apt-get update -qq
-          apt-get install -y -qq python3-venv python3-dev iproute2 e2fsprogs
+          apt-get install -y -qq iproute2 e2fsprogs
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/checkout@v5
       - uses: actions/setup-node@v5
         with:
-          node-version: 20
+          node-version: 26
+      - uses: actions/setup-python@v6 # reads .python-version
       - if: github.event_name != 'schedule'
         run: make e2e ONLY=${{ matrix.group }}
       - if: github.event_name == 'schedule'

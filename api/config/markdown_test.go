@@ -60,7 +60,7 @@ The settings file has Kinto's INI format: ~[server:main]~ has the host and the p
   (bucket, collection, group, record). 0: not at all. For records, the more specific
   ~<bucket>.record_cache_expires_seconds~ and ~<bucket>.<collection>.record_cache_expires_seconds~
   win, also in the older forms with ~_~. The attribute ~cache_expires~ of a collection wins if it is
-  higher.
+  higher. It can be up to 2,147,483,648 seconds.
 - ~plural_<resource>_<method>_enabled~ and ~object_<resource>_<method>_enabled~: with ~false~, this
   method on lists or objects of the resource is 405.
 

@@ -90,6 +90,10 @@ func checkBucket(data []byte) ([]byte, []plugins.FieldError) {
 	return data, fieldErrors
 }
 
+// MaxCacheSeconds is the greatest cache_expires of a collection, as in Kinto. Caches read a greater
+// max-age as this one (RFC 9111, 1.2.2).
+const MaxCacheSeconds int64 = 1 << 31
+
 func checkCollection(data []byte) ([]byte, []plugins.FieldError) {
 	fieldErrors := CheckSchema(data, SchemaField, false)
 	expires, ok := canon.Value(data).Get("cache_expires")
@@ -102,6 +106,9 @@ func checkCollection(data []byte) ([]byte, []plugins.FieldError) {
 	n, ok := pythonInt(expires)
 	if !ok {
 		return data, append(fieldErrors, plugins.FieldError{Name: "cache_expires", Description: `"` + canon.PythonStr(expires) + `" is not a number`})
+	}
+	if seconds, _ := n.Float(); seconds > float64(MaxCacheSeconds) {
+		return data, append(fieldErrors, plugins.FieldError{Name: "cache_expires", Description: fmt.Sprintf("%.0f is greater than maximum value %d", seconds, MaxCacheSeconds)})
 	}
 	return canon.Set(data, "cache_expires", n), fieldErrors
 }

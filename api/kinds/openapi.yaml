@@ -20,5 +20,5 @@ definitions:
     type: object
     additionalProperties: {}
     properties:
-      cache_expires: {title: Cache Expires, type: integer}
+      cache_expires: {title: Cache Expires, type: integer, maximum: 2147483648}
       schema: {title: Schema, type: object, additionalProperties: {}}

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"quinto/api/kinds"
 	"quinto/api/protocol"
 	"quinto/api/protocol/reply"
 	"quinto/api/query"
@@ -145,7 +146,7 @@ func (c *call) recordCaching() (seconds int64, set bool, err error) {
 		}
 		seconds, set = max(seconds, own), true
 	}
-	return seconds, set, nil
+	return min(seconds, kinds.MaxCacheSeconds), set, nil
 }
 
 // delete answers DELETE of an object. Everything below it is deleted too.

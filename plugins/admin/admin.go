@@ -20,14 +20,15 @@ func init() {
 	plugins.Register(plugins.Module{Name: plugins.AdminModule, New: func() any { return new(Admin) },
 		Settings: []plugins.Setting{
 			{Name: "admin_assets_path", Doc: "`kinto.plugins.admin`: folder with a built kinto-admin, which is then served instead of [quinto's own page](../how-to/use-the-admin-page.md)"},
+			{Name: "admin_csp_connect_src", Doc: "the same: other origins that this kinto-admin may fetch from, for example for attachments"},
 			{Name: "quinto.admin_title quinto.admin_color", PerNode: true, Doc: "the same: a name and a colour (`#c00`) at the top of the page, so that you can tell your servers apart"},
 			{Name: "quinto.admin_dev", PerNode: true, Doc: "the same: serve the page from this folder, while you [change it](../../CONTRIBUTING.md)"},
 		}})
 }
 
-// Release is the version of kinto-admin that Kinto 26.5 comes with; it is shown as
+// Release is the version of kinto-admin that Kinto 26.6 comes with; it is shown as
 // long as no bundle says another.
-const Release = "6.6.0"
+const Release = "6.8.0"
 
 const (
 	indexFile   = "index.html"
@@ -46,11 +47,13 @@ type Admin struct {
 	own     *page            // quinto's own page; nil if there is a bundle
 	files   map[string]*file // the bundle, by the path below /admin/, with slashes
 	version string
+	origins []string // what the bundle's page may fetch from, besides this server
 }
 
 // Provision reads the bundle, or the page of the program.
 func (a *Admin) Provision(_ context.Context, s plugins.Settings) error {
 	a.version = Release
+	a.origins = append([]string{}, s.List("admin_csp_connect_src")...) // never null in the capability
 	var err error
 	folder := s.Text("admin_assets_path", "")
 	if folder == "" {
@@ -74,10 +77,11 @@ func (a *Admin) Provision(_ context.Context, s plugins.Settings) error {
 // Capabilities implements plugins.CapabilityProvider, in Kinto's words.
 func (a *Admin) Capabilities() []plugins.Capability {
 	body, err := json.Marshal(struct {
-		Description string `json:"description"`
-		URL         string `json:"url"`
-		Version     string `json:"version"`
-	}{"Serves the admin console.", "https://github.com/Kinto/kinto-admin/", a.version})
+		Description string   `json:"description"`
+		URL         string   `json:"url"`
+		Version     string   `json:"version"`
+		Origins     []string `json:"csp_connect_src"`
+	}{"Serves the admin console.", "https://github.com/Kinto/kinto-admin/", a.version, a.origins})
 	if err != nil {
 		return nil
 	}
@@ -109,6 +113,9 @@ func (a *Admin) serve(_ context.Context, r *plugins.RouteRequest) *plugins.Route
 	if path == "" {
 		answer := a.files[indexFile].answer(r)
 		answer.Header["Content-Security-Policy"] = contentSecurityPolicy
+		if len(a.origins) > 0 {
+			answer.Header["Content-Security-Policy"] += "; connect-src 'self' " + strings.Join(a.origins, " ")
+		}
 		return answer
 	}
 	f := a.files[path]

@@ -38,9 +38,13 @@ func bundle(t *testing.T, without ...string) string {
 	return folder
 }
 
+func lookup(settings map[string]string) func(string) (string, bool) {
+	return func(name string) (string, bool) { return settings[name], settings[name] != "" }
+}
+
 func open(folder string) (*Admin, error) {
 	p, err := plugins.Registered().Load(context.Background(), plugins.Settings{Name: "a", Use: "kinto.plugins.admin",
-		Lookup: func(name string) (string, bool) { return folder, name == "admin_assets_path" && folder != "" }})
+		Lookup: lookup(map[string]string{"admin_assets_path": folder})})
 	if err != nil {
 		return nil, err
 	}
@@ -92,8 +96,20 @@ func TestFiles(t *testing.T) {
 	if to := get(a, "/admin", nil).Header["Location"]; to != "http://h/v1/admin/" {
 		t.Errorf("Location %q", to)
 	}
-	if got := a.Capabilities()[0]; got.Body != `{"description":"Serves the admin console.","url":"https://github.com/Kinto/kinto-admin/","version":"9.8.7"}` {
+	if got := a.Capabilities()[0]; got.Body != `{"description":"Serves the admin console.","url":"https://github.com/Kinto/kinto-admin/","version":"9.8.7","csp_connect_src":[]}` {
 		t.Errorf("capability %s", got.Body)
+	}
+}
+
+func TestBundleMayFetchFromTheOriginsOfTheSetting(t *testing.T) {
+	settings := map[string]string{"admin_assets_path": bundle(t), "admin_csp_connect_src": "https://a.example\nhttps://b.example"}
+	var a Admin
+	if err := a.Provision(t.Context(), plugins.Settings{Lookup: lookup(settings)}); err != nil {
+		t.Fatal(err)
+	}
+	want := contentSecurityPolicy + "; connect-src 'self' https://a.example https://b.example"
+	if got := get(&a, "/admin/", nil).Header["Content-Security-Policy"]; got != want {
+		t.Errorf("policy %q, want %q", got, want)
 	}
 }
 

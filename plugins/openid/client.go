@@ -17,8 +17,10 @@ import (
 // A provider tells the user of any token, whichever application it was issued to. Without the check
 // in this file, every application that a user signs in to could sign in here as that user.
 
-// anyClient in trusted_client_ids accepts the tokens of all applications, as Kinto does.
+// anyClient in trusted_client_ids accepts the tokens of all applications.
 const anyClient = "*"
+
+func (c *settings) trustsAll() bool { return slices.Contains(c.clients, anyClient) }
 
 // clientClaims name the application that a token was issued to: in RFC 9068 and RFC 7662, in OpenID
 // Connect, at Okta, and at Microsoft.
@@ -26,25 +28,26 @@ var clientClaims = []string{"client_id", "azp", "cid", "appid"}
 
 // checkClient returns errRefused if a token is known to be of another application, or for another
 // use. The token must have been accepted: that is why the signature of a JWT is not checked here.
-func (p *provider) checkClient(ctx context.Context, m *metadata, token string) (err error) {
+// unknown means that the application matters, and that nothing names it.
+func (p *provider) checkClient(ctx context.Context, m *metadata, token string) (unknown bool, err error) {
 	claims := jwtClaims(token)
 	// An audience is enough, unless the settings name the clients too.
-	every := slices.Contains(p.clients, anyClient) || p.audience != "" && len(p.clients) == 1
+	every := p.trustsAll() || p.audience != "" && len(p.clients) == 1
 	if !every && m.Introspection != "" && p.applications(m, claims) == nil {
 		if claims, err = p.introspect(ctx, m, token); err != nil {
-			return err
+			return false, err
 		}
 	}
 	for _, name := range []string{"events", "cnf"} { // a logout token; one that is bound to a key (RFC 9449, 7.2)
 		if _, has := claims.Get(name); has {
-			return fmt.Errorf("%w: with the claim %s it is no bearer token", errRefused, name)
+			return false, fmt.Errorf("%w: with the claim %s it is no bearer token", errRefused, name)
 		}
 	}
 	named := p.applications(m, claims)
 	if every || named == nil || slices.ContainsFunc(named, func(id string) bool { return slices.Contains(p.clients, id) }) {
-		return nil
+		return named == nil && !every && p.audience == "", nil
 	}
-	return fmt.Errorf("%w: it was issued to %q, which is neither client_id nor in trusted_client_ids", errRefused, named)
+	return false, fmt.Errorf("%w: it was issued to %q, which is neither client_id nor in trusted_client_ids", errRefused, named)
 }
 
 // applications returns the client that claims name, or else their audiences; nil: they say nothing.

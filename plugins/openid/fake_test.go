@@ -174,8 +174,15 @@ func newPolicy(t *testing.T, f *fake, more map[string]string) (*Policy, *clock) 
 	return p, c
 }
 
-// noLocks is a state in which nobody was ever locked out.
+// noLocks is a state in which nobody was ever locked out, and a login has obtained every token.
 type noLocks struct{ fsm.Reader }
+
+func (noLocks) Get(at fsm.Path) (fsm.Object, error) {
+	if !obtained.Has(at.List()) {
+		return fsm.Object{}, nil
+	}
+	return fsm.Object{Path: at, Revision: 1, Data: []byte("{}")}, nil
+}
 
 func (noLocks) List(fsm.Path) (fsm.ListInfo, error) { return fsm.ListInfo{}, nil }
 

@@ -210,6 +210,7 @@ type tradeKey struct{ state fsm.Path }
 // traded is what a provider returned for a code.
 type traded struct {
 	body []byte
+	row  fsm.Path // of obtained; "": none
 	err  error
 	used bool // the code was already exchanged
 }
@@ -257,6 +258,13 @@ func (o *OpenID) token(ctx context.Context, r *plugins.RouteRequest) (*plugins.R
 		plan.Response = failed(kept.Callback, serverError, "The answer was lost on its way.")
 		plan.Unstored = &plugins.RouteResponse{Redirect: kept.Callback + encodeAnswer(got.body)}
 	}
+	if got.row != "" {
+		ops, err := keep(r.View, got.row)
+		if err != nil {
+			return nil, err
+		}
+		plan.Ops = append(plan.Ops, ops...)
+	}
 	return plan, nil
 }
 
@@ -267,11 +275,14 @@ func (o *OpenID) trade(p *provider, state fsm.Path, code string, login pending) 
 			plugins.Remember(ctx, tradeKey{state}, traded{used: true})
 			return nil
 		}
-		body, err := p.exchange(ctx, code, login)
-		if err != nil {
-			o.settings.Log.Warn("a login failed at the OpenID provider", "policy", p.name, "error", err)
+		var got traded
+		if got.body, got.err = p.exchange(ctx, code, login); got.err == nil {
+			got.row, got.err = p.rowFor(ctx, got.body)
 		}
-		plugins.Remember(ctx, tradeKey{state}, traded{body: body, err: err})
+		if got.err != nil {
+			o.settings.Log.Warn("a login failed at the OpenID provider", "policy", p.name, "error", got.err)
+		}
+		plugins.Remember(ctx, tradeKey{state}, got)
 		return nil
 	}}
 }

@@ -64,10 +64,15 @@ func newIssuer(t *testing.T) *issuer {
 	})
 	mux.HandleFunc("/me", func(w http.ResponseWriter, r *http.Request) {
 		name, ok := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer good-")
+		if name == "Bearer down" {
+			w.WriteHeader(http.StatusBadGateway)
+			return
+		}
 		if !ok {
 			w.WriteHeader(http.StatusUnauthorized)
 			return
 		}
+		name, _, _ = strings.Cut(name, ".") // a user can have many tokens
 		_, _ = fmt.Fprintf(w, `{"sub":%q,"email":"%[1]s@example.org","email_verified":true}`, name)
 	})
 	mux.HandleFunc("/token", func(w http.ResponseWriter, r *http.Request) {
@@ -388,6 +393,12 @@ func TestKintoInit(t *testing.T) {
 			"multiauth.policy.auth0.issuer = "+i.URL+"/\nmultiauth.policy.auth0.client_id = 055edafc\nmultiauth.policy.auth0.client_secret = bc3aff\n"+
 			"multiauth.policy.auth0.userid_field = email\n").Replace(string(text))
 	node := start(t, 1, ini)[0]
+	_, to := ask(t, 307, "GET", node+strings.Replace(loginPath, "idp", "auth0", 1), "")
+	u, _ := url.Parse(to)
+	i.mu.Lock()
+	i.answer = func(w http.ResponseWriter, _ string) { _, _ = io.WriteString(w, `{"access_token":"good-eve"}`) }
+	i.mu.Unlock()
+	ask(t, 307, "GET", node+"/openid/auth0/token?code=c&state="+u.Query().Get("state"), "")
 	body, _ := ask(t, 200, "GET", node+"/", "good-eve")
 	for _, want := range []string{`"id":"auth0:eve@example.org"`, `"profile":{"sub":"eve"`, `"auth_path":"/openid/auth0/login"`, `"accounts":{`, `"history":{`, `"default_bucket":{`} {
 		if !strings.Contains(body, want) {

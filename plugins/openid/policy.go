@@ -78,8 +78,8 @@ func (p *Policy) Provision(_ context.Context, s plugins.Settings) error {
 	if err != nil {
 		return err
 	}
-	if c.audience == "" {
-		s.Log.Warn("without an audience, a token of another application signs in, unless the token or the provider's introspection names its client; "+
+	if c.audience == "" && c.trustsAll() {
+		s.Log.Warn("without an audience, and with trusted_client_ids = *, a token of any other application signs in; "+
 			"see docs/how-to/openid.md", "setting", "multiauth.policy."+c.name+".audience")
 	}
 	p.provider, p.log = newProvider(c), s.Log
@@ -96,7 +96,7 @@ func (p *Policy) Close() error {
 }
 
 // Name implements plugins.Authenticator: user ids begin with the policy's name.
-func (p *Policy) Name() string { return strings.ToLower(p.provider.name) }
+func (p *Policy) Name() string { return p.provider.prefix() }
 
 // SessionLifetime implements plugins.SessionLimiter.
 func (p *Policy) SessionLifetime() time.Duration {
@@ -128,7 +128,7 @@ func (p *Policy) Security() string {
 // *plugins.Deferred that verifies it.
 func (p *Policy) Authenticate(ctx context.Context, authorization string, r fsm.Reader) (string, bool, error) {
 	scheme, token, found := strings.Cut(authorization, " ")
-	if !found || !strings.EqualFold(scheme, p.provider.headerType) || len(token) > maxTokenBytes || !tokenForm.MatchString(token) {
+	if !found || !strings.EqualFold(scheme, p.provider.headerType) || !isToken(token) {
 		return "", false, nil
 	}
 	key := tokenKey(sha256.Sum256([]byte(token)))
@@ -142,9 +142,17 @@ func (p *Policy) Authenticate(ctx context.Context, authorization string, r fsm.R
 	if v == nil {
 		return "", false, nil
 	}
+	if v.needsLogin {
+		if _, found, err := obtained.Get(r, p.provider.obtainedAt(v.user, key)); !found {
+			p.log.Debug("token", "policy", p.provider.name, "error", "nothing names its application, and no login here has obtained it")
+			return "", false, err
+		}
+	}
 	plugins.Remember(ctx, profileKey{p.Name() + ":" + v.user}, v.profile)
 	return v.user, true, nil
 }
+
+func isToken(text string) bool { return len(text) <= maxTokenBytes && tokenForm.MatchString(text) }
 
 // known returns what was found out about a token: nil if the token is invalid. ok is false if it
 // must be verified.

@@ -39,7 +39,7 @@ func TestUserInfo(t *testing.T) {
 		}
 	}
 	before := f.called("/me")
-	for range 5 { // in Kinto each use extends its time, so that a withdrawn token never ends
+	for range 5 { // a use must not extend the time, or a withdrawn token would never end
 		c.advance(19 * time.Second)
 		if who(t, p, "Bearer good") != "alice" {
 			t.Error("forgotten")

@@ -227,6 +227,8 @@ type verified struct {
 	expires time.Time // end of the token; zero: not known
 	issued  time.Time // zero: not known
 	asked   time.Time // when its verification began
+	// needsLogin means that only a row of obtained shows that the token is for this server.
+	needsLogin bool
 }
 
 // whose finds out whose a token is. errRefused means that the token is invalid. After any other
@@ -256,7 +258,7 @@ func (p *provider) whose(ctx context.Context, token string) (*verified, error) {
 			return nil, err
 		}
 	}
-	if err := p.checkClient(ctx, m, token); err != nil {
+	if v.needsLogin, err = p.checkClient(ctx, m, token); err != nil {
 		return nil, err
 	}
 	return v, v.read(profile, p.settings)

@@ -102,6 +102,9 @@ func readSettings(s *plugins.Settings, name string) (*settings, error) {
 	return c, err
 }
 
+// prefix returns what the ids of the users begin with, without the colon.
+func (c *settings) prefix() string { return strings.ToLower(c.name) }
+
 // checkName refuses a name that does not fit into a path, or whose users would be those of another
 // policy: ids begin with the name in lower case.
 func checkName(s *plugins.Settings, name string) error {

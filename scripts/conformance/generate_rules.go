@@ -23,7 +23,6 @@ type rule struct {
 var (
 	partField = regexp.MustCompile(`^body\.responses\[(\d+)\]\.`)
 	aclField  = regexp.MustCompile(`^(body\.responses\[\d+\]\.)?body\.permissions(\.|$)`)
-	dataField = regexp.MustCompile(`^body\.data\.`)
 )
 
 // rules are the intentional deviations that random requests encounter.
@@ -66,12 +65,6 @@ var rules = []rule{
 		ends:      true,
 		matches: func(o *Outcome, d Difference, _ []Outcome) bool {
 			return aclField.MatchString(d.Field) && isPatchType(o.Request) && len(d.Target) > len(d.Kinto)
-		},
-	},
-	{
-		deviation: Deviation{Scenario: "Response-Behavior with a merge patch of nested objects", Kinto: "empty", Quinto: "the nested object that changed", Reason: "Kinto changes the object first, and then compares it with itself"},
-		matches: func(o *Outcome, d Difference, _ []Outcome) bool {
-			return dataField.MatchString(d.Field) && isPatchType(o.Request) && headerOf(o.Request, "Response-Behavior") != ""
 		},
 	},
 	{

@@ -13,7 +13,7 @@ var (
 	fieldLists      = []string{"n", "s", "n,s", "o.k", "o", "id", "last_modified", "missing", "n,o.k,missing.x", "", "v,l"}
 	sortFields      = []string{"n", "-n", "+n", "s", "-s", "last_modified", "-last_modified", "o.k", "-o.k", "missing", "!x", ""}
 	texts           = []string{"", "a", "b", "B", "ab", "é", "Ünï😀", "1", "true", "null", "a b", "x/y", "\\\"q\\\"", "\u007f", "日本", "a'b", "<&>"}
-	likes           = []string{"a", "A*", "*b", "*", "a*b", "é", "zz", "", "\"1\"", "1", "b*B"}
+	likes           = []string{"a", "A*", "*b", "*", "a*b", "é", "zz", "", "\"1\"", "1", "b*B", "_", "%", "a.", "\\", "(a*"}
 	filterOperators = []string{"", "", "eq_", "not_", "gt_", "min_", "lt_", "max_", "in_", "exclude_", "like_", "has_", "contains_", "contains_any_"}
 )
 
@@ -238,20 +238,18 @@ func (m *maker) filter(kind string) [2]string {
 	op := pick(m, filterOperators)
 	field := pick(m, []string{"n", "n", "s", "s", "o.k", "v", "l", "id", "last_modified", "missing", "o", "deleted"})
 	memory := m.backend != "postgresql"
-	switch {
-	case op == "like_":
+	switch op {
+	case "like_":
 		if memory {
 			field = pick(m, []string{"id", "id", "s"})
 		}
 		return [2]string{op + field, pick(m, likes)}
-	case op == "contains_" || op == "contains_any_":
+	case "contains_", "contains_any_":
 		if memory {
 			field = pick(m, []string{"l", "missing"})
 		}
 		return [2]string{op + field, pick(m, []string{"2", `"x"`, "x", `["x",2]`, "[]", "[3]", `["2"]`, `"2"`})}
-	case op == "has_" && memory:
-		op = "not_"
-	case op == "has_":
+	case "has_":
 		return [2]string{op + field, pick(m, []string{"true", "false", "1", "0"})}
 	}
 	switch field {
@@ -370,7 +368,6 @@ func (m *maker) mergeData(kind string) any {
 	if inner, ok := data["o"].(map[string]any); ok && m.chance(2) {
 		inner["k"] = nil
 	}
-	delete(data, "v") // Kinto answers 500 if an object replaces another kind of value
 	return data
 }
 

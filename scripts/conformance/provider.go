@@ -1,6 +1,8 @@
 package main
 
 import (
+	"crypto/ed25519"
+	"encoding/base64"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -9,7 +11,7 @@ import (
 
 // providerMark in settings is replaced with the URL of an OpenID provider for both servers of a
 // pair. Its answers only depend on the request. It accepts the tokens good-NAME and the codes
-// NAME.
+// NAME. The code "bare" gives no ID token.
 const providerMark = "{idp}"
 
 // providerProfiles are the members of its users' profiles besides sub and email.
@@ -18,12 +20,28 @@ var providerProfiles = map[string]string{
 	"eve":  `,"email_verified":false`,
 }
 
+// providerIssuer is its name in ID tokens. It is not its URL, which differs in each run, because
+// the tokens are part of recorded answers. For the same reason the key is fixed.
+const providerIssuer = "https://provider.example.org"
+
+var providerKey = ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
+
+func idToken(client, user string) string {
+	encode := base64.RawURLEncoding.EncodeToString
+	signed := encode([]byte(`{"alg":"EdDSA","kid":"k"}`)) + "." + encode(fmt.Appendf(nil, `{"iss":%q,"aud":%q,"sub":%q}`, providerIssuer, client, user))
+	return signed + "." + encode(ed25519.Sign(providerKey, []byte(signed)))
+}
+
 // startProvider serves the provider until stop is called.
 func startProvider() (url string, stop func()) {
 	mux := http.NewServeMux()
 	server := httptest.NewServer(mux)
 	mux.HandleFunc("/.well-known/openid-configuration", func(w http.ResponseWriter, _ *http.Request) {
-		fmt.Fprintf(w, `{"issuer":%q,"authorization_endpoint":"%[1]s/auth","token_endpoint":"%[1]s/token","userinfo_endpoint":"%[1]s/me","jwks_uri":"%[1]s/keys"}`, server.URL)
+		fmt.Fprintf(w, `{"issuer":%[2]q,"authorization_endpoint":"%[1]s/auth","token_endpoint":"%[1]s/token","userinfo_endpoint":"%[1]s/me","jwks_uri":"%[1]s/keys"}`, server.URL, providerIssuer)
+	})
+	mux.HandleFunc("/keys", func(w http.ResponseWriter, _ *http.Request) {
+		public := providerKey[ed25519.SeedSize:]
+		fmt.Fprintf(w, `{"keys":[{"kty":"OKP","crv":"Ed25519","kid":"k","x":%q}]}`, base64.RawURLEncoding.EncodeToString(public))
 	})
 	mux.HandleFunc("/me", func(w http.ResponseWriter, r *http.Request) {
 		token := strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer ")
@@ -42,7 +60,11 @@ func startProvider() (url string, stop func()) {
 			fmt.Fprint(w, `{"error": "invalid_grant"}`)
 			return
 		}
-		fmt.Fprintf(w, `{"access_token": "good-%s", "token_type": "Bearer", "of": "a?b>c~"}`, r.PostForm.Get("code"))
+		code, id := r.PostForm.Get("code"), ""
+		if code != "bare" {
+			id = idToken(r.PostForm.Get("client_id"), code)
+		}
+		fmt.Fprintf(w, `{"access_token": "good-%s", "id_token": %q, "token_type": "Bearer", "of": "a?b>c~"}`, code, id)
 	})
 	return server.URL, server.Close
 }

@@ -27,7 +27,7 @@ answers (` + "`make e2e ONLY=conformance`" + `). Evidence: V = seen in a running
 
 const compatibilityIntro = `# Differences from Kinto
 
-quinto answers like Kinto 26.5.0, down to status, errno, headers and body. Each row is a difference
+quinto answers like Kinto 26.6.2, down to status, errno, headers and body. Each row is a difference
 that is intended.
 `
 

@@ -90,10 +90,11 @@ def run(programs, name, port, nodes, folder, auth, synchronise):
     proxy = Proxy(programs, name, port, nodes, folder)
     try:
         synchronise(proxy.url, name)
-        answer = requests.get(f"{proxy.url}/buckets/{name}/collections/deleted/records", auth=auth, timeout=START_SECONDS)
-        etag, encoding = answer.headers["ETag"], answer.headers.get("Content-Encoding")
-        if not etag.startswith('"') or encoding != "gzip":
-            raise AssertionError(f"ETag {etag}, Content-Encoding {encoding}")
+        for asked in ("gzip", "zstd"):
+            answer = requests.get(f"{proxy.url}/buckets/{name}/collections/deleted/records", auth=auth, headers={"Accept-Encoding": asked}, timeout=START_SECONDS)
+            etag, encoding = answer.headers["ETag"], answer.headers.get("Content-Encoding")
+            if not etag.startswith('"') or encoding != asked:
+                raise AssertionError(f"ETag {etag}, Content-Encoding {encoding}")
         again = requests.get(answer.url, auth=auth, headers={"If-None-Match": f"W/{etag}"}, timeout=START_SECONDS)
         if again.status_code != 304:
             raise AssertionError(f"a weak tag in If-None-Match: {again.status_code}")

@@ -313,7 +313,7 @@ class Run:
 
 def write_page(options, proofs):
     with open(options.out, "w", encoding="utf-8") as f:
-        f.write("# Import\n\n`make soak ONLY=import` writes this page: real Kinto 26.5.0 on PostgreSQL, filled, imported into one quinto node and compared with it over HTTP "
+        f.write("# Import\n\n`make soak ONLY=import` writes this page: real Kinto 26.6.2 on PostgreSQL, filled, imported into one quinto node and compared with it over HTTP "
                 "(`scripts/import/run`).\n\n")
         f.write(f"- {options.records} records in the large collection, a tenth of them tombstones, each of the others with a permission of its own; beside it accounts, groups and odd data\n")
         f.write(f"- {os.cpu_count()} cores, {platform.system()} {platform.machine()}; both servers and the database on one machine\n")

@@ -42,18 +42,20 @@
 TOOLS_HERE="$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)"
 TOOLS_ROOT="$(cd "$TOOLS_HERE/../.." && pwd)"
 TOOLS_CACHE="${QUINTO_CACHE:-$TOOLS_ROOT/.cache}"
+# Not 3.15 yet: canonicaljson-rs, which checks signatures, has no build for it.
+PYTHON_VERSION="$(<"$TOOLS_ROOT/.python-version")"
 # The version of the linter is fixed, so that the same code gets the same result everywhere.
-GOLANGCI_VERSION="v2.15.0"
+GOLANGCI_VERSION="v2.16.0"
 GOVULNCHECK_VERSION="v1.11.0"
-VALE_VERSION="v3.26.0"
+VALE_VERSION="v3.30.0"
 ATTACHMENT_VERSION="9.0.1"
 KINTO_WITH_ADMIN="24.1.1" # has kinto-admin 6.1.1; newer packages of Kinto come without it
-NATS_VERSION="v2.15.2"
-MAILPIT_VERSION="v1.33.1"
+NATS_VERSION="v2.15.4"
+MAILPIT_VERSION="v1.35.1"
 MAILPIT_IN_CONDA="1.30.1"
-HELM_VERSION="v4.3.2"
-ETCD_VERSION="v3.7.4"
-POCKETBASE_VERSION="v0.36.8" # the last version that Go 1.26 can build
+HELM_VERSION="v4.3.3"
+ETCD_VERSION="v3.7.5"
+POCKETBASE_VERSION="v0.40.4"
 REDIS_PACKAGES=(redis-tools libjemalloc2 liblzf1 liblua5.1-0 lua-bitop lua-cjson libatomic1)
 PROXY_PACKAGES=(nginx haproxy caddy liblua5.3-0 libopentracing-c-wrapper0 libopentracing1)
 VARNISH_PACKAGES=(varnish libvarnishapi3 libjemalloc2 libedit2)
@@ -91,16 +93,11 @@ tools_once() {
 # The key of an installation: a hash of all files that decide its content.
 tools_key() { cat "$@" | sha256sum | cut -d' ' -f1; }
 
-# The first Python on the list that Kinto and the pinned packages support.
+# The Python of .python-version, for which the lists of packages are frozen. A program of that name
+# can be a shim that looks at the current folder, so the real one is printed.
 tools_python() {
-  local candidate
-  for candidate in python3.11 python3.12 python3.13 python3; do
-    if "$candidate" -c 'import sys, venv, ensurepip; sys.exit(not (3, 11) <= sys.version_info[:2] <= (3, 14))' 2>/dev/null; then
-      command -v "$candidate"
-      return 0
-    fi
-  done
-  tools_die "no Python from 3.11 to 3.14 with the venv module: install python3 and python3-venv"
+  (cd "$TOOLS_ROOT" && "python$PYTHON_VERSION" -c 'import sys, venv, ensurepip; print(sys.executable)' 2>/dev/null) ||
+    tools_die "python$PYTHON_VERSION with the venv module is missing: install Python $PYTHON_VERSION"
 }
 
 # tools_install_python NAME LIST: creates a virtual environment with the packages of a list.
@@ -115,13 +112,13 @@ tools_install_python() {
 # tools_environment NAME LIST: creates a virtual environment once and prints its folder. LIST is
 # a file below scripts.
 tools_environment() {
-  tools_once "$1" "$(tools_key "$TOOLS_ROOT/scripts/$2")" tools_install_python "$1" "$TOOLS_ROOT/scripts/$2" && echo "$TOOLS_CACHE/$1"
+  tools_once "$1" "$PYTHON_VERSION $(tools_key "$TOOLS_ROOT/scripts/$2")" tools_install_python "$1" "$TOOLS_ROOT/scripts/$2" && echo "$TOOLS_CACHE/$1"
 }
 
-# kinto-attachment asks for Python 3.12 and Google's libraries, but needs neither for local files.
+# kinto-attachment asks for Google's libraries, but does not need them for local files.
 tools_install_attachment() {
   tools_install_python "$1" "$2" &&
-    "$TOOLS_CACHE/$1/bin/python" -m pip install --quiet --disable-pip-version-check --no-deps --ignore-requires-python "kinto-attachment==$ATTACHMENT_VERSION"
+    "$TOOLS_CACHE/$1/bin/python" -m pip install --quiet --disable-pip-version-check --no-deps "kinto-attachment==$ATTACHMENT_VERSION"
 }
 
 tools_install_admin() {
@@ -132,7 +129,7 @@ tools_install_admin() {
 
 # tools_install_node NAME FOLDER installs the packages that the lock file in FOLDER names.
 tools_install_node() {
-  command -v npm >/dev/null || tools_die "npm is missing: install Node.js 20 or newer" || return 1
+  command -v npm >/dev/null || tools_die "npm is missing: install Node.js 26 or newer" || return 1
   rm -rf "${TOOLS_CACHE:?}/$1" && mkdir -p "$TOOLS_CACHE/$1" &&
     cp "$2/package.json" "$2/package-lock.json" "$TOOLS_CACHE/$1/" &&
     (cd "$TOOLS_CACHE/$1" && npm ci --no-audit --no-fund --ignore-scripts --loglevel=error)
@@ -288,7 +285,7 @@ tools_s3() { tools_environment s3 s3/requirements.txt; }
 tools_zensical() { tools_environment zensical docs-site/requirements.txt; }
 tools_plugins() { tools_environment plugins conformance/plugins/requirements.txt; }
 tools_with_attachment() {
-  tools_once "$1" "$ATTACHMENT_VERSION $(tools_key "$TOOLS_ROOT/scripts/$2")" tools_install_attachment "$1" "$TOOLS_ROOT/scripts/$2" && echo "$TOOLS_CACHE/$1"
+  tools_once "$1" "$PYTHON_VERSION $ATTACHMENT_VERSION $(tools_key "$TOOLS_ROOT/scripts/$2")" tools_install_attachment "$1" "$TOOLS_ROOT/scripts/$2" && echo "$TOOLS_CACHE/$1"
 }
 tools_attachment() { tools_with_attachment attachment conformance/plugins/requirements.txt; }
 tools_signer() { tools_with_attachment signer signer/requirements.txt; }

@@ -9,8 +9,10 @@ import { byID, loseAnswer, refusals, settled, shows, start, until, usual } from 
 
 const provider = createServer((_, answer) => {
   const endpoints = { authorization_endpoint: issuer, token_endpoint: issuer };
+  const asked = { userinfo_endpoint: issuer, introspection_endpoint: issuer };
+  const token = { sub: "alice", active: true, client_id: "quinto" };
   answer.setHeader("Content-Type", "application/json");
-  answer.end(JSON.stringify({ issuer, ...endpoints, userinfo_endpoint: issuer, sub: "alice" }));
+  answer.end(JSON.stringify({ issuer, ...endpoints, ...asked, ...token }));
 });
 await once(provider.listen(0, "127.0.0.1").unref(), "listening");
 const issuer = `http://127.0.0.1:${provider.address().port}`;

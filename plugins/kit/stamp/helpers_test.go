@@ -72,8 +72,10 @@ func start(t *testing.T, smtp *mailtest.Server, settings string) *world {
 	provider := httptest.NewServer(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
 		user, known := w.tokens.Load(r.Header.Get("Authorization"))
 		switch {
+		case r.URL.Path == "/ask":
+			fmt.Fprint(out, `{"active":true,"client_id":"quinto"}`)
 		case r.URL.Path != "/me":
-			fmt.Fprintf(out, `{"issuer":%[1]q,"authorization_endpoint":%[1]q,"userinfo_endpoint":"%[1]s/me"}`, "http://"+r.Host)
+			fmt.Fprintf(out, `{"issuer":%[1]q,"authorization_endpoint":%[1]q,"introspection_endpoint":"%[1]s/ask","userinfo_endpoint":"%[1]s/me"}`, "http://"+r.Host)
 		case known:
 			fmt.Fprintf(out, `{"sub":%q}`, user)
 		default:

@@ -1,0 +1,67 @@
+package openid_test
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+)
+
+// obtain logs in at a node, and makes the provider answer with this access token.
+func (i *issuer) obtain(t *testing.T, node, token string) (location string) {
+	t.Helper()
+	state := i.begin(t, node)
+	i.mu.Lock()
+	i.answer = func(w http.ResponseWriter, id string) {
+		_, _ = fmt.Fprintf(w, `{"access_token":%q,"id_token":%q}`, token, id)
+	}
+	i.mu.Unlock()
+	_, location = ask(t, 307, "GET", node+"/openid/idp/token?code=c&state="+state, "")
+	return location
+}
+
+// The provider tells the user of any token. Nothing says whose application got this one.
+func TestTokenOfAnUnknownApplicationNeedsALoginHere(t *testing.T) {
+	i := newIssuer(t)
+	urls := start(t, 3, fmt.Sprintf(openidINI, i.URL))
+	for n, at := range urls {
+		token := fmt.Sprint("good-bob.", n)
+		for _, node := range urls {
+			ask(t, 401, "GET", node+"/buckets", token)
+		}
+		i.obtain(t, at, token)
+		for _, node := range urls {
+			ask(t, 201, "POST", node+"/buckets", token)
+			ask(t, 200, "GET", node+"/buckets", token)
+		}
+	}
+}
+
+func TestAllApplicationsCanBeTrusted(t *testing.T) {
+	i := newIssuer(t)
+	node := start(t, 1, fmt.Sprintf(openidINI, i.URL)+"multiauth.policy.idp.trusted_client_ids = *\n")[0]
+	ask(t, 200, "GET", node+"/buckets", "good-bob")
+}
+
+func TestManyLoginsOnlyEndTheUsersOwnTokens(t *testing.T) {
+	const maxObtained = 50 // as docs/reference/limits.md says
+	i := newIssuer(t)
+	node := start(t, 1, fmt.Sprintf(openidINI, i.URL))[0]
+	i.obtain(t, node, "good-anna")
+	for n := range maxObtained + 1 {
+		i.obtain(t, node, fmt.Sprint("good-bob.", n))
+	}
+	i.obtain(t, node, fmt.Sprint("good-bob.", maxObtained)) // a provider may give a token again
+	for token, want := range map[string]int{"good-anna": 200, "good-bob.0": 401, "good-bob.1": 200} {
+		ask(t, want, "GET", node+"/buckets", token)
+	}
+}
+
+// A page must not get a token that would be refused as soon as the provider is back.
+func TestLoginFailsIfItsTokenCannotBeRemembered(t *testing.T) {
+	i := newIssuer(t)
+	node := start(t, 1, fmt.Sprintf(openidINI, i.URL))[0]
+	if to := i.obtain(t, node, "down"); !strings.Contains(to, "error=temporarily_unavailable") {
+		t.Errorf("sent to %s", to)
+	}
+}
