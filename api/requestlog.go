@@ -11,8 +11,7 @@ import (
 	"strings"
 	"sync"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"quinto/api/auth/ticket"
 	"quinto/api/config"
@@ -142,7 +141,7 @@ func rid(h protocol.Header) string {
 	if id := h["x-request-id"]; id != "" {
 		return id
 	}
-	return uuid.NewString()
+	return uuid.NewV4().String()
 }
 
 func (l *RequestLog) append(b []byte, logger string, at time.Time, fields []field) []byte {

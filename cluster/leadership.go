@@ -6,8 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/hashicorp/raft"
 
 	"quinto/fsm"
@@ -206,7 +206,7 @@ func (n *Node) leaderClusterID() (string, error) {
 	if err != nil || id != "" {
 		return id, err
 	}
-	return uuid.NewString(), nil
+	return uuid.NewV4().String(), nil
 }
 
 // loggedClusterID returns the cluster id of the newest command in the log, committed or not, or ""

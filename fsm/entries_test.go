@@ -6,8 +6,7 @@ import (
 	"math/rand"
 	"slices"
 	"testing"
-
-	"github.com/google/uuid"
+	"uuid"
 )
 
 // recorded returns a write, followed by its entry.
@@ -205,8 +204,8 @@ func TestOnlyANewVersionGetsAnEntry(t *testing.T) {
 func TestEntryIDs(t *testing.T) {
 	const list, at = "/buckets/b/history", 1795308102077
 	id := uuid.MustParse(EntryID(list, at))
-	if id.Version() != 4 || id.Variant() != uuid.RFC4122 || id.String() != EntryID(list, at) {
-		t.Errorf("%s is of version %d, variant %v", id, id.Version(), id.Variant())
+	if id[6]>>4 != 4 || id[8]>>6 != 0b10 || id.String() != EntryID(list, at) {
+		t.Errorf("%s is of version %d, variant %v", id, id[6]>>4, id[8]>>6)
 	}
 	goldenFile(t, "entry_id.hex", id[:])
 	n := newNode(t)

@@ -2,8 +2,7 @@ package kinds
 
 import (
 	"crypto/rand"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"quinto/api/config"
 )
@@ -24,7 +23,7 @@ func NewName() string {
 }
 
 // NewUUID returns a random UUID, as Kinto gives to records (RelaxedUUID).
-func NewUUID() string { return uuid.NewString() }
+func NewUUID() string { return uuid.NewV4().String() }
 
 // IsRandomUUID reports whether a generated id is a UUID of version 4, which has 122 random bits.
 func IsRandomUUID(id string) bool { return len(id) == 36 && id[8] == '-' && id[14] == '4' }

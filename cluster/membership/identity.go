@@ -13,9 +13,9 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"uuid"
 
 	"github.com/cespare/xxhash/v2"
-	"github.com/google/uuid"
 
 	"quinto/cluster/raftlog"
 	"quinto/cluster/wire"
@@ -112,7 +112,7 @@ type Identity struct {
 // memory. It returns ErrOtherNode when the directory belongs to a node with another name, and the
 // errors of NameOf.
 func OpenIdentity(dir, name string) (*Identity, error) {
-	fresh := IdentityData{Format: identityFormat, Name: name, ID: uuid.NewString(), Stage: StageNew}
+	fresh := IdentityData{Format: identityFormat, Name: name, ID: uuid.NewV4().String(), Stage: StageNew}
 	if dir == "" {
 		return &Identity{data: fresh}, nil
 	}

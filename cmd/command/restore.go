@@ -10,9 +10,9 @@ import (
 	"os"
 	"path/filepath"
 	"time"
+	"uuid"
 
 	"github.com/cockroachdb/pebble/v2"
-	"github.com/google/uuid"
 	"github.com/hashicorp/raft"
 	"github.com/spf13/cobra"
 
@@ -158,7 +158,7 @@ func (f *restoreFlags) found(ctx context.Context, settings *config.Config, in io
 		return done, err
 	}
 	now := fsm.Timestamp(time.Now().UnixMilli())
-	r := fsm.Restore{ClusterID: uuid.NewString(), Index: cluster.RestoredIndex, Term: cluster.RestoredTerm,
+	r := fsm.Restore{ClusterID: uuid.NewV4().String(), Index: cluster.RestoredIndex, Term: cluster.RestoredTerm,
 		Above: max(fsm.Revision(f.above), f.highestBeside(ctx, settings)), At: now, Forget: membership.Settings()}
 	if !f.last {
 		r.Raise = max(now, a.Head.Clock)

@@ -62,7 +62,7 @@ var bans = []ban{
 	{"crypto/rand", []string{"fsm/..."}, false, "random numbers make replicas differ: the leader must make them and put them into the command"},
 	{"hash/maphash", []string{"fsm/..."}, false, "its seeds are random, so replicas would differ"},
 	{"os", []string{"fsm", "fsm/canon"}, false, "files and the environment differ between nodes: what Apply needs is in the command"},
-	{"github.com/google/uuid", []string{"fsm/..."}, false, "new ids are random: the leader must make them and put them into the command"},
+	{"uuid", []string{"fsm/..."}, false, "new ids are random: the leader must make them and put them into the command"},
 	{"net", []string{"fsm/..."}, false, "the state machine must not use the network: what it needs is in the command"},
 	{"os/signal", []string{"cmd/...", "scripts/...", "examples/..."}, true, "signals belong to the program that embeds a node"},
 	{"github.com/hashicorp/go-hclog", []string{"internal/logging"}, true, "log with log/slog"},

@@ -22,8 +22,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"quinto/fsm"
 	"quinto/fsm/canon"

@@ -9,8 +9,7 @@ import (
 	"crypto/sha256"
 	"net/http"
 	"strings"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"quinto/fsm"
 	"quinto/fsm/canon"
@@ -67,7 +66,7 @@ func (p *plugin) Claim(at fsm.Path, userID string) plugins.Claim {
 		return plugins.ClaimNone
 	case userID != "" && at.ID() == BucketID(p.secret, userID):
 		return plugins.ClaimOwn
-	case id.Variant() == uuid.RFC4122 && (id.Version() == 4 || id.Version() == 7):
+	case id[8]>>6 == 0b10 && (id[6]>>4 == 4 || id[6]>>4 == 7): // variant and version (RFC 9562, 4.1 and 4.2)
 		return plugins.ClaimPossible
 	}
 	return plugins.ClaimLikely

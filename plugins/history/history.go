@@ -10,8 +10,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"quinto/fsm"
 	"quinto/fsm/canon"
@@ -128,7 +127,7 @@ func (h *History) Kinds() []plugins.Kind {
 			"write": slices.Concat(on("bucket", "write"), on("history", "write")),
 		},
 		OpenAPI: openAPI,
-		NewID:   uuid.NewString, ListMethods: []string{"GET", "HEAD", "DELETE"}, ObjectMethods: []string{}, PlainHead: true,
+		NewID:   func() string { return uuid.NewV4().String() }, ListMethods: []string{"GET", "HEAD", "DELETE"}, ObjectMethods: []string{}, PlainHead: true,
 		Fields: append([]string{"user_id", "uri", "action", "date", "resource_name", "group_id", target}, texts...), TextFields: texts,
 		Show: show, Late: target, About: about,
 	}}

@@ -4,8 +4,7 @@ import (
 	"crypto/md5"
 	"math/rand/v2"
 	"strconv"
-
-	"github.com/google/uuid"
+	"uuid"
 )
 
 // recordBytes is the approximate size of one record's JSON.

@@ -5,8 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"quinto/fsm/canon"
 )
@@ -51,7 +50,7 @@ func Compare(all []Row, stored map[string]canon.Value, existing string, o Option
 		for _, warning := range row.Warnings {
 			p.Warnings = append(p.Warnings, fmt.Sprintf("line %d: %s", row.Line, warning))
 		}
-		row.ID = cmp.Or(row.ID, uuid.NewString())
+		row.ID = cmp.Or(row.ID, uuid.NewV4().String())
 		if row.Err == nil && !validID.MatchString(row.ID) {
 			row.Err = errWrongID
 		} else if first := lines[row.ID]; row.Err == nil && first > 0 {
