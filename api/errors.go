@@ -121,9 +121,8 @@ func (s *Server) parseError(ctx *fasthttp.RequestCtx, err error) {
 
 // fiberError answers errors of Fiber and of the routes of plugins.
 func (s *Server) fiberError(c *fiber.Ctx, err error) error {
-	var f *fiber.Error
 	e := errInternal
-	if errors.As(err, &f) {
+	if f, ok := errors.AsType[*fiber.Error](err); ok {
 		switch {
 		case f.Code == fiber.StatusNotFound:
 			e = errNotFound

@@ -65,7 +65,7 @@ func hostileStreams(h *transport.Hello) map[string][]byte {
 		"raft: deep":        join(raft, []byte{0}, bytes.Repeat([]byte{0x91}, 100_000)),
 		"raft: snapshot":    join(raft, []byte{2, 0x81, 0xa4}, []byte("Size"), []byte{0xcf, 0x7f, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff}),
 	}
-	for kind := transport.Call(0); kind < 20; kind++ {
+	for kind := range transport.Call(20) {
 		streams["garbage calls"] = append(streams["garbage calls"], transport.EncodeFrame(&transport.Frame{Kind: kind, ID: uint64(kind), Deadline: 100, Payload: noise(uint64(kind), 500)})...)
 	}
 	for i := range uint64(10) {

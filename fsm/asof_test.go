@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"testing"
 )
@@ -40,9 +41,7 @@ func TestAsOf(t *testing.T) {
 			}
 		}
 		copied := map[Path]version{}
-		for q, v := range now {
-			copied[q] = v
-		}
+		maps.Copy(copied, now)
 		was[n.Revision()] = copied
 	}
 	n.apply(Txn{Now: 2000, Ops: []Op{{Type: OpTrimEvents, Revision: 100}}})

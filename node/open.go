@@ -81,7 +81,7 @@ func (o Options) load() (*config.Config, error) {
 			return nil, fmt.Errorf("the options have the unknown setting %q", name)
 		}
 	}
-	for _, name := range strings.Fields(given["includes"]) {
+	for name := range strings.FieldsSeq(given["includes"]) {
 		if !slices.Contains(o.Plugins.Plugins(), name) {
 			return nil, fmt.Errorf("the options include the plugin %q, which the program does not import", name)
 		}

@@ -252,7 +252,7 @@ func TestBadSettings(t *testing.T) {
 // Every name in Kinto's documentation must be known, so that there are no warnings about valid
 // files.
 func TestKnownNames(t *testing.T) {
-	for _, name := range strings.Fields(`readonly batch_max_requests paginate_by storage_max_fetch_size pagination_token_validity_seconds includes
+	for name := range strings.FieldsSeq(`readonly batch_max_requests paginate_by storage_max_fetch_size pagination_token_validity_seconds includes
 		bucket_create_principals permissions_read_principals explicit_permissions experimental_collection_schema_validation
 		experimental_permissions_endpoint userid_hmac_secret default_bucket_hmac_secret account_create_principals account_write_principals
 		account_read_principals account_cache_ttl_seconds multiauth.policies multiauth.policy.x.use multiauth.authorization_policy

@@ -302,8 +302,7 @@ func (m *Mux) catchUp(st *Stream, reason string) {
 		}
 	}
 	e := ending{reason: "error", status: http.StatusServiceUnavailable}
-	var refused *endedError
-	if errors.As(err, &refused) {
+	if refused, ok := errors.AsType[*endedError](err); ok {
 		e = refused.ending
 	}
 	st.hub.mu.Lock()

@@ -49,7 +49,7 @@ func callObjects(c *client) {
 }
 
 func callReads(c *client) {
-	for _, id := range strings.Fields("server_info __heartbeat__ __lbheartbeat__ __version__ __nodes__ contribute get_openapi_spec get_counters get_permissionss get_changes") {
+	for id := range strings.FieldsSeq("server_info __heartbeat__ __lbheartbeat__ __version__ __nodes__ contribute get_openapi_spec get_counters get_permissionss get_changes") {
 		c.send(200, id, "", "")
 	}
 	c.send(200, "get_access", "?uri=/buckets/b&principal=account:carl", "")
@@ -130,7 +130,7 @@ func callUsers(c *client) {
 func callOperator(c *client) {
 	c.send(403, "get_settings", "", "")
 	c.user = root
-	for _, id := range strings.Fields("get_cluster get_cluster_members get_backups get_settings get_log get_audit") {
+	for id := range strings.FieldsSeq("get_cluster get_cluster_members get_backups get_settings get_log get_audit") {
 		c.send(200, id, "", "")
 	}
 	for _, action := range []string{"promote", "demote", "remove"} {

@@ -46,8 +46,7 @@ func (c *call) listPermissions(problems []protocol.FieldError) (*reply.Reply, er
 	limits := &c.cfg.Current().Limits
 	q, err := query.Parse(c.r.Query, query.Options{Now: int64(c.now), PaginateBy: limits.PaginateBy, MaxFetch: limits.FetchSize,
 		KnownFields: c.Kind.Fields, Key: "uri", Spend: c.spend})
-	var bad *query.Error
-	if errors.As(err, &bad) {
+	if bad, ok := errors.AsType[*query.Error](err); ok {
 		problems = append(problems, queryFieldErrors(bad)...)
 	} else if err != nil {
 		return nil, QueryError(err)

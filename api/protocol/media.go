@@ -56,7 +56,7 @@ func acceptsJSON(accept string) bool {
 		return false
 	}
 	best, accepted := 0, false
-	for _, element := range strings.Split(accept, ",") {
+	for element := range strings.SplitSeq(accept, ",") {
 		media, parameters, _ := strings.Cut(strings.TrimSpace(element), ";")
 		media = strings.ToLower(strings.TrimSpace(media))
 		if media == "" {

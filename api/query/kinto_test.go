@@ -234,8 +234,7 @@ func checkError(t *testing.T, qs string, err error, a answer) {
 		return
 	}
 	var details []string
-	var e *Error
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[*Error](err); ok {
 		for _, d := range e.Details {
 			name := d.Name
 			if d.NoName {

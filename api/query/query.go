@@ -147,8 +147,7 @@ func Parse(rawQuery string, opt Options) (*Query, error) {
 	// one is reported.
 	for _, step := range []func() error{p.checkNames, p.filters, p.limit, p.sort, p.fields, p.token, p.group} {
 		if err := step(); err != nil {
-			var bad *Error
-			if errors.As(err, &bad) {
+			if bad, ok := errors.AsType[*Error](err); ok {
 				bad.Late = true
 			}
 			return nil, err

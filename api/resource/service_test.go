@@ -23,11 +23,9 @@ func TestContendedPatchesAllSucceed(t *testing.T) {
 	c.WithRecords(1)
 	var wg sync.WaitGroup
 	for i := range 64 {
-		wg.Add(1)
-		go func() {
-			defer wg.Done()
+		wg.Go(func() {
 			c.Want(200, "", "alice", "PATCH "+records+"/r1", fmt.Sprintf(`{"data":{"k%d":1}}`, i))
-		}()
+		})
 	}
 	wg.Wait()
 	body := string(c.Want(200, "", "alice", "GET "+records+"/r1", "").Body)
@@ -132,11 +130,9 @@ func TestSameKeyInFlightWaits(t *testing.T) {
 	var wg sync.WaitGroup
 	bodies := make([]string, 8)
 	for i := range bodies {
-		wg.Add(1)
-		go func() {
-			defer wg.Done()
+		wg.Go(func() {
 			bodies[i] = string(c.Want(201, "", "alice", "POST "+records, `{"data":{"x":1}}`, "idempotency-key", "k").Body)
-		}()
+		})
 	}
 	wg.Wait()
 	for _, b := range bodies {

@@ -156,8 +156,7 @@ func (r *remote) get(ctx context.Context, base, path string, timeout time.Durati
 	}
 	answer, err := r.client.Do(request)
 	if err != nil {
-		var u *url.Error // the text of a url.Error repeats the URL
-		if errors.As(err, &u) {
+		if u, ok := errors.AsType[*url.Error](err); ok { // its text repeats the URL
 			err = u.Err
 		}
 		return fmt.Errorf("%s does not answer: %w", base, err)

@@ -71,15 +71,13 @@ func mainWith(ctx context.Context, args []string, stdin io.Reader, stdout, stder
 		return ExitOK
 	}
 	notes.fail(node.OneLine(err))
-	var e exit
-	if errors.As(err, &e) {
+	if e, ok := errors.AsType[exit](err); ok {
 		return e.code
 	}
 	if own := new(plugins.ExitError); errors.As(err, &own) {
 		return own.Code
 	}
-	var f failure
-	if errors.As(err, &f) {
+	if _, ok := errors.AsType[failure](err); ok {
 		return ExitFailure
 	}
 	return ExitUsage

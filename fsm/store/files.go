@@ -94,8 +94,7 @@ func lockDir(fsys vfs.FS, dir string) (io.Closer, error) {
 	if err == nil {
 		return lock, nil
 	}
-	var perr *os.PathError
-	if errors.As(err, &perr) {
+	if _, ok := errors.AsType[*os.PathError](err); ok {
 		return nil, fmt.Errorf("store: cannot write to data directory %q: %w", dir, err)
 	}
 	// For a lock of another process, fcntl returns EAGAIN or EACCES. For one of this process,

@@ -305,7 +305,7 @@ func TestFullDiskDuringInstall(t *testing.T) {
 	_, list, err := unpackBytes(data)
 	check(t, err)
 	files := map[string]bool{}
-	for _, name := range strings.Fields(names(t, list, "d")) {
+	for name := range strings.FieldsSeq(names(t, list, "d")) {
 		files[name] = true
 	}
 	failed, broken := 0, 0

@@ -162,8 +162,7 @@ func retry(ctx context.Context, address string, try func() error) error {
 			return nil
 		}
 		d := pause
-		var s *statusError
-		if errors.As(err, &s) {
+		if s, ok := errors.AsType[*statusError](err); ok {
 			if !s.passing() {
 				return fmt.Errorf("%s %w", address, err)
 			}
@@ -212,8 +211,7 @@ func send(ctx context.Context, client *http.Client, method, address, user string
 	}
 	answer, err := client.Do(r)
 	if err != nil {
-		var u *url.Error // its text repeats the URL
-		if errors.As(err, &u) {
+		if u, ok := errors.AsType[*url.Error](err); ok { // its text repeats the URL
 			err = u.Err
 		}
 		return nil, err

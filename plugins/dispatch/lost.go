@@ -36,8 +36,7 @@ func (r *runner) controlLoss(ctx context.Context, v *fsm.View) error {
 		}
 		r.lossFailures++
 		pause := r.d.o.Retry.pause(r.lossFailures)
-		var after *plugins.RetryAfter
-		if errors.As(err, &after) {
+		if after, ok := errors.AsType[*plugins.RetryAfter](err); ok {
 			pause = max(pause, min(after.After, r.d.o.Retry.Max))
 		}
 		r.lossDue.Store(time.Now().Add(pause).UnixNano())

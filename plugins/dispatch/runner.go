@@ -369,8 +369,7 @@ func (r *runner) failed(l *partition, res result) {
 		r.log.Error("the receiver wants no more: deliveries are paused until they are resumed (quinto hooks resume)", "error", res.err)
 	}
 	pause := retry.pause(l.failures)
-	var after *plugins.RetryAfter
-	if errors.As(res.err, &after) {
+	if after, ok := errors.AsType[*plugins.RetryAfter](res.err); ok {
 		pause = max(pause, min(after.After, retry.Max))
 	}
 	if l.failures == 1 {

@@ -5,6 +5,7 @@ package exec
 import (
 	"context"
 	"errors"
+	"maps"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -34,9 +35,7 @@ func load(t *testing.T, script string, params map[string]string) (*Exec, error) 
 		t.Fatal(err)
 	}
 	s := plugins.Settings{Name: "index", Use: Name, Params: map[string]string{"command": path + " one two"}}
-	for name, value := range params {
-		s.Params[name] = value
-	}
+	maps.Copy(s.Params, params)
 	p, err := plugins.Registered().Load(context.Background(), s)
 	if err != nil {
 		return nil, err

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"sync"
@@ -121,9 +122,7 @@ func (f *fake) rotate(t *testing.T, kid string) {
 func (f *fake) sign(t *testing.T, kid string, claims map[string]any) string {
 	t.Helper()
 	all := map[string]any{"iss": f.URL, "aud": "api", "sub": "alice", "exp": time.Now().Add(time.Hour).Unix()}
-	for name, value := range claims {
-		all[name] = value
-	}
+	maps.Copy(all, claims)
 	b, err := json.Marshal(all)
 	if err != nil {
 		t.Fatal(err)

@@ -9,7 +9,6 @@ import (
 
 	dto "github.com/prometheus/client_model/go"
 	"github.com/prometheus/common/expfmt"
-	"google.golang.org/protobuf/proto"
 
 	"quinto/plugins"
 )
@@ -51,7 +50,7 @@ func (p *Prometheus) text() ([]byte, error) {
 // createdFamily returns the family X_created, which Kinto's library has. It has the time at
 // which each series of X was created. It returns nil for families without one.
 func createdFamily(f *dto.MetricFamily) *dto.MetricFamily {
-	out := &dto.MetricFamily{Name: proto.String(strings.TrimSuffix(f.GetName(), "_total") + "_created"), Help: f.Help, Type: dto.MetricType_GAUGE.Enum()}
+	out := &dto.MetricFamily{Name: new(strings.TrimSuffix(f.GetName(), "_total") + "_created"), Help: f.Help, Type: dto.MetricType_GAUGE.Enum()}
 	for _, m := range f.GetMetric() {
 		since := cmp.Or(m.GetCounter().GetCreatedTimestamp(), m.GetHistogram().GetCreatedTimestamp(),
 			m.GetSummary().GetCreatedTimestamp())
@@ -81,7 +80,7 @@ func (p *Prometheus) nodeFamilies() []*dto.MetricFamily {
 		}
 		f := byName[name]
 		if f == nil {
-			f = &dto.MetricFamily{Name: &name, Help: proto.String(metric.Help), Type: dto.MetricType_GAUGE.Enum()}
+			f = &dto.MetricFamily{Name: &name, Help: new(metric.Help), Type: dto.MetricType_GAUGE.Enum()}
 			if metric.Counter {
 				f.Type = dto.MetricType_COUNTER.Enum()
 			}
@@ -96,7 +95,7 @@ func (p *Prometheus) nodeFamilies() []*dto.MetricFamily {
 func toDTO(metric *plugins.Metric) *dto.Metric {
 	m := &dto.Metric{}
 	for _, l := range metric.Labels {
-		m.Label = append(m.Label, &dto.LabelPair{Name: proto.String(fixName(l.Name)), Value: proto.String(l.Value)})
+		m.Label = append(m.Label, &dto.LabelPair{Name: new(fixName(l.Name)), Value: new(l.Value)})
 	}
 	if metric.Counter {
 		m.Counter = &dto.Counter{Value: &metric.Value}

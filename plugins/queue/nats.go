@@ -24,7 +24,7 @@ const natsDialTimeout = 5 * time.Second
 func jetStream() backend {
 	return backend{module: JetStream, params: []string{"subject", "stream", "credentials"}, check: func(s *plugins.Settings) (func(context.Context) (sender, error), error) {
 		urls := strings.Join(strings.FieldsFunc(s.URL, func(r rune) bool { return strings.ContainsRune(", \t\n", r) }), ",")
-		for _, u := range strings.Split(urls, ",") {
+		for u := range strings.SplitSeq(urls, ",") {
 			scheme, rest, _ := strings.Cut(u, "://")
 			if rest == "" || (scheme != "nats" && scheme != "tls") {
 				return nil, errors.New("url: nats://[USER:PASSWORD@]HOST[:PORT] or tls://… is needed, or several")

@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -60,7 +61,7 @@ func (v variant) fill(text string) string {
 
 func (v variant) answer(e exchange) Answer {
 	a := Answer{Status: e.status, Header: http.Header{}, Body: []byte(v.fill(e.body))}
-	for _, line := range strings.Split(v.fill(e.header), "\n") {
+	for line := range strings.SplitSeq(v.fill(e.header), "\n") {
 		name, value, _ := strings.Cut(line, ": ")
 		a.Header.Set(name, value)
 	}
@@ -161,10 +162,8 @@ func TestEveryPlantedDifferenceIsReported(t *testing.T) {
 			planted, other := recorded(), targetSide
 			tt.plant(planted, &other)
 			found := compareAll(recorded(), planted, other)
-			for _, field := range found {
-				if field == tt.want {
-					return
-				}
+			if slices.Contains(found, tt.want) {
+				return
 			}
 			t.Errorf("not reported: want %q, got %v", tt.want, found)
 		})

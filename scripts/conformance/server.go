@@ -18,7 +18,7 @@ type process struct {
 // of a database for Kinto, or empty.
 func iniText(settings, dsn string) string {
 	policies, lines := "basicauth", []string{"quinto.accounts_as_kinto = true"}
-	for _, pair := range strings.Fields(settings) {
+	for pair := range strings.FieldsSeq(settings) {
 		key, value, _ := strings.Cut(pair, "=")
 		value = strings.ReplaceAll(value, "|", " ")
 		if key == "multiauth.policies" {

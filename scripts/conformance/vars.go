@@ -178,7 +178,7 @@ func jsonAt(body []byte, path string) (string, int64, error) {
 	if err != nil {
 		return "", 0, fmt.Errorf("%w: %w", errNotInAnswer, err)
 	}
-	for _, step := range strings.Split(path, ".") {
+	for step := range strings.SplitSeq(path, ".") {
 		switch at := node.(type) {
 		case map[string]any:
 			node = at[step]

@@ -123,8 +123,7 @@ func start(n *testcluster.Node) error {
 // prints.
 func (w *world) command(ctx context.Context, at *testcluster.Node, args ...string) ([]byte, error) {
 	out, err := exec.CommandContext(ctx, w.o.quinto, append(args, "--data", at.Dir, "--ini", w.cluster.INI)...).Output()
-	var exit *exec.ExitError
-	if errors.As(err, &exit) {
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 		err = fmt.Errorf("quinto %s at %s: %w: %s", strings.Join(args, " "), at.Name, exit, exit.Stderr)
 	}
 	return out, err

@@ -3,6 +3,7 @@
 package apitest
 
 import (
+	"maps"
 	"testing"
 
 	"quinto/api/auth"
@@ -16,9 +17,7 @@ func Config(t testing.TB, flags map[string]string) *config.Config {
 	t.Helper()
 	all := map[string]string{"userid_hmac_secret": "s3cr3t", "multiauth.policies": "basicauth",
 		"multiauth.policy.basicauth.use": config.BasicAuthPolicy}
-	for k, v := range flags {
-		all[k] = v
-	}
+	maps.Copy(all, flags)
 	c, err := config.Load(config.Options{Flags: all})
 	if err != nil {
 		t.Fatal(err)

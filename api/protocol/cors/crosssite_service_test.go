@@ -2,6 +2,7 @@ package cors_test
 
 import (
 	"context"
+	"maps"
 	"net/http"
 	"strings"
 	"testing"
@@ -38,9 +39,7 @@ func TestRequestsFromOtherSites(t *testing.T) {
 		for _, r := range []*protocol.Request{{Method: "POST", Path: "/__command__"}, {Method: "POST", Path: "/batch", Body: []byte(batch)}} {
 			before := done
 			r.ID, r.Host, r.Header = make([]byte, 16), "here", protocol.Header{}
-			for name, value := range c.header {
-				r.Header[name] = value
-			}
+			maps.Copy(r.Header, c.header)
 			a := s.Do(t.Context(), r)
 			if (done > before) != c.taken || !c.taken && !strings.Contains(string(a.Body), `"code":403`) {
 				t.Errorf("%s: %s: %d %s", name, r.Path, a.Status, a.Body)

@@ -44,7 +44,7 @@ func TestForeignPagesCannotUseARememberedPassword(t *testing.T) {
 		{"a link", "GET", far + "sec-fetch-mode=navigate sec-fetch-dest=document", "*", kept},
 	} {
 		r := &protocol.Request{Method: strings.Replace(c.method, "socket", "GET", 1), Scheme: "https", Host: "here", Header: protocol.Header{"authorization": "Basic YTpi"}}
-		for _, line := range strings.Fields(c.header) {
+		for line := range strings.FieldsSeq(c.header) {
 			name, value, _ := strings.Cut(line, "=")
 			r.Header[name] = value
 		}

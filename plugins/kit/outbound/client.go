@@ -100,8 +100,7 @@ func ParseURL(text string) (*url.URL, error) {
 
 // Plain returns the error of a call without the URL that net/http adds, which may have a token.
 func Plain(err error) error {
-	var u *url.Error
-	if errors.As(err, &u) {
+	if u, ok := errors.AsType[*url.Error](err); ok {
 		return u.Err
 	}
 	return err
@@ -111,12 +110,10 @@ func Plain(err error) error {
 // the addresses of the peer, of this node and of the name server.
 func Brief(err error) error {
 	err = Plain(err)
-	var name *net.DNSError
-	if errors.As(err, &name) {
+	if name, ok := errors.AsType[*net.DNSError](err); ok {
 		return fmt.Errorf("lookup: %s", name.Err)
 	}
-	var op *net.OpError
-	if errors.As(err, &op) {
+	if op, ok := errors.AsType[*net.OpError](err); ok {
 		return fmt.Errorf("%s: %w", op.Op, op.Err)
 	}
 	return err

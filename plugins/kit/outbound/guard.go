@@ -18,7 +18,7 @@ var reserved = prefixes("0.0.0.0/8 100.64.0.0/10 192.0.0.0/24 192.0.2.0/24 192.8
 	"::/96 64:ff9b::/96 64:ff9b:1::/48 100::/64 2001::/23 2001:db8::/32 2002::/16 3fff::/20 5f00::/16 fec0::/10")
 
 func prefixes(text string) (all []netip.Prefix) {
-	for _, p := range strings.Fields(text) {
+	for p := range strings.FieldsSeq(text) {
 		all = append(all, netip.MustParsePrefix(p))
 	}
 	return all

@@ -16,13 +16,13 @@ func TestGuard(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, refused := range strings.Fields("127.0.0.1 10.0.0.1 192.168.1.1 172.16.0.1 169.254.169.254 100.64.0.1 0.0.0.0 0.1.2.3 224.0.0.1 255.255.255.255 198.18.0.1 192.88.99.1 " +
+	for refused := range strings.FieldsSeq("127.0.0.1 10.0.0.1 192.168.1.1 172.16.0.1 169.254.169.254 100.64.0.1 0.0.0.0 0.1.2.3 224.0.0.1 255.255.255.255 198.18.0.1 192.88.99.1 " +
 		"::1 :: fe80::1 fe80::1%eth0 fc00::1 fd00::8 ff02::1 ::ffff:127.0.0.1 ::ffff:10.0.0.1 64:ff9b::7f00:1 2002:7f00:1:: ::127.0.0.1 2001:db8::1 5f00::1") {
 		if err := g.Check(netip.MustParseAddr(refused)); !errors.Is(err, ErrNotPublic) {
 			t.Errorf("%s: %v", refused, err)
 		}
 	}
-	for _, public := range strings.Fields("8.8.8.8 1.1.1.1 2606:4700::1111 ::ffff:8.8.8.8 10.9.3.4 fd00::7") {
+	for public := range strings.FieldsSeq("8.8.8.8 1.1.1.1 2606:4700::1111 ::ffff:8.8.8.8 10.9.3.4 fd00::7") {
 		if err := g.Check(netip.MustParseAddr(public)); err != nil {
 			t.Errorf("%s: %v", public, err)
 		}
