@@ -15,6 +15,10 @@ const MaxBacktrack = 20 * time.Millisecond
 // match needs that ends in time.
 const maxBacktrackSlots = 4 << 20
 
+// maxBacktrackDepth bounds how deep the groups of such a pattern are nested. The time to compile it
+// grows with the square of that.
+const maxBacktrackDepth = 100
+
 // stepTime is how long a step takes.
 const stepTime = 100 * time.Nanosecond
 
@@ -27,12 +31,14 @@ func (s *Schema) Backtrack() {
 		if p.err == nil || errors.Is(p.err, errPatterns) || wrongAnywhere(p.err) || len(text) > MaxPatternSize {
 			continue
 		}
-		t := translation{source: text, end: `(?=\n?\z)`}
+		t := translation{source: text, end: `(?=\n?\z)`, lookaround: true}
 		translated, short := t.inRE2()
 		if !short {
 			continue
 		}
-		re, err := regexp2.Compile(translated, regexp2.RE2, regexp2.OptionMaxBacktrackingStackSize(maxBacktrackSlots)) // with the named groups of Python
+		// The library's own search for where a match can begin ignores the time, so the pattern searches.
+		re, err := regexp2.Compile(`\A(?s:.*?)(?:`+translated+`)`, regexp2.OptionMaxNestingDepth(maxBacktrackDepth),
+			regexp2.OptionMaxBacktrackingStackSize(maxBacktrackSlots), regexp2.RE2) // with the named groups of Python
 		if err != nil {
 			continue // p.err says why the pattern cannot be used
 		}

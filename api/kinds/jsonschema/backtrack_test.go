@@ -16,6 +16,8 @@ func TestBacktrack(t *testing.T) {
 		{`^(?!draft).*$`, "post", true}, {`^(?!draft).*$`, "draft-1", false},
 		{`^(?=.*\\d)(?=.*[a-z]).{4,}$`, "a1bc", true}, {`^(?=.*\\d)(?=.*[a-z]).{4,}$`, "abcd", false},
 		{`^(a|b)\\1$`, "aa", true}, {`^(a|b)\\1$`, "ab", false}, {`^(?P<x>é)\\1$`, "éé", true}, {`(?<=a)b`, "ab", true},
+		{`^(?!.*\\bété\\b)`, "un été chaud", false}, {`^(?!.*\\bété\\b)`, "sociétés", true},
+		{`^(?=.*\\bпривет\\b)`, "привет мир", true}, {`(?=é\\Bt)`, "été", true}, {`(?=é\\B)`, "é é", false},
 	} {
 		s, err := Compile(value(t, `{"properties":{"a":{"pattern":"`+c.pattern+`"}}}`))
 		if err != nil {
@@ -62,5 +64,24 @@ func TestBacktrackHasRoomForALongText(t *testing.T) {
 	re.MatchTimeout = time.Minute // this test is not about the speed of the machine
 	if match, err := re.MatchString(strings.Repeat("word ", 20_000)); !match || err != nil {
 		t.Errorf("%v, %v", match, err)
+	}
+}
+
+// The library searches for the start of a pattern, and compiles, without looking at the time.
+func TestBacktrackIsBoundedBeforeItMatches(t *testing.T) {
+	for name, pattern := range map[string]string{
+		"long start":  "(?i)" + strings.Repeat("a", 20_000) + "b(?!z)",
+		"deep groups": "(?!z)" + strings.Repeat("(a)|(", 8000) + "^" + strings.Repeat(")", 8000),
+	} {
+		s, err := Compile(value(t, `{"pattern":"`+pattern+`"}`))
+		if err != nil {
+			t.Fatal(err)
+		}
+		text, begun := value(t, `"`+strings.Repeat("a", 1_000_000)+`"`), time.Now()
+		s.Backtrack()
+		_, err = s.Validate(text, nil)
+		if _, unusable := errors.AsType[*Unusable](err); !unusable || time.Since(begun) > 10*time.Second {
+			t.Errorf("%s: %.80v after %v", name, err, time.Since(begun))
+		}
 	}
 }

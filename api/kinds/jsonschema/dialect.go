@@ -63,6 +63,8 @@ type translation struct {
 	// nameCounts writes each X{m,n} as a group whose name contains m and n, because RE2 does
 	// not accept counts above 1,000.
 	nameCounts bool
+	// lookaround writes \b and \B as lookaround, because regexp2's own only know ASCII.
+	lookaround bool
 
 	out   []byte
 	atom  int   // offset in out of the last thing that can be repeated
@@ -85,7 +87,7 @@ func (t *translation) cost() int {
 	return len(t.out)
 }
 
-// inRE2 translates the pattern. It returns false if the result would be too long. It does not
+// inRE2 translates the pattern. It returns false if the result would be too long or wrong. It does not
 // change what it does not know.
 func (t *translation) inRE2() (string, bool) {
 	if t.end == "" {
@@ -117,6 +119,8 @@ func (t *translation) inRE2() (string, bool) {
 		case ')':
 			if n := len(t.open); n > 0 {
 				t.atom, t.open = t.open[n-1], t.open[:n-1]
+			} else if t.lookaround {
+				return "", false // it would close the group that Backtrack puts around the pattern
 			}
 			t.out = append(t.out, c)
 		case '$':
@@ -163,6 +167,10 @@ func (t *translation) escape(s string, inClass bool) int {
 		return 2 + hexadecimal
 	case s[1] == 'b' && inClass:
 		t.out = append(t.out, `\x08`...)
+	case s[1] == 'b' && t.lookaround:
+		t.out = append(t.out, `(?:(?<=[`+word+`])(?![`+word+`])|(?<![`+word+`])(?=[`+word+`]))`...)
+	case s[1] == 'B' && t.lookaround && !inClass:
+		t.out = append(t.out, `(?:(?<=[`+word+`])(?=[`+word+`])|(?<![`+word+`])(?![`+word+`]))`...)
 	case s[1] == 'Z':
 		t.out = append(t.out, `\z`...)
 	default:
