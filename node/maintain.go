@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"io"
 	"slices"
 
@@ -16,30 +17,50 @@ import (
 const deletionsPerWrite = 1000
 
 var flushCacheCall = adminCall{name: CallFlushCache, run: func(ctx context.Context, n *Node, _ io.Reader, _ io.Writer) error {
-	for more := true; more; {
-		_, err := n.Write(ctx, func(v *fsm.View) (ops []fsm.Op, err error) {
-			ops, more, err = session.EndAll(v)
-			return ops, err
-		})
-		if err != nil {
-			return err
-		}
-	}
-	for {
-		var ops []fsm.Op
-		_, err := n.Write(ctx, func(v *fsm.View) ([]fsm.Op, error) {
-			ops = ops[:0]
-			err := v.Settings(plugins.CachePrefix, func(name string, _ []byte) bool {
-				ops = append(ops, fsm.Op{Type: fsm.OpSetSetting, Name: name})
-				return len(ops) < deletionsPerWrite
+	// Tokens end before sessions, so that none of them opens a session that stays.
+	endSessions := func(v *fsm.View) ([]fsm.Op, bool, error) { return session.EndAll(v) }
+	for _, next := range []func(*fsm.View) (ops []fsm.Op, more bool, err error){dropCacheRows, endSessions, dropCacheSettings} {
+		for more := true; more; {
+			_, err := n.Write(ctx, func(v *fsm.View) (ops []fsm.Op, err error) {
+				ops, more, err = next(v)
+				return ops, err
 			})
-			return ops, err
-		})
-		if err != nil || len(ops) < deletionsPerWrite {
-			return err
+			if err != nil {
+				return err
+			}
 		}
 	}
+	return nil
 }}
+
+// dropCacheRows returns operations that delete rows of the tables with Cache.
+func dropCacheRows(r *fsm.View) (ops []fsm.Op, more bool, err error) {
+	var failed error
+	rows := 0
+	err = r.Lists(func(list fsm.Path, l fsm.ListInfo) bool {
+		if l.Count == 0 || !plugins.IsCache(list) {
+			return true
+		}
+		op := fsm.Op{Type: fsm.OpDropSystemRows, Path: list}
+		failed = r.Scan(list, fsm.ScanOptions{}, func(o *fsm.Object) bool {
+			op.Members = append(op.Members, o.Path.ID())
+			rows++
+			return rows < deletionsPerWrite
+		})
+		ops = append(ops, op)
+		return failed == nil && rows < deletionsPerWrite
+	})
+	return ops, rows >= deletionsPerWrite, errors.Join(err, failed)
+}
+
+// dropCacheSettings returns operations that delete what is stored below plugins.CachePrefix.
+func dropCacheSettings(r *fsm.View) (ops []fsm.Op, more bool, err error) {
+	err = r.Settings(plugins.CachePrefix, func(name string, _ []byte) bool {
+		ops = append(ops, fsm.Op{Type: fsm.OpSetSetting, Name: name})
+		return len(ops) < deletionsPerWrite
+	})
+	return ops, len(ops) >= deletionsPerWrite, err
+}
 
 // PurgeRequest asks to delete all but the newest tombstones of each list.
 type PurgeRequest struct {

@@ -42,6 +42,8 @@ type TableOptions struct {
 	// when he gets a new password, and when an operator signs him out or locks him out. That includes a
 	// row that one of his requests writes at that moment.
 	Credentials bool
+	// Cache means that `quinto flush-cache` deletes the rows, so that everybody has to sign in again.
+	Cache bool
 	// Busy is for a table of jobs, whose list is Path. It reports whether one has yet to change the bucket
 	// with an id. That cannot be frozen then, because jobs do not move to another cell. It can be nil.
 	Busy func(r fsm.Reader, list fsm.Path, bucket string) (bool, error)
@@ -143,6 +145,11 @@ func CheckAtRest(r fsm.Reader, bucket string) error {
 // IsExported reports whether a list belongs to a table with Export.
 func IsExported(list fsm.Path) bool {
 	return slices.ContainsFunc(tables, func(t table) bool { return t.Export && t.has(list) })
+}
+
+// IsCache reports whether a list belongs to a table with Cache.
+func IsCache(list fsm.Path) bool {
+	return slices.ContainsFunc(tables, func(t table) bool { return t.Cache && t.has(list) })
 }
 
 // EraseUser returns the operations that delete what the tables and the UserErasers of the program have

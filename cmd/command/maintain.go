@@ -15,9 +15,9 @@ func flushCacheCommand() *cobra.Command {
 	var f adminFlags
 	c := &cobra.Command{
 		Use: "flush-cache", Short: "End the sessions of all users, and unfinished logins", Args: cobra.NoArgs,
-		Long: "End the sessions of all users, the links of `quinto admin`, stream tickets and unfinished OpenID\n" +
-			"logins. Everybody has to sign in again. Passwords, API keys and passkeys go on working: to get a\n" +
-			"thief out, use `quinto lock-user`.",
+		Long: "End the sessions of all users, the links of `quinto admin`, stream tickets, unfinished OpenID\n" +
+			"logins, and tokens that only a login here vouches for. Passwords, API keys, passkeys and other\n" +
+			"tokens of a provider go on working: to get a thief out, use `quinto lock-user`.",
 		RunE: f.withSettings(func(c *cobra.Command, _ []string, settings *config.Config) error {
 			if err := f.call(c.Context(), settings, node.CallFlushCache, struct{}{}, nil); err != nil {
 				return err

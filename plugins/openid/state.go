@@ -16,7 +16,7 @@ import (
 // states has a row for each login in progress, in a list for each provider. So a login can be completed
 // on any node, after any failover, but only once, because the transaction that completes it deletes
 // the row.
-var states = plugins.NewTable[pending](plugins.TableOptions{Path: "/openid/*/states"})
+var states = plugins.NewTable[pending](plugins.TableOptions{Path: "/openid/*/states", Cache: true})
 
 const (
 	// maxStates limits the logins in progress for a provider, because anybody can start one.
