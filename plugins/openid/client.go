@@ -26,28 +26,45 @@ func (c *settings) trustsAll() bool { return slices.Contains(c.clients, anyClien
 // Connect, at Okta, and at Microsoft.
 var clientClaims = []string{"client_id", "azp", "cid", "appid"}
 
-// checkClient returns errRefused if a token is known to be of another application, or for another
-// use. The token must have been accepted: that is why the signature of a JWT is not checked here.
-// unknown means that the application matters, and that nothing names it.
-func (p *provider) checkClient(ctx context.Context, m *metadata, token string) (unknown bool, err error) {
+// checkClient finds out whether an accepted token was issued to a trusted application. doubt says
+// why that is not proved. The error is errRefused, for a token that is meant for another use.
+func (p *provider) checkClient(ctx context.Context, m *metadata, token string) (doubt, err error) {
 	claims := jwtClaims(token)
-	// An audience is enough, unless the settings name the clients too.
-	every := p.trustsAll() || p.audience != "" && len(p.clients) == 1
-	if !every && m.Introspection != "" && p.applications(m, claims) == nil {
-		if claims, err = p.introspect(ctx, m, token); err != nil {
-			return false, err
-		}
+	if err := checkBearer(claims); err != nil {
+		return nil, err
 	}
-	for _, name := range []string{"events", "cnf"} { // a logout token; one that is bound to a key (RFC 9449, 7.2)
-		if _, has := claims.Get(name); has {
-			return false, fmt.Errorf("%w: with the claim %s it is no bearer token", errRefused, name)
-		}
+	if p.trustsAll() || p.audience != "" && len(p.clients) == 1 { // an audience is enough, unless the settings name the clients too
+		return nil, nil
 	}
 	named := p.applications(m, claims)
-	if every || named == nil || slices.ContainsFunc(named, func(id string) bool { return slices.Contains(p.clients, id) }) {
-		return named == nil && !every && p.audience == "", nil
+	if named != nil && p.audience == "" { // the provider has accepted the token, but may not have read all of it
+		if _, err := m.keySet.VerifySignature(ctx, token); err != nil {
+			named = nil
+		}
 	}
-	return false, fmt.Errorf("%w: it was issued to %q, which is neither client_id nor in trusted_client_ids", errRefused, named)
+	if named == nil && m.Introspection != "" {
+		if claims, doubt = p.introspect(ctx, m, token); doubt != nil {
+			return doubt, nil
+		}
+		if err := checkBearer(claims); err != nil {
+			return nil, err
+		}
+		named = p.applications(m, claims)
+	}
+	if named == nil && p.audience != "" || slices.ContainsFunc(named, func(id string) bool { return slices.Contains(p.clients, id) }) {
+		return nil, nil
+	}
+	return fmt.Errorf("%w: of its applications %q, none is client_id or in trusted_client_ids", errRefused, named), nil
+}
+
+// checkBearer refuses a logout token, and one that is bound to a key (RFC 9449, 7.2).
+func checkBearer(claims canon.Value) error {
+	for _, name := range []string{"events", "cnf"} {
+		if _, has := claims.Get(name); has {
+			return fmt.Errorf("%w: with the claim %s it is no bearer token", errRefused, name)
+		}
+	}
+	return nil
 }
 
 // applications returns the client that claims name, or else their audiences; nil: they say nothing.

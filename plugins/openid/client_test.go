@@ -1,6 +1,7 @@
 package openid
 
 import (
+	"encoding/base64"
 	"fmt"
 	"net/http"
 	"testing"
@@ -15,7 +16,7 @@ func TestJWTsOfOtherApplications(t *testing.T) {
 	}{
 		{map[string]any{"aud": "cid"}, "", "alice"},
 		{map[string]any{"aud": "account", "azp": "cid"}, "", "alice"},
-		{map[string]any{"aud": f.URL}, "", "alice"},
+		{map[string]any{"aud": f.URL}, "", ""},
 		{map[string]any{"aud": "other"}, "", ""},
 		{map[string]any{"aud": []string{"other", f.URL + "/me"}}, "", ""},
 		{map[string]any{"aud": []string{"cid", "account"}, "azp": "other"}, "", ""},
@@ -24,9 +25,18 @@ func TestJWTsOfOtherApplications(t *testing.T) {
 		{map[string]any{"azp": "other"}, "*", "alice"},
 	} {
 		p, _ := newPolicy(t, f, map[string]string{"trusted_client_ids": c.trusted})
-		if got := who(t, p, "Bearer "+f.sign(t, "k1", c.claims)); got != c.want {
+		if got := whoOn(t, p, "Bearer "+f.sign(t, "k1", c.claims), noLogins{}); got != c.want {
 			t.Errorf("%v, with %q trusted: %q, want %q", c.claims, c.trusted, got, c.want)
 		}
+	}
+}
+
+// A provider may accept a token with something appended, which then looks like a JWT.
+func TestClaimsWithoutASignatureNameNoApplication(t *testing.T) {
+	p, _ := newPolicy(t, newFake(t), nil)
+	forged := "opaque." + base64.RawURLEncoding.EncodeToString([]byte(`{"client_id":"cid"}`)) + ".x"
+	if got := whoOn(t, p, "Bearer "+forged, noLogins{}); got != "" {
+		t.Errorf("%q", got)
 	}
 }
 
@@ -44,9 +54,18 @@ func TestOpaqueTokensOfOtherApplications(t *testing.T) {
 	})
 	p, _ := newPolicy(t, f, nil)
 	for token, want := range map[string]string{"cid": "alice", "other": "", "hidden": "", "unanswered": ""} {
-		if got := who(t, p, "Bearer "+token); got != want {
+		if got := whoOn(t, p, "Bearer "+token, noLogins{}); got != want {
 			t.Errorf("%s: %q, want %q", token, got, want)
 		}
+		if got := who(t, p, "Bearer "+token); got != "alice" {
+			t.Errorf("%s, which a login here has obtained: %q", token, got)
+		}
+	}
+	// A refusal is not remembered: the provider may only have been unable to say.
+	whoOn(t, p, "Bearer unanswered", noLogins{})
+	f.set("/ask", text(`{"active":true,"client_id":"cid"}`))
+	if got := whoOn(t, p, "Bearer unanswered", noLogins{}); got != "alice" {
+		t.Errorf("when the provider answers again: %q", got)
 	}
 }
 

@@ -185,6 +185,11 @@ func (noLocks) Get(at fsm.Path) (fsm.Object, error) {
 
 func (noLocks) List(fsm.Path) (fsm.ListInfo, error) { return fsm.ListInfo{}, nil }
 
+// noLogins is like noLocks, but no login has obtained a token.
+type noLogins struct{ noLocks }
+
+func (noLogins) Get(fsm.Path) (fsm.Object, error) { return fsm.Object{}, nil }
+
 // who authenticates as the server does, and tries again after slow work. It returns "" if nobody
 // is authenticated.
 func who(t *testing.T, p *Policy, authorization string) string {

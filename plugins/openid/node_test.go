@@ -36,6 +36,7 @@ import (
 type issuer struct {
 	*httptest.Server
 	key    *rsa.PrivateKey
+	policy string // its name in the settings
 	public string // the URL of the API, if the settings name it
 
 	mu        sync.Mutex
@@ -52,7 +53,7 @@ func newIssuer(t *testing.T) *issuer {
 	if err != nil {
 		t.Fatal(err)
 	}
-	i := &issuer{key: key, trades: map[string]int{}}
+	i := &issuer{key: key, policy: "idp", trades: map[string]int{}}
 	keys := &oidctest.Server{PublicKeys: []oidctest.PublicKey{{PublicKey: key.Public(), KeyID: "k", Algorithm: oidc.RS256}}}
 	mux := http.NewServeMux()
 	i.Server = httptest.NewServer(mux)
@@ -153,9 +154,9 @@ const loginPath = "/openid/idp/login?callback=http://localhost:3000/%23t=&scope=
 // begin starts a login and returns the state.
 func (i *issuer) begin(t *testing.T, node string) (state string) {
 	t.Helper()
-	_, to := ask(t, 307, "GET", node+loginPath, "")
+	_, to := ask(t, 307, "GET", node+strings.Replace(loginPath, "idp", i.policy, 1), "")
 	u, err := url.Parse(to)
-	if err != nil || !strings.HasPrefix(to, i.URL+"/auth?p=1&client_id=cid&response_type=code&scope=openid+email&redirect_uri="+url.QueryEscape(cmp.Or(i.public, node)+"/openid/idp/token")+"&state=") {
+	if err != nil || !strings.HasPrefix(to, i.URL+"/auth?p=1&client_id=cid&response_type=code&scope=openid+email&redirect_uri="+url.QueryEscape(cmp.Or(i.public, node)+"/openid/"+i.policy+"/token")+"&state=") {
 		t.Fatalf("sent to %q: %v", to, err)
 	}
 	i.mu.Lock()
@@ -280,6 +281,9 @@ func TestBadTrades(t *testing.T) {
 		"no nonce": {func(w http.ResponseWriter, _ string) { _, _ = fmt.Fprintf(w, `{"id_token":%q}`, sign(`"aud":"cid"`)) }, untrusted},
 		"wrong audience": {func(w http.ResponseWriter, _ string) {
 			_, _ = fmt.Fprintf(w, `{"id_token":%q}`, sign(fmt.Sprintf(`"aud":"x","nonce":%q`, i.nonce)))
+		}, untrusted},
+		"another party": {func(w http.ResponseWriter, _ string) {
+			_, _ = fmt.Fprintf(w, `{"id_token":%q}`, sign(fmt.Sprintf(`"aud":["cid","x"],"azp":"x","nonce":%q`, i.nonce)))
 		}, untrusted},
 		"alg none":    {func(w http.ResponseWriter, token string) { _, _ = fmt.Fprintf(w, `{"id_token":%q}`, none(token)) }, untrusted},
 		"no token":    {func(w http.ResponseWriter, _ string) { _, _ = w.Write([]byte(`{"id_token":7}`)) }, untrusted},

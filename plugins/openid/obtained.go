@@ -3,7 +3,6 @@ package openid
 import (
 	"context"
 	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 
 	"quinto/fsm"
@@ -11,16 +10,17 @@ import (
 	"quinto/plugins"
 )
 
-// obtained has the digests of the tokens that logins here have got for a user, if nothing else says
+// obtained has the digests of the tokens that logins here have got for a user, if nothing else proves
 // which application they were issued to. Such a token is only accepted with its row, as in Kinto
 // 26.6. The provider still decides how long it lasts.
-var obtained = plugins.NewTable[struct{}](plugins.TableOptions{Path: "/openid/{user}/tokens", Credentials: true})
+var obtained = plugins.NewTable[struct{}](plugins.TableOptions{Path: "/openid/{user}/tokens", Credentials: true, Cache: true})
 
 // maxObtained limits the rows of one user. Above it, his oldest token is refused.
 const maxObtained = 50
 
 func (p *provider) obtainedAt(user string, key tokenKey) fsm.Path {
-	return obtained.Of(p.prefix() + ":" + user).Child(hex.EncodeToString(key[:]))
+	// A row must not vouch for a token after the policy has got another client.
+	return obtained.Of(p.prefix() + ":" + user).Child(plugins.Digest(string(key[:]) + p.issuer + " " + p.clientID))
 }
 
 // rowFor returns the row that the access token in an answer of the provider needs; "": none. An
@@ -36,7 +36,7 @@ func (p *provider) rowFor(ctx context.Context, answer []byte) (fsm.Path, error) 
 	switch {
 	case errors.Is(err, errRefused): // it will be refused again, and the page may only want the ID token
 		return "", nil
-	case err != nil || !v.needsLogin:
+	case err != nil || v.doubt == nil:
 		return "", err
 	}
 	return p.obtainedAt(v.user, sha256.Sum256([]byte(token))), nil

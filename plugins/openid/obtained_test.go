@@ -3,8 +3,11 @@ package openid_test
 import (
 	"fmt"
 	"net/http"
+	"path/filepath"
 	"strings"
 	"testing"
+
+	"quinto/node"
 )
 
 // obtain logs in at a node, and makes the provider answer with this access token.
@@ -16,7 +19,7 @@ func (i *issuer) obtain(t *testing.T, node, token string) (location string) {
 		_, _ = fmt.Fprintf(w, `{"access_token":%q,"id_token":%q}`, token, id)
 	}
 	i.mu.Unlock()
-	_, location = ask(t, 307, "GET", node+"/openid/idp/token?code=c&state="+state, "")
+	_, location = ask(t, 307, "GET", node+"/openid/"+i.policy+"/token?code=c&state="+state, "")
 	return location
 }
 
@@ -55,6 +58,44 @@ func TestManyLoginsOnlyEndTheUsersOwnTokens(t *testing.T) {
 	for token, want := range map[string]int{"good-anna": 200, "good-bob.0": 401, "good-bob.1": 200} {
 		ask(t, want, "GET", node+"/buckets", token)
 	}
+}
+
+// command does what a command does on the socket of the first node below root.
+func command(t *testing.T, root, name string, in, out any) {
+	t.Helper()
+	socket, err := node.Dial(t.Context(), filepath.Join(root, "data0"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer socket.Close()
+	if err := node.Ask(t.Context(), socket, name, in, out); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestLockEndsObtainedTokensForGood(t *testing.T) {
+	i, root := newIssuer(t), t.TempDir()
+	i.policy = "Corp" // the ids of its users begin with corp
+	at := startIn(t, root, 1, strings.ReplaceAll(fmt.Sprintf(openidINI, i.URL), "idp", i.policy))[0]
+	i.obtain(t, at, "good-bob")
+	ask(t, 200, "GET", at+"/buckets", "good-bob")
+	command(t, root, node.CallLockUser, node.LockRequest{User: "corp:bob"}, new(node.Ended))
+	command(t, root, node.CallUnlockUser, node.LockRequest{User: "corp:bob"}, nil)
+	ask(t, 401, "GET", at+"/buckets", "good-bob")
+}
+
+func TestFlushCacheEndsObtainedTokensAndUnfinishedLogins(t *testing.T) {
+	i, root := newIssuer(t), t.TempDir()
+	at := startIn(t, root, 1, fmt.Sprintf(openidINI, i.URL))[0]
+	for _, token := range []string{"good-anna", "good-bob"} {
+		i.obtain(t, at, token)
+		ask(t, 200, "GET", at+"/buckets", token)
+	}
+	state := i.begin(t, at)
+	command(t, root, node.CallFlushCache, struct{}{}, nil)
+	ask(t, 401, "GET", at+"/buckets", "good-anna")
+	ask(t, 401, "GET", at+"/buckets", "good-bob")
+	ask(t, 400, "GET", at+"/openid/idp/token?code=c&state="+state, "")
 }
 
 // A page must not get a token that would be refused as soon as the provider is back.

@@ -142,9 +142,10 @@ func (p *Policy) Authenticate(ctx context.Context, authorization string, r fsm.R
 	if v == nil {
 		return "", false, nil
 	}
-	if v.needsLogin {
+	if v.doubt != nil {
 		if _, found, err := obtained.Get(r, p.provider.obtainedAt(v.user, key)); !found {
-			p.log.Debug("token", "policy", p.provider.name, "error", "nothing names its application, and no login here has obtained it")
+			p.forget(key)
+			p.report(v.doubt)
 			return "", false, err
 		}
 	}
@@ -187,6 +188,13 @@ func (p *Policy) cached(key tokenKey) *verified {
 	return v
 }
 
+// forget makes the next request with a token ask the provider again.
+func (p *Policy) forget(key tokenKey) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.good.remove(key)
+}
+
 // verify finds out whose a token is, with one call for all requests that need it at the same
 // time. Only the request remembers a refused token, or that the provider did not answer. The
 // user is not authenticated then, and there is no server error. The error is errBusy or that of
@@ -213,13 +221,11 @@ func (p *Policy) verify(ctx context.Context, key tokenKey, token string) error {
 	select {
 	case r := <-flight:
 		v, _ := r.Val.(*verified)
-		switch {
-		case errors.Is(r.Err, errBusy):
+		if errors.Is(r.Err, errBusy) {
 			return r.Err
-		case errors.Is(r.Err, errRefused):
-			p.log.Debug("token", "policy", p.provider.name, "error", r.Err)
-		case r.Err != nil:
-			p.warn(r.Err)
+		}
+		if r.Err != nil {
+			p.report(r.Err)
 		}
 		plugins.Remember(ctx, memoKey{p, key}, v)
 		return nil
@@ -228,8 +234,13 @@ func (p *Policy) verify(ctx context.Context, key tokenKey, token string) error {
 	}
 }
 
-// warn logs that the provider does not answer, at most once per warnPause.
-func (p *Policy) warn(err error) {
+// report logs why a token is not accepted. If the provider did not answer, that is a warning, at
+// most once per warnPause.
+func (p *Policy) report(err error) {
+	if errors.Is(err, errRefused) {
+		p.log.Debug("token", "policy", p.provider.name, "error", err)
+		return
+	}
 	now, last := p.provider.clock().UnixMilli(), p.warned.Load()
 	if now-last >= warnPause.Milliseconds() && p.warned.CompareAndSwap(last, now) {
 		p.log.Warn("an OpenID provider gives no usable answer, so its users cannot log in", "policy", p.provider.name, "error", err)

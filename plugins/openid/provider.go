@@ -227,8 +227,8 @@ type verified struct {
 	expires time.Time // end of the token; zero: not known
 	issued  time.Time // zero: not known
 	asked   time.Time // when its verification began
-	// needsLogin means that only a row of obtained shows that the token is for this server.
-	needsLogin bool
+	// doubt says why the token may be another application's. It then needs a row of obtained.
+	doubt error
 }
 
 // whose finds out whose a token is. errRefused means that the token is invalid. After any other
@@ -258,8 +258,11 @@ func (p *provider) whose(ctx context.Context, token string) (*verified, error) {
 			return nil, err
 		}
 	}
-	if v.needsLogin, err = p.checkClient(ctx, m, token); err != nil {
+	if v.doubt, err = p.checkClient(ctx, m, token); err != nil {
 		return nil, err
+	}
+	if v.doubt != nil && p.audience != "" {
+		return nil, v.doubt
 	}
 	return v, v.read(profile, p.settings)
 }
@@ -291,11 +294,15 @@ func (p *provider) exchange(ctx context.Context, code string, login pending) ([]
 	}
 	text, _ := token.String()
 	id, err := p.verifier(m, p.clientID).Verify(ctx, text)
+	party, _ := jwtClaims(text).Get("azp")
+	client, named := party.String()
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("%w: ID token: %w (verify_id_token = false forwards it anyway)", errRefused, err)
 	case id.Nonce != login.Nonce:
 		return nil, fmt.Errorf("%w: the ID token belongs to another login", errRefused)
+	case named && client != p.clientID: // OpenID Connect Core, 3.1.3.7
+		return nil, fmt.Errorf("%w: the ID token was issued to another client", errRefused)
 	}
 	return body, nil
 }

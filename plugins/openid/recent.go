@@ -36,6 +36,8 @@ func (r *recent[K, V]) get(key K, now time.Time) (value V, ok bool) {
 	return e.value, true
 }
 
+func (r *recent[K, V]) remove(key K) { r.entries.Remove(key) }
+
 // put keeps a value that takes this number of bytes.
 func (r *recent[K, V]) put(key K, value V, bytes int, until time.Time) {
 	r.entries.Remove(key) // Add would replace it without giving its bytes back
