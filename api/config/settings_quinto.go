@@ -47,7 +47,7 @@ func clusterSettings() []Setting {
 		{Name: "quinto.expose_revision_header", Default: "false", Doc: "Let browsers read `Quinto-Revision`.", field: func(c *Config) any { return &c.ExposeRevision }},
 		{Name: "quinto.version_needs_file", Default: "false", Doc: "Answer `__version__` with 500 if the file `version_json_path` does not exist, as Kinto does. By default the answer is then the program's own version.",
 			field: func(c *Config) any { return &c.Project.VersionNeedsFile }},
-		{Name: "quinto.schema_backtracking", Default: "false", Doc: "Allow lookaround and back references in the patterns of JSON schemas, as Kinto does. Each match can take 20 ms. By default such schemas are refused while validation is on.",
+		{Name: "quinto.schema_backtracking", Default: "false", Doc: "Allow lookaround and back references in the patterns of JSON schemas, as Kinto does. Each match can take 0.2 s. By default such schemas are refused while validation is on.",
 			field: func(c *Config) any { return &c.SchemaBacktracking }},
 		{Name: "quinto.last_modified_ahead_hours", Default: "24", Min: 1, Max: 1_000_000, Unit: time.Hour, Doc: "How far in the future a client's `last_modified` can be; above that, 400. Kinto has no limit, so one such write can stop a list's clock.",
 			field: func(c *Config) any { return &c.Limits.Ahead }},

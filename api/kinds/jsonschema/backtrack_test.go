@@ -69,9 +69,14 @@ func TestBacktrackHasRoomForALongText(t *testing.T) {
 
 // The library searches for the start of a pattern, and compiles, without looking at the time.
 func TestBacktrackIsBoundedBeforeItMatches(t *testing.T) {
+	var optional []rune
+	for i := range rune(4000) {
+		optional = append(optional, '一'+i, '?')
+	}
 	for name, pattern := range map[string]string{
-		"long start":  "(?i)" + strings.Repeat("a", 20_000) + "b(?!z)",
-		"deep groups": "(?!z)" + strings.Repeat("(a)|(", 8000) + "^" + strings.Repeat(")", 8000),
+		"optional letters": "(?!z)" + string(optional),
+		"long start":       "(?i)" + strings.Repeat("a", 20_000) + "b(?!z)",
+		"deep groups":      "(?!z)" + strings.Repeat("(a)|(", 8000) + "^" + strings.Repeat(")", 8000),
 	} {
 		s, err := Compile(value(t, `{"pattern":"`+pattern+`"}`))
 		if err != nil {
@@ -82,6 +87,25 @@ func TestBacktrackIsBoundedBeforeItMatches(t *testing.T) {
 		_, err = s.Validate(text, nil)
 		if _, unusable := errors.AsType[*Unusable](err); !unusable || time.Since(begun) > 10*time.Second {
 			t.Errorf("%s: %.80v after %v", name, err, time.Since(begun))
+		}
+	}
+}
+
+func TestBacktrackReadsGroupsAndCommentsLikePython(t *testing.T) {
+	for _, c := range []struct {
+		pattern, text string
+		valid         bool
+	}{
+		{`^(?P<x>a)(b)\\2$`, "abb", true}, {`^(?P<x>a)(b)\\1$`, "abb", false},
+		{`(?x) ^a b $ # letters`, "ab", true}, {`(?x) ^a # 1) first\n b`, "ab", true}, {`(?#[)^\\w$`, "é", true},
+	} {
+		s, err := Compile(value(t, `{"pattern":"`+c.pattern+`"}`))
+		if err != nil {
+			t.Fatal(err)
+		}
+		s.Backtrack()
+		if f, err := s.Validate(value(t, `"`+c.text+`"`), nil); err != nil || (f == nil) != c.valid {
+			t.Errorf("%s of %q: %v, %v", c.pattern, c.text, f, err)
 		}
 	}
 }

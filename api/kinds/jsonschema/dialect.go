@@ -50,6 +50,7 @@ var classes = sync.OnceValue(func() map[byte]string {
 var (
 	manyLines = regexp.MustCompile(`^\(\?[a-zA-Z]*m`)
 	anyCase   = regexp.MustCompile(`^\(\?[a-zA-Z]*i`)
+	verbose   = regexp.MustCompile(`^(?:\(\?[a-z]+\))*\(\?[a-z]*x[a-z]*\)`)
 	braces    = regexp.MustCompile(`^\{([0-9]*)(?:(,)([0-9]*))?\}`)
 )
 
@@ -93,9 +94,24 @@ func (t *translation) inRE2() (string, bool) {
 	if t.end == "" {
 		t.end = `(?:\n?\z)` // Python's $ also matches before a newline at the end
 	}
+	comments := t.lookaround && verbose.MatchString(t.source) && !strings.Contains(t.source, "-x:")
 	for i := 0; i < len(t.source); {
 		if len(t.out) > maxTranslated || t.count > maxCounts {
 			return "", false
+		}
+		if comments && t.source[i] == '#' {
+			comment, _, _ := strings.Cut(t.source[i:], "\n")
+			i += len(comment)
+			continue
+		}
+		if t.lookaround && strings.HasPrefix(t.source[i:], "(?#") {
+			comment, _, closed := strings.Cut(t.source[i:], ")")
+			if !closed {
+				return "", false
+			}
+			t.out = append(t.out, "(?#)"...)
+			i += len(comment) + 1
+			continue
 		}
 		switch c := t.source[i]; c {
 		case '{':

@@ -21,6 +21,9 @@ const (
 	Max = 100
 	// PatternAttempts is how often to try after ErrPattern, which can happen on a busy machine.
 	PatternAttempts = 3
+	// maxOperators bounds the groups and repetitions in a pattern. The time to compile it grows with
+	// the cube of their number.
+	maxOperators    = 60
 	matchTime       = 20 * time.Millisecond
 	resourceChanged = `"kinto.core.events.ResourceChanged"`
 )
@@ -127,6 +130,9 @@ func ReadFilters(hook canon.Value) (f Filters, why string) {
 		}
 		text, ok := given.String()
 		if ok = ok && len(text) <= mailer.MaxLineBytes; ok && strings.HasPrefix(text, "^") {
+			if operators(text) > maxOperators {
+				return nil, fmt.Sprintf("Invalid %q: a regular expression can have up to %d of the characters ( ? * + {.", name, maxOperators)
+			}
 			_, err := pattern(text)
 			ok = err == nil
 		}
@@ -138,9 +144,16 @@ func ReadFilters(hook canon.Value) (f Filters, why string) {
 	return f, ""
 }
 
+func operators(text string) (n int) {
+	for _, c := range "(?*+{" {
+		n += strings.Count(text, string(c))
+	}
+	return n
+}
+
 // pattern compiles a pattern for Python's re.match, including lookaround.
 func pattern(text string) (*regexp2.Regexp, error) {
-	re, err := regexp2.Compile(`\A(?:`+text+`)`, regexp2.RE2) // RE2 allows Python's names of groups
+	re, err := regexp2.Compile(`\A(?:`+text+`)`, regexp2.OptionMaintainCaptureOrder(), regexp2.RE2) // RE2 allows Python's names of groups
 	if err == nil {
 		re.MatchTimeout = matchTime
 	}
