@@ -51,7 +51,7 @@ func (p *provider) checkClient(ctx context.Context, m *metadata, token string) (
 		}
 		named = p.applications(m, claims)
 	}
-	if named == nil && p.audience != "" || slices.ContainsFunc(named, func(id string) bool { return slices.Contains(p.clients, id) }) {
+	if slices.ContainsFunc(named, func(id string) bool { return slices.Contains(p.clients, id) }) {
 		return nil, nil
 	}
 	return fmt.Errorf("%w: of its applications %q, none is client_id or in trusted_client_ids", errRefused, named), nil
@@ -68,7 +68,7 @@ func checkBearer(claims canon.Value) error {
 }
 
 // applications returns the client that claims name, or else their audiences; nil: they say nothing.
-// The provider itself, as an audience, is no application.
+// The provider itself and this API, as audiences, are no applications.
 func (p *provider) applications(m *metadata, claims canon.Value) (named []string) {
 	for _, name := range clientClaims {
 		value, _ := claims.Get(name)
@@ -84,7 +84,8 @@ func (p *provider) applications(m *metadata, claims canon.Value) (named []string
 		_ = json.Unmarshal(value, &audiences) // otherwise there are none
 	}
 	for _, audience := range audiences {
-		if audience != m.UserInfo && strings.TrimRight(audience, "/") != strings.TrimRight(m.Issuer, "/") {
+		api := audience == p.audience && !slices.Contains(p.clients, audience)
+		if !api && audience != m.UserInfo && strings.TrimRight(audience, "/") != strings.TrimRight(m.Issuer, "/") {
 			named = append(named, audience)
 		}
 	}

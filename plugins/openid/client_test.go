@@ -75,12 +75,31 @@ func TestAnAudienceIsNotAll(t *testing.T) {
 		{"azp", "other", "", "alice"},
 		{"azp", "other", "phone", ""},
 		{"client_id", "phone", "phone", "alice"},
+		{"name", "no client", "phone", ""},
 		{"events", "logout", "", ""},
 		{"cnf", "key", "", ""},
 	} {
 		p, _ := newPolicy(t, f, map[string]string{"audience": "api", "trusted_client_ids": c.trusted})
 		if got := who(t, p, "Bearer "+f.sign(t, "k1", map[string]any{c.claim: c.value})); got != c.want {
 			t.Errorf("%+v: %q", c, got)
+		}
+	}
+}
+
+// With trusted clients, an audience proves nothing about the client, whatever its name is.
+func TestTrustedClientsAreProvedBesideAnAudience(t *testing.T) {
+	f := newFake(t)
+	p, _ := newPolicy(t, f, map[string]string{"audience": f.URL, "trusted_client_ids": "cid"})
+	if got := who(t, p, "Bearer "+f.sign(t, "k1", map[string]any{"aud": f.URL})); got != "" {
+		t.Errorf("a token that names no client: %q", got)
+	}
+	f.set("/.well-known/openid-configuration", text(fmt.Sprintf(
+		`{"issuer":%q,"authorization_endpoint":"%[1]s/auth","userinfo_endpoint":"%[1]s/me","jwks_uri":"%[1]s/jwks","introspection_endpoint":"%[1]s/ask"}`, f.URL)))
+	for client, want := range map[string]string{"cid": "alice", "other": ""} {
+		f.set("/ask", text(fmt.Sprintf(`{"active":true,"client_id":%q}`, client)))
+		p, _ = newPolicy(t, f, map[string]string{"audience": "api", "trusted_client_ids": "cid"})
+		if got := who(t, p, "Bearer "+f.sign(t, "k1", nil)); got != want {
+			t.Errorf("introspection says %s: %q, want %q", client, got, want)
 		}
 	}
 }

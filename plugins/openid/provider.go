@@ -294,17 +294,23 @@ func (p *provider) exchange(ctx context.Context, code string, login pending) ([]
 	}
 	text, _ := token.String()
 	id, err := p.verifier(m, p.clientID).Verify(ctx, text)
-	party, _ := jwtClaims(text).Get("azp")
-	client, named := party.String()
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("%w: ID token: %w (verify_id_token = false forwards it anyway)", errRefused, err)
 	case id.Nonce != login.Nonce:
 		return nil, fmt.Errorf("%w: the ID token belongs to another login", errRefused)
-	case named && client != p.clientID: // OpenID Connect Core, 3.1.3.7
+	case p.isForAnother(text):
 		return nil, fmt.Errorf("%w: the ID token was issued to another client", errRefused)
 	}
 	return body, nil
+}
+
+// isForAnother reports whether an ID token names another client as its authorized party (OpenID
+// Connect Core 1.0, 3.1.3.7).
+func (p *provider) isForAnother(idToken string) bool {
+	party, _ := jwtClaims(idToken).Get("azp")
+	client, named := party.String()
+	return named && client != p.clientID
 }
 
 // encodeAnswer encodes the provider's answer for a client's callback, like Kinto's

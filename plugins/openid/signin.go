@@ -196,6 +196,9 @@ func (p *provider) identify(ctx context.Context, code string, login *pending) (*
 		if err != nil {
 			return nil, fmt.Errorf("ID token: %w", err)
 		}
+		if p.isForAnother(text) {
+			return nil, errors.New("the ID token was issued to another client")
+		}
 		if m.UserInfo == "" {
 			profile = jwtClaims(text)
 		}
