@@ -52,4 +52,23 @@ export default [
       await user.message("Saved.").waitFor();
     },
   },
+  {
+    name: "a schema that the page cannot check is not said to fit",
+    async run(user, server) {
+      await server.orders("unchecked", 3);
+      const url = "/buckets/unchecked/collections/orders";
+      const { schema } = (await server.json(url)).data;
+      await server.api("PATCH", url, { data: { schema: { ...schema, patternProperties: { "(?i)^x": {} } } } });
+      await user.visit("#/data/unchecked/orders/-/schema");
+      const { page } = user;
+      const save = page.getByRole("button", { name: "Save", exact: true });
+      await page.getByRole("group", { name: "total" }).getByLabel("Required").check();
+      await save.click();
+      await page.locator(".compared .bad").waitFor();
+      if (await page.getByText("All of them fit.").count()) throw new Error("it is said to fit");
+      if ((await server.json(url)).data.schema.required.includes("total")) throw new Error("it was saved");
+      await save.click();
+      await user.message("Saved.").waitFor();
+    },
+  },
 ];

@@ -144,7 +144,7 @@ if (process.argv.includes('--watch')) {
     name: 'dist',
     setup: (build) => build.onEnd((result) => void (result.errors.length || write(page(result)))),
   };
-  const context = await esbuild.context({ ...options, plugins: [manual, writer] });
+  const context = await esbuild.context({ ...options, plugins: [...options.plugins, writer] });
   await context.watch();
 } else if (!process.argv.includes('--check')) {
   write(page(await esbuild.build(options)));

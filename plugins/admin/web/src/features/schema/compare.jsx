@@ -69,8 +69,9 @@ export function Compare({ ids, schema, comparison: { result, run } }) {
       </Button>
       {result && (
         <div class="compared" role="status">
-          {result.problem && <p class="bad">{result.problem}</p>}
-          <p class={result.wrong.length ? 'bad' : 'good'}>{text.compared(result.wrong.length, count(result.read))}</p>
+          <p class={result.problem || result.wrong.length ? 'bad' : 'good'}>
+            {result.problem ?? text.compared(result.wrong.length, count(result.read))}
+          </p>
           <ul>
             {result.wrong.slice(0, listed).map(({ id, error: [field, message] }) => (
               <li key={id}>

@@ -34,7 +34,7 @@ export function Schema({ ids }) {
     const changed = schema && !same(schema, draft.base.value?.schema);
     if (changed && draft.broken.value === null && !result?.done) {
       const found = await comparison.run();
-      if (!found || found.wrong.length) return;
+      if (!found || found.problem || found.wrong.length) return;
     }
     saving.submit();
   };

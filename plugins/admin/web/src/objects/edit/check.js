@@ -3,7 +3,8 @@ import { Validator } from '@cfworker/json-schema';
 import { Exact, isObject } from '../../api/json.js';
 import { check as text } from '../../text.js';
 
-const drafts = ['draft-04', '2019-09', '2020-12'];
+const drafts = { 'draft-04': '4', 'draft-06': '7', 'draft-07': '7', '2019-09': '2019-09' };
+const own = ['id', 'last_modified', 'schema'];
 
 // The validator only supports plain numbers.
 function plain(value) {
@@ -13,8 +14,8 @@ function plain(value) {
 }
 
 function draftOf(schema) {
-  const found = drafts.find((draft) => String(schema.$schema).includes(draft));
-  return found === 'draft-04' ? '4' : (found ?? '7');
+  const found = Object.keys(drafts).find((draft) => String(schema.$schema).includes(draft));
+  return drafts[found] ?? '2020-12'; // as on the server
 }
 
 /**
@@ -23,6 +24,8 @@ function draftOf(schema) {
  */
 export function checker(schema) {
   const { $schema, ...rules } = plain(schema); // the library refuses a draft that it does not know
+  // The server does not ask for its own fields either.
+  if (Array.isArray(rules.required)) rules.required = rules.required.filter((name) => !own.includes(name));
   // The server checks no format, and the page must not refuse a record that the server takes.
   const validator = new Validator(rules, { defaultDraft: draftOf(schema), shortCircuit: false, formatAssertions: false });
   return (value) => {

@@ -14,3 +14,13 @@ test('a format is not checked, as on the server', () => {
   const schema = { required: ['a'], properties: { to: { format: 'email' } } };
   assert.deepEqual(Object.keys(check(schema, { to: 'nobody' })), ['a']);
 });
+
+test('without $schema, the draft is that of the server', () => {
+  const schema = { properties: { pair: { prefixItems: [{ type: 'integer' }], items: false } }, dependentRequired: { a: ['b'] } };
+  assert.deepEqual(Object.keys(check(schema, { pair: [1] })), []);
+  assert.notDeepEqual(Object.keys(check(schema, { a: 1 })), []);
+});
+
+test("the server's own fields are not required", () => {
+  assert.deepEqual(Object.keys(check({ required: ['id', 'last_modified', 'a'] }, {})), ['a']);
+});
