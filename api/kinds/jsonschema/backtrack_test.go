@@ -67,26 +67,45 @@ func TestBacktrackHasRoomForALongText(t *testing.T) {
 	}
 }
 
-// The library searches for the start of a pattern, and compiles, without looking at the time.
-func TestBacktrackIsBoundedBeforeItMatches(t *testing.T) {
-	var optional []rune
-	for i := range rune(4000) {
-		optional = append(optional, '一'+i, '?')
+// The library's own search for the start of a pattern would take seconds here, without a timeout.
+func TestBacktrackLooksAtTheTimeWhileItSearches(t *testing.T) {
+	pattern := "(?i)" + strings.Repeat("a", 1900) + "b(?!z)"
+	s, err := Compile(value(t, `{"pattern":"`+pattern+`"}`))
+	if err != nil {
+		t.Fatal(err)
 	}
-	for name, pattern := range map[string]string{
-		"optional letters": "(?!z)" + string(optional),
-		"long start":       "(?i)" + strings.Repeat("a", 20_000) + "b(?!z)",
-		"deep groups":      "(?!z)" + strings.Repeat("(a)|(", 8000) + "^" + strings.Repeat(")", 8000),
+	s.Backtrack()
+	if _, err := s.patterns[pattern].backtracking.MatchString(strings.Repeat("a", 1_000_000)); err == nil {
+		t.Error("the search was not stopped")
+	}
+}
+
+// Compiling cannot be interrupted. The numbers are those of docs/reference/limits.md.
+func TestBacktrackOnlyCompilesWithinItsLimits(t *testing.T) {
+	deep := func(n int) string { return "(?!z)" + strings.Repeat("(", n) + "a" + strings.Repeat(")", n) }
+	long := func(letter string, n int) string { return "(?!z)" + strings.Repeat(letter, n-len("(?!z)")) }
+	five := []string{long("a", 2000), long("b", 2000), long("c", 2000), long("d", 2000), long("e", 2000)}
+	for name, c := range map[string]struct {
+		patterns []string
+		compiled int
+	}{
+		"99 groups": {[]string{deep(99)}, 1}, "100 groups": {[]string{deep(100)}, 0},
+		"2,000 bytes": {five[:1], 1}, "2,001 bytes": {[]string{long("a", 2001)}, 0},
+		"10,000 bytes in all": {five, 5}, "more in all": {append(five[:5:5], long("f", 6)), 5},
 	} {
-		s, err := Compile(value(t, `{"pattern":"`+pattern+`"}`))
+		s, err := Compile(value(t, `{"allOf":[{"pattern":"`+strings.Join(c.patterns, `"},{"pattern":"`)+`"}]}`))
 		if err != nil {
 			t.Fatal(err)
 		}
-		text, begun := value(t, `"`+strings.Repeat("a", 1_000_000)+`"`), time.Now()
 		s.Backtrack()
-		_, err = s.Validate(text, nil)
-		if _, unusable := errors.AsType[*Unusable](err); !unusable || time.Since(begun) > 10*time.Second {
-			t.Errorf("%s: %.80v after %v", name, err, time.Since(begun))
+		compiled := 0
+		for _, p := range s.patterns {
+			if p.backtracking != nil {
+				compiled++
+			}
+		}
+		if compiled != c.compiled {
+			t.Errorf("%s: %d patterns are compiled, want %d", name, compiled, c.compiled)
 		}
 	}
 }
