@@ -38,6 +38,7 @@ type issuer struct {
 	key    *rsa.PrivateKey
 	policy string // its name in the settings
 	public string // the URL of the API, if the settings name it
+	asks   string // its introspection endpoint, if it has one
 
 	mu        sync.Mutex
 	challenge string                                    // of the last login
@@ -61,7 +62,8 @@ func newIssuer(t *testing.T) *issuer {
 	keys.SetIssuer(i.URL)
 	mux.Handle("/keys", keys)
 	mux.HandleFunc("/.well-known/openid-configuration", func(w http.ResponseWriter, _ *http.Request) {
-		_, _ = fmt.Fprintf(w, `{"issuer":%q,"authorization_endpoint":"%[1]s/auth?p=1","token_endpoint":"%[1]s/token","userinfo_endpoint":"%[1]s/me","jwks_uri":"%[1]s/keys"}`, i.URL)
+		_, _ = fmt.Fprintf(w, `{"issuer":%q,"authorization_endpoint":"%[1]s/auth?p=1","token_endpoint":"%[1]s/token","userinfo_endpoint":"%[1]s/me","jwks_uri":"%[1]s/keys",`+
+			`"introspection_endpoint":%[2]q}`, i.URL, i.asks)
 	})
 	mux.HandleFunc("/me", func(w http.ResponseWriter, r *http.Request) {
 		name, ok := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer good-")

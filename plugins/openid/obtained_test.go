@@ -3,8 +3,10 @@ package openid_test
 import (
 	"fmt"
 	"net/http"
+	"net/http/httptest"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"quinto/node"
@@ -38,6 +40,38 @@ func TestTokenOfAnUnknownApplicationNeedsALoginHere(t *testing.T) {
 			ask(t, 200, "GET", node+"/buckets", token)
 		}
 	}
+}
+
+func TestTokenOfALoginHereOutlastsTheIntrospectionEndpoint(t *testing.T) {
+	introspection := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = w.Write([]byte(`{"active":true,"client_id":"cid"}`))
+	}))
+	defer introspection.Close()
+	i := newIssuer(t)
+	i.asks = introspection.URL
+	node := start(t, 1, fmt.Sprintf(openidINI, i.URL))[0]
+	i.obtain(t, node, "good-bob.here")
+	ask(t, 200, "GET", node+"/buckets", "good-bob.vouched")
+	introspection.Close()
+	ask(t, 200, "GET", node+"/buckets", "good-bob.here")
+	ask(t, 401, "GET", node+"/buckets", "good-bob.elsewhere")
+}
+
+func TestTokenOfALoginHereEndsWhenIntrospectionTakesItsWordBack(t *testing.T) {
+	var active atomic.Bool
+	introspection := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = fmt.Fprintf(w, `{"active":%t,"client_id":"cid"}`, active.Load())
+	}))
+	defer introspection.Close()
+	i := newIssuer(t)
+	i.asks = introspection.URL
+	node := start(t, 1, fmt.Sprintf(openidINI, i.URL))[0]
+	i.obtain(t, node, "good-bob.hidden")
+	active.Store(true)
+	i.obtain(t, node, "good-bob.revoked")
+	active.Store(false)
+	ask(t, 200, "GET", node+"/buckets", "good-bob.hidden")
+	ask(t, 401, "GET", node+"/buckets", "good-bob.revoked")
 }
 
 func TestAllApplicationsCanBeTrusted(t *testing.T) {

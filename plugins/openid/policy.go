@@ -143,7 +143,7 @@ func (p *Policy) Authenticate(ctx context.Context, authorization string, r fsm.R
 		return "", false, nil
 	}
 	if v.doubt != nil {
-		if _, found, err := obtained.Get(r, p.provider.obtainedAt(v.user, key)); !found {
+		if row, found, err := obtained.Get(r, p.provider.obtainedAt(v.user, key)); !found || !row.excuses(v.doubt) {
 			p.forget(key)
 			p.report(v.doubt)
 			return "", false, err
