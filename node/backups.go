@@ -84,10 +84,25 @@ func (n *Node) archiver() string {
 	return n.name
 }
 
-// askArchiver asks the node that makes the archives. Errors are errNoArchive, errNotNow, and those
-// of cluster.Node.Call.
+// absentArchiver returns an error if name, the value of quinto.backup_node, is not a member. A node
+// that is not ready may not know all members.
+func (n *Node) absentArchiver(name string) error {
+	if name != "" && n.cluster.Ready() == nil && !slices.Contains(slices.Concat(n.cluster.MemberNames()), name) {
+		return fmt.Errorf("quinto.backup_node names %s, which is not a member of the cluster", name)
+	}
+	return nil
+}
+
+// askArchiver asks the node that makes the archives. If the settings name one that is no member, the
+// report only says that. Errors are errNoArchive, errNotNow, and those of cluster.Node.Call.
 func (n *Node) askArchiver(ctx context.Context, q backupRPC) (*BackupReport, string, error) {
 	name := n.archiver()
+	if err := n.absentArchiver(n.config.Backup.Node); err != nil && q.Do == askReport {
+		state := BackupState{To: n.backups.status().To, Error: err.Error()}
+		return &BackupReport{BackupState: state, Node: name, Archives: []ShownArchive{}, Windows: []backup.Window{}}, name, nil
+	} else if err != nil {
+		return nil, name, fmt.Errorf("%w: %w", errNotNow, err)
+	}
 	request, err := json.Marshal(q)
 	if err != nil {
 		return nil, name, err

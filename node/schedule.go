@@ -210,13 +210,12 @@ func (s *scheduler) mine() bool {
 	return s.n.cluster.IsLeader()
 }
 
-// absent returns an error if the settings leave the archives to a node that is not a member. A node
-// that is not ready may not know all members.
+// absent is Node.absentArchiver for the node of the schedule, if there is one.
 func (s *scheduler) absent() error {
-	if s != nil && s.c.Node != "" && s.n.cluster.Ready() == nil && !slices.Contains(slices.Concat(s.n.cluster.MemberNames()), s.c.Node) {
-		return fmt.Errorf("quinto.backup_node names %s, which is not a member of the cluster", s.c.Node)
+	if s == nil {
+		return nil
 	}
-	return nil
+	return s.n.absentArchiver(s.c.Node)
 }
 
 // errGivenUp ends work that belongs to the next leader. It is no fault of the place.
