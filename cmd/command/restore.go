@@ -180,15 +180,15 @@ func (f *restoreFlags) found(ctx context.Context, settings *config.Config, in io
 
 // highestBeside returns backup.Highest of the place of the archive, which shows later recoveries and
 // restores. An error is only a warning: one may read an archive, but not list its place.
+// Whoever gives --revisions-above has already done what it asks for.
 func (f *restoreFlags) highestBeside(ctx context.Context, settings *config.Config) (most fsm.Revision) {
-	if f.from == "-" {
-		return 0
-	}
 	place, _, err := openArchive(f.from, settings, nil)
-	if err == nil {
+	if f.from == "-" || isStream(f.from) || f.from == "/dev/stdin" || filepath.Dir(f.from) == "/dev/fd" {
+		err = errors.New("it comes through a pipe or an open file")
+	} else if err == nil {
 		most, err = backup.Highest(ctx, place, "")
 	}
-	if err != nil && ctx.Err() == nil {
+	if err != nil && ctx.Err() == nil && f.above == 0 {
 		fmt.Fprintf(f.stderr, "quinto: warning: the place of the archive cannot be listed: %s. If there was a recovery or another restore "+
 			"after this archive, restore with --revisions-above, or its revisions are used again.\n", node.OneLine(settings.Hide(err)))
 	}

@@ -1,9 +1,11 @@
 package command
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"quinto/node/backup"
@@ -30,5 +32,35 @@ func TestRestoreWarnsIfThePlaceCannotBeListed(t *testing.T) {
 	}
 	if !warns() {
 		t.Error("no warning")
+	}
+}
+
+// The folder of a pipe is not the place of its archive, so it shows no later recovery either.
+func TestRestoreFromAPipeWarnsUnlessItKnowsTheRevisions(t *testing.T) {
+	archive := good(t, "backup", "--to", "-", "--data", diskCopy(t).data)
+	for flag, warns := range map[string]bool{"--quiet": true, "--revisions-above=1000": false} {
+		pipe := filepath.Join(t.TempDir(), "pipe")
+		if err := syscall.Mkfifo(pipe, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		go func() { _ = os.WriteFile(pipe, []byte(archive), 0o600) }() // the restore checks what arrives
+		code, _, stderr := run(t, "restore", flag, "--data", t.TempDir(), "--from", pipe)
+		if code != ExitOK || strings.Contains(stderr, "--revisions-above") != warns {
+			t.Errorf("with %s, exit %d: %s", flag, code, stderr)
+		}
+	}
+}
+
+func TestRestoreFromAnOpenFileWarns(t *testing.T) {
+	archive := filepath.Join(t.TempDir(), "x.backup")
+	diskCopy(t).do("", "backup", "--to", archive)
+	file, err := os.Open(archive)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	code, _, stderr := run(t, "restore", "--data", t.TempDir(), "--from", fmt.Sprint("/dev/fd/", file.Fd()))
+	if code != ExitOK || !strings.Contains(stderr, "--revisions-above") {
+		t.Errorf("exit %d: %s", code, stderr)
 	}
 }
