@@ -58,7 +58,7 @@ export default [
       await server.orders("unchecked", 3);
       const url = "/buckets/unchecked/collections/orders";
       const { schema } = (await server.json(url)).data;
-      await server.api("PATCH", url, { data: { schema: { ...schema, patternProperties: { "(?i)^x": {} } } } });
+      await server.api("PATCH", url, { data: { schema: { ...schema, patternProperties: { "(?s)^x": {} } } } });
       await user.visit("#/data/unchecked/orders/-/schema");
       const { page } = user;
       const save = page.getByRole("button", { name: "Save", exact: true });

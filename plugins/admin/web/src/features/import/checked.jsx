@@ -19,14 +19,7 @@ const listed = 20; // lines that a warning names
 /** Returns the check of a record against a schema. */
 async function checkOf(schema) {
   if (!schema) return () => ({});
-  const { checker } = await import('../../objects/edit/check.js');
-  try {
-    const check = checker(schema);
-    check({});
-    return check;
-  } catch {
-    return () => ({}); // the schema itself is invalid here, so only the server can tell
-  }
+  return (await import('../../objects/edit/check.js')).lenient(schema);
 }
 
 /** Compares the records with the stored ones. */

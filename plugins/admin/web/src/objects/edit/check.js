@@ -18,6 +18,32 @@ function draftOf(schema) {
   return drafts[found] ?? '2020-12'; // as on the server
 }
 
+// The server reads a pattern as Python does, where a word can be in any script. What has no simple
+// translation becomes a lone "\_", which is a syntax error, so the page says that it cannot check it.
+const word = '\\p{L}\\p{N}_';
+const space = '\\p{White_Space}\\x1c-\\x1f';
+const inClass = { '\\w': word, '\\s': space, '\\d': '\\p{Nd}', '\\D': '\\P{Nd}', '\\W': '\\_', '\\S': '\\_' };
+const outside = {
+  '\\w': `[${word}]`,
+  '\\W': `[^${word}]`,
+  '\\s': `[${space}]`,
+  '\\S': `[^${space}]`,
+  '.': '[^\\n]',
+  $: '(?=\\n?$)',
+};
+// Word boundaries, back references, a class that begins with "]", and flags of a group.
+const untranslated = /^(\\[bB1-9]|\[\^?\]$|\(\?[-a-z])/;
+
+function translate(part) {
+  if (untranslated.test(part)) return '\\_';
+  return outside[part] ?? part.replace(/\\./g, (escape) => inClass[escape] ?? escape);
+}
+
+function regExp(pattern) {
+  const rest = pattern.replace(/^\(\?i\)/, '');
+  return new RegExp(rest.replace(/\[(\\.|[^\]\\])*\]|\(\?[-a-z]|\\?./g, translate), rest === pattern ? 'u' : 'ui');
+}
+
 /**
  * Returns a function that finds the errors in a record.
  * @returns {(value: any) => Record<string, string>} by path: {'address.city': 'is needed'}
@@ -27,7 +53,8 @@ export function checker(schema) {
   // The server does not ask for its own fields either.
   if (Array.isArray(rules.required)) rules.required = rules.required.filter((name) => !own.includes(name));
   // The server checks no format, and the page must not refuse a record that the server takes.
-  const validator = new Validator(rules, { defaultDraft: draftOf(schema), shortCircuit: false, formatAssertions: false });
+  const options = { defaultDraft: draftOf(schema), shortCircuit: false, formatAssertions: false, regExp };
+  const validator = new Validator(rules, options);
   return (value) => {
     const { errors } = validator.validate(plain(value));
     const found = Object.create(null); // a field can be called "constructor"
@@ -42,13 +69,19 @@ export function checker(schema) {
   };
 }
 
-/** Returns the errors in a record, or none if the schema itself is invalid. */
-export function check(schema, value) {
-  try {
-    return checker(schema)(value);
-  } catch {
-    return {};
-  }
+/** Like checker, but finds no errors where it cannot check, because only the server can tell then. */
+export function lenient(schema) {
+  let errors;
+  return (value) => {
+    try {
+      return (errors ??= checker(schema))(value);
+    } catch {
+      return {};
+    }
+  };
 }
+
+/** Returns the errors in one record, as lenient does. */
+export const check = (schema, value) => lenient(schema)(value);
 
 const decode = (part) => decodeURIComponent(part).replaceAll('~1', '/').replaceAll('~0', '~');
