@@ -69,6 +69,9 @@ type Tx interface {
 	// that would not fit into a transaction of its own with room to spare. In Change.After, it
 	// returns the refusal of a quota that has no room for its result beside what was written before.
 	Try(f func(tx Tx) error) error
+	// CheckQuotas returns the refusal of a quota if the change would pass one with what was written so far,
+	// and with op. It writes nothing. Outside Change.After, it returns nil.
+	CheckQuotas(op fsm.Op) error
 	// Annotate gives a name to the change that the request has just made to an object, such as
 	// "shop.events.OrderPaid". Notifiers can choose it by that name, and their Payload has the name as
 	// "event", and the members of details, a JSON object. It is for Change.After. The error is

@@ -125,6 +125,14 @@ func (t tx) Try(f func(plugins.Tx) error) error {
 	return nil
 }
 
+// CheckQuotas implements plugins.Tx.
+func (t tx) CheckQuotas(op fsm.Op) error {
+	if c := t.p.follows; c != nil && c.hasQuotas() {
+		return c.tryQuotas(append(slices.Clip(t.p.ops), op))
+	}
+	return nil
+}
+
 // tryQuotas refuses steps of which one would pass a quota by its result. The first completes what p
 // has begun. It counts nothing for p.
 func (p *Plan) tryQuotas(steps ...[]fsm.Op) error {

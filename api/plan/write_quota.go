@@ -107,6 +107,11 @@ func (p *Plan) checkItemQuota(op *fsm.Op) error {
 	if old, err := p.state.Get(op.Path); err != nil || len(op.Data) <= len(old.Data) {
 		return err
 	}
+	if p.depth > 0 { // a trial: the request itself may have shortened the object
+		if old, err := p.view.Get(op.Path); err != nil || len(op.Data) <= len(old.Data) {
+			return err
+		}
+	}
 	return overQuota("Maximum bytes per object exceeded (%d > %d Bytes).", size, limit)
 }
 

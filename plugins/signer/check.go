@@ -32,6 +32,8 @@ const (
 	lastSignature = "last_signature"
 )
 
+var trackedSteps = []string{lastEdit, lastRequest, lastReview, lastSignature}
+
 const (
 	errnoInvalidPostedData = 109
 	// maxQuoted bounds what an error repeats of the request, in bytes.
@@ -263,7 +265,7 @@ func checkApproval(c *plugins.Change, r resource) error {
 }
 
 func checkTracking(c *plugins.Change) error {
-	for _, step := range []string{lastEdit, lastRequest, lastReview, lastSignature} {
+	for _, step := range trackedSteps {
 		for _, name := range []string{step + "_by", step + "_date"} {
 			if !canon.Equal(member(dataOf(c.Old), name), member(c.New.Data, name)) {
 				return invalid("Cannot change <TRACKING_FIELDS.%s: '%s'>", strings.ToUpper(name), name)

@@ -263,3 +263,66 @@ func TestASmallRecordCanBeWithdrawnBeyondAQuota(t *testing.T) {
 		})
 	}
 }
+
+// No quota refuses the status and the name that an edit notes. Each step then traded them for other bytes.
+func TestASourceCannotGrowBeyondAQuotaStepByStep(t *testing.T) {
+	const long = "an-editor-whose-name-is-long-enough-to-pay-for-something"
+	for name, growth := range map[string]string{
+		"metadata":    `{"data":{"status":"to-review","notes":"xxx"}}`,
+		"a comment":   `{"data":{"status":"to-review","last_editor_comment":"xxx"}}`,
+		"permissions": `{"data":{"status":"to-review"},"permissions":{"read":["xxxx"]}}`,
+		"a rollback":  `{"data":{"status":"to-rollback","notes":"` + long[:40] + `"}}`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := open(t, "quinto.quota_user_bytes", "100000")
+			s.do(200, "ed", "PATCH", workspace+"/groups/c-editors", `{"data":{"members":["basicauth:ed","basicauth:`+long+`"]}}`)
+			s.do(200, "ed", "PATCH", src, `{"data":{"notes":"","last_reviewer_comment":""},"permissions":{"read":["x"]}}`)
+			s.do(201, long, "PUT", src+"/records/a", "{}")
+			s.publish()
+			s.overfill()
+			s.do(200, long, "PUT", src+"/records/a", "{}")
+			s.has(s.get(src), `"status":"work-in-progress"`, long)
+			s.has(s.do(507, "ed", "PATCH", src, growth), "exceeded")
+			s.ask(200, "ed", toReview)
+			s.ask(200, "ed", toRollback)
+		})
+	}
+}
+
+func TestAWithdrawalBeyondAQuotaCanHaveAComment(t *testing.T) {
+	s := open(t, "quinto.quota_user_bytes", "100000")
+	s.put("a", padded(2000))
+	s.publish()
+	s.overfill()
+	s.do(200, "ed", "DELETE", src+"/records/a", "")
+	s.do(200, "ed", "PATCH", src, `{"data":{"status":"to-review","last_editor_comment":"This was wrong."}}`)
+	s.ask(200, "rev", toSign)
+	s.serves(dst)
+}
+
+func TestQuotasCheckTheResultOfAStepWithAutograph(t *testing.T) {
+	s := open(t, append(withAutograph(t, "main-workspace"), "quotas.bucket_main_max_bytes", "30000", "includes", "kinto_remote_settings kinto.plugins.quotas")...)
+	s.do(200, "ed", "PATCH", src, `{"data":{"flags":`+padded(20_000)+`}}`)
+	s.put("a", "{}")
+	s.publish()
+	s.do(200, "ed", "PATCH", src, `{"data":{"flags":[]}}`)
+	s.put("a", padded(20_000))
+	s.publish()
+}
+
+func TestASourceThatAnEditHasMadeTooLargeCanOnlyShrink(t *testing.T) {
+	for _, step := range []string{toRollback, toReview} {
+		t.Run(step, func(t *testing.T) {
+			const limit = 2000
+			s := open(t, "quotas.collection_main-workspace_max_bytes_per_item", fmt.Sprint(limit), "includes", "kinto_remote_settings kinto.plugins.quotas")
+			s.do(200, "ed", "PATCH", src, `{"data":{"notes":"","last_reviewer_comment":""}}`)
+			s.put("a", "{}")
+			s.publish()
+			notes := strings.Repeat("x", limit-len(s.get(src))-5)
+			s.do(200, "ed", "PATCH", src, `{"data":{"notes":"`+notes+`"}}`)
+			s.do(200, "ed", "DELETE", src+"/records/a", "")
+			s.do(507, "ed", "PATCH", src, `{"data":{"status":"`+step+`","notes":"x`+notes+`"}}`)
+			s.ask(200, "ed", step)
+		})
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 	"time"
 
 	"quinto/fsm"
@@ -101,7 +102,27 @@ func (st *step) run() (err error) {
 	if err != nil || plain && !c.HasTime {
 		return err
 	}
-	return put(st.tx, st.source, st.data, st.acl)
+	return cmp.Or(st.checkGrowth(), put(st.tx, st.source, st.data, st.acl))
+}
+
+// checkGrowth does not let a shorter status or name make room for other metadata. No quota refuses the
+// edit that makes these longer again, so the source could grow beyond it step by step.
+func (st *step) checkGrowth() error {
+	freed := trackedBytes(dataOf(st.change.Old)) - trackedBytes(st.data)
+	if freed <= 0 || len(st.unsigned) > 0 { // without signatures, the result is not complete yet
+		return nil
+	}
+	data := withText(st.data, "status", text(st.data, "status")+strings.Repeat(" ", freed))
+	return st.tx.CheckQuotas(fsm.Op{Type: fsm.OpPut, Path: st.source, Data: data, ACL: st.acl})
+}
+
+// trackedBytes returns the size of the status and of the names in the tracking fields.
+func trackedBytes(source canon.Value) int {
+	bytes := len(member(source, "status"))
+	for _, step := range trackedSteps {
+		bytes += len(member(source, step+"_by"))
+	}
+	return bytes
 }
 
 // become sets the status, and notes the sender in tracking fields.
