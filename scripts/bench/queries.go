@@ -89,7 +89,7 @@ func (n orders) start(ctx context.Context, o options, dir string) (all [3]*conte
 	})
 	err = group.Wait()
 	syscall.Sync() // what the loads have written must not go to the disk while writers are measured
-	return all, versions, err
+	return all, "PocketBase " + moduleVersion(pocketBase, "github.com/pocketbase/pocketbase") + ". " + versions, err
 }
 
 // indexesReady reports whether all indexes of a collection are built.

@@ -215,7 +215,7 @@ Where a query has a value, it is mostly that of a random record.
 
 - quinto: one node, with indexes on the email, the status (with counts) and the price, and a text
   index on the title, which has three to five words. It is filled through its API.
-- PocketBase 0.36.8: a column for each field, and indexes on the same three. The client is the
+- PocketBase: a column for each field, and indexes on the same three. The client is the
   superuser, so no rules are checked. It only counts where the total is asked for.
 - Kinto on PostgreSQL: with the GIN index that its documentation recommends, which covers equality
   in every field. Only the shared records have permissions of their own.
