@@ -12,7 +12,7 @@ var avoided = []avoidance{
 	{"deleting buckets and collections inside a batch", "", "Kinto runs the cascade when the batch is over (scenario: creating and deleting in one batch)"},
 	{"_limit, _sort and tokens of a list DELETE", "", "Kinto makes the token from a tombstone (scenario: a token of a list DELETE with a sort on data)"},
 	{"patch types and other content types inside a batch", "", "Kinto lays every patch as a plain merge (scenario: patch types inside a batch)"},
-	{"a short answer to a JSON patch below a bucket", "", "it hides that Kinto has dropped permissions, which shows much later (scenario: a JSON patch of data by somebody who does not see the ACL)"},
+	{"a short answer to a JSON patch, or to a merge patch of permissions, below a bucket", "", "it hides that Kinto has dropped permissions, which shows much later (scenarios: a JSON patch of data by somebody who does not see the ACL, a merge patch of one permission by somebody who does not see the ACL)"},
 	{"a JSON patch that tests a principal with a slash", "", "it always fails in Kinto (scenario: a JSON patch tests the permission of a group)"},
 	{"If-None-Match with an answer's ETag inside a batch", "", "Kinto answers 500 to the whole batch (scenario: an answer of 304 inside a batch)"},
 	{"_fields and last_modified with other methods than theirs", "", "quinto refuses them (scenario: parameters of an object GET are ignored)"},

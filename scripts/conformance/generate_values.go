@@ -334,23 +334,23 @@ func (m *maker) sort() string {
 // patch fills in one of the three kinds of PATCH.
 func (m *maker) patch(s *step, kind string) {
 	s.method = "PATCH"
-	hasOperations := false
+	dropsPermissions := false // in Kinto, those that the sender does not see
 	switch m.r.IntN(5) {
 	case 0:
 		s.header = append(s.header, [2]string{"Content-Type", "application/merge-patch+json"})
 		s.body = m.body(m.mergeData(kind), nil)
 		if m.chance(4) {
-			s.body = m.body(m.mergeData(kind), m.permissions(kind))
+			s.body, dropsPermissions = m.body(m.mergeData(kind), m.permissions(kind)), true
 		}
 	case 1:
 		s.header = append(s.header, [2]string{"Content-Type", "application/json-patch+json"})
-		s.body, hasOperations = m.operations(), true
+		s.body, dropsPermissions = m.operations(), true
 	default:
 		s.body = m.write(kind)
 	}
 	if m.chance(6) {
 		behavior := pick(m, []string{"light", "diff", "full", "light", "diff", "x"})
-		if hasOperations && kind != "bucket" && behavior != "x" { // see avoided
+		if dropsPermissions && kind != "bucket" && behavior != "x" { // see avoided
 			behavior = "full"
 		}
 		s.header = append(s.header, [2]string{"Response-Behavior", behavior})
