@@ -78,7 +78,7 @@ func (p *Planner) HasAccount(user string) bool {
 // CountRequest refuses a request beyond quinto.rate_user.
 func (p *Planner) CountRequest(ctx context.Context, r *protocol.Request, user string) error {
 	// These were counted before. And a 429 would tell the client that a retried write was not done.
-	if r.Retry || r.Upload != nil {
+	if r.Retries > 0 || r.Upload != nil {
 		return nil
 	}
 	return p.requests.Take(ctx, user, "")

@@ -3,6 +3,7 @@ package protocol
 import (
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -14,19 +15,20 @@ import (
 // know, so that the nodes of a cluster can run different releases.
 
 const (
-	reqFieldID     protowire.Number = 1
-	reqFieldMethod protowire.Number = 2
-	reqFieldPath   protowire.Number = 3
-	reqFieldQuery  protowire.Number = 4
-	reqFieldHeader protowire.Number = 5
-	reqFieldBody   protowire.Number = 6
-	reqFieldScheme protowire.Number = 7
-	reqFieldHost   protowire.Number = 8
-	reqFieldPrefix protowire.Number = 9
-	reqFieldClient protowire.Number = 10
-	reqFieldHop    protowire.Number = 11
-	reqFieldRetry  protowire.Number = 12
-	reqFieldUpload protowire.Number = 13
+	reqFieldID      protowire.Number = 1
+	reqFieldMethod  protowire.Number = 2
+	reqFieldPath    protowire.Number = 3
+	reqFieldQuery   protowire.Number = 4
+	reqFieldHeader  protowire.Number = 5
+	reqFieldBody    protowire.Number = 6
+	reqFieldScheme  protowire.Number = 7
+	reqFieldHost    protowire.Number = 8
+	reqFieldPrefix  protowire.Number = 9
+	reqFieldClient  protowire.Number = 10
+	reqFieldHop     protowire.Number = 11
+	reqFieldRetries protowire.Number = 12
+	reqFieldUpload  protowire.Number = 13
+	reqFieldTerm    protowire.Number = 14
 
 	respFieldStatus   protowire.Number = 1
 	respFieldHeader   protowire.Number = 2
@@ -76,13 +78,11 @@ func EncodeRequest(r *Request) []byte {
 	b = AppendString(b, reqFieldPrefix, r.Prefix)
 	b = AppendString(b, reqFieldClient, r.Client)
 	b = AppendUint(b, reqFieldHop, uint64(r.Hop))
-	if r.Retry {
-		b = AppendUint(b, reqFieldRetry, 1)
-	}
+	b = AppendUint(b, reqFieldRetries, uint64(r.Retries))
 	if r.Upload != nil {
 		b = appendGiven(b, reqFieldUpload, r.Upload.Encode())
 	}
-	return b
+	return AppendUint(b, reqFieldTerm, r.Term)
 }
 
 // DecodeRequest reads what EncodeRequest wrote. Only the body shares memory with b. It returns
@@ -114,8 +114,10 @@ func DecodeRequest(b []byte) (*Request, error) {
 			r.Body = data
 		case reqFieldHop:
 			r.Hop = uint8(min(n, 255))
-		case reqFieldRetry:
-			r.Retry = n != 0
+		case reqFieldRetries:
+			r.Retries = uint32(min(n, math.MaxUint32))
+		case reqFieldTerm:
+			r.Term = n
 		case reqFieldUpload:
 			r.Upload = new(Upload)
 			return r.Upload.decode(data)

@@ -10,7 +10,7 @@ import (
 
 func sampleRequest() *Request {
 	return &Request{ID: []byte{1, 2, 3}, Method: "PUT", Path: "/buckets/b", Query: "a=1", Header: Header{"accept": "*/*", "if-match": `"5"`},
-		Body: []byte(`{}`), Scheme: "https", Host: "example.org", Prefix: "/v1", Client: "127.0.0.1", Hop: 1, Retry: true}
+		Body: []byte(`{}`), Scheme: "https", Host: "example.org", Prefix: "/v1", Client: "127.0.0.1", Hop: 1, Retries: 1}
 }
 
 func sampleResponse() *Response {
@@ -30,6 +30,14 @@ func TestEncodingsAreGolden(t *testing.T) {
 	}
 	if back, err := DecodeResponse(response); err != nil || !reflect.DeepEqual(back, sampleResponse()) {
 		t.Errorf("%v\n%+v", err, back)
+	}
+}
+
+func TestFencingTokenIsGolden(t *testing.T) {
+	r := &Request{Header: Header{}, Retries: 2, Term: 7}
+	back, err := DecodeRequest(EncodeRequest(r))
+	if got := hex.EncodeToString(EncodeRequest(r)); got != "0160027007" || err != nil || !reflect.DeepEqual(back, r) {
+		t.Errorf("%s, %v, %+v", got, err, back)
 	}
 }
 

@@ -32,7 +32,10 @@ type Request struct {
 	Prefix string // the version prefix of URLs: "/v1"
 	Client string // the client's address; from a proxy's header if the settings trust the proxy
 	Hop    uint8  // how often it was forwarded
-	Retry  bool   // an earlier attempt with this id may have succeeded
+	// Retries counts the earlier attempts with this id that may have succeeded.
+	Retries uint32
+	// Term is that of the node that has forwarded the request. It may write in no other; 0: in any.
+	Term uint64
 	// Upload stands for the body of a POST to an attachment. Only nodes set it: no client can name a
 	// file of the store.
 	Upload *Upload

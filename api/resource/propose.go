@@ -42,7 +42,7 @@ func (s *Service) decideLocked(ctx context.Context, w *write) (*protocol.Respons
 	for try := 1; ; try++ {
 		// If the request was sent before, its first attempt may still be on its way, and has to end
 		// first.
-		exclusive := try%exclusiveEvery == 0 || w.Retry && try == 1
+		exclusive := try%exclusiveEvery == 0 || w.Retries > 0 && try == 1
 		resp, work, lost := s.attempt(ctx, w, keys, exclusive)
 		if lost == nil {
 			return resp, work
@@ -61,7 +61,7 @@ func (s *Service) lockKeys(w *write) (keys []string) {
 	switch {
 	case w.Header["idempotency-key"] != "":
 		keys = append(keys, "\x00key\x00"+w.Header["authorization"]+"\x00"+w.Header["idempotency-key"])
-	case w.Hop > 0 || w.Retry:
+	case w.Hop > 0 || w.Retries > 0:
 		keys = append(keys, "\x00id\x00"+string(w.ID))
 	}
 	w.eachWrite(func(method, path string) {
@@ -112,6 +112,11 @@ func (s *Service) attempt(ctx context.Context, w *write, keys []string, exclusiv
 	}
 	if exclusive && (!s.needsLocks(w) || held.Keep()) {
 		return s.proposeExclusive(ctx, w)
+	}
+	if exclusive && w.Retries > 0 { // it can still wait until its first attempt has ended
+		if _, err := s.node.ProposeExclusive(ctx, func(*fsm.View) (fsm.Txn, error) { return fsm.Txn{}, nil }); err != nil {
+			return s.proposalFailed(ctx, w, err), nil, nil
+		}
 	}
 	return s.propose(ctx, w, held)
 }
@@ -227,7 +232,10 @@ func (s *Service) propose(ctx context.Context, w *write, held admission.Held) (_
 	err = s.admission.EnterLog(ctx, sender(w.Request), w.size, func() (err error) {
 		// Until now the locks could end, so that a request that waits for its slot keeps nobody
 		// from an object.
-		if unlocked = !held.Keep() && s.needsLocks(w); !unlocked {
+		if unlocked = !held.Keep() && s.needsLocks(w); unlocked {
+			return nil
+		}
+		if err = s.checkFence(w); err == nil {
 			res, err = s.node.Propose(ctx, d.txn)
 		}
 		return err
@@ -311,7 +319,7 @@ func (s *Service) proposeExclusive(ctx context.Context, w *write) (_ *protocol.R
 		// A transaction is valid however long it took. An answer may only say that there was no
 		// time.
 		late = d.resp != nil && brief.Err() != nil && ctx.Err() == nil
-		return d.txn, plan.InTime(ctx)
+		return d.txn, cmp.Or(plan.InTime(ctx), s.checkFence(w))
 	}
 	err = s.admission.EnterLog(ctx, sender(w.Request), w.size, func() (err error) {
 		res, err = s.node.ProposeExclusive(ctx, decide)

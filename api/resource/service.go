@@ -54,6 +54,8 @@ type Node interface {
 	Forward(ctx context.Context, request []byte) ([]byte, error)
 	// IsLeader reports whether this node leads, as far as it knows.
 	IsLeader() bool
+	// Term returns the latest term that this node knows.
+	Term() uint64
 	// Revision returns that of this node's own state.
 	Revision() fsm.Revision
 	// Now returns the time in ms.
@@ -70,6 +72,7 @@ type Service struct {
 	audit     *audit.Log
 	admission *admission.Control
 	locks     admission.Locks
+	retries   retries
 	deletions deletionLog
 	hookWorks int // see withSlowWork
 	tracer    *trace.Tracer

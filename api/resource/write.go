@@ -67,12 +67,12 @@ func (s *Service) submit(ctx context.Context, r *protocol.Request) *protocol.Res
 		switch resp.Outcome {
 		case protocol.Done:
 			// A sender who is turned away does not find his earlier attempt, which may have been done.
-			if attempt.Retry && (resp.Status == http.StatusUnauthorized || resp.Status == http.StatusTooManyRequests) {
+			if attempt.Retries > 0 && (resp.Status == http.StatusUnauthorized || resp.Status == http.StatusTooManyRequests) {
 				return s.refuse(ctx, fsm.ErrUnknownOutcome)
 			}
 			return resp
 		case protocol.Unknown:
-			attempt.Retry, noLeader = true, fsm.ErrUnknownOutcome
+			attempt.Retries, noLeader = attempt.Retries+1, fsm.ErrUnknownOutcome
 			noLeaderBy = time.Now().Add(outcomeWaits * s.cfg.Timeouts.LeaderWait)
 		case protocol.NotLeader:
 			if time.Now().After(noLeaderBy) {
@@ -98,7 +98,7 @@ func (s *Service) writeOnce(ctx context.Context, w *write) *protocol.Response {
 		return &protocol.Response{Outcome: protocol.NotLeader}
 	}
 	forwarded := *w.Request
-	forwarded.Hop++
+	forwarded.Hop, forwarded.Term = w.Hop+1, max(s.node.Term(), 1) // 0, as on a new node, would fit any
 	span := s.tracer.Of(ctx).Call("forward")
 	if span != nil {
 		forwarded.Header = maps.Clone(w.Header)
@@ -113,6 +113,9 @@ func (s *Service) writeOnce(ctx context.Context, w *write) *protocol.Response {
 	if err != nil {
 		s.log.Error("answer of the leader", "error", err)
 		return &protocol.Response{Outcome: protocol.Unknown}
+	}
+	if resp.Outcome == protocol.NotLeader && s.node.Term() > forwarded.Term && ctx.Err() == nil {
+		return s.writeOnce(ctx, w) // it has waited for an election, and need not pause as well
 	}
 	return resp
 }
@@ -134,7 +137,7 @@ func isAny(err error, targets ...error) bool {
 
 // notDone answers an error after which this attempt has done nothing. An earlier attempt may have.
 func (s *Service) notDone(ctx context.Context, w *write, err error) *protocol.Response {
-	if w.Retry {
+	if w.Retries > 0 {
 		return &protocol.Response{Outcome: protocol.Unknown}
 	}
 	return s.refuse(ctx, err)
@@ -150,8 +153,12 @@ func (s *Service) Serve(ctx context.Context, request []byte) (answer []byte) {
 		return protocol.EncodeResponse(s.answer(nil, err, 0))
 	}
 	r.Hop = max(r.Hop, protocol.MaxHops)
+	w := &write{Request: r}
+	if s.retries.note(r); s.checkFence(w) != nil { // before any slow work, which may use up a code
+		return protocol.EncodeResponse(&protocol.Response{Outcome: protocol.NotLeader})
+	}
 	span := s.tracer.Continue(r.Header[traceHeader], "forwarded write")
-	resp := s.onLeader(span.In(ctx), &write{Request: r})
+	resp := s.onLeader(span.In(ctx), w)
 	span.End(resp.Outcome != protocol.Done)
 	return protocol.EncodeResponse(resp)
 }

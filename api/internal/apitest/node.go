@@ -29,6 +29,8 @@ type Node struct {
 	Answer        func(error) error // replaces the error of Propose after it has had its effect
 	Leads         func() bool       // nil: always
 	OnForward     func([]byte) ([]byte, error)
+	Elections     uint64 // since the first term
+	NoTerm        bool   // it has not heard of a leader yet
 	Proposed      int
 	Exclusive     int
 }
@@ -49,6 +51,14 @@ func (n *Node) Staleness() time.Duration { return 0 }
 // IsLeader implements resource.Node.
 func (n *Node) IsLeader() bool { return n.Leads == nil || n.Leads() }
 
+// Term implements resource.Node.
+func (n *Node) Term() uint64 {
+	if n.NoTerm {
+		return 0
+	}
+	return 1 + n.Elections
+}
+
 // Now implements resource.Node.
 func (n *Node) Now() fsm.Timestamp { return n.Clock() }
 
@@ -58,7 +68,7 @@ func (n *Node) LeaderView() (*fsm.View, uint64, error) {
 		return nil, 0, fsm.ErrNotLeader
 	}
 	v, err := n.Machine.View()
-	return v, 1, err
+	return v, n.Term(), err
 }
 
 // Confirm implements resource.Node.

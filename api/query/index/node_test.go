@@ -187,6 +187,7 @@ func (n *node) Staleness() time.Duration                               { return 
 func (n *node) IsLeader() bool                                         { return true }
 func (n *node) Now() fsm.Timestamp                                     { return n.now }
 func (n *node) Confirm(context.Context, uint64) error                  { return nil }
+func (n *node) Term() uint64                                           { return 1 }
 func (n *node) Forward(context.Context, []byte) ([]byte, error)        { return nil, fsm.ErrNoLeader }
 
 func (n *node) LeaderView() (*fsm.View, uint64, error) {
