@@ -21,11 +21,6 @@ type obtainedToken struct {
 	Vouched bool `json:"vouched,omitempty"`
 }
 
-// excuses reports whether the login settles a doubt about its token.
-func (t obtainedToken) excuses(doubt error) bool {
-	return !t.Vouched || !errors.Is(doubt, errInactive)
-}
-
 // maxObtained limits the rows of one user. Above it, his oldest token loses its row.
 const maxObtained = 50
 

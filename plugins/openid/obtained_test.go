@@ -72,6 +72,8 @@ func TestTokenOfALoginHereEndsWhenIntrospectionTakesItsWordBack(t *testing.T) {
 	active.Store(false)
 	ask(t, 200, "GET", node+"/buckets", "good-bob.hidden")
 	ask(t, 401, "GET", node+"/buckets", "good-bob.revoked")
+	introspection.Close() // an outage does not bring it back
+	ask(t, 401, "GET", node+"/buckets", "good-bob.revoked")
 }
 
 func TestAllApplicationsCanBeTrusted(t *testing.T) {
