@@ -274,3 +274,33 @@ func TestWritesAreRefusedWithoutFreeSpace(t *testing.T) {
 	waitFor(t, "the watchdog", func() bool { return n.WriteError() == nil })
 	mustPut(t, n, "c")
 }
+
+func TestOnlyTransactionsOfTheCurrentTermAreProposed(t *testing.T) {
+	n := startNode(t, testConfig(t, "solo"))
+	ready(t, n)
+	const writers = 64 // so that both kinds share groups
+	before := n.Revision()
+	var wg sync.WaitGroup
+	for w := range writers {
+		wg.Go(func() {
+			txn := put(fmt.Sprint("w", w))
+			var want, err error
+			if txn.Term = n.Term(); w%2 == 0 {
+				txn.Term, want = txn.Term-1, fsm.ErrNotLeader
+			}
+			var r fsm.Result
+			if w%8 < 2 {
+				r, err = n.ProposeExclusive(t.Context(), func(*fsm.View) (fsm.Txn, error) { return txn, nil })
+			} else {
+				r, err = n.Propose(t.Context(), txn)
+			}
+			if !errors.Is(err, want) || err == nil && r.Objects[0].Path != txn.Ops[0].Path {
+				t.Errorf("in term %d of %d: %v, %v", txn.Term, n.Term(), r.Objects, err)
+			}
+		})
+	}
+	wg.Wait()
+	if done := n.Revision() - before; done != writers/2 {
+		t.Errorf("%d transactions were done, want %d", done, writers/2)
+	}
+}

@@ -134,6 +134,7 @@ type Txn struct {
 	Reply    []byte // opaque to the state machine: how to render the answer again
 	Quiet    bool   // notifiers do not get its events (import)
 	Names    int    // members and principals that it changes, as Overlay counts them; only for the leader, and not logged
+	Term     uint64 // the only term of Raft in which it may be proposed; 0: any. Not logged
 }
 
 // Changes reports whether t has any operations.

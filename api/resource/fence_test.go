@@ -92,6 +92,19 @@ func TestAnAttemptCannotWriteAfterItsTerm(t *testing.T) {
 	}
 }
 
+func TestAnAttemptCannotWriteIfItsTermEndsOnTheWayToTheLog(t *testing.T) {
+	leader, n := apitest.New(t, nil)
+	leader.WithRecords(0)
+	r := apitest.Request("alice", "PUT "+records+"/r", "{}")
+	r.Term = n.Term()
+	n.BeforePropose = func() { n.Elections = 2 }
+	before := n.Machine.Revision()
+	resp, err := protocol.DecodeResponse(leader.Service.Serve(t.Context(), protocol.EncodeRequest(r)))
+	if err != nil || resp.Outcome != protocol.NotLeader || n.Machine.Revision() != before {
+		t.Errorf("%+v, %v", resp, err)
+	}
+}
+
 // Otherwise it could be refused while its first attempt is still on its way through the log.
 func TestARetryWaitsForTheLogAlsoIfOneOfItsLocksHasEnded(t *testing.T) {
 	c, n := apitest.New(t, nil)

@@ -204,7 +204,7 @@ func (s *Service) decideOn(ctx context.Context, v *fsm.View, w *write) (d decisi
 		return decision{resp: s.answer(out, nil, v.Revision())}
 	}
 	ids.addTo(&txn)
-	txn.UserID, txn.ReadAt = who.User, v.Revision()
+	txn.UserID, txn.ReadAt, txn.Term = who.User, v.Revision(), w.Term
 	if w.batch != nil {
 		txn.Reply = out.EncodeShort(func(part int) bool { return w.batch.Parts[part].Reads() })
 	} else {

@@ -43,8 +43,9 @@ type Node interface {
 	// committed at the time of the call. An answer that writes nothing is then a linearizable read,
 	// if it was decided on a view as new as one that is opened now.
 	Confirm(ctx context.Context, term uint64) error
-	// Propose replicates a transaction. After fsm.ErrNotLeader, ErrOverloaded, ErrTooLarge and
-	// ErrNoSpace, nothing was done. After any other error, the outcome is unknown.
+	// Propose replicates a transaction, and only in its Term, if it has one. After fsm.ErrNotLeader,
+	// ErrOverloaded, ErrTooLarge and ErrNoSpace, nothing was done. After any other error, the outcome
+	// is unknown.
 	Propose(ctx context.Context, t fsm.Txn) (fsm.Result, error)
 	// ProposeExclusive calls plan while no other transaction is on its way, so that there can be no
 	// conflict. A transaction without ops is not proposed. An error of plan is returned as it is.

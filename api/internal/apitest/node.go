@@ -90,6 +90,9 @@ func (n *Node) Propose(_ context.Context, t fsm.Txn) (fsm.Result, error) {
 }
 
 func (n *Node) apply(t fsm.Txn) (fsm.Result, error) {
+	if t.Term != 0 && t.Term != n.Term() {
+		return fsm.Result{}, fsm.ErrNotLeader
+	}
 	n.Proposed++
 	enc := fsm.EncodeTxn(&t)
 	if _, err := fsm.DecodeTxn(enc); err != nil {
