@@ -56,6 +56,7 @@ func init() {
 
 // Changes is the plugin. Its settings never change after Provision.
 type Changes struct {
+	admins      []string
 	resources   []string
 	excluded    []string // URIs of buckets and collections
 	host        string   // of the entries
@@ -86,7 +87,7 @@ func (c *Changes) Provision(_ context.Context, s plugins.Settings) error {
 	if host := s.Text("changes.http_host", c.host); host != "" {
 		c.redirect = cmp.Or(s.Text("http_scheme", ""), "https") + "://" + host
 	}
-	c.bodies = newBodyCache()
+	c.admins, c.bodies = s.Admins(), newBodyCache()
 	if c.version = changesVersion; s.Use == RemoteSettingsName {
 		c.version = version.OfRemoteSettings()
 	}

@@ -99,7 +99,7 @@ func (c *Changes) changeset(ctx context.Context, r *plugins.RouteRequest) (*plug
 
 // mayRead checks the permissions of the collection and its bucket.
 func (c *Changes) mayRead(r *plugins.RouteRequest, p fsm.Path) error {
-	if slices.ContainsFunc(c.settings.Admins(), r.Is) {
+	if slices.ContainsFunc(c.admins, r.Is) {
 		return nil
 	}
 	for _, at := range []fsm.Path{p.Parent(), p} {
