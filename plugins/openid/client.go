@@ -104,9 +104,6 @@ func jwtClaims(token string) canon.Value {
 	return claims
 }
 
-// errInactive is the answer for a revoked token. Some providers also give it for those of other clients.
-var errInactive = fmt.Errorf("%w: introspection says that it is not active", errRefused)
-
 // introspect asks the provider about a token (RFC 7662). Providers differ in where they take the
 // client's secret, so it tries the header if the form is refused.
 func (p *provider) introspect(ctx context.Context, m *metadata, token string) (canon.Value, error) {
@@ -124,8 +121,8 @@ func (p *provider) introspect(ctx context.Context, m *metadata, token string) (c
 	case status != http.StatusOK || !ok:
 		return nil, fmt.Errorf("%s answers %d, and not whether a token is active: let this client use it, or set audience or trusted_client_ids = %s",
 			m.Introspection, status, anyClient)
-	case !active:
-		return nil, errInactive
+	case !active: // that is also what some providers say of the tokens of other clients
+		return nil, fmt.Errorf("%w: introspection says that it is not active", errRefused)
 	}
 	return claims, nil
 }

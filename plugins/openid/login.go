@@ -210,7 +210,7 @@ type tradeKey struct{ state fsm.Path }
 // traded is what a provider returned for a code.
 type traded struct {
 	body []byte
-	row  *fsm.Op // stores a row of obtained; nil: none
+	row  fsm.Path // of obtained; "": none
 	err  error
 	used bool // the code was already exchanged
 }
@@ -258,8 +258,8 @@ func (o *OpenID) token(ctx context.Context, r *plugins.RouteRequest) (*plugins.R
 		plan.Response = failed(kept.Callback, serverError, "The answer was lost on its way.")
 		plan.Unstored = &plugins.RouteResponse{Redirect: kept.Callback + encodeAnswer(got.body)}
 	}
-	if got.row != nil {
-		ops, err := keep(r.View, *got.row)
+	if got.row != "" {
+		ops, err := keep(r.View, got.row)
 		if err != nil {
 			return nil, err
 		}

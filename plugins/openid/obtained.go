@@ -10,18 +10,12 @@ import (
 	"quinto/plugins"
 )
 
-// obtained has the digests of the tokens that logins here have got for a user. While nothing else proves
-// which application a token was issued to, it is only accepted with its row, as in Kinto 26.6. The
-// provider still decides how long a token lasts.
-var obtained = plugins.NewTable[obtainedToken](plugins.TableOptions{Path: "/openid/{user}/tokens", Credentials: true, Cache: true})
+// obtained has the digests of the tokens that logins here have got for a user, if nothing else proves
+// which application they were issued to. Such a token is only accepted with its row, as in Kinto
+// 26.6. The provider still decides how long it lasts.
+var obtained = plugins.NewTable[struct{}](plugins.TableOptions{Path: "/openid/{user}/tokens", Credentials: true, Cache: true})
 
-type obtainedToken struct {
-	// Vouched says that the provider proved the token to be ours at its login. It needs its row only
-	// while that proof is out of reach, and it is revoked once introspection says that it is not active.
-	Vouched bool `json:"vouched,omitempty"`
-}
-
-// maxObtained limits the rows of one user. Above it, his oldest token loses its row.
+// maxObtained limits the rows of one user. Above it, his oldest token is refused.
 const maxObtained = 50
 
 func (p *provider) obtainedAt(user string, key tokenKey) fsm.Path {
@@ -29,37 +23,36 @@ func (p *provider) obtainedAt(user string, key tokenKey) fsm.Path {
 	return obtained.Of(p.prefix() + ":" + user).Child(plugins.Digest(string(key[:]) + p.issuer + " " + p.clientID))
 }
 
-// rowFor returns the operation that stores the row for the access token in an answer of the provider;
-// nil: it needs none. An error means that the provider did not say whose the token is.
-func (p *provider) rowFor(ctx context.Context, answer []byte) (*fsm.Op, error) {
+// rowFor returns the row that the access token in an answer of the provider needs; "": none. An
+// error means that the provider did not say whose the token is.
+func (p *provider) rowFor(ctx context.Context, answer []byte) (fsm.Path, error) {
 	object, _ := canon.Canonical(answer, canon.Limits{})
 	value, _ := canon.Value(object).Get("access_token")
 	token, _ := value.String()
 	if p.audience != "" || p.trustsAll() || !isToken(token) {
-		return nil, nil
+		return "", nil
 	}
 	v, err := p.whose(ctx, token)
 	switch {
 	case errors.Is(err, errRefused): // it will be refused again, and the page may only want the ID token
-		return nil, nil
-	case err != nil:
-		return nil, err
+		return "", nil
+	case err != nil || v.doubt == nil:
+		return "", err
 	}
-	row, err := obtained.Put(p.obtainedAt(v.user, sha256.Sum256([]byte(token))), obtainedToken{Vouched: v.doubt == nil})
-	return &row, err
+	return p.obtainedAt(v.user, sha256.Sum256([]byte(token))), nil
 }
 
 // keep returns the operations that store a row of obtained, and delete the user's oldest.
-func keep(r fsm.Reader, row fsm.Op) ([]fsm.Op, error) {
-	list := row.Path.List()
+func keep(r fsm.Reader, row fsm.Path) ([]fsm.Op, error) {
+	list := row.List()
 	var others []string
-	err := obtained.Scan(r, list, func(at fsm.Path, _ obtainedToken) bool {
-		if at != row.Path {
+	err := obtained.Scan(r, list, func(at fsm.Path, _ struct{}) bool {
+		if at != row {
 			others = append(others, at.ID())
 		}
 		return true
 	})
-	ops := []fsm.Op{row}
+	ops := []fsm.Op{obtained.PutEmpty(row)}
 	if surplus := len(others) + 1 - maxObtained; surplus > 0 {
 		ops = append(ops, obtained.DeleteIn(list, others[:surplus]...))
 	}

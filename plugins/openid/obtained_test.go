@@ -42,19 +42,31 @@ func TestTokenOfAnUnknownApplicationNeedsALoginHere(t *testing.T) {
 	}
 }
 
-func TestTokenOfALoginHereOutlastsTheIntrospectionEndpoint(t *testing.T) {
+// No node can know what was revoked during an outage, or what only other nodes have refused.
+func TestTokenThatIntrospectionVouchedForIsRefusedDuringItsOutage(t *testing.T) {
+	var down atomic.Bool
 	introspection := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		if down.Load() {
+			w.WriteHeader(http.StatusServiceUnavailable)
+		}
 		_, _ = w.Write([]byte(`{"active":true,"client_id":"cid"}`))
 	}))
 	defer introspection.Close()
 	i := newIssuer(t)
 	i.asks = introspection.URL
-	node := start(t, 1, fmt.Sprintf(openidINI, i.URL))[0]
-	i.obtain(t, node, "good-bob.here")
-	ask(t, 200, "GET", node+"/buckets", "good-bob.vouched")
-	introspection.Close()
-	ask(t, 200, "GET", node+"/buckets", "good-bob.here")
-	ask(t, 401, "GET", node+"/buckets", "good-bob.elsewhere")
+	urls := start(t, 3, fmt.Sprintf(openidINI, i.URL))
+	i.obtain(t, urls[0], "good-bob.here")
+	down.Store(true)
+	for _, node := range urls {
+		ask(t, 401, "GET", node+"/buckets", "good-bob.here")
+		ask(t, 401, "POST", node+"/buckets", "good-bob.here")
+		ask(t, 401, "GET", node+"/buckets", "good-bob.elsewhere")
+	}
+	down.Store(false)
+	for _, node := range urls {
+		ask(t, 200, "GET", node+"/buckets", "good-bob.here")
+		ask(t, 200, "GET", node+"/buckets", "good-bob.elsewhere")
+	}
 }
 
 func TestTokenOfALoginHereEndsWhenIntrospectionTakesItsWordBack(t *testing.T) {

@@ -12,7 +12,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/hashicorp/golang-lru/v2/simplelru"
 	"golang.org/x/sync/singleflight"
 
 	"quinto/fsm"
@@ -32,8 +31,6 @@ const (
 	// maxVerified and maxVerifiedBytes limit the remembered tokens and profiles.
 	maxVerified      = 10_000
 	maxVerifiedBytes = 32 << 20
-	// maxRevoked limits the remembered tokens that introspection has called revoked.
-	maxRevoked = 10_000
 	// warnPause is the shortest time between two warnings that a provider does not answer.
 	warnPause = 10 * time.Second
 )
@@ -54,9 +51,8 @@ type Policy struct {
 	calls    atomic.Int64
 	warned   atomic.Int64 // Unix ms
 
-	mu      sync.Mutex
-	good    *recent[tokenKey, *verified]
-	revoked *simplelru.LRU[tokenKey, struct{}] // tokens of logins here
+	mu   sync.Mutex
+	good *recent[tokenKey, *verified]
 }
 
 type tokenKey [sha256.Size]byte
@@ -88,8 +84,7 @@ func (p *Policy) Provision(_ context.Context, s plugins.Settings) error {
 	}
 	p.provider, p.log = newProvider(c), s.Log
 	p.good = newRecent[tokenKey, *verified](maxVerified, maxVerifiedBytes)
-	p.revoked, err = simplelru.NewLRU[tokenKey, struct{}](maxRevoked, nil)
-	return err
+	return nil
 }
 
 // Close cancels calls in progress.
@@ -148,7 +143,7 @@ func (p *Policy) Authenticate(ctx context.Context, authorization string, r fsm.R
 		return "", false, nil
 	}
 	if v.doubt != nil {
-		if row, found, err := obtained.Get(r, p.provider.obtainedAt(v.user, key)); !found || row.Vouched && p.isRevoked(key, v.doubt) {
+		if _, found, err := obtained.Get(r, p.provider.obtainedAt(v.user, key)); !found {
 			p.forget(key)
 			p.report(v.doubt)
 			return "", false, err
@@ -191,17 +186,6 @@ func (p *Policy) cached(key tokenKey) *verified {
 		return nil // if it has expired, it is verified once more, and refused
 	}
 	return v
-}
-
-// isRevoked reports whether introspection has said, now or before, that a token is not active. The
-// earlier answer counts while there is no new one.
-func (p *Policy) isRevoked(key tokenKey, doubt error) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if errors.Is(doubt, errInactive) {
-		p.revoked.Add(key, struct{}{})
-	}
-	return p.revoked.Contains(key)
 }
 
 // forget makes the next request with a token ask the provider again.
