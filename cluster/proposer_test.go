@@ -304,3 +304,43 @@ func TestOnlyTransactionsOfTheCurrentTermAreProposed(t *testing.T) {
 		t.Errorf("%d transactions were done, want %d", done, writers/2)
 	}
 }
+
+func TestAProposalIsRefusedIfItsLeaderIsElectedAgainWhileItWaits(t *testing.T) {
+	nodes := trio(t, func(c *Config) { keepLeader(c); c.ApplyTimeout = time.Minute })
+	l := leaderOf(t, nodes...)
+	waitFor(t, "three voters", func() bool { return l.members.Voters() == 3 })
+	old, planning, elected := l.Term(), make(chan struct{}), make(chan struct{})
+	release := sync.OnceFunc(func() { close(elected) })
+	defer release()
+	errs := make(chan error, 2)
+	txn := put("late")
+	txn.Term = old
+	go func() {
+		_, err := l.ProposeExclusive(t.Context(), func(*fsm.View) (fsm.Txn, error) { close(planning); <-elected; return txn, nil })
+		errs <- err
+	}()
+	<-planning
+	go func() {
+		_, err := l.Propose(t.Context(), txn)
+		errs <- err
+	}()
+	waitFor(t, "it to be queued", func() bool { return len(l.prop.queue) > 0 })
+	waitFor(t, "a later term of the same leader", func() bool {
+		if term, _, ok := l.Leading(); ok && term > old {
+			return true
+		}
+		if now := leaderOf(t, nodes...); now != l {
+			_ = now.transferTo(raft.Server{ID: raft.ServerID(l.cfg.Name), Address: l.trans.LocalAddr()})
+		} else if l.Term() == old {
+			_ = l.TransferLeadership("test")
+		}
+		return false
+	})
+	release()
+	for range cap(errs) {
+		if err := <-errs; !errors.Is(err, fsm.ErrNotLeader) || has(t, l, "late") {
+			t.Errorf("the error is %v, and it was done: %t", err, has(t, l, "late"))
+		}
+	}
+	mustPut(t, l, "after")
+}
