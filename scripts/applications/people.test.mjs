@@ -166,6 +166,19 @@ async function oneTimeCodes(world) {
   await gives(tab, () => refusal(q.signIn("ann", password)), "done");
 }
 
+/** Returns the access token of a login on a new device. */
+async function logIn(world, server) {
+  const page = await (await world.device()).newPage();
+  const query = new URLSearchParams({ scope: "openid email", callback: `${site}/#tokens=` });
+  await page.goto(`${server.url}/v1/openid/idp/login?${query}`);
+  await page.locator("[name=login]").fill("ann");
+  await page.locator("[name=password]").fill("any");
+  await page.locator("[type=submit]").click();
+  await page.getByRole("button", { name: "Continue" }).click();
+  await page.waitForURL(/#tokens=./);
+  return JSON.parse(atob(decodeURIComponent(page.url().split("#tokens=")[1]))).access_token;
+}
+
 async function openID(world) {
   const provider = await Provider.start();
   world.after(provider.stop);
@@ -176,21 +189,15 @@ async function openID(world) {
     ini: ini.replace("includes =", includes),
   });
   world.after(server.stop);
-  const page = await (await world.device()).newPage();
-  const query = new URLSearchParams({ scope: "openid email", callback: `${site}/#tokens=` });
-  await page.goto(`${server.url}/v1/openid/idp/login?${query}`);
-  await page.locator("[name=login]").fill("ann");
-  await page.locator("[name=password]").fill("any");
-  await page.locator("[type=submit]").click();
-  await page.getByRole("button", { name: "Continue" }).click();
-  await page.waitForURL(/#tokens=./);
-  const token = JSON.parse(atob(decodeURIComponent(page.url().split("#tokens=")[1]))).access_token;
+  const token = await logIn(world, server);
   const tab = await open(world, server.url);
   assert.match((await tab.evaluate((token) => q.signInWithToken(token), token)).id, /^idp:ann/);
   await tab.evaluate(() => list.create({ n: 1 }, "a"));
   await shows(tab, { a: { n: 1 } });
   await tab.evaluate((token) => deleteAccount(q, { token }), token);
-  await tab.evaluate((token) => q.signInWithToken(token), token);
+  // Only its login here vouched for the token, and that is deleted with the user.
+  assert.equal(await tab.evaluate((token) => refusal(q.signInWithToken(token)), token), 401);
+  await tab.evaluate((token) => q.signInWithToken(token), await logIn(world, server));
   await settled(tab);
   await shows(tab, {});
 }
