@@ -11,6 +11,7 @@ var avoided = []avoidance{
 	{"deleting a bucket in which a group may exist", "", "Kinto's members keep the principal of the lost group, which shows much later (scenario: deleting the bucket of a group takes the principal back)"},
 	{"deleting buckets and collections inside a batch", "", "Kinto runs the cascade when the batch is over (scenario: creating and deleting in one batch)"},
 	{"_limit, _sort and tokens of a list DELETE", "", "Kinto makes the token from a tombstone (scenario: a token of a list DELETE with a sort on data)"},
+	{"paginate_by beside a list DELETE without a filter", "", "Kinto drops the permissions of later pages, which shows much later (scenario: a DELETE of the first page keeps the permissions of the rest)"},
 	{"patch types and other content types inside a batch", "", "Kinto lays every patch as a plain merge (scenario: patch types inside a batch)"},
 	{"a short answer to a JSON patch, or to a merge patch of permissions, below a bucket", "", "it hides that Kinto has dropped permissions, which shows much later (scenarios: a JSON patch of data by somebody who does not see the ACL, a merge patch of one permission by somebody who does not see the ACL)"},
 	{"a JSON patch that tests a principal with a slash", "", "it always fails in Kinto (scenario: a JSON patch tests the permission of a group)"},

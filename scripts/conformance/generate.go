@@ -45,6 +45,7 @@ type maker struct {
 	past    int64            // the last time in the past that a client has set
 	grouped bool             // a group may exist in the first bucket
 	inBatch bool
+	emptied bool            // a list is deleted without a filter
 	made    map[string]bool // buckets and collections that exist, as far as one can know
 }
 
@@ -67,7 +68,7 @@ func generate(seed uint64, backend string) sequence {
 		m.add(m.any())
 	}
 	q := sequence{seed: seed}
-	if m.r.IntN(4) == 0 {
+	if m.r.IntN(4) == 0 && !m.emptied { // see avoided
 		q.settings = "paginate_by=3"
 	}
 	m.add(m.misread())
@@ -284,7 +285,7 @@ func (m *maker) list(kind string) step {
 		}
 	}
 	if remove {
-		s.method = "DELETE"
+		s.method, m.emptied = "DELETE", m.emptied || len(s.query) == 0
 	} else {
 		if m.chance(3) {
 			s.query = append(s.query, [2]string{"_sort", m.sort()})
