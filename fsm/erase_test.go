@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"math/rand"
 	"testing"
+
+	"github.com/hashicorp/raft"
 )
 
 func writtenBy(users ...string) ACL { return NewACL(map[string][]string{"write": users}) }
@@ -175,4 +177,29 @@ func TestEncodingsOfErasures(t *testing.T) {
 	goldenFile(t, "erasure_meta.hex", encodeMeta(&meta{Erased: 7, Purged: 5}))
 	goldenFile(t, "erasure_purged_event.hex", encodeMeta(&meta{Erased: 7, PurgedEvent: 4}))
 	goldenFile(t, "erasure_version.hex", encodeVersion("/buckets/b", 2, encodeObject(&Object{Revision: 3, ACL: writtenBy("u"), erased: true})))
+}
+
+// The rows of meta and of usage are written at the end of a batch, and batches differ among nodes.
+func TestAPurgeGetsEquallyFarInAnyBatch(t *testing.T) {
+	erase := Op{Type: OpErase, Name: "ann"}
+	for i := range SweepRows {
+		erase.Members = append(erase.Members, fmt.Sprint("/buckets/b", i))
+	}
+	log := []*raft.Log{
+		entry(1, Txn{Ops: []Op{erase, {Type: OpCountUsage}}}),
+		entry(2, put("/buckets/b", 1, `{}`), put("/buckets/b/collections/c", 1, `{}`)),
+		entry(3, Txn{Ops: []Op{{Type: OpPurgeErased, Revision: 1, Value: []byte{spaceJournal}}}}),
+	}
+	one := newNode(t)
+	for _, l := range log {
+		one.Apply(l)
+	}
+	for cut := range len(log) {
+		n := newNode(t)
+		n.ApplyBatch(log[:cut])
+		n.ApplyBatch(log[cut:])
+		if rows := differingRows(n, one); rows != "" || n.Applied() != 3 {
+			t.Errorf("with a batch that begins after entry %d:\n%s", cut, rows)
+		}
+	}
 }

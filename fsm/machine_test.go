@@ -1,14 +1,18 @@
 package fsm
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"math/rand"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -308,10 +312,36 @@ func TestSameLogSameState(t *testing.T) {
 		for i, n := range nodes {
 			nodes[i] = replay(t, r, n, one, log[:at+100])
 			if got := hashOf(t, nodes[i]); got != want {
-				t.Fatalf("node %d after entry %d: %s, want %s (QUINTO_SEED=%d)", i, at+100, got, want, seed)
+				t.Fatalf("node %d after entry %d: %s, want %s (QUINTO_SEED=%d)\n%s", i, at+100, got, want, seed,
+					differingRows(nodes[i], one))
 			}
 		}
 	}
+}
+
+// differingRows lists the replicated rows in which two nodes differ.
+func differingRows(got, want *node) string {
+	rows := map[string][2]string{}
+	for i, n := range []*node{got, want} {
+		v, err := n.View()
+		if err != nil {
+			return err.Error()
+		}
+		defer v.Close()
+		_ = v.each([]byte{spaceObject}, []byte{spaceEnd}, func(k, row []byte) (bool, error) {
+			pair := rows[string(k)]
+			pair[i] = fmt.Sprintf("%q", row)
+			rows[string(k)] = pair
+			return true, nil
+		})
+	}
+	var lines strings.Builder
+	for _, k := range slices.Sorted(maps.Keys(rows)) {
+		if pair := rows[k]; pair[0] != pair[1] {
+			fmt.Fprintf(&lines, "%q: %s, want %s\n", k, cmp.Or(pair[0], "no row"), cmp.Or(pair[1], "no row"))
+		}
+	}
+	return lines.String()
 }
 
 // replay brings n to the end of log in random batches, some of which overlap what n has, or

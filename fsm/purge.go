@@ -22,9 +22,11 @@ type rewrite struct {
 
 // purgeStep looks at up to SweepRows rows, beginning at the key from. It returns how they have to
 // change, and where the next step begins: nil at the end. The marks up to the revision upTo come last.
+// A key space that it skips does not count. Some are only written at the end of a batch, so they
+// can be empty on one node and not on another.
 func (s *erasures) purgeStep(it *pebble.Iterator, from []byte, upTo Revision) (changes []rewrite, next []byte, err error) {
 	ok := it.SeekGE(from)
-	for n, size := 0, 0; ok && err == nil && n < SweepRows && size < purgeBytes; n++ {
+	for n, size := 0, 0; ok && err == nil && n < SweepRows && size < purgeBytes; {
 		k, v := it.Key(), it.Value()
 		var now rewrite
 		var changed bool
@@ -52,7 +54,7 @@ func (s *erasures) purgeStep(it *pebble.Iterator, from []byte, upTo Revision) (c
 			now.key = bytes.Clone(k)
 			changes = append(changes, now)
 		}
-		size += len(v)
+		n, size = n+1, size+len(v)
 		ok = it.Next()
 	}
 	if ok {
