@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -18,7 +17,6 @@ import (
 type proposal struct {
 	data   []byte
 	weight int
-	term   uint64                           // see fsm.Txn
 	plan   func(*fsm.View) (fsm.Txn, error) // makes the transaction, with nothing else in flight
 	// taken means that the proposer has it, so that its caller can no longer withdraw it.
 	taken  atomic.Bool
@@ -80,7 +78,7 @@ func (n *Node) Propose(ctx context.Context, t fsm.Txn) (fsm.Result, error) {
 	if err != nil {
 		return fsm.Result{}, err
 	}
-	return n.prop.submit(ctx, &proposal{data: data, weight: t.Weight(), term: t.Term, done: make(chan struct{})})
+	return n.prop.submit(ctx, &proposal{data: data, weight: t.Weight(), done: make(chan struct{})})
 }
 
 // ProposeExclusive calls plan with nothing in flight, on the state after the last proposal, and
@@ -264,7 +262,7 @@ func (q *proposer) gather(group []*proposal, size, weight int) (_ []*proposal, h
 // propose sends one entry and starts a goroutine that waits for the result. The entry keeps its
 // slot until Raft has answered.
 func (q *proposer) propose(group []*proposal) {
-	if group = refuseOtherTerms(group, q.n.Term()); len(group) == 0 {
+	if len(group) == 0 {
 		<-q.slots
 		return
 	}
@@ -291,21 +289,12 @@ func (q *proposer) propose(group []*proposal) {
 			return
 		}
 		for i, p := range group {
-			p.index = f.Index()
-			p.finish(results[i], nil)
+			if p.index = f.Index(); results[i].OtherTerm {
+				p.finish(fsm.Result{}, fsm.ErrNotLeader)
+			} else {
+				p.finish(results[i], nil)
+			}
 		}
-	})
-}
-
-// refuseOtherTerms returns the proposals that may be made in a term. It is the last step before Raft,
-// because a proposal can wait in the queue while this node loses its leadership and gets it again.
-func refuseOtherTerms(group []*proposal, term uint64) []*proposal {
-	return slices.DeleteFunc(group, func(p *proposal) bool {
-		refused := p.term != 0 && p.term != term
-		if refused {
-			p.finish(fsm.Result{}, fsm.ErrNotLeader)
-		}
-		return refused
 	})
 }
 
@@ -367,7 +356,6 @@ func (q *proposer) plan(p *proposal) ([]byte, fsm.Result, error) {
 	if err != nil || !t.Changes() {
 		return nil, fsm.Result{Revision: v.Revision()}, err
 	}
-	p.term = t.Term
 	data, err := encodeTxn(&t, v.FeatureLevel())
 	return data, fsm.Result{}, err
 }

@@ -107,11 +107,18 @@ func digest(b []byte, r *Result) []byte {
 	if r.Replayed != nil {
 		b = append(b, 'r')
 	}
+	if r.OtherTerm {
+		b = append(b, 't')
+	}
 	return b
 }
 
 func (a *applier) txn(t *Txn) (Result, error) {
 	a.meta.Clock = max(a.meta.Clock, t.Now)
+	// A leader cannot check this itself: it may be elected again before Raft appends the entry.
+	if t.Term != 0 && t.Term != a.meta.Term {
+		return Result{Revision: a.meta.Revision, OtherTerm: true}, nil
+	}
 	if stored, err := a.repeated(t); stored != nil || err != nil {
 		return Result{Revision: a.meta.Revision, Replayed: stored}, err
 	}

@@ -30,6 +30,7 @@ const (
 	txnFieldQuiet       protowire.Number = 8
 	txnFieldReadAt      protowire.Number = 9
 	txnFieldAlias       protowire.Number = 10
+	txnFieldTerm        protowire.Number = 11
 
 	cmpFieldKind     protowire.Number = 1
 	cmpFieldKey      protowire.Number = 2
@@ -150,6 +151,9 @@ func EncodeTxn(t *Txn) []byte {
 	if t.ReadAt != 0 {
 		b = appendUint(b, txnFieldReadAt, uint64(t.ReadAt))
 	}
+	if t.Term != 0 {
+		b = appendUint(b, txnFieldTerm, t.Term)
+	}
 	return appendFlag(b, txnFieldQuiet, t.Quiet)
 }
 
@@ -249,6 +253,8 @@ func DecodeTxn(b []byte) (Txn, error) {
 			t.Quiet = n != 0
 		case txnFieldReadAt:
 			t.ReadAt = Revision(n)
+		case txnFieldTerm:
+			t.Term = n
 		default:
 			return unknownField("txn", num)
 		}

@@ -40,6 +40,9 @@ var epochTxn = Txn{Now: 1795308102080, Ops: []Op{{Type: OpBeginEpoch}}}
 
 var freshTxn = Txn{Now: 1795308102079, ReadAt: 7, Ops: []Op{{Type: OpPut, Path: "/buckets/b", Data: []byte(`{}`), Fresh: true}}}
 
+// termTxn is a write that a follower has forwarded.
+var termTxn = Txn{Now: 1795308102081, Term: 7, Ops: []Op{{Type: OpPut, Path: "/buckets/b", Data: []byte(`{}`)}}}
+
 // aboveTxn has an entry that refers to its parents.
 var aboveTxn = Txn{Now: 1795308102082, Ops: []Op{{Type: OpPut, Path: "/buckets/b/groups/g"}, {Type: OpAppendHistory, Path: "/buckets/b/groups/g", Data: []byte(`{}`), Above: true}}}
 
@@ -80,7 +83,7 @@ func TestEventsNameTheUserOfTheirOperation(t *testing.T) {
 }
 
 func TestTxnRoundTrip(t *testing.T) {
-	for _, want := range []Txn{sampleTxn, flushTxn, historyTxn, freshTxn, epochTxn, aboveTxn, partsTxn, batchTxn} {
+	for _, want := range []Txn{sampleTxn, flushTxn, historyTxn, freshTxn, epochTxn, aboveTxn, partsTxn, batchTxn, termTxn} {
 		got, err := DecodeTxn(EncodeTxn(&want))
 		if err != nil || !reflect.DeepEqual(got, want) {
 			t.Fatalf("%v\n got %+v\nwant %+v", err, got, want)
@@ -134,6 +137,7 @@ func TestReleasedEncodings(t *testing.T) {
 	goldenFile(t, "entry_history.hex", EncodeGroup(testCluster, [][]byte{EncodeTxn(&historyTxn)}))
 	goldenFile(t, "entry_epoch.hex", EncodeGroup(testCluster, [][]byte{EncodeTxn(&epochTxn)}))
 	goldenFile(t, "entry_fresh.hex", EncodeGroup(testCluster, [][]byte{EncodeTxn(&freshTxn)}))
+	goldenFile(t, "entry_term.hex", EncodeGroup(testCluster, [][]byte{EncodeTxn(&termTxn)}))
 	goldenFile(t, "object_of.hex", encodeObject(&Object{Revision: 9, Data: []byte(`{}`), Of: &Ref{"/buckets/b", 9, 0, false}}))
 	goldenFile(t, "object_granted.hex", encodeObject(&Object{Revision: 9, ACL: o.ACL, grantsAt: 3, usual: true}))
 	goldenFile(t, "hold.hex", encodeHold(hold{entryRef{true, 1}, 2, 3}))

@@ -171,6 +171,7 @@ func (f *FSM) entry(a *applier, l *raft.Log, out *any) error {
 		return nil
 	}
 	a.checkpoint(l.Index)
+	a.meta.Term = l.Term
 	if l.Type == raft.LogCommand {
 		results, err := a.group(l.Data)
 		if err != nil {
@@ -178,7 +179,7 @@ func (f *FSM) entry(a *applier, l *raft.Log, out *any) error {
 		}
 		*out = results
 	}
-	a.meta.Index, a.meta.Term = l.Index, l.Term
+	a.meta.Index = l.Index
 	return nil
 }
 

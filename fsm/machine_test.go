@@ -175,6 +175,9 @@ func randomTxn(r *rand.Rand, now Timestamp) Txn {
 	if len(t.RequestID) > 0 && r.Intn(2) == 0 {
 		t.RequestID = NewRequestID([RandomIDBytes]byte{byte(r.Intn(50))}, Revision(r.Intn(4)*100))
 	}
+	if r.Intn(10) == 0 {
+		t.Term = uint64(1 + r.Intn(2))
+	}
 	return t
 }
 
@@ -361,6 +364,30 @@ func replay(t *testing.T, r *rand.Rand, n, from *node, log []*raft.Log) *node {
 		at = end
 	}
 	return n
+}
+
+func TestATransactionIsOnlyDoneInAnEntryOfItsTerm(t *testing.T) {
+	var txns []Txn
+	for term := range uint64(4) {
+		x := put(Path(fmt.Sprint("/buckets/b", term)), 1, `{}`)
+		x.Term, x.RequestID = term, []byte{byte(term)}
+		txns = append(txns, x)
+	}
+	l := entry(2, txns...)
+	l.Term = 2
+	n := newNode(t)
+	for term, r := range n.ApplyBatch([]*raft.Log{entry(1), l})[1].([]Result) {
+		if done := term == 0 || term == 2; r.OtherTerm == done {
+			t.Errorf("term %d: %+v", term, r)
+		}
+	}
+	if r := n.apply(txns[1])[0]; n.Revision() != 3 || r.Replayed != nil {
+		t.Errorf("the retry of a refused one: %+v", r)
+	}
+	replayed := newNode(t)
+	if past, err := replayed.Replay(l, Bound{Revision: 1}); err != nil || !past || replayed.Revision() != 1 {
+		t.Errorf("a replay up to revision 1 ends at %d: %v", replayed.Revision(), err)
+	}
 }
 
 func TestUnknownEntryHalts(t *testing.T) {

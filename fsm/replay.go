@@ -62,7 +62,7 @@ func (f *FSM) Replay(l *raft.Log, to Bound) (past bool, err error) {
 		}
 	}
 	if to.Revision != 0 {
-		if n, err = f.within(g.Txns[:n], to.Revision); err != nil {
+		if n, err = f.within(g.Txns[:n], l.Term, to.Revision); err != nil {
 			return false, err
 		}
 	}
@@ -83,10 +83,10 @@ func (f *FSM) Replay(l *raft.Log, to Bound) (past bool, err error) {
 	return past, nil
 }
 
-// within returns how many of txns, from the first one on, leave the state at or below most.
-// What a transaction does is only known when it is applied. So if they might exceed most, they
-// are tried on a batch that is then dropped.
-func (f *FSM) within(txns []Txn, most Revision) (int, error) {
+// within returns how many of txns, from the first one on, leave the state at or below most, in an
+// entry of this term. What a transaction does is only known when it is applied. So if they might
+// exceed most, they are tried on a batch that is then dropped.
+func (f *FSM) within(txns []Txn, term uint64, most Revision) (int, error) {
 	m, jumps := f.Position().Revision, false
 	for i := range txns {
 		m += Revision(len(txns[i].Ops)) // only these two give out more
@@ -106,6 +106,7 @@ func (f *FSM) within(txns []Txn, most Revision) (int, error) {
 	if halt != nil {
 		return 0, halt
 	}
+	now.Term = term
 	a := newApplier(newWrites().begin(h.DB()), now, f.hot)
 	defer a.writes.close()
 	for i := range txns {

@@ -134,7 +134,7 @@ type Txn struct {
 	Reply    []byte // opaque to the state machine: how to render the answer again
 	Quiet    bool   // notifiers do not get its events (import)
 	Names    int    // members and principals that it changes, as Overlay counts them; only for the leader, and not logged
-	Term     uint64 // the only term of Raft in which it may be proposed; 0: any. Not logged
+	Term     uint64 // it is only done in an entry of this term of Raft; 0: of any
 }
 
 // Changes reports whether t has any operations.
@@ -160,6 +160,8 @@ type Result struct {
 	// Replayed is set if the RequestID was known. Nothing was done, and Replayed is what the
 	// first transaction did.
 	Replayed *StoredRequest
+	// OtherTerm is set if the entry is not of the transaction's Term. Nothing was done.
+	OtherTerm bool
 }
 
 // StoredRequest is a remembered request: what is needed to give the same answer to a retry.

@@ -50,7 +50,7 @@ func (f *retries) overtaken(r *protocol.Request) bool {
 }
 
 // checkFence returns fsm.ErrNotLeader if an attempt may no longer write. A sender that still waits
-// for it then sends it again. The node checks the term once more when it proposes.
+// for it then sends it again. Apply checks the term once more.
 func (s *Service) checkFence(w *write) error {
 	if w.Term != 0 && (w.Term != s.node.Term() || s.retries.overtaken(w.Request)) {
 		return fsm.ErrNotLeader

@@ -90,24 +90,25 @@ func (n *Node) Propose(_ context.Context, t fsm.Txn) (fsm.Result, error) {
 }
 
 func (n *Node) apply(t fsm.Txn) (fsm.Result, error) {
-	if t.Term != 0 && t.Term != n.Term() {
-		return fsm.Result{}, fsm.ErrNotLeader
-	}
 	n.Proposed++
 	enc := fsm.EncodeTxn(&t)
 	if _, err := fsm.DecodeTxn(enc); err != nil {
 		panic("a plan made a transaction that does not decode: " + err.Error())
 	}
-	out := n.Machine.ApplyBatch([]*raft.Log{{Index: n.Machine.Applied() + 1, Term: 1, Type: raft.LogCommand,
+	out := n.Machine.ApplyBatch([]*raft.Log{{Index: n.Machine.Applied() + 1, Term: n.Term(), Type: raft.LogCommand,
 		Data: fsm.EncodeGroup(cmp.Or(n.Machine.ClusterID(), "test"), [][]byte{enc})}})
 	if err, ok := out[0].(error); ok {
 		return fsm.Result{}, err
+	}
+	r := out[0].([]fsm.Result)[0]
+	if r.OtherTerm {
+		return fsm.Result{}, fsm.ErrNotLeader
 	}
 	var err error
 	if n.Answer != nil {
 		err = n.Answer(nil)
 	}
-	return out[0].([]fsm.Result)[0], err
+	return r, err
 }
 
 // ApplyAll applies transactions that no request has made, many in each entry.
@@ -118,7 +119,7 @@ func (n *Node) ApplyAll(t testing.TB, txns []fsm.Txn) {
 		for i := range group {
 			encoded = append(encoded, fsm.EncodeTxn(&group[i]))
 		}
-		entry := &raft.Log{Index: n.Machine.Applied() + 1, Term: 1, Type: raft.LogCommand, Data: fsm.EncodeGroup(n.Machine.ClusterID(), encoded)}
+		entry := &raft.Log{Index: n.Machine.Applied() + 1, Term: n.Term(), Type: raft.LogCommand, Data: fsm.EncodeGroup(n.Machine.ClusterID(), encoded)}
 		if err, failed := n.Machine.Apply(entry).(error); failed {
 			t.Fatal(err)
 		}
