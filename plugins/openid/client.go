@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -104,23 +105,27 @@ func jwtClaims(token string) canon.Value {
 	return claims
 }
 
+// errOutage means that introspection has neither judged a token nor refused this client.
+var errOutage = errors.New("introspection does not work")
+
 // introspect asks the provider about a token (RFC 7662). Providers differ in where they take the
 // client's secret, so it tries the header if the form is refused.
 func (p *provider) introspect(ctx context.Context, m *metadata, token string) (canon.Value, error) {
 	form := url.Values{"token": {token}, "client_id": {p.clientID}, "client_secret": {p.clientSecret}}
 	status, body, err := p.post(ctx, m.Introspection, form, false)
-	if err == nil && status >= 400 && status < 500 {
+	if err == nil && isRefusal(status) {
 		status, body, err = p.post(ctx, m.Introspection, url.Values{"token": {token}}, true)
 	}
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("%w: %w", errOutage, err)
 	}
 	claims, _ := canon.Canonical(body, canon.Limits{})
 	value, _ := canon.Value(claims).Get("active")
 	switch active, ok := value.Bool(); {
+	case isRefusal(status):
+		return nil, fmt.Errorf("%s answers %d: let this client use it, or set audience or trusted_client_ids = %s", m.Introspection, status, anyClient)
 	case status != http.StatusOK || !ok:
-		return nil, fmt.Errorf("%s answers %d, and not whether a token is active: let this client use it, or set audience or trusted_client_ids = %s",
-			m.Introspection, status, anyClient)
+		return nil, fmt.Errorf("%w: %s answers %d, and not whether a token is active", errOutage, m.Introspection, status)
 	case !active: // that is also what some providers say of the tokens of other clients
 		return nil, fmt.Errorf("%w: introspection says that it is not active", errRefused)
 	}

@@ -38,6 +38,8 @@ func (p *provider) rowFor(ctx context.Context, answer []byte) (fsm.Path, error) 
 		return "", nil
 	case err != nil || v.doubt == nil:
 		return "", err
+	case errors.Is(v.doubt, errOutage): // with a row, introspection could never revoke it
+		return "", v.doubt
 	}
 	return p.obtainedAt(v.user, sha256.Sum256([]byte(token))), nil
 }

@@ -88,6 +88,30 @@ func TestTokenOfALoginHereEndsWhenIntrospectionTakesItsWordBack(t *testing.T) {
 	ask(t, 401, "GET", node+"/buckets", "good-bob.revoked")
 }
 
+// Otherwise introspection could not revoke its token, and a revoked one would count again.
+func TestLoginFailsDuringAnOutageOfIntrospection(t *testing.T) {
+	var status atomic.Int32
+	introspection := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		if status.Load() == 0 {
+			panic(http.ErrAbortHandler)
+		}
+		w.WriteHeader(int(status.Load()))
+		_, _ = w.Write([]byte("<h1>Sorry</h1>"))
+	}))
+	defer introspection.Close()
+	i := newIssuer(t)
+	i.asks = introspection.URL
+	node := start(t, 1, fmt.Sprintf(openidINI, i.URL))[0]
+	for answer, want := range map[int32]int{0: 401, 200: 401, 408: 401, 429: 401, 500: 401, 503: 401, 401: 200, 403: 200} {
+		status.Store(answer)
+		token := fmt.Sprint("good-bob.", answer)
+		if to := i.obtain(t, node, token); strings.Contains(to, "temporarily_unavailable") != (want == 401) {
+			t.Errorf("introspection answers %d, and the login ends at %s", answer, to)
+		}
+		ask(t, want, "GET", node+"/buckets", token)
+	}
+}
+
 func TestAllApplicationsCanBeTrusted(t *testing.T) {
 	i := newIssuer(t)
 	node := start(t, 1, fmt.Sprintf(openidINI, i.URL)+"multiauth.policy.idp.trusted_client_ids = *\n")[0]

@@ -202,13 +202,18 @@ func (p *provider) get(ctx context.Context, url, token string) ([]byte, error) {
 	switch s := resp.StatusCode; {
 	case s == http.StatusOK:
 		return io.ReadAll(resp.Body)
-	case s < 400 || s >= 500 || s == http.StatusTooManyRequests || s == http.StatusRequestTimeout:
+	case !isRefusal(s):
 		return nil, fmt.Errorf("%s answers %s", url, resp.Status)
 	case token == "":
 		return nil, fmt.Errorf("%w: %s answers %s", errMetadata, url, resp.Status)
 	default:
 		return nil, fmt.Errorf("%w: %s", errRefused, resp.Status)
 	}
+}
+
+// isRefusal reports whether a status is a 4xx that a second try would not change.
+func isRefusal(status int) bool {
+	return status/100 == 4 && status != http.StatusTooManyRequests && status != http.StatusRequestTimeout
 }
 
 // verifier returns a verifier for JWTs of the provider with this audience.
