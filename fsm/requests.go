@@ -114,6 +114,9 @@ func (a *applier) remember(t *Txn, r *Result, events []Event) error {
 	a.row.request, a.row.alias = q.encode(), t.RequestAlias
 	a.meta.RequestCount++
 	a.requests[xxhash.Sum64(t.RequestID)] = struct{}{}
+	if len(t.RequestAlias) > 0 { // the store finds it too, and the memory has to agree
+		a.requests[xxhash.Sum64(t.RequestAlias)] = struct{}{}
+	}
 	err := a.appendJournal(a.row.revision)
 	for _, k := range a.row.requestKeys() {
 		err = errors.Join(err, a.set(k, binary.BigEndian.AppendUint64(nil, uint64(a.row.revision))))

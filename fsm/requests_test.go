@@ -168,3 +168,18 @@ func TestAllRowsCountForTheWindow(t *testing.T) {
 		}
 	}
 }
+
+// A node that has restarted looks for an id in the store, and another one asks its memory first.
+func TestAnIDThatWasAnAliasIsKnownWithAndWithoutARestart(t *testing.T) {
+	first, second := put("/buckets/a", 1, `{}`), put("/buckets/b", 1, `{}`)
+	first.RequestID, first.RequestAlias, second.RequestID = []byte("id"), []byte("x"), []byte("x")
+	running, restored := newNode(t), newNode(t)
+	running.apply(first)
+	running.snapshot(1)
+	restored.installFrom(running)
+	running.apply(second)
+	restored.apply(second)
+	if rows := differingRows(restored, running); rows != "" {
+		t.Error(rows)
+	}
+}

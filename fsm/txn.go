@@ -123,8 +123,8 @@ type Txn struct {
 	RequestHash []byte    // of method, path and body: the API refuses another request with the same id
 	UserID      string    // principal that wrote it, for events
 	Now         Timestamp // the leader's clock, ms
-	// RequestAlias is a second id by which View.Request finds the request; empty: none. It must not be
-	// one of NewRequestID. Apply only looks for RequestID.
+	// RequestAlias is a second id under which the request is remembered; empty: none. It must not be
+	// one of NewRequestID. Apply only asks whether RequestID is known.
 	RequestAlias []byte
 	// ReadAt is the revision of a state that had no request with RequestID, and nothing at the paths
 	// that Compares expect to be absent. Apply only looks at what was written after it. 0 is always true.
