@@ -105,15 +105,15 @@ func jwtClaims(token string) canon.Value {
 	return claims
 }
 
-// errOutage means that introspection has neither judged a token nor refused this client.
-var errOutage = errors.New("introspection does not work")
+// errOutage means that introspection may be able to judge a token later. Other errors may last for ever.
+var errOutage = errors.New("introspection is down (with an audience, or trusted_client_ids = *, it is not needed)")
 
 // introspect asks the provider about a token (RFC 7662). Providers differ in where they take the
 // client's secret, so it tries the header if the form is refused.
 func (p *provider) introspect(ctx context.Context, m *metadata, token string) (canon.Value, error) {
 	form := url.Values{"token": {token}, "client_id": {p.clientID}, "client_secret": {p.clientSecret}}
 	status, body, err := p.post(ctx, m.Introspection, form, false)
-	if err == nil && isRefusal(status) {
+	if err == nil && status >= 400 && !isTemporary(status) {
 		status, body, err = p.post(ctx, m.Introspection, url.Values{"token": {token}}, true)
 	}
 	if err != nil {
@@ -122,10 +122,11 @@ func (p *provider) introspect(ctx context.Context, m *metadata, token string) (c
 	claims, _ := canon.Canonical(body, canon.Limits{})
 	value, _ := canon.Value(claims).Get("active")
 	switch active, ok := value.Bool(); {
-	case isRefusal(status):
-		return nil, fmt.Errorf("%s answers %d: let this client use it, or set audience or trusted_client_ids = %s", m.Introspection, status, anyClient)
+	case isTemporary(status) && status != http.StatusNotImplemented:
+		return nil, fmt.Errorf("%w: %s answers %d", errOutage, m.Introspection, status)
 	case status != http.StatusOK || !ok:
-		return nil, fmt.Errorf("%w: %s answers %d, and not whether a token is active", errOutage, m.Introspection, status)
+		return nil, fmt.Errorf("%s answers %d, and not whether a token is active: let this client use it, or set audience or trusted_client_ids = %s",
+			m.Introspection, status, anyClient)
 	case !active: // that is also what some providers say of the tokens of other clients
 		return nil, fmt.Errorf("%w: introspection says that it is not active", errRefused)
 	}

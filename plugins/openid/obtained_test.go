@@ -102,7 +102,10 @@ func TestLoginFailsDuringAnOutageOfIntrospection(t *testing.T) {
 	i := newIssuer(t)
 	i.asks = introspection.URL
 	node := start(t, 1, fmt.Sprintf(openidINI, i.URL))[0]
-	for answer, want := range map[int32]int{0: 401, 200: 401, 408: 401, 429: 401, 500: 401, 503: 401, 401: 200, 403: 200} {
+	for answer, want := range map[int32]int{
+		0: 401, 408: 401, 429: 401, 500: 401, 503: 401,
+		200: 200, 302: 200, 401: 200, 403: 200, 404: 200, 501: 200, // some providers never answer otherwise
+	} {
 		status.Store(answer)
 		token := fmt.Sprint("good-bob.", answer)
 		if to := i.obtain(t, node, token); strings.Contains(to, "temporarily_unavailable") != (want == 401) {

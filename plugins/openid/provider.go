@@ -202,7 +202,7 @@ func (p *provider) get(ctx context.Context, url, token string) ([]byte, error) {
 	switch s := resp.StatusCode; {
 	case s == http.StatusOK:
 		return io.ReadAll(resp.Body)
-	case !isRefusal(s):
+	case s < 400 || isTemporary(s):
 		return nil, fmt.Errorf("%s answers %s", url, resp.Status)
 	case token == "":
 		return nil, fmt.Errorf("%w: %s answers %s", errMetadata, url, resp.Status)
@@ -211,9 +211,9 @@ func (p *provider) get(ctx context.Context, url, token string) ([]byte, error) {
 	}
 }
 
-// isRefusal reports whether a status is a 4xx that a second try would not change.
-func isRefusal(status int) bool {
-	return status/100 == 4 && status != http.StatusTooManyRequests && status != http.StatusRequestTimeout
+// isTemporary reports whether a second try may get another status.
+func isTemporary(status int) bool {
+	return status >= 500 || status == http.StatusTooManyRequests || status == http.StatusRequestTimeout
 }
 
 // verifier returns a verifier for JWTs of the provider with this audience.
