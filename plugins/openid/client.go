@@ -106,7 +106,7 @@ func jwtClaims(token string) canon.Value {
 }
 
 // errOutage means that introspection may be able to judge a token later. Other errors may last for ever.
-var errOutage = errors.New("introspection is down (with an audience, or trusted_client_ids = *, it is not needed)")
+var errOutage = errors.New("introspection is down")
 
 // introspect asks the provider about a token (RFC 7662). Providers differ in where they take the
 // client's secret, so it tries the header if the form is refused.
