@@ -223,6 +223,8 @@ func randomOp(r *rand.Rand, now Timestamp) Op {
 		return Op{Type: OpErase, Name: []string{"u", "basicauth:a"}[r.Intn(2)], Members: []string{string([]Path{b, rec, rec.Parent()}[r.Intn(3)])}}
 	case 7, 8, 9:
 		return Op{Type: OpPurgeErased, Revision: Revision(r.Intn(3000)), Value: [][]byte{nil, {spaceJournal}, {spaceVersion}}[r.Intn(3)]}
+	case 10, 11:
+		return Op{Type: OpDropTombstone, Path: rec}
 	}
 	switch k := r.Intn(48); {
 	case k < 17:
@@ -298,7 +300,16 @@ func randomSeed(t *testing.T) int64 {
 func TestSameLogSameState(t *testing.T) {
 	seed := randomSeed(t)
 	r := rand.New(rand.NewSource(seed))
+	defer func() { stepRows = SweepRows }()
+	for _, stepRows = range []int{SweepRows, 5 + r.Intn(10), 15 + r.Intn(30)} {
+		t.Run(fmt.Sprint("steps of ", stepRows, " rows"), func(t *testing.T) { sameLogSameState(t, r, seed) })
+	}
+}
+
+func sameLogSameState(t *testing.T, r *rand.Rand, seed int64) {
 	log := randomLog(r, 1500)
+	epoch := 1000 + r.Intn(500) // late, because random revisions do not reach the next epoch
+	log[epoch] = entry(log[epoch].Index, epochTxn)
 	one := newNode(t) // one entry at a time, never restarted
 	nodes := []*node{openNode(t, vfs.NewMem()), openNode(t, vfs.NewMem()), openNode(t, vfs.NewMem())}
 	defer func() {

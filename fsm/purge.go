@@ -26,7 +26,7 @@ type rewrite struct {
 // can be empty on one node and not on another.
 func (s *erasures) purgeStep(it *pebble.Iterator, from []byte, upTo Revision) (changes []rewrite, next []byte, err error) {
 	ok := it.SeekGE(from)
-	for n, size := 0, 0; ok && err == nil && n < SweepRows && size < purgeBytes; {
+	for n, size := 0, 0; ok && err == nil && n < stepRows && size < purgeBytes; {
 		k, v := it.Key(), it.Value()
 		var now rewrite
 		var changed bool

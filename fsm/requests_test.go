@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"reflect"
 	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
 // requestIDs has the two kinds of ids, by a number.
@@ -173,13 +175,16 @@ func TestAllRowsCountForTheWindow(t *testing.T) {
 func TestAnIDThatWasAnAliasIsKnownWithAndWithoutARestart(t *testing.T) {
 	first, second := put("/buckets/a", 1, `{}`), put("/buckets/b", 1, `{}`)
 	first.RequestID, first.RequestAlias, second.RequestID = []byte("id"), []byte("x"), []byte("x")
-	running, restored := newNode(t), newNode(t)
+	running, restarted := newNode(t), openNode(t, vfs.NewMem())
 	running.apply(first)
-	running.snapshot(1)
-	restored.installFrom(running)
+	restarted.apply(first)
+	restarted.snapshot(1)
+	_ = restarted.st.Close()
+	restarted = openNode(t, restarted.fs)
+	defer restarted.st.Close()
 	running.apply(second)
-	restored.apply(second)
-	if rows := differingRows(restored, running); rows != "" {
+	restarted.apply(second)
+	if rows := differingRows(restarted, running); rows != "" {
 		t.Error(rows)
 	}
 }

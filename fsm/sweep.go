@@ -10,6 +10,9 @@ import (
 // SweepRows is the largest number of rows that one OpSweep looks at.
 const SweepRows = 1000
 
+// stepRows is SweepRows. Only a test lowers it, because small states seldom reach the limit.
+var stepRows = SweepRows
+
 // sweeper finds rows that nothing refers to any more. Cascades leave them, because there may be
 // any number of them. Apply and Views both use it.
 type sweeper struct {
@@ -31,7 +34,7 @@ func (s *sweeper) step(from []byte) (gone [][]byte, next []byte, err error) {
 	}
 	lists := map[Path]ListInfo{} // most rows belong to few lists
 	ok := it.SeekGE(from)
-	for n := 0; ok && err == nil && n < SweepRows; n++ {
+	for n := 0; ok && err == nil && n < stepRows; n++ {
 		var left bool
 		switch k := it.Key(); k[0] {
 		case spaceMember:

@@ -270,7 +270,7 @@ func (s *treeStep) planHolds(it *pebble.Iterator) error {
 
 // sweepTrees goes on with t and with the trees behind it, for SweepRows rows.
 func (a *applier) sweepTrees(t *tree, frugal bool) (err error) {
-	for left := SweepRows; t != nil && left > 0 && err == nil; {
+	for left := stepRows; t != nil && left > 0 && err == nil; {
 		var absorbed int
 		if absorbed, err = a.absorb(t, left/2); err != nil {
 			return err

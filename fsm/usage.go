@@ -295,7 +295,7 @@ func (a *applier) countOldRows() error {
 	}
 	var rows []Object // the batch is not changed while it is read
 	ok, size := it.First(), 0
-	for n := 0; ok && err == nil && n < SweepRows && size < countedBytes; n++ {
+	for n := 0; ok && err == nil && n < stepRows && size < countedBytes; n++ {
 		if it.Key()[0] == spaceObject && string(it.Key()) >= string(gap) {
 			ok = it.SeekGE(ids)
 			continue
