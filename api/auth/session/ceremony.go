@@ -29,6 +29,10 @@ const (
 	maxPublicKey = 600
 )
 
+// anyKeyOrder accepts the authenticators that do not sort the keys of their CBOR maps. Nothing here
+// depends on the order: a signature covers the bytes as they were sent.
+var anyKeyOrder = protocol.WithResponsePolicy(protocol.ResponsePolicy{AllowNonCanonicalKeyOrder: true})
+
 // ceremony is what finish has to know of begin. Anybody may begin one, so the server stores nothing:
 // the client gets it with a signature, and sends it back.
 type ceremony struct {
@@ -152,7 +156,7 @@ func (p *Passkeys) register(r *plugins.RouteRequest, c *ceremony, sent *proof) (
 	}
 	k := &passkey{User: r.UserID, Stamp: ring.stamp, Name: sent.Name, Created: r.Now, Sudo: !r.BySession, Strong: by != nil && by.Strong}
 	var made *webauthn.Credential
-	parsed, err := protocol.ParseCredentialCreationResponseBytes(sent.Credential)
+	parsed, err := protocol.ParseCredentialCreationResponseBytes(sent.Credential, anyKeyOrder)
 	if err == nil {
 		// Any make of authenticator will do, so a stranger's certificates are not even read.
 		attestation := &parsed.Response.AttestationObject
@@ -187,7 +191,7 @@ func (p *Passkeys) register(r *plugins.RouteRequest, c *ceremony, sent *proof) (
 var errWrongPasskey = &plugins.Error{Status: http.StatusUnauthorized, Message: "This passkey was not accepted."}
 
 func (p *Passkeys) signIn(r *plugins.RouteRequest, c *ceremony, sent *proof) (*plugins.RoutePlan, error) {
-	parsed, err := protocol.ParseCredentialRequestResponseBytes(sent.Credential)
+	parsed, err := protocol.ParseCredentialRequestResponseBytes(sent.Credential, anyKeyOrder)
 	if err != nil {
 		return nil, invalid("data.credential", err.Error())
 	}

@@ -40,6 +40,7 @@ type device struct {
 	key            ed25519.PrivateKey
 	origin, handle string
 	flags, counter byte
+	unsorted       bool // the keys of its CBOR maps are not in the canonical order
 }
 
 // ceremony begins one, and returns the body that finishes it.
@@ -63,8 +64,12 @@ func (d *device) ceremony(purpose string, headers ...string) string {
 	response := fmt.Sprintf(`"authenticatorData":%q,"userHandle":%q,"signature":%q`, text(data), d.handle, text(ed25519.Sign(d.key, slices.Concat(data, sum[:]))))
 	if purpose == "register" { // in CBOR: the key, and around all an attestation of the format "none"
 		d.handle, data[32] = begun.Data.Options.User.ID, d.flags|0x40
-		data = slices.Concat(data, make([]byte, 17), []byte{16}, id, []byte("\xa4\x01\x01\x03\x27\x20\x06\x21\x58\x20"), []byte(d.key[32:]))
-		response = fmt.Sprintf(`"attestationObject":%q`, text(slices.Concat([]byte("\xa3\x63fmt\x64none\x67attStmt\xa0\x68authData\x58"), []byte{byte(len(data))}, data)))
+		key, object := "\xa4\x01\x01\x03\x27", "\xa3\x63fmt\x64none\x67attStmt\xa0"
+		if d.unsorted {
+			key, object = "\xa4\x03\x27\x01\x01", "\xa3\x67attStmt\xa0\x63fmt\x64none"
+		}
+		data = slices.Concat(data, make([]byte, 17), []byte{16}, id, []byte(key+"\x20\x06\x21\x58\x20"), []byte(d.key[32:]))
+		response = fmt.Sprintf(`"attestationObject":%q`, text(slices.Concat([]byte(object+"\x68authData\x58"), []byte{byte(len(data))}, data)))
 	}
 	return fmt.Sprintf(`{"data":{"state":%q,"name":"phone","credential":{"id":%q,"rawId":%q,"type":"public-key","response":{"clientDataJSON":%q,%s}}}}`,
 		begun.Data.State, text(id), text(id), text(client), response)
@@ -115,6 +120,14 @@ func TestAPasskeyWorksAfterItIsSynced(t *testing.T) {
 	for _, d.flags = range []byte{5 | 0x18, 5} { // with "backup eligible" and "backed up", and without
 		d.Token("", finish, d.ceremony("sign-in"))
 	}
+}
+
+func TestAnAuthenticatorNeedNotSortItsKeys(t *testing.T) {
+	d, _ := newDevice(t, hashes{"alice": "1", "bob": "2"})
+	d.unsorted = true
+	_, by := d.SignIn("bob")
+	d.Want(201, "", "", finish, d.ceremony("register", by...), by...)
+	d.Want(200, `"id":"account:bob"`, "", "GET /", "", d.Token("", finish, d.ceremony("sign-in"))...)
 }
 
 func TestPasskeysComeAndGo(t *testing.T) {
