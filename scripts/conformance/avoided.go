@@ -22,7 +22,7 @@ var avoided = []avoidance{
 	{"lists of all buckets, and system.Authenticated as a member of a group", "", "sequences that run meanwhile would see each other"},
 	{"paths with /batch in a batch", "", "Kinto refuses any path with these letters (scenario: a path with /batch in it)"},
 	{"numbers of more than 15 digits and a fraction", "", "Kinto's parser is not exact (scenario: numbers with more digits than a double has)"},
-	{"sorting and comparing by ids that a server drew", "", "two servers draw other ids, so their order differs"},
+	{"sorting, comparing and matching ids that a server drew", "", "two servers draw other ids, so their order and their letters differ"},
 	{"reading on after the time of a list that nobody wrote", "", "Kinto gives it at the first read, quinto when its parent is made: the sequence ends there, and what makes a parent writes into its lists (scenarios: lists have no permissions, a 412 for a missing object in a list that nobody wrote)"},
 	{"data.deleted = true", "memory", "the memory backend does not count such objects, PostgreSQL does"},
 	{"like_ on other fields than texts and ids", "memory", "the memory backend answers 500 for values that are no text"},

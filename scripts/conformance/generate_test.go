@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
 	"reflect"
@@ -27,6 +28,21 @@ func TestASequenceIsDecidedByItsSeed(t *testing.T) {
 	}
 	if reflect.DeepEqual(generate(1, "memory").steps, generate(2, "memory").steps) {
 		t.Error("two seeds gave one sequence")
+	}
+}
+
+// "A*" matches one UUID in 16, so two servers that are both right would differ.
+func TestNoPatternIsTriedOnIDsThatAServerDrew(t *testing.T) {
+	for _, backend := range []string{"memory", "postgresql"} {
+		for _, drawn := range []bool{false, true} {
+			m, tried := &maker{r: rand.New(rand.NewPCG(1, 26)), backend: backend, drawn: drawn}, false
+			for range 5000 {
+				tried = tried || m.filter("record")[0] == "like_id"
+			}
+			if tried == drawn {
+				t.Errorf("%s, ids are drawn: %v, like_id is tried: %v", backend, drawn, tried)
+			}
+		}
 	}
 }
 

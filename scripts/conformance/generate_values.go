@@ -243,6 +243,9 @@ func (m *maker) filter(kind string) [2]string {
 		if memory {
 			field = pick(m, []string{"id", "id", "s"})
 		}
+		if m.drawn && field == "id" {
+			field = "s"
+		}
 		return [2]string{op + field, pick(m, likes)}
 	case "contains_", "contains_any_":
 		if memory {
