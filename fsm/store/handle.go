@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
 // Handle is a counted reference to one database. If an installation replaces the database, it
@@ -16,6 +17,7 @@ type Handle struct {
 	s          *Store
 	db         *pebble.DB
 	paced      *pacedFS
+	folder     vfs.File // of orderedFS
 	retired    retired
 	n          uint64 // number of the database
 	refs       atomic.Int64
@@ -58,7 +60,7 @@ func (h *Handle) Release() {
 	}
 	h.paced.db.Store(nil)
 	h.retired.close()
-	h.err = h.db.Close()
+	h.err = errors.Join(h.db.Close(), h.folder.Close())
 	if h.superseded.Load() {
 		h.err = errors.Join(h.err, h.s.fs.RemoveAll(h.s.path(dbName(h.n))))
 	}
@@ -83,15 +85,20 @@ func (s *Store) openDB(n uint64, mustExist bool) (*Handle, error) {
 	if options.FS = paced; s.opts.Exit != nil {
 		options.FS = exitingFS{paced, s.path(dbName(n)), options.Logger}
 	}
-	db, err := pebble.Open(s.path(dbName(n)), options)
+	ordered, err := newOrderedFS(options.FS, s.path(dbName(n)))
 	if err != nil {
 		return nil, fmt.Errorf("store: open database: %w", err)
 	}
+	options.FS = ordered
+	db, err := pebble.Open(s.path(dbName(n)), options)
+	if err != nil {
+		return nil, fmt.Errorf("store: open database: %w", errors.Join(err, ordered.folder.Close()))
+	}
 	if err := checkSequence(db); err != nil {
-		return nil, fmt.Errorf("store: open database: %w", errors.Join(err, db.Close()))
+		return nil, fmt.Errorf("store: open database: %w", errors.Join(err, db.Close(), ordered.folder.Close()))
 	}
 	paced.db.Store(db)
-	h := &Handle{s: s, db: db, paced: paced, n: n, done: make(chan struct{})}
+	h := &Handle{s: s, db: db, paced: paced, folder: ordered.folder, n: n, done: make(chan struct{})}
 	h.refs.Store(1)
 	s.mu.Lock()
 	s.handles[h] = struct{}{}
