@@ -90,6 +90,7 @@ func (s *Store) openDB(n uint64, mustExist bool) (*Handle, error) {
 		return nil, fmt.Errorf("store: open database: %w", err)
 	}
 	options.FS = ordered
+	guardReads(options)
 	db, err := pebble.Open(s.path(dbName(n)), options)
 	if err != nil {
 		return nil, fmt.Errorf("store: open database: %w", errors.Join(err, ordered.folder.Close()))

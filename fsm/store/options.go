@@ -185,7 +185,9 @@ func separateSpaces(o *pebble.Options) {
 		if large.Load() && len(start) > 0 && start[0] < ownTables {
 			end = []byte{start[0] + 1}
 		}
-		return pebble.SpanPolicy{}, end, nil
+		// Otherwise older versions of a key go to blocks of their own. If a compaction cannot read such
+		// a block, Pebble 2.1 may write an empty value (its issue 6253).
+		return pebble.SpanPolicy{DisableValueSeparationBySuffix: true}, end, nil
 	}
 }
 
