@@ -1,17 +1,21 @@
 package store
 
 import (
+	"bytes"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 )
 
 // The nine crash points, and which snapshot a restart must find: the old state has the entries
@@ -187,5 +191,62 @@ func TestPowerCutAtRandomMoments(t *testing.T) {
 		if left != nil {
 			fs = left
 		}
+	}
+}
+
+// After such a start, Pebble's next one begins no manifest, and its checkpoints had an empty one.
+func TestASnapshotCanBeSentAfterAStartThatFailedHalfway(t *testing.T) {
+	disk := vfs.NewMem()
+	s := mustOpen(t, testOptions(disk, testDir))
+	apply(t, s, 1, 5, "a")
+	snapshot(t, s, 5, 1)
+	mustClose(t, s)
+	if _, err := Open(testOptions(errorfs.Wrap(disk, errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if op.Kind.ReadOrWrite() == errorfs.OpIsWrite && op.Kind != errorfs.OpRemove && strings.HasSuffix(op.Path, ".log") {
+			return syscall.ENOSPC
+		}
+		return nil
+	})), testDir)); err == nil {
+		t.Fatal("the start has not failed")
+	}
+	meta, data := stream(t, mustOpen(t, testOptions(disk, testDir)))
+	follower := mustOpen(t, testOptions(vfs.NewMem(), testDir))
+	check(t, follower.install(bytes.NewReader(data), meta, func(*Handle) error { return nil }))
+	if got := entries(t, follower); got != want(1, 5, "a") {
+		t.Error(got)
+	}
+}
+
+// An install has renamed CURRENT, but not synced that. The next start removes the old database, and
+// only this removal reaches the disk.
+func TestTheOldDatabaseStaysUntilTheSwitchIsDurable(t *testing.T) {
+	leader := mustOpen(t, testOptions(vfs.NewMem(), testDir))
+	apply(t, leader, 1, 9, "a")
+	snapshot(t, leader, 9, 1)
+	meta, data := stream(t, leader)
+	var failing atomic.Bool
+	var left *vfs.MemFS
+	disk := vfs.NewCrashableMem()
+	o := testOptions(errorfs.Wrap(disk, errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if op.Kind == errorfs.OpFileSync && op.Path == testDir && failing.Load() {
+			return syscall.EIO
+		} else if op.Kind == errorfs.OpRemoveAll && strings.HasSuffix(op.Path, dbName(1)) {
+			left = disk.CrashClone(vfs.CrashCloneCfg{})
+			return left.RemoveAll(op.Path)
+		}
+		return nil
+	})), testDir)
+	o.Crash = func(point string) { failing.CompareAndSwap(false, point == "during_swap") }
+	s := mustOpen(t, o)
+	apply(t, s, 1, 5, "a")
+	snapshot(t, s, 5, 1)
+	if err := s.install(bytes.NewReader(data), meta, func(*Handle) error { return nil }); !errors.Is(err, ErrBroken) {
+		t.Fatal(err)
+	}
+	mustClose(t, s)
+	failing.Store(false)
+	mustClose(t, mustOpen(t, o))
+	if got := entries(t, mustOpen(t, testOptions(left, testDir))); got != want(1, 9, "a") {
+		t.Error(got)
 	}
 }

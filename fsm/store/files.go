@@ -126,6 +126,11 @@ func realPath(fsys vfs.FS, dir string) string {
 // are not installed, checkpoints, and a half-written CURRENT. It keeps names that it does not
 // know.
 func sweep(fsys vfs.FS, dir, live string) error {
+	// A process may have ended between the rename of CURRENT and its sync. Until then, a power cut
+	// brings the old database back.
+	if err := syncDir(fsys, dir); err != nil {
+		return err
+	}
 	names, err := fsys.List(dir)
 	if err != nil {
 		return err

@@ -91,12 +91,9 @@ func (s *Store) openDB(n uint64, mustExist bool) (*Handle, error) {
 	}
 	options.FS = ordered
 	guardReads(options)
-	db, err := pebble.Open(s.path(dbName(n)), options)
+	db, err := openWithManifest(s.path(dbName(n)), options)
 	if err != nil {
 		return nil, fmt.Errorf("store: open database: %w", errors.Join(err, ordered.folder.Close()))
-	}
-	if err := checkSequence(db); err != nil {
-		return nil, fmt.Errorf("store: open database: %w", errors.Join(err, db.Close(), ordered.folder.Close()))
 	}
 	paced.db.Store(db)
 	h := &Handle{s: s, db: db, paced: paced, folder: ordered.folder, n: n, done: make(chan struct{})}
@@ -105,6 +102,25 @@ func (s *Store) openDB(n uint64, mustExist bool) (*Handle, error) {
 	s.handles[h] = struct{}{}
 	s.mu.Unlock()
 	return h, nil
+}
+
+// openWithManifest opens a database whose manifest is whole, and was begun by this process. Pebble 2.1
+// begins none if the start before this one ended halfway, and its checkpoints then have an empty
+// manifest until the next flush (its issue 6254).
+func openWithManifest(dir string, options *pebble.Options) (*pebble.DB, error) {
+	var begun atomic.Bool
+	options.EventListener.ManifestCreated = func(pebble.ManifestCreateInfo) { begun.Store(true) }
+	db, err := pebble.Open(dir, options)
+	if err != nil {
+		return nil, err
+	}
+	if err = checkSequence(db); err == nil && !begun.Load() {
+		err = db.Flush() // it writes no table, so it does not wait for room
+	}
+	if err != nil {
+		return nil, errors.Join(err, db.Close())
+	}
+	return db, nil
 }
 
 // checkSequence refuses a database whose tables have sequence numbers that it would use again.
