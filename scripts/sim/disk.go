@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"math/rand/v2"
 	"strings"
@@ -80,7 +81,7 @@ var errDisk = errors.New("simulated error of the disk")
 
 // files returns the file system for one boot.
 func (d *disk) files(dead <-chan struct{}) vfs.FS {
-	return errorfs.Wrap(d.mem, errorfs.InjectorFunc(func(op errorfs.Op) error {
+	return errorfs.Wrap(betweenCrashes{d.mem, &d.mu}, errorfs.InjectorFunc(func(op errorfs.Op) error {
 		if op.Kind.ReadOrWrite() == errorfs.OpIsRead || op.Kind == errorfs.OpFileClose || op.Kind == errorfs.OpLock {
 			return nil
 		}
@@ -112,6 +113,34 @@ func (d *disk) files(dead <-chan struct{}) vfs.FS {
 		}
 		return nil
 	}))
+}
+
+// betweenCrashes keeps a crash out of the three methods of vfs.MemFS that take its read lock twice.
+// CrashClone asks for the write lock, so between the two it would wait for ever, and so would they.
+type betweenCrashes struct {
+	vfs.FS
+	mu *sync.Mutex // held during a crash
+}
+
+// Link implements vfs.FS.
+func (fs betweenCrashes) Link(from, to string) error {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	return fs.FS.Link(from, to)
+}
+
+// Lock implements vfs.FS.
+func (fs betweenCrashes) Lock(name string) (io.Closer, error) {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	return fs.FS.Lock(name)
+}
+
+// ReuseForWrite implements vfs.FS.
+func (fs betweenCrashes) ReuseForWrite(from, to string, category vfs.DiskWriteCategory) (vfs.File, error) {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	return fs.FS.ReuseForWrite(from, to, category)
 }
 
 // logFile is the durable Raft log of a machine.
