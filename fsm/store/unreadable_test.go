@@ -54,45 +54,53 @@ func (f badFile) ReadAt(p []byte, start int64) (int, error) {
 	return n, err
 }
 
-// Each access of the compactions is spoilt in turn, in a child process, because that may end.
+const jobOfChild = "QUINTO_TEST_BAD_READ"
+
 func TestABadReadDuringAScrubLosesNoRow(t *testing.T) {
-	const jobOfChild = "QUINTO_TEST_BAD_READ"
 	if job := os.Getenv(jobOfChild); job != "" {
 		scrubWithBadRead(t, job)
 		return
 	}
-	exits := 0
-	for _, fault := range []string{"open", "read", "flip"} {
-		for n, out := 1, ""; !strings.Contains(out, "no fault is left"); n++ {
-			if n > 100 {
-				t.Fatalf("%s: too many accesses: %.500s", fault, out)
+	spoilEachAccess(t, "open")
+	for _, fault := range []string{"read", "flip"} {
+		// Pebble's goroutines decide which reads a compaction does, so a round can miss the harmful one.
+		for round := 1; !spoilEachAccess(t, fault) && !t.Failed(); round++ {
+			if round == 50 {
+				t.Fatalf("%s: no child has ended, so the read that unreadable.go guards was not tried", fault)
 			}
-			o := testOptions(nil, t.TempDir())
-			s := mustOpen(t, o)
-			apply(t, s, 1, 30, "a")
-			snapshot(t, s, 30, 1)
-			mustClose(t, s)
-			child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$")
-			child.Env = append(os.Environ(), fmt.Sprintf("%s=%s %d %q", jobOfChild, fault, n, o.Dir))
-			text, err := child.CombinedOutput()
-			if out = string(text); strings.Contains(out, "exit: ") {
-				exits++
-			} else if err != nil {
-				t.Fatalf("%s %d: %v: %.500s", fault, n, err, out)
-			}
-			if s, err = Open(o); err != nil {
-				t.Errorf("%s %d: %v", fault, n, err)
-				continue
-			}
-			if got := entries(t, s); got != want(1, 30, "a") {
-				t.Errorf("%s %d: left are %q", fault, n, got)
-			}
-			mustClose(t, s)
 		}
 	}
-	if exits == 0 {
-		t.Error("no child has ended: if Pebble now reports these errors, delete unreadable.go")
+}
+
+// spoilEachAccess spoils each access of a scrub's compactions in turn, in a child process, and checks
+// the rows. It reports whether the store has ended a child.
+func spoilEachAccess(t *testing.T, fault string) (ended bool) {
+	for n, out := 1, ""; !strings.Contains(out, "no fault is left"); n++ {
+		if n > 100 {
+			t.Fatalf("%s: too many accesses: %.500s", fault, out)
+		}
+		o := testOptions(nil, t.TempDir())
+		s := mustOpen(t, o)
+		apply(t, s, 1, 30, "a")
+		snapshot(t, s, 30, 1)
+		mustClose(t, s)
+		child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$")
+		child.Env = append(os.Environ(), fmt.Sprintf("%s=%s %d %q", jobOfChild, fault, n, o.Dir))
+		text, err := child.CombinedOutput()
+		if out = string(text); strings.Contains(out, "exit: ") {
+			ended = true
+		} else if err != nil {
+			t.Fatalf("%s %d: %v: %.500s", fault, n, err, out)
+		}
+		if s, err = Open(o); err != nil {
+			t.Fatalf("%s %d: %v", fault, n, err)
+		}
+		if got := entries(t, s); got != want(1, 30, "a") {
+			t.Errorf("%s %d: left are %q", fault, n, got)
+		}
+		mustClose(t, s)
 	}
+	return ended
 }
 
 func scrubWithBadRead(t *testing.T, job string) {
@@ -100,6 +108,7 @@ func scrubWithBadRead(t *testing.T, job string) {
 	_, err := fmt.Sscanf(job, "%s %d %q", &fs.fault, &n, &dir)
 	check(t, err)
 	o := testOptions(fs, dir)
+	o.CacheBytes = 1 // or Pebble's statistics may read a block first, and the compaction would not
 	o.Exit = func(why error) { fmt.Println("exit:", why); os.Exit(1) }
 	s := mustOpen(t, o)
 	fs.n.Store(n)
