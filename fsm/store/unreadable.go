@@ -1,70 +1,78 @@
 package store
 
 import (
-	"bytes"
-	"runtime/debug"
+	"sync"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// exitIfSwallowed ends the process at the one error that Pebble 2.1 does not notice. If a compaction
-// cannot read its first range key, which only Scrub writes, it takes its input for empty and deletes
-// all of it (https://github.com/cockroachdb/pebble/issues/6283). Nothing else can stop it, and only
-// the stack tells that read from others, which may fail without harm.
-func exitIfSwallowed(log pebble.Logger, err error) {
+// guardedFS ends the process if anybody fails to read a table while it is compacted. If a compaction
+// of Pebble 2.1 cannot get its first range key, it takes its input for empty and deletes all of it
+// (https://github.com/cockroachdb/pebble/issues/6283), and nothing else can stop it. The error need
+// not be its own: all who wait for a table to be opened get the error of the one who opens it.
+type guardedFS struct {
+	vfs.FS
+	log    pebble.Logger
+	inputs sync.Map // the keys are the file names of the tables that are being compacted
+}
+
+// guardReads puts a guardedFS into the options. It also learns of wrong checksums.
+func guardReads(o *pebble.Options) {
+	fs := &guardedFS{FS: o.FS, log: o.Logger}
+	o.FS = fs
+	o.AddEventListener(pebble.EventListener{
+		CompactionBegin: func(i pebble.CompactionInfo) { eachInput(i, func(name string) { fs.inputs.Store(name, nil) }) },
+		CompactionEnd:   func(i pebble.CompactionInfo) { eachInput(i, func(name string) { fs.inputs.Delete(name) }) },
+		DataCorruption:  func(i pebble.DataCorruptionInfo) { fs.check(i.Path, i.Details) },
+	})
+}
+
+func eachInput(i pebble.CompactionInfo, do func(name string)) {
+	for _, level := range i.Input {
+		for _, table := range level.Tables {
+			do(table.FileNum.String() + ".sst")
+		}
+	}
+}
+
+func (fs *guardedFS) check(path string, err error) {
 	if err == nil {
 		return
 	}
-	stack := debug.Stack()
-	if bytes.Contains(stack, []byte("compact.(*Iter).First")) && bytes.Contains(stack, []byte("keyspanimpl.")) {
-		log.Fatalf("a compaction cannot read a table: %v", err)
+	if _, compacted := fs.inputs.Load(fs.PathBase(path)); compacted {
+		fs.log.Fatalf("a compaction cannot read a table: %v", err)
 	}
-}
-
-// guardedFS passes the errors of reading to exitIfSwallowed.
-type guardedFS struct {
-	vfs.FS
-	log pebble.Logger
-}
-
-// guardReads lets exitIfSwallowed see the errors of a database's files, and its wrong checksums.
-func guardReads(o *pebble.Options) {
-	report := o.EventListener.DataCorruption
-	o.EventListener.DataCorruption = func(i pebble.DataCorruptionInfo) {
-		report(i)
-		exitIfSwallowed(o.Logger, i.Details)
-	}
-	o.FS = guardedFS{o.FS, o.Logger}
 }
 
 // Unwrap implements vfs.FS.
-func (fs guardedFS) Unwrap() vfs.FS { return fs.FS }
+func (fs *guardedFS) Unwrap() vfs.FS { return fs.FS }
 
 // Open implements vfs.FS.
-func (fs guardedFS) Open(name string, options ...vfs.OpenOption) (vfs.File, error) {
+func (fs *guardedFS) Open(name string, options ...vfs.OpenOption) (vfs.File, error) {
 	file, err := fs.FS.Open(name, options...)
-	if exitIfSwallowed(fs.log, err); err != nil {
+	if fs.check(name, err); err != nil {
 		return nil, err
 	}
-	return guardedFile{file, fs.log}, nil
+	return guardedFile{file, fs, name}, nil
 }
 
 type guardedFile struct {
 	vfs.File
-	log pebble.Logger
+	fs   *guardedFS
+	name string
 }
 
 // ReadAt implements io.ReaderAt.
 func (f guardedFile) ReadAt(p []byte, start int64) (int, error) {
 	n, err := f.File.ReadAt(p, start)
-	exitIfSwallowed(f.log, err)
+	f.fs.check(f.name, err)
 	return n, err
 }
 
 // Stat implements vfs.File.
 func (f guardedFile) Stat() (vfs.FileInfo, error) {
 	info, err := f.File.Stat()
-	exitIfSwallowed(f.log, err)
+	f.fs.check(f.name, err)
 	return info, err
 }

@@ -2,6 +2,7 @@ package store
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 )
 
 // badRead spoils one access to a table: the n-th of those that have a function on their stack.
@@ -61,14 +63,54 @@ func TestABadReadDuringAScrubLosesNoRow(t *testing.T) {
 		scrubWithBadRead(t, job)
 		return
 	}
-	spoilEachAccess(t, "open")
-	for _, fault := range []string{"read", "flip"} {
-		// Pebble's goroutines decide which reads a compaction does, so a round can miss the harmful one.
-		for round := 1; !spoilEachAccess(t, fault) && !t.Failed(); round++ {
-			if round == 50 {
-				t.Fatalf("%s: no child has ended, so the read that unreadable.go guards was not tried", fault)
-			}
+	for _, fault := range []string{"open", "read", "flip"} {
+		// Tables are often open already, so that no such fault is met.
+		if ended := spoilEachAccess(t, fault); !ended && fault != "open" {
+			t.Errorf("%s: no child has ended", fault)
 		}
+	}
+}
+
+// fatalCounter lets the process go on.
+type fatalCounter struct {
+	quietLogger
+	calls atomic.Int64
+}
+
+func (l *fatalCounter) Fatalf(string, ...any) { l.calls.Add(1) }
+
+// A compaction that needs a table while a reader opens it gets that reader's error.
+func TestABadReadOfAnybodyIsFatalOnlyWhileTheTableIsCompacted(t *testing.T) {
+	var db *pebble.DB
+	var compacting atomic.Bool
+	log, key := new(fatalCounter), []byte("a")
+	fs := badRead{vfs.NewMem(), "pebble/v2.(*DB).Get", "read", new(atomic.Int64)}
+	failRead := func(when string, want int64) {
+		fs.n.Store(1)
+		if _, _, err := db.Get(key); !errors.Is(err, syscall.EIO) || log.calls.Swap(0) != want {
+			t.Errorf("%s: %v, and not %d fatal errors", when, err, want)
+		}
+	}
+	s := mustOpen(t, Options{FS: vfs.NewMem(), Dir: testDir, CacheBytes: 1})
+	o := s.pebbleOptions(false)
+	o.Logger, o.FS = log, errorfs.Wrap(fs, errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if op.Kind == errorfs.OpCreate && strings.HasSuffix(op.Path, ".sst") && compacting.Swap(false) {
+			failRead("during the compaction", 1)
+		}
+		return nil
+	}))
+	guardReads(o)
+	db, err := pebble.Open(testDir, o)
+	check(t, err)
+	defer func() { check(t, db.Close()) }()
+	check(t, errors.Join(db.Set(key, nil, pebble.NoSync), db.Compact(t.Context(), key, []byte("b"), false)))
+	failRead("after the table was moved", 0)
+	check(t, errors.Join(db.Set(key, nil, pebble.NoSync), db.Flush()))
+	failRead("before the compaction", 0)
+	compacting.Store(true)
+	check(t, db.Compact(t.Context(), key, []byte("b"), false))
+	if compacting.Load() {
+		t.Error("the compaction has written no table")
 	}
 }
 
