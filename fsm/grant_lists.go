@@ -107,7 +107,7 @@ func (v *View) grantedIn(it *pebble.Iterator, n grantList, f func(p Path, permis
 			return false, err
 		}
 	}
-	return true, nil
+	return true, it.Error() // the next seek would forget it
 }
 
 // Limits of what the event of a cascade says about the principals that the deleted objects

@@ -55,6 +55,7 @@ func (s *sweeper) step(from []byte) (gone [][]byte, next []byte, err error) {
 			// Without the limit, each seek would pass over everything behind the prefix that
 			// was deleted recently.
 			found := grants.SeekGEWithLimit(prefix, prefixEnd(prefix)) == pebble.IterValid
+			err = grants.Error() // the next seek would forget it
 			left = !found || !bytes.HasPrefix(grants.Key(), prefix)
 		default:
 			ok = it.SeekGE([]byte{k[0] + 1})
