@@ -1,10 +1,20 @@
 package store
 
 import (
+	"errors"
+	"slices"
 	"sync"
+	"syscall"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+// A compaction waits for a free file descriptor up to descriptorTries times descriptorPause.
+const (
+	descriptorTries = 100
+	descriptorPause = 100 * time.Millisecond
 )
 
 // guardedFS ends the process if anybody fails to read a table while it is compacted. If a compaction
@@ -36,11 +46,13 @@ func eachInput(i pebble.CompactionInfo, do func(name string)) {
 	}
 }
 
+func (fs *guardedFS) compacted(path string) bool {
+	_, found := fs.inputs.Load(fs.PathBase(path))
+	return found
+}
+
 func (fs *guardedFS) check(path string, err error) {
-	if err == nil {
-		return
-	}
-	if _, compacted := fs.inputs.Load(fs.PathBase(path)); compacted {
+	if err != nil && fs.compacted(path) {
 		fs.log.Fatalf("a compaction cannot read a table: %v", err)
 	}
 }
@@ -51,6 +63,13 @@ func (fs *guardedFS) Unwrap() vfs.FS { return fs.FS }
 // Open implements vfs.FS.
 func (fs *guardedFS) Open(name string, options ...vfs.OpenOption) (vfs.File, error) {
 	file, err := fs.FS.Open(name, options...)
+	if err != nil && slices.Contains(options, vfs.SequentialReadsOption) {
+		return nil, err // only for reading ahead: Pebble goes on with the file that it has
+	}
+	for n := 0; n < descriptorTries && (errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)) && fs.compacted(name); n++ {
+		time.Sleep(descriptorPause)
+		file, err = fs.FS.Open(name, options...)
+	}
 	if fs.check(name, err); err != nil {
 		return nil, err
 	}

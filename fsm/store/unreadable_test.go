@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -31,7 +32,7 @@ func (fs badRead) hits(fault string) bool {
 
 func (fs badRead) Open(name string, options ...vfs.OpenOption) (vfs.File, error) {
 	if fs.hits("open") {
-		return nil, syscall.EMFILE
+		return nil, syscall.EIO
 	}
 	file, err := fs.FS.Open(name, options...)
 	if err != nil {
@@ -181,5 +182,36 @@ func TestABadReadInACompactionEmptiesNoValueOfAReader(t *testing.T) {
 		check(t, closer.Close())
 		check(t, reader.Close())
 		h.Release()
+	}
+}
+
+// noFiles has no descriptor for a table: never for reading ahead, and otherwise as often as left says.
+type noFiles struct {
+	vfs.FS
+	left *atomic.Int64
+}
+
+func (fs noFiles) Open(name string, options ...vfs.OpenOption) (vfs.File, error) {
+	if slices.Contains(options, vfs.SequentialReadsOption) && strings.HasSuffix(name, ".sst") ||
+		bytes.Contains(debug.Stack(), []byte("compactAndWrite")) && fs.left.Add(-1) >= 0 {
+		return nil, &os.PathError{Op: "open", Path: name, Err: syscall.EMFILE}
+	}
+	return fs.FS.Open(name, options...)
+}
+
+func TestACompactionOutlastsAShortLackOfDescriptors(t *testing.T) {
+	fs, log := noFiles{vfs.NewMem(), new(atomic.Int64)}, new(fatalCounter)
+	o := mustOpen(t, testOptions(vfs.NewMem(), testDir)).pebbleOptions(false)
+	o.Logger, o.FS, o.DisableTableStats = log, fs, true // statistics would open the tables first
+	guardReads(o)
+	db, err := pebble.Open(testDir, o)
+	check(t, err)
+	defer func() { check(t, db.Close()) }()
+	fs.left.Store(3)
+	for range 2 {
+		check(t, errors.Join(db.Set([]byte("a"), nil, pebble.NoSync), db.Flush()))
+	}
+	if err := db.Compact(t.Context(), []byte("a"), []byte("b"), false); err != nil || log.calls.Load() > 0 || fs.left.Load() > 0 {
+		t.Errorf("%v, %d fatal errors, %d faults left", err, log.calls.Load(), fs.left.Load())
 	}
 }
