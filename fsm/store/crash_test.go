@@ -250,3 +250,16 @@ func TestTheOldDatabaseStaysUntilTheSwitchIsDurable(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+// The first start was killed after it had made the folders, and before it had synced their names.
+func TestFoldersOfAnInterruptedFirstStartOutliveAPowerCut(t *testing.T) {
+	const dir = "/var/quinto/db"
+	disk := vfs.NewCrashableMem()
+	check(t, disk.MkdirAll(dir, dirMode))
+	s := mustOpen(t, testOptions(disk, dir))
+	apply(t, s, 1, 5, "a")
+	snapshot(t, s, 5, 1)
+	if got := entries(t, mustOpen(t, testOptions(disk.CrashClone(vfs.CrashCloneCfg{}), dir))); got != want(1, 5, "a") {
+		t.Errorf("left are %q", got)
+	}
+}

@@ -90,6 +90,10 @@ func lockDir(fsys vfs.FS, dir string) (io.Closer, error) {
 	if err := makeDir(fsys, dir); err != nil {
 		return nil, fmt.Errorf("store: cannot create data directory %q: %w", dir, err)
 	}
+	// A start that was killed may have made any of the folders. Others may not be ours to sync.
+	for p := dir; fsys.PathDir(p) != p; p = fsys.PathDir(p) {
+		_ = syncDir(fsys, fsys.PathDir(p))
+	}
 	lock, err := fsys.Lock(fsys.PathJoin(realPath(fsys, dir), lockName))
 	if err == nil {
 		return lock, nil
