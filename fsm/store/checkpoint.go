@@ -2,14 +2,17 @@ package store
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/cespare/xxhash/v2"
 	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/raft"
 )
@@ -89,7 +92,7 @@ func (s *Store) OpenBackupOf(read func(*pebble.DB) error) (int64, io.ReadCloser,
 		func(h *Handle) error { return s.flush(h, 0) },
 		func() (raft.SnapshotMeta, error) { return raft.SnapshotMeta{Index: s.Applied()}, nil })
 	if err == nil {
-		if err = s.readCheckpoint(a.dir, read); err != nil {
+		if err = s.readOnly(a.dir, read); err != nil {
 			err = errors.Join(err, a.Close())
 		}
 	}
@@ -99,7 +102,8 @@ func (s *Store) OpenBackupOf(read func(*pebble.DB) error) (int64, io.ReadCloser,
 	return a.meta.Size, a, nil
 }
 
-func (s *Store) readCheckpoint(dir string, read func(*pebble.DB) error) error {
+// readOnly calls read with the database in dir, and changes none of its files.
+func (s *Store) readOnly(dir string, read func(*pebble.DB) error) error {
 	o := s.pebbleOptions(true)
 	o.ReadOnly = true
 	db, err := pebble.Open(dir, o)
@@ -172,7 +176,13 @@ func (a *archiveReader) advance() error {
 		a.part = bytes.NewReader(a.head.encode())
 	case i <= len(a.files):
 		f := a.files[i-1]
-		file, err := a.s.fs.Open(a.s.fs.PathJoin(a.dir, f.name), vfs.SequentialReadsOption)
+		path := a.s.fs.PathJoin(a.dir, f.name)
+		if strings.HasSuffix(f.name, ".sst") {
+			if err := a.s.checkTable(path); err != nil {
+				return fmt.Errorf("store: table %s: %w", f.name, err)
+			}
+		}
+		file, err := a.s.fs.Open(path, vfs.SequentialReadsOption)
 		if err != nil {
 			return err
 		}
@@ -184,6 +194,32 @@ func (a *archiveReader) advance() error {
 		return io.EOF
 	}
 	return nil
+}
+
+// checkTable compares each block of a table with its checksum, which keeps damage out of backups and
+// other nodes: the checksum of a stream only covers what was read. Damage is reported as if a reader
+// of the database had met it.
+func (s *Store) checkTable(path string) error {
+	file, err := s.fs.Open(path, vfs.SequentialReadsOption)
+	if err != nil {
+		return err
+	}
+	readable, err := sstable.NewSimpleReadable(file)
+	if err != nil {
+		return errors.Join(err, file.Close())
+	}
+	o := s.pebbleOptions(true)
+	o.EnsureDefaults()
+	table, err := sstable.NewReader(context.Background(), readable, o.MakeReaderOptions())
+	if err != nil {
+		err = errors.Join(err, readable.Close())
+	} else {
+		err = errors.Join(table.ValidateBlockChecksums(), table.Close())
+	}
+	if pebble.IsCorruptionError(err) {
+		s.opts.OnEvent(Event{EventCorruption, fmt.Errorf("%s: %w", path, err)})
+	}
+	return err
 }
 
 // exactReader reads n bytes and fails if its reader has fewer.

@@ -52,3 +52,34 @@ func TestCutManifestHidesNoRows(t *testing.T) {
 		}
 	}
 }
+
+// Pebble takes a wrong checksum for the end of the manifest, and deletes the tables that follow it.
+func TestAStartThatRefusesAManifestDeletesNoTable(t *testing.T) {
+	for n := uint64(1); n <= 3; n++ {
+		o := testOptions(nil, t.TempDir())
+		s := mustOpen(t, o)
+		for i := range n {
+			apply(t, s, 10*i+1, 10*i+10, "a")
+			snapshot(t, s, 10*i+10, 1)
+		}
+		mustClose(t, s)
+		names, err := filepath.Glob(filepath.Join(o.Dir, "*", "MANIFEST-*"))
+		check(t, err)
+		name := names[len(names)-1]
+		flip := func() {
+			data, err := os.ReadFile(name)
+			check(t, err)
+			data[len(data)-1] ^= 1
+			check(t, os.WriteFile(name, data, 0o600))
+		}
+		flip()
+		if s, err := Open(o); err == nil {
+			mustClose(t, s) // the last record was that of a compaction, and the older tables were still there
+			continue
+		}
+		flip()
+		if got := entries(t, mustOpen(t, o)); got != want(1, 10*n, "a") {
+			t.Errorf("%d tables: left are %q", n, got)
+		}
+	}
+}

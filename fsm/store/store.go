@@ -81,6 +81,11 @@ func (s *Store) open() error {
 	}
 	n, _ := parseDBName(cur.DB)
 	// Without a snapshot the log is complete, so the database may be missing.
+	if cur.Snap != nil {
+		if err := s.checkReadOnly(cur); err != nil {
+			return err
+		}
+	}
 	h, err := s.openDB(n, cur.Snap != nil)
 	if err != nil {
 		return err
@@ -97,6 +102,22 @@ func (s *Store) open() error {
 	s.applied.Store(applied)
 	s.live, s.snap = h, cur.Snap
 	return nil
+}
+
+// checkReadOnly makes the checks of a start before anything is changed. Pebble takes a wrong checksum
+// for the end of its manifest (its issue 4560), and would delete the tables that follow.
+func (s *Store) checkReadOnly(cur current) error {
+	err := s.readOnly(s.path(cur.DB), func(db *pebble.DB) error {
+		if err := checkSequence(db); err != nil {
+			return err
+		}
+		_, err := checkState(db, cur.Snap.Index)
+		return err
+	})
+	if err != nil && !errors.Is(err, ErrStateBehind) {
+		return fmt.Errorf("store: open database: %w", err)
+	}
+	return err
 }
 
 // checkState returns the applied index from which to go on. It is at least the snapshot's:
