@@ -3,7 +3,6 @@ package api
 import (
 	"errors"
 	"net"
-	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -70,19 +69,36 @@ func (l *countedListener) Close() error {
 // spareFiles are kept for the store, the log and other nodes, but at most a quarter of all.
 const spareFiles = 2048
 
-// clientFiles returns how many files of this process its clients can take.
-var clientFiles = sync.OnceValue(func() int {
-	all := maxOpenFiles()
-	return all - min(spareFiles, all/4)
-})
+// transferShare is the part of all files that uploads may take, and downloads as many.
+const transferShare = 8
 
-// capStreams keeps live clients from taking the files that requests and the store need.
-func (s *Server) capStreams() {
+// transfers returns the limits of uploads and downloads. Each has a file besides its connection.
+func (s *Server) transfers() []*fairqueue.Limiter {
+	if s.options.Files == nil {
+		return nil
+	}
+	return s.options.Files.Limiters()
+}
+
+// clientFiles returns how many files of this process the connections of its clients can take.
+func (s *Server) clientFiles() int {
+	room := s.openFiles - min(spareFiles, s.openFiles/4)
+	for _, l := range s.transfers() {
+		room -= l.Size()
+	}
+	return room
+}
+
+// capClients keeps transfers and live clients from taking the files that requests and the store need.
+func (s *Server) capClients() {
+	for _, l := range s.transfers() {
+		l.Cap(s.openFiles / transferShare)
+	}
 	if s.options.Live == nil {
 		return
 	}
 	limits := &s.options.Config.Current().Limits
-	room := clientFiles() - min(limits.Connections, clientFiles()/8)
+	room := s.clientFiles() - min(limits.Connections, s.clientFiles()/8)
 	if s.options.Live.Cap(room); room < limits.Streams {
 		s.logger.Info("the limit on open files (ulimit -Hn) is too low for quinto.limit_streams", "live_clients", room)
 	}
@@ -91,9 +107,9 @@ func (s *Server) capStreams() {
 // connectionRoom returns for how many connections the live clients leave files.
 func (s *Server) connectionRoom() int {
 	if s.options.Live == nil {
-		return clientFiles()
+		return s.clientFiles()
 	}
-	return clientFiles() - s.options.Live.Clients()
+	return s.clientFiles() - s.options.Live.Clients()
 }
 
 func isTemporary(err error) bool {

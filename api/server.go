@@ -142,6 +142,7 @@ type Server struct {
 	app             *fiber.App
 	routed          fasthttp.RequestHandler // the handler of Fiber
 	connections     *fairqueue.Limiter
+	openFiles       int // how many this process may have
 	searches        *fairqueue.Limiter
 	bodies, answers *fairqueue.Limiter // memory in bytes
 	compressing     *fairqueue.Queue   // for large answers
@@ -164,7 +165,7 @@ const spareBuffer = 8 << 10
 
 // New returns a Server. Serve starts it.
 func New(o Options) *Server {
-	s := &Server{options: o, logger: o.Logger,
+	s := &Server{options: o, logger: o.Logger, openFiles: maxOpenFiles(),
 		bodies: fairqueue.NewLimiter(bodiesLimit, bodiesInFlight*o.Config.Limits.BodyBytes, idleLimit), answers: fairqueue.NewLimiter(answersLimit, answerBytes, idleAnswerLimit),
 		searches:    fairqueue.NewLimiter(searchesLimit, MaxSearches, 0),
 		compressing: fairqueue.New(max(1, fairqueue.Processors()/2)),
@@ -213,7 +214,7 @@ func (s *Server) Serve(ln net.Listener) error {
 	if s.options.TLS != nil {
 		excuse = nil // a client that expects TLS cannot read it
 	}
-	s.capStreams()
+	s.capClients()
 	if ln = limitConnections(ln, s.connections, s.connectionRoom, s.connectionOwner, excuse); s.options.TLS != nil {
 		ln = tls.NewListener(ln, s.options.TLS) // the handshake is part of reading the first request, and of its deadline
 	}
@@ -241,7 +242,7 @@ func (s *Server) Resize() {
 	if s.options.Live != nil {
 		s.options.Live.Resize(limits.Streams, limits.UserStreams)
 	}
-	s.capStreams()
+	s.capClients()
 }
 
 // Limiters returns the limits of this port, for the metrics.
@@ -250,10 +251,7 @@ func (s *Server) Limiters() []*fairqueue.Limiter {
 	if s.options.Live != nil {
 		all = append(all, s.options.Live.Limiters()...)
 	}
-	if s.options.Files != nil {
-		all = append(all, s.options.Files.Limiters()...)
-	}
-	return all
+	return append(all, s.transfers()...)
 }
 
 // Shutdown stops accepting connections and waits for running requests. When ctx ends, it cancels

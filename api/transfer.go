@@ -27,7 +27,7 @@ type Files interface {
 	// done. Only in the second case is the client asked for its body; if it leaves, rest is not
 	// called. ctx has no deadline, and lasts until the answer is sent.
 	Begin(ctx context.Context, r *protocol.Request, c attach.Client) (answer *protocol.Response, rest attach.Transfer)
-	// Limiters returns the limits, for the metrics.
+	// Limiters returns the limits of uploads and downloads. Each slot counts as an open file.
 	Limiters() []*fairqueue.Limiter
 }
 
