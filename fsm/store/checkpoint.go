@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 
 	"github.com/cespare/xxhash/v2"
 	"github.com/cockroachdb/pebble/v2"
@@ -33,11 +34,13 @@ type archiveReader struct {
 	head  archiveHeader
 	files []archiveFile
 
-	next   int       // 0: header; 1..len: that file; len+1: trailer; then the end
-	part   io.Reader // what is being read; nil between parts
-	cur    vfs.File  // open file of part, or nil
-	sum    *xxhash.Digest
-	closed bool
+	next    int        // 0: header; 1..len: that file; len+1: trailer; then the end
+	part    io.Reader  // what is being read; nil between parts
+	cur     vfs.File   // open file of part, or nil
+	checked chan error // gets the result of checkTable for cur, or is nil
+	failed  error      // of closeFile; nothing may follow it
+	sum     *xxhash.Digest
+	closed  bool
 }
 
 // openCheckpoint makes a checkpoint of the live database, and returns its stream. It calls pick
@@ -143,7 +146,7 @@ func (a *archiveReader) Read(p []byte) (int, error) {
 	if len(p) == 0 {
 		return 0, nil
 	}
-	for {
+	for a.failed == nil {
 		if a.part == nil {
 			if err := a.advance(); err != nil {
 				return 0, err
@@ -160,11 +163,9 @@ func (a *archiveReader) Read(p []byte) (int, error) {
 		if !errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 			return 0, err
 		}
-		a.part = nil
-		if err := a.closeFile(); err != nil {
-			return 0, err
-		}
+		a.part, a.failed = nil, a.closeFile()
 	}
+	return 0, a.failed
 }
 
 // advance opens the next part. After the last one it returns io.EOF.
@@ -177,10 +178,10 @@ func (a *archiveReader) advance() error {
 	case i <= len(a.files):
 		f := a.files[i-1]
 		path := a.s.fs.PathJoin(a.dir, f.name)
-		if strings.HasSuffix(f.name, ".sst") {
-			if err := a.s.checkTable(path); err != nil {
-				return fmt.Errorf("store: table %s: %w", f.name, err)
-			}
+		if strings.HasSuffix(f.name, ".sst") { // beside the stream, because a follower does not wait long
+			checked := make(chan error, 1)
+			a.checked = checked
+			go func() { checked <- a.s.checkTable(path) }()
 		}
 		file, err := a.s.fs.Open(path, vfs.SequentialReadsOption)
 		if err != nil {
@@ -200,6 +201,18 @@ func (a *archiveReader) advance() error {
 // other nodes: the checksum of a stream only covers what was read. Damage is reported as if a reader
 // of the database had met it.
 func (s *Store) checkTable(path string) error {
+	err := s.validate(path)
+	if err == nil {
+		return nil
+	}
+	err = fmt.Errorf("store: table %s: %w", s.fs.PathBase(path), err)
+	if pebble.IsCorruptionError(err) || errors.Is(err, syscall.EIO) {
+		s.opts.OnEvent(Event{EventCorruption, err})
+	}
+	return err
+}
+
+func (s *Store) validate(path string) error {
 	file, err := s.fs.Open(path, vfs.SequentialReadsOption)
 	if err != nil {
 		return err
@@ -212,14 +225,9 @@ func (s *Store) checkTable(path string) error {
 	o.EnsureDefaults()
 	table, err := sstable.NewReader(context.Background(), readable, o.MakeReaderOptions())
 	if err != nil {
-		err = errors.Join(err, readable.Close())
-	} else {
-		err = errors.Join(table.ValidateBlockChecksums(), table.Close())
+		return errors.Join(err, readable.Close())
 	}
-	if pebble.IsCorruptionError(err) {
-		s.opts.OnEvent(Event{EventCorruption, fmt.Errorf("%s: %w", path, err)})
-	}
-	return err
+	return errors.Join(table.ValidateBlockChecksums(), table.Close())
 }
 
 // exactReader reads n bytes and fails if its reader has fewer.
@@ -241,12 +249,14 @@ func (e *exactReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-func (a *archiveReader) closeFile() error {
-	if a.cur == nil {
-		return nil
+// closeFile also waits for the check of the file, so no trailer follows a damaged table.
+func (a *archiveReader) closeFile() (err error) {
+	if a.checked != nil {
+		err, a.checked = <-a.checked, nil
 	}
-	err := a.cur.Close()
-	a.cur = nil
+	if a.cur != nil {
+		err, a.cur = errors.Join(err, a.cur.Close()), nil
+	}
 	return err
 }
 

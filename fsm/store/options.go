@@ -103,7 +103,8 @@ const (
 	EventWriteStallBegin
 	// EventWriteStallEnd: writes go on.
 	EventWriteStallEnd
-	// EventCorruption: a file of the database does not match its checksum.
+	// EventCorruption: a file of the database does not match its checksum, or the disk cannot
+	// read it for a stream.
 	EventCorruption
 	// EventFatal: the process must stop, because the store is broken or the database gave up.
 	// In the second case Options.Exit follows.
