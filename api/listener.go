@@ -66,12 +66,6 @@ func (l *countedListener) Close() error {
 	return nil
 }
 
-// spareFiles are kept for the store, the log and other nodes, but at most a quarter of all.
-const spareFiles = 2048
-
-// transferShare is the part of all files that uploads may take, and downloads as many.
-const transferShare = 8
-
 // transfers returns the limits of uploads and downloads. Each has a file besides its connection.
 func (s *Server) transfers() []*fairqueue.Limiter {
 	if s.options.Files == nil {
@@ -82,7 +76,7 @@ func (s *Server) transfers() []*fairqueue.Limiter {
 
 // clientFiles returns how many files of this process the connections of its clients can take.
 func (s *Server) clientFiles() int {
-	room := s.openFiles - min(spareFiles, s.openFiles/4)
+	room := s.openFiles.Clients()
 	for _, l := range s.transfers() {
 		room -= l.Size()
 	}
@@ -92,7 +86,7 @@ func (s *Server) clientFiles() int {
 // capClients keeps transfers and live clients from taking the files that requests and the store need.
 func (s *Server) capClients() {
 	for _, l := range s.transfers() {
-		l.Cap(s.openFiles / transferShare)
+		l.Cap(s.openFiles.Transfers())
 	}
 	if s.options.Live == nil {
 		return

@@ -39,6 +39,7 @@ import (
 	"quinto/api/protocol/cors"
 	"quinto/api/search"
 	"quinto/fsm"
+	"quinto/internal/openfiles"
 	"quinto/internal/trace"
 	"quinto/plugins"
 	"quinto/plugins/kit/fairqueue"
@@ -142,7 +143,7 @@ type Server struct {
 	app             *fiber.App
 	routed          fasthttp.RequestHandler // the handler of Fiber
 	connections     *fairqueue.Limiter
-	openFiles       int // how many this process may have
+	openFiles       openfiles.Limit
 	searches        *fairqueue.Limiter
 	bodies, answers *fairqueue.Limiter // memory in bytes
 	compressing     *fairqueue.Queue   // for large answers
@@ -165,7 +166,7 @@ const spareBuffer = 8 << 10
 
 // New returns a Server. Serve starts it.
 func New(o Options) *Server {
-	s := &Server{options: o, logger: o.Logger, openFiles: maxOpenFiles(),
+	s := &Server{options: o, logger: o.Logger, openFiles: openfiles.Process(),
 		bodies: fairqueue.NewLimiter(bodiesLimit, bodiesInFlight*o.Config.Limits.BodyBytes, idleLimit), answers: fairqueue.NewLimiter(answersLimit, answerBytes, idleAnswerLimit),
 		searches:    fairqueue.NewLimiter(searchesLimit, MaxSearches, 0),
 		compressing: fairqueue.New(max(1, fairqueue.Processors()/2)),

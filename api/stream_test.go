@@ -5,6 +5,7 @@ import (
 	"net"
 	"testing"
 
+	"quinto/internal/openfiles"
 	"quinto/plugins/kit/fairqueue"
 )
 
@@ -17,7 +18,7 @@ func TestStreamsDoNotCountAsConnections(t *testing.T) {
 		}
 		limiter := fairqueue.NewLimiter("test", 1, idleLimit)
 		taken := func() int { n, _ := limiter.Counts(); return n }
-		limited := limitConnections(ln, limiter, maxOpenFiles, func(net.Conn) fairqueue.Client { return fairqueue.Client{} }, nil)
+		limited := limitConnections(ln, limiter, openfiles.Process().Clients, func(net.Conn) fairqueue.Client { return fairqueue.Client{} }, nil)
 		client, err := net.Dial("tcp", ln.Addr().String())
 		if err != nil {
 			t.Fatal(err)

@@ -17,6 +17,7 @@ import (
 
 	"quinto/api/attach"
 	"quinto/api/protocol"
+	"quinto/internal/openfiles"
 	"quinto/plugins/kit/fairqueue"
 )
 
@@ -195,12 +196,12 @@ func TestOtherRequestsAllocateNothingForFiles(t *testing.T) {
 
 // One user's stalled downloads once took every descriptor of a node that had 1,024.
 func TestTransfersLeaveFilesForTheStore(t *testing.T) {
-	for all, want := range map[int]int{1024: 128, 4096: 512, 1 << 19: attach.MaxDownloads} {
+	for all, want := range map[openfiles.Limit]int{1024: 128, 4096: 512, 1 << 19: attach.MaxDownloads} {
 		downloads := fairqueue.NewLimiter("downloads", attach.MaxDownloads, 0)
 		s := &Server{options: Options{Files: &fakeFiles{downloads}}, openFiles: all}
 		s.capClients()
-		if left := all - s.connectionRoom() - downloads.Size(); left < min(spareFiles, all/4) || downloads.Size() != want {
-			t.Errorf("of %d files, downloads may take %d, and %d are left", all, downloads.Size(), left)
+		if room := s.connectionRoom(); room+want != all.Clients() || downloads.Size() != want {
+			t.Errorf("of %d files, downloads may take %d, and connections %d", all, downloads.Size(), room)
 		}
 	}
 }

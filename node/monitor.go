@@ -14,6 +14,7 @@ import (
 
 	"quinto/api/protocol"
 	"quinto/internal/logging"
+	"quinto/internal/openfiles"
 	"quinto/plugins"
 )
 
@@ -62,7 +63,7 @@ func (n *Node) openMonitor(ctx context.Context) error {
 	server := &http.Server{Handler: mux, ReadTimeout: monitorRead, WriteTimeout: monitorWrite, MaxHeaderBytes: monitorHeadBytes,
 		ErrorLog: slog.NewLogLogger(logging.Named(n.log, "metrics").Handler(), slog.LevelWarn)}
 	server.SetKeepAlivesEnabled(false) // idle connections would hold the few slots
-	n.monitor = &monitor{netutil.LimitListener(ln, monitorConnections), server}
+	n.monitor = &monitor{netutil.LimitListener(ln, openfiles.Process().Strangers(monitorConnections)), server}
 	return nil
 }
 

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"quinto/internal/openfiles"
 )
 
 // memberlist 0.6 trusts two things that a stranger chooses. It reads up to 20 MiB from any number of
@@ -115,7 +117,7 @@ func (p *gossipPort) accept(conn net.Conn) (net.Conn, bool) {
 	s := &gossipStream{Conn: conn, port: p}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.open = append(p.open, s); len(p.open) > MaxGossipStreams {
+	if p.open = append(p.open, s); len(p.open) > openfiles.Process().Strangers(MaxGossipStreams) {
 		_ = p.open[0].Conn.Close() // its reader gets the error
 		p.open = p.open[1:]
 	}

@@ -10,6 +10,8 @@ import (
 	"testing/iotest"
 
 	"github.com/hashicorp/memberlist"
+
+	"quinto/internal/openfiles"
 )
 
 // sent is a connection that has received some bytes.
@@ -68,7 +70,7 @@ func TestGossipOfStrangersHasABound(t *testing.T) {
 	for range MaxGossipStreams {
 		p.accept(&sent{})
 	}
-	if !first.closed || len(p.open) != MaxGossipStreams {
+	if !first.closed || len(p.open) != openfiles.Process().Strangers(MaxGossipStreams) {
 		t.Errorf("%d connections are open; the oldest is closed: %v", len(p.open), first.closed)
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"quinto/cluster/certs"
+	"quinto/internal/openfiles"
 )
 
 // MaxGreeting limits the accepted connections that have not said yet who they are. Beyond it the
@@ -122,7 +123,7 @@ func Listen(cfg Config) (*Mux, error) {
 		return nil, fmt.Errorf("cluster: listen on %q: %w", cfg.Addr, err)
 	}
 	return &Mux{
-		cfg: cfg, ln: ln, gate: certs.NewGate(), maxGreeting: MaxGreeting,
+		cfg: cfg, ln: ln, gate: certs.NewGate(), maxGreeting: openfiles.Process().Strangers(MaxGreeting),
 		pool: connPool{to: map[string]chan net.Conn{}}, streams: connPool{to: map[string]chan net.Conn{}},
 		raft: make(chan net.Conn), closed: make(chan struct{}), conns: map[*muxConn]struct{}{},
 	}, nil

@@ -1,14 +1,14 @@
 //go:build unix
 
-package api
+package openfiles
 
 import (
 	"math"
 	"syscall"
 )
 
-// maxOpenFiles returns how many files this process may open. Go has raised that to the hard limit.
-func maxOpenFiles() int {
+// limit returns how many files this process may open. Go has raised that to the hard limit.
+func limit() int {
 	var limit syscall.Rlimit
 	if syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit) != nil {
 		return math.MaxInt32

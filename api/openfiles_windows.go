@@ -1,5 +1,0 @@
-package api
-
-import "math"
-
-func maxOpenFiles() int { return math.MaxInt32 }
