@@ -222,10 +222,16 @@ func put(id string) fsm.Txn {
 // any time.
 func mustPut(t testing.TB, n *testNode, id string) fsm.Revision {
 	t.Helper()
+	return mustCommit(t, n, put(id))
+}
+
+// mustCommit is mustPut for any transaction that may be applied twice.
+func mustCommit(t testing.TB, n *testNode, txn fsm.Txn) fsm.Revision {
+	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	for {
-		r, err := n.Propose(ctx, put(id))
+		r, err := n.Propose(ctx, txn)
 		if err == nil {
 			return r.Revision
 		}
@@ -233,7 +239,7 @@ func mustPut(t testing.TB, n *testNode, id string) fsm.Revision {
 			for _, p := range n.peers {
 				t.Log(p.cfg.Name, p.Err(), p.raft.Stats())
 			}
-			t.Fatalf("propose %s: %v", id, err)
+			t.Fatalf("propose %s: %v", txn.Ops[0].Path, err)
 		}
 		time.Sleep(10 * time.Millisecond)
 		for _, p := range n.peers {

@@ -136,9 +136,7 @@ func TestASlowSnapshotReachesANodeThatDoesNotKnowTheLeader(t *testing.T) {
 		txn, noise := put(fmt.Sprint("noise", i)), make([]byte, 384<<10)
 		_, _ = rand.Read(noise)
 		txn.Ops[0].Data = fmt.Appendf(nil, `{"a":"%s"}`, base64.StdEncoding.EncodeToString(noise))
-		if _, err := l.Propose(t.Context(), txn); err != nil {
-			t.Fatal(err)
-		}
+		mustCommit(t, l, txn)
 	}
 	sameState(t, rest...)
 	for _, n := range rest {
