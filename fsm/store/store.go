@@ -80,12 +80,12 @@ func (s *Store) open() error {
 		return err
 	}
 	n, _ := parseDBName(cur.DB)
-	// Without a snapshot the log is complete, so the database may be missing.
 	if cur.Snap != nil {
 		if err := s.checkReadOnly(cur); err != nil {
 			return err
 		}
 	}
+	// Without a snapshot the log is complete, so the database may be missing.
 	h, err := s.openDB(n, cur.Snap != nil)
 	if err != nil {
 		return err
