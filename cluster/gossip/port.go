@@ -20,7 +20,7 @@ import (
 // authenticated: a recorded message with a 0 there makes it panic.
 
 const (
-	// MaxGossipStreams limits the accepted connections of the gossip port. Beyond it the oldest is
+	// MaxGossipStreams limits the accepted connections of the gossip port. Beyond it one is
 	// closed, as with MaxGreeting.
 	MaxGossipStreams = 256
 	// MaxGossipBytes limits what is read from one of its connections. A node takes less than 1 KiB.
@@ -54,7 +54,7 @@ type gossipPort struct {
 	stop     sync.Once
 
 	mu   sync.Mutex
-	open []*gossipStream // the accepted ones, oldest first
+	open openfiles.Strangers // the accepted connections
 }
 
 // listenForGossip opens the port of mc, and writes its number into mc.
@@ -117,9 +117,8 @@ func (p *gossipPort) accept(conn net.Conn) (net.Conn, bool) {
 	s := &gossipStream{Conn: conn, port: p}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.open = append(p.open, s); len(p.open) > openfiles.Process().Strangers(MaxGossipStreams) {
-		_ = p.open[0].Conn.Close() // its reader gets the error
-		p.open = p.open[1:]
+	if evicted := p.open.Add(conn, openfiles.Process().Strangers(MaxGossipStreams)); evicted != nil {
+		_ = evicted.Close() // its reader gets the error
 	}
 	return s, true
 }
@@ -153,9 +152,7 @@ func (p *gossipPort) Shutdown() (err error) {
 		close(p.stopped)
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		for _, s := range p.open {
-			_ = s.Conn.Close() // its reader gets the error
-		}
+		p.open.Close()
 	})
 	return err
 }
@@ -213,7 +210,7 @@ func (s *gossipStream) receive(from io.Reader) error {
 // Close is part of net.Conn.
 func (s *gossipStream) Close() error {
 	s.port.mu.Lock()
-	s.port.open = slices.DeleteFunc(s.port.open, func(o *gossipStream) bool { return o == s })
+	s.port.open.Remove(s.Conn)
 	s.port.mu.Unlock()
 	return s.Conn.Close()
 }

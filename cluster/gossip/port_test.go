@@ -22,6 +22,7 @@ type sent struct {
 }
 
 func (s *sent) Read(b []byte) (int, error) { return s.from.Read(b) }
+func (s *sent) RemoteAddr() net.Addr       { return &net.TCPAddr{} }
 func (s *sent) Close() error               { s.closed = true; return nil }
 
 // memberlist would panic at each of the refused messages, or allocate what they say.
@@ -70,7 +71,7 @@ func TestGossipOfStrangersHasABound(t *testing.T) {
 	for range MaxGossipStreams {
 		p.accept(&sent{})
 	}
-	if !first.closed || len(p.open) != openfiles.Process().Strangers(MaxGossipStreams) {
-		t.Errorf("%d connections are open; the oldest is closed: %v", len(p.open), first.closed)
+	if !first.closed || p.open.Len() != openfiles.Process().Strangers(MaxGossipStreams) {
+		t.Errorf("%d connections are open; the oldest is closed: %v", p.open.Len(), first.closed)
 	}
 }

@@ -19,8 +19,8 @@ import (
 	"quinto/internal/openfiles"
 )
 
-// MaxGreeting limits the accepted connections that have not said yet who they are. Beyond it the
-// oldest is closed, so strangers that say nothing cannot keep members out.
+// MaxGreeting limits the accepted connections that have not said yet who they are. Beyond it one
+// is closed, as openfiles.Strangers chooses, so strangers that say nothing cannot keep members out.
 const MaxGreeting = 2048
 
 // errTooMany means that MaxConns nodes are connected.
@@ -81,8 +81,8 @@ type Mux struct {
 
 	mu       sync.Mutex
 	conns    map[*muxConn]struct{}
-	greeting []*muxConn // accepted connections that have not said yet who they are, oldest first
-	inbound  int        // number of accepted connections that have said who they are
+	greeting openfiles.Strangers // accepted connections that have not said yet who they are
+	inbound  int                 // number of accepted connections that have said who they are
 	severed  bool
 	shutdown bool
 }
@@ -147,7 +147,7 @@ func (m *Mux) Serve(host Host, calls *Server, blocks BlockSource) {
 func (m *Mux) Accepted() (known, greeting int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.inbound, len(m.greeting)
+	return m.inbound, m.greeting.Len()
 }
 
 // Start begins to accept connections.
@@ -175,22 +175,19 @@ func (m *Mux) acceptLoop() {
 // track registers a connection, or closes it when the node has cut itself off or is stopping.
 func (m *Mux) track(raw, conn net.Conn, inbound bool) *muxConn {
 	c := &muxConn{Conn: conn, raw: raw, m: m, inbound: inbound}
-	var oldest *muxConn
+	var evicted net.Conn
 	m.mu.Lock()
 	ok := !m.severed && !m.shutdown
 	if ok {
 		m.conns[c] = struct{}{}
 		if inbound {
-			if m.greeting = append(m.greeting, c); len(m.greeting) > m.maxGreeting {
-				oldest = m.greeting[0]
-				m.greeting = m.greeting[1:]
-			}
+			evicted = m.greeting.Add(c, m.maxGreeting)
 		}
 	}
 	m.mu.Unlock()
-	if oldest != nil {
-		m.refused.say(m.cfg.Logger, "too many connections that say nothing", oldest.RemoteAddr(), "", nil)
-		_ = oldest.Close()
+	if evicted != nil {
+		m.refused.say(m.cfg.Logger, "too many connections that say nothing", evicted.RemoteAddr(), "", nil)
+		_ = evicted.Close()
 	}
 	if !ok {
 		_ = raw.Close() // nobody would see an error
@@ -204,9 +201,7 @@ func (m *Mux) track(raw, conn net.Conn, inbound bool) *muxConn {
 func (m *Mux) greeted(c *muxConn, known bool) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if i := slices.Index(m.greeting, c); i >= 0 {
-		m.greeting = slices.Delete(m.greeting, i, i+1)
-	}
+	m.greeting.Remove(c)
 	if _, open := m.conns[c]; !known || !open {
 		return nil // it is closed already, or will be soon
 	}

@@ -224,8 +224,8 @@ func TestSilentConnectionsDoNotBlockMembers(t *testing.T) {
 			_ = conn.Close()
 			m.mu.Lock()
 			defer m.mu.Unlock()
-			if len(m.greeting) > most {
-				t.Errorf("%d silent connections are open", len(m.greeting))
+			if m.greeting.Len() > most {
+				t.Errorf("%d silent connections are open", m.greeting.Len())
 			}
 		})
 	}
