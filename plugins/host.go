@@ -4,7 +4,12 @@ import (
 	"context"
 
 	"quinto/fsm"
+	"quinto/internal/openfiles"
 )
+
+// OutboundConnections returns how many connections all plugins of the process may have to addresses
+// that users have chosen. It follows from the limit on open files. outbound.For keeps to it.
+func OutboundConnections() int { return openfiles.Process().Outbound() }
 
 // LeaderTask is a plugin with rows of its own in the state, on which it works in the background.
 type LeaderTask interface {

@@ -11,10 +11,13 @@ type Limit int
 var Process = sync.OnceValue(func() Limit { return Limit(limit()) })
 
 // Clients returns how many files the API port may take, for connections and transfers together.
-func (l Limit) Clients() int { return int(l - max(min(2048, l/4), l/16)) }
+func (l Limit) Clients() int { return int(l-max(min(2048, l/4), l/16)) - l.Outbound() }
 
 // Transfers returns how many of those uploads may take, and downloads as many.
 func (l Limit) Transfers() int { return int(l / 8) }
+
+// Outbound returns how many connections plugins may have to addresses that users have chosen.
+func (l Limit) Outbound() int { return min(4096, int(l/16)) }
 
 // Strangers returns how many connections each of the other three ports may keep, without knowing who
 // has opened them. It is at least 1, and at most most.

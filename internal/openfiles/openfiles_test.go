@@ -9,7 +9,7 @@ import (
 func TestFullPortsLeaveFilesForTheStore(t *testing.T) {
 	const tables = 1000 // that Pebble keeps open
 	for l := Limit(256); l < 1<<21; l += 256 {
-		left := int(l) - l.Clients() - l.Strangers(math.MaxInt) - l.Strangers(256) - l.Strangers(128)
+		left := int(l) - l.Clients() - l.Outbound() - l.Strangers(math.MaxInt) - l.Strangers(256) - l.Strangers(128)
 		if left < min(tables, int(l)/5) {
 			t.Fatalf("of %d files, %d are left", l, left)
 		}

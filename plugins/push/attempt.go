@@ -87,7 +87,7 @@ func (s *sender) send(d device, one *notice, m message) (reply, error) {
 	if err != nil || request == nil {
 		return reply{}, err
 	}
-	ctx, cancel := context.WithTimeout(s.ctx, requestTimeout)
+	ctx, cancel := context.WithTimeout(outbound.For(s.ctx, d.user()), requestTimeout)
 	defer cancel()
 	answer, err := s.client.Do(request.WithContext(ctx))
 	if err != nil {

@@ -83,9 +83,6 @@ func (p *Push) Provision(_ context.Context, s plugins.Settings) error {
 		return fmt.Errorf("quinto.push_allow: %w", err)
 	}
 	p.log, p.client, p.turns = s.Log, outbound.NewClient(p.guard), fairqueue.New(1)
-	if t, ok := p.client.Transport.(outbound.Transport); ok {
-		t.MaxIdleConns = maxRequests // users choose the hosts, so there can be any number of them
-	}
 	return nil
 }
 

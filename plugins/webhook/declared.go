@@ -28,6 +28,7 @@ type declared struct {
 // config has the current values from the metadata.
 type config struct {
 	text    string // text of the definition, to notice changes
+	by      string // who declared it
 	url     *url.URL
 	signers outbound.Signers
 	filter  plugins.Filter
@@ -39,7 +40,7 @@ func (h *declared) set(d *definition) error {
 	if t := h.now.Load(); t != nil && t.text == text {
 		return nil
 	}
-	t := &config{text: text}
+	t := &config{text: text, by: d.By}
 	var err error
 	if t.url, err = outbound.ParseURL(d.URL); err != nil {
 		return err
@@ -91,19 +92,22 @@ func (h *declared) Deliver(ctx context.Context, d plugins.Delivery) error {
 	if !t.filter.Choose(&d) {
 		return nil
 	}
-	return h.sender.post(ctx, t.url, t.signers, d.ID, plugins.Payload(&d))
+	return h.post(ctx, t, d.ID, plugins.Payload(&d))
 }
 
 // Test implements plugins.Tester.
 func (h *declared) Test(ctx context.Context, id string) error {
-	t := h.now.Load()
-	return h.sender.post(ctx, t.url, t.signers, id, testBody)
+	return h.post(ctx, h.now.Load(), id, testBody)
 }
 
 // Lost implements plugins.LossNotifier.
 func (h *declared) Lost(ctx context.Context, l plugins.Loss) error {
-	t := h.now.Load()
-	return h.sender.post(ctx, t.url, t.signers, l.ID, plugins.LossPayload(l))
+	return h.post(ctx, h.now.Load(), l.ID, plugins.LossPayload(l))
+}
+
+// post sends a body. Its connection counts for the user who has declared the hook.
+func (h *declared) post(ctx context.Context, t *config, id string, body []byte) error {
+	return h.sender.post(outbound.For(ctx, t.by), t.url, t.signers, id, body)
 }
 
 var (

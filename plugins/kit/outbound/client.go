@@ -30,7 +30,7 @@ var ErrProtocol = errors.New("the answer changes to another protocol (101)")
 
 // NewClient returns a client that does not follow redirects, because they lead to other
 // addresses than the one that was meant, and ignores proxies in the environment. With a nil
-// guard, it may call any address.
+// guard, it may call any address. If users choose the addresses, call it with a context of For.
 func NewClient(guard *Guard) *http.Client {
 	dialer := &net.Dialer{Timeout: dialTimeout}
 	if guard != nil {
@@ -40,7 +40,7 @@ func NewClient(guard *Guard) *http.Client {
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 		Transport: Transport{&http.Transport{
 			Proxy:                  nil,
-			DialContext:            dialer.DialContext,
+			DialContext:            counting(dialer),
 			TLSHandshakeTimeout:    dialTimeout,
 			ForceAttemptHTTP2:      true,
 			MaxConnsPerHost:        MaxConnections,
@@ -59,6 +59,8 @@ type Transport struct{ *http.Transport }
 
 // RoundTrip implements http.RoundTripper.
 func (t Transport) RoundTrip(r *http.Request) (*http.Response, error) {
+	r, done := using(r)
+	defer done()
 	resp, err := t.Transport.RoundTrip(r)
 	if err == nil && resp.StatusCode == http.StatusSwitchingProtocols {
 		_ = resp.Body.Close() // this also closes the connection
