@@ -48,8 +48,9 @@ func (g *Gate) Config(c *tls.Config) *tls.Config {
 	return c
 }
 
-// Conn wraps c, so that Config knows when its handshake has stopped computing.
-func (g *Gate) Conn(c net.Conn) net.Conn { return &gateConn{Conn: c} }
+// Conn wraps c, so that Config knows when its handshake has stopped computing. Close the result and
+// not c: a handshake that waits then ends, and computes nothing.
+func (g *Gate) Conn(c net.Conn) net.Conn { return &gateConn{Conn: c, gone: make(chan struct{})} }
 
 // Listener applies Conn to the connections that ln accepts.
 func (g *Gate) Listener(ln net.Listener) net.Listener { return gateListener{ln, g} }
@@ -88,6 +89,7 @@ type gateConn struct {
 	mu     sync.Mutex
 	held   *Gate // the Gate whose slot it has; nil: none
 	closed bool
+	gone   chan struct{} // closed when closed is set
 }
 
 // enter is only called by the goroutine of the handshake.
@@ -104,6 +106,8 @@ func (c *gateConn) enter(g *Gate) error {
 	case g.slots <- struct{}{}:
 	case <-timer.C:
 		return errBusy
+	case <-c.gone:
+		return net.ErrClosed
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -119,7 +123,10 @@ func (c *gateConn) enter(g *Gate) error {
 func (c *gateConn) leave(closed bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.closed = c.closed || closed
+	if closed && !c.closed {
+		c.closed = true
+		close(c.gone)
+	}
 	if c.held != nil {
 		<-c.held.slots
 		c.held = nil

@@ -166,7 +166,8 @@ func (m *Mux) acceptLoop() {
 				continue
 			}
 		}
-		if c := m.track(conn, m.serverSide(conn), true); c != nil {
+		raw, secure := m.serverSide(conn)
+		if c := m.track(raw, secure, true); c != nil {
 			m.wg.Go(func() { m.greet(c) })
 		}
 	}

@@ -38,13 +38,14 @@ const (
 // Secure reports whether the port uses TLS.
 func (m *Mux) Secure() bool { return m.cfg.TLS != nil }
 
-// serverSide adds TLS to an accepted connection. The handshake happens in prove.
-func (m *Mux) serverSide(conn net.Conn) net.Conn {
+// serverSide adds TLS to an accepted connection. The handshake happens in prove. raw is what must
+// be closed.
+func (m *Mux) serverSide(conn net.Conn) (raw, secure net.Conn) {
 	if m.cfg.TLS == nil {
-		return conn
+		return conn, conn
 	}
-	now := m.cfg.TLS.Current()
-	return tls.Server(m.gate.Conn(conn), m.gate.Config(&tls.Config{
+	now, raw := m.cfg.TLS.Current(), m.gate.Conn(conn)
+	return raw, tls.Server(raw, m.gate.Config(&tls.Config{
 		MinVersion: tls.VersionTLS13, NextProtos: []string{ALPNProtocol}, SessionTicketsDisabled: true,
 		Certificates: []tls.Certificate{*now.Certificate},
 		ClientAuth:   tls.RequireAndVerifyClientCert, ClientCAs: now.Authorities,

@@ -230,3 +230,32 @@ func TestSilentConnectionsDoNotBlockMembers(t *testing.T) {
 		})
 	}
 }
+
+// buffered is a connection whose bytes can still be read after it was closed.
+type buffered struct {
+	net.Conn
+	in, out bytes.Buffer
+}
+
+func (b *buffered) Read(p []byte) (int, error)  { return b.in.Read(p) }
+func (b *buffered) Write(p []byte) (int, error) { return b.out.Write(p) }
+func (b *buffered) Close() error                { return nil }
+
+// In a flood, handshakes of connections that were long closed once kept a member waiting.
+func TestAClosedConnectionComputesNoHandshake(t *testing.T) {
+	m := listen(t, Config{TLS: newSecret(t).store(t, "n0")}, io.Discard)
+	for _, closed := range []bool{false, true} {
+		var client, server buffered
+		_ = tls.Client(&client, &tls.Config{InsecureSkipVerify: true}).Handshake() // it gets no answer
+		server.in.Write(client.out.Bytes())
+		raw, secure := m.serverSide(&server)
+		if closed {
+			_ = raw.Close()
+		}
+		_, _ = prove(t.Context(), secure)
+		const alertBytes = 7
+		if computed := server.out.Len() > alertBytes; computed == closed {
+			t.Errorf("closed %v: the answer has %d bytes", closed, server.out.Len())
+		}
+	}
+}

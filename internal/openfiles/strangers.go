@@ -20,7 +20,8 @@ type stranger struct {
 
 // Add adds conn. If there are then more than most, it removes one and returns it, and the caller
 // closes that. It is the oldest of those whose address has at least the average number. So a flood
-// only displaces itself, however long a far node takes to greet. Of IPv6, the first 64 bits count.
+// from few addresses only displaces itself, however long a far node takes to greet. Of IPv6, the
+// first 64 bits count.
 func (s *Strangers) Add(conn net.Conn, most int) (evicted net.Conn) {
 	if s.counts == nil {
 		s.counts = map[netip.Prefix]int{}
