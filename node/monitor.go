@@ -8,9 +8,8 @@ import (
 	"net"
 	"net/http"
 	"slices"
+	"sync"
 	"time"
-
-	"golang.org/x/net/netutil"
 
 	"quinto/api/protocol"
 	"quinto/internal/logging"
@@ -56,15 +55,49 @@ func (n *Node) openMonitor(ctx context.Context) error {
 		return fmt.Errorf("quinto.metrics_address %s: %w", address, err)
 	}
 	mux := http.NewServeMux()
-	mux.Handle("GET /metrics", metrics)
+	mux.Handle("GET /metrics", fewAtATime(metrics))
 	mux.HandleFunc("GET /live", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "live") })
 	mux.HandleFunc("GET /ready", n.serveReady)
 	mux.HandleFunc("GET /health", n.serveHealth)
 	server := &http.Server{Handler: mux, ReadTimeout: monitorRead, WriteTimeout: monitorWrite, MaxHeaderBytes: monitorHeadBytes,
-		ErrorLog: slog.NewLogLogger(logging.Named(n.log, "metrics").Handler(), slog.LevelWarn)}
+		ConnState: limitStrangers(openfiles.Process().Strangers(monitorConnections)),
+		ErrorLog:  slog.NewLogLogger(logging.Named(n.log, "metrics").Handler(), slog.LevelWarn)}
 	server.SetKeepAlivesEnabled(false) // idle connections would hold the few slots
-	n.monitor = &monitor{netutil.LimitListener(ln, openfiles.Process().Strangers(monitorConnections)), server}
+	n.monitor = &monitor{ln, server}
 	return nil
+}
+
+// limitStrangers returns a ConnState that closes a connection when there are more than most. A
+// listener that waits instead would let silent connections fail a liveness probe.
+func limitStrangers(most int) func(net.Conn, http.ConnState) {
+	var mu sync.Mutex
+	var open openfiles.Strangers
+	return func(conn net.Conn, state http.ConnState) {
+		mu.Lock()
+		defer mu.Unlock()
+		if state == http.StateClosed {
+			open.Remove(conn)
+		} else if state == http.StateNew {
+			if evicted := open.Add(conn, most); evicted != nil {
+				_ = evicted.Close() // its reader gets the error
+			}
+		}
+	}
+}
+
+// fewAtATime refuses more than monitorConnections requests: h goes on if a connection is closed.
+func fewAtATime(h http.Handler) http.HandlerFunc {
+	running := make(chan struct{}, monitorConnections)
+	return func(w http.ResponseWriter, r *http.Request) {
+		select {
+		case running <- struct{}{}:
+			defer func() { <-running }()
+			h.ServeHTTP(w, r)
+		default:
+			w.Header().Set("Retry-After", "1")
+			http.Error(w, "too many requests for metrics at a time", http.StatusServiceUnavailable)
+		}
+	}
 }
 
 // loadMetrics returns what answers GET /metrics.

@@ -4,6 +4,7 @@ import (
 	"encoding/hex"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -13,6 +14,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	otlp "go.opentelemetry.io/proto/otlp/trace/v1"
 	"google.golang.org/protobuf/proto"
@@ -35,6 +37,24 @@ func monitored(t *testing.T, n *node.Node, path string) string {
 		t.Fatalf("%s: %d %s %v", path, a.StatusCode, body, err)
 	}
 	return string(body)
+}
+
+// 200 silent connections once kept a liveness probe waiting for 12 s.
+func TestSilentConnectionsDoNotBlockProbes(t *testing.T) {
+	n, _ := reloading(t, "")
+	address := strings.Trim(strings.TrimPrefix(n.MetricsURL(), "http:"), "/")
+	for range 1000 { // 128 of them would time out every 5 s
+		conn, err := net.Dial("tcp", address)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+	}
+	a, err := (&http.Client{Timeout: 20 * time.Second}).Get(n.MetricsURL() + "live")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_ = a.Body.Close()
 }
 
 func hasMetrics(t *testing.T, n *node.Node, want ...string) {
