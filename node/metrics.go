@@ -7,6 +7,7 @@ import (
 
 	"quinto/plugins"
 	"quinto/plugins/dispatch"
+	"quinto/plugins/kit/outbound"
 )
 
 // metrics reads this node's own metrics for the plugins.
@@ -105,7 +106,7 @@ func (n *Node) storeMetrics() []plugins.Metric {
 
 // limiterMetrics returns the metrics about slots that are shared among users.
 func (n *Node) limiterMetrics() (all []plugins.Metric) {
-	for _, p := range n.server.Limiters() {
+	for _, p := range append(n.server.Limiters(), outbound.Connections()) {
 		taken, refused := p.Counts()
 		all = append(all, gauge("limiter_slots_taken", "Slots that are held, of each limit that is shared out.", float64(taken), plugins.Label{Name: "of", Value: p.Limit()}),
 			gauge("limiter_slots", "Slots that there are, of each limit that is shared out.", float64(p.Size()), plugins.Label{Name: "of", Value: p.Limit()}),

@@ -55,6 +55,7 @@ func TestSilentConnectionsDoNotBlockProbes(t *testing.T) {
 		t.Fatal(err)
 	}
 	_ = a.Body.Close()
+	hasMetrics(t, n, `kinto_limiter_slots_taken{of="outbound connections"}`)
 }
 
 func hasMetrics(t *testing.T, n *node.Node, want ...string) {

@@ -140,6 +140,27 @@ func (pl *Reservation) Free() {
 	pl.of.forget(pl)
 }
 
+// EndIdle ends the use that has been idle for longest, whoever has it, if that is at least as long
+// as NewLimiter's renew. It reports whether it has ended one. It is for uses that are only a cache.
+func (p *Limiter) EndIdle() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	var idlest *Reservation
+	since := Nanos() - int64(p.renew)
+	for _, s := range p.sites {
+		for _, o := range s.owners {
+			if found, at := o.idlest(nil, since); found != nil {
+				idlest, since = found, at
+			}
+		}
+	}
+	if idlest == nil || !idlest.use.End() {
+		return false
+	}
+	p.leave(idlest)
+	return true
+}
+
 // Resize changes the number of slots. Uses beyond it stay until others need their slots.
 func (p *Limiter) Resize(most int) {
 	p.mu.Lock()
@@ -236,16 +257,23 @@ func (p *Limiter) idlest(pl *Reservation, n int) *Reservation {
 		}
 		from, since = pl.owner, Nanos()-int64(p.renew)
 	}
+	idlest, _ := from.idlest(pl, since)
+	return idlest
+}
+
+// idlest returns the use of o that has been idle for longest, and since when. It returns nil if
+// none has been idle from before since.
+func (o *owner) idlest(except *Reservation, since int64) (*Reservation, int64) {
 	var idlest *Reservation
-	for other := range from.uses {
-		if other == pl || other.n == 0 {
+	for other := range o.uses {
+		if other == except || other.n == 0 {
 			continue
 		}
 		if at := other.use.Idle(); at > 0 && at < since {
 			idlest, since = other, at
 		}
 	}
-	return idlest
+	return idlest, since
 }
 
 // leave frees the slots of pl. The caller holds the lock.

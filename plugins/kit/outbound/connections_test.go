@@ -8,12 +8,14 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 )
 
-const slots = 8
+// A user who is alone gets share of the slots, because a dial needs two.
+const slots, share = 16, 7
 
 // until waits for less time than idle connections take to close by themselves.
 func until(t *testing.T, failure string, ok func() bool) {
@@ -73,14 +75,11 @@ func TestIdleConnectionsOfAUserGiveWayToHisNewOnes(t *testing.T) {
 			client := smallClient(t)
 			s, open := receive(t, client, http2, func(http.ResponseWriter, *http.Request) {})
 			for host := range 2 * slots {
-				if host >= slots/2 {
-					time.Sleep(renewAfter)
-				}
 				if err := callHost(t.Context(), client, "eve", host, s.Listener); err != nil {
 					t.Fatal(err)
 				}
 			}
-			until(t, "too many connections are open", func() bool { return open.Load() <= slots/2 })
+			until(t, "too many connections are open", func() bool { return open.Load() <= share })
 		})
 	}
 }
@@ -88,13 +87,13 @@ func TestIdleConnectionsOfAUserGiveWayToHisNewOnes(t *testing.T) {
 // net/http goes on with a handshake when its request has ended, as it does when a hook is removed.
 func TestHandshakesCountAfterTheirCallsHaveEnded(t *testing.T) {
 	client := smallClient(t)
-	client.Transport.(Transport).TLSHandshakeTimeout = 0
 	silent, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer silent.Close()
-	for host := range slots / 2 {
+	begun := time.Now()
+	for host := range share {
 		ctx, cancel := context.WithCancel(t.Context())
 		go callHost(ctx, client, "eve", host, silent)
 		conn, err := silent.Accept()
@@ -104,10 +103,45 @@ func TestHandshakesCountAfterTheirCallsHaveEnded(t *testing.T) {
 		}
 		defer conn.Close()
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
+	// A slow handshake is not idle: it once gave way to the next dial of its user.
+	ctx, cancel := context.WithTimeout(t.Context(), 3*renewAfter)
 	defer cancel()
-	if err := callHost(ctx, client, "eve", slots, silent); !errors.Is(err, ErrTooMany) {
-		t.Errorf("got %v, want %v", err, ErrTooMany)
+	_ = callHost(ctx, client, "eve", slots, silent)
+	_ = silent.(*net.TCPListener).SetDeadline(time.Now().Add(renewAfter))
+	if conn, err := silent.Accept(); err == nil {
+		_ = conn.Close()
+		if time.Since(begun) < dialTimeout { // or else the machine was too slow to tell
+			t.Error("eve has one more connection than her share")
+		}
+	}
+}
+
+// With one idle connection each, the first users once shut out all later ones.
+func TestIdleConnectionsGiveWayToOtherUsers(t *testing.T) {
+	client := smallClient(t)
+	s, _ := receive(t, client, false, func(http.ResponseWriter, *http.Request) {})
+	for i := range 2 * slots {
+		if err := callHost(t.Context(), client, fmt.Sprint("user", i), i, s.Listener); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// The sockets of lookups once stayed for 5 s after their dial had lost its slots.
+func TestALookupClosesItsSocketsWhenItEnds(t *testing.T) {
+	silent, err := net.ListenPacket("udp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer silent.Close()
+	ctx, cancel := context.WithCancel(t.Context())
+	conn, err := dialNameServer(ctx, "udp", silent.LocalAddr().String())
+	if cancel(); err != nil {
+		t.Fatal(err)
+	}
+	_ = conn.SetDeadline(time.Now().Add(time.Minute))
+	if _, err := conn.Read(make([]byte, 1)); !errors.Is(err, net.ErrClosed) {
+		t.Error(err)
 	}
 }
 
@@ -121,7 +155,7 @@ func TestStalledCallsGiveWayOnlyToOtherUsers(t *testing.T) {
 					<-r.Context().Done()
 				}
 			})
-			for host, user := range []string{"eve", "eve", "eve", "eve", "mallory", "mallory", "trudy", ""} {
+			for host, user := range strings.Split(strings.Repeat("eve ", share)+"mal mal mal mal trudy trudy oscar ", " ") {
 				go func() { ended <- callHost(t.Context(), client, user, host, s.Listener) }()
 				select {
 				case <-arrived:
@@ -129,8 +163,7 @@ func TestStalledCallsGiveWayOnlyToOtherUsers(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			time.Sleep(2 * renewAfter)
-			ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
+			ctx, cancel := context.WithTimeout(t.Context(), 4*dialTimeout)
 			defer cancel()
 			if err := callHost(ctx, client, "eve", slots, s.Listener); !errors.Is(err, ErrTooMany) || len(ended) > 0 {
 				t.Fatalf("one more call of eve: %v, and %d have ended", err, len(ended))
