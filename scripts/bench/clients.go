@@ -45,7 +45,7 @@ func measureClients(ctx context.Context, o options, dir string) (*part, error) {
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files); err != nil {
 		return nil, err
 	}
-	most := min(o.records, int(files.Cur/4*3))
+	most := min(o.records, int(files.Cur/10*7))
 	p := &part{title: "Many live clients", how: fmt.Sprintf("Three nodes with the default limits. All sockets are on one follower, each with its own user, session and bucket. "+
 		"That node is stopped and started while the leader takes 500 creates a second. Clients try again every 1 to 3 s, and resume. "+
 		"The time counts from the new start. A process may open %d files on this machine.", files.Cur)}
