@@ -136,8 +136,8 @@ func (o *options) hunt(ctx context.Context, root string, m *mutants.Mutant) (*hu
 		seed := o.from + uint64(i)
 		return seed, filepath.Join(dir, fmt.Sprint(seed))
 	}, func(out *outcome) {
-		if h.found != nil {
-			return // cancelled
+		if ctx.Err() != nil {
+			return // a run that was cancelled has found nothing
 		}
 		if h.tries++; out.bad() {
 			h.found = out
