@@ -32,6 +32,7 @@ type disk struct {
 	sync time.Duration // average time for a sync of the log
 
 	hang    chan struct{} // closed when the disk continues; nil: it does not hang
+	slow    time.Time     // until then, writes to tables wait
 	failing bool          // writes fail
 	full    bool
 }
@@ -86,11 +87,17 @@ func (d *disk) files(dead <-chan struct{}) vfs.FS {
 			return nil
 		}
 		d.mu.Lock()
-		hang, failing, full := d.hang, d.failing, d.full
+		hang, slow, failing, full := d.hang, time.Until(d.slow), d.failing, d.full
 		d.mu.Unlock()
 		if hang != nil {
 			select {
 			case <-hang:
+			case <-dead:
+			}
+		}
+		if slow > 0 && strings.HasSuffix(op.Path, ".sst") {
+			select {
+			case <-time.After(slow):
 			case <-dead:
 			}
 		}

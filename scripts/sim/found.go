@@ -29,6 +29,9 @@ func foundDisk(s *strike) (string, func()) {
 	}
 	m := s.hold(free[:1])[0]
 	m.crash()
+	if s.rand.IntN(2) == 0 {
+		s.slowFlushes()
+	}
 	old, err := m.takeFolder()
 	if err == nil {
 		err = s.w.succeed(m)
@@ -52,6 +55,17 @@ func foundDisk(s *strike) (string, func()) {
 		s.w.await(stepLimit, func() bool { return old.running() == nil })
 		old.retire()
 		s.w.boot(m)
+	}
+}
+
+// slowFlushes delays the flushes of the followers. A node flushes a removal within 200 ms, so
+// otherwise a power cut would rarely leave it only in the log.
+func (s *strike) slowFlushes() {
+	leader, until := s.w.leader(), time.Now().Add(stepLimit)
+	for _, m := range s.free() {
+		if m != leader {
+			m.disk.set(func(d *disk) { d.slow = until })
+		}
 	}
 }
 
