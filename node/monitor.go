@@ -75,9 +75,10 @@ func limitStrangers(most int) func(net.Conn, http.ConnState) {
 	return func(conn net.Conn, state http.ConnState) {
 		mu.Lock()
 		defer mu.Unlock()
-		if state == http.StateClosed {
+		switch state {
+		case http.StateClosed:
 			open.Remove(conn)
-		} else if state == http.StateNew {
+		case http.StateNew:
 			if evicted := open.Add(conn, most); evicted != nil {
 				_ = evicted.Close() // its reader gets the error
 			}
