@@ -19,6 +19,7 @@ import (
 	"quinto/node"
 	"quinto/node/importexport"
 	"quinto/node/nodetest"
+	"quinto/plugins/kit/outbound"
 )
 
 const tasks = "/buckets/family/collections/tasks"
@@ -188,6 +189,15 @@ func TestAnswersOfPushServices(t *testing.T) {
 	}
 	s.await(subscriptions.Of(s.userID(bob)), 4)
 	s.await(audience(tasks), 4)
+}
+
+// Users choose their endpoints, so without a slot they could take all file descriptors.
+func TestConnectionsToPushServicesTakeSlots(t *testing.T) {
+	s := openSite(t, 1)
+	stalled := s.phone(s.signIn("bob"), hang)
+	s.write("first")
+	stalled.awaitRequest()
+	eventually(t, "a slot", func() bool { taken, _ := outbound.Connections().Counts(); return taken > 0 })
 }
 
 func TestRefusalsInARowEndASubscription(t *testing.T) {
