@@ -20,7 +20,7 @@ import (
 )
 
 // MaxGreeting limits the accepted connections that have not said yet who they are. Beyond it one
-// is closed, as openfiles.Strangers chooses, so strangers that say nothing cannot keep members out.
+// is closed, as openfiles.Strangers chooses, so a flood from few addresses keeps no member out.
 const MaxGreeting = 2048
 
 // errTooMany means that MaxConns nodes are connected.
