@@ -32,7 +32,6 @@ type spread struct {
 	next   atomic.Uint64
 	kills  atomic.Uint64 // number of leaders killed
 	resent atomic.Uint64 // number of requests sent again
-	open   atomic.Int64  // number of those that have no answer yet
 }
 
 // startQuinto starts one node or, with o.nodes, several that answer as one server. With
@@ -76,12 +75,11 @@ func startQuinto(ctx context.Context, o options, dir, settings string) (*process
 
 // killLeaders kills the leader with SIGKILL at intervals, and starts it again, until ctx ends.
 // The first interval is short, because many settings only have a few scenarios, which end within
-// seconds. No leader is killed while a request is being sent again: one that takes longer than the
-// interval, such as the hashing of passwords on a busy machine, would never get an answer.
+// seconds.
 func (s *spread) killLeaders(ctx context.Context, c *testcluster.Cluster, every time.Duration) error {
 	for wait := every / 5; servers.Sleep(ctx, wait) == nil; wait = every {
 		i := slices.IndexFunc(c.Nodes, func(n *testcluster.Node) bool { return leads(ctx, n) })
-		if i < 0 || s.open.Load() > 0 { // the first: during an election, or if the service has ended
+		if i < 0 { // during an election, or with settings that end the service
 			continue
 		}
 		leader := c.Nodes[i]
@@ -152,8 +150,7 @@ func (s Server) doAnywhere(ctx context.Context, client *http.Client, sent Sent) 
 	if isWrite(sent.Method) && !hasHeader(sent, "Idempotency-Key") {
 		sent.Header = append(sent.Header, [2]string{"Idempotency-Key", rand.Text()})
 	}
-	deadline := time.Now().Add(resendTimeout)
-	for attempt := 1; ; attempt++ {
+	for deadline := time.Now().Add(resendTimeout); ; {
 		node := s
 		node.Base = s.spread.bases[s.spread.next.Add(1)%uint64(len(s.spread.bases))]
 		node.spread = nil
@@ -161,10 +158,6 @@ func (s Server) doAnywhere(ctx context.Context, client *http.Client, sent Sent) 
 		down := answer.Err != nil || answer.Status == http.StatusServiceUnavailable
 		if !down || ctx.Err() != nil || time.Now().After(deadline) {
 			return answer
-		}
-		if attempt == 1 {
-			s.spread.open.Add(1)
-			defer s.spread.open.Add(-1)
 		}
 		s.spread.resent.Add(1)
 		time.Sleep(resendPause)

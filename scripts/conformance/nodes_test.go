@@ -6,7 +6,6 @@ import (
 	"net/http/httptest"
 	"os"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 )
@@ -88,28 +87,10 @@ func TestLeadersAreKilled(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Run("not while a request is sent again", func(t *testing.T) {
-		var attempts, first atomic.Uint64
-		slow := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-			n := attempts.Add(1)
-			if n == 2 {
-				first.Store(p.spread.kills.Load())
-			}
-			if n < 80 {
-				w.WriteHeader(http.StatusServiceUnavailable)
-			} else if kills := p.spread.kills.Load() - first.Load(); kills > 1 { // one may have begun
-				t.Errorf("%d leaders were killed meanwhile", kills)
-			}
-		}))
-		defer slow.Close()
-		p.spread.bases = []string{slow.URL}
-		p.do(t.Context(), newHTTPClient(), Sent{Method: "GET", Target: "/"})
-	})
-	before := p.spread.kills.Load()
-	for end := time.Now().Add(nodesTimeout); p.spread.kills.Load() == before && time.Now().Before(end); {
+	for end := time.Now().Add(nodesTimeout); p.spread.kills.Load() == 0 && time.Now().Before(end); {
 		time.Sleep(resendPause)
 	}
-	if err := p.stop(); err != nil || p.spread.kills.Load() == before {
-		t.Errorf("%d leaders were killed, error: %v", p.spread.kills.Load()-before, err)
+	if err := p.stop(); err != nil || p.spread.kills.Load() == 0 {
+		t.Errorf("%d leaders were killed, error: %v", p.spread.kills.Load(), err)
 	}
 }
