@@ -74,7 +74,7 @@ func parseFlags(args []string) (options, error) {
 	f.IntVar(&o.sample, "sample", 0, "run this many scenarios, chosen by --seed")
 	f.IntVar(&o.generate, "generate", 0, "also run this many random sequences of requests, starting with --seed")
 	f.Uint64Var(&o.seed, "seed", 1, "seed of --sample, and of the first generated sequence")
-	f.IntVar(&o.workers, "workers", 4, "number of scenarios that run at the same time on one pair of servers")
+	f.IntVar(&o.workers, "workers", 4, "number of scenarios that run at the same time on one pair of servers; with accounts, at most one for two cores")
 	f.IntVar(&o.pairs, "pairs", 3, "number of pairs of servers, with different settings, that run at the same time")
 	f.IntVar(&o.nodes, "nodes", 1, "run quinto on this many nodes, and send each request to the next one")
 	f.DurationVar(&o.killEvery, "kill-every", 0, "with --nodes: kill the leader and start it again at this interval")

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"sort"
 	"strconv"
@@ -124,6 +125,7 @@ func runGroup(ctx context.Context, o options, runID string, g *group, deviations
 	}
 	defer func() { err = errors.Join(err, p.stop()) }()
 	suite := p.suite(o, runID)
+	suite.Workers = workersFor(g.settings, o.workers, runtime.NumCPU())
 	if o.target != "kinto" { // there are no intentional differences between Kinto and Kinto
 		suite.Deviations = deviations
 	}
@@ -142,6 +144,16 @@ func runGroup(ctx context.Context, o options, runID string, g *group, deviations
 		}
 	}
 	return err
+}
+
+// workersFor returns how many scenarios with these settings run at a time. A node hashes one
+// password for every two cores. On a busy machine, more scenarios than that would wait for each
+// other until their requests run out of time.
+func workersFor(settings string, most, cores int) int {
+	if strings.Contains(settings, "kinto.plugins.accounts") {
+		return min(most, max(1, cores/2))
+	}
+	return most
 }
 
 // errReferenceEnded means that Kinto ended before its scenarios did, so its answers are useless.

@@ -161,6 +161,15 @@ func TestKintoMustAnswerWhatTheScenarioSays(t *testing.T) {
 	}
 }
 
+// Four at a time once got 503 for the limit on passwords, or no answer, on a busy machine.
+func TestScenariosWithAccountsRunOneAtATimeOnTwoCores(t *testing.T) {
+	for settings, want := range map[string]int{"": 4, "includes=kinto.plugins.history|kinto.plugins.accounts": 1} {
+		if got := workersFor(settings, 4, 2); got != want {
+			t.Errorf("%q: %d at a time, want %d", settings, got, want)
+		}
+	}
+}
+
 func TestSampleIsDecidedByItsSeed(t *testing.T) {
 	var all []*Scenario
 	for i := range 50 {
