@@ -212,7 +212,7 @@ func TestDemotedNodeHasNoVoteUntilItIsPromoted(t *testing.T) {
 
 func TestTransferToAGivenNode(t *testing.T) {
 	t.Parallel()
-	nodes := trio(t, nil)
+	nodes := trio(t, keepLeader)
 	l := leaderOf(t, nodes...)
 	mustPut(t, l, "a")
 	for _, to := range others(l, nodes) {
@@ -505,6 +505,7 @@ func TestLeaderWithAWrongClockHandsOver(t *testing.T) {
 	t.Parallel()
 	clocks := map[string]*clock{}
 	nodes := trio(t, func(c *Config) {
+		keepLeader(c)
 		clocks[c.Name] = new(clock)
 		c.Now, c.ExchangeInterval = clocks[c.Name].now, 100*time.Millisecond
 	})

@@ -24,7 +24,8 @@ func removeAndLose(t *testing.T, l *testNode, nodes []*testNode) Config {
 	return x.cfg
 }
 
-// readmitAsLeader frees the name in c, starts a new node under it, and lets that lead.
+// readmitAsLeader frees the name in c, starts a new node under it, and lets that lead. The
+// nodes need keepLeader.
 func readmitAsLeader(t *testing.T, l *testNode, c Config) *testNode {
 	change(t, l, membership.ActionForget, c.Name)
 	c.Expect = 0
@@ -53,7 +54,7 @@ func TestARebuildGoesOnUnderALeaderWhoseNameWasOnceRemoved(t *testing.T) {
 func TestAMemberFollowsALeaderWhoseNameWasFreedWhileItWasAway(t *testing.T) {
 	t.Parallel()
 	s := newSecret(t)
-	nodes := secureTrio(t, s, io.Discard)
+	nodes := steadyTrio(t, s)
 	l := leaderOf(t, nodes...)
 	rc := joining(t, s, "replica", l)
 	r := startNode(t, rc)

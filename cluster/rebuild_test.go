@@ -298,7 +298,10 @@ func TestARebuildWaitsForEntriesThatAreNotCommittedYet(t *testing.T) {
 func TestARebuildEndsOnAnIdleReplicaAndAfterARestart(t *testing.T) {
 	t.Parallel()
 	s := newSecret(t)
-	nodes := grown(t, func(c *Config) { s.protect(t, c, io.Discard) })
+	nodes := grown(t, func(c *Config) {
+		s.protect(t, c, io.Discard)
+		keepLeader(c)
+	})
 	c := joining(t, s, "replica", nodes[1])
 	r := startNode(t, c)
 	ready(t, r)
