@@ -3,7 +3,7 @@
 // works once, on any node, and only for a short time.
 //
 // Only the hash of a ticket is stored, in one of a fixed number of replicated settings. A new
-// ticket overwrites the old one in its setting. Its API is not stable.
+// ticket takes a setting without a valid one. Its API is not stable.
 package ticket
 
 import (
@@ -14,12 +14,12 @@ import (
 	_ "embed"
 	"encoding/base64"
 	"encoding/binary"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"quinto/api/auth/session"
@@ -45,16 +45,21 @@ const (
 	secretBytes = 32
 	prefix      = plugins.CachePrefix + "tickets/" // of the settings
 	slots       = 1 << 14                          // settings; at most half of them are in use, so that a free one is soon found
-	attempts    = 16                               // to find a free one
+	attempts    = 40                               // to find a free one
 )
 
 var errUnknown = &protocol.Error{Status: http.StatusUnauthorized, Errno: protocol.ErrnoMissingAuth, Title: "Unauthorized", Message: "The ticket is not known: it works once, and not for long."}
 
 // Tickets gives tickets, on the leader. It is safe for concurrent use.
-type Tickets struct{ limiter *fairqueue.Limiter }
+type Tickets struct {
+	limiter *fairqueue.Limiter
+	// deadlines has, for each setting, that of the last ticket which this node has put there, in ms.
+	// The state does not show the tickets that are on their way into the log.
+	deadlines [slots]atomic.Int64
+}
 
 // New returns a Tickets.
-func New() *Tickets { return &Tickets{fairqueue.NewLimiter("tickets", slots/2, 0)} }
+func New() *Tickets { return &Tickets{limiter: fairqueue.NewLimiter("tickets", slots/2, 0)} }
 
 //go:embed openapi.yaml
 var openAPI string
@@ -73,9 +78,9 @@ func (t *Tickets) Routes() []plugins.Route {
 func IsPath(path string) bool { return path == Path || strings.HasPrefix(path, Path+"/") }
 
 // slot is the setting for a ticket with this hash.
-func slot(hash []byte) string {
-	return hex.EncodeToString(binary.BigEndian.AppendUint16(nil, binary.BigEndian.Uint16(hash)%slots))
-}
+func slot(hash []byte) string { return fmt.Sprintf("%04x", slotNumber(hash)) }
+
+func slotNumber(hash []byte) uint16 { return binary.BigEndian.Uint16(hash) % slots }
 
 func (t *Tickets) give(_ context.Context, r *plugins.RouteRequest) (*plugins.RoutePlan, error) {
 	if r.UserID == "" {
@@ -90,11 +95,12 @@ func (t *Tickets) give(_ context.Context, r *plugins.RouteRequest) (*plugins.Rou
 		return nil, &fsm.Overload{Limit: t.limiter.Limit()}
 	}
 	time.AfterFunc(Lifetime, reservation.Free)
-	ticket, hash, err := generate(r, uri)
+	deadline := r.Now + fsm.Timestamp(Lifetime.Milliseconds())
+	ticket, hash, err := t.generate(r, uri, deadline)
 	if err != nil {
 		return nil, err
 	}
-	value := binary.BigEndian.AppendUint64(nil, uint64(r.Now+fsm.Timestamp(Lifetime.Milliseconds())))
+	value := binary.BigEndian.AppendUint64(nil, uint64(deadline))
 	by, err := session.Of(r.Header["authorization"], r.View)
 	noted, failed := stamp.Of(stamp.Ticket, r.UserID, r.View)
 	if err = errors.Join(err, failed); err != nil {
@@ -120,7 +126,7 @@ func (given) End() bool { return true }
 
 // generate makes a ticket. It looks for a setting without a valid ticket, and gives up after some
 // attempts. With a nil uri, the ticket is for any stream.
-func generate(r *plugins.RouteRequest, uri *url.URL) (ticket string, hash [sha256.Size]byte, err error) {
+func (t *Tickets) generate(r *plugins.RouteRequest, uri *url.URL, deadline fsm.Timestamp) (ticket string, hash [sha256.Size]byte, err error) {
 	settings, ok := r.View.(fsm.SettingReader)
 	for range attempts {
 		secret := make([]byte, secretBytes)
@@ -132,6 +138,10 @@ func generate(r *plugins.RouteRequest, uri *url.URL) (ticket string, hash [sha25
 		hash = sha256.Sum256([]byte(ticket))
 		if !ok {
 			break
+		}
+		own := &t.deadlines[slotNumber(hash[:])]
+		if last := own.Load(); last >= int64(r.Now) || !own.CompareAndSwap(last, int64(deadline)) {
+			continue
 		}
 		var old []byte
 		if old, err = settings.Setting(prefix + slot(hash[:])); err != nil || len(old) < 8 || fsm.Timestamp(binary.BigEndian.Uint64(old)) < r.Now {
