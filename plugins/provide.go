@@ -125,13 +125,10 @@ type KindProvider interface {
 	Kinds() []Kind
 }
 
-// Prefixes of the names of replicated settings that correspond to Kinto's cache. A flush of the
+// CachePrefix begins the names of replicated settings that correspond to Kinto's cache. A flush of the
 // server deletes them, and they may be deleted at any time. A plugin with such settings adds its
-// own name after CachePrefix.
-const (
-	CachePrefix = "cache/"
-	NoncePrefix = "nonce/" // page tokens of deletions
-)
+// own name after it.
+const CachePrefix = "cache/"
 
 // Capability is a feature that the hello view lists for clients.
 type Capability struct {

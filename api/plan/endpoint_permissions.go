@@ -87,7 +87,7 @@ func (l *listing) readPermissions() (*reply.Reply, error) {
 		return nil, err
 	}
 	if more {
-		if err := l.addNextPage(out, entries[len(entries)-1], len(entries), newNonce()); err != nil {
+		if err := l.addNextPage(out, entries[len(entries)-1], len(entries)); err != nil {
 			return nil, err
 		}
 	}

@@ -148,7 +148,7 @@ func (l *listing) read(info *fsm.ListInfo) (*reply.Reply, error) {
 		return nil, err
 	}
 	if more {
-		if err := l.addNextPage(out, objects[len(objects)-1], len(objects), newNonce()); err != nil {
+		if err := l.addNextPage(out, objects[len(objects)-1], len(objects)); err != nil {
 			return nil, err
 		}
 	}
@@ -219,7 +219,7 @@ func (l *listing) stream(out *reply.Reply, info *fsm.ListInfo, from *source) err
 	if err = errors.Join(err, noPlace); err != nil || !more {
 		return err
 	}
-	return l.addNextPage(out, last, n, newNonce())
+	return l.addNextPage(out, last, n)
 }
 
 // bytesLeft is the size at which the next page ends. A page has at least one object. The lists in

@@ -3,13 +3,10 @@ package plan
 import (
 	"bytes"
 	"cmp"
-	"encoding/binary"
 	"fmt"
-	"hash/fnv"
 	"net/http"
 	"net/url"
 	"slices"
-	"strconv"
 
 	"quinto/api/kinds"
 	"quinto/api/protocol"
@@ -21,12 +18,16 @@ import (
 )
 
 // addNextPage adds the Next-Page header for the page after last, the last of so many shown objects.
-func (l *listing) addNextPage(out *reply.Reply, last query.Object, shown int, nonce string) error {
+func (l *listing) addNextPage(out *reply.Reply, last query.Object, shown int) error {
 	offset := int64(shown)
 	if l.q.Token != nil {
 		offset += l.q.Token.Offset
 	}
-	token, err := l.q.EncodeToken(last, query.Token{Offset: offset, Nonce: nonce, Revision: uint64(l.view.Revision()), Timestamp: int64(l.began)})
+	next := query.Token{Offset: offset, Nonce: "pagination-token-" + kinds.NewUUID(), Revision: uint64(l.view.Revision()), Timestamp: int64(l.began)}
+	if l.r.Method == http.MethodDelete {
+		next.Deadline = int64(l.now) + l.cfg.Timeouts.PageToken.Milliseconds()
+	}
+	token, err := l.q.EncodeToken(last, next)
 	if err != nil {
 		return protocol.Invalid(protocol.FieldError{Location: query.Location, Name: "_sort", Description: fmt.Sprint(err)})
 	}
@@ -38,35 +39,45 @@ func (l *listing) addNextPage(out *reply.Reply, last query.Object, shown int, no
 	return nil
 }
 
-// The token of a page that a DELETE asks for works once (conformance row 4.6). Its nonce is stored
-// with a deadline in one of a fixed number of replicated settings, so that every node knows it. A
-// new nonce overwrites the old one in its setting.
-const nonceSettings = 4096
+// usedTokens has a row for each token that a DELETE has used, because one works only once
+// (conformance row 4.6). Kinto stores the unused ones instead. But the number of rows needs a limit,
+// and then anybody could push out the tokens of others. A forged token allows no more than a filter.
+var usedTokens = plugins.NewTable[struct{}](plugins.TableOptions{Path: "/pagination/all/used"})
 
-func newNonce() string { return "pagination-token-" + kinds.NewUUID() }
+const (
+	// MaxUsedTokens is how many used tokens are remembered. An older one works again until it expires.
+	MaxUsedTokens = 20_000
+	// maxDroppedTokens limits the rows that one request deletes. One is too few, because requests at
+	// the same time delete the same row.
+	maxDroppedTokens = 20
+)
 
-// nonceSetting returns the name of the setting for a nonce.
-func nonceSetting(nonce string) string {
-	h := fnv.New32a()
-	_, _ = h.Write([]byte(nonce))
-	return plugins.NoncePrefix + strconv.FormatUint(uint64(h.Sum32()%nonceSettings), 16)
-}
-
-// checkNonce refuses a nonce that is not valid, or that this plan has used already.
-func (l *listing) checkNonce(nonce string) error {
-	name := nonceSetting(nonce)
-	value, err := l.view.Setting(name)
+// useToken returns the operations that use up the token of a DELETE, if it has one. It refuses a token
+// that is used, too old, or from a GET.
+func (l *listing) useToken() ([]fsm.Op, error) {
+	if l.q.Token == nil {
+		return nil, nil
+	}
+	list := usedTokens.List()
+	at := list.Child(plugins.Digest(l.q.Token.Nonce))
+	_, used, err := usedTokens.Get(l.state, at)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	valid := len(value) > 8 && string(value[8:]) == nonce && fsm.Timestamp(binary.BigEndian.Uint64(value)) > l.now
-	for _, op := range l.ops {
-		valid = valid && (op.Type != fsm.OpSetSetting || op.Name != name)
+	if used || fsm.Timestamp(l.q.Token.Deadline) <= l.now {
+		return nil, protocol.Invalid(protocol.FieldError{Location: query.Location, NoName: true, Description: "_token was already used or has expired."})
 	}
-	if !valid {
-		return protocol.Invalid(protocol.FieldError{Location: query.Location, NoName: true, Description: "_token was already used or has expired."})
+	ops := []fsm.Op{usedTokens.PutEmpty(at)}
+	info, err := l.state.List(list)
+	if err != nil || info.Count < MaxUsedTokens {
+		return ops, err
 	}
-	return nil
+	var oldest []string
+	err = usedTokens.Scan(l.state, list, func(old fsm.Path, _ struct{}) bool {
+		oldest = append(oldest, old.ID())
+		return int64(len(oldest)) < min(info.Count+1-MaxUsedTokens, maxDroppedTokens)
+	})
+	return append(ops, usedTokens.DeleteIn(list, oldest...)), err
 }
 
 // delete answers DELETE of a list. It deletes what a GET would show, page by page.
@@ -74,12 +85,9 @@ func (l *listing) delete(info *fsm.ListInfo) (*reply.Reply, error) {
 	if err := l.checkNoCondition(); err != nil {
 		return nil, err
 	}
-	var nonces []fsm.Op
-	if l.q.Token != nil {
-		if err := l.checkNonce(l.q.Token.Nonce); err != nil {
-			return nil, err
-		}
-		nonces = append(nonces, fsm.Op{Type: fsm.OpSetSetting, Name: nonceSetting(l.q.Token.Nonce)})
+	used, err := l.useToken()
+	if err != nil {
+		return nil, err
 	}
 	hasFiles, err := l.hasFiles()
 	if err != nil {
@@ -100,13 +108,9 @@ func (l *listing) delete(info *fsm.ListInfo) (*reply.Reply, error) {
 	}
 	out := &reply.Reply{Status: 200, Header: []protocol.HeaderField{protocol.ContentTypeJSON}}
 	if more {
-		nonce := newNonce()
-		if err := l.addNextPage(out, objects[len(objects)-1], len(objects), nonce); err != nil {
+		if err := l.addNextPage(out, objects[len(objects)-1], len(objects)); err != nil {
 			return nil, err
 		}
-		deadline := l.now + fsm.Timestamp(l.cfg.Timeouts.PageToken.Milliseconds())
-		value := append(binary.BigEndian.AppendUint64(nil, uint64(deadline)), nonce...)
-		nonces = append(nonces, fsm.Op{Type: fsm.OpSetSetting, Name: nonceSetting(nonce), Value: value})
 	}
 	if objects, err = l.deletable(objects); err != nil {
 		return nil, err
@@ -114,7 +118,7 @@ func (l *listing) delete(info *fsm.ListInfo) (*reply.Reply, error) {
 	if out.Stamp, err = l.deleteAll(objects); err != nil {
 		return nil, err
 	}
-	if err := l.stageAll(nonces); err != nil {
+	if err := l.stageAll(used); err != nil {
 		return nil, err
 	}
 	if len(objects) == 0 {

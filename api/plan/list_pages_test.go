@@ -6,8 +6,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"quinto/api/internal/apitest"
+	"quinto/api/plan"
+	"quinto/fsm"
 )
 
 // follow reads a list and all its next pages, and returns the ids on each page.
@@ -103,5 +106,82 @@ func TestListsOfABatchShareAPage(t *testing.T) {
 		if !short.Match(body) || len(body) > 4000+10*900 {
 			t.Errorf("%d bytes: %.2000s", len(body), body)
 		}
+	}
+}
+
+// tokensOfDeletes returns requests for the second page of a DELETE, each with a token of its own. The
+// pages have only tombstones, so they stay as they are.
+func tokensOfDeletes(c *apitest.Client, count int) (lines []string) {
+	c.T.Helper()
+	c.WithRecords(2)
+	c.Want(200, "", "alice", "DELETE "+records, "")
+	for range count {
+		next := c.Want(200, "", "alice", "DELETE "+records+"?_since=0&_limit=1", "").Get("Next-Page")
+		lines = append(lines, "DELETE "+strings.TrimPrefix(next, "http://example.org/v1"))
+	}
+	return lines
+}
+
+// Tokens were once stored in 4,096 places, where a new one overwrote an older one.
+func TestOthersDoNotEndTheTokenOfADelete(t *testing.T) {
+	c, _ := apitest.New(t, nil)
+	tokens := tokensOfDeletes(c, 500)
+	for _, status := range []int{200, 400} {
+		for _, next := range tokens {
+			c.Want(status, "", "alice", next, "")
+		}
+	}
+}
+
+func TestTokenOfADeleteExpires(t *testing.T) {
+	c, n := apitest.New(t, nil)
+	next := tokensOfDeletes(c, 1)[0]
+	n.Advance(10 * time.Minute)
+	c.Want(400, "has expired", "alice", next, "")
+}
+
+func TestTokenOfADeleteWorksOnceInABatch(t *testing.T) {
+	c, _ := apitest.New(t, nil)
+	next := tokensOfDeletes(c, 1)[0]
+	parts := apitest.PartsOf(t, c.Want(200, "", "alice", "POST /batch", apitest.BatchOf(next, next)))
+	if parts[0].Status != 200 || parts[1].Status != 400 {
+		t.Errorf("%+v", parts)
+	}
+}
+
+// The second request is decided while the first is on its way. Its page has only tombstones, so
+// nothing but the token is in conflict.
+func TestTokenOfADeleteWorksOnceAtTheSameTime(t *testing.T) {
+	c, n := apitest.New(t, nil)
+	next := tokensOfDeletes(c, 1)[0]
+	n.BeforePropose = func() {
+		n.BeforePropose = nil
+		other := apitest.Client{T: t, Service: apitest.NewService(t, n, nil)}
+		other.Want(200, "", "alice", next, "")
+	}
+	c.Want(400, "already used", "alice", next, "")
+}
+
+func TestUsedTokensHaveALimit(t *testing.T) {
+	c, n := apitest.New(t, nil)
+	const list = fsm.Path("/pagination/all/used")
+	old := make([]fsm.Txn, plan.MaxUsedTokens+30) // as after many requests at the same time
+	for i := range old {
+		old[i] = fsm.Txn{Now: 1, Ops: []fsm.Op{{Type: fsm.OpPutSystemRow, Path: list.Child(fmt.Sprint(i)), Data: []byte("{}")}}}
+	}
+	n.ApplyAll(t, old)
+	tokens := tokensOfDeletes(c, 3)
+	for _, status := range []int{200, 400} {
+		for _, next := range tokens {
+			c.Want(status, "", "alice", next, "")
+		}
+	}
+	v, err := n.Machine.View()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer v.Close()
+	if info, err := v.List(list); err != nil || info.Count != plan.MaxUsedTokens {
+		t.Errorf("%d rows, %v", info.Count, err)
 	}
 }

@@ -17,8 +17,8 @@ const MaxTokenBytes = 6 << 10
 var ErrTokenTooLong = fmt.Errorf("values of the sort fields exceed %d bytes", MaxTokenBytes)
 
 // Token is the position after the last object of a page. For clients it is just a string. It has
-// Kinto's format, the base64 of {"last_object":{...},"offset":n,"nonce":"..."}, with three additions:
-// the id in last_object, our revision, and the list's time.
+// Kinto's format, the base64 of {"last_object":{...},"offset":n,"nonce":"..."}, with additions:
+// the id in last_object, our revision, the list's time, and for a DELETE a deadline.
 type Token struct {
 	Offset   int64  // number of objects on the previous pages
 	Nonce    string // unique; for DELETE, the caller checks that it is used only once
@@ -27,6 +27,8 @@ type Token struct {
 	// pages have it as their ETag, so that a client may keep the ETag of any page for its next _since.
 	// With a newer one it would miss what was written while it read. 0: not known.
 	Timestamp int64
+	// Deadline is when a DELETE no longer takes the token, in milliseconds. 0: it is not for a DELETE.
+	Deadline int64
 
 	lastModified int64
 	hasID        bool // if not, the token is from Kinto, and objects with equal sort values count as seen
@@ -46,6 +48,9 @@ func (q *Query) EncodeToken(last Object, t Token) (string, error) {
 	out = canon.AppendString(append(out, `,"nonce":`...), t.Nonce)
 	out = strconv.AppendUint(append(out, `,"revision":`...), t.Revision, 10)
 	out = strconv.AppendInt(append(out, `,"timestamp":`...), t.Timestamp, 10)
+	if t.Deadline != 0 {
+		out = strconv.AppendInt(append(out, `,"deadline":`...), t.Deadline, 10)
+	}
 	out = append(out, '}')
 	if base64.StdEncoding.EncodedLen(len(out)) > MaxTokenBytes {
 		return "", ErrTokenTooLong
@@ -102,6 +107,7 @@ func (q *Query) decodeToken(text string) (*Token, error) {
 	nonce, hasNonce := v.Get("nonce")
 	revision, _ := v.Get("revision")
 	timestamp, _ := v.Get("timestamp")
+	deadline, _ := v.Get("deadline")
 	modified, _ := lastObject.Get(fieldModified)
 	t := &Token{}
 	var okOffset, okModified bool
@@ -113,6 +119,7 @@ func (q *Query) decodeToken(text string) (*Token, error) {
 	t.Nonce, _ = nonce.String()
 	t.Revision, _ = strconv.ParseUint(string(revision), 10, 64)
 	t.Timestamp, _ = timestamp.Int()
+	t.Deadline, _ = deadline.Int()
 	t.last.LastModified = t.lastModified
 	if id, ok := lastObject.Get(fieldID); ok {
 		if t.last.ID, t.hasID = id.String(); !t.hasID {

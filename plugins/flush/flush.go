@@ -28,7 +28,7 @@ type plugin struct{}
 
 // cached has the prefixes of the replicated settings that correspond to Kinto's cache or belong
 // to objects.
-var cached = [...]string{plugins.CachePrefix, plugins.NoncePrefix, plugins.DeclaredPrefix}
+var cached = [...]string{plugins.CachePrefix, plugins.DeclaredPrefix}
 
 //go:embed openapi.yaml
 var openAPI string

@@ -19,7 +19,7 @@ func TestPlan(t *testing.T) {
 		t.Fatalf("%+v %v", plan, err)
 	}
 	op := plan.Ops[0]
-	if op.Type != fsm.OpFlush || !slices.Equal(op.Members, []string{plugins.CachePrefix, plugins.NoncePrefix, plugins.DeclaredPrefix}) {
+	if op.Type != fsm.OpFlush || !slices.Equal(op.Members, []string{plugins.CachePrefix, plugins.DeclaredPrefix}) {
 		t.Errorf("%+v", op)
 	}
 	if _, err := fsm.DecodeTxn(fsm.EncodeTxn(&fsm.Txn{Ops: plan.Ops})); err != nil {
