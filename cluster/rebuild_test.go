@@ -84,8 +84,9 @@ func TestAnAbstainingVoterIsNoPartOfTheMajorityThatIsLeft(t *testing.T) {
 			n.stop(t)
 			time.Sleep(2 * c.HeartbeatTimeout)
 			n = startNode(t, c)
-			if !within(15*time.Second, func() bool { return n.Ready() == nil }) {
-				t.Fatalf("all nodes run, and none leads: %v, %v, %v; it abstains: %v", l.raft.State(), rest[1].raft.State(), n.raft.State(), n.abstains())
+			// Raft pauses for up to 10 s after each message that fails, also for one that only took too long.
+			if !within(time.Minute, func() bool { return n.Ready() == nil }) {
+				t.Fatalf("all nodes run, as %v, %v and %v, but: %v", l.raft.State(), rest[1].raft.State(), n.raft.State(), n.Ready())
 			}
 			if !errors.Is(err, membership.ErrQuorum) {
 				t.Errorf("not refused: %v", err)
