@@ -39,17 +39,22 @@ func (l *listing) addNextPage(out *reply.Reply, last query.Object, shown int) er
 	return nil
 }
 
-// usedTokens has a row for each token that a DELETE has used, because one works only once
-// (conformance row 4.6). Kinto stores the unused ones instead. But the number of rows needs a limit,
-// and then anybody could push out the tokens of others. A forged token allows no more than a filter.
-var usedTokens = plugins.NewTable[struct{}](plugins.TableOptions{Path: "/pagination/all/used"})
+// usedTokens has the tokens that DELETEs have used, because each works only once (conformance row
+// 4.6). Kinto stores the unused ones instead. But their number needs a limit, and then anybody could
+// push out the tokens of others. A forged token allows no more than a filter.
+//
+// It is a set-associative cache: the digest of a nonce chooses one of 4,096 rows. In one queue, all
+// requests would conflict over the oldest token.
+var usedTokens = plugins.NewTable[usedRow](plugins.TableOptions{Path: "/pagination/all/used"})
+
+type usedRow struct {
+	Digests []string `json:"digests"` // the oldest first
+}
 
 const (
-	// MaxUsedTokens is how many used tokens are remembered. An older one works again until it expires.
-	MaxUsedTokens = 20_000
-	// maxDroppedTokens limits the rows that one request deletes. One is too few, because requests at
-	// the same time delete the same row.
-	maxDroppedTokens = 20
+	usedRowDigits = 3 // of a digest, which are the id of its row
+	// maxUsedInRow limits the tokens in a row. An older one works again until it expires.
+	maxUsedInRow = 8
 )
 
 // useToken returns the operations that use up the token of a DELETE, if it has one. It refuses a token
@@ -58,26 +63,18 @@ func (l *listing) useToken() ([]fsm.Op, error) {
 	if l.q.Token == nil {
 		return nil, nil
 	}
-	list := usedTokens.List()
-	at := list.Child(plugins.Digest(l.q.Token.Nonce))
-	_, used, err := usedTokens.Get(l.state, at)
+	digest := plugins.Digest(l.q.Token.Nonce)
+	at := usedTokens.List().Child(digest[:usedRowDigits])
+	row, _, err := usedTokens.Get(l.state, at)
 	if err != nil {
 		return nil, err
 	}
-	if used || fsm.Timestamp(l.q.Token.Deadline) <= l.now {
+	if slices.Contains(row.Digests, digest) || fsm.Timestamp(l.q.Token.Deadline) <= l.now {
 		return nil, protocol.Invalid(protocol.FieldError{Location: query.Location, NoName: true, Description: "_token was already used or has expired."})
 	}
-	ops := []fsm.Op{usedTokens.PutEmpty(at)}
-	info, err := l.state.List(list)
-	if err != nil || info.Count < MaxUsedTokens {
-		return ops, err
-	}
-	var oldest []string
-	err = usedTokens.Scan(l.state, list, func(old fsm.Path, _ struct{}) bool {
-		oldest = append(oldest, old.ID())
-		return int64(len(oldest)) < min(info.Count+1-MaxUsedTokens, maxDroppedTokens)
-	})
-	return append(ops, usedTokens.DeleteIn(list, oldest...)), err
+	row.Digests = append(row.Digests[max(0, len(row.Digests)+1-maxUsedInRow):], digest)
+	op, err := usedTokens.Put(at, row)
+	return []fsm.Op{op}, err
 }
 
 // delete answers DELETE of a list. It deletes what a GET would show, page by page.

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"quinto/api/internal/apitest"
-	"quinto/api/plan"
 	"quinto/fsm"
 )
 
@@ -162,26 +161,42 @@ func TestTokenOfADeleteWorksOnceAtTheSameTime(t *testing.T) {
 	c.Want(400, "already used", "alice", next, "")
 }
 
-func TestUsedTokensHaveALimit(t *testing.T) {
+// The table is soon full, and stays so. Then it must neither grow, nor make requests wait for each other.
+func TestAFullTableOfUsedTokens(t *testing.T) {
 	c, n := apitest.New(t, nil)
-	const list = fsm.Path("/pagination/all/used")
-	old := make([]fsm.Txn, plan.MaxUsedTokens+30) // as after many requests at the same time
-	for i := range old {
-		old[i] = fsm.Txn{Now: 1, Ops: []fsm.Op{{Type: fsm.OpPutSystemRow, Path: list.Child(fmt.Sprint(i)), Data: []byte("{}")}}}
+	const list, rows, inRow = fsm.Path("/pagination/all/used"), 4096, 8
+	full := make([]fsm.Txn, rows)
+	for i := range full {
+		data := `{"digests":[` + strings.Repeat(`"old",`, inRow-1) + `"old"]}`
+		full[i] = fsm.Txn{Now: 1, Ops: []fsm.Op{{Type: fsm.OpPutSystemRow, Path: list.Child(fmt.Sprintf("%03x", i)), Data: []byte(data)}}}
 	}
-	n.ApplyAll(t, old)
-	tokens := tokensOfDeletes(c, 3)
-	for _, status := range []int{200, 400} {
-		for _, next := range tokens {
-			c.Want(status, "", "alice", next, "")
+	n.ApplyAll(t, full)
+	tokens := tokensOfDeletes(c, 100)
+	left := tokens
+	n.Proposed, n.BeforePropose = 0, func() { // all are decided before one is applied
+		if len(left) > 0 {
+			next, other := left[0], apitest.Client{T: t, Service: apitest.NewService(t, n, nil)}
+			left = left[1:]
+			other.Want(200, "", "alice", next, "")
 		}
+	}
+	if n.BeforePropose(); n.Proposed > len(tokens)+20 { // about one shares its row
+		t.Errorf("%d proposals for %d requests", n.Proposed, len(tokens))
+	}
+	for _, next := range tokens {
+		c.Want(400, "already used", "alice", next, "")
 	}
 	v, err := n.Machine.View()
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer v.Close()
-	if info, err := v.List(list); err != nil || info.Count != plan.MaxUsedTokens {
-		t.Errorf("%d rows, %v", info.Count, err)
+	kept := 0
+	err = v.Scan(list, fsm.ScanOptions{}, func(o *fsm.Object) bool {
+		kept += strings.Count(string(o.Data), ",") + 1
+		return true
+	})
+	if err != nil || kept != rows*inRow {
+		t.Errorf("%d tokens, %v", kept, err)
 	}
 }
